@@ -281,7 +281,7 @@ func New(cfg Config) *Gateway {
 		keeps.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(keeps)
-	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Titles: g.workflowTitles, Shares: func(u cluster.User) string { return g.shared.Version(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Repeats: g.repeatNotices, Now: cfg.Now})
+	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Titles: g.workflowTitles, Shares: func(u cluster.User) string { return g.shared.Version(u) }, OwnShares: func(u cluster.User) string { return g.shared.OwnVersion(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Repeats: g.repeatNotices, Now: cfg.Now})
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
@@ -336,6 +336,7 @@ func New(cfg Config) *Gateway {
 		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: g.subscribeWithMonitor, Tell: cfg.Tell, Jobs: g.reader, Flags: g.caps.Flags(),
 		Holds: cfg.SignIn.Holds, Dismissed: func() { g.admin.Dismiss(cfg.SignIn.Holds) },
 		HeldUp: g.prompts.HoldsUp, Class: g.seats.Message, Ended: g.prompts.Ended, Catalogue: g.caps.Changed, Logger: g.log, Now: cfg.Now,
+		BriefClass: g.seats.BriefMessage, SharesVersion: g.shared.Version,
 	})
 	g.routes = newRouter(g)
 	g.server = &fasthttp.Server{

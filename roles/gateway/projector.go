@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -73,7 +76,18 @@ func (g *Gateway) projectorPlaylist(c *web.Call) {
 			ID: v.ID, Title: v.Title, Author: v.OwnerName, Kind: v.Kind, Filename: "take" + path.Ext(v.File.Name), Size: v.Size, Proxy: v.Proxy, Millis: v.Millis,
 		})
 	}
-	c.Answer(map[string]any{"title": g.course().Title, "clips": clips})
+	body, err := json.Marshal(map[string]any{"title": g.course().Title, "clips": clips})
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	etag := fmt.Sprintf(`"%.12x"`, sha256.Sum256(body))
+	c.Response.Header.Set(fasthttp.HeaderETag, etag)
+	if web.HasETag(c.RequestCtx, etag) {
+		c.SetStatusCode(fasthttp.StatusNotModified)
+		return
+	}
+	c.Compressed(body)
 }
 
 func (g *Gateway) projectorMedia(c *web.Call, id string) {

@@ -3,7 +3,9 @@
 package review
 
 import (
+	"compress/gzip"
 	"context"
+	"encoding/json"
 	"net/http"
 	"time"
 
@@ -48,7 +50,7 @@ var errGPUOnly = cluster.Errorf(cluster.Forbidden, "Shared takes aren't availabl
 // Room returns the routes that any server can answer. Those of ServeFile are in package pictures.
 func (s *Service) Room() ui.Room {
 	room := ui.Room{
-		"GET /api/shares":                  site.Asked(s.list),
+		"GET /api/shares":                  s.serveList,
 		"POST /api/shares/playlist":        site.Asked(s.setPlaylist),
 		"POST /api/shares/withdraw":        site.Asked(s.withdraw),
 		"GET /api/shares/comments":         s.comments,
@@ -127,16 +129,29 @@ func setHeader(w http.ResponseWriter, header map[string]string) {
 }
 
 type listing struct {
-	Shares   []shared.View `json:"shares"`
-	Playlist []string      `json:"playlist"`
+	shared.Listing
+	Playlist []string `json:"playlist"`
 }
 
-func (s *Service) list(ctx context.Context, _ struct{}) (listing, error) {
-	out := listing{s.store.Views(viewer(ctx)), []string{}}
+func (s *Service) list(ctx context.Context, since string) listing {
+	out := listing{s.store.List(viewer(ctx), since), []string{}}
 	for _, v := range s.store.Playlist() {
 		out.Playlist = append(out.Playlist, v.ID)
 	}
-	return out, nil
+	return out
+}
+
+// serveList answers with the shares, or with those that changed after the version in the query.
+func (s *Service) serveList(w http.ResponseWriter, r *http.Request) {
+	out := s.list(r.Context(), r.URL.Query().Get("since"))
+	if !web.Accepts(r.Header.Get("Accept-Encoding"), "gzip") {
+		site.Answer(w, http.StatusOK, out)
+		return
+	}
+	setHeader(w, map[string]string{"Content-Type": "application/json", "Content-Encoding": "gzip", "Cache-Control": "no-store"})
+	z := gzip.NewWriter(w)
+	_ = json.NewEncoder(z).Encode(out) // both fail only if the client has disconnected
+	_ = z.Close()
 }
 
 type playlistRequest struct {
@@ -151,7 +166,7 @@ func (s *Service) setPlaylist(ctx context.Context, in playlistRequest) (listing,
 	if err := cluster.Commit(ctx, s.propose(cluster.Actor(ctx)), cmd); err != nil {
 		return listing{}, err
 	}
-	return s.list(ctx, struct{}{})
+	return s.list(ctx, ""), nil
 }
 
 type shareRequest struct {
@@ -162,7 +177,7 @@ func (s *Service) withdraw(ctx context.Context, in shareRequest) (listing, error
 	if err := cluster.Commit(ctx, s.propose(cluster.Actor(ctx)), &sharing.Withdraw{Share: shared.ParseID(in.Share), By: viewer(ctx)}); err != nil {
 		return listing{}, err
 	}
-	return s.list(ctx, struct{}{})
+	return s.list(ctx, ""), nil
 }
 
 func (s *Service) comments(w http.ResponseWriter, r *http.Request) {

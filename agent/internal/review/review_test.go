@@ -1,6 +1,8 @@
 package review_test
 
 import (
+	"compress/gzip"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -30,5 +32,17 @@ func TestEveryRouteNeedsAServerAndASignIn(t *testing.T) {
 		}
 		wantStatus(server, "GET /api/shares", "admin", http.StatusOK)
 		wantStatus(server, "GET /api/shares/comments", "admin", http.StatusNotFound)
+
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(cluster.ActedBy(t.Context(), "admin"), "GET", "/api/shares?since=unknown", nil)
+		r.Header.Set("Accept-Encoding", "gzip")
+		server["GET /api/shares"](w, r)
+		z, err := gzip.NewReader(w.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		const want = `{"shares":[],"version":"","playlist":[]}` + "\n"
+		if got, err := io.ReadAll(z); err != nil || string(got) != want || w.Header().Get("Content-Encoding") != "gzip" {
+			t.Errorf("compressed list = %s (%v), want %s", got, err, want)
+		}
 	})
 }

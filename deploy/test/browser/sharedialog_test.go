@@ -77,6 +77,11 @@ func TestSharingFromTheTakesPage(t *testing.T) {
 	wait(p, ".viewer:focus-within")
 	p.Type(kb.Escape)
 
+	// A partial update changes one card and keeps the others.
+	bob.JSON(t, "POST", "/workshop/shared/"+bobs.ID+"/comments", map[string]any{"text": "Second cut", "at_ms": 0}, nil)
+	p.WaitText("1 comment · Workflow included")
+	wait(p, "#mine .share")
+
 	p.ClickOn("#shares .share", 1)
 	p.WaitText("Open a copy of the workflow")
 	check("player")

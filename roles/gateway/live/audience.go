@@ -1,6 +1,7 @@
 package live
 
 import (
+	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -21,6 +22,8 @@ type audience struct {
 	held   map[string]*heldJob // by prompt id
 
 	replies map[submission]chan struct{} // see HoldUntilReply
+
+	sendingClass sync.Mutex // keeps an older class state from following a newer one; acquired before the hub's lock
 }
 
 // standing is what a page's queue shows of a job.

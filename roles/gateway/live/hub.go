@@ -50,6 +50,11 @@ type Config struct {
 	Catalogue func()                    // is called when workers have described themselves anew
 	Logger    *slog.Logger
 	Now       func() time.Time
+
+	// BriefClass is Class without the version of other people's shares, for pages that ask for that. Nil: Class.
+	BriefClass func(cluster.User) []byte
+	// SharesVersion returns the version of all the shares that a user may see. Nil: it is not sent.
+	SharesVersion func(cluster.User) string
 }
 
 // Hub knows every open socket and what each running job last said, so that a
@@ -112,8 +117,8 @@ func (h *Hub) Run(ctx context.Context) error {
 		if all || ch.Tables["state"] > 0 {
 			h.retell()
 		}
-		if class := all || ch.Tables["state"]+ch.Tables["sharing"]+ch.Tables["classroom"] > 0; class || len(ch.Users) > 0 {
-			h.reteach(class, ch.Users)
+		if class := all || ch.Tables["state"]+ch.Tables["sharing"]+ch.Tables["classroom"] > 0; class || len(ch.Users) > 0 || ch.Tables["people"] > 0 {
+			h.broadcastClass(class, ch.Users)
 		}
 		moved := ch.Jobs
 		if all {

@@ -80,11 +80,13 @@ type sock struct {
 	metadata bool   // wants previews that name their node
 	upTo     int64  // it follows jobs of other pages up to this number,
 	came     int64  // and those made before this, in Unix ms: this gateway may hear of them later
-	attends  bool   // it understands what the instructor says,
-	taught   []byte // and has heard this
+	attends  bool   // it understands what the instructor says
+	shares   string // see subscription
 	all      bool   // it follows every job of the user
 
 	started map[string]bool // running jobs whose execution_start it was sent, by prompt ID; under the hub's lock
+
+	sentClass, sentShares []byte // the last message of each kind; under audience.sendingClass
 
 	wake chan struct{} // one token when there is something to write, or nothing ever again
 
@@ -189,10 +191,11 @@ func (s *sock) read() {
 func (s *sock) said(raw []byte, first bool) {
 	m, err := events.ParseMessage(raw)
 	if err == nil && m.Type == events.TypeWorkshop {
-		var wants struct {
-			All bool `json:"all"`
+		var wants subscription
+		if json.Unmarshal(m.Data, &wants) != nil {
+			wants = subscription{}
 		}
-		s.h.attend(s, json.Unmarshal(m.Data, &wants) == nil && wants.All)
+		s.h.attend(s, wants)
 	}
 	if err != nil || m.Type != events.TypeFeatureFlags || !first {
 		return

@@ -1,9 +1,6 @@
 package live
 
 import (
-	"bytes"
-
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/fasthttp/websocket"
@@ -104,56 +101,3 @@ func (a *audience) show(n note, only *sock) {
 
 // maxNodes bounds the nodes that say so.
 const maxNodes = 8
-
-// attend takes a page's word that it understands what the instructor says: the stock
-// frontend puts a message of a type that nobody listens to into its console as an error. A
-// page that wants all hears of every job, whoever queued it.
-func (h *Hub) attend(s *sock, all bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if all && !s.all {
-		s.all = true
-		for _, l := range h.running(h.audience(s.user), s.user) {
-			h.recount(s, l)
-		}
-	}
-	if !s.attends {
-		s.attends = true
-		h.teach(s.user, s)
-	}
-}
-
-// Refresh sends a user's pages the result of Config.Class, after a change that is not in the tables.
-func (h *Hub) Refresh(u cluster.User) { h.reteach(false, map[cluster.User]bool{u: true}) }
-
-// reteach tells pages what the class is to their users now; all of them, or those named.
-func (h *Hub) reteach(all bool, named map[cluster.User]bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for u, a := range h.users {
-		if !all && !named[u] {
-			continue
-		}
-		var attending []*sock
-		for s := range a.socks {
-			if s.attends {
-				attending = append(attending, s)
-			}
-		}
-		h.teach(u, attending...)
-	}
-}
-
-// teach tells those of a user's pages that have not heard it.
-func (h *Hub) teach(u cluster.User, socks ...*sock) {
-	if len(socks) == 0 || h.cfg.Class == nil {
-		return
-	}
-	now := h.cfg.Class(u)
-	for _, s := range socks {
-		if !bytes.Equal(s.taught, now) {
-			s.taught = now
-			s.send(events.Message{Type: events.TypeWorkshop, Data: now})
-		}
-	}
-}

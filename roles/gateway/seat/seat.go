@@ -29,6 +29,8 @@ type Config struct {
 	Course    func() course.Table       // nil: untitled and running
 	Now       func() time.Time
 
+	// OwnShares returns a version that changes only with the user's own shares and their comments. It may be nil.
+	OwnShares func(cluster.User) string
 	// MissingRoutes returns the notices about node packs' refused requests, or nil. It may be nil.
 	MissingRoutes func(cluster.User) any
 	// Repeats returns the notices about jobs that only repeat a take, or nil. It may be nil.
@@ -90,6 +92,7 @@ type now struct {
 	Read     []int64      `json:"read"`     // times of what they have read
 	Handouts []handout    `json:"handouts"` // the newest first
 	Shares   string       `json:"shares_version,omitempty"`
+	MyShares string       `json:"my_shares_version"`
 	Look     look         `json:"look"`
 	TimeZone string       `json:"time_zone,omitempty"` // IANA name, "" = not set
 	Course   courseState  `json:"course,omitzero"`
@@ -136,13 +139,13 @@ const (
 // browsers and gateways.
 const readKey = "Workshop.Read"
 
-// of is what concerns a user now.
+// of returns what concerns a user now, except for the version of all shares.
 func (s *Seats) of(u cluster.User) now {
 	q := s.cfg.Queue(u)
 	n := now{User: u, Name: s.cfg.Name(u), Paused: q.Paused, Class: q.Class, Since: q.Since, Said: []said{}, Handouts: []handout{}, Read: s.read(u)}
 	n.TimeZone = s.cfg.TimeZone().Name()
-	if s.cfg.Shares != nil {
-		n.Shares = s.cfg.Shares(u)
+	if s.cfg.OwnShares != nil {
+		n.MyShares = s.cfg.OwnShares(u)
 	}
 	if s.cfg.MissingRoutes != nil {
 		n.MissingRoutes = s.cfg.MissingRoutes(u)
@@ -189,7 +192,18 @@ func (s *Seats) read(u cluster.User) []int64 {
 
 // Message is what open pages of a user hear: the same as GET /workshop/class.
 func (s *Seats) Message(u cluster.User) []byte {
-	raw, err := json.Marshal(s.of(u))
+	n := s.of(u)
+	if s.cfg.Shares != nil {
+		n.Shares = s.cfg.Shares(u)
+	}
+	return n.encode()
+}
+
+// BriefMessage returns Message without shares_version, so other people's shares and comments don't change it.
+func (s *Seats) BriefMessage(u cluster.User) []byte { return s.of(u).encode() }
+
+func (n now) encode() []byte {
+	raw, err := json.Marshal(n)
 	if err != nil {
 		return nil // of strings and numbers: it cannot fail
 	}

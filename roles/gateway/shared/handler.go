@@ -3,9 +3,7 @@ package shared
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -40,18 +38,14 @@ type Handler struct {
 	Quotas     *quota.Book
 }
 
-// roles returns the people that a user counts as.
-func (h *Handler) roles(u cluster.User) []sharing.Person {
-	if u == h.Instructor {
-		return []sharing.Person{sharing.Participant(u), sharing.Staff(string(u))}
-	}
-	return []sharing.Person{sharing.Participant(u)}
+func (h *Handler) viewer(u cluster.User) viewer {
+	return viewer{person: sharing.Participant(u), alsoStaff: u == h.Instructor}
 }
 
 // find returns the share that the route names, or answers 404. Viewing someone's workspace does not
 // extend to shares and comments, which belong to other people too.
 func (h *Handler) find(c *web.Call) (found entry, ok bool) {
-	for _, viewer := range h.roles(c.User) {
+	for _, viewer := range h.viewer(c.User).roles() {
 		if e, err := h.Store.find(viewer, ParseID(c.Params["share"])); err == nil && !found.OwnedBy(sharing.Participant(c.User)) {
 			found, ok = e, true
 		}
@@ -61,19 +55,6 @@ func (h *Handler) find(c *web.Call) (found entry, ok bool) {
 		return entry{}, false
 	}
 	return found, true
-}
-
-func (h *Handler) views(u cluster.User) (out []View) {
-	seen := map[string]bool{}
-	for _, viewer := range h.roles(u) {
-		for _, v := range h.Store.Views(viewer) {
-			if !seen[v.ID] {
-				seen[v.ID], out = true, append(out, withRoute(v))
-			}
-		}
-	}
-	slices.SortStableFunc(out, func(a, b View) int { return cmp.Compare(b.At, a.At) })
-	return out
 }
 
 func withRoute(v View) View {
@@ -92,12 +73,16 @@ func (h *Handler) mayLog(c *web.Call) bool {
 }
 
 func answer(c *web.Call, v any, err error) {
+	var body []byte
+	if err == nil {
+		body, err = json.Marshal(v)
+	}
 	if err != nil {
 		c.Fail(err)
 		return
 	}
 	c.Response.Header.Set("Cache-Control", "no-store")
-	c.Answer(v)
+	c.Compressed(body)
 }
 
 type classmate struct {
@@ -105,50 +90,58 @@ type classmate struct {
 	Name string       `json:"name"`
 }
 
-// List is GET /workshop/shared.
+// List is GET /workshop/shared. With mine=1 it lists only the user's own shares, and with since=VERSION only
+// what changed. A partial list includes the people only if one of the user's own shares changed.
 func (h *Handler) List(c *web.Call) {
-	out := struct {
-		Shares []View      `json:"shares"`
+	var out struct {
+		Listing
 		Mine   []View      `json:"mine"`
-		People []classmate `json:"people"`
-	}{[]View{}, []View{}, []classmate{}}
-	for _, v := range h.views(c.User) {
-		switch {
-		case c.ID.LooksAt() != "": // see find
-		case v.Mine:
-			out.Mine = append(out.Mine, v)
-		default:
-			out.Shares = append(out.Shares, v)
+		People []classmate `json:"people,omitzero"`
+	}
+	switch {
+	case c.ID.LooksAt() != "": // see find
+	case c.QueryArgs().Has("mine"):
+		out.Shares = h.Store.ownViews(c.User)
+	default:
+		out.Listing = h.Store.list(h.viewer(c.User), string(c.QueryArgs().Peek("since")))
+	}
+	listed := out.Shares
+	out.Shares, out.Mine = make([]View, 0, len(listed)), []View{}
+	for _, v := range listed {
+		if v.Mine {
+			out.Mine = append(out.Mine, withRoute(v))
+		} else {
+			out.Shares = append(out.Shares, withRoute(v))
 		}
 	}
-	h.Store.tables.People(func(t *people.Table) {
-		for _, p := range t.People() {
-			if p.Name != c.User && p.Name != h.Instructor && !p.Disabled {
-				out.People = append(out.People, classmate{p.Name, p.Called()})
-			}
-		}
-	})
-	slices.SortStableFunc(out.People, func(a, b classmate) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	if !out.Partial || len(out.Mine) > 0 {
+		out.People = h.classmates(c.User)
+	}
 	answer(c, out, nil)
 }
 
-// Version changes when a user's list of shares does, so that their open pages fetch it again. It is ""
-// while the list is empty.
-func (h *Handler) Version(u cluster.User) string {
-	var state []byte
-	for _, viewer := range h.roles(u) {
-		for _, e := range h.Store.entries(viewer) {
-			state = fmt.Appendln(state, e.ID, e.Title, e.Workflow, e.To.Class, e.To.Instructor, e.file.Proxies, len(e.Comments), h.Store.name(sharing.Participant(e.Owner)))
-			if e.OwnedBy(viewer) {
-				state = fmt.Appendln(state, e.To.People, len(e.Unread()))
+func (h *Handler) classmates(u cluster.User) []classmate {
+	out := []classmate{}
+	h.Store.tables.People(func(t *people.Table) {
+		for _, p := range t.People() {
+			if p.Name != u && p.Name != h.Instructor && !p.Disabled {
+				out = append(out, classmate{p.Name, p.Called()})
 			}
 		}
-	}
-	if state == nil {
-		return ""
-	}
-	sum := sha256.Sum256(state)
-	return hex.EncodeToString(sum[:6])
+	})
+	slices.SortStableFunc(out, func(a, b classmate) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	return out
+}
+
+// Version changes when a user's list of shares does, so that their open pages fetch the changes. It is ""
+// while the list is empty.
+func (h *Handler) Version(u cluster.User) string {
+	return formatVersion(h.Store.versions(h.viewer(u)).all)
+}
+
+// OwnVersion is like Version, but covers only the user's own shares.
+func (h *Handler) OwnVersion(u cluster.User) string {
+	return formatVersion(h.Store.versions(h.viewer(u)).own)
 }
 
 // Get is GET /workshop/shared/{share}.

@@ -5,13 +5,12 @@
 //	store.go     shares as JSON                media.go    their files, without metadata
 //	comments.go  reading and writing comments  markers.go  comments as EDL markers and CSV
 //	handler.go   a participant's routes        share.go    sharing a take
-//	copy.go      copying a shared workflow     secrets.go  removing API keys from it
+//	copy.go      copying a shared workflow     index.go    lists, their versions and changes
 package shared
 
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"unicode"
 	"unicode/utf8"
@@ -46,6 +45,7 @@ type Store struct {
 
 	plans *cache.Cache[cluster.Ref, *scrub.Plan] // nil for a file that cannot be cleaned
 	clips *clipinfo.Cache
+	index index
 }
 
 // maxCacheBytes bounds the plans of a Store.
@@ -58,6 +58,7 @@ func NewStore(tables Tables, blobs Blobs, staffName func(actor string) string) *
 	}
 	s := &Store{tables: tables, blobs: blobs, staffName: staffName, plans: cache.New[cluster.Ref, *scrub.Plan](maxCacheBytes)}
 	s.clips = clipinfo.New(s.open)
+	s.index.versions = map[viewer]versions{}
 	return s
 }
 
@@ -150,15 +151,7 @@ func (s *Store) entries(viewer sharing.Person) (out []entry) {
 }
 
 // Views returns the shares that viewer may see, newest first.
-func (s *Store) Views(viewer sharing.Person) []View {
-	out := []View{}
-	for _, e := range s.entries(viewer) {
-		out = append(out, s.view(&e))
-	}
-	slices.Reverse(out)
-	slices.SortStableFunc(out, func(a, b View) int { return cmp.Compare(b.At, a.At) })
-	return out
-}
+func (s *Store) Views(viewer sharing.Person) []View { return s.List(viewer, "").Shares }
 
 // Playlist returns the shares to screen, in order, as staff see them.
 func (s *Store) Playlist() []View {

@@ -83,5 +83,5 @@ api.addEventListener("status", () => {
   const socket = api.socket;
   if (!socket || socket === told || socket.readyState !== WebSocket.OPEN) return;
   told = socket;
-  socket.send(JSON.stringify({ type: "workshop" }));
+  socket.send(JSON.stringify({ type: "workshop", data: { shares: "mine" } }));
 });

@@ -25,6 +25,7 @@ let takes = new Map();
 let playlist = [];
 /** @type {Ticket | null} */
 let ticket = null;
+let version = ""; // of takes
 let problem = "", loaded = false, timer = 0, player = null;
 /** The desk's functions, imported when the page is first shown. */
 let play, still;
@@ -65,6 +66,7 @@ async function poll() {
     ticket?.revoke();
     ticket = null;
     takes = new Map();
+    version = "";
     loaded = false;
     return;
   }
@@ -75,16 +77,21 @@ async function poll() {
 
 /** @returns {Promise<void>} */
 async function load() {
-  const access = ticket ??= new Ticket({ shared: true }), before = unsaved ? -1 : edits;
+  const access = ticket ??= new Ticket({ shared: true }), before = unsaved ? -1 : edits, known = takes;
   const [[listError, answer], ticketError, importError] = await Promise.all([
-    get("api/shares"), access.value ? "" : access.renew(), importDesk().catch(() => "Couldn't load the player. Reload the page."),
+    get(version ? `api/shares?since=${version}` : "api/shares"), access.value ? "" : access.renew(), importDesk().catch(() => "Couldn't load the player. Reload the page."),
   ]);
   if (access !== ticket) return;
+  if (known !== takes) return load(); // another load finished first, so these changes don't apply
   problem = listError || ticketError || importError || "";
   if (!problem) {
-    takes = new Map(answer.shares.map((share) => [share.id, Object.assign(takes.get(share.id) ?? {}, share, {
+    const next = new Map(answer.partial ? known : []);
+    for (const id of answer.removed ?? []) next.delete(id);
+    for (const share of answer.shares) next.set(share.id, share);
+    takes = new Map([...next.values()].sort((a, b) => b.at - a.at || b.id - a.id).map((share) => [share.id, Object.assign(takes.get(share.id) ?? {}, share, {
       route: at("playback").href, file: { filename: share.file.filename, ticket: access.value, share: share.id },
     })]));
+    version = answer.version ?? "";
     if (before === edits) playlist = answer.playlist;
     loaded = true;
     if ([player?.a, player?.b].some((take) => take && !takes.has(take.id))) {

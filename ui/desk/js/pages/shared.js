@@ -1,7 +1,7 @@
 // Shared: the takes that others have shared with this participant, and their own.
 import { $, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { get, listen, post } from "../parts/gate.js";
+import { followAllShares, get, listen, post } from "../parts/gate.js";
 import { play } from "../parts/player.js";
 import { commentsOf, shareButton, shareDialog, sharedWith, whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
@@ -11,7 +11,10 @@ import { clock, count, day } from "../parts/words.js";
 
 /** @type {{shares: Share[], mine: Share[], people: import("../parts/sharing.js").Classmate[]}} */
 let listed = { shares: [], mine: [], people: [] };
-let player = null, version = null, requests = 0;
+let player = null, requests = 0, retry = 0, catchingUp = false;
+/** @type {string | null} The version of the lists on this page, and the one that the gateway last announced. */
+let version = null, announced = null;
+const retryAfter = 5000; // milliseconds
 
 const everything = () => [...listed.shares, ...listed.mine];
 
@@ -37,7 +40,10 @@ async function copyWorkflow(share) {
 function actions(share) {
   const sequence = share.frames > 1 && el("p.quiet.small", `This is the first of ${count(share.frames, "frame")} in an image sequence.`);
   if (share.mine) {
-    const edit = () => shareDialog({ take: share.take, title: share.title, frames: share.frames, share, people: listed.people, changed: read });
+    const edit = async () => {
+      listed.people = await get("shared?mine=1").then((said) => said.people, () => listed.people); // someone may have joined
+      shareDialog({ take: share.take, title: share.title, frames: share.frames, share, people: listed.people, changed: read });
+    };
     return [shareButton(share, edit), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
   }
   return [share.workflow
@@ -75,12 +81,18 @@ function card(share) {
     el("span.small.quiet", about.filter(Boolean).join(" · ")));
 }
 
-/** Reloads the lists. A share that stays is the same object, because the player may be showing it. */
+/** Loads what changed in the lists. A share that stays is the same object, because the player may be showing it. */
 async function read() {
-  const request = ++requests, said = await get("shared"), old = new Map(everything().map((share) => [share.id, share]));
+  const request = ++requests, expected = announced, said = await get(version ? `shared?since=${version}` : "shared");
   if (request !== requests) return;
-  const merge = (list) => list.map((share) => Object.assign(old.get(share.id) ?? {}, { unread: 0, latest: null }, share));
-  listed = { shares: merge(said.shares), mine: merge(said.mine), people: said.people };
+  const old = new Map(everything().map((share) => [share.id, share])), next = new Map(said.partial ? old : []);
+  for (const id of said.removed ?? []) next.delete(id);
+  for (const share of [...said.shares, ...said.mine]) {
+    next.set(share.id, Object.assign(old.get(share.id) ?? {}, { unread: 0, latest: null, allow_uncleaned: false }, share));
+  }
+  const all = [...next.values()].sort((a, b) => b.at - a.at || b.id - a.id);
+  listed = { shares: all.filter((share) => !share.mine), mine: all.filter((share) => share.mine), people: said.people ?? listed.people };
+  version = said.version ?? expected; // an older gateway's list has no version
   for (const name of ["shares", "mine"]) {
     keep($(`#${name} .shares`), listed[name], "id", card);
     $(`#${name} .empty`).hidden = listed[name].length > 0;
@@ -93,6 +105,18 @@ async function read() {
     player?.refresh();
     player?.update();
   }
+}
+
+/** Reads until the page has the announced version. A request can fail, or reach a gateway that is behind. */
+async function catchUp() {
+  clearTimeout(retry);
+  if (catchingUp || version === announced) return;
+  const wanted = announced;
+  catchingUp = true;
+  await read().catch(() => {});
+  catchingUp = false;
+  if (announced === wanted) retry = setTimeout(catchUp, retryAfter);
+  else catchUp();
 }
 
 /** @type {(id: string, heading: string, ...empty: (string | HTMLElement)[]) => HTMLElement} */
@@ -124,7 +148,9 @@ try {
   $("#status").textContent = error.message;
 }
 listen((type, data) => {
-  if (type !== "workshop" || data.shares_version === version) return;
-  version = data.shares_version;
-  read().catch(() => (version = null));
+  if (type === "workshop_shares") announced = data.version;
+  else if (type === "workshop" && data.my_shares_version === undefined) announced = data.shares_version ?? ""; // an older gateway
+  else return;
+  catchUp();
 }, undefined, false);
+followAllShares();

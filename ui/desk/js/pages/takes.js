@@ -29,7 +29,7 @@ const orders = { shot: "By shot", day: "By day", none: "Newest first", size: "La
 const view = { kind: "all", shot: null, find: "", order: store.get("takes.order", "shot"), wide: store.get("takes.wide", 250) };
 const picked = new Set(), gone = new Set(); // by id: what is selected, and what was removed a moment ago
 const lengths = new Map(); // seconds of films, as far as they were looked at
-let sharing = { mine: [], people: [] }, sharesVersion; // see GET shared
+let sharing = { mine: [], people: [] }, sharesVersion = ""; // see GET shared
 let takes = [], space = {}, last = null, player = null;
 
 // What is shown.
@@ -283,7 +283,7 @@ function shareOf(t) {
 
 /** Reloads which takes are shared, and redraws those that changed. */
 async function readShares() {
-  const said = await get("shared"), active = () => takes.filter((t) => isActive(shareOf(t))), before = active();
+  const said = await get("shared?mine=1"), active = () => takes.filter((t) => isActive(shareOf(t))), before = active();
   sharing = said;
   for (const t of new Set([...before, ...active()])) grid.redo(t);
   player?.update();
@@ -474,8 +474,9 @@ async function start() {
 await start();
 let soon = 0;
 listen((type, data) => {
-  if (type === "workshop" && data.shares_version !== sharesVersion) {
-    sharesVersion = data.shares_version;
+  const version = type === "workshop" ? data.my_shares_version ?? data.shares_version ?? "" : sharesVersion;
+  if (version !== sharesVersion) {
+    sharesVersion = version;
     readShares().catch(() => (sharesVersion = null));
   }
   if (type === "status" && takes[0]?.batch && !$("#batch").firstChild) offerBatch();

@@ -24,7 +24,7 @@ export async function ask(path, options) {
 const first = 1000, longest = 15_000; // milliseconds until the next try, when the line is cut
 
 const listeners = [];
-let socket = null, wait = first, latestClass = null;
+let socket = null, wait = first, latestClass = null, shares = "mine";
 
 /**
  * listen has the gateway tell what ComfyUI's page hears too: heard is called with the type and the data of each
@@ -41,8 +41,14 @@ export function listen(heard, line = () => {}, jobs = true) {
   if (latestClass) heard("workshop", latestClass);
 }
 
+/** Asks for a "workshop_shares" message whenever any visible share changes. Call it after listen. */
+export function followAllShares() {
+  shares = "all";
+  if (socket.readyState === WebSocket.OPEN) subscribe();
+}
+
 const say = (type, data) => socket.send(JSON.stringify({ type, data }));
-const subscribe = () => say("workshop", { all: listeners.some((l) => l.jobs) });
+const subscribe = () => say("workshop", { all: listeners.some((l) => l.jobs), shares });
 const tellLine = (open) => pointerReleased().then(() => listeners.forEach((l) => l.line(open)));
 
 async function deliver(type, data) {

@@ -16,7 +16,8 @@
  * @property {Handout[]} handouts
  * @property {{asked_by: string, asked?: number, until: number, told: number, last: {at: number, actor: string, results?: boolean}[]}} look
  * @property {number[]} read The times of the items that the participant has read, on any device.
- * @property {string} [shares_version]
+ * @property {string} [my_shares_version] Empty while the participant has no shares.
+ * @property {string} [shares_version] Only used with an older gateway, which lacks my_shares_version.
  * @property {{read_only?: boolean}} [course]
  */
 
@@ -31,7 +32,7 @@
  * @property {(page: string) => Omit<Action, "words">} openPage
  */
 
-const maxRead = 100, hour = 3600_000;
+const maxRead = 100, hour = 3600_000, retryAfter = 15_000;
 const accessScope = "They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything. "
   + "Recognised API keys are hidden, except inside your files.";
 
@@ -43,8 +44,9 @@ export class ClassMessages {
   #state = null;
   /** @type {CommentedShare[]} */
   #commented = [];
-  /** @type {string | null | undefined} The shares_version that #commented belongs to. */
+  /** @type {string | null | undefined} The version of the shares that #commented belongs to. */
   #version;
+  #retry = 0;
   /** @type {Set<number>} Read on this page, which the gateway may not have confirmed yet. */
   #read = new Set();
   /** @type {Promise<unknown> | null} */
@@ -59,7 +61,8 @@ export class ClassMessages {
   /** @param {ClassState} state */
   update(state) {
     this.#state = state;
-    if (state.shares_version !== this.#version) this.#loadComments(state.shares_version);
+    const version = state.my_shares_version ?? state.shares_version;
+    if (version !== this.#version) this.#loadComments(version);
   }
 
   /** @returns {Item[]} */
@@ -101,16 +104,18 @@ export class ClassMessages {
     }
   }
 
-  /** @param {string | undefined} version Undefined while the participant has no shares. */
+  /** @param {string | undefined} version Empty while the participant has no shares. */
   async #loadComments(version) {
+    clearTimeout(this.#retry);
     this.#version = version;
     try {
-      const mine = version ? (await this.#host.request("/workshop/shared")).mine : [];
+      const mine = version ? (await this.#host.request("/workshop/shared?mine=1")).mine : [];
       if (version !== this.#version) return;
       this.#commented = mine.filter((/** @type {CommentedShare} */ share) => share.unread);
       this.#host.changed();
     } catch {
-      this.#version = null; // the next update tries again
+      this.#version = null;
+      this.#retry = setTimeout(() => this.update(this.#state), retryAfter);
     }
   }
 

@@ -62,8 +62,9 @@ export function commentsOf(share) {
   const at = `shared/${share.id}`;
   const shown = ({ comments }) => {
     if (share.unread && comments.length) {
+      const { unread } = share;
       share.unread = 0;
-      post(`${at}/read`, { comment: String(Math.max(...comments.map((c) => Number(c.id)))) }).catch(() => {}); // they stay unread
+      post(`${at}/read`, { comment: String(Math.max(...comments.map((c) => Number(c.id)))) }).catch(() => (share.unread ||= unread));
     }
     return comments;
   };
@@ -143,7 +144,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
   const save = async () => {
     let settings = shown();
     if (isActive(share)) {
-      const current = (await get("shared")).mine.find((one) => one.id === share.id);
+      const current = (await get("shared?mine=1")).mine.find((one) => one.id === share.id);
       if (!isActive(current)) {
         box.close();
         await changed().catch(() => {});
