@@ -88,7 +88,7 @@ async function load() {
     const next = new Map(answer.partial ? known : []);
     for (const id of answer.removed ?? []) next.delete(id);
     for (const share of answer.shares) next.set(share.id, share);
-    takes = new Map([...next.values()].sort((a, b) => b.at - a.at || b.id - a.id).map((share) => [share.id, Object.assign(takes.get(share.id) ?? {}, share, {
+    takes = new Map([...next.values()].sort((a, b) => b.at - a.at || Number(b.id) - Number(a.id)).map((share) => [share.id, Object.assign(takes.get(share.id) ?? {}, share, {
       route: at("playback").href, file: { filename: share.file.filename, ticket: access.value, share: share.id },
     })]));
     version = answer.version ?? "";

@@ -90,7 +90,7 @@ async function read() {
   for (const share of [...said.shares, ...said.mine]) {
     next.set(share.id, Object.assign(old.get(share.id) ?? {}, { unread: 0, latest: null, allow_uncleaned: false }, share));
   }
-  const all = [...next.values()].sort((a, b) => b.at - a.at || b.id - a.id);
+  const all = [...next.values()].sort((a, b) => b.at - a.at || Number(b.id) - Number(a.id));
   listed = { shares: all.filter((share) => !share.mine), mine: all.filter((share) => share.mine), people: said.people ?? listed.people };
   version = said.version ?? expected; // an older gateway's list has no version
   for (const name of ["shares", "mine"]) {
