@@ -70,6 +70,7 @@ type attempt struct {
 	bar bar    // its progress
 
 	tracker *progress.Tracker // of the whole job; set by prepare
+	timer   progress.Timer
 
 	resultFrames bool // it has sent frames other than previews and progress text
 

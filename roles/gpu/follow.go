@@ -190,6 +190,7 @@ func (v *vigil) answered(ctx, aside context.Context, err error) error {
 // reconnect is for a lost socket: ComfyUI may have died, or only the
 // connection.
 func (v *vigil) reconnect(ctx context.Context) error {
+	v.timer.Discard()
 	v.w.log.Warn("lost the connection to ComfyUI during a job", "user", v.Row.ID.User, "job", v.Row.ID.Prompt)
 	v.note(func(s *Status) { s.Connected, s.Problem = false, "Lost the connection to ComfyUI. Reconnecting…" })
 	limit, cancel := context.WithTimeout(ctx, v.w.cfg.Patience.Lost)

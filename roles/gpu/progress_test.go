@@ -13,7 +13,9 @@ func TestEventsCarryTheWholeJobsProgress(t *testing.T) {
  "2":{"class_type":"SketchSlow","inputs":{"image":["1",0],"seconds":0,"steps":4}},
  "3":{"class_type":"SketchSlow","inputs":{"image":["2",0],"seconds":0,"steps":4}},
  "4":{"class_type":"SaveImage","inputs":{"images":["3",0],"filename_prefix":"twice"}}}`, nil)
-		b.ends(id)
+		if row := b.ends(id); row.Phases.IsZero() {
+			t.Error("the job's time was not measured")
+		}
 		started := b.queue.told(id, "executing")
 		if len(started) != 4 {
 			t.Fatalf("%d nodes started, want 4", len(started))

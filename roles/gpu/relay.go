@@ -30,6 +30,7 @@ func (a *attempt) event(ctx context.Context, e client.Event) error {
 	switch {
 	case named && id == a.ID:
 		a.hear()
+		a.timer.Observe(a.tracker, *e.Message, e.Received)
 		return a.message(ctx, *e.Message)
 	case !named && a.Begun && e.Message.Type == events.TypeExecuting:
 		return a.greeted(ctx, *e.Message)

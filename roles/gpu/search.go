@@ -233,6 +233,7 @@ func (a *attempt) greeted(ctx context.Context, m events.Message) error {
 	if m.Decode(&e) != nil || e.Node == nil || *e.Node == a.at {
 		return nil
 	}
+	a.timer.Discard()
 	a.w.miss("node " + *e.Node + " started")
 	return a.message(ctx, events.Executing(*e.Node, *e.Node, a.ID))
 }

@@ -143,6 +143,10 @@ func report(w io.Writer, r status.Rehearsal) {
 			took, memory = span(l.Millis), humanize.Bytes(uint64(l.VRAM))
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", l.Template, l.Worker, cmp.Or(l.Result, "pending"), took, memory, l.Words)
+		if p := l.Phases; !p.IsZero() {
+			fmt.Fprintf(w, "\t\t\t\t\tloading %s, text encoding %s, sampling %s, decoding %s, saving %s, other %s\n",
+				span(p.Loading), span(p.TextEncoding), span(p.Sampling), span(p.Decoding), span(p.Saving), span(p.Other))
+		}
 		if l.Cure != "" {
 			fmt.Fprintf(w, "\t\t\t\t\t-> %s\n", l.Cure)
 		}

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/gputime"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -121,6 +123,12 @@ func (s *Service) addWorkshop(ctx context.Context, f *File, heard map[string][]E
 	}
 	for _, o := range core.Machine.Operations().Renting.Check.Finished {
 		f.RentalCheck = append(f.RentalCheck, Step{Step: string(o.Step), Result: string(o.Result), Ended: stampMillis(o.Ended), Detail: o.Detail, Warning: o.Warning})
+	}
+	f.GPUTime = gputime.Summarize(core.Machine, core.Machine.Operations(), core.Machine.TimeZone(), time.Now())
+	for _, run := range core.Machine.Operations().Rehearsal.Runs {
+		if phases := gputime.OfRun(core.Machine, run); !phases.IsZero() {
+			f.RehearsalTimes = append(f.RehearsalTimes, RehearsalTime{Template: run.Template, Device: run.Device, Phases: phases})
+		}
 	}
 	failed, checks := recentJobs(core.Machine)
 	history := jobview.NewReader(core.Mirror)

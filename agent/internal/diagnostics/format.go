@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // The format's name and version. Adding a field does not change the version.
@@ -21,7 +23,7 @@ const (
 // What people are told about the file, wherever it is offered.
 const (
 	Includes = "versions, machine names and addresses, check results, recent errors and logs, node definitions, " +
-		"the workshop's own test jobs, and Verda's recent replies, including prices and your balance"
+		"the workshop's own test jobs, GPU time totals, and Verda's recent replies, including prices and your balance"
 	Excludes = "passwords, keys, setup scripts, prompts, participants' names, the names or contents of their files, " +
 		"or ComfyUI's output during their jobs"
 )
@@ -54,6 +56,16 @@ type File struct {
 	CheckJobs   []Job         `json:"check_jobs,omitempty"`
 	Verda       []Reply       `json:"verda,omitempty"`
 	Definitions []Definitions `json:"node_definitions,omitempty"`
+
+	GPUTime        status.GPUTime  `json:"gpu_time,omitzero"`
+	RehearsalTimes []RehearsalTime `json:"rehearsal_times,omitempty"`
+}
+
+// RehearsalTime shows where one template's time went in the latest rehearsal.
+type RehearsalTime struct {
+	Template string      `json:"template"`
+	Device   string      `json:"device,omitempty"`
+	Phases   jobs.Phases `json:"phases"`
 }
 
 // Check is one of doctor's findings.

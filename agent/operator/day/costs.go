@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/gputime"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -35,7 +36,7 @@ func (l lines) sorted() []status.CostLine {
 	return out
 }
 
-// Show adds the costs, by calendar day.
+// Show adds the costs, by calendar day, and where GPU time went.
 func (d *Money) Show(p *status.Plan, o status.Order) {
 	t, b, now := d.Operations(), d.bills(), world.Now()
 	for _, m := range b.machines { // up to now, in this copy
@@ -80,7 +81,7 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	})
 	c.Machines, c.Days, c.People = machines.sorted(), days.sorted(), users.sorted()
 	forecast(&c, t, d.outlook(c.Hour, t, b))
-	p.Costs = c
+	p.Costs, p.GPUTime = c, gputime.Summarize(d.Machine, t, zone, time.UnixMilli(now))
 }
 
 // outlook adds everything that is billed now to hourly, and works out which of it will stay.

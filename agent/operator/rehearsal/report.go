@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/gputime"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -72,6 +73,7 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 	r := d.Operations().Rehearsal
 	p.Rehearsal = Report(r)
 	for i, run := range r.Runs {
+		p.Rehearsal.Lines[i].Phases = gputime.OfRun(d.Machine, run)
 		if run.Result == "" {
 			p.Rehearsal.Lines[i].Words = d.progress(run)
 		}

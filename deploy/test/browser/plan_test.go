@@ -96,6 +96,10 @@ func TestTheEveningBefore(t *testing.T) {
 	board.WaitText("Budget of €200.00")
 	press("Rehearse")
 	board.WaitText("Based on a simulation of the 20 jobs")
+	board.WaitText("Idle on paid machines")
+	press("Whole course")
+	wait(board, `.periods > :last-child[aria-pressed="true"]`)
+	wait(board, `.list .split-figures`) // of a rehearsal run
 	board.Text(`String(document.querySelectorAll("details").forEach((d) => (d.open = true)))`)
 	board.Screen(1440, 2400, false)
 	look(t, board, "plan")

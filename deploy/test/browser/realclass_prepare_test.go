@@ -11,6 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
@@ -80,16 +81,30 @@ func (c *realClass) rehearse(t *testing.T) {
 	var plan struct {
 		Rehearsal struct {
 			Ended int64
-			Runs  []struct{ Template, Result, Words string }
+			Runs  []struct {
+				Template, Result, Words string
+				Millis                  int64
+				Phases                  jobs.Phases
+			}
 		}
 	}
 	e2e.Until(t, classTimeout, "the rehearsal has ended", func() bool {
 		c.admin(t, "/api/plan", &plan)
 		return plan.Rehearsal.Ended > 0
 	})
-	verdicts := map[string]string{}
+	verdicts, everyPhase := map[string]string{}, false
 	for _, run := range plan.Rehearsal.Runs {
 		verdicts[run.Template] = run.Result + " " + run.Words
+		p := run.Phases
+		t.Logf("%s took %d ms: %+v", run.Template, run.Millis, p)
+		if run.Result == "passed" && p.Total() != run.Millis {
+			t.Errorf("the phases of %s add up to %d ms, want %d", run.Template, p.Total(), run.Millis)
+		}
+		// A later run may find its loaders and prompts in ComfyUI's cache.
+		everyPhase = everyPhase || strings.Contains(run.Template, "ltx2") && min(p.Loading, p.TextEncoding, p.Sampling, p.Decoding, p.Saving) > 0
+	}
+	if !everyPhase {
+		t.Error("no LTX-2 run has time in loading, text encoding, sampling, decoding and saving")
 	}
 	for _, template := range c.list {
 		if !strings.HasPrefix(verdicts[template.name], "passed") {
@@ -99,6 +114,10 @@ func (c *realClass) rehearse(t *testing.T) {
 	board.WaitText("Finished on")
 	waitFor(t, board, "the check is repeated", `/Ready for class/.test(document.body.innerText) && !/No rehearsal has been run yet/.test(document.body.innerText)`)
 	c.screenshot(board, "rehearsal")
+	wait(board, `.gpu-time .split-figures [data-phase="sampling"]`)
+	board.Screen(1440, 2000, false)
+	c.screenshot(board, "gpu-time")
+	board.Screen(1440, 900, false)
 
 	showPage(board, "templates")
 	waitFor(t, board, "every template has a thumbnail", fmt.Sprintf(

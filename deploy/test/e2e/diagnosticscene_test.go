@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/deploy/test/diagnosticfile"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
@@ -229,6 +230,7 @@ type diagnosticFile struct {
 		Worker string
 		Events []struct{ Type string }
 	} `json:"check_jobs"`
+	GPUTime struct{ Course jobs.Phases } `json:"gpu_time"`
 }
 
 // save has doctor save a file, and searches it for everything private.
@@ -305,6 +307,9 @@ func (w *plantedWorkshop) requireComplete(f diagnosticFile) {
 		if m := f.Machines[i]; m.Name != name || len(m.Log) == 0 {
 			t.Errorf("machine %d is %s with %d log entries, want %s with some", i, m.Name, len(m.Log), name)
 		}
+	}
+	if f.GPUTime.Course.IsZero() {
+		t.Error("the file has no measured GPU time")
 	}
 	var events []string
 	for _, job := range f.CheckJobs {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/comfy/events"
@@ -148,6 +149,7 @@ func (b *Inbox) add(e client.Event) (ends, well bool) {
 	if len(b.list) >= crowded && e.Frame != nil && e.Frame.Preview() {
 		return false, false
 	}
+	e.Received = time.Now()
 	b.list = append(b.list, e)
 	select {
 	case b.Wake <- struct{}{}:

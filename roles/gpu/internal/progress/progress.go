@@ -1,4 +1,5 @@
-// Package progress estimates how far a whole job has come from ComfyUI's messages about single nodes.
+// Package progress estimates how far a whole job has come from ComfyUI's messages about single nodes,
+// and measures where its time went.
 //
 // Every node that is expected to run has a weight. When a node starts, it gets its weight's share of
 // the part of the bar that is still empty, and its steps fill that share. Nodes that turn out to be
@@ -19,6 +20,7 @@ type node struct {
 	id       string
 	class    string
 	activity jobs.Activity // "" if unknown
+	phase    phase
 	weight   int
 	inputs   []*node
 	pending  bool // it is expected to run and has not started
@@ -52,7 +54,7 @@ func New(g *workflow.Graph, info *workflow.ObjectInfo, targets []string) *Tracke
 	for _, n := range g.Nodes {
 		class, described := info.Class(n.ClassType)
 		activity, weight := classify(n, class, video)
-		t.nodes[n.ID] = &node{id: n.ID, class: n.ClassType, activity: activity, weight: weight}
+		t.nodes[n.ID] = &node{id: n.ID, class: n.ClassType, activity: activity, phase: phaseOf(n, class, activity), weight: weight}
 		if targets == nil && (!described || class.OutputNode) {
 			t.targets = append(t.targets, t.nodes[n.ID])
 		}
@@ -108,11 +110,7 @@ func (t *Tracker) Observe(m events.Message) {
 		if m.Decode(&data) != nil || data.Node == nil {
 			return
 		}
-		n := t.nodes[*data.Node]
-		if n == nil && data.DisplayNode != nil {
-			n = t.nodes[*data.DisplayNode]
-		}
-		t.start(n, *data.Node)
+		t.start(t.find(data), *data.Node)
 	case events.TypeProgress:
 		var data events.ProgressData
 		if m.Decode(&data) == nil {
@@ -126,6 +124,16 @@ func (t *Tracker) Observe(m events.Message) {
 			t.done = max(t.done, t.to)
 		}
 	}
+}
+
+// find returns the node that is starting, or the one that ComfyUI expanded it from. It returns nil
+// if neither is in the prompt.
+func (t *Tracker) find(data events.ExecutingData) *node {
+	n := t.nodes[*data.Node]
+	if n == nil && data.DisplayNode != nil {
+		return t.nodes[*data.DisplayNode]
+	}
+	return n
 }
 
 // Progress returns the current estimate.

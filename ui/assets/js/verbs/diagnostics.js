@@ -28,7 +28,7 @@ export const downloadDiagnostics = Object.assign(() => {
     title: "Download a diagnostic file", yes: "Download",
     body: [
       el("p", "Attach this file to your bug report."),
-      el("p", el("b", "It includes "), "versions, machine names and addresses, check results, recent errors and logs, node definitions, the workshop's own test jobs, and Verda's recent replies, including prices and your balance."),
+      el("p", el("b", "It includes "), "versions, machine names and addresses, check results, recent errors and logs, node definitions, the workshop's own test jobs, GPU time totals, and Verda's recent replies, including prices and your balance."),
       el("p", el("b", "It doesn't include "), "passwords, keys, setup scripts, prompts, participants' names, the names or contents of their files, or ComfyUI's output during their jobs."),
       progress,
     ],

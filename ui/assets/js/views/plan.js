@@ -17,6 +17,7 @@ import { bytes, clock, count, day, span, sums, upper } from "../words.js";
 import { dayOfDate } from "../zone.js";
 import { archiveCards, courseCards, drawCourse } from "./course.js";
 import { fixButtons } from "./fixes.js";
+import { drawGPUTime, duration, gpuTimeCard, splitBar } from "./gpu-time.js";
 import { titleOf } from "./templates.js";
 
 export const title = "Plan";
@@ -44,7 +45,7 @@ const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person
 const page = el("div.page", courseCards,
   section("Readiness check", [verdict, faults], button("Check again", { icon: "retry", press: examine })),
   folded("Checks passed", "", sound),
-  section("Rehearsal", [rehearsed, runs], begin), sizing,
+  section("Rehearsal", [rehearsed, runs], begin), gpuTimeCard, sizing,
   el("div.halves",
     section("Timetable", [rented, steps], act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
     section("Costs", totals, act("Currency", verbs.setRate, { look: "plain" }), act("Set budget", verbs.setBudget))),
@@ -85,7 +86,7 @@ const results = {
 
 function run(r) {
   const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, peak GPU memory ${bytes(r.vram)}`;
-  return row(r.title, [[r.gpu, r.device, figures, plainWords(r.words ?? "")].filter(Boolean).join(" · "), advice(r.cure)],
+  return row(r.title, [[r.gpu, r.device, figures, plainWords(r.words ?? "")].filter(Boolean).join(" · "), advice(r.cure), r.phases && splitBar(r.phases)],
     pill(...(results[r.result] ?? [r.job ? "Running" : "Upcoming", "none"])));
 }
 
@@ -121,10 +122,12 @@ export function draw() {
   const r = plan?.rehearsal, on = Boolean(r?.began && !r.ended);
   if (r?.ended > examined && r.ended <= now()) examine();
   const hint = `A rehearsal tests each template (${view.templates.length} in total) on every available GPU machine. The jobs run under your account.`;
-  rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.` : on ? "" : hint}` : unknown;
+  const idle = plan?.gpu_time?.rehearsal.idle, waited = idle >= 1000 ? ` Paid GPUs were idle for ${duration(idle)} during the rehearsal.` : "";
+  rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.${waited}` : on ? "" : hint}` : unknown;
   parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
   fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker), title: titleOf(one.template) })), "key", run);
+  drawGPUTime(plan?.gpu_time);
   sizing.hidden = !r?.sizes.length;
   replayed.textContent = `Based on a simulation of ${r?.class}. About 95% of jobs would start within the “Long wait” time.`;
   sizes.fill(keyed(r?.sizes));
