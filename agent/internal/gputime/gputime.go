@@ -22,6 +22,7 @@ type run struct {
 	phases      jobs.Phases
 	paid        bool
 	onGPU       bool
+	noGPU       bool // it ran on a worker for paid services
 	ended       bool // its worker has reported the phases, if it ever will
 }
 
@@ -73,7 +74,7 @@ func read(tables *state.Machine, ops operations.Table, now int64) records {
 				workers[j.Worker] = true // its machine may have been deleted since
 				r.runs = append(r.runs, run{
 					from: j.Started, until: cmp.Or(j.GpuDone, j.Ended, now), phases: j.Phases,
-					paid: j.Price.Hour > 0, onGPU: j.GpuDone == 0 && j.Ended == 0, ended: j.State.Ended(),
+					paid: j.Price.Hour > 0, onGPU: j.GpuDone == 0 && j.Ended == 0, noGPU: j.NoGPU, ended: j.State.Ended(),
 				})
 			}
 			return true
@@ -85,8 +86,9 @@ func read(tables *state.Machine, ops operations.Table, now int64) records {
 		gpus[machine]++
 	}
 	for _, paid := range ops.Ledger.Rentals {
-		if paid.Price.Hour > 0 && hasGPU(tables, ops.Renting, paid) {
-			r.rentals = append(r.rentals, rental{paid.From, paid.Until, max(1, gpus[paid.Name])})
+		node, _ := tables.Node(paid.Node)
+		if n := max(1, gpus[paid.Name]) - int64(len(node.PaidOnly)); n > 0 && paid.Price.Hour > 0 && hasGPU(tables, ops.Renting, paid) {
+			r.rentals = append(r.rentals, rental{paid.From, paid.Until, n})
 		}
 	}
 	return r
@@ -113,6 +115,9 @@ func (r records) split(from, until int64) (s status.TimeSplit) {
 		rented += paid.gpus * overlap(paid.from, paid.until)
 	}
 	for _, job := range r.runs {
+		if job.noGPU {
+			continue
+		}
 		millis := overlap(job.from, job.until)
 		if job.paid {
 			busy += millis

@@ -40,7 +40,7 @@ func TestSummarize(t *testing.T) {
 	start := func(minutes int64, name string, worker cluster.WorkerID, price jobs.Price) jobs.Lease {
 		t.Helper()
 		lease := jobs.Lease{Job: jobs.ID{User: "ann", Prompt: name}, Worker: worker, Epoch: 1}
-		apply(minutes, &jobs.Submit{ID: lease.Job, BodyHash: name, Body: []byte("b")}, &jobs.Assign{Lease: lease}, &jobs.Started{Lease: lease, Price: price})
+		apply(minutes, &jobs.Submit{ID: lease.Job, BodyHash: name, Body: []byte("b")}, &jobs.Assign{Lease: lease, NoGPU: worker == "cpu/0"}, &jobs.Started{Lease: lease, Price: price})
 		return lease
 	}
 	finish := func(minutes int64, lease jobs.Lease, phases jobs.Phases) {
@@ -55,9 +55,14 @@ func TestSummarize(t *testing.T) {
 	finish(24, rehearsed, jobs.Phases{TextEncoding: minute, Decoding: 2 * minute, Saving: minute})
 	apply(25, &operations.SetRehearsal{Rehearsal: operations.Rehearsal{Began: at(19), Ended: at(25)}})
 	apply(37, &jobs.Requeue{Lease: start(30, "lost-attempt", "gpu/0", paid)})
+	apply(38,
+		&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "n2", Name: "cpu", Roles: []cluster.Role{cluster.GPU}, Level: 13}}},
+		&state.SetPaidOnly{Node: "n2", Worker: "cpu/0"})
+	finish(45, start(40, "paid-service", "cpu/0", paid), jobs.Phases{Other: 5 * minute})
 	start(58, "running", "gpu/1", paid)
 	apply(60, &operations.Meter{Rentals: []operations.Rental{
 		{Node: "n1", Name: "gpu", From: at(-60), Until: at(60), Price: paid},
+		{Node: "n2", Name: "cpu", From: at(-60), Until: at(60), Price: paid},
 		{Node: "verda/replica/r", Name: "container", From: at(40), Until: at(50), Price: paid},
 		{Node: "verda/volume/v", Name: "models", From: at(-60), Until: at(60), Price: paid},
 		{Node: "verda/instance/i", Name: "unrelated", From: at(-60), Until: at(60), Price: paid},
