@@ -51,6 +51,12 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Con
 			renting := w.Operations().Renting
 			return rehearsal.WithoutStranded(w, n.Core.Scheduler.Runnable(), func(machine string) bool { return capacity.IsBeingDeleted(renting, machine) })
 		},
+		Forecast: func() *policy.Forecast {
+			if n.Core.Scheduler == nil {
+				return nil
+			}
+			return n.Core.Scheduler.Forecast()
+		},
 		Expected: func(id jobs.ID) bool { return n.Turns(id.User)[id].Start > 0 },
 		Invite: func(ctx context.Context, in capacity.Invitation) (string, error) {
 			invite := o.inviter.Load()

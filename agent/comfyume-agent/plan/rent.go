@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -31,16 +32,17 @@ type (
 	rentTypes struct{}
 	rentOff   struct{}
 	rentOn    struct {
-		Budget     string   `placeholder:"AMOUNT" help:"Budget, e.g. \"200 EUR\". Required unless one is already set."`
-		Rate       string   `placeholder:"NUMBER" help:"Exchange rate for a budget in another currency than Verda's, e.g. 1.65 if 1 EUR costs you 1.65 AUD."`
-		Max        *int64   `placeholder:"N" help:"Maximum number of machines to rent at once. Required the first time you turn on renting."`
-		Types      []string `placeholder:"TYPE" help:"Machine types from 'rent types', in order of preference. If one is sold out, the next is used."`
-		Spot       *bool    `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to turn this off."`
-		Volume     *string  `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are rented in the same location as the volume."`
-		Disk       *int64   `type:"gigabytes" placeholder:"GB" help:"Size of each machine's OS volume. Default: 100, or more if the models need it and there is no shared volume. Use --disk=0 to restore the default."`
-		Image      *string  `placeholder:"NAME" help:"Verda image to rent, e.g. 24.04.cuda13.0. Default: an Ubuntu image with CUDA, chosen for each type. Use --image= to restore the default."`
-		Deployment string   `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances."`
-		Set        []string `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Can be repeated. Use --set= to clear these settings."`
+		Budget     string         `placeholder:"AMOUNT" help:"Budget, e.g. \"200 EUR\". Required unless one is already set."`
+		Rate       string         `placeholder:"NUMBER" help:"Exchange rate for a budget in another currency than Verda's, e.g. 1.65 if 1 EUR costs you 1.65 AUD."`
+		Max        *int64         `placeholder:"N" help:"Maximum number of machines to rent at once. Required the first time you turn on renting."`
+		TargetWait *time.Duration `placeholder:"DURATION" help:"Rent more machines than the timetable asks for, up to --max, while jobs would wait longer than this, e.g. 3m. Default: off. Use --target-wait=0 to turn this off."`
+		Types      []string       `placeholder:"TYPE" help:"Machine types from 'rent types', in order of preference. If one is sold out, the next is used."`
+		Spot       *bool          `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to turn this off."`
+		Volume     *string        `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are rented in the same location as the volume."`
+		Disk       *int64         `type:"gigabytes" placeholder:"GB" help:"Size of each machine's OS volume. Default: 100, or more if the models need it and there is no shared volume. Use --disk=0 to restore the default."`
+		Image      *string        `placeholder:"NAME" help:"Verda image to rent, e.g. 24.04.cuda13.0. Default: an Ubuntu image with CUDA, chosen for each type. Use --image= to restore the default."`
+		Deployment string         `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances."`
+		Set        []string       `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Can be repeated. Use --set= to clear these settings."`
 	}
 	rentMachine struct {
 		Type   string        `arg:"" optional:"" help:"Machine type from 'rent types'. Default: the first of your preferred types that is in stock."`
@@ -79,6 +81,9 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	override(&s.Spot, c.Spot)
 	override(&s.DiskGB, c.Disk)
 	override(&s.Image, c.Image)
+	if c.TargetWait != nil {
+		s.TargetWait = int64(math.Ceil(c.TargetWait.Seconds()))
+	}
 	if c.Volume != nil {
 		s.Volume, s.Location = *c.Volume, ""
 	}
@@ -93,6 +98,9 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	}
 	if strings.TrimSpace(s.Image) != "" && s.Deployment == "" && p.Renting.Image == "" { // the leader is older
 		return fmt.Errorf("renting is on, but the image wasn't saved. %s", cure.UpgradeForImage.Say())
+	}
+	if s.TargetWait != 0 && p.Renting.TargetWait == 0 {
+		return fmt.Errorf("renting is on, but the target wait wasn't saved. %s", cure.UpgradeForTargetWait.Say())
 	}
 	return a.Told(p, "%s", p.Words)
 }
@@ -173,6 +181,9 @@ func (*rentList) Run(ctx context.Context, a Agent, v status.View) error {
 	r, show := p.Renting, amounts(p.Costs.Display)
 	return a.Show(r, func(w io.Writer) {
 		printf(w, "renting\t%s\n", describeRenting(r))
+		if r.On && r.TargetWait != 0 {
+			printf(w, "target wait\t%s\n", strings.TrimSuffix(fmt.Sprintf("%s. %s", time.Duration(r.TargetWait)*time.Second, r.TargetNote), ". "))
+		}
 		if p.Costs.Budget.IsSet() {
 			printf(w, "budget\t%s\n", show.budget(p.Costs))
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,7 +31,7 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	values := fields{
 		"budget": budgetText(budget), "rate": budgetRate(plan.Costs, billing, currency),
 		"max": unlessZero(max(1, was.MaxMachines), 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume,
-		"disk": unlessZero(was.DiskGB, 1), "image": was.Image,
+		"disk": unlessZero(was.DiskGB, 1), "image": was.Image, "target": unlessZero(was.TargetWait, 60),
 	}
 	shares := slices.DeleteFunc(slices.Clone(was.Account), func(item status.AccountItem) bool { return item.Kind != "shared-volume" })
 	if was.MaxMachines == 0 && len(shares) == 1 {
@@ -56,6 +57,12 @@ func (s *session) renting(ctx context.Context) (form, error) {
 		if next.Image != "" && s.view.Head.Level < state.RentalDetailsLevel { // an older leader would ignore it
 			in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForImage.Say()))
 		}
+		if in.edited("target") {
+			next.TargetWait = optional(in, "target", targetSeconds)
+		}
+		if next.TargetWait != 0 && s.view.Head.Level < state.RentalDetailsLevel {
+			in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForTargetWait.Say()))
+		}
 		o := status.Order{Verb: "renting/on", Renting: &next, Rate: editedRate(in)}
 		if in.edited("budget", "rate") {
 			amount, err := typed.Amount(in.text["budget"], typed.Currencies{Default: currency})
@@ -69,6 +76,12 @@ func (s *session) renting(ctx context.Context) (form, error) {
 func gigabytes(text string) (int64, error) {
 	bytes, err := typed.Size(text, typed.GB)
 	return (bytes + typed.GB - 1) / typed.GB, err
+}
+
+// targetSeconds rounds up, so that a tiny target is refused instead of meaning "off".
+func targetSeconds(text string) (int64, error) {
+	d, err := typed.Duration(text, time.Minute)
+	return int64(math.Ceil(d.Seconds())), err
 }
 
 // keepUntil reads the minimum rental time.

@@ -23,3 +23,17 @@ func TestImageIsNeverSentToALeaderThatWouldIgnoreIt(t *testing.T) {
 		t.Errorf("got %+v, want the image and an automatic disk size", got)
 	}
 }
+
+func TestTargetWaitIsInMinutesAndWaitsForItsLevel(t *testing.T) {
+	s, sent := workshop()
+	edit := request("renting", fields{"target": "2,5"})
+	if _, err := s.Save(t.Context(), edit); err == nil || len(*sent) != 0 {
+		t.Fatalf("got %v after sending %+v, want a refusal", err, *sent)
+	}
+	view := s.View()
+	view.Head.Level = state.RentalDetailsLevel
+	s.View = func() status.View { return view }
+	if _, err := s.Save(t.Context(), edit); err != nil || (*sent)[0].(status.Order).Renting.TargetWait != 150 {
+		t.Errorf("got %v after sending %+v, want a target of 150 seconds", err, *sent)
+	}
+}

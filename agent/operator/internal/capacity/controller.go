@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -58,6 +59,8 @@ type Controller struct {
 	Runnable func() []jobs.ID
 	// Expected reports whether a waiting job has a start time, as it does during a model download.
 	Expected func(jobs.ID) bool
+	// Forecast returns the scheduler's forecast, or nil if there is none.
+	Forecast func() *policy.Forecast
 	// SettingUp reports whether a machine is making progress with its installation or models.
 	SettingUp func(name string) bool
 	// TailnetProblem says why this server is not on the tailnet, or returns nil.

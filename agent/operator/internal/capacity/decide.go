@@ -14,6 +14,7 @@ type Situation struct {
 	// InClass is set from a warm-up to its end of class, and ClassMachines is the number it asks for.
 	ClassMachines int
 	InClass       bool
+	ClassUntil    int64 // the end of the class in progress, or 0
 	// InUnwarmedClass is set during a class without a warm-up, which rents nothing.
 	InUnwarmedClass bool
 	// EndedAt is the last end of class, until the timetable reaches another step. Jobs that are
@@ -29,6 +30,12 @@ type Situation struct {
 	OvernightSoon bool // or within 12 hours
 	BudgetSpent   bool
 	QueueHeld     bool // too few servers have room for results
+
+	Load Load
+	// These are set only with a target wait. SpareHours is how long the budget could pay for one
+	// machine beyond the rest of the timetable, and is negative if it doesn't cover the timetable.
+	SpareHours  float64
+	LastRelease int64
 
 	Renting  operations.RentingSettings
 	Scaled   bool // a deployment other than --wake's was raised and has not been scaled down yet
@@ -53,6 +60,7 @@ type Machine struct {
 	Available bool // takes jobs, or is assumed to while its report is late
 	Busy      bool // holds a job, or is downloading what it needs
 	DrainedBy string
+	Workers   int // that are ready; set only along with Situation.Load
 	// Unreported is set until the machine has reported to this leader. It may then be a Replica.
 	Unreported bool
 
@@ -60,9 +68,11 @@ type Machine struct {
 	Leaving   bool // already released, but may still be billed
 	Adopted   bool
 	ForClass  bool // rented because the timetable asked for it
+	ForWait   bool // rented to meet the target wait
 	Unusable  bool // adopted and kept, although it cannot run jobs
 	Overdue   bool // its results have waited too long for disk space
 	Requested int64
+	Ready     int64
 	IdleSince int64
 	KeepUntil int64
 }
@@ -116,8 +126,8 @@ func Decide(s Situation) Decision {
 	return d
 }
 
-// demand is the number of machines to pay for. Only the timetable asks for more than one, so that
-// a long queue cannot multiply the bill.
+// demand is the number of machines to pay for. Only the timetable asks for more than one. A long
+// queue adds to that only if the admin has set a target wait (target.go).
 func (s Situation) demand() (int, operations.Reason) {
 	switch {
 	case s.BudgetSpent, s.QueueHeld:
@@ -213,16 +223,25 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			release(operations.ReleasedClassEnded)
 		case m.ForClass && !s.QueueHeld && forClass > max(1, count): // or a busy queue would keep it beyond the planned hours
 			release(operations.ReleasedFewerPlanned)
+		case len(d.Release) == 0 && s.targetReleases(m): // one at a time
+			release(operations.ReleasedNotNeeded)
+		case m.ForWait && (m.Busy || s.Now-m.IdleSince < idleLimit || s.awaited(m)):
+			keep(operations.ForWait)
 		case m.Busy || s.Now-m.IdleSince < idleLimit:
 			keep(operations.ForJobs)
 		default:
 			release(operations.ReleasedIdle)
 		}
 	}
-	if rents {
-		for range min(count-len(d.Wanted)+unusable-others, limit-billed) {
-			d.Wanted = append(d.Wanted, Choice{Reason: reason})
-		}
+	if !rents {
+		return
+	}
+	missing := count - len(d.Wanted) + unusable - others
+	if missing <= 0 && len(d.Release) == 0 && s.targetAdds() {
+		missing, reason = 1, operations.ForWait
+	}
+	for range min(missing, limit-billed) {
+		d.Wanted = append(d.Wanted, Choice{Reason: reason})
 	}
 }
 

@@ -24,6 +24,8 @@ type memory struct {
 
 	heldSince int64 // since when a full disk has held the queue
 
+	lastWaiting, longSince int64 // see Load
+
 	night        nightState
 	nightSince   int64 // since when overnight renders have been due in that state
 	nightRefused bool
@@ -48,6 +50,8 @@ func (c *Controller) complete(o *observation) {
 		runnable = c.Runnable()
 	}
 	leftOver := o.leftOver(c.World, runnable)
+	work := c.readWork(o)
+	c.readTargetLimits(o)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.memory.refused == nil {
@@ -61,6 +65,7 @@ func (c *Controller) complete(o *observation) {
 	c.followHold(o)
 	c.followJobs(o, runnable, leftOver, freeSince)
 	c.followNight(o, freeSince)
+	c.followLoad(o, work)
 }
 
 // followMachines returns since when a machine of the kind that the controller would start has been

@@ -60,6 +60,7 @@ func observe(w *world.World) *observation {
 		m := Machine{
 			Name: row.Name, Kind: Rented, Leaving: !row.Stage.Active(),
 			Adopted: row.Adopted, ForClass: row.Reason == operations.ForClass, Unusable: row.Adopted && o.whyUnusable(row) != "",
+			ForWait: row.Reason == operations.ForWait, Ready: row.Ready,
 			Requested: row.Requested, IdleSince: max(row.Requested, row.Ready), KeepUntil: row.KeepUntil,
 		}
 		if member, ok := o.member(row.Name); ok {
@@ -100,6 +101,7 @@ func (o *observation) countJob(leftOver bool) {
 func (o *observation) readTimetable() {
 	class, on := ClassAt(o.table.Timetable, o.Now)
 	o.InClass, o.InUnwarmedClass, o.ClassMachines = class.Machines > 0, on && class.Machines == 0, int(class.Machines)
+	o.ClassUntil = class.Until
 	last := o.table.Timetable.LastStep(o.Now)
 	o.Reopened = last.At != 0 && last.Do != operations.End
 	if last.Do != operations.End {

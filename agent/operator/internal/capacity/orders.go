@@ -100,6 +100,9 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	if err := c.refresh(ctx); err != nil {
 		return "", err
 	}
+	if err := c.checkTarget(s); err != nil {
+		return "", err
+	}
 	if err := c.checkSettings(ctx, &s); err != nil {
 		return "", err
 	}
@@ -120,7 +123,7 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	if hours := Hours(c.Operations(), c.account.unitPrice(s), c.TimeZone()); hours.Millis > 0 {
 		words += " " + hours.Words
 	}
-	return words + c.describeEffects() + outcome, nil
+	return words + c.account.describeTarget(s) + c.describeEffects() + outcome, nil
 }
 
 // checkSettings validates settings against the account, and fills in the shared volume's ID and location.

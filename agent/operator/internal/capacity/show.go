@@ -22,6 +22,7 @@ func (c *Controller) Show(p *status.Plan, _ status.Order) {
 		Wanted: []status.WantedMachine{}, Machines: []status.RentedMachine{}, Balance: status.Sums{},
 		Offers: a.offers(o.Renting), Account: a.items(o.table.Renting.Machines), Problems: append([]status.Problem{}, c.problems(o, s)...),
 	}
+	r.TargetNote, r.Extra = o.targetNote(a), o.extraMachine(a)
 	r.Types, r.Flags = append([]string{}, r.Types...), append([]string{}, r.Flags...)
 	if a.balance.Currency != "" {
 		r.Balance[a.balance.Currency] = a.balance.Amount
@@ -52,6 +53,8 @@ func purpose(why operations.Reason) string {
 		return "for the class"
 	case operations.ForOvernight:
 		return "for overnight renders"
+	case operations.ForWait:
+		return "to meet the target wait"
 	case operations.ForAdmin:
 		return "at your request"
 	}
@@ -84,6 +87,7 @@ func describe(row operations.Rented) string {
 func cause(why operations.Reason) string {
 	return cmp.Or(map[operations.Reason]string{
 		operations.ReleasedIdle:         "it was idle",
+		operations.ReleasedNotNeeded:    "it was no longer needed for the target wait",
 		operations.ReleasedClassEnded:   "the class ended",
 		operations.ReleasedBudget:       "the budget ran out",
 		operations.ReleasedByAdmin:      "it was released",

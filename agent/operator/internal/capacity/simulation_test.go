@@ -26,8 +26,9 @@ import (
 )
 
 var (
-	simDays = flag.Int("days", 3, "number of class days to simulate")
-	simSeed = flag.Uint64("seed", 1, "seed of the first day")
+	simDays   = flag.Int("days", 3, "number of class days to simulate")
+	simSeed   = flag.Uint64("seed", 1, "seed of the first day")
+	simTarget = flag.Duration("target", 0, "target wait of the simulated days")
 )
 
 // The ways in which a day can go wrong.
@@ -44,6 +45,7 @@ const (
 	lostGPUs    = "gpus_lost_to_outage"
 	brokenWord  = "promise_broken"
 	keptBroken  = "failed_gpu_kept"
+	overspent   = "extra_not_allowed"
 )
 
 // classDay is one seeded day, and what was observed of it.
@@ -62,6 +64,7 @@ type classDay struct {
 	leaders, reclaims int
 	interrupted       int // leader changes between an intent and its call, or the call and its record
 	calls             int
+	extras            int // machines ordered for the target wait
 	costError         float64
 	idleBilled        time.Duration // the longest that anything was billed after the last work
 }
@@ -98,7 +101,7 @@ func (d *classDay) setUp() {
 		d.mock.AddForeign("comfyume-gpu-0a1b2c3d", "1V100.6V", time.Hour)
 	}
 	d.machines = 1 + d.random.IntN(3)
-	settings := operations.RentingSettings{MaxMachines: int64(d.machines + d.random.IntN(3)), Spot: d.chance(0.5), Volume: "models"}
+	settings := operations.RentingSettings{MaxMachines: int64(d.machines + d.random.IntN(3)), Spot: d.chance(0.5), Volume: "models", TargetWait: int64(simTarget.Seconds())}
 	if d.chance(0.15) {
 		d.mock.AddDeployment(verdamock.Deployment{Name: "class"})
 		settings = operations.RentingSettings{MaxMachines: settings.MaxMachines, Deployment: "class"}
@@ -152,9 +155,22 @@ func (d *classDay) setUp() {
 		}
 	}
 	d.afterCommit = func(l *leader, c cluster.Command) {
+		if isIntent(c) && c.(*operations.PutRented).Reason == operations.ForWait {
+			d.checkExtra()
+		}
 		if isIntent(c) && d.chance(0.1) {
 			l.dead, d.leaders, d.interrupted = true, d.leaders+1, d.interrupted+1
 		}
+	}
+}
+
+// checkExtra judges an order for the target wait.
+func (d *classDay) checkExtra() {
+	d.extras++
+	table := d.tables.Operations()
+	ended := table.Timetable.LastStep(time.Now().UnixMilli()).Do == operations.End
+	if d.settings.TargetWait == 0 || ended || table.Ledger.Spent() || len(d.runnable()) == 0 {
+		d.fail(overspent, "ordered with %d runnable jobs, class ended: %v, budget spent: %v", len(d.runnable()), ended, table.Ledger.Spent())
 	}
 }
 
@@ -225,7 +241,7 @@ func (d *classDay) checkNow() {
 			usable++
 		}
 	}
-	if usable > d.mostPlanned || len(d.mock.Live()) > int(d.settings.MaxMachines) {
+	if usable > d.mostPlanned+d.extras || len(d.mock.Live()) > int(d.settings.MaxMachines) {
 		d.fail(rentedTwice, "%d usable instances for a class of %d: %q", usable, d.mostPlanned, d.mock.Leftovers())
 	}
 }
@@ -296,7 +312,7 @@ func (d *classDay) checkAfterwards() {
 func TestSimulatedClassDays(t *testing.T) {
 	race.SkipSlow(t)
 	failed := map[string]int{}
-	var instances, leaders, interrupted, reclaims, done, calls, outages, edits, adoptions, failedChecks int
+	var instances, leaders, interrupted, reclaims, done, calls, outages, edits, adoptions, failedChecks, extras int
 	var worstCost float64
 	var worstIdle, worstMachineIdle time.Duration
 	for seed := *simSeed; seed < *simSeed+uint64(*simDays); seed++ {
@@ -305,6 +321,7 @@ func TestSimulatedClassDays(t *testing.T) {
 			failed[kind]++
 			t.Errorf("seed %d: %s: %s", seed, kind, d.faults[kind])
 		}
+		extras += d.extras
 		instances += len(d.tables.Operations().Renting.Machines)
 		leaders, interrupted, reclaims, done = leaders+d.leaders, interrupted+d.interrupted, reclaims+d.reclaims, done+d.counts().Done
 		worstCost, worstIdle = max(worstCost, math.Abs(d.costError)), max(worstIdle, d.idleBilled)
@@ -314,7 +331,8 @@ func TestSimulatedClassDays(t *testing.T) {
 	fmt.Printf("renting days=%d orders=%d api_calls=%d jobs_done=%d leader_changes=%d of_them_during_an_order=%d reclaims=%d worst_cost_error=%.2f%% longest_billed_after_work=%s",
 		*simDays, instances, calls, done, leaders, interrupted, reclaims, 100*worstCost, worstIdle)
 	fmt.Printf(" outages=%d timetable_edits=%d adoptions=%d failed_gpu_checks=%d longest_idle_outside_hours=%s", outages, edits, adoptions, failedChecks, worstMachineIdle)
-	for _, kind := range []string{leaked, rentedTwice, touched, jobsLost, costWrong, billedLate, nightMissed, noService, idled, lostGPUs, brokenWord, keptBroken} {
+	fmt.Printf(" target=%s extra_orders=%d", *simTarget, extras)
+	for _, kind := range []string{leaked, rentedTwice, overspent, touched, jobsLost, costWrong, billedLate, nightMissed, noService, idled, lostGPUs, brokenWord, keptBroken} {
 		fmt.Printf(" %s=%d", kind, failed[kind])
 	}
 	fmt.Println()

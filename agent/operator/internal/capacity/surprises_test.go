@@ -246,7 +246,13 @@ func (d *classDay) checkRecovery(now time.Time, shown int) {
 	if d.own != nil {
 		shown--
 	}
-	if survivors := slices.DeleteFunc(slices.Clone(r.before), func(g *gpu) bool { return g.off && !g.reclaimed }); len(survivors) < min(len(r.before), shown-len(d.adopted)) {
+	lost := func(g *gpu) bool {
+		// With a target wait, an extra machine can take an older one's place.
+		row, _ := d.tables.Operations().Renting.Machine(g.name)
+		replaced := d.extras > 0 && (row.Reason == operations.ReleasedNotNeeded || row.Reason == operations.ReleasedIdle)
+		return g.off && !g.reclaimed && !replaced
+	}
+	if survivors := slices.DeleteFunc(slices.Clone(r.before), lost); len(survivors) < min(len(r.before), shown-len(d.adopted)) {
 		d.fail(lostGPUs, "%d of %d machines survived the outage: %+v", len(survivors), len(r.before), d.plan().Renting.Machines)
 	} else if len(r.before) > shown {
 		r.before = nil // the timetable has released some since

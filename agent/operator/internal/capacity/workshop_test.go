@@ -48,7 +48,11 @@ type workshop struct {
 	gpus   []*gpu
 
 	jobTime, joinTime time.Duration
-	neverJoins        func() bool // asked once for each machine that boots
+	// timeOn replaces jobTime. It is asked when a job starts.
+	timeOn     func(*gpu, jobs.ID) time.Duration
+	mode       policy.Mode
+	passed     policy.Memory
+	neverJoins func() bool // asked once for each machine that boots
 	// beforeCommit and afterCommit see each command of a leader, and may end its leadership.
 	beforeCommit, afterCommit func(*leader, cluster.Command)
 	transport                 http.RoundTripper // between the leader and the mock
@@ -88,6 +92,7 @@ type gpu struct {
 
 	lease         jobs.Lease
 	busy, storing bool
+	model         string    // that it has loaded
 	lastJob       time.Time // when it last held one
 	ends          time.Time // of the job, including the time to store its results
 }
@@ -166,7 +171,7 @@ func (w *workshop) newLeader() *leader {
 	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines, WakeDeployment: w.wakeDeployment}
 	view.FullDisks = func() string { return w.fullDisk }
 	l.controller = &capacity.Controller{
-		World: view, Runnable: w.runnable, WakeLimit: w.wakeLimit,
+		World: view, Runnable: w.runnable, Forecast: w.forecast, WakeLimit: w.wakeLimit,
 		Verda: &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: l}},
 		Invite: func(_ context.Context, in capacity.Invitation) (string, error) {
 			return fmt.Sprintf("#!/bin/bash\njoin --hostname=%s --nfs=%s\n", in.Hostname, in.NFS), nil
@@ -357,7 +362,7 @@ func (w *workshop) inOutage() bool {
 
 func (w *workshop) view() policy.View {
 	settings := w.tables.Settings()
-	v := policy.View{Now: world.Now(), Paused: policy.Pause{All: len(settings.Pauses) > 0 || w.fullDisk != ""}}
+	v := policy.View{Now: world.Now(), Mode: w.mode, Passed: w.passed.Passed(), Paused: policy.Pause{All: len(settings.Pauses) > 0 || w.fullDisk != ""}}
 	if c := settings.Class; c != nil {
 		v.Class = policy.Class{Mode: policy.ClassMode(c.Mode), N: int(c.N), Since: c.Since, Until: c.Until}
 	}
@@ -371,6 +376,25 @@ func (w *workshop) runnable() (out []jobs.ID) {
 		out = policy.Runnable(v)
 	})
 	return out
+}
+
+func (w *workshop) forecast() (f *policy.Forecast) {
+	v := w.view()
+	for _, g := range w.gpus {
+		claim := jobs.Claim{Worker: cluster.WorkerID(g.name + "/0"), Node: cluster.NodeID(g.name), Classes: g.classes}
+		switch n, _ := w.tables.Node(claim.Node); {
+		case !g.joined || g.off || g.broken || n.Drain != nil || w.inOutage():
+		case g.busy:
+			v.Busy = append(v.Busy, claim)
+		default:
+			v.Idle = append(v.Idle, claim)
+		}
+	}
+	w.tables.Jobs(func(t *jobs.Table) {
+		v.Jobs = t
+		f = policy.Look(v)
+	})
+	return f
 }
 
 // work lets machines join, finish jobs and take new ones.
@@ -401,8 +425,11 @@ func (w *workshop) work() {
 			w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: cluster.NodeID(g.name), Name: g.name, Roles: []cluster.Role{cluster.GPU}}}})
 		case g.busy && !now.Before(g.ends) && w.fullDisk == "" && !w.tooLarge:
 			g.busy = false
+			if w.timeOn != nil {
+				w.commit(&jobs.GpuDone{Lease: g.lease})
+			}
 			w.commit(&jobs.Finish{Lease: g.lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64))})
-		case g.busy && !now.Add(step).Before(g.ends) && !g.storing:
+		case g.busy && !now.Add(step).Before(g.ends) && !g.storing && w.timeOn == nil:
 			g.storing = true
 			w.commit(&jobs.GpuDone{Lease: g.lease})
 		}
@@ -420,7 +447,9 @@ func (w *workshop) assign(g *gpu) {
 	var begin *dailies.Begin
 	w.tables.Dailies(func(d *dailies.Table, t *jobs.Table) {
 		v.Jobs = t
-		if picked = policy.Pick(v); len(picked) == 0 {
+		decision := policy.Decide(v)
+		w.passed.Note(t, decision, v.Now)
+		if picked = decision.Assign; len(picked) == 0 {
 			var a jobs.Assign
 			if begin, a = night.Next(night.View{View: v, Dailies: d}); begin != nil {
 				picked = append(picked, a)
@@ -434,6 +463,9 @@ func (w *workshop) assign(g *gpu) {
 		w.commit(begin)
 	}
 	g.lease, g.busy, g.storing, g.ends = picked[0].Lease, true, false, time.Now().Add(w.jobTime)
+	if w.timeOn != nil {
+		g.ends = time.Now().Add(w.timeOn(g, g.lease.Job))
+	}
 	w.commit(&picked[0], &jobs.Started{Lease: g.lease})
 }
 

@@ -5,7 +5,8 @@ import { button } from "../parts/button.js";
 import { copyable } from "../parts/dialog.js";
 import { table } from "../parts/table.js";
 import { toast } from "../parts/toast.js";
-import { order } from "../plan.js";
+import { order, plan } from "../plan.js";
+import { clock } from "../words.js";
 import { ask, can, instructorOnly } from "./do.js";
 import { field, formDialog, openDialog, reportSaved, submit } from "./form.js";
 
@@ -100,10 +101,19 @@ export const rentingSettings = can(async () => {
       converted.textContent = plain && display?.from === currency ? showMoney(Number(amount.value) * 1e6, currency, display) : "To use another currency, type it after the amount, such as 300 AUD.";
       rate.hidden = entered === currency && /^[\d., ]*$/.test(amount.value);
     };
+    const max = el("input", { name: "max", type: "number", min: 1, required: true }), ceiling = el("span.sub");
+    const showCeiling = () => {
+      const chosen = (was.offers ?? []).filter((/** @type {Offer} */ offer) => choices.some((select) => select.value === offer.type));
+      const hour = Number(max.value) * Math.max(0, ...chosen.map((/** @type {Offer} */ offer) => (spot.checked ? offer.spot_price : offer.price).hour));
+      ceiling.textContent = hour > 0 ? `At the maximum, machines cost up to ${showHourly({ hour, currency }, display)} at today's prices, plus storage.` : "";
+    };
+    for (const control of [max, spot, ...choices]) for (const event of ["input", "change"]) control.addEventListener(event, showCeiling);
+    const target = field("Target wait in minutes (optional)", "target", { placeholder: "Off" });
+    target.append(el("span.sub", "The timetable's machines stay on for the whole class. While jobs would wait longer than this, more are rented, up to the maximum, and released when it's quiet."));
     return [
       el("p", "Machines are rented automatically for scheduled classes, queued jobs and overnight renders, and deleted afterwards."),
       was.deployment && el("p", `Renting is currently set to scale the container deployment ${was.deployment}. Choose a GPU type to rent machines instead.`),
-      el("label", `Budget (${entered})`, amount, converted), rate, field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
+      el("label", `Budget (${entered})`, amount, converted), rate, el("label", "Maximum number of machines", max, ceiling), target,
       choices.map((select, i) => el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select)),
       el("label.inline", spot, spotLabel), el("label", "Shared volume", volume),
       field("Disk size in GB (optional)", "disk", { placeholder: "Automatic" }), field("Verda image (optional)", "image", { placeholder: "Automatic (Ubuntu with CUDA)" }),
@@ -145,6 +155,19 @@ export const rentMachine = instructorOnly(async () => {
       el("p.quiet", "Billing starts now. The machine is kept for the minimum time, even if idle, and then deleted when it's no longer needed."),
     ],
     do: async () => reportSaved(await submit(box, { form: "rent" })),
+  });
+});
+
+/** Rents the machine that the plan offers for long waits, after asking. */
+export const addGPU = instructorOnly(() => {
+  const extra = plan?.renting?.extra;
+  if (!extra) return toast("Another GPU is no longer needed.");
+  return openDialog({
+    title: "Add a GPU?", yes: "Rent", do: () => order("renting/rent", { name: extra.type, spot: extra.spot, until: extra.keep_until }),
+    body: [
+      el("p", `One more machine (${extra.type}) costs ${showHourly(extra.price, plan.costs.display)}, starting now. It should be ready in about ${extra.setup_minutes} min.`),
+      el("p", `It is kept until ${clock(extra.keep_until)}. After that, it is released once it has been idle for five minutes, or at the end of class.`),
+    ],
   });
 });
 

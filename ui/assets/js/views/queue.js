@@ -8,13 +8,16 @@ import { pill } from "../parts/pill.js";
 import { jobProgress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
+import { followPlan } from "../plan.js";
 import { held, personOf, runs, sentence, titleOf, waits, whyWaits } from "../status.js";
 import { now, view } from "../store.js";
+import { assistant } from "../tab.js";
 import { dailiesWords, planDailies, stopDailies } from "../verbs/dailies.js";
 import { act, can } from "../verbs/do.js";
 import { again, cancel, move, startNow, step, toFront } from "../verbs/jobs.js";
 import { clock, count, span, upper } from "../words.js";
 import { dragRows } from "./drag.js";
+import { extraGPU } from "./extra-gpu.js";
 import { openPerson } from "./person.js";
 
 export const title = "Queue";
@@ -114,6 +117,7 @@ const tabs = el("div.tabs", { role: "group", "aria-label": "Show" });
 const order = el("span");
 const selection = el("div.selection", { role: "region", "aria-label": "Selected jobs" });
 const night = el("div");
+const extra = extraGPU("tools");
 const none = el("p.nothing");
 const search = el("input#filter", { type: "search", placeholder: "Filter by name or job", "aria-label": "Filter jobs" });
 search.addEventListener("input", () => {
@@ -123,7 +127,9 @@ search.addEventListener("input", () => {
 
 export function mount(main) {
   const tools = el("div.tools", tabs, search, el("span.grow"), order);
-  main.replaceChildren(el("div.page", tools, night, el("div.card", rows, none), selection));
+  main.replaceChildren(el("div.page", tools, extra.element, night, el("div.card", rows, none), selection));
+  extra.element.hidden = true;
+  if (view.head.renting && !assistant) followPlan(extra.element, extra.draw);
   draw();
 }
 

@@ -11,6 +11,7 @@ import { editConnection } from "../verbs/connections.js";
 import { startCheck } from "../verbs/rentcheck.js";
 import * as verbs from "../verbs/renting.js";
 import { clock, count, upper } from "../words.js";
+import { extraGPU } from "./extra-gpu.js";
 import { checkReport, drawCheck, logLines } from "./rentcheck.js";
 
 /** @typedef {{ key: string, name: string, line: string, cure?: string, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
@@ -18,7 +19,9 @@ import { checkReport, drawCheck, logLines } from "./rentcheck.js";
 const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
 const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
 
-export const rentingCard = section("Rented GPUs", [summary, machines, checkReport, othersHead, others], actions);
+const extra = extraGPU("pad");
+
+export const rentingCard = section("Rented GPUs", [summary, extra.element, machines, checkReport, othersHead, others], actions);
 
 /** How long a deleted machine stays in the list, in milliseconds. One that failed stays for as long as the server lists it. */
 const deletedShownFor = 3_600_000;
@@ -44,7 +47,8 @@ function summarise(renting, costs) {
   if (!renting.on) return `Renting is off.${prepaid}`;
   const limit = renting.deployment ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})` : `up to ${count(renting.max_machines, "machine")}`;
   const spent = costs.budget.currency ? ` ${used} of ${total} spent.` : "";
-  return `Renting is on: ${limit}.${spent}${prepaid}`;
+  const target = renting.target_wait_seconds ? `, with a target wait of ${Number((renting.target_wait_seconds / 60).toFixed(1))} min` : "";
+  return `Renting is on: ${limit}${target}.${spent}${prepaid} ${renting.target_note ?? ""}`.trim();
 }
 
 /** @type {(renting: any, costs: any) => Row[]} */
@@ -104,6 +108,7 @@ export function drawRenting() {
     ])],
   ]);
   fill(machines, renting ? machineRows(renting, costs) : [], "key", drawRow, "");
+  extra.draw();
   drawCheck(plan?.rent_check, costs?.display);
   const unmanaged = renting ? otherRows(renting, costs) : [];
   fill(others, unmanaged, "key", drawRow, "");

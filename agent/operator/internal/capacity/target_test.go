@@ -1,0 +1,179 @@
+package capacity_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// inClassWithTarget starts at 09:00, in a class until 11:00 with one machine, a maximum of three and
+// one finished job of four minutes.
+func inClassWithTarget(t *testing.T, seconds int64, test func(*workshop)) {
+	t.Helper()
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Types: []string{h100}, TargetWait: seconds})
+		w.planClass("09:00", "11:00", 1)
+		w.until("08:45")
+		w.submit()
+		w.until("09:00")
+		w.wantMachines(1, 1)
+		test(w)
+	})
+}
+
+func (w *workshop) submitMany(n int, change func(*jobs.Submit)) {
+	for range n {
+		job := w.newJob()
+		if change != nil {
+			change(&job)
+		}
+		w.commit(&job)
+	}
+}
+
+func TestTargetWaitAddsMachinesAndReleasesThem(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		queue         int
+		addedBy, done string
+		machines      int
+	}{
+		{"a queue that ends before a machine could help", 3, "09:03", "09:30", 1},
+		{"a queue for one more", 5, "09:03", "09:30", 2},
+		{"the maximum", 30, "09:03", "10:00", 3},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			inClassWithTarget(t, 180, func(w *workshop) {
+				w.submitMany(c.queue, nil)
+				w.until(c.addedBy)
+				w.wantMachines(c.machines, c.machines)
+				if extra := w.plan().Renting.Extra; extra != nil {
+					w.t.Errorf("a machine is offered although a target is set: %+v", extra)
+				}
+				w.until(c.done)
+				w.wantMachines(c.machines, 1)
+				if done := w.counts().Done; done != c.queue+1 || len(w.cutOff) > 0 {
+					w.t.Errorf("%d jobs are done, and %q were cut off", done, w.cutOff)
+				}
+			})
+		})
+	}
+}
+
+func TestSomeQueuesRentNoExtraMachine(t *testing.T) {
+	for name, queue := range map[string]func(*workshop){
+		"paused": func(w *workshop) {
+			w.submitMany(30, nil)
+			w.commit(&state.SetPause{Scope: state.PauseAll})
+		},
+		"overnight renders": func(w *workshop) {
+			w.planNight(at("09:00"), at("17:00"))
+			for range 30 {
+				w.askOvernight()
+			}
+		},
+		"a missing node": func(w *workshop) {
+			w.gpus[0].classes = map[string]bool{"KSampler": true}
+			w.submitMany(1, nil)
+			w.submitMany(30, func(j *jobs.Submit) { j.Classes = []string{"Missing"} })
+		},
+		"paid services": func(w *workshop) { w.submitMany(30, func(j *jobs.Submit) { j.APINodes = true }) },
+		"the class ends soon": func(w *workshop) {
+			w.until("10:48")
+			w.submitMany(30, nil)
+		},
+		"after class, with a machine of the admin's": func(w *workshop) {
+			w.connect("studio", 0)
+			w.until("11:00")
+			w.submitMany(30, nil)
+		},
+		"the timetable needs the budget": func(w *workshop) {
+			w.planClass("+09:00", "+17:00", 3)
+			w.order(status.Order{Verb: "cost/budget", Amount: "30 EUR"})
+			w.submitMany(30, nil)
+			if note := w.plan().Renting.TargetNote; !strings.Contains(note, "budget") {
+				w.t.Errorf("the note is %q", note)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inClassWithTarget(t, 60, func(w *workshop) {
+				queue(w)
+				for range 30 {
+					w.tick(step)
+				}
+				if n := len(w.mock.Instances()); n != 1 {
+					w.t.Errorf("%d machines were rented, want 1", n)
+				}
+			})
+		})
+	}
+}
+
+func TestRemovingTheTargetReleasesItsMachines(t *testing.T) {
+	inClassWithTarget(t, 180, func(w *workshop) {
+		w.submitMany(60, nil)
+		w.until("09:10")
+		w.wantMachines(3, 3)
+		w.turnOn(operations.RentingSettings{Types: []string{h100}})
+		w.until("09:20")
+		w.wantMachines(3, 1)
+		if len(w.cutOff) > 0 {
+			w.t.Errorf("jobs were cut off: %q", w.cutOff)
+		}
+	})
+}
+
+func TestLongWaitOffersAMachineWithoutATarget(t *testing.T) {
+	inClassWithTarget(t, 0, func(w *workshop) {
+		if extra := w.plan().Renting.Extra; extra != nil {
+			w.t.Fatalf("an empty queue offers %+v", extra)
+		}
+		w.submitMany(10, nil)
+		w.until("09:03")
+		w.wantMachines(1, 1)
+		extra := w.plan().Renting.Extra
+		if extra == nil || extra.Type != h100 || extra.Price.Hour == 0 || extra.WaitWithout < 20 || extra.WaitWith > extra.WaitWithout/2 || extra.Setup != 4 {
+			w.t.Fatalf("got the offer %+v", extra)
+		}
+		w.order(status.Order{Verb: "renting/rent", Name: extra.Type, Spot: extra.Spot, Until: extra.KeepUntil})
+		w.until("09:05")
+		if again := w.plan().Renting.Extra; again != nil {
+			w.t.Errorf("a machine is offered while another is starting: %+v", again)
+		}
+		w.until("09:40")
+		w.wantMachines(2, 1)
+
+		w.turnOn(operations.RentingSettings{Types: []string{h100}, MaxMachines: 1})
+		w.submitMany(10, nil)
+		w.until("09:45")
+		if extra := w.plan().Renting.Extra; extra != nil {
+			w.t.Errorf("a machine is offered at the maximum: %+v", extra)
+		}
+	})
+}
+
+func TestTargetWaitIsChecked(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		for want, s := range map[string]operations.RentingSettings{
+			"from 1 to 60":         {TargetWait: -1, Types: []string{h100}},
+			"to 60 minutes":        {TargetWait: 1 << 62, Types: []string{h100}},
+			"container deployment": {TargetWait: 60, Deployment: "class"},
+		} {
+			s.MaxMachines = 2
+			if _, err := w.try(status.Order{Verb: "renting/on", Renting: &s, Amount: "50 EUR"}); err == nil || !strings.Contains(err.Error(), want) {
+				w.t.Errorf("%+v: got %v, want %q", s, err, want)
+			}
+		}
+		words := w.order(status.Order{Verb: "renting/on", Renting: &operations.RentingSettings{MaxMachines: 2, Types: []string{h100}, TargetWait: 90}, Amount: "50 EUR"})
+		price := w.plan().Renting.Offers[slices.IndexFunc(w.plan().Renting.Offers, func(o status.Offer) bool { return o.Type == h100 })].Price
+		if !strings.Contains(words, "exceed 1.5 min") || !strings.Contains(words, "up to "+status.Money(2*price.Hour, price.Currency)+" per hour") {
+			w.t.Errorf("got %q", words)
+		}
+	})
+}

@@ -1,0 +1,59 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
+)
+
+// The server offers a machine only after a minute of long waits, which the capacity tests cover in
+// virtual time. This adds such an offer to the plans that the page reads.
+const offerExtraGPU = `(() => {
+	const original = window.fetch;
+	window.fetch = async (url, options) => {
+		const reply = await original(url, options);
+		if (!String(url).includes("api/plan?") || !reply.ok) return reply;
+		const plan = await reply.json();
+		plan.renting.extra = {
+			type: "` + rentedType + `", spot: false, price: { hour: 700000, currency: "EUR" },
+			wait_without_minutes: 9, wait_with_minutes: 3, setup_minutes: 4, keep_until: Date.now() + 1440000,
+		};
+		return Response.json(plan);
+	};
+	return "";
+})()`
+
+func TestTargetWaitAndTheAddGPUButton(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	account := rented.NewAccount(t, "--comfyui-url=sketch")
+	_, board := startWithoutGPU(t, account)
+
+	press(board, "Turn on renting")
+	setField(board, "Budget (EUR)", "50")
+	setField(board, "Maximum number of machines", "3")
+	setField(board, "GPU type", rentedType)
+	setField(board, "Target wait", "3")
+	board.WaitText("At the maximum, machines cost up to €")
+	look(t, board, "target-wait-settings")
+	confirm(t, board)
+	board.WaitText("Renting is on: up to 3 machines, with a target wait of 3 min.")
+
+	board.Text(offerExtraGPU)
+	board.WaitText("Standing by")
+	showPage(board, "queue")
+	board.WaitText("Add a GPU: waits fall from 9 to 3 min, €0.70 per hour")
+	board.Screen(390, 800, true)
+	look(t, board, "add-gpu-phone")
+	board.Screen(1440, 900, false)
+	press(board, "Add a GPU: waits fall from 9 to 3 min, €0.70 per hour")
+	board.WaitText("released once it has been idle for five minutes")
+	look(t, board, "add-gpu-dialog")
+	confirm(t, board)
+	if live := account.Live(); len(live) != 1 || live[0].Type != rentedType {
+		t.Errorf("got %+v, want one H100", live)
+	}
+}
