@@ -31,7 +31,7 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	values := fields{
 		"budget": budgetText(budget), "rate": budgetRate(plan.Costs, billing, currency),
 		"max": unlessZero(max(1, was.MaxMachines), 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume,
-		"disk": unlessZero(was.DiskGB, 1), "image": was.Image, "target": unlessZero(was.TargetWait, 60),
+		"disk": unlessZero(was.DiskGB, 1), "image": was.Image, "target": unlessZero(was.TargetWait*100/60, 100),
 	}
 	shares := slices.DeleteFunc(slices.Clone(was.Account), func(item status.AccountItem) bool { return item.Kind != "shared-volume" })
 	if was.MaxMachines == 0 && len(shares) == 1 {

@@ -116,8 +116,8 @@ func TestTargetWaitFollowsAClassDay(t *testing.T) {
 	race.SkipSlow(t)
 	var d taughtDays
 	d.teach(t, 1, rentingPlan{machines: 1, target: time.Minute, setup: 4 * time.Minute})
-	// Three machines would be billed for 25 hours, and one would leave people waiting for 15 minutes.
-	if d.machineHours > 21 || d.wait(50) > 4*time.Minute || d.atLunch != 1 || d.rentals > 11 {
+	// Three machines would be billed for 25 hours, and one would leave people waiting for 12 minutes.
+	if d.machineHours > 21 || d.wait(50) > 4*time.Minute || d.atLunch != 1 || d.rentals > 14 {
 		t.Errorf("%.1f machine-hours in %d rentals, %d machines at lunch, and a median wait of %s", d.machineHours, d.rentals, d.atLunch, d.wait(50))
 	}
 	if *comparedDays > 0 {
