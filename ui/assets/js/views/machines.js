@@ -88,8 +88,8 @@ const meter = (percent, name, tone, words) => el("div.when", progress(percent, n
 const diagnosticsButton = () => button("Diagnostic file", { look: "plain", press: downloadDiagnostics });
 const problems = section("Needs attention", lists.problems, diagnosticsButton());
 
-const paidNote = el("p.quiet");
-const paidServices = section("Paid services", el("div.stack", paidNote, lists.paid));
+const paidNote = el("li.quiet");
+const paidServices = section("Paid services", el("div", el("ul.list", paidNote), lists.paid));
 
 /** @type {() => string} Says where jobs that only call a paid service run, and what they have cost on GPUs. */
 function describePaid() {
