@@ -42,7 +42,7 @@ func TestDashboardReachesOnlyTakesSharedWithStaff(t *testing.T) {
 					s.Errorf("%s: %d", what, code)
 				}
 			}
-			if got := s.post("q", "admin", "/api/shares/playlist", `{"shares":["1"]}`).Body.String(); got != `{"shares":[],"playlist":[]}`+"\n" {
+			if got := s.post("q", "admin", "/api/shares/playlist", `{"shares":["1"]}`).Body.String(); got != `{"shares":[],"version":"","playlist":[]}`+"\n" {
 				s.Errorf("listing = %s", got)
 			}
 		}

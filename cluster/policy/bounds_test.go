@@ -19,6 +19,8 @@ func TestBoundsFollowTheLoad(t *testing.T) {
 		first        func(*jobs.Job)
 		video        func(*jobs.Job)
 		view         policy.View
+
+		instructorWaits bool // behind the first job
 	}
 	paused := map[cluster.User]bool{}
 	for n := 1; n < 10; n++ {
@@ -39,6 +41,7 @@ func TestBoundsFollowTheLoad(t *testing.T) {
 		"paused people":        {func(c *class) { c.view.Paused.Users = paused }, "p1"},
 		"overnight renders":    {func(c *class) { c.video = priority(jobs.Overnight) }, "p1"},
 		"instructor's own job": {func(c *class) { c.first = priority(jobs.Instructor) }, "p1"},
+		"instructor's next":    {func(c *class) { c.instructorWaits = true }, "p1"},
 		"moved to the front":   {func(c *class) { c.first = front }, "p1"},
 		"prioritised person":   {func(c *class) { c.view.Boosted = map[cluster.User]bool{"ann": true} }, "p1"},
 		"fixed bounds":         {func(c *class) { c.view.Bounds = policy.NarrowBounds() }, "p1"},
@@ -57,6 +60,11 @@ func TestBoundsFollowTheLoad(t *testing.T) {
 				c.video(&j)
 			}
 			rows = append(rows, j)
+		}
+		if c.instructorWaits {
+			running := func(j *jobs.Job) { j.State, j.GpuDone, j.Ended, j.EndNumber = jobs.Running, 0, 0, 0 }
+			rows = append(rows, with(ran(3, "b", "O", "other", now-1000, 0), running)) // so that the instructor has used more time
+			rows = append(rows, with(with(waitingOf("zoe", 500, "X"), formed("I", "image")), priority(jobs.Instructor)))
 		}
 		v := c.view
 		v.Jobs, v.Now, v.Mode, v.Idle = queue(rows...), now, policy.Fair, []jobs.Claim{worker("a")}

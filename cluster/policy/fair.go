@@ -56,12 +56,14 @@ func (r *round) warmer(h *head, at int) (*head, int) {
 	if !r.cold(r.idle[at], h.load) || r.rank(h) < starved || !r.patient(h, r.boundsFor(h)) {
 		return h, at
 	}
+	// Wide bounds must not take a starved job past the guard, nor delay an instructor's job that waits behind h.
+	narrow := r.rank(h) == starved || r.first(func(k *head) bool { return k.job.Priority == jobs.Instructor }) != nil
 	since, passed := r.view.Passed[h.job.ID]
 	where := -1
 	k := r.first(func(k *head) bool {
 		b := r.boundsFor(h)
-		if passed && k.job.Created > since {
-			b = r.view.Bounds.widened(0) // later arrivals don't prolong a long batch, so that its forecast end holds
+		if narrow || passed && k.job.Created > since { // later arrivals don't prolong a long batch, so that its forecast end holds
+			b = r.view.Bounds.widened(0)
 		}
 		if k.used > h.used+b.Ahead.Microseconds() || r.rank(k) != usual || !r.patient(h, b) {
 			return false
