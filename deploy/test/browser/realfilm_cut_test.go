@@ -104,11 +104,7 @@ func (f *realFilm) render(t *testing.T, p *browser.Page) {
 func (f *realFilm) exportCut(t *testing.T, p *browser.Page) {
 	folder := f.folder(t, "editing/ComfyUI")
 	unpack(t, f.fetch(t, "/workshop/cut/export.zip"), folder)
-	pages, err := filepath.Glob(filepath.Join(folder, "..", "*Sources.html"))
-	if err != nil || len(pages) != 1 {
-		t.Fatalf("the Sources pages are %q, %v", pages, err)
-	}
-	sources := f.open(t, "file://"+pages[0])
+	sources := f.open(t, "file://"+filepath.Join(folder, "..", "Sources.html"))
 	for _, text := range []string{"The ferry arrives", "Gulls take off", "Boats drift", "A harbour at dawn", "ltx-2-19b-distilled", "flux-2-klein"} {
 		sources.WaitText(text)
 	}

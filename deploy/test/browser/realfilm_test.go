@@ -198,7 +198,7 @@ func (f *realFilm) makeNextShot(t *testing.T, p *browser.Page) {
 	f.shots = append(f.shots, next)
 	p.Goto(f.api.Base + "/workshop/takes#" + next.ID)
 	p.Reload()
-	p.WaitText(fmt.Sprint("rame ", clipFrames, " of Take"))
+	p.WaitText(fmt.Sprintf("(frame %d)", clipFrames))
 	f.show(t, p, "lineage")
 }
 
