@@ -155,7 +155,7 @@ func (k *Carrier) openSaved(ctx context.Context, user cluster.User, path string)
 
 func usedBy(chosen []takes.Take, shot string) bool {
 	for _, t := range chosen {
-		if t.Shot == shot {
+		if t.WorkflowName == shot {
 			return true
 		}
 	}
