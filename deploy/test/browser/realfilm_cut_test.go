@@ -39,7 +39,8 @@ func (f *realFilm) edit(t *testing.T, p *browser.Page) {
 		}
 	}
 	p.Type(kb.Home + " ")
-	waitFor(t, p, "the last shot has played with sound", `((front) => front?.ariaLabel.includes("Gulls") && front.querySelector("video").webkitAudioDecodedByteCount > 0)(document.querySelector("[data-front]"))`)
+	p.When(fmt.Sprintf(`document.querySelector(".stage").dataset.frame === "%d"`, f.cut[2].Start+f.cut[2].Length-1))
+	p.When(`((v) => v.played.length > 0 && v.webkitAudioDecodedByteCount > 0 && !v.muted)(document.querySelector("[data-front] video"))`)
 	f.show(t, p, "cut")
 }
 

@@ -60,7 +60,7 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 		return made, cmp.Or(err, errors.New("the file has no video stream"))
 	}
 	s := info.Streams[0]
-	toSDR := toneMap(s.Transfer, s.Primaries)
+	toSDR := mediafile.ToneMap(s.Transfer, s.Primaries)
 	needsProxy := !d.WebCodec || of.Size > heavy
 	if d.Frames == 0 { // AVI and MXF
 		d.Width, d.Height, d.Seconds = s.Width, s.Height, info.Format.Seconds

@@ -14,7 +14,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
-	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 	"github.com/ahelme/comfyume/roles/picture"
 )
@@ -172,7 +171,7 @@ func (c *clip) displayFilters(size string) []string {
 	}
 	return append(filters,
 		"scale="+size+":flags=bicubic+accurate_rnd+full_chroma_int",
-		cmp.Or(proxies.ToneMap(c.stream.Transfer, c.stream.Primaries), "null"),
+		cmp.Or(mediafile.ToneMap(c.stream.Transfer, c.stream.Primaries), "null"),
 		"format=rgb24|rgba", "setsar=1",
 		// ComfyUI ignores a PNG's colour tags, so browsers must not see any either.
 		"setparams=color_primaries=unknown:color_trc=unknown", "sidedata=mode=delete")

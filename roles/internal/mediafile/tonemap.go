@@ -1,15 +1,15 @@
-package proxies
+package mediafile
 
 import (
 	"fmt"
 	"strings"
 )
 
-// toneMap returns the filters that convert HDR video to SDR RGB with BT.709 primaries, or "" for
+// ToneMap returns the filters that convert HDR video to SDR RGB with BT.709 primaries, or "" for
 // video that is not HDR. The arguments are ffprobe's color_transfer and color_primaries.
 //
 // It uses only filters that every ffmpeg has: the usual zscale is missing from some builds.
-func toneMap(transfer, primaries string) string {
+func ToneMap(transfer, primaries string) string {
 	// Each expression decodes a signal to display light, where 1 is 1,000 nits (ITU-R BT.2100).
 	var decode string
 	switch transfer {
