@@ -283,7 +283,7 @@ func newCourt(t *testing.T) *court {
 		c.w.upload(u, "/upload/image", part{"image", b.named + ".mp4", string(clip) + b.inside}).want(t, 200)
 		c.w.post(u, "/workshop/cut/add", idList(strings.TrimPrefix(uploadedClip(b)[0], "/workshop/cut/clips/"))).want(t, 200)
 		if u != dan {
-			b.share = c.w.share(u, b.take, `{"people":["`+string(dan)+`"],"workflow":true,"title":"`+b.inside+`"}`).ID
+			b.share = c.w.share(u, b.take, `{"people":["`+string(dan)+`"],"workflow":true,"allow_uncleaned":true,"title":"`+b.inside+`"}`).ID
 			b.comment = c.w.comment(u, b.share, `{"text":"`+b.inside+`"}`)[0].ID
 		}
 		c.owners = append(c.owners, b)

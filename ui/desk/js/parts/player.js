@@ -259,7 +259,7 @@ class Player {
     this.redraw(this.side,
       (workflow || again) && el("div.deeds", workflow && link("Open workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" }),
         again && button("Run again", { icon: "retry", title: "Run again with the same settings and seed", press: () => this.how.again(a) })),
-      workflow === false && el("p.quiet", "This take's workflow isn't available. The take may have been created outside this workshop, or the machine that stores its workflow may be offline."),
+      workflow === false && el("p.quiet", a.file.subfolder === "cuts" && !a.job ? "This take was rendered from your cut." : "This take's workflow isn't available. The take may have been created outside this workshop, or the machine that stores its workflow may be offline."),
       lineage(this.more.get(a), (link) => act(this.followLink(link))),
       this.note("Note", a),
       el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)]), companions(a)),
