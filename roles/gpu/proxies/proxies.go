@@ -4,8 +4,7 @@
 // needed: without ffmpeg films have none, and pages say what they cannot show.
 //
 //	proxies.go  what is made of which file      ffmpeg.go  how, and within which bounds
-//	video.go    posters and proxies of video    tonemap.go HDR to SDR
-//	animation.go  animated WebP, PNG and GIF as video
+//	video.go    posters and proxies of video    animation.go  animated WebP, PNG and GIF as video
 package proxies
 
 import (

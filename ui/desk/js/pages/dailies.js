@@ -98,8 +98,11 @@ const nothing = () => el("div.shot", el("h2", "Draft by day, render by night"),
     "The final versions will render after class."),
   el("div.line", link("Go to Takes", "takes", { icon: "star", look: "main" })));
 
+let reads = 0;
+
 async function read() {
-  const [night, { takes }] = await Promise.all([get("dailies"), get("takes")]);
+  const number = ++reads, [night, { takes }] = await Promise.all([get("dailies"), get("takes")]);
+  if (number !== reads) return; // a later request has newer data
   const all = night.dailies.map((d) => ({
     ...d, name: d.draft, draft: takes.find((t) => pathOf(t) === d.draft),
     made: takes.filter((t) => d.job && t.job === d.job),
