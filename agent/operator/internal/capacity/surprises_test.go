@@ -131,10 +131,12 @@ func (d *classDay) beginOutage() {
 }
 
 // meteringError compares the costs with the bill. They may lack the last part of an instance that ended
-// during an outage, because Verda does not say afterwards when that was.
+// during an outage, because Verda does not say afterwards when that was. They may also include one round
+// after each instance, which is a second in production but a whole step here.
 func (d *classDay) meteringError() float64 {
-	bill, unknowable := d.mock.Bill().Total(), 0.0
+	bill, unknowable, lastRounds := d.mock.Bill().Total(), 0.0, 0.0
 	for _, in := range d.mock.Instances() {
+		lastRounds += in.Price * step.Hours()
 		for _, outage := range d.unobserved {
 			if !in.Ended.Before(outage[0]) && in.Ended.Before(outage[1].Add(time.Minute)) {
 				unknowable += in.Price * in.Ended.Sub(outage[0]).Hours()
@@ -142,7 +144,7 @@ func (d *classDay) meteringError() float64 {
 		}
 	}
 	excess := float64(d.plan().Costs.Spent["EUR"])/1e6 - bill
-	return max(excess, min(0, excess+unknowable)) / bill
+	return max(excess-lastRounds, min(0, excess+unknowable)) / bill
 }
 
 func (d *classDay) editTimetable() {
