@@ -59,8 +59,11 @@ type Machine struct {
 	Kind      Kind
 	Available bool // takes jobs, or is assumed to while its report is late
 	Busy      bool // holds a job, or is downloading what it needs
+	SettingUp bool // is installing, or downloading models
 	DrainedBy string
-	Workers   int // that are ready; set only along with Situation.Load
+	// These are set only along with Situation.Load.
+	Workers    int   // that are ready
+	SpareSince int64 // since when the others could have done its work, or 0
 	// Unreported is set until the machine has reported to this leader. It may then be a Replica.
 	Unreported bool
 
@@ -186,8 +189,10 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 		}
 		return 1
 	}
+	working := func(m Machine) int { return first(!m.SettingUp && (m.Busy || m.Available)) }
 	slices.SortStableFunc(active, func(a, b Machine) int {
-		return cmp.Or(first(s.promised(a))-first(s.promised(b)), first(a.KeepUntil > s.Now)-first(b.KeepUntil > s.Now), first(a.Busy)-first(b.Busy), first(a.Available)-first(b.Available))
+		return cmp.Or(first(s.promised(a))-first(s.promised(b)), first(a.KeepUntil > s.Now)-first(b.KeepUntil > s.Now),
+			working(a)-working(b), first(a.Busy)-first(b.Busy), first(a.Available)-first(b.Available))
 	})
 
 	rents, limit := s.Renting.On && s.Renting.Deployment == "", int(s.Renting.MaxMachines)

@@ -21,6 +21,7 @@ func TestDecide(t *testing.T) {
 		"the owner's GPU is back":      {Situation{InClass: true, ClassMachines: 1, Machines: []Machine{{Name: "own", Available: true}, rented("a", hour)}}, "[] [{a idle}]"},
 		"the admin's displaces none":   {Situation{InClass: true, ClassMachines: 1, Machines: []Machine{rented("a", hour), {Name: "b", Kind: Rented, KeepUntil: now + 1}}}, "[{b admin} {a class}] []"},
 		"paused by the admin":          {Situation{Jobs: 1, Machines: []Machine{{Name: "a", Kind: Rented, DrainedBy: "admin"}}}, "[{ jobs}] [{a idle}]"},
+		"one is still setting up":      {Situation{InClass: true, ClassMachines: 1, Machines: []Machine{{Name: "b", Kind: Rented, Available: true, Busy: true, SettingUp: true}, rented("a", hour)}}, "[{a class} {b jobs}] []"},
 		"nothing to do":                {Situation{}, "[] []"},
 		"a long queue":                 {Situation{Jobs: 40}, "[{ jobs}] []"},
 		"jobs and the owner's GPU":     {Situation{Jobs: 2, Machines: []Machine{{Name: "own", Available: true}}}, "[] []"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -45,7 +46,7 @@ func WakeFor(w *world.World, runnable int) int {
 }
 
 func applyDrains(ctx context.Context, w *world.World, o *observation, d Decision) (err error) {
-	for _, m := range o.members {
+	for _, m := range slices.Concat(o.members, o.reserved) {
 		for _, drain := range d.Drain {
 			if o.names(drain.Name, m) && m.Drain == nil {
 				err = errors.Join(err, w.Commit(cluster.ActedBy(ctx, drain.Actor), &state.DrainNode{ID: m.ID}))

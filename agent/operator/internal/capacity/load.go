@@ -32,6 +32,7 @@ type Load struct {
 	Setup    int64   // from ordering a machine until it is ready
 
 	LastWaiting int64 // when a job last waited
+	LastHeld    int64 // when a job was last on hold
 	LongSince   int64 // since when another machine has been called for, or 0
 }
 
@@ -66,8 +67,9 @@ func setupTime(rows []operations.Rented) int64 {
 // recentWork is what the job table says about the load.
 type recentWork struct {
 	waiting         map[jobs.ID]waitingJob
-	older, newer    int   // the running and finished jobs that were queued in each half of loadWindow
-	done, doneTotal int64 // the jobs that finished during loadWindow, and their GPU time
+	pending         []jobs.ID // the waiting jobs, including those on hold
+	older, newer    int       // the running and finished jobs that were queued in each half of loadWindow
+	done, doneTotal int64     // the jobs that finished during loadWindow, and their GPU time
 }
 
 type waitingJob struct{ queued, gpuTime int64 }
@@ -103,6 +105,12 @@ func (r *recentWork) read(t *jobs.Table, forecast *policy.Forecast, now int64) {
 			r.waiting[j.ID] = waitingJob{queued: j.Created, gpuTime: told.Load + told.Run}
 		}
 	}
+	t.Waiting(func(j *jobs.Job) bool {
+		if j.State == jobs.Pending && counts(j) {
+			r.pending = append(r.pending, j.ID)
+		}
+		return true
+	})
 	t.Held(func(j *jobs.Job) bool {
 		if counts(j) {
 			r.countArrival(now - j.Created)
@@ -121,6 +129,8 @@ func (r *recentWork) read(t *jobs.Table, forecast *policy.Forecast, now int64) {
 // followLoad sets o.Load. It requires c.mu, and the memory of this observation's machines and jobs.
 func (c *Controller) followLoad(o *observation, r *recentWork) {
 	m := &c.memory
+	spareSince := m.spareSince
+	m.spareSince = map[string]int64{}
 	if r == nil {
 		m.longSince, o.Load.LastWaiting = 0, cmp.Or(m.lastWaiting, m.since)
 		return
@@ -142,6 +152,9 @@ func (c *Controller) followLoad(o *observation, r *recentWork) {
 		machine := &o.Machines[i]
 		member, _ := o.member(machine.Name)
 		machine.Workers = len(member.Ready())
+		if machine.SettingUp && !o.holdsJobs(machine.Name) { // Its ComfyUI answers before it has the models.
+			machine.Workers = 0
+		}
 		switch {
 		case machine.Leaving, machine.Unusable, machine.DrainedBy != "":
 		case machine.Kind != Rented:
@@ -154,8 +167,17 @@ func (c *Controller) followLoad(o *observation, r *recentWork) {
 			l.Workers, l.Size = l.Workers+machine.Workers, max(l.Size, machine.Workers)
 		}
 	}
-	l.LastWaiting = cmp.Or(m.lastWaiting, m.since)
+	if slices.ContainsFunc(r.pending, func(id jobs.ID) bool { return m.waiting[id] == 0 }) {
+		m.lastHeld = o.Now
+	}
+	l.LastWaiting, l.LastHeld = cmp.Or(m.lastWaiting, m.since), m.lastHeld
 	o.Load = l
+	for i := range o.Machines {
+		if machine := &o.Machines[i]; o.isSpare(*machine) {
+			machine.SpareSince = cmp.Or(spareSince[machine.Name], o.Now)
+			m.spareSince[machine.Name] = machine.SpareSince
+		}
+	}
 	if !o.waitIsLong() {
 		m.longSince = 0
 		return

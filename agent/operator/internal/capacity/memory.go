@@ -24,7 +24,9 @@ type memory struct {
 
 	heldSince int64 // since when a full disk has held the queue
 
-	lastWaiting, longSince int64 // see Load
+	lastWaiting, lastHeld, longSince int64            // see Load
+	spareSince                       map[string]int64 // see Machine
+	paidStarting                     int64            // when a worker for paid services was last seen starting
 
 	night        nightState
 	nightSince   int64 // since when overnight renders have been due in that state
@@ -63,7 +65,7 @@ func (c *Controller) complete(o *observation) {
 	}
 	freeSince := c.followMachines(o)
 	c.followHold(o)
-	c.followJobs(o, runnable, leftOver, freeSince)
+	c.followJobs(o, c.withoutAwaitedPaid(o, runnable), leftOver, freeSince)
 	c.followNight(o, freeSince)
 	c.followLoad(o, work)
 }
@@ -77,7 +79,8 @@ func (c *Controller) followMachines(o *observation) (freeSince int64) {
 		if !known {
 			h = machineHistory{lastJob: c.lastJob(member)}
 		}
-		busy := o.held[member.Name] > 0 || member.Here && c.SettingUp != nil && c.SettingUp(member.Name)
+		settingUp := member.Here && c.SettingUp != nil && c.SettingUp(member.Name)
+		busy := o.held[member.Name] > 0 || settingUp
 		switch {
 		case busy:
 			h = machineHistory{lastJob: o.Now}
@@ -91,7 +94,9 @@ func (c *Controller) followMachines(o *observation) (freeSince int64) {
 			freeSince = min(cmp.Or(freeSince, o.Now), h.freeSince)
 		}
 		for i := range o.Machines {
-			switch m := &o.Machines[i]; {
+			m := &o.Machines[i]
+			m.SettingUp = m.SettingUp || settingUp && o.names(m.Name, member)
+			switch {
 			case m.Kind == Rented && IsHost(member.Name, m.Name):
 				m.Busy, m.IdleSince = m.Busy || busy, max(m.IdleSince, h.lastJob)
 			case m.Name == member.Name && !member.Here && member.Drain == nil && o.Now-cmp.Or(member.Seen, c.memory.since) < reportTime:

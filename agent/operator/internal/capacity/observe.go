@@ -15,10 +15,11 @@ import (
 // observation is one reading of the tables and of the machines' reports.
 type observation struct {
 	Situation
-	table   operations.Table
-	members []world.Machine
-	held    map[string]int // jobs by machine name, until their results are stored or overdue
-	night   nightState
+	table    operations.Table
+	members  []world.Machine
+	reserved []world.Machine // left out of members, because they only call paid services
+	held     map[string]int  // jobs by machine name, until their results are stored or overdue
+	night    nightState
 }
 
 // nightState describes the remaining overnight renders. It changes whenever one ends.
@@ -30,12 +31,12 @@ type nightState struct {
 // observe reads everything except the waiting jobs and what only the Controller remembers.
 func observe(w *world.World) *observation {
 	now := world.Now()
-	o := &observation{table: w.Operations(), members: w.Machines(), held: map[string]int{}}
+	o := &observation{table: w.Operations(), held: map[string]int{}}
 	o.Now, o.Renting, o.BudgetSpent = now, o.table.Renting.Settings, o.table.Ledger.Spent()
 	o.QueueHeld = w.FullDisks != nil && w.FullDisks() != ""
 	scaled, _ := o.table.Renting.ScaledDeployment()
 	o.Scaled = scaled != "" && scaled != w.WakeDeployment
-	o.members = slices.DeleteFunc(o.members, func(m world.Machine) bool { return m.NoGPU() && !o.isRented(m) })
+	o.readMembers(w)
 	o.readTimetable()
 	w.Dailies(func(d *dailies.Table, t *jobs.Table) {
 		t.Held(func(j *jobs.Job) bool {
@@ -60,8 +61,11 @@ func observe(w *world.World) *observation {
 		m := Machine{
 			Name: row.Name, Kind: Rented, Leaving: !row.Stage.Active(),
 			Adopted: row.Adopted, ForClass: row.Reason == operations.ForClass, Unusable: row.Adopted && o.whyUnusable(row) != "",
-			ForWait: row.Reason == operations.ForWait, Ready: row.Ready,
+			ForWait: row.Reason == operations.ForWait && row.KeepUntil == 0, Ready: row.Ready,
 			Requested: row.Requested, IdleSince: max(row.Requested, row.Ready), KeepUntil: row.KeepUntil,
+		}
+		if row.Reason == operations.ForWait && row.Requested < o.EndedAt { // The class may have ended early.
+			m.KeepUntil = 0
 		}
 		if member, ok := o.member(row.Name); ok {
 			m.Available, m.Busy = len(member.Ready()) > 0, o.holdsJobs(row.Name)

@@ -210,6 +210,9 @@ func (c *Controller) rentByHand(ctx context.Context, o status.Order) (string, er
 	if row, repeated := table.Renting.Machine(r.name); repeated {
 		return fmt.Sprintf("%s: %s.", row.Name, describe(row)), nil
 	}
+	if o.Extra {
+		r.reason = operations.ForWait
+	}
 	if o.Name != "" {
 		r.types = []string{o.Name}
 	} else {

@@ -1,12 +1,18 @@
 package capacity_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 )
 
 // connectPaidWorker adds a machine whose only worker is reserved for paid services. The test assigns its jobs.
@@ -48,6 +54,65 @@ func TestJobOnAPaidWorkerRentsNothing(t *testing.T) {
 		for range 20 * time.Minute / step {
 			w.tick(step)
 		}
+		w.wantMachines(0, 0)
+	})
+}
+
+func TestRestartingPaidWorkerRentsNothing(t *testing.T) {
+	for name, restart := range map[string]func(*workshop){
+		"a late report": func(w *workshop) { w.gpus[0].off = true },
+		"a new leader":  func(w *workshop) { w.leader.dead, w.reportDelay = true, time.Hour },
+		"ComfyUI starts": func(w *workshop) {
+			w.leader.controller.Machines = func() []world.Machine {
+				all := w.machines()
+				if time.Now().Before(at("08:11")) {
+					all[0].Workers[0].State = string(comfyui.Booting)
+				}
+				return all
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.connectPaidWorker()
+				w.turnOn(operations.RentingSettings{})
+				w.until("08:10")
+				restart(w)
+				job := w.newJob("Paid")
+				job.APINodes, job.PaidOnly = true, true
+				w.commit(&job)
+				w.until("08:11")
+				w.wantMachines(0, 0)
+				w.until("08:14")
+				w.wantMachines(1, 1)
+			})
+		})
+	}
+}
+
+func TestReservedMachineIsResumed(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.connectPaidWorker()
+		if _, err := w.apply(capacity.ByBudget, &state.DrainNode{ID: "cpu"}); err != nil {
+			w.t.Fatal(err)
+		}
+		w.tick(step)
+		if n, _ := w.tables.Node("cpu"); n.Drain != nil {
+			w.t.Errorf("the machine is still drained: %+v", n.Drain)
+		}
+	})
+}
+
+func TestUnreportedGPUBesideAPaidWorkerRentsNothing(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.connect("studio", 0).classes = map[string]bool{}
+		w.tick(step)
+		w.commit(&state.SetPaidOnly{Node: "studio", Worker: "studio/1"})
+		w.commit(&models.PutWorker{Worker: models.Worker{ID: "studio/0", Node: "studio", Caps: cluster.Ref(strings.Repeat("a", 64))}})
+		w.turnOn(operations.RentingSettings{})
+		w.leader.dead, w.reportDelay = true, time.Minute
+		w.submit("KSampler")
+		w.until("08:02")
 		w.wantMachines(0, 0)
 	})
 }

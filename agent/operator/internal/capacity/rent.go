@@ -204,7 +204,7 @@ func (c *Controller) choose(ctx context.Context, renting operations.Renting, r r
 				Name: r.name, Stage: operations.StageRequested, Reason: r.reason, KeepUntil: r.keepUntil,
 				Type: name, Location: location, Spot: r.spot, Price: jobs.Price{Hour: t.Price(location, r.spot), Currency: t.Currency},
 			}
-			if r.reason != operations.ForAdmin && refusedLately(renting.Machines, row) {
+			if r.keepUntil == 0 && refusedLately(renting.Machines, row) {
 				why = cmp.Or(c.attempts[taskRent].err, why) // keep showing Verda's own reason
 				continue
 			}

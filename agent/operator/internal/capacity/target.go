@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -27,6 +28,10 @@ const (
 	releasePause = 5 * minute
 	// spareLoad is the highest utilisation that releasing a machine may leave the others with.
 	spareLoad = 0.7
+	// spareTime is how long a machine must be spare before it is released. heldSpareTime applies
+	// while jobs are on hold, since they are missing from the load.
+	spareTime     = 3 * minute
+	heldSpareTime = 15 * minute
 	// offeredKeep is how long an offered machine is kept once it should be ready, even if it is idle.
 	offeredKeep = 20 * minute
 )
@@ -61,11 +66,16 @@ func (s Situation) targetReleases(m Machine) bool {
 	if m.ForWait && (s.Renting.TargetWait == 0 || s.SpareHours < 0) {
 		return true
 	}
-	if s.Renting.TargetWait == 0 || m.Workers == 0 || s.Now-max(m.Ready, m.KeepUntil) < loadWindow || s.Now-s.LastRelease < confirmTime {
+	if s.Renting.TargetWait == 0 || m.SpareSince == 0 || s.Now-max(m.Ready, m.KeepUntil) < loadWindow || s.Now-s.LastRelease < confirmTime {
 		return false
 	}
+	return s.Now-max(m.SpareSince, s.Load.LastHeld) >= spareTime || s.Now-m.SpareSince >= heldSpareTime
+}
+
+// isSpare reports whether the other machines could meet the target without this one.
+func (s Situation) isSpare(m Machine) bool {
 	others := int64(s.Load.Workers - m.Workers)
-	return others > 0 && s.Load.Rate <= spareLoad*float64(others) && s.Load.Backlog/others <= s.Renting.TargetWait*second/2
+	return m.Workers > 0 && others > 0 && s.Load.Rate <= spareLoad*float64(others) && s.Load.Backlog/others <= s.Renting.TargetWait*second/2
 }
 
 // awaited reports whether a machine that was rented for the target is still starting and still wanted.
@@ -83,11 +93,22 @@ func (c *Controller) readTargetLimits(o *observation) {
 			o.LastRelease = max(o.LastRelease, row.Released)
 		}
 	}
-	price, ledger := c.UnitPrice(), o.table.Ledger
+	price, ledger := c.snapshot().account.dearestPrice(o.Renting), o.table.Ledger
 	if price.Hour > 0 {
 		planned := Hours(o.table, price, c.TimeZone()).Cost[price.Currency]
 		o.SpareHours = float64(ledger.Budget.Amount-ledger.Used()-planned) / float64(price.Hour)
 	}
+}
+
+// dearestPrice is the price of the most expensive chosen type. It ignores stock, which an order changes.
+func (a *account) dearestPrice(s operations.RentingSettings) (price jobs.Price) {
+	for _, name := range s.Types {
+		t, _ := a.instanceType(name) // an unknown type has no price
+		if hourly := t.Price(a.onlyLocation(s), s.Spot); hourly > price.Hour {
+			price = jobs.Price{Hour: hourly, Currency: t.Currency}
+		}
+	}
+	return price
 }
 
 // targetNote says why the target can't add machines, unless that is plain from the queue.

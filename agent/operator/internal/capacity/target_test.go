@@ -141,7 +141,7 @@ func TestLongWaitOffersAMachineWithoutATarget(t *testing.T) {
 		if extra == nil || extra.Type != h100 || extra.Price.Hour == 0 || extra.WaitWithout < 20 || extra.WaitWith > extra.WaitWithout/2 || extra.Setup != 4 {
 			w.t.Fatalf("got the offer %+v", extra)
 		}
-		w.order(status.Order{Verb: "renting/rent", Name: extra.Type, Spot: extra.Spot, Until: extra.KeepUntil})
+		w.order(status.Order{Verb: "renting/rent", Name: extra.Type, Spot: extra.Spot, Until: extra.KeepUntil, Extra: true})
 		w.until("09:05")
 		if again := w.plan().Renting.Extra; again != nil {
 			w.t.Errorf("a machine is offered while another is starting: %+v", again)
@@ -175,5 +175,54 @@ func TestTargetWaitIsChecked(t *testing.T) {
 		if !strings.Contains(words, "exceed 1.5 min") || !strings.Contains(words, "up to "+status.Money(2*price.Hour, price.Currency)+" per hour") {
 			w.t.Errorf("got %q", words)
 		}
+	})
+}
+
+func TestShortPauseReleasesNoMachine(t *testing.T) {
+	inClassWithTarget(t, 180, func(w *workshop) {
+		w.submitMany(60, nil)
+		w.until("09:25")
+		w.wantMachines(3, 3)
+		w.commit(&state.SetPause{Scope: state.PauseAll})
+		w.until("09:29")
+		w.commit(&state.SetPause{Scope: state.PauseAll, Undo: true})
+		w.until("09:45")
+		w.wantMachines(3, 3)
+	})
+}
+
+func TestMachineThatIsSettingUpReplacesNoOther(t *testing.T) {
+	inClassWithTarget(t, 180, func(w *workshop) {
+		first := w.gpus[0]
+		w.leader.controller.SettingUp = func(name string) bool { return name != first.name }
+		w.submitMany(5, nil)
+		w.until("09:50")
+		if len(w.gpus) < 2 || first.off {
+			w.t.Errorf("%d machines joined; the only one with models was deleted: %t", len(w.gpus), first.off)
+		}
+	})
+}
+
+func TestSpareBudgetDoesNotDependOnStock(t *testing.T) {
+	inClassWithTarget(t, 180, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Types: []string{h100, h200}, TargetWait: 180})
+		w.planClass("+09:00", "+17:00", 3)
+		w.order(status.Order{Verb: "cost/budget", Amount: "72 EUR"}) // covers the timetable only with H100s
+		w.submitMany(30, nil)
+		w.until("09:05")
+		w.wantMachines(1, 1)
+	})
+}
+
+func TestEarlyEndOfClassReleasesTheOfferedMachine(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.planClass("08:30", "09:00", 1)
+		w.until("08:50")
+		w.order(status.Order{Verb: "renting/rent", Until: at("09:30").UnixMilli(), Extra: true})
+		w.until("08:59")
+		w.wantMachines(2, 2)
+		w.until("09:10")
+		w.wantMachines(2, 0)
 	})
 }

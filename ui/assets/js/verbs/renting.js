@@ -163,10 +163,10 @@ export const addGPU = instructorOnly(() => {
   const extra = plan?.renting?.extra;
   if (!extra) return toast("Another GPU is no longer needed.");
   return openDialog({
-    title: "Add a GPU?", yes: "Rent", do: () => order("renting/rent", { name: extra.type, spot: extra.spot, until: extra.keep_until }),
+    title: "Add a GPU?", yes: "Rent", do: () => order("renting/rent", { name: extra.type, spot: extra.spot, until: extra.keep_until, extra: true }),
     body: [
       el("p", `One more machine (${extra.type}) costs ${showHourly(extra.price, plan.costs.display)}, starting now. It should be ready in about ${extra.setup_minutes} min.`),
-      el("p", `It is kept until ${clock(extra.keep_until)}. After that, it is released once it has been idle for five minutes, or at the end of class.`),
+      el("p", `It is kept until ${clock(extra.keep_until)}, and then released once it has been idle for five minutes. The end of class always releases it.`),
     ],
   });
 });

@@ -1,0 +1,66 @@
+package capacity
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// readMembers separates the GPU machines from those that are reserved for paid services.
+func (o *observation) readMembers(w *world.World) {
+	for _, m := range w.Machines() {
+		if !m.NoGPU() || o.isRented(m) || len(m.Workers) == 0 && hasStoredGPU(w, m) {
+			o.members = append(o.members, m)
+			continue
+		}
+		o.reserved = append(o.reserved, m)
+		if drainedBySchedule(m) { // before it was reserved; it is listed only to be resumed
+			o.Machines = append(o.Machines, Machine{Name: m.Name, DrainedBy: m.Drain.Actor})
+		}
+	}
+}
+
+// hasStoredGPU reports whether the catalogue lists a worker of a machine that is not reserved.
+func hasStoredGPU(w *world.World, m world.Machine) (found bool) {
+	w.Models(func(t *models.Table) {
+		found = slices.ContainsFunc(t.Workers(), func(stored models.Worker) bool {
+			return stored.Node == m.ID && models.EnvironmentOf(stored.ID) < 0 && !slices.Contains(m.PaidOnly, stored.ID)
+		})
+	})
+	return found
+}
+
+// withoutAwaitedPaid removes the jobs that only call a paid service while a reserved worker is
+// starting or its report is late, so that a restart rents no GPU. It requires c.mu.
+func (c *Controller) withoutAwaitedPaid(o *observation, runnable []jobs.ID) []jobs.ID {
+	awaited, pauses := false, c.Settings().Pauses
+	for _, m := range slices.Concat(o.members, o.reserved) {
+		for _, id := range m.PaidOnly {
+			if m.Drain != nil || slices.ContainsFunc(pauses, func(p state.Pause) bool { return p.Scope == state.PauseWorker(id) }) {
+				continue
+			}
+			if m.Here && slices.ContainsFunc(m.Workers, func(w status.Worker) bool {
+				return w.ID == id && !reports.Answers(w) && reports.AtHand(w, time.Now())
+			}) {
+				c.memory.paidStarting = o.Now
+			}
+			// A worker that has started, or has a new leader, needs a moment to ask for a job.
+			awaited = awaited || o.Now-max(c.memory.since, c.memory.paidStarting) < reportTime || !m.Here && o.Now-m.Seen < reportTime
+		}
+	}
+	if awaited {
+		c.Jobs(func(t *jobs.Table) {
+			runnable = slices.DeleteFunc(runnable, func(id jobs.ID) bool {
+				j, _ := t.Job(id)
+				return j.PaidOnly
+			})
+		})
+	}
+	return runnable
+}
