@@ -184,6 +184,7 @@ func randomID() string {
 	if _, err := rand.Read(raw); err != nil {
 		panic(fmt.Sprintf("the system random number generator failed: %v", err)) // documented never to happen
 	}
+	raw[0] &= 0x7f // The ID then starts with a letter, so a command line never takes it for a flag.
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
