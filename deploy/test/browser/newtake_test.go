@@ -87,7 +87,8 @@ func typePrompt(t *testing.T, p *browser.Page, text string) {
 }
 
 const (
-	framesTogether = `[...document.querySelectorAll(".variations video")].map((v) => v.seeking || !v.paused ? "moving" : Math.floor(v.currentTime * 24))`
+	// A video that has played to its end shows its last frame.
+	framesTogether = `[...document.querySelectorAll(".variations video")].map((v) => v.seeking || !v.paused ? "moving" : Math.floor(Math.min(v.currentTime, v.duration - 0.001) * 24))`
 	audible        = `[...document.querySelectorAll(".variations video")].map((v) => v.muted ? "-" : "on")`
 )
 
