@@ -158,7 +158,7 @@ func TestShareDialogAsksAboutFilesThatCannotBeCleaned(t *testing.T) {
 	}
 	choose("Whole class")
 	choose("Include the workflow")
-	p.WaitText("can't be removed from IMG_0412.heic")
+	p.WaitText("can't be removed from copy_00001_.heic and IMG_0412.heic")
 	keepBoth(p, "share-uncleaned", ".uncleaned")
 	choose("Include files that can't be cleaned")
 	p.ClickOn(".dialog [data-yes]", 1)
