@@ -103,8 +103,12 @@ func TestCutShowsTheRightFramesAtEveryCut(t *testing.T) {
 	p.Type(kb.ArrowUp + kb.ArrowLeft)
 	awaitCutFrame(t, p, 25, 209)
 
-	p.Type(kb.Home)
-	awaitCutFrame(t, p, 0, 103)
+	for range 3 { // each jump loads the clip anew, and must not show its first frame
+		p.Type(kb.End)
+		awaitCutFrame(t, p, 34, 315)
+		p.Type(kb.Home)
+		awaitCutFrame(t, p, 0, 103)
+	}
 	p.Text(recordCuts)
 	p.Type(" ")
 	awaitCutFrame(t, p, 34, 315)

@@ -2,7 +2,7 @@
 import { fps, indexAt, layOut, sourceFrame } from "./cut-timeline.js";
 import { el } from "./dom.js";
 import { shown } from "./file.js";
-import { isWebKit } from "./film.js";
+import { awaitsFirstFrame, isWebKit } from "./film.js";
 import { Medium } from "./medium.js";
 import { Preloader } from "./preloader.js";
 
@@ -221,7 +221,7 @@ export class CutVideo {
 function seek(layer, clip, frame) {
   const video = layer.medium?.video;
   if (!video) return layer.node.querySelector("img")?.complete ?? true;
-  if (video.readyState < video.HAVE_METADATA || video.seeking) return false;
+  if (video.readyState < video.HAVE_METADATA || awaitsFirstFrame(video) || video.seeking) return false;
   if (layer.frame === frame) return video.readyState >= video.HAVE_CURRENT_DATA;
   layer.frame = frame;
   video.currentTime = Math.min((frame + 0.5) / fps(clip.rate), video.duration - 0.001);

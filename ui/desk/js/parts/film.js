@@ -45,7 +45,7 @@ export class Film {
       this.#count = 0;
     }
     Object.assign(this, { lead, second, blocked: false });
-    for (const video of [lead, second]) if (video) video.onseeked = video.onloadedmetadata = () => this.settle(video);
+    for (const video of [lead, second]) if (video) video.onseeked = video.onloadedmetadata = video.onloadeddata = () => this.settle(video);
     if (!lead) return;
     lead.onended = () => this.#ended();
     lead.onplay = () => { this.#stopped &&= lead.paused; }; // a media key can start it too
@@ -227,10 +227,17 @@ export class Film {
   }
 }
 
+/**
+ * Reports whether a seek must wait. Chromium can keep showing a file's first frame if it is sought before that frame
+ * has loaded. iOS loads no frame until then.
+ * @param {HTMLVideoElement} video
+ */
+export const awaitsFirstFrame = (video) => !isWebKit && video.readyState === 1 && !video.seeking;
+
 function seek(video, seconds) {
   video.wanted = seconds;
   clearTimeout(video.seekTimer);
-  if (!video.duration) return;
+  if (!video.duration || awaitsFirstFrame(video)) return;
   if (video.seeking) video.seekTimer = setTimeout(() => applyWanted(video), seekTimeout);
   else applyWanted(video);
 }
