@@ -2,7 +2,7 @@
 import { fps, indexAt, layOut, sourceFrame } from "./cut-timeline.js";
 import { el } from "./dom.js";
 import { shown } from "./file.js";
-import { awaitsFirstFrame, isWebKit } from "./film.js";
+import { awaitsFirstFrame, isWebKit, repaintLater } from "./film.js";
 import { Medium } from "./medium.js";
 import { Preloader } from "./preloader.js";
 
@@ -149,8 +149,10 @@ export class CutVideo {
       this.#front = layer;
     }
     if (!ready || !this.paused || !nextReady) this.#schedule();
-    if (ready && this.paused) this.#stage.dataset.frame = String(frame);
-    else if (ready && !this.#advance(layer, clip, now)) this.#cutTo(next, now);
+    if (ready && this.paused) {
+      this.#stage.dataset.frame = String(frame);
+      if (layer.medium?.video) repaintLater(layer.medium.video);
+    } else if (ready && !this.#advance(layer, clip, now)) this.#cutTo(next, now);
   }
 
   /** @type {(layer: Layer, clip: Placed, now: number) => boolean} Plays a clip on, and reports whether any of it is left. */

@@ -246,7 +246,26 @@ function seek(video, seconds) {
 function applyWanted(video) {
   const { wanted, duration } = video;
   video.wanted = undefined;
-  if (wanted !== undefined && duration) video.currentTime = Math.min(wanted, duration - 0.001); // a shorter film holds its last frame
+  if (wanted === undefined || !duration) return;
+  video.currentTime = Math.min(wanted, duration - 0.001); // a shorter film holds its last frame
+  if (video.nodeName === "VIDEO") repaintLater(video);
+}
+
+const repaintDelays = [400, 2000]; // milliseconds
+
+/**
+ * Seeks to the same frame again if the video stays on it. On a busy computer, Chromium can fail to draw a paused frame
+ * that closely follows another.
+ * @param {HTMLVideoElement & {repaintTimers?: number[]}} video
+ */
+export function repaintLater(video) {
+  const time = video.currentTime;
+  const repaint = () => {
+    const unmoved = video.paused && !video.seeking && !video.ended && Math.abs(video.currentTime - time) < 0.001;
+    if (unmoved && !isWebKit) video.currentTime -= 0.00001;
+  };
+  video.repaintTimers?.forEach((timer) => clearTimeout(timer));
+  video.repaintTimers = repaintDelays.map((delay) => window.setTimeout(repaint, delay));
 }
 
 const FAR = 0.5; // seconds: looking for a frame takes longer than catching up
