@@ -93,7 +93,7 @@ type View struct {
 	Connections []Connection `json:"connections,omitempty"`
 	// PaidWorkers only run jobs that call a paid service. They are not GPUs, so Workers leaves them out.
 	PaidWorkers []Worker `json:"paid_workers"`
-	// PaidOnGPUs is what such jobs have used on GPUs in the last 24 hours.
+	// PaidOnGPUs holds the GPU usage of such jobs in the last 24 hours.
 	PaidOnGPUs PaidUse `json:"paid_on_gpus"`
 }
 

@@ -67,7 +67,7 @@ func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, tri
 		for _, m := range on {
 			workers := m.Available()
 			if trial != "" {
-				workers = m.GPUs() // the update may be the cure for a ComfyUI that does not start
+				workers = m.GPUs() // the update may fix a ComfyUI that does not start
 			}
 			for _, w := range slices.CompactFunc(slices.Clone(workers), func(a, b status.Worker) bool { return a.Device == b.Device }) {
 				runs = append(runs, operations.Run{Template: name, Worker: w.ID, Device: w.Device})

@@ -103,7 +103,7 @@ func TestCutShowsTheRightFramesAtEveryCut(t *testing.T) {
 	p.Type(kb.ArrowUp + kb.ArrowLeft)
 	awaitCutFrame(t, p, 25, 209)
 
-	for range 3 { // each jump loads the clip anew, and must not show its first frame
+	for range 3 { // each jump reloads the clip, and must not show its first frame
 		p.Type(kb.End)
 		awaitCutFrame(t, p, 34, 315)
 		p.Type(kb.Home)

@@ -64,7 +64,7 @@ func setupTime(rows []operations.Rented) int64 {
 	return times[len(times)/2]
 }
 
-// recentWork is what the job table says about the load.
+// recentWork summarises the recent and waiting jobs.
 type recentWork struct {
 	waiting         map[jobs.ID]waitingJob
 	pending         []jobs.ID // the waiting jobs, including those on hold
