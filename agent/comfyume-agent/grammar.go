@@ -88,7 +88,7 @@ var settingFlagsType = sync.OnceValue(func() reflect.Type {
 			f.Type = reflect.TypeFor[[]string]()
 		}
 		help := s.Help + " [$$" + s.Env
-		if s.Default != "" && s.Shape != config.Switch {
+		if s.Default != "" && s.Default != "false" {
 			help += ", default " + s.Default
 		}
 		tag := fmt.Sprintf(`name:%s help:%s group:%s placeholder:%s`, strconv.Quote(s.Name), strconv.Quote(help+"]"), strconv.Quote(s.Group), strconv.Quote(strings.ToUpper(string(s.Shape))))

@@ -126,6 +126,14 @@ func TestRunHelpListsSettingsByGroup(t *testing.T) {
 		if !strings.Contains(section, "  --"+s.Name) {
 			t.Errorf("run --help does not list --%s under %q", s.Name, s.Group)
 		}
+		// The manual refers to this help for variables and defaults.
+		want := "[$" + s.Env
+		if s.Default != "" && s.Default != "false" {
+			want += ", default " + s.Default
+		}
+		if !strings.Contains(strings.Join(strings.Fields(section), " "), want+"]") {
+			t.Errorf("run --help does not show %s] for --%s", want, s.Name)
+		}
 	}
 }
 

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -18,8 +16,8 @@ const referenceDir = "../../deploy/guide/reference/"
 
 const commandsIntro = `# Command reference
 
-Run 'comfyume-agent' with one of the commands below. Add '--help' to any command or subcommand to see what it does, with its flags, aliases and examples.
-For the agent's own flags, see the [settings reference](settings.md).
+Run 'comfyume-agent' with one of the commands below. Add '--help' to any command or subcommand for its flags, aliases and examples,
+and '--json' for output that a script can read. The agent's own flags are [settings](settings.md).
 
 Most commands talk to the agent on the same machine. They find it through its state folder and read its token there,
 so run them as the agent's OS user, or as root.
@@ -48,27 +46,18 @@ func TestReferenceCommands(t *testing.T) {
 	root := testParser(t).Model.Node
 	var b strings.Builder
 	b.WriteString(spans(commandsIntro))
-	var contents [][]string
 	for _, task := range tasks() {
-		var links []string
+		var rows [][]string
 		for _, c := range task.commands {
-			links = append(links, fmt.Sprintf("[%s](#%s)", c.name, c.name))
+			rows = append(rows, []string{reference.Code(c.name), c.text, reference.Code(subcommandNames(topLevelCommand(t, root, c.name))...)})
 		}
-		contents = append(contents, []string{task.title, strings.Join(links, ", ")})
+		b.WriteString("## " + task.title + "\n\n" + reference.Table([]string{"Command", "Purpose", "Subcommands"}, rows))
 	}
-	b.WriteString(reference.Table([]string{"Task", "Commands"}, contents))
-	b.WriteString("## Global flags\n\n" + flagTable(root))
 	var codes [][]string
 	for entry := range strings.SplitSeq(exitCodes, ",") {
 		codes = append(codes, strings.SplitN(strings.TrimSpace(entry), " ", 2))
 	}
 	b.WriteString("## Exit codes\n\n" + reference.Table([]string{"Code", "Meaning"}, codes) + spans(completionGuide))
-	for _, task := range tasks() {
-		b.WriteString("## " + task.title + "\n\n")
-		for _, c := range task.commands {
-			writeCommand(&b, topLevelCommand(t, root, c.name))
-		}
-	}
 	if err := reference.Check(referenceDir+"commands.md", strings.TrimSpace(b.String())+"\n"); err != nil {
 		t.Error(err)
 	}
@@ -94,45 +83,23 @@ func leafCommands(node *kong.Node) (leaves []*kong.Node) {
 	return leaves
 }
 
-func commandSummary(node *kong.Node) string {
-	text := reference.Text(node.Help)
-	if len(node.Aliases) > 0 {
-		text += " Alias: " + reference.Code(node.Aliases...) + "."
-	}
-	if node.DefaultCmd != nil {
-		text += " Without a subcommand, runs " + reference.Code(node.DefaultCmd.Name) + "."
-	}
-	if slices.ContainsFunc(node.Flags, isSetting) {
-		text += " Accepts every [setting](settings.md) that has a flag."
-	}
-	return text
-}
-
-func writeCommand(b *strings.Builder, node *kong.Node) {
-	fmt.Fprintf(b, "### %s\n\n%s\n\n", node.Name, commandSummary(node))
+func subcommandNames(node *kong.Node) (names []string) {
 	if node.Leaf() {
-		return
+		return nil
 	}
-	var names []string
 	for _, leaf := range leafCommands(node) {
-		names = append(names, reference.Code(strings.TrimPrefix(commandPath(leaf), node.Name+" ")))
+		names = append(names, strings.TrimPrefix(commandPath(leaf), node.Name+" "))
 	}
-	fmt.Fprintf(b, "Subcommands: %s.\n\n", strings.Join(names, ", "))
-}
-
-func flagTable(node *kong.Node) string {
-	var rows [][]string
-	for _, f := range node.Flags {
-		if !f.Hidden && !isSetting(f) {
-			rows = append(rows, []string{reference.Code(f.String()), reference.Text(f.Help)})
-		}
-	}
-	return reference.Table([]string{"Flag", "Description"}, rows)
+	return names
 }
 
 const settingsIntro = `# Settings reference
 
-Agent settings apply to one machine and are read when its agent starts. [Workshop settings](#workshop-settings) apply to every
+To list every setting with its description, environment variable and default, run:
+
+    comfyume-agent run --help
+
+These settings apply to one machine and are read when its agent starts. [Workshop settings](#workshop-settings) apply to every
 machine and can be changed at any time. If a setting has several sources, the first of these wins:
 
 1. The workshop setting of the same name
@@ -143,8 +110,11 @@ machine and can be changed at any time. If a setting has several sources, the fi
 
 'comfyume-agent config show --origin' shows each value and its source. An unknown variable that starts with 'COMFYUME_' is an error.
 
-Write durations as '30s', '5m' or '24h', and sizes as '64MiB' or '10GB'. Separate list items with commas, or repeat the flag.
+Write [durations and sizes](values.md) with their unit. Separate list items with commas, or repeat the flag.
 Turn a switch on with '--dev' and off with '--node-docs=false'.
+
+The state folder ('--state-dir') is '$STATE_DIRECTORY' under systemd and '/var/lib/comfyume' for root. Otherwise it is
+'$XDG_STATE_HOME/comfyume' or '~/.local/state/comfyume'.
 
 `
 
@@ -157,46 +127,28 @@ of a file containing the secret, such as 'ADMIN_PASSWORD_FILE'. Setting both is 
 
 const workshopIntro = `## Workshop settings
 
-Change these under Workshop settings on the dashboard, or with 'comfyume-agent config set NAME VALUE'.
-'comfyume-agent config set NAME --undo' reverts to the value that the agents were started with.
+Change these under **Workshop settings** on the dashboard, which explains each one, or with 'comfyume-agent config set NAME VALUE'.
+'comfyume-agent config set NAME --undo' reverts to the value that the agents were started with. A limit of 0 means no limit.
 
 `
 
 func TestReferenceSettings(t *testing.T) {
-	// These defaults depend on the user and the environment, so the page describes them instead.
-	variable := map[string]string{
-		"state-dir":    spans("'$STATE_DIRECTORY' under systemd; '/var/lib/comfyume' for root; otherwise '$XDG_STATE_HOME/comfyume' or '~/.local/state/comfyume'"),
-		"loopback-dir": spans("'$XDG_RUNTIME_DIR/comfyume', or 'comfyume-UID' in the temporary folder"),
-	}
-	var groups []string
-	byGroup := map[string][][]string{}
 	var secrets [][]string
+	var oldNames []string
 	for _, s := range config.Settings() {
-		help := reference.Text(s.Help)
 		if s.Secret {
-			secrets = append(secrets, []string{reference.Code(s.Env), help})
-			continue
+			secrets = append(secrets, []string{reference.Code(s.Env), reference.Text(s.Help)})
+		} else if s.Was != "" {
+			oldNames = append(oldNames, reference.Code("--"+s.Was)+" for "+reference.Code("--"+s.Name))
 		}
-		if s.Was != "" {
-			help += " The old name " + reference.Code("--"+s.Was) + " still works."
-		}
-		if byGroup[s.Group] == nil {
-			groups = append(groups, s.Group)
-		}
-		byGroup[s.Group] = append(byGroup[s.Group], []string{
-			reference.Code("--"+s.Name) + "<br>" + reference.Code(s.Env), string(s.Shape), cmp.Or(variable[s.Name], reference.Code(s.Default)), help,
-		})
 	}
 	secrets = append(secrets,
 		[]string{reference.Code("USER_CREDENTIALS_USER001") + " and so on", spans("A participant account as 'NAME:PASSWORD'. Takes precedence over '--htpasswd'.")},
 		[]string{reference.Code(config.TokenKey), spans("API token for 'comfyume-agent connect'. The agent ignores it, and it has no '_FILE' form.")},
 	)
-	page := spans(settingsIntro)
-	for _, group := range groups {
-		page += "## " + group + "\n\n" + reference.Table([]string{"Flag and variable", "Type", "Default", "Description"}, byGroup[group])
-	}
+	page := spans(settingsIntro) + "These aliases are also accepted: " + strings.Join(oldNames, ", ") + ".\n\n"
 	page += spans(secretsIntro) + reference.Table([]string{"Variable", "Description"}, secrets)
-	page += spans(workshopIntro) + reference.Table([]string{"Name", "Dashboard label", "Default", "Description"}, workshopSettings(t))
+	page += spans(workshopIntro) + reference.Table([]string{"Name", "Dashboard label", "Default"}, workshopSettings(t))
 	if err := reference.Check(referenceDir+"settings.md", strings.TrimSpace(page)+"\n"); err != nil {
 		t.Error(err)
 	}
@@ -215,7 +167,7 @@ func workshopSettings(t *testing.T) (rows [][]string) {
 	}
 	for _, s := range options.New(&cfg, nil).List() {
 		if s.Change {
-			rows = append(rows, []string{reference.Code(s.Key), s.Title, reference.Code(s.Value), reference.Text(s.Help)})
+			rows = append(rows, []string{reference.Code(s.Key), s.Title, reference.Code(s.Value)})
 		}
 	}
 	if len(rows) == 0 {
