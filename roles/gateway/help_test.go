@@ -35,7 +35,7 @@ func TestOwnPages(t *testing.T) {
 	if a := b.open("/user001/workshop/help"); !strings.Contains(a.body, `href="/user001/workshop/desk"`) || !strings.Contains(a.body, "red") {
 		t.Errorf("the help of somebody who is signed in: %d %.300s", a.status, a.body)
 	}
-	for _, want := range []string{"Request node pack", "Make your first video", "Who can see my work?", `workshop/shared">Shared<`} {
+	for _, want := range []string{"Request node pack", "Make your first video", "Who can see my work?", `workshop/shared">Shared<`, "comfyume-agent connect "} {
 		if !strings.Contains(w.browser().open("/workshop/help").body, want) {
 			t.Errorf("the help lacks %s", want)
 		}
