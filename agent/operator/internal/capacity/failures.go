@@ -18,8 +18,9 @@ const (
 	readyLimit   = hour
 	silenceLimit = 10 * minute
 	// Outside a class, a machine that is offline is deleted once it has had no job for
-	// offlineIdleLimit, provided that this leader has missed it for offlineGrace.
-	offlineIdleLimit = 7 * minute
+	// offlineIdleLimit, provided that this leader has missed it for offlineGrace. A new leader
+	// starts the grace again, so the two plus an election and the deletion must fit into ten minutes.
+	offlineIdleLimit = 6 * minute
 	offlineGrace     = 3 * minute
 	// driverLimit allows for a GPU driver that is still loading after the first boot.
 	driverLimit = 4 * minute

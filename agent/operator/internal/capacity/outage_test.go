@@ -71,18 +71,24 @@ func TestMachinesAreReplacedWhenTheTailnetReturns(t *testing.T) {
 }
 
 func TestOfflineMachineIsNotKeptForWaitingJobsBeyondTenMinutes(t *testing.T) {
-	inWorkshop(t, func(w *workshop) {
-		w.jobTime = time.Hour
-		w.turnOn(operations.RentingSettings{})
-		w.submit()
-		w.until("08:20")
-		w.offTailnetUntil = at("09:00")
-		w.until("08:25")
-		w.wantMachines(1, 1)
-		w.leader.dead = true
-		w.until("08:30")
-		w.wantMachines(1, 0)
-	})
+	for _, leaderStops := range []string{"08:25", "08:26", "08:27"} {
+		t.Run(leaderStops, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.jobTime = time.Hour
+				w.turnOn(operations.RentingSettings{})
+				w.submit()
+				w.until("08:20")
+				w.offTailnetUntil = at("09:00")
+				w.until("08:25")
+				w.wantMachines(1, 1)
+				w.until(leaderStops)
+				w.leader.dead = true
+				time.Sleep(40 * time.Second) // the election
+				w.until("08:30")
+				w.wantMachines(1, 0)
+			})
+		})
+	}
 }
 
 // The server cannot tell this outage from the machines' own failure.
