@@ -31,18 +31,27 @@ func UpdateDrains(ctx context.Context, w *world.World, ending bool) error {
 func Holds(w *world.World) bool { return Decide(observe(w).Situation).Hold }
 
 // WakeFor is the number of machines that --wake should ask for, given a number of runnable jobs.
+// It has no leader's memory, so a paid job's own age limits its wait for an unreported worker.
 func WakeFor(w *world.World, runnable int) int {
-	s := observe(w).Situation
+	o := observe(w)
+	paid, awaiting := o.readPaidWorkers(w), 0
 	w.Jobs(func(t *jobs.Table) {
 		t.Waiting(func(j *jobs.Job) bool {
-			if j.Priority != jobs.Overnight && !s.isLeftOver(j) {
-				s.NewJobs++
+			switch {
+			case j.Priority == jobs.Overnight:
+			case j.PaidOnly && (paid.starting || paid.late || paid.unreported && o.Now-j.Created < reportTime):
+				awaiting++
+			default:
+				o.countJob(o.isLeftOver(j))
 			}
-			return s.NewJobs < runnable
+			return true
 		})
 	})
-	s.Jobs, s.NewJobs, s.OvernightDue = runnable, min(runnable, s.NewJobs), s.OvernightDue && s.OvernightSoon
-	return Decide(s).Wake
+	if awaiting > 0 {
+		runnable = min(runnable, o.Jobs)
+	}
+	o.Jobs, o.NewJobs, o.OvernightDue = runnable, min(runnable, o.NewJobs), o.OvernightDue && o.OvernightSoon
+	return Decide(o.Situation).Wake
 }
 
 func applyDrains(ctx context.Context, w *world.World, o *observation, d Decision) (err error) {

@@ -36,25 +36,40 @@ func hasStoredGPU(w *world.World, m world.Machine) (found bool) {
 	return found
 }
 
-// withoutAwaitedPaid removes the jobs that only call a paid service while a reserved worker is
-// starting or its report is late, so that a restart rents no GPU. It requires c.mu.
-func (c *Controller) withoutAwaitedPaid(o *observation, runnable []jobs.ID) []jobs.ID {
-	awaited, pauses := false, c.Settings().Pauses
+// paidWorkers describes the reserved workers that are neither drained nor paused.
+type paidWorkers struct {
+	exist      bool
+	unreported bool // a machine has not reported to this leader
+	starting   bool // a ComfyUI is starting
+	late       bool // a machine's report is late
+}
+
+func (o *observation) readPaidWorkers(w *world.World) (paid paidWorkers) {
+	pauses := w.Settings().Pauses
 	for _, m := range slices.Concat(o.members, o.reserved) {
 		for _, id := range m.PaidOnly {
 			if m.Drain != nil || slices.ContainsFunc(pauses, func(p state.Pause) bool { return p.Scope == state.PauseWorker(id) }) {
 				continue
 			}
-			if m.Here && slices.ContainsFunc(m.Workers, func(w status.Worker) bool {
+			paid.exist, paid.unreported = true, paid.unreported || m.Seen == 0
+			paid.late = paid.late || !m.Here && o.Now-m.Seen < reportTime
+			paid.starting = paid.starting || m.Here && slices.ContainsFunc(m.Workers, func(w status.Worker) bool {
 				return w.ID == id && !reports.Answers(w) && reports.AtHand(w, time.Now())
-			}) {
-				c.memory.paidStarting = o.Now
-			}
-			// A worker that has started, or has a new leader, needs a moment to ask for a job.
-			awaited = awaited || o.Now-max(c.memory.since, c.memory.paidStarting) < reportTime || !m.Here && o.Now-m.Seen < reportTime
+			})
 		}
 	}
-	if awaited {
+	return paid
+}
+
+// withoutAwaitedPaid removes the jobs that only call a paid service while a reserved worker is
+// starting or its report is late, so that a restart rents no GPU. It requires c.mu.
+func (c *Controller) withoutAwaitedPaid(o *observation, runnable []jobs.ID) []jobs.ID {
+	paid := o.readPaidWorkers(c.World)
+	if paid.starting {
+		c.memory.paidStarting = o.Now
+	}
+	// A worker that has started, or has a new leader, needs a moment to ask for a job.
+	if paid.late || paid.exist && o.Now-max(c.memory.since, c.memory.paidStarting) < reportTime {
 		c.Jobs(func(t *jobs.Table) {
 			runnable = slices.DeleteFunc(runnable, func(id jobs.ID) bool {
 				j, _ := t.Job(id)

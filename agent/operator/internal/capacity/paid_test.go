@@ -65,28 +65,59 @@ func TestRestartingPaidWorkerRentsNothing(t *testing.T) {
 		"ComfyUI starts": func(w *workshop) {
 			w.leader.controller.Machines = func() []world.Machine {
 				all := w.machines()
-				if time.Now().Before(at("08:11")) {
+				if !time.Now().After(at("08:11")) {
 					all[0].Workers[0].State = string(comfyui.Booting)
 				}
 				return all
 			}
 		},
 	} {
+		queueDuringRestart := func(w *workshop) {
+			w.until("08:10")
+			restart(w)
+			job := w.newJob("Paid")
+			job.APINodes, job.PaidOnly = true, true
+			w.commit(&job)
+			w.until("08:11")
+		}
 		t.Run(name, func(t *testing.T) {
 			inWorkshop(t, func(w *workshop) {
 				w.connectPaidWorker()
 				w.turnOn(operations.RentingSettings{})
-				w.until("08:10")
-				restart(w)
-				job := w.newJob("Paid")
-				job.APINodes, job.PaidOnly = true, true
-				w.commit(&job)
-				w.until("08:11")
+				queueDuringRestart(w)
 				w.wantMachines(0, 0)
 				w.until("08:14")
 				w.wantMachines(1, 1)
 			})
 		})
+		t.Run(name+" with --wake", func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.connectPaidWorker()
+				queueDuringRestart(w)
+				w.wantWoken(0)
+				w.submit("KSampler")
+				w.wantWoken(1)
+				w.until("08:14")
+				w.wantWoken(2)
+			})
+		})
+	}
+}
+
+func TestPaidWorkerThatIsLongGoneDelaysNoWake(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.connectPaidWorker()
+		w.gpus[0].off = true
+		w.until("08:10")
+		w.submitMany(1, func(j *jobs.Submit) { j.APINodes, j.PaidOnly = true, true })
+		w.wantWoken(1)
+	})
+}
+
+func (w *workshop) wantWoken(want int) {
+	w.t.Helper()
+	if byController, byClock := w.leader.controller.Wake(), w.leader.clock.Wanted(len(w.runnable())); byController != want || byClock != want {
+		w.t.Errorf("the controller wakes %d machines and the clock %d, want %d", byController, byClock, want)
 	}
 }
 
