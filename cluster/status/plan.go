@@ -162,6 +162,9 @@ type Costs struct {
 	Billed []Billed `json:"billed"`
 	// Currencies are those in which the workshop is billed, the usual one first. It is empty if none is known yet.
 	Currencies []string `json:"currencies,omitempty"`
+	// MaxForecast is Forecast if a target wait keeps the maximum number of machines in every class.
+	// It is empty unless that would cost more.
+	MaxForecast Sums `json:"max_forecast,omitempty"`
 }
 
 // CostLine is a machine, a person or a day.

@@ -80,13 +80,17 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 		}
 	})
 	c.Machines, c.Days, c.People = machines.sorted(), days.sorted(), users.sorted()
-	forecast(&c, t, d.outlook(c.Hour, t, b))
+	assumed := d.outlook(c.Hour, t, b)
+	forecast(&c, t, assumed)
+	if d.Capacity != nil {
+		c.MaxForecast = maxForecast(c, t, assumed, d.Capacity.TargetPrice())
+	}
 	p.Costs, p.GPUTime = c, gputime.Summarize(d.Machine, t, zone, time.UnixMilli(now))
 }
 
 // outlook adds everything that is billed now to hourly, and works out which of it will stay.
 func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook {
-	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(t.Ledger)}
+	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(t.Ledger), rented: keptMachines(t)}
 	machines := d.billedMachines(t, b)
 	for i, item := range append(machines, billedCharges(t, b)...) {
 		hourly[item.Price.Currency] += item.Price.Hour

@@ -20,6 +20,57 @@ type outlook struct {
 	standingMachines int64
 	unit             jobs.Price       // of one more machine
 	night            operations.Class // when a machine will be rented for overnight renders, if one will
+	rented           []keptMachine
+	atLimit          bool // every class has the maximum number of rented machines
+}
+
+// keptMachine is a machine that is rented now, and when it is assumed to end.
+type keptMachine struct {
+	price jobs.Price
+	until int64
+}
+
+// keptMachines assumes that the rented machines stay for the current class, or as long as the admin asked.
+func keptMachines(t operations.Table) (out []keptMachine) {
+	class, _ := capacity.ClassAt(t.Timetable, world.Now())
+	for _, row := range t.Renting.Machines {
+		if row.Stage.Active() && row.Price.Hour > 0 {
+			out = append(out, keptMachine{row.Price, max(row.KeepUntil, class.Until)})
+		}
+	}
+	return out
+}
+
+// rateFrom returns the hourly cost of having at least a number of machines, and until when it applies.
+func (o outlook) rateFrom(from, until, machines int64) (status.Sums, int64) {
+	rate, missing := maps.Clone(o.standing), machines-o.standingMachines
+	for _, m := range o.rented {
+		if m.until > from {
+			rate[m.price.Currency] += m.price.Hour
+			missing, until = missing-1, min(until, m.until)
+		}
+	}
+	if missing > 0 && o.unit.Hour > 0 {
+		rate[o.unit.Currency] += missing * o.unit.Hour
+	}
+	return rate, until
+}
+
+// maxForecast returns the forecast with the maximum number of machines in every class, each at the
+// highest price, or nil if that is no more than c.Forecast.
+func maxForecast(c status.Costs, t operations.Table, o outlook, highest jobs.Price) status.Sums {
+	if highest.Hour == 0 {
+		return nil
+	}
+	expected := c.Forecast[highest.Currency]
+	o.unit, o.atLimit, o.rented = highest, true, slices.Clone(o.rented)
+	for i := range o.rented { // it may be replaced with a dearer one
+		o.rented[i].price.Hour = max(o.rented[i].price.Hour, highest.Hour)
+	}
+	if forecast(&c, t, o); c.Forecast[highest.Currency] <= expected {
+		return nil
+	}
+	return c.Forecast
 }
 
 // forecast adds the expected cost up to the end of the timetable, and when the budget will run out.
@@ -39,6 +90,13 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 			left -= cost
 		}
 	}
+	keep := func(from, until, machines int64) {
+		for from < until {
+			rate, end := o.rateFrom(from, until, machines)
+			spend(from, end, rate)
+			from = end
+		}
+	}
 	c.Forecast = maps.Clone(c.Spent)
 	periods, renting := capacity.Classes(t.Timetable), t.Renting.Settings
 	periods = slices.DeleteFunc(periods, func(p operations.Class) bool { return p.Until <= now })
@@ -56,17 +114,15 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 		}
 		machines := max(1, p.Machines)
 		switch {
+		case o.atLimit && p != o.night:
+			machines = o.standingMachines + renting.MaxMachines
 		case renting.On:
 			machines = min(machines, renting.MaxMachines)
 		case p.From <= now && o.standingMachines > 0: // the class continues as it is
 			machines = 0
 		}
-		rate := maps.Clone(o.standing)
-		if more := machines - o.standingMachines; more > 0 && o.unit.Hour > 0 {
-			rate[o.unit.Currency] += more * o.unit.Hour
-		}
-		spend(at, p.From, o.standing)
-		spend(max(at, p.From), p.Until, rate)
+		keep(at, p.From, 0)
+		keep(max(at, p.From), p.Until, machines)
 		at = p.Until
 	}
 	c.Until = at

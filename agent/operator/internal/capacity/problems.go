@@ -139,11 +139,15 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 			break
 		}
 	}
-	if needed := a.fundsNeeded(o, class); a.balance.Currency != "" && a.balance.Amount < needed {
+	if expected, most := a.fundsNeeded(o, class); a.balance.Currency != "" && a.balance.Amount < most {
+		needed := "about " + status.Money(expected, a.balance.Currency) + " is needed"
+		if most > expected {
+			needed += ", or up to " + status.Money(most, a.balance.Currency) + " with extra machines for the target wait"
+		}
 		out = append(out, status.Problem{
 			Level: status.Warn, Cause: "balance", Short: "Verda balance is low",
-			What: fmt.Sprintf("the Verda balance is %s, but about %s is needed. If it reaches zero, Verda will terminate all machines and delete all volumes, including the shared volume",
-				status.Money(max(0, a.balance.Amount), a.balance.Currency), status.Money(needed, a.balance.Currency)),
+			What: fmt.Sprintf("the Verda balance is %s, but %s. If it reaches zero, Verda will terminate all machines and delete all volumes, including the shared volume",
+				status.Money(max(0, a.balance.Amount), a.balance.Currency), needed),
 			Cure: cure.TopUp.Say(),
 		})
 	}
@@ -166,17 +170,21 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 }
 
 // fundsNeeded returns the balance required for a week of storage, and the machines until the end
-// of the class, but for two hours at least.
-func (a *account) fundsNeeded(o *observation, class operations.Class) (needed int64) {
-	running := int64(0)
+// of the class, but for two hours at least. most also covers the extra machines that the target
+// wait could rent within the budget.
+func (a *account) fundsNeeded(o *observation, class operations.Class) (expected, most int64) {
+	var storage, running int64
 	for _, charge := range a.charges() {
 		if charge.Kind == VolumeCharge {
-			needed += charge.Price.Hour * 7 * 24
+			storage += charge.Price.Hour * 7 * 24
 		} else {
 			running += charge.Price.Hour
 		}
 	}
 	planned := min(max(1, class.Machines), o.Renting.MaxMachines) * a.unitPrice(o.Renting).Hour
 	minutes := max(0, class.Until-max(o.Now, class.From)) / minute
-	return needed + max(2*running, max(running, planned)*minutes/60)
+	machines := max(2*running, max(running, planned)*minutes/60)
+	atLimit := o.Renting.MaxMachines * a.targetPrice(o.Renting).Hour * minutes / 60
+	left := o.table.Ledger.Budget.Amount - o.table.Ledger.Used()
+	return storage + machines, storage + max(machines, min(atLimit, left))
 }

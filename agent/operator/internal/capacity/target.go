@@ -3,6 +3,7 @@ package capacity
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -93,22 +94,11 @@ func (c *Controller) readTargetLimits(o *observation) {
 			o.LastRelease = max(o.LastRelease, row.Released)
 		}
 	}
-	price, ledger := c.snapshot().account.dearestPrice(o.Renting), o.table.Ledger
+	price, ledger := c.snapshot().account.targetPrice(o.Renting), o.table.Ledger
 	if price.Hour > 0 {
 		planned := Hours(o.table, price, c.TimeZone()).Cost[price.Currency]
 		o.SpareHours = float64(ledger.Budget.Amount-ledger.Used()-planned) / float64(price.Hour)
 	}
-}
-
-// dearestPrice is the price of the most expensive chosen type. It ignores stock, which an order changes.
-func (a *account) dearestPrice(s operations.RentingSettings) (price jobs.Price) {
-	for _, name := range s.Types {
-		t, _ := a.instanceType(name) // an unknown type has no price
-		if hourly := t.Price(a.onlyLocation(s), s.Spot); hourly > price.Hour {
-			price = jobs.Price{Hour: hourly, Currency: t.Currency}
-		}
-	}
-	return price
 }
 
 // targetNote says why the target can't add machines, unless that is plain from the queue.
@@ -168,13 +158,31 @@ func (a *account) describeTarget(s operations.RentingSettings) string {
 	if s.TargetWait == 0 {
 		return ""
 	}
-	var highest int64
+	return fmt.Sprintf(" Extra machines are rented when waits exceed %.3g min. At the limit, machines cost up to %s per hour.",
+		float64(s.TargetWait*second)/minute, status.Money(a.targetPrice(s).Hour*s.MaxMachines, a.currency))
+}
+
+// TargetPrice is the highest hourly price of a machine that the target wait may add, or zero without a
+// target. It ignores stock, which an order changes.
+func (c *Controller) TargetPrice() jobs.Price {
+	return c.snapshot().account.targetPrice(c.Operations().Renting.Settings)
+}
+
+func (a *account) targetPrice(s operations.RentingSettings) (price jobs.Price) {
+	if !s.On || s.TargetWait == 0 {
+		return price
+	}
+	locations := slices.Collect(maps.Keys(a.stock))
+	if only := a.onlyLocation(s); only != "" || len(locations) == 0 {
+		locations = []string{only}
+	}
 	for _, name := range s.Types {
 		t, _ := a.instanceType(name) // an unknown type has no price
-		for _, location := range append(a.locations(s, name, s.Spot), s.Location) {
-			highest = max(highest, t.Price(location, s.Spot))
+		for _, location := range locations {
+			if hourly := t.Price(location, s.Spot); hourly > price.Hour {
+				price = jobs.Price{Hour: hourly, Currency: t.Currency}
+			}
 		}
 	}
-	return fmt.Sprintf(" Extra machines are rented when waits exceed %.3g min. At the limit, machines cost up to %s per hour.",
-		float64(s.TargetWait*second)/minute, status.Money(highest*s.MaxMachines, a.currency))
+	return price
 }

@@ -1,7 +1,7 @@
 package capacity_test
 
 import (
-	"slices"
+	"math"
 	"strings"
 	"testing"
 
@@ -171,7 +171,7 @@ func TestTargetWaitIsChecked(t *testing.T) {
 			}
 		}
 		words := w.order(status.Order{Verb: "renting/on", Renting: &operations.RentingSettings{MaxMachines: 2, Types: []string{h100}, TargetWait: 90}, Amount: "50 EUR"})
-		price := w.plan().Renting.Offers[slices.IndexFunc(w.plan().Renting.Offers, func(o status.Offer) bool { return o.Type == h100 })].Price
+		price := w.leader.controller.PriceAt(h100, "FIN-01", false)
 		if !strings.Contains(words, "exceed 1.5 min") || !strings.Contains(words, "up to "+status.Money(2*price.Hour, price.Currency)+" per hour") {
 			w.t.Errorf("got %q", words)
 		}
@@ -225,4 +225,73 @@ func TestEarlyEndOfClassReleasesTheOfferedMachine(t *testing.T) {
 		w.until("09:10")
 		w.wantMachines(2, 0)
 	})
+}
+
+func TestForecastIncludesExtraMachines(t *testing.T) {
+	inClassWithTarget(t, 180, func(w *workshop) {
+		price := float64(w.leader.controller.UnitPrice().Hour)
+		wantMachineHours := func(expected, most float64) {
+			w.t.Helper()
+			c := w.plan().Costs
+			remaining := func(total status.Sums) float64 { return float64(max(0, total["EUR"]-c.Spent["EUR"])) / price }
+			if got, gotMost := remaining(c.Forecast), remaining(c.MaxForecast); math.Abs(got-expected) > 0.01 || math.Abs(gotMost-most) > 0.01 {
+				w.t.Errorf("the forecast is for %.2f machine-hours and at most %.2f, want %v and %v", got, gotMost, expected, most)
+			}
+		}
+		w.planClass("+09:00", "+10:30", 1) // two hours with the warm-up
+		wantMachineHours(2+2, 3*2+3*2)
+
+		w.submitMany(60, nil)
+		w.until("09:30")
+		w.wantMachines(3, 3)
+		wantMachineHours(3*1.5+2, 3*1.5+3*2)
+
+		w.turnOn(operations.RentingSettings{Types: []string{h100}})
+		w.until("10:00")
+		w.wantMachines(3, 1)
+		wantMachineHours(1+2, 0)
+
+		w.order(status.Order{Verb: "renting/rent", Until: at("14:00").UnixMilli()})
+		wantMachineHours(1+4+2, 0)
+	})
+}
+
+func TestMaxForecastUsesTheDearestTypeAndAddsToOwnMachines(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.connect("studio", 1e6)
+		w.turnOn(operations.RentingSettings{Types: []string{h100, h200}, MaxMachines: 2, TargetWait: 180})
+		w.planClass("09:00", "12:00", 1)
+		w.until("08:05")
+		// The studio's machine meets the timetable. Two H200s at 3 EUR can join it from 08:30.
+		if c := w.plan().Costs; math.Abs(float64(c.MaxForecast["EUR"]-c.Forecast["EUR"])/1e6-2*3*3.5) > 0.01 {
+			w.t.Errorf("the forecast is %v, and at most %v", c.Forecast, c.MaxForecast)
+		}
+	})
+}
+
+func TestLowBalanceWarningAllowsForExtraMachines(t *testing.T) {
+	for name, c := range map[string]struct {
+		target       int64
+		budget, want string
+	}{
+		"no target":                   {0, "500 EUR", ""},
+		"a target":                    {180, "500 EUR", "about 24.00 EUR is needed, or up to 72.00 EUR with extra machines"},
+		"the budget allows only some": {180, "50 EUR", "or up to 50.00 EUR"},
+		"the budget is covered":       {180, "35 EUR", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.mock.SetBalance(40)
+				w.turnOn(operations.RentingSettings{Types: []string{h200}, TargetWait: c.target})
+				w.order(status.Order{Verb: "cost/budget", Amount: c.budget})
+				w.planClass("09:30", "17:00", 1)
+				w.tick(step)
+				if c.want != "" {
+					w.wantProblem("balance", c.want)
+				} else if all := w.problems(); len(all) != 0 {
+					w.t.Errorf("got %+v", all)
+				}
+			})
+		})
+	}
 }

@@ -104,6 +104,10 @@ function totalsOf(c) {
     sums(c.spent) && { name: `${show(c.spent)} spent`, line: `Includes ${show(c.idle)} for idle time` },
     sums(c.hour) && { name: `Currently ${show(c.hour)} per hour` },
     sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `Projected cost by the end of the timetable (${when(c.until)})` },
+    c.max_forecast && {
+      name: `Up to ${show(c.max_forecast)} with extra machines`,
+      line: "If the target wait keeps your maximum number of machines running in every class. Renting still stops when the budget is spent.",
+    },
     budget.uncounted && { name: `Budget of ${budget.total}`, line: `It isn't counting your costs in ${budget.uncounted}. Choose Set budget and enter an exchange rate.` },
     !budget.uncounted && (b.amount || b.zero) && {
       name: `Budget of ${budget.total}`, line: `${budget.used} spent since ${day(b.from)}${lasts}`,
