@@ -262,7 +262,7 @@ func userdata(rel string, folder bool) (area, at, why string) {
 	case hidden(name):
 		return "", "", "hidden"
 	case at == "custom_nodes":
-		return "", "", "custom nodes are not imported; install the node packs on the GPU machines (see deploy/guide/gpu.md)"
+		return "", "", "custom nodes are not imported; install them as node packs (see deploy/guide/packs.md)"
 	case top == "workflows" || top == "subgraphs":
 		switch {
 		case folder:
