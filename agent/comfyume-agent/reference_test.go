@@ -16,7 +16,7 @@ const referenceDir = "../../deploy/guide/reference/"
 
 const commandsIntro = `# Command reference
 
-Run 'comfyume-agent' with one of the commands below. Add '--help' to any command or subcommand for its flags, aliases and examples,
+Add '--help' to any command or subcommand for its flags, aliases and more examples,
 and '--json' for output that a script can read. The agent's own flags are [settings](settings.md).
 
 Most commands talk to the agent on the same machine. They find it through its state folder and read its token there,
@@ -49,9 +49,10 @@ func TestReferenceCommands(t *testing.T) {
 	for _, task := range tasks() {
 		var rows [][]string
 		for _, c := range task.commands {
-			rows = append(rows, []string{reference.Code(c.name), c.text, reference.Code(subcommandNames(topLevelCommand(t, root, c.name))...)})
+			subcommands := reference.Code(subcommandNames(topLevelCommand(t, root, c.name))...)
+			rows = append(rows, []string{c.text, reference.Code(program + " " + examplesFor(c.name)[0].args), subcommands})
 		}
-		b.WriteString("## " + task.title + "\n\n" + reference.Table([]string{"Command", "Purpose", "Subcommands"}, rows))
+		b.WriteString("## " + task.title + "\n\n" + reference.Table([]string{"Purpose", "Example", "Subcommands"}, rows))
 	}
 	var codes [][]string
 	for entry := range strings.SplitSeq(exitCodes, ",") {
