@@ -141,10 +141,12 @@ func (s *site) signIn(b *testing.B, user string) (cookies []*http.Cookie, path s
 	return response.Cookies(), response.Header.Get("Location")
 }
 
+// waitForNode waits for a ComfyUI's description of a node. Until one has registered, the gateway
+// infers descriptions from the templates, and puts them in the category "workshop".
 func waitForNode(b testing.TB, api *e2e.Client, class string) {
 	e2e.Until(b, 3*time.Minute, "the server knows the node "+class, func() bool {
 		status, _, body, err := api.Do("GET", "/object_info/"+class, nil)
-		return err == nil && status == http.StatusOK && bytes.Contains(body, []byte(class))
+		return err == nil && status == http.StatusOK && bytes.Contains(body, []byte(class)) && !bytes.Contains(body, []byte(`"category":"workshop"`))
 	})
 }
 

@@ -2,6 +2,7 @@ package templates_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -14,5 +15,15 @@ func TestRealGPUsGetNoSketchExamples(t *testing.T) {
 	}
 	if all := templates.New(templates.Config{}).Refresh().Names; len(all) != 6 {
 		t.Errorf("on sketch, the examples are %v", all)
+	}
+}
+
+func TestExampleImageLoaderAcceptsUploadsBeforeAGPUHasJoined(t *testing.T) {
+	class, ok := templates.New(templates.Config{}).Refresh().Inferred.Class("LoadImage")
+	if !ok {
+		t.Fatal("the examples don't describe LoadImage")
+	}
+	if !strings.Contains(string(class.Raw), `"image_upload":true`) {
+		t.Errorf("LoadImage has no upload button: %s", class.Raw)
 	}
 }
