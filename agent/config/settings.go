@@ -84,7 +84,7 @@ func Settings() []Setting {
 		{Name: "recovery-key", Shape: Text, Secret: true, Group: groupKeep, Help: "The key from the recovery kit, used for restores and scheduled restore drills."},
 		{Name: "offload-files", Shape: Switch, Default: "false", Group: groupKeep, Help: "When the disk is 75% full, move the least recently used large files to the backup bucket, which then holds their only copy. Use the same value on every server."},
 		{Name: "retain-outputs", Shape: Duration, Group: groupNode, Help: "How long gateways keep results, e.g. 720h. Use the same value on every gateway. Default: forever."},
-		{Name: "retain-temp", Shape: Duration, Default: "24h", Group: groupNode, Help: "How long gateways keep previews and other temporary images."},
+		{Name: "retain-temp", Shape: Duration, Default: "24h", Group: groupNode, Help: "How long gateways keep previews, other temporary images and deleted takes."},
 		{Name: "retain-trash", Shape: Duration, Default: "24h", Group: groupNode, Help: "How long gateways keep files in the trash before deleting them permanently."},
 		{Name: "retain-damaged", Shape: Duration, Default: "720h", Group: groupNode, Help: "How long gateways keep a corrupt file after replacing it with a valid copy."},
 		{Name: "grace", Shape: Duration, Default: "30s", Group: groupNode, Help: "Maximum time allowed for a graceful shutdown."},

@@ -78,7 +78,7 @@ func (o *Options) rows() []row {
 		}), false},
 
 		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "Older results are permanently deleted, starting one hour after you change this setting. 0 keeps results forever."}, option(keyOutputs, keepOutputs), false},
-		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "How long to keep temporary images from preview nodes."}, option(keyTemp, keepTemp), false},
+		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "How long to keep temporary images from preview nodes, and deleted takes."}, option(keyTemp, keepTemp), false},
 		o.offloadRow(),
 		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The workshop's domain name, such as comfy.example.net. Used in sign-in links and on cards."}, option(keyDomain, o.webName), false},
 
