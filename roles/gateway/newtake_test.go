@@ -242,6 +242,16 @@ func TestNewTakeFromATemplate(t *testing.T) {
 	}
 }
 
+func TestLargeSeedsThatComfyUIKeepsStayExact(t *testing.T) {
+	w := openDesk(t, nil)
+	for _, seed := range []string{"9007199254740992", "18446744073709550000"} {
+		q := w.create(200, fmt.Sprintf(`"template":"two_passes.json","values":[%s,{"node":"2","widget":"seed","value":%q}]`, stillValue, seed))
+		if got := w.inputs(q.Jobs[0])["2.seed"]; got != seed {
+			t.Errorf("seed %s runs as %s", seed, got)
+		}
+	}
+}
+
 func TestNewTakeRefusesBadInput(t *testing.T) {
 	w := openDesk(t, nil)
 	w.upload(ann, "/upload/image", part{"image", "anns.png", "hers"}).want(t, 200)
@@ -255,6 +265,8 @@ func TestNewTakeRefusesBadInput(t *testing.T) {
 		with("2", "steps", "4.5"):                             "Enter a whole number for Steps",
 		with("2", "steps", "51"):                              "Steps must be at most 50",
 		with("2", "seed", "18446744073709551616"):             "Seed must be at most",
+		with("2", "seed", "9007199254740993"):                 "ComfyUI would round 9007199254740993",
+		with("2", "seed", "18446744073709551615"):             "up to 15 digits for Seed",
 		with("3:7", "strength", "NaN"):                        "Enter a number for Strength",
 		with("2", "image", "1"):                               "no \"image\" setting",
 		fromTemplate + `,"count":5`:                           "1 to 4",

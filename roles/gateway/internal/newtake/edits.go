@@ -103,7 +103,7 @@ func (src *source) parseValue(f field, text string) (json.RawMessage, error) {
 		if !ok {
 			return nil, invalid("Enter a whole number for %s.", f.Label)
 		}
-		return json.RawMessage(n.String()), checkRange(f, n.String())
+		return json.RawMessage(n.String()), cmp.Or(checkRange(f, n.String()), checkExact(f, n))
 	case templates.KindNumber:
 		n, err := strconv.ParseFloat(trimmed, 64)
 		if err != nil || math.IsNaN(n) || math.IsInf(n, 0) {
@@ -125,6 +125,15 @@ func (src *source) parseValue(f field, text string) (json.RawMessage, error) {
 		return nil, invalid("%.60q is not one of the choices for %s.", text, f.Label)
 	}
 	return rawjson.Quote(text), nil
+}
+
+// checkExact refuses an integer that ComfyUI's page would round, as it does most above 2^53. A take with
+// that number would not open as it was made.
+func checkExact(f field, n *big.Int) error {
+	if nearest, _ := n.Float64(); strconv.FormatFloat(nearest, 'f', -1, 64) != n.String() {
+		return invalid("ComfyUI would round %s. Enter a number with up to 15 digits for %s.", n, f.Label)
+	}
+	return nil
 }
 
 // checkRange compares exactly, because a float64 can't hold the limits of a seed.

@@ -68,6 +68,17 @@ function roundingWarning({ step, widget_step: widgetStep, min, max, value }, tex
   return `${rounded} This workflow uses multiples of ${step}, so ${used} will probably be rounded down. Use ${nearest} for an exact size.`.trim();
 }
 
+/**
+ * Refuses a seed that ComfyUI's page would round, as it does most above 2^53.
+ * @param {Field} field
+ * @param {string} text
+ * @returns {string} Or "".
+ */
+export function seedError(field, text) {
+  const rounded = /^-?\d+$/.test(text) && text !== field.value && String(Number(text)) !== String(BigInt(text));
+  return rounded ? "ComfyUI would round this seed. Enter a number with up to 15 digits." : "";
+}
+
 /** @type {(text: string) => string} Says what ComfyUI will leave out of a dynamic prompt, or "". */
 const promptWarning = (text) => [
   /\{[^}]*\|[^]*\}/.test(text.replace(/\\./g, "")) && "ComfyUI picks one option from braces that contain |. Type \\| to keep them as text.",
@@ -75,16 +86,18 @@ const promptWarning = (text) => [
 ].filter(Boolean).join(" ");
 
 /**
- * Warns while the value that will be used differs from the one that was typed.
+ * Warns while the value that will be used differs from the one that was typed. Such a seed is invalid.
  * @param {HTMLInputElement} input
  * @param {Field} field
  * @returns {HTMLElement | undefined}
  */
 function changeWarning(input, field) {
-  if (!field.step && !field.widget_step && !field.dynamic) return undefined;
+  if (!field.step && !field.widget_step && !field.dynamic && !isSeed(field)) return undefined;
   const warning = el("span.quiet.small", { role: "status" });
   input.addEventListener("input", () => {
-    warning.textContent = field.dynamic ? promptWarning(input.value) : roundingWarning(field, input.value);
+    const error = isSeed(field) ? seedError(field, input.value) : "";
+    input.setCustomValidity(error);
+    warning.textContent = error || (field.dynamic ? promptWarning(input.value) : roundingWarning(field, input.value));
     warning.hidden = !warning.textContent;
   });
   warning.hidden = true;
