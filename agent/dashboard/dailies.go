@@ -31,7 +31,8 @@ func (v *Core) dailies() (out status.Dailies) {
 // planNight refuses a budget in money that no GPU would take anything of.
 func (v *Core) planNight(ctx context.Context, p cluster.Proposer, n status.Night) error {
 	priced := func(h reports.Heard) bool {
-		return len(h.Workers) > 0 && v.Node.Price(h.Workers[0].ID).Currency == n.Currency
+		gpus := v.Node.GPUsOf(h)
+		return len(gpus) > 0 && v.Node.Price(gpus[0].ID).Currency == n.Currency
 	}
 	table := v.Node.Core.Machine.Operations()
 	rentable := table.Renting.Settings.On && table.Renting.Settings.Deployment == "" && table.Ledger.Budget.Currency == n.Currency

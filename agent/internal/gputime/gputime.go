@@ -65,7 +65,9 @@ func read(tables *state.Machine, ops operations.Table, now int64) records {
 	workers := map[cluster.WorkerID]bool{}
 	tables.Models(func(t *models.Table) {
 		for _, w := range t.Workers() {
-			workers[w.ID] = true
+			if models.EnvironmentOf(w.ID) < 0 { // An environment shares its machine's GPUs.
+				workers[w.ID] = true
+			}
 		}
 	})
 	tables.Jobs(func(t *jobs.Table) {
@@ -80,18 +82,32 @@ func read(tables *state.Machine, ops operations.Table, now int64) records {
 			return true
 		})
 	})
-	gpus := map[string]int64{}
+	byMachine := map[string][]cluster.WorkerID{}
 	for id := range workers {
 		machine, _, _ := strings.Cut(string(id), "/")
-		gpus[machine]++
+		byMachine[machine] = append(byMachine[machine], id)
 	}
 	for _, paid := range ops.Ledger.Rentals {
 		node, _ := tables.Node(paid.Node)
-		if n := max(1, gpus[paid.Name]) - int64(len(node.PaidOnly)); n > 0 && paid.Price.Hour > 0 && hasGPU(tables, ops.Renting, paid) {
+		if n := countGPUs(byMachine[paid.Name], node.PaidOnly); n > 0 && paid.Price.Hour > 0 && hasGPU(tables, ops.Renting, paid) {
 			r.rentals = append(r.rentals, rental{paid.From, paid.Until, n})
 		}
 	}
 	return r
+}
+
+// countGPUs counts a machine's workers that are not reserved for paid services. A machine of which
+// nothing is known has one.
+func countGPUs(workers, reserved []cluster.WorkerID) (n int64) {
+	if len(workers)+len(reserved) == 0 {
+		return 1
+	}
+	for _, id := range workers {
+		if !slices.Contains(reserved, id) {
+			n++
+		}
+	}
+	return n
 }
 
 // hasGPU tells GPU machines from the ledger's servers, volumes and unrelated instances.

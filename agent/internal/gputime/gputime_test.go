@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/gputime"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -57,7 +58,12 @@ func TestSummarize(t *testing.T) {
 	apply(37, &jobs.Requeue{Lease: start(30, "lost-attempt", "gpu/0", paid)})
 	apply(38,
 		&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "n2", Name: "cpu", Roles: []cluster.Role{cluster.GPU}, Level: 13}}},
-		&state.SetPaidOnly{Node: "n2", Worker: "cpu/0"})
+		&state.SetPaidOnly{Node: "n2", Worker: "cpu/0"},
+		// A reserved worker that is gone takes no GPU's place.
+		&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "n1", Name: "gpu", Roles: []cluster.Role{cluster.GPU}, Level: 13}}},
+		&state.SetPaidOnly{Node: "n1", Worker: "gpu/2"},
+		// An environment is no further worker.
+		&models.PutWorker{Worker: models.Worker{ID: models.EnvironmentID("cpu", 0), Node: "n2", Caps: cluster.Ref(strings.Repeat("a", 64))}})
 	finish(45, start(40, "paid-service", "cpu/0", paid), jobs.Phases{Other: 5 * minute})
 	start(58, "running", "gpu/1", paid)
 	apply(60, &operations.Meter{Rentals: []operations.Rental{

@@ -101,7 +101,7 @@ func (d *Money) billingCurrencies(t operations.Table, b bills) (out []string) {
 	if d.Capacity != nil {
 		out = append(out, d.Capacity.Currencies()...)
 	}
-	if last := lastMachinePrice(t.Ledger); len(out) == 0 && last.Hour > 0 {
+	if last := lastMachinePrice(d.World, t.Ledger); len(out) == 0 && last.Hour > 0 {
 		return []string{last.Currency}
 	}
 	return out

@@ -139,12 +139,23 @@ func chargedUntil(l operations.Ledger, m world.Machine) (until int64) {
 	return until
 }
 
-// lastMachinePrice is the price of the workshop machine that was paid for last.
-func lastMachinePrice(l operations.Ledger) jobs.Price {
+// lastMachinePrice is the price of the workshop machine that was paid for last, except for those that
+// are reserved for paid services.
+func lastMachinePrice(w *world.World, l operations.Ledger) jobs.Price {
+	reserved := reservedMachines(w)
 	for _, r := range slices.Backward(l.Rentals) {
-		if !isCharge(r) {
+		if !isCharge(r) && !reserved[r.Name] {
 			return r.Price
 		}
 	}
 	return jobs.Price{}
+}
+
+// reservedMachines returns the names of the machines that only run jobs for paid services.
+func reservedMachines(w *world.World) map[string]bool {
+	names := map[string]bool{}
+	for _, m := range w.Machines() {
+		names[m.Name] = w.NoGPU(m)
+	}
+	return names
 }

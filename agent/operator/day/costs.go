@@ -90,15 +90,15 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 
 // outlook adds everything that is billed now to hourly, and works out which of it will stay.
 func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook {
-	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(t.Ledger), rented: keptMachines(t)}
-	machines := d.billedMachines(t, b)
+	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(d.World, t.Ledger), rented: keptMachines(t)}
+	machines, reserved := d.billedMachines(t, b), reservedMachines(d.World)
 	for i, item := range append(machines, billedCharges(t, b)...) {
 		hourly[item.Price.Currency] += item.Price.Hour
 		if item.Automatic {
 			continue
 		}
 		o.standing[item.Price.Currency] += item.Price.Hour
-		if i < len(machines) {
+		if i < len(machines) && !reserved[item.Name] {
 			o.standingMachines++
 		}
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -31,6 +33,24 @@ func TestHourlyCostIncludesAMachineThatIsBeingSetUp(t *testing.T) {
 			if c := s.costs(); c.Spent["EUR"] == 0 || c.Hour["EUR"] != step.hourly {
 				t.Errorf("silent for %s: spent %v at %v per hour, want %d per hour", silent, c.Spent, c.Hour, step.hourly)
 			}
+		}
+	})
+}
+
+func TestForecastDoesNotTakeAReservedMachineForAGPU(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		s.rent("gpu1")
+		s.must("", s.money.Round(t.Context()))
+		time.Sleep(time.Minute)
+		s.rent("cpu")
+		s.must("", s.Commit(cluster.ActedBy(t.Context(), "admin"), &state.SetPaidOnly{Node: "cpu", Worker: "cpu/0"}))
+		s.must("", s.money.Round(t.Context()))
+		s.order(status.Order{Verb: "cost/price", Name: "cpu", Amount: "0.10 EUR"})
+		s.order(status.Order{Verb: "timetable/day", At: at("09:00"), Until: at("17:00"), N: 2})
+		// Both stay from 08:00 to 17:00, at 2.10 EUR. The second GPU costs 2 EUR from 08:30.
+		if got := s.costs().Forecast["EUR"]; (got-35_900_000)/1e5 != 0 {
+			t.Errorf("the forecast is %d millionths of a euro, want 35.90 EUR", got)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
 
 func (c *Clock) rentedHours() status.RentedHours {
 	table := c.Operations()
-	price := lastMachinePrice(table.Ledger)
+	price := lastMachinePrice(c.World, table.Ledger)
 	if c.UnitPrice != nil && table.Renting.Settings.On {
 		price = c.UnitPrice()
 	}

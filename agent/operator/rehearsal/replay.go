@@ -41,7 +41,7 @@ func warm(millis int64, models string) int64 {
 func lastClass(t *jobs.Table, before int64) []played {
 	var rows []*jobs.Job
 	t.Rows(func(j *jobs.Job) bool {
-		if j.State.Ended() && !j.Restored && j.Started > 0 && j.Created <= before && j.Priority != jobs.Instructor && j.Priority != jobs.Overnight {
+		if j.State.Ended() && !j.Restored && !j.NoGPU && j.Started > 0 && j.Created <= before && j.Priority != jobs.Instructor && j.Priority != jobs.Overnight {
 			rows = append(rows, j)
 		}
 		return true

@@ -2,10 +2,14 @@ package rehearsal
 
 import (
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
+	"github.com/ahelme/comfyume/cluster/state"
 )
 
 // A job of a minute comes every half minute: one GPU falls behind, two keep up, and so does one that is twice as fast.
@@ -23,6 +27,32 @@ func TestReplay(t *testing.T) {
 			t.Errorf("%+v: %+v in %d ms", c, s, length)
 		}
 	}
+}
+
+func TestReplayLeavesOutJobsThatUsedNoGPU(t *testing.T) {
+	tables, index := state.New(slog.New(slog.DiscardHandler)), uint64(0)
+	apply := func(cmds ...cluster.Command) {
+		for _, c := range cmds {
+			raw, err := state.Encode(c, "", "test")
+			if index++; err == nil {
+				_, err = state.DecodeAnswer(tables.Apply(index, int64(index)*1000, [][]byte{raw})[0])
+			}
+			if err != nil {
+				t.Fatalf("%T: %v", c, err)
+			}
+		}
+	}
+	apply(&state.SetLevel{Level: state.Level})
+	for i := range fewestJobs + 5 {
+		lease := jobs.Lease{Job: jobs.ID{User: "ann", Prompt: fmt.Sprint(i)}, Worker: "studio/0", Epoch: 1}
+		apply(&jobs.Submit{ID: lease.Job, BodyHash: "h", Body: []byte("b"), Priority: jobs.Normal}, &jobs.Assign{Lease: lease, NoGPU: i < 5},
+			&jobs.Started{Lease: lease}, &jobs.Finish{Lease: lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64))})
+	}
+	tables.Jobs(func(all *jobs.Table) {
+		if got := len(lastClass(all, int64(index)*1000)); got != fewestJobs {
+			t.Errorf("%d jobs are replayed, want %d", got, fewestJobs)
+		}
+	})
 }
 
 func BenchmarkReplayOfALongDay(b *testing.B) {

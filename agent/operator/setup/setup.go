@@ -56,7 +56,7 @@ func (d *Desk) Round(ctx context.Context) error {
 			continue
 		}
 		t := d.beyond(m)
-		if m.NoGPU() { // It needs no models, and would not take the test job.
+		if d.NoGPU(m) { // It needs no models, and would not take the test job.
 			t = world.Task(m.Name, operations.Progress{Phase: operations.Ready})
 		}
 		if t.Phase != operations.Ready {

@@ -23,7 +23,7 @@ func (t TestJobs) Do(ctx context.Context, o status.Order) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if m.NoGPU() {
+	if t.Desk.NoGPU(m) {
 		return "", cluster.Errorf(cluster.Conflict, "%s is reserved for paid services, so it can't run the test job.", m.Name)
 	}
 	switch task := t.Desk.prove(ctx, m); {

@@ -46,8 +46,8 @@ type Machine struct {
 // GPUs returns its workers, except those that are reserved for paid services.
 func (m Machine) GPUs() []status.Worker { return reports.GPUs(m.PaidOnly, m.Workers) }
 
-// NoGPU reports whether all its workers are reserved for paid services.
-func (m Machine) NoGPU() bool { return len(m.PaidOnly) > 0 && len(m.GPUs()) == 0 }
+// NoGPU reports whether all of a machine's workers are reserved for paid services.
+func (w *World) NoGPU(m Machine) bool { return reports.NoGPU(m.ID, m.PaidOnly, m.Workers, w.Models) }
 
 // Ready are its GPUs that take jobs.
 func (m Machine) Ready() []status.Worker {

@@ -7,7 +7,6 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -15,7 +14,7 @@ import (
 // readMembers separates the GPU machines from those that are reserved for paid services.
 func (o *observation) readMembers(w *world.World) {
 	for _, m := range w.Machines() {
-		if !m.NoGPU() || o.isRented(m) || len(m.Workers) == 0 && hasStoredGPU(w, m) {
+		if !w.NoGPU(m) || o.isRented(m) {
 			o.members = append(o.members, m)
 			continue
 		}
@@ -24,16 +23,6 @@ func (o *observation) readMembers(w *world.World) {
 			o.Machines = append(o.Machines, Machine{Name: m.Name, DrainedBy: m.Drain.Actor})
 		}
 	}
-}
-
-// hasStoredGPU reports whether the catalogue lists a worker of a machine that is not reserved.
-func hasStoredGPU(w *world.World, m world.Machine) (found bool) {
-	w.Models(func(t *models.Table) {
-		found = slices.ContainsFunc(t.Workers(), func(stored models.Worker) bool {
-			return stored.Node == m.ID && models.EnvironmentOf(stored.ID) < 0 && !slices.Contains(m.PaidOnly, stored.ID)
-		})
-	})
-	return found
 }
 
 // paidWorkers describes the reserved workers that are neither drained nor paused.
