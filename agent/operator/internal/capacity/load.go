@@ -18,8 +18,8 @@ const (
 	setupSamples = 5
 )
 
-// Load describes the work that more GPUs would speed up. It leaves out overnight renders, calls to
-// paid services, and jobs that are on hold or that no machine can run. Durations are in milliseconds.
+// Load describes the work that more GPUs would speed up. It leaves out overnight renders, jobs for
+// reserved workers, and jobs that are on hold or that no machine can run. Durations are in milliseconds.
 type Load struct {
 	Backlog int64   // the GPU time of the waiting jobs
 	Rate    float64 // the number of workers that the work queued during loadWindow would occupy
@@ -98,7 +98,8 @@ func (c *Controller) readWork(o *observation) *recentWork {
 }
 
 func (r *recentWork) read(t *jobs.Table, forecast *policy.Forecast, now int64) {
-	counts := func(j *jobs.Job) bool { return j.Priority != jobs.Overnight && !j.APINodes }
+	// Where a waiting job will run is not decided yet. followLoad counts only those that need a GPU.
+	counts := func(j *jobs.Job) bool { return j.Priority != jobs.Overnight && (j.State == jobs.Pending || !j.NoGPU) }
 	r.waiting = map[jobs.ID]waitingJob{}
 	for _, told := range forecast.Told {
 		if j, ok := t.Job(told.Job); ok && told.Start > 0 && j.State == jobs.Pending && counts(&j) {
@@ -106,7 +107,7 @@ func (r *recentWork) read(t *jobs.Table, forecast *policy.Forecast, now int64) {
 		}
 	}
 	t.Waiting(func(j *jobs.Job) bool {
-		if j.State == jobs.Pending && counts(j) {
+		if j.State == jobs.Pending && counts(j) && !j.PaidOnly { // waiting for a reserved worker is no hold
 			r.pending = append(r.pending, j.ID)
 		}
 		return true

@@ -147,3 +147,46 @@ func TestUnreportedGPUBesideAPaidWorkerRentsNothing(t *testing.T) {
 		w.wantMachines(0, 0)
 	})
 }
+
+func TestPaidJobsThatHoldGPUsCountTowardsTheTarget(t *testing.T) {
+	for name, paidOnly := range map[string]bool{"with a local model": false, "without a reserved worker": true} {
+		t.Run(name, func(t *testing.T) {
+			inClassWithTarget(t, 180, func(w *workshop) {
+				w.submitMany(30, func(j *jobs.Submit) { j.APINodes, j.PaidOnly = true, paidOnly })
+				w.until("09:03")
+				w.wantMachines(3, 3)
+			})
+		})
+	}
+}
+
+func TestJobsOnAPaidWorkerKeepNoExtraMachine(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.connectPaidWorker()
+		w.turnOn(operations.RentingSettings{Types: []string{h100}, TargetWait: 180})
+		w.planClass("09:00", "11:00", 1)
+		w.until("08:45")
+		w.submit("KSampler")
+		w.until("09:00")
+		w.submitMany(5, func(j *jobs.Submit) { j.Classes = []string{"KSampler"} })
+		w.until("09:03")
+		w.wantMachines(2, 2)
+		// The reserved worker is always busy. The GPUs take turns with short jobs, so neither is idle for long.
+		for round := 0; time.Now().Before(at("09:40")); round++ {
+			leases := []jobs.Lease{{Worker: "cpu/0", Epoch: 1}}
+			if g := w.gpus[1+round/4%2]; round%4 == 0 && time.Now().After(at("09:10")) && !g.busy && !g.off {
+				leases = append(leases, jobs.Lease{Worker: cluster.WorkerID(g.name + "/0"), Epoch: 1})
+			}
+			for i := range leases {
+				job := w.newJob("Paid")
+				job.APINodes, job.PaidOnly, leases[i].Job = true, true, job.ID
+				w.commit(&job, &jobs.Assign{Lease: leases[i], NoGPU: i == 0}, &jobs.Started{Lease: leases[i]})
+			}
+			w.tick(step)
+			for _, lease := range leases {
+				w.commit(&jobs.Finish{Lease: lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64))})
+			}
+		}
+		w.wantMachines(2, 1)
+	})
+}

@@ -82,7 +82,6 @@ func TestSomeQueuesRentNoExtraMachine(t *testing.T) {
 			w.submitMany(1, nil)
 			w.submitMany(30, func(j *jobs.Submit) { j.Classes = []string{"Missing"} })
 		},
-		"paid services": func(w *workshop) { w.submitMany(30, func(j *jobs.Submit) { j.APINodes = true }) },
 		"the class ends soon": func(w *workshop) {
 			w.until("10:48")
 			w.submitMany(30, nil)
