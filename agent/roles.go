@@ -135,7 +135,7 @@ func (a *Agent) startGateway() error {
 		TimeZone:     core.Machine.TimeZone,
 		Course:       core.Machine.Course,
 		NodeDocs:     docs, OfficialTemplates: official, Models: a.models.All, Packs: a.operator.Do, Binary: a.invites.Binaries.Open,
-		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
+		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, PaidWorker: a.node.PaidWorkerOnline, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
 		Held:     func(u cluster.User) string { return held.Words(core.Machine.Settings(), u, instructor) },
 		Stopped:  a.whyGPUsStopped,
 		Standing: func(u cluster.User) seat.Queue { return held.Queue(core.Machine.Settings(), u, instructor) },

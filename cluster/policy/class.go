@@ -74,8 +74,8 @@ type Limits struct {
 
 const day = 24 * 60 * 60 * 1000
 
-// blocks is why nothing of a user's may begin now, "" if it may.
-func (r *round) blocks(p *person) string {
+// blocks is why no job of a user's in j's lane may begin now, "" if it may.
+func (r *round) blocks(p *person, j *jobs.Job) string {
 	v := r.view
 	if v.Paused.Users[p.name] {
 		return "jobs are paused for this account"
@@ -86,10 +86,19 @@ func (r *round) blocks(p *person) string {
 	switch l := p.limits; {
 	case l.Running > 0 && p.running >= l.Running:
 		return fmt.Sprintf("this account is limited to %s at a time", english.Plural(l.Running, "running job", ""))
-	case p.spent:
+	case p.spent && !v.usesNoGPU(j):
 		return fmt.Sprintf("this account has reached its GPU time limit (%d min per 24 hours)", l.Minutes)
 	}
 	return ""
+}
+
+// usesNoGPU reports whether a job has a worker for paid services, or can wait for one. The GPUs
+// leave such a job alone (see jobs.Claim.Can).
+func (v *View) usesNoGPU(j *jobs.Job) bool {
+	if j.State == jobs.Assigned {
+		return j.NoGPU
+	}
+	return j.PaidOnly && slices.ContainsFunc(v.workers(), func(c jobs.Claim) bool { return c.PaidOnly && v.takes(c) && c.Can(j) })
 }
 
 // keeps is why this job of theirs may not begin now, "" if it may. What the instructor
@@ -101,7 +110,7 @@ func (r *round) keeps(p *person, j *jobs.Job) string {
 	if (j.Urgent || j.Priority == jobs.Overnight) && !r.view.Paused.Users[p.name] {
 		return ""
 	}
-	return r.blocks(p)
+	return r.blocks(p, j)
 }
 
 // bound notes what bounds a user.

@@ -143,7 +143,7 @@ func (r *round) enter() {
 // advance goes on to the lane's next job that somebody could have.
 func (h *head) advance(r *round) {
 	for h.job = h.next(); h.job != nil && !r.feasible(h); {
-		if !h.job.Urgent && (r.blocks(h.person) != "" || r.view.Class.Mode == HandsOff) {
+		if !h.job.Urgent && (r.blocks(h.person, h.job) != "" || r.view.Class.Mode == HandsOff) {
 			h.job = nil // nor may those behind it
 			return
 		}

@@ -149,6 +149,8 @@ type Config struct {
 	// Quota refuses who may not queue more now, with TooManyQueued or TooMuchGPU. Nil:
 	// nobody is.
 	Quota func(cluster.User) error
+	// PaidWorker reports whether a worker that is reserved for paid services is online. It may be nil.
+	PaidWorker func() bool
 	// QueueLimit is how many jobs a user may have in the queue, 0 = no limit. It may be nil.
 	QueueLimit func(cluster.User) int64
 	// NextStart is when a new job would start, in milliseconds since 1970; 0 = unknown. It may be nil.
@@ -294,7 +296,7 @@ func New(cfg Config) *Gateway {
 		HoldEvents:   func(client string, id jobs.ID) func() { return g.hub.HoldUntilReply(client, id) },
 		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped,
 		Explain: g.versions.Explain, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
-		QueueLimit: cfg.QueueLimit, PageQueued: func(ctx context.Context, job *jobs.Submit) { g.repeats.Queued(ctx, job) },
+		QueueLimit: cfg.QueueLimit, PaidWorker: cfg.PaidWorker, PageQueued: func(ctx context.Context, job *jobs.Submit) { g.repeats.Queued(ctx, job) },
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
 	g.cut = &cut.Service{Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media, Dailies: cfg.Tables.Dailies}

@@ -125,3 +125,37 @@ func TestAMachineCannotReserveItself(t *testing.T) {
 		gpu.gets("p1")
 	})
 }
+
+func TestGPUTimeLimitHoldsPaidJobsOnlyOnGPUs(t *testing.T) {
+	play(t, func(p *stage) {
+		rules := reserveCPU()
+		rules.Limits = func(cluster.User) policy.Limits { return policy.Limits{Minutes: 1} }
+		p.obey(rules)
+		p.do(submit("long"))
+		long := p.claim("gpu").gets("long")
+		p.started(long)
+		p.work(long, 61)
+		if err := p.finish(long); err != nil {
+			t.Fatal(err)
+		}
+		gpu := p.claim("gpu")
+		p.do(submit("local"), paidJob("p1"), paidJob("p2"))
+		gpu.waits()
+		p.wantRunnable()
+
+		first := p.claim("cpu").gets("p1")
+		p.started(first)
+		p.work(first, 5)
+		gpu.waits()
+		p.wantRunnable()
+		if turn := p.s.Forecast().Turns()[id("p2")]; turn.Worker != "cpu" {
+			t.Errorf("the next paid job is told %+v", turn)
+		}
+
+		rules.Paused.Workers = map[cluster.WorkerID]bool{"cpu": true}
+		p.obey(rules)
+		p.work(first, 5)
+		gpu.waits()
+		p.wantRunnable()
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/valyala/fasthttp"
 
@@ -44,12 +45,11 @@ func (p *Queue) prepareWhole(ctx context.Context, user cluster.User, req *comfy.
 	return &Prepared{job, req, w}, nil
 }
 
-// CheckRoomFor refuses a user who may not queue count more jobs now.
-func (p *Queue) CheckRoomFor(user cluster.User, count int) error {
-	if p.cfg.Quota != nil {
-		if err := p.cfg.Quota(user); err != nil {
-			return err
-		}
+// CheckRoomFor refuses a user who may not queue all of a batch now.
+func (p *Queue) CheckRoomFor(user cluster.User, batch []*Prepared) error {
+	count, needsGPU := len(batch), slices.ContainsFunc(batch, func(job *Prepared) bool { return !job.Job.PaidOnly })
+	if err := p.checkQuota(user, !needsGPU); err != nil {
+		return err
 	}
 	var own, waiting int
 	p.cfg.Tables.Jobs(func(t *jobs.Table) { own, waiting = t.Remaining(user), t.Count().Waiting })
@@ -76,6 +76,7 @@ func (p *Queue) Enqueue(ctx context.Context, job *Prepared) error {
 // Outlook describes what a user's next job would wait for.
 type Outlook struct {
 	GPU          bool   // one is online
+	PaidWorker   bool   // the job needs no GPU, and a worker for paid services is online
 	Held         string // why the job could not start, as a clause
 	AfterOwnJobs int64  // when the last of the user's waiting jobs starts, in milliseconds since 1970; 0 if unknown
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -158,6 +159,35 @@ func needsNoGPU(classes []string, info *workflow.ObjectInfo) bool {
 		}
 	}
 	return true
+}
+
+// checkQuota refuses a user who may not queue more now. The GPU time limit doesn't apply to a job that
+// only calls a paid service while a worker for such jobs is online.
+func (p *Queue) checkQuota(user cluster.User, paidOnly bool) error {
+	if p.cfg.Quota == nil {
+		return nil
+	}
+	err := p.cfg.Quota(user)
+	var refusal *comfy.PromptError
+	if !paidOnly || !errors.As(err, &refusal) || refusal.Detail.Type != TypeTooMuchGPU {
+		return err
+	}
+	if p.paidWorkerOnline() {
+		return nil
+	}
+	explained := *refusal
+	explained.Detail.Details = "This job would hold a GPU while it waits for the paid service, because no worker for paid services is online. " + refusal.Detail.Details
+	return &explained
+}
+
+func (p *Queue) paidWorkerOnline() bool { return p.cfg.PaidWorker != nil && p.cfg.PaidWorker() }
+
+// PaidOutlook is Outlook for a graph that has a paid node.
+func (p *Queue) PaidOutlook(user cluster.User, graph *workflow.Graph) Outlook {
+	if p.paidWorkerOnline() && needsNoGPU(graph.Classes(), p.cfg.Known.Info()) {
+		return Outlook{PaidWorker: true, Held: p.held(user)}
+	}
+	return p.Outlook(user)
 }
 
 // hasPaidTurn reports whether a waiting job only calls a paid service and has a worker to wait for.

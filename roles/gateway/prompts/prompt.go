@@ -63,6 +63,7 @@ type Config struct {
 
 	QueueLimit func(cluster.User) int64            // how many jobs a user may have in the queue; 0 = no limit
 	PageQueued func(context.Context, *jobs.Submit) // is told of each job that ComfyUI's page has queued
+	PaidWorker func() bool                         // reports whether a worker for paid services is online; may be nil
 }
 
 // New makes a Queue.
@@ -125,16 +126,14 @@ func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.Prompt
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
-	if p.cfg.Quota != nil {
-		if err := p.cfg.Quota(user); err != nil {
-			return comfy.PromptResponse{}, err
-		}
-	}
 	if req.PromptID == "" {
 		req.PromptID = uuid.NewString()
 	}
 	cmd, err := p.submitOf(ctx, user, req, w)
 	if err != nil {
+		return comfy.PromptResponse{}, err
+	}
+	if err := p.checkQuota(user, cmd.PaidOnly); err != nil {
 		return comfy.PromptResponse{}, err
 	}
 	origin.Fingerprint = cmd.Recipe.Provenance.Fingerprint

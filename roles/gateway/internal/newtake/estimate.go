@@ -28,7 +28,10 @@ type estimate struct {
 func (s *Service) estimate(user cluster.User, src *source) estimate {
 	e := estimate{GPUTime: s.gpuTime(src)}
 	var notes []string
-	outlook := s.Prompts.Outlook(user)
+	outlook, paidNode := s.Prompts.Outlook(user), s.Prompts.PaidNode(&src.request)
+	if paidNode != "" {
+		outlook = s.Prompts.PaidOutlook(user, src.graph)
+	}
 	var starts, afterClass bool
 	if s.OnDemand != nil {
 		starts, afterClass = s.OnDemand()
@@ -36,6 +39,7 @@ func (s *Service) estimate(user cluster.User, src *source) estimate {
 	switch {
 	case outlook.Held != "":
 		notes = append(notes, "New jobs will wait: "+strings.TrimSuffix(outlook.Held, ".")+".")
+	case outlook.PaidWorker: // The GPUs' queue says nothing about its start.
 	case !outlook.GPU && starts && !afterClass:
 		notes = append(notes, "No GPU is online. Queueing this starts a rented GPU, which costs money and takes several minutes.")
 	case !outlook.GPU:
@@ -45,8 +49,8 @@ func (s *Service) estimate(user cluster.User, src *source) estimate {
 			e.StartsAt = max(next, outlook.AfterOwnJobs)
 		}
 	}
-	if name := s.Prompts.PaidNode(&src.request); name != "" {
-		notes = append(notes, "The "+name+" node is a paid service. Each job uses your Comfy.org credits.")
+	if paidNode != "" {
+		notes = append(notes, "The "+paidNode+" node is a paid service. Each job uses your Comfy.org credits.")
 	}
 	if src.draft != nil {
 		notes = append(notes, src.draft.Changed...)

@@ -127,7 +127,7 @@ func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (p
 		}
 		prepared = append(prepared, p)
 	}
-	return prepared, s.Prompts.CheckRoomFor(c.User, len(prepared))
+	return prepared, s.Prompts.CheckRoomFor(c.User, prepared)
 }
 
 // checkModelLinks checks a job's models against the links in its source's workflow, which the job may have lost.
