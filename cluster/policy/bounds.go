@@ -21,6 +21,11 @@ type Bounds struct {
 	// job goes first after two thirds of it, because the running job has to end and models may
 	// have to be loaded.
 	Guard time.Duration
+
+	// credit is how many microseconds of a user's GPU time are disregarded for each millisecond that
+	// they have waited. Without it, later arrivals keep passing a job during a long batch, and its
+	// forecast start is too early. It follows the load unless Ahead is fixed.
+	credit int64
 }
 
 // NarrowBounds returns the bounds that apply unless the GPUs are overloaded and switching models
@@ -32,14 +37,14 @@ func NarrowBounds() Bounds {
 // wideBounds returns the bounds under full overload. On GPUs that keep up, they would make short
 // jobs wait behind long ones and save little.
 func wideBounds() Bounds {
-	return Bounds{Ahead: 4 * time.Minute, Deferred: 10 * time.Minute, Guard: 35 * time.Minute}
+	return Bounds{Ahead: 4 * time.Minute, Deferred: 5 * time.Minute, Guard: 35 * time.Minute, credit: 500}
 }
 
 // The bounds widen as both results of demand rise through these ranges, in milliseconds.
 const (
 	// Once a cycle and its switches take as long as the narrow guard allows, every job goes first
 	// in the end, and grouping by model stops. The bounds are wide before then.
-	busyCycle, overloadedCycle = 420 * second, 600 * second
+	busyCycle, overloadedCycle = 420 * second, 480 * second
 	// Run times vary so much that a smaller cost can't be told from none.
 	cheapSwitch, slowSwitch = 15 * second, 25 * second
 )
@@ -66,10 +71,14 @@ func (r *round) boundsFor(h *head) Bounds {
 func (b Bounds) widened(perMille int64) Bounds {
 	between := func(from, to time.Duration) time.Duration { return from + (to-from)/1000*time.Duration(perMille) }
 	narrow, wide := NarrowBounds(), wideBounds()
+	if b.Ahead == 0 {
+		b.credit = wide.credit * perMille / 1000
+	}
 	return Bounds{
 		Ahead:    cmp.Or(b.Ahead, between(narrow.Ahead, wide.Ahead)),
 		Deferred: cmp.Or(b.Deferred, between(narrow.Deferred, wide.Deferred)),
 		Guard:    cmp.Or(b.Guard, between(narrow.Guard, wide.Guard)),
+		credit:   b.credit,
 	}
 }
 
@@ -81,7 +90,13 @@ func ramp(x, from, to int64) int64 { return (min(max(x, from), to) - from) * 100
 // widening the bounds. Both are 0 if there is nothing to save: the waiting jobs all use the same
 // models, or no switch is known to have cost anything.
 func (r *round) demand() (cycle, cost int64) {
-	workers := slices.Concat(r.idle, r.busy)
+	// The scheduler lists a worker that has just asked for a job as busy too.
+	var workers []jobs.Claim
+	for _, c := range slices.Concat(r.idle, r.busy) {
+		if !slices.ContainsFunc(workers, func(d jobs.Claim) bool { return d.Worker == c.Worker }) {
+			workers = append(workers, c)
+		}
+	}
 	next := map[cluster.User]*jobs.Job{}
 	forms, loads := map[string]bool{}, map[string]bool{}
 	r.view.Jobs.Lanes(func(l *jobs.Lane) {

@@ -41,31 +41,42 @@ func (r *round) starves(h *head) bool {
 	return h.running == 0 && r.view.Now-waitsSince(h) >= r.boundsFor(h).Guard.Milliseconds()*2/3
 }
 
+// instructorWaits reports whether an idle worker could take one of the instructor's jobs.
+func (r *round) instructorWaits() bool {
+	return slices.ContainsFunc(r.heads, func(h *head) bool { return h.job != nil && h.job.Priority == jobs.Instructor && r.feasible(h) })
+}
+
+// credit returns the credit for waiting that applies now. It never puts anyone before the instructor.
+func (r *round) credit() int64 {
+	if r.bounds.credit == 0 || r.instructorWaits() {
+		return 0
+	}
+	return r.bounds.credit
+}
+
 // fairer compares two heads of one rank.
 func (r *round) fairer(a, b *head, rank int) int {
 	if rank == starved {
 		return cmp.Compare(waitsSince(a), waitsSince(b))
 	}
-	return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.job.Priority, b.job.Priority))
+	return cmp.Or(cmp.Compare(a.balance, b.balance), cmp.Compare(a.job.Priority, b.job.Priority))
 }
 
 // warmer finds who may go before h, whose turn it is and for which models would
 // have to be loaded: a job whose models an idle worker has, of a user who is not
 // far ahead. It returns h itself and its worker when there is none.
 func (r *round) warmer(h *head, at int) (*head, int) {
-	if !r.cold(r.idle[at], h.load) || r.rank(h) < starved || !r.patient(h, r.boundsFor(h)) {
+	b := r.boundsFor(h)
+	// Wide bounds must not take a starved job past the guard, nor delay an instructor's job that waits behind h.
+	if r.rank(h) == starved || r.instructorWaits() {
+		b = r.view.Bounds.widened(0)
+	}
+	if !r.cold(r.idle[at], h.load) || r.rank(h) < starved || !r.patient(h, b) {
 		return h, at
 	}
-	// Wide bounds must not take a starved job past the guard, nor delay an instructor's job that waits behind h.
-	narrow := r.rank(h) == starved || r.first(func(k *head) bool { return k.job.Priority == jobs.Instructor }) != nil
-	since, passed := r.view.Passed[h.job.ID]
 	where := -1
 	k := r.first(func(k *head) bool {
-		b := r.boundsFor(h)
-		if narrow || passed && k.job.Created > since { // later arrivals don't prolong a long batch, so that its forecast end holds
-			b = r.view.Bounds.widened(0)
-		}
-		if k.used > h.used+b.Ahead.Microseconds() || r.rank(k) != usual || !r.patient(h, b) {
+		if k.balance > h.balance+b.Ahead.Microseconds() || r.rank(k) != usual {
 			return false
 		}
 		i := r.chooseAmong(k, func(c jobs.Claim) bool { return !r.cold(c, k.load) && r.may(c, h.job) })

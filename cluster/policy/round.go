@@ -46,6 +46,8 @@ type head struct {
 	next func() *jobs.Job
 	job  *jobs.Job // nil: there is none in the lane
 	rank int       // worked out anew when heads are compared
+	// balance is the user's GPU time less their credit for waiting, in microseconds. It is updated with rank.
+	balance int64
 }
 
 func newRound(v *View) *round {
@@ -184,11 +186,12 @@ func (r *round) run() {
 
 // first is the head whose turn it is among those that pass, nil if none does.
 func (r *round) first(pass func(*head) bool) (best *head) {
+	credit := r.credit()
 	for _, h := range r.heads {
 		if h.job == nil {
 			continue
 		}
-		h.rank = r.rank(h)
+		h.rank, h.balance = r.rank(h), h.used-credit*(r.view.Now-waitsSince(h))
 		if (best == nil || r.before(h, best)) && pass(h) {
 			best = h
 		}
