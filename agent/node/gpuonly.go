@@ -116,16 +116,23 @@ func (g *GPUOnly) lost() bool {
 }
 
 // learn takes up the history that the core nodes have: the latest of this workshop
-// that somebody leads, be it an earlier one than this node was told of.
+// that somebody leads, be it an earlier one than this node was told of. If no server has
+// this workshop, it follows one of its servers that leads another: a restore gives it a new ID.
 func (g *GPUOnly) learn(ctx context.Context, cores []cluster.NodeID) error {
-	var best membership.Greeting
+	var best, restored membership.Greeting
 	ours := g.lineage().Cluster
 	for _, id := range cores {
 		var hi membership.Greeting
 		one, cancel := context.WithTimeout(ctx, membership.GreetWithin)
 		err := g.s.Client.Call(one, id, membership.VerbHello, struct{}{}, &hi)
 		cancel()
-		if err != nil || hi.Lineage.Cluster == "" || ours != "" && hi.Lineage.Cluster != ours {
+		if err != nil || hi.Lineage.Cluster == "" {
+			continue
+		}
+		if ours != "" && hi.Lineage.Cluster != ours {
+			if hi.Leader == id && g.s.member(id) {
+				restored = hi
+			}
 			continue
 		}
 		if leads := hi.Leader != ""; best.Node == "" || leads && (best.Leader == "" || hi.Lineage.Generation.Compare(best.Lineage.Generation) > 0) {
@@ -134,6 +141,9 @@ func (g *GPUOnly) learn(ctx context.Context, cores []cluster.NodeID) error {
 		if ours == "" && best.Leader != "" {
 			break // a later one is heard of soon
 		}
+	}
+	if best.Node == "" {
+		best = restored
 	}
 	if best.Node == "" {
 		return errNoCore
