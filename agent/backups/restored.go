@@ -49,7 +49,8 @@ type Prepared struct {
 	Jobs   int       `json:"jobs"`
 	Env    string    `json:"settings,omitempty"` // file with the settings that the machine had
 
-	Offloaded int `json:"offloaded,omitempty"` // files that stay in the backup bucket
+	Offloaded   int  `json:"offloaded,omitempty"`   // files that stay in the backup bucket
+	Certificate bool `json:"certificate,omitempty"` // the settings use a copy of the TLS certificate, which nothing renews
 
 	Warning string `json:"warning,omitempty"` // about missing files, and archived courses that were left out
 }
@@ -84,7 +85,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	if err := folder.Open(cfg.StateDir); err != nil {
 		return Prepared{}, err
 	}
-	out := Prepared{Backup: m.Name, Made: m.Made, Node: m.Node, Jobs: m.Jobs, Offloaded: offloaded, Warning: warning}
+	out := Prepared{Backup: m.Name, Made: m.Made, Node: m.Node, Jobs: m.Jobs, Offloaded: offloaded, Certificate: own[ownCert] != nil, Warning: warning}
 	own[lockFile] = []byte(key.Lock() + "\n")
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		rel, ok := ownTarget(name)
@@ -115,6 +116,12 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 		return out, err
 	}
 	return out, folder.Write(filepath.Join(cfg.StateDir, bringNote), note)
+}
+
+// RestorePending reports whether a state folder holds a restored backup that no agent has opened yet.
+func RestorePending(stateDir string) bool {
+	_, err := os.Stat(filepath.Join(stateDir, bringTable))
+	return err == nil
 }
 
 // emptyFolder refuses a folder in which an agent has worked.
@@ -174,7 +181,7 @@ func logger(cfg *config.Config) *slog.Logger {
 	return cfg.Logger
 }
 
-// restoredSettings has the certificate's paths lead to where it was restored.
+// restoredSettings points the settings at the restored state folder and certificate.
 func restoredSettings(lines []byte, own map[string][]byte, dir string) []byte {
 	var out strings.Builder
 	for line := range strings.Lines(string(lines)) {
@@ -185,7 +192,7 @@ func restoredSettings(lines []byte, own map[string][]byte, dir string) []byte {
 		}
 		out.WriteString(line)
 	}
-	return []byte(out.String())
+	return fmt.Appendf(nil, "%sCOMFYUME_STATE_DIR=%s\n", &out, envfile.Quoted(dir))
 }
 
 // FinishRestore puts the table in place that a restore left for the first start. It

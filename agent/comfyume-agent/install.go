@@ -88,9 +88,10 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 
 // nextSteps says how to continue after an installation.
 func nextSteps(cfg *config.Config, found status.Checkup) []string {
-	lacks := map[string]bool{}
+	lacks, noBackups := map[string]bool{}, false
 	for _, f := range found.Findings {
 		lacks[f.Check] = lacks[f.Check] || f.Level != status.OK
+		noBackups = noBackups || f.Cure == cure.SetUpBackups.Say()
 	}
 	steps := []string{}
 	if cfg.Has(cluster.Gateway) {
@@ -108,10 +109,10 @@ func nextSteps(cfg *config.Config, found status.Checkup) []string {
 	}
 	switch {
 	case !lacks["backups"] || !cfg.Keeps():
-	case len(cfg.BackupTo) == 0:
-		steps = append(steps, cure.SetUpBackups.Say())
-	default:
+	case len(cfg.BackupTo) > 0:
 		steps = append(steps, "If you haven't already, initialise backups and save the recovery kit: "+cure.InitBackups.Say())
+	case noBackups:
+		steps = append(steps, cure.SetUpBackups.Say())
 	}
 	return steps
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/backups"
@@ -114,11 +116,24 @@ func (r *backupRestore) machine(ctx context.Context, t *terminal, v *config.Valu
 	if out.Offloaded > 0 {
 		fmt.Fprintf(t.err, "%s in the backup bucket and will be streamed from there. Keep the bucket connected.\n", english.Plural(out.Offloaded, "older file stays", "older files stay"))
 	}
-	text := fmt.Sprintf("Restored this machine as %s, with data from %s (backup %s, %s). Start the agent with its original settings", out.Node, humanize.Time(out.Made), out.Backup, english.Plural(out.Jobs, "job", "jobs"))
-	if out.Env != "" {
-		text += ": " + cure.StartWithEnv.Say(out.Env)
+	return t.told(out, "%s", restoredMessage(out, t.systemd.Available() && os.Geteuid() == 0))
+}
+
+// restoredMessage reports a restored machine and says how to start it.
+func restoredMessage(out backups.Prepared, asService bool) string {
+	lines := []string{fmt.Sprintf("Restored this machine as %s, with data from %s (backup %s, %s).", out.Node, humanize.Time(out.Made), out.Backup, english.Plural(out.Jobs, "job", "jobs"))}
+	switch {
+	case out.Env == "":
+		lines = append(lines, "Start the agent with its original settings.")
+	case asService:
+		lines = append(lines, cure.InstallRestored.Say(out.Env))
+	default:
+		lines = append(lines, "Start the agent with its original settings: "+cure.StartWithEnv.Say(out.Env))
 	}
-	return t.told(out, "%s. If you recover the old machine, empty its state folder before starting its agent.", text)
+	if out.Certificate {
+		lines = append(lines, cure.RenewRestored.Say())
+	}
+	return strings.Join(append(lines, "If you recover the old machine, empty its state folder before starting its agent."), "\n")
 }
 
 func (r *backupRestore) plain(ctx context.Context, t *terminal, v *config.Values) error {

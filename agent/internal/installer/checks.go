@@ -125,7 +125,11 @@ func (in *Installer) checkFolders(ctx context.Context, p *plan) (problems []erro
 			case len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "lost+found":
 				p.ownFolders = append(p.ownFolders, dir)
 			default:
-				problems = append(problems, refuse("the user %s can't write to %s, which is not empty. Use a new subfolder, or change the folder's owner with chown -R", p.user, dir))
+				command := cure.OwnFolder.Say(p.user, dir)
+				if p.tester != p.user {
+					command = cure.CreateFolderUser.Say(p.user, p.user, dir)
+				}
+				problems = append(problems, refuse("the user %s can't write to %s, which is not empty. Use a new subfolder or, if it holds only this workshop's files, run this and try again: %s", p.user, dir, command))
 			}
 		}
 	}

@@ -380,6 +380,28 @@ func TestPromptsReplaceAMistypedSecret(t *testing.T) {
 	}
 }
 
+func TestFolderAdviceCreatesAMissingUser(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "old backups")
+	write(t, dir+"/manifest", "")
+	chown := "sudo chown -R comfyume: '" + dir + "'"
+	for hasUser, want := range map[bool]string{true: chown, false: "sudo useradd --system --shell /usr/sbin/nologin comfyume; " + chown} {
+		m := newMachine(t)
+		m.hasUser, m.rootOnly = hasUser, dir
+		_, err := m.installer(server, "COMFYUME_BACKUP_FOLDER="+dir).Systemd(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "try again: "+want+"\n") {
+			t.Errorf("got %v, want the command %s", err, want)
+		}
+	}
+}
+
+func TestRestoredServerIsNotAskedForANewPassword(t *testing.T) {
+	m := newMachine(t)
+	write(t, filepath.Join(m.state, "restore.table"), "")
+	in := m.installer(server, "COMFYUME_TS_CLIENT_SECRET=tskey-client-secret")
+	in.AskSecret = func(prompt string) (string, error) { return "", errors.New("unexpected prompt: " + prompt) }
+	m.mustRun(in)
+}
+
 func TestLaunchdJob(t *testing.T) {
 	m, home := newMachine(t), t.TempDir()
 	m.system.Root = ""

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/config/envfile"
 	"github.com/ahelme/comfyume/cluster"
@@ -146,7 +147,7 @@ func (in *Installer) askForSecrets(s *settings, cfg *config.Config, healthy bool
 			}
 		}
 	}
-	if !cfg.Has(cluster.Gateway) || s.secrets.has(passwordKey) || hasWorkshopData(cfg.StateDir) {
+	if !cfg.Has(cluster.Gateway) || s.secrets.has(passwordKey) || hasWorkshopData(cfg.StateDir) || backups.RestorePending(cfg.StateDir) {
 		return nil
 	}
 	password, err := ask("Instructor password", "generate one", false)
