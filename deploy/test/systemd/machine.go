@@ -157,6 +157,13 @@ func (m *Machine) PowerCut(t testing.TB) {
 	m.awaitOff(t)
 }
 
+// Lose cuts the power and disconnects the machine permanently, so that another can have its address.
+func (m *Machine) Lose(t testing.TB) {
+	t.Helper()
+	m.PowerCut(t)
+	m.network.ip(t, "link set "+m.id+" down")
+}
+
 // firstChild returns the ID of a process's first child, or 0.
 func firstChild(parent int) int {
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
