@@ -29,6 +29,11 @@ const officialVideoCount = 30
 // secondPassSeed names the templates whose only visible seed belongs to their upscale pass.
 var secondPassSeed = []string{"video_ltx2_canny_to_video"}
 
+// promptPrefixes holds the text that a template's own nodes put in front of the typed prompt.
+var promptPrefixes = map[string]string{
+	"video_bernini_r_video_editing": "You are a helpful assistant specialized in video editing on content propagation.",
+}
+
 // TestRealTakeFacts types a prompt and a seed into each template in the stock frontend, runs the
 // result through the agent and a real ComfyUI, and checks the facts of its takes. The models are
 // empty files, so a proxy in front of ComfyUI replaces each graph with one that saves a plain image.
@@ -154,7 +159,7 @@ func (r typedRun) judge(recorded recordedFacts) map[string]string {
 	if slices.Contains(secondPassSeed, r.name) && len(recorded.Seeds) == 2 {
 		seed = recorded.Seeds[1]
 	}
-	return map[string]string{"prompt": verdict(recorded.Prompt, r.text), "seed": verdict(seed, r.seed)}
+	return map[string]string{"prompt": verdict(recorded.Prompt, promptPrefixes[r.name]+r.text), "seed": verdict(seed, r.seed)}
 }
 
 func fileText(t *testing.T, path string) string {
