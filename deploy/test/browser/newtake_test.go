@@ -246,7 +246,14 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	p.Click("^Change template$")
 	p.ClickOn(`dialog [data-template^=sketch_text_to_image]`, 1)
 	becomes(t, p, `document.querySelector("dialog [name=prompt]")?.value`, "Rain")
+	typeSeed := func(value string) {
+		p.Text(fmt.Sprintf(`Object.assign(document.querySelector("dialog [name=seed]"), { value: %q }).dispatchEvent(new Event("input", { bubbles: true })), ""`, value))
+	}
+	typeSeed("9007199254740993")
+	p.WaitText("ComfyUI would round this seed.")
+	keep(p, "new-take-rounded-seed")
 	const seed = "1125899906842624"
+	typeSeed(seed)
 	set("seed", seed)
 	p.Click("^Queue take$")
 	first := waitForTakes(t, ann, 1)[0]

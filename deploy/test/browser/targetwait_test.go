@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
@@ -41,6 +42,16 @@ func TestTargetWaitAndTheAddGPUButton(t *testing.T) {
 	look(t, board, "target-wait-settings")
 	confirm(t, board)
 	board.WaitText("Renting is on: up to 3 machines, with a target wait of 3 min.")
+
+	board.Screen(1440, 2200, false)
+	showPage(board, "plan")
+	press(board, "Plan a day")
+	for label, value := range map[string]string{"Date": time.Now().AddDate(0, 0, 3).Format(time.DateOnly), "Start time": "09:00", "End time": "10:00", "GPU machines": "1"} {
+		setField(board, label, value)
+	}
+	confirm(t, board)
+	board.WaitText(" with extra machines")
+	look(t, board, "target-wait-costs")
 
 	board.Text(offerExtraGPU)
 	board.WaitText("Standing by")
