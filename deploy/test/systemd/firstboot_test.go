@@ -95,6 +95,9 @@ func (w *workshop) firstBootWithRootSquash(t *testing.T) {
 	if w.gpu.Try("touch $(findmnt --noheadings --output TARGET --types nfs4)/file 2>&1 | grep 'Permission denied'").Code != 0 {
 		t.Error("the share is not an NFS mount that squashes root")
 	}
+	// The script masks rpcbind, which an NFS 4 client doesn't need. This VM is also the NFS server,
+	// and needs it at its next boot.
+	w.gpu.Run(t, "systemctl is-enabled rpcbind.socket | grep -x masked && systemctl unmask rpcbind.socket rpcbind.service && sync")
 }
 
 func TestSystemdInvitation(t *testing.T) {
