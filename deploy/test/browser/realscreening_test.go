@@ -176,7 +176,7 @@ func (s *realScreening) readComment(t *testing.T) {
 	p.WaitText("Hold this frame longer")
 	waitFor(t, p, "the latest take and both thumbnails have loaded", `[...document.querySelectorAll(".now img, .latest img")].filter((i) => i.naturalWidth).length === 3`)
 	atBothWidths(t, p, "desk")
-	p.ClickOn(`main a[href^="shared#"]`, 1)
+	p.Click("^View$")
 	p.WaitText("frame 37 of 72")
 	waitFor(t, p, "the comment is shown as text, at its timecode",
 		fmt.Sprintf(`document.querySelector(".comments li[aria-current] p")?.textContent === %q`, "00:00:01:12"+screenedComment))
