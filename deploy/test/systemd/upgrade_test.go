@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -56,6 +57,10 @@ func copyFrontend(t *testing.T, m *systemd.Machine, version, folder string) {
 // startReleasedServer runs a release with its own unit and frontend, and copies today's build to it.
 func startReleasedServer(t *testing.T, n *systemd.Network, binary, frontend string) *systemd.Machine {
 	t.Helper()
+	// The releases install this version of ComfyUI.
+	if out, err := exec.CommandContext(t.Context(), "git", "-C", n.ComfyUIRepository(), "tag", "--force", "v0.29.0").CombinedOutput(); err != nil {
+		t.Fatalf("tag ComfyUI: %v: %s", err, out)
+	}
 	m := n.NewMachine(t, "server", systemd.MachineOptions{Public: true})
 	m.CopyIn(t, binary, "/usr/local/bin/comfyume-agent")
 	copyFrontend(t, m, frontend, "/usr/local/bin")
