@@ -17,6 +17,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/config/envfile"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/cluster"
@@ -317,9 +318,11 @@ func TestBucketWithOnlyCopiesCannotBeDisconnected(t *testing.T) {
 	target, err := backup.ParseTarget("s3:"+account.Address(false)+"/films", nil)
 	p.must(err)
 	keys := backup.Keys{ID: account.KeyID, Secret: account.Secret}
-	restored, err := backups.PrepareRestore(t.Context(), &config.Config{StateDir: t.TempDir(), KeepKeys: keys, BackupTo: []backup.Target{target.With(keys)}}, key, "")
+	dir := t.TempDir()
+	restored, err := backups.PrepareRestore(t.Context(), &config.Config{StateDir: dir, KeepKeys: keys, BackupTo: []backup.Target{target.With(keys)}}, key, "")
 	p.must(err)
-	if settings, err := os.ReadFile(restored.Env); err != nil || restored.Offloaded != 1 || string(settings) != string(cfg.Given) {
+	want := string(cfg.Given) + "COMFYUME_STATE_DIR=" + envfile.Quoted(dir) + "\n"
+	if settings, err := os.ReadFile(restored.Env); err != nil || restored.Offloaded != 1 || string(settings) != want {
 		t.Errorf("the restore left %d files in the bucket, and changed the settings or couldn't read them: %v", restored.Offloaded, err)
 	}
 }
