@@ -16,6 +16,7 @@ import (
 // Options change how the stand-in behaves.
 type Options struct {
 	Args   []string // ComfyUI's command line
+	NoHook bool     // behave like a ComfyUI without the workspace hook
 	Broken bool     // refuse every job except the self-check
 	// BrokenBy limits Broken to the jobs that contain this text.
 	BrokenBy []byte
@@ -25,7 +26,7 @@ type Options struct {
 
 // Serve answers at addr until it fails. jobDir is the folder that holds input and output.
 func Serve(addr, jobDir string, o Options) error {
-	s, err := sketch.New(sketch.Config{Dir: jobDir, Workspaces: true, Args: o.Args})
+	s, err := sketch.New(sketch.Config{Dir: jobDir, Workspaces: !o.NoHook, Args: o.Args})
 	if err != nil {
 		return err
 	}

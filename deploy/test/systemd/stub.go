@@ -31,7 +31,8 @@ func installStub(t testing.TB, root string) {
 func serveStub(args []string) error {
 	value := func(flag string) string { return args[slices.Index(args, flag)+1] }
 	jobDir := filepath.Dir(value("--output-directory"))
-	return standin.Serve("127.0.0.1:"+value("--port"), jobDir, standin.Options{Args: args, OnPrompt: exhaustMemoryOnRequest})
+	noHook := filepath.Base(jobDir) != "live" // 43d700e has no job workspaces
+	return standin.Serve("127.0.0.1:"+value("--port"), jobDir, standin.Options{Args: args, NoHook: noHook, OnPrompt: exhaustMemoryOnRequest})
 }
 
 func exhaustMemoryOnRequest(prompt []byte) {
