@@ -31,7 +31,7 @@ func installStub(t testing.TB, root string) {
 func serveStub(args []string) error {
 	value := func(flag string) string { return args[slices.Index(args, flag)+1] }
 	jobDir := filepath.Dir(value("--output-directory"))
-	noHook := filepath.Base(jobDir) != "live" // 43d700e has no job workspaces
+	noHook := filepath.Base(jobDir) != "job" // 43d700e has no job workspaces
 	return standin.Serve("127.0.0.1:"+value("--port"), jobDir, standin.Options{Args: args, NoHook: noHook, OnPrompt: exhaustMemoryOnRequest})
 }
 

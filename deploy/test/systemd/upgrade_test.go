@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/released"
 	"github.com/ahelme/comfyume/deploy/test/systemd"
+	"github.com/ahelme/comfyume/roles/gpu/install"
 )
 
 // newRelease is where the upgrade guide copies the new binary.
@@ -57,9 +58,12 @@ func copyFrontend(t *testing.T, m *systemd.Machine, version, folder string) {
 // startReleasedServer runs a release with its own unit and frontend, and copies today's build to it.
 func startReleasedServer(t *testing.T, n *systemd.Network, binary, frontend string) *systemd.Machine {
 	t.Helper()
-	// The releases install this version of ComfyUI.
-	if out, err := exec.CommandContext(t.Context(), "git", "-C", n.ComfyUIRepository(), "tag", "--force", "v0.29.0").CombinedOutput(); err != nil {
-		t.Fatalf("tag ComfyUI: %v: %s", err, out)
+	// Offer only the ComfyUI that the releases install. The stand-in reports no version that an upgraded workshop could keep.
+	for _, args := range [][]string{{"v" + install.LegacyDefault}, {"--delete", "v" + install.Tested}} {
+		tag := exec.CommandContext(t.Context(), "git", append([]string{"-C", n.ComfyUIRepository(), "tag"}, args...)...)
+		if out, err := tag.CombinedOutput(); err != nil {
+			t.Fatalf("git tag %v: %v: %s", args, err, out)
+		}
 	}
 	m := n.NewMachine(t, "server", systemd.MachineOptions{Public: true})
 	m.CopyIn(t, binary, "/usr/local/bin/comfyume-agent")
