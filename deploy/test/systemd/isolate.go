@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/picture"
 )
 
 // The outer test process passes these to the isolated one.
@@ -38,6 +39,7 @@ type Options struct {
 
 // Main is the TestMain of a package that calls Run. The test binary is also the stub ComfyUI.
 func Main(m *testing.M) {
+	picture.Main()
 	if filepath.Base(os.Args[0]) == filepath.Base(stubPath) {
 		fmt.Fprintln(os.Stderr, serveStub(os.Args[1:]))
 		os.Exit(1)
