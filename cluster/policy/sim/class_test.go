@@ -42,7 +42,7 @@ func gpuTime(all []sim.Job) map[cluster.User]int64 {
 }
 
 // TestFloodCostsOthersNoMoreThanWithNarrowBounds allows the flooder more than an equal share, because
-// the others leave part of theirs unused while they think.
+// the other users do not use their full shares while they are thinking.
 func TestFloodCostsOthersNoMoreThanWithNarrowBounds(t *testing.T) {
 	const seeds = 5
 	type outcome struct{ flooder, least, done, median, p95, longest int64 } // sums over the seeds, except longest
