@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -46,7 +47,7 @@ func (s *nodeShow) Run(c *client, v status.View) error {
 		return err
 	}
 	workers := []status.Worker{}
-	for _, k := range v.Workers {
+	for _, k := range slices.Concat(v.Workers, v.PaidWorkers) {
 		if k.Node == n.Name {
 			workers = append(workers, k)
 		}

@@ -67,7 +67,7 @@ func isolationFindings(workers []status.Worker) (found []status.Finding) {
 
 // isolation says which protection each machine has, except for those that are drained.
 func (w *ward) isolation() {
-	w.found = append(w.found, isolationFindings(slices.DeleteFunc(slices.Clone(w.Workers), w.drained))...)
+	w.found = append(w.found, isolationFindings(slices.DeleteFunc(slices.Concat(w.Workers, w.PaidWorkers), w.drained))...)
 }
 
 // plannedIsolation says which protection this machine will have when its agent runs.

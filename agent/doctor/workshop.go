@@ -128,7 +128,9 @@ func (w *ward) machines(ctx context.Context) {
 			what := "could not check this machine: " + life.Sentence(errs[i])
 			w.found = append(w.found, status.Finding{Check: "agent", Node: n.Name, Level: status.Warn, Unchecked: true, What: what, Cure: cure.DoctorThere.Say()})
 			// Its last report may be from before it failed.
-			w.Workers = slices.DeleteFunc(slices.Clone(w.Workers), func(k status.Worker) bool { return k.Node == n.Name })
+			onNode := func(k status.Worker) bool { return k.Node == n.Name }
+			w.Workers = slices.DeleteFunc(slices.Clone(w.Workers), onNode)
+			w.PaidWorkers = slices.DeleteFunc(slices.Clone(w.PaidWorkers), onNode)
 			continue
 		}
 		w.note(status.OK, "version", n.Name, "agent "+n.Version, "")
@@ -163,12 +165,15 @@ func (w *ward) drained(k status.Worker) bool {
 // workers names each. Those of a machine that was given back are no fault.
 func (w *ward) workers() {
 	up := 0
-	for _, k := range w.Workers {
+	for i, k := range slices.Concat(w.Workers, w.PaidWorkers) {
+		reserved := i >= len(w.Workers)
 		switch {
 		case w.drained(k) || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
 		case slices.ContainsFunc(w.Head.Pauses, func(p status.Pause) bool { return p.Scope == "worker/"+string(k.ID) }) && reports.Answers(k):
 		case k.Isolation == status.IsolationFailed: // The isolation check has the fix.
 		case reports.DiskIsFull(k): // The dashboard's warning has the fix.
+		case reports.Answers(k) && reserved:
+			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("worker %s is accepting jobs for paid services only (ComfyUI %s)", k.ID, k.ComfyUI), "")
 		case reports.Answers(k):
 			up++
 			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("GPU %s is accepting jobs (ComfyUI %s on %s)", k.ID, k.ComfyUI, k.Device), "")

@@ -93,6 +93,7 @@ func TestRealPaidJobNeedsNoGPU(t *testing.T) {
 	})
 	s.run("worker|paid-only|cpu/0", 0, "Comfy.org keys")
 	s.run("worker|ls", 0, "cpu/0 (paid services only)")
+	s.run("node|show|cpu", 0, "cpu/0")
 	var slow struct {
 		ID string `json:"prompt_id"`
 	}

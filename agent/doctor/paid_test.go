@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
+)
+
+func TestReservedWorkersAreCheckedButAreNotGPUs(t *testing.T) {
+	w := ward{View: status.View{PaidWorkers: []status.Worker{
+		{ID: "cpu/0", Node: "cpu", State: "idle", Isolation: status.IsolationAttached},
+		{ID: "mac/0", Node: "mac", State: string(comfyui.Looping), Ours: true, Isolation: status.IsolationPending},
+	}}}
+	w.workers()
+	w.isolation()
+	got := lines(w.found)
+	for _, want := range []string{
+		"ok|ComfyUI|cpu|worker cpu/0 is accepting jobs for paid services only",
+		"fail|ComfyUI|mac|GPU mac/0: crashing repeatedly",
+		"fail|GPUs||no GPUs are accepting jobs",
+		"warn|isolation|cpu|GPU cpu/0: an attached ComfyUI can't isolate node packs",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing from:\n%s", want, got)
+		}
+	}
+}
