@@ -156,6 +156,7 @@ func TestShareDialogAsksAboutFilesThatCannotBeCleaned(t *testing.T) {
 		p.WaitText(label)
 		p.Text(fmt.Sprintf(`[...document.querySelectorAll(".dialog label")].find((l) => l.textContent.startsWith(%q)).click(), ""`, label))
 	}
+	p.WaitText("hide the workflow in a take's pixels")
 	choose("Whole class")
 	choose("Include the workflow")
 	p.WaitText("can't be removed from copy_00001_.heic and IMG_0412.heic")

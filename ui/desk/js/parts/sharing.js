@@ -181,6 +181,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
           el("div.classmates", classmates.map((p) => el("label.inline", p.box, el("span.cut", p.name)))))),
       choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included."),
       warning,
+      el("p.quiet", "Some node packs hide the workflow in a take's pixels, where it can't be removed."),
       frames > 1 && el("p.quiet", "Only the first frame of an image sequence is shared. Save it as a video to share all of it."),
     ],
     also: isActive(share) ? [button("Withdraw", { press: () => send(() => post(`shared/${share.id}/withdraw`, {}), "Take withdrawn.") })] : [],
