@@ -96,6 +96,9 @@ func (r *Roster) preview(_ context.Context, in List) (Preview, error) {
 		if r.plan(a, p, in); len(earlier) > 0 && p.Error == "" && !p.Skipped {
 			out.Notes = append(out.Notes, namesakeNote(append(earlier, *p)))
 		}
+		if p.Error == "" && !p.Skipped && !p.Restored && len(a.gone[lower(p.User)]) > 0 {
+			out.Notes = append(out.Notes, fmt.Sprintf("The username %s has been used before, so its new owner could inherit files on a GPU machine.", p.User))
+		}
 	}
 	out.Unused = a.unused
 	return out, nil

@@ -80,6 +80,17 @@ func TestRemovedFilesAreOfferedButNeverAssumed(t *testing.T) {
 	}
 }
 
+func TestReusingADeletedUsernameWarns(t *testing.T) {
+	w, r := withDefaults(t, 2)
+	w.do(&people.Visit{Name: "user001"}, &people.Remove{Name: "user001", Files: true}, &people.Visit{Name: "user002"}, &people.Remove{Name: "user002"})
+	for name, warns := range map[cluster.User]bool{"user001": true, "user002": false, "unused": false} {
+		users, notes := added(t, r, List{People: []Person{{Name: name}}})
+		if len(users) != 1 || strings.Contains(notes, "could inherit files") != warns {
+			t.Errorf("%s: added %q with the notes %q", name, users, notes)
+		}
+	}
+}
+
 func TestNewUsernamesCannotDifferOnlyInCase(t *testing.T) {
 	w, r := withDefaults(t, 2)
 	w.do(&people.Remove{Name: "user002"})
