@@ -65,6 +65,7 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 	if out.Problem != "" {
 		fmt.Fprintf(c.err, "Backup setup is incomplete: %s. %s\n", out.Problem, cure.BackupInitAgain.Say())
 	}
+	fmt.Fprintln(c.err, "Participants' files in backups aren't encrypted, and are never deleted.")
 	switch {
 	case out.Kit == "" && file != nil:
 		if err := os.Remove(i.Kit); err != nil {

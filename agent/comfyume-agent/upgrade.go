@@ -59,7 +59,7 @@ func (c *upgradeCommand) Run(ctx context.Context, t *terminal) error {
 	case upgrade.Unchanged:
 		return t.told(result, "%s is already installed and running.", result.To)
 	default:
-		return t.told(result, "Upgraded from %s to %s. The previous version and a snapshot of its data are in %s.", result.From, result.To, result.Previous)
+		return t.told(result, "Upgraded from %s to %s. The previous version and a snapshot of its data are in %s. Going back to them loses any work saved after this upgrade.", result.From, result.To, result.Previous)
 	}
 }
 

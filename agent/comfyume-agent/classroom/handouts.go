@@ -21,7 +21,7 @@ import (
 )
 
 type handout struct {
-	File string         `arg:"" completion-predictor:"file" help:"A workflow saved from ComfyUI, or a PNG with an embedded workflow. Its input files are copied from your own workspace."`
+	File string         `arg:"" completion-predictor:"file" help:"A workflow saved from ComfyUI, or a PNG with an embedded workflow. Its input files are copied from your own workspace, with any API keys that they contain."`
 	Name string         `placeholder:"NAME" help:"Name shown to participants. Default: the file name."`
 	Note string         `placeholder:"TEXT" help:"A short note shown with the handout."`
 	To   []cluster.User `placeholder:"NAME" help:"Usernames of the recipients. Default: everyone, including participants added later."`

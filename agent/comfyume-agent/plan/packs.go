@@ -151,6 +151,7 @@ func (c *packShow) Run(ctx context.Context, a Agent) error {
 			fmt.Fprint(w, "\nNothing has been built or run yet. Approving lets GPU machines build its libraries from source and run its install.py, if needed, without network access.")
 		}
 		if p.State == operations.Asked {
+			fmt.Fprint(w, "\nA node pack can see every job in its environment. Without strict mode, it can also pass one participant's results to the next.")
 			fmt.Fprintf(w, "\n%s\n", cure.ApprovePack.Say(p.Name, p.Commit[:10]))
 		}
 	})

@@ -102,7 +102,7 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	if s.TargetWait != 0 && p.Renting.TargetWait == 0 {
 		return fmt.Errorf("renting is on, but the target wait wasn't saved. %s", cure.UpgradeForTargetWait.Say())
 	}
-	return a.Told(p, "%s", p.Words)
+	return a.Told(p, "%s\nRenting has only been tested with a simulated Verda service, and can't delete machines while your server is down. Check the Verda console after class.", p.Words)
 }
 
 func override[T any](setting, given *T) {

@@ -22,6 +22,7 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 	board.Text(`location.hash = "connections"`)
 	board.When(`[...document.querySelectorAll("[data-connection=backups] button")].find((b) => b.innerText.trim() === "Connect" && !b.click())`)
 	wait(board, "dialog[open] [name=address]")
+	board.WaitText("aren't encrypted, and are never deleted")
 	for name, value := range map[string]string{"address": account.Address(false) + "/films", "key_id": account.KeyID, "secret": account.Secret} {
 		board.Text(fmt.Sprintf(`document.querySelector("dialog [name=%s]").value = %q`, name, value))
 	}

@@ -32,7 +32,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	}
 	ann := a.Client("user001")
 	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(0x305070, 64, 0, 2)}, nil)
-	if out, err := exec.CommandContext(t.Context(), e2e.Binary(t), "backup", "init", "--state-dir", a.StateDir).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), e2e.Binary(t), "backup", "init", "--state-dir", a.StateDir).CombinedOutput(); err != nil || !strings.Contains(string(out), "are never deleted") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	allEnded(t, ann)
@@ -74,6 +74,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	show(desk, "7-take")
 
 	press(admin, "Archive now")
+	admin.WaitText("it isn't checked again automatically")
 	confirm(admin)
 	admin.WaitText("Archive: AI Filmmaking, Summer 2027")
 	if status, _, _, err := ann.Do("GET", "/workshop/takes", nil); err != nil || status != 401 {

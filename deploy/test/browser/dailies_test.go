@@ -81,6 +81,7 @@ func TestDailies(t *testing.T) {
 	board.WaitText("2 overnight renders waiting from 1 person")
 	board.Click("^Schedule overnight renders$")
 	wait(board, "dialog [required]")
+	board.WaitText("can keep billing while renders wait")
 	board.Text(`document.querySelector("dialog [required]").value = new Date(Date.now() + 8 * 3600e3).toTimeString().slice(0, 5)`)
 	board.Type("12.5")
 	look(t, board, "dailies-plan")

@@ -28,7 +28,7 @@ func TestPackReviewShowsWhatWillBeFetchedAndRun(t *testing.T) {
 	}
 	source := "file://" + dir + "/noise, commit " + strings.TrimSpace(string(out))[:10]
 	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello"})
-	if out, err := exec.Command(e2e.Binary(t), "pack", "add", "file://"+dir+"/grain", "--state-dir", a.StateDir).CombinedOutput(); err != nil {
+	if out, err := exec.Command(e2e.Binary(t), "pack", "add", "file://"+dir+"/grain", "--state-dir", a.StateDir).CombinedOutput(); err != nil || !strings.Contains(string(out), "can see every job") {
 		t.Fatalf("%v: %s", err, out)
 	}
 

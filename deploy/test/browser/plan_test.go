@@ -83,6 +83,12 @@ func TestTheEveningBefore(t *testing.T) {
 	board.WaitText("#!/bin/bash")
 	look(t, board, "invite-2")
 	board.Type(kb.Escape)
+	waitForNoDialog(t, board)
+	press("Add a GPU machine")
+	setField(board, "Machine type", "command")
+	board.Click("^Generate setup script$")
+	board.WaitText("node packs can expose one participant's files to another")
+	board.Type(kb.Escape)
 
 	board.ClickOn(`a[href="#plan"]`, 1)
 	board.WaitText("Not ready for class")

@@ -61,6 +61,7 @@ func turnOnRenting(t *testing.T, board *browser.Page) {
 	t.Helper()
 	press(board, "Turn on renting")
 	setField(board, "Budget (EUR)", "50")
+	board.WaitText("While your server is down, machines keep billing")
 	setField(board, "GPU type", rentedType)
 	setField(board, "Fallback GPU type", "1A100.22V")
 	look(t, board, "renting-settings")

@@ -43,6 +43,7 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	p.WaitText("frame 37 of 48")
 	p.WaitText("To see the prompt and seed, ask to view")
 	p.WaitText("You can comment once user001 shares this take")
+	p.WaitText("A download can contain the workflow and its API keys")
 	becomes("the video is at 1.5 s", `!`+video+`.seeking && Math.abs(`+video+`.currentTime - 1.52) < 0.02`)
 	keep(p, "dashboard-player")
 	if n := p.Text(`String(document.querySelectorAll(".player :is(textarea, .star, .reject, .drop)").length)`); n != "0" {

@@ -165,7 +165,7 @@ func (s *server) expectEverything() {
 // finishUpgrade runs the command to its end, and checks the result.
 func (s *server) finishUpgrade() {
 	s.t.Helper()
-	s.expectExit(s.upgrade("--settle=0s"), 0, "Upgraded from "+s.release.name+"|already installed")
+	s.expectExit(s.upgrade("--settle=0s"), 0, "Upgraded from "+s.release.name+".*loses any work|already installed")
 	s.expectEverything()
 	s.until("the data format has risen", func() bool { return s.dataFormat() == state.Level })
 	s.finishWaitingJobs(s.rounds...)

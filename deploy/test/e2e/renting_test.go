@@ -70,7 +70,7 @@ func TestRentCheckRunsAJobAndLeavesNothing(t *testing.T) {
 		t.Fatalf("rented before renting was on: %+v", all)
 	}
 	s.run("rent|on|--budget=5 EUR|--max=1|--types=1H100.80S.30V|--volume=models", 0)
-	s.run("rent|on|--max=2", 0)
+	s.run("rent|on|--max=2", 0, "can't delete machines while your server is down")
 	s.run("rent", 0, "on: up to 2 x 1H100.80S.30V, with the shared volume models", "of 5.00 EUR (10.00 AUD) spent")
 
 	s.run("rent|check", 0, "1H100.80S.30V (1 x H100) costs", "Expect about 15 minutes", "Test the GPU: not checked", "The test job finished", "its GPU was not checked")

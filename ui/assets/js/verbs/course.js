@@ -125,7 +125,7 @@ export const archiveNow = instructorOnly(() => dialog({
   title: "Archive the course now?", yes: "Archive now", danger: true,
   body: [
     el("p", "Once a new backup has been verified, participants will be signed out and their work will be removed from the workshop. They won't be able to download it."),
-    el("p.quiet", "You can restore any participant from the archive later."),
+    el("p.quiet", "You can restore any participant from the archive later. After this verification, it isn't checked again automatically."),
     noBackupWarning(),
   ],
   do: retryArchive,

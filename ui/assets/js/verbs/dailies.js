@@ -37,6 +37,7 @@ export const planDailies = instructorOnly(() => formDialog({
     field(labelWithZone("End time"), "until", { type: "time", required: true }),
     field("Budget (leave blank for no limit)", "budget", { autofocus: true }), el("label", "Budget unit", unitSelect(fields.unit)),
     el("p.quiet", "Everyone gets an equal share of GPU time, and regular jobs take priority. ",
-      "At least one GPU machine must stay online. The budget only covers rendering time, so idle time on rented machines costs extra."),
+      "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
+      "The budget only covers rendering time, so idle time on rented machines costs extra."),
   ],
 }));

@@ -149,4 +149,5 @@ const requests = (user, take, isPrivate) => [
     button("Ask to view", { icon: "eye", acts: true, press: () => workspace(user) })),
   !take.share && el("div.request", el("p.quiet", `You can comment once ${call(user)} shares this take with you.`),
     button("Ask to share", { icon: "say", acts: true, press: () => say([user], `Please share ${take.file.filename} with me, so that I can comment on it.`) })),
+  el("p.quiet.small", "A download can contain the workflow and its API keys."),
 ];
