@@ -85,7 +85,7 @@ test-real: require-comfyui all browser-wheels $(TEST_PYTHON)/installed
 	@mkdir -p '$(PROMPTS)' '$(SCREENSHOTS)'
 	@OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_TEMPLATES='$(abspath $(TEMPLATES))' \
 	  COMFYUME_TEST_PYTHON=$(TEST_PYTHON)/bin/python COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' COMFYUME_PACKS_DIR='$(abspath $(PACKS_DIR))' \
-	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(ONLY)' $(CHECK) real $(if $(ONLY),,upgrades)
+	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(value ONLY)' $(CHECK) real $(if $(ONLY),,upgrades)
 	@echo "screenshots: $(SCREENSHOTS)"
 .PHONY: require-comfyui
 require-comfyui:
