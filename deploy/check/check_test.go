@@ -207,3 +207,14 @@ func TestBenchmarkShowsFiguresOrWhyItFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestMakePassesOnlyUnchanged(t *testing.T) {
+	if _, err := os.Stat("../../Makefile"); err != nil { // so that Go's test cache depends on it
+		t.Fatal(err)
+	}
+	commands, err := output("make", "--dry-run", "--directory=../..", "test-real", "ONLY=^(A$|B$)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantText(t, commands, "ONLY='^(A$|B$)'")
+}
