@@ -31,7 +31,8 @@ func TestConformance(t *testing.T) {
 	a := e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", url}})
 	door := a.Client("user001")
 	e2e.Until(t, 2*time.Minute, "the ComfyUI's nodes are known", func() bool {
-		code, _, raw, err := door.Do("GET", "/object_info/SaveImage", nil)
+		// The classes of the built-in templates, such as SaveImage, are listed before any worker has joined.
+		code, _, raw, err := door.Do("GET", "/object_info/KSampler", nil)
 		return err == nil && code == 200 && len(raw) > 10
 	})
 	t.Run("picture", func(t *testing.T) { conformPicture(t, direct, door) })
