@@ -19,7 +19,7 @@ import (
 // file even behind a broken link, where ComfyUI stops looking.
 func (r *realOne) uploadInputs(promptFiles []string) {
 	r.t.Helper()
-	fileInput := map[string]string{"LoadImage": "image", "LoadImageMask": "image", "LoadVideo": "file", "LoadAudio": "audio"}
+	fileInput := map[string]string{"LoadImage": "image", "LoadImageMask": "image", "LoadVideo": "file", "LoadAudio": "audio", "Painter": "mask"}
 	for _, file := range promptFiles {
 		raw, err := os.ReadFile(file)
 		if err != nil {
@@ -33,7 +33,8 @@ func (r *realOne) uploadInputs(promptFiles []string) {
 			r.t.Fatalf("%s: %v", file, err)
 		}
 		for _, node := range prompt {
-			if name, _ := node.Inputs[fileInput[node.Class]].(string); name != "" && !strings.ContainsAny(name, "/[") {
+			name, _ := node.Inputs[fileInput[node.Class]].(string)
+			if name = strings.TrimSuffix(name, " [input]"); name != "" && !strings.ContainsAny(name, "/[") {
 				r.uploadEmpty(name)
 			}
 		}
