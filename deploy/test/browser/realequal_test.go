@@ -117,9 +117,12 @@ func queueFromDesk(t *testing.T, c *e2e.Client, name string) (deskJob, error) {
 	seeds := slices.DeleteFunc(form.Others, func(f templates.Field) bool { return !strings.HasSuffix(f.Widget, "seed") })
 	fields := slices.Concat(form.Fields, seeds)
 	job := deskJob{template: []byte(userdata(t, c, name)), values: otherValues(fields)}
-	for _, v := range job.values {
+	for i, v := range job.values {
 		if strings.HasPrefix(v.Value, chosenFile) {
 			upload(t, c, nil, v.Value, []byte(v.Value))
+		}
+		if seed, err := strconv.ParseFloat(v.Value, 64); err == nil && strings.Contains(v.Widget, "seed") {
+			job.values[i].Value = strconv.FormatFloat(seed, 'f', -1, 64) // the Desk refuses a seed that the page would round
 		}
 	}
 	request := map[string]any{"template": name + ".json", "values": job.values, "request": name}
