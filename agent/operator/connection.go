@@ -31,7 +31,7 @@ func (o *Operator) ConnectVerda(cfg *config.Config, service *connections.Service
 	form := verdaForm{url: cmp.Or(cfg.VerdaURL, verda.API), renting: func() operations.Renting { return o.capacity.Operations().Renting }}
 	service.Register(connections.Kind{
 		Name: VerdaConnection, Title: "Verda",
-		Help: "Lets the workshop rent GPUs and delete them again. In the Verda console, open Credentials and create Cloud API credentials. Use a separate Verda project, because the budget counts everything in it. Nothing is rented until you turn renting on.",
+		Help: "Lets the workshop rent GPUs and delete them again. In the Verda console, open Credentials and create Cloud API credentials. Use a separate Verda project, because the budget counts all its machines and volumes. Nothing is rented until you turn renting on.",
 		Fields: []connections.Field{
 			{Name: "client_id", Label: "Client ID", Secret: true},
 			{Name: "client_secret", Label: "Client secret", Secret: true},
