@@ -263,12 +263,24 @@ func TestUpgradeKilled(t *testing.T) {
 				if script != "" {
 					s.expectDownload(script)
 				}
+				s.expectDowngradeRefused()
 				if s.putOldBinaryBack() {
 					t.Error("the old binary started after the data format had risen")
 				}
 			})
 		}
 	})
+}
+
+// expectDowngradeRefused gives the release's binary to the upgrade command after the data format has
+// risen. A release that has this command takes over, and must refuse the data itself.
+func (s *server) expectDowngradeRefused() {
+	s.t.Helper()
+	running := s.service.current()
+	s.expectExit(s.upgrade(need(s.t, s.release.binary)), 1, "is an older release|left as it is: .*newer")
+	if !running.running() {
+		s.t.Fatal("a refused downgrade stopped the service")
+	}
 }
 
 // putOldBinaryBack reinstalls the release by hand. It must either start or refuse the folder clearly.
@@ -308,7 +320,7 @@ func TestUpgradeRolledBack(t *testing.T) {
 			const dropIn = "etc/systemd/system/comfyume.service.d/accounts.conf"
 			s.write(dropIn, "[Service]\nEnvironment=COMFYUME_HTPASSWD=/missing\n")
 			s.expectExit(s.upgrade(), 1, "left as it is: cannot read the htpasswd file")
-			s.expectExit(s.upgrade(need(t, r.binary)), 1, "is an older release")
+			s.expectExit(s.upgrade(need(t, releases[0].binary)), 1, "is an older release")
 			if !old.running() {
 				t.Fatal("a refused upgrade stopped the service")
 			}
