@@ -101,7 +101,7 @@ func TestClients(t *testing.T) {
 	}
 	a := e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", comfyui}})
 	e2e.Until(t, time.Minute, "the worker's nodes are known", func() bool {
-		_, _, raw, err := a.Client("user001").Do("GET", "/object_info/KSampler", nil)
+		_, _, raw, err := a.Client("user001").Do("GET", "/object_info/EmptyAudio", nil) // sketch has it, and no built-in template does
 		return err == nil && len(raw) > 10
 	})
 	sign := token(t, a, "user001")
