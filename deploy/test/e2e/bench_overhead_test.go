@@ -141,7 +141,7 @@ func TestBenchGap(t *testing.T) {
 	})
 	c := lead.Client("user001")
 	e2e.Until(t, time.Minute, "the worker's nodes are known", func() bool {
-		code, _, raw, err := c.Do("GET", "/object_info/ImageInvert", nil)
+		code, _, raw, err := c.Do("GET", "/object_info/EmptyAudio", nil) // no built-in template has it
 		return err == nil && code == 200 && len(raw) > 10
 	})
 	before := spent(t)
