@@ -41,7 +41,7 @@ type (
 		Volume     *string        `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are rented in the same location as the volume."`
 		Disk       *int64         `type:"gigabytes" placeholder:"GB" help:"Size of each machine's OS volume. Default: 100, or more if the models need it and there is no shared volume. Use --disk=0 to restore the default."`
 		Image      *string        `placeholder:"NAME" help:"Verda image to rent, e.g. 24.04.cuda13.0. Default: an Ubuntu image with CUDA, chosen for each type. Use --image= to restore the default."`
-		Deployment string         `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances."`
+		Deployment string         `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances. The budget doesn't count other deployments."`
 		Set        []string       `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Can be repeated. Use --set= to clear these settings."`
 	}
 	rentMachine struct {
