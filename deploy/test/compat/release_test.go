@@ -36,6 +36,7 @@ var releases = []*release{
 	newRelease(released.First),
 	newRelease(released.Second),
 	newRelease(released.Third),
+	newRelease(released.Fourth),
 }
 
 // release is a released commit. Each part is loaded on first use.
