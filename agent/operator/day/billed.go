@@ -59,7 +59,7 @@ func billedCharges(t operations.Table, b bills) (out []status.Billed) {
 			item.Kind, item.Automatic = status.BilledContainer, t.Renting.Scaled != ""
 		case capacity.VolumeCharge:
 			item.Kind, item.Automatic = status.BilledVolume, slices.ContainsFunc(t.Renting.Machines, func(r operations.Rented) bool {
-				return r.Stage != operations.StageDeleted && r.OSVolume == c.ID
+				return r.Stage != operations.StageDeleted && r.OSVolume == c.ID || capacity.IsOSVolumeName(r, c.Name)
 			})
 		case capacity.InstanceCharge:
 		}

@@ -140,7 +140,7 @@ func chargedUntil(l operations.Ledger, m world.Machine) (until int64) {
 }
 
 // lastMachinePrice is the price of the workshop machine that was paid for last, except for those that
-// are reserved for paid services.
+// run no GPU jobs.
 func lastMachinePrice(w *world.World, l operations.Ledger) jobs.Price {
 	reserved := reservedMachines(w)
 	for _, r := range slices.Backward(l.Rentals) {
@@ -151,11 +151,11 @@ func lastMachinePrice(w *world.World, l operations.Ledger) jobs.Price {
 	return jobs.Price{}
 }
 
-// reservedMachines returns the names of the machines that only run jobs for paid services.
+// reservedMachines returns the names of the machines that run no jobs, or only those for paid services.
 func reservedMachines(w *world.World) map[string]bool {
 	names := map[string]bool{}
 	for _, m := range w.Machines() {
-		names[m.Name] = w.NoGPU(m)
+		names[m.Name] = w.NoGPU(m) || !m.HasRole(cluster.GPU)
 	}
 	return names
 }

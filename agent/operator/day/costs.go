@@ -36,12 +36,13 @@ func (l lines) sorted() []status.CostLine {
 	return out
 }
 
-// Show adds the costs, by calendar day, and where GPU time went.
-func (d *Money) Show(p *status.Plan, o status.Order) {
-	t, b, now := d.Operations(), d.bills(), world.Now()
-	for _, m := range b.machines { // up to now, in this copy
+// meteredToNow returns a copy of the ledger that includes the time since each cost was last entered.
+func (d *Money) meteredToNow(t operations.Table, b bills) operations.Ledger {
+	now := world.Now()
+	var due []operations.Rental
+	for _, m := range b.machines {
 		if r := d.rental(t.Ledger, m, b); r.Node != "" {
-			t.Ledger.Enter(r)
+			due = append(due, r)
 		}
 	}
 	for _, charge := range b.other {
@@ -49,8 +50,16 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 		if now-until <= chargeFresh || charge.Kind == capacity.VolumeCharge { // volumes are listed less often
 			until = now
 		}
-		t.Ledger.Enter(chargeRental(t, charge, until))
+		due = append(due, chargeRental(t, charge, until))
 	}
+	t.Ledger.Enter(due...)
+	return t.Ledger
+}
+
+// Show adds the costs, by calendar day, and where GPU time went.
+func (d *Money) Show(p *status.Plan, o status.Order) {
+	t, b, now := d.Operations(), d.bills(), world.Now()
+	t.Ledger = d.meteredToNow(t, b)
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: storedBudget(t.Ledger), Used: t.Ledger.Used(), Display: t.Ledger.Display}
 	c.Billed, c.Currencies = d.billed(t, b), slices.Compact(d.billingCurrencies(t, b))
 	machines, days, users := lines{}, lines{}, lines{}
@@ -82,6 +91,9 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	c.Machines, c.Days, c.People = machines.sorted(), days.sorted(), users.sorted()
 	assumed := d.outlook(c.Hour, t, b)
 	forecast(&c, t, assumed)
+	if c.Until != 0 {
+		_, c.RunsOut = budgetLeft(t, assumed)
+	}
 	if d.Capacity != nil {
 		c.MaxForecast = maxForecast(c, t, assumed, d.Capacity.TargetPrice())
 	}
@@ -107,10 +119,8 @@ func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook
 	}
 	o.unit = cmp.Or(d.Capacity.UnitPrice(), o.unit)
 	d.Dailies(func(renders *dailies.Table, _ *jobs.Table) {
-		if slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return !jobs.State(r.State).Ended() }) {
-			night := renders.Night(world.Now())
-			o.night = operations.Class{From: night.From, Until: night.Until}
-		}
+		o.night = renders.Night(world.Now()).Plan
+		o.rendersAtNight = slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return !jobs.State(r.State).Ended() })
 	})
 	return o
 }

@@ -1,12 +1,12 @@
 package day
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -18,8 +18,9 @@ type outlook struct {
 	// and night, and includes the price of standingMachines of the workshop's machines.
 	standing         status.Sums
 	standingMachines int64
-	unit             jobs.Price       // of one more machine
-	night            operations.Class // when a machine will be rented for overnight renders, if one will
+	unit             jobs.Price // of one more machine
+	night            dailies.Plan
+	rendersAtNight   bool // a machine will be rented for the night
 	rented           []keptMachine
 	atLimit          bool // every class has the maximum number of rented machines
 }
@@ -28,6 +29,7 @@ type outlook struct {
 type keptMachine struct {
 	price jobs.Price
 	until int64
+	extra bool // added by the target wait
 }
 
 // keptMachines assumes that the rented machines stay for the current class, or as long as the admin asked.
@@ -35,7 +37,7 @@ func keptMachines(t operations.Table) (out []keptMachine) {
 	class, _ := capacity.ClassAt(t.Timetable, world.Now())
 	for _, row := range t.Renting.Machines {
 		if row.Stage.Active() && row.Price.Hour > 0 {
-			out = append(out, keptMachine{row.Price, max(row.KeepUntil, class.Until)})
+			out = append(out, keptMachine{row.Price, max(row.KeepUntil, class.Until), capacity.IsExtra(row)})
 		}
 	}
 	return out
@@ -43,6 +45,13 @@ func keptMachines(t operations.Table) (out []keptMachine) {
 
 // rateFrom returns the hourly cost of having at least a number of machines, and until when it applies.
 func (o outlook) rateFrom(from, until, machines int64) (status.Sums, int64) {
+	switch {
+	case !o.rendersAtNight:
+	case o.night.Open(from):
+		machines, until = max(1, machines), min(until, o.night.Until)
+	case from < o.night.From:
+		until = min(until, o.night.From)
+	}
 	rate, missing := maps.Clone(o.standing), machines-o.standingMachines
 	for _, m := range o.rented {
 		if m.until > from {
@@ -56,6 +65,15 @@ func (o outlook) rateFrom(from, until, machines int64) (status.Sums, int64) {
 	return rate, until
 }
 
+// atPrice assumes that no rented machine costs less than a price.
+func (o outlook) atPrice(highest jobs.Price) outlook {
+	o.unit, o.rented = highest, slices.Clone(o.rented)
+	for i := range o.rented { // it may be replaced with a dearer one
+		o.rented[i].price.Hour = max(o.rented[i].price.Hour, highest.Hour)
+	}
+	return o
+}
+
 // maxForecast returns the forecast with the maximum number of machines in every class, each at the
 // highest price, or nil if that is no more than c.Forecast.
 func maxForecast(c status.Costs, t operations.Table, o outlook, highest jobs.Price) status.Sums {
@@ -63,10 +81,8 @@ func maxForecast(c status.Costs, t operations.Table, o outlook, highest jobs.Pri
 		return nil
 	}
 	expected := c.Forecast[highest.Currency]
-	o.unit, o.atLimit, o.rented = highest, true, slices.Clone(o.rented)
-	for i := range o.rented { // it may be replaced with a dearer one
-		o.rented[i].price.Hour = max(o.rented[i].price.Hour, highest.Hour)
-	}
+	o = o.atPrice(highest)
+	o.atLimit = true
 	if forecast(&c, t, o); c.Forecast[highest.Currency] <= expected {
 		return nil
 	}
@@ -98,15 +114,12 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 		}
 	}
 	c.Forecast = maps.Clone(c.Spent)
-	periods, renting := capacity.Classes(t.Timetable), t.Renting.Settings
-	periods = slices.DeleteFunc(periods, func(p operations.Class) bool { return p.Until <= now })
+	periods, renting := remainingClasses(t.Timetable), t.Renting.Settings
 	if len(periods) == 0 {
 		spend(now, now+7*24*hour, c.Hour)
 		c.Forecast = status.Sums{}
 		return
 	}
-	periods = append(periods, o.night)
-	slices.SortStableFunc(periods, func(a, b operations.Class) int { return cmp.Compare(a.From, b.From) })
 	at := now
 	for _, p := range periods {
 		if p.Until <= at {
@@ -114,7 +127,7 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 		}
 		machines := max(1, p.Machines)
 		switch {
-		case o.atLimit && p != o.night:
+		case o.atLimit:
 			machines = o.standingMachines + renting.MaxMachines
 		case renting.On:
 			machines = min(machines, renting.MaxMachines)
@@ -126,4 +139,14 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 		at = p.Until
 	}
 	c.Until = at
+	if o.rendersAtNight {
+		c.Until = max(at, o.night.Until)
+	}
+	keep(at, c.Until, 0)
+}
+
+// remainingClasses returns the current and future classes, in order.
+func remainingClasses(t operations.Timetable) []operations.Class {
+	now := world.Now()
+	return slices.DeleteFunc(capacity.Classes(t), func(class operations.Class) bool { return class.Until <= now })
 }

@@ -178,7 +178,7 @@ func (d *Money) Concerns() (out []status.Problem) {
 			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 	}
-	out = slices.Concat(out, d.uncountedCosts(t, bills), d.billedAfterCourse(t, bills), d.idleMachines(t, bills))
+	out = slices.Concat(out, d.budgetShortfall(t, bills), d.uncountedCosts(t, bills), d.billedAfterCourse(t, bills), d.idleMachines(t, bills))
 	if b.IsSet() && slices.ContainsFunc(bills.machines, func(m world.Machine) bool {
 		return m.Here && m.Replica && m.Bill == nil && l.Last(m.ID).Node == "" && !bills.listsReplica(m)
 	}) {

@@ -73,6 +73,9 @@ type Controller struct {
 	Invite func(context.Context, Invitation) (script string, err error)
 	// SetBudget carries out a cost/budget order.
 	SetBudget func(context.Context, status.Order) (string, error)
+	// SpareBudget returns what the cost forecast leaves of the budget, given the hourly price of a
+	// machine. Without it, the target wait adds no machines.
+	SpareBudget func(machine jobs.Price) int64
 
 	work sync.Mutex // serialises rounds and orders, and guards term
 	term

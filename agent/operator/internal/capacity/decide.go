@@ -33,7 +33,8 @@ type Situation struct {
 
 	Load Load
 	// These are set only with a target wait. SpareHours is how long the budget could pay for one
-	// machine beyond the rest of the timetable, and is negative if it doesn't cover the timetable.
+	// machine beyond the cost forecast and the extra machines' last jobs. It is negative if the
+	// budget doesn't cover those.
 	SpareHours  float64
 	LastRelease int64
 
@@ -192,7 +193,7 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 	working := func(m Machine) int { return first(!m.SettingUp && (m.Busy || m.Available)) }
 	slices.SortStableFunc(active, func(a, b Machine) int {
 		return cmp.Or(first(s.promised(a))-first(s.promised(b)), first(a.KeepUntil > s.Now)-first(b.KeepUntil > s.Now),
-			working(a)-working(b), first(a.Busy)-first(b.Busy), first(a.Available)-first(b.Available))
+			working(a)-working(b), first(!s.extraExpired(a))-first(!s.extraExpired(b)), first(a.Busy)-first(b.Busy), first(a.Available)-first(b.Available))
 	})
 
 	rents, limit := s.Renting.On && s.Renting.Deployment == "", int(s.Renting.MaxMachines)

@@ -233,6 +233,11 @@ func deleteRemains(ctx context.Context, client *verda.Client, row operations.Ren
 	return err
 }
 
+// IsOSVolumeName recognises a rented machine's OS volume before its ID is known.
+func IsOSVolumeName(row operations.Rented, name string) bool {
+	return !row.Adopted && name == verda.OSVolumeName(row.Name)
+}
+
 // sweep deletes the scripts and OS volumes of deleted machines whose IDs were never learnt. It
 // recognises them by their row's random name, so it does not apply to adopted machines.
 func (c *Controller) sweep(ctx context.Context, rows []operations.Rented) {

@@ -61,7 +61,7 @@ func observe(w *world.World) *observation {
 		m := Machine{
 			Name: row.Name, Kind: Rented, Leaving: !row.Stage.Active(),
 			Adopted: row.Adopted, ForClass: row.Reason == operations.ForClass, Unusable: row.Adopted && o.whyUnusable(row) != "",
-			ForWait: row.Reason == operations.ForWait && row.KeepUntil == 0, Ready: row.Ready,
+			ForWait: IsExtra(row), Ready: row.Ready,
 			Requested: row.Requested, IdleSince: max(row.Requested, row.Ready), KeepUntil: row.KeepUntil,
 		}
 		if row.Reason == operations.ForWait && row.Requested < o.EndedAt { // The class may have ended early.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -147,10 +146,8 @@ func (a *account) items(rows []operations.Rented) []status.AccountItem {
 	for _, v := range a.volumes {
 		item := status.AccountItem{
 			Kind: status.AccountVolume, ID: v.ID, Name: v.Name, Status: v.Status, Location: v.Location,
-			Price: jobs.Price{Hour: v.Price, Currency: cmp.Or(v.Currency, a.balance.Currency)},
-			Machine: owner(func(r operations.Rented) bool {
-				return r.OSVolume == v.ID || !r.Adopted && verda.OSVolumeName(r.Name) == v.Name
-			}),
+			Price:   jobs.Price{Hour: v.Price, Currency: cmp.Or(v.Currency, a.balance.Currency)},
+			Machine: owner(func(r operations.Rented) bool { return r.OSVolume == v.ID || IsOSVolumeName(r, v.Name) }),
 		}
 		if v.Shared() {
 			item.Kind, item.Machine = status.AccountSharedVolume, ""

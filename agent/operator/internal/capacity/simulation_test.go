@@ -26,8 +26,8 @@ import (
 )
 
 var (
-	simDays   = flag.Int("days", 3, "number of class days to simulate")
-	simSeed   = flag.Uint64("seed", 1, "seed of the first day")
+	simDays   = flag.Int("days", 3, "number of class days to simulate, with one course for every three")
+	simSeed   = flag.Uint64("seed", 1, "seed of the first day and course")
 	simTarget = flag.Duration("target", 0, "target wait of the simulated days")
 )
 
@@ -168,9 +168,11 @@ func (d *classDay) setUp() {
 func (d *classDay) checkExtra() {
 	d.extras++
 	table := d.tables.Operations()
+	_, unwarmed := table.Timetable.ClassAt(time.Now().UnixMilli())
+	inClass := d.shownMachines(time.Now()) > 0 || unwarmed
 	ended := table.Timetable.LastStep(time.Now().UnixMilli()).Do == operations.End
-	if d.settings.TargetWait == 0 || ended || table.Ledger.Spent() || len(d.runnable()) == 0 {
-		d.fail(overspent, "ordered with %d runnable jobs, class ended: %v, budget spent: %v", len(d.runnable()), ended, table.Ledger.Spent())
+	if d.settings.TargetWait == 0 || ended || !inClass || table.Ledger.Spent() || len(d.runnable()) == 0 {
+		d.fail(overspent, "ordered with %d runnable jobs, in class: %v, class ended: %v, budget spent: %v", len(d.runnable()), inClass, ended, table.Ledger.Spent())
 	}
 }
 
@@ -311,6 +313,11 @@ func (d *classDay) checkAfterwards() {
 
 func TestSimulatedClassDays(t *testing.T) {
 	race.SkipSlow(t)
+	t.Run("days", simulateDays)
+	t.Run("courses", func(t *testing.T) { simulateCourses(t, *simSeed, min(*simDays, max(2, *simDays/3))) })
+}
+
+func simulateDays(t *testing.T) {
 	failed := map[string]int{}
 	var instances, leaders, interrupted, reclaims, done, calls, outages, edits, adoptions, failedChecks, extras int
 	var worstCost float64

@@ -35,6 +35,9 @@ const (
 	heldSpareTime = 15 * minute
 	// offeredKeep is how long an offered machine is kept once it should be ready, even if it is idle.
 	offeredKeep = 20 * minute
+
+	// minSpareHours is the budget that adding a machine takes: an hour of setup and work, and its last job.
+	minSpareHours = float64(hour+drainLimit) / hour
 )
 
 // waitIsLong reports whether a machine that is ordered now would arrive in time to shorten a wait
@@ -58,13 +61,24 @@ func (s Situation) anotherWouldHelp() bool {
 
 // targetAdds reports whether the target wait calls for one more machine.
 func (s Situation) targetAdds() bool {
-	return s.Renting.TargetWait > 0 && s.SpareHours >= 1 && s.Now-s.LastRelease >= releasePause && s.anotherWouldHelp()
+	return s.Renting.TargetWait > 0 && s.ClassUntil != 0 && s.SpareHours >= minSpareHours &&
+		s.Now-s.LastRelease >= releasePause && s.anotherWouldHelp()
+}
+
+// extraExpired reports whether a machine was added for the target, and is no longer allowed as an extra one.
+func (s Situation) extraExpired(m Machine) bool {
+	return m.ForWait && (s.Renting.TargetWait == 0 || s.ClassUntil == 0 || s.SpareHours < 0)
+}
+
+// IsExtra reports whether the target wait added an active machine, and so can release it again.
+func IsExtra(row operations.Rented) bool {
+	return row.Reason == operations.ForWait && row.KeepUntil == 0
 }
 
 // targetReleases reports whether a machine that the timetable doesn't need should go although it has
 // had work lately. The scheduler spreads a light load over all machines, so none would become idle.
 func (s Situation) targetReleases(m Machine) bool {
-	if m.ForWait && (s.Renting.TargetWait == 0 || s.SpareHours < 0) {
+	if s.extraExpired(m) {
 		return true
 	}
 	if s.Renting.TargetWait == 0 || m.SpareSince == 0 || s.Now-max(m.Ready, m.KeepUntil) < loadWindow || s.Now-s.LastRelease < confirmTime {
@@ -94,21 +108,62 @@ func (c *Controller) readTargetLimits(o *observation) {
 			o.LastRelease = max(o.LastRelease, row.Released)
 		}
 	}
-	price, ledger := c.snapshot().account.targetPrice(o.Renting), o.table.Ledger
-	if price.Hour > 0 {
-		planned := Hours(o.table, price, c.TimeZone()).Cost[price.Currency]
-		o.SpareHours = float64(ledger.Budget.Amount-ledger.Used()-planned) / float64(price.Hour)
+	o.SpareHours = c.spareHours(o, &c.snapshot().account)
+}
+
+// spareHours returns Situation.SpareHours. A released machine is billed until its job ends, so each
+// extra machine counts for the longest time that this can take.
+func (c *Controller) spareHours(o *observation, a *account) float64 {
+	price, draining := a.targetPrice(o.Renting), int64(0)
+	for _, row := range o.table.Renting.Machines {
+		switch {
+		case row.Stage.Active() && IsExtra(row):
+			draining += drainLimit
+		case row.Stage == operations.StageDraining && o.holdsJobs(row.Name):
+			draining += max(0, row.Released+drainLimit-o.Now)
+		default:
+			continue
+		}
+		if row.Price.Hour > price.Hour {
+			price = row.Price
+		}
 	}
+	if c.SpareBudget == nil || price.Hour == 0 || price.Currency != o.table.Ledger.Budget.Currency {
+		return 0
+	}
+	price.Hour += a.storagePrice(price.Currency, c.diskGB(o.Renting))
+	hours := float64(c.SpareBudget(price))/float64(price.Hour) - float64(draining)/hour
+	if !a.costsKnown(o.Renting) {
+		return min(0, hours)
+	}
+	return hours
+}
+
+// storagePrice estimates the hourly price of a new volume from the account's existing ones.
+func (a *account) storagePrice(currency string, gb int64) (hourly int64) {
+	for _, v := range a.volumes {
+		if v.GB > 0 && cmp.Or(v.Currency, a.balance.Currency) == currency {
+			hourly = max(hourly, v.Price*gb/int64(v.GB))
+		}
+	}
+	return hourly
+}
+
+// costsKnown reports whether this leader has read the prices, the instances and the volumes. A list
+// without the shared volume is taken to be incomplete.
+func (a *account) costsKnown(s operations.RentingSettings) bool {
+	_, listed := a.volume(s.Volume)
+	return a.types != nil && a.listedAt != 0 && a.volumesAt != 0 && (listed || s.Volume == "")
 }
 
 // targetNote says why the target can't add machines, unless that is plain from the queue.
 func (o *observation) targetNote(a *account) string {
 	switch {
 	case !o.Renting.On || o.Renting.TargetWait == 0:
-	case o.EndedAt != 0:
-		return "Class has ended, so no extra machines are rented before the next timetable step."
-	case o.SpareHours < 1 && a.unitPrice(o.Renting).Hour > 0:
-		return "No extra machines are rented, because too little of the budget is left beyond the timetable's machines."
+	case o.ClassUntil == 0:
+		return "Extra machines are only rented during a class."
+	case o.SpareHours < minSpareHours && a.costsKnown(o.Renting):
+		return "No extra machines are rented, because the rest of the budget is needed for the timetable and running costs."
 	}
 	return ""
 }

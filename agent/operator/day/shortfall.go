@@ -1,0 +1,65 @@
+package day
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// classOverrun is how long a machine may stay after its class, to finish a job and be deleted.
+const classOverrun = 15 * time.Minute
+
+// budgetLeft returns what the forecast leaves of the budget, and when the budget runs out, or 0. It
+// leaves out the target wait's machines, since they are released before they use what the rest needs.
+func budgetLeft(t operations.Table, o outlook) (left, runsOut int64) {
+	o.rented = slices.DeleteFunc(slices.Clone(o.rented), func(m keptMachine) bool { return m.extra })
+	c := status.Costs{Spent: status.Sums{}, Budget: t.Ledger.Budget, Used: t.Ledger.Used()}
+	forecast(&c, t, o)
+	return c.Budget.Amount - c.Used - c.Forecast[c.Budget.Currency], c.RunsOut
+}
+
+// SpareBudget returns how much of the budget extra machines may spend, which is negative if the budget
+// is too small. It uses the forecast with cautious assumptions: every machine of the timetable is
+// rented, at a price in the budget's currency, and overruns its class, and a scheduled night is used.
+func (d *Money) SpareBudget(machine jobs.Price) int64 {
+	t, b := d.Operations(), d.bills()
+	t.Ledger = d.meteredToNow(t, b)
+	o := d.outlook(status.Sums{}, t, b).atPrice(machine)
+	o.standingMachines, o.rendersAtNight = 0, true
+	left, _ := budgetLeft(t, o)
+	for _, class := range remainingClasses(t.Timetable) {
+		left -= max(1, min(class.Machines, t.Renting.Settings.MaxMachines)) * machine.Of(classOverrun)
+	}
+	return left
+}
+
+// budgetShortfall warns if the budget is forecast to run out before the last class ends.
+func (d *Money) budgetShortfall(t operations.Table, b bills) []status.Problem {
+	classes := remainingClasses(t.Timetable)
+	if len(classes) == 0 || !t.Ledger.Budget.IsSet() || t.Ledger.Spent() {
+		return nil
+	}
+	t.Ledger = d.meteredToNow(t, b)
+	left, runsOut := budgetLeft(t, d.outlook(status.Sums{}, t, b))
+	i := slices.IndexFunc(classes, func(class operations.Class) bool { return runsOut < class.Until })
+	if runsOut == 0 || left >= 0 || i < 0 {
+		return nil
+	}
+	when := "before"
+	if runsOut > classes[i].From {
+		when = "during"
+	}
+	const unit = 1e6 // whole amounts keep the text from changing every second
+	budget := storedBudget(t.Ledger)
+	missing, currency := budget.AsEntered(-left)
+	return []status.Problem{{
+		Level: status.Warn, Cause: "budget-forecast", Short: "Budget won't cover the timetable", Cure: cure.RaiseBudget.Say(),
+		What: fmt.Sprintf("the %s budget is expected to run out %s the class on %s. The timetable needs about %s more",
+			status.Money(budget.Entered()), when, d.TimeZone().In(time.UnixMilli(classes[i].From)).Format("Mon 2 Jan"), status.Money((missing+unit-1)/unit*unit, currency)),
+	}}
+}

@@ -1,0 +1,250 @@
+package capacity_test
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
+)
+
+func (w *workshop) planClassAfter(days int, from, until string, machines int64) {
+	w.t.Helper()
+	w.order(status.Order{Verb: "timetable/day", At: at(from).AddDate(0, 0, days).UnixMilli(), Until: at(until).AddDate(0, 0, days).UnixMilli(), N: machines})
+}
+
+func (w *workshop) forecastEuros() float64 { return float64(w.plan().Costs.Forecast["EUR"]) / 1e6 }
+
+func (w *workshop) setBudget(euros float64) {
+	w.t.Helper()
+	w.order(status.Order{Verb: "cost/budget", Amount: fmt.Sprintf("%.2f EUR", euros)})
+}
+
+func (w *workshop) budgetWarning() (status.Problem, bool) {
+	all := w.problems()
+	if i := slices.IndexFunc(all, func(p status.Problem) bool { return p.Cause == "budget-forecast" }); i >= 0 {
+		return all[i], true
+	}
+	return status.Problem{}, false
+}
+
+// Without the later cost, 30 EUR would pay for several extra machines.
+func TestExtraMachinesLeaveTheBudgetForLaterCosts(t *testing.T) {
+	for name, addCost := range map[string]func(*workshop){
+		"a shared volume":  func(w *workshop) { w.mock.AddSharedVolume("models", "FIN-01", 300) },
+		"another instance": func(w *workshop) { w.mock.AddForeign("other", "1V100.6V", 0) },
+		"overnight renders": func(w *workshop) {
+			w.askOvernight()
+			w.planNight(at("20:00"), at("+06:00"))
+		},
+		"a night whose renders are not queued yet": func(w *workshop) { w.planNight(at("20:00"), at("+06:00")) },
+		"a machine that the admin keeps": func(w *workshop) {
+			w.order(status.Order{Verb: "renting/rent", Until: at("19:00").UnixMilli()})
+		},
+		"large OS volumes": func(w *workshop) {
+			w.turnOn(operations.RentingSettings{Types: []string{h100}, TargetWait: 60, DiskGB: 4000})
+			w.planClassAfter(1, "09:00", "12:00", 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inClassWithTarget(t, 60, func(w *workshop) {
+				w.planClassAfter(14, "09:00", "10:00", 1)
+				addCost(w)
+				w.order(status.Order{Verb: "renting/refresh"})
+				w.setBudget(30)
+				before := len(w.mock.Live())
+				w.submitMany(30, nil)
+				w.until("09:05")
+				w.wantMachines(before, before)
+				if note := w.plan().Renting.TargetNote; !strings.Contains(note, "budget") {
+					w.t.Errorf("the note is %q", note)
+				}
+				w.setBudget(100)
+				w.until("09:08")
+				w.wantMachines(3, 3)
+			})
+		})
+	}
+}
+
+func TestBudgetCoversTheLastJobsOfExtraMachines(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.jobTime = 100 * time.Minute
+		w.turnOn(operations.RentingSettings{Types: []string{h100}, TargetWait: 60})
+		w.planClass("09:00", "13:00", 1)
+		w.planClass("+09:00", "+10:00", 1)
+		w.until("09:00")
+		w.setBudget(w.forecastEuros() + 10)
+		w.submitMany(30, nil)
+		w.until("13:10")
+		if left := w.plan().Costs.Budget.Amount - w.plan().Costs.Used; len(w.mock.Instances()) < 2 || left < 3.45e6 {
+			w.t.Errorf("%d machines left %s for a class that costs 3.45 EUR", len(w.mock.Instances()), status.Money(left, "EUR"))
+		}
+	})
+}
+
+func TestNoExtraMachineWhileTheSharedVolumeIsNotListed(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddSharedVolume("models", "FIN-01", 300)
+		w.turnOn(operations.RentingSettings{Types: []string{h100}, Volume: "models", TargetWait: 60})
+		w.planClass("09:00", "11:00", 1)
+		w.planClassAfter(14, "09:00", "10:00", 1)
+		w.until("09:00")
+		w.setBudget(w.forecastEuros() + 1)
+		w.transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.Path, "/volumes") {
+				w.mock.Inject("GET /volumes", verdamock.EmptyList)
+			}
+			return w.mock.RoundTrip(r)
+		})
+		w.leader.dead = true
+		w.submitMany(30, nil)
+		w.until("09:10")
+		w.wantMachines(1, 1)
+	})
+}
+
+func TestOlderExtraMachineDoesNotOutlastTheBudget(t *testing.T) {
+	inClassWithTarget(t, 60, func(w *workshop) {
+		w.submitMany(60, nil)
+		w.until("09:10")
+		w.reclaim(w.gpus[0].id)
+		w.reclaim(w.gpus[1].id)
+		w.order(status.Order{Verb: "timetable/add", Name: operations.WarmUp, At: at("09:10").UnixMilli(), N: 3})
+		w.order(status.Order{Verb: "timetable/add", Name: operations.WarmUp, At: at("09:25").UnixMilli(), N: 1})
+		w.until("09:24")
+		w.setBudget(float64(w.plan().Costs.Used)/1e6 + 7)
+		w.until("09:40")
+		w.wantMachines(5, 1)
+	})
+}
+
+func TestTargetWaitRentsOneMachineOutsideClass(t *testing.T) {
+	for name, plan := range map[string]func(*workshop){
+		"no timetable":           func(*workshop) {},
+		"before the first class": func(w *workshop) { w.planClassAfter(6, "09:00", "17:00", 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.turnOn(operations.RentingSettings{Types: []string{h100}, TargetWait: 180})
+				plan(w)
+				w.submitMany(60, nil)
+				w.until("08:20")
+				w.wantMachines(1, 1)
+				if note := w.plan().Renting.TargetNote; !strings.Contains(note, "during a class") {
+					w.t.Errorf("the note is %q", note)
+				}
+			})
+		})
+	}
+}
+
+func TestExtraMachinesEndWithAClassWhoseEndIsSkipped(t *testing.T) {
+	inClassWithTarget(t, 180, func(w *workshop) {
+		for _, s := range w.tables.Operations().Timetable.Steps {
+			if !s.Done {
+				w.order(status.Order{Verb: "timetable/skip", Step: s.ID})
+			}
+		}
+		w.submitMany(120, nil)
+		w.until("10:59")
+		w.wantMachines(3, 3)
+		w.until("11:10")
+		w.wantMachines(3, 1)
+	})
+}
+
+func TestWarningThatTheBudgetWillNotCoverAClass(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddSharedVolume("models", "FIN-01", 300)
+		w.turnOn(operations.RentingSettings{Types: []string{h100}, Volume: "models"})
+		for week := range 3 {
+			w.planClassAfter(7*week, "09:00", "17:00", 1)
+		}
+		w.tick(step)
+		for budget, want := range map[float64]string{
+			90: "",
+			80: "run out during the class on Sat 15 Jan",
+			60: "run out before the class on Sat 15 Jan",
+			25: "run out before the class on Sat 8 Jan",
+		} {
+			w.setBudget(budget)
+			p, warned := w.budgetWarning()
+			if warned != (want != "") || !strings.Contains(p.What, want) {
+				w.t.Errorf("with %v EUR: got %q, want %q", budget, p.What, want)
+			}
+			if missing := fmt.Sprintf("%.0f.00 EUR more", math.Ceil(w.forecastEuros()-budget)); warned && !strings.Contains(p.What, missing) {
+				w.t.Errorf("%q doesn't ask for %s", p.What, missing)
+			}
+		}
+	})
+}
+
+func TestExtraMachinesCauseNoBudgetWarning(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Types: []string{h100}, TargetWait: 60})
+		w.planClass("09:00", "17:00", 1)
+		w.setBudget(45)
+		w.until("09:00")
+		w.submitMany(60, nil)
+		w.until("09:10")
+		w.wantMachines(3, 3)
+		if p, warned := w.budgetWarning(); warned || w.plan().Costs.RunsOut != 0 {
+			w.t.Errorf("the budget is expected to run out at %d: %q", w.plan().Costs.RunsOut, p.What)
+		}
+	})
+}
+
+func TestForecastCountsEveryMachineOfAClass(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*workshop)
+		want    float64
+	}{
+		"within a night": {func(w *workshop) {
+			w.askOvernight()
+			w.planNight(at("08:15"), at("12:00"))
+		}, (3.75 + 2.5) * 3},
+		"beside a paid server without a GPU": {func(w *workshop) {
+			w.connect("server", 100_000).joined = true
+			w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "server", Name: "server", Roles: []cluster.Role{cluster.Gateway}}}})
+		}, 3*0.1 + 2*2.5*3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.turnOn(operations.RentingSettings{Types: []string{h200}})
+				w.planClass("09:00", "11:00", 2)
+				c.prepare(w)
+				w.tick(0)
+				if got := w.forecastEuros(); math.Abs(got-c.want) > 0.01 {
+					w.t.Errorf("got %.2f EUR, want %.2f", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestForecastDoesNotKeepTheOSVolumeOfAnUnconfirmedOrder(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Types: []string{h100}})
+		w.planClass("09:00", "11:00", 1)
+		w.planClassAfter(14, "09:00", "10:00", 1)
+		w.until("08:30")
+		before := w.forecastEuros()
+		w.mock.Inject("POST /instances", verdamock.LostReply)
+		w.tick(step)
+		w.mock.Inject("GET /instances", verdamock.EmptyList)
+		w.tick(step)
+		w.wantMachines(1, 1)
+		if after := w.forecastEuros(); math.Abs(after-before) > 0.1 {
+			w.t.Errorf("the forecast went from %.2f to %.2f EUR", before, after)
+		}
+	})
+}
