@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -109,20 +110,17 @@ func sources(t *testing.T) map[string]*ast.File {
 	t.Helper()
 	out := map[string]*ast.File{}
 	files := token.NewFileSet()
-	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
-		name := filepath.ToSlash(strings.TrimPrefix(path, ".."+string(filepath.Separator)))
-		switch {
-		case err != nil:
+	parse := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
-		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && path != ".." || strings.Contains("deploy bin dist", name) && name != "agent" && path != ".."):
-			return filepath.SkipDir
-		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
-			return nil
 		}
-		f, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
-		out[name] = f
+		out[strings.TrimPrefix(filepath.ToSlash(path), "../")], err = parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
 		return err
-	})
+	}
+	var err error
+	for _, top := range []string{"agent", "cluster", "roles", "ui"} { // Listing the root would defeat Go's test cache.
+		err = errors.Join(err, filepath.WalkDir(filepath.Join("..", top), parse))
+	}
 	if err != nil || len(out) < 200 {
 		t.Fatalf("%d files were read: %v", len(out), err)
 	}

@@ -54,23 +54,20 @@ func fragments(document string) (out []fragment) {
 func eachFragment(t *testing.T, visit func(path string, f fragment)) {
 	t.Helper()
 	repository := os.DirFS("../..")
-	err := fs.WalkDir(repository, ".", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
+	read := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".md" {
 			return err
-		case d.IsDir() && slices.Contains([]string{".git", ".cache", "bin", "dist", "node_modules"}, d.Name()):
-			return fs.SkipDir
-		case filepath.Ext(path) != ".md":
-			return nil
 		}
 		raw, err := fs.ReadFile(repository, path)
 		for _, f := range fragments(string(raw)) {
 			visit(path, f)
 		}
 		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	}
+	for _, top := range []string{"README.md", "agent", "cluster", "deploy", "roles", "ui"} { // Listing the root would defeat Go's test cache.
+		if err := fs.WalkDir(repository, top, read); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -195,7 +192,7 @@ func TestDocumentCheckFindsMistakes(t *testing.T) {
 
 // foreignFlags matches text whose flags are not ours: another program's command, up to the next
 // shell operator, and the value of --comfyui-args.
-var foreignFlags = regexp.MustCompile(`(?:^|[\s/(])(?:apt-get|curl|docker|dpkg|git|go|journalctl|pip|python3?|rsync|ssh|systemctl|tailscale|tsc|useradd|queuebench)\s[^|;&]*` +
+var foreignFlags = regexp.MustCompile(`(?:^|[\s/(])(?:apt-get|curl|docker|dpkg|git|go|journalctl|pip|python3?|rsync|ssh|systemctl|tailscale|tsc|useradd)\s[^|;&]*` +
 	`|comfyui-args[= ](?:"[^"]*"|'[^']*'|\S+)`)
 
 // TestDocumentsNameRealFlags checks every --flag in the documents, including those in prose.
@@ -212,7 +209,6 @@ func TestDocumentsNameRealFlags(t *testing.T) {
 		}
 	}
 	collect(testParser(t).Model.Node)
-	bench := benchFlags(t)
 	flagName := regexp.MustCompile(`(?:^|[^\w-])--([a-z][a-z0-9-]*)`)
 	eachFragment(t, func(path string, f fragment) {
 		text := f.text
@@ -225,27 +221,10 @@ func TestDocumentsNameRealFlags(t *testing.T) {
 			})
 		}
 		for _, m := range flagName.FindAllStringSubmatch(text, -1) {
-			ofBench := bench[m[1]] && (strings.HasPrefix(path, "deploy/bench/") || strings.Contains(text, "make bench-queue"))
-			if !known[m[1]] && !ofBench {
+			if !known[m[1]] {
 				t.Errorf("%s:%d: no command has the flag --%s (if it is another program's, add that to foreignFlags)", path, f.line, m[1])
 			}
 		}
 	})
 }
 
-// benchFlags are the flags of the benchmark, which is a module of its own.
-func benchFlags(t *testing.T) map[string]bool {
-	t.Helper()
-	raw, err := os.ReadFile("../../deploy/bench/queuebench/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := map[string]bool{}
-	for _, m := range regexp.MustCompile(`fs\.[A-Za-z0-9]+\((?:&[^,]+, )?"([a-z-]+)"`).FindAllStringSubmatch(string(raw), -1) {
-		out[m[1]] = true
-	}
-	if len(out) < 5 {
-		t.Fatalf("found only %d flags of the benchmark", len(out))
-	}
-	return out
-}

@@ -40,8 +40,8 @@ func TestReasonsAreSaid(t *testing.T) {
 func TestReasonsAreCodes(t *testing.T) {
 	carriers := []string{"jobs.Requeue", "jobs.Cancel", "jobs.Hold", "jobs.Preempt", "jobs.Adopt", "jobs.Failure", "jobs.Job", "state.Acted"}
 	read := 0
-	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/deploy/test/chaos/liar/") {
+	check := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
@@ -76,8 +76,13 @@ func TestReasonsAreCodes(t *testing.T) {
 			return true
 		})
 		return nil
-	})
-	if err != nil || read < 10 {
-		t.Fatalf("%d reasons were found: %v", read, err)
+	}
+	for _, top := range []string{"agent", "cluster", "roles", "ui"} { // Listing the root would defeat Go's test cache.
+		if err := filepath.WalkDir(filepath.Join("../..", top), check); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if read < 10 {
+		t.Fatalf("%d reasons were found", read)
 	}
 }

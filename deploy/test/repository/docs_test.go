@@ -1,4 +1,4 @@
-package agent_test
+package repository_test
 
 import (
 	"io/fs"
@@ -13,7 +13,7 @@ import (
 func documents(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func TestDocumentsBeginWithTheirHeader(t *testing.T) {
 }
 
 func TestDocumentsNameRealMakeTargets(t *testing.T) {
-	raw, err := os.ReadFile("../Makefile")
+	raw, err := os.ReadFile(root + "/Makefile")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestDocumentsNameRealFiles(t *testing.T) {
 		}
 		for _, m := range source.FindAllStringSubmatch(text, -1) {
 			named++
-			_, fromRoot := os.Stat(filepath.Join("..", m[1]))
+			_, fromRoot := os.Stat(filepath.Join(root, m[1]))
 			_, fromHere := os.Stat(filepath.Join(filepath.Dir(path), m[1]))
 			if fromRoot != nil && fromHere != nil {
 				t.Errorf("%s names %s, which is not there", path, m[1])

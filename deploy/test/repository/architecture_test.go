@@ -1,4 +1,4 @@
-package agent_test
+package repository_test
 
 import (
 	"os"
@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-const architecturePage = "../deploy/guide/architecture.md"
+const architecturePage = root + "/deploy/guide/architecture.md"
 
 var (
 	codeSpan   = regexp.MustCompile("`([^`]+)`")
@@ -62,7 +62,7 @@ func TestSourcePathsResolvesFileNames(t *testing.T) {
 
 func TestArchitecturePathsExist(t *testing.T) {
 	for _, name := range architecturePaths(t) {
-		if _, err := os.Stat(filepath.Join("..", name)); err != nil {
+		if _, err := os.Stat(filepath.Join(root, name)); err != nil {
 			t.Errorf("%s names %s: %v", architecturePage, name, err)
 		}
 	}
@@ -96,7 +96,8 @@ func TestOnlyAFeaturesFolderCoversItsPackages(t *testing.T) {
 
 // A newcomer finds a feature's folder on the architecture page, and the package by its comment.
 func TestArchitectureCoversShippedPackages(t *testing.T) {
-	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{.ImportPath}} {{.Doc}}", "./comfyume-agent", "./comfyume-agent/local/comfyume-connect")
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{.ImportPath}} {{.Doc}}", "./agent/comfyume-agent", "./agent/comfyume-agent/local/comfyume-connect")
+	list.Dir = root
 	list.Stderr = t.Output()
 	out, err := list.Output()
 	if err != nil {

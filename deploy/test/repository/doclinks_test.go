@@ -1,4 +1,4 @@
-package agent_test
+package repository_test
 
 import (
 	"os"
@@ -47,9 +47,9 @@ func TestDocumentLinksResolve(t *testing.T) {
 
 func TestManualIndexListsEveryPage(t *testing.T) {
 	all := documents(t)
-	index := all["../deploy/guide/README.md"]
+	index := all[root+"/deploy/guide/README.md"]
 	for path := range all {
-		page, inManual := strings.CutPrefix(path, "../deploy/guide/")
+		page, inManual := strings.CutPrefix(path, root+"/deploy/guide/")
 		if inManual && page != "README.md" && !strings.Contains(index, "]("+page+")") {
 			t.Errorf("the manual's index does not link to %s", page)
 		}
