@@ -24,7 +24,7 @@ BATCH        = $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all help run test test-all test-extra test-real drill bench bench-takes bench-queue bench-transfer sim sim-renting chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
+.PHONY: all help run check test test-all test-extra test-real drill bench bench-takes bench-transfer sim sim-renting chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
 ## make: Build bin/comfyume-agent and download the ComfyUI frontend
 all: bin/comfyume-agent wheels
 
@@ -61,6 +61,10 @@ bin/versitygw: deploy/s3test/go.mod deploy/s3test/go.sum
 	@mkdir -p bin
 	@cd deploy/s3test && $(BUILD) -o $(CURDIR)/$@ github.com/versity/versitygw/cmd/versitygw
 
+## make check [BASE=HEAD~1]: Lint, the changed packages' tests, and both stories in a browser
+check: all browser-wheels
+	@BASE='$(BASE)' PYTHON='$(PYTHON)' $(BATCH) $(CHECK) stories changed lint-scripts lint
+
 ## make test: Unit, virtual-time and isolation tests, and one whole-process job
 test: all
 	@$(BATCH) $(CHECK) unit smoke
@@ -85,7 +89,7 @@ test-real: require-comfyui all browser-wheels $(TEST_PYTHON)/installed
 	@mkdir -p '$(PROMPTS)' '$(SCREENSHOTS)'
 	@OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_TEMPLATES='$(abspath $(TEMPLATES))' \
 	  COMFYUME_TEST_PYTHON=$(TEST_PYTHON)/bin/python COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' COMFYUME_PACKS_DIR='$(abspath $(PACKS_DIR))' \
-	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(value ONLY)' $(CHECK) real $(if $(ONLY),,upgrades)
+	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(value ONLY)' $(CHECK) real $(if $(ONLY),,systemd upgrades)
 	@echo "screenshots: $(SCREENSHOTS)"
 .PHONY: require-comfyui
 require-comfyui:
@@ -188,14 +192,6 @@ KEEP     ?= 0
 chaos: all
 	@$(BUILD) -o bin/chaos ./deploy/test/chaos
 	@$(if $(BUG),,COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent) bin/chaos -seeds=$(SEEDS) -seed=$(SEED) -jobs=$(JOBS) -minutes=$(MINUTES) -net=$(NET) -profile=$(PROFILE) -bug=$(BUG) -scenario=$(SCENARIO) -keep=$(KEEP)
-
-bench: bench-queue
-# make bench-queue: Measure the queue beside NATS JetStream, etcd and Redis
-bench-queue:
-	@mkdir -p bin $(CACHE)
-	@$(BUILD) -o bin/benchnode ./deploy/bench/benchnode
-	@cd deploy/bench/queuebench && $(BUILD) -o $(CURDIR)/bin/queuebench .
-	@$(FIGURES) '^(env|bench|kill|hogs|ratio) ' bin/queuebench --ours $(CURDIR)/bin/benchnode --dir $(CACHE) $(if $(SHORT),--quick) $(QUEUE_ARGS)
 
 # The same package that the agent links, in virtual time. The check shares no code with it.
 DAYS ?= 1000

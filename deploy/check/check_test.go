@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -217,4 +218,23 @@ func TestMakePassesOnlyUnchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantText(t, commands, "ONLY='^(A$|B$)'")
+}
+
+func TestChangedFilesSelectTheirPackages(t *testing.T) {
+	all := []string{module + "roles/gateway", module + "roles/gateway/live", module + "roles/gpu", module + "ui", repositoryTests}
+	files := []string{"roles/gateway/live/hub.go", "ui/desk/js/pages/takes.js", "roles/gpu/deleted/gone.go", "README.md"}
+	want := []string{module + "roles/gateway/live", module + "ui", repositoryTests}
+	if got := packagesContaining(files, all); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestParallelWorkFollowsTheCores(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for cores, want := range map[int]string{1: "1", 2: "3", 8: "12"} {
+		runtime.GOMAXPROCS(cores)
+		if got := testsPerStage(); got != want {
+			t.Errorf("%d cores: got %s, want %s", cores, got, want)
+		}
+	}
 }

@@ -7,7 +7,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +17,11 @@ import (
 
 // errNotRun marks a stage that cannot run on this machine. It neither passes nor fails.
 var errNotRun = errors.New("not run")
+
+// testsPerStage returns the one limit on parallel work, as the value of a go test flag: packages for
+// unit tests, and tests for those that start processes. Tests spend much of their time waiting, so
+// each core gets three, and the two stages that run together share them. GOMAXPROCS sets the cores.
+func testsPerStage() string { return strconv.Itoa(3 * runtime.GOMAXPROCS(0) / 2) }
 
 // schedule calls run for two stages at a time, because no stage keeps two cores busy by itself.
 // One worker runs the serial stages first; both then take the other stages from a queue.

@@ -24,11 +24,14 @@ func allStages() []stage {
 	return []stage{
 		{name: "unit", run: unit, serial: true},
 		{name: "smoke", run: smoke, serial: true},
+		{name: "changed", run: changed, serial: true},
+		{name: "stories", run: stories, serial: true},
 		{name: "e2e", run: e2e, serial: true},
 		{name: "browser", run: browser, serial: true},
 		{name: "real", run: realComfyUI, serial: true},
 		{name: "upgrades", run: upgrades, serial: true},
 		{name: "race", run: race, serial: true},
+		{name: "systemd", run: systemd},
 		{name: "s3", run: s3},
 		{name: "http2", run: http2},
 		{name: "fuzz", run: fuzz},
@@ -66,9 +69,9 @@ const (
 	quick = "COMFYUME_TEST_QUICK=1"
 )
 
-// unitTests runs untagged tests. Most wait more than they compute, so four packages run at once.
+// unitTests runs untagged tests.
 func unitTests(j *job, args ...string) error {
-	return lessGC(j).with(shortBench, "COMFYUME_STORM=10000").goTest([]string{"-short", "-p", "4", "-timeout", "30m"}, args...)
+	return lessGC(j).with(shortBench, "COMFYUME_STORM=10000").goTest([]string{"-short", "-p", testsPerStage(), "-timeout", "30m"}, args...)
 }
 
 func unit(j *job) error {
@@ -77,6 +80,19 @@ func unit(j *job) error {
 		return err
 	}
 	return unitTests(j.with(quick), packages...)
+}
+
+// changed runs the unit tests of the packages that differ from the commit BASE.
+func changed(j *job) error {
+	files, err := changedFiles(cmp.Or(os.Getenv("BASE"), "HEAD~1"))
+	if err != nil {
+		return err
+	}
+	all, err := unitPackages()
+	if err != nil {
+		return err
+	}
+	return unitTests(j.with(quick), packagesContaining(files, all)...)
 }
 
 func s3(j *job) error {
@@ -92,41 +108,47 @@ func http2(j *job) error { return unitTests(j, "-run", "^TestOverHTTP2$", "./rol
 func smoke(j *job) error { return j.goTest([]string{"-count=1"}, "./deploy/test/smoke") }
 
 func e2e(j *job) error {
-	return j.with(shortBench).taggedTests("e2e", "", "-short", "-p", "2", "-parallel", "4", "-timeout", "40m")
+	return j.with(shortBench).taggedTests("e2e", "", "-short", "-p", "1", "-parallel", testsPerStage(), "-timeout", "40m")
 }
 
-func browser(j *job) error {
-	return lessGC(j).with(shortBench, needBrowser).taggedTests("browser", "", "-short", "-parallel", "3", "-timeout", "40m")
+func browserTests(j *job, filter string) error {
+	return lessGC(j).with(shortBench, needBrowser).taggedTests("browser", filter, "-short", "-parallel", testsPerStage(), "-timeout", "50m")
 }
 
-func compat(j *job) error { return lessGC(j).taggedTests("compat", "", "-timeout", "30m") }
+func browser(j *job) error { return browserTests(j, "") }
+
+func stories(j *job) error { return browserTests(j, "Story$") }
+
+func compat(j *job) error {
+	return lessGC(j).taggedTests("compat", "", "-parallel", testsPerStage(), "-timeout", "40m")
+}
 
 // upgrades is the full form of the compat stage's upgrade tests: ten kills for each release.
 func upgrades(j *job) error {
-	return j.with("COMFYUME_UPGRADE_KILLS=10").taggedTests("compat", "TestUpgrade", "-timeout", "30m")
+	return j.with("COMFYUME_UPGRADE_KILLS=10").taggedTests("compat", "TestUpgrade", "-parallel", testsPerStage(), "-timeout", "30m")
 }
 
-// realComfyUI runs the tests that need a real ComfyUI one at a time, and beside them the systemd
-// tests, which mostly wait. ONLY selects tests by name.
+// systemdPrefix begins the names of the systemd tests that need no ComfyUI.
+const systemdPrefix = "TestSystemd"
+
+func systemd(j *job) error {
+	if err := j.taggedTests("real", "^"+systemdPrefix, "-parallel", "1", "-timeout", "2h"); err != nil {
+		return err
+	}
+	return j.report.requireTestsRan()
+}
+
+// realComfyUI runs the tests that need a real ComfyUI one at a time, or the tests whose names match ONLY.
 func realComfyUI(j *job) error {
-	tests, err := findTagged(".", "real", os.Getenv("ONLY"))
+	only := os.Getenv("ONLY")
+	tests, err := findTagged(".", "real", only)
 	if err != nil {
 		return err
 	}
-	var systemd, others []taggedTest
-	for _, test := range tests {
-		if strings.HasPrefix(test.name, "TestSystemd") {
-			systemd = append(systemd, test)
-		} else {
-			others = append(others, test)
-		}
+	if only == "" {
+		tests = slices.DeleteFunc(tests, func(test taggedTest) bool { return strings.HasPrefix(test.name, systemdPrefix) })
 	}
-	j = j.with(needBrowser)
-	err = together(
-		func() error { return j.namedTests("real", systemd, "-parallel", "1", "-timeout", "3h") },
-		func() error { return j.namedTests("real", others, "-p", "1", "-parallel", "1", "-timeout", "3h") },
-	)
-	if err != nil {
+	if err := j.with(needBrowser).namedTests("real", tests, "-p", "1", "-parallel", "1", "-timeout", "3h"); err != nil {
 		return err
 	}
 	return j.report.requireTestsRan()
@@ -144,7 +166,7 @@ func race(j *job) error {
 	packages = slices.DeleteFunc(packages, func(name string) bool { return name == module+"roles/gateway/frontend" })
 	// With two processors, the detector can crash when timers fire together in virtual time
 	// (https://go.dev/issue/78156).
-	flags := []string{"-race", "-cpu", "1", "-p", "3", "-timeout", "30m"}
+	flags := []string{"-race", "-cpu", "1", "-p", testsPerStage(), "-timeout", "30m"}
 	// Cryptographic arithmetic shares nothing, and instrumenting it would double the time.
 	for _, name := range []string{"golang.org/x/crypto/blowfish", "crypto/internal/fips140/bigmod", "crypto/internal/fips140/edwards25519/...", "crypto/internal/fips140/nistec/..."} {
 		flags = append(flags, "-gcflags="+name+"=-race=false")

@@ -10,7 +10,6 @@
 package compat
 
 import (
-	"flag"
 	"os"
 	"sync"
 	"testing"
@@ -20,11 +19,6 @@ import (
 
 func TestMain(m *testing.M) {
 	actAsSystemctl()
-	// The scenarios spend much of their time waiting for agents, so run more of them than there are
-	// cores. A -parallel flag still wins, because m.Run parses the flags.
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
 	os.Exit(m.Run())
 }
 

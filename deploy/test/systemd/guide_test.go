@@ -55,7 +55,7 @@ func videoTemplate(link string) string {
 
 // Every command of first-deployment.md runs on blank machines, in the page's order. Two differ:
 // the agent under test takes the place of `make dist`, and the invitation adds ComfyUI's --cpu.
-func TestSystemdFirstDeployment(t *testing.T) {
+func TestRealSystemdFirstDeployment(t *testing.T) {
 	systemd.Run(t, systemd.Options{RealComfyUI: true, LetsEncrypt: true}, func(n *systemd.Network) {
 		computer := n.NewMachine(t, "computer", systemd.MachineOptions{Blank: true})
 		server := n.NewMachine(t, "server", systemd.MachineOptions{Blank: true, Public: true})

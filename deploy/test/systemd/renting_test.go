@@ -19,7 +19,7 @@ import (
 
 // The startup script that Verda receives for a rental check runs unchanged on a blank machine, which
 // then passes its GPU check on the CPU, runs a test job and renders the default template.
-func TestSystemdRentedMachineRunsItsStartupScript(t *testing.T) {
+func TestRealSystemdRentedMachineRunsItsStartupScript(t *testing.T) {
 	systemd.Run(t, systemd.Options{RealComfyUI: true}, func(n *systemd.Network) {
 		n.Verda.AddSharedVolume("models", "FIN-02", 200)
 		server := n.NewServer(t)
