@@ -374,3 +374,20 @@ func TestDeskFollowsEverything(t *testing.T) {
 		t.Errorf("Bob's desk hears %q", heard)
 	}
 }
+
+func TestDeskHearsTheEndOfAJobWithoutAClientID(t *testing.T) {
+	w := open(t, options{visited: true})
+	tab, desk := w.stock(ann, "tab"), w.stock(ann, "desk")
+	desk.say(`{"type":"workshop","data":{"all":true}}`)
+	desk.waitFor("workshop")
+	w.submit(ann, "", "p1")
+	w.assign(ann, "p1").begin().done("x_00001_.png")
+	if heard := texts(desk.waitFor("executing p1 null")); !slices.Contains(heard, "execution_success p1") {
+		t.Errorf("the desk hears %q", heard)
+	}
+	w.submit(ann, "tab", "p2")
+	w.assign(ann, "p2").begin().done("y_00001_.png")
+	if heard := texts(tab.waitFor("executing p2 null")); slices.Contains(heard, "execution_success p1") {
+		t.Errorf("ComfyUI's page hears %q, but ComfyUI sends no end for a job without a client ID", heard)
+	}
+}

@@ -50,7 +50,7 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 		l := a.live[j.ID.Prompt]
 		// As in ComfyUI, only the queue's length reports a job that never ran.
 		neverRan := answered[i] || j.State == jobs.Cancelled && j.Started == 0 && l == nil
-		if !neverRan && j.ClientID != "" {
+		if !neverRan {
 			h.finish(a, j, l, histories[i], status, told)
 		}
 		a.removeJob(j.ID.Prompt)
@@ -132,7 +132,7 @@ func (h *Hub) finish(a *audience, j *jobs.Job, l *live, history *comfy.HistoryEn
 			s.ask(j.ID.Prompt)
 		}
 	}
-	if !a.heard.has(j.ID.Prompt) {
+	if j.ClientID != "" && !a.heard.has(j.ID.Prompt) {
 		// Whether the page that comes back knows that it began is not known.
 		a.keep(j.ClientID, parcel{h.cfg.Now(), j.ID.Prompt, []events.Message{first, terminal, last}})
 	}

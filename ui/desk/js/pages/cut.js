@@ -7,7 +7,7 @@ import { CutVideo } from "../parts/cut-video.js";
 import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { frame } from "../parts/frame.js";
-import { get, listen } from "../parts/gate.js";
+import { get, onQueueChange } from "../parts/gate.js";
 import { RenderPanel } from "../parts/render-cut.js";
 import { Viewer, isTyping } from "../parts/viewer.js";
 import { count, timecode } from "../parts/words.js";
@@ -251,12 +251,13 @@ $("#main").addEventListener("click", (event) => {
 });
 document.addEventListener("keydown", onKey);
 addEventListener("beforeunload", (event) => cut.state !== "saved" && event.preventDefault());
+const firstLoad = cut.load();
+onQueueChange(() => firstLoad.then(refresh, refresh));
 try {
-  await cut.load();
+  await firstLoad;
 } catch (error) {
   $("#summary").textContent = error.message;
 }
 addEventListener("focus", refresh);
 document.addEventListener("visibilitychange", refresh);
 setInterval(refresh, refreshInterval);
-listen((type) => type === "execution_success" && refresh());

@@ -2,7 +2,7 @@
 import { setting } from "../parts/differ.js";
 import { $, act, button, el, icon, link, parts } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { get, listen, post } from "../parts/gate.js";
+import { get, onQueueChange, post } from "../parts/gate.js";
 import { head as fileHeader } from "../parts/head.js";
 import { newTake } from "../parts/new-take.js";
 import { called, shotOf, title } from "../parts/player.js";
@@ -123,11 +123,6 @@ async function read() {
 frame("Overnight");
 act(read());
 const quietly = () => document.hidden || read().catch(() => {}); // it is tried again
-let soon = 0;
-listen((type) => {
-  if (type !== "status") return;
-  clearTimeout(soon);
-  soon = setTimeout(quietly, 500);
-});
+onQueueChange(quietly);
 setInterval(quietly, 30_000); // the night's hours come with no message
 document.addEventListener("visibilitychange", quietly);

@@ -4,7 +4,7 @@ import { $, button, el, icon, link, menu, parts, shot as shotAddress, store, toa
 import { exportButton } from "../parts/exports.js";
 import { downloadLink, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
-import { get, listen, post } from "../parts/gate.js";
+import { get, listen, onQueueChange, post } from "../parts/gate.js";
 import { Grid } from "../parts/grid.js";
 import { newTake, newTakeButton, runAgain } from "../parts/new-take.js";
 import { called, play, shotOf, title } from "../parts/player.js";
@@ -414,11 +414,13 @@ addEventListener("keydown", keys);
 
 // A list omits what is empty or unknown. That includes facts that an earlier list had wrong while they were pending.
 const absent = { n: undefined, shot_id: undefined, mark: "", note: "", shot: "", shot_title: "", seed: undefined, seeds: undefined, prompt: undefined, model: undefined, steps: undefined };
-let factsTimer = 0;
+let factsTimer = 0, lastList = "";
 
 /** read brings the list up to date. A take that stays is the same object: the player may show it. */
-async function read() {
-  const said = await get("takes"), old = new Map(takes.map((t) => [t.id, t]));
+async function read({ ifChanged = false } = {}) {
+  const said = await get("takes"), list = JSON.stringify(said), old = new Map(takes.map((t) => [t.id, t]));
+  if (ifChanged && list === lastList) return offerBatch(); // its last job may have failed or been cancelled
+  lastList = list;
   takes = said.takes.map((t) => {
     const was = old.get(t.id) ?? {};
     const typed = unsent.has(was) && { note: was.note };
@@ -471,16 +473,13 @@ async function start() {
   } else if (asked.length) show(...asked);
 }
 
-await start();
-let soon = 0;
+const started = start();
+onQueueChange(() => started.then(() => read({ ifChanged: true })).catch(() => {}));
+await started;
 listen((type, data) => {
   const version = type === "workshop" ? data.my_shares_version ?? data.shares_version ?? "" : sharesVersion;
   if (version !== sharesVersion) {
     sharesVersion = version;
     readShares().catch(() => (sharesVersion = null));
   }
-  if (type === "status" && takes[0]?.batch && !$("#batch").firstChild) offerBatch();
-  if (!["executed", "execution_success"].includes(type)) return;
-  clearTimeout(soon);
-  soon = setTimeout(() => read().catch(() => {}), 1000); // what came is among the files by then
-});
+}, undefined, false);
