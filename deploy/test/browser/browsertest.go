@@ -206,6 +206,7 @@ func (b *Browser) Window(t testing.TB, o Options) *Page {
 		}
 		ctx, free := chromedp.NewContext(b.ctx, chromedp.WithTargetID(all[i].TargetID), chromedp.WithListener(p.seen.see))
 		t.Cleanup(free)
+		chromedp.FromContext(ctx).BrowserContextID = all[i].BrowserContextID // for SaveDownloads
 		p.ctx = ctx
 		return true
 	})

@@ -3,12 +3,10 @@
 package browser_test
 
 import (
-	"archive/zip"
 	"bytes"
 	"fmt"
 	"image"
 	"image/png"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -107,38 +105,6 @@ func TestWorkOpensAtHome(t *testing.T) {
 	if opened != jobs || missing > 0 || same != jobs {
 		t.Fail()
 	}
-}
-
-// unpack puts what is for a ComfyUI into its folder, and the takes beside it, whose names it returns.
-func unpack(t *testing.T, raw []byte, folder string) (takes []string) {
-	t.Helper()
-	z, err := zip.NewReader(bytes.NewReader(raw), int64(len(raw)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range z.File {
-		to := filepath.Join(folder, "..", f.Name)
-		if in, ok := strings.CutPrefix(f.Name, "ComfyUI/"); ok {
-			to = filepath.Join(folder, in)
-		} else if take, ok := strings.CutPrefix(f.Name, "Takes/"); ok {
-			takes = append(takes, take)
-		}
-		r, err := f.Open()
-		if err != nil {
-			t.Fatal(err)
-		}
-		body, err := io.ReadAll(r)
-		if err == nil {
-			err = os.MkdirAll(filepath.Dir(to), 0o755)
-		}
-		if err == nil {
-			err = os.WriteFile(to, body, 0o644)
-		}
-		if err != nil {
-			t.Fatalf("%s: %v", f.Name, err)
-		}
-	}
-	return takes
 }
 
 func pixels(t *testing.T, raw []byte) []uint8 {

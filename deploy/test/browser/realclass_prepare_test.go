@@ -11,14 +11,13 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
 // The steps of TestRealClass that the instructor takes before the class.
 
-func (c *realClass) acceptTimeZone(t *testing.T) {
-	board := c.board.In(t)
+func (c *realClass) acceptTimeZone(t *testing.T, board *browser.Page) {
 	board.WaitText("Use Sydney time")
 	c.screenshot(board, "time-zone")
 	board.Click("^Use Sydney time$")
@@ -39,8 +38,7 @@ func (c *realClass) requiredModels(t *testing.T) []classModel {
 	return slices.DeleteFunc(catalogue.Models, func(m classModel) bool { return len(m.Templates) == 0 })
 }
 
-func (c *realClass) downloadModels(t *testing.T) {
-	board := c.board.In(t)
+func (c *realClass) downloadModels(t *testing.T, board *browser.Page) {
 	showPage(board, "templates")
 	board.Screen(1440, 3000, false)
 	defer board.Screen(1440, 900, false)
@@ -72,29 +70,10 @@ func (c *realClass) downloadModels(t *testing.T) {
 	c.screenshot(board, "models-downloaded")
 }
 
-func (c *realClass) rehearse(t *testing.T) {
-	board := c.board.In(t)
-	board.ClickOn(`a[href="#plan"]`, 1)
-	board.WaitText("Checked at") // The readiness check's rows move the button down.
-	board.Click("^Rehearse$")
-	waitFor(t, board, "the rehearsal has begun", `[...document.querySelectorAll("button")].some((b) => b.innerText.trim() === "Stop")`)
-	var plan struct {
-		Rehearsal struct {
-			Ended int64
-			Runs  []struct {
-				Template, Result, Words string
-				Millis                  int64
-				Phases                  jobs.Phases
-			}
-		}
-	}
-	e2e.Until(t, classTimeout, "the rehearsal has ended", func() bool {
-		c.admin(t, "/api/plan", &plan)
-		return plan.Rehearsal.Ended > 0
-	})
-	verdicts, everyPhase := map[string]string{}, false
-	for _, run := range plan.Rehearsal.Runs {
-		verdicts[run.Template] = run.Result + " " + run.Words
+// checkPhases checks the rehearsal's breakdown of GPU time, which needs real loaders and samplers.
+func (c *realClass) checkPhases(t *testing.T, board *browser.Page) {
+	everyPhase := false
+	for _, run := range c.finishedRehearsal(t) {
 		p := run.Phases
 		t.Logf("%s took %d ms: %+v", run.Template, run.Millis, p)
 		if run.Result == "passed" && p.Total() != run.Millis {
@@ -106,22 +85,8 @@ func (c *realClass) rehearse(t *testing.T) {
 	if !everyPhase {
 		t.Error("no LTX-2 run has time in loading, text encoding, sampling, decoding and saving")
 	}
-	for _, template := range c.list {
-		if !strings.HasPrefix(verdicts[template.name], "passed") {
-			t.Errorf("rehearsal of %s: %q", template.name, verdicts[template.name])
-		}
-	}
-	board.WaitText("Finished on")
-	waitFor(t, board, "the check is repeated", `/Ready for class/.test(document.body.innerText) && !/No rehearsal has been run yet/.test(document.body.innerText)`)
-	c.screenshot(board, "rehearsal")
 	wait(board, `.gpu-time .split-figures [data-phase="sampling"]`)
 	board.Screen(1440, 2000, false)
 	c.screenshot(board, "gpu-time")
 	board.Screen(1440, 900, false)
-
-	showPage(board, "templates")
-	waitFor(t, board, "every template has a thumbnail", fmt.Sprintf(
-		`[...document.querySelectorAll(".template .thumbnail img")].filter((img) => img.naturalWidth).length === %d`, len(c.list)))
-	c.screenshot(board, "template-thumbnails")
-	board.ClickOn(`a[href="#plan"]`, 1)
 }

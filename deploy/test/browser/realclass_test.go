@@ -3,48 +3,22 @@
 package browser_test
 
 import (
-	"encoding/json"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
-)
-
-const (
-	classZone    = "Australia/Sydney"
-	classTimeout = 5 * time.Minute
+	gatewaytemplates "github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // realClass is one class with an instructor and a participant, against a real ComfyUI.
 type realClass struct {
 	*classFixture
-	agent     *e2e.Agent
-	api       *e2e.Client // the participant's
-	browser   *browser.Browser
-	board     *browser.Page // the instructor's dashboard
-	list      []classTemplate
-	drafts    []draft
-	overnight []classTake
-	home      string   // the base folder of the participant's own ComfyUI, with the export copied in
-	exported  []string // the takes in the export, relative to its Takes folder
-	identical int      // how many of them plain ComfyUI reproduced
-	pictures  int      // screenshots taken
-}
-
-// draft is a job that the participant ran from the page, and its take.
-type draft struct {
-	classTemplate
-	prompt, seed string
-	take         classTake
-}
-
-type classTake struct {
-	ID, Shot, Seed, Prompt, Job string
-	N                           int
-	Poster                      bool
-	File                        e2e.Image
+	story
+	identical int // how many exported takes a plain ComfyUI reproduced
 }
 
 // TestRealClass plays a whole class in Chromium, with the browsers in Sydney and the server in UTC.
@@ -60,70 +34,88 @@ func TestRealClass(t *testing.T) {
 		},
 	})
 	c.api, c.browser = c.agent.Client("user001"), browser.NewBrowser(t)
-	c.board = browser.Open(t, browser.Options{
-		URL: c.agent.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", TimeZone: classZone,
-	})
-	c.board.Screen(1440, 900, false)
-	for _, step := range []struct {
-		name string
-		run  func(*testing.T)
-	}{
-		{"time zone", c.acceptTimeZone},
-		{"download", c.downloadModels},
-		{"rehearse", c.rehearse},
-		{"run", c.runTemplates},
-		{"watch", c.playOnDashboard},
-		{"compare", c.compare},
-		{"overnight", c.renderOvernight},
-		{"export", c.export},
-		{"plain ComfyUI", c.rerunInPlainComfyUI},
-	} {
-		if !t.Run(step.name, step.run) {
-			return // Each step needs the ones before it.
-		}
-	}
+	c.home = c.folder(t, "export/ComfyUI")
+	c.signInInstructor(t)
+	c.play(t, c.board,
+		storyStep{"time zone", c.acceptTimeZone}, storyStep{"download", c.downloadModels},
+		storyStep{"rehearse", c.rehearse}, storyStep{"GPU time", c.checkPhases})
+	c.play(t, c.board, c.classSteps(checkTile)...)
+	c.play(t, c.board, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})
 	fmt.Printf("class templates=%d drafts=%d overnight=%d exported=%d identical_in_plain_comfyui=%d\n",
 		len(c.list), len(c.drafts), len(c.overnight), len(c.exported), c.identical)
 }
 
-// screenshot keeps a numbered screenshot, so that the files sort in the order of the class.
-func (c *realClass) screenshot(p *browser.Page, name string) {
-	c.pictures++
-	keep(p, fmt.Sprintf("real-%02d-%s", c.pictures, name))
-}
-
-// open opens a page in the participant's browser.
-func (c *realClass) open(t *testing.T, address string) *browser.Page {
+// checkTile checks what the instructor saw while a job ran.
+func checkTile(t *testing.T, template classTemplate, states []tileState) {
 	t.Helper()
-	p := browser.Open(t, browser.Options{URL: address, FrontendLabel: "participant", Browser: c.browser, TimeZone: classZone})
-	p.Screen(1440, 900, false)
-	return p
-}
-
-func (c *realClass) admin(t *testing.T, path string, answer any) {
-	t.Helper()
-	client := &e2e.Client{Base: c.agent.URL + "/admin", User: "admin", Pass: "secret-admin"}
-	client.JSON(t, "GET", path, nil, answer)
-}
-
-func (c *realClass) takes(t *testing.T) []classTake {
-	t.Helper()
-	var list struct{ Takes []classTake }
-	c.api.JSON(t, "GET", "/workshop/takes", nil, &list)
-	return list.Takes
-}
-
-// waitFor waits until a JavaScript expression is true.
-func waitFor(t *testing.T, p *browser.Page, what, expression string) {
-	t.Helper()
-	e2e.Until(t, classTimeout, what, func() bool { return p.Text("String(Boolean("+expression+"))") == "true" })
-}
-
-// readJSON evaluates a JavaScript expression and decodes its value.
-func readJSON[T any](t testing.TB, p *browser.Page, expression string) (value T) {
-	t.Helper()
-	if err := json.Unmarshal([]byte(p.Text("JSON.stringify("+expression+")")), &value); err != nil {
-		t.Fatal(err)
+	states = slices.Compact(states)
+	saw := func(what string, match func(tileState) bool) {
+		t.Helper()
+		if !slices.ContainsFunc(states, match) {
+			t.Errorf("%s: the tile never showed %s: %+v", template.name, what, states)
+		}
 	}
-	return value
+	saw("the template's title", func(s tileState) bool { return strings.Contains(s.Text, gatewaytemplates.DefaultTitle(template.name)) })
+	if template.video {
+		saw("a stage over the last poster", func(s tileState) bool { return s.Stage != "" && s.Drawn == "result" })
+	} else {
+		saw("a live preview", func(s tileState) bool { return s.Drawn == "preview" })
+	}
+	reached := 0.0
+	for _, s := range states {
+		if s.Percent >= 0 && s.Percent < reached {
+			t.Errorf("%s: progress went back from %v%% to %v%%", template.name, reached, s.Percent)
+		}
+		reached = max(reached, s.Percent)
+	}
+}
+
+// rerunInPlainComfyUI opens each exported workflow in a plain ComfyUI, with that ComfyUI's own
+// frontend, and compares the decoded result with the take.
+func (c *realClass) rerunInPlainComfyUI(t *testing.T, _ *browser.Page) {
+	c.agent.Stop(t)
+	plain := c.startPlainComfyUI(t, c.home)
+	p := browser.Open(t, browser.Options{URL: plain.Base, FrontendLabel: "plain ComfyUI"})
+	p.WaitAppReady()
+	p.CloseDialogs()
+	for _, name := range c.exported {
+		workflow := strings.TrimSuffix(name, filepath.Ext(name)) + ".json"
+		p.LoadGraph(fileText(t, filepath.Join(c.home, "user/default/workflows/Takes", workflow)))
+		var queued struct {
+			ID string `json:"prompt_id"`
+		}
+		plain.JSON(t, "POST", "/prompt", p.Text(`app.graphToPrompt().then((p) => JSON.stringify({ prompt: p.output }))`), &queued)
+		got := decodedStreams(t, writeTemp(t, savedFile(t, plain, queued.ID)))
+		want := decodedStreams(t, filepath.Join(c.home, "../Takes", name))
+		switch {
+		case got != want:
+			t.Errorf("%s: plain ComfyUI made\n%sbut the take has\n%s", name, got, want)
+		case filepath.Ext(name) == ".mp4" && !strings.Contains(want, ",a,"):
+			t.Errorf("%s has no audio:\n%s", name, want)
+		default:
+			c.identical++
+		}
+	}
+	c.screenshot(p, "plain-comfyui")
+}
+
+// savedFile waits for a job to finish and returns the one file that it saved.
+func savedFile(t *testing.T, c *e2e.Client, id string) []byte {
+	t.Helper()
+	var history map[string]struct {
+		Status  any
+		Outputs map[string]struct{ Images []e2e.Image }
+	}
+	e2e.Until(t, classTimeout, "the job has finished", func() bool {
+		c.JSON(t, "GET", "/history/"+id, nil, &history)
+		return len(history) > 0
+	})
+	var saved []e2e.Image
+	for _, output := range history[id].Outputs {
+		saved = append(saved, output.Images...)
+	}
+	if len(saved) != 1 {
+		t.Fatalf("the job saved %v: %v", saved, history[id].Status)
+	}
+	return download(t, c, saved[0])
 }

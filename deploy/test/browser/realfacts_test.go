@@ -162,15 +162,6 @@ func (r typedRun) judge(recorded recordedFacts) map[string]string {
 	return map[string]string{"prompt": verdict(recorded.Prompt, promptPrefixes[r.name]+r.text), "seed": verdict(seed, r.seed)}
 }
 
-func fileText(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
-}
-
 // ownTemplateFiles lists the workflows in COMFYUME_TEMPLATES that save a result.
 func ownTemplateFiles(t *testing.T) []string {
 	t.Helper()

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -122,12 +121,6 @@ func (f *classFixture) modelLink(name string) string {
 	return f.modelHub + "/workshop/models/resolve/main/" + name
 }
 
-// classTemplate is a template that saves a result.
-type classTemplate struct {
-	name  string
-	video bool
-}
-
 // classTemplates lists the fixture's templates, leaving out those that save nothing.
 func (f *classFixture) classTemplates(t *testing.T) (templates []classTemplate) {
 	t.Helper()
@@ -161,31 +154,4 @@ func (f *classFixture) startPlainComfyUI(t *testing.T, baseDir string) *e2e.Clie
 		}
 	}
 	return e2e.StartComfyUI(t, baseDir)
-}
-
-// runTool runs a program that must succeed, and returns its standard output.
-func runTool(t testing.TB, name string, args ...string) string {
-	t.Helper()
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, stderr.Bytes())
-	}
-	return string(out)
-}
-
-// decodedStreams returns one line for each stream of a media file: its index, type and the SHA-256
-// of its decoded content. The files themselves cannot be compared, because they embed the workflow.
-func decodedStreams(t *testing.T, file string) string {
-	t.Helper()
-	return runTool(t, "ffmpeg", "-v", "error", "-i", file, "-map", "0", "-f", "streamhash", "-")
-}
-
-func writeTemp(t *testing.T, content []byte) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "media")
-	lay(t, file, content)
-	return file
 }

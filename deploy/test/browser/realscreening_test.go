@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	screenedTitle   = "Ferry at dawn"
 	screenedComment = "Hold this frame longer, just like the mock-up. <b>Lovely</b> light." // has J, K, L, F, M and markup
 	playsWithAudio  = `((v) => v?.currentTime > 0 && v.videoWidth > 0 && v.webkitAudioDecodedByteCount > 0 && !v.muted)(document.querySelector(".medium:not([hidden]) video"))`
 )

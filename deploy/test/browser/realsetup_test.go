@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/hub/hubtest"
@@ -23,50 +22,29 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
-	"github.com/ahelme/comfyume/roles/backup/s3test"
 )
 
 const (
 	officialTemplate = "video_ltx2_i2v_distilled"
 	gatedRepository  = "Lightricks/LTX-2"
 	plantedToken     = "hf_PlantedTokenPlantedTokenPlanted123"
-	plantedTopic     = "planted-notification-topic"
 )
 
-// pageSetup is a newly installed server with nothing set up, and mocks of the services that it will use.
+// pageSetup is a newly installed server with nothing set up, whose rented GPU runs a real ComfyUI.
 type pageSetup struct {
-	*realClass
-	account  *rented.Account
-	bucket   *s3test.Account
-	ntfy     string
-	notified atomic.Int64
+	*classFixture
+	*courseSetup
 	workflow string // the file that the instructor uploads
-	password string // the participant's
-	kit      string
 }
 
 // TestRealSetupFromThePage sets up a whole course in the browser, with no command or file edit
 // after the agent has started. The GPU is rented from the mock, and runs a real ComfyUI.
 func TestRealSetupFromThePage(t *testing.T) {
-	s := &pageSetup{realClass: &realClass{classFixture: newClassFixture(t)}}
-	s.account = rented.NewAccount(t, "--comfyui-dir", s.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t), "--models-dir", s.folder(t, "downloads"))
-	s.account.AddSharedVolume("models", "FIN-02", 200)
-	s.bucket = (&s3test.Account{EU: true}).Start(t)
-	ntfy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { s.notified.Add(1) }))
-	t.Cleanup(ntfy.Close)
-	s.ntfy = ntfy.URL + "/" + plantedTopic
-	s.agent = e2e.Start(t, e2e.Options{
-		Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello",
-		Env: []string{"COMFYUME_VERDA_URL=" + s.account.URL, "COMFYUME_HUGGINGFACE_URL=" + s.startHub(t), "COMFYUME_CIVITAI_URL=" + hubtest.New(t).URL},
-	})
-	s.browser = browser.NewBrowser(t)
-	s.board = browser.Open(t, browser.Options{URL: s.agent.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", TimeZone: classZone})
-	s.board.Screen(1440, 900, false)
+	s := &pageSetup{classFixture: newClassFixture(t)}
+	account := rented.NewAccount(t, "--comfyui-dir", s.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t), "--models-dir", s.folder(t, "downloads"))
+	s.courseSetup = newCourseSetup(t, account, "COMFYUME_HUGGINGFACE_URL="+s.startHub(t), "COMFYUME_CIVITAI_URL="+hubtest.New(t).URL)
 	s.board.Text(recordReplies)
-	for _, step := range []struct {
-		name string
-		run  func(*testing.T, *browser.Page)
-	}{
+	s.play(t, s.board, []storyStep{
 		{"course and people", s.enterCourse},
 		{"templates", s.addTemplates},
 		{"token", s.addToken},
@@ -77,12 +55,7 @@ func TestRealSetupFromThePage(t *testing.T) {
 		{"first video", s.makeFirstVideo},
 		{"restore drill", s.testRestore},
 		{"secrets", s.searchForSecrets},
-	} {
-		if !t.Run(step.name, func(t *testing.T) { step.run(t, s.board.In(t)) }) {
-			s.screenshot(s.board, "setup-failed")
-			return // Each step needs the ones before it.
-		}
-	}
+	}...)
 }
 
 // recordReplies keeps the body of every reply that the dashboard fetches.
@@ -112,62 +85,6 @@ func (s *pageSetup) startHub(t *testing.T) string {
 		hub.Repositories[link[1]] = repository
 	}
 	return hub.URL
-}
-
-// show keeps a screenshot at desktop and phone width, and checks that the page fits the phone.
-func (s *pageSetup) show(t *testing.T, p *browser.Page, name string) {
-	t.Helper()
-	p.Screen(390, 1100, false)
-	s.screenshot(p, "setup-"+name+"-phone")
-	if wider := p.Overflow(); wider != "" {
-		t.Errorf("%s is %s pixels wider than a phone", name, wider)
-	}
-	p.Screen(1440, 900, false)
-	s.screenshot(p, "setup-"+name)
-}
-
-// beginStep presses a button in a step of the checklist, which must not be ticked yet.
-func beginStep(t *testing.T, board *browser.Page, key, label string) {
-	t.Helper()
-	board.Text(`location.hash = "checklist"`)
-	waitFor(t, board, "the step "+key+" is open", fmt.Sprintf(`document.querySelector('[data-step=%q]:not([data-done])')`, key))
-	press(board, label)
-}
-
-func awaitTick(t *testing.T, board *browser.Page, key string) {
-	t.Helper()
-	board.Text(`location.hash = "checklist"`)
-	waitFor(t, board, "the step "+key+" is ticked", fmt.Sprintf(`document.querySelector('[data-step=%q][data-done]')`, key))
-}
-
-// testConnection presses the open form's Test button, and waits for a message.
-func testConnection(t *testing.T, board *browser.Page, want string) {
-	t.Helper()
-	board.ClickOn("dialog[open] [data-test]", 1)
-	waitFor(t, board, "the test says "+want, fmt.Sprintf(`document.querySelector("dialog[open] [data-outcome]")?.innerText.includes(%q)`, want))
-}
-
-func (s *pageSetup) enterCourse(t *testing.T, board *browser.Page) {
-	board.WaitText("Set up your course")
-	waitFor(t, board, "nothing is ticked", `document.querySelector("[data-step]") && !document.querySelector("[data-step][data-done]")`)
-	s.show(t, board, "first-visit")
-	beginStep(t, board, "course", "Name the course")
-	setField(board, "Title", "AI Filmmaking")
-	confirm(t, board)
-	awaitTick(t, board, "course")
-	beginStep(t, board, "zone", "Set the time zone")
-	awaitTick(t, board, "zone")
-
-	beginStep(t, board, "people", "Add people")
-	setField(board, "Paste names", "Name,Email\nWei Example,one@example.org\nWei Example,two@example.org")
-	board.WaitText("2 people are called Wei Example")
-	s.show(t, board, "people")
-	board.ClickOn("dialog[open] [data-yes]", 1)
-	wait(board, "dialog[open] .cards")
-	card := readJSON[[]string](t, board, `[...document.querySelectorAll("dialog[open] .card:first-child code")].map((c) => c.textContent)`)
-	s.api, s.password = &e2e.Client{Base: s.agent.URL + "/" + card[0], User: card[0], Pass: card[1]}, card[1]
-	closeDialog(t, board)
-	awaitTick(t, board, "people")
 }
 
 func (s *pageSetup) addTemplates(t *testing.T, board *browser.Page) {
@@ -200,58 +117,6 @@ func (s *pageSetup) addToken(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 }
 
-func (s *pageSetup) connectNotifications(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "notifications", "Get notifications")
-	setField(board, "Topic", s.ntfy+" ")
-	testConnection(t, board, "was sent")
-	s.show(t, board, "notifications")
-	confirm(t, board)
-	if s.notified.Load() == 0 {
-		t.Error("no test message arrived")
-	}
-	awaitTick(t, board, "notifications")
-}
-
-func (s *pageSetup) connectBackups(t *testing.T, board *browser.Page) {
-	downloads := board.SaveDownloads()
-	beginStep(t, board, "backups", "Set up backups")
-	setField(board, "Address", s.bucket.Address(false)+"/"+s.bucket.Bucket) // without .eu
-	setField(board, "Access key ID", `"`+s.bucket.KeyID+`"`)
-	setField(board, "Secret access key", strings.Repeat("0", 64))
-	testConnection(t, board, "secret access key")
-	s.show(t, board, "wrong-secret")
-	setField(board, "Secret access key", "R2_SECRET_ACCESS_KEY="+s.bucket.Secret)
-	confirm(t, board)
-	press(board, "Download recovery kit")
-	s.show(t, board, "kit")
-	confirm(t, board)
-	e2e.Until(t, classTimeout, "the kit has been downloaded", func() bool {
-		files, _ := filepath.Glob(filepath.Join(downloads, "*.env")) // The pattern is valid.
-		if len(files) == 1 {
-			s.kit = fileText(t, files[0])
-		}
-		return s.kit != ""
-	})
-	awaitTick(t, board, "backups")
-}
-
-func (s *pageSetup) connectVerda(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "gpu", "Connect Verda")
-	setField(board, "Client ID", verdamock.ClientSecret)
-	setField(board, "Client secret", verdamock.ClientID)
-	testConnection(t, board, "swapped")
-	setField(board, "Client ID", "'"+verdamock.ClientID+"'")
-	setField(board, "Client secret", verdamock.ClientSecret+"\t")
-	testConnection(t, board, "100.00 EUR")
-	s.show(t, board, "verda")
-	confirm(t, board)
-	board.Text(`location.hash = "machines"`)
-	turnOnRenting(t, board)
-	rentOnDashboard(t, board, s.account)
-	awaitTick(t, board, "gpu")
-	awaitTick(t, board, "models")
-}
-
 func (s *pageSetup) rehearseTemplates(t *testing.T, board *browser.Page) {
 	beginStep(t, board, "rehearsal", "Rehearse")
 	board.WaitText("Stop")
@@ -268,7 +133,7 @@ func (s *pageSetup) rehearseTemplates(t *testing.T, board *browser.Page) {
 }
 
 func (s *pageSetup) makeFirstVideo(t *testing.T, _ *browser.Page) {
-	p := browser.Open(t, browser.Options{URL: s.api.Base + "/", User: s.api.User, Password: s.password, FrontendLabel: "participant", Browser: s.browser, TimeZone: classZone})
+	p := browser.Open(t, browser.Options{URL: s.api.Base + "/", User: s.api.User, Password: s.api.Pass, FrontendLabel: "participant", Browser: s.browser, TimeZone: classZone})
 	p.Screen(1440, 900, false)
 	p.WaitAppReady()
 	p.CloseDialogs()
@@ -281,22 +146,6 @@ func (s *pageSetup) makeFirstVideo(t *testing.T, _ *browser.Page) {
 	waitFor(t, p, "the video has loaded", `document.querySelector(".player video")?.readyState >= 2`)
 	s.show(t, p, "take")
 	p.Goto("about:blank")
-}
-
-func (s *pageSetup) testRestore(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "drill", "Test a restore")
-	press(board, "Test restore")
-	wait(board, "dialog[open] [name=kit]")
-	board.Text(fmt.Sprintf(`((files) => {
-		files.items.add(new File([%q], "kit.env"));
-		document.querySelector("dialog[open] [name=kit]").files = files.files;
-		return "";
-	})(new DataTransfer())`, s.kit))
-	confirm(t, board)
-	board.WaitText("Last passed")
-	s.show(t, board, "connections")
-	awaitTick(t, board, "drill")
-	s.show(t, board, "checklist")
 }
 
 func (s *pageSetup) searchForSecrets(t *testing.T, board *browser.Page) {

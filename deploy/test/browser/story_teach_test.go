@@ -1,10 +1,9 @@
-//go:build real
+//go:build browser
 
 package browser_test
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,10 +12,18 @@ import (
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
-	gatewaytemplates "github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-// The steps of TestRealClass during the class.
+// classSteps returns the steps from the first job to the export. checkTile gets what the instructor saw of each job.
+func (c *story) classSteps(checkTile func(*testing.T, classTemplate, []tileState)) []storyStep {
+	return []storyStep{
+		{"run", func(t *testing.T, board *browser.Page) { c.runTemplates(t, board, checkTile) }},
+		{"watch", c.playOnDashboard},
+		{"compare", c.compare},
+		{"overnight", c.renderOvernight},
+		{"export", c.export},
+	}
+}
 
 // editScript enters a prompt and a seed in the open workflow, and returns the prompt box's old text.
 const editScript = `((prompt, seed) => {
@@ -24,7 +31,8 @@ const editScript = `((prompt, seed) => {
 		.flatMap((n) => (n.widgets ?? []).filter((w) => !n.inputs.some((i) => i.widget?.name === w.name && i.link != null)));
 	const box = editable.find((w) => w.type === "customtext");
 	const before = String((box.element ?? box).value);
-	for (const [widget, value] of [[box, prompt], [editable.find((w) => w.name === "noise_seed"), seed]]) {
+	const named = (name) => editable.find((w) => w.name === name);
+	for (const [widget, value] of [[box, prompt], [named("noise_seed") ?? named("seed"), seed]]) {
 		widget.value = value;
 		widget.callback?.(value);
 	}
@@ -34,10 +42,9 @@ const editScript = `((prompt, seed) => {
 
 // recordScript records each change of the participant's tile on the dashboard.
 const recordScript = `(() => {
-	window.recorder?.disconnect();
 	window.recorded = [];
 	window.recorder = new MutationObserver(() => {
-		const tile = document.getElementById("tile-user001");
+		const tile = document.querySelector(%q);
 		recorded.push({
 			drawn: tile.querySelector("canvas")?.dataset.drawn ?? "", text: tile.innerText,
 			stage: tile.querySelector(".tile-stage")?.textContent ?? "",
@@ -54,11 +61,13 @@ type tileState struct {
 	Percent            float64 // -1 if the tile has no progress bar
 }
 
-func (c *realClass) runTemplates(t *testing.T) {
-	board := c.board.In(t)
+// tile returns the selector of the participant's tile on the dashboard.
+func (c *story) tile() string { return fmt.Sprintf(`[id="tile-%s"]`, c.api.User) }
+
+func (c *story) runTemplates(t *testing.T, board *browser.Page, checkTile func(*testing.T, classTemplate, []tileState)) {
 	board.ClickOn(`a[href="#class"]`, 1)
-	wait(board, "#tile-user001")
-	p := c.open(t, card(t, c.agent, "user001"))
+	wait(board, c.tile())
+	p := c.open(t, card(t, c.agent, c.api.User))
 	c.screenshot(p, "card")
 	p.Click("^Open my ComfyUI$")
 	p.WaitAppReady()
@@ -66,19 +75,19 @@ func (c *realClass) runTemplates(t *testing.T) {
 	for _, template := range c.list {
 		p.OpenWorkflow(template.name + ".json")
 		p.WaitQuiet()
-		board.Text(recordScript)
+		board.Text(fmt.Sprintf(recordScript, c.tile()))
 		c.runDraft(t, p, template)
 		c.screenshot(p, "run-"+template.name)
-		waitFor(t, board, "the wall shows the result",
-			`document.querySelector('#tile-user001 canvas[data-drawn="result"]') && !document.querySelector("#tile-user001 .progress")`)
+		waitFor(t, board, "the wall shows the result", fmt.Sprintf(
+			`document.querySelector('%s canvas[data-drawn="result"]') && !document.querySelector('%[1]s .progress')`, c.tile()))
 		c.screenshot(board, "wall-"+template.name)
-		checkTile(t, template, readJSON[[]tileState](t, board, "recorded"))
+		checkTile(t, template, readJSON[[]tileState](t, board, "(recorder.disconnect(), recorded)"))
 	}
 	c.runDraft(t, p, c.list[len(c.list)-1]) // A second take of the last shot, for Compare.
 }
 
 // runDraft changes the open template's prompt and seed, presses Run, and checks the take's facts.
-func (c *realClass) runDraft(t *testing.T, p *browser.Page, template classTemplate) {
+func (c *story) runDraft(t *testing.T, p *browser.Page, template classTemplate) {
 	t.Helper()
 	n := len(c.drafts) + 1
 	d := draft{classTemplate: template, prompt: fmt.Sprintf("Ferry %d crosses the harbour at dawn", n), seed: strconv.Itoa(7000 + n)}
@@ -101,46 +110,21 @@ func (c *realClass) runDraft(t *testing.T, p *browser.Page, template classTempla
 	c.drafts = append(c.drafts, d)
 }
 
-// checkTile checks what the instructor saw while a job ran.
-func checkTile(t *testing.T, template classTemplate, states []tileState) {
-	t.Helper()
-	states = slices.Compact(states)
-	saw := func(what string, match func(tileState) bool) {
-		t.Helper()
-		if !slices.ContainsFunc(states, match) {
-			t.Errorf("%s: the tile never showed %s: %+v", template.name, what, states)
-		}
-	}
-	saw("the template's title", func(s tileState) bool { return strings.Contains(s.Text, gatewaytemplates.DefaultTitle(template.name)) })
-	if template.video {
-		saw("a stage over the last poster", func(s tileState) bool { return s.Stage != "" && s.Drawn == "result" })
-	} else {
-		saw("a live preview", func(s tileState) bool { return s.Drawn == "preview" })
-	}
-	reached := 0.0
-	for _, s := range states {
-		if s.Percent >= 0 && s.Percent < reached {
-			t.Errorf("%s: progress went back from %v%% to %v%%", template.name, reached, s.Percent)
-		}
-		reached = max(reached, s.Percent)
-	}
-}
-
-func (c *realClass) playOnDashboard(t *testing.T) {
-	board := c.board.In(t)
-	board.ClickOn("#tile-user001", 1)
+func (c *story) playOnDashboard(t *testing.T, board *browser.Page) {
+	board.ClickOn(c.tile(), 1)
 	waitFor(t, board, "every result has a poster",
 		fmt.Sprintf(`[...document.querySelectorAll("#panel .take img")].filter((i) => i.naturalWidth).length === %d`, len(c.drafts)))
 	c.screenshot(board, "dashboard-results")
 	board.ClickOn("#panel li:first-child .take", 1)
-	waitFor(t, board, "the video plays with audio",
-		`((v) => v?.currentTime > 0 && v.videoWidth > 0 && v.webkitAudioDecodedByteCount > 0 && !v.muted)(document.querySelector(".player video"))`)
+	waitFor(t, board, "the video has loaded", `document.querySelector(".player video")?.readyState >= 2`)
+	board.ClickOn(`.player [aria-label="Play"]`, 1)
+	c.waitForPlayback(t, board, ".player video")
 	c.screenshot(board, "dashboard-player")
 	board.ClickOn(`.player [aria-label="Close"]`, 1)
 	board.ClickOn(`#panel [aria-label="Close"]`, 1)
 }
 
-func (c *realClass) compare(t *testing.T) {
+func (c *story) compare(t *testing.T, _ *browser.Page) {
 	a, b := c.drafts[len(c.drafts)-1], c.drafts[len(c.drafts)-2]
 	p := c.open(t, c.api.Base+"/workshop/takes")
 	p.WaitText(fmt.Sprintf("%d takes", len(c.drafts)))

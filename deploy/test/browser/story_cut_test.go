@@ -1,4 +1,4 @@
-//go:build real
+//go:build browser
 
 package browser_test
 
@@ -12,17 +12,20 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-// The steps of TestRealFilm from the cut to the screening.
+func (f *filmStory) editingSteps() []storyStep {
+	return []storyStep{{"cut", f.edit}, {"render", f.render}, {"export for editing", f.exportCut}, {"screen", f.screen}}
+}
 
 type filmClip struct {
 	ID                     string
 	In, Out, Start, Length int
 }
 
-func (f *realFilm) edit(t *testing.T, p *browser.Page) {
-	p.Goto(f.api.Base + "/workshop/cut")
+func (f *filmStory) edit(t *testing.T, p *browser.Page) {
+	goTo(p, "cut")
 	p.WaitText("From your starred takes")
 	p.Drag(`.clip[title^="The ferry"]`, `.clip[title^="Boats drift"]`, 0.1, false)
 	wait(p, `.clip[title^="The ferry"][data-start="0"]`)
@@ -40,12 +43,12 @@ func (f *realFilm) edit(t *testing.T, p *browser.Page) {
 	}
 	p.Type(kb.Home + " ")
 	p.When(fmt.Sprintf(`document.querySelector(".stage").dataset.frame === "%d"`, f.cut[2].Start+f.cut[2].Length-1))
-	p.When(`((v) => v.played.length > 0 && v.webkitAudioDecodedByteCount > 0 && !v.muted)(document.querySelector("[data-front] video"))`)
+	f.waitForPlayback(t, p, "[data-front] video")
 	f.show(t, p, "cut")
 }
 
 // greyFrames decodes a video into small grey frames.
-func (f *realFilm) greyFrames(t *testing.T, take filmTake) (frames []string) {
+func (f *filmStory) greyFrames(t *testing.T, take filmTake) (frames []string) {
 	const size = 64 * 32
 	raw := runTool(t, "ffmpeg", "-v", "error", "-i", writeTemp(t, download(t, f.api, take.File)), "-vsync", "passthrough", "-vf", "format=rgb24,scale=64:32,format=gray", "-f", "rawvideo", "-")
 	for ; len(raw) >= size; raw = raw[size:] {
@@ -70,7 +73,7 @@ func closestFrame(frames []string, picture string) (closest int) {
 	return closest
 }
 
-func (f *realFilm) render(t *testing.T, p *browser.Page) {
+func (f *filmStory) render(t *testing.T, p *browser.Page) {
 	p.Click("^Render cut$")
 	waitFor(t, p, "the render has ended", `["done", "failed"].includes(document.querySelector("[data-render]").dataset.render)`)
 	f.show(t, p, "rendered")
@@ -89,7 +92,7 @@ func (f *realFilm) render(t *testing.T, p *browser.Page) {
 	}
 	p.WaitText(fmt.Sprint("frame 1 of ", len(rendered)))
 	p.Type("l")
-	waitFor(t, p, "the render plays", playsWithAudio)
+	f.waitForPlayback(t, p, ".medium:not([hidden]) video")
 	p.Type("k")
 	f.show(t, p, "render-in-player")
 	p.Click("^Share…$")
@@ -102,11 +105,21 @@ func (f *realFilm) render(t *testing.T, p *browser.Page) {
 	p.WaitText("Shared with the class")
 }
 
-func (f *realFilm) exportCut(t *testing.T, p *browser.Page) {
-	folder := f.folder(t, "editing/ComfyUI")
-	unpack(t, f.fetch(t, "/workshop/cut/export.zip"), folder)
+func (f *filmStory) exportCut(t *testing.T, p *browser.Page) {
+	closePlayer(p)
+	goTo(p, "cut")
+	downloads := p.SaveDownloads()
+	p.Click("^Export for editing$")
+	p.Click("^Download ZIP$")
+	var archives []string
+	e2e.Until(t, classTimeout, "the ZIP has been downloaded", func() bool {
+		archives, _ = filepath.Glob(filepath.Join(downloads, "*.zip")) // The pattern is valid.
+		return len(archives) == 1
+	})
+	folder := filepath.Join(t.TempDir(), "ComfyUI")
+	unpack(t, []byte(fileText(t, archives[0])), folder)
 	sources := f.open(t, "file://"+filepath.Join(folder, "..", "Sources.html"))
-	for _, text := range []string{"The ferry arrives", "Gulls take off", "Boats drift", "A harbour at dawn", "ltx-2-19b-distilled", "flux-2-klein"} {
+	for _, text := range append([]string{"The ferry arrives", "Gulls take off", "Boats drift", "A harbour at dawn"}, f.templates.models...) {
 		sources.WaitText(text)
 	}
 	sources.Screen(1440, 2400, false)
@@ -116,20 +129,18 @@ func (f *realFilm) exportCut(t *testing.T, p *browser.Page) {
 	}
 }
 
-func (f *realFilm) screen(t *testing.T, _ *browser.Page) {
-	b := browser.NewBrowser(t)
-	board := browser.Open(t, browser.Options{URL: f.agent.URL + "/admin/", User: adminUser, Password: password(adminUser), FrontendLabel: "dashboard", Browser: b})
-	board.Screen(1440, 900, false)
+func (f *filmStory) screen(t *testing.T, _ *browser.Page) {
+	board := f.board.In(t)
 	board.ClickOn(`a[href="#screening"]`, 1)
 	board.ClickOn(`[aria-label="In playlist: `+screenedTitle+`"]`, 1)
 	board.Click("^Open projector$")
 	board.WaitText("Anyone with the link")
 	board.ClickOn(".dialog [data-yes]", 1)
-	p := b.Window(t, browser.Options{URL: f.agent.URL + "/workshop/projector/", FrontendLabel: "projector"})
+	p := f.boardBrowser.Window(t, browser.Options{URL: f.agent.URL + "/workshop/projector/", FrontendLabel: "projector"})
 	p.WaitText("Ready")
 	p.ClickOn("[name=pause]", 1)
 	p.ClickOn(".title-card .button", 1)
-	waitFor(t, p, "the cut plays", playsWithAudio)
+	f.waitForPlayback(t, p, ".medium:not([hidden]) video")
 	last := f.cut[len(f.cut)-1]
 	p.WaitText(fmt.Sprintf("frame %d of %[1]d", last.Start+last.Length))
 	keep(p, "film-projector")

@@ -1,10 +1,14 @@
-//go:build real
+//go:build browser
 
 package browser_test
 
 import (
+	"archive/zip"
+	"bytes"
 	"fmt"
+	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,16 +19,15 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
-	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-// The steps of TestRealClass after the class.
+// The steps of the instructor's story after the class.
 
 // overnightWidth is a multiple of 128. At other widths, x264 on a processor with AVX-512 does not
 // encode the same frames the same way twice.
 const overnightWidth = 384
 
-func (c *realClass) renderOvernight(t *testing.T) {
+func (c *story) renderOvernight(t *testing.T, board *browser.Page) {
 	var starred []string
 	for _, d := range c.drafts[:len(c.list)] {
 		starred = append(starred, d.take.ID)
@@ -47,7 +50,6 @@ func (c *realClass) renderOvernight(t *testing.T) {
 		t.Fatal(err)
 	}
 	until := time.Now().Add(8 * time.Hour).In(sydney).Format("15:04")
-	board := c.board.In(t)
 	board.ClickOn(`a[href="#queue"]`, 1)
 	board.Click("^Schedule overnight renders$")
 	wait(board, "dialog [required]")
@@ -56,7 +58,6 @@ func (c *realClass) renderOvernight(t *testing.T) {
 	board.WaitText(fmt.Sprintf("%d finished", len(starred)))
 	c.screenshot(board, "overnight-done")
 
-	p.Reload()
 	p.WaitText("until " + until)
 	p.WaitText("Download with contact sheet")
 	p.WaitQuiet()
@@ -80,12 +81,11 @@ func (c *realClass) renderOvernight(t *testing.T) {
 	}
 }
 
-func (c *realClass) export(t *testing.T) {
+func (c *story) export(t *testing.T, _ *browser.Page) {
 	code, _, archive, err := c.api.Do("GET", "/workshop/takes/home.zip", nil)
 	if err != nil || code != http.StatusOK {
 		t.Fatalf("the export answered %d, %v", code, err)
 	}
-	c.home = c.folder(t, "export/ComfyUI")
 	c.exported = unpack(t, archive, c.home)
 	if want := len(c.drafts) + len(c.overnight); len(c.exported) != want {
 		t.Errorf("exported %q, want %d takes", c.exported, want)
@@ -107,61 +107,34 @@ func (c *realClass) export(t *testing.T) {
 	c.screenshot(sheet, "contact-sheet")
 }
 
-// rerunInPlainComfyUI opens each exported workflow in a plain ComfyUI, with that ComfyUI's own
-// frontend, and compares the decoded result with the take.
-func (c *realClass) rerunInPlainComfyUI(t *testing.T) {
-	c.agent.Stop(t)
-	plain := c.startPlainComfyUI(t, c.home)
-	p := browser.Open(t, browser.Options{URL: plain.Base, FrontendLabel: "plain ComfyUI"})
-	p.WaitAppReady()
-	p.CloseDialogs()
-	for _, name := range c.exported {
-		workflow := strings.TrimSuffix(name, filepath.Ext(name)) + ".json"
-		p.LoadGraph(fileText(t, filepath.Join(c.home, "user/default/workflows/Takes", workflow)))
-		var queued struct {
-			ID string `json:"prompt_id"`
-		}
-		plain.JSON(t, "POST", "/prompt", p.Text(`app.graphToPrompt().then((p) => JSON.stringify({ prompt: p.output }))`), &queued)
-		got := decodedStreams(t, writeTemp(t, savedFile(t, plain, queued.ID)))
-		want := decodedStreams(t, filepath.Join(c.home, "../Takes", name))
-		switch {
-		case got != want:
-			t.Errorf("%s: plain ComfyUI made\n%sbut the take has\n%s", name, got, want)
-		case filepath.Ext(name) == ".mp4" && !strings.Contains(want, ",a,"):
-			t.Errorf("%s has no audio:\n%s", name, want)
-		default:
-			c.identical++
-		}
-	}
-	c.screenshot(p, "plain-comfyui")
-}
-
-// savedFile waits for a job to finish and returns the one file that it saved.
-func savedFile(t *testing.T, c *e2e.Client, id string) []byte {
+// unpack puts what is for a ComfyUI into its folder, and the takes beside it, whose names it returns.
+func unpack(t *testing.T, raw []byte, folder string) (takes []string) {
 	t.Helper()
-	var history map[string]struct {
-		Status  any
-		Outputs map[string]struct{ Images []e2e.Image }
+	z, err := zip.NewReader(bytes.NewReader(raw), int64(len(raw)))
+	if err != nil {
+		t.Fatal(err)
 	}
-	e2e.Until(t, classTimeout, "the job has finished", func() bool {
-		c.JSON(t, "GET", "/history/"+id, nil, &history)
-		return len(history) > 0
-	})
-	var saved []e2e.Image
-	for _, output := range history[id].Outputs {
-		saved = append(saved, output.Images...)
+	for _, f := range z.File {
+		to := filepath.Join(folder, "..", f.Name)
+		if in, ok := strings.CutPrefix(f.Name, "ComfyUI/"); ok {
+			to = filepath.Join(folder, in)
+		} else if take, ok := strings.CutPrefix(f.Name, "Takes/"); ok {
+			takes = append(takes, take)
+		}
+		r, err := f.Open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(r)
+		if err == nil {
+			err = os.MkdirAll(filepath.Dir(to), 0o755)
+		}
+		if err == nil {
+			err = os.WriteFile(to, body, 0o644)
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", f.Name, err)
+		}
 	}
-	if len(saved) != 1 {
-		t.Fatalf("the job saved %v: %v", saved, history[id].Status)
-	}
-	return download(t, c, saved[0])
-}
-
-func download(t *testing.T, c *e2e.Client, file e2e.Image) []byte {
-	t.Helper()
-	code, _, content, err := c.Do("GET", file.Path(), nil)
-	if err != nil || code != http.StatusOK {
-		t.Fatalf("%s answered %d, %v", file.Path(), code, err)
-	}
-	return content
+	return takes
 }

@@ -1,0 +1,97 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
+)
+
+// TestInstructorStory goes from the first sign-in through the checklist and a class to End course,
+// with one GPU machine that is rented from the mock.
+func TestInstructorStory(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	s := newCourseSetup(t, rented.NewAccount(t, "--comfyui-url=sketch"))
+	s.list = []classTemplate{{name: "harbour_image"}, {name: "harbour_video", video: true}}
+	s.home, s.silent = filepath.Join(t.TempDir(), "ComfyUI"), true
+	s.play(t, s.board, []storyStep{
+		{"course and people", s.enterCourse},
+		{"templates", s.uploadSketchTemplates},
+		{"notifications", s.connectNotifications},
+		{"backups", s.connectBackups},
+		{"Verda", s.connectVerda},
+		{"rehearse", s.rehearse},
+		{"plan", s.planDay},
+		{"restore drill", s.testRestore},
+	}...)
+	// Sketch can finish a job between two updates of the dashboard, so only its result is certain to appear.
+	s.play(t, s.board, s.classSteps(func(t *testing.T, template classTemplate, states []tileState) {
+		if !slices.ContainsFunc(states, func(state tileState) bool { return state.Drawn == "result" }) {
+			t.Errorf("%s: the tile never showed a result: %+v", template.name, states)
+		}
+	})...)
+	s.play(t, s.board, storyStep{"end course", s.endCourse})
+}
+
+func (s *courseSetup) uploadSketchTemplates(t *testing.T, board *browser.Page) {
+	beginStep(t, board, "templates", "Add templates")
+	for _, template := range s.list {
+		example := strings.Replace(template.name, "harbour", "../../../roles/gateway/templates/workflows/sketch_text_to", 1) + ".json"
+		workflow := strings.Replace(fileText(t, example), strconv.Itoa(overnightWidth), "256", 1)
+		dropTemplateFiles(t, board, [2]string{template.name + ".json", workflow})
+		wait(board, "dialog[open] .template-preview")
+		confirm(t, board)
+		wait(board, "[data-key="+template.name+"]")
+	}
+	awaitTick(t, board, "templates")
+}
+
+func (s *courseSetup) planDay(t *testing.T, board *browser.Page) {
+	awaitTick(t, board, "rehearsal")
+	beginStep(t, board, "timetable", "Plan a day")
+	setField(board, "Date", time.Now().AddDate(0, 0, 3).Format(time.DateOnly))
+	setField(board, "Start time", "09:00")
+	setField(board, "End time", "13:00")
+	setField(board, "GPU machines", "1")
+	confirm(t, board)
+	awaitTick(t, board, "timetable")
+}
+
+// endCourse checks that a participant's open page turns to download only, and stops the rented machine's bill.
+func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
+	showPage(board, "checklist")
+	board.WaitText("All done")
+	desk := s.open(t, s.api.Base+"/workshop/desk")
+	desk.WaitText("Raise hand")
+	board.ClickOn(`a[href="#plan"]`, 1)
+	press(board, "End course")
+	machine := s.account.Live()[0].Hostname
+	board.WaitText(machine)
+	board.WaitText("any minimum rental time is over")
+	s.screenshot(board, "end-course")
+	confirm(t, board)
+	board.WaitText("Download only")
+	desk.WaitText("AI Filmmaking has ended.")
+	desk.WaitText("Download all my work")
+	s.screenshot(desk, "course-ended")
+
+	board.WaitText("Still paying")
+	showPage(board, "machines")
+	press(board, "Release "+machine)
+	confirm(t, board)
+	board.WaitText("Deleted because it was released")
+	e2e.Until(t, classTimeout, "nothing is left at Verda", func() bool { return len(s.account.Leftovers()) == 0 })
+	s.account.RequireClean(t)
+	if errors := board.ConsoleErrors(); len(errors) > 0 {
+		t.Errorf("console errors: %q", errors)
+	}
+}
