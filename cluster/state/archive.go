@@ -96,7 +96,8 @@ func (m *Machine) planArchive(c *course.Archive, ch *cluster.Change) (func(), er
 		leaves := m.course.ReadOnly
 		m.dropAccounts(leaves)
 		m.dropWork(leaves)
-		m.dropRequests(leaves)
+		m.dropModels(leaves)
+		m.dropPackRequests(func(cluster.User) bool { return true })
 		m.dropClassroom()
 		m.operations.Ledger.Charges = nil
 		if m.operations.Ledger.Budget.IsSet() {
@@ -148,9 +149,8 @@ func (m *Machine) dropWork(leaves func(cluster.User) bool) {
 	m.dailies = dailies.Restore(dailies.Snapshot{Rows: renders})
 }
 
-// dropRequests removes own models and open model requests, and forgets who asked for the models
-// and node packs that stay.
-func (m *Machine) dropRequests(leaves func(cluster.User) bool) {
+// dropModels removes own models and open model requests, and forgets who asked for the models that stay.
+func (m *Machine) dropModels(leaves func(cluster.User) bool) {
 	c := m.catalogue.Snapshot()
 	var staying []catalogue.Model
 	for _, model := range c.Models {
@@ -169,11 +169,14 @@ func (m *Machine) dropRequests(leaves func(cluster.User) bool) {
 	}
 	c.Models = staying
 	m.catalogue = catalogue.Restore(c)
+}
 
+// dropPackRequests forgets who asked for node packs. The packs stay.
+func (m *Machine) dropPackRequests(leaves func(cluster.User) bool) {
 	if len(m.operations.Software.Packs) > 0 {
 		software := m.operations.Software.Clone()
 		for i := range software.Packs {
-			software.Packs[i].AskedBy = nil
+			software.Packs[i].AskedBy = slices.DeleteFunc(slices.Clone(software.Packs[i].AskedBy), leaves)
 		}
 		software.Revision++
 		m.operations.Software = software

@@ -352,6 +352,14 @@ func history(level uint32) (all []cluster.Command) {
 	do(&state.PutNode{Node: cpu}, &state.SetPaidOnly{Node: "cpu", Worker: "cpu/0"}, &state.SetPaidOnly{Node: "cpu", Worker: "mello/0"}, &state.PutNode{Node: cpu})
 	do(&jobs.Submit{ID: id("bob", "service"), BodyHash: "h", Body: []byte("b"), APINodes: true, PaidOnly: true}, &jobs.Assign{Lease: jobs.Lease{Job: id("bob", "service"), Worker: "cpu/0", Epoch: 1}, NoGPU: true})
 	do(&state.SetPaidOnly{Node: "cpu", Worker: "cpu/0", Undo: true})
+	if level < 14 {
+		return all
+	}
+
+	// Removing a person keeps what was addressed to them, until their files are deleted too.
+	do(&people.Put{Name: "lee", Hash: "h"}, &classroom.Say{Text: "Alone", To: []cluster.User{"lee"}}, &classroom.Say{Text: "Both", To: []cluster.User{"lee", "bob"}})
+	do(&classroom.AllowLook{User: "lee", Until: forever}, &state.SetDisk{User: "lee", Bytes: 1}, &state.SetBoost{User: "lee", Until: forever})
+	do(&people.Remove{Name: "lee"}, &people.Remove{Name: "lee", Files: true})
 	return all
 }
 

@@ -318,7 +318,14 @@ func planPeople(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (
 	mutate, err := m.people.Plan(cmd, m.now)
 	if c, removes := cmd.(*people.Remove); removes && err == nil {
 		remove := mutate
-		mutate = func() any { m.sharing.FollowRemoval(c.Name); m.course.Forget(c.Name); return remove() }
+		mutate = func() any {
+			m.sharing.FollowRemoval(c.Name)
+			m.course.Forget(c.Name)
+			if c.Files && m.level >= erasureLevel {
+				m.erase(c.Name, ch)
+			}
+			return remove()
+		}
 		ch.Tables["sharing"] = m.index
 	}
 	return m.moves("people", ch, mutate, err)

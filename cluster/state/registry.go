@@ -35,7 +35,8 @@ import (
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
-const baseLevel = 13
+//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage
+const baseLevel = 14
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
 // rented machine's failure, and the currency in which a budget was entered.
