@@ -354,7 +354,7 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 func (b *Backups) names() (list []backup.File, docs []backup.Doc) {
 	for _, m := range b.core.Machine.Catalogue().Models() {
 		if m.Kept { // a user's name cannot begin so
-			list = append(list, backup.File{Path: path.Join("_models", m.Folder, m.InJobs()), Ref: m.SHA256})
+			list = append(list, backup.File{Path: path.Join(modelsFolder, m.Folder, m.InJobs()), Ref: m.SHA256})
 		}
 	}
 	var users []cluster.User

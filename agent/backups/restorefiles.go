@@ -49,7 +49,11 @@ func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (Bac
 	for _, f := range list {
 		rest := strings.TrimPrefix(f.Path, string(in.User)+"/")
 		area, path, _ := strings.Cut(rest, "/")
-		place, err := bringFile(ctx, im, p.vault, importv1.File{User: in.User, Area: area, Path: path, Ref: f.Ref, Size: size[f.Ref], Made: m.Made.UnixMilli()})
+		bring := bringFile
+		if area == modelsFolder {
+			bring = bringModel
+		}
+		place, err := bring(ctx, im, p.vault, importv1.File{User: in.User, Area: area, Path: path, Ref: f.Ref, Size: size[f.Ref], Made: m.Made.UnixMilli()})
 		switch {
 		case ctx.Err() != nil:
 			return out, context.Cause(ctx)

@@ -21,7 +21,7 @@ import (
 func (m *Manifest) Pick(user cluster.User, path string) ([]File, error) {
 	var out []File
 	for _, f := range m.Files {
-		if user != "" && !strings.HasPrefix(f.Path, string(user)+"/") {
+		if user != "" && owner(f.Path) != user {
 			continue
 		}
 		if path != "" && f.Path != path && f.Path != string(user)+"/"+path && !strings.HasPrefix(f.Path, strings.TrimSuffix(path, "/")+"/") && !strings.HasPrefix(f.Path, string(user)+"/"+strings.TrimSuffix(path, "/")+"/") {
@@ -33,6 +33,17 @@ func (m *Manifest) Pick(user cluster.User, path string) ([]File, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "backup %s has no matching files (user %q, path %q). Backed-up files are under USER/output, USER/input and USER/documents", m.Name, user, path)
 	}
 	return out, nil
+}
+
+// owner returns the USER of USER/... or of _models/FOLDER/USER/NAME, and "" for other models.
+func owner(path string) cluster.User {
+	switch parts := strings.Split(path, "/"); {
+	case parts[0] != "_models":
+		return cluster.User(parts[0])
+	case len(parts) == 4:
+		return cluster.User(parts[2])
+	}
+	return ""
 }
 
 // Tally says what a restore into a folder came to.
