@@ -359,7 +359,8 @@ func (b *Backups) names() (list []backup.File, docs []backup.Doc) {
 	}
 	var users []cluster.User
 	b.core.Machine.People(func(t *people.Table) {
-		for _, p := range t.People() {
+		accounts := t.Snapshot()
+		for _, p := range slices.Concat(accounts.Rows, accounts.Gone) { // a removed person's files may have been kept
 			users = append(users, p.Name)
 		}
 	})
