@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 )
 
 // queued lists the open jobs and counts them per person.
@@ -85,7 +86,7 @@ func held(t *jobs.Table, u cluster.User, add func(status.Job)) (n int) {
 // Row is a job as the page shows it.
 func Row(j *jobs.Job) status.Job {
 	r := status.Job{
-		User: j.ID.User, Prompt: j.ID.Prompt, Number: j.Number, Title: j.Title, State: j.State, Created: j.Created, Started: j.Started,
+		User: j.ID.User, Prompt: j.ID.Prompt, Number: j.Number, Title: saved.RemoveKeysFromText(j.Title, nil), State: j.State, Created: j.Created, Started: j.Started,
 		Ended: j.Ended, Worker: string(j.Worker), Percent: -1, Reason: j.Reason.Say(), Outputs: j.Outputs, Strikes: j.Strikes,
 	}
 	if j.GpuDone > 0 || j.State.Ended() { // a row that does not change is not sent again
@@ -95,7 +96,7 @@ func Row(j *jobs.Job) status.Job {
 		}
 	}
 	if f := j.Failure; f != nil {
-		r.Reason, r.Cure = f.Message.Say(), jobCure(f)
+		r.Reason, r.Cure = saved.RemoveKeysFromText(f.Message.Say(), nil), jobCure(f)
 		if f.NodeType != "" {
 			r.Reason = fmt.Sprintf("%s (node %s, %s)", r.Reason, f.NodeID, f.NodeType)
 		}

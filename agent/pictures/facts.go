@@ -63,7 +63,7 @@ func (p *Pictures) facts(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		prompt, _ := saved.RemoveKeys(entry.Prompt.Prompt, nil)
+		prompt, _ := saved.RemoveKeys(entry.Prompt.Prompt, nil, entry.Prompt.ExtraData)
 		graph, err := workflow.ParseGraph(prompt)
 		if err != nil {
 			return err

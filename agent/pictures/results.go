@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/picture"
 )
@@ -76,16 +77,16 @@ func (p *Pictures) authorize(ctx context.Context, u cluster.User) error {
 // workflow shows, stands for it only when it saved nothing.
 func (p *Pictures) of(u cluster.User) []Result {
 	var made []files.File
-	saved := map[string]bool{}
+	hasOutput := map[string]bool{}
 	p.node.Core.Machine.Files(func(t *files.Table) {
 		made = t.Files(u, files.Output)
 		for _, f := range made {
-			saved[f.Prompt] = true
+			hasOutput[f.Prompt] = true
 		}
 		made = append(made, t.Files(u, files.Temp)...)
 	})
 	made = slices.DeleteFunc(made, func(f files.File) bool {
-		return f.Prompt == "" || f.Origin.Role == files.RoleCompanion || f.Place.Area == files.Temp && saved[f.Prompt]
+		return f.Prompt == "" || f.Origin.Role == files.RoleCompanion || f.Place.Area == files.Temp && hasOutput[f.Prompt]
 	})
 	slices.SortStableFunc(made, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
 	shown := collapseSeries(made)
@@ -100,7 +101,7 @@ func (p *Pictures) of(u cluster.User) []Result {
 				i = len(out)
 				at[f.Prompt] = i
 				j, _ := t.Job(jobs.ID{User: u, Prompt: f.Prompt}) // an old one may be forgotten
-				out = append(out, Result{Prompt: f.Prompt, Title: j.Title, Ended: cmp.Or(j.Ended, f.Created)})
+				out = append(out, Result{Prompt: f.Prompt, Title: saved.RemoveKeysFromText(j.Title, nil), Ended: cmp.Or(j.Ended, f.Created)})
 			}
 			out[i].Files = append(out[i].Files, File{
 				Name: f.Place.Name, Kind: fileKind(f.File), Bytes: f.Size, ID: idOf(u, f.Place),

@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
@@ -50,6 +51,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	if strings.HasPrefix(raw, looks.Prefix) {
 		g.looks.Serve(ctx, raw, func(c *web.Call) {
 			asked(ctx, c.User)
+			c.Life = redact.WithViewer(c.Life, g.caps.Info)
 			g.route(c)
 		})
 		return
@@ -155,9 +157,6 @@ func (g *Gateway) route(c *web.Call) {
 	}
 	abreast := g.lately.catchUp(c)
 	r.handle(c)
-	if c.ID.LooksAt() != "" {
-		looks.RemoveKeys(c, r.pattern, g.caps.Info())
-	}
 	if !abreast {
 		c.Fair()
 	}

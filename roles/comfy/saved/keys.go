@@ -20,8 +20,11 @@ var (
 	vagueName = regexp.MustCompile(`(?i)(^|[ ._-])(token|key)$`)
 	keyLike   = regexp.MustCompile(`^\S{16,}$`)
 	// Prefixes that also start file names, as in key_light_reference_01.png, need an unbroken run after them.
-	secretText      = regexp.MustCompile(`\b(sk-|r8_|xai-|gsk_|gh[pousr]_|AIza)[\w-]{20,}|\b(sk|hf|key)_(live_|test_)?[A-Za-z0-9]{20}[\w-]*|\bcomfyui-[0-9a-f]{32,}|(?i:\bBearer [\w.~+/=-]{16,})`)
+	// A title that was taken from a prompt starts with a capital.
+	secretText      = regexp.MustCompile(`\b([Ss]k-|[Rr]8_|[Xx]ai-|[Gg]sk_|[Gg]h[pousr]_|AIza)[\w-]{20,}|\b([Ss]k|[Hh]f|[Kk]ey)_(live_|test_)?[A-Za-z0-9]{20}[\w-]*|\b[Cc]omfyui-[0-9a-f]{32,}|(?i:\bBearer [\w.~+/=-]{16,})`)
 	secretParameter = regexp.MustCompile(`(?i)[?&](token|key|api_?key|access_token)=[^&\s)"]+&?`)
+	// stringClass matches nodes that hold or combine text, including those of node packs.
+	stringClass = regexp.MustCompile(`(?i)string|text|primitive`)
 )
 
 const (
@@ -53,6 +56,21 @@ func RemoveKeys(doc []byte, info *workflow.ObjectInfo, related ...[]byte) (clean
 		changed, _ := rawjson.RewriteStrings(raw, remove)
 		return changed != nil
 	})
+}
+
+// RemoveKeysFromText is RemoveKeys for plain text, such as a title or an error message.
+func RemoveKeysFromText(text string, info *workflow.ObjectInfo, related ...[]byte) string {
+	if len(text) < minKeyLength {
+		return text
+	}
+	f := keyFinder{info: info, keys: map[string]bool{}, public: map[string]bool{}}
+	for _, raw := range related {
+		if rawjson.Check(raw) == nil {
+			f.scan("", raw)
+		}
+	}
+	clean, _ := f.remover()(text) // it never fails
+	return clean
 }
 
 // keyFinder collects the values of secret fields.
@@ -182,7 +200,7 @@ func (f *keyFinder) tracePrompt(raw json.RawMessage) {
 	if err != nil {
 		return
 	}
-	constant, wired := graph.Constants(), false
+	constant, wired, visited := graph.Constants(), false, map[string]bool{}
 	for _, n := range graph.Nodes {
 		for i, in := range n.Inputs {
 			if !mayHoldKey(in.Name) || in.Link != nil && f.traced >= maxTracedGraphs {
@@ -192,10 +210,32 @@ func (f *keyFinder) tracePrompt(raw json.RawMessage) {
 			if value, ok := constant(&n.Inputs[i]); ok {
 				f.add(in.Name, value)
 			}
+			if secretName.MatchString(in.Name) {
+				f.traceStrings(graph, in.Link, visited)
+			}
 		}
 	}
 	if wired {
 		f.traced++
+	}
+}
+
+// traceStrings collects what looks like a key in the string nodes that feed a secret field. Their output may be
+// unknown, as with a node pack's, or differ from what they store, as when two parts are joined.
+func (f *keyFinder) traceStrings(graph *workflow.Graph, link *workflow.Link, visited map[string]bool) {
+	if link == nil || visited[link.Node] {
+		return
+	}
+	visited[link.Node] = true
+	n, ok := graph.Node(link.Node)
+	if !ok || !stringClass.MatchString(n.ClassType) {
+		return
+	}
+	for _, in := range n.Inputs {
+		if text, ok := rawjson.Text(in.Raw); ok {
+			f.add("key", text)
+		}
+		f.traceStrings(graph, in.Link, visited)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -113,7 +114,8 @@ func (a *API) told(ctx context.Context, p place, j *jobs.Job) (*job, error) {
 	out.Completed = &s
 	if j.State == jobs.Failed {
 		var d events.ExecutionErrorData
-		if err := jobview.Terminal(j, nil).Decode(&d); err != nil {
+		row := redact.Job(ctx, a.cfg.Reader, *j)
+		if err := jobview.Terminal(&row, nil).Decode(&d); err != nil {
 			return nil, err
 		}
 		out.Error = &failure{"node_execution_error", d.ExceptionMessage, d.NodeID, d.NodeType}

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
@@ -170,6 +171,7 @@ func (a *API) Workflow(c *web.Call) {
 		return
 	}
 	item, err := a.cfg.Reader.Item(&j)
+	item = redact.For(c).Item(item)
 	if j.State.Ended() {
 		var e comfy.HistoryEntry
 		e, err = a.cfg.Reader.Entry(c, &j)

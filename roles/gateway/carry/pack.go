@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	marks "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -137,9 +138,9 @@ func (k *Carrier) savedWorkflows(ctx context.Context, c *web.Call, chosen []take
 }
 
 // openSaved opens a saved workflow, and describes how to open the same contents again. A large
-// one is never held in memory.
+// one is only held in memory for a viewer, to remove its API keys.
 func (k *Carrier) openSaved(ctx context.Context, user cluster.User, path string) (document, io.ReadCloser, error) {
-	if ref := k.cfg.Documents.WorkflowBlob(user, path); ref != "" {
+	if ref := k.cfg.Documents.WorkflowBlob(user, path); ref != "" && redact.For(ctx) == nil {
 		f, err := k.cfg.Blobs.Open(ctx, ref)
 		if err != nil {
 			return document{}, nil, cluster.Errorf(cluster.Unavailable, "The workflow %q can't be read at the moment. Try again in a minute.", path)

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
@@ -137,7 +138,7 @@ const maxUnused = 200
 
 // jobOf reads what a job's history says. The result does not depend on which files exist now.
 func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
-	return k.jobs.Load(history, func() (job, int, error) {
+	load := func() (job, int, error) {
 		entry, err := k.cfg.Entry(ctx, history)
 		if err != nil {
 			return job{}, 0, err
@@ -172,7 +173,12 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 			size += len(s)
 		}
 		return j, size, nil
-	})
+	}
+	if redact.For(ctx) != nil { // a viewer's workflow has another size and checksum
+		j, _, err := load()
+		return j, err
+	}
+	return k.jobs.Load(history, load)
 }
 
 // workflowOf returns the editable workflow, or the API prompt if there is none. ComfyUI opens both.

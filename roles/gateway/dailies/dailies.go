@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -67,7 +68,7 @@ func (d *Desk) List(c *web.Call) {
 			if row.Job.ID.User != c.User {
 				continue
 			}
-			one := daily{ID: row.Job.ID.Prompt, Draft: row.Draft, Changes: row.Changes, State: row.State, Why: row.Why.Say()}
+			one := daily{ID: row.Job.ID.Prompt, Draft: row.Draft, Changes: row.Changes, State: row.State, Why: redact.For(c).Text(row.Why.Say())}
 			if row.State.Ended() {
 				one.Job = row.Last().Prompt
 			}

@@ -16,10 +16,11 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 )
 
 // Reader reads what jobs hold, and keeps the newest few unpacked: a page asks for its
-// whole queue and history after every event.
+// whole queue and history after every event. With a viewer's context, Entry and Made remove API keys.
 type Reader struct {
 	blobs blob.Store
 	mu    sync.Mutex
@@ -60,12 +61,16 @@ func (r *Reader) Entry(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, er
 		end := comfy.HistoryMessage(Terminal(j, nil))
 		e.Status = comfy.HistoryStatus{StatusStr: comfy.HistoryError, Messages: []comfy.HistoryMessage{comfy.HistoryMessage(events.ExecutionStart(j.ID.Prompt, j.Started)), end}}
 	}
-	return e, nil
+	return redact.For(ctx).Entry(e)
 }
 
 // Made is the entry behind a reference as it was kept, also when its job's row is gone.
 func (r *Reader) Made(ctx context.Context, history cluster.Ref) (comfy.HistoryEntry, error) {
-	return r.stored(ctx, &jobs.Job{History: history})
+	e, err := r.stored(ctx, &jobs.Job{History: history})
+	if err != nil {
+		return e, err
+	}
+	return redact.For(ctx).Entry(e)
 }
 
 func (r *Reader) stored(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, error) {
@@ -207,7 +212,7 @@ func Executing(j *jobs.Job) bool {
 	return j.State == jobs.Running || j.State == jobs.Storing || j.State == jobs.Cancelling
 }
 
-// Item is a waiting or running job's tuple.
+// Item is a waiting or running job's tuple, with any API keys.
 func (r *Reader) Item(j *jobs.Job) (comfy.QueueItem, error) {
 	key := strings.Join([]string{string(j.ID.User), j.ID.Prompt, j.BodyHash, strconv.FormatInt(j.Created, 36), j.ClientID}, "/")
 	e, ok := r.known(key)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -75,6 +76,7 @@ type sock struct {
 	client string
 	id     signin.Identity // who opened it, and by what
 	conn   *websocket.Conn
+	filter *redact.Filter
 
 	// Under the hub's lock.
 	metadata bool   // wants previews that name their node
@@ -125,6 +127,7 @@ func (h *Hub) Socket(c *web.Call) {
 		client = strings.ReplaceAll(uuid.NewString(), "-", "")
 	}
 	s := newSock(h, c.User, c.ID, client)
+	s.filter = redact.For(c)
 	up := websocket.FastHTTPUpgrader{
 		WriteBufferPool: &spare,
 		// web.SameOrigin has judged the origin already.
@@ -309,6 +312,7 @@ func (s *sock) put(f frame) error {
 		<-f.barrier
 		return nil
 	}
+	f.data = s.withoutKeys(f)
 	end := time.Now().Add(writeWithin * time.Duration(1+len(f.data)/pieceSize))
 	if len(f.data) > pieceSize { // the page answers no ping before all of it has come
 		if err := s.conn.SetReadDeadline(end.Add(pongWithin)); err != nil {

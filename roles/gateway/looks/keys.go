@@ -12,15 +12,10 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// RemoveKeys takes the participant's API keys out of the response to a viewer, if its route returns workflows or
-// settings. Files are served unchanged.
-func RemoveKeys(c *web.Call, pattern string, info *workflow.ObjectInfo) {
-	switch pattern {
-	case "/userdata/{file}", "/settings", "/settings/{id}", "/queue", "/history", "/history/{id}", "/jobs/{id}",
-		"/api/v2/jobs/{id}/workflow", "/api/workflow_templates/{pack}/{file}", "/workshop/takes/{take}", "/workshop/takes/{take}/workflow":
-	default:
-		return
-	}
+// RemoveKeys takes the API keys out of a finished JSON response.
+//
+// Deprecated: It misses keys in derived data. The gateway removes keys when it reads data for a viewer.
+func RemoveKeys(c *web.Call, _ string, info *workflow.ObjectInfo) {
 	if !bytes.HasPrefix(c.Response.Header.ContentType(), []byte("application/json")) {
 		return
 	}

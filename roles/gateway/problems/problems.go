@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -141,7 +142,7 @@ func (p *Book) Note(ctx *fasthttp.RequestCtx) {
 	if user != "" && !intended(string(ctx.Path()), code, err) {
 		p.add(status.Request{
 			At: p.now().UnixMilli(), User: user, Method: string(ctx.Method()), Route: route, Path: path, Status: code,
-			Text: problemText(err, code), Cure: cureOf(user, code, err), ID: id,
+			Text: saved.RemoveKeysFromText(problemText(err, code), nil), Cure: cureOf(user, code, err), ID: id,
 		})
 	}
 }

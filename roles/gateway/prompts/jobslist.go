@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -47,7 +48,8 @@ func (p *Queue) Jobs(c *web.Call) {
 	}
 	list := make([]comfy.Job, len(rows))
 	for i := range rows {
-		list[i] = jobOf(&rows[i])
+		row := redact.Job(c, p.cfg.Jobs, rows[i])
+		list[i] = jobOf(&row)
 	}
 	limit := q.limit
 	if limit == 0 {
@@ -145,7 +147,8 @@ func (p *Queue) Job(c *web.Call) {
 		p.jobsError(c, fasthttp.StatusNotFound, "Job not found")
 		return
 	}
-	d := comfy.JobDetail{Job: jobOf(&j)}
+	row := redact.Job(c, p.cfg.Jobs, j)
+	d := comfy.JobDetail{Job: jobOf(&row)}
 	if j.State.Ended() {
 		e, err := p.cfg.Jobs.Entry(c, &j)
 		if err != nil {
@@ -160,6 +163,7 @@ func (p *Queue) Job(c *web.Call) {
 			c.Fail(err)
 			return
 		}
+		item = redact.For(c).Item(item)
 		d.Workflow = &comfy.JobWorkflow{Prompt: item.Prompt, ExtraData: item.ExtraData}
 	}
 	c.Compressed(d.Encode())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -33,7 +34,7 @@ func (p *Queue) Queue(c *web.Call) {
 				p.cfg.Logger.Error("cannot read a queued job; leaving it out of the list", "job", j.ID, "err", err)
 				continue
 			}
-			out.Add(before, item.Encode())
+			out.Add(before, redact.For(c).Item(item).Encode())
 			before = ","
 		}
 		if before == list {

@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -47,6 +48,7 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 		n := t.Count()
 		out.Waiting, out.Running = n.Waiting, n.Running
 		for _, j := range t.Open(c.User) {
+			j = redact.Job(c, p.cfg.Jobs, j)
 			w := waitingJob{Prompt: j.ID.Prompt, Title: j.Title, Workflow: j.WorkflowID, State: "running"}
 			if j.State.Waiting() {
 				turn := turns[j.ID]

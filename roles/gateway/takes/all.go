@@ -1,12 +1,15 @@
 package takes
 
 import (
+	"context"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -81,7 +84,9 @@ func (d *Desk) forPage(c *web.Call, names *shots.List) (all []Take, pending bool
 
 func newGrouper(cfg Config) *sequence.Grouper {
 	table, _ := cfg.Tables.(sequence.JobTable) // optional, so that Tables needs no new method
-	return sequence.NewGrouper(cfg.Jobs.Made, table)
+	return sequence.NewGrouper(func(ctx context.Context, history cluster.Ref) (comfy.HistoryEntry, error) {
+		return cfg.Jobs.Made(redact.Unfiltered(ctx), history) // the owner and viewers share its summaries, which are never shown
+	}, table)
 }
 
 // results returns the caller's output files, including those in the bin.

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 )
 
@@ -30,6 +31,11 @@ const (
 type factsKey struct {
 	history cluster.Ref
 	node    string
+	viewer  bool // the facts were derived without API keys
+}
+
+func factsKeyOf(ctx context.Context, history cluster.Ref, item string) factsKey {
+	return factsKey{history, sequence.NodeOf(item), redact.For(ctx) != nil}
 }
 
 type cachedFacts struct {
@@ -63,7 +69,7 @@ func outputsOf(g *workflow.Graph, entry *comfy.HistoryEntry, node string) []stri
 // Facts returns what generated a take. If its history cannot be read, it returns what the row records.
 // The caller must not modify the result's slices or map.
 func (d *Desk) Facts(ctx context.Context, t Take) workflow.Facts {
-	key := factsKey{t.History, sequence.NodeOf(t.File.Item)}
+	key := factsKeyOf(ctx, t.History, t.File.Item)
 	entry, cached := d.facts.Get(key)
 	if key.history != "" && (!cached || !entry.retryAt.IsZero()) {
 		entry = d.deriveFacts(ctx, key)
@@ -127,7 +133,7 @@ func (d *Desk) addFacts(ctx context.Context, list []take) (pending bool) {
 		if t.history == "" {
 			continue
 		}
-		key := factsKey{t.history, sequence.NodeOf(t.Item)}
+		key := factsKeyOf(ctx, t.history, t.Item)
 		entry, cached := d.facts.Get(key)
 		if now := time.Now(); !cached || !entry.retryAt.IsZero() && now.After(entry.retryAt) {
 			if now.After(deadline) {

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
@@ -46,7 +47,7 @@ func (d *Desk) readByID(c *web.Call, id string) (m made, err error) {
 		m.lost = err != nil
 	}
 	if m.row.History == "" || m.lost {
-		m.entry.Prompt = d.inPicture(c, m.file)
+		m.entry.Prompt = redact.For(c).Item(d.inPicture(c, m.file))
 	}
 	m.graph, _ = workflow.ParseGraph(m.entry.Prompt.Prompt) // else there is none
 	return m, nil

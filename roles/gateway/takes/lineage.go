@@ -11,7 +11,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -76,7 +75,7 @@ func (d *Desk) lineageIndex(c *web.Call, names *shots.List, all []Take) (index *
 
 // inputs returns the files that fed a take. Unless mayRead is set, it only consults the cache.
 func (d *Desk) inputs(ctx context.Context, t *Take, mayRead bool) []lineage.Input {
-	key := factsKey{t.History, sequence.NodeOf(t.File.Item)}
+	key := factsKeyOf(ctx, t.History, t.File.Item)
 	entry, cached := d.facts.Get(key)
 	if key.history != "" && mayRead && (!cached || !entry.retryAt.IsZero() && time.Now().After(entry.retryAt)) {
 		entry = d.deriveFacts(ctx, key)

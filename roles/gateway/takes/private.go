@@ -13,11 +13,12 @@ func visibleRow(c *web.Call, t *takes.Table, path string) takes.Take {
 }
 
 // storedRow returns the take at path as the caller may see it. Every request reads rows through this function, which
-// keeps a participant's notes from an instructor who is viewing their workspace.
+// keeps a participant's notes from an instructor who is viewing their workspace. The row's excerpt of the prompt is
+// withheld too, because keys can only be recognised in the job's history.
 func storedRow(c *web.Call, t *takes.Table, path string) takes.Take {
 	row, _ := t.Take(c.User, path)
 	if c.ID.LooksAt() != "" {
-		row.Note = ""
+		row.Note, row.Words = "", ""
 	}
 	return row
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/valyala/fasthttp"
 )
@@ -42,11 +43,11 @@ func asUTF8(raw []byte) []byte {
 	return bytes.ToValidUTF8(raw, []byte("\ufffd"))
 }
 
-// allSettings are a user's own over the presets.
-func (ud *Store) allSettings(u cluster.User) map[string]json.RawMessage {
+// allSettings are a user's own over the presets, without API keys for a viewer.
+func (ud *Store) allSettings(c *web.Call) (map[string]json.RawMessage, error) {
 	own := map[string]json.RawMessage{}
 	ud.cfg.Files(func(t *files.Table) {
-		for _, s := range t.Settings(u) {
+		for _, s := range t.Settings(c.User) {
 			own[s.Key] = asUTF8(s.Value) // earlier versions stored any bytes
 		}
 	})
@@ -55,22 +56,37 @@ func (ud *Store) allSettings(u cluster.User) map[string]json.RawMessage {
 		delete(all, minFontSize) // The frontend converts the old setting only if the new one is unset.
 	}
 	maps.Copy(all, own)
-	return all
+	filter := redact.For(c)
+	if filter == nil {
+		return all, nil
+	}
+	raw, err := json.Marshal(all) // a key is recognised by its setting's name
+	if err != nil {
+		return nil, err
+	}
+	var clean map[string]json.RawMessage
+	err = json.Unmarshal(filter.Document(raw), &clean)
+	return clean, err
 }
 
 // Settings is GET /settings.
 func (ud *Store) Settings(c *web.Call) {
-	raw, err := json.Marshal(ud.allSettings(c.User))
+	all, err := ud.allSettings(c)
 	if err != nil {
 		c.Fail(err)
 		return
 	}
-	c.JSON(raw)
+	c.Answer(all)
 }
 
 // Setting is GET /settings/{id}.
 func (ud *Store) Setting(c *web.Call) {
-	v, ok := ud.allSettings(c.User)[c.Params["id"]]
+	all, err := ud.allSettings(c)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	v, ok := all[c.Params["id"]]
 	if !ok {
 		v = json.RawMessage("null")
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -230,7 +231,20 @@ func (ud *Store) Document(c *web.Call, path string) (io.ReadCloser, int64, error
 	return ud.document(c, c.User, path)
 }
 
+// document opens a user's document, without its API keys if ctx is a viewer's.
 func (ud *Store) document(ctx context.Context, u cluster.User, path string) (io.ReadCloser, int64, error) {
+	r, size, err := ud.storedDocument(ctx, u, path)
+	filter := redact.For(ctx)
+	if err != nil || filter == nil {
+		return r, size, err
+	}
+	defer r.Close()
+	raw, err := io.ReadAll(r)
+	raw = filter.Document(raw)
+	return io.NopCloser(bytes.NewReader(raw)), int64(len(raw)), err
+}
+
+func (ud *Store) storedDocument(ctx context.Context, u cluster.User, path string) (io.ReadCloser, int64, error) {
 	var d files.Doc
 	var own bool
 	ud.cfg.Files(func(t *files.Table) { d, own = t.Doc(u, path) })

@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -55,6 +56,7 @@ func (h *Handler) List(c *web.Call) {
 	list := []failure{}
 	for _, j := range h.failed(c.User) {
 		if !slices.Contains(dismissed, j.EndNumber) {
+			j = redact.Job(c, h.Jobs, j)
 			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, explain(jobview.Failure(&j), j.Classes)})
 		}
 	}

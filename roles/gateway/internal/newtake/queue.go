@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -147,7 +148,7 @@ func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit)
 	list := s.Shots.Of(c, c.User)
 	if r.Shot.ID == "" {
 		id := comfy.WorkflowID(src.request.ExtraData)
-		if words := firstWords(src.promptText(edits)); title == "" && words != "" {
+		if words := firstWords(src.promptWithoutKeys(edits)); title == "" && words != "" {
 			return list.NewShotFromPrompt(id, words).Key, nil
 		}
 		return list.NewShot(id, cmp.Or(title, src.title)).Key, nil
@@ -156,6 +157,15 @@ func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit)
 		return "", cluster.Errorf(cluster.NotFound, "That shot no longer exists. Choose another, or start a new shot.")
 	}
 	return r.Shot.ID, nil
+}
+
+// promptWithoutKeys is promptText for a title, which staff see on the dashboard and which names exported files.
+func (src *source) promptWithoutKeys(edits []edit) string {
+	related := [][]byte{src.request.Prompt}
+	for _, e := range edits {
+		related = append(related, rawjson.Object{{Key: e.Input, Value: e.to}}.Bytes())
+	}
+	return saved.RemoveKeysFromText(src.promptText(edits), src.info, related...)
 }
 
 // promptText returns the value of the first prompt field after edits, or "".

@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -120,6 +121,7 @@ func (n *Notices) Of(user cluster.User) (current []Notice) {
 			notice.Repeat = takes.Repeat{Take: id, Label: n.Service.Takes.QuickLabel(user, cmp.Or(row.ShotTitle, notice.shotTitle), &row)}
 		}
 		if id != "" || queued {
+			notice.Label = saved.RemoveKeysFromText(notice.Label, nil) // viewers get the same notice
 			current = append(current, notice)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )
 
@@ -57,15 +58,16 @@ func New(cfg Config) *Index {
 	return &Index{cfg: cfg, seed: maphash.MakeSeed(), outlines: map[cluster.User]map[revision]outline{}, opened: map[cluster.User][]*workflow{}}
 }
 
-// Of returns a user's shots as they are now. It must not be called while a table is being read.
+// Of returns a user's shots as they are now, without API keys in their titles for a viewer.
+// It must not be called while a table is being read.
 func (x *Index) Of(ctx context.Context, u cluster.User) *List {
 	x.forgetLastCourse()
-	workflows, r := x.workflows(ctx, u), x.recordsOf(u)
+	workflows, r := x.workflows(redact.Unfiltered(ctx), u), x.recordsOf(u)
 	l := newList(x.seed, workflows, r.used)
-	l.stored, l.renamed = r.stored, map[string]string{}
+	l.stored, l.renamed, l.filter = r.stored, map[string]string{}, redact.For(ctx)
 	for as, title := range r.titles {
 		key := l.Lookup(as.key, as.model).Key
-		l.renamed[key] = max(l.renamed[key], title)
+		l.renamed[key] = max(l.renamed[key], l.filter.Text(title))
 	}
 	if x.cfg.Titles != nil {
 		l.title = x.cfg.Titles()

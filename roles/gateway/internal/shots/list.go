@@ -10,6 +10,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )
 
@@ -38,6 +39,7 @@ type List struct {
 	title   func(name string) string // may be nil
 	stored  map[storedAs]bool        // see records
 	renamed map[string]string        // titles by key
+	filter  *redact.Filter
 }
 
 func newList(seed maphash.Seed, workflows []*workflow, used map[string]usage) *List {
@@ -152,7 +154,7 @@ func (l *List) Lookup(key, model string) Shot {
 		owner := owners[max(i, 0)]
 		return Shot{cmp.Or(owner.key, key), owner.Name}
 	}
-	return Shot{key, cmp.Or(l.names[key], name, l.used[key].name)}
+	return Shot{l.filter.Text(key), l.filter.Text(cmp.Or(l.names[key], name, l.used[key].name))}
 }
 
 // Assign returns the name of a job that is being queued and the key to store, given its extra_data and its main model.
