@@ -101,7 +101,7 @@ func wired(t *testing.T) (place, *wire) {
 	s := s3test.Start(t)
 	host := strings.TrimSuffix(strings.TrimPrefix(s.Spec, "s3:https://"), "/films")
 	w := newWire(t, host)
-	to := target(t, strings.Replace(s.Spec, host, w.addr, 1)).With(backup.Keys{ID: s.ID, Secret: s.Secret, CA: s.CA}).Small(time.Second, part)
+	to := target(t, strings.Replace(s.Spec, host, w.addr, 1)).With(backup.Keys{ID: s.ID, Secret: s.Secret, CA: s.CA}).Small(time.Minute, part)
 	return place{target: to, path: s.Bucket, server: s, owner: "mello"}, w
 }
 
@@ -156,10 +156,12 @@ func TestStalledBucket(t *testing.T) {
 	s := newShop(t)
 	s.add("x")
 	v, _ := prepared(t, p)
+	p.target = p.target.Small(time.Second, part) // only for the run that must time out
+	short := p.vault(t)
 	w.set(0, true)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if _, err := v.Run(ctx, s); err == nil || ctx.Err() != nil {
+	if _, err := short.Run(ctx, s); err == nil || ctx.Err() != nil {
 		t.Fatalf("%v, %v", err, ctx.Err())
 	} else {
 		code(t, err, cluster.Unavailable, "")
