@@ -84,7 +84,7 @@ export const remove = instructorOnly((name) => {
     title: `Remove ${call(name)}?`, yes: "Remove", danger: true,
     body: [
       el("p", `${call(name)} will no longer be able to sign in${open ? `, and their ${count(open, "unfinished job")} will be cancelled` : ""}.`),
-      el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads and results, except for copies in backups. If you keep the files, you can restore them by adding “${personOf(view, name).title}” again.`)),
+      el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads, results, own models and messages, except for copies in backups. If you keep the files, you can restore them by adding “${personOf(view, name).title}” again.`)),
     ],
     do: async () => {
       if (!(await ask({ user: name, files: files.checked }, "api/remove"))) return false;
