@@ -134,6 +134,11 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, parent := range []string{os.TempDir(), "/var/tmp"} { // Renders prefer the second.
+		if err := folder.RemoveAbandoned(parent); err != nil {
+			a.log.Warn("could not remove temporary files from an earlier run", "err", err)
+		}
+	}
 	consensus.ReleaseForStartup(filepath.Join(cfg.StateDir, "raft"))
 	doctor.Remember(&a.cfg)
 	a.openDiagnostics(recentLog)

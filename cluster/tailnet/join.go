@@ -23,6 +23,7 @@ import (
 	"tailscale.com/types/logger"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/folder"
 )
 
 // Config says how this machine joins a tailnet.
@@ -215,10 +216,9 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore, advertise []str
 	cached, canStartOffline := loadSelf(cfg, state)
 	dir := cfg.Dir
 	if cfg.Ephemeral {
-		if dir, err = os.MkdirTemp("", "comfyume-tailnet-"); err != nil {
+		if dir, n.removeScratch, err = folder.Temp("", "tailnet"); err != nil {
 			return nil, fmt.Errorf("could not create a temporary tailnet folder: %w", err)
 		}
-		n.scratch = dir
 	}
 	if cfg.Port == 0 && !cfg.Ephemeral {
 		if cfg.Port, err = lastPort(filepath.Join(dir, portFile)); err != nil {

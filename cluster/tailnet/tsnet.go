@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -25,15 +24,15 @@ import (
 
 // node is this machine as a member of a tailnet.
 type node struct {
-	cfg     Config
-	server  *tsnet.Server
-	client  *local.Client // in memory, to the server above
-	idle    http.Transport
-	self    Peer
-	member  bool         // it had an identity when it started
-	scratch string       // removed at the end; "" = none
-	streams atomic.Int64 // open ones
-	who     acquaintances
+	cfg           Config
+	server        *tsnet.Server
+	client        *local.Client // in memory, to the server above
+	idle          http.Transport
+	self          Peer
+	member        bool         // it had an identity when it started
+	removeScratch func() error // nil without a temporary folder
+	streams       atomic.Int64 // open ones
+	who           acquaintances
 	*opened
 
 	confirmed  chan struct{}          // closed once the control server has confirmed or contradicted self
@@ -234,10 +233,10 @@ func (n *node) Close() error {
 }
 
 func (n *node) sweep() error {
-	if n.scratch == "" {
+	if n.removeScratch == nil {
 		return nil
 	}
-	return os.RemoveAll(n.scratch)
+	return n.removeScratch()
 }
 
 func (n *node) lookAtSelf(ctx context.Context) (Peer, error) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gpu/install"
@@ -115,11 +116,11 @@ func inspect(ctx context.Context, p *operations.Pack) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
-	dir, err := os.MkdirTemp("", "comfyume-pack-")
+	dir, remove, err := folder.Temp("", "pack")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = remove() }() // The next start removes what is left.
 	git := func(in string, args ...string) (out string) {
 		if err == nil {
 			out, err = repository(dir).git(ctx, in, args...)

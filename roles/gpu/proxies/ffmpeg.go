@@ -14,6 +14,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 	"github.com/ahelme/comfyume/roles/picture"
@@ -55,11 +56,11 @@ func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutpu
 	if err != nil {
 		return made, err
 	}
-	dir, err := os.MkdirTemp("", "comfyume-proxy-")
+	dir, remove, err := folder.Temp("", "proxy")
 	if err != nil {
 		return made, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, remove()) }()
 	b := bench{blobs: blobs, format: format, input: "in"}
 	if b.dir, err = os.OpenRoot(dir); err != nil {
 		return made, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/picture"
 )
@@ -23,6 +24,7 @@ type Workspace struct {
 	blobs   blob.Store
 	program string
 	cfg     sandbox.Config
+	remove  func() error
 }
 
 // Available returns ErrUnavailable if this machine has no ffmpeg.
@@ -49,13 +51,13 @@ func (r *Runner) newWorkspace(parent, name string) (*Workspace, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(parent, "comfyume-ffmpeg-")
+	dir, remove, err := folder.Temp(parent, "ffmpeg")
 	if err != nil {
 		return nil, err
 	}
-	w := &Workspace{blobs: r.blobs, program: program, cfg: sandbox.Config{Name: name, Dir: dir, Home: dir}}
+	w := &Workspace{blobs: r.blobs, program: program, cfg: sandbox.Config{Name: name, Dir: dir, Home: dir}, remove: remove}
 	if err := isolate(&w.cfg, program); err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
+		return nil, errors.Join(err, remove())
 	}
 	return w, nil
 }
@@ -63,7 +65,7 @@ func (r *Runner) newWorkspace(parent, name string) (*Workspace, error) {
 // Close deletes the folder.
 func (w *Workspace) Close() error {
 	defer w.cfg.User.Release()
-	return os.RemoveAll(w.cfg.Dir)
+	return w.remove()
 }
 
 // Create creates a file that the program can read.
@@ -112,11 +114,12 @@ func (w *Workspace) run(ctx context.Context, in *Input, options []string, out io
 	cfg.Args = slices.Concat([]string{
 		"/bin/sh", "-c", script, "sh", w.program, "-v", "quiet", "-threads", "2", "-max_pixels", strconv.Itoa(picture.MaxPixels),
 	}, input, options)
-	if err := execute(ctx, cfg, timeout); err != nil {
-		return fmt.Errorf("%s: %w", cfg.Name, err)
-	}
-	if failure := source.failure.Load(); failure != nil {
+	err = execute(ctx, cfg, timeout)
+	if failure := source.failure.Load(); failure != nil && ctx.Err() == nil { // It also explains why the program failed.
 		return *failure
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", cfg.Name, err)
 	}
 	return nil
 }
