@@ -110,6 +110,18 @@ func (p backupsPage) upload(name string, data []byte) cluster.Ref {
 	return ref
 }
 
+// offload uploads a file, and leaves its only copy in the bucket.
+func (p backupsPage) offload(name string, data []byte) {
+	p.t.Helper()
+	ref := p.upload(name, data)
+	n, bucket := p.agent.Storage()
+	p.must(n.Core.Offload.Check(p.t.Context()))
+	store, err := bucket.Offload(p.t.Context(), ref)
+	p.must(err)
+	p.must(cluster.Commit(p.t.Context(), n.Core.Propose, &state.PutOffloaded{Files: []state.OffloadedFile{{Ref: ref, Size: int64(len(data)), Store: store}}}))
+	p.must(n.Blobs.Remove(ref))
+}
+
 func (p backupsPage) awaitBackupOf(a *s3test.Account, name string) {
 	p.t.Helper()
 	ref := p.upload(name, []byte(name))
@@ -294,13 +306,7 @@ func TestBucketWithOnlyCopiesCannotBeDisconnected(t *testing.T) {
 	p.save(bucketForm(account, nil), true, "")
 	kit := p.post("backups/kit", nil, true, "").Kit
 	footage := bytes.Repeat([]byte("footage "), 200_000)
-	ref := p.upload("a.mov", footage)
-	n, bucket := p.agent.Storage()
-	p.must(n.Core.Offload.Check(t.Context()))
-	store, err := bucket.Offload(t.Context(), ref)
-	p.must(err)
-	p.must(cluster.Commit(t.Context(), n.Core.Propose, &state.PutOffloaded{Files: []state.OffloadedFile{{Ref: ref, Size: int64(len(footage)), Store: store}}}))
-	p.must(n.Blobs.Remove(ref))
+	p.offload("a.mov", footage)
 
 	p.post("connections/disconnect", map[string]string{"name": "backups"}, false, "only copy of 1 file")
 	p.save(bucketForm(empty, nil), false, "only copy of 1 file")
@@ -462,4 +468,38 @@ func TestCourseIsArchivedToThePagesTarget(t *testing.T) {
 		n.Core.Machine.Files(func(table *files.Table) { found = len(table.Files("returned", files.Input)) == 1 })
 		return found
 	})
+}
+
+func TestEnteringTheBucketAgainAfterLosingTheKeysRestoresAccess(t *testing.T) {
+	account := (&s3test.Account{}).Start(t)
+	cfg := dev(t, t.TempDir())
+	cfg.OffloadFiles = true
+	p := openBackupsPage(t, cfg)
+	p.save(bucketForm(account, nil), true, "")
+	kit := p.post("backups/kit", nil, true, "").Kit
+	footage := bytes.Repeat([]byte("footage "), 200_000)
+	p.offload("a.mov", footage)
+	p.stop()
+
+	p.must(os.Remove(filepath.Join(cfg.StateDir, connections.KeyFile)))
+	p = openBackupsPage(t, cfg)
+	var health []byte
+	until(t, "the alert", func() bool {
+		var err error
+		health, err = json.Marshal(p.agent.Health())
+		p.must(err)
+		return bytes.Contains(health, []byte("no longer connected"))
+	})
+	if !bytes.Contains(health, []byte("On the Connections page")) || bytes.Contains(health, []byte("--abandon-files")) {
+		t.Errorf("the advice is wrong: %s", health)
+	}
+	p.save(bucketForm(account, nil), true, "already holds this workshop's backups")
+	until(t, "the offloaded file", func() bool {
+		_, body, _ := p.ask(http.MethodGet, p.door+"/view?type=input&filename=a.mov", "user001:secret", "")
+		return bytes.Equal(body, footage)
+	})
+	if p.card().NeedsKit {
+		t.Error("the page asks for a first kit")
+	}
+	p.drill(kit)
 }

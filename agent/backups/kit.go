@@ -33,7 +33,12 @@ type kitRecord struct {
 func secretDigest(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret))) }
 
 func (m *Manager) storedKit() kitRecord {
-	v, _ := m.connections.Values(state.RecoveryKitRow)
+	v, readable := m.connections.Values(state.RecoveryKitRow)
+	if _, exists := m.host.Workshop.Machine.Connection(state.RecoveryKitRow); exists && !readable {
+		// The record's key is lost, but the kit still works for a target that has its public key.
+		lock, _ := readOwn(m.cfg.StateDir, lockFile) // Without it, the page asks for a new kit.
+		return kitRecord{lock: lock}
+	}
 	made, _ := strconv.ParseInt(v["made"], 10, 64) // It is 0 if there is no kit.
 	return kitRecord{lock: v["lock"], spec: v["spec"], server: cluster.NodeID(v["server"]), made: made, secret: v["secret"], disclosed: v["disclosed"]}
 }

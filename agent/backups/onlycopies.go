@@ -33,15 +33,30 @@ type audit struct {
 	stranded []state.OffloadedFile // their bucket was disconnected, and no target holds them
 	from     []string              // the last known addresses of those buckets
 	lost     int                   // missing or corrupt in a connected bucket, and not repaired
+	fromPage bool                  // the bucket is set on the Connections page, not by --backup-to
 }
+
+// These replace the advice about --backup-to for a bucket from the Connections page.
+const (
+	reconnectOnPage = "On the Connections page, enter that bucket's details under Backups again. If the page then asks you to download a recovery kit, do that too."
+	lostOnPage      = "If you have a complete copy of the bucket, enter it under Backups on the Connections page. Otherwise, upload the originals again or delete the affected files."
+)
 
 func (a audit) problem() error {
 	if n := len(a.stranded); n > 0 {
+		advice := cure.ReconnectBucket.Say(strconv.Itoa(n))
+		if a.fromPage {
+			advice = reconnectOnPage
+		}
 		return life.Advise(cluster.Errorf(cluster.Conflict, "%s can't be opened, because the only copy is in a backup bucket that is no longer connected%s",
-			english.Plural(n, "file", ""), inBrackets(a.from)), cure.ReconnectBucket.Say(strconv.Itoa(n)))
+			english.Plural(n, "file", ""), inBrackets(a.from)), advice)
 	}
 	if a.lost > 0 {
-		return cluster.Errorf(cluster.Internal, "%s missing or corrupt in the backup bucket, and no other copy was found", english.Plural(a.lost, "file is", "files are"))
+		err := cluster.Errorf(cluster.Internal, "%s missing or corrupt in the backup bucket, and no other copy was found", english.Plural(a.lost, "file is", "files are"))
+		if a.fromPage {
+			return life.Advise(err, lostOnPage)
+		}
+		return err
 	}
 	return nil
 }
@@ -143,8 +158,9 @@ func (b *Backups) audit(ctx context.Context, maxAge time.Duration) (audit, error
 			byStore[f.Store] = append(byStore[f.Store], f)
 		}
 	}
-	var a audit
-	note := bucketNote{Schema: 1, Settings: targetsDigest(b.cfg), FromPage: b.manager != nil, Buckets: map[string]string{}, Files: map[cluster.Ref]int64{}}
+	_, saved := b.core.Machine.Connection(connectionName) // even if it can't be decrypted
+	a := audit{fromPage: b.manager != nil || saved && len(b.places) == 0}
+	note := bucketNote{Schema: 1, Settings: targetsDigest(b.cfg), FromPage: a.fromPage, Buckets: map[string]string{}, Files: map[cluster.Ref]int64{}}
 	for _, store := range slices.Sorted(maps.Keys(byStore)) {
 		files, place := byStore[store], c.note.Buckets[store]
 		if p := b.holder(ctx, store, place); p != nil {

@@ -28,8 +28,8 @@ type pageState struct {
 	Active      bool  `json:"active"`       // this server has a target in use
 	NeedsKit    bool  `json:"needs_kit"`    // the page's target is waiting for its first kit
 	NeedsSecret bool  `json:"needs_secret"` // a kit requires the bucket's secret
-	KitMade     int64 `json:"kit_made"`     // 0 unless the page's target has a kit
-	KitOutdated bool  `json:"kit_outdated"` // it lacks the current address or access keys
+	KitMade     int64 `json:"kit_made"`     // 0 unless the page's target has a kit whose record is readable
+	KitOutdated bool  `json:"kit_outdated"` // it may lack the current address or access keys
 
 	Backup taskState `json:"backup"`
 	Drill  taskState `json:"drill"`

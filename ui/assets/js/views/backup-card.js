@@ -52,8 +52,8 @@ const action = (words, next, press) => button(words, { acts: true, look: next ? 
 /** @type {(k: { first: boolean, made: string, outdated: boolean, unused: boolean, needsSecret: boolean }) => HTMLElement} */
 function kitRow({ first, made, outdated, unused, needsSecret }) {
   const text = first ? notice("Backups will start once you've downloaded the recovery kit.", "hold")
-    : [`Downloaded ${made}. If you can't find it, create a new one.`,
-      outdated && notice("Your kit doesn't have the current address and access keys. Create a new one.", "hold"),
+    : [`Downloaded ${made || "earlier"}. If you can't find it, create a new one.`,
+      outdated && notice(!made ? "Your kit may not have the current access keys. Create a new one." : "Your kit doesn't have the current address and access keys. Create a new one.", "hold"),
       unused && notice("No server is backing up to this location. To start again from this one, create a new kit.", "hold")];
   return row("Recovery kit", text, action(first ? "Download recovery kit" : "Create a new kit", first || outdated, () => downloadKit({ replace: !first, needsSecret }, load)));
 }
@@ -87,7 +87,7 @@ function draw() {
   const here = state?.active && state, inUse = Boolean(here) || targets.length > 0;
   const proven = targets.length ? Math.min(...targets.map((t) => t.proven)) : 0;
   parts(list, [
-    ["kit", state && (state.needs_kit || state.kit_made > 0) && { first: state.needs_kit, made: ago(state.kit_made), outdated: state.kit_outdated, unused: !inUse, needsSecret: state.needs_secret }, kitRow],
+    ["kit", state && (state.needs_kit || state.kit_made > 0 || state.kit_outdated) && { first: state.needs_kit, made: state.kit_made ? ago(state.kit_made) : "", outdated: state.kit_outdated, unused: !inUse, needsSecret: state.needs_secret }, kitRow],
     ["backup", inUse && { targets: targets.map((t) => ({ ...t, last: ago(t.made) })), task: here && here.backup }, backupRow],
     ["drill", inUse && { passed: proven > (state?.kit_made ?? 0) ? ago(proven) : "", task: here && here.drill, next: !state?.kit_outdated }, drillRow],
   ]);
