@@ -69,7 +69,15 @@ func TestOffloadedFileIsViewedRenderedAndExported(t *testing.T) {
 	check(n.Blobs.Remove(ref))
 
 	view, export := r.door+"/view?type=input&filename=still.png", r.door+"/workshop/takes/home.zip"
+	var cut struct{ Sources []struct{ ID string } }
+	r.get(r.door+"/workshop/cut", who, &cut)
+	if status, body, _ := r.ask(http.MethodPost, r.door+"/workshop/cut/add", who, `{"ids":["`+cut.Sources[0].ID+`"]}`); status != http.StatusOK {
+		t.Fatalf("adding it to the cut: %d %s", status, body)
+	}
 	down.Store(true)
+	if status, body, _ := r.ask(http.MethodPost, r.door+"/workshop/cut/render", who, "{}"); status != http.StatusServiceUnavailable {
+		t.Errorf("a render joined the queue while the bucket is down: %d %s", status, body)
+	}
 	for _, address := range []string{view, view + "&channel=rgb", export} {
 		status, body, header := r.ask(http.MethodGet, address, who, "")
 		if status != http.StatusServiceUnavailable || header.Get("Retry-After") == "" || !strings.Contains(string(body), "backup bucket") {

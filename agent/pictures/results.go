@@ -270,7 +270,7 @@ func thumbnailSource(f files.File, most int) cluster.Ref {
 // thumbnail scales ref, which is f or its poster, to at most so many pixels wide and high. A poster
 // comes from a GPU machine and is checked like any other untrusted image.
 func (p *Pictures) thumbnail(ctx context.Context, u cluster.User, f files.File, ref cluster.Ref, most int) ([]byte, error) {
-	from := picture.Source{Size: f.Size, Open: func() (io.ReadCloser, error) { return p.node.Core.Mirror.Open(ctx, ref) }}
+	from := picture.Source{Size: f.Size, Streamed: p.node.Core.Mirror.Streams(ctx, ref), Open: func() (io.ReadCloser, error) { return p.node.Core.Mirror.Open(ctx, ref) }}
 	if ref != f.Ref {
 		var err error
 		from.Size, err = p.blobSize(ctx, ref)

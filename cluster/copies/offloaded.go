@@ -85,6 +85,9 @@ type streamedFile struct {
 	failure error
 }
 
+// Streamed marks the file as one whose reads may wait for the bucket.
+func (*streamedFile) Streamed() {}
+
 func (f *streamedFile) Read(p []byte) (int, error) {
 	return f.guard(func() (int, error) { return f.File.Read(p) })
 }
@@ -221,14 +224,21 @@ func (d direct) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
 	return &streamedFile{File: f}, nil
 }
 
+// Streams reports whether a blob has to be read from the bucket, without asking the bucket. Readers
+// must not hold anything that others need while they wait for such a blob.
+func (m *Mirror) Streams(ctx context.Context, ref cluster.Ref) bool {
+	if _, offloaded := m.cfg.Offloaded.size(ref); !offloaded {
+		return false
+	}
+	_, here := m.cfg.Local.Has(ctx, ref)
+	return !here
+}
+
 // CheckReachable fails if some of the blobs have to be streamed from the bucket and can't be now.
 // It tries only the first such blob.
 func (m *Mirror) CheckReachable(ctx context.Context, refs []cluster.Ref) error {
 	for _, ref := range refs {
-		if _, offloaded := m.cfg.Offloaded.size(ref); !offloaded {
-			continue
-		}
-		if _, here := m.cfg.Local.Has(ctx, ref); here {
+		if !m.Streams(ctx, ref) {
 			continue
 		}
 		f, err := m.cfg.Offloaded.Open(ctx, ref)

@@ -28,6 +28,7 @@
 //	courses.go archived courses' keys, for the recovery kit
 //	address.go targets that are entered in a form    probe.go   tests a target
 //	offload.go files that servers drop               stream.go  reads them, with seeking
+//	outage.go  fails those reads quickly while the target is down
 package backup
 
 import (
@@ -174,6 +175,7 @@ type Vault struct {
 	storedCourses map[string]bool // see putCourses
 
 	segments  segmentCache
+	breaker   breaker
 	uploading sync.Map // see putBlob
 	// quarantining keeps a file from being marked as offloaded while it is being quarantined.
 	quarantining sync.RWMutex

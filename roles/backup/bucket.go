@@ -206,7 +206,9 @@ func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, int64, e
 }
 
 func (b *bucket) OpenAt(ctx context.Context, name string, offset int64) (io.ReadCloser, error) {
-	r, _, err := b.open(ctx, name, offset)
+	quick := *b
+	quick.t.still /= 3 // so that a stream can retry within openTimeout
+	r, _, err := quick.open(ctx, name, offset)
 	return r, err
 }
 

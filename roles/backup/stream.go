@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -14,8 +15,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 )
 
-// openTimeout bounds the wait for a target that doesn't answer at all.
+// openTimeout bounds the wait for a target that doesn't answer at all, or stops sending.
 const openTimeout = 15 * time.Second
+
+var errUnreachable = cluster.Errorf(cluster.Unavailable, "this file is stored in the backup bucket, which can't be reached right now; try again in a few minutes")
 
 // maxSkip is how many segments a stream reads and discards rather than making a new request.
 const maxSkip = 4
@@ -28,10 +31,18 @@ const maxSkip = 4
 // Only that check reveals a file that was deliberately replaced together with its list.
 //
 // Opening and reading fail with Unavailable if the target is unreachable or refuses access, NotFound
-// if the file is missing, and Internal if it is corrupt. The messages are fit for participants.
+// if the file is missing, and Internal if it is corrupt. The messages are fit for participants. After
+// one timeout, opening fails immediately until the target answers a probe.
 func (v *Vault) Stream(ctx context.Context, ref cluster.Ref) (blob.File, error) {
 	if !ref.Valid() {
 		return nil, cluster.Errorf(cluster.NotFound, "no such file")
+	}
+	probe := func(ctx context.Context) error {
+		_, err := small(ctx, v.shelf, markerFile)
+		return err
+	}
+	if !v.breaker.allow(ctx, probe) {
+		return nil, cmp.Or(context.Cause(ctx), error(errUnreachable))
 	}
 	list, err := v.loadSegments(ctx, ref)
 	if err != nil {
@@ -77,9 +88,12 @@ func (v *Vault) streamError(ctx context.Context, ref cluster.Ref, err error) err
 		return context.Cause(ctx)
 	}
 	v.log.Warn("could not read a file from the backup target", "place", v.Place(), "ref", ref.Short(), "err", err)
+	if isOutage(err) {
+		v.breaker.trip()
+	}
 	known, ok := errors.AsType[*cluster.Error](err)
 	if !ok || Unreachable(err) {
-		return cluster.Errorf(cluster.Unavailable, "this file is stored in the backup bucket, which can't be reached right now; try again in a few minutes")
+		return errUnreachable
 	}
 	v.found(blobName(ref), false)
 	if cluster.CodeOf(known) == cluster.NotFound {
@@ -103,6 +117,7 @@ type stream struct {
 
 	mu     sync.Mutex
 	body   io.ReadCloser // nil if no request is open
+	watch  *watch        // ends that request if load waits too long for data
 	next   int64         // the segment that body delivers next
 	buf    []byte
 	held   int64 // the verified segment in buf, or -1
@@ -136,18 +151,18 @@ func (s *stream) load(i int64) error {
 	}
 	if s.body == nil || i < s.next || i > s.next+maxSkip {
 		_ = s.closeBody() // It was only read from.
-		body, err := s.v.shelf.OpenAt(s.ctx, blobName(s.ref), i*segmentSize)
-		if err != nil {
+		if err := s.request(i); err != nil {
 			return err
 		}
-		s.body, s.next = body, i
 	}
+	s.watch.timer.Reset(openTimeout)
+	defer s.watch.timer.Stop() // A reader may pause for as long as it likes.
 	if s.buf == nil {
 		s.buf = make([]byte, min(segmentSize, s.list.size))
 	}
 	for ; s.next <= i; s.next++ {
 		s.buf = s.buf[:min(segmentSize, s.list.size-s.next*segmentSize)]
-		if _, err := io.ReadFull(s.body, s.buf); err != nil {
+		if _, err := io.ReadFull(s.watch.reader(s.body), s.buf); err != nil {
 			return err
 		}
 	}
@@ -155,6 +170,21 @@ func (s *stream) load(i int64) error {
 		return cluster.Errorf(cluster.Internal, "segment %d does not match its checksum", i)
 	}
 	s.held = i
+	return nil
+}
+
+// request starts a download at segment i.
+func (s *stream) request(i int64) error {
+	ctx, w := whileItMoves(s.ctx, openTimeout)
+	if s.buf == nil && s.v.breaker.tripped() { // It was opened before the outage, and has been queued since.
+		w.timer.Reset(coldProbeWait)
+	}
+	body, err := s.v.shelf.OpenAt(ctx, blobName(s.ref), i*segmentSize)
+	if err != nil {
+		w.stop()
+		return err
+	}
+	s.body, s.watch, s.next = body, w, i
 	return nil
 }
 
@@ -176,6 +206,7 @@ func (s *stream) closeBody() error {
 		return nil
 	}
 	s.body = nil
+	defer s.watch.stop()
 	return body.Close()
 }
 

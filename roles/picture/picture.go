@@ -54,12 +54,20 @@ var (
 type Source struct {
 	Size int64
 	Open func() (io.ReadCloser, error) // called when it is its turn
+	// Streamed marks an image that is downloaded as it is read. Such images have their own queue, so
+	// that a stalled download delays no other image.
+	Streamed bool
 }
 
 // Readers read pictures, a few at a time. The zero value is ready.
 type Readers struct {
 	memory int64 // of a process; 0 = MaxMemory
 
+	local, streamed queue
+}
+
+// queue admits AtOnce readers, and OfOne requests per person.
+type queue struct {
 	mu   sync.Mutex
 	all  chan struct{}
 	ones map[string]*one
@@ -111,14 +119,18 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 	if !prepared.Load() {
 		return errUnprepared
 	}
+	q := &r.local
 	for _, s := range from {
 		if s.Size > MaxBytes {
 			return ErrTooMuch
 		}
+		if s.Streamed {
+			q = &r.streamed
+		}
 		args = append(args, strconv.FormatInt(s.Size, 10))
 	}
 	args = append([]string{strconv.FormatInt(cmp.Or(r.memory, MaxMemory), 10)}, args...)
-	leave, err := r.turn(ctx, who)
+	leave, err := q.turn(ctx, who)
 	if err != nil {
 		return err
 	}
@@ -160,7 +172,7 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 }
 
 // turn waits until somebody may have a picture read.
-func (r *Readers) turn(ctx context.Context, who string) (leave func(), err error) {
+func (r *queue) turn(ctx context.Context, who string) (leave func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, Waits)
 	defer cancel()
 	r.mu.Lock()

@@ -353,3 +353,21 @@ func TestBrokenDownloadIsNotAnUnreadableImage(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestStalledDownloadsDoNotDelayLocalImages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r picture.Readers
+		resume := make(chan struct{})
+		defer close(resume)
+		stalled := picture.Source{Size: 1, Streamed: true, Open: func() (io.ReadCloser, error) { <-resume; return nil, errBrokenOff }}
+		for range picture.OfOne {
+			go func() { _ = r.Preview(t.Context(), "ann", 90, io.Discard, stalled) }() // It only occupies a turn.
+		}
+		synctest.Wait()
+		opened := errors.New("opened")
+		local := picture.Source{Size: 1, Open: func() (io.ReadCloser, error) { return nil, opened }}
+		if err := r.Preview(t.Context(), "ann", 90, io.Discard, local); !errors.Is(err, opened) {
+			t.Errorf("the local image got %v", err)
+		}
+	})
+}

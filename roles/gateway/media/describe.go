@@ -16,7 +16,7 @@ func (m *Store) Describe(ctx context.Context, f files.File) (mediafile.Descripti
 // info serves a file's description.
 func (m *Store) info(c *web.Call, f files.File) {
 	d, err := m.Describe(c.Life, f)
-	if err != nil {
+	if err != nil && d.Frames == 0 { // A proxy's timing is enough for the player.
 		c.Fail(err)
 		return
 	}

@@ -36,7 +36,8 @@ func New(open Opener) *Cache {
 
 // Describe returns the zero Description for a file that is not readable media. Containers such as
 // AVI and MXF get their timing and audio channels from their proxy, which has the same frames. So
-// does an animation, whose proxy repeats the frames that its encoder merged.
+// does an animation, whose proxy repeats the frames that its encoder merged. If the original can't be
+// read now, the proxy's timing is returned together with the error.
 func (c *Cache) Describe(ctx context.Context, f files.File) (mediafile.Description, error) {
 	d, err := c.whole.load(ctx, f.Ref)
 	if d.Frames > 0 && d.Kind != mediafile.KindAnimation || f.Proxies.Proxy == "" || d.Kind == mediafile.KindImage {
@@ -46,7 +47,7 @@ func (c *Cache) Describe(ctx context.Context, f files.File) (mediafile.Descripti
 		err = errors.Join(err, proxyErr)
 	} else {
 		d.Kind, d.Frames, d.Seconds, d.Rate, d.Variable = cmp.Or(d.Kind, proxy.Kind), proxy.Frames, proxy.Seconds, proxy.Rate, proxy.Variable
-		d.Audio.Channels, err = proxy.Audio.Channels, nil
+		d.Audio.Channels = proxy.Audio.Channels
 	}
 	return d, err
 }
@@ -87,10 +88,11 @@ type loader struct {
 	describe describer
 	known    *cache.Cache[cluster.Ref, mediafile.Description]
 	readers  chan struct{}
+	streams  chan struct{} // for files in the backup bucket, which may stall
 }
 
 func newLoader(open Opener, describe describer) *loader {
-	return &loader{open, describe, cache.New[cluster.Ref, mediafile.Description](maxCacheBytes), make(chan struct{}, maxReaders)}
+	return &loader{open, describe, cache.New[cluster.Ref, mediafile.Description](maxCacheBytes), make(chan struct{}, maxReaders), make(chan struct{}, maxReaders)}
 }
 
 func (l *loader) load(ctx context.Context, ref cluster.Ref) (mediafile.Description, error) {
@@ -99,10 +101,18 @@ func (l *loader) load(ctx context.Context, ref cluster.Ref) (mediafile.Descripti
 		if err != nil {
 			return d, 0, err
 		}
-		defer func() { err = errors.Join(err, file.Close()) }()
+		defer func() {
+			if err = errors.Join(err, file.Close()); err != nil {
+				d = mediafile.Description{}
+			}
+		}()
+		slots := l.readers
+		if _, streamed := file.(interface{ Streamed() }); streamed {
+			slots = l.streams
+		}
 		select {
-		case l.readers <- struct{}{}:
-			defer func() { <-l.readers }()
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
 		case <-ctx.Done():
 			return d, 0, ctx.Err()
 		}

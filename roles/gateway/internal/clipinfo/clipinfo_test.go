@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -112,4 +114,46 @@ func TestPlaybackDoesNotScanTheBlocks(t *testing.T) {
 	if _, changes, err := c.ForPlayback(t.Context(), "long.webm", file, file.Size()); err != nil || changes != "-bt601" || file.reads >= blocks {
 		t.Errorf("got %q, %v after %d reads", changes, err, file.reads)
 	}
+}
+
+// A cut would otherwise save the shot without its size.
+func TestProxyDoesNotHideAnUnreadableOriginal(t *testing.T) {
+	got, err := clipinfo.New(open).Describe(t.Context(), files.File{Ref: "offline.mp4", Proxies: files.Proxies{Proxy: "25-mono.mov"}})
+	if err == nil || got.Frames != 50 {
+		t.Errorf("got %d frames and %v, want the proxy's 50 and an error", got.Frames, err)
+	}
+}
+
+type stalledFile struct {
+	memoryFile
+	resume chan struct{}
+}
+
+func (stalledFile) Streamed() {}
+
+func (f stalledFile) ReadAt([]byte, int64) (int, error) {
+	<-f.resume
+	return 0, io.ErrUnexpectedEOF
+}
+
+func TestStalledBucketDoesNotDelayLocalFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stalled := stalledFile{memoryFile{bytes.NewReader(make([]byte, 100)), io.NopCloser(nil)}, make(chan struct{})}
+		defer close(stalled.resume)
+		c := clipinfo.New(func(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+			if ref == "offloaded" {
+				return stalled, nil
+			}
+			return open(ctx, ref)
+		})
+		for range 20 {
+			go func() { _, _ = c.Describe(t.Context(), files.File{Ref: "offloaded"}) }() // It only occupies a slot.
+		}
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := c.Describe(ctx, files.File{Ref: "16.mp4"}); err != nil {
+			t.Error(err)
+		}
+	})
 }

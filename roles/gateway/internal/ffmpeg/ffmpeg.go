@@ -38,13 +38,46 @@ var ErrUnavailable = errors.New("ffmpeg is not available")
 // Runner runs the programs for one gateway. It is safe for concurrent use.
 type Runner struct {
 	blobs    blob.Store
-	probes   *limiter
-	encoders *limiter
+	probes   pool
+	encoders pool
 }
+
+// pool has separate slots for inputs that are streamed from the backup bucket. A bucket that stalls
+// during a run then delays only its own readers.
+type pool struct{ local, streamed *limiter }
 
 // New returns a Runner that reads its inputs from blobs.
 func New(blobs blob.Store) *Runner {
-	return &Runner{blobs: blobs, probes: newLimiter(1), encoders: newLimiter(min(2, max(1, runtime.NumCPU()/2)))}
+	encoders := min(2, max(1, runtime.NumCPU()/2))
+	return &Runner{blobs: blobs, probes: pool{newLimiter(1), newLimiter(1)}, encoders: pool{newLimiter(encoders), newLimiter(1)}}
+}
+
+// CheckInputs opens the first file that is streamed from the backup bucket, if there is one. Call
+// it before waiting for anything that is shared.
+func (r *Runner) CheckInputs(ctx context.Context, files []blob.Ref) (streamed bool, _ error) {
+	store, ok := r.blobs.(interface {
+		Streams(context.Context, blob.Ref) bool
+	})
+	i := slices.IndexFunc(files, func(ref blob.Ref) bool { return ok && store.Streams(ctx, ref) })
+	if i < 0 {
+		return false, nil
+	}
+	f, err := r.blobs.Open(ctx, files[i])
+	if err != nil {
+		return true, err
+	}
+	return true, f.Close()
+}
+
+// acquire waits for a slot in which to read in. The caller must release it.
+func (r *Runner) acquire(ctx context.Context, p pool, user cluster.User, in Input) (release func(), _ error) {
+	switch streamed, err := r.CheckInputs(ctx, in.Files); {
+	case err != nil:
+		return nil, err
+	case streamed:
+		return p.streamed.acquire(ctx, user)
+	}
+	return p.local.acquire(ctx, user)
 }
 
 // Probe returns ffprobe's JSON report on the first video stream. entries is its -show_entries.
@@ -54,7 +87,7 @@ func (r *Runner) Probe(ctx context.Context, user cluster.User, in Input, entries
 
 func (r *Runner) probe(ctx context.Context, user cluster.User, in Input, entries string, timeout time.Duration) ([]byte, error) {
 	return r.run(ctx, user, command{
-		program: "ffprobe", limiter: r.probes, timeout: timeout, input: in,
+		program: "ffprobe", pool: r.probes, timeout: timeout, input: in,
 		output: []string{"-select_streams", "v:0", "-show_entries", entries, "-of", "json"},
 	})
 }
@@ -63,7 +96,7 @@ func (r *Runner) probe(ctx context.Context, user cluster.User, in Input, entries
 // reached, the file holds what was encoded until then.
 func (r *Runner) Encode(ctx context.Context, user cluster.User, in Input, options []string) ([]byte, error) {
 	return r.run(ctx, user, command{
-		program: "ffmpeg", limiter: r.encoders, timeout: encodeTimeout, input: in,
+		program: "ffmpeg", pool: r.encoders, timeout: encodeTimeout, input: in,
 		output: slices.Concat(options, []string{
 			"-nostdin", "-threads", "2", "-filter_threads", "1", "-map_metadata", "-1", "-fs", strconv.Itoa(maxOutput), "-f", "webm", "-y", outputName,
 		}),
@@ -74,7 +107,7 @@ const outputName = "out"
 
 type command struct {
 	program string
-	limiter *limiter
+	pool    pool
 	timeout time.Duration
 	input   Input
 	output  []string
@@ -87,7 +120,7 @@ func (r *Runner) run(ctx context.Context, user cluster.User, cmd command) (_ []b
 	if _, err := cmd.input.arguments(); err != nil {
 		return nil, err
 	}
-	release, err := cmd.limiter.acquire(ctx, user)
+	release, err := r.acquire(ctx, cmd.pool, user, cmd.input)
 	if err != nil {
 		return nil, err
 	}

@@ -11,10 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 func TestMain(m *testing.M) {
@@ -150,5 +153,46 @@ func TestInputThatBreaksOffIsReported(t *testing.T) {
 	source.ServeHTTP(httptest.NewRecorder(), request)
 	if failure := source.failure.Load(); failure == nil || !errors.Is(*failure, errBrokenOff) {
 		t.Errorf("the failure is %v", failure)
+	}
+}
+
+// bucketStore streams every file but "local". Opening "silent" waits until the caller gives up.
+type bucketStore struct{ brokenStore }
+
+func (bucketStore) Streams(_ context.Context, ref blob.Ref) bool { return ref != "local" }
+
+func (bucketStore) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
+	if ref == "silent" {
+		<-ctx.Done()
+		return nil, errBrokenOff
+	}
+	return struct {
+		*strings.Reader
+		io.Closer
+	}{strings.NewReader("footage"), io.NopCloser(nil)}, nil
+}
+
+func TestSilentBucketHoldsNoSlotThatLocalFilesNeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(bucketStore{})
+		for _, user := range []cluster.User{"ann", "bob"} {
+			go func() { _, _ = r.Still(t.Context(), user, Input{Files: []blob.Ref{"local", "silent"}}, "null") }() // It waits for the bucket.
+		}
+		synctest.Wait()
+		// The first run keeps its slot, as if the bucket had stalled halfway through.
+		for _, ref := range []blob.Ref{"offloaded", "local"} {
+			if _, err := r.acquire(t.Context(), r.encoders, "ann", Input{Files: []blob.Ref{ref}}); err != nil {
+				t.Errorf("%s: %v", ref, err)
+			}
+		}
+	})
+}
+
+// Otherwise the participant is told that the file is corrupt.
+func TestFailedRunReportsItsUnreadableInput(t *testing.T) {
+	mediatest.FFmpeg(t, nil, "-version")
+	_, err := New(brokenStore{}).Still(t.Context(), "ann", Input{Files: []blob.Ref{"ref"}, Ext: ".mp4"}, "null")
+	if !errors.Is(err, errBrokenOff) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -119,7 +119,9 @@ func (s *inputServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	f, err := s.blobs.Open(r.Context(), s.files[i])
 	if err != nil {
-		s.failure.Store(&err)
+		if r.Context().Err() == nil { // ffmpeg drops a request when it seeks or ends.
+			s.failure.Store(&err)
+		}
 		w.WriteHeader(http.StatusBadGateway)
 		return
 	}

@@ -28,7 +28,7 @@ func (r *Runner) Inspect(ctx context.Context, user cluster.User, in Input, entri
 // Still returns the first frame that leaves a filter chain, as a PNG. Unlike Encode, it fails when
 // its time is up, because ffmpeg would otherwise deliver an earlier frame.
 func (r *Runner) Still(ctx context.Context, user cluster.User, in Input, filters string) (_ []byte, err error) {
-	release, err := r.encoders.acquire(ctx, user)
+	release, err := r.acquire(ctx, r.encoders, user, in)
 	if err != nil {
 		return nil, err
 	}

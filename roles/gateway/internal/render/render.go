@@ -130,6 +130,13 @@ func (s *Service) start(c *web.Call) error {
 	if err := s.cfg.Quotas.Of(c.User).Admit(quota.Upload{Bytes: maxBytes(&t), Copied: true}); err != nil {
 		return err
 	}
+	var inputs []blob.Ref
+	for i := range t.Clips {
+		inputs = append(inputs, t.Clips[i].File.Ref)
+	}
+	if _, err := s.cfg.Runner.CheckInputs(c, inputs); err != nil {
+		return err
+	}
 	j := &job{user: c.User, account: s.cfg.Account(c.User), timeline: t, status: status{State: waiting, Frames: t.Frames()}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
