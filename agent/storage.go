@@ -25,6 +25,9 @@ func (a *Agent) storageRoutes() ui.Room {
 	}
 	meter.Serve(a.node.Server)
 	api.Machine, api.Propose = core.Machine, core.Propose
+	if a.cfg.Keeps() {
+		api.Open = workshopOf(core).Open
+	}
 	api.Measure = func(ctx context.Context, id cluster.NodeID) (disk storage.Disk, err error) {
 		if id == a.node.Self.ID {
 			return meter.Measure()

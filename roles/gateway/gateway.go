@@ -287,6 +287,7 @@ func New(cfg Config) *Gateway {
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
+		InCut: func(ctx context.Context, u cluster.User) func(*files.File) bool { return g.cut.Contains(ctx, u) },
 	})
 	g.shots = shots.New(shots.Config{Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.workflowTitles, CourseBegan: func() int64 { return g.course().Since }})
 	g.versions = &minversion.Checker{ReadOfficial: cfg.OfficialTemplates.Read, Workshop: g.templates.Now, ComfyUI: g.caps.Doc, Replaced: g.caps.Replaced}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"path"
 	"regexp"
 	"slices"
@@ -42,6 +43,7 @@ type File struct {
 	Created  int64      `json:"created"`
 	Copies   int        `json:"copies"`
 	Starred  bool       `json:"starred,omitempty"`
+	InCut    bool       `json:"in_cut,omitempty"`
 	InUse    bool       `json:"in_use,omitempty"`    // by someone else, a handout or a job, so deleting it frees nothing yet
 	InBucket bool       `json:"in_bucket,omitempty"` // and not necessarily on a server's disk
 }
@@ -72,17 +74,18 @@ func owners(m *state.Machine) (out []Person) {
 	return out
 }
 
-func (a *API) people(uses map[cluster.Ref]int) []Person {
+func (a *API) people(ctx context.Context, uses map[cluster.Ref]int) []Person {
 	out := []Person{}
 	for _, p := range owners(a.Machine) {
 		mayLook := p.User == a.Instructor
 		a.Machine.Classroom(func(t *classroom.Table) { mayLook = mayLook || t.MayLook(p.User, time.Now().UnixMilli()) })
 		p.Models = a.Machine.Catalogue().Owned(p.User)
 		var refs []cluster.Ref
+		inCut := a.inCut(ctx, p.User)
 		a.Machine.Takes(func(tt *takes.Table, ft *files.Table) {
 			used := ft.Used(p.User)
 			p.Uploads, p.Results, p.Total = used.Inputs, used.Outputs, used.Total()+p.Models
-			p.Largest, refs = largest(tt, ft, p.User, mayLook)
+			p.Largest, refs = largest(tt, ft, p.User, mayLook, inCut)
 		})
 		for i, ref := range refs {
 			p.Largest[i].InUse, p.Largest[i].InBucket = uses[ref] > p.Largest[i].Copies, a.offloaded(ref)
@@ -99,7 +102,7 @@ func (a *API) people(uses map[cluster.Ref]int) []Person {
 var extension = regexp.MustCompile(`^\.[A-Za-z0-9]{2,4}$`)
 
 // largest lists a person's largest files, and the blob of each.
-func largest(tt *takes.Table, ft *files.Table, u cluster.User, withNames bool) (out []File, refs []cluster.Ref) {
+func largest(tt *takes.Table, ft *files.Table, u cluster.User, withNames bool, inCut func(*files.File) bool) (out []File, refs []cluster.Ref) {
 	all := storedFiles(ft, u)
 	slices.SortStableFunc(all, func(x, y files.File) int { return cmp.Or(cmp.Compare(y.Size, x.Size), cmp.Compare(x.Ref, y.Ref)) })
 	out = []File{}
@@ -121,6 +124,7 @@ func largest(tt *takes.Table, ft *files.Table, u cluster.User, withNames bool) (
 		last := &out[len(out)-1]
 		take, _ := tt.Take(u, f.Place.Path())
 		last.Copies, last.Starred = last.Copies+1, last.Starred || f.Place.Area == files.Output && take.Mark == takes.Star
+		last.InCut = last.InCut || inCut(f)
 	}
 	return out, refs
 }

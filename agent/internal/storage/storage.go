@@ -10,6 +10,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -23,6 +24,8 @@ type API struct {
 	Instructor cluster.User
 	// Measure asks a server that stores files about its disk.
 	Measure func(context.Context, cluster.NodeID) (Disk, error)
+	// Open reads a stored document. It is nil on a server that stores no files.
+	Open func(context.Context, cluster.Ref) (blob.File, error)
 }
 
 // Report is everything on the Storage page.
@@ -82,7 +85,7 @@ func (a *API) Report(ctx context.Context) (Report, error) {
 	}
 	uses := referenceCounts(a.Machine)
 	return Report{
-		Schema: 1, Servers: a.disks(ctx), People: a.people(uses), Undoable: a.undoable(uses),
+		Schema: 1, Servers: a.disks(ctx), People: a.people(ctx, uses), Undoable: a.undoable(uses),
 		RolledBack: a.Machine.Settings().KeepsRolledBackFiles(time.Now()),
 	}, nil
 }

@@ -143,6 +143,14 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	p.ClickOn(`.cell[title*="ake 2"]`, 1)
 	p.Click("^Add to cut$")
 	p.WaitText("1 take added to your cut.")
+	p.Click("^Delete take$")
+	p.WaitText("This take is in your cut")
+	p.Click("^Cancel$")
+	p.Goto(a.URL + "/user001/workshop/files")
+	p.WaitText("Result, in your cut")
+	p.ClickOn("#all", 1)
+	p.Click("^Delete 2 files$")
+	p.WaitText("This includes footage in your cut")
 	p.Goto(a.URL + "/user001/workshop/cut")
 	one, two := "Rain, take 1 0-72 ", "Rain, take 2 0-72 "
 	awaitCut(t, p, ann, one+"0+72", two+"72+72")
@@ -176,7 +184,17 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	p.Click("^Keep this version$")
 	awaitCut(t, p, ann, two+"0+72", one+"72+72")
 
-	ann.JSON(t, "POST", "/workshop/takes/remove", older, nil)
+	takes := deskPage(t, a, "takes")
+	takes.ClickOn(`.cell[title*="ake 1"]`, 1)
+	takes.Click("^Delete take$")
+	takes.WaitText("This take is in your cut")
+	takes.ClickOn("dialog [data-yes]", 1)
+	takes.WaitText("1 take deleted.")
+	e2e.Until(t, time.Minute, "the take is deleted", func() bool {
+		var left struct{ Takes []struct{ ID string } }
+		ann.JSON(t, "GET", "/workshop/takes", nil, &left)
+		return len(left.Takes) == 1
+	})
 	p.Text(`String(dispatchEvent(new Event("focus")))`)
 	p.WaitText("Rain, take 1 was deleted or replaced.")
 	awaitCut(t, p, ann, two+"0+72", one+"72+72")

@@ -27,7 +27,10 @@ const MaxPicked = 1 << 20
 const maxListed = 200
 
 // myFile is one line of a person's page of files.
-type myFile struct{ Value, Name, Kind, Size, Day, Link string }
+type myFile struct {
+	Value, Name, Kind, Size, Day, Link string
+	InCut                              bool
+}
 
 //go:embed myfiles.html
 var filesHTML string
@@ -40,6 +43,10 @@ var (
 // FilesPage is GET /workshop/files: what of a person's takes the space.
 func (m *Store) FilesPage(c *web.Call) {
 	all, used := m.largest(c.User)
+	inCut := func(*files.File) bool { return false }
+	if m.cfg.InCut != nil {
+		inCut = m.cfg.InCut(c, c.User)
+	}
 	var rows []myFile
 	for _, f := range all[:min(len(all), maxListed)] {
 		kind := "Result"
@@ -51,7 +58,7 @@ func (m *Store) FilesPage(c *web.Call) {
 			name = f.Place.Subfolder + "/" + name
 		}
 		link := url.Values{"filename": {f.Place.Name}, "subfolder": {f.Place.Subfolder}, "type": {string(f.Place.Area)}}
-		rows = append(rows, myFile{valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), c.TimeZone.Day(time.UnixMilli(f.Created)), "/" + string(c.User) + "/view?" + link.Encode()})
+		rows = append(rows, myFile{valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), c.TimeZone.Day(time.UnixMilli(f.Created)), "/" + string(c.User) + "/view?" + link.Encode(), inCut(&f)})
 	}
 	bound := ""
 	if m.cfg.Bound != nil {

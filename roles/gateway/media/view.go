@@ -43,8 +43,10 @@ type Config struct {
 	// KeepTemp is how long temporary files are kept now; KeepOutputs results, 0 = for ever.
 	KeepTemp, KeepOutputs func() time.Duration
 	Starred               func(cluster.User, files.Place) bool // a result that stays however old it is. Nil: none
-	Logger                *slog.Logger
-	Now                   func() time.Time
+	// InCut returns a test for the files in a user's cut. Nil: none
+	InCut  func(context.Context, cluster.User) func(*files.File) bool
+	Logger *slog.Logger
+	Now    func() time.Time
 }
 
 // New makes a Store. Expire must run for old files to go.

@@ -3,8 +3,6 @@ package cut
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"math"
 
@@ -46,16 +44,18 @@ func (s *Service) library(c *web.Call) *library {
 	}
 	lib.pairFinals(s.draftPaths(c.User))
 	for _, f := range s.Media.Uploads(c.User) {
-		id := "u" + fileID(&f)
+		id := sourceID(&f)
 		lib.sources[id] = &source{id: id, name: f.Place.Name, file: f}
 	}
 	return lib
 }
 
-// fileID changes when the name is reused for other content. For a result, it equals the take's ID.
-func fileID(f *files.File) string {
-	sum := sha256.Sum256([]byte(f.Place.Path() + "\x00" + string(f.Ref)))
-	return hex.EncodeToString(sum[:8])
+// sourceID changes when the name is reused for other content. For a result, it equals the take's ID.
+func sourceID(f *files.File) string {
+	if f.Place.Area == files.Input {
+		return "u" + takes.FileID(f)
+	}
+	return takes.FileID(f)
 }
 
 // unusable reports whether an error from clip is about the file itself, and so won't pass.

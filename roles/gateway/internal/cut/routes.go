@@ -52,8 +52,17 @@ func viewOf(c *Clip) clipView {
 }
 
 // Get is GET /workshop/cut: the caller's cut and the files that it could use. With ?starred=1 it is
-// the cut that their starred takes would give.
+// the cut that their starred takes would give. With ?ids=1 it is only the IDs in the saved cut.
 func (s *Service) Get(c *web.Call) {
+	c.Response.Header.Set("Cache-Control", "no-store")
+	if c.QueryArgs().GetBool("ids") {
+		if ids, err := s.savedIDs(c, c.User); err != nil {
+			c.Fail(err)
+		} else {
+			c.Answer(map[string][]string{"ids": ids})
+		}
+		return
+	}
 	lib := s.library(c)
 	t, revision, err := s.current(c, lib)
 	if err != nil {
@@ -79,7 +88,6 @@ func (s *Service) Get(c *web.Call) {
 			out.Sources = append(out.Sources, view)
 		}
 	}
-	c.Response.Header.Set("Cache-Control", "no-store")
 	c.Answer(out)
 }
 

@@ -22,7 +22,8 @@ import (
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
-// documentPath starts with a dot, so ComfyUI's page doesn't list it.
+// documentPath starts with a dot, so ComfyUI's page doesn't list it. The Storage page also reads the
+// clips' IDs from it.
 const documentPath = ".workshop/cut.json"
 
 const (
@@ -159,7 +160,24 @@ func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision strin
 // Uses reports whether a result is in its owner's saved cut. It reports true if the cut can't be read now.
 func (s *Service) Uses(ctx context.Context, u cluster.User, result files.Place) bool {
 	f, _ := s.Media.UserFile(u, result.Path()+" [output]")
-	id := fileID(&f)
+	ids, err := s.savedIDs(ctx, u)
+	return err != nil || slices.Contains(ids, sourceID(&f))
+}
+
+// Contains returns a test for the files in a participant's saved cut. An unreadable cut has none.
+func (s *Service) Contains(ctx context.Context, u cluster.User) func(*files.File) bool {
+	ids, _ := s.savedIDs(ctx, u) // People must still be able to free space.
+	return func(f *files.File) bool { return slices.Contains(ids, sourceID(f)) }
+}
+
+// savedIDs returns the ID of each shot in the saved cut, without opening any media.
+func (s *Service) savedIDs(ctx context.Context, u cluster.User) ([]string, error) {
+	ids := []string{}
 	d, _, err := s.read(ctx, u)
-	return err != nil || d != nil && slices.ContainsFunc(d.Shots, func(s shot) bool { return s.ID == id })
+	if d != nil {
+		for i := range d.Shots {
+			ids = append(ids, d.Shots[i].ID)
+		}
+	}
+	return ids, err
 }

@@ -6,7 +6,7 @@ import { toast } from "../parts/toast.js";
 import { bytes, count, day } from "../words.js";
 import { ask, instructorOnly } from "./do.js";
 
-/** @typedef {{id: string, name?: string, format?: string, area: string, size: number, created: number, copies: number, starred?: boolean, in_use?: boolean, in_bucket?: boolean}} StoredFile */
+/** @typedef {{id: string, name?: string, format?: string, area: string, size: number, created: number, copies: number, starred?: boolean, in_cut?: boolean, in_use?: boolean, in_bucket?: boolean}} StoredFile */
 /** @typedef {{user: string, title: string, removed?: boolean, uploads: number, results: number, models: number, total: number, largest: StoredFile[]}} Person */
 
 export function showStorage() {
@@ -41,7 +41,7 @@ const kindOf = (f) => (f.area === "input" ? "Upload" : "Result");
 
 /** @type {(f: StoredFile) => string} */
 const factsOf = (f) => [
-  f.name && kindOf(f), day(f.created), f.starred && "Starred", f.copies > 1 && `${f.copies} copies`,
+  f.name && kindOf(f), day(f.created), f.starred && "Starred", f.in_cut && "In their cut", f.copies > 1 && `${f.copies} copies`,
   f.in_bucket ? "In the backup bucket, so deleting it may free no disk space" : f.in_use && "Also used elsewhere, so deleting it frees no space yet",
 ].filter(Boolean).join(" · ");
 
@@ -69,7 +69,10 @@ function confirmDelete(person, chosen, done) {
   const files = count(chosen.reduce((n, f) => n + f.copies, 0), "file"), size = bytes(chosen.reduce((n, f) => n + f.size, 0));
   dialog({
     title: `Delete ${files}?`, yes: "Delete permanently", danger: true,
-    body: el("p", `This deletes ${size} of ${person.title}'s files and can't be undone. They aren't notified, so ask them to download anything they need first.`),
+    body: [
+      el("p", `This deletes ${size} of ${person.title}'s files and can't be undone. They aren't notified, so ask them to download anything they need first.`),
+      chosen.some((f) => f.in_cut) && el("p", "This includes footage in their cut, which will be left with a gap."),
+    ],
     do: async () => {
       if (!(await ask({ user: person.user, files: chosen.map((f) => f.id) }, "api/storage/delete"))) return false;
       done();

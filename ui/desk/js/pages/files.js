@@ -27,7 +27,10 @@ function enhance(form) {
     e.preventDefault();
     openDialog({
       title: `Delete ${count(selected(), "file")}?`, yes: "Delete permanently", danger: true, do: () => form.submit(),
-      body: el("p", "This can't be undone. Deleted results also disappear from Takes, even if they're starred or shared."),
+      body: [
+        el("p", "This can't be undone. Deleted results also disappear from Takes, even if they're starred or shared."),
+        form.querySelector("[data-in-cut]:checked") && el("p", "This includes footage in your cut, which will be left with a gap."),
+      ],
     });
   });
   all.parentElement?.removeAttribute("hidden");

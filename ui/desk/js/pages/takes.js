@@ -1,6 +1,6 @@
 // Takes: everything that a participant's jobs have made.
 import { addToCutButton } from "../parts/cut-add.js";
-import { $, button, el, icon, link, menu, parts, shot as shotAddress, store, toast } from "../parts/dom.js";
+import { $, button, dialog, el, icon, link, menu, parts, shot as shotAddress, store, toast } from "../parts/dom.js";
 import { exportButton } from "../parts/exports.js";
 import { downloadLink, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
@@ -236,7 +236,20 @@ function mark(list, value) {
   return attempt(() => post("takes/mark", { ids: ids(list), mark: value }), () => set((i) => before[i]));
 }
 
-function remove(list) {
+/** @param {{id: string}[]} list Deleting takes that are in the cut needs confirmation. */
+async function remove(list) {
+  const cut = await get("cut?ids=1").catch(() => ({ ids: [] })); // Undo is still offered
+  if (list.every((t) => gone.has(t.id)) || document.querySelector("dialog.dialog[open]")) return; // a repeated key press
+  const used = list.filter((t) => cut.ids.includes(t.id)).length;
+  if (!used) return discard(list);
+  const which = list.length === 1 ? "This take is" : `${used} of these takes ${used === 1 ? "is" : "are"}`;
+  dialog({
+    title: `Delete ${count(list.length, "take")}?`, yes: "Delete", danger: true, do: () => discard(list),
+    body: el("p", `${which} in your cut, which will be left with a gap.`),
+  });
+}
+
+function discard(list) {
   const put = (hide) => {
     for (const t of list) gone[hide ? "add" : "delete"](t.id);
     picked.clear();
