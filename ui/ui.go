@@ -27,6 +27,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -138,6 +139,9 @@ func (h *page) pass(kind status.PassKind) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		a, actor, err := asked(w, r)
 		var p status.Pass
+		if err == nil && a.User == "" && (len(a.Users) > 0 || strings.HasPrefix(a.Scope, "user/")) { // It would be the instructor's.
+			err = cluster.Errorf(cluster.Invalid, "Specify one participant in the \"user\" field.")
+		}
 		if err == nil {
 			p, err = h.src.Pass(r.Context(), actor, a.User, kind)
 		}

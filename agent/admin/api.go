@@ -82,7 +82,6 @@ func (a *API) do(w http.ResponseWriter, r *http.Request) {
 		site.Refuse(w, err)
 		return
 	}
-	a.correctCase(&act)
 	for i, id := range act.Jobs { // a job may be named by the beginning of its id
 		j, err := a.find(id.String())
 		if err != nil {

@@ -25,7 +25,10 @@ func (a *API) ownBackups() (*backups.Backups, error) {
 // backupVerb answers what a backup command asks.
 func (a *API) backupVerb(do func(ctx context.Context, b *backups.Backups, in backups.Asked) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		var in backups.Asked
+		var in struct {
+			backups.Asked
+			Users []cluster.User `json:"users"`
+		}
 		raw, err := io.ReadAll(io.LimitReader(r.Body, 1<<16))
 		if err == nil && len(bytes.TrimSpace(raw)) > 0 {
 			err = json.Unmarshal(raw, &in)
@@ -34,10 +37,14 @@ func (a *API) backupVerb(do func(ctx context.Context, b *backups.Backups, in bac
 			site.Refuse(w, cluster.Errorf(cluster.Invalid, "the backup request is not valid JSON"))
 			return
 		}
+		if in.User != "" || len(in.Users) > 0 {
+			site.Refuse(w, cluster.Errorf(cluster.Invalid, "this request applies to the whole workshop; to restore one person's files, use POST /api/backup/files"))
+			return
+		}
 		b, err := a.ownBackups()
 		var out any
 		if err == nil {
-			out, err = do(r.Context(), b, in)
+			out, err = do(r.Context(), b, in.Asked)
 		}
 		if err != nil {
 			site.Refuse(w, err)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
-	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
@@ -30,17 +29,6 @@ func (a *API) anyCase(next http.HandlerFunc) http.HandlerFunc {
 			r.URL.RawQuery = query.Encode()
 		}
 		next(w, r)
-	}
-}
-
-// correctCase corrects the case of the usernames in an action.
-func (a *API) correctCase(act *status.Action) {
-	act.User = a.Username(act.User)
-	for i, u := range act.Users {
-		act.Users[i] = a.Username(u)
-	}
-	if name, ok := strings.CutPrefix(act.Scope, "user/"); ok {
-		act.Scope = "user/" + string(a.Username(cluster.User(name)))
 	}
 }
 

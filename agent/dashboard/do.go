@@ -21,6 +21,10 @@ import (
 
 // Do commits what a button or a command asks for, audited under actor.
 func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
+	a, err := v.resolvePeople(a)
+	if err != nil {
+		return err
+	}
 	p := v.Node.Core.Propose.As(actor)
 	switch a.Verb {
 	case status.CancelJob:
@@ -113,7 +117,7 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 
 // Pass makes a sign-in link or a token with its usual life.
 func (v *Core) Pass(ctx context.Context, actor string, u cluster.User, kind status.PassKind) (status.Pass, error) {
-	return v.Give(cluster.ActedBy(ctx, actor), u, kind)
+	return v.Give(cluster.ActedBy(ctx, actor), v.username(u), kind)
 }
 
 // signOut ends all that stands for somebody's password: sessions, links, tokens.

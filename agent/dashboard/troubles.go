@@ -14,7 +14,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
-	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
 // verbTroubles asks a gateway for the requests that it answered with a status
@@ -60,7 +59,7 @@ func (v *Core) Troubles(ctx context.Context, word string) (status.Troubles, erro
 	if err != nil {
 		return status.Troubles{}, err
 	}
-	v.Node.Core.Machine.People(func(t *people.Table) { q.User = signin.Username(t, "", q.User) })
+	q.User = v.username(q.User)
 	out := status.Troubles{Of: word}
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()

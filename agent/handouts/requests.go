@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -93,8 +94,15 @@ func readRequest(w http.ResponseWriter, r *http.Request) (in Request, err error)
 		return in, cluster.Errorf(cluster.Invalid, "The workflow was not fully received. Try again.")
 	}
 	raw = written.UTF8(raw)
-	if err := json.Unmarshal(raw, &in); err != nil {
+	var body struct {
+		Request
+		User cluster.User `json:"user"` // ignoring it would send the handout to everyone
+	}
+	if err := json.Unmarshal(raw, &body); err != nil {
 		return in, cluster.Errorf(cluster.Invalid, "invalid request: %s", cluster.MessageOf(written.JSONError(raw, err)))
+	}
+	if in = body.Request; body.User != "" && !slices.Contains(in.Users, body.User) {
+		in.Users = append(in.Users, body.User)
 	}
 	if in.File != nil {
 		if in.Workflow, err = written.JSON(in.File); err != nil {

@@ -418,6 +418,9 @@ func TestResultsAreShownToWhoIsNamedForIt(t *testing.T) {
 				t.Errorf("%s: a small picture is a %s of %d pixels, %v", at, kind, c.Width, err)
 			}
 		}
+		if w := s.ask("a", "admin", "results", url.Values{"of": {"ANN"}}); !strings.Contains(w.Body.String(), "saved") {
+			t.Errorf("results of ANN: %d %s", w.Code, w.Body)
+		}
 		if w := s.ask("g", "admin", "results", url.Values{"of": {"ann"}}); w.Code != http.StatusForbidden {
 			t.Errorf("the machine that runs jobs answers %d", w.Code)
 		}

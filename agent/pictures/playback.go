@@ -92,6 +92,7 @@ func (p *Pictures) issueTicket(w http.ResponseWriter, r *http.Request) error {
 	if !ticketFormat.MatchString(in.Ticket) {
 		return cluster.Errorf(cluster.Invalid, "This playback link is invalid.")
 	}
+	in.User = p.username(in.User)
 	if in.Shared {
 		in.User = ""
 	} else if err := p.authorize(r.Context(), in.User); err != nil {

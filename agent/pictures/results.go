@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/picture"
 )
@@ -55,12 +56,18 @@ type File struct {
 
 // results answers what somebody's jobs have made, newest first.
 func (p *Pictures) results(w http.ResponseWriter, r *http.Request) error {
-	u := cluster.User(r.URL.Query().Get("of"))
+	u := p.username(cluster.User(r.URL.Query().Get("of")))
 	if err := p.authorize(r.Context(), u); err != nil {
 		return err
 	}
 	site.Answer(w, http.StatusOK, p.of(u))
 	return nil
+}
+
+// username returns the existing username that typed means, ignoring letter case.
+func (p *Pictures) username(typed cluster.User) cluster.User {
+	p.node.Core.Machine.People(func(t *people.Table) { typed = signin.Username(t, "", typed) })
+	return typed
 }
 
 // authorize checks that the user exists and records that their results are being viewed.

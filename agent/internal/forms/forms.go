@@ -77,6 +77,9 @@ var registry = map[string]func(*session, context.Context) (form, error){
 	"template-title": (*session).templateTitle,
 }
 
+// targeted lists the forms that read a request's Target. The others apply to the whole workshop.
+var targeted = []string{"limits", "step", "price", "adopt", "template-title"}
+
 // Names lists the forms.
 func Names() []string { return slices.Sorted(maps.Keys(registry)) }
 
@@ -101,6 +104,8 @@ func (s *Service) open(ctx context.Context, r Request) (form, error) {
 	switch {
 	case !known:
 		return form{}, cluster.Errorf(cluster.NotFound, "Unknown form %.40q. Reload the page and try again.", r.Form)
+	case r.Target != "" && !slices.Contains(targeted, r.Form):
+		return form{}, cluster.Errorf(cluster.Invalid, "The form %q applies to the whole workshop, so it can't have a target.", r.Form)
 	case s.Settings == nil:
 		return form{}, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	}

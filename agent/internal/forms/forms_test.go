@@ -162,3 +162,24 @@ func TestMalformedRequestsAreExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestFormThatCannotApplyToAPersonRefusesTheirName(t *testing.T) {
+	for _, name := range Names() {
+		service, sent := workshop()
+		_, err := service.Save(t.Context(), Request{Form: name, Target: "ANN", Zone: "UTC"})
+		switch name {
+		case "limits":
+			if err != nil {
+				t.Errorf("limits: %v", err)
+			}
+		case "adopt": // Its target is an instance, which only the provider can look up.
+			if len(*sent) != 1 || (*sent)[0].(status.Order).Name != "ANN" {
+				t.Errorf("adopt sent %+v", *sent)
+			}
+		default:
+			if err == nil || len(*sent) > 0 {
+				t.Errorf("%s: got %v and sent %+v, want a refusal", name, err, *sent)
+			}
+		}
+	}
+}

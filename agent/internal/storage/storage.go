@@ -13,7 +13,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/ui"
 )
 
@@ -150,6 +152,11 @@ func (a *API) Delete(ctx context.Context, in DeleteRequest) (out Deleted, err er
 	if !in.User.Valid() || len(in.Files) == 0 || len(in.Files) > maxListed {
 		return out, cluster.Errorf(cluster.Invalid, "Select 1 to %d files to delete.", maxListed)
 	}
+	a.Machine.People(func(t *people.Table) {
+		if !t.Gone(in.User) {
+			in.User = signin.Username(t, a.Instructor, in.User)
+		}
+	})
 	var chosen []files.File
 	a.Machine.Files(func(t *files.Table) {
 		chosen = slices.DeleteFunc(storedFiles(t, in.User), func(f files.File) bool { return !slices.Contains(in.Files, fileID(f.Ref)) })

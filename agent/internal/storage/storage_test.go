@@ -136,7 +136,7 @@ func TestDeleteRemovesOnlyThatPersonsCopies(t *testing.T) {
 	if file.Copies != 2 || !file.InUse {
 		t.Errorf("largest file = %+v", file)
 	}
-	request := storage.DeleteRequest{User: "ann", Files: []string{file.ID}}
+	request := storage.DeleteRequest{User: "ANN", Files: []string{file.ID}}
 	if out, err := w.Delete(t.Context(), request); err != nil || out.Files != 2 {
 		t.Fatalf("Delete() = %+v, %v", out, err)
 	}
