@@ -31,7 +31,9 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		out = append(out, checkFrontend(func() (string, error) { return a.roles.verifyFrontend(s.TimeZone()) }), checkCourseAccounts(s.Core.Machine, a.gatewayStarted), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
+		frontend := &frontendVerifier{version: a.roles.files.Version(), verify: a.roles.files.Verify, zone: s.TimeZone}
+		a.stack.Run("frontend verification", frontend.run)
+		out = append(out, checkFrontend(frontend.result), checkCourseAccounts(s.Core.Machine, a.gatewayStarted), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
 		for _, s := range a.roles.shelves {
 			out = append(out, checkShelf(s))
 		}
@@ -105,10 +107,10 @@ func checkCommit(p cluster.Proposer, waits func() string) life.Check {
 	}
 }
 
-// checkFrontend asks whether the files that participants load are whole.
+// checkFrontend reports whether the files that participants load are intact. verify must not block.
 func checkFrontend(verify func() (string, error)) life.Check {
 	return life.Check{
-		Name: "frontend", Required: true, Every: 5 * time.Second, Fresh: 20 * time.Second,
+		Name: "frontend", Required: true, Looks: true, Every: 5 * time.Second, Fresh: 20 * time.Second,
 		Cure: cure.Frontend.Say(),
 		Do:   func(context.Context) (string, error) { return verify() },
 	}

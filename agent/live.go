@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -48,17 +47,6 @@ func (r *roles) healthz(all bool) (status int, body []byte) {
 		return h.Answer(all)
 	}
 	return life.Opening(r.began).Answer(all)
-}
-
-// frontendEvery is how often every file of the frontend is read again.
-const frontendEvery = time.Minute
-
-func (r *roles) verifyFrontend(zone cluster.TimeZone) (string, error) {
-	at, err := r.files.Verify(frontendEvery)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%s, all files verified at %s", r.files.Version(), zone.Stamp(at, time.TimeOnly)), nil
 }
 
 // compareEvery is how often templates are compared with what the workers have.

@@ -155,6 +155,18 @@ func (h *Health) look() {
 	}
 }
 
+// current returns the result of check i. A pass that has expired is a failure with its own reason and
+// advice, because those of the check describe something else. The caller holds mu.
+func (h *Health) current(i int) tried {
+	t, c := h.last[i], h.checks[i]
+	if !t.failed && !c.Looks && h.now().Sub(t.good) > c.Fresh {
+		t.failed = true
+		t.detail = fmt.Sprintf("this check has not finished for more than %.0f seconds", c.Fresh.Seconds())
+		t.cure = "The machine may be overloaded, or its disk or network may be slow. This clears automatically when the check next passes."
+	}
+	return t
+}
+
 // Report is the state now; it never waits.
 func (h *Health) Report() Report {
 	h.look()
@@ -165,14 +177,10 @@ func (h *Health) Report() Report {
 		if c.When != nil && !c.When() {
 			continue
 		}
-		t := h.last[i]
+		t := h.current(i)
 		out := Checked{Name: c.Name, Required: c.Required, OK: !t.failed, Age: -1, Detail: t.detail}
 		if !t.good.IsZero() {
-			age := h.now().Sub(t.good)
-			out.Age = float64(age.Milliseconds()) / 1000
-			if age > c.Fresh {
-				out.OK = false
-			}
+			out.Age = float64(h.now().Sub(t.good).Milliseconds()) / 1000
 		}
 		switch {
 		case out.OK:
@@ -246,18 +254,21 @@ func Sentence(err error) string {
 	return cluster.MessageOf(err)
 }
 
-// Problems lists the checks that fail, for the dashboard. Short is the check's name.
+// Problems lists the checks that fail, for the dashboard. Short is the check's name, unless it is overdue.
 func (h *Health) Problems() []status.Problem {
 	h.look()
 	var out []status.Problem
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, c := range h.checks {
-		t := h.last[i]
-		if !t.failed && h.now().Sub(t.good) <= c.Fresh || c.When != nil && !c.When() {
+		t := h.current(i)
+		if !t.failed || c.When != nil && !c.When() {
 			continue
 		}
 		p := status.Problem{Level: status.Warn, What: c.Name + ": " + t.detail, Short: c.Name, Cure: t.cure}
+		if !h.last[i].failed { // The check's usual summary would name a fault that it hasn't found.
+			p.Short, p.Cause = c.Name+" check is overdue", c.Name
+		}
 		if c.Required || c.Grave {
 			p.Level = status.Fail
 		}

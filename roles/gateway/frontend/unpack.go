@@ -232,7 +232,7 @@ func open(tree, version, pin string) (*Files, error) {
 	}
 	slices.Sort(f.js)
 	// The digests of the files are checked once now, in the same pass that warms
-	// the page cache, and again whenever health asks.
+	// the page cache, and then again in the background.
 	if _, err := f.Verify(time.Minute); err != nil {
 		return nil, err
 	}
