@@ -22,7 +22,7 @@ type Prepared struct {
 }
 
 // PrepareOwn is the first half of Repeat, for the jobs of a batch. It refuses a request of which only a part can run.
-// req must have a PromptID. Call CheckRoomFor before Enqueue.
+// req must have a PromptID. Call Reserve before Enqueue.
 func (p *Queue) PrepareOwn(ctx context.Context, user cluster.User, req *comfy.PromptRequest) (*Prepared, error) {
 	if err := p.addCredentials(user, req); err != nil {
 		return nil, err
@@ -45,26 +45,36 @@ func (p *Queue) prepareWhole(ctx context.Context, user cluster.User, req *comfy.
 	return &Prepared{job, req, w}, nil
 }
 
-// CheckRoomFor refuses a user who may not queue all of a batch now.
+// CheckRoomFor refuses a user who may not queue all of a batch now. Unlike Reserve, it holds no places.
 func (p *Queue) CheckRoomFor(user cluster.User, batch []*Prepared) error {
+	release, err := p.Reserve(user, batch)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+// Reserve refuses a user who may not queue all of a batch now. Otherwise the batch counts towards the
+// user's limit until release is called, which the caller does after its last Enqueue.
+func (p *Queue) Reserve(user cluster.User, batch []*Prepared) (release func(), err error) {
 	count, needsGPU := len(batch), slices.ContainsFunc(batch, func(job *Prepared) bool { return !job.Job.PaidOnly })
 	if err := p.checkQuota(user, !needsGPU); err != nil {
-		return err
+		return nil, err
 	}
-	var own, waiting int
-	p.cfg.Tables.Jobs(func(t *jobs.Table) { own, waiting = t.Remaining(user), t.Count().Waiting })
-	refuse := func(kind, message, details string) error {
-		return comfy.NewPromptError(kind, message, details).WithStatus(fasthttp.StatusTooManyRequests)
+	var waiting int
+	p.cfg.Tables.Jobs(func(t *jobs.Table) { waiting = t.Count().Waiting })
+	refuse := func(kind, details string) error {
+		return comfy.NewPromptError(kind, "Nothing was queued", details).WithStatus(fasthttp.StatusTooManyRequests)
 	}
-	if p.cfg.QueueLimit != nil {
-		if limit := int(p.cfg.QueueLimit(user)); limit > 0 && own+count > limit {
-			return refuse(TypeTooManyQueued, "Nothing was queued", fmt.Sprintf("You can have up to %d jobs in the queue, so there is room for only %d more.", limit, max(0, limit-own)))
+	return p.reserve(user, batch, func(queued int) error {
+		if limit := p.queueLimit(user); limit > 0 && queued+count > limit {
+			return refuse(TypeTooManyQueued, fmt.Sprintf("You can have up to %d jobs in the queue, so there is room for only %d more.", limit, max(0, limit-queued)))
 		}
-	}
-	if limit := p.cfg.MaxWaiting(); limit > 0 && uint64(waiting+count) > limit {
-		return refuse("queue_full", "Nothing was queued", fmt.Sprintf("The queue is too full (%d of %d jobs waiting). Try again when some have finished.", waiting, limit))
-	}
-	return nil
+		if limit := p.cfg.MaxWaiting(); limit > 0 && uint64(waiting+count) > limit {
+			return refuse("queue_full", fmt.Sprintf("The queue is too full (%d of %d jobs waiting). Try again when some have finished.", waiting, limit))
+		}
+		return nil
+	})
 }
 
 // Enqueue queues a prepared job. Errors are those of Submit.

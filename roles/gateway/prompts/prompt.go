@@ -32,6 +32,7 @@ type Queue struct {
 	words   *words
 
 	credentials *credentialCache
+	reserved    reservations
 }
 
 // Config of a Queue. Of the functions nil means: nothing is known, nobody is refused.
@@ -138,7 +139,18 @@ func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.Prompt
 	}
 	origin.Fingerprint = cmd.Recipe.Provenance.Fingerprint
 	cmd.Recipe.Provenance = origin
-	resp, err := p.enqueue(ctx, &Prepared{cmd, req, w}, from)
+	job := &Prepared{cmd, req, w}
+	release, err := p.reserve(user, []*Prepared{job}, func(queued int) error {
+		if limit := p.queueLimit(user); limit > 0 && queued >= limit {
+			return TooManyQueued(int64(limit))
+		}
+		return nil
+	})
+	if err != nil {
+		return comfy.PromptResponse{}, err
+	}
+	defer release()
+	resp, err := p.enqueue(ctx, job, from)
 	if err == nil && from == pageRequest && p.cfg.PageQueued != nil {
 		p.cfg.PageQueued(ctx, cmd)
 	}

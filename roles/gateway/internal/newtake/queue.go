@@ -64,6 +64,12 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 	if err == nil && len(result.Jobs) < count {
 		prepared, err = s.prepare(c, &r, &result, count)
 	}
+	if err == nil && len(prepared) > 0 {
+		var release func()
+		if release, err = s.Prompts.Reserve(c.User, prepared); err == nil {
+			defer release()
+		}
+	}
 	for i := 0; err == nil && i < len(prepared); i++ {
 		if err = s.Prompts.Enqueue(c, prepared[i]); err == nil {
 			result.Jobs = append(result.Jobs, prepared[i].Job.ID.Prompt)
@@ -128,7 +134,7 @@ func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (p
 		}
 		prepared = append(prepared, p)
 	}
-	return prepared, s.Prompts.CheckRoomFor(c.User, prepared)
+	return prepared, nil
 }
 
 // checkModelLinks checks a job's models against the links in its source's workflow, which the job may have lost.
