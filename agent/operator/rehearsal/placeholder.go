@@ -8,13 +8,37 @@ import (
 	"image/color"
 	"image/png"
 	"math"
+	"path"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 )
 
 // placeholderName is the instructor's upload that replaces a template's missing sample image.
 const placeholderName = "rehearsal-placeholder.png"
+
+// substituteFor returns the file that a rehearsal loads in place of one that the instructor doesn't have, or
+// else advice. upload is the input's upload flag. An empty video or audio input gets one of their uploads.
+func substituteFor(missing, upload string, own []files.File) (name, advice string) {
+	kind, noun := "film", "a video"
+	switch {
+	case upload == "image_upload":
+		return placeholderName, ""
+	case missing != "":
+		return "", fmt.Sprintf("it loads %q; upload a file of that name in My ComfyUI to have it rehearsed", missing)
+	case upload == "audio_upload":
+		kind, noun = "sound", "an audio file"
+	case upload != "video_upload":
+		return "", "it needs a file; choose one in the template to have it rehearsed"
+	}
+	for _, f := range own {
+		if f.Place.Area == files.Input && takes.KindOf(f.Place.Name) == kind {
+			return path.Join(f.Place.Subfolder, f.Place.Name), ""
+		}
+	}
+	return "", "it needs " + noun + "; upload any in My ComfyUI to have it rehearsed"
+}
 
 // storePlaceholder adds the placeholder image to a user's uploads, unless they have a file of its name.
 func (s *Stage) storePlaceholder(ctx context.Context, user cluster.User) error {

@@ -186,10 +186,11 @@ func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string,
 		for input, raw := range n.Inputs {
 			spec, _ := class.Input(input)
 			if file, ok := rawjson.Text(raw); ok && spec.Upload != "" && !s.Gateway.Media().Owns(user, file) {
-				if spec.Upload != "image_upload" {
-					return operations.Skipped, fmt.Sprintf("it loads %q; upload a file of that name in My ComfyUI to have it rehearsed", file)
+				substitute, advice := substituteFor(file, spec.Upload, s.Gateway.Media().All(user))
+				if advice != "" {
+					return operations.Skipped, advice
 				}
-				n.Inputs[input] = rawjson.Quote(placeholderName)
+				n.Inputs[input] = rawjson.Quote(substitute)
 			}
 			if spec.Type == "INT" && strings.HasSuffix(input, "seed") && workflow.ParseLink(raw) == nil {
 				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(c.ID)) >> 2)

@@ -18,6 +18,7 @@ import (
 //
 // A page picks from each {a|b} at random, and ExactPrompt returns one of those prompts. A result of WithValues
 // has no such choices. Nodes keep their ids, although a page renumbers those that two subgraphs share.
+// A file that hasn't been chosen has an empty name.
 func ExactPrompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
 	raw, problems := Repair(raw)
 	if len(problems) > 0 {
@@ -250,7 +251,7 @@ func (m *maker) subgraphDoubt(n *node, g *graph) string {
 	}
 	values := n.list()
 	for i, name := range n.valueNames(g) {
-		if i < len(values) && name != "" && !isSet(values[i]) && n.input(name).Link == "" {
+		if i < len(values) && name != "" && !isSet(values[i]) && n.input(name).Link == "" && !m.feedsFile(g, name) {
 			return fmt.Sprintf("has no usable value for %.40q", name)
 		}
 	}
@@ -263,6 +264,9 @@ func (m *maker) subgraphDoubt(n *node, g *graph) string {
 			continue
 		}
 		nested := m.subgraphs[inner.Type]
+		if i < len(values) && !isSet(values[i]) && m.isFile(inner, name) {
+			continue // The inner node's file applies.
+		}
 		if i < len(values) && !sameValue(values[i], m.widgets(inner)[name]) || nested != nil && !nested.hasField(name) {
 			return "stores its settings in a way that differs between versions of ComfyUI"
 		}

@@ -74,7 +74,8 @@ func (n *node) quarantine() []quarantined {
 // field is a subgraph input that feeds a widget.
 type field struct {
 	slot
-	target *node // the first node that it feeds, nil if unknown
+	target *node  // the first node that it feeds, nil if unknown
+	input  string // of target
 }
 
 // fields lists a subgraph's fields in the order of its inputs. A workflow that was not written by a frontend
@@ -89,22 +90,22 @@ func (g *graph) fields() []field {
 			inputOf[l.ID] = l.FromSlot.index()
 		}
 	}
-	targets, marked := map[int]*node{}, false
+	targets, marked := map[int]nodeInput{}, false
 	for i := range g.Nodes {
 		for _, in := range g.Nodes[i].Inputs {
 			if !isSet(in.Widget) {
 				continue
 			}
 			marked = true
-			if input, ok := inputOf[in.Link]; ok && targets[input] == nil {
-				targets[input] = &g.Nodes[i]
+			if input, ok := inputOf[in.Link]; ok && targets[input].node == nil {
+				targets[input] = nodeInput{&g.Nodes[i], in}
 			}
 		}
 	}
 	g.knownFields = []field{}
 	for i, in := range g.Inputs {
-		if targets[i] != nil || !marked && isWidget(string(in.Type)) {
-			g.knownFields = append(g.knownFields, field{in, targets[i]})
+		if targets[i].node != nil || !marked && isWidget(string(in.Type)) {
+			g.knownFields = append(g.knownFields, field{in, targets[i].node, targets[i].input.Name})
 		}
 	}
 	return g.knownFields

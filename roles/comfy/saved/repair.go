@@ -177,6 +177,8 @@ func inInputOrder(fields []field, values map[string]json.RawMessage) (list []jso
 		if value == nil && f.target != nil {
 			if inner := slices.DeleteFunc(f.target.list(), isControl); len(inner) == 1 && isSet(inner[0]) && f.accepts(inner[0]) {
 				value = inner[0]
+			} else if fileLoader.MatchString(f.target.Type + " " + f.input) {
+				value = json.RawMessage(emptyFile)
 			}
 		}
 		if value == nil {

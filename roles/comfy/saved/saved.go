@@ -34,6 +34,7 @@ type graph struct {
 	knownFields []field      // cached by fields
 	linked      map[id]bool  // cached by mayBePageOnly
 	linksByID   map[id]*link // cached by link
+	nodesByID   map[id]*node // cached by node
 }
 
 type node struct {
@@ -229,6 +230,9 @@ func (m *maker) walk(s *scope) {
 		inputs := m.widgets(n)
 		for _, in := range n.Inputs {
 			if v := m.follow(s, in.Link, in.Type); v != nil {
+				if !isSet(v) && m.isFile(n, in.Name) { // from a primitive node
+					v = json.RawMessage(emptyFile)
+				}
 				inputs[in.Name] = v
 			}
 		}
@@ -238,10 +242,13 @@ func (m *maker) walk(s *scope) {
 }
 
 func (g *graph) node(i id) *node {
-	if at := slices.IndexFunc(g.Nodes, func(n node) bool { return n.ID == i }); at >= 0 {
-		return &g.Nodes[at]
+	if g.nodesByID == nil {
+		g.nodesByID = map[id]*node{}
+		for at := len(g.Nodes) - 1; at >= 0; at-- { // the first with an id wins
+			g.nodesByID[g.Nodes[at].ID] = &g.Nodes[at]
+		}
 	}
-	return nil
+	return g.nodesByID[i]
 }
 
 // link returns the link with this id, or nil.
@@ -319,6 +326,9 @@ func (m *maker) given(s *scope, input slot, kind id) json.RawMessage {
 func (m *maker) fieldValue(n *node, g *graph, name string) json.RawMessage {
 	if v := n.sentValues(g)[name]; v != nil {
 		return v
+	}
+	if m.storesEmptyFile(n, g, name) {
+		return json.RawMessage(emptyFile)
 	}
 	m.fuel -= (len(g.Nodes) + len(g.Links)) / 100
 	for _, fed := range g.fedBy(name) {

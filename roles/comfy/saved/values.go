@@ -66,6 +66,7 @@ func withoutChoices(raw []byte, info *workflow.ObjectInfo) ([]byte, error) {
 	expander, promoted := newExpander(raw), e.doc.promoted()
 	for _, p := range e.placed {
 		r := e.read(p.node)
+		e.storeUnsavedFiles(r)
 		for _, w := range r.widgets {
 			text, isText := rawjson.Text(e.out[p.id].Inputs[w.name])
 			if !isText || !optionsOf(w.spec).DynamicPrompts {

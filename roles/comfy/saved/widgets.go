@@ -115,6 +115,9 @@ func (r *widgetReader) read(prefix string, inputs []workflow.InputSpec) {
 			if v == nil {
 				v = in.Initial()
 			}
+			if in.Upload != "" && !isSet(v) {
+				v = json.RawMessage(emptyFile)
+			}
 			r.set(name, v)
 			r.read(name+".", in.Brings(v))
 		}

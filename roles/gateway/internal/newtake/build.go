@@ -71,7 +71,8 @@ func (src *source) split(edits []edit) (controls []field, located []edit, err er
 		}
 	}
 	for _, f := range src.allFields() {
-		if f.expanded && len(edits) > 0 && !slices.ContainsFunc(controls, func(c field) bool { return c.Node == f.Node && c.Widget == f.Widget }) {
+		templateFile := src.draft == nil && f.control && f.Kind.IsFile() // If it isn't saved, it defaults to the user's first file.
+		if (templateFile || f.expanded && len(edits) > 0) && !slices.ContainsFunc(controls, func(c field) bool { return c.Node == f.Node && c.Widget == f.Widget }) {
 			if f.Dynamic {
 				f.Value = braceEscaper.Replace(f.Value)
 			}
