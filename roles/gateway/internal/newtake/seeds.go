@@ -30,27 +30,34 @@ func isSeedName(name string) bool { return strings.HasSuffix(strings.ToLower(nam
 // All outputs run again, so a branch that kept its seed would only repeat itself.
 func (src *source) seedGroups() (groups []seedGroup) {
 	usage, found := src.graph.Usage(src.request.PartialExecutionTargets...), 0
-	formSeeds := slices.DeleteFunc(src.allFields(), func(f field) bool { return f.Role != templates.RoleSeed })
+	inForm, linked, groupOf := map[workflow.InputID]bool{}, src.linkedSeeds(), map[string]int{}
+	for _, f := range src.allFields() {
+		for _, t := range f.Targets {
+			if f.Role == templates.RoleSeed {
+				inForm[inputID(t)] = true
+			}
+		}
+	}
 	for _, n := range src.graph.Nodes {
 		for _, in := range n.Inputs {
 			id := workflow.InputID{Node: n.ID, Input: in.Name}
 			if _, isNumber := number(in.Raw); !isNumber || !usage.Nodes[n.ID] {
 				continue
 			}
-			inForm := slices.ContainsFunc(formSeeds, func(f field) bool { return f.feeds(id) })
-			if !inForm && !isSeedName(in.Name) && !slices.ContainsFunc(usage.Targets[id], isSeedName) {
+			if !inForm[id] && !isSeedName(in.Name) && !slices.ContainsFunc(usage.Targets[id], isSeedName) {
 				continue
 			}
 			if found == maxFields || !src.canChange(id) {
 				continue
 			}
 			found++
-			at := slices.IndexFunc(groups, func(g seedGroup) bool { return string(g.value) == string(in.Raw) })
-			if at < 0 {
+			at, known := groupOf[string(in.Raw)]
+			if !known {
 				at, groups = len(groups), append(groups, seedGroup{value: in.Raw, high: maxSeed})
+				groupOf[string(in.Raw)] = at
 			}
 			groups[at].inputs = append(groups[at].inputs, id)
-			for _, limited := range append(src.seedsLinkedTo(n.ID), id) {
+			for _, limited := range append(linked[n.ID], id) {
 				groups[at].narrow(src.spec(limited))
 			}
 		}
@@ -58,12 +65,13 @@ func (src *source) seedGroups() (groups []seedGroup) {
 	return slices.DeleteFunc(groups, func(g seedGroup) bool { return g.low >= g.high })
 }
 
-// seedsLinkedTo returns the seed inputs that get their value from a node.
-func (src *source) seedsLinkedTo(node string) (ids []workflow.InputID) {
+// linkedSeeds returns, for each node, the seed inputs that get their value from it.
+func (src *source) linkedSeeds() map[string][]workflow.InputID {
+	ids := map[string][]workflow.InputID{}
 	for _, n := range src.graph.Nodes {
 		for _, in := range n.Inputs {
-			if in.Link != nil && in.Link.Node == node && isSeedName(in.Name) {
-				ids = append(ids, workflow.InputID{Node: n.ID, Input: in.Name})
+			if in.Link != nil && isSeedName(in.Name) {
+				ids[in.Link.Node] = append(ids[in.Link.Node], workflow.InputID{Node: n.ID, Input: in.Name})
 			}
 		}
 	}

@@ -42,7 +42,7 @@ const maxSettings = 300
 // graph. info may be nil.
 func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) []setting {
 	usage := g.Usage(outputs...)
-	out := []setting{}
+	out, steps := []setting{}, sizeSteps(g, usage, info)
 	for _, n := range g.Nodes {
 		for _, in := range n.Inputs {
 			s := setting{Node: n.ID, Input: in.Name, Value: in.Raw, Of: cluster.Clip(cmp.Or(n.Title, n.ClassType), 100)}
@@ -56,7 +56,9 @@ func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) 
 			}
 			s.Name = nameOf(s.id(), usage)
 			s.Main = usage.Nodes[n.ID] && slices.Contains(costly, s.Name) && n.ClassType != "ImageFromBatch" // its length only trims
-			s.Step = sizeStep(s, g, usage, info)
+			if s.Main {
+				s.Step = steps[sizeInput{s.id(), s.Name}]
+			}
 			if !strings.HasSuffix(s.Name, "seed") {
 				out = append(out, s)
 			}

@@ -173,9 +173,11 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 
 // canChange reports whether an input that may have no field can be changed. A template's workflow must change with it.
 func (src *source) canChange(id workflow.InputID) bool {
+	if _, located := src.located[id]; located || src.draft != nil {
+		return true
+	}
 	_, inForm := src.fieldFor(id)
-	_, located := src.located[id]
-	return src.draft != nil || inForm || located
+	return inForm
 }
 
 func onlyInComfyUI(label string) string { return label + " can only be edited in ComfyUI." }
@@ -248,18 +250,30 @@ func (s *Service) personalise(user cluster.User, src *source) (err error) {
 			return err
 		}
 	}
+	src.completeFields()
+	return nil
+}
+
+// completeFields adds the settings that the form lacks, and gives each field its step and choices.
+func (src *source) completeFields() {
 	src.addPromptInputs()
-	settings := src.settings()
-	used := src.graph.Usage(src.outputs...).Nodes
-	for _, one := range settings {
-		if _, covered := src.fieldFor(one.id()); !covered && used[one.Node] && src.canChange(one.id()) {
+	settings, position := src.settings(), map[workflow.InputID]int{}
+	used, covered := src.graph.Usage(src.outputs...).Nodes, src.coveredInputs()
+	for i, one := range settings {
+		position[one.id()] = i
+		if !covered[one.id()] && used[one.Node] && src.canChange(one.id()) {
 			src.others = append(src.others, src.settingField(one))
 		}
 	}
 	for _, list := range [][]field{src.fields, src.others} {
 		for i := range list {
-			f := &list[i]
-			if at := slices.IndexFunc(settings, func(one setting) bool { return f.feeds(one.id()) }); at >= 0 {
+			f, at := &list[i], len(settings)
+			for _, t := range f.Targets {
+				if own, ok := position[inputID(t)]; ok {
+					at = min(at, own)
+				}
+			}
+			if at < len(settings) {
 				f.Step, f.Main = settings[at].Step, settings[at].Main
 			}
 			if spec := src.spec(inputID(f.Targets[0])); f.Kind == templates.KindChoice && spec.Options != nil {
@@ -267,7 +281,17 @@ func (s *Service) personalise(user cluster.User, src *source) (err error) {
 			}
 		}
 	}
-	return nil
+}
+
+// coveredInputs returns the inputs of the prompt that a field sets.
+func (src *source) coveredInputs() map[workflow.InputID]bool {
+	covered := map[workflow.InputID]bool{}
+	for _, f := range src.allFields() {
+		for _, t := range f.Targets {
+			covered[inputID(t)] = true
+		}
+	}
+	return covered
 }
 
 // addPromptInputs adds the prompt text and the input files that the form lacks, as it does for a take
@@ -275,6 +299,7 @@ func (s *Service) personalise(user cluster.User, src *source) (err error) {
 func (src *source) addPromptInputs() {
 	text, used := src.graph.Facts(src.outputs...).Prompt, src.graph.Usage(src.outputs...).Nodes
 	hasPrompt := slices.ContainsFunc(src.allFields(), func(f field) bool { return f.Role == templates.RolePrompt })
+	covered := src.coveredInputs()
 	for _, n := range src.graph.Nodes {
 		for _, in := range n.Inputs {
 			value, isText := rawjson.Text(in.Raw)
@@ -283,10 +308,7 @@ func (src *source) addPromptInputs() {
 			}
 			id, loads := workflow.InputID{Node: n.ID, Input: in.Name}, templates.FieldKind(templates.LoadedMedia(n.ClassType))
 			isFile, isPrompt := loads.IsFile() && src.spec(id).Upload != "", !hasPrompt && text != "" && value == text
-			if !isFile && !isPrompt || len(src.others) >= maxFields {
-				continue
-			}
-			if _, covered := src.fieldFor(id); covered {
+			if !isFile && !isPrompt || len(src.others) >= maxFields || covered[id] {
 				continue
 			}
 			f := src.inputField(id, string(loads), cmp.Or(n.Title, n.ClassType))
