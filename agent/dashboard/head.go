@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -31,6 +32,8 @@ func (v *Core) head(s consensus.Status, all []reports.Heard) status.Head {
 	h.Address, h.Certificate = address(all, v.Now())
 	zone := v.Node.TimeZone()
 	h.TimeZone = zone.Name()
+	vram, _ := set.Option(dynamicvram.Key)
+	h.DynamicVRAM = vram.Value
 	h.Renting = v.Node.Core.Machine.Operations().Renting.Settings.On
 	h.Class, h.Doing = classWords(set.Class, zone), string(policy.FreeRun)
 	if c := set.Class; c != nil {

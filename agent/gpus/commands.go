@@ -317,6 +317,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	out = append(out, f.localModelsProblems()...)
 	out = append(out, f.secondCopyProblems()...)
 	out = append(out, f.diskProblems()...)
+	out = append(out, f.dynamicVRAMProblems()...)
 	out = append(out, f.exposed()...)
 	out = append(out, f.dog.idleFor(f.meter)...)
 	for _, w := range f.everyone() {
@@ -336,7 +337,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 		if n := w.gpu.Missed(); n > 1 {
 			out = append(out, reports.Wrong{Kind: reports.WrongDeaf, Worker: w.id, Times: n})
 		}
-		if why := w.gpu.CordonedFor(); why != "" && why != switching && why != releasing && why != stalledReason && why != w.gpu.CordonedBy(gpu.DiskFull) && leave == nil {
+		if why := w.gpu.CordonedFor(); why != "" && why != switching && why != applyingSetting && why != releasing && why != stalledReason && why != w.gpu.CordonedBy(gpu.DiskFull) && leave == nil {
 			out = append(out, reports.Wrong{Kind: reports.WrongAside, Worker: w.id, Text: why})
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus/internal/volume"
 	"github.com/ahelme/comfyume/agent/gpus/internal/vram"
 	"github.com/ahelme/comfyume/agent/gpus/software"
+	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
@@ -77,6 +78,8 @@ type Fleet struct {
 	writable []string // shared folders that workflows can change
 
 	plannedChecks []operations.GPUCheck // see gpuChecks
+
+	dynamicVRAMErrors dynamicvram.Errors
 }
 
 // worker is one ComfyUI of this node and its driver.
@@ -181,6 +184,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	if f.cfg.Installs() {
 		cfg.Version = "" // the workshop may have moved on
 	}
+	cfg.DynamicVRAMFailed = f.recordDynamicVRAMError(w)
 	w.shareVRAM(&cfg)
 	w.join(&cfg, n.Self.Name)
 	cfg.Footage.Cache, cfg.DiskFull, cfg.ExpectsSpace = f.footage, f.diskFull, f.expectsSpace
@@ -355,7 +359,7 @@ func (f *Fleet) launch(w *worker, from install.Base, packs, room string) (err er
 	workspaces.Strict = w.extra != nil && w.extra.Environment.Strict
 	w.process, err = comfyui.New(comfyui.Config{
 		Name: string(w.id), Dir: from.Dir, Python: from.Python, PackDir: packs, Args: strings.Fields(f.cfg.ComfyUIArgs), Port: f.port,
-		Work: filepath.Join(f.rooms(), room), ModelDirs: f.cfg.ModelDirs, Workspaces: workspaces, Memory: f.memory,
+		Work: filepath.Join(f.rooms(), room), ModelDirs: f.cfg.ModelDirs, Workspaces: workspaces, Memory: f.memory, OptionalArg: f.dynamicVRAMFlag,
 		Env: append(sandbox.Environment(os.Environ(), f.cfg.ComfyUIEnv), w.card.env...), Users: *f.users, Logger: f.cfg.Logger,
 		Busy: func() bool { return slices.Contains(f.everyone(), w) && w.gpu.Busy() },
 	})

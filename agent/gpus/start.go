@@ -85,6 +85,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		})
 		stack.Run("software", f.keeper.Run)
 		stack.Run("ComfyUI", f.abandonIfStalled(f.supervise))
+		stack.Run("dynamic VRAM setting", f.abandonIfStalled(f.followDynamicVRAMSetting))
 	}
 	if f.meter, err = newMeter(cfg.StateDir, cfg.Price, time.Now); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -80,6 +81,10 @@ func (o *Options) rows() []row {
 		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "Older results are permanently deleted, starting one hour after you change this setting. 0 keeps results forever."}, option(keyOutputs, keepOutputs), false},
 		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "How long to keep temporary images from preview nodes, and deleted takes."}, option(keyTemp, keepTemp), false},
 		o.offloadRow(),
+		{Setting{
+			Key: dynamicvram.Key, Title: "Dynamic VRAM", Kind: "choice", Choices: dynamicvram.Values(), Value: o.text(dynamicvram.Key, dynamicvram.On),
+			Help: "How ComfyUI loads models onto the GPU. Change this only if Needs attention suggests it. Each GPU restarts ComfyUI after its current job.",
+		}, option(dynamicvram.Key, parseDynamicVRAM), false},
 		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The workshop's domain name, such as comfy.example.net. Used in sign-in links and on cards."}, option(keyDomain, o.webName), false},
 
 		o.fixed("tls-cert", "Certificate", "The TLS certificate for HTTPS. Renewed certificates are loaded automatically."),

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/sitename"
 	"github.com/ahelme/comfyume/cluster"
@@ -31,6 +32,8 @@ func readable(key, v string) bool {
 		return cluster.TimeZoneNamed(v).IsSet()
 	case KeyOffload:
 		return v == "true" || v == "false"
+	case dynamicvram.Key:
+		return slices.Contains(dynamicvram.Values(), v)
 	case keyTemplates:
 		return filepath.IsAbs(v)
 	}
@@ -39,6 +42,13 @@ func readable(key, v string) bool {
 
 func invalid(format string, args ...any) error {
 	return cluster.Errorf(cluster.Invalid, format, args...)
+}
+
+func parseDynamicVRAM(text string) (string, error) {
+	if value := strings.ToLower(text); readable(dynamicvram.Key, value) {
+		return value, nil
+	}
+	return "", invalid("%.40q is not a valid choice. Enter on, no-compiler or off.", text)
 }
 
 const day = typed.Day

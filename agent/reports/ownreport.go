@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -109,7 +110,7 @@ func readOfWorker(who peer.Who, raw []byte, now time.Time) (r Report, ok bool) {
 	for _, one := range in.Wrong {
 		var w Wrong
 		if json.Unmarshal(one, &w) == nil && (w.Worker == "" || who.Holds(w.Worker)) {
-			r.Wrong = append(r.Wrong, Wrong{Kind: w.Kind, Worker: w.Worker, Text: who.Says(w.Text), Since: since(w.Since, now), Times: within(w.Times, 0, 1000), Landlock: w.Landlock})
+			r.Wrong = append(r.Wrong, Wrong{Kind: w.Kind, Worker: w.Worker, Text: who.Says(w.Text), Since: since(w.Since, now), Times: within(w.Times, 0, 1000), Landlock: w.Landlock, Suggestion: w.Suggestion})
 		}
 	}
 	return r, true
@@ -160,6 +161,8 @@ type Wrong struct {
 	Times  int              `json:"times,omitempty"` // in ten minutes
 
 	Landlock bool `json:"landlock,omitempty"` // it limits the harm of WrongOurUser and WrongOneUser
+
+	Suggestion string `json:"suggestion,omitempty"` // of WrongDynamicVRAM. It selects the advice, and is never shown.
 }
 
 type wrongKind string
@@ -186,6 +189,7 @@ const (
 	WrongGPUCheck      wrongKind = "gpu-check"
 	WrongGPUWarning    wrongKind = "gpu-warning"
 	WrongCacheFault    wrongKind = "cache-fault"
+	WrongDynamicVRAM   wrongKind = "dynamic-vram"
 
 	WrongDiskFull        wrongKind = "disk-full"
 	WrongResultsWaiting  wrongKind = "results-waiting"
@@ -211,6 +215,8 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.What, p.Cure = fmt.Sprintf("GPU %s passed its check with a warning", w.Worker), cure.GPUCheckWarns.Say()
 	case WrongCacheFault:
 		p.What, p.Cure = fmt.Sprintf("GPU %s restarts ComfyUI between participants, because it can't keep their cached results apart", w.Worker), cure.AvoidStrictMode.Say()
+	case WrongDynamicVRAM:
+		p.What, p.Cure = "ComfyUI's dynamic VRAM has failed repeatedly in the last hour", dynamicVRAMAdvice(w.Suggestion)
 	case WrongUnlisted:
 		p.What = fmt.Sprintf("GPU %s has model files that do not appear in ComfyUI", w.Worker)
 	case WrongPointers:
@@ -270,6 +276,18 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.What += ": " + w.Text
 	}
 	return p, true
+}
+
+func dynamicVRAMAdvice(suggestion string) string {
+	switch suggestion {
+	case dynamicvram.Off:
+		return cure.DynamicVRAMOff.Say()
+	case dynamicvram.NoCompiler:
+		return cure.CompilerOff.Say()
+	case dynamicvram.Unmanaged:
+		return "The workshop doesn't start this ComfyUI, so ask its administrator to turn off dynamic VRAM. If ComfyUI's help lists --disable-dynamic-vram, restart it with that option."
+	}
+	return "This version of ComfyUI has no option to turn it off. Update ComfyUI."
 }
 
 // The checks of health that a node which only runs jobs has.

@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,7 +22,7 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 		if explained && p.Short == NameComfyUI {
 			continue
 		}
-		p.Cause, p.Short = r.cause(p.Short), r.short(p.Short, r.Member.Name)
+		p.Cause, p.Short = r.cause(cmp.Or(p.Cause, p.Short)), r.short(p.Short, r.Member.Name)
 		out = append(out, p)
 	}
 	for _, w := range r.Wrong {
@@ -101,6 +102,7 @@ func (r *Report) short(kind, whose string) string {
 		string(WrongGPUCheck):      "%s failed its GPU check",
 		string(WrongGPUWarning):    "Some workflows may fail on %s",
 		string(WrongCacheFault):    "Jobs are slower on %s",
+		string(WrongDynamicVRAM):   "Dynamic VRAM keeps failing on %s",
 
 		string(WrongDiskFull):        "Disk full on GPU machine %s",
 		string(WrongResultsWaiting):  "Results on %s are waiting for disk space",

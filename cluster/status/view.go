@@ -165,6 +165,8 @@ type Head struct {
 	Course *Course `json:"course,omitempty"`
 	// TimeZone is the IANA name of the workshop's time zone, "" = not set.
 	TimeZone string `json:"time_zone,omitempty"`
+	// DynamicVRAM is the value of the workshop setting dynamic-vram, "" = not set.
+	DynamicVRAM string `json:"dynamic_vram,omitempty"`
 	// NextStart is when a job queued now by a participant with no other jobs is expected to start,
 	// rounded down to the minute. 0 = no estimate, for example while the queue is paused.
 	NextStart int64 `json:"next_start,omitempty"`

@@ -78,8 +78,15 @@ func (a *attempt) checkDeviceError() error {
 	if text == "" {
 		return nil
 	}
+	a.reportDynamicVRAMError()
 	a.w.markBroken("a job ended with a GPU error") // The error itself may quote the job's inputs.
 	return a.blame(cluster.Plain(text, 100))
+}
+
+func (a *attempt) reportDynamicVRAMError() {
+	if text := a.DynamicVRAMError(); text != "" && a.w.cfg.DynamicVRAMFailed != nil {
+		a.w.cfg.DynamicVRAMFailed(cluster.Plain(text, 100))
+	}
 }
 
 // blame ends the attempt of a job under which ComfyUI broke. The job gets one more, because the GPU

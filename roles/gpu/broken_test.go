@@ -311,3 +311,31 @@ func TestStagingAndStoringHaveDeadlines(t *testing.T) {
 		}
 	})
 }
+
+func TestDynamicVRAMErrorIsHandledAsTheGPUs(t *testing.T) {
+	onEachBackend(t, func(t *testing.T, be backend) {
+		for message, want := range map[string]struct {
+			failure            string
+			attempts, restarts int32
+		}{
+			"Fault failed: 2":              {"gpu_error", 2, 2},
+			"VRAM grow failed: 4096 bytes": {"torch.OutOfMemoryError", 1, 0},
+		} {
+			t.Run(message, func(t *testing.T) {
+				var reported atomic.Int32
+				withCUDA(t, be, func(c *cudaComfyUI, cfg *gpu.Config) {
+					cfg.Process, cfg.DynamicVRAMFailed = c, func(string) { reported.Add(1) }
+				}, func(t *testing.T, c *cudaComfyUI, b *bench) {
+					c.breaks = func(id string) { c.fail(id, message) }
+					row := b.after(3*time.Minute, b.submit("p-1", crasher, nil))
+					if row.State != jobs.Failed || row.Failure.Type != want.failure || strings.Contains(row.Failure.Message.Say(), "its settings") {
+						t.Errorf("the job is %s: %+v", row.State, row.Failure)
+					}
+					if c.crashes.Load() != want.attempts || reported.Load() != want.attempts || c.restarts.Load() != want.restarts {
+						t.Errorf("%d attempts, %d reports and %d restarts, want %+v", c.crashes.Load(), reported.Load(), c.restarts.Load(), want)
+					}
+				})
+			})
+		}
+	})
+}

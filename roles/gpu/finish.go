@@ -47,6 +47,7 @@ func (a *attempt) report(ctx context.Context) error {
 		return errDiskFull
 	}
 	if end.OutOfMemory && !a.stopping() {
+		a.reportDynamicVRAMError()
 		if moved, err := a.elsewhere(ctx); moved || err != nil {
 			return err
 		}

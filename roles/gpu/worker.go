@@ -145,6 +145,8 @@ type Config struct {
 	Working func() bool
 	// KilledForMemory reports whether a generation of Process was killed for using too much memory. Nil = never.
 	KilledForMemory func(generation int) bool
+	// DynamicVRAMFailed is told of each attempt that ends with an error of ComfyUI's dynamic VRAM. It may be nil.
+	DynamicVRAMFailed func(message string)
 	// ModelDenied reports whether ComfyUI's user may not read a model, named as in jobs. Nil = unknown.
 	ModelDenied func(model string) bool
 	// Key makes the names of the folders in which people's files lie at ComfyUI.

@@ -47,6 +47,8 @@ type State struct {
 	// Unlisted says that model files are not found by ComfyUI.
 	Unlisted string
 	GPUCheck GPUCheck
+	// OptionalArg is the Config.OptionalArg that it was last started with, or "".
+	OptionalArg string
 }
 
 // Config of a Process.
@@ -61,6 +63,9 @@ type Config struct {
 	PackDir   string   // a further folder of custom nodes, "" = none
 	Env       []string // KEY=value; no secrets of the agent's
 	Users     sandbox.Users
+	// OptionalArg returns a --disable flag, or "". It is called at each start, and the flag is passed only if
+	// this version of ComfyUI accepts it. It may be nil.
+	OptionalArg func() string
 	// Workspaces gives each job a private folder. With nil, all jobs share the folders in Work.
 	Workspaces *Workspaces
 	// Memory is the limit that it shares with the machine's other ComfyUIs; nil for none.

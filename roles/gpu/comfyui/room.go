@@ -19,7 +19,7 @@ import (
 func (p *Process) command(l layout) sandbox.Config {
 	c := p.cfg
 	args := append([]string{c.Python, "-u", filepath.Join(l.code, "main.py")}, p.databaseArguments(l.user)...)
-	user, admin := p.user.Load(), c.Args
+	user, admin := p.user.Load(), p.withOptionalArg(c.Args)
 	for _, node := range l.nodes {
 		admin = withNode(admin, node)
 	}
@@ -47,9 +47,12 @@ func (p *Process) modelPathsFile() string { return p.cfg.Work + "-model-paths.ya
 // InputDir is the folder from which this ComfyUI reads inputs.
 func (p *Process) InputDir() string { return filepath.Join(p.cfg.Work, "input") }
 
-// takes reports whether this version of ComfyUI knows an argument: it refuses others.
-func (p *Process) takes(argument string) bool {
-	known, err := os.ReadFile(filepath.Join(p.cfg.Dir, "comfy", "cli_args.py"))
+// Accepts reports whether this version of ComfyUI knows an argument: it refuses others.
+func (p *Process) Accepts(argument string) bool {
+	p.mu.Lock()
+	dir := p.cfg.Dir
+	p.mu.Unlock()
+	known, err := os.ReadFile(filepath.Join(dir, "comfy", "cli_args.py"))
 	return err == nil && bytes.Contains(known, []byte(strconv.Quote(argument)))
 }
 

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -19,7 +20,7 @@ var (
 // does not count. After any other, every later call to the GPU in that process may fail.
 func (r *Record) DeviceError() string {
 	var e events.ExecutionErrorData
-	if m, ok := r.Told[events.TypeExecutionError]; !ok || m.Blocked() || m.Decode(&e) != nil || e.OutOfMemory() {
+	if m, ok := r.Told[events.TypeExecutionError]; !ok || m.Blocked() || m.Decode(&e) != nil || e.OutOfMemory() || dynamicVRAMOutOfMemory(e) {
 		return ""
 	}
 	found := deviceError.FindString(e.ExceptionMessage)
@@ -29,11 +30,11 @@ func (r *Record) DeviceError() string {
 	if deviceOutOfMemory.MatchString(found) {
 		return ""
 	}
-	return strings.TrimSpace(found)
+	return cmp.Or(strings.TrimSpace(found), dynamicVRAMError(e))
 }
 
 // libraryOutOfMemory reports whether the GPU ran out of memory outside PyTorch's allocator, which
 // raises a different exception.
 func libraryOutOfMemory(e events.ExecutionErrorData) bool {
-	return deviceOutOfMemory.MatchString(deviceError.FindString(e.ExceptionMessage))
+	return deviceOutOfMemory.MatchString(deviceError.FindString(e.ExceptionMessage)) || dynamicVRAMOutOfMemory(e)
 }

@@ -70,3 +70,8 @@ export const settings = instructorOnly(async (key) => {
   wanted?.focus();
   return box;
 });
+
+/** setDynamicVram applies the value that Needs attention suggests. */
+export const setDynamicVram = instructorOnly(async (/** @type {string} */ value) => {
+  if (await ask({ key: "dynamic-vram", value }, "api/settings")) toast("Saved. Each GPU will restart ComfyUI after its current job.");
+});

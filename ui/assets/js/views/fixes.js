@@ -9,7 +9,7 @@ import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog }
 import { prefetch } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { rehearse, setBudget, setPrice } from "../verbs/plan.js";
-import { settings } from "../verbs/settings.js";
+import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
 import { showStorage } from "../verbs/storage.js";
 import { addLinkButton } from "./models.js";
@@ -92,6 +92,8 @@ function fixPrice(finding) {
 /** @type {[RegExp, Fix][]} By the command or place that the advice names. The first match applies. */
 const fixesByAdvice = [
   [/agent queue resume/, fixPause],
+  [/config set dynamic-vram off/, () => action("Turn off dynamic VRAM", () => setDynamicVram("off"))],
+  [/config set dynamic-vram no-compiler/, () => action("Turn off the compiler", () => setDynamicVram("no-compiler"))],
   [/Storage page/, () => button("Free up space", { press: showStorage })],
   [/agent node drain --undo/, fixDrain],
   [/agent worker /, fixWorker],
