@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -162,7 +163,7 @@ func (h *Health) current(i int) tried {
 	if !t.failed && !c.Looks && h.now().Sub(t.good) > c.Fresh {
 		t.failed = true
 		t.detail = fmt.Sprintf("this check has not finished for more than %.0f seconds", c.Fresh.Seconds())
-		t.cure = "The machine may be overloaded, or its disk or network may be slow. This clears automatically when the check next passes."
+		t.cure = cure.Overdue.Say()
 	}
 	return t
 }

@@ -285,9 +285,9 @@ func dynamicVRAMAdvice(suggestion string) string {
 	case dynamicvram.NoCompiler:
 		return cure.CompilerOff.Say()
 	case dynamicvram.Unmanaged:
-		return "The workshop doesn't start this ComfyUI, so ask its administrator to turn off dynamic VRAM. If ComfyUI's help lists --disable-dynamic-vram, restart it with that option."
+		return cure.DynamicVRAMAttached.Say()
 	}
-	return "This version of ComfyUI has no option to turn it off. Update ComfyUI."
+	return cure.DynamicVRAMUpdate.Say()
 }
 
 // The checks of health that a node which only runs jobs has.

@@ -124,6 +124,7 @@ const (
 	InstallFFmpeg   Cure = "Install ffmpeg on that machine: apt-get install ffmpeg on Debian or Ubuntu, or brew install ffmpeg on a Mac. No restart is needed."
 	FetchLFS        Cure = "Download the actual model files with git lfs pull or from the model's web page."
 	NewerFrontend   Cure = "Restart the gateways with --frontend-version=%s, or run a ComfyUI version that uses frontend %s on the GPU machines."
+	Overdue         Cure = "The machine may be overloaded, or its disk or network may be slow. This clears automatically when the check next passes."
 	Frontend        Cure = "Restart this agent to unpack the frontend again. If the machine has no internet access, set --frontend-wheel to a downloaded copy."
 	Templates       Cure = "Save the workflow again in ComfyUI, or remove the file from the templates folder."
 	TemplatesFolder Cure = "Check the templates folder and the default template in Workshop settings."

@@ -7,6 +7,8 @@ const (
 	EvenSize       Cure = "Use an even width and height, and check the size after any crop or resize node."
 	GPUError       Cure = "The usual causes are a node pack, a model that this GPU type doesn't support, or a very large video. If different workflows fail on the same GPU, replace that machine. For the traceback, choose *View log* under Machines > GPUs."
 
-	DynamicVRAMOff Cure = "Turning off dynamic VRAM should stop this, but large models may run more slowly. Each GPU will restart ComfyUI after its current job. This adds the argument --disable-dynamic-vram. To turn it off: `comfyume-agent config set dynamic-vram off`"
-	CompilerOff    Cure = "Turning off ComfyUI's compiler should stop this, but some models may run more slowly. Each GPU will restart ComfyUI after its current job. This adds the argument --disable-comfy-compiler. To turn it off: `comfyume-agent config set dynamic-vram no-compiler`"
+	DynamicVRAMOff      Cure = "Turning off dynamic VRAM should stop this, but large models may run more slowly. Each GPU will restart ComfyUI after its current job. This adds the argument --disable-dynamic-vram. To turn it off: `comfyume-agent config set dynamic-vram off`"
+	CompilerOff         Cure = "Turning off ComfyUI's compiler should stop this, but some models may run more slowly. Each GPU will restart ComfyUI after its current job. This adds the argument --disable-comfy-compiler. To turn it off: `comfyume-agent config set dynamic-vram no-compiler`"
+	DynamicVRAMAttached Cure = "The workshop doesn't start this ComfyUI, so ask its administrator to turn off dynamic VRAM. If ComfyUI's help lists --disable-dynamic-vram, restart it with that option."
+	DynamicVRAMUpdate   Cure = "This version of ComfyUI has no option to turn it off. Update ComfyUI."
 )
