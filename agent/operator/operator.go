@@ -94,7 +94,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	stage := rehearsal.Remote(n.AtGateway)
 	o.capacity = o.newCapacity(cfg, w)
 	money := &day.Money{World: w, Capacity: o.capacity}
-	o.capacity.SetBudget, o.capacity.SpareBudget = money.Do, money.SpareBudget
+	o.capacity.SetBudget, o.capacity.SpareBudget, o.capacity.ShortfallWith = money.Do, money.SpareBudget, money.ShortfallWith
 	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways}
 	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.capacity.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)

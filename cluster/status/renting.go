@@ -34,6 +34,8 @@ type ExtraMachine struct {
 	WaitWith    int64      `json:"wait_with_minutes"`
 	Setup       int64      `json:"setup_minutes"`
 	KeepUntil   int64      `json:"keep_until"`
+	// Shortfall says which class the budget won't cover if the machine stays busy, if any.
+	Shortfall string `json:"shortfall,omitempty"`
 }
 
 // WantedMachine is a machine that the capacity controller wants.

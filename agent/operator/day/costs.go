@@ -117,7 +117,7 @@ func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook
 	if d.Capacity == nil || !t.Renting.Settings.On {
 		return o
 	}
-	o.unit = cmp.Or(d.Capacity.UnitPrice(), o.unit)
+	o.unit, o.disk, o.overrun = cmp.Or(d.Capacity.UnitPrice(), o.unit), d.Capacity.DiskPrice(), releaseTime
 	d.Dailies(func(renders *dailies.Table, _ *jobs.Table) {
 		o.night = renders.Night(world.Now()).Plan
 		o.rendersAtNight = slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return !jobs.State(r.State).Ended() })

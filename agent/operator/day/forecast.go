@@ -12,6 +12,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
+// releaseTime is how long a rented machine is assumed to stay billed after its class, night or
+// minimum rental time, to finish a job and be deleted.
+const releaseTime = 15 * minute
+
 // outlook holds the assumptions of a forecast.
 type outlook struct {
 	// standing is the hourly cost of everything that the workshop cannot delete. It continues day
@@ -19,6 +23,8 @@ type outlook struct {
 	standing         status.Sums
 	standingMachines int64
 	unit             jobs.Price // of one more machine
+	disk             int64      // the hourly price of a rented machine's OS volume
+	overrun          int64      // releaseTime, or 0 if the workshop doesn't rent
 	night            dailies.Plan
 	rendersAtNight   bool // a machine will be rented for the night
 	rented           []keptMachine
@@ -43,24 +49,47 @@ func keptMachines(t operations.Table) (out []keptMachine) {
 	return out
 }
 
-// rateFrom returns the hourly cost of having at least a number of machines, and until when it applies.
-func (o outlook) rateFrom(from, until, machines int64) (status.Sums, int64) {
-	switch {
-	case !o.rendersAtNight:
-	case o.night.Open(from):
-		machines, until = max(1, machines), min(until, o.night.Until)
-	case from < o.night.From:
-		until = min(until, o.night.From)
+// periods returns the remaining classes and the night, with the number of machines that each is assumed to have.
+func (o outlook) periods(t operations.Table) []operations.Class {
+	now, renting := world.Now(), t.Renting.Settings
+	periods := remainingClasses(t.Timetable)
+	for i, p := range periods {
+		machines := max(1, p.Machines)
+		switch {
+		case o.atLimit:
+			machines = o.standingMachines + renting.MaxMachines
+		case renting.On:
+			machines = min(machines, renting.MaxMachines)
+		case p.From <= now && o.standingMachines > 0: // the class continues as it is
+			machines = 0
+		}
+		periods[i].Machines = machines
+	}
+	if len(periods) > 0 && o.rendersAtNight && o.night.Until > now {
+		periods = append(periods, operations.Class{From: o.night.From, Until: o.night.Until, Machines: 1})
+	}
+	return periods
+}
+
+// rateFrom returns the hourly cost at a time, and until when it applies.
+func (o outlook) rateFrom(from, until int64, periods []operations.Class) (status.Sums, int64) {
+	var machines int64
+	for _, p := range periods {
+		if end := p.Until + o.overrun; from < p.From {
+			until = min(until, p.From)
+		} else if from < end {
+			machines, until = max(machines, p.Machines), min(until, end)
+		}
 	}
 	rate, missing := maps.Clone(o.standing), machines-o.standingMachines
 	for _, m := range o.rented {
-		if m.until > from {
-			rate[m.price.Currency] += m.price.Hour
-			missing, until = missing-1, min(until, m.until)
+		if end := m.until + o.overrun; from < end {
+			rate[m.price.Currency] += m.price.Hour + o.disk
+			missing, until = missing-1, min(until, end)
 		}
 	}
 	if missing > 0 && o.unit.Hour > 0 {
-		rate[o.unit.Currency] += missing * o.unit.Hour
+		rate[o.unit.Currency] += missing * (o.unit.Hour + o.disk)
 	}
 	return rate, until
 }
@@ -89,8 +118,8 @@ func maxForecast(c status.Costs, t operations.Table, o outlook, highest jobs.Pri
 	return c.Forecast
 }
 
-// forecast adds the expected cost up to the end of the timetable, and when the budget will run out.
-// Without a timetable, what is running now is assumed to keep running.
+// forecast adds the expected cost until the timetable's last machine is deleted, and when the budget will
+// run out. Without a timetable, what is running now is assumed to keep running.
 func forecast(c *status.Costs, t operations.Table, o outlook) {
 	now, left := world.Now(), c.Budget.Amount-c.Used
 	spend := func(from, until int64, rate status.Sums) {
@@ -106,43 +135,21 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 			left -= cost
 		}
 	}
-	keep := func(from, until, machines int64) {
-		for from < until {
-			rate, end := o.rateFrom(from, until, machines)
-			spend(from, end, rate)
-			from = end
-		}
-	}
 	c.Forecast = maps.Clone(c.Spent)
-	periods, renting := remainingClasses(t.Timetable), t.Renting.Settings
+	periods := o.periods(t)
 	if len(periods) == 0 {
 		spend(now, now+7*24*hour, c.Hour)
 		c.Forecast = status.Sums{}
 		return
 	}
-	at := now
 	for _, p := range periods {
-		if p.Until <= at {
-			continue
-		}
-		machines := max(1, p.Machines)
-		switch {
-		case o.atLimit:
-			machines = o.standingMachines + renting.MaxMachines
-		case renting.On:
-			machines = min(machines, renting.MaxMachines)
-		case p.From <= now && o.standingMachines > 0: // the class continues as it is
-			machines = 0
-		}
-		keep(at, p.From, 0)
-		keep(max(at, p.From), p.Until, machines)
-		at = p.Until
+		c.Until = max(c.Until, p.Until)
 	}
-	c.Until = at
-	if o.rendersAtNight {
-		c.Until = max(at, o.night.Until)
+	for from, until := now, c.Until+o.overrun; from < until; {
+		rate, end := o.rateFrom(from, until, periods)
+		spend(from, end, rate)
+		from = end
 	}
-	keep(at, c.Until, 0)
 }
 
 // remainingClasses returns the current and future classes, in order.

@@ -21,6 +21,7 @@ const offerExtraGPU = `(() => {
 		plan.renting.extra = {
 			type: "` + rentedType + `", spot: false, price: { hour: 700000, currency: "EUR" },
 			wait_without_minutes: 9, wait_with_minutes: 3, setup_minutes: 4, keep_until: Date.now() + 1440000,
+			shortfall: "the 50.00 EUR budget is expected to run out during the class on Sat 15 Jan. The timetable needs about 2.00 EUR more",
 		};
 		return Response.json(plan);
 	};
@@ -62,6 +63,7 @@ func TestTargetWaitAndTheAddGPUButton(t *testing.T) {
 	board.Screen(1440, 900, false)
 	press(board, "Add a GPU: waits fall from 9 to 3 min, €0.70 per hour")
 	board.WaitText("released once it has been idle for five minutes")
+	board.WaitText("If this machine stays busy, the 50.00 EUR budget is expected to run out during the class on Sat 15 Jan.")
 	look(t, board, "add-gpu-dialog")
 	confirm(t, board)
 	if live := account.Live(); len(live) != 1 || live[0].Type != rentedType {

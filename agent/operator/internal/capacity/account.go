@@ -315,6 +315,25 @@ func (a *account) unitPrice(s operations.RentingSettings) jobs.Price {
 	return jobs.Price{Hour: t.Price(location, s.Spot), Currency: t.Currency}
 }
 
+// usualStoragePrice is the hourly price of 1 GB, in millionths, at 0.20 EUR or USD a month.
+const usualStoragePrice = 274
+
+// DiskPrice estimates the hourly price of a rented machine's OS volume from the account's dearest
+// storage, or from the usual price if there is no volume yet. Containers have none.
+func (c *Controller) DiskPrice() (hourly int64) {
+	settings := c.Operations().Renting.Settings
+	if !rentsMachines(settings) {
+		return 0
+	}
+	gb := c.diskGB(settings)
+	for _, v := range c.snapshot().account.volumes {
+		if v.GB > 0 {
+			hourly = max(hourly, v.Price*gb/int64(v.GB))
+		}
+	}
+	return cmp.Or(hourly, usualStoragePrice*gb)
+}
+
 // Offer is the lowest on-demand price of a machine with one GPU of a model, or zero.
 func (c *Controller) Offer(device string) jobs.Price {
 	return verda.Cheapest(c.snapshot().account.types, device)

@@ -76,6 +76,8 @@ type Controller struct {
 	// SpareBudget returns what the cost forecast leaves of the budget, given the hourly price of a
 	// machine. Without it, the target wait adds no machines.
 	SpareBudget func(machine jobs.Price) int64
+	// ShortfallWith says which class the budget won't cover if one more machine is kept until a time, if any.
+	ShortfallWith func(machine jobs.Price, until int64) string
 
 	work sync.Mutex // serialises rounds and orders, and guards term
 	term

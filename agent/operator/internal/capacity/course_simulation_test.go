@@ -25,12 +25,9 @@ type course struct {
 	classes  []courseClass
 	nightEnd time.Time // of the overnight renders after the first class, if any
 	budget   float64
-	ample    bool // the budget is well above the forecast
 
 	faults          map[string]string
 	extras, leaders int
-	warned          bool          // that the budget would run out
-	short           time.Duration // class time with fewer machines than the timetable's
 }
 
 type courseClass struct {
@@ -94,8 +91,8 @@ func (c *course) setUp() {
 		}
 	}
 	c.tick(step)
-	margin := []float64{0, 0.02, 0.05, 0.1, 0.15, 0.25, 0.5, 1}[c.random.IntN(8)]
-	c.budget, c.ample = math.Ceil(100*c.forecastEuros()*(1+margin))/100, margin >= 0.1
+	margin := []float64{0, 0, 0.05, 0.1, 0.15, 0.25, 0.5, 1}[c.random.IntN(8)]
+	c.budget = math.Ceil(100*c.forecastEuros()*(1+margin)) / 100
 	c.setBudget(c.budget)
 
 	c.reportDelay = time.Duration(c.random.IntN(45)) * time.Second
@@ -132,13 +129,13 @@ func (c *course) teach(class courseClass) {
 		}
 		c.tick(step)
 		if inClass && c.serving() < class.machines {
-			c.noteShortage(class)
+			c.fail(classStarved, "%d of %d machines after %d extra ones, with %.2f of %.2f EUR billed", c.serving(), class.machines, c.extras, c.mock.Bill().Total(), c.budget)
 		}
 		if now.Minute()%5 == 0 && now.Second() < 30 {
 			c.checkWarning()
 		}
 	}
-	if bill := c.mock.Bill().Total(); c.extras > 0 && bill > c.budget {
+	if bill := c.mock.Bill().Total(); bill > c.budget {
 		c.fail(overBudget, "%.2f of %.2f EUR", bill, c.budget)
 	}
 }
@@ -151,22 +148,8 @@ func (c *course) serving() int {
 	}))
 }
 
-// noteShortage excuses a course that rented nothing extra, if the admin was warned. A budget that
-// equals the forecast has no room for the minutes that deleting a machine takes, or for OS volumes.
-func (c *course) noteShortage(class courseClass) {
-	c.short += step
-	switch {
-	case c.extras > 0:
-		c.fail(classStarved, "%d of %d machines after %d extra ones, with %.2f of %.2f EUR billed", c.serving(), class.machines, c.extras, c.mock.Bill().Total(), c.budget)
-	case !c.warned:
-		c.fail(wrongWarning, "the class is short of machines without a warning")
-	}
-}
-
 func (c *course) checkWarning() {
-	p, warned := c.budgetWarning()
-	c.warned = c.warned || warned
-	if warned && (c.ample || c.extras > 0) {
+	if p, warned := c.budgetWarning(); warned {
 		c.fail(wrongWarning, "%s", p.What)
 	}
 }
@@ -174,8 +157,7 @@ func (c *course) checkWarning() {
 // simulateCourses plays one course for each seed.
 func simulateCourses(t *testing.T, first uint64, n int) {
 	failed := map[string]int{}
-	var classes, extras, withExtras, leaders, shortCourses int
-	var longestShort time.Duration
+	var classes, extras, withExtras, leaders int
 	for seed := first; seed < first+uint64(n); seed++ {
 		c := simulateCourse(t, seed)
 		for kind, fault := range c.faults {
@@ -183,15 +165,11 @@ func simulateCourses(t *testing.T, first uint64, n int) {
 			t.Errorf("course %d: %s: %s", seed, kind, fault)
 		}
 		classes, extras, withExtras, leaders = classes+len(c.classes), extras+c.extras, withExtras+min(1, c.extras), leaders+c.leaders
-		if c.short > 0 {
-			shortCourses, longestShort = shortCourses+1, max(longestShort, c.short)
-		}
 	}
 	if first == 1 && n >= 2 && extras == 0 {
 		t.Error("no course rented an extra machine")
 	}
-	fmt.Printf("renting courses=%d classes=%d extra_orders=%d courses_with_extras=%d leader_changes=%d short_of_machines=%d longest_short=%s",
-		n, classes, extras, withExtras, leaders, shortCourses, longestShort)
+	fmt.Printf("renting courses=%d classes=%d extra_orders=%d courses_with_extras=%d leader_changes=%d", n, classes, extras, withExtras, leaders)
 	for _, kind := range []string{classStarved, overBudget, wrongWarning} {
 		fmt.Printf(" %s=%d", kind, failed[kind])
 	}

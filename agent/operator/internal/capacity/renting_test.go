@@ -707,7 +707,7 @@ func TestForecastIncludesTheNight(t *testing.T) {
 		w.askOvernight()
 		w.planNight(at("20:00"), at("23:00"))
 		w.tick(0)
-		if got, want := remaining(w), (2*8.5+3)*3.00; math.Abs(got-want) > 0.01 {
+		if got, want := remaining(w), (2*(8.5+overrun)+3+overrun)*(3.00+osVolume); math.Abs(got-want) > 0.01 {
 			w.t.Errorf("rented machines: got %.2f EUR, want %.2f", got, want)
 		}
 	})

@@ -22,6 +22,9 @@ func (c *Controller) Show(p *status.Plan, _ status.Order) {
 		Offers: a.offers(o.Renting), Account: a.items(o.table.Renting.Machines), Problems: append([]status.Problem{}, c.problems(o, s)...),
 	}
 	r.TargetNote, r.Extra = o.targetNote(a), o.extraMachine(a)
+	if r.Extra != nil && c.ShortfallWith != nil { // a busy machine stays until the end of class
+		r.Extra.Shortfall = c.ShortfallWith(r.Extra.Price, max(r.Extra.KeepUntil, o.ClassUntil))
+	}
 	r.Types, r.Flags = append([]string{}, r.Types...), append([]string{}, r.Flags...)
 	if a.balance.Currency != "" {
 		r.Balance[a.balance.Currency] = a.balance.Amount

@@ -131,22 +131,11 @@ func (c *Controller) spareHours(o *observation, a *account) float64 {
 	if c.SpareBudget == nil || price.Hour == 0 || price.Currency != o.table.Ledger.Budget.Currency {
 		return 0
 	}
-	price.Hour += a.storagePrice(price.Currency, c.diskGB(o.Renting))
-	hours := float64(c.SpareBudget(price))/float64(price.Hour) - float64(draining)/hour
+	hours := float64(c.SpareBudget(price))/float64(price.Hour+c.DiskPrice()) - float64(draining)/hour
 	if !a.costsKnown(o.Renting) {
 		return min(0, hours)
 	}
 	return hours
-}
-
-// storagePrice estimates the hourly price of a new volume from the account's existing ones.
-func (a *account) storagePrice(currency string, gb int64) (hourly int64) {
-	for _, v := range a.volumes {
-		if v.GB > 0 && cmp.Or(v.Currency, a.balance.Currency) == currency {
-			hourly = max(hourly, v.Price*gb/int64(v.GB))
-		}
-	}
-	return hourly
 }
 
 // costsKnown reports whether this leader has read the prices, the instances and the volumes. A list

@@ -16,6 +16,12 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
 )
 
+// What the forecast adds for each rented machine.
+const (
+	overrun  = 0.25             // hours until it is deleted
+	osVolume = 100 * 0.20 / 730 // EUR per hour
+)
+
 func (w *workshop) planClassAfter(days int, from, until string, machines int64) {
 	w.t.Helper()
 	w.order(status.Order{Verb: "timetable/day", At: at(from).AddDate(0, 0, days).UnixMilli(), Until: at(until).AddDate(0, 0, days).UnixMilli(), N: machines})
@@ -211,11 +217,11 @@ func TestForecastCountsEveryMachineOfAClass(t *testing.T) {
 		"within a night": {func(w *workshop) {
 			w.askOvernight()
 			w.planNight(at("08:15"), at("12:00"))
-		}, (3.75 + 2.5) * 3},
+		}, (3.75 + 2.5 + 2*overrun) * (3 + osVolume)},
 		"beside a paid server without a GPU": {func(w *workshop) {
 			w.connect("server", 100_000).joined = true
 			w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "server", Name: "server", Roles: []cluster.Role{cluster.Gateway}}}})
-		}, 3*0.1 + 2*2.5*3},
+		}, (3+overrun)*0.1 + 2*(2.5+overrun)*(3+osVolume)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorkshop(t, func(w *workshop) {
@@ -245,6 +251,51 @@ func TestForecastDoesNotKeepTheOSVolumeOfAnUnconfirmedOrder(t *testing.T) {
 		w.wantMachines(1, 1)
 		if after := w.forecastEuros(); math.Abs(after-before) > 0.1 {
 			w.t.Errorf("the forecast went from %.2f to %.2f EUR", before, after)
+		}
+	})
+}
+
+func TestBudgetThatEqualsTheForecastLastsThroughTheLastClass(t *testing.T) {
+	for name, diskGB := range map[string]int64{"the default OS volume": 0, "a large OS volume": 4000} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.jobTime = 12 * time.Minute
+				w.turnOn(operations.RentingSettings{Types: []string{h100}, DiskGB: diskGB})
+				w.planClass("09:00", "10:00", 2)
+				w.planClass("11:00", "12:00", 2)
+				w.tick(step)
+				budget := w.forecastEuros() + 0.01
+				w.setBudget(budget)
+				w.until("09:00")
+				w.submitMany(20, nil)
+				w.until("11:59")
+				w.wantMachines(4, 2)
+				if c := w.plan().Costs; c.Used >= c.Budget.Amount {
+					w.t.Errorf("%s is spent before the class ends", status.Money(c.Used, "EUR"))
+				}
+				w.until("12:20")
+				if bill := w.mock.Bill().Total(); bill > budget {
+					w.t.Errorf("the bill is %.2f EUR, and the forecast was %.2f", bill, budget)
+				}
+			})
+		})
+	}
+}
+
+func TestOfferedMachineWarnsOfALaterClassThatItWouldLeaveShort(t *testing.T) {
+	inClassWithTarget(t, 0, func(w *workshop) {
+		w.planClassAfter(7, "09:00", "12:00", 1)
+		w.submitMany(60, nil)
+		w.until("09:05")
+		for spare, want := range map[float64]string{0.5: "run out during the class on Sat 8 Jan", 6: ""} {
+			w.setBudget(w.forecastEuros() + spare)
+			offer := w.plan().Renting.Extra
+			if offer == nil || (offer.Shortfall == "") != (want == "") || !strings.Contains(offer.Shortfall, want) {
+				w.t.Errorf("with %v EUR to spare: got %+v, want %q", spare, offer, want)
+			}
+			if p, warned := w.budgetWarning(); warned {
+				w.t.Errorf("before the offer is accepted: %s", p.What)
+			}
 		}
 	})
 }

@@ -228,7 +228,7 @@ func TestEarlyEndOfClassReleasesTheOfferedMachine(t *testing.T) {
 
 func TestForecastIncludesExtraMachines(t *testing.T) {
 	inClassWithTarget(t, 180, func(w *workshop) {
-		price := float64(w.leader.controller.UnitPrice().Hour)
+		price := float64(w.leader.controller.UnitPrice().Hour) + osVolume*1e6
 		wantMachineHours := func(expected, most float64) {
 			w.t.Helper()
 			c := w.plan().Costs
@@ -238,20 +238,20 @@ func TestForecastIncludesExtraMachines(t *testing.T) {
 			}
 		}
 		w.planClass("+09:00", "+10:30", 1) // two hours with the warm-up
-		wantMachineHours(2+2, 3*2+3*2)
+		wantMachineHours(2+2+2*overrun, 3*2+3*2+6*overrun)
 
 		w.submitMany(60, nil)
 		w.until("09:30")
 		w.wantMachines(3, 3)
-		wantMachineHours(3*1.5+2, 3*1.5+3*2)
+		wantMachineHours(3*1.5+2+4*overrun, 3*1.5+3*2+6*overrun)
 
 		w.turnOn(operations.RentingSettings{Types: []string{h100}})
 		w.until("10:00")
 		w.wantMachines(3, 1)
-		wantMachineHours(1+2, 0)
+		wantMachineHours(1+2+2*overrun, 0)
 
 		w.order(status.Order{Verb: "renting/rent", Until: at("14:00").UnixMilli()})
-		wantMachineHours(1+4+2, 0)
+		wantMachineHours(1+4+2+3*overrun, 0)
 	})
 }
 
@@ -262,7 +262,7 @@ func TestMaxForecastUsesTheDearestTypeAndAddsToOwnMachines(t *testing.T) {
 		w.planClass("09:00", "12:00", 1)
 		w.until("08:05")
 		// The studio's machine meets the timetable. Two H200s at 3 EUR can join it from 08:30.
-		if c := w.plan().Costs; math.Abs(float64(c.MaxForecast["EUR"]-c.Forecast["EUR"])/1e6-2*3*3.5) > 0.01 {
+		if c := w.plan().Costs; math.Abs(float64(c.MaxForecast["EUR"]-c.Forecast["EUR"])/1e6-2*(3+osVolume)*(3.5+overrun)) > 0.01 {
 			w.t.Errorf("the forecast is %v, and at most %v", c.Forecast, c.MaxForecast)
 		}
 	})

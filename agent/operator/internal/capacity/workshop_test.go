@@ -188,7 +188,7 @@ func (w *workshop) newLeader() *leader {
 		return nil
 	}
 	l.money = &day.Money{World: view, Capacity: l.controller}
-	l.controller.SetBudget, l.controller.SpareBudget = l.money.Do, l.money.SpareBudget
+	l.controller.SetBudget, l.controller.SpareBudget, l.controller.ShortfallWith = l.money.Do, l.money.SpareBudget, l.money.ShortfallWith
 	l.clock = &day.Clock{World: view, Prefetch: func(context.Context) {}, Warm: func(context.Context, cluster.WorkerID, int64) error { return nil }}
 	l.clock.UnitPrice = l.controller.UnitPrice
 	return l

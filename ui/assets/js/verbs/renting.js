@@ -168,6 +168,7 @@ export const addGPU = instructorOnly(() => {
     body: [
       el("p", `One more machine (${extra.type}) costs ${showHourly(extra.price, plan.costs.display)}, starting now. It should be ready in about ${extra.setup_minutes} min.`),
       el("p", `It is kept until ${clock(extra.keep_until)}, and then released once it has been idle for five minutes. The end of class always releases it.`),
+      ...(extra.shortfall ? [el("p", el("strong", `If this machine stays busy, ${extra.shortfall}.`))] : []),
     ],
   });
 });
