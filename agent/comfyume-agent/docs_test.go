@@ -227,4 +227,3 @@ func TestDocumentsNameRealFlags(t *testing.T) {
 		}
 	})
 }
-

@@ -60,9 +60,11 @@ func (c *story) renderOvernight(t *testing.T, board *browser.Page) {
 
 	p.WaitText("until " + until)
 	p.WaitText("Download with contact sheet")
+	const pairsScript = `[...document.querySelectorAll('.daily a[href^="takes#"]')].map((a) => a.hash.slice(1))`
+	waitFor(t, p, "every render is beside its draft", fmt.Sprintf(`new Set(%s.filter((ids) => ids.includes("+"))).size === %d`, pairsScript, len(starred)))
 	p.WaitQuiet()
 	c.screenshot(p, "overnight-results")
-	pairs := readJSON[[]string](t, p, `[...document.querySelectorAll('.daily a[href^="takes#"]')].map((a) => a.hash.slice(1))`)
+	pairs := readJSON[[]string](t, p, pairsScript)
 	takes := c.takes(t)
 	for _, d := range c.drafts[:len(c.list)] {
 		i := slices.IndexFunc(takes, func(take classTake) bool { return slices.Contains(pairs, take.ID+"+"+d.take.ID) })
