@@ -198,7 +198,7 @@ var foreignFlags = regexp.MustCompile(`(?:^|[\s/(])(?:apt-get|curl|docker|dpkg|g
 // TestDocumentsNameRealFlags checks every --flag in the documents, including those in prose.
 func TestDocumentsNameRealFlags(t *testing.T) {
 	race.SkipSlow(t)
-	known := map[string]bool{"cpu": true, "preview-method": true, "max-upload-size": true, "cache-ram": true} // ComfyUI's
+	known := map[string]bool{"cpu": true, "preview-method": true, "max-upload-size": true, "cache-ram": true, "disable-dynamic-vram": true, "disable-comfy-compiler": true} // ComfyUI's
 	var collect func(*kong.Node)
 	collect = func(node *kong.Node) {
 		for _, f := range node.Flags {
