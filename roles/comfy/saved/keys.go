@@ -21,13 +21,17 @@ var (
 	keyLike   = regexp.MustCompile(`^\S{16,}$`)
 	// Prefixes that also start file names, as in key_light_reference_01.png, need an unbroken run after them.
 	// A title that was taken from a prompt starts with a capital.
-	secretText      = regexp.MustCompile(`\b([Ss]k-|[Rr]8_|[Xx]ai-|[Gg]sk_|[Gg]h[pousr]_|AIza)[\w-]{20,}|\b([Ss]k|[Hh]f|[Kk]ey)_(live_|test_)?[A-Za-z0-9]{20}[\w-]*|\b[Cc]omfyui-[0-9a-f]{32,}|(?i:\bBearer [\w.~+/=-]{16,})`)
+	secretText      = regexp.MustCompile(capitalisedFile + `|\b([Ss]k-|[Rr]8_|[Xx]ai-|[Gg]sk_|[Gg]h[pousr]_|AIza)[\w-]{20,}|\b([Ss]k|[Hh]f|[Kk]ey)_(live_|test_)?[A-Za-z0-9]{20}[\w-]*|\b[Cc]omfyui-[0-9a-f]{32,}|(?i:\bBearer [\w.~+/=-]{16,})`)
+	notSecretText   = regexp.MustCompile(`^` + capitalisedFile + `$`)
 	secretParameter = regexp.MustCompile(`(?i)[?&](token|key|api_?key|access_token)=[^&\s)"]+&?`)
 	// stringClass matches nodes that hold or combine text, including those of node packs.
 	stringClass = regexp.MustCompile(`(?i)string|text|primitive`)
 )
 
 const (
+	// capitalisedFile matches names such as Key_VisualCampaignSpring2027.png, which start like a key in a title.
+	capitalisedFile = `\b(Sk[_-]|R8_|Xai-|Gsk_|Gh[pousr]_|Hf_|Key_)[\w.-]+\.[a-z]\w+`
+
 	minKeyLength = 8 // shorter values of secret fields are settings
 	// With more keys than this, only strings that are a whole key are emptied.
 	maxSearchedKeys = 100
@@ -253,8 +257,17 @@ func (f *keyFinder) remover() func(string) (string, error) {
 		if f.keys[strings.TrimSpace(text)] {
 			return "", nil
 		}
-		return withoutSecretParameters(secretText.ReplaceAllString(replacer.Replace(text), "")), nil
+		return withoutSecretParameters(withoutKnownFormats(replacer.Replace(text))), nil
 	}
+}
+
+func withoutKnownFormats(text string) string {
+	return secretText.ReplaceAllStringFunc(text, func(match string) string {
+		if notSecretText.MatchString(match) {
+			return match
+		}
+		return ""
+	})
 }
 
 // withoutSecretParameters keeps the other parameters of a link valid.

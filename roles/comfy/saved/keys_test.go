@@ -64,6 +64,9 @@ func TestKeysAreRemovedAndOrdinaryValuesKept(t *testing.T) {
 		{"text", "[a](https://example.net/a?token=b&key=c&type=Model&api_key=d)", "[a](https://example.net/a?type=Model)"},
 		{"trigger_token", "ohwx woman", "ohwx woman"},
 		{"image", "key_light_reference_from_the_left_01.png", "key_light_reference_from_the_left_01.png"},
+		{"image", "Key_VisualCampaignSpring2027.png", "Key_VisualCampaignSpring2027.png"},
+		{"lora_name", "R8_car_commercial_style_v1.5.safetensors", "R8_car_commercial_style_v1.5.safetensors"},
+		{"title", "Sk-0123456789abcdefghijklmn. Heavy rain", ". Heavy rain"},
 	} {
 		prompt := []byte(`{"1":{"class_type":"Paid","inputs":{"` + tt.input + `":"` + tt.value + `"}}}`)
 		flow := func(value string) string { return `{"nodes":[{"widgets_values":["` + value + `"]}]}` }
