@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -51,6 +52,7 @@ var keyExceptions = map[string][]string{
 	},
 	printedKey: {
 		"GET /ws", "GET /history", "GET /history/{id}", "GET /jobs", "GET /jobs/{id}", "GET /api/v2/jobs/{id}", "GET /workshop/failures",
+		"GET /workshop/dailies",
 	},
 }
 
@@ -60,7 +62,7 @@ var routesWithKeys = []string{
 	"GET /api/v2/jobs/{id}", "GET /api/v2/jobs/{id}/workflow", "GET /api/workflow_templates/{pack}/{file}",
 	"GET /workshop/desk", "GET /workshop/takes", "GET /workshop/takes/{take}", "GET /workshop/takes/{take}/workflow", "GET /workshop/new",
 	"GET /workshop/takes/home.zip", "GET /workshop/cut", "GET /workshop/cut/clips/{id}", "GET /workshop/cut/export.zip",
-	"GET /workshop/waiting", "GET /workshop/queue", "GET /workshop/failures",
+	"GET /workshop/waiting", "GET /workshop/queue", "GET /workshop/failures", "GET /workshop/dailies",
 }
 
 const keyClasses = `{
@@ -172,7 +174,11 @@ func openWithKeys(t *testing.T) *keyWorld {
 	imported := w.takeNamed(importedImage)
 	b.take = w.takeNamed("rain.mp4")
 	w.post(bob, "/workshop/cut/add", idList(b.take)).want(t, 200)
-	w.post(bob, "/workshop/takes/"+b.take+"/daily", `{"changes":[{"node":"1","input":"steps","value":8}]}`).want(t, 200)
+	var overnight struct{ ID string }
+	w.post(bob, "/workshop/takes/"+b.take+"/daily", `{"changes":[{"node":"1","input":"steps","value":8}]}`).want(t, 200).json(t, &overnight)
+	w.do(&dailies.Begin{ID: jobs.ID{User: bob, Prompt: overnight.ID}, Try: 1})
+	failure.PromptID = overnight.ID + "-1"
+	w.assign(bob, failure.PromptID).begin().end(jobs.Failed, "{}", events.ExecutionError(failure), &jobs.Failure{Message: jobs.Said(printedKeys)})
 	b.share = w.share(bob, b.take, `{"class":true,"workflow":true}`).ID
 	b.comment = w.comment(cat, b.share, `{"text":"More rain"}`)[0].ID
 	w.queueWithKeys("repeat") // leaves a notice that names the shot

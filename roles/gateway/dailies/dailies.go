@@ -25,7 +25,7 @@ type Tables interface {
 	Dailies(func(*dailies.Table, *jobs.Table))
 }
 
-// Desk answers about dailies. All fields are required.
+// Desk answers about dailies. All fields but History are required.
 type Desk struct {
 	Tables  Tables
 	Takes   *takes.Desk
@@ -34,6 +34,7 @@ type Desk struct {
 	Propose cluster.Proposer
 	Quotas  *quota.Book
 	Now     func() time.Time
+	History redact.History // if nil, viewers are shown no errors
 }
 
 // daily is one as the page gets it.
@@ -57,7 +58,8 @@ func (d *Desk) List(c *web.Call) {
 		Open    bool    `json:"open"`
 		Spent   int64   `json:"spent_percent"`
 	}{Dailies: []daily{}}
-	d.Tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+	failed := map[int]jobs.Job{} // for a viewer, by index in out.Dailies
+	d.Tables.Dailies(func(t *dailies.Table, jobTable *jobs.Table) {
 		if n := t.Night(now); n.Until > now {
 			out.From, out.Until, out.Open = n.From, n.Until, n.Open(now)
 			if n.Budget > 0 {
@@ -68,13 +70,22 @@ func (d *Desk) List(c *web.Call) {
 			if row.Job.ID.User != c.User {
 				continue
 			}
-			one := daily{ID: row.Job.ID.Prompt, Draft: row.Draft, Changes: row.Changes, State: row.State, Why: redact.For(c).Text(row.Why.Say())}
+			one := daily{ID: row.Job.ID.Prompt, Draft: row.Draft, Changes: row.Changes, State: row.State, Why: row.Why.Say()}
 			if row.State.Ended() {
 				one.Job = row.Last().Prompt
+			}
+			if one.Why != "" && redact.For(c) != nil {
+				one.Why = "" // only its job tells which words are API keys
+				if j, ok := jobTable.Job(row.Last()); ok && j.Failure != nil && d.History != nil {
+					failed[len(out.Dailies)] = j
+				}
 			}
 			out.Dailies = append(out.Dailies, one)
 		}
 	})
+	for i, j := range failed {
+		out.Dailies[i].Why = redact.Job(c, d.History, j).Failure.Message.Say()
+	}
 	c.Answer(out)
 }
 
