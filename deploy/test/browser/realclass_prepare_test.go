@@ -17,7 +17,7 @@ import (
 
 // The steps of TestRealClass that the instructor takes before the class.
 
-func (c *realClass) acceptTimeZone(t *testing.T, board *browser.Page) {
+func (c *realClass) acceptTimeZone(_ *testing.T, board *browser.Page) {
 	board.WaitText("Use Sydney time")
 	c.screenshot(board, "time-zone")
 	board.Click("^Use Sydney time$")
