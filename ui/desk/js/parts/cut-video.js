@@ -4,6 +4,7 @@ import { el } from "./dom.js";
 import { shown } from "./file.js";
 import { awaitsFirstFrame, isWebKit, repaintLater } from "./film.js";
 import { Medium } from "./medium.js";
+import { retryLater } from "./outage.js";
 import { Preloader } from "./preloader.js";
 
 /** @typedef {import("./cut-timeline.js").Placed} Placed */
@@ -15,6 +16,7 @@ import { Preloader } from "./preloader.js";
  * @property {Medium} [medium]
  * @property {HTMLVideoElement} [element]
  * @property {string} [blobURL]
+ * @property {boolean} [reloading] Its file is unavailable, and another attempt is scheduled.
  * @property {number} [frame] The source frame that it was last sent to, unless it has played since.
  */
 
@@ -198,7 +200,7 @@ export class CutVideo {
     if (layer) return layer;
     if (clip.source) {
       const { blob } = this.#preloader.get(urlOf(clip)) ?? {}, blobURL = blob && URL.createObjectURL(blob);
-      const element = clip.still ? undefined : this.#spare.pop(), medium = new Medium({ ...clip.source, blobURL }, () => {}, element);
+      const element = clip.still ? undefined : this.#spare.pop(), medium = new Medium({ ...clip.source, blobURL }, () => this.#reloadIfUnavailable(keyOf(clip)), element);
       layer = { url: urlOf(clip), node: medium.node, medium, element: medium.video, blobURL };
     } else layer = { url: "", node: el("div.medium", el("p.original", el("b", "Gap. "), `${clip.name} was deleted or replaced.`)) };
     this.#layers.set(keyOf(clip), layer);
@@ -209,13 +211,29 @@ export class CutVideo {
   /** @param {(Placed | undefined)[]} clips Every other layer is removed, except the one on screen. */
   #keepOnly(clips) {
     for (const [key, layer] of this.#layers) {
-      if (layer === this.#front || clips.some((clip) => clip && keyOf(clip) === key)) continue;
-      this.#layers.delete(key);
-      layer.medium?.drop();
-      layer.node.remove();
-      if (layer.element) this.#spare.push(layer.element);
-      if (layer.blobURL) URL.revokeObjectURL(layer.blobURL);
+      if (layer !== this.#front && !clips.some((clip) => clip && keyOf(clip) === key)) this.#remove(key, layer);
     }
+  }
+
+  /** @type {(key: string, layer: Layer) => void} */
+  #remove(key, layer) {
+    this.#layers.delete(key);
+    layer.medium?.drop();
+    layer.node.remove();
+    if (layer.element) this.#spare.push(layer.element);
+    if (layer.blobURL) URL.revokeObjectURL(layer.blobURL);
+  }
+
+  /** @param {string} key */
+  #reloadIfUnavailable(key) {
+    const layer = this.#layers.get(key);
+    if (!layer?.medium?.unavailable || layer.reloading) return;
+    layer.reloading = true;
+    retryLater(() => {
+      if (this.#layers.get(key) !== layer) return;
+      this.#remove(key, layer);
+      this.#schedule();
+    });
   }
 }
 

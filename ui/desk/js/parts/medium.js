@@ -3,6 +3,7 @@ import { el, icon } from "./dom.js";
 import { codecOf, format, posterOf, shown, way } from "./file.js";
 import { isWebKit } from "./film.js";
 import { head } from "./head.js";
+import { isUnavailable } from "./outage.js";
 import { release } from "./still.js";
 
 const untouched = "You can download the original file.";
@@ -61,8 +62,9 @@ export class Medium {
   picture() {
     const img = el("img", { alt: `Image ${this.take.file.filename}`, src: shown(this.take) });
     img.onload = () => this.proxied || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
-    img.onerror = () => {
-      this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
+    img.onerror = async () => {
+      if (await isUnavailable(img.src)) this.sayUnavailable();
+      else this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
       this.told();
     };
     this.node.append(img);
@@ -85,11 +87,17 @@ export class Medium {
 
   /** unplayed says why: a codec that no browser plays is not a damaged file. */
   async unplayed() {
-    const { codec } = await this.head;
+    const { codec } = await this.head, unavailable = await isUnavailable(shown(this.take));
     this.drop();
-    if (codec) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
+    if (unavailable) this.sayUnavailable();
+    else if (codec) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
     else this.say("This file can't be played", `It may be corrupt. ${untouched}`);
     this.told();
+  }
+
+  sayUnavailable() {
+    this.unavailable = true;
+    this.say("This file is temporarily unavailable", "The server can't read it right now. Try again in a few minutes.");
   }
 
   say(what, then) {

@@ -4,6 +4,7 @@
 import { el, icon } from "./dom.js";
 import { codecOf, format, posterOf, shown, thumbnailOf, way } from "./file.js";
 import { head } from "./head.js";
+import { isUnavailable, retryLater } from "./outage.js";
 
 const SMALL = 400; // pixels
 const KEPT = 600; // first frames of films
@@ -82,6 +83,16 @@ export const stillsLoaded = () => Promise.all([pictures.idle(), films.idle()]);
 const plain = (shape, words) => el("span.plain", icon(shape), words);
 const shapes = { film: "film", sound: "sound", picture: "picture" };
 
+/** @type {(host: HTMLElement, load: () => void) => void} Labels a file that the server can't read now, and loads it again later. */
+function showUnavailable(host, load) {
+  const label = plain("clock", "Unavailable");
+  host.prepend(label);
+  retryLater(() => {
+    label.remove();
+    load(); // A queue drops a host that has left the page.
+  });
+}
+
 /** still is that picture. told hears how many seconds a film has. */
 export function still(take, told = () => {}) {
   const host = el("div.still");
@@ -123,7 +134,8 @@ function picture(host, take) {
       seen.add(url);
       host.prepend(img);
     } catch {
-      host.prepend(plain("alert", "Corrupt"));
+      if (await isUnavailable(url)) showUnavailable(host, () => picture(host, take));
+      else host.prepend(plain("alert", "Corrupt"));
     }
   }, take.poster ? postersAtOnce : thumbnailsAtOnce);
 }
@@ -136,6 +148,7 @@ function film(host, take, told) {
   const kept = frames.get(take.id);
   if (kept) show(kept);
   else films.want(host, () => firstFrame(take).then(show, async () => {
+    if (await isUnavailable(shown(take))) return showUnavailable(host, () => film(host, take, told));
     const { codec } = await head(take); // what no browser plays is not damaged
     host.prepend(codec ? plain("film", codecOf(codec)) : plain("alert", "Corrupt"));
   }));
