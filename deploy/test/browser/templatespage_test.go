@@ -116,3 +116,32 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 		t.Errorf("on a phone: %s", overflow)
 	}
 }
+
+// emptyLoader is Load Image and Save Image, as ComfyUI saves them in an account with no uploads.
+const emptyLoader = `{"last_node_id":2,"last_link_id":1,"version":0.4,"links":[[1,1,0,2,0,"IMAGE"]],"nodes":[
+{"id":1,"type":"LoadImage","mode":0,"inputs":[],"outputs":[{"name":"IMAGE","type":"IMAGE","links":[1]}],"widgets_values":[null,"image"]},
+{"id":2,"type":"SaveImage","mode":0,"inputs":[{"name":"images","type":"IMAGE","link":1}],"widgets_values":["ComfyUI"]}]}`
+
+func TestTemplateWithAnEmptyLoaderAsksForAFile(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyDesk(t)
+	board := instructor(t, a)
+	showPage(board, "templates")
+	dropTemplateFiles(t, board, [2]string{"Copy.json", emptyLoader})
+	wait(board, "dialog[open] .template-preview")
+	keep(board, "empty-loader-preview")
+	confirm(t, board)
+
+	p.Reload()
+	p.ClickOn(`[data-template^=Copy]`, 1)
+	p.WaitText("Upload an image.")
+	p.Click("^Queue take$")
+	p.WaitText(": choose or upload an image.")
+	keep(p, "empty-loader-required")
+	p.Text(chooseFile)
+	wait(p, ".picker .preview img")
+	p.Click("^Queue take$")
+	if take := waitForTakes(t, ann, 1)[0]; take.Kind != "picture" {
+		t.Errorf("the take is %+v", take)
+	}
+}

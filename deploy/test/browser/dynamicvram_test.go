@@ -1,0 +1,60 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/ui"
+)
+
+func TestOnlyTheInstructorIsOfferedTheDynamicVRAMSetting(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	saved := make(chan string, 2)
+	settings := ui.Room{"GET /api/plan": answers(`null`), "POST /api/settings": func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			t.Error(err)
+		}
+		saved <- string(body)
+		answers(`{"settings":[]}`)(w, r)
+	}}
+	p := browser.Open(t, browser.Options{FrontendLabel: "dynamic-vram", URL: serveLesson(t, func(v *status.View) {
+		v.Attention = nil
+		for i, advice := range []cure.Cure{cure.DynamicVRAMOff, cure.CompilerOff} {
+			what := fmt.Sprintf("machine verda-%d: ComfyUI's dynamic VRAM has failed repeatedly in the last hour", i+1)
+			v.Attention = append(v.Attention, status.Problem{Level: status.Warn, What: what, Short: "Dynamic VRAM keeps failing", Cure: advice.Say()})
+		}
+	}, pictures(), settings)})
+	p.ClickOn("button.need", 1)
+	for label, value := range map[string]string{"Turn off dynamic VRAM": "off", "Turn off the compiler": "no-compiler"} {
+		p.Click("^" + label + "$")
+		e2e.Until(t, time.Minute, "the setting is sent", func() bool { return len(saved) > 0 })
+		if got, want := <-saved, `{"key":"dynamic-vram","value":"`+value+`"}`; got != want {
+			t.Errorf("%s sent %s, want %s", label, got, want)
+		}
+	}
+	p.WaitText("Saved. Each GPU will restart ComfyUI")
+	keep(p, "dynamic-vram")
+
+	p.Text(`history.replaceState({ assistant: "Sam Rivera" }, ""), ""`)
+	p.Reload()
+	p.WaitText("Ask the instructor.")
+	showPage(p, "class")
+	press(p, "Show details")
+	p.WaitText("Turning off dynamic VRAM should stop this")
+	keep(p, "dynamic-vram-assistant")
+	if buttons := p.Text(`[...document.querySelectorAll("button")].filter((b) => b.checkVisibility()).map((b) => b.innerText).join()`); strings.Contains(buttons, "Turn off") {
+		t.Errorf("an assistant is offered %s", buttons)
+	}
+}
