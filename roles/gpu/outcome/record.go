@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/dustin/go-humanize"
 )
 
@@ -90,7 +91,11 @@ func (r *Record) errored(m events.Message, on jobs.Memory) Ending {
 		return end
 	}
 	e.Timestamp = cmp.Or(e.Timestamp, time.Now().UnixMilli()) // that a node was blocked is told without
-	f := &jobs.Failure{Type: e.ExceptionType, Message: jobs.Said(strings.TrimSpace(e.ExceptionMessage)), NodeID: e.NodeID, NodeType: e.NodeType}
+	summary := e.ExceptionMessage
+	if r.Req != nil { // Staff see the row without the prompt that identifies its keys. The history keeps the whole error.
+		summary = saved.RemoveKeysFromText(summary, nil, r.Req.Prompt)
+	}
+	f := &jobs.Failure{Type: e.ExceptionType, Message: jobs.Said(strings.TrimSpace(summary)), NodeID: e.NodeID, NodeType: e.NodeType}
 	if libraryOutOfMemory(e) {
 		e.ExceptionType = "torch.OutOfMemoryError" // The advice is chosen by type.
 	}
