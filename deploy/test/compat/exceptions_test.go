@@ -9,7 +9,7 @@ import (
 )
 
 // testedVersion matches a change of the tested ComfyUI version, which follows ComfyUI's releases.
-var testedVersion = regexp.MustCompile(`^Go name roles/gpu/install\.Tested \(value\) was "0\.29\.0" `)
+var testedVersion = regexp.MustCompile(`^Go name changed by a later release: roles/gpu/install\.Tested \(value\)$`)
 
 // exceptions are the intended differences. Undoing one of those from a23c8c2 would break programs
 // written for 43d700e.

@@ -196,6 +196,9 @@ func (w *workshop) useModelsAndPacks() {
 		pack allow unknown
 		pack forbid unknown
 		comfyui rollback`)
+	if w.has("pack strict") {
+		w.try("pack strict common off")
+	}
 }
 
 func (w *workshop) useParticipantAPI() {
@@ -264,6 +267,11 @@ func (w *workshop) useMachines() {
 		node invite --gpu
 		node drain studio
 		node drain studio --undo`)
+	if w.has("worker paid-only") {
+		w.runAll(`
+			worker paid-only studio/0
+			worker paid-only studio/0 --undo`)
+	}
 	w.tryAll(`
 		worker free studio/0
 		worker release studio/0

@@ -173,7 +173,7 @@ func (s *server) finishUpgrade() {
 		s.t.Errorf("copies of the binary were left behind: %v, %v", files, err)
 	}
 	unit, err := os.ReadFile(s.service.unit)
-	stale := string(unit) == s.oldUnit && s.release != releases[len(releases)-1] // the newest release may write today's unit
+	stale := string(unit) == s.oldUnit && s.release.format < 12 // later releases write today's unit
 	if err != nil || stale || !strings.Contains(string(unit), "\nMemoryMax=1234M\n") || !strings.Contains(string(unit), "--backup-to=dir:") {
 		s.t.Errorf("the unit was not regenerated with its settings (%v):\n%s", err, unit)
 	}
