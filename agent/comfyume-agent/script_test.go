@@ -15,11 +15,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/ahelme/comfyume/cluster/state"
 
 	"github.com/ahelme/comfyume/agent"
 )
@@ -68,6 +71,8 @@ func setup(e *testscript.Env) error {
 	wheel := filepath.Join(e.WorkDir, "comfyui_frontend_package-9.9.9-py3-none-any.whl")
 	sum := sha256.Sum256(buf.Bytes())
 	e.Setenv("HOME", e.WorkDir)
+	e.Setenv("LEVEL", strconv.Itoa(state.Level))
+	e.Setenv("NEXT_LEVEL", strconv.Itoa(state.Level+1))
 	e.Setenv("GOGC", "400") // Most commands then finish without collecting garbage.
 	e.Setenv("COMFYUME_NODE_DOCS", "false")
 	e.Setenv("COMFYUME_FRONTEND_VERSION", "9.9.9")
