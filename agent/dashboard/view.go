@@ -115,7 +115,7 @@ func (v *Core) View() status.View {
 	out.Attention = append(out.Attention, dispatch.Attention(models.World(v.Node))...)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
 	v.addConnections(&out)
-	v.addStop(&out, log)
+	v.resolveConditions(&out, log)
 	out.Audit = v.audit()
 	return out
 }

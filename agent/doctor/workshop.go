@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -323,15 +324,15 @@ func (w *ward) rehearsed() {
 
 // attention adds what the dashboard warns of, unless it has been said above.
 func (w *ward) attention() {
-	for _, p := range w.Attention {
+	for _, p := range condition.Merge(slices.Concat(w.Attention, w.Readiness)) {
 		kind, _, _ := strings.Cut(p.Cause, "@")
 		said := slices.Contains([]string{"backup", "certificate", "renewal", reports.NameDisk, status.NoGPU}, kind) ||
 			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink || p.Short == status.ModelNameConflict ||
 			strings.HasSuffix(p.Short, "a damaged model") || strings.HasSuffix(p.Short, "a corrupt model")
 		said = said || p.Level == status.Warn && slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake && f.Cure == p.Cure })
 		said = said || slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == "GPUs" && f.Cure == p.Cure })
-		if p.User == "" && !said {
-			w.note(p.Level, "dashboard", "", p.What, p.Cure)
+		if p.User == "" && p.Level != status.ToDo && (p.Code != "" || !said) {
+			w.found = append(w.found, condition.Finding(p))
 		}
 	}
 }

@@ -193,4 +193,6 @@ type Finding struct {
 	Cure  string `json:"cure,omitempty"`
 	// Unchecked means that the check could not be carried out. Level is then Warn.
 	Unchecked bool `json:"unchecked,omitempty"`
+
+	Condition
 }

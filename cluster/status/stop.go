@@ -9,6 +9,8 @@ type Stop struct {
 	// Node and Worker name the machine and the GPU that the fix applies to, if any.
 	Node   string `json:"node,omitempty"`
 	Worker string `json:"worker,omitempty"`
+
+	Condition
 }
 
 // StopCause selects the fix for a Stop.

@@ -95,6 +95,9 @@ type View struct {
 	PaidWorkers []Worker `json:"paid_workers"`
 	// PaidOnGPUs holds the GPU usage of such jobs in the last 24 hours.
 	PaidOnGPUs PaidUse `json:"paid_on_gpus"`
+	// Readiness holds the conditions that matter before a class but need no attention now, such as a missing rehearsal.
+	Readiness []Problem       `json:"readiness,omitempty"`
+	Checklist []ChecklistStep `json:"checklist,omitempty"`
 }
 
 // PaidUse is the GPU time and cost of some jobs that only called a paid service.
@@ -354,6 +357,8 @@ type Problem struct {
 	// Cause names it, if it is worth a message to somebody who is not looking: KIND, KIND@NODE if only that
 	// node can know of it, KIND#STAGE if it is told again at each stage.
 	Cause string `json:"cause,omitempty"`
+
+	Condition
 }
 
 // NoGPU is the Cause of a workshop in which no GPU works.

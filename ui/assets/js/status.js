@@ -238,3 +238,6 @@ export const whyWaits = (view, j) => (view.head.paused ? "The class is paused" :
 
 /** short is a model's file by its last name, without the ending. */
 export const short = (model) => model.split("/").pop().replace(/\.(safetensors|ckpt|gguf|sft)$/, "");
+
+/** @type {(problem: {code?: string, subject?: object, what: string}) => string} Identifies a problem's row. */
+export const problemKey = ({ code, subject, what }) => (code ? `${code} ${JSON.stringify(subject)}` : what);

@@ -3,7 +3,7 @@ import { machineCost, showMoney } from "../costs.js";
 import { el } from "../dom.js";
 import { facts } from "../facts.js";
 import { icon } from "../icons.js";
-import { advice } from "../parts/advice.js";
+import { guidance, summary } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { fill as fillList, more, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
@@ -11,14 +11,14 @@ import { jobProgress, progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
 import { followPlan, plan } from "../plan.js";
-import { gpuState, describeProblem, isStorageProblem, pauseOf, priceOf, short, workshopProblems } from "../status.js";
+import { gpuState, problemKey, pauseOf, priceOf, short, workshopProblems } from "../status.js";
 import { now, view } from "../store.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
 import { setPrice } from "../verbs/plan.js";
 import { showStorage } from "../verbs/storage.js";
 import { bytes, count, money, since, span, upper } from "../words.js";
-import { fixByAdvice } from "./fixes.js";
+import { fixButtons } from "./fixes.js";
 import { drawRenting, rentingCard } from "./renting.js";
 
 export const title = "Machines";
@@ -120,10 +120,10 @@ export function draw() {
   const ago = (time) => (time ? since(at - time) : "");
   const cardOf = (w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) });
   const gpus = view.workers.map(cardOf);
-  const wrong = workshopProblems(view).map((a) => ({ ...a, text: describeProblem(view, a.what) }));
+  const wrong = workshopProblems(view).map((a) => ({ ...a, key: problemKey(a) }));
   drawRenting();
   fill("facts", facts(view, at, plan?.costs), "name", fact);
-  fill("problems", wrong, "what", problem, "");
+  fill("problems", wrong, "key", problem, "");
   problems.hidden = !wrong.length;
   fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, but their jobs stay queued.");
   const unstopped = { ...view, head: { ...view.head, stopped: null } }; // These workers run while the GPUs are stopped.
@@ -140,8 +140,8 @@ const still = ({ percent, at, ...w }) => ({ ...w, load: w.load < 0 ? -1 : Math.r
 const fact = (f) => el("li.card", { "data-tone": f.tone }, el("h2", f.name), el("b", { class: f.tone && "tone" }, f.words), el("span.quiet.small", f.line));
 
 const problem = (a) =>
-  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", a.text), advice(a.cure)),
-    el("span.line.wrap.fixes", isStorageProblem(view, a) ? button("Free up space", { press: showStorage }) : fixByAdvice({ ...a, check: "dashboard", node: "" })));
+  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", summary(a)), guidance(a)),
+    el("span.line.wrap.fixes", fixButtons(a)));
 
 function gpuCard({ w, s, held, price, paid }) {
   const rows = paid ? [["ComfyUI", w.comfyui || "Unknown"]] : [

@@ -4,6 +4,7 @@ import { showBudget, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
 import { advice } from "../parts/advice.js";
+import { guidance, summary } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { fill, folded, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
@@ -65,7 +66,7 @@ const levels = { fail: ["Problem", "bad"], warn: ["Warning", "hold"], ok: ["OK",
 const checkLabels = { dashboard: "Workshop", quotas: "Limits", share: "Shared volume", tailnet: "Tailscale" };
 
 const finding = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node && ` on ${f.node}`}`,
-  [plainProblem(view, f.what), advice(f.cure)], el("span.line.wrap.fixes", fixButtons(f), f.unchecked ? pill("Not checked", "hold") : pill(...levels[f.level])));
+  [summary(f), guidance(f)], el("span.line.wrap.fixes", fixButtons(f), f.unchecked ? pill("Not checked", "hold") : pill(...levels[f.level])));
 
 async function examine() {
   const began = (examined = now());

@@ -1,0 +1,37 @@
+package condition
+
+import "github.com/ahelme/comfyume/cluster/status"
+
+// action returns a button that runs one of the actions in ui/assets/js/views/fixes.js on the subject.
+func action(name, label string) status.Button { return status.Button{Action: name, Label: label} }
+
+// open returns a button that shows a page, scrolled to the card with a heading unless that is "".
+func open(label, page, card string) status.Button {
+	return status.Button{Action: "open", Label: label, Page: page, Card: card}
+}
+
+// Buttons that several kinds share.
+var (
+	viewMachine       = action("view-machine", "View machine")
+	viewLog           = action("view-log", "View log")
+	addMachine        = action("add-machine", "Add a GPU machine")
+	freeSpace         = action("free-space", "Free up space")
+	setBudget         = action("set-budget", "Set budget")
+	rehearse          = action("rehearse", "Rehearse")
+	openSettings      = action("settings", "Open settings")
+	viewMachines      = open("View machines", "machines", "All machines")
+	viewRented        = open("View rented GPUs", "machines", "Rented GPUs")
+	viewModels        = open("View models", "templates", "Models")
+	viewTemplates     = open("View templates", "templates", "Templates")
+	viewInstallations = open("View installations", "software", "ComfyUI installations")
+	viewTimetable     = open("View timetable", "plan", "Timetable")
+	viewCourse        = open("View course", "plan", "Course")
+	viewBackups       = open("View backups", "connections", "")
+	openConnections   = open("Open Connections", "connections", "")
+)
+
+// Reasons for having no button.
+const (
+	clearsAutomatically = "it clears automatically"
+	needsAdministrator  = "it can only be fixed on the machine itself"
+)
