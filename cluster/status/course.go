@@ -11,6 +11,8 @@ type Course struct {
 	LastDay string `json:"last_day,omitempty"` // of download-only access
 	Due     bool   `json:"due,omitempty"`      // that day is over, and the course is being archived
 	Problem string `json:"problem,omitempty"`  // why it hasn't been archived
+	// NeedsBackups is set if the problem is that there is no backup target.
+	NeedsBackups bool `json:"needs_backups,omitempty"`
 
 	Archives int `json:"archives,omitempty"` // the number of archived courses
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -44,7 +45,7 @@ func TestDatesAreInTheWorkshopsTimeZone(t *testing.T) {
 
 	w.api.Backups = func() []status.Backup { return nil }
 	info = w.info()
-	if p := Problems(w.machine, &info.Course, time.Now()); len(p) != 1 || !strings.Contains(p[0].What, "no backup target") {
+	if p := Problems(w.machine, &info.Course, time.Now()); len(p) != 1 || !condition.ArchiveNeedsBackups.Is(p[0]) || !strings.Contains(p[0].What, "no backup target") {
 		t.Errorf("without a backup target: %+v", p)
 	}
 	w.api.Backups = func() []status.Backup { return []status.Backup{{Problem: "no response", Offline: true}} }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -29,7 +29,7 @@ func Status(m *state.Machine, backups []status.Backup, now time.Time) *status.Co
 	}
 	c.Ended, c.LastDay, c.Due, c.Problem = t.Ending.At, t.LastDay(m.TimeZone()), t.Due(now.UnixMilli()), t.Ending.Problem
 	if len(backups) == 0 {
-		c.Problem = noBackupTarget
+		c.Problem, c.NeedsBackups = noBackupTarget, true
 	} else if c.Due && !slices.ContainsFunc(backups, func(b status.Backup) bool { return !b.Offline }) {
 		c.Problem = backups[0].Problem // a server that is offline can't report its own failure
 	}
@@ -40,23 +40,19 @@ func Status(m *state.Machine, backups []status.Backup, now time.Time) *status.Co
 func Problems(m *state.Machine, c *status.Course, now time.Time) (out []status.Problem) {
 	switch {
 	case c.Ended == 0 && c.End != "" && c.End < date(m.TimeZone(), now):
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "course-end", Short: "Course end date has passed", Cure: cure.EndCourse.Say(),
-			What: fmt.Sprintf("%s was due to end on %s, and participants can still run jobs", cmp.Or(c.Title, "the course"), c.End),
-		})
+		detail := fmt.Sprintf("%s was due to end on %s, and participants can still run jobs", cmp.Or(c.Title, "the course"), c.End)
+		out = append(out, condition.CourseOverdue.New(condition.Args{Value: c.End, Detail: detail}))
 	case c.Problem != "":
-		p := status.Problem{Level: status.Warn, Cause: "course-archive", Short: "Course can't be archived", What: "the course can't be archived: " + c.Problem, Cure: cure.ArchiveAgain.Say()}
-		if c.Problem == noBackupTarget {
-			p.Cure = cure.SetUpBackups.Say() + " " + p.Cure
+		kind := condition.ArchiveFailed
+		if c.NeedsBackups {
+			kind = condition.ArchiveNeedsBackups
 		}
-		out = append(out, p)
+		out = append(out, kind.New(condition.Args{Detail: "the course can't be archived: " + c.Problem}))
 	}
 	for _, r := range m.Course().Restores {
 		if r.Problem != "" {
-			out = append(out, status.Problem{
-				Level: status.Warn, Cause: "course-restore", Short: "Restore failed", Cure: cure.RestoreAgain.Say(), Since: r.At,
-				What: fmt.Sprintf("the archived work of %s couldn't be restored: %s", r.As, r.Problem),
-			})
+			detail := fmt.Sprintf("the archived work of %s couldn't be restored: %s", r.As, r.Problem)
+			out = append(out, condition.ArchiveRestoreFailed.New(condition.Args{User: r.As, Detail: detail, Since: r.At}))
 		}
 	}
 	return out

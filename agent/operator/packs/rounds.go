@@ -7,13 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/dustin/go-humanize/english"
 )
 
 // Orders are the same for all machines.
@@ -212,17 +213,19 @@ func (d *Desk) Concerns() (out []status.Problem) {
 			asked = append(asked, p.Name)
 		case operations.Broken:
 			what := fmt.Sprintf("node pack %q was disabled because it failed to install or load", p.Name)
-			out = append(out, status.Problem{Level: status.Warn, Short: "A node pack was disabled", What: what, Cure: cure.BrokenPack.Say(p.Name, p.Name)})
+			out = append(out, condition.PackDisabled.New(condition.Args{Name: p.Name, Detail: what}))
 		}
 	}
 	if asked != nil {
-		what := "node packs waiting for your review: " + cluster.Clip(strings.Join(asked, ", "), 200)
-		out = append(out, status.Problem{Level: status.Warn, Short: english.Plural(len(asked), "node pack", "") + " requested", What: what, Cure: cure.AnswerPack.Say(asked[0])})
+		names := cluster.Clip(strings.Join(asked, ", "), 200)
+		out = append(out, condition.PacksRequested.New(condition.Args{
+			Name: asked[0], Label: names, Value: english.Plural(len(asked), "node pack", ""), Detail: "node packs waiting for your review: " + names,
+		}))
 	}
 	for _, m := range d.builders() {
 		if i := slices.IndexFunc(s.Environments, func(e operations.Environment) bool { return installTask(m, e).Failed }); i >= 0 {
 			what := fmt.Sprintf("machine %s could not install the node packs in the %s environment", m.Name, s.Environments[i].Name)
-			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " is missing node packs", What: what, Cure: cure.CheckPacks.Say()})
+			out = append(out, condition.PacksNotInstalled.New(condition.Args{Node: m.Name, Detail: what}))
 		}
 	}
 	return out

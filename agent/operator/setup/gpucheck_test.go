@@ -22,3 +22,13 @@ func TestMachineWhoseGPUCheckFailedIsNeitherReadyNorStarting(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedSetupBlocksItsMachine(t *testing.T) {
+	w := newWorkshop(t, 1)
+	w.reports = []operations.Report{{Tasks: map[string]operations.Progress{operations.SetUp: {Phase: operations.Libraries, Failed: true}}}}
+	leader := w.leader()
+	got, name := leader.Concerns(), leader.Machines()[0].Name
+	if len(got) != 1 || got[0].Blocks != status.BlocksGPU || got[0].Subject.Node != name || got[0].Cause != "set-up@"+name {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -83,15 +84,15 @@ func (d *Desk) resolveVersion(ctx context.Context, name string) (string, error) 
 func (d *Desk) releaseConcerns() (out []status.Problem) {
 	r := d.describeRelease(d.Operations())
 	if r.Fallback != "" {
-		out = append(out, status.Problem{Level: status.Warn, Cause: "comfyui-fallback", Short: "Using an older ComfyUI version", What: r.Fallback, Cure: cure.LastLines.Say(r.Cure)})
+		out = append(out, condition.ComfyUIFallback.New(condition.Args{Value: r.Version, Detail: r.Fallback, Cure: cure.LastLines.Say(r.Cure)}))
 	}
 	for _, m := range d.Machines() {
 		_, switching := m.Report.Tasks[operations.VersionKey(r.Version)]
 		if i := m.Report.Installed; i.Version != "" && i.Version == r.Version && !switching && !r.Matches(i) {
-			out = append(out, status.Problem{
-				Level: status.Warn, Short: m.Name + " has different libraries", Cure: cure.RehearseAgain.Say(),
-				What: "machine " + m.Name + " has Python libraries that differ from those pinned for ComfyUI " + r.Version,
-			})
+			out = append(out, condition.LibrariesDiffer.New(condition.Args{
+				Node: m.Name, Value: r.Version,
+				Detail: "machine " + m.Name + " has Python libraries that differ from those pinned for ComfyUI " + r.Version,
+			}))
 		}
 	}
 	return out

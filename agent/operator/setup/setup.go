@@ -18,14 +18,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/dustin/go-humanize"
 )
 
 // Desk is the leader's.
@@ -192,7 +194,7 @@ func (d *Desk) Concerns() (out []status.Problem) {
 	}
 	for _, m := range p.Machines {
 		if m.Failed && !failedCheck[m.Node] && m.Phase != operations.Driver && m.Phase != operations.Models && (m.Phase != operations.Starting || m.Version != "") {
-			out = append(out, status.Problem{Level: status.Fail, Cause: "set-up@" + m.Node, Short: m.Node + " setup failed", What: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)})
+			out = append(out, condition.SetupFailed.New(condition.Args{Node: m.Node, Detail: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)}))
 		}
 	}
 	return append(out, d.releaseConcerns()...)

@@ -1,0 +1,48 @@
+package condition
+
+import (
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+var viewNodePacks = open("View node packs", "software", "Node packs")
+
+// Installing ComfyUI and node packs.
+var (
+	SetupFailed = declare(Kind{
+		Code: "setup-failed", Level: status.Fail, Blocks: status.BlocksGPU, Notify: "set-up@{node}", Title: "{node} setup failed",
+		Summary: "ComfyUI couldn't be set up on {node}.",
+		Advice:  "The Software page shows which step failed, and how to fix it.",
+		Button:  viewInstallations,
+	})
+	ComfyUIFallback = declare(Kind{
+		Code: "comfyui-fallback", Level: status.Warn, Notify: "comfyui-fallback", Title: "Using an older ComfyUI version",
+		Summary: "This workshop uses ComfyUI {value}, because the newest release couldn't be set up.",
+		Advice:  "The Software page lists any templates that need a newer version. To try again, choose Update there and enter latest.",
+		Button:  viewInstallations,
+	})
+	LibrariesDiffer = declare(Kind{
+		Code: "libraries-differ", Level: status.Warn, Title: "{node} has different libraries",
+		Summary: "The Python libraries on {node} differ from those that ComfyUI {value} was first installed with.",
+		Advice:  "Run a rehearsal before class to check that the templates still work.",
+		Admin:   cure.RehearseAgain, Button: rehearse,
+	})
+	PackDisabled = declare(Kind{
+		Code: "pack-disabled", Level: status.Warn, Title: "A node pack was disabled",
+		Summary: "The node pack {name} was disabled because it failed to install or load.",
+		Advice:  "Other node packs are not affected. You can read the error or dismiss this warning on the Software page.",
+		Admin:   cure.BrokenPack, AdminArg: "{name}", Button: viewNodePacks,
+	})
+	PacksRequested = declare(Kind{
+		Code: "packs-requested", Level: status.Warn, Title: "{value} requested",
+		Summary: "You have {value} to review: {label}.",
+		Advice:  "Approve or decline each request on the Software page.",
+		Admin:   cure.AnswerPack, AdminArg: "{name}", Button: viewNodePacks,
+	})
+	PacksNotInstalled = declare(Kind{
+		Code: "packs-not-installed", Level: status.Warn, Title: "{node} is missing node packs",
+		Summary: "Some node packs couldn't be installed on {node}, so workflows that use them can't run there.",
+		Advice:  "The Software page shows the error, and lets you roll back the last change.",
+		Admin:   cure.CheckPacks, Button: viewNodePacks,
+	})
+)
