@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/backups"
@@ -54,7 +56,6 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/ui"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Agent is one running node.
@@ -338,7 +339,8 @@ func (a *Agent) source() ui.Source {
 	}
 	instructor := config.OwnName(cluster.User(a.cfg.AdminUsername))
 	onDemand := func() (starts, afterClass bool) { return a.operator.OnDemand() }
-	return &dashboard.Core{Node: a.node, Now: time.Now, Connections: a.connections.Status, OnDemand: onDemand, Instructor: instructor, Retry: func(ctx context.Context, id jobs.ID) (jobs.ID, error) { return a.admin.QueueAgain(ctx, id) }, Give: func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error) {
+	readiness := func() []status.Problem { return a.operator.Readiness() }
+	return &dashboard.Core{Node: a.node, Now: time.Now, Connections: a.connections.Status, OnDemand: onDemand, RentingReadiness: readiness, Instructor: instructor, Retry: func(ctx context.Context, id jobs.ID) (jobs.ID, error) { return a.admin.QueueAgain(ctx, id) }, Give: func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error) {
 		p, err := a.admin.Pass(ctx, u, kind, admin.UsualLife(kind))
 		return status.Pass{User: p.Name, Kind: kind, Text: cmp.Or(p.URL, p.Token), Until: p.Until.UnixMilli()}, err
 	}}

@@ -35,6 +35,8 @@ type Core struct {
 	Retry func(ctx context.Context, id jobs.ID) (jobs.ID, error)
 	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
 	OnDemand func() (starts, afterClass bool)
+	// RentingReadiness returns the warnings about renting for upcoming classes. It may be nil.
+	RentingReadiness func() []status.Problem
 	// Connections returns the state of the connections to outside services. It may be nil.
 	Connections func() []status.Connection
 	// Give makes a sign-in link or a token.
@@ -108,6 +110,9 @@ func (v *Core) View() status.View {
 		if p.Online > 0 {
 			out.Counts.Online++
 		}
+	}
+	if v.RentingReadiness != nil {
+		out.Readiness = append(out.Readiness, v.RentingReadiness()...)
 	}
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
 	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)

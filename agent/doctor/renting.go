@@ -3,16 +3,16 @@ package doctor
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/operator"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-const checkRenting = "renting"
+const checkRenting = condition.CheckRenting
 
 // startDryRun asks the leader whether machines could be rented, while the other checks run. The
 // function that it returns waits for the answer and adds it to the findings.
@@ -33,13 +33,15 @@ func (w *ward) startDryRun(ctx context.Context) (finish func()) {
 func (w *ward) noteDryRun(summary string, problems []status.Problem, err error) {
 	if err != nil {
 		what := "could not check whether machines can be rented: " + life.Sentence(err)
-		w.found = append(w.found, status.Finding{Check: checkRenting, Level: status.Warn, Unchecked: true, What: what, Cure: cure.RepeatTheDryRun.Say()})
+		w.found = append(w.found, condition.Finding(condition.DryRunUnfinished.New(condition.Args{Detail: what})))
 		return
 	}
 	// The dashboard's warnings are from an earlier dry run.
-	w.Attention = slices.DeleteFunc(slices.Clone(w.Attention), func(p status.Problem) bool { return strings.HasPrefix(p.Cause, operator.CauseDryRun) })
+	w.Attention = slices.DeleteFunc(slices.Clone(w.Attention), operator.IsFromDryRun)
 	for _, p := range problems {
-		w.note(p.Level, checkRenting, "", p.What, p.Cure)
+		f := condition.Finding(p)
+		f.Check = checkRenting // An older leader sends no kind.
+		w.found = append(w.found, f)
 	}
 	cannotRent := slices.ContainsFunc(problems, func(p status.Problem) bool { return p.Level == status.Fail })
 	for i, f := range w.found {

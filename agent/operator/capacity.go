@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -86,13 +87,24 @@ func (o *Operator) Woke(err error) { o.failures.record(taskWake, err) }
 // Explain adds to a core node's forecast why leftover jobs start no machine.
 func (o *Operator) Explain(f *policy.Forecast) *policy.Forecast { return o.capacity.Explain(f) }
 
+// Readiness returns a core node's warnings about renting for upcoming classes.
+func (o *Operator) Readiness() []status.Problem { return o.capacity.Readiness() }
+
 // CauseDryRun starts the cause of every problem that DryRun can return.
-const CauseDryRun = capacity.CauseDryRun
+const CauseDryRun = "dry run"
+
+// IsFromDryRun reports whether a problem is one that DryRun can return.
+func IsFromDryRun(p status.Problem) bool {
+	if p.Code == "" { // from an older leader
+		return strings.HasPrefix(p.Cause, CauseDryRun)
+	}
+	return condition.Lookup(p.Code).Check == condition.CheckRenting
+}
 
 // DryRun has the leader prepare an order for each chosen GPU type, and send none. The summary is ""
 // unless the workshop rents machines.
 func DryRun(ctx context.Context, n *node.Node) (summary string, problems []status.Problem, err error) {
 	plan, err := (&Operator{node: n}).Do(ctx, status.Order{Verb: capacity.VerbDryRun}) // Do only forwards to the leader
-	problems = slices.DeleteFunc(plan.Renting.Problems, func(p status.Problem) bool { return !strings.HasPrefix(p.Cause, CauseDryRun) })
+	problems = slices.DeleteFunc(plan.Renting.Problems, func(p status.Problem) bool { return !IsFromDryRun(p) })
 	return plan.Words, problems, err
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -59,14 +59,12 @@ func (f *failures) problems() (out []status.Problem) {
 		if time.Since(entry.since) < reportAfter || time.Since(entry.last) > forgetAfter {
 			continue
 		}
-		p := status.Problem{
-			Level: status.Warn, Cause: "task " + task, Since: entry.since.UnixMilli(), Short: "A background task is failing",
-			What: "the " + task + " task is failing: " + cluster.Plain(entry.err.Error(), 400), Cure: cure.SeeLeaderLog.Say(),
-		}
+		kind := condition.BackgroundTaskFailing
 		if task == taskWake {
-			p.Short, p.Cure = "Can't start GPUs with --wake", cure.CheckWake.Say()
+			kind = condition.WakeFailing
 		}
-		out = append(out, p)
+		detail := "the " + task + " task is failing: " + cluster.Plain(entry.err.Error(), 400)
+		out = append(out, kind.New(condition.Args{Name: task, Since: entry.since.UnixMilli(), Detail: detail}))
 	}
 	return out
 }

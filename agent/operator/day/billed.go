@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -116,8 +116,9 @@ func (d *Money) billedAfterCourse(t operations.Table, b bills) []status.Problem 
 	}
 	daily := status.Sums{}
 	var names []string
+	kept := slices.ContainsFunc(t.Renting.Machines, func(r operations.Rented) bool { return r.Stage.Active() && r.KeepUntil > world.Now() })
 	for _, item := range d.billed(t, b) {
-		if item.Kind != status.BilledServer {
+		if endsSoon := item.Automatic && !kept; item.Kind != status.BilledServer && !endsSoon {
 			daily[item.Price.Currency] += 24 * item.Price.Hour
 			names = append(names, fmt.Sprint(item.Kind, " ", item.Name))
 		}
@@ -125,8 +126,8 @@ func (d *Money) billedAfterCourse(t operations.Table, b bills) []status.Problem 
 	if len(names) == 0 {
 		return nil
 	}
-	return []status.Problem{{
-		Level: status.Warn, Cause: "course-billing", Since: cmp.Or(course.Ending.At, course.Since), Short: fmt.Sprintf("Still paying %s a day", daily), Cure: cure.StopBilling.Say(),
-		What: fmt.Sprintf("the course has ended, but you are still paying %s a day for: %s", daily, strings.Join(slices.Compact(names), ", ")),
-	}}
+	return []status.Problem{condition.BilledAfterCourse.New(condition.Args{
+		Value: daily.String(), Since: cmp.Or(course.Ending.At, course.Since),
+		Detail: fmt.Sprintf("the course has ended, but you are still paying %s a day for: %s", daily, strings.Join(slices.Compact(names), ", ")),
+	})}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -234,17 +235,16 @@ func (d *Money) uncountedCosts(t operations.Table, b bills) (out []status.Proble
 		return nil
 	}
 	if !slices.Contains(billed, budget.Currency) {
-		return []status.Problem{{
-			Level: status.Fail, Cause: "budget-currency", Short: "Budget isn't limiting spending", Cure: cure.BudgetRate.Say(),
-			What: fmt.Sprintf("the budget is in %s, but you are billed in %s, so nothing is counted in it", budget.Currency, billed[0]),
-		}}
+		return []status.Problem{condition.BudgetInOtherCurrency.New(condition.Args{
+			Detail: fmt.Sprintf("the budget is in %s, but you are billed in %s, so nothing is counted in it", budget.Currency, billed[0]),
+		})}
 	}
 	for _, item := range d.billed(t, b) {
 		if currency := item.Price.Currency; currency != budget.Currency {
-			out = append(out, status.Problem{
-				Level: status.Warn, Short: item.Name + " isn't counted in the budget", Cure: cure.BudgetCurrency.Say(currency, budget.Currency),
-				What: fmt.Sprintf("%s %s is billed in %s, so it isn't counted in the %s budget", item.Kind, item.Name, currency, budget.Currency),
-			})
+			out = append(out, condition.CostUncounted.New(condition.Args{
+				Node: item.Name, Cure: cure.BudgetCurrency.Say(currency, budget.Currency),
+				Detail: fmt.Sprintf("%s %s is billed in %s, so it isn't counted in the %s budget", item.Kind, item.Name, currency, budget.Currency),
+			}))
 		}
 	}
 	return out

@@ -14,16 +14,17 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/dustin/go-humanize/english"
 )
 
 const (
@@ -171,20 +172,29 @@ func (c *Clock) Needed() bool { return capacity.Holds(c.World) }
 // Wanted is how many machines --wake should ask for, given a number of runnable jobs.
 func (c *Clock) Wanted(open int) int { return capacity.WakeFor(c.World, open) }
 
-// Concerns names a class whose machines have not come.
+// rentalSetup is how long a rented machine may take to become ready before it counts as missing.
+const rentalSetup = 30 * minute
+
+// Concerns reports a class that has fewer machines than planned, unless the rest are being set up.
 func (c *Clock) Concerns() []status.Problem {
-	t, up := c.Operations(), int64(0)
-	class, on := capacity.ClassAt(t.Timetable, world.Now())
+	t, now := c.Operations(), world.Now()
+	class, on := capacity.ClassAt(t.Timetable, now)
+	var ready, starting int64
 	for _, m := range c.Machines() {
-		up += int64(min(1, len(m.Ready())))
+		ready += int64(min(1, len(m.Ready())))
 	}
-	want := max(1, class.Machines)
+	for _, row := range t.Renting.Machines {
+		if row.Stage.Active() && row.Ready == 0 && now-row.Requested < rentalSetup {
+			starting++
+		}
+	}
+	kind, want := condition.FewerGPUsThanPlanned, max(1, class.Machines)
 	if renting := t.Renting.Settings; renting.On {
-		want = min(class.Machines, renting.MaxMachines)
+		kind, want = condition.FewerRentedThanPlanned, min(class.Machines, renting.MaxMachines)
 	}
-	if on && up < want && world.Now()-class.From > 15*minute && !t.Ledger.Spent() {
-		what := fmt.Sprintf("the timetable calls for %s, but the workshop has %d ready", english.Plural(int(want), "GPU machine", ""), up)
-		return []status.Problem{{Level: status.Warn, Cause: "warm-up", Short: "Fewer GPUs than planned", What: what, Cure: cure.AddGPU.Say()}}
+	if !on || ready+starting >= want || now-class.From <= 15*minute || t.Ledger.Spent() {
+		return nil
 	}
-	return nil
+	what := fmt.Sprintf("the timetable calls for %s, but the workshop has %d ready", english.Plural(int(want), "GPU machine", ""), ready)
+	return []status.Problem{kind.New(condition.Args{Detail: what})}
 }

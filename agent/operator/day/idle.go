@@ -6,8 +6,7 @@ import (
 	"path"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
-	"github.com/ahelme/comfyume/agent/reports"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -31,10 +30,10 @@ func (d *Money) idleMachines(t operations.Table, b bills) (out []status.Problem)
 			continue
 		}
 		if idle := world.Now() - max(d.lastBusy(m), t.Ledger.Last(m.ID).From); idle >= idleWarning {
-			out = append(out, status.Problem{
-				Level: status.Warn, Cause: string(reports.WrongIdle) + " " + m.Name, Short: m.Name + " is idle", Cure: cure.DrainGiveBack.Say(m.Name),
-				What: fmt.Sprintf("machine %s has been idle for %d minutes and costs %s per hour", m.Name, idle/minute, status.Money(price.Hour, price.Currency)),
-			})
+			out = append(out, condition.BilledWhileIdle.New(condition.Args{
+				Node:   m.Name,
+				Detail: fmt.Sprintf("machine %s has been idle for %d minutes and costs %s per hour", m.Name, idle/minute, status.Money(price.Hour, price.Currency)),
+			}))
 		}
 	}
 	return out

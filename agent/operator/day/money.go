@@ -12,7 +12,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -155,14 +155,14 @@ func (d *Money) Concerns() (out []status.Problem) {
 		if !b.IsSet() || used*100 < b.Amount*mark {
 			continue
 		}
-		p := status.Problem{Level: status.Warn, Cause: fmt.Sprint("budget#", mark), Short: fmt.Sprintf("%d%% of budget spent", mark), Cure: cure.RaiseBudget.Say()}
-		if p.What = fmt.Sprintf("%d%% of the %s budget has been spent", mark, status.Money(b.Entered())); mark == 100 {
-			p.Level, p.What = status.Fail, p.What+". Rented machines will finish their current jobs, accept no new ones, and run their shutdown command (if set) after 10 minutes"
+		kind, what := condition.BudgetPartlySpent, fmt.Sprintf("%d%% of the %s budget has been spent", mark, status.Money(b.Entered()))
+		if mark == 100 {
+			kind, what = condition.BudgetExhausted, what+". Rented machines will finish their current jobs, accept no new ones, and run their shutdown command (if set) after 10 minutes"
 			if t.Renting.Settings.On {
-				p.What = fmt.Sprintf("the %s budget has been spent. Rented machines will finish their current jobs and then be deleted", status.Money(b.Entered()))
+				what = fmt.Sprintf("the %s budget has been spent. Rented machines will finish their current jobs and then be deleted", status.Money(b.Entered()))
 			}
 		}
-		out = append(out, p)
+		out = append(out, kind.New(condition.Args{Value: fmt.Sprint(mark), Detail: what}))
 		break
 	}
 	for _, m := range bills.machines {
@@ -171,27 +171,26 @@ func (d *Money) Concerns() (out []status.Problem) {
 		}
 		if price := bills.byMachine[m.ID].Price; price.Hour > 0 && !m.Here {
 			what := fmt.Sprintf("machine %s is offline, but Verda is still billing %s per hour for it", m.Name, status.Money(price.Hour, price.Currency))
-			out = append(out, status.Problem{Level: status.Warn, Cause: "billed " + m.Name, Short: m.Name + " is offline but still being billed", What: what, Cure: cure.DeleteMachine.Say()})
+			out = append(out, condition.BilledWhileOffline.New(condition.Args{Node: m.Name, Detail: what}))
 		}
 		if d := m.Drain; m.Here && d != nil && (d.Actor == capacity.ByTimetable || d.Actor == capacity.ByBudget) && world.Now()-d.At > 20*minute {
 			what := fmt.Sprintf("machine %s is still running and being billed, even though %s has stopped it from accepting jobs", m.Name, d.Actor)
-			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still being billed", What: what, Cure: cure.DeleteMachine.Say()})
+			out = append(out, condition.BilledWhileStopped.New(condition.Args{Node: m.Name, Detail: what}))
 		}
 	}
 	out = slices.Concat(out, d.budgetShortfall(t, bills), d.uncountedCosts(t, bills), d.billedAfterCourse(t, bills), d.idleMachines(t, bills))
 	if b.IsSet() && slices.ContainsFunc(bills.machines, func(m world.Machine) bool {
 		return m.Here && m.Replica && m.Bill == nil && l.Last(m.ID).Node == "" && !bills.listsReplica(m)
 	}) {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "unpriced replicas", Short: "Containers aren't counted in the budget",
-			What: "serverless containers are running without a price, so they aren't counted in the budget", Cure: cure.PriceReplicas.Say(),
-		})
+		out = append(out, condition.ContainersUnpriced.New(condition.Args{
+			Detail: "serverless containers are running without a price, so they aren't counted in the budget",
+		}))
 	}
 	if d.Provider == nil {
 		return out
 	}
 	if err := d.Provider.Err(); err != nil {
-		out = append(out, status.Problem{Level: status.Warn, Cause: "prices", Short: "Verda prices unavailable", What: "cannot get prices from Verda: " + err.Error(), Cure: cure.VerdaClient.Say()})
+		out = append(out, condition.VerdaUnreadable.New(condition.Args{Detail: "cannot get prices from Verda: " + err.Error()}))
 	}
 	return out
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -38,7 +38,7 @@ func (d *Money) budgetShortfall(t operations.Table, b bills) []status.Problem {
 	if what == "" {
 		return nil
 	}
-	return []status.Problem{{Level: status.Warn, Cause: "budget-forecast", Short: "Budget won't cover the timetable", What: what, Cure: cure.RaiseBudget.Say()}}
+	return []status.Problem{condition.BudgetBelowTimetable.New(condition.Args{Detail: what})}
 }
 
 // ShortfallWith says which class the budget won't cover if one more machine is kept until a time.

@@ -10,17 +10,15 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // VerbDryRun checks the stored settings. Its answer is "" if they rent no machines, and what it
-// finds is among the plan's renting problems, with causes that start with CauseDryRun.
-const (
-	VerbDryRun  = "renting/dry-run"
-	CauseDryRun = "dry run"
-)
+// finds is among the plan's renting problems.
+const VerbDryRun = "renting/dry-run"
 
 // dryRunResult records whether each chosen type could be ordered now, regardless of stock.
 type dryRunResult struct {
@@ -35,38 +33,49 @@ func rentsMachines(s operations.RentingSettings) bool { return s.On && s.Deploym
 // that may pass kept it from finishing.
 func (c *Controller) tryOrders(ctx context.Context, s operations.RentingSettings) (result dryRunResult, err error) {
 	result.at = world.Now()
-	note := func(level status.Level, subject string, failure error) {
-		what, advice := "renting "+subject, cure.FixRenting
+	describe := func(subject, label string, failure error) condition.Args {
+		what, args := "renting "+subject, condition.Args{Name: subject, Label: label, Value: explainRefusal(failure)}
 		switch {
 		case verda.Temporary(failure) || cluster.CodeOf(failure) == cluster.Unavailable || ctx.Err() != nil:
 			err = failure
 		case errors.Is(failure, verda.ErrNoImage):
-			what, advice = "renting", cure.NameImage // the error names the type
+			what, args.Cure = "renting", cure.NameImage.Say() // the error names the type
 		}
-		result.problems = append(result.problems, status.Problem{
-			Level: level, Cause: CauseDryRun + " " + subject, Short: "Can't rent " + subject,
-			What: fmt.Sprintf("%s would fail: %s", what, strings.TrimSuffix(failure.Error(), ".")), Cure: advice.Say(),
-		})
+		args.Detail = fmt.Sprintf("%s would fail: %s", what, strings.TrimSuffix(failure.Error(), "."))
+		return args
 	}
 	if failure := c.tryAnyOrder(ctx, s); failure != nil {
-		note(status.Fail, "a machine", failure)
+		result.problems = append(result.problems, condition.DryRunFailed.New(describe("a machine", "", failure)))
 		return result, err
 	}
+	var failures []condition.Args
 	for _, name := range s.Types {
 		image, failure := c.tryType(ctx, s, name)
 		if failure == nil {
 			result.orders = append(result.orders, name+" with the image "+image)
 			continue
 		}
-		note(status.Warn, name, failure)
+		failures = append(failures, describe(name, c.account.typeLabel(name), failure))
 		if err != nil {
 			return result, err
 		}
 	}
-	if len(result.orders) == 0 && len(result.problems) > 0 {
-		result.problems[0].Level = status.Fail
+	for i, args := range failures {
+		kind := condition.DryRunTypeFailed
+		if i == 0 && len(result.orders) == 0 {
+			kind = condition.DryRunFailed
+		}
+		result.problems = append(result.problems, kind.New(args))
 	}
 	return result, nil
+}
+
+// typeLabel names a GPU type as the renting settings do.
+func (a *account) typeLabel(name string) string {
+	if t, known := a.instanceType(name); known {
+		return fmt.Sprintf("%d × %s", t.GPUs, t.Model)
+	}
+	return "one of your GPU types"
 }
 
 // tryAnyOrder checks what the orders of all types have in common.
@@ -166,11 +175,10 @@ func (c *Controller) dryRunProblems(s operations.RentingSettings, a *account) []
 	out := slices.Concat(a.dryRun.problems, c.spaceProblems(s, a))
 	only := a.onlyLocation(s)
 	if _, known := a.location(only); only != "" && len(a.stock) > 0 && !known {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: CauseDryRun + " location", Short: "No machines in " + only,
-			What: fmt.Sprintf("machines must be rented in %s, but Verda only lists stock for %s", only, a.locationNames()),
-			Cure: cure.FixRenting.Say(),
-		})
+		out = append(out, condition.DryRunNoLocation.New(condition.Args{
+			Name:   only,
+			Detail: fmt.Sprintf("machines must be rented in %s, but Verda only lists stock for %s", only, a.locationNames()),
+		}))
 	}
 	return out
 }
@@ -178,18 +186,17 @@ func (c *Controller) dryRunProblems(s operations.RentingSettings, a *account) []
 // spaceProblems compares the models with the place that they are downloaded to.
 func (c *Controller) spaceProblems(s operations.RentingSettings, a *account) []status.Problem {
 	space := c.Catalogue().Space()
-	place, have, need, advice := "each machine's disk", c.diskGB(s), space.DiskGB(), cure.EnlargeDisk
+	place, have, need, kind := "each machine's disk", c.diskGB(s), space.DiskGB(), condition.DryRunSmallDisk
 	if s.Volume != "" {
 		share, _ := a.volume(s.Volume)
-		place, have, need, advice = "the shared volume "+share.Name, int64(share.GB), space.VolumeGB(), cure.EnlargeVolume
+		place, have, need, kind = "the shared volume "+share.Name, int64(share.GB), space.VolumeGB(), condition.DryRunSmallVolume
 	}
 	if have == 0 || have >= need {
 		return nil
 	}
-	return []status.Problem{{
-		Level: status.Warn, Cause: CauseDryRun + " space", Short: "The models won't fit",
-		What: fmt.Sprintf("%s has %d GB, but %s need %d GB, including software and free space", place, have, space, need), Cure: advice.Say(),
-	}}
+	return []status.Problem{kind.New(condition.Args{
+		Detail: fmt.Sprintf("%s has %d GB, but %s need %d GB, including software and free space", place, have, space, need),
+	})}
 }
 
 // diskGB is the size of the next machine's OS volume. Unless the admin chose one, it follows the templates.

@@ -98,7 +98,7 @@ func TestRenamedImagesAreReportedBeforeAMachineIsNeeded(t *testing.T) {
 		w.turnOn(operations.RentingSettings{})
 		w.mock.SetImages("gpu-standard")
 		w.until("09:05")
-		w.wantProblem(capacity.CauseDryRun, "Verda lists gpu-standard")
+		w.wantProblem("dry run", "Verda lists gpu-standard")
 		if !slices.ContainsFunc(w.problems(), func(p status.Problem) bool { return p.Level == status.Fail }) {
 			t.Errorf("no type can be rented, but there are only warnings: %+v", w.problems())
 		}
@@ -150,7 +150,7 @@ func TestModelsThatWontFitAreFoundBeforeAnyMoneyIsSpent(t *testing.T) {
 		w.wantNoProblems()
 
 		w.addTemplateModel("wan", 30)
-		w.wantProblem(capacity.CauseDryRun, "models has 150 GB, but the models (153 GB) need 182 GB")
+		w.wantProblem("dry run", "models has 150 GB, but the models (153 GB) need 182 GB")
 		if in := w.rentOneNow(); in.DiskGB != 100 {
 			t.Errorf("got a %d GB disk beside a shared volume, want 100", in.DiskGB)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -166,8 +167,7 @@ func preferWorking(types []string, rows []operations.Rented, now int64) []string
 
 // machineProblems reports rented machines that failed or are not going away.
 func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
-	rows := o.table.Renting.Machines
-	for _, row := range rows {
+	for _, row := range o.table.Renting.Machines {
 		if row.Stage.Active() {
 			out = append(out, o.adoptedProblems(row)...)
 			continue
@@ -175,41 +175,51 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 		a, age := s.attempts[deleteTask(row.Name)], o.Now-row.Released
 		switch {
 		case a.err != nil && o.Now-a.failingSince >= tolerance:
-			out = append(out, status.Problem{
-				Level: status.Fail, Cause: "still on " + row.Name, Since: a.failingSince, Short: "Can't delete " + row.Name,
-				What: fmt.Sprintf("machine %s or its disk couldn't be deleted and may still be billed: %v", row.Name, a.err), Cure: cure.DeleteAtVerda.Say(),
-			})
+			out = append(out, condition.RentalNotDeleted.New(condition.Args{
+				Name: row.Name, Since: a.failingSince,
+				Detail: fmt.Sprintf("machine %s or its disk couldn't be deleted and may still be billed: %v", row.Name, a.err),
+			}))
 		case row.Stage.Billable() && age > 2*budgetGrace:
-			out = append(out, status.Problem{
-				Level: status.Warn, Cause: "still on " + row.Name, Since: row.Released, Short: row.Name + " is still being billed",
-				What: fmt.Sprintf("machine %s was released %d minutes ago and is still being billed. %s", row.Name, age/minute, describe(row)), Cure: cure.StopItsJobs.Say(),
-			})
+			out = append(out, condition.RentalStillBilled.New(condition.Args{
+				Name: row.Name, Since: row.Released,
+				Detail: fmt.Sprintf("machine %s was released %d minutes ago and is still being billed. %s", row.Name, age/minute, describe(row)),
+			}))
 		case failed(row) && age < hour:
-			p := status.Problem{
-				Level: status.Warn, Cause: "rental " + row.Name, Since: row.Released, Short: row.Name + " failed and was released",
-				What: fmt.Sprintf("machine %s was released because %s", row.Name, cause(row.Reason)), Cure: cure.TryOneMachine.Say(),
-			}
+			args := condition.Args{Name: row.Name, Value: cause(row.Reason), Since: row.Released}
+			args.Detail = fmt.Sprintf("machine %s was released because %s%s", row.Name, args.Value, quoteFailure(row))
 			if row.Failure != "" {
-				p.What, p.Cure = p.What+". "+strings.TrimSuffix(row.Failure, "."), cure.SeeRentalLog.Say()
+				args.Cure = cure.SeeRentalLog.Say()
 			}
-			out = append(out, p)
+			out = append(out, condition.RentalFailed.New(args))
 		}
 	}
-	if o.Renting.On && o.Now-s.replicasFailed < failurePause {
-		out = append(out, status.Problem{
-			Level: status.Fail, Cause: "renting paused", Since: s.replicasFailed, Short: "Containers are paused",
-			What: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours or until you save the renting settings again", joinLimit/minute, failurePause/hour), Cure: cure.CheckScaling.Say(),
-		})
+	return out
+}
+
+// quoteFailure returns a machine's own account of its failure as a further sentence, or "".
+func quoteFailure(row operations.Rented) string {
+	if row.Failure == "" {
+		return ""
 	}
-	if o.Renting.On && keepsFailing(rows, o.Now) {
+	return fmt.Sprintf(". It reported: %q", row.Failure)
+}
+
+// pauseProblems reports that repeated failures have paused automatic renting.
+func pauseProblems(o *observation, s *snapshot) (out []status.Problem) {
+	if o.Renting.On && o.Now-s.replicasFailed < failurePause {
+		out = append(out, condition.ContainersPaused.New(condition.Args{
+			Since:  s.replicasFailed,
+			Detail: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours or until you save the renting settings again", joinLimit/minute, failurePause/hour),
+		}))
+	}
+	if o.Renting.On && keepsFailing(o.table.Renting.Machines, o.Now) {
 		effect := fmt.Sprintf("no more will be rented automatically for %d hours, except during a class", failurePause/hour)
 		if o.InClass {
 			effect = fmt.Sprintf("only one is tried at a time, %d minutes after the last failure", classRetryPause/minute)
 		}
-		out = append(out, status.Problem{
-			Level: status.Fail, Cause: "renting paused", Short: "Automatic renting is paused",
-			What: fmt.Sprintf("%d rented machines in a row have failed, so %s", maxFailures, effect), Cure: cure.TryOneMachine.Say(),
-		})
+		out = append(out, condition.RentingPaused.New(condition.Args{
+			Detail: fmt.Sprintf("%d rented machines in a row have failed, so %s", maxFailures, effect),
+		}))
 	}
 	return out
 }
@@ -221,9 +231,9 @@ func (o *observation) adoptedProblems(row operations.Rented) []status.Problem {
 		return nil
 	}
 	o.recordFailure(&row)
-	what := fmt.Sprintf("the adopted machine %s can't run jobs because %s, and is still billed at %s per hour. %s", row.Name, why, status.Money(row.Price.Hour, row.Price.Currency), row.Failure)
-	return []status.Problem{{
-		Level: status.Fail, Cause: "adopted " + row.Name, Short: "Release or repair " + row.Name,
-		What: strings.TrimRight(what, ". "), Cure: cure.ReleaseAdopted.Say(),
-	}}
+	what := fmt.Sprintf("the adopted machine %s can't run jobs because %s, and is still billed at %s per hour", row.Name, why, status.Money(row.Price.Hour, row.Price.Currency))
+	return []status.Problem{condition.AdoptedUnusable.New(condition.Args{
+		Name: row.Name, Value: why,
+		Detail: what + quoteFailure(row),
+	})}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -88,10 +88,10 @@ func (o *observation) deadlineProblems(zone cluster.TimeZone) (out []status.Prob
 			continue
 		}
 		at := zone.Stamp(time.UnixMilli(resultsDeadline(m)), "15:04")
-		out = append(out, status.Problem{
-			Level: status.Fail, Cause: "results on " + m.Name, Since: m.ResultsWaiting, Short: "Free up space by " + at, Cure: cure.LargerDisk.Say(),
-			What: fmt.Sprintf("the rented machine %s is being kept, and billed, for finished results that are waiting for disk space. It will be released at %s, or sooner if the budget runs out, and those jobs will then have to render again", m.Name, at),
-		})
+		out = append(out, condition.RentalKeptForResults.New(condition.Args{
+			Node: m.Name, Value: at, Since: m.ResultsWaiting,
+			Detail: fmt.Sprintf("the rented machine %s is being kept, and billed, for finished results that are waiting for disk space. It will be released at %s, or sooner if the budget runs out, and those jobs will then have to render again", m.Name, at),
+		}))
 	}
 	return out
 }

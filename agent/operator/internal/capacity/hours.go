@@ -5,13 +5,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
 )
 
 // Hours returns what the rest of the timetable will rent, at the hourly price of one machine. It is
@@ -87,6 +89,29 @@ func missingEnds(t operations.Timetable, zone cluster.TimeZone) []string {
 			effect = "its machines are only kept until " + zone.Stamp(time.UnixMilli(until), "15:04")
 		}
 		return []string{fmt.Sprintf("The warm-up on %s has no end of class, so %s.", zone.Stamp(time.UnixMilli(step.At), "Mon 2 Jan 15:04"), effect)}
+	}
+	return nil
+}
+
+// Readiness warns of the first class that plans more machines than the maximum and the admin's own
+// online machines add up to. Any server can answer.
+func (c *Controller) Readiness() []status.Problem {
+	o := &observation{table: c.Operations()}
+	settings, own := o.table.Renting.Settings, int64(0)
+	if !settings.On {
+		return nil
+	}
+	for _, m := range c.Machines() {
+		if m.Here && !c.NoGPU(m) && !o.isRented(m) && !o.isReplica(m) {
+			own++
+		}
+	}
+	for _, class := range RentedPeriods(o.table.Timetable) {
+		if class.Until > world.Now() && class.Machines > settings.MaxMachines+own {
+			date := c.TimeZone().In(time.UnixMilli(class.From)).Format("Mon 2 Jan")
+			what := fmt.Sprintf("the timetable plans %d GPU machines on %s, but the renting settings allow only %d", class.Machines, date, settings.MaxMachines)
+			return []status.Problem{condition.MaximumBelowTimetable.New(condition.Args{Detail: what})}
+		}
 	}
 	return nil
 }

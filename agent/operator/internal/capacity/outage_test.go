@@ -141,7 +141,7 @@ func TestFailedGPUCheckReleasesTheMachineAndKeepsTheCause(t *testing.T) {
 		if row.Stage.Billable() || row.Reason != operations.ReleasedGPUCheck || row.Failure != "CUDA could not start." || row.Log != "Traceback\nError 304" {
 			w.t.Errorf("two minutes after the failure: %+v", row)
 		}
-		w.wantProblem("rental", "its GPU check failed. CUDA could not start")
+		w.wantProblem("rental", `its GPU check failed. It reported: "CUDA could not start."`)
 		w.until("08:30")
 		if all := w.mock.Instances(); w.counts().Done != 1 || all[1].Type != h100 {
 			w.t.Errorf("the job should have run on the other type: %+v", all)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/operator/verda"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -33,22 +33,21 @@ func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {
 		if !renting.Settings.On && renting.Scaled == "" && !slices.ContainsFunc(renting.Machines, func(r operations.Rented) bool { return r.Stage != operations.StageDeleted }) {
 			return nil
 		}
-		return []status.Problem{{
-			Level: status.Fail, Cause: "renting", Short: "Can't rent or delete machines",
-			What: "Verda isn't connected, so the workshop can't rent machines or delete the ones you're paying for", Cure: cure.VerdaCredentials.Say(),
-		}}
+		return []status.Problem{condition.VerdaDisconnected.New(condition.Args{
+			Detail: "Verda isn't connected, so the workshop can't rent machines or delete the ones you're paying for",
+		})}
 	}
-	return slices.Concat(callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account),
+	return slices.Concat(pauseProblems(o, s), callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account),
 		c.dryRunProblems(o.Renting, &s.account), unknownValues(&s.account))
 }
 
 // unknownValues reports what Verda bills for in a way that this version can't interpret.
 func unknownValues(a *account) (out []status.Problem) {
 	add := func(name, format string, args ...any) {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "unrecognised " + strings.ToLower(name), Short: "Check " + name + " at Verda",
-			What: fmt.Sprintf(format, args...), Cure: cure.CheckAtVerda.Say(),
-		})
+		out = append(out, condition.VerdaUnrecognised.New(condition.Args{
+			Name: strings.ToLower(name), Label: name,
+			Detail: fmt.Sprintf(format, args...),
+		}))
 	}
 	const unknownState = "Verda reports the unrecognised state %.40q for %s, so it is assumed to exist and to be billed"
 	for _, in := range a.instances {
@@ -69,32 +68,61 @@ func unknownValues(a *account) (out []status.Problem) {
 func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 	for _, task := range readTasks() {
 		if a := s.attempts[task]; a.err != nil && (o.Now-a.failingSince >= tolerance || errors.Is(a.err, verda.ErrUnauthorized)) {
-			out = append(out, status.Problem{
-				Level: status.Warn, Cause: "prices", Since: a.failingSince, Short: "Can't read the Verda account",
-				What: fmt.Sprintf("cannot %s from Verda: %v", task, a.err), Cure: cure.VerdaClient.Say(),
-			})
+			out = append(out, condition.VerdaUnreadable.New(condition.Args{
+				Since:  a.failingSince,
+				Detail: fmt.Sprintf("cannot %s from Verda: %v", task, a.err),
+			}))
 			break
 		}
 	}
-	if a := s.attempts[taskRent]; a.err != nil {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "renting", Since: a.failingSince, Short: "Can't rent a GPU machine",
-			What: "a GPU machine is needed but couldn't be rented: " + a.err.Error(), Cure: cure.CheckRenting.Say(),
-		})
+	if a := s.attempts[taskRent]; a.err != nil && (o.Now-a.failingSince >= tolerance || !mayPass(a.err)) {
+		kind := condition.RentingFailing
+		if errors.Is(a.err, errBudgetTooLow) {
+			kind = condition.RentingUnaffordable
+		}
+		out = append(out, kind.New(condition.Args{
+			Value: explainRefusal(a.err), Since: a.failingSince,
+			Detail: "a GPU machine is needed but couldn't be rented: " + a.err.Error(),
+		}))
 	}
 	if a := s.attempts[taskScale]; a.err != nil {
-		out = append(out, status.Problem{
-			Level: status.Fail, Cause: "replicas", Since: a.failingSince, Short: "Can't scale the containers",
-			What: "the number of container replicas couldn't be changed: " + a.err.Error(), Cure: cure.CheckScaling.Say(),
-		})
+		out = append(out, condition.ContainersNotScaled.New(condition.Args{
+			Since:  a.failingSince,
+			Detail: "the number of container replicas couldn't be changed: " + a.err.Error(),
+		}))
 	}
 	if a := s.attempts[taskSweep]; a.err != nil && o.Now-a.failingSince >= tolerance {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "leftovers", Since: a.failingSince, Short: "Can't delete leftover Verda resources",
-			What: "a deleted machine's OS volume or startup script couldn't be removed: " + a.err.Error(), Cure: cure.DeleteAtVerda.Say(),
-		})
+		out = append(out, condition.VerdaLeftovers.New(condition.Args{
+			Since:  a.failingSince,
+			Detail: "a deleted machine's OS volume or startup script couldn't be removed: " + a.err.Error(),
+		}))
 	}
 	return out
+}
+
+// mayPass reports whether the next attempt, or the next GPU type, usually overcomes a failed order.
+func mayPass(err error) bool {
+	failure, fromVerda := errors.AsType[*verda.Error](err)
+	return fromVerda && failure.Status == 0 || errors.Is(err, verda.ErrRateLimited) || errors.Is(err, verda.ErrNoCapacity)
+}
+
+// explainRefusal says in plain words why an order failed, or would.
+func explainRefusal(err error) string {
+	switch {
+	case errors.Is(err, errNoStock), errors.Is(err, verda.ErrNoCapacity):
+		return errNoStock.Error()
+	case errors.Is(err, verda.ErrNoFunds):
+		return "your Verda balance is too low"
+	case errors.Is(err, verda.ErrUnauthorized):
+		return "Verda doesn't accept your credentials"
+	case errors.Is(err, verda.ErrNoSSHKey):
+		return "your Verda account has no SSH key"
+	case errors.Is(err, verda.ErrNoImage):
+		return "Verda has no suitable system image"
+	case verda.Temporary(err):
+		return "Verda isn't responding"
+	}
+	return "there is a problem with the renting settings or your Verda account"
 }
 
 // strangers reports GPU instances that are billed but are not part of the workshop.
@@ -109,11 +137,10 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 			continue
 		}
 		if in.Tags[tagKey] != "" {
-			out = append(out, status.Problem{
-				Level: status.Fail, Cause: "billed " + strings.ToLower(in.Hostname), Short: in.Hostname + " won't be deleted automatically",
-				What: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It either belongs to another workshop or is newer than the backup you restored", in.Hostname),
-				Cure: cure.AdoptOrDelete.Say(),
-			})
+			out = append(out, condition.InstanceUnrecorded.New(condition.Args{
+				Name: strings.ToLower(in.Hostname), Label: in.Hostname,
+				Detail: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It either belongs to another workshop or is newer than the backup you restored", in.Hostname),
+			}))
 			continue
 		}
 		nodes := slices.DeleteFunc(c.Nodes(), func(n state.Node) bool { return !IsHost(n.Name, in.Hostname) })
@@ -122,10 +149,10 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 			continue
 		}
 		price := a.price(in.Instance)
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "billed " + strings.ToLower(in.Hostname), Short: in.Hostname + " is being billed but isn't in the workshop",
-			What: fmt.Sprintf("Verda is billing %s per hour for the instance %s, which isn't part of the workshop", status.Money(price.Hour, price.Currency), in.Hostname), Cure: cure.AdoptOrDelete.Say(),
-		})
+		out = append(out, condition.InstanceUnused.New(condition.Args{
+			Name: strings.ToLower(in.Hostname), Label: in.Hostname,
+			Detail: fmt.Sprintf("Verda is billing %s per hour for the instance %s, which isn't part of the workshop", status.Money(price.Hour, price.Currency), in.Hostname),
+		}))
 	}
 	return out
 }
@@ -144,27 +171,23 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 		if most > expected {
 			needed += ", or up to " + status.Money(most, a.balance.Currency) + " with extra machines for the target wait"
 		}
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "balance", Short: "Verda balance is low",
-			What: fmt.Sprintf("the Verda balance is %s, but %s. If it reaches zero, Verda will terminate all machines and delete all volumes, including the shared volume",
+		out = append(out, condition.VerdaBalanceLow.New(condition.Args{
+			Detail: fmt.Sprintf("the Verda balance is %s, but %s. If it reaches zero, Verda will terminate all machines and delete all volumes, including the shared volume",
 				status.Money(max(0, a.balance.Amount), a.balance.Currency), needed),
-			Cure: cure.TopUp.Say(),
-		})
+		}))
 	}
 	s := o.Renting
 	stockKnown := s.Spot && a.spotStock != nil || !s.Spot && a.stock != nil
 	inStock := slices.ContainsFunc(s.Types, func(name string) bool { return len(a.locations(s, name, s.Spot)) > 0 })
 	if s.On && s.Deployment == "" && class.From > o.Now && class.From-o.Now < stockNotice && stockKnown && !inStock {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "stock", Short: "No GPUs in stock for the class",
-			What: "a class starts soon, but Verda has none of the chosen GPU types in stock: " + strings.Join(s.Types, ", "), Cure: cure.AddTypes.Say(),
-		})
+		out = append(out, condition.NoStockForClass.New(condition.Args{
+			Detail: "a class starts soon, but Verda has none of the chosen GPU types in stock: " + strings.Join(s.Types, ", "),
+		}))
 	}
 	if delay := a.containers.scaling.DownDelay; s.On && delay.Milliseconds() > 5*minute {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "scale-down", Short: "Idle containers stay running too long",
-			What: fmt.Sprintf("the deployment %s keeps idle replicas running for %s, and you're billed for that time", a.containers.name, delay), Cure: cure.ShortenDelay.Say(),
-		})
+		out = append(out, condition.ContainersLinger.New(condition.Args{
+			Detail: fmt.Sprintf("the deployment %s keeps idle replicas running for %s, and you're billed for that time", a.containers.name, delay),
+		}))
 	}
 	return out
 }

@@ -35,7 +35,10 @@ const (
 	taskRent = "rent"
 )
 
-var errNoStock = errors.New("none of the chosen GPU types is available")
+var (
+	errNoStock      = errors.New("none of the chosen GPU types is available")
+	errBudgetTooLow = fmt.Errorf("would not cover %d minutes of rental", shortestRental/minute)
+)
 
 // request asks for one machine.
 type request struct {
@@ -232,7 +235,7 @@ func affordable(l operations.Ledger, price jobs.Price) error {
 	case !b.IsSet() || b.Currency != price.Currency || price.Hour <= 0:
 		return fmt.Errorf("renting requires a budget in %s and a known hourly price", price.Currency)
 	case b.Amount-l.Used() < price.Hour*shortestRental/hour:
-		return fmt.Errorf("the remaining budget of %s would not cover %d minutes of rental", status.Money(max(0, b.Amount-l.Used()), b.Currency), shortestRental/minute)
+		return fmt.Errorf("the remaining budget of %s %w", status.Money(max(0, b.Amount-l.Used()), b.Currency), errBudgetTooLow)
 	}
 	return nil
 }

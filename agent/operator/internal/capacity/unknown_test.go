@@ -66,7 +66,7 @@ func TestRenamedTypeIsReportedWithVerdasNames(t *testing.T) {
 		w.turnOn(operations.RentingSettings{})
 		w.rewriteReplies("/instance-types", h200, "h200-1x", "30V.CC", "30V-cc.2")
 		w.order(status.Order{Verb: capacity.VerbDryRun})
-		w.wantProblem(capacity.CauseDryRun+" "+h200, "Verda offers h200-1x, 8H100.80S.176V, "+h100+", 1A100")
+		w.wantProblem("dry run "+h200, "Verda offers h200-1x, 8H100.80S.176V, "+h100+", 1A100")
 		if in := w.rentOneNow(); in.Type != h100 {
 			t.Errorf("got %s, want the next type", in.Type)
 		}
@@ -108,7 +108,7 @@ func TestLocationWithoutStockListIsReported(t *testing.T) {
 		w.turnOn(operations.RentingSettings{Volume: "models"})
 		w.rewriteReplies("/instance-availability", "FIN-02", "hel-2")
 		w.order(status.Order{Verb: "renting/refresh"})
-		w.wantProblem(capacity.CauseDryRun, "must be rented in FIN-02, but Verda only lists stock for FIN-01, FIN-03, hel-2")
+		w.wantProblem("dry run", "must be rented in FIN-02, but Verda only lists stock for FIN-01, FIN-03, hel-2")
 
 		w.rewriteReplies("", "FIN-02", "hel-2")
 		w.order(status.Order{Verb: "renting/refresh"})

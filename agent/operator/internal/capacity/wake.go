@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -95,21 +95,19 @@ func (c *Controller) canRecordScaling() bool {
 
 // wakeProblems warns if --wake starts replicas at Verda that the leader can't protect.
 func (c *Controller) wakeProblems(o *observation, s *snapshot) []status.Problem {
-	var advice string
+	var kind *condition.Kind
+	args := condition.Args{Detail: "--wake starts containers at Verda, which can stop them in the middle of a job"}
 	switch known := s.account.containers; {
 	case c.WakeDeployment == "" || o.Renting.On:
 		return nil
 	case !c.connected():
-		advice = cure.VerdaCredentials.Say()
+		kind = condition.WakeUnprotected
 	case !c.canRecordScaling():
-		advice = cure.UpgradeOthers.Say()
+		kind = condition.WakeNeedsUpgrade
 	case known.name == c.WakeDeployment && known.missingSince != 0:
-		advice = cure.UseDeployment.Say(c.WakeDeployment)
+		kind, args.Name = condition.WakeDeploymentMissing, c.WakeDeployment
 	default:
 		return nil
 	}
-	return []status.Problem{{
-		Level: status.Warn, Cause: "wake at Verda", Short: "Verda may interrupt jobs",
-		What: "--wake starts containers at Verda, which can stop them in the middle of a job", Cure: advice,
-	}}
+	return []status.Problem{kind.New(args)}
 }

@@ -1,9 +1,9 @@
 // The Rented GPUs card on the Machines page: what is rented and why, and what else Verda bills for.
 import { showBudget, showHourly, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
-import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { fill, more, row, section } from "../parts/card.js";
+import { guidance, summary as problemSummary } from "../parts/condition.js";
 import { pill } from "../parts/pill.js";
 import { plan, unknown } from "../plan.js";
 import { now, view } from "../store.js";
@@ -12,9 +12,10 @@ import { startCheck } from "../verbs/rentcheck.js";
 import * as verbs from "../verbs/renting.js";
 import { clock, count, upper } from "../words.js";
 import { extraGPU } from "./extra-gpu.js";
+import { fixButtons } from "./fixes.js";
 import { checkReport, drawCheck, logLines } from "./rentcheck.js";
 
-/** @typedef {{ key: string, name: string, line: string, cure?: string, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
+/** @typedef {{ key: string, name: string, line: string, problem?: any, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
 
 const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
 const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
@@ -37,6 +38,9 @@ const kinds = { instance: "Instance", volume: "Volume", "shared-volume": "Shared
 
 /** @type {(pieces: unknown[]) => string} */
 const joined = (pieces) => pieces.filter(Boolean).join(" · ");
+
+/** @type {(problem: any) => string} An older server sends a cause, but no code. */
+const identity = ({ code, subject, cause }) => JSON.stringify([code ?? cause, subject]);
 
 /** @type {(renting: any, costs: any) => string} */
 function summarise(renting, costs) {
@@ -70,8 +74,8 @@ function machineRows(renting, { display }) {
   });
   const missing = wanted.filter((w) => !w.name).map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "hold"] }));
   // Most problems are already under Needs attention, above this card.
-  const problems = (renting.problems ?? []).filter((/** @type {any} */ p) => !view.attention.some((a) => a.what === p.what))
-    .map((/** @type {any} */ p) => ({ key: p.what, name: upper(p.what), line: "", cure: p.cure, state: ["Problem", p.level === "fail" ? "bad" : "hold"] }));
+  const problems = (renting.problems ?? []).filter((/** @type {any} */ p) => !view.attention.some((a) => identity(a) === identity(p)))
+    .map((/** @type {any} */ p) => ({ key: identity(p), name: problemSummary(p), line: "", problem: p, state: ["Problem", p.level === "fail" ? "bad" : "hold"] }));
   return [...problems, ...missing, ...rented];
 }
 
@@ -83,8 +87,9 @@ const otherRows = (renting, { display }) => (renting.account ?? []).filter((/** 
   }));
 
 /** @type {(item: Row) => HTMLElement} */
-const drawRow = (item) => row(item.name, [item.line, advice(item.cure), item.failure && el("span.sub.tone", { "data-tone": "bad" }, item.failure), logLines(item.log)],
+const drawRow = (item) => row(item.name, [item.line, item.problem && guidance(item.problem), item.failure && el("span.sub.tone", { "data-tone": "bad" }, item.failure), logLines(item.log)],
   item.state && pill(...item.state),
+  ...(item.problem ? fixButtons(item.problem) : []),
   item.act === "release" && button("Release", { label: `Release ${item.name}`, acts: true, press: () => verbs.releaseMachine(item) }),
   item.act === "adopt" && button("Adopt", { label: `Adopt ${item.name}`, acts: true, press: () => verbs.adoptMachine(item) }));
 

@@ -1,0 +1,265 @@
+package condition
+
+import (
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// CheckRenting is the name of doctor's check for the results of a renting dry run.
+const CheckRenting = "renting"
+
+var editRenting = action("renting-settings", "Renting settings")
+
+const needsVerdaConsole = "it can only be fixed in the Verda console"
+
+// The Verda account.
+var (
+	VerdaDisconnected = declare(Kind{
+		Code: "verda-disconnected", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "renting",
+		Title:   "Can't rent or delete machines",
+		Summary: "Verda isn't connected, so the workshop can't rent machines or delete the ones you're paying for.",
+		Advice:  "Connect Verda on the Connections page.",
+		Admin:   cure.VerdaCredentials, Button: openConnections,
+	})
+	VerdaUnreadable = declare(Kind{
+		Code: "verda-unreadable", Level: status.Warn, Notify: "prices",
+		Title:   "Can't read the Verda account",
+		Summary: "The workshop can't read your Verda account.",
+		Advice:  "Test Verda on the Connections page. Until Verda responds, costs are based on the last known prices.",
+		Admin:   cure.VerdaClient, Button: openConnections,
+	})
+	VerdaUnrecognised = declare(Kind{
+		Code: "verda-unrecognised", Level: status.Warn, Notify: "unrecognised {name}",
+		Title:   "Check {label} at Verda",
+		Summary: "The workshop can't tell what Verda is charging for {label}, so the costs shown may be wrong.",
+		Advice:  "Check it in the Verda console, and delete it there if you don't need it.",
+		Admin:   cure.CheckAtVerda, Button: viewRented,
+	})
+	VerdaBalanceLow = declare(Kind{
+		Code: "verda-balance-low", Level: status.Warn, Notify: "balance",
+		Title:   "Verda balance is low",
+		Summary: "{Detail}",
+		Advice:  "Top up your balance in the Verda console.",
+		Admin:   cure.TopUp, NoButton: needsVerdaConsole,
+	})
+	VerdaLeftovers = declare(Kind{
+		Code: "verda-leftovers", Level: status.Warn, Notify: "leftovers",
+		Title:   "Can't delete leftover Verda resources",
+		Summary: "A deleted machine's disk or startup script is still in your Verda account, and may be billed.",
+		Advice:  "The workshop will keep trying. If this continues, delete it in the Verda console. Keep the shared volume.",
+		Admin:   cure.DeleteAtVerda, Button: viewRented,
+	})
+	InstanceUnrecorded = declare(Kind{
+		Code: "instance-unrecorded", Level: status.Fail, Notify: "billed {name}",
+		Title:   "{label} won't be deleted automatically",
+		Summary: "You're paying for {label}, but this workshop has no record of renting it and won't delete it.",
+		Advice:  "Unless another workshop is using it, delete it and its disk in the Verda console, or adopt it under Rented GPUs.",
+		Admin:   cure.AdoptOrDelete, Button: viewRented,
+	})
+	InstanceUnused = declare(Kind{
+		Code: "instance-unused", Level: status.Warn, Notify: "billed {name}",
+		Title:   "{label} is being billed but isn't in the workshop",
+		Summary: "{Detail}",
+		Advice:  "If you don't need it, delete it and its disk in the Verda console, or adopt it under Rented GPUs.",
+		Admin:   cure.AdoptOrDelete, Button: viewRented,
+	})
+)
+
+// Renting and deleting machines.
+var (
+	RentingPaused = declare(Kind{
+		Code: "renting-paused", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "renting paused",
+		Title:   "Automatic renting is paused",
+		Summary: "{Detail}",
+		Advice:  "Rent one machine yourself and watch its setup on the Machines page, or choose another GPU type.",
+		Admin:   cure.TryOneMachine, Button: viewRented,
+	})
+	RentingFailing = declare(Kind{
+		Code: "renting-failing", Level: status.Warn, Blocks: status.BlocksRenting, Notify: "renting",
+		Title:   "Can't rent a GPU machine",
+		Summary: "A GPU machine is needed but couldn't be rented: {value}.",
+		Advice:  "The workshop will keep trying. Check your balance and quota in the Verda console, or add more GPU types in the renting settings.",
+		Admin:   cure.CheckRenting, Button: viewRented, Alternative: editRenting,
+	})
+	RentingUnaffordable = declare(Kind{
+		Code: "renting-unaffordable", Level: status.Warn, Blocks: status.BlocksRenting, Notify: "renting",
+		Title:   "Can't rent a GPU machine",
+		Summary: "A GPU machine is needed, but too little of the budget is left to rent one.",
+		Advice:  "Raise the budget to continue renting.",
+		Admin:   cure.RaiseBudget, Button: setBudget,
+	})
+	NoStockForClass = declare(Kind{
+		Code: "no-stock-for-class", Level: status.Warn, Notify: "stock",
+		Title:   "No GPUs in stock for the class",
+		Summary: "A class starts soon, but Verda has none of your chosen GPU types in stock.",
+		Advice:  "Add more GPU types in the renting settings, or switch between spot and on-demand machines.",
+		Admin:   cure.AddTypes, Button: editRenting,
+	})
+	RentalFailed = declare(Kind{
+		Code: "rental-failed", Level: status.Warn, Notify: "rental {name}",
+		Title:   "{name} failed and was released",
+		Summary: "The rented machine {name} was released because {value}.",
+		Advice:  "If this happens again, choose another GPU type in the renting settings.",
+		Admin:   cure.TryOneMachine, Button: viewRented,
+	})
+	RentalNotDeleted = declare(Kind{
+		Code: "rental-not-deleted", Level: status.Fail, Notify: "still on {name}",
+		Title:   "Can't delete {name}",
+		Summary: "The rented machine {name} or its disk couldn't be deleted, and may still be billed.",
+		Advice:  "The workshop will keep trying. If this continues, delete the machine and its disk in the Verda console. Keep the shared volume.",
+		Admin:   cure.DeleteAtVerda, Button: viewRented,
+	})
+	RentalStillBilled = declare(Kind{
+		Code: "rental-still-billed", Level: status.Warn, Notify: "still on {name}",
+		Title:   "{name} is still being billed",
+		Summary: "{Detail}",
+		Advice:  "The machine will be deleted once its jobs have finished and their results are stored, or after two hours. To delete it sooner, cancel those jobs.",
+		Admin:   cure.StopItsJobs, Button: viewRented,
+	})
+	RentalKeptForResults = declare(Kind{
+		Code: "rental-kept-for-results", Level: status.Fail, Notify: "results on {node}",
+		Title:   "Free up space by {value}",
+		Summary: "{Detail}",
+		Advice:  "Free up space on the server so that the results can be stored.",
+		Admin:   cure.LargerDisk, Button: freeSpace,
+	})
+	AdoptedUnusable = declare(Kind{
+		Code: "adopted-unusable", Level: status.Fail, Notify: "adopted {name}",
+		Title:   "Release or repair {name}",
+		Summary: "The adopted machine {name} is still being billed, but can't run jobs because {value}.",
+		Advice:  "Ask your administrator to repair it, or release it under Rented GPUs, which permanently deletes the machine and its disk.",
+		Admin:   cure.ReleaseAdopted, Button: viewRented,
+	})
+)
+
+// The results of a dry run.
+var (
+	DryRunFailed = declare(Kind{
+		Code: "dry-run-failed", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "dry run {name}", Check: CheckRenting,
+		Title:   "Can't rent {label}",
+		Summary: "No GPU machine can be rented: {value}.",
+		Advice:  "Correct this in the renting settings or the Verda console.",
+		Admin:   cure.FixRenting, Button: editRenting,
+	})
+	DryRunTypeFailed = declare(Kind{
+		Code: "dry-run-type-failed", Level: status.Warn, Notify: "dry run {name}", Check: CheckRenting,
+		Title:   "Can't rent {label}",
+		Summary: "The workshop can't rent {label}: {value}.",
+		Advice:  "Choose another GPU type or image in the renting settings.",
+		Admin:   cure.FixRenting, Button: editRenting,
+	})
+	DryRunNoLocation = declare(Kind{
+		Code: "dry-run-no-location", Level: status.Warn, Notify: "dry run location", Check: CheckRenting,
+		Title:   "No machines in {name}",
+		Summary: "Verda offers no machines in the location that your renting settings require.",
+		Advice:  "Choose another location or shared volume in the renting settings.",
+		Admin:   cure.FixRenting, Button: editRenting,
+	})
+	DryRunSmallDisk = declare(Kind{
+		Code: "dry-run-small-disk", Level: status.Warn, Notify: "dry run space", Check: CheckRenting,
+		Title:   "The models won't fit",
+		Summary: "{Detail}",
+		Advice:  "Clear the disk size in the renting settings to have it sized for the models.",
+		Admin:   cure.EnlargeDisk, Button: editRenting,
+	})
+	DryRunSmallVolume = declare(Kind{
+		Code: "dry-run-small-volume", Level: status.Warn, Notify: "dry run space", Check: CheckRenting,
+		Title:   "The models won't fit",
+		Summary: "{Detail}",
+		Advice:  "Enlarge the shared volume in the Verda console, or remove templates that you don't need.",
+		Admin:   cure.EnlargeVolume, Button: viewTemplates,
+	})
+	DryRunUnfinished = declare(Kind{
+		Code: "dry-run-unfinished", Level: status.Warn, Check: CheckRenting, Unchecked: true,
+		Title:   "Renting wasn't checked",
+		Summary: "The workshop couldn't check whether machines can be rented.",
+		Advice:  "Check again in a minute. If this continues, see Rented GPUs on the Machines page.",
+		Admin:   cure.RepeatTheDryRun, Button: viewRented,
+	})
+)
+
+// Serverless containers.
+var (
+	ContainersPaused = declare(Kind{
+		Code: "containers-paused", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "renting paused",
+		Title:   "Containers are paused",
+		Summary: "{Detail}",
+		Advice:  "Check the deployment in the Verda console, then save the renting settings to try again.",
+		Admin:   cure.CheckScaling, Button: editRenting,
+	})
+	ContainersNotScaled = declare(Kind{
+		Code: "containers-not-scaled", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "replicas",
+		Title:   "Can't scale the containers",
+		Summary: "The workshop can't start or stop GPU containers at Verda.",
+		Advice:  "The workshop will keep trying. Check the deployment's minimum replica count in the Verda console, and set it to 0 if nobody needs a GPU.",
+		Admin:   cure.CheckScaling, Button: viewRented,
+	})
+	ContainersLinger = declare(Kind{
+		Code: "containers-linger", Level: status.Warn, Notify: "scale-down",
+		Title:   "Idle containers stay running too long",
+		Summary: "Idle GPU containers keep running for more than five minutes, and you're billed for that time.",
+		Advice:  "Set the deployment's scale-down delay to 300 seconds or less in the Verda console.",
+		Admin:   cure.ShortenDelay, NoButton: needsVerdaConsole,
+	})
+	WakeUnprotected = declare(Kind{
+		Code: "wake-unprotected", Level: status.Warn, Notify: "wake at Verda",
+		Title:   "Verda may interrupt jobs",
+		Summary: "Verda isn't connected, so the workshop can't keep it from stopping a GPU container in the middle of a job.",
+		Advice:  "Connect Verda on the Connections page.",
+		Admin:   cure.VerdaCredentials, Button: openConnections,
+	})
+	WakeNeedsUpgrade = declare(Kind{
+		Code: "wake-needs-upgrade", Level: status.Warn, Notify: "wake at Verda",
+		Title:   "Verda may interrupt jobs",
+		Summary: "Verda can stop a GPU container in the middle of a job, because some machines run an older version of ComfyuME.",
+		Advice:  "Ask your administrator to upgrade every machine.",
+		Admin:   cure.UpgradeOthers, Button: viewMachines,
+	})
+	WakeDeploymentMissing = declare(Kind{
+		Code: "wake-deployment-missing", Level: status.Warn, Notify: "wake at Verda",
+		Title:   "Verda may interrupt jobs",
+		Summary: "Your GPU containers aren't in the connected Verda project, so Verda can stop them in the middle of a job.",
+		Advice:  "Connect Verda with credentials from the project that has the containers.",
+		Admin:   cure.UseDeployment, AdminArg: "{name}", Button: openConnections,
+	})
+	WakeFailing = declare(Kind{
+		Code: "wake-failing", Level: status.Warn, Notify: "task wake",
+		Title:   "Can't start GPUs automatically",
+		Summary: "A GPU is needed, but the request to start one keeps failing.",
+		Advice:  "The workshop will keep trying. If this continues, tell your administrator.",
+		Admin:   cure.CheckWake, NoButton: needsAdministrator,
+	})
+)
+
+// The timetable and the other background tasks.
+var (
+	FewerGPUsThanPlanned = declare(Kind{
+		Code: "fewer-gpus-than-planned", Level: status.Warn, Notify: "warm-up",
+		Title:   "Fewer GPUs than planned",
+		Summary: "{Detail}",
+		Advice:  "Start a GPU machine, or add a new one.",
+		Admin:   cure.AddGPU, Button: addMachine,
+	})
+	FewerRentedThanPlanned = declare(Kind{
+		Code: "fewer-rented-than-planned", Level: status.Warn, Notify: "warm-up",
+		Title:    "Fewer GPUs than planned",
+		Summary:  "{Detail}",
+		Advice:   "See Rented GPUs on the Machines page for each machine's progress.",
+		Button:   viewRented,
+		CausedBy: []*Kind{VerdaDisconnected, RentingPaused, RentingFailing, RentingUnaffordable, DryRunFailed, ContainersPaused, ContainersNotScaled},
+	})
+	MaximumBelowTimetable = declare(Kind{
+		Code: "maximum-below-timetable", Level: status.Warn,
+		Title:   "Machine limit is below the timetable",
+		Summary: "{Detail}",
+		Advice:  "Raise the maximum in the renting settings, or plan fewer machines.",
+		Button:  editRenting, Alternative: viewTimetable,
+	})
+	BackgroundTaskFailing = declare(Kind{
+		Code: "background-task-failing", Level: status.Warn, Notify: "task {name}",
+		Title:   "A background task is failing",
+		Summary: "The server's “{name}” background task keeps failing.",
+		Advice:  "The workshop will keep trying. If this continues, tell your administrator.",
+		Admin:   cure.SeeLeaderLog, NoButton: needsAdministrator,
+	})
+)
