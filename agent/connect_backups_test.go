@@ -101,6 +101,14 @@ func (p backupsPage) drill(kit string) {
 	}
 }
 
+func (p backupsPage) awaitOutdatedTest(why status.BackupChange) {
+	p.t.Helper()
+	until(p.t, "the restore test to stop counting", func() bool {
+		all := p.view().Backups
+		return len(all) == 1 && all[0].Proven == 0 && all[0].ChangedSinceTest == why
+	})
+}
+
 func (p backupsPage) upload(name string, data []byte) cluster.Ref {
 	p.t.Helper()
 	n, _ := p.agent.Storage()
@@ -226,6 +234,7 @@ func TestNewKitNeedsTheSecretAndOldKitsAreRefused(t *testing.T) {
 	until(t, "a warning about that kit", func() bool { return p.card().KitOutdated })
 
 	kit := p.post("backups/kit", map[string]any{"replace": true, "secret": " " + account.Secret}, true, account.Secret).Kit
+	p.awaitOutdatedTest(status.KitChanged)
 	key := kitKey.FindString(kit)
 	for want, file := range map[string]string{
 		"older recovery kit":       old,
@@ -383,6 +392,7 @@ func TestPageRepairsBackupsAfterARestore(t *testing.T) {
 		_, err := os.Stat(filepath.Join(cfg.StateDir, "restore.json"))
 		return os.IsNotExist(err)
 	})
+	p.awaitOutdatedTest(status.TargetChanged)
 	kit = strings.ReplaceAll(kit, dir, moved)
 	p.drill(kit)
 	name := p.view().Backups[0].Name

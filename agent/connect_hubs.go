@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/models"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/hub"
 )
 
@@ -24,7 +25,7 @@ func connectHubs(cfg *config.Config, service *connections.Service, m *models.Mod
 			},
 			Test: func(ctx context.Context, v connections.Values) (connections.Result, error) {
 				message, err := m.TestToken(ctx, s, v["token"])
-				return connections.Result{Message: message}, err
+				return connections.Result{Message: message, Rejected: cluster.CodeOf(err) == cluster.Invalid}, err
 			},
 		})
 	}

@@ -67,6 +67,9 @@ func TestOnlyTheInstructorManagesConnections(t *testing.T) {
 			}
 		}
 	}
+	if got, view, _ := r.ask(http.MethodGet, r.door+"/admin/api/status", "sam:"+added.Cards[0].Password, ""); got != 200 || strings.Contains(string(view), `"checklist"`) {
+		t.Errorf("an assistant's view: %d %s", got, view)
+	}
 	for route, want := range map[string]string{"connections": `"secrets":["webhook"]`, "status": "saved the notifications connection", "diagnostics": "{"} {
 		if got, answer, _ := r.ask(http.MethodGet, r.door+"/admin/api/"+route, instructor, ""); got != 200 || !strings.Contains(string(answer), want) || strings.Contains(string(answer), webhookSecret) {
 			t.Errorf("GET %s lacks %s, or has the secret: %d %s", route, want, got, answer)

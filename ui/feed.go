@@ -2,6 +2,7 @@ package ui
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -31,7 +32,7 @@ type feed struct {
 // section is one member of the View with the version at which it last changed. Of a list
 // each row has one too: while a job runs, its row alone is sent again.
 type section struct {
-	json    json.RawMessage
+	json    json.RawMessage // nil if the View now omits it
 	version uint64
 	rows    []row  // nil: it is no list
 	whole   uint64 // the version at which the list was last another one than before with other rows
@@ -47,14 +48,16 @@ type update struct {
 	Now  int64                              `json:"now"`
 	View map[string]json.RawMessage         `json:"view,omitempty"`
 	Rows map[string]map[int]json.RawMessage `json:"rows,omitempty"`
+	// Removed names the sections that the View now omits. A snapshot just leaves them out.
+	Removed []string `json:"removed,omitempty"`
 }
 
-func (u *update) empty() bool { return len(u.View)+len(u.Rows) == 0 }
+func (u *update) empty() bool { return len(u.View)+len(u.Rows)+len(u.Removed) == 0 }
 
 func newFeed(src Source) *feed { return &feed{src: src, sections: map[string]section{}} }
 
 // since returns what changed after version v, and the version reached.
-func (f *feed) since(v uint64) (u update, version uint64, err error) {
+func (f *feed) since(ctx context.Context, v uint64) (u update, version uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.made) >= tick/2 {
@@ -64,10 +67,12 @@ func (f *feed) since(v uint64) (u update, version uint64, err error) {
 	}
 	u = update{Now: f.now, View: map[string]json.RawMessage{}, Rows: map[string]map[int]json.RawMessage{}}
 	for name, s := range f.sections {
-		if s.version <= v {
+		if s.version <= v || s.json == nil && v == 0 || isHidden(ctx, name) {
 			continue
 		}
-		if rows := s.since(v); rows != nil {
+		if s.json == nil {
+			u.Removed = append(u.Removed, name)
+		} else if rows := s.since(v); rows != nil {
 			u.Rows[name] = rows
 		} else {
 			u.View[name] = s.json
@@ -126,6 +131,11 @@ func (f *feed) refresh() error {
 	delete(members, "now") // moves by itself; it travels with every event
 	f.made, f.now = time.Now(), view.Now
 	version := f.version + 1
+	for name := range f.sections {
+		if _, present := members[name]; !present {
+			members[name] = nil
+		}
+	}
 	for name, m := range members {
 		if old, ok := f.sections[name]; !ok || !bytes.Equal(old.json, m) {
 			f.sections[name] = next(old, m, version)
@@ -148,7 +158,7 @@ func (f *feed) serve(w http.ResponseWriter, r *http.Request) {
 	var seen uint64
 	var spoke time.Time
 	for name := "snapshot"; ; name = "update" {
-		changed, version, err := f.since(seen)
+		changed, version, err := f.since(r.Context(), seen)
 		if err != nil {
 			return
 		}

@@ -94,8 +94,8 @@ const PlaybackPath = "playback"
 // IsPublic reports whether a GET request for name may reach Handler without a sign-in.
 func IsPublic(name string) bool { return IsFile(name) || name == PlaybackPath }
 
-func (h *page) status(w http.ResponseWriter, _ *http.Request) {
-	answer(w, http.StatusOK, h.src.View().Filled())
+func (h *page) status(w http.ResponseWriter, r *http.Request) {
+	answer(w, http.StatusOK, viewFor(r, h.src.View()).Filled())
 }
 
 func (h *page) troubles(w http.ResponseWriter, r *http.Request) {

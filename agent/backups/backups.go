@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -53,7 +54,10 @@ type Backups struct {
 
 	manager    *Manager // nil unless the target is the one on the Connections page
 	standby    bool
-	kitHasKeys bool // a new kit may contain that target's access keys
+	kitHasKeys bool  // a new kit may contain that target's access keys
+	kitMade    int64 // when that target's kit was created, if known
+
+	lock atomic.Pointer[string] // the public key of the current kit; "" if unknown
 
 	missing missingFiles
 	copies  onlyCopies
@@ -96,6 +100,7 @@ func New(cfg *config.Config, node string, owner cluster.NodeID, w Workshop) (*Ba
 	if err != nil {
 		return nil, err
 	}
+	b.lock.Store(&lock)
 	for _, t := range cfg.BackupTo {
 		v, err := backup.New(backup.Config{Target: t, Lock: lock, Owner: string(owner), Logger: cfg.Logger})
 		if err != nil {
@@ -485,7 +490,9 @@ func (b *Backups) States() (out []status.Backup) {
 			s.Name, s.Made, s.Files, s.Bytes, s.Missing = p.last.Name, p.last.Made.UnixMilli(), p.last.Files, p.last.Bytes, p.last.Missing
 		}
 		if p.drill != nil && p.drill.Proven() {
-			s.Proven = p.drill.Made.UnixMilli()
+			if s.ChangedSinceTest = b.changedSince(p.drill, p); s.ChangedSinceTest == "" {
+				s.Proven = p.drill.Made.UnixMilli()
+			}
 		}
 		p.mu.Unlock()
 		out = append(out, s)

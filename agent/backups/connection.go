@@ -41,7 +41,11 @@ func (m *Manager) kind() connections.Kind {
 			}
 			return ""
 		},
-		Test: m.test, Allow: m.allow,
+		Test: m.test, Inspect: m.inspect, Allow: m.allow,
+		RetestsHere: func() bool { // Only the server that writes the backups is certain to have the folder.
+			s := m.current.Load()
+			return s != nil && s.manager != nil && !s.Standby()
+		},
 	}
 }
 
@@ -96,7 +100,7 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 	}
 	found, used, err := backup.Probe(ctx, entered, s.workshopIDs()...)
 	if err != nil {
-		return result, err
+		return explainTarget(found, err)
 	}
 	notes := []string{"A test file was written, read back and deleted."}
 	result.Values = connections.Values{"folder": found.Folder()}
@@ -116,6 +120,37 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 		warnings = append(warnings, "Archived courses aren't copied here, and can only be restored from the previous location.")
 	}
 	result.Message = strings.Join(append(notes, warnings...), " ")
+	return result, nil
+}
+
+func explainTarget(t backup.Target, err error) (connections.Result, error) {
+	return connections.Result{Detail: life.Sentence(err)}, cluster.Errorf(cluster.Unavailable, "%s", backup.Summarize(err, t))
+}
+
+// inspect checks that the page's target still holds its backups.
+func (m *Manager) inspect(ctx context.Context) (result connections.Result, _ error) {
+	s := m.current.Load()
+	if s == nil || s.manager == nil {
+		return result, nil
+	}
+	p := s.places[0]
+	hadBackup := p.hasBackup()
+	all, err := p.vault.List(ctx)
+	switch {
+	case cluster.CodeOf(err) == cluster.NotFound, err == nil && hadBackup && len(all) == 0:
+		p.mu.Lock()
+		p.last, p.drill = nil, nil
+		p.mu.Unlock()
+		s.change()
+		if p.vault.Target().Bucket() {
+			return result, cluster.Errorf(cluster.NotFound, "The bucket no longer contains your backups. Create a new recovery kit to start backing up again.")
+		}
+		return result, cluster.Errorf(cluster.NotFound, "The folder no longer contains your backups. Check that its disk is connected. If it was emptied, create a new recovery kit.")
+	case err != nil && len(all) == 0:
+		return explainTarget(p.vault.Target(), err)
+	case !hadBackup && len(all) > 0: // Its disk is connected again.
+		p.look(ctx)
+	}
 	return result, nil
 }
 
@@ -158,6 +193,7 @@ func explainFolder(dir string, err error) (result connections.Result, _ error) {
 	case errors.Is(err, syscall.ENOTDIR):
 		err = cluster.Errorf(cluster.Invalid, "%s is a file, not a folder.", dir)
 	case !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS):
+		return explainTarget(backup.Target{}, err)
 	case runtime.GOOS == "linux":
 		result.Command = cure.AllowBackupFolder.Commands(dir)[0]
 		err = cluster.Errorf(cluster.Forbidden, "The service isn't allowed to write to %s. Run this command on the server, which restarts the service, then try again.", dir)

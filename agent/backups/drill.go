@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -139,7 +140,7 @@ func (b *Backups) drillWithProgress(ctx context.Context, p *backupPlace, key bac
 	} else if d.Identity == backup.SameIdentity {
 		d.Identity = backup.OtherIdentity + d.backup.Node // there is nothing to compare it with here
 	}
-	d.Node = b.node
+	d.Node, d.Lock, d.Target = b.node, key.Lock(), b.targetDigest(p)
 	if err := p.vault.Record(ctx, &d.Drill); err != nil {
 		b.log.Warn("could not save the restore drill result to the backup target", "place", p.vault.Place(), "err", err)
 	}
@@ -148,6 +149,25 @@ func (b *Backups) drillWithProgress(ctx context.Context, p *backupPlace, key bac
 	p.mu.Unlock()
 	b.log.Info("drill", "place", p.vault.Place(), "result", d.String())
 	return &d.Drill, nil
+}
+
+// targetDigest identifies a target. The page's includes its access key, without which a kit can't reach it.
+func (b *Backups) targetDigest(p *backupPlace) string {
+	if b.manager == nil || !p.vault.Target().Bucket() {
+		return secretDigest(p.vault.Place())
+	}
+	return secretDigest(p.vault.Place() + "\n" + b.cfg.KeepKeys.ID)
+}
+
+// changedSince returns why a drill no longer counts for p, or "".
+func (b *Backups) changedSince(d *backup.Drill, p *backupPlace) status.BackupChange {
+	switch lock := *b.lock.Load(); {
+	case d.Lock == "" && d.Made.UnixMilli() < b.kitMade, d.Lock != "" && lock != "" && d.Lock != lock:
+		return status.KitChanged
+	case d.Target != "" && d.Target != b.targetDigest(p):
+		return status.TargetChanged
+	}
+	return ""
 }
 
 // drilled is a drill with what it found.

@@ -98,7 +98,7 @@ func (m *Manager) createKit(ctx context.Context, in kitRequest) (kitReply, error
 		return kitReply{}, cluster.Errorf(cluster.Invalid, "That isn't the secret access key that the backups use. If you no longer have it, create a new API token and enter it in the Backups connection first.")
 	}
 	if _, _, err := backup.Probe(ctx, target, s.workshopIDs()...); err != nil {
-		return kitReply{}, err
+		return kitReply{}, cluster.Errorf(cluster.CodeOf(err), "%s", backup.Summarize(err, target))
 	}
 	b, err := m.backupsFor(target, keys)
 	if err != nil {
@@ -115,6 +115,9 @@ func (m *Manager) createKit(ctx context.Context, in kitRequest) (kitReply, error
 	}
 	m.drilling.forget()
 	m.applied(ctx)
+	if row, _ := s.core.Machine.Connection(connectionName); row.Test.Failure != "" { // A new kit is the fix for an emptied target.
+		m.connections.Retest(ctx, connectionName)
+	}
 	return reply, nil
 }
 

@@ -114,6 +114,8 @@ func (m *Manager) Run(ctx context.Context) error {
 				logger(m.cfg).Error("could not apply the backup settings; will retry", "err", err)
 			} else {
 				stop()
+				m.backingUp.forgetSuccess()
+				m.drilling.forgetSuccess()
 				m.use(want, b)
 				stop = m.launch(ctx)
 			}
@@ -195,7 +197,7 @@ func (m *Manager) open(s setup, target backup.Target) (*Backups, error) {
 	}
 	b, err := m.backupsFor(target, s.keys)
 	if err == nil {
-		b.standby = s.standby
+		b.standby, b.kitMade = s.standby, m.storedKit().made
 	}
 	return b, err
 }

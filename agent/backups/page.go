@@ -186,3 +186,12 @@ func (t *task) forget() {
 	defer t.mu.Unlock()
 	t.state.Message, t.state.Failed = "", false
 }
+
+// forgetSuccess clears a result that only held for the previous settings.
+func (t *task) forgetSuccess() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.state.Failed {
+		t.state.Message = ""
+	}
+}

@@ -163,6 +163,7 @@ func (b *Backups) initialise(ctx context.Context, newKit bool) (BackupInit, erro
 	if text := messages(failed); text != "" && (len(b.places) == 1 || !slices.Contains(failed, nil)) {
 		return BackupInit{}, cluster.Errorf(cluster.CodeOf(errors.Join(failed...)), "%s", text)
 	}
+	b.lock.Store(&lock)
 	// A key that was made is shown whatever else goes wrong: it is kept nowhere.
 	kept := folder.Write(filepath.Join(b.cfg.StateDir, lockFile), []byte(lock+"\n"))
 	if kept == nil && b.manager != nil && !key.IsZero() {
@@ -318,6 +319,7 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	}
 	if in.Confirm { // this workshop goes on with that one's backups
 		if _, err = p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), key.Lock()); err == nil && b.manager == nil {
+			b.lock.Store(new(key.Lock()))
 			err = folder.Write(filepath.Join(b.cfg.StateDir, lockFile), []byte(key.Lock()+"\n"))
 		}
 	}

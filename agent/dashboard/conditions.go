@@ -9,5 +9,6 @@ import (
 // resolveConditions derives the status bar and the checklist from a view's problems, and leaves one row for each cause.
 func (v *Core) resolveConditions(out *status.View, log consensus.Status) {
 	v.addStop(out, log)
+	out.Checklist = checklist(out)
 	out.Attention, out.Readiness = condition.Merge(out.Attention), condition.Merge(out.Readiness)
 }

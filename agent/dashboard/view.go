@@ -120,6 +120,7 @@ func (v *Core) View() status.View {
 	out.Attention = append(out.Attention, dispatch.Attention(models.World(v.Node))...)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
 	v.addConnections(&out)
+	out.Readiness = append(out.Readiness, missingTokens(&out, models.World(v.Node))...)
 	v.resolveConditions(&out, log)
 	out.Audit = v.audit()
 	return out

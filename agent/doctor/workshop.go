@@ -280,24 +280,13 @@ func (w *ward) quotas() {
 	}
 }
 
+// backups lists the targets that no condition is about.
 func (w *ward) backups() {
-	if len(w.Backups) == 0 {
-		w.note(status.Warn, "backups", "", "no backups are configured", cure.SetUpBackups.Say())
-	}
 	for _, b := range w.Backups {
-		last := b.Place + ": no backup yet"
-		if b.Made > 0 {
-			last = b.Place + ": last backup " + humanize.Time(time.UnixMilli(b.Made))
-		}
-		switch {
-		case b.Problem != "":
-			w.note(status.Fail, "backups", b.Node, last+"; "+b.Problem, cure.BackUpNow.Say())
-		case b.Made == 0:
-			w.note(status.Warn, "backups", b.Node, last, cure.FirstBackup.Say())
-		case w.Now-b.Proven > 7*24*3_600_000:
-			w.note(status.Warn, "backups", b.Node, last+", but no successful restore test in the past week", cure.TestRestore.Say())
-		default:
-			w.note(status.OK, "backups", b.Node, last+", last successful restore test "+humanize.Time(time.UnixMilli(b.Proven)), "")
+		concerns := func(p status.Problem) bool { return p.Subject.Name == b.Place || condition.BackupLocationFailed.Is(p) }
+		if b.Problem == "" && b.Proven > 0 && !slices.ContainsFunc(slices.Concat(w.Attention, w.Readiness), concerns) {
+			made, proven := humanize.Time(time.UnixMilli(b.Made)), humanize.Time(time.UnixMilli(b.Proven))
+			w.note(status.OK, "backups", b.Node, b.Place+": last backup "+made+", last successful restore test "+proven, "")
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/mail"
+	"net/textproto"
 	"net/url"
 	"slices"
 	"strings"
@@ -45,7 +46,7 @@ func (n *Notifier) Connect(service *connections.Service, others func() []reports
 			}
 			return ""
 		},
-		Test: n.testForm,
+		Test: n.testForm, Probe: n.probeForm,
 	})
 	if len(n.cfg.NotifyTo) == 0 {
 		n.stored = func() (connections.Values, bool) { return service.Values(Connection) }
@@ -58,34 +59,58 @@ func (n *Notifier) testForm(ctx context.Context, v connections.Values) (connecti
 		return connections.Result{}, cluster.Errorf(cluster.Invalid, "%v.", err)
 	}
 	if err := t.send(ctx, n.testMessage()); err != nil {
-		return connections.Result{}, cluster.Errorf(cluster.Unavailable, "The test message wasn't delivered: %s.", strings.TrimSuffix(explain(err), "."))
+		return failure("The test message wasn't delivered", err)
 	}
 	return connections.Result{Message: "A test message was sent. Check that it arrived."}, nil
 }
 
-// explain names the likely cause of a failed delivery.
-func explain(err error) string {
-	text := cluster.Plain(err.Error(), 300)
+func (n *Notifier) probeForm(ctx context.Context, v connections.Values) (connections.Result, error) {
+	t, err := n.formTarget(v)
+	if err == nil {
+		err = t.probe(ctx)
+	}
+	if err != nil {
+		return failure("Notifications can't be delivered", err)
+	}
+	return connections.Result{}, nil
+}
+
+func failure(what string, err error) (connections.Result, error) {
+	cause, rejected := explain(err)
+	return connections.Result{Detail: cluster.Plain(err.Error(), 300), Rejected: rejected}, cluster.Errorf(cluster.Unavailable, "%s: %s.", what, cause)
+}
+
+// explain names the likely cause of a failed delivery, and reports whether the server refused it permanently.
+func explain(err error) (cause string, rejected bool) {
 	code, isHTTP := errors.AsType[statusError](err)
-	_, unknownHost := errors.AsType[*net.DNSError](err)
+	reply, isSMTP := errors.AsType[*textproto.Error](err)
+	refusal, isRefusal := errors.AsType[messageRefused](err)
+	setting, isSetting := errors.AsType[settingError](err)
+	dns, isDNS := errors.AsType[*net.DNSError](err)
 	_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
-	case unknownHost:
-		return "the server's name wasn't found, so check its spelling"
+	case isDNS && dns.IsNotFound:
+		return "the server's name wasn't found, so check its spelling", false
 	case badCertificate:
-		return "the server's certificate isn't valid for that name"
-	case isHTTP && (code == 401 || code == 403):
-		return text + ", so the address is protected or has been revoked"
-	case isHTTP && (code == 404 || code == 410):
-		return text + ", so check that you copied the whole address"
-	case isHTTP && code/100 == 3:
-		return text + ", a redirect, so enter the final address"
-	case isHTTP && code == 400:
-		return text + ", so it expects another format. For Discord, add /slack to the address"
-	case strings.Contains(text, "535"):
-		return "the mail server rejected the username or password (" + text + ")"
+		return "the server's certificate isn't valid for that name", false
+	case isSetting:
+		return string(setting), false
+	case code == 401 || code == 403:
+		return "the address is protected or has been revoked", true
+	case code == 404 || code == 410:
+		return "the address doesn't exist, so check that you copied the whole address", true
+	case code/100 == 3:
+		return "the address redirects to another, so enter the final address", true
+	case code == 400:
+		return "the service expects another format. For Discord, add /slack to the address", true
+	case isSMTP && reply.Code/10 == 53:
+		return "the mail server rejected the username or password", true
+	case isRefusal:
+		return "the mail server refused the message, so check the From and To addresses", !refusal.temporary
+	case isHTTP || isSMTP:
+		return "the service reported an error", code/100 == 4 && code != 408 && code != 429
 	}
-	return text
+	return "the service can't be reached, so check its address or try again later", false
 }
 
 // formTarget turns the form's values into a target. Its errors repeat no secret.

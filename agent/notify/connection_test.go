@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -49,11 +50,14 @@ func TestFormValuesBecomeAnAddress(t *testing.T) {
 func TestFormTestNamesTheCause(t *testing.T) {
 	defer func(was http.RoundTripper) { http.DefaultTransport = was }(http.DefaultTransport)
 	n, _ := New(&config.Config{}, func() status.View { return status.View{} })
-	for code, want := range map[int]string{200: "was sent", 403: "revoked", 404: "whole address", 302: "redirect", 500: "HTTP 500"} {
+	for code, want := range map[int]string{200: "was sent", 403: "revoked", 404: "whole address", 302: "redirect", 500: "reported an error"} {
 		http.DefaultTransport = hook(func(*http.Request) int { return code })
 		result, err := n.testForm(t.Context(), connections.Values{"method": "webhook", "webhook": "https://example.net/hidden"})
 		if err != nil {
 			result.Message = err.Error()
+		}
+		if err != nil && (strings.Contains(result.Message, "HTTP") || !strings.Contains(result.Detail, fmt.Sprint("HTTP ", code)) || result.Rejected != (code < 500)) {
+			t.Errorf("HTTP %d: %+v", code, result)
 		}
 		if !strings.Contains(result.Message, want) || strings.Contains(result.Message, "hidden") || (err == nil) != (code == 200) {
 			t.Errorf("HTTP %d: %q", code, result.Message)

@@ -17,6 +17,8 @@ import (
 
 	"github.com/wneessen/go-mail"
 	"github.com/wneessen/go-mail/smtp"
+
+	"github.com/ahelme/comfyume/cluster"
 )
 
 // Standard ports for submitting mail (RFC 8314).
@@ -34,7 +36,23 @@ type mailer struct {
 }
 
 // send delivers one message, using TLS whenever the server offers it.
-func (s *mailer) send(ctx context.Context, m Message) error {
+func (s *mailer) send(ctx context.Context, m Message) error { return s.session(ctx, &m) }
+
+// settingError says in plain words which setting doesn't suit the mail server.
+type settingError string
+
+func (e settingError) Error() string { return string(e) }
+
+// messageRefused is the mail server's reason for refusing a sender, a recipient or a message.
+type messageRefused struct {
+	reason    string
+	temporary bool
+}
+
+func (e messageRefused) Error() string { return e.reason }
+
+// session signs in, and delivers m unless it is nil.
+func (s *mailer) session(ctx context.Context, m *Message) error {
 	conn, err := s.connect(ctx)
 	if err == nil {
 		defer func() { _ = conn.Close() }() // The result of the delivery is known by then.
@@ -42,7 +60,7 @@ func (s *mailer) send(ctx context.Context, m Message) error {
 		err = s.deliver(ctx, conn, m)
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return errors.New("the mail server did not respond in time: check the host and port, and use smtps:// if the port requires implicit TLS")
+		return settingError("the mail server did not respond in time: check the host and port, and use smtps:// if the port requires implicit TLS")
 	}
 	return err
 }
@@ -68,7 +86,7 @@ func (s *mailer) connect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	if required {
-		return nil, fmt.Errorf("port %s does not support implicit TLS: use smtp:// instead of smtps://", port)
+		return nil, settingError("port " + port + " does not support implicit TLS: use smtp:// instead of smtps://")
 	}
 	return s.dial(ctx, "tcp", address) // a server that uses STARTTLS on port 465
 }
@@ -77,17 +95,9 @@ func (s *mailer) tlsConfig() *tls.Config {
 	return &tls.Config{ServerName: s.url.Hostname(), RootCAs: s.roots, MinVersion: tls.VersionTLS12}
 }
 
-func (s *mailer) deliver(ctx context.Context, conn net.Conn, m Message) error {
+func (s *mailer) deliver(ctx context.Context, conn net.Conn, m *Message) error {
 	from, to := s.url.Query().Get("from"), s.url.Query()["to"]
 	greeting := s.greeting(from, conn.LocalAddr())
-	msg := mail.NewMsg(mail.WithNoDefaultUserAgent())
-	if err := errors.Join(msg.From(from), msg.To(to...)); err != nil {
-		return err
-	}
-	msg.Subject("ComfyuME: " + m.Title)
-	msg.SetMessageIDWithValue(rand.Text() + "@" + greeting)
-	msg.SetBodyString(mail.TypeTextPlain, m.Text+"\n\n"+m.Workshop+"\n")
-
 	options := []mail.Option{
 		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return conn, nil }),
 		mail.WithHELO(greeting), mail.WithTLSConfig(s.tlsConfig()), mail.WithTLSPolicy(mail.TLSOpportunistic),
@@ -107,9 +117,21 @@ func (s *mailer) deliver(ctx context.Context, conn net.Conn, m Message) error {
 	if err := client.DialWithContext(ctx); err != nil {
 		return err
 	}
+	if m == nil {
+		_ = client.Close() // Signing in worked, whatever the server answers to QUIT.
+		return nil
+	}
+	msg := mail.NewMsg(mail.WithNoDefaultUserAgent())
+	if err := errors.Join(msg.From(from), msg.To(to...)); err != nil {
+		return err
+	}
+	msg.Subject("ComfyuME: " + m.Title)
+	msg.SetMessageIDWithValue(rand.Text() + "@" + greeting)
+	msg.SetBodyString(mail.TypeTextPlain, m.Text+"\n\n"+m.Workshop+"\n")
 	if err := client.Send(msg); err != nil {
 		reason, _, _ := strings.Cut(err.Error(), ", affected message ID") // which differs on each attempt
-		return errors.New(reason)
+		failed, ok := errors.AsType[*mail.SendError](err)
+		return messageRefused{reason: reason, temporary: ok && failed.IsTemp()}
 	}
 	_ = client.Close() // The server has accepted the message, whatever it answers to QUIT.
 	return nil
@@ -143,7 +165,7 @@ type offeredAuth struct {
 
 func (a *offeredAuth) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	if !server.TLS && !slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, server.Name) {
-		return "", nil, errors.New("the mail server does not support TLS on this port, so the password was not sent: use port 587 or 465")
+		return "", nil, settingError("the mail server does not support TLS on this port, so the password was not sent: use port 587 or 465")
 	}
 	offers := func(mechanism string) bool {
 		return slices.ContainsFunc(server.Auth, func(name string) bool { return strings.EqualFold(name, mechanism) })
@@ -156,7 +178,7 @@ func (a *offeredAuth) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	case offers("CRAM-MD5"):
 		a.Auth = smtp.CRAMMD5Auth(a.username, a.password)
 	default:
-		return "", nil, fmt.Errorf("the mail server offers only %s authentication, but PLAIN, LOGIN or CRAM-MD5 is required", strings.Join(server.Auth, ", "))
+		return "", nil, settingError(fmt.Sprintf("the mail server offers only %s authentication, but PLAIN, LOGIN or CRAM-MD5 is required", cluster.Plain(strings.Join(server.Auth, ", "), 100)))
 	}
 	return a.Auth.Start(server)
 }

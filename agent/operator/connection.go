@@ -67,11 +67,11 @@ func (f verdaForm) test(ctx context.Context, v connections.Values) (connections.
 	balance, err := client.Balance(ctx)
 	switch {
 	case errors.Is(err, verda.ErrUnauthorized), errors.Is(err, verda.ErrInvalid):
-		return connections.Result{}, cluster.Errorf(cluster.Invalid, "Verda rejected the client ID or secret. Check that they aren't swapped, and that they are Cloud API credentials, not an inference key.")
+		return connections.Result{Rejected: true}, cluster.Errorf(cluster.Invalid, "Verda rejected the client ID or secret. Check that they aren't swapped, and that they are Cloud API credentials, not an inference key.")
 	case errors.Is(err, verda.ErrRateLimited):
 		return connections.Result{}, cluster.Errorf(cluster.Unavailable, "Verda is limiting requests. Try again in a minute.")
 	case err != nil:
-		return connections.Result{}, cluster.Errorf(cluster.Unavailable, "Couldn't read your account from Verda (%v).", err)
+		return connections.Result{Detail: err.Error()}, cluster.Errorf(cluster.Unavailable, "Couldn't read your account from Verda. Try again in a few minutes.")
 	}
 	notes := []string{fmt.Sprintf("Verda accepted the credentials. Your prepaid balance is %s.", status.Money(balance.Amount, balance.Currency))}
 	if balance.Amount <= 0 {
@@ -133,7 +133,7 @@ func (f verdaForm) allow(ctx context.Context, was, next connections.Values) erro
 	}
 	missing, err := f.missing(ctx, f.client(next))
 	if err != nil {
-		return cluster.Errorf(cluster.Unavailable, "Couldn't check that these credentials can delete your rented GPUs (%v). Try again.", err)
+		return cluster.Errorf(cluster.Unavailable, "Couldn't check that these credentials can delete your rented GPUs. Try again in a few minutes.")
 	}
 	if len(missing) > 0 {
 		return cluster.Errorf(cluster.Conflict, "These credentials are for another Verda project, so the workshop couldn't delete %s. Release your rented GPUs first.", strings.Join(missing, ", "))

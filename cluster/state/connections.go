@@ -14,6 +14,17 @@ type Connection struct {
 	Public []ConnectionValue `cbor:"2,keyasint,omitempty"` // the values that are not secret
 	KeyID  string            `cbor:"3,keyasint,omitempty"` // empty if there are no secret values
 	Sealed []byte            `cbor:"4,keyasint,omitempty"`
+	Test   ConnectionTest    `cbor:"5,keyasint,omitzero"`
+}
+
+// ConnectionTest is the result of a connection's latest test. Its texts contain no secrets.
+type ConnectionTest struct {
+	At           int64  `cbor:"1,keyasint,omitempty"`
+	Failure      string `cbor:"2,keyasint,omitempty"` // in plain words; "" if it passed
+	Detail       string `cbor:"3,keyasint,omitempty"`
+	Command      string `cbor:"4,keyasint,omitempty"` // that would fix it
+	FailingSince int64  `cbor:"5,keyasint,omitempty"`
+	Rejected     bool   `cbor:"6,keyasint,omitempty"` // the service refused the values
 }
 
 // ConnectionValue is the value of one field of a connection.
@@ -32,10 +43,16 @@ type RemoveConnection struct {
 	Name string `cbor:"1,keyasint"`
 }
 
+// RecordConnectionTest stores Tested.Test, unless the connection has changed since it was tested.
+type RecordConnectionTest struct {
+	Tested Connection `cbor:"1,keyasint"`
+}
+
 // The kinds of the commands for connections.
 const (
-	KindPutConnection    cluster.Kind = 40
-	KindRemoveConnection cluster.Kind = 41
+	KindPutConnection        cluster.Kind = 40
+	KindRemoveConnection     cluster.Kind = 41
+	KindRecordConnectionTest cluster.Kind = 42
 )
 
 // Kind of PutConnection.
@@ -43,6 +60,15 @@ func (PutConnection) Kind() cluster.Kind { return KindPutConnection }
 
 // Kind of RemoveConnection.
 func (RemoveConnection) Kind() cluster.Kind { return KindRemoveConnection }
+
+// Kind of RecordConnectionTest.
+func (RecordConnectionTest) Kind() cluster.Kind { return KindRecordConnectionTest }
+
+func withoutConnectionTest(c *PutConnection) cluster.Command {
+	older := *c
+	older.Connection.Test = ConnectionTest{}
+	return &older
+}
 
 // TableConnections is the key in cluster.Change.Tables for changes to connections.
 const TableConnections = "connections"
@@ -112,6 +138,13 @@ func planConnections(m *Machine, cmd cluster.Command, _ string, ch *cluster.Chan
 		case !exists && len(m.connections) >= maxConnections:
 			return nil, cluster.Errorf(cluster.Quota, "a workshop can have at most %d connections", maxConnections)
 		}
+		return m.moves(TableConnections, ch, func() any { m.connections[row.Name] = row; return nil }, nil)
+	case *RecordConnectionTest:
+		row, exists := m.connections[c.Tested.Name]
+		if !exists || !slices.Equal(row.Public, c.Tested.Public) || !slices.Equal(row.Sealed, c.Tested.Sealed) {
+			return nil, cluster.Errorf(cluster.Stale, "the connection was changed during its test")
+		}
+		row.Test = c.Tested.Test
 		return m.moves(TableConnections, ch, func() any { m.connections[row.Name] = row; return nil }, nil)
 	case *RemoveConnection:
 		if _, exists := m.connections[c.Name]; !exists {

@@ -360,6 +360,10 @@ func history(level uint32) (all []cluster.Command) {
 	do(&people.Put{Name: "lee", Hash: "h"}, &classroom.Say{Text: "Alone", To: []cluster.User{"lee"}}, &classroom.Say{Text: "Both", To: []cluster.User{"lee", "bob"}})
 	do(&classroom.AllowLook{User: "lee", Until: forever}, &state.SetDisk{User: "lee", Bytes: 1}, &state.SetBoost{User: "lee", Until: forever})
 	do(&people.Remove{Name: "lee"}, &people.Remove{Name: "lee", Files: true})
+
+	// A test result is stored, unless it is for other values.
+	bucket.Test = state.ConnectionTest{At: 2, Failure: "f", Detail: "d", Command: "c", FailingSince: 1, Rejected: true}
+	do(&state.RecordConnectionTest{Tested: bucket}, &state.RecordConnectionTest{Tested: state.Connection{Name: "backups"}})
 	return all
 }
 

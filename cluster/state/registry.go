@@ -35,7 +35,7 @@ import (
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
-//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage
+//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results
 const baseLevel = 14
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -85,8 +85,9 @@ func rows() []command {
 		row[ForgetOffloaded](13, planOffloaded, Core, harmless),
 		row[SweepOffloaded](13, planOffloaded, Core, harmless),
 
-		row[PutConnection](13, planConnections, Instructor, audited(noteConnection, "saved the %s connection", "created and downloaded a new recovery kit")),
+		row[PutConnection](13, planConnections, Instructor, below(14, withoutConnectionTest), audited(noteConnection, "saved the %s connection", "created and downloaded a new recovery kit")),
 		row[RemoveConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *RemoveConnection) note { return names(c.Name) }, "removed the %s connection")),
+		row[RecordConnectionTest](14, planConnections, Core, harmless),
 
 		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), below(13, withoutProvenance), below(13, withoutPaidOnly), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
 		row[jobs.Assign](1, planJobs, Core, harmless),

@@ -283,6 +283,8 @@ type Backup struct {
 	Proven  int64  `json:"proven"` // last restore that brought everything back, 0 = none yet
 	Problem string `json:"problem,omitempty"`
 	Offline bool   `json:"offline,omitempty"` // the machine that writes them is not responding
+
+	ChangedSinceTest BackupChange `json:"changed_since_test,omitempty"` // if set, Proven is 0
 }
 
 // Pack is a pack of custom nodes that brings scripts for participants' pages.

@@ -94,6 +94,7 @@ func (b *bucket) failed(do, name string, err error) error {
 	}
 	if b.t.fromForm {
 		if cause := b.explain(do, err); cause != nil {
+			cause.explained = true
 			return cause
 		}
 	}

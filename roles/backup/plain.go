@@ -190,6 +190,9 @@ type Drill struct {
 	Identity   string    `json:"identity"` // SameIdentity, OtherIdentity with a name, or what is wrong
 	Jobs       int       `json:"jobs"`
 	Seconds    float64   `json:"seconds"`
+	// What was tested. Earlier releases recorded neither.
+	Lock   string `json:"lock,omitempty"`   // the recovery kit's public key
+	Target string `json:"target,omitempty"` // a digest that identifies the target
 }
 
 // Proven reports whether all came back.

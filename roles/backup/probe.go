@@ -90,6 +90,19 @@ func (v *Vault) checkEmpty(ctx context.Context) error {
 	return nil
 }
 
+// Summarize describes an error from Probe without raw errors, or the account ID in t's address.
+func Summarize(err error, t Target) string {
+	access, isAccess := errors.AsType[*accessError](err)
+	if isAccess && !access.explained || cluster.CodeOf(err) == cluster.Internal {
+		return "The backup location couldn't be read or written to. Check that it is available, then try again."
+	}
+	text := cluster.MessageOf(err)
+	if t.Bucket() {
+		text = strings.NewReplacer(t.String(), "“"+t.bucket+"”", t.host, "the storage service").Replace(text)
+	}
+	return strings.TrimSuffix(text, ".") + "."
+}
+
 func isBucketMissing(err error) bool {
 	e, ok := errors.AsType[*accessError](err)
 	return ok && e.noBucket

@@ -21,6 +21,7 @@ const (
 type accessError struct {
 	err       *cluster.Error
 	temporary bool // a retry may succeed
+	explained bool // the message names the cause in the words of the form
 	noBucket  bool // the bucket is missing, or hidden from these keys
 	oneFile   bool // a file in a folder could not be read, which may also be a fault of that file alone
 }

@@ -34,6 +34,7 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			site.Refuse(w, err)
 			return
 		}
+		r = ui.AsAssistant(r)
 	}
 	g.Dashboard.ServeHTTP(w, r)
 }

@@ -43,16 +43,26 @@ type Kind struct {
 	Override func() string
 	// Test tries the values against the real service, and must return when ctx ends. Its error is shown to the instructor.
 	Test func(ctx context.Context, v Values) (Result, error)
+	// Probe replaces Test in automatic retests, if Test sends a message. It proves less, so it can't
+	// clear a rejection. It may be nil.
+	Probe func(ctx context.Context, v Values) (Result, error)
+	// Inspect checks what the workshop keeps at the service, once the saved values have passed their
+	// test. It never prevents a save. It may be nil.
+	Inspect func(ctx context.Context) (Result, error)
+	// RetestsHere reports whether this server runs the automatic retests. If it is nil, the leader does.
+	RetestsHere func() bool
 	// Allow may refuse a save, or a disconnect (next is nil). was is nil if nothing is stored, and
 	// lacks the secrets if they can't be decrypted. It may be nil.
 	Allow func(ctx context.Context, was, next Values) error
 }
 
-// Result is the outcome of a test. Command is also shown beside an error.
+// Result is the outcome of a test. Command, Detail and Rejected also accompany an error.
 type Result struct {
-	Message string
-	Values  Values // corrections to store, such as the address that worked
-	Command string // a command to show, only for things that need a terminal
+	Message  string
+	Values   Values // corrections to store, such as the address that worked
+	Command  string // a command to show, only for things that need a terminal
+	Detail   string // raw errors and provider IDs, shown under a toggle
+	Rejected bool   // the service refused the values, so waiting won't help
 }
 
 // maxValue limits the length of one value, in bytes.

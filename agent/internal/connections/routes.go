@@ -31,6 +31,10 @@ type form struct {
 	Fields  []Field  `json:"fields"`
 	Values  Values   `json:"values"`
 	Secrets []string `json:"secrets"` // the names of the secret fields that are set
+
+	// These belong to a failed test. They are not in the dashboard's view, which assistants can read.
+	Detail  string `json:"detail,omitempty"`
+	Command string `json:"command,omitempty"`
 }
 
 type listing struct {
@@ -46,6 +50,7 @@ type reply struct {
 	Code    cluster.Code `json:"code,omitempty"` // set if the request failed
 	Message string       `json:"message"`
 	Command string       `json:"command,omitempty"`
+	Detail  string       `json:"detail,omitempty"`
 }
 
 // change is one request in progress.
@@ -73,6 +78,8 @@ func (s *Service) list(context.Context, struct{}) (listing, error) {
 	}
 	for _, k := range s.registered() {
 		f := form{Connection: s.status(k), Help: k.Help, Fields: k.Fields, Values: Values{}, Secrets: []string{}}
+		test := s.lastTest(k.Name)
+		f.Detail, f.Command = test.Detail, test.Command
 		stored, _ := s.stored(k.Name)
 		for _, field := range k.Fields {
 			switch value := stored[field.Name]; {
@@ -104,7 +111,7 @@ func (s *Service) handle(action func(context.Context, *change) (Result, error)) 
 			return cluster.Clip(c.kind.scrub(text, c.stored, c.next, result.Values), maxMessage)
 		}
 		code := cluster.CodeOf(err)
-		site.Answer(w, code.Status(), reply{Code: code, Message: scrub(result.Message), Command: scrub(result.Command)})
+		site.Answer(w, code.Status(), reply{Code: code, Message: scrub(result.Message), Command: scrub(result.Command), Detail: scrub(result.Detail)})
 	}
 }
 
@@ -126,7 +133,8 @@ func (s *Service) decode(w http.ResponseWriter, r *http.Request) (*change, error
 	return nil, cluster.Errorf(cluster.NotFound, "This server has no connection with that name. Reload the page.")
 }
 
-func (s *Service) test(ctx context.Context, c *change) (result Result, err error) {
+// resolve sets the values to test: those that were entered, or else the saved ones.
+func (s *Service) resolve(c *change) (err error) {
 	if c.entered != nil {
 		c.next, err = c.kind.resolve(c.entered, c.stored)
 	} else if v, ok := s.Values(c.kind.Name); ok {
@@ -134,18 +142,32 @@ func (s *Service) test(ctx context.Context, c *change) (result Result, err error
 	} else {
 		err = cluster.Errorf(cluster.Conflict, "%s", cmp.Or(s.status(c.kind).Problem, "There is nothing to test yet. Enter the details first."))
 	}
-	if err != nil {
-		return result, err
+	return err
+}
+
+func (s *Service) test(ctx context.Context, c *change) (Result, error) {
+	if err := s.resolve(c); err != nil {
+		return Result{}, err
 	}
+	if maps.Equal(c.next, c.stored) && s.status(c.kind).Connected {
+		return s.testSaved(ctx, c.node, c.kind, c.kind.Test)
+	}
+	return runTest(ctx, c.kind.Test, c.next)
+}
+
+type testFunc func(context.Context, Values) (Result, error)
+
+func runTest(ctx context.Context, test testFunc, v Values) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
-	result, err = c.kind.Test(ctx, maps.Clone(c.next))
+	result, err := test(ctx, maps.Clone(v))
 	switch {
 	case err == nil:
 		result.Message = cmp.Or(result.Message, "The connection works.")
 		return result, nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return result, cluster.Errorf(cluster.Invalid, "The test didn't finish within %.0f seconds: %s", testTimeout.Seconds(), life.Sentence(err))
+		result.Detail = cmp.Or(result.Detail, life.Sentence(err))
+		return result, cluster.Errorf(cluster.Invalid, "The service didn't respond within %.0f seconds.", testTimeout.Seconds())
 	}
 	// Another code would describe the outside service. Unauthorized would sign the instructor out.
 	return result, cluster.Errorf(cluster.Invalid, "%s", life.Sentence(err))
@@ -155,7 +177,10 @@ func (s *Service) save(ctx context.Context, c *change) (Result, error) {
 	if err := c.node.Core.Machine.Agreed(ctx, state.KindPutConnection); err != nil {
 		return Result{}, err
 	}
-	result, err := s.test(ctx, c)
+	if err := s.resolve(c); err != nil {
+		return Result{}, err
+	}
+	result, err := runTest(ctx, c.kind.Test, c.next)
 	if err != nil {
 		return result, err
 	}
@@ -163,10 +188,10 @@ func (s *Service) save(ctx context.Context, c *change) (Result, error) {
 	if err := c.allow(ctx); err != nil {
 		return result, err
 	}
-	return result, s.put(ctx, c.node, c.kind, c.next)
+	return result, s.put(ctx, c.node, c.kind, c.next, state.ConnectionTest{At: time.Now().UnixMilli()})
 }
 
-func (s *Service) put(ctx context.Context, n *node.Node, k *Kind, v Values) error {
+func (s *Service) put(ctx context.Context, n *node.Node, k *Kind, v Values, test state.ConnectionTest) error {
 	row, err := s.keys.seal(k, v)
 	if err == nil && row.KeyID != "" {
 		err = s.replicateKeys(ctx, n)
@@ -174,6 +199,7 @@ func (s *Service) put(ctx context.Context, n *node.Node, k *Kind, v Values) erro
 	if err != nil {
 		return err
 	}
+	row.Test = test
 	return cluster.Commit(ctx, n.Core.Propose, &state.PutConnection{Connection: row})
 }
 

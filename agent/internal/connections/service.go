@@ -59,7 +59,7 @@ func (s *Service) Join(n *node.Node) {
 	s.notify()
 }
 
-// Run signals changes and fetches missing keys until ctx ends. It must be called after Join.
+// Run signals changes, fetches missing keys and retests connections until ctx ends. It must be called after Join.
 func (s *Service) Run(ctx context.Context) error {
 	n := s.node.Load()
 	if n == nil {
@@ -71,6 +71,7 @@ func (s *Service) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.fetchMissingKeys(ctx, n) })
+	wg.Go(func() { s.retestWhenDue(ctx, n) })
 	s.notify() // The log may have been applied since Join.
 	for ctx.Err() == nil {
 		if change, err := watch.Next(ctx); err == nil && (change.Tables[state.TableConnections] > 0 || change.Tables["all"] > 0) {
@@ -147,6 +148,10 @@ func (s *Service) status(k *Kind) status.Connection {
 	c := status.Connection{Name: k.Name, Title: k.Title, Connected: readable, Override: k.override()}
 	if v != nil && !readable {
 		c.Problem = "This server can't decrypt the saved details. Enter them again."
+	}
+	if readable {
+		test := s.lastTest(k.Name)
+		c.Tested, c.Failure, c.FailingSince, c.Rejected = test.At, test.Failure, test.FailingSince, test.Rejected
 	}
 	return c
 }

@@ -96,7 +96,7 @@ func TestSaveTestAndDisconnect(t *testing.T) {
 		s := attach(t, c.StartServer("a"))
 		s.expect("test", nil, http.StatusConflict, "nothing to test")
 		s.expect("save", bucket("wrong-"+planted), http.StatusBadRequest, `"the key [hidden] was refused","command":"allow [hidden]"`)
-		s.expect("save", bucket("hangs"), http.StatusBadRequest, "within 45 seconds: no answer")
+		s.expect("save", bucket("hangs"), http.StatusBadRequest, `within 45 seconds.","detail":"no answer"`)
 		s.expect("test", bucket(planted), http.StatusOK, "Signed in with [hidden]")
 		if v, ok := s.Values("storage"); ok {
 			t.Fatalf("a test or a refused save stored %v", v)

@@ -26,5 +26,5 @@ func (s *Service) Store(ctx context.Context, name string, v Values) error {
 			kind = k
 		}
 	}
-	return s.put(ctx, n, kind, v)
+	return s.put(ctx, n, kind, v, state.ConnectionTest{})
 }

@@ -21,6 +21,9 @@ func (s *Server) AddGated(repository, path string, data []byte) string {
 // SetAccepted records whether the account has accepted a repository's licence. It may be called at any time.
 func (s *Server) SetAccepted(repository string, accepted bool) { s.denied.Store(repository, !accepted) }
 
+// SetRevoked decides whether the services refuse Token. It may be called at any time.
+func (s *Server) SetRevoked(revoked bool) { s.revoked.Store(revoked) }
+
 // Expire makes the storage refuse every address that has been signed so far. It may be called at any time.
 func (s *Server) Expire() { s.signed.Clear() }
 

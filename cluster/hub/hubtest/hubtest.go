@@ -42,8 +42,9 @@ type Server struct {
 	Downloads atomic.Int64 // requests that a service has counted and redirected
 	Reads     atomic.Int64 // requests to the storage
 
-	signed sync.Map // stored by signature
-	denied sync.Map // bool by repository
+	signed  sync.Map // stored by signature
+	denied  sync.Map // bool by repository
+	revoked atomic.Bool
 }
 
 type stored struct {
@@ -83,7 +84,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) signedIn(r *http.Request) bool {
-	return s.Token != "" && r.Header.Get("Authorization") == "Bearer "+s.Token
+	return s.Token != "" && !s.revoked.Load() && r.Header.Get("Authorization") == "Bearer "+s.Token
 }
 
 // redirect counts a download and signs an address for it.

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -150,39 +149,6 @@ func serveLesson(t *testing.T, change func(*status.View), rooms ...ui.Room) stri
 	server := httptest.NewServer(ui.Handler(lesson{change: change}, rooms...))
 	t.Cleanup(server.Close)
 	return server.URL
-}
-
-func TestChecklistStepsAreTickedOnlyWhenTrue(t *testing.T) {
-	t.Parallel()
-	browser.Require(t)
-	runs := []cluster.WorkerID{"mello/0"}
-	passed := status.Template{Name: "rain", Source: "added", Runs: runs, Rehearsal: "passed"}
-	for name, c := range map[string]struct {
-		templates []status.Template
-		backup    status.Backup
-		models    string
-		ticked    string
-	}{
-		"examples and an empty backup target": {[]status.Template{{Name: "first_picture", Source: "example", Runs: runs, Rehearsal: "passed"}}, status.Backup{}, "", "people gpu"},
-		"a gated template added after the rehearsal": {
-			[]status.Template{passed, {Name: "flux", Source: "added"}},
-			status.Backup{Made: 1},
-			`{"id":"a/b","name":"b","state":"missing","copies":[],"licence":{},"templates":["flux"],"needs_token":true}`, "people templates gpu backups",
-		},
-		"a failing backup": {[]status.Template{passed}, status.Backup{Made: 1, Proven: 1, Problem: "no access"}, "", "people templates gpu models rehearsal"},
-		"a tested backup":  {[]status.Template{passed}, status.Backup{Made: 1, Proven: 1}, "", "people templates gpu models rehearsal backups drill"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			url := serveLesson(t, func(v *status.View) {
-				v.Templates, v.Backups, v.Head.Course, v.Head.TimeZone = c.templates, []status.Backup{c.backup}, &status.Course{Rehearsed: true}, ""
-			}, ui.Room{"GET /api/plan": answers(`null`), "GET /api/models": answers(`{"models":[` + c.models + `],"terms":{}}`)})
-			p := browser.Open(t, browser.Options{FrontendLabel: "checklist", URL: url + "/#checklist"})
-			waitTicked(p, c.ticked)
-			if c.models != "" {
-				p.WaitText("a Hugging Face token")
-			}
-		})
-	}
 }
 
 // allAdvice returns every piece of advice in package cure.

@@ -1,7 +1,6 @@
 // Is it paid for, is it safe: the four facts at the top of Machines. A tone says that something must be done.
-import { splitAdvice } from "./advice.js";
 import { showSums } from "./costs.js";
-import { count, day, list, money, since, span, upper } from "./words.js";
+import { count, day, list, money, since, span } from "./words.js";
 
 export const facts = (view, now, costs) => [cost(view, costs), backup(view, now), copies(view), address(view, now)];
 
@@ -23,15 +22,15 @@ function cost({ nodes }, costs) {
   return { name, words: spent || "None", line: unlisted ? `${current}. See Plan > Cost breakdown for details` : current };
 }
 
-function backup({ backups }, now) {
+function backup({ backups, checklist }, now) {
   const name = "Last backup";
   if (!backups?.length) return { name, words: "None", tone: "hold", line: "Set up backups on the Connections page" };
-  const bad = backups.find((b) => b.problem);
-  if (bad) return { name, words: "Problem", tone: "bad", line: upper(splitAdvice(bad.problem).plain) || "See the Connections page" };
+  const [broken, untested] = ["backups", "drill"].map((key) => checklist?.find((step) => step.key === key)?.reason);
+  if (broken?.level === "fail" || backups.some((b) => b.problem)) return { name, words: "Problem", tone: "bad", line: "See the Connections page" };
   const made = Math.max(...backups.map((b) => b.made));
   const proven = Math.max(...backups.map((b) => b.proven));
-  const line = `${count(backups.length, "destination")}. ${proven ? `Test restore passed ${since(now - proven)}` : "Restore not tested yet"}`;
-  return { name, words: made ? since(now - made) : "None yet", tone: made && proven ? undefined : "hold", line };
+  const line = `${count(backups.length, "destination")}. ${untested?.summary ?? (proven ? `Test restore passed ${since(now - proven)}` : "Restore not tested yet")}`;
+  return { name, words: made ? since(now - made) : "None yet", tone: made && proven && !untested ? undefined : "hold", line };
 }
 
 function copies({ log, head, counts }) {

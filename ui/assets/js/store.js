@@ -5,11 +5,14 @@ import { setZone } from "./zone.js";
 /** staleAfter is how long the node may say nothing before the page calls its facts old, in milliseconds. */
 const staleAfter = 5000;
 
-/** view is the node's (status.View in cluster/status), without head until the first word. */
-export const view = {
+const emptyView = () => ({
   head: null, counts: {}, nodes: [], workers: [], paid_workers: [], queue: [], more: 0, recent: [], attention: [], people: [], audit: [],
   log: { servers: [] }, backups: [], packs: [], templates: [], classroom: { handouts: [], said: [], dailies: { until: 0 } },
-};
+  connections: [], readiness: [], checklist: [],
+});
+
+/** view is the node's (status.View in cluster/status), without head until the first word. */
+export const view = emptyView();
 
 let heard = 0; // when the node last spoke, by this page's clock
 let offset = 0; // the node's clock minus ours
@@ -70,11 +73,13 @@ function take(sections = {}, rows = {}) {
   return moved;
 }
 
-function event(_, data) {
+function event(kind, data) {
   heard = Date.now();
   offset = data.now - heard;
   silent = false;
-  tell(take(data.view, data.rows));
+  const removed = kind === "snapshot" ? Object.keys(view) : data.removed ?? [];
+  const emptied = Object.fromEntries(removed.map((name) => [name, emptyView()[name]]));
+  tell(take({ ...emptied, ...data.view }, data.rows));
 }
 
 /** watch notices that the node is silent, whether or not it speaks. */

@@ -16,9 +16,10 @@ import { openDialog } from "./form.js";
  */
 /**
  * @typedef {{ name: string, title: string, help: string, connected: boolean, override?: string, problem?: string,
+ *   tested?: number, failure?: string, detail?: string, command?: string,
  *   fields: Field[], values: Values, secrets: string[] }} Connection `secrets` names the secret fields that are set.
  */
-/** @typedef {{ message: string, command?: string, tone?: "go" | "bad" }} Outcome Without a tone, it is still running. */
+/** @typedef {{ message: string, detail?: string, command?: string, tone?: "go" | "bad" }} Outcome Without a tone, it is still running. */
 
 /** Dispatches "change", with the connection's name and the server's reply, after a save or disconnect in this tab. */
 export const changes = new EventTarget();
@@ -41,15 +42,19 @@ export async function send(action, name, values) {
     const r = await fetch(at(`api/connections/${action}`), { method: "POST", headers: headers({ "Content-Type": "application/json" }), body: JSON.stringify({ name, values }) });
     const body = await r.json().catch(() => ({}));
     await pointerReleased();
-    return { message: sentence(r, body), command: body.command, tone: r.ok ? "go" : "bad" };
+    return { message: sentence(r, body), detail: body.detail, command: body.command, tone: r.ok ? "go" : "bad" };
   } catch {
     return { message: "The server didn't respond. Check your internet connection and try again.", tone: "bad" };
   }
 }
 
+/** @type {(detail: string) => HTMLElement} Keeps raw errors and provider IDs out of sight. */
+export const detailsToggle = (detail) => el("div.advice", el("details", el("summary", "Details"), el("p", detail)));
+
 /** @type {(outcome: Outcome) => HTMLElement} */
-export const outcomeNote = ({ message, command, tone }) => el("div.trouble", { "data-tone": tone ?? "none", "data-outcome": tone ?? "running" },
+export const outcomeNote = ({ message, detail, command, tone }) => el("div.trouble", { "data-tone": tone ?? "none", "data-outcome": tone ?? "running" },
   el("p", { style: { "overflow-wrap": "anywhere" } }, message),
+  detail && !message.includes(detail) && detailsToggle(detail),
   command && copyable(command, "Command to run on the server", toast));
 
 /** @type {(override: string) => HTMLElement} */

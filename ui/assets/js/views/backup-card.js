@@ -6,7 +6,7 @@ import { row } from "../parts/card.js";
 import { progress } from "../parts/progress.js";
 import { now, view } from "../store.js";
 import { backUpNow, downloadKit, testRestore } from "../verbs/backups.js";
-import { changes } from "../verbs/connections.js";
+import { changes, detailsToggle } from "../verbs/connections.js";
 import { bytes, count, since, upper } from "../words.js";
 
 /** @typedef {{ running: boolean, done: number, total: number, message: string, failed: boolean }} Task */
@@ -62,22 +62,22 @@ function kitRow({ first, made, outdated, unused, needsSecret }) {
 function backupRow({ targets, task }) {
   const lines = targets.map((t) => [
     el("span.sub", targets.length > 1 && `${t.place}: `, t.last ? `${upper(t.last)}: ${count(t.files, "file")}, ${bytes(t.bytes)}.` : "No backup has finished yet."),
-    t.problem && notice(t.problem),
+    t.problem && [notice("These backups have a problem. Test the connection, then choose Back up now."), detailsToggle(upper(t.problem))],
   ]);
-  const result = task && task.message && !targets.some((t) => t.problem) && notice(task.message, task.failed ? "bad" : "go");
-  return row("Last backup", [lines.flat(), task && task.running ? ["Backing up…", progress(-1, "Backup progress", "go")] : result],
+  const result = task && task.message && targets.every((t) => !t.problem && (t.last || task.failed)) && notice(task.message, task.failed ? "bad" : "go");
+  return row("Last backup", [lines.flat(2), task && task.running ? ["Backing up…", progress(-1, "Backup progress", "go")] : result],
     task && !task.running && action("Back up now", false, () => backUpNow(load)));
 }
 
-/** @type {(d: { passed: string, task?: Task | false, next: boolean }) => HTMLElement} */
-function drillRow({ passed, task, next }) {
+/** @type {(d: { passed: string, reason?: string, task?: Task | false, next: boolean }) => HTMLElement} */
+function drillRow({ passed, reason, task, next }) {
   if (task && task.running) {
     const words = task.total ? `Reading file ${task.done + 1} of ${task.total}…` : "Making a fresh backup to test…";
     return row("Restore test", [words, progress(task.total ? (100 * task.done) / task.total : -1, "Restore test progress", "go")]);
   }
   const failed = task && task.failed;
-  const summary = passed ? `Last passed ${passed}.` : !failed && "Not tested yet. Check that your recovery kit works before you need it.";
-  return row("Restore test", [summary, task && task.message && notice(failed ? `The test failed: ${task.message}` : task.message, failed ? "bad" : "go")],
+  const summary = passed ? `Last passed ${passed}.` : !failed && `${reason ?? "Not tested yet."} Check that your recovery kit works before you need it.`;
+  return row("Restore test", [summary, task && (failed || passed) && task.message && notice(failed ? `The test failed: ${task.message}` : task.message, failed ? "bad" : "go")],
     task && action("Test restore", next && !passed, () => testRestore(load)));
 }
 
@@ -89,7 +89,7 @@ function draw() {
   parts(list, [
     ["kit", state && (state.needs_kit || state.kit_made > 0 || state.kit_outdated) && { first: state.needs_kit, made: state.kit_made ? ago(state.kit_made) : "", outdated: state.kit_outdated, unused: !inUse, needsSecret: state.needs_secret }, kitRow],
     ["backup", inUse && { targets: targets.map((t) => ({ ...t, last: ago(t.made) })), task: here && here.backup }, backupRow],
-    ["drill", inUse && { passed: proven > (state?.kit_made ?? 0) ? ago(proven) : "", task: here && here.drill, next: !state?.kit_outdated }, drillRow],
+    ["drill", inUse && { passed: ago(proven), reason: view.checklist.find((step) => step.key === "drill")?.reason?.summary, task: here && here.drill, next: !state?.kit_outdated }, drillRow],
   ]);
 }
 

@@ -4,8 +4,9 @@ import { get } from "../feed.js";
 import { button } from "../parts/button.js";
 import { section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
-import { view } from "../store.js";
+import { now, view } from "../store.js";
 import { changes, disconnect, editConnection, outcomeNote, overrideNote, send, testing } from "../verbs/connections.js";
+import { since } from "../words.js";
 import { backupCard, backupWarning } from "./backup-card.js";
 
 /** @typedef {import("../verbs/connections.js").Connection} Connection */
@@ -22,9 +23,18 @@ const page = el("div.page", failure, cards, el("p.quiet.small", "Keys and tokens
 
 /** @type {Connection[]} */
 let connections = [];
-/** @type {Map<string, Outcome | undefined>} The result of each connection's last test in this tab. */
+/** @type {Map<string, Outcome | undefined>} The reply to each connection's last test in this tab. */
 const outcomes = new Map();
 let loadedFor = "", latest = 0;
+
+/** @param {Connection} c A reply is dropped once the server has a newer result that contradicts it. */
+function dropOutdatedReply({ name, tested, failure: failed }) {
+  const retested = tested !== connections.find((c) => c.name === name)?.tested;
+  if (retested && outcomes.get(name)?.tone === (failed ? "go" : "bad")) outcomes.delete(name);
+}
+
+/** @type {(c: Connection) => Outcome | undefined} */
+const lastOutcome = ({ name, failure: message, detail, command }) => outcomes.get(name) ?? (message ? { message, detail, command, tone: "bad" } : undefined);
 
 async function load() {
   const request = ++latest;
@@ -32,7 +42,10 @@ async function load() {
   if (request !== latest) return;
   failure.textContent = why;
   failure.hidden = !why;
-  if (!why) connections = answer.connections;
+  if (!why) {
+    answer.connections.forEach(dropOutdatedReply);
+    connections = answer.connections;
+  }
   if (page.isConnected) draw();
 }
 
@@ -56,7 +69,9 @@ export function draw() {
     loadedFor = state;
     load();
   }
-  keep(cards, connections.map((c) => ({ ...c, outcome: outcomes.get(c.name), warning: c.name === "backups" && backupWarning() })), "name", card);
+  keep(cards, connections.map((c) => ({
+    ...c, outcome: lastOutcome(c), age: c.tested && since(now() - c.tested), warning: c.name === "backups" && backupWarning(),
+  })), "name", card);
   for (const shown of cards.children) {
     const extra = extras[shown.dataset.connection]?.();
     if (extra && extra.parentElement !== shown) shown.append(extra);
@@ -73,11 +88,11 @@ async function test(name) {
 }
 
 /** @type {(c: Connection & { outcome?: Outcome, warning?: string | false }) => HTMLElement} */
-function statusPill({ override, problem, connected, outcome, warning }) {
+function statusPill({ override, problem, connected, failure: failed, outcome, warning }) {
+  if (!override && (outcome === testing ? failed : outcome?.tone === "bad")) return pill("Test failed", "bad", { icon: "alert" });
   if (warning && (connected || override)) return pill(warning, "hold");
   if (override) return pill("Set on the server", "go");
   if (problem) return pill("Needs attention", "bad", { icon: "alert" });
-  if (outcome?.tone === "bad") return pill("Test failed", "bad", { icon: "alert" });
   return connected ? pill("Connected", "go") : pill("Not connected");
 }
 
@@ -87,7 +102,7 @@ const savedValues = ({ fields, values, secrets }) => fields.flatMap(({ name, lab
   return text ? el("div", { style: { "align-content": "start" } }, el("dt.quiet.small", label), el("dd", { style: { "overflow-wrap": "anywhere" } }, text)) : [];
 });
 
-/** @type {(c: Connection & { outcome?: Outcome }) => HTMLElement} */
+/** @type {(c: Connection & { outcome?: Outcome, age?: string }) => HTMLElement} */
 function card(c) {
   const stored = c.connected || Boolean(c.problem);
   const shown = section(c.title, el("div.pad.stack",
@@ -97,7 +112,8 @@ function card(c) {
     el("div.line.wrap",
       button(stored ? "Edit" : "Connect", { look: c.connected || c.override ? null : "main", acts: true, press: () => editConnection(c.name) }),
       c.connected && button("Test", { acts: true, press: () => test(c.name) }),
-      stored && button("Disconnect", { look: "plain", acts: true, press: () => disconnect(c) }))),
+      stored && button("Disconnect", { look: "plain", acts: true, press: () => disconnect(c) }),
+      c.age && el("span.quiet.small", `Last tested ${c.age}`))),
   statusPill(c));
   shown.dataset.connection = c.name;
   return shown;

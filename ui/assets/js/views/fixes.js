@@ -3,6 +3,7 @@ import { button } from "../parts/button.js";
 import { pauseOf } from "../status.js";
 import { view } from "../store.js";
 import { addPeople } from "../verbs/add-people.js";
+import { testRestore } from "../verbs/backups.js";
 import { resume } from "../verbs/class.js";
 import { editConnection } from "../verbs/connections.js";
 import { editCourse, endCourse, showBilled } from "../verbs/course.js";
@@ -70,6 +71,7 @@ const actions = {
   "set-price": onMachine(setPrice),
   "settings": () => settings(),
   "start-worker": onWorker(begin),
+  "test-restore": () => testRestore(() => revealCard("connections", "Backups")),
 };
 
 /**

@@ -1,0 +1,71 @@
+package dashboard
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+func completedSetup() status.View {
+	return status.View{
+		Now:       2,
+		Head:      status.Head{Course: &status.Course{Title: "Film", Scheduled: true}, TimeZone: "UTC", Renting: true},
+		People:    []status.Person{{Name: "user001", Title: "Mara"}, {Name: "admin", Title: "admin", Instructor: true}},
+		Templates: []status.Template{{Name: "rain", Source: "added"}},
+		Backups:   []status.Backup{{Node: "mello", Place: "/backup", Made: 1, Proven: 1}},
+		Connections: []status.Connection{
+			{Name: "backups", Connected: true}, {Name: "huggingface", Connected: true}, {Name: "verda", Connected: true}, {Name: "notifications", Connected: true},
+		},
+	}
+}
+
+func TestChecklistSaysWhyEachStepIsOpen(t *testing.T) {
+	const backups, token, verda, notifications = 0, 1, 2, 3
+	const noTemplates, noDrill = "templates:templates-todo models:templates-todo rehearsal:templates-todo", " drill:restore-test-todo"
+	for i, c := range []struct {
+		undo func(*status.View)
+		want string
+	}{
+		{func(*status.View) {}, ""},
+		{func(v *status.View) { v.Head.Course = &status.Course{} }, "course:course-todo timetable:timetable-todo"},
+		{func(v *status.View) { v.Head.TimeZone = "" }, "zone:time-zone-todo"},
+		{func(v *status.View) { v.People[0].Title = "user001" }, "people:people-todo"},
+		{func(v *status.View) { v.Templates[0].Source = "example" }, noTemplates},
+		{func(v *status.View) { v.Templates[0].Hidden = true }, noTemplates},
+		{func(v *status.View) { v.Head.Renting, v.Workers = false, []status.Worker{{State: reports.WorkerSetUp}} }, "gpu:gpu-todo"},
+		{func(v *status.View) { v.Head.Renting, v.Workers = false, []status.Worker{{State: "idle"}} }, ""},
+		{func(v *status.View) { v.Connections[verda].Failure = "No." }, "gpu:gpu-todo"},
+		{func(v *status.View) { v.Connections[token].Failure = "No." }, "huggingface:connection-failed"},
+		{func(v *status.View) { v.Connections[token].Failure, v.Connections[token].Rejected = "No.", true }, "huggingface:token-rejected"},
+		{func(v *status.View) { v.Connections[token].Failure, v.Connections[token].Override = "No.", "HF_TOKEN" }, ""},
+		{func(v *status.View) { v.Connections[notifications].Connected = false }, "notifications:notifications-todo"},
+		{func(v *status.View) { v.Connections[notifications].Problem = "No." }, "notifications:connection-unreadable"},
+		{func(v *status.View) { v.Connections[backups].Failure = "No." }, "backups:backup-location-failed" + noDrill},
+		{func(v *status.View) { v.Backups = nil }, "backups:no-backups" + noDrill},
+		{func(v *status.View) { v.Backups[0].Made = 0 }, "backups:no-backup-yet" + noDrill},
+		{func(v *status.View) { v.Backups[0].Offline, v.Backups[0].Problem = true, "offline" }, "backups:backup-server-offline" + noDrill},
+		{func(v *status.View) { v.Backups[0].Proven = 0 }, "drill:restore-untested"},
+		{func(v *status.View) { v.Backups[0].ChangedSinceTest = status.KitChanged }, "drill:restore-kit-changed"},
+		{func(v *status.View) { v.Backups[0].ChangedSinceTest = status.TargetChanged }, "drill:restore-target-changed"},
+		{func(v *status.View) { v.Now += restoreTestLife.Milliseconds() }, "drill:restore-test-old"},
+	} {
+		v := completedSetup()
+		c.undo(&v)
+		new(Core).addConnections(&v)
+		var open []string
+		for _, step := range checklist(&v) {
+			if step.Key == "civitai" {
+				t.Errorf("case %d has a step for a site that isn't used", i)
+			}
+			if !step.Done {
+				open = append(open, fmt.Sprintf("%s:%s", step.Key, step.Reason.Code))
+			}
+		}
+		if got := strings.Join(open, " "); got != c.want {
+			t.Errorf("case %d: got %q, want %q", i, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,33 @@
+package condition
+
+import (
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Saved connections. The subject's Name is the connection's, the label is its title, and the value
+// is its test's explanation.
+var (
+	TokenRejected = declare(Kind{
+		Code: "token-rejected", Level: status.Fail, Blocks: status.BlocksSomeJobs, Steps: []string{"{name}"}, Notify: "connection-{name}",
+		Title:   "{label} token rejected",
+		Summary: "{label} no longer accepts your token, so models that need it can't be downloaded.",
+		Advice:  "Create a new token and enter it. If you no longer need one, disconnect {label} on the Connections page.",
+		Button:  action("edit-connection", "Replace token"),
+	})
+	ConnectionFailed = declare(Kind{
+		Code: "connection-failed", Level: status.Warn, Steps: []string{"{name}"}, Notify: "connection-{name}",
+		Title:   "{label} connection failed",
+		Summary: "The {label} connection failed its last test. {value}",
+		Advice:  "Fix the cause, then choose Test on the Connections page.",
+		Button:  openConnections,
+	})
+	ConnectionUnreadable = declare(Kind{
+		Code: "connection-unreadable", Level: status.Warn, Steps: []string{"{name}"}, Notify: "connection-{name}@{node}",
+		Title:   "Connection needs attention",
+		Summary: "The {label} connection isn't working, because this server can't decrypt its saved details.",
+		Advice:  "Enter the connection's details again.",
+		Admin:   cure.EnterConnection,
+		Button:  action("edit-connection", "Edit connection"),
+	})
+)
