@@ -53,8 +53,7 @@ func List(f Facts, seen status.View) (out []status.Problem) {
 	out = append(out, failed(seen.People)...)
 	out = append(out, f.otherFrontend(seen.Workers)...)
 	out = append(out, described(reports.DescribedSaid(f.Heard, f.Now), seen.Workers)...)
-	out = append(out, withoutLink(seen.Templates)...)
-	return append(out, lacking(seen.Templates)...)
+	return out
 }
 
 func (f Facts) readOnlyCure(seen status.View) string {

@@ -2,7 +2,6 @@ package attention_test
 
 import (
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -47,10 +46,9 @@ func TestEverythingWrongInAFewWords(t *testing.T) {
 			{Name: "old", State: "dead", Roles: gpu},
 			{Name: "attic", State: "silent", Roles: core},
 		},
-		Workers:   []status.Worker{{ID: "verda/0", Name: "GPU 1", Node: "verda"}, {ID: "verda/1", Name: "GPU 2", Node: "verda", State: "idle", Frontend: "1.47.1"}, {ID: "old/0", Name: "GPU 3", Node: "old"}, {ID: "old/1", Name: "GPU 4", Node: "old"}},
-		People:    []status.Person{{Name: "user001", Title: "Freya Jensen", Error: "out of memory"}},
-		Queue:     []status.Job{{Copies: 1}},
-		Templates: []status.Template{{Name: "ltx", Lacks: "a.safetensors"}, {Name: "flux", Lacks: "b.safetensors"}, {Name: "fine", Runs: []cluster.WorkerID{"verda/0"}, Lacks: "c"}, {Name: "not known yet"}},
+		Workers: []status.Worker{{ID: "verda/0", Name: "GPU 1", Node: "verda"}, {ID: "verda/1", Name: "GPU 2", Node: "verda", State: "idle", Frontend: "1.47.1"}, {ID: "old/0", Name: "GPU 3", Node: "old"}, {ID: "old/1", Name: "GPU 4", Node: "old"}},
+		People:  []status.Person{{Name: "user001", Title: "Freya Jensen", Error: "out of memory"}},
+		Queue:   []status.Job{{Copies: 1}},
 	}
 	var got []string
 	for _, p := range attention.List(f, seen) {
@@ -70,12 +68,9 @@ func TestEverythingWrongInAFewWords(t *testing.T) {
 		"Disk on verda is 95% full", "GPU 2 keeps crashing", "ComfyUI isn't running on verda",
 		"mac has a newer version", "GPU 3 and GPU 4 offline", "attic offline", "Version mismatch",
 		"Queue paused", "Freya Jensen paused", "GPU 2 paused", "New jobs paused on mello", "1 job not replicated",
-		"Frontend too old for GPU 2", "Invalid ComfyUI node list from GPU 2", "1 node pack to review", "2 templates can't run",
+		"Frontend too old for GPU 2", "Invalid ComfyUI node list from GPU 2", "1 node pack to review",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
-	}
-	if all := attention.List(f, seen); !strings.Contains(all[len(all)-1].What, `"ltx", "flux"`) {
-		t.Errorf("the templates are not named: %s", all[len(all)-1].What)
 	}
 }

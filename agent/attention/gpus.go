@@ -96,21 +96,3 @@ func quotedNames(names []string) string {
 	}
 	return strings.Join(out, ", ")
 }
-
-// lacking names the templates that no GPU can run, in one line. What each lacks stands
-// with the templates.
-func lacking(all []status.Template) []status.Problem {
-	var names []string
-	for _, t := range all {
-		if len(t.Runs) == 0 && t.Lacks != "" && len(t.NoLink) == 0 { // withoutLink names the others
-			names = append(names, t.Name)
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return []status.Problem{{
-		Level: status.Warn, What: fmt.Sprintf("no GPU can run %s: %s", english.PluralWord(len(names), "this template", "these templates"), quotedNames(names)),
-		Short: fmt.Sprintf("%s can't run", english.Plural(len(names), "template", "")), Cure: cure.FindModels.Say(),
-	}}
-}

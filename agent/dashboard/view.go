@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/internal/courses"
+	"github.com/ahelme/comfyume/agent/internal/templatecheck"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -17,7 +18,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/roles/library/dispatch"
 	"github.com/ahelme/comfyume/ui"
 )
 
@@ -117,11 +117,13 @@ func (v *Core) View() status.View {
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
 	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)
 	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all}, out)
-	out.Attention = append(out.Attention, dispatch.Attention(models.World(v.Node))...)
+	templatecheck.AddModels(&out, models.World(v.Node))
+	templatecheck.AddRehearsal(&out, m.Operations(), m.Course().Since)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
 	v.addConnections(&out)
 	out.Readiness = append(out.Readiness, missingTokens(&out, models.World(v.Node))...)
 	v.resolveConditions(&out, log)
+	out.Attention = templatecheck.GroupModels(out.Attention)
 	out.Audit = v.audit()
 	return out
 }

@@ -3,31 +3,25 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/life"
-	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator"
-	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
-	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/roles/library/dispatch"
 	"github.com/ahelme/comfyume/ui"
-	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
 )
 
 const verbExamine peer.Verb = "doctor"
@@ -79,7 +73,7 @@ func NewChecker(cfg *config.Config, n *node.Node, view func() status.View, gatew
 			// A machine's own check only knows its environment.
 			w.found = slices.DeleteFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake })
 		}
-		for _, look := range []func(){w.workers, dryRun, w.isolation, w.templates, w.gatedModels, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
+		for _, look := range []func(){w.workers, dryRun, w.isolation, w.templates, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}
 		return sum(w.found, workshopReady, workshopNotReady)
@@ -196,67 +190,6 @@ func (w *ward) workers() {
 	}
 }
 
-func (w *ward) templates() {
-	runs := 0
-	for _, t := range w.Templates {
-		level, advice := status.Fail, cure.FindModels
-		if len(t.Runs) > 0 {
-			runs, level = runs+1, status.Warn
-		}
-		if strings.Contains(t.Lacks, "node ") {
-			advice = cure.AddPack
-		}
-		for _, model := range t.NoLink {
-			w.note(status.Fail, "templates", "", fmt.Sprintf("%s needs %s, which has no download link", t.Name, path.Base(model)), cure.GiveLink.Say(model))
-		}
-		if t.Lacks != "" && !lacksOnly(t.Lacks, t.NoLink) {
-			w.note(level, "templates", "", fmt.Sprintf("%s can run on %s; missing: %s", t.Name, english.Plural(len(t.Runs), "GPU", ""), t.Lacks), advice.Say())
-		}
-	}
-	switch {
-	case runs > 0:
-		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d templates have all the nodes and models they need", runs, len(w.Templates)), "")
-	case len(w.Templates) > 0 && !slices.ContainsFunc(w.Workers, reports.Answers):
-		const what = "templates can't be checked for missing nodes and models until a GPU is online"
-		w.found = append(w.found, status.Finding{Check: "templates", Level: status.Warn, Unchecked: true, What: what})
-	}
-}
-
-// gatedModels names the template models that need a token, or a licence that its account has not accepted.
-func (w *ward) gatedModels() {
-	table := models.World(w.node)
-	for _, m := range table.Models() {
-		required := m.RequiredBy()
-		cannotRun := func(t status.Template) bool { return len(t.Runs) == 0 && slices.Contains(required, t.Name) }
-		if table.NeedsToken(m, table.Holdings()) && slices.ContainsFunc(w.Templates, cannotRun) {
-			w.note(status.Warn, "templates", "", fmt.Sprintf("%s is gated and has not been downloaded yet", m.Name), table.GatedAdvice(m))
-		}
-	}
-}
-
-// lacksOnly reports whether everything that a template lacks is among some models.
-func lacksOnly(lacks string, models []string) bool {
-	return !slices.ContainsFunc(strings.Split(lacks, ", "), func(name string) bool {
-		return !slices.ContainsFunc(models, func(model string) bool { return strings.HasSuffix(model, "/"+name) })
-	})
-}
-
-// digests finds sound files that are not the ones meant: two VAEs go by one name.
-func (w *ward) digests() {
-	t := models.World(w.node)
-	for _, p := range dispatch.Conflicts(t) {
-		w.note(p.Level, "models", "", p.What, p.Cure)
-	}
-	for _, h := range t.Holdings() {
-		n, _ := w.node.Core.Machine.Node(h.Node)
-		for _, c := range h.Copies {
-			if row := t.Model(c.ID); c.Owner == "" && !w.node.Gone(h.Node) && (c.Trouble == catalogue.Rotten || row.Judge(c) == catalogue.WrongDigest) {
-				w.note(status.Fail, "models", n.Name, fmt.Sprintf("%q is not the expected file: its checksum does not match", c.Name), cure.FetchOrAccept.Say(row.String(), row.String()))
-			}
-		}
-	}
-}
-
 // quotas names who has nothing left. A limit of 0 is none here.
 func (w *ward) quotas() {
 	const little = 10e6 // bytes: not one film
@@ -288,26 +221,6 @@ func (w *ward) backups() {
 			made, proven := humanize.Time(time.UnixMilli(b.Made)), humanize.Time(time.UnixMilli(b.Proven))
 			w.note(status.OK, "backups", b.Node, b.Place+": last backup "+made+", last successful restore test "+proven, "")
 		}
-	}
-}
-
-func (w *ward) rehearsed() {
-	t := w.node.Core.Machine.Operations()
-	r := rehearsal.Report(t.Rehearsal)
-	missed := slices.ContainsFunc(w.Templates, func(t status.Template) bool {
-		return !slices.ContainsFunc(r.Runs, func(run operations.Run) bool { return run.Template == t.Name })
-	})
-	switch ours := r.Trial == "" || r.Trial == t.Software.Version; {
-	case ours && r.Count(operations.Failed, operations.Refused) > 0:
-		w.note(status.Fail, "rehearsal", "", r.Words, cure.SeeRehearsal.Say())
-	case !ours || !r.Passed:
-		w.note(status.Warn, "rehearsal", "", r.Words, cure.Rehearse.Say())
-	case time.Since(time.UnixMilli(r.Ended)) > 7*24*time.Hour:
-		w.note(status.Warn, "rehearsal", "", "the last rehearsal was "+humanize.Time(time.UnixMilli(r.Ended)), cure.Rehearse.Say())
-	case missed:
-		w.note(status.Warn, "rehearsal", "", r.Words+" Some templates were not included.", cure.Rehearse.Say())
-	default:
-		w.note(status.OK, "rehearsal", "", humanize.Time(time.UnixMilli(r.Ended))+": "+r.Words, "")
 	}
 }
 

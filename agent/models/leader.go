@@ -24,6 +24,9 @@ func World(n *node.Node) dispatch.World {
 	if hasToken := n.Core.HasHubToken.Load(); hasToken != nil {
 		w.HasToken = func(l hub.Link) bool { return l.Tokens && (*hasToken)(l.URL) }
 	}
+	if site := n.Core.HubSite.Load(); site != nil {
+		w.Site = *site
+	}
 	for _, row := range m.Nodes() {
 		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0 || n.NoGPU(row); row.Left > 0 {
 			continue
@@ -70,7 +73,7 @@ func (m *Models) hear(_ context.Context, who peer.Who, r library.Report) (librar
 
 // Run keeps the catalogue up to date while this node leads, until ctx ends.
 func (m *Models) Run(ctx context.Context) error {
-	var looked, compared, retried backoff
+	var looked, compared, retried, checked backoff
 	m.rounds(ctx, func() {
 		if m.leads() != nil {
 			return
@@ -86,7 +89,8 @@ func (m *Models) Run(ctx context.Context) error {
 				m.log.Debug("could not update the model catalogue; will retry", "err", err)
 			}
 		}
-	}, func() { m.lookUp(ctx, &looked) }, func() { m.compareLinks(ctx, &compared) }, func() { m.retryGated(ctx, &retried) })
+	}, func() { m.lookUp(ctx, &looked) }, func() { m.compareLinks(ctx, &compared) }, func() { m.retryGated(ctx, &retried) },
+		func() { m.checkTokens(ctx, m.node.Core.Machine.Catalogue(), &checked) })
 	return nil
 }
 

@@ -52,6 +52,7 @@ type Models struct {
 	hub        *hub.Client
 	settings   hub.Accounts // its tokens take precedence over saved ones
 	saved      atomic.Pointer[func(hub.Service) string]
+	rejected   sync.Map // by hub.Service, the token that it last refused
 	log        *slog.Logger
 	dispatcher dispatch.Dispatcher
 	called     atomic.Bool   // a machine has tried to report
@@ -76,6 +77,7 @@ func New(cfg *config.Config, n *node.Node) *Models {
 	}
 	n.Core.Arrival.Store(new(func(model string) (string, time.Time) { return m.dispatcher.Arrival(World(n), model) }))
 	n.Core.HasHubToken.Store(new(func(link string) bool { return m.hub.HasToken(hub.Link{URL: link, Tokens: true}) }))
+	n.Core.HubSite.Store(new(m.site))
 	peer.Handle(n.Server, verbReport, peer.Workers, m.hear)
 	peer.Handle(n.Server, verbSign, peer.Workers, m.serveAddress)
 	peer.HandleStream(n.Server, verbRelay, peer.Workers, m.serveRelay)

@@ -26,7 +26,7 @@ func (m *Models) Hub() *hub.Client { return m.hub }
 func (m *Models) accounts() hub.Accounts {
 	a := m.settings
 	if saved := m.saved.Load(); saved != nil {
-		for _, s := range []hub.Service{hub.HuggingFace, hub.Civitai} {
+		for _, s := range services {
 			if a.Of(s).Token == "" {
 				a = a.WithToken(s, (*saved)(s))
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/copies"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -48,6 +49,7 @@ type Core struct {
 	receiver    *peer.Receiver
 	Arrival     atomic.Pointer[func(model string) (string, time.Time)] // see queue.Config; set by package models
 	HasHubToken atomic.Pointer[func(link string) bool]                 // see dispatch.World; set by package models
+	HubSite     atomic.Pointer[func(link string) hub.Site]             // likewise
 	Secrets     atomic.Pointer[GatewaySecrets]                         // nil without a gateway
 	Signing     ed25519.PrivateKey                                     // of sessions and sign-in links that this node gives
 

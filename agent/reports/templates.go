@@ -20,7 +20,7 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 			continue
 		}
 		known, each := withEnvironments(t.Name, known, each)
-		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known), Default: t.Default, Thumbnail: t.Thumbnail}, []string{}
+		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known), Default: t.Default, Thumbnail: t.Thumbnail, Version: t.Version}, []string{}
 		one.Hidden, one.Source, one.Makes, one.Rehearsal, one.Changed = t.Hidden, t.Source, t.Makes, t.Rehearsal, t.Changed
 		for _, l := range each {
 			if l.Template == t.Name {
@@ -45,6 +45,9 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 			}
 		default:
 			one.Lacks = inWords(nowhere)
+			for _, class := range t.Classes[:min(len(t.Classes), maxNamed)] {
+				one.MissingNodes = append(one.MissingNodes, cluster.Plain(class, maxWords/maxNamed))
+			}
 		}
 		out = append(out, one)
 	}

@@ -32,7 +32,7 @@ func TestTemplatesSayWhereTheyRun(t *testing.T) {
 	want := []status.Template{
 		{Name: "both", Runs: []cluster.WorkerID{}, Lacks: "a single GPU that has all of these: left.safetensors, right.safetensors"},
 		{Name: "one", Runs: []cluster.WorkerID{"b/0"}, Lacks: "a.safetensors, b.safetensors, c.safetensors, d.safetensors and 1 more"},
-		{Name: "none", Runs: []cluster.WorkerID{}, Lacks: "p.safetensors, node NoSuchNode"},
+		{Name: "none", Runs: []cluster.WorkerID{}, Lacks: "p.safetensors, node NoSuchNode", MissingNodes: []string{"NoSuchNode"}},
 		{Name: "all", Runs: []cluster.WorkerID{"a/0", "b/0"}},
 	}
 	if d := cmp.Diff(want, got); d != "" {

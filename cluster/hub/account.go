@@ -22,6 +22,12 @@ const (
 	Civitai     Service = "Civitai"
 )
 
+// Site describes the service that a link is at. It is empty for any other link.
+type Site struct {
+	Service       Service
+	TokenRejected bool // the service has refused this server's current token
+}
+
 func (s Service) hosts() []string {
 	if s == Civitai {
 		return civitaiHosts

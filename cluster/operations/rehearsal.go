@@ -2,6 +2,7 @@ package operations
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -16,6 +17,38 @@ type Rehearsal struct {
 	Runs     []Run  `cbor:"5,keyasint,omitempty" json:"-"`
 	// Shares are the volumes with which a rehearsal last passed.
 	Shares []string `cbor:"6,keyasint,omitempty" json:"-"`
+	// Proofs are the results of this rehearsal and earlier ones, oldest first. Since level 14.
+	Proofs []Proof `cbor:"7,keyasint,omitempty" json:"-"`
+}
+
+// Proof is a template's result with one setup.
+type Proof struct {
+	Template string   `cbor:"1,keyasint"`
+	Began    int64    `cbor:"2,keyasint"` // its rehearsal
+	Result   Result   `cbor:"3,keyasint"` // Passed, Failed or Skipped
+	Setup    RunSetup `cbor:"4,keyasint"`
+}
+
+// RunSetup is what a template was rehearsed with. A field is empty if it is unknown or doesn't apply.
+type RunSetup struct {
+	Version     cluster.Ref `cbor:"1,keyasint,omitempty"` // the template's checksum
+	Device      string      `cbor:"2,keyasint,omitempty"`
+	Type        string      `cbor:"3,keyasint,omitempty"` // of a rented machine
+	FirstChoice string      `cbor:"4,keyasint,omitempty"` // the type that the renting settings preferred
+	Release     string      `cbor:"5,keyasint,omitempty"` // the workshop's ComfyUI version
+	ComfyUI     string      `cbor:"6,keyasint,omitempty"` // the version that the worker reported
+	Packs       string      `cbor:"7,keyasint,omitempty"` // a checksum of the approved node packs
+}
+
+// TypeOf returns the instance type of a workshop machine, or "" if it wasn't rented.
+func (r Renting) TypeOf(machine string) string {
+	for _, row := range slices.Backward(r.Machines) {
+		rejoined := !row.Adopted && strings.HasPrefix(machine, row.Name+"-") // The tailnet then adds a number.
+		if rejoined || strings.EqualFold(machine, row.Name) || strings.EqualFold(machine, "comfyume-"+row.Name) {
+			return row.Type
+		}
+	}
+	return ""
 }
 
 // MaxRuns bounds a rehearsal.
@@ -33,6 +66,8 @@ type Run struct {
 	VRAM     int64            `cbor:"8,keyasint,omitempty" json:"vram"`   // the most bytes that were seen in use
 	Files    int              `cbor:"9,keyasint,omitempty" json:"files"`
 	Unplayed int              `cbor:"10,keyasint,omitempty" json:"unplayed"` // of those: delivered, but nothing here reads them
+
+	Version cluster.Ref `cbor:"11,keyasint,omitempty" json:"-"` // the checksum of the template that was queued; since level 14
 }
 
 // Result of a run; "" while there is none.

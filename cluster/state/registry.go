@@ -200,7 +200,7 @@ func rows() []command {
 		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the model download settings")),
 
 		row[operations.SetSoftware](7, planOperations, Core, below(PackBuildsLevel, withoutPackBuilds), audited(noteSoftware, operations.Deeds()...)),
-		row[operations.SetRehearsal](7, planOperations, Core, audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "started a rehearsal", "stopped the rehearsal")),
+		row[operations.SetRehearsal](7, planOperations, Core, below(14, withoutProofs), audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "started a rehearsal", "stopped the rehearsal")),
 		row[operations.SetTimetable](7, planOperations, Core, audited(func(*Machine, *operations.SetTimetable) note { return note{} }, "changed the timetable")),
 		row[operations.SetBudget](7, planOperations, Instructor, below(RentalDetailsLevel, withoutEnteredAmount), audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
 		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),

@@ -44,6 +44,7 @@ type Button struct {
 	Label  string `json:"label"`
 	Page   string `json:"page,omitempty"`
 	Card   string `json:"card,omitempty"` // the heading to scroll to
+	Link   string `json:"link,omitempty"` // the outside page that "open-link" opens
 }
 
 // ToDo is the level of an unfinished checklist step that doesn't affect readiness. It only occurs in View.Readiness.

@@ -29,6 +29,9 @@ type Model struct {
 	NeedsToken bool     `json:"needs_token,omitempty"` // its link is gated, and no machine has a copy
 	// Conflict says which two files claim this name, if any do.
 	Conflict string `json:"conflict,omitempty"`
+	// Summary is a sentence for the instructor. Words and Cure are for an administrator.
+	Summary string   `json:"summary,omitempty"`
+	Problem *Problem `json:"problem,omitempty"`
 }
 
 // NoModelLink is the Short of a Problem about a template's model that has no download link.
@@ -48,6 +51,8 @@ type ModelCopy struct {
 	Have   int64          `json:"have,omitempty"`  // bytes, while it is coming
 	Speed  int64          `json:"speed,omitempty"` // bytes a second
 	Left   int64          `json:"left,omitempty"`  // seconds, 0 = not known
+
+	Retrying bool `json:"retrying,omitempty"` // the download failed, but may succeed without anyone's help
 }
 
 // ModelState is of a copy. That of a model is the first in this order that any of its copies has.

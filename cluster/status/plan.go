@@ -95,6 +95,9 @@ type Run struct {
 	operations.Run
 	Words string `json:"words"`
 	Cure  string `json:"cure,omitempty"`
+	// Summary and Advice are for the instructor, if the run failed. Words then holds the raw error.
+	Summary string `json:"summary,omitempty"`
+	Advice  string `json:"advice,omitempty"`
 
 	Phases jobs.Phases `json:"phases,omitzero"` // they add up to Millis; zero if not measured
 }

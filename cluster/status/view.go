@@ -124,6 +124,11 @@ type Template struct {
 	Rehearsal operations.Result `json:"rehearsal,omitempty"` // passed or failed, if this version was rehearsed
 	Licences  []string          `json:"licences,omitempty"`  // of one from the official catalogue
 	Changed   int64             `json:"changed,omitempty"`   // when its workflow last changed
+
+	Version      cluster.Ref       `json:"version,omitempty"`       // its checksum
+	MissingNodes []string          `json:"missing_nodes,omitempty"` // some of the node classes that no GPU has
+	Proven       operations.Result `json:"proven,omitempty"`        // its rehearsal result with the current GPUs, ComfyUI and node packs
+	Problem      *Problem          `json:"problem,omitempty"`       // the first thing to fix
 }
 
 // Bounds of the lists.

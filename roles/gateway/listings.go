@@ -36,7 +36,7 @@ func (g *Gateway) Templates() []templates.Status {
 		all[i].Title = templates.Title(listings, s.Name)
 		if t := set.ByName[s.Name+".json"]; t != nil {
 			all[i].Thumbnail, all[i].Rehearsal = t.Thumbnail(listings, s.Name), t.Result(listings, s.Name)
-			all[i].Changed = t.ModTime.UnixMilli()
+			all[i].Changed, all[i].Version = t.ModTime.UnixMilli(), t.Version()
 		}
 	}
 	return all

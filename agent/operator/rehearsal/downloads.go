@@ -43,7 +43,7 @@ func (w *downloadWatch) observe(all []status.Model, needed []string, node cluste
 		case m.NeedsLink:
 			failure, limit = noLink(m.Key), failureGrace
 		case failure == "" || limit == patience:
-			if failure = fmt.Sprintf("%s could not be downloaded: %s. %s", m.Name, c.Words, m.Cure); m.Cure != cure.ModelRetried.Say() {
+			if failure = fmt.Sprintf("%s could not be downloaded: %s. %s", m.Name, c.Words, m.Cure); !c.Retrying {
 				limit = failureGrace
 			}
 		}

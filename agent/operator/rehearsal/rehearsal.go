@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ahelme/comfyume/agent/internal/templatecheck"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -84,7 +85,7 @@ func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, tri
 		case len(runs) > operations.MaxRuns:
 			return nil, cluster.Errorf(cluster.TooLarge, "This rehearsal needs %d jobs, but the limit is %d. Specify only the templates you need.", len(runs), operations.MaxRuns)
 		}
-		r.Began, r.Ended, r.Trial, r.Runs = world.Now(), 0, trial, runs
+		r.Began, r.Ended, r.Trial, r.Runs, r.Proofs = world.Now(), 0, trial, runs, templatecheck.Proofs(t)
 		return &operations.SetRehearsal{Rehearsal: r}, nil
 	})
 }
@@ -121,11 +122,14 @@ func (d *Desk) Round(ctx context.Context) error {
 	if r.Runs = slices.Clone(r.Runs); d.runs == nil {
 		d.runs = map[string]*runState{}
 	}
+	r.Proofs = templatecheck.Proofs(t)
 	var errs []error
 	for i := range r.Runs {
 		if run := &r.Runs[i]; run.Result == "" && !busy[run.Worker] {
-			errs = append(errs, d.advance(ctx, run, machineOf(machines, run.Worker), cue{ID: fmt.Sprint(prefix, r.Began, "-", i), Trial: r.Trial}))
+			m := machineOf(machines, run.Worker)
+			errs = append(errs, d.advance(ctx, run, m, cue{ID: fmt.Sprint(prefix, r.Began, "-", i), Trial: r.Trial}))
 			run.Said, busy[run.Worker] = cluster.Plain(run.Said, 400), run.Result == ""
+			r.Proofs = templatecheck.Record(r.Proofs, t, *run, workerOf(m, run.Worker), m.Report.Version)
 		}
 	}
 	if r.Count("") == 0 {
@@ -156,6 +160,13 @@ func machineOf(all []world.Machine, w cluster.WorkerID) (found world.Machine) {
 		}
 	}
 	return found
+}
+
+func workerOf(m world.Machine, id cluster.WorkerID) status.Worker {
+	if i := slices.IndexFunc(m.Workers, func(w status.Worker) bool { return w.ID == id }); i >= 0 {
+		return m.Workers[i]
+	}
+	return status.Worker{}
 }
 
 // away is how long a machine may be silent before its jobs are given up.
@@ -207,10 +218,7 @@ func (d *Desk) advance(ctx context.Context, run *operations.Run, m world.Machine
 
 func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c cue, state *runState) error {
 	j, queued := d.Job(run.Job)
-	var w status.Worker
-	if i := slices.IndexFunc(m.Workers, func(w status.Worker) bool { return w.ID == run.Worker }); i >= 0 {
-		w = m.Workers[i]
-	}
+	w := workerOf(m, run.Worker)
 	if j.Started > 0 {
 		state.peak = max(state.peak, w.VRAM-w.VRAMFree)
 	}

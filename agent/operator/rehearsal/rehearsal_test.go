@@ -107,7 +107,7 @@ func (w *workshop) rehearse(t *testing.T) operations.Rehearsal {
 	w.Machine, w.began = state.New(slog.New(slog.DiscardHandler)), time.Now()
 	machines := func() []world.Machine {
 		node := state.Node{Member: cluster.Member{ID: "gpu", Name: "gpu"}}
-		worker := status.Worker{ID: "gpu/0", State: "idle"}
+		worker := status.Worker{ID: "gpu/0", State: "idle", ComfyUI: "0.33.0"}
 		if w.busy {
 			worker.Job, worker.Since = &jobs.ID{User: "ann", Prompt: "p"}, world.Now()
 		}
@@ -151,6 +151,7 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 	unlinked := modelIn(status.ModelFailed, 0, "", "")
 	unlinked.NeedsLink = true
 	silent := modelIn(status.ModelFailed, 0, "the source does not answer", cure.ModelRetried.Say())
+	silent.Copies[0].Retrying = true
 	for _, c := range []struct {
 		name       string
 		model      func(time.Duration) status.Model
@@ -185,6 +186,9 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 				}
 				if video := r.Runs[0]; video.Result != want || !strings.Contains(video.Said, c.failure) {
 					t.Errorf("video is %s (%s), want %s (%s)", video.Result, video.Said, want, c.failure)
+				}
+				if p := r.Proofs; len(p) != 2 || p[0].Result != want || p[1].Setup.ComfyUI != "0.33.0" {
+					t.Errorf("recorded %+v", p)
 				}
 				if took := time.Duration(r.Ended-r.Began) * time.Millisecond; r.Runs[1].Result != operations.Passed || took > c.within {
 					t.Errorf("image is %s after %s", r.Runs[1].Result, took)

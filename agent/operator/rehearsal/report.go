@@ -6,11 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/internal/gputime"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/dustin/go-humanize/english"
 )
 
 func passed(r operations.Rehearsal) bool {
@@ -46,6 +47,11 @@ func Report(r operations.Rehearsal) status.Rehearsal {
 		line := status.Run{Run: run, Words: describe(run)}
 		if run.Result == operations.Refused || run.Result == operations.Failed {
 			line.Cure, bad = cure.MendTemplate.Say(run.Template), append(bad, run.Template)
+			line.Summary = "The job didn't produce a result."
+			if run.Result == operations.Refused {
+				line.Summary = "The template couldn't be queued."
+			}
+			line.Advice = "Try the template in My ComfyUI to see what is wrong, then rehearse again."
 		}
 		out.Lines = append(out.Lines, line)
 	}
@@ -90,5 +96,5 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 	p.Rehearsal.Class, p.Rehearsal.Sizes = d.sized.Class, append(p.Rehearsal.Sizes, d.sized.Sizes...)
 }
 
-// Concerns has none: whoever rehearses reads the report, and the doctor repeats it.
+// Concerns has none: whoever rehearses reads the report, and package templatecheck judges readiness.
 func (d *Desk) Concerns() []status.Problem { return nil }

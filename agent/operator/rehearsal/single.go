@@ -29,7 +29,7 @@ func (s *Single) Advance(ctx context.Context, run *operations.Run, id, title str
 	}
 	d.last = world.Now()
 	err = d.advance(ctx, run, machineOf(d.Machines(), run.Worker), cue{ID: id, Title: title})
-	run.Said = cluster.Plain(run.Said, 400)
+	run.Said, run.Version = cluster.Plain(run.Said, 400), "" // Older data formats can't store the version.
 	if run.Result == "" {
 		return d.progress(*run), err
 	}

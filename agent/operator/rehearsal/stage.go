@@ -127,6 +127,9 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		if run.Template == "" {
 			run.Template, title = s.Gateway.TemplateSet().First, cmp.Or(c.Title, "Warm-up")
 		}
+		if t := s.Gateway.TemplateSet().ByName[run.Template+".json"]; t != nil {
+			run.Version = t.Version()
+		}
 		if run.Result, run.Said = s.prompt(req, user, run.Template, c); run.Result != "" {
 			return run, nil
 		}

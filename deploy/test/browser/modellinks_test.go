@@ -39,7 +39,7 @@ func TestMissingLinkAndOptionalModelWithoutAGPU(t *testing.T) {
 	board := instructor(t, a)
 	board.Screen(1440, 2000, false)
 	showPage(board, "templates")
-	board.WaitText("No download link for main.safetensors")
+	board.WaitText("There is no download link for the model main.safetensors")
 	board.WaitText("Optional, not downloaded: dolly.safetensors")
 	look(t, board, "models-no-link")
 	const fix = "model download checkpoints/main.safetensors --link LINK"
@@ -56,13 +56,14 @@ func TestMissingLinkAndOptionalModelWithoutAGPU(t *testing.T) {
 	}
 
 	board.ClickOn(`a[href="#plan"]`, 1)
-	board.WaitText("video needs main.safetensors, which has no download link")
+	board.WaitText("Checked at")
+	board.WaitText("There is no download link for the model main.safetensors")
 	board.ClickOn(`[aria-label="Add link for main.safetensors"]`, 1)
 	board.WaitText("Add a link for main.safetensors")
 	board.Type(hub + "main.safetensors" + kb.Enter)
 	board.WaitText("The model main.safetensors will be downloaded when a GPU machine connects.")
 	showPage(board, "templates")
-	board.WaitText("No GPU has connected yet")
+	board.WaitText("until a GPU is online")
 	wait(board, `[aria-label="Download dolly.safetensors"]`)
 	board.Text(`String(document.querySelector('[aria-label="Download dolly.safetensors"]').click())`)
 	board.WaitText("The model dolly.safetensors will be downloaded when a GPU machine connects.")

@@ -42,7 +42,7 @@ func (c *realClass) downloadModels(t *testing.T, board *browser.Page) {
 	showPage(board, "templates")
 	board.Screen(1440, 3000, false)
 	defer board.Screen(1440, 900, false)
-	board.WaitText("(optional)")
+	board.WaitText("Optional for")
 	c.screenshot(board, "models-missing")
 	for _, model := range c.requiredModels(t) {
 		if name := path.Base(model.ID); model.NeedsLink {

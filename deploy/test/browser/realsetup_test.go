@@ -103,7 +103,7 @@ func (s *pageSetup) addTemplates(t *testing.T, board *browser.Page) {
 	press(board, "Add template")
 	waitForNoDialog(t, board)
 	wait(board, "[data-key="+officialTemplate+"]")
-	board.WaitText("Needs a token")
+	board.WaitText("A Hugging Face token is needed")
 	s.show(t, board, "templates")
 	awaitTick(t, board, "templates")
 }

@@ -82,6 +82,7 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 	pressMatching(board, "^Actions for Night$")
 	pressMatching(board, "^Rehearse$")
 	until("Night passed and is the default", `/Default.*Passed its rehearsal/.test(document.querySelector("[data-key=Night]").textContent)`)
+	board.WaitText("You haven't rehearsed “Colour field”")
 	wait(board, "[data-key=Night] .thumbnail img")
 	keepBoth(board, "templates-page", ".drop-zone")
 	teacher.JSON(t, "POST", "/userdata/workflows%2FNight.json", strings.Replace(still, `"first_picture"`, `"dusk"`, 1), nil)
@@ -90,6 +91,7 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 	pressMatching(board, "^Continue$")
 	confirmTemplate(t, board)
 	until("Night has lost its pass and thumbnail", `!/Default|Passed/.test(document.querySelector("[data-key=Night]").textContent) && !document.querySelector("[data-key=Night] img")`)
+	board.WaitText("You changed “Night” after the last rehearsal.")
 
 	board.Text(`String(document.querySelector('[aria-label="Move Colour field down"]').focus())`)
 	board.Type("\r")

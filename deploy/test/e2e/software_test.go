@@ -245,7 +245,8 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 	s.Launch(t)
 	s.Ready(t, time.Minute)
 	does(t, s.Agent, "queue", "resume")
-	s.says(t, "2 of 2 runs passed. Some templates were not included.", "rehearse", "--last")
+	e2e.Until(t, time.Minute, "the rehearsal has passed", func() bool { return planOf(t, s.Agent).Rehearsal.Words == "2 of 2 runs passed." })
+	s.fails(t, "The last rehearsal of “Broken” failed.", "rehearse", "--last") // Rehearsing another template doesn't clear that.
 }
 
 // pack is one with a node that adds to each colour what an expression says.

@@ -151,6 +151,7 @@ type Status struct {
 	Source    string            `json:"-"` // SourceAdded, SourceReplaced, SourceFolder or SourceExample
 	Makes     string            `json:"makes,omitempty"`
 	Rehearsal operations.Result `json:"-"` // see Template.Result
+	Version   cluster.Ref       `json:"-"`
 	Changed   int64             `json:"-"` // milliseconds since 1970
 }
 

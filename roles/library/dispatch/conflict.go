@@ -73,32 +73,3 @@ func markConflict(m *status.Model, words, advice string) {
 		m.State, m.Words, m.Cure = status.ModelConflict, words, advice
 	}
 }
-
-// Conflicts has one problem for each name that two files claim. It is a failure if a template requires the model.
-func Conflicts(w World) (out []status.Problem) {
-	// A model that only machines know has no row. Grouping the copies first keeps this linear.
-	held := map[catalogue.ID][]catalogue.Holding{}
-	for _, h := range w.Holdings() {
-		for i, c := range h.Copies {
-			held[c.ID] = append(held[c.ID], catalogue.Holding{Node: h.Node, Copies: h.Copies[i : i+1]})
-		}
-	}
-	add := func(row catalogue.Model) {
-		if words, advice := w.conflict(row, held[row.ID]); words != "" {
-			p := status.Problem{Level: status.Warn, Short: status.ModelNameConflict, What: fmt.Sprintf("conflict over %s: %s", row.String(), words), Cure: advice}
-			if len(row.RequiredBy()) > 0 {
-				p.Level = status.Fail
-			}
-			out = append(out, p)
-		}
-		delete(held, row.ID)
-	}
-	for _, row := range w.Models() {
-		add(row)
-	}
-	for id := range held {
-		add(catalogue.Model{ID: id})
-	}
-	slices.SortFunc(out, func(a, b status.Problem) int { return strings.Compare(a.What, b.What) })
-	return out
-}

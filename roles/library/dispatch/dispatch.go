@@ -6,6 +6,8 @@
 //	tidy.go      what follows for the table
 //	removal.go   which file a delete means  conflict.go  two files of one name
 //	confirm.go   checking that a requested file is still on disk
+//	problems.go  each model's conditions    access.go    tokens and licences
+//	summary.go   a model's row on the dashboard
 package dispatch
 
 import (
@@ -18,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/library"
 )
 
@@ -39,8 +42,11 @@ type World struct {
 	Keepers []cluster.NodeID // have the workshop's files, and behind them its backups
 	Awaited map[string]bool  // models of jobs that wait, as jobs name them
 
-	TimeZone cluster.TimeZone    // of times in messages
-	HasToken func(hub.Link) bool // whether this server has a token for a link; nil means that it has none
+	TimeZone cluster.TimeZone           // of times in messages
+	HasToken func(hub.Link) bool        // whether this server has a token for a link; nil means that it has none
+	Site     func(link string) hub.Site // may be nil
+
+	Templates []status.Template // if known, they decide how serious a model's problem is
 }
 
 // NeedsToken reports whether a model's only source is gated, and the server's token has not opened it.
@@ -159,7 +165,7 @@ func (w World) lacks(m *machine) (out []catalogue.Model) {
 		switch {
 		case m.Wanted < 0:
 			return 0
-		case w.Awaited[m.InJobs()] || m.Owner == "" && w.Awaited[m.Qualified()]:
+		case w.awaits(m):
 			return 1
 		}
 		return 2

@@ -12,7 +12,6 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/cure"
-	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/library"
 )
@@ -35,9 +34,12 @@ func (d *Dispatcher) View(w World) []status.Model {
 			ids[c.ID] = true
 		}
 	}
-	out := []status.Model{}
+	out, held := []status.Model{}, w.byModel(holdings)
 	for id := range ids {
-		out = append(out, d.shown(w, w.Model(id), holdings))
+		row := w.Model(id)
+		m := d.shown(w, row, holdings)
+		w.summarise(&m, row, held[id])
+		out = append(out, m)
 	}
 	slices.SortFunc(out, func(a, b status.Model) int { return cmp.Compare(a.Key, b.Key) })
 	return out
@@ -154,6 +156,7 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 		}
 	case failure != "" && p.Try == row.Wanted && (m.ordered[row.ID] == "" || failure.Passes()):
 		out.Words, advice = failure.Error(), w.cureOf(row, failure)
+		out.Retrying = failure.Passes() && failure != catalogue.DiskFull && failure != catalogue.Unwritable
 	case len(sums) > 1 && !sums[""]:
 		out.Words, advice = "other machines have conflicting files with this name", cure.GiveDigest.Say(row.String())
 	case len(sums) == 0 && row.Link == "" && !row.Kept && len(d.holders(w, m, row)) == 0:
@@ -183,18 +186,6 @@ func (w World) cureOf(row catalogue.Model, t catalogue.Trouble) string {
 		return cure.FetchOrAccept.Say(id, id)
 	}
 	return cure.FetchAnew.Say(row.String())
-}
-
-// GatedAdvice says how to get access to a gated model.
-func (w World) GatedAdvice(row catalogue.Model) string {
-	page := cmp.Or(row.Licence.Link, hub.LicencePage(row.Link))
-	switch {
-	case row.Owner != "":
-		return cure.UploadGated.Say()
-	case w.hasToken(row):
-		return cure.AcceptLicence.Say(page)
-	}
-	return cure.ConnectHub.Say(page)
 }
 
 // Arrival is what somebody reads whose job waits for a model, and when the first machine should have it,
@@ -230,46 +221,4 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 		}
 	}
 	return "", at
-}
-
-// Attention is what the instructor must know, from the table alone: one line a machine and kind.
-func Attention(w World) (out []status.Problem) {
-	add := func(all []status.Problem) {
-		if len(all) > 1 {
-			all[0].What += fmt.Sprintf(" (and %d more)", len(all)-1)
-		}
-		out = append(out, all[:min(1, len(all))]...)
-	}
-	for _, h := range w.Holdings() {
-		var damaged, denied, failed []status.Problem
-		name := w.Names[h.Node]
-		for _, c := range slices.Concat(h.Copies, h.Failed) {
-			row := w.Model(c.ID)
-			switch t := row.Judge(c); {
-			case name == "" || t == "" || row.Owner != "" && !t.Passes(): // its owner reads that
-			case t == catalogue.NoPermission:
-				denied = append(denied, status.Problem{Level: status.Warn, Short: name + " cannot read a model", Cure: w.cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
-			case row.Wanted == 0 && has(h, c.ID):
-				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a corrupt model", Cure: w.cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
-			case row.Wanted != 0 && c.Trouble != "" && c.Trouble == h.Failure(c.ID):
-				failed = append(failed, status.Problem{Level: status.Warn, Short: name + " cannot download a model", Cure: w.cureOf(row, t), What: fmt.Sprintf("machine %s cannot download %q: %s", name, c.Name, t.Error())})
-			}
-		}
-		add(damaged)
-		add(denied)
-		add(failed)
-	}
-	conflicts := Conflicts(w)
-	for i := range conflicts {
-		conflicts[i].Level = status.Warn // other templates still run
-	}
-	add(conflicts)
-	var asked []status.Problem
-	for _, row := range w.Models() {
-		if row.AskedBy != "" && row.Owner == "" && row.Wanted == 0 {
-			asked = append(asked, status.Problem{Level: status.Warn, Short: "Model requested", What: fmt.Sprintf("%s requested the model %q", row.AskedBy, row.Name), Cure: cure.AnswerAsk.Say()})
-		}
-	}
-	add(asked)
-	return out
 }

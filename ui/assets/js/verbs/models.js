@@ -67,6 +67,9 @@ async function downloadOrAsk(action, subject) {
   if (unlinked?.length) byLink(unlinked[0]);
 }
 
+/** @type {(id: string) => {id: string, name: string}} id is FOLDER/FILE. */
+export const modelOf = (id) => ({ id, name: id.slice(id.indexOf("/") + 1) });
+
 export const fetchModel = can((m) => downloadOrAsk({ verb: "fetch", names: [m.id] }, `the model ${m.name}`));
 export const first = one("fetch", (name) => `Moved ${name} to the front of the download queue.`, { first: true });
 export const cancel = one("cancel", (name) => `Cancelled the download of ${name}.`);
@@ -114,6 +117,7 @@ const checksumSources = {
 export function details(m) {
   const out = (href, words = href) => el("a", { href, target: "_blank", rel: "noreferrer" }, words);
   const rows = [
+    ["Folder", m.folder],
     ["Size", m.size > 0 && bytes(m.size)],
     ["SHA-256", m.sha256 && `${m.sha256} (${checksumSources[m.sha256_from] ?? "source unknown"})`],
     ["Link", m.link],

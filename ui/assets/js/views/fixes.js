@@ -1,4 +1,5 @@
 // The buttons of a condition. The server chooses them (cluster/condition), and this module runs them.
+import { el } from "../dom.js";
 import { button } from "../parts/button.js";
 import { pauseOf } from "../status.js";
 import { view } from "../store.js";
@@ -8,7 +9,7 @@ import { resume } from "../verbs/class.js";
 import { editConnection } from "../verbs/connections.js";
 import { editCourse, endCourse, showBilled } from "../verbs/course.js";
 import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog } from "../verbs/machines.js";
-import { prefetch } from "../verbs/models.js";
+import { byLink, fetchModel, modelOf, prefetch, prefetchAll } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { rehearse, setBudget, setPrice } from "../verbs/plan.js";
 import { rentMachine, rentingSettings } from "../verbs/renting.js";
@@ -18,9 +19,11 @@ import { showStorage } from "../verbs/storage.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
 /** @typedef {{ node?: string, worker?: string, user?: string, template?: string, model?: string, name?: string }} Subject */
-/** @typedef {{ action: string, label: string, page?: string, card?: string }} Button */
+/** @typedef {{ action: string, label: string, page?: string, card?: string, link?: string }} Button */
 /** @typedef {{ subject?: Subject, button?: Button, alternative?: Button }} Condition status.Condition in cluster/status. */
 /** @typedef {(subject: Subject, button: Button) => unknown} Action */
+
+const isWebLink = (link = "") => /^https?:\/\//.test(link);
 
 const showMachines = () => revealCard("machines", "All machines");
 
@@ -40,6 +43,7 @@ const onWorker = (run) => ({ worker }) => {
 const readers = {
   "free-space": () => showStorage(),
   "open": (_, { page, card }) => revealCard(page, card),
+  "open-link": (_, { link }) => isWebLink(link) && open(link, "_blank", "noreferrer"),
   "recover": () => recover(),
   "view-log": onWorker(showLog),
   "view-machine": onMachine((machine) => revealMachine(machine.id)),
@@ -49,14 +53,17 @@ const readers = {
 const actions = {
   ...readers,
   "add-machine": () => addMachine(),
+  "add-model-link": ({ model }) => byLink({ ...modelOf(model), needs_link: true }),
   "add-pack": () => addPack(),
   "add-people": () => addPeople(),
   "compiler-off": () => setDynamicVram("no-compiler"),
-  "download-models": ({ template }) => prefetch(template),
+  "download-model": ({ model }) => fetchModel(modelOf(model)),
+  "download-models": ({ template }) => (template ? prefetch(template) : prefetchAll()),
   "dynamic-vram-off": () => setDynamicVram("off"),
   "edit-connection": ({ name }) => editConnection(name),
   "edit-course": () => editCourse(),
   "end-course": () => endCourse(),
+  "model-link": ({ model }) => byLink(modelOf(model)),
   "rehearse": () => rehearse(),
   "release-worker": onWorker(release),
   "rent-machine": () => rentMachine(),
@@ -77,12 +84,16 @@ const actions = {
 /**
  * Returns a condition's fixes, without any that only a newer server knows.
  * @param {Condition} condition
- * @returns {{ label: string, acts: boolean, press: () => unknown }[]}
+ * @returns {{ label: string, link?: string, acts: boolean, press: () => unknown }[]}
  */
 export const fixes = ({ subject = {}, button: first, alternative }) =>
   [first, alternative]
     .filter((b) => b && Object.hasOwn(actions, b.action))
-    .map((b) => ({ label: b.label, acts: !(b.action in readers), press: () => actions[b.action](subject, b) }));
+    .map((b) => ({ label: b.label, link: b.link, acts: !(b.action in readers), press: () => actions[b.action](subject, b) }));
 
 /** @type {(condition: Condition) => HTMLElement[]} */
-export const fixButtons = (condition) => fixes(condition).map(({ label, acts, press }) => button(label, { acts, press }));
+export const fixButtons = (condition) => fixes(condition).map(({ label, link, acts, press }) => {
+  if (isWebLink(link)) return el("a.button", { href: link, title: link, target: "_blank", rel: "noreferrer" }, label);
+  const model = acts && condition.subject?.model;
+  return button(label, { acts, press, label: model ? `${label} for ${modelOf(model).name}` : undefined });
+});

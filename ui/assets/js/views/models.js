@@ -1,16 +1,17 @@
 // The model files, on the Templates page. They are asked of the leader while that page is open.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
-import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
+import { guidance } from "../parts/condition.js";
 import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
+import { workflowTitle } from "../status.js";
 import { view } from "../store.js";
-import { editConnection } from "../verbs/connections.js";
 import * as verbs from "../verbs/models.js";
-import { bytes, count, upper } from "../words.js";
+import { bytes, count, list, span, upper } from "../words.js";
+import { fixButtons } from "./fixes.js";
 
 let known = { models: [], terms: {} }, turn = 0;
 
@@ -31,18 +32,34 @@ const tones = {
 const stateLabels = { coming: "Downloading", waiting: "Queued", damaged: "Corrupt", checking: "Verifying" };
 const unused = (m) => !m.templates && !m.optional_for && !m.jobs && m.state !== "missing";
 
-function about(m) {
-  const optional = (m.optional_for ?? []).map((name) => `${name} (optional)`);
-  const uses = [...(m.templates ?? []), ...optional, m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "unused"];
-  const facts = [m.folder, m.size && bytes(m.size), m.owner && `added by ${m.owner}`, m.licence.name, ...uses];
-  const coming = m.copies.filter((c) => c.state === "coming");
-  return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
-    coming.length ? coming.map((c) => [progress((100 * c.have) / c.size, `${m.name} on ${c.name}`, "go"),
-      el("span.small", `${c.name}: ${c.words}`)]) : el("span.small", m.words),
-    m.asked_by && !m.wanted && el("span.sub", m.link),
-    (!m.needs_link || m.state === "conflict") && advice(m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning),
-    nextStep(m));
+/** @type {Record<string, string>} What the models in ComfyUI's folders are. */
+const kinds = {
+  checkpoints: "Main model", diffusion_models: "Main model", unet: "Main model", text_encoders: "Text encoder", clip: "Text encoder",
+  clip_vision: "Image encoder", vae: "VAE", loras: "LoRA", controlnet: "ControlNet", upscale_models: "Upscaler", latent_upscale_models: "Upscaler",
+};
+
+/** @type {(model: any, copy: any) => HTMLElement[]} */
+function downloadProgress({ name }, { name: machine, have = 0, size, left }) {
+  const percent = Math.floor((100 * have) / size), remaining = left ? `, about ${span(1000 * left)} left` : "";
+  return [progress(percent, `${name} on ${machine}`, "go"), el("span.small", `Downloading to ${machine}: ${percent}%${remaining}`)];
 }
+
+function about(m) {
+  const titles = (/** @type {string[]} */ names) => list(names.map((name) => workflowTitle(view, name)));
+  const facts = [
+    Object.hasOwn(kinds, m.folder) ? kinds[m.folder] : upper(m.folder.replaceAll("_", " ")), m.size && bytes(m.size), m.owner && `Added by ${m.owner}`,
+    m.templates && `Used by ${titles(m.templates)}`, m.optional_for && `Optional for ${titles(m.optional_for)}`,
+    m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "Unused",
+  ];
+  const coming = m.copies.filter((c) => c.state === "coming"), buttons = nextSteps(m);
+  return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
+    coming.map((c) => downloadProgress(m, c)), (m.problem || !coming.length) && el("span.small", m.summary ?? upper(m.words)),
+    isRequest(m) && el("span.sub", m.link), guidance(m.problem ?? (m.summary ? {} : { cure: m.cure })),
+    m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning), buttons.length > 0 && el("div.line.wrap", buttons));
+}
+
+/** @type {(m: {asked_by?: string, owner?: string, wanted: number}) => boolean} */
+const isRequest = (m) => Boolean(m.asked_by) && !m.owner && !m.wanted;
 
 /**
  * isSpare reports whether a model is only optional and nobody has requested it.
@@ -51,31 +68,17 @@ function about(m) {
  */
 const isSpare = (m) => !m.templates && Boolean(m.optional_for) && m.state === "missing" && !m.wanted;
 
-/**
- * addLinkButton opens the dialog that asks for a model's download link.
- * @param {string} id The model, as FOLDER/FILE.
- * @returns {HTMLElement}
- */
-export function addLinkButton(id) {
-  const name = id.slice(id.indexOf("/") + 1);
-  return button("Add link", { label: `Add link for ${name}`, acts: true, press: () => verbs.byLink({ id, name, needs_link: true }) });
+/** @type {(m: any) => HTMLElement[]} The buttons that a model's row offers without its menu. */
+function nextSteps(m) {
+  if (m.problem?.blocks) return m.problem.button?.card === "Models" ? [] : fixButtons(m.problem);
+  return isSpare(m) || isRequest(m) ? [button("Download", { label: `Download ${m.name}`, acts: true, press: () => verbs.fetchModel(m) })] : [];
 }
 
-/**
- * nextStep is the button that a model's row offers without its menu, if any.
- * @param {import("../verbs/models.js").Model} m
- * @returns {HTMLElement | false}
- */
-function nextStep(m) {
-  if (m.needs_link) return el("div.line", addLinkButton(m.id));
-  const site = m.needs_token && siteOf(m);
-  const fixes = [
-    site && [`Add a ${site.title} token`, () => editConnection(site.name)],
-    m.state === "conflict" && ["Choose a link", () => verbs.byLink(m)],
-    ["failed", "damaged"].includes(m.state) && m.link && ["Download again", () => verbs.fetchModel(m)],
-  ].filter(Boolean);
-  if (fixes.length) return el("div.line.wrap", fixes.map(([words, press]) => button(words, { label: `${words} for ${m.name}`, acts: true, press })));
-  return isSpare(m) && el("div.line", button("Download", { label: `Download ${m.name}`, acts: true, press: () => verbs.fetchModel(m) }));
+/** @type {(m: any) => HTMLElement} */
+function statePill(m) {
+  if (isSpare(m)) return pill("Optional", "none");
+  if (m.state === "missing" && m.wanted && !m.problem) return pill("Queued", "none");
+  return pill(stateLabels[m.state] ?? upper(m.state), tones[m.state]);
 }
 
 function choices(m) {
@@ -97,7 +100,7 @@ function choices(m) {
 
 const rows = table("Models", [
   { head: "Model", cell: about },
-  { head: "State", class: "tight large", cell: (m) => (isSpare(m) ? pill("Optional", "none") : pill(stateLabels[m.state] ?? upper(m.state), tones[m.state])) },
+  { head: "State", class: "tight large", cell: statePill },
   { head: "Actions", class: "tight", hide: true, cell: (m) => button("", {
     icon: "more", look: "plain", label: `Actions for ${m.id}`, press: (e) => menu(e.currentTarget, choices(m)),
   }) },
@@ -111,7 +114,7 @@ export const modelsCard = el("section.card",
     button("Download a model", { icon: "plus", acts: true, press: () => verbs.byLink() })),
   rows, sum);
 
-const total = (list) => bytes(list.reduce((n, m) => n + m.size, 0));
+const total = (models) => bytes(models.reduce((n, m) => n + m.size, 0));
 
 function inAll(all) {
   if (!all.length) return "No models yet. Template models and files in each machine's models folder will appear here.";
@@ -133,9 +136,7 @@ export function gapOf(template) {
   const gap = its.filter((m) => !m.wanted && !m.needs_link), absent = gap.filter((m) => ["missing", "damaged"].includes(m.state));
   return {
     fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Download ${total(absent)}` : "Download"),
-    damaged: its.find((m) => m.state === "damaged")?.name, warning: its.find((m) => m.warning)?.warning,
-    conflict: its.find((m) => m.conflict), percent: percentOf(its),
-    gated: its.find((m) => m.needs_token)?.name, failed: its.find((m) => m.state === "failed")?.name,
+    warning: its.find((m) => m.warning)?.warning, percent: percentOf(its),
     optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing").map((m) => m.name),
   };
 }

@@ -1,9 +1,7 @@
 // Plan, for the evening before: can the class begin, what happens when, what will it cost.
-import { plainWords } from "../advice.js";
 import { showBudget, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
-import { advice } from "../parts/advice.js";
 import { guidance, summary } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { fill, folded, more, row, section } from "../parts/card.js";
@@ -11,7 +9,6 @@ import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { followPlan, plan, unknown } from "../plan.js";
-import { plainProblem } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, span, sums, upper } from "../words.js";
@@ -74,7 +71,7 @@ async function examine() {
   const [why, found] = await get("api/doctor");
   if (began !== examined) return;
   const all = (found.findings ?? []).map((f, key) => ({ ...f, key }));
-  const words = el("b.tone", { "data-tone": found.level === "ok" ? "go" : levels[found.level ?? "fail"][1] }, plainWords(why || found.words));
+  const words = el("b.tone", { "data-tone": found.level === "ok" ? "go" : levels[found.level ?? "fail"][1] }, why || found.words);
   verdict.replaceChildren(words, el("span.quiet", ` Checked at ${clock(began)}.`));
   fill(faults, all.filter((f) => f.level !== "ok"), "key", finding);
   fill(sound, all.filter((f) => f.level === "ok"), "key", finding, "None.");
@@ -85,9 +82,14 @@ const results = {
   skipped: ["Skipped", "hold"], stopped: ["Stopped", "none"],
 };
 
+/** @type {(run: {template: string, cure?: string}) => unknown} The missing model or node that still stops a failed run's template. */
+const causeOf = ({ template, cure }) => cure && view.templates.find((t) => t.name === template && t.problem?.blocks)?.problem;
+
 function run(r) {
   const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, peak GPU memory ${bytes(r.vram)}`;
-  return row(r.title, [[r.gpu, r.device, figures, plainWords(r.words ?? "")].filter(Boolean).join(" · "), advice(r.cure), r.phases && splitBar(r.phases)],
+  const texts = { ...(r.cause || r), what: r.words, cure: r.cure };
+  return row(r.title, [[r.gpu, r.device, figures, summary(texts)].filter(Boolean).join(" · "), guidance(texts), r.phases && splitBar(r.phases)],
+    r.cause && el("span.line.wrap.fixes", fixButtons(r.cause)),
     pill(...(results[r.result] ?? [r.job ? "Running" : "Upcoming", "none"])));
 }
 
@@ -126,12 +128,12 @@ export function draw() {
   drawCourse();
   const r = plan?.rehearsal, on = Boolean(r?.began && !r.ended);
   if (r?.ended > examined && r.ended <= now()) examine();
-  const hint = `A rehearsal tests each template (${view.templates.length} in total) on every available GPU machine. The jobs run under your account.`;
+  const hint = `A rehearsal tests each template (${view.templates.filter((t) => !t.hidden).length} in total) on every available GPU machine. The jobs run under your account.`;
   const idle = plan?.gpu_time?.rehearsal.idle, waited = idle >= 1000 ? ` Paid GPUs were idle for ${duration(idle)} during the rehearsal.` : "";
   rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.${waited}` : on ? "" : hint}` : unknown;
   parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
-  fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker), title: titleOf(one.template) })), "key", run);
+  fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker), title: titleOf(one.template), cause: causeOf(one) })), "key", run);
   drawGPUTime(plan?.gpu_time);
   sizing.hidden = !r?.sizes.length;
   replayed.textContent = `Based on a simulation of ${r?.class}. About 95% of jobs would start within the “Long wait” time.`;

@@ -2,6 +2,7 @@
 import { el } from "../dom.js";
 import { button } from "../parts/button.js";
 import { fill, more, section } from "../parts/card.js";
+import { guidance, summary } from "../parts/condition.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { order } from "../plan.js";
@@ -14,7 +15,8 @@ import { prefetch } from "../verbs/models.js";
 import { browseCatalogue } from "../verbs/template-catalogue.js";
 import { editForm } from "../verbs/template-form.js";
 import * as verbs from "../verbs/templates.js";
-import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
+import { fixButtons } from "./fixes.js";
+import { followModels, gapOf, modelsCard } from "./models.js";
 
 /** @typedef {{ name: string, runs?: string[], title?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
 
@@ -130,21 +132,26 @@ export function draw() {
     : "Participants see templates in this order. The default opens on their first visit.";
 }
 
+/** @type {(t: any) => boolean} Whether a template has a problem to fix, rather than a step still to come. */
+const isFaulty = ({ problem }) => Boolean(problem?.blocks || problem?.code === "rehearsal-failed");
+
 /** @type {(t: any) => [string, HTMLElement]} A sentence and a pill. t is a Template with its gapOf. */
 function statusOf(t) {
-  const files = (/** @type {string[]} */ ids) => ids.map((id) => id.split("/").pop()).join(", ");
-  if (t.hidden) return ["Participants can't see this template", pill("Hidden")];
-  if (t.conflict) return [`${t.conflict.name}: ${t.conflict.conflict}`, pill("Conflict", "bad")];
-  if (t.no_link) return [`No download link for ${files(t.no_link)}`, pill("Missing link", "hold")];
+  const { problem } = t, tone = problem?.level === "fail" ? "bad" : "hold";
+  if (t.hidden) return ["Participants can't see this template.", pill("Hidden")];
+  if (problem?.blocks) return [summary(problem), pill(t.runs.length ? "Needs attention" : "Can't run", tone)];
   if (t.percent !== undefined) return [t.percent < 0 ? "Downloading its models…" : `Downloading its models: ${t.percent}%`, pill("Downloading", "hold")];
-  if (t.gated && !t.runs.length) return [`${t.gated} is gated. Accept its licence, and add your token under Connections`, pill("Needs a token", "hold")];
-  if (t.failed && !t.runs.length) return [`Couldn't download ${t.failed}. See Models below`, pill("Download failed", "bad")];
-  if (t.damaged) return [`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad")];
-  if (t.rehearsal === "failed") return [t.lacks ? `Missing: ${t.lacks}` : "See the rehearsal report under Plan", pill("Failed rehearsal", "bad")];
-  if (!t.runs.length) return t.lacks ? [`Missing: ${t.lacks}`, pill("Can't run", "hold")] : ["No GPU has connected yet", pill("Waiting for a GPU")];
-  const where = t.names ? `Runs on ${t.names}` : "A previous GPU had everything it needs";
-  return [`${where}${t.lacks ? `. Other GPUs are missing ${t.lacks}` : ""}${t.rehearsal ? ". Passed its rehearsal" : ""}`,
-    t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" })];
+  if (problem) return [summary(problem), pill(problem.short, isFaulty(t) ? tone : "hold")];
+  if (!t.runs.length) return [t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet.", pill("Can't run", "hold")]; // from an older server
+  const where = t.names ? `Runs on ${t.names}.` : "A previous GPU had everything it needs.";
+  if (t.proven === "skipped") return [`${where} The rehearsal skipped this template, so try it in My ComfyUI.`, pill("Skipped")];
+  return [`${where}${t.proven ? " Passed its rehearsal." : ""}`, t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" })];
+}
+
+/** @type {(t: any) => HTMLElement[]} The page's own download button also shows the size. */
+function nextSteps(t) {
+  if (isFaulty(t) && !(t.fetch && t.problem.button?.action === "download-models")) return fixButtons(t.problem);
+  return t.fetch && (t.lacks || !t.runs.length) ? [button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) })] : [];
 }
 
 /** @type {Record<string, string>} */
@@ -167,17 +174,15 @@ const actions = (t) => [
 /** @type {(t: any) => HTMLElement} t is a Template with its gapOf. */
 function template(t) {
   const [words, state] = statusOf(t);
-  const lacks = !t.conflict && !t.no_link && (t.lacks || t.damaged || !t.runs.length);
   const optional = !t.hidden && t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
   const facts = [t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`, sources[t.source], t.name, ...(t.licences ?? [])];
   const arrow = (/** @type {string} */ way, /** @type {number} */ by) =>
     button("", { icon: "down", look: "plain", label: `Move ${t.title} ${way}`, acts: true, "data-move": String(by), press: () => move(t.name, by) });
   return el("li.template", { "data-hidden": t.hidden }, thumbnail(t),
     el("div.grow", el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
-      el("span.sub", facts.filter(Boolean).join(" · ")), el("span.sub", words, t.warning && `. ${t.warning}`, optional),
+      el("span.sub", facts.filter(Boolean).join(" · ")), el("span.sub", words, t.warning && el("span.sub", t.warning), optional),
+      isFaulty(t) && guidance(t.problem),
       t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go")),
-    el("div.line.wrap", t.no_link && addLinkButton(t.no_link[0]),
-      t.gated && !t.runs.length && t.percent === undefined && el("a.button", { href: "#connections" }, "Add token"),
-      lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state,
+    el("div.line.wrap", nextSteps(t), state,
       el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t)))));
 }

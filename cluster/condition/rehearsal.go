@@ -1,0 +1,73 @@
+package condition
+
+import (
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// CheckRehearsal is the check that every workshop's checkup has, and a single machine's doesn't.
+const CheckRehearsal = "rehearsal"
+
+var viewRehearsal = open("View rehearsal", "plan", "Rehearsal")
+
+func declareUnrehearsed(k Kind) *Kind {
+	k.Level, k.Steps, k.Check, k.Title = status.Warn, []string{"rehearsal"}, CheckRehearsal, "Not rehearsed"
+	k.Admin, k.Button = cure.Rehearse, rehearse
+	return declare(k)
+}
+
+// Reasons why no rehearsal proves that templates work. Label lists their titles.
+var (
+	RehearsalMissing = declareUnrehearsed(Kind{
+		Code:    "rehearsal-missing",
+		Summary: "No rehearsal has been run yet.",
+		Advice:  "Rehearse before class to check that every template works.",
+	})
+	RehearsalIncomplete = declareUnrehearsed(Kind{
+		Code:    "rehearsal-incomplete",
+		Summary: "You haven't rehearsed {label} for this course.",
+		Advice:  "Rehearse before class to check that every template works.",
+	})
+	RehearsalTemplateChanged = declareUnrehearsed(Kind{
+		Code:    "rehearsal-template-changed",
+		Summary: "You changed {label} after the last rehearsal.",
+		Advice:  "Rehearse again to check the new version.",
+	})
+	RehearsalGPUChanged = declareUnrehearsed(Kind{
+		Code:    "rehearsal-gpu-changed",
+		Summary: "The GPU type has changed since you rehearsed {label}.",
+		Advice:  "Start or rent the type of GPU that you'll use in class, then rehearse again.", Alternative: viewMachines,
+	})
+	RehearsalComfyUIChanged = declareUnrehearsed(Kind{
+		Code:    "rehearsal-comfyui-changed",
+		Summary: "The ComfyUI version has changed since you rehearsed {label}.",
+		Advice:  "Rehearse again with the current version.",
+	})
+	RehearsalPacksChanged = declareUnrehearsed(Kind{
+		Code:    "rehearsal-packs-changed",
+		Summary: "The node packs have changed since you rehearsed {label}.",
+		Advice:  "Rehearse again with the current node packs.",
+	})
+	RehearsalOld = declareUnrehearsed(Kind{
+		Code:    "rehearsal-old",
+		Summary: "You last rehearsed {label} more than a week ago.",
+		Advice:  "Rehearse again before your next class.",
+	})
+	RehearsalAllSkipped = declareUnrehearsed(Kind{
+		Code:    "rehearsal-all-skipped",
+		Summary: "The rehearsal had to skip every template.",
+		Advice:  "The rehearsal report gives the reasons. Try the templates yourself in My ComfyUI.", Alternative: viewRehearsal,
+	})
+	RehearsalRunning = declare(Kind{
+		Code: "rehearsal-running", Level: status.Warn, Steps: []string{"rehearsal"}, Check: CheckRehearsal, Title: "Rehearsing",
+		Summary: "A rehearsal is in progress.",
+		Advice:  "Keep the GPU machines running until the rehearsal has finished.",
+		Admin:   cure.SeeRehearsal, Button: viewRehearsal,
+	})
+	RehearsalFailed = declare(Kind{
+		Code: "rehearsal-failed", Level: status.Fail, Steps: []string{"rehearsal"}, Check: CheckRehearsal, Title: "Failed rehearsal",
+		Summary: "The last rehearsal of {label} failed.",
+		Advice:  "Fix the cause and rehearse again, or hide the template from participants.",
+		Admin:   cure.SeeRehearsal, Button: viewRehearsal, Alternative: rehearse,
+	})
+)

@@ -1,0 +1,51 @@
+package condition
+
+import (
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+var downloadModels = action("download-models", "Download models")
+
+// Reasons why templates can't run, apart from a problem with one model. Label lists their titles.
+var (
+	TemplateNodesMissing = declare(Kind{
+		Code: "template-nodes-missing", Level: status.Fail, Blocks: status.BlocksSomeJobs, Steps: []string{"models"}, Check: "templates",
+		Title:   "Template nodes missing",
+		Summary: "No GPU has all the nodes needed for {label}.",
+		Advice:  "Add a node pack that provides {value}, or replace the template.",
+		Admin:   cure.AddPack, Button: action("add-pack", "Add a node pack"),
+	})
+	TemplateModelsMissing = declare(Kind{
+		Code: "template-models-missing", Level: status.Fail, Blocks: status.BlocksSomeJobs, Steps: []string{"models"}, Check: "templates",
+		Title:   "Template models missing",
+		Summary: "No GPU has all the models needed for {label}.",
+		Advice:  "Download the missing models before class.",
+		Admin:   cure.FindModels, Button: downloadModels,
+	})
+	TemplateModelsQueued = declare(Kind{
+		Code: "template-models-queued", Level: status.Fail, Steps: []string{"models"}, Check: "templates",
+		Title:   "Waiting for models",
+		Summary: "The models for {label} haven't finished downloading.",
+		Advice:  "Downloads continue automatically while a GPU machine is online.", Button: viewModels,
+	})
+	TemplateOnSomeGPUs = declare(Kind{
+		Code: "template-on-some-gpus", Level: status.Warn, Check: "templates",
+		Title:   "Only on some GPUs",
+		Summary: "Only some of the GPUs can run {label}, so jobs may wait longer.",
+		Advice:  "Download the models to every machine, and check that each has the same node packs.",
+		Admin:   cure.FindModels, Button: downloadModels,
+	})
+	TemplatesUnchecked = declare(Kind{
+		Code: "templates-unchecked", Level: status.Warn, Unchecked: true, Steps: []string{"models"}, Check: "templates",
+		Title:   "Waiting for a GPU",
+		Summary: "Templates can't be checked for missing nodes and models until a GPU is online.",
+		Advice:  "Start or rent a GPU machine before class.", Button: viewMachines,
+	})
+	TemplateModelsUnproven = declare(Kind{
+		Code: "template-models-unproven", Level: status.ToDo, Steps: []string{"models"},
+		Title:   "Waiting for a GPU",
+		Summary: "No GPU has confirmed that it has the models for {label}.",
+		Advice:  "Download the models while a GPU machine is online.", Button: downloadModels,
+	})
+)

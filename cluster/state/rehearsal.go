@@ -1,0 +1,17 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+func withoutProofs(c *operations.SetRehearsal) cluster.Command {
+	older := *c
+	older.Proofs, older.Runs = nil, slices.Clone(c.Runs)
+	for i := range older.Runs {
+		older.Runs[i].Version = ""
+	}
+	return &older
+}

@@ -1,0 +1,24 @@
+package state_test
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+)
+
+func TestRehearsalProofsWaitForTheirLevel(t *testing.T) {
+	full := func() operations.Rehearsal {
+		return operations.Rehearsal{Runs: []operations.Run{{Template: "a", Version: "v"}}, Proofs: []operations.Proof{{Template: "a"}}}
+	}
+	for level, want := range map[uint32]operations.Rehearsal{13: {Runs: []operations.Run{{Template: "a"}}}, 14: full()} {
+		m, command := state.New(quiet()), &operations.SetRehearsal{Rehearsal: full()}
+		if _, err := apply(t, m, &state.SetLevel{Level: level}, ""); err != nil {
+			t.Fatal(err)
+		}
+		if got := m.Fit(command); !reflect.DeepEqual(got, &operations.SetRehearsal{Rehearsal: want}) || !reflect.DeepEqual(command.Rehearsal, full()) {
+			t.Errorf("level %d: got %+v from %+v, want %+v", level, got, command, want)
+		}
+	}
+}
