@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -18,7 +20,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/ahelme/comfyume/roles/gpu"
-	"github.com/dustin/go-humanize/english"
 )
 
 // checks are the things that health means on this node.
@@ -51,7 +52,7 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkCertificate(a.certificate), checkRenewal(a.certificate))
 	}
 	if len(a.cfg.NotifyTo) > 0 || s.Core != nil {
-		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Cure: cure.Notify.Say(), Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
+		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
 	}
 	out = append(out, checkDisk(a.disk.look, a.cfg.Keeps()))
 	out = append(out, a.upgradeChecks()...)
@@ -69,7 +70,6 @@ func (a *Agent) checks() []life.Check {
 func checkEntered(g *node.GPUOnly) life.Check {
 	return life.Check{
 		Name: reports.NameJoined, Required: true, Every: 3 * time.Second, Fresh: 60 * time.Second,
-		Cure: cure.StartQueue.Say(),
 		Do: func(context.Context) (string, error) {
 			g.Mu.Lock()
 			defer g.Mu.Unlock()
@@ -89,7 +89,6 @@ func checkEntered(g *node.GPUOnly) life.Check {
 func checkCommit(p cluster.Proposer, waits func() string) life.Check {
 	return life.Check{
 		Name: "commit", Required: true, Every: 3 * time.Second, Fresh: 10 * time.Second,
-		Cure: cure.WhoVotes.Say(),
 		Do: func(ctx context.Context) (string, error) {
 			if why := waits(); why != "" {
 				return "", cluster.Errorf(cluster.NoLeader, "%s", why)
@@ -111,8 +110,7 @@ func checkCommit(p cluster.Proposer, waits func() string) life.Check {
 func checkFrontend(verify func() (string, error)) life.Check {
 	return life.Check{
 		Name: "frontend", Required: true, Looks: true, Every: 5 * time.Second, Fresh: 20 * time.Second,
-		Cure: cure.Frontend.Say(),
-		Do:   func(context.Context) (string, error) { return verify() },
+		Do: func(context.Context) (string, error) { return verify() },
 	}
 }
 
@@ -120,7 +118,6 @@ func checkFrontend(verify func() (string, error)) life.Check {
 func checkTemplates(problem func() (what string, file bool)) life.Check {
 	return life.Check{
 		Name: "templates", Every: 2 * time.Second, Fresh: 30 * time.Second,
-		Cure: cure.Templates.Say(),
 		Do: func(context.Context) (string, error) {
 			what, file := problem()
 			err := cluster.Errorf(cluster.Unavailable, "%s", what)
@@ -171,7 +168,6 @@ func checkCourseAccounts(m *state.Machine, prepared func() error) life.Check {
 func checkAccounts(table func(func(*people.Table)), prepared func() error) life.Check {
 	return life.Check{
 		Name: "accounts", Required: true, Every: 2 * time.Second, Fresh: 10 * time.Second,
-		Cure: cure.AddPeople.Say("NAME"),
 		Do: func(context.Context) (string, error) {
 			if err := prepared(); err != nil { // more people would not help
 				return "", life.Advise(err, cure.LeaderSoon.Say())
@@ -220,11 +216,9 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 			case up > 0:
 				return fmt.Sprintf("%d of %s responding", up, english.Plural(len(all), "GPU", "")), nil
 			case len(all) == 1 && all[0].State == reports.WorkerSetUp:
-				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "GPU %s is still being set up", all[0].ID), "For setup progress, "+cure.SeeSoftware.Say())
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "GPU %s is still being set up", all[0].ID), cure.SetupProgress.Say())
 			case coming != "":
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is starting: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
-			case slices.ContainsFunc(all, reports.DiskIsFull):
-				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "no GPU is accepting jobs: %s", strings.Join(down, "; ")), cure.GPUDisk.Say())
 			case !slices.ContainsFunc(all, func(w status.Worker) bool { return w.State != string(gpu.Cordoned) }):
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "no GPU is accepting jobs: %s", strings.Join(down, "; ")), cure.OutOfService.Say())
 			}

@@ -8,15 +8,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/roles/gateway/certificate"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // openGateway listens where browsers come in: over TLS if there is a certificate.
@@ -180,7 +180,7 @@ const renewWithin = 14 * 24 * time.Hour
 // whether somebody has to do something about it soon.
 func checkCertificate(f *certificate.File) life.Check {
 	return life.Check{
-		Name: "certificate", Grave: true, Every: 5 * time.Second, Fresh: 30 * time.Second, Cure: cure.Certificate.Say(),
+		Name: "certificate", Every: 5 * time.Second, Fresh: 30 * time.Second,
 		Do: func(context.Context) (string, error) {
 			if err := f.Valid(); err != nil {
 				return "", err
@@ -192,7 +192,7 @@ func checkCertificate(f *certificate.File) life.Check {
 
 func checkRenewal(f *certificate.File) life.Check {
 	return life.Check{
-		Name: "renewal", Every: 5 * time.Second, Fresh: 30 * time.Second, Cure: cure.Renew.Say(),
+		Name: "renewal", Every: 5 * time.Second, Fresh: 30 * time.Second,
 		Do: func(context.Context) (string, error) { return "", f.Fresh(renewWithin) },
 	}
 }

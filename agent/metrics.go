@@ -2,14 +2,16 @@ package agent
 
 import (
 	"math"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/ui"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
 // metrics reads its figures from the tables when it is asked. No label ever
@@ -132,7 +134,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 
 func (m *metrics) collectNeeds(v status.View, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
 	causes, prices := map[string]float64{}, map[string]float64{}
-	for _, p := range v.Attention {
+	for _, p := range slices.Concat(v.Attention, v.Unlisted) {
 		if p.Cause != "" {
 			causes[p.Cause]++
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/ahelme/comfyume/agent/notify"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -147,12 +146,12 @@ func loadFrontend(ctx context.Context, cfg *config.Config) (*frontend.Files, err
 
 // upgradeChecks are warnings that only exist if an upgrade left something to do at this start.
 func (a *Agent) upgradeChecks() (out []life.Check) {
-	warnWhile := func(name, advice, problem string, pending func() bool) {
+	warnWhile := func(name, problem string, pending func() bool) {
 		if !pending() {
 			return
 		}
 		out = append(out, life.Check{
-			Name: name, Every: 5 * time.Second, Fresh: time.Minute, Looks: true, Cure: advice,
+			Name: name, Every: 5 * time.Second, Fresh: time.Minute, Looks: true,
 			Do: func(context.Context) (string, error) {
 				if pending() {
 					return "", cluster.Errorf(cluster.Unavailable, "%s", problem)
@@ -161,9 +160,9 @@ func (a *Agent) upgradeChecks() (out []life.Check) {
 			},
 		})
 	}
-	warnWhile("upgrade", cure.FinishUpgrade.Say(), "this machine's upgrade has not finished yet", func() bool { return trial.Active(a.cfg.StateDir) })
+	warnWhile("upgrade", "this machine's upgrade has not finished yet", func() bool { return trial.Active(a.cfg.StateDir) })
 	if core := a.node.Core; core != nil {
-		warnWhile(upgrade.CheckHistory, cure.ReviewHistory.Say(), "some saved work was archived because an older release running on this server couldn't load it", core.Raft.Unreviewed)
+		warnWhile(upgrade.CheckHistory, "some saved work was archived because an older release running on this server couldn't load it", core.Raft.Unreviewed)
 	}
 	return out
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 )
 
@@ -39,7 +38,7 @@ func (a *Agent) joinNetwork(ctx context.Context) (err error) {
 // its pages, saves work and accepts jobs.
 func checkTailnet(network tailnet.Reconnector) life.Check {
 	return life.Check{
-		Name: life.TailnetCheck, Grave: true, Looks: true, Every: time.Second, Fresh: 10 * time.Second, Cure: cure.ReachTailnet.Say(),
+		Name: life.TailnetCheck, Looks: true, Every: time.Second, Fresh: 10 * time.Second,
 		Do: func(context.Context) (string, error) {
 			if err := network.ConnectionProblem(); err != nil {
 				return "", err

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -36,19 +37,21 @@ type Facts struct {
 	Halted error // why this node's table stands still
 	Log    consensus.Status
 	Heard  []reports.Heard
+	// Released names the rented machines that are being given back. Renting reports any that is late.
+	Released []string
 }
 
 // List is everything that a person should look at.
 func List(f Facts, seen status.View) (out []status.Problem) {
 	if f.Halted != nil {
-		out = append(out, status.Problem{Level: status.Fail, What: f.Halted.Error(), Short: seen.Head.Node + " needs an upgrade", Cure: cure.Upgrade.Say()})
+		out = append(out, condition.ServerOutdated.New(condition.Args{Node: seen.Head.Node, Detail: f.Halted.Error()}))
 	}
 	if seen.Head.ReadOnly != "" {
-		out = append(out, status.Problem{Level: status.Fail, What: seen.Head.ReadOnly, Cause: "read-only", Short: "Workshop is read-only", Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
+		out = append(out, f.readOnly(seen))
 	}
 	out = append(out, f.queueHeld(seen)...)
 	out = append(out, f.machines(seen)...)
-	out = append(out, heldUp(seen)...)
+	out = append(out, f.heldUp(seen)...)
 	out = append(out, f.refused()...)
 	out = append(out, failed(seen.People)...)
 	out = append(out, f.otherFrontend(seen.Workers)...)
@@ -56,13 +59,15 @@ func List(f Facts, seen status.View) (out []status.Problem) {
 	return out
 }
 
+func (f Facts) readOnly(seen status.View) status.Problem {
+	if f.Log.Full {
+		return condition.ReadOnlyDiskFull.New(condition.Args{Node: seen.Head.Node, Detail: seen.Head.ReadOnly, Since: seen.Head.Alone})
+	}
+	return condition.ReadOnly.New(condition.Args{Detail: seen.Head.ReadOnly, Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
+}
+
 func (f Facts) readOnlyCure(seen status.View) string {
-	switch {
-	case f.Log.Full:
-		return cure.FreeDisk.Say()
-	case f.Log.Lineage.Cluster == "":
-		return ""
-	case len(seen.Head.Lost) == 0:
+	if f.Log.Lineage.Cluster == "" || len(seen.Head.Lost) == 0 {
 		return cure.LeaderSoon.Say()
 	}
 	silent := strings.Join(seen.Head.Lost, " and ")
@@ -78,7 +83,8 @@ func (f Facts) refused() (out []status.Problem) {
 		for _, u := range accounts.SortedUsers(h.Troubles) {
 			t := h.Troubles[u]
 			if f.Now.Sub(time.UnixMilli(t.At)) < recent {
-				out = append(out, status.Problem{Level: status.Warn, User: u, What: fmt.Sprintf("%s %s failed with status %d: %s", t.Method, t.Path, t.Status, t.Text), Cure: t.Cure, Since: t.At})
+				detail := fmt.Sprintf("%s %s failed with status %d: %s", t.Method, t.Path, t.Status, t.Text)
+				out = append(out, onTile(condition.RequestRefused.New(condition.Args{User: u, Node: h.Member.Name, Detail: detail, Cure: t.Cure, Since: t.At})))
 			}
 		}
 	}
@@ -89,13 +95,20 @@ func (f Facts) refused() (out []status.Problem) {
 func failed(people []status.Person) (out []status.Problem) {
 	for _, p := range people {
 		if p.Error != "" {
-			out = append(out, status.Problem{Level: status.Warn, User: p.Name, What: "last job failed: " + p.Error, Cure: p.Cure, Since: p.FailedAt})
+			out = append(out, onTile(condition.JobFailed.New(condition.Args{User: p.Name, Detail: "last job failed: " + p.Error, Cure: p.Cure, Since: p.FailedAt})))
 		}
 	}
 	if more := len(out) - maxFailed; more > 0 {
-		out = append(out[:maxFailed], status.Problem{Level: status.Warn, What: english.Plural(more, "other user's last job", "other users' last jobs") + " also failed", Short: english.Plural(more, "more failed job", ""), Cure: cure.SeePeople.Say()})
+		detail := english.Plural(more, "other user's last job", "other users' last jobs") + " also failed"
+		out = append(out[:maxFailed], condition.MoreJobsFailed.New(condition.Args{Value: english.Plural(more, "more failed job", ""), Detail: detail}))
 	}
 	return out
+}
+
+// onTile marks a problem to be shown with its person, instead of with the workshop's problems.
+func onTile(p status.Problem) status.Problem {
+	p.User = p.Subject.User
+	return p
 }
 
 // gpu is how people call a worker.

@@ -64,10 +64,10 @@ func TestEverythingWrongInAFewWords(t *testing.T) {
 	}
 	want := []string{
 		"mello needs an upgrade", "Workshop is read-only",
-		"Disk on mello is 72% full", "No GPU available", "Backup problem on mello", "mello: something new", "mac hasn't synced yet", "mac is missing 3 files",
-		"Disk on verda is 95% full", "GPU 2 keeps crashing", "ComfyUI isn't running on verda",
+		"Disk on mello is 72% full", "Backup problem on mello", "Problem on mello", "mac hasn't synced yet", "mac is missing 3 files",
+		"Disk on verda is 95% full", "GPU 2 keeps crashing",
 		"mac has a newer version", "GPU 3 and GPU 4 offline", "attic offline", "Version mismatch",
-		"Queue paused", "Freya Jensen paused", "GPU 2 paused", "New jobs paused on mello", "1 job not replicated",
+		"Queue paused", "Freya Jensen paused", "GPU 2 paused", "New jobs paused on mello", "1 job without a second copy",
 		"Frontend too old for GPU 2", "Invalid ComfyUI node list from GPU 2", "1 node pack to review",
 	}
 	if d := cmp.Diff(want, got); d != "" {

@@ -4,17 +4,15 @@ import (
 	"fmt"
 
 	"github.com/ahelme/comfyume/agent/reports"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // queueHeld has its own cause, because the notification about the disk was sent long before it was full.
 func (f Facts) queueHeld(seen status.View) []status.Problem {
 	if f.Log.Full && seen.Head.Leader == "" && seen.Head.Renting {
-		return []status.Problem{{
-			Level: status.Fail, Cause: "renting blocked", Short: "Rented GPUs can't be released", Cure: cure.FreeDisk.Say(),
-			What: fmt.Sprintf("the disk on %s is completely full, so any rented machines can't be released and are still being billed", seen.Head.Node),
-		}}
+		what := fmt.Sprintf("the disk on %s is completely full, so any rented machines can't be released and are still being billed", seen.Head.Node)
+		return []status.Problem{condition.BilledWhileDiskFull.New(condition.Args{Node: seen.Head.Node, Detail: what})}
 	}
 	names := reports.FullDisks(f.Heard, f.Now)
 	if names == "" {
@@ -24,5 +22,5 @@ func (f Facts) queueHeld(seen status.View) []status.Problem {
 	if seen.Head.Renting {
 		what += ". Until then, idle rented machines are released and none are rented"
 	}
-	return []status.Problem{{Level: status.Fail, Cause: "queue held", Short: "Queue on hold: disk full", What: what, Cure: cure.LargerDisk.Say()}}
+	return []status.Problem{condition.QueueHeld.New(condition.Args{Detail: what})}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -27,8 +28,13 @@ func TestFullServerDiskSaysWhatHappensToRentedMachines(t *testing.T) {
 
 func TestGPUMachinesFullDiskIsNotBlamedOnComfyUI(t *testing.T) {
 	worker := status.Worker{ID: "rented/0", Node: "rented", State: string(gpurole.Cordoned), Detail: "rented says: " + gpurole.DiskFullReason}
-	stop, _ := Stopped(status.View{Head: status.Head{Leader: "mello"}, Workers: []status.Worker{worker}}, Supply{})
-	if stop == nil || stop.What != "the disk on the GPU machine rented is full" || stop.Cure != cure.GPUDisk.Say() {
+	view := status.View{Head: status.Head{Leader: "mello"}, Workers: []status.Worker{worker}}
+	if stop, _ := Stopped(view, Supply{}); stop == nil || stop.Code != condition.GPUOutOfService.Code {
+		t.Errorf("the machine's own words chose %+v", stop)
+	}
+	full, _ := reports.Wrong{Kind: reports.WrongDiskFull}.Problem("rented", nil, time.Now())
+	view.Attention = []status.Problem{full}
+	if stop, _ := Stopped(view, Supply{}); stop == nil || stop.Code != condition.GPUDiskFull.Code || stop.Cure != cure.GPUDisk.Say() {
 		t.Errorf("got %+v", stop)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -53,10 +54,8 @@ func olderFrontend(served, wanted string) bool {
 func described(d reports.Described, workers []status.Worker) (out []status.Problem) {
 	for _, u := range d.Unfit {
 		node, _, _ := strings.Cut(string(u.Worker), "/")
-		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("the list of nodes and models reported by GPU %s cannot be used: %s", u.Worker, u.Why),
-			Short: "Invalid ComfyUI node list from " + gpu(workers, u.Worker), Cure: cure.LessListed.Say(node),
-		})
+		detail := fmt.Sprintf("the list of nodes and models reported by GPU %s cannot be used: %s", u.Worker, u.Why)
+		out = append(out, condition.NodeListInvalid.New(condition.Args{Node: node, Worker: u.Worker, Label: gpu(workers, u.Worker), Detail: detail}))
 	}
 	var waiting []string
 	for _, p := range d.Packs {
@@ -65,19 +64,15 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 		}
 		for _, form := range p.Forms {
 			if p.Given && !form.Given {
-				out = append(out, status.Problem{
-					Level: status.Warn, What: fmt.Sprintf("the scripts in node pack %q on GPU %s differ from those you approved; participants still get the approved version", p.Name, form.Workers[0]),
-					Short: "Changed scripts on " + gpu(workers, form.Workers[0]), Cure: cure.AllowPack.Say(p.Name),
-				})
+				detail := fmt.Sprintf("the scripts in node pack %q on GPU %s differ from those you approved; participants still get the approved version", p.Name, form.Workers[0])
+				out = append(out, condition.ScriptsChanged.New(condition.Args{Name: p.Name, Label: gpu(workers, form.Workers[0]), Detail: detail}))
 				break
 			}
 		}
 	}
 	if n := len(waiting); n > 0 {
-		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("node pack scripts from %s need your approval to run in participants' browsers. Until you approve them, the nodes work but their custom controls are missing", quotedNames(waiting)),
-			Short: english.Plural(n, "node pack", "") + " to review", Cure: cure.AllowPack.Say(waiting[0]),
-		})
+		detail := fmt.Sprintf("node pack scripts from %s need your approval to run in participants' browsers. Until you approve them, the nodes work but their custom controls are missing", quotedNames(waiting))
+		out = append(out, condition.ScriptsUnreviewed.New(condition.Args{Name: waiting[0], Value: english.Plural(n, "node pack", ""), Detail: detail}))
 	}
 	return out
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -22,10 +22,10 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 			continue
 		}
 		for _, p := range h.Say(name, f.Now) {
-			// A GPU-only machine's disk report is a quotation, which already names the machine.
-			if quoted, ok := strings.CutPrefix(p.What, reports.NameDisk+": "); ok && strings.HasPrefix(quoted, h.Member.Name+" says: ") {
-				p.What = "disk warning: " + quoted
-			} else if h.Member.ID != f.Self {
+			if condition.MachineLeaving.Is(p) && slices.Contains(f.Released, h.Member.Name) {
+				continue
+			}
+			if h.Member.ID != f.Self {
 				p.What = h.Member.Name + ": " + p.What
 			}
 			out = append(out, p)
@@ -34,47 +34,47 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 			out = append(out, h.Concerns...)
 		}
 		if h.Waits != "" && h.Member.ID != f.Self {
-			out = append(out, status.Problem{Level: status.Warn, What: h.Member.Name + " does not have the workshop data yet: " + h.Waits, Short: h.Member.Name + " hasn't synced yet"})
+			out = append(out, condition.NotSynced.New(condition.Args{Node: h.Member.Name, Detail: h.Member.Name + " does not have the workshop data yet: " + h.Waits}))
 		}
 		if h.Missing > 0 {
-			out = append(out, status.Problem{
-				Level: status.Warn, What: fmt.Sprintf("%s is missing %s (still being copied, or stored on only one machine)", h.Member.Name, english.Plural(h.Missing, "workshop file", "")),
-				Short: fmt.Sprintf("%s is missing %s", h.Member.Name, english.Plural(h.Missing, "file", "")),
-			})
+			detail := fmt.Sprintf("%s is missing %s (still being copied, or stored on only one machine)", h.Member.Name, english.Plural(h.Missing, "workshop file", ""))
+			out = append(out, condition.FilesMissing.New(condition.Args{Node: h.Member.Name, Value: english.Plural(h.Missing, "file", ""), Detail: detail}))
 		}
 	}
 	if files, keepers := reports.AtRisk(f.Heard, f.Now); files > 0 && keepers > 1 { // with one machine that is said of it as a whole
-		out = append(out, status.Problem{
-			Level: status.Warn, What: english.Plural(files, "file is", "files are") + " at risk: only one online machine has a copy",
-			Short: english.Plural(files, "file", "") + " not replicated", Cure: cure.SeeDisks.Say(),
-		})
+		detail := english.Plural(files, "file is", "files are") + " at risk: only one online machine has a copy"
+		out = append(out, condition.FilesAtRisk.New(condition.Args{Value: english.Plural(files, "file", ""), Detail: detail}))
 	}
 	for _, n := range seen.Nodes {
-		if slices.Contains([]string{reports.StateDead, reports.StateSilent}, n.State) {
-			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("machine %s (%s) is not responding", n.Name, config.JoinRoles(n.Roles)), Short: silent(n, seen.Workers), Cure: cure.StartNode.Say(n.Name), Since: n.Since})
+		if slices.Contains([]string{reports.StateDead, reports.StateSilent}, n.State) && !f.isReleased(n) {
+			out = append(out, machineOffline(n, seen.Workers))
 		}
 		if n.Level > seen.Head.Level {
-			out = append(out, status.Problem{
-				Level: status.Warn, What: fmt.Sprintf("machine %s is running a newer version (%s) that supports data format %d, but the workshop still uses format %d", n.Name, n.Version, n.Level, seen.Head.Level),
-				Short: n.Name + " has a newer version", Cure: cure.UpgradeOthers.Say(),
-			})
+			detail := fmt.Sprintf("machine %s is running a newer version (%s) that supports data format %d, but the workshop still uses format %d", n.Name, n.Version, n.Level, seen.Head.Level)
+			out = append(out, condition.NewerVersion.New(condition.Args{Node: n.Name, Detail: detail}))
 		}
 	}
 	return append(out, skew(seen.Nodes)...)
 }
 
-// silent names a machine that does not answer: one that only runs jobs by its GPUs.
-func silent(n status.Node, workers []status.Worker) string {
+func (f Facts) isReleased(n status.Node) bool {
+	return n.Drained == status.DrainedByRenting || slices.Contains(f.Released, n.Name)
+}
+
+// machineOffline describes a machine that doesn't respond. A GPU-only machine is named by its GPUs.
+func machineOffline(n status.Node, workers []status.Worker) status.Problem {
+	a := condition.Args{Node: n.Name, Since: n.Since, Detail: fmt.Sprintf("machine %s (%s) is not responding", n.Name, config.JoinRoles(n.Roles))}
+	if !slices.Contains(n.Roles, cluster.GPU) {
+		return condition.ServerOffline.New(a)
+	}
 	var names []string
 	for _, w := range workers {
-		if w.Node == n.Name {
+		if w.Node == n.Name && len(n.Roles) == 1 {
 			names = append(names, w.Name)
 		}
 	}
-	if !slices.Equal(n.Roles, []cluster.Role{cluster.GPU}) || len(names) == 0 {
-		return n.Name + " offline"
-	}
-	return english.WordSeries(names, "and") + " offline"
+	a.Label = english.WordSeries(names, "and")
+	return condition.GPUMachineOffline.New(a)
 }
 
 // skew names nodes of another version than the rest.
@@ -93,5 +93,5 @@ func skew(nodes []status.Node) []status.Problem {
 		parts = append(parts, fmt.Sprintf("%s on %s", v, strings.Join(names, ", ")))
 	}
 	slices.Sort(parts)
-	return []status.Problem{{Level: status.Warn, What: "machines are running different versions: " + strings.Join(parts, "; "), Short: "Version mismatch", Cure: cure.UpgradeOlder.Say()}}
+	return []status.Problem{condition.MixedVersions.New(condition.Args{Detail: "machines are running different versions: " + strings.Join(parts, "; ")})}
 }

@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/reports"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -22,133 +21,137 @@ type Supply struct {
 	FullDisk    string // the server whose full disk blocks all jobs, if any
 }
 
+// stop is a condition that keeps every job from starting.
+type stop struct {
+	cause   status.StopCause
+	short   string
+	problem status.Problem
+}
+
+// status returns the stop for the status bar, with the text and button of its row. s may be nil.
+func (s *stop) status(seen status.View) *status.Stop {
+	if s == nil {
+		return nil
+	}
+	row, subject := condition.Row(s.problem, seen.Attention), s.problem.Subject
+	node, _, _ := strings.Cut(string(subject.Worker), "/")
+	return &status.Stop{
+		Cause: s.cause, Short: s.short, What: row.What, Cure: row.Cure, Condition: row.Condition,
+		Node: cmp.Or(subject.Node, node), Worker: string(subject.Worker),
+	}
+}
+
 // Stopped says why no job can start until someone acts, or else why one would have to wait for a
 // GPU. Both are empty while a GPU accepts jobs. seen must already have its Attention list.
 func Stopped(seen status.View, s Supply) (*status.Stop, status.Standby) {
-	if stop := workshopStop(seen.Head, s); stop != nil {
-		return stop, ""
-	}
-	g := surveyGPUs(seen)
-	rentingFault := slices.IndexFunc(seen.Attention, func(p status.Problem) bool { return p.Cause == "renting paused" })
-	if rentingFault < 0 {
-		rentingFault = slices.IndexFunc(seen.Attention, func(p status.Problem) bool {
-			return p.Cause == "renting" || p.Cause == "replicas" || p.Level == status.Fail && strings.HasPrefix(p.Cause, "dry run")
-		})
-	}
+	seen.Attention, seen.Readiness, seen.Unlisted = slices.Clone(seen.Attention), nil, nil
+	AddStop(&seen, s, nil)
+	return seen.Head.Stopped, seen.Head.Standby
+}
+
+// gpuStop says why no GPU accepts jobs, or that one will without help.
+func gpuStop(seen status.View, s Supply, arriving func(node string) bool) (*stop, status.Standby) {
+	g := surveyGPUs(seen, arriving)
+	rentingFault := slices.IndexFunc(seen.Attention, func(p status.Problem) bool { return p.Blocks == status.BlocksRenting })
 	canAdd := s.OnDemand && !s.AtLimit
 	switch {
 	case g.accepting:
 		return nil, ""
 	case g.starting:
 		return nil, status.StandbyStarting
-	case s.BudgetSpent && (g.byBudget || s.OnDemand || g.stop == nil || g.stop.Cause == status.StopGPUsOffline):
-		return &status.Stop{Cause: status.StopBudgetSpent, Short: "budget spent", What: "the budget has been spent, so paid GPUs can't start jobs", Cure: cure.RaiseBudget.Say()}, ""
+	case s.BudgetSpent && (g.byBudget || s.OnDemand || g.stop == nil || g.stop.cause == status.StopGPUsOffline):
+		return &stop{status.StopBudgetSpent, "budget spent", condition.BudgetExhausted.New(condition.Args{Detail: "the budget has been spent, so paid GPUs can't start jobs"})}, ""
 	case s.Arriving && !g.setupFailed:
 		return nil, status.StandbyStarting
-	case canAdd && s.AfterClass && (g.stop == nil || g.stop.Cause != status.StopClassEnded):
-		stop := &status.Stop{Cause: status.StopClassEnded, Short: "class ended", What: "the class has ended, so new jobs won't start a paid GPU", Cure: cure.SeeTimetable.Say()}
+	case canAdd && s.AfterClass && (g.stop == nil || g.stop.cause != status.StopClassEnded):
+		kind := condition.ClassEnded
 		if seen.Head.Renting {
-			stop.Cure = cure.RentForNow.Say()
+			kind = condition.BetweenClasses
 		}
-		return stop, ""
+		return &stop{status.StopClassEnded, "class ended", kind.New(condition.Args{Detail: "the class has ended, so new jobs won't start a paid GPU"})}, ""
 	case canAdd && !s.AfterClass && rentingFault >= 0:
-		p := seen.Attention[rentingFault]
-		return &status.Stop{Cause: status.StopCannotRent, Short: "can't rent a GPU", What: p.What, Cure: p.Cure}, ""
+		return &stop{status.StopCannotRent, "can't rent a GPU", seen.Attention[rentingFault]}, ""
 	case canAdd && !s.AfterClass, g.stop == nil && s.OnDemand:
 		return nil, status.StandbyOnDemand
 	}
-	return cmp.Or(g.stop, &status.Stop{Cause: status.StopNoGPU, Short: "no GPU", What: "no GPUs are accepting jobs", Cure: cure.AddGPU.Say()}), ""
+	return cmp.Or(g.stop, &stop{status.StopNoGPU, "no GPU", condition.NoGPU.New(condition.Args{Detail: "no GPUs are accepting jobs"})}), ""
 }
 
 // workshopStop returns a cause that applies whatever the GPUs are doing.
-func workshopStop(h status.Head, s Supply) *status.Stop {
-	switch {
+func workshopStop(seen status.View, s Supply) *stop {
+	switch h := seen.Head; {
 	case s.FullDisk != "":
-		return &status.Stop{Cause: status.StopDiskFull, Short: "disk full", What: fmt.Sprintf("the disk on %s is too full to accept new jobs", s.FullDisk), Cure: cure.LargerDisk.Say(), Node: s.FullDisk}
+		detail := fmt.Sprintf("the disk on %s is too full to accept new jobs", s.FullDisk)
+		return &stop{status.StopDiskFull, "disk full", condition.StorageFull.New(condition.Args{Node: s.FullDisk, Detail: detail})}
 	case h.Leader == "":
-		return &status.Stop{Cause: status.StopNoLeader, Short: "no leader", What: "the workshop has no leader", Cure: cure.LeaderSoon.Say()}
-	case h.Course != nil && h.Course.Ended != 0:
-		return &status.Stop{Cause: status.StopCourseEnded, Short: "course ended", What: "the course has ended, so participants can't run jobs"}
+		return &stop{status.StopNoLeader, "servers offline", condition.ReadOnly.New(condition.Args{Detail: "the workshop has no leader"})}
+	case courseEnded(h):
+		return &stop{status.StopCourseEnded, "course ended", condition.CourseEnded.New(condition.Args{})}
 	case h.Paused:
-		return &status.Stop{Cause: status.StopQueuePaused, Short: "queue paused", What: "the queue is paused", Cure: cure.Resume.Say()}
+		return &stop{status.StopQueuePaused, "queue paused", condition.QueuePaused.New(condition.Args{Detail: "the queue is paused"})}
 	}
 	return nil
 }
+
+func courseEnded(h status.Head) bool { return h.Course != nil && h.Course.Ended != 0 }
 
 // gpuSurvey sums up the workshop's GPUs.
 type gpuSurvey struct {
 	accepting, starting   bool
 	byBudget, setupFailed bool
-	stop                  *status.Stop // of the GPU that is easiest to bring back
+	stop                  *stop // of the GPU that is easiest to bring back
 }
 
-func surveyGPUs(seen status.View) (g gpuSurvey) {
+func surveyGPUs(seen status.View, arriving func(node string) bool) (g gpuSurvey) {
 	easiest := []status.StopCause{status.StopGPUsPaused, status.StopClassEnded, status.StopOutOfService, status.StopGPUFailed, status.StopGPUsOffline}
-	now := time.UnixMilli(seen.Now)
 	for _, w := range seen.Workers {
-		var drainedBy string
-		if i := slices.IndexFunc(seen.Nodes, func(n status.Node) bool { return n.Name == w.Node }); i >= 0 {
-			drainedBy = seen.Nodes[i].Drained
-		}
-		scope := "worker/" + string(w.ID)
-		paused := slices.ContainsFunc(seen.Head.Pauses, func(p status.Pause) bool { return p.Scope == scope })
+		actor := drainedBy(seen, w.Node)
+		pause := slices.IndexFunc(seen.Head.Pauses, func(p status.Pause) bool { return p.Scope == "worker/"+string(w.ID) })
 		setup := slices.IndexFunc(seen.Attention, func(p status.Problem) bool { return p.Cause == "set-up@"+w.Node })
-		stop := &status.Stop{Node: w.Node, Worker: string(w.ID)}
-		switch offline := w.State == reports.WorkerGone || w.State == reports.WorkerSilent; {
-		case drainedBy == status.DrainedByBudget:
+		var found *stop
+		switch {
+		case actor == status.DrainedByBudget:
 			g.byBudget = true
-			continue
-		case drainedBy == status.DrainedByRenting, offline && drainedBy != "": // it was given back
-			continue
-		case offline:
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUsOffline, "GPUs offline", "machine "+w.Node+" is offline", cure.AddGPU.Say()
-		case drainedBy == status.DrainedByTimetable:
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopClassEnded, "class ended", "the timetable paused new jobs on "+w.Node+" at the end of class", cure.Undrain.Say(w.Node)
-		case drainedBy != "":
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUsPaused, "GPUs paused", drainedBy+" paused new jobs on "+w.Node, cure.Undrain.Say(w.Node)
-		case paused:
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUsPaused, "GPUs paused", "new jobs are paused on GPU "+string(w.ID), cure.ResumeScope.Say(scope)
+		case actor == status.DrainedByRenting, isOffline(w) && actor != "": // it was given back
+		case isOffline(w):
+			found = &stop{status.StopGPUsOffline, "GPUs offline", condition.GPUMachineOffline.New(condition.Args{Node: w.Node, Detail: "machine " + w.Node + " is offline"})}
+		case actor == status.DrainedByTimetable:
+			found = &stop{status.StopClassEnded, "class ended", machinePaused(w.Node, actor)}
+		case actor != "":
+			found = &stop{status.StopGPUsPaused, "GPUs paused", machinePaused(w.Node, actor)}
+		case pause >= 0:
+			found = &stop{status.StopGPUsPaused, "GPUs paused", pauseProblem(seen.Head.Pauses[pause], seen)}
 		case reports.Answers(w):
 			g.accepting = true
-			continue
 		case setup >= 0:
-			g.setupFailed = true
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUFailed, "GPU setup failed", seen.Attention[setup].What, seen.Attention[setup].Cure
-		case reports.Starts(w) || reports.AtHand(w, now):
-			g.starting = true
-			continue
-		case reports.DiskIsFull(w):
-			stop.Worker = "" // The fix applies to the machine.
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUFailed, "GPU machine's disk full", "the disk on the GPU machine "+w.Node+" is full", cure.GPUDisk.Say()
-		case w.State == workerOutOfService:
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopOutOfService, "GPU out of service", describeFault(w), workerCure(w)
+			g.setupFailed, found = true, &stop{status.StopGPUFailed, "GPU setup failed", seen.Attention[setup]}
 		default:
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUFailed, "GPU not working", describeFault(w), workerCure(w)
+			found = workerStop(workerProblem(w, seen, arriving), seen)
+			g.starting = g.starting || found == nil
 		}
-		if g.stop == nil || slices.Index(easiest, stop.Cause) < slices.Index(easiest, g.stop.Cause) {
-			g.stop = stop
+		if found != nil && (g.stop == nil || slices.Index(easiest, found.cause) < slices.Index(easiest, g.stop.cause)) {
+			g.stop = found
 		}
 	}
 	return g
 }
 
-// workerOutOfService is the state of a worker that was cordoned.
-const workerOutOfService = "takes no jobs"
-
-// describeFault leaves out the duration, so that the view's head doesn't change every second.
-func describeFault(w status.Worker) string {
-	w.Since = 0
-	return reports.Doing(w, time.Time{})
-}
-
-func workerCure(w status.Worker) string {
-	if w.Ours {
-		return cure.WorkerLog.Say(w.ID)
+// workerStop returns nil for a worker that is starting.
+func workerStop(p status.Problem, seen status.View) *stop {
+	switch row := condition.Row(p, seen.Attention); {
+	case condition.GPUStarting.Is(p):
+		return nil
+	case condition.GPUDiskFull.Is(row):
+		return &stop{status.StopGPUFailed, "GPU machine's disk full", row}
+	case condition.GPUOutOfService.Is(p):
+		return &stop{status.StopOutOfService, "GPU out of service", p}
 	}
-	return cure.StartComfyUI.Say()
+	return &stop{status.StopGPUFailed, "GPU not working", p}
 }
 
 // WithStopAdvice replaces the general advice for a workshop without a GPU with the fix for its cause.
+//
+// Deprecated: AddStop lists the cause itself.
 func WithStopAdvice(problems []status.Problem, stop *status.Stop) []status.Problem {
 	if stop == nil || stop.Cause != status.StopBudgetSpent && stop.Cause != status.StopClassEnded && stop.Cause != status.StopCannotRent {
 		return problems

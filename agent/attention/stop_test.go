@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -23,15 +24,13 @@ func workshopWith(gpus ...string) status.View {
 func TestEveryReasonWhyNoJobCanStart(t *testing.T) {
 	type supply = attention.Supply
 	withHead := func(h status.Head) status.View { v := workshopWith("idle"); v.Head = h; return v }
-	withProblem := func(cause string, gpus ...string) status.View {
+	withProblem := func(kind *condition.Kind, gpus ...string) status.View {
 		v := workshopWith(gpus...)
-		v.Attention = []status.Problem{{Cause: cause, What: "the details", Cure: "the problem's fix"}}
+		v.Attention = []status.Problem{kind.New(condition.Args{Node: "a", Detail: "the details", Cure: "the problem's fix"})}
 		return v
 	}
 	restarting := workshopWith("stopping")
 	restarting.Workers[0].Since = restarting.Now - 5000
-	noImage := withProblem("dry run 1H100")
-	noImage.Attention[0].Level = status.Fail
 	for name, tc := range map[string]struct {
 		view         status.View
 		supply       supply
@@ -50,18 +49,18 @@ func TestEveryReasonWhyNoJobCanStart(t *testing.T) {
 		"the easiest fix comes first":      {workshopWith("silent", "crash loop", "idle, admin"), supply{}, "gpus-paused", "--undo c"},
 		"drained at the end of class":      {workshopWith("idle, the timetable"), supply{AfterClass: true}, "class-ended", "--undo a"},
 		"nothing is rented after class":    {workshopWith(), supply{OnDemand: true, AfterClass: true}, "class-ended", "timetable"},
-		"out of service":                   {workshopWith("takes no jobs"), supply{}, "out-of-service", "worker log"},
+		"out of service":                   {workshopWith("takes no jobs"), supply{}, "out-of-service", "worker release"},
 		"crashing":                         {workshopWith("crash loop"), supply{}, "gpu-failed", "worker log"},
 		"crashing, and no more may be had": {workshopWith("crash loop"), supply{OnDemand: true, AtLimit: true}, "gpu-failed", "worker log"},
-		"setup failed":                     {withProblem("set-up@a", "being set up"), supply{}, "gpu-failed", "the problem's fix"},
-		"offline":                          {workshopWith("silent"), supply{}, "gpus-offline", "Start a GPU machine"},
+		"setup failed":                     {withProblem(condition.SetupFailed, "being set up"), supply{}, "gpu-failed", "the problem's fix"},
+		"offline":                          {workshopWith("silent"), supply{}, "gpus-offline", "node invite"},
 		"no GPU":                           {workshopWith(), supply{}, "no-gpu", "node invite"},
 		"given back":                       {workshopWith("silent, admin"), supply{}, "no-gpu", "node invite"},
-		"renting refused":                  {withProblem("renting"), supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
-		"renting paused":                   {withProblem("renting paused"), supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
-		"no type passes the dry run":       {noImage, supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
-		"only one type fails it":           {withProblem("dry run 1H100"), supply{OnDemand: true}, "on-demand", ""},
-		"a second machine refused":         {withProblem("renting", "idle"), supply{OnDemand: true}, "", ""},
+		"renting refused":                  {withProblem(condition.RentingFailing), supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
+		"renting paused":                   {withProblem(condition.RentingPaused), supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
+		"no type passes the dry run":       {withProblem(condition.DryRunFailed), supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
+		"only one type fails it":           {withProblem(condition.DryRunTypeFailed), supply{OnDemand: true}, "on-demand", ""},
+		"a second machine refused":         {withProblem(condition.RentingFailing, "idle"), supply{OnDemand: true}, "", ""},
 		"booting":                          {workshopWith("booting", "crash loop"), supply{}, "starting", ""},
 		"restarting after a CUDA error":    {restarting, supply{}, "starting", ""},
 		"a process that never exits":       {workshopWith("stopping"), supply{}, "gpu-failed", "worker log"},

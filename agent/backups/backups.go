@@ -12,20 +12,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/consensus"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
-	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
 )
 
 // Workshop is what a backup is made of.
@@ -429,8 +429,7 @@ func (p *backupPlace) problem(every time.Duration) error {
 // Check tells when the last backup is too old, damaged, or not whole.
 func Check(b *Backups) life.Check {
 	return life.Check{
-		Name: "backup", Every: 5 * time.Second, Fresh: time.Minute, Grave: true,
-		Cure: cure.BackUpNow.Say(),
+		Name: "backup", Every: 5 * time.Second, Fresh: time.Minute,
 		Do: func(context.Context) (string, error) {
 			var all []error
 			for _, p := range b.places {

@@ -90,7 +90,7 @@ type inventory struct {
 // OffloadedCheck reports offloaded files that can't be read any more. It needs WatchOffloaded.
 func OffloadedCheck(b *Backups) life.Check {
 	return life.Check{
-		Name: "offloaded files", Every: auditEvery, Fresh: time.Minute, Grave: true, Looks: true, Cure: cure.OffloadedLost.Say(),
+		Name: "offloaded files", Every: auditEvery, Fresh: time.Minute, Looks: true,
 		Do: func(context.Context) (string, error) {
 			b.copies.mu.Lock()
 			defer b.copies.mu.Unlock()

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/installer"
 	"github.com/ahelme/comfyume/agent/internal/systemd"
 	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -65,17 +66,18 @@ func checkup(ctx context.Context, t *terminal, g *grammar, given map[string]stri
 		if !away(silent) {
 			what = "the launchd job is not ready: " + silent.Error()
 		}
-		job := status.Finding{Check: "service", Node: doctor.ThisMachine, Level: status.Fail, What: what, Cure: cure.FixLaunchd.Say()}
+		job := condition.ServiceDown.Finding("service", condition.Args{Node: doctor.ThisMachine, Detail: what, Cure: cure.FixLaunchd.Say()})
 		return doctor.Local{Config: &cfg, Agent: doctor.Down, Findings: []status.Finding{job}}.Check(ctx), nil
 	}
 	return doctor.Alone(ctx, &cfg, silent.Error(), exists), nil
 }
 
 func needsSudo(stateDir string) status.Finding {
-	return status.Finding{
-		Check: "agent", Node: doctor.ThisMachine, Level: status.Warn, Unchecked: true, Cure: cure.SudoDoctor.Say(),
-		What: "checking the agent and the workshop requires sudo because you don't have permission to read " + stateDir,
-	}
+	return skippedWithoutSudo("agent", "checking the agent and the workshop requires sudo because you don't have permission to read "+stateDir)
+}
+
+func skippedWithoutSudo(check, detail string) status.Finding {
+	return condition.CheckSkipped.Finding(check, condition.Args{Node: doctor.ThisMachine, Detail: detail, Cure: cure.SudoDoctor.Say()})
 }
 
 // checkSilentService checks a machine whose service gave no answer, or could not be asked.
@@ -90,8 +92,7 @@ func checkSilentService(ctx context.Context, t *terminal, unit *systemd.Unit, gi
 	local := doctor.Local{User: unit.User, Agent: doctor.Down, Findings: []status.Finding{finding}}
 	if denied {
 		if finding.Level == status.OK { // A hung agent looks the same to systemd until its watchdog fires.
-			local.Findings[0].Level, local.Findings[0].Unchecked = status.Warn, true
-			local.Findings[0].What = "systemd reports that the service is running"
+			local.Findings[0] = skippedWithoutSudo(finding.Check, "systemd reports that the service is running")
 		}
 		local.Findings = append(local.Findings, needsSudo(unit.StateDir()))
 		return local.Check(ctx)
@@ -101,7 +102,6 @@ func checkSilentService(ctx context.Context, t *terminal, unit *systemd.Unit, gi
 	settings.Flags = maps.Clone(unit.Flags)
 	maps.Copy(settings.Flags, given)
 	settings.Flags["state-dir"] = unit.StateDir()
-	problem := status.Finding{Check: "settings", Node: doctor.ThisMachine, Level: status.Fail, Cure: cure.FixService.Say()}
 	values, err := t.systemd.Settings(&settings)
 	if err == nil {
 		var cfg config.Config
@@ -110,10 +110,9 @@ func checkSilentService(ctx context.Context, t *terminal, unit *systemd.Unit, gi
 			return local.Check(ctx)
 		}
 	}
-	problem.What = "the service's settings are invalid: " + err.Error()
+	problem := condition.ServiceDown.Finding("settings", condition.Args{Node: doctor.ThisMachine, Detail: "the service's settings are invalid: " + err.Error()})
 	if errors.Is(err, fs.ErrPermission) {
-		problem.Level, problem.Unchecked, problem.Cure = status.Warn, true, cure.SudoDoctor.Say()
-		problem.What = "this machine could not be checked because reading the service's settings requires sudo"
+		problem = skippedWithoutSudo("settings", "this machine could not be checked because reading the service's settings requires sudo")
 	}
 	local.Findings = append(local.Findings, problem)
 	return local.Check(ctx)

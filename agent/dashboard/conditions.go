@@ -1,6 +1,8 @@
 package dashboard
 
 import (
+	"slices"
+
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -10,5 +12,12 @@ import (
 func (v *Core) resolveConditions(out *status.View, log consensus.Status) {
 	v.addStop(out, log)
 	out.Checklist = checklist(out)
-	out.Attention, out.Readiness = condition.Merge(out.Attention), condition.Merge(out.Readiness)
+	v.addOverdueGPU(out)
+	rows := condition.Merge(out.Attention)
+	for _, p := range out.Attention {
+		if p.Cause != "" && !slices.ContainsFunc(rows, func(row status.Problem) bool { return row.Cause == p.Cause }) {
+			out.Unlisted = append(out.Unlisted, p)
+		}
+	}
+	out.Attention, out.Readiness = rows, condition.Merge(out.Readiness)
 }

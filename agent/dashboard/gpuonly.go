@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -58,7 +60,11 @@ func forGPUOnly(v status.View) status.View {
 			list[i].Title, list[i].Reason, list[i].Cure, list[i].At = "", "", "", ""
 		}
 	}
-	v.Attention = withoutPeople(v.Attention)
+	v.Attention, v.Checklist = withoutPeople(v.Attention), nil
+	// That machine's doctor only needs the state of the GPUs.
+	v.Readiness = slices.DeleteFunc(v.Readiness, func(p status.Problem) bool {
+		return p.Subject.Worker == "" && condition.Lookup(p.Code).Check != condition.NoGPU.Check
+	})
 	return v
 }
 
@@ -93,25 +99,17 @@ func (g *GPUOnly) View() status.View {
 	s.GPUOnly.Mu.Lock()
 	trouble := s.GPUOnly.Trouble
 	s.GPUOnly.Mu.Unlock()
+	mine := own.Say(func(id cluster.WorkerID) string { return string(id) }, time.Now())
 	if trouble != "" {
-		v.Attention = append([]status.Problem{{Level: status.Fail, What: trouble, Short: "Can't reach the workshop", Cure: cure.StartQueue.Say()}}, v.Attention...)
+		mine = slices.Insert(mine, 0, condition.NotJoined.New(condition.Args{Node: s.Self.Name, Detail: trouble}))
 	}
-	v.Attention = withOwnProblems(v.Attention, s.Self.Name, own.Say(func(id cluster.WorkerID) string { return string(id) }, time.Now()))
+	workers := slices.Clone(own.Workers)
+	for i := range workers {
+		workers[i].Node = s.Self.Name
+	}
+	faults, _ := attention.Workers(status.View{Now: v.Now, Nodes: v.Nodes, Workers: workers}, nil)
+	v.Attention = condition.Merge(slices.Concat(mine, faults, v.Attention)) // The server's copies may be out of date.
 	return v
-}
-
-// withOwnProblems puts a machine's own problems first, in place of the server's copies of them. A
-// copy starts with the machine's name, and its details after the colon may be quoted or out of date.
-func withOwnProblems(fromServer []status.Problem, machine string, own []status.Problem) []status.Problem {
-	isCopy := func(p status.Problem) bool {
-		text, named := strings.CutPrefix(p.What, machine+": ")
-		summary, _, _ := strings.Cut(text, ": ")
-		return slices.ContainsFunc(own, func(o status.Problem) bool {
-			ownSummary, _, _ := strings.Cut(o.What, ": ")
-			return named && summary == ownSummary || o.Cause != "" && o.Cause == p.Cause
-		})
-	}
-	return slices.Concat(own, slices.DeleteFunc(slices.Clone(fromServer), isCopy))
 }
 
 // Printed is what a ComfyUI of this machine printed; of others it is not told.

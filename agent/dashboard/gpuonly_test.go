@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -24,8 +25,8 @@ func TestGPUOnlyMachineListsItsOwnProblemsOnce(t *testing.T) {
 	mine, other := report("gpu-1", "/mnt"), report("gpu-2", "/mnt")
 	own, all := mine.Say(nil, now), fromServer(report("gpu-1", `"/mnt"`), other)
 	before := slices.Clone(all)
-	got, want := withOwnProblems(all, "gpu-1", own), slices.Concat(own, fromServer(other))
-	if len(own) != 3 || !slices.Equal(got, want) {
+	got, want := condition.Merge(slices.Concat(own, all)), condition.Merge(slices.Concat(own, fromServer(other)))
+	if len(got) != 6 || !slices.Equal(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 	if !slices.Equal(all, before) {

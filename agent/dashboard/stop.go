@@ -1,12 +1,15 @@
 package dashboard
 
 import (
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -20,10 +23,9 @@ func (v *Core) addStop(out *status.View, log consensus.Status) {
 		supply.OnDemand, supply.AfterClass = v.OnDemand()
 	}
 	supply.Arriving, supply.AtLimit = rentedMachines(t.Renting)
-	stop, standby := attention.Stopped(*out, supply)
-	out.Head.Stopped, out.Head.Standby = stop, standby
-	out.Attention = attention.WithStopAdvice(out.Attention, stop)
-	if stop == nil || stop.Cause != status.StopBudgetSpent {
+	arriving := rentedNames(t.Renting, func(row operations.Rented) bool { return row.Stage.Active() && row.Ready == 0 && !row.Adopted })
+	attention.AddStop(out, supply, func(node string) bool { return slices.Contains(arriving, node) })
+	if stop := out.Head.Stopped; stop == nil || stop.Cause != status.StopBudgetSpent {
 		return
 	}
 	for i := range out.Queue {
@@ -31,6 +33,35 @@ func (v *Core) addStop(out *status.View, log consensus.Status) {
 			j.Reason = "the budget has been spent"
 		}
 	}
+}
+
+// gpuPatience is longer than renting and setting up a machine should take.
+const gpuPatience = 30 * time.Minute
+
+// addOverdueGPU ends the silence about a GPU that is on its way, once jobs have waited too long for it.
+func (v *Core) addOverdueGPU(out *status.View) {
+	if out.Head.Standby == "" || out.Head.Stopped != nil || out.Counts.Waiting == 0 {
+		v.waitingForGPU.Store(0)
+		return
+	}
+	v.waitingForGPU.CompareAndSwap(0, out.Now)
+	if since := v.waitingForGPU.Load(); since > 0 && out.Now-since >= gpuPatience.Milliseconds() {
+		out.Attention = append(out.Attention, condition.GPUOverdue.New(condition.Args{Value: fmt.Sprintf("%.0f minutes", gpuPatience.Minutes()), Since: since}))
+	}
+}
+
+func rentedNames(r operations.Renting, match func(operations.Rented) bool) (names []string) {
+	for _, row := range r.Machines {
+		if match(row) {
+			names = append(names, row.Name)
+		}
+	}
+	return names
+}
+
+// releasedMachines names the rented machines that are being given back. A deleted one's name can be reused.
+func releasedMachines(r operations.Renting) []string {
+	return rentedNames(r, func(row operations.Rented) bool { return !row.Stage.Active() && row.Stage != operations.StageDeleted })
 }
 
 func rentedMachines(r operations.Renting) (arriving, atLimit bool) {

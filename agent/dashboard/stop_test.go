@@ -23,3 +23,14 @@ func TestADiskStopsTheWorkshopOnlyIfNoJobCanRun(t *testing.T) {
 		}
 	}
 }
+
+func TestAGPUThatNeverArrivesRaisesAnAlarm(t *testing.T) {
+	var core Core
+	for _, step := range []struct{ minute, waiting, alarms int }{{1, 1, 0}, {30, 1, 0}, {31, 1, 1}, {32, 0, 0}, {33, 1, 0}} {
+		v := status.View{Now: int64(step.minute) * 60_000, Head: status.Head{Standby: status.StandbyOnDemand}, Counts: status.Counts{Waiting: step.waiting}}
+		core.addOverdueGPU(&v)
+		if len(v.Attention) != step.alarms {
+			t.Errorf("minute %d: %+v", step.minute, v.Attention)
+		}
+	}
+}

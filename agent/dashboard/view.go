@@ -27,6 +27,8 @@ type Core struct {
 	Node   *node.Node
 	Now    func() time.Time
 	ledger Ledger
+	// waitingForGPU is since when jobs have waited for a GPU to start, in Unix milliseconds, or 0.
+	waitingForGPU atomic.Int64
 	// backupsFine is when backups were last seen running or not connected, in Unix milliseconds.
 	backupsFine atomic.Int64
 	// Instructor is the user who owns the instructor's own workspace; "" marks nobody.
@@ -116,7 +118,7 @@ func (v *Core) View() status.View {
 	}
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
 	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)
-	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all}, out)
+	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all, Released: releasedMachines(m.Operations().Renting)}, out)
 	templatecheck.AddModels(&out, models.World(v.Node))
 	templatecheck.AddRehearsal(&out, m.Operations(), m.Course().Since)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)

@@ -56,7 +56,7 @@ func TestControlServerMustAnswerWith200(t *testing.T) {
 	signs := (&patient{Config: &config.Config{ControlURL: server.URL}}).control(t.Context())
 	expect(t, signs, "control", "503")
 	expect(t, signs, faultUnchecked, "clock")
-	if got := remedies()["control"].level; got != status.Fail {
+	if got := faultKinds()["control"].Level; got != status.Fail {
 		t.Errorf("its level is %s", got)
 	}
 }

@@ -15,11 +15,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/dustin/go-humanize/english"
 )
 
 // fault is what a machine can find. As a code it travels; level and cure are added where it is shown.
@@ -46,53 +47,45 @@ const faultSlowDriver fault = "slow-driver"
 
 func unchecked(format string, args ...any) []sign { return ill(faultUnchecked, format, args...) }
 
-type remedy struct {
-	level status.Level
-	cure  cure.Cure
-}
-
-func remedies() map[fault]remedy {
-	return map[fault]remedy{
-		"":          {status.OK, ""},
-		"hangs":     {status.Fail, cure.Hangs},
-		"filling":   {status.Warn, cure.MakeRoom},
-		"full":      {status.Fail, cure.MakeRoom},
-		"clock":     {status.Fail, cure.SetClock},
-		"control":   {status.Fail, cure.ControlServer},
-		"oauth":     {status.Fail, cure.ReplaceClientSecret},
-		"port":      {status.Fail, cure.FreePort},
-		"dns":       {status.Fail, cure.SetDNS},
-		"invalid":   {status.Fail, cure.Certificate},
-		"renew":     {status.Warn, cure.Renew},
-		"plain":     {status.Warn, cure.UseTLS},
-		"leftovers": {status.Warn, cure.Leftovers},
-		"driver":    {status.Fail, cure.Driver},
-		"vram":      {status.Warn, cure.OtherUse},
-		"unmounted": {status.Fail, cure.MountShare},
-		"no-folder": {status.Fail, cure.MountModels},
-		"elsewhere": {status.Fail, cure.RightFolder},
-		"damaged":   {status.Fail, cure.ReplaceModel},
-		"pointer":   {status.Fail, cure.FetchLFS},
-		"comfyui":   {status.Fail, cure.StartComfyUI},
-		"no-main":   {status.Fail, cure.RightComfyUI},
-
-		"storage-filling": {status.Warn, cure.LargerDisk},
-		"storage-full":    {status.Fail, cure.LargerDisk},
-
-		faultNoFFmpeg:         {status.Warn, cure.InstallFFmpeg},
-		faultUnisolatedFFmpeg: {status.Warn, cure.GetLandlock},
-
-		faultUnchecked:   {status.Warn, ""},
-		faultUnreached:   {status.Warn, cure.OpenAddress},
-		faultSlowDriver:  {status.Warn, cure.PersistenceMode},
-		faultUnprotected: {status.Warn, cure.VerdaCredentials},
-		"closed":         {status.Fail, ""}, // The finding about the agent has the fix.
-		"not-serving":    {status.Fail, cure.RestartAgent},
-		"no-redirect":    {status.Warn, cure.FreeRedirectPort},
-		"key-access":     {status.Fail, cure.ReadableKey},
-		"untrusted":      {status.Warn, cure.TrustedIssuer},
-		"state-access":   {status.Fail, cure.OwnStateFolder},
-		"model-access":   {status.Fail, cure.ModelPermissions},
+// faultKinds maps the codes that machines of every release send.
+func faultKinds() map[fault]*condition.Kind {
+	return map[fault]*condition.Kind{
+		"hangs":               condition.CheckHangs,
+		"filling":             condition.DiskFilling,
+		"full":                condition.DiskFull,
+		"storage-filling":     condition.StorageFilling,
+		"storage-full":        condition.StorageFull,
+		"clock":               condition.ClockWrong,
+		"control":             condition.TailscaleUnreachable,
+		"oauth":               condition.TailscaleSecretRejected,
+		"port":                condition.PortInUse,
+		"dns":                 condition.DomainUnresolved,
+		"invalid":             condition.CertificateInvalid,
+		"renew":               condition.CertificateExpiring,
+		"plain":               condition.NoHTTPS,
+		"leftovers":           condition.PartialDownloads,
+		"driver":              condition.DriverUnusable,
+		"vram":                condition.GPUInUse,
+		"unmounted":           condition.VolumeUnmounted,
+		"no-folder":           condition.ModelsFolderMissing,
+		"elsewhere":           condition.ModelsElsewhere,
+		"damaged":             condition.ModelFileInvalid,
+		"pointer":             condition.ModelPlaceholder,
+		"comfyui":             condition.ComfyUIUnreachable,
+		"no-main":             condition.ComfyUINotFound,
+		"closed":              condition.NotServing,
+		"not-serving":         condition.NotServing,
+		"no-redirect":         condition.NoRedirect,
+		"key-access":          condition.CertificateUnreadable,
+		"untrusted":           condition.CertificateUntrusted,
+		"state-access":        condition.StateUnreadable,
+		"model-access":        condition.ModelFileUnreadable,
+		faultNoFFmpeg:         condition.FFmpegMissing,
+		faultUnisolatedFFmpeg: condition.FFmpegUnisolated,
+		faultUnchecked:        condition.CheckSkipped,
+		faultUnreached:        condition.AddressUnconfirmed,
+		faultSlowDriver:       condition.DriverSlow,
+		faultUnprotected:      condition.WakeUnprotected,
 	}
 }
 
@@ -174,18 +167,17 @@ func examine(ctx context.Context, p *patient) chart {
 // findings are a machine's signs, as far as this build knows them. Those of a rented one are in quotes.
 func (c chart) findings(node string, believed bool) (out []status.Finding) {
 	for _, s := range c.Signs[:min(len(c.Signs), 60)] {
-		r, known := remedies()[s.Fault]
 		if !slices.ContainsFunc(checks(), func(c check) bool { return c.name == s.Check }) {
 			continue
-		}
-		if !known { // A newer agent found it.
-			r = remedy{status.Warn, cure.DoctorThere}
 		}
 		if s.What = cluster.Plain(s.What, 400); !believed {
 			s.What = strconv.Quote(s.What)
 		}
-		skipped := s.Fault == faultUnchecked || s.Fault == faultUnreached || s.Fault == faultSlowDriver
-		out = append(out, status.Finding{Check: s.Check, Node: node, Level: r.level, What: s.What, Cure: r.cure.Say(), Unchecked: skipped})
+		f := status.Finding{Check: s.Check, Node: node, Level: status.OK, What: s.What}
+		if s.Fault != "" {
+			f = cmp.Or(faultKinds()[s.Fault], condition.UnknownFault).Finding(s.Check, condition.Args{Node: node, Detail: s.What})
+		}
+		out = append(out, f)
 	}
 	return out
 }

@@ -4,8 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/operator"
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -35,10 +36,11 @@ func TestDryRunReplacesTheDashboardsOlderWarning(t *testing.T) {
 }
 
 func TestNoRentedGPUIsPromisedAfterAFailedDryRun(t *testing.T) {
-	w := ward{View: status.View{Head: status.Head{Renting: true}}}
-	w.workers()
-	w.noteDryRun("The dry run failed.", []status.Problem{{Level: status.Fail, What: "no usable image"}}, nil)
-	if got, want := w.found[0].Cure, cure.AddGPU.Say(); got != want {
-		t.Errorf("got %q, want %q", got, want)
+	view, _ := checkView(status.View{Head: status.Head{Renting: true}}, attention.Supply{OnDemand: true})
+	w := ward{View: view}
+	w.noteDryRun("The dry run failed.", []status.Problem{condition.DryRunFailed.New(condition.Args{Detail: "no usable image"})}, nil)
+	w.attention()
+	if len(view.Readiness) != 1 || len(w.found) != 1 || w.found[0].Code != condition.DryRunFailed.Code {
+		t.Errorf("got\n%s", lines(w.found))
 	}
 }

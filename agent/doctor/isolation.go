@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -16,26 +17,26 @@ import (
 // The fix for a failed self-check names the worker.
 func describeIsolation(node string, kind status.Isolation, worker cluster.WorkerID) (status.Finding, bool) {
 	const noLandlock, leaks = "jobs run in private workspaces, but Landlock ", ", so workflows can use absolute paths to read other participants' files"
-	f := status.Finding{Check: "isolation", Node: node, Level: status.Warn}
+	found, a := condition.IsolationPartial, condition.Args{Node: node}
 	switch kind {
 	case status.IsolationPending, status.IsolationSimulator:
-		return f, false
+		return status.Finding{}, false
 	case status.IsolationLandlock:
-		f.Level, f.What = status.OK, "jobs run in private workspaces protected by Landlock"
+		return status.Finding{Check: "isolation", Node: node, Level: status.OK, What: "jobs run in private workspaces protected by Landlock"}, true
 	case status.IsolationTurnedOff:
-		f.What, f.Cure = noLandlock+"is turned off"+leaks, cure.TurnOnLandlock.Say()
+		a.Detail, a.Cure = noLandlock+"is turned off"+leaks, cure.TurnOnLandlock.Say()
 	case status.IsolationNoLandlock:
-		f.What, f.Cure = noLandlock+"isn't available in this kernel or container"+leaks, cure.GetLandlock.Say()
+		a.Detail, a.Cure = noLandlock+"isn't available in this kernel or container"+leaks, cure.GetLandlock.Say()
 	case status.IsolationNotLinux:
-		f.What, f.Cure = noLandlock+"isn't available on macOS"+leaks, cure.UseLinux.Say()
+		a.Detail, a.Cure = noLandlock+"isn't available on macOS"+leaks, cure.UseLinux.Say()
 	case status.IsolationFailed:
-		f.Level, f.What, f.Cure = status.Fail, "the workspace self-check failed, so no jobs can run", cure.FixSelfCheck.Say(worker, worker)
+		found, a.Worker, a.Detail = condition.IsolationFailed, worker, "the workspace self-check failed, so no jobs can run"
 	case status.IsolationAttached:
-		f.What, f.Cure = "an attached ComfyUI can't isolate node packs, so they can expose one participant's files to another", cure.ManageComfyUI.Say()
+		found, a.Detail = condition.PacksUnisolated, "an attached ComfyUI can't isolate node packs, so they can expose one participant's files to another"
 	default:
-		f.What, f.Cure = "this machine's agent doesn't report whether workspaces are isolated, so assume that node packs can expose one participant's files to another", cure.UpgradeForWorkspaces.Say()
+		found, a.Detail, a.Cure = condition.PacksUnisolated, "this machine's agent doesn't report whether workspaces are isolated, so assume that node packs can expose one participant's files to another", cure.UpgradeForWorkspaces.Say()
 	}
-	return f, true
+	return condition.Finding(found.New(a)), true
 }
 
 // isolationFindings has one finding for each kind of protection on each machine.
@@ -86,7 +87,7 @@ func plannedIsolation(cfg *config.Config, node string) (found []status.Finding) 
 		if f, ok := describeIsolation(node, kind, ""); ok {
 			f.What = "expected once the agent starts: " + f.What
 			if f.Level == status.OK {
-				f.Level, f.Unchecked, f.What = status.Warn, true, f.What+" (if the self-check passes)"
+				f = condition.CheckSkipped.Finding(f.Check, condition.Args{Node: node, Detail: f.What + " (if the self-check passes)"})
 			}
 			found = append(found, f)
 		}

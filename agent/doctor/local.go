@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
@@ -47,10 +48,11 @@ func (l Local) Check(ctx context.Context) status.Checkup {
 // Alone examines a machine whose agent does not answer, and says why it does not. running means
 // that the agent exists, but is not ready.
 func Alone(ctx context.Context, cfg *config.Config, why string, running bool) status.Checkup {
-	state, agent := NotStarted, status.Finding{Check: "agent", Node: ThisMachine, Level: status.Warn, What: why, Cure: cure.InstallService.Say()}
+	state, kind, advice := NotStarted, condition.ServiceUnreliable, cure.InstallService
 	if running {
-		state, agent.Level, agent.Cure = Down, status.Fail, cure.RestartAgent.Say()
+		state, kind, advice = Down, condition.ServiceDown, cure.RestartAgent
 	}
+	agent := kind.Finding("agent", condition.Args{Node: ThisMachine, Detail: why, Cure: advice.Say()})
 	return Local{Config: cfg, Agent: state, Findings: []status.Finding{agent}}.Check(ctx)
 }
 

@@ -4,18 +4,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 )
 
 func TestReservedWorkersAreCheckedButAreNotGPUs(t *testing.T) {
-	w := ward{View: status.View{PaidWorkers: []status.Worker{
+	_, checkup := checkView(status.View{PaidWorkers: []status.Worker{
 		{ID: "cpu/0", Node: "cpu", State: "idle", Isolation: status.IsolationAttached},
 		{ID: "mac/0", Node: "mac", State: string(comfyui.Looping), Ours: true, Isolation: status.IsolationPending},
-	}}}
-	w.workers()
-	w.isolation()
-	got := lines(w.found)
+	}}, attention.Supply{})
+	got := lines(checkup.Findings)
 	for _, want := range []string{
 		"ok|ComfyUI|cpu|worker cpu/0 is accepting jobs for paid services only",
 		"fail|ComfyUI|mac|GPU mac/0: crashing repeatedly",

@@ -8,7 +8,6 @@ import (
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/cluster/condition"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -42,12 +41,6 @@ func (w *ward) noteDryRun(summary string, problems []status.Problem, err error) 
 		f := condition.Finding(p)
 		f.Check = checkRenting // An older leader sends no kind.
 		w.found = append(w.found, f)
-	}
-	cannotRent := slices.ContainsFunc(problems, func(p status.Problem) bool { return p.Level == status.Fail })
-	for i, f := range w.found {
-		if cannotRent && f.Cure == cure.RentsItself.Say() {
-			w.found[i].Cure = cure.AddGPU.Say()
-		}
 	}
 	if len(problems) == 0 && summary != "" {
 		w.note(status.OK, checkRenting, "", summary, "")

@@ -3,17 +3,17 @@ package doctor
 import (
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
 func TestASpentBudgetIsTheFirstAdvice(t *testing.T) {
 	raise := cure.RaiseBudget.Say()
-	w := ward{View: status.View{
-		Head:      status.Head{Stopped: &status.Stop{Cause: status.StopBudgetSpent, Cure: raise}},
-		Attention: []status.Problem{{Level: status.Fail, Cause: "budget#100", Cure: raise}},
-	}}
-	w.note(status.Fail, "clock", "mello", "wrong", "set it")
+	view, _ := checkView(status.View{}, attention.Supply{BudgetSpent: true})
+	w := ward{View: view}
+	w.add(condition.ClockWrong, condition.Args{Node: "mello"})
 	w.workers()
 	w.attention()
 	if got := sum(w.found, workshopReady, workshopNotReady).Findings; len(got) != 2 || got[0].Cure != raise {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -26,7 +27,7 @@ func TestWakeAtVerdaWithoutCredentialsIsReportedOnce(t *testing.T) {
 		if len(w.found) != c.want {
 			t.Errorf("%s:\n%s", name, lines(w.found))
 		}
-		w.Attention = []status.Problem{{Level: status.Warn, Cause: "wake at Verda", Cure: cure.VerdaCredentials.Say()}}
+		w.Attention = []status.Problem{condition.WakeUnprotected.New(condition.Args{})}
 		if w.attention(); len(w.found) != 1 || w.found[0].Level != status.Warn || w.found[0].Cure != cure.VerdaCredentials.Say() {
 			t.Errorf("%s, with the leader's warning:\n%s", name, lines(w.found))
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -85,7 +86,7 @@ func serverFinding(ctx context.Context, n *node.Node) status.Finding {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	if err := n.PingServer(ctx); err != nil {
-		return status.Finding{Check: "server", Node: n.Self.Name, Level: status.Fail, What: "cannot reach a server: " + life.Sentence(err), Cure: cure.StartQueue.Say()}
+		return condition.NotJoined.Finding("server", condition.Args{Node: n.Self.Name, Detail: "cannot reach a server: " + life.Sentence(err)})
 	}
 	return status.Finding{Check: "server", Node: n.Self.Name, Level: status.OK, What: "a server responded"}
 }
@@ -100,6 +101,11 @@ type ward struct {
 // note adds a finding; advice is "" for none.
 func (w *ward) note(level status.Level, check, node, what, advice string) {
 	w.found = append(w.found, status.Finding{Check: check, Node: node, Level: level, What: what, Cure: advice})
+}
+
+// add lists a condition that only doctor's own checks can find.
+func (w *ward) add(kind *condition.Kind, a condition.Args) {
+	w.found = append(w.found, condition.Finding(kind.New(a)))
 }
 
 // machines has each examine itself, and compares their clocks, volumes and ComfyUIs.
@@ -121,7 +127,7 @@ func (w *ward) machines(ctx context.Context) {
 		c := charts[i]
 		if errs[i] != nil {
 			what := "could not check this machine: " + life.Sentence(errs[i])
-			w.found = append(w.found, status.Finding{Check: "agent", Node: n.Name, Level: status.Warn, Unchecked: true, What: what, Cure: cure.DoctorThere.Say()})
+			w.found = append(w.found, condition.CheckSkipped.Finding("agent", condition.Args{Node: n.Name, Detail: what, Cure: cure.DoctorThere.Say()}))
 			// Its last report may be from before it failed.
 			onNode := func(k status.Worker) bool { return k.Node == n.Name }
 			w.Workers = slices.DeleteFunc(slices.Clone(w.Workers), onNode)
@@ -131,16 +137,16 @@ func (w *ward) machines(ctx context.Context) {
 		w.note(status.OK, "version", n.Name, "agent "+n.Version, "")
 		w.found = append(w.found, c.findings(n.Name, n.Part != "")...)
 		if off := (time.Duration(c.Now) * time.Millisecond).Abs(); off > tolerable {
-			w.note(status.Fail, "clock", n.Name, fmt.Sprintf("the clock is %s out of sync with %s", off.Round(time.Second), w.Head.Node), cure.SetClock.Say())
+			w.add(condition.ClockWrong, condition.Args{Node: n.Name, Detail: fmt.Sprintf("the clock is %s out of sync with %s", off.Round(time.Second), w.Head.Node)})
 		}
 		if c.Share != "" && shares == nil {
 			shares = []string{c.Share}
 		} else if c.Share != "" && !slices.Contains(shares, c.Share) {
-			w.note(status.Warn, "share", n.Name, "this machine's shared volume differs from the one that the other machines or the last rehearsal used", cure.RightVolume.Say())
+			w.add(condition.VolumeDiffers, condition.Args{Node: n.Name, Detail: "this machine's shared volume differs from the one that the other machines or the last rehearsal used"})
 		}
 		for _, place := range c.Comfies[:min(len(c.Comfies), peer.MaxWorkers)] {
 			if other := drivers[place]; other != "" {
-				w.note(status.Fail, "ComfyUI", n.Name, fmt.Sprintf("%s and %s are connected to the same ComfyUI", other, n.Name), cure.OneAgent.Say())
+				w.add(condition.ComfyUIShared, condition.Args{Node: n.Name, Name: other, Detail: fmt.Sprintf("%s and %s are connected to the same ComfyUI", other, n.Name)})
 			}
 			drivers[place] = n.Name
 		}
@@ -148,7 +154,7 @@ func (w *ward) machines(ctx context.Context) {
 	peers, _ := w.node.Reach.Peers(ctx) // then nobody answered either
 	for _, p := range peers {
 		if p.Relay != "" && p.Online {
-			w.note(status.Warn, "tailnet", p.Name, "the machine has no direct connection and is using the relay "+p.Relay+", which is slow for videos and models", cure.OpenOutgoing.Say())
+			w.add(condition.Relayed, condition.Args{Node: p.Name, Detail: "the machine has no direct connection and is using the relay " + p.Relay + ", which is slow for videos and models"})
 		}
 	}
 }
@@ -157,36 +163,17 @@ func (w *ward) drained(k status.Worker) bool {
 	return slices.ContainsFunc(w.Nodes, func(n status.Node) bool { return n.Name == k.Node && n.Drained != "" })
 }
 
-// workers names each. Those of a machine that was given back are no fault.
+// workers lists those that accept jobs. The view has a condition for each of the others.
 func (w *ward) workers() {
-	up := 0
 	for i, k := range slices.Concat(w.Workers, w.PaidWorkers) {
-		reserved := i >= len(w.Workers)
+		paused := slices.ContainsFunc(w.Head.Pauses, func(p status.Pause) bool { return p.Scope == "worker/"+string(k.ID) })
 		switch {
-		case w.drained(k) || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
-		case slices.ContainsFunc(w.Head.Pauses, func(p status.Pause) bool { return p.Scope == "worker/"+string(k.ID) }) && reports.Answers(k):
-		case k.Isolation == status.IsolationFailed: // The isolation check has the fix.
-		case reports.DiskIsFull(k): // The dashboard's warning has the fix.
-		case reports.Answers(k) && reserved:
+		case w.drained(k) || paused || !reports.Answers(k) || k.Isolation == status.IsolationFailed:
+		case i >= len(w.Workers):
 			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("worker %s is accepting jobs for paid services only (ComfyUI %s)", k.ID, k.ComfyUI), "")
-		case reports.Answers(k):
-			up++
+		default:
 			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("GPU %s is accepting jobs (ComfyUI %s on %s)", k.ID, k.ComfyUI, k.Device), "")
-		case reports.Starts(k):
-			w.note(status.Warn, "ComfyUI", k.Node, reports.Doing(k, time.Now()), "For setup progress, "+cure.SeeSoftware.Say())
-		case k.Ours:
-			w.note(status.Fail, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.RestartWorker.Say(k.ID, k.ID))
-		case k.State != reports.WorkerNone:
-			w.note(status.Fail, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.StartComfyUI.Say())
 		}
-	}
-	switch {
-	case w.noteStop():
-	case up > 0:
-	case w.Head.Renting:
-		w.note(status.Warn, "GPUs", "", "no GPUs are accepting jobs, so none could be checked", cure.RentsItself.Say())
-	default:
-		w.note(status.Fail, "GPUs", "", "no GPUs are accepting jobs", cure.AddGPU.Say())
 	}
 }
 
@@ -206,10 +193,12 @@ func (w *ward) quotas() {
 		}
 	})
 	if disk != nil {
-		w.note(status.Fail, "quotas", "", "storage quota reached for "+strings.Join(disk, ", "), cure.DiskForAll.Say(disk[0]))
+		names := strings.Join(disk, ", ")
+		w.add(condition.StorageQuotaReached, condition.Args{User: cluster.User(disk[0]), Value: names, Detail: "storage quota reached for " + names})
 	}
 	if minutes != nil {
-		w.note(status.Warn, "quotas", "", "GPU time limit reached for "+strings.Join(minutes, ", "), cure.MoreGPUTime.Say(minutes[0]))
+		names := strings.Join(minutes, ", ")
+		w.add(condition.GPUTimeReached, condition.Args{User: cluster.User(minutes[0]), Value: names, Detail: "GPU time limit reached for " + names})
 	}
 }
 
@@ -220,21 +209,6 @@ func (w *ward) backups() {
 		if b.Problem == "" && b.Proven > 0 && !slices.ContainsFunc(slices.Concat(w.Attention, w.Readiness), concerns) {
 			made, proven := humanize.Time(time.UnixMilli(b.Made)), humanize.Time(time.UnixMilli(b.Proven))
 			w.note(status.OK, "backups", b.Node, b.Place+": last backup "+made+", last successful restore test "+proven, "")
-		}
-	}
-}
-
-// attention adds what the dashboard warns of, unless it has been said above.
-func (w *ward) attention() {
-	for _, p := range condition.Merge(slices.Concat(w.Attention, w.Readiness)) {
-		kind, _, _ := strings.Cut(p.Cause, "@")
-		said := slices.Contains([]string{"backup", "certificate", "renewal", reports.NameDisk, status.NoGPU}, kind) ||
-			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink || p.Short == status.ModelNameConflict ||
-			strings.HasSuffix(p.Short, "a damaged model") || strings.HasSuffix(p.Short, "a corrupt model")
-		said = said || p.Level == status.Warn && slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake && f.Cure == p.Cure })
-		said = said || slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == "GPUs" && f.Cure == p.Cure })
-		if p.User == "" && p.Level != status.ToDo && (p.Code != "" || !said) {
-			w.found = append(w.found, condition.Finding(p))
 		}
 	}
 }

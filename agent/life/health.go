@@ -1,15 +1,18 @@
 package life
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -21,7 +24,7 @@ type Check struct {
 	Grave    bool          // and it is red all the same
 	Every    time.Duration // between two tries that went well
 	Fresh    time.Duration // how long a good try counts
-	Cure     string        // what to do when it fails
+	Cure     string        // what to do when it fails; "" uses the advice of condition.ForHealthCheck
 	// Looks: Do only reads what this process knows. Each report then says what is so when it is
 	// made: else it would call a GPU silent that it lists as idle.
 	Looks bool
@@ -90,9 +93,11 @@ func Advise(err error, cure string) error { return &advised{err, cure} }
 
 // NewHealth has tried nothing yet: every check counts as failed until Run or Try.
 func NewHealth(version string, now func() time.Time, checks ...Check) *Health {
-	h := &Health{version: version, checks: checks, now: now, last: make([]tried, len(checks)), since: now()}
+	h := &Health{version: version, checks: slices.Clone(checks), now: now, last: make([]tried, len(checks)), since: now()}
 	for i := range h.last {
-		h.last[i] = tried{failed: true, detail: "not checked yet", ended: now(), cure: checks[i].Cure}
+		c, kind := &h.checks[i], condition.ForHealthCheck(checks[i].Name)
+		c.Cure, c.Grave = cmp.Or(c.Cure, kind.New(condition.Args{}).Cure), c.Grave || kind.Level == status.Fail
+		h.last[i] = tried{failed: true, detail: "not checked yet", ended: now(), cure: c.Cure}
 	}
 	return h
 }

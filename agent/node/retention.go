@@ -10,13 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/upkeep"
-	"github.com/dustin/go-humanize"
 )
 
 // startRetention looks after the files that this node keeps: it deletes what nothing
@@ -124,7 +125,6 @@ const scrubWithin = 8 * 24 * time.Hour
 func CheckScrub(status func() upkeep.Scrubbed, now func() time.Time) life.Check {
 	return life.Check{
 		Name: "scrub", Every: 10 * time.Second, Fresh: time.Minute,
-		Cure: cure.ReadDisk.Say(),
 		Do: func(context.Context) (string, error) {
 			s := status()
 			detail := fmt.Sprintf("all files last verified %s, %d found corrupt so far", humanize.RelTime(time.UnixMilli(s.Finished), now(), "ago", "from now"), s.Damaged)

@@ -36,7 +36,9 @@ type Message struct {
 	Over     bool         `json:"over"`
 	Level    status.Level `json:"level"`
 	Title    string       `json:"title"`
-	Text     string       `json:"text"` // with the cure
+	Text     string       `json:"text"`           // with the cure
+	Code     string       `json:"code,omitempty"` // the kind of condition
+	Link     string       `json:"link,omitempty"` // the dashboard page with the fix
 }
 
 // Notifier is that of one node.
@@ -128,12 +130,15 @@ func (n *Notifier) look(v status.View) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now, changed := map[string]Message{}, map[string]time.Time{}
-	for _, p := range v.Attention {
+	for i, p := range slices.Concat(v.Unlisted, v.Attention) {
 		key, _, _ := strings.Cut(p.Cause, "#")
-		if _, open := n.open[key]; key == "" || key == status.NoGPU && !open && v.Counts.Waiting == 0 { // as it is every night
-			continue
+		send := i >= len(v.Unlisted)
+		if key == status.NoGPU { // as it is every night
+			send = v.Counts.Waiting > 0
 		}
-		now[key] = Message{Workshop: cmp.Or(v.Head.Address, v.Head.Node), Cause: p.Cause, Level: p.Level, Title: p.Short, Text: strings.TrimSpace(p.What + "\n\n" + p.Cure)}
+		if _, open := n.open[key]; key != "" && (send || open) {
+			now[key] = newMessage(v.Head, p)
+		}
 	}
 	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(now)), maps.Keys(n.open)) {
 		m, is := now[key]
@@ -149,6 +154,24 @@ func (n *Notifier) look(v status.View) {
 		}
 	}
 	n.changed, n.sender = changed, n.isSender(v)
+}
+
+// newMessage puts the instructor's text and a link to the fix before the administrator's details.
+func newMessage(h status.Head, p status.Problem) Message {
+	m := Message{Workshop: cmp.Or(h.Address, h.Node), Cause: p.Cause, Level: p.Level, Title: p.Short, Code: p.Code}
+	details := strings.TrimSpace(p.What + "\n\n" + p.Cure)
+	paragraphs := []string{cmp.Or(strings.TrimSpace(p.Summary+" "+p.Advice), details)}
+	if h.Address != "" {
+		// Needs attention, on the Machines page, has every button that isn't a link to another page.
+		// With ?tab, the dashboard loads first and remembers the page during sign-in.
+		m.Link = strings.TrimSuffix(h.Address, "/") + "/admin/?tab#" + cmp.Or(p.Button.Page, "machines")
+		paragraphs = append(paragraphs, cmp.Or(p.Button.Label, "Dashboard")+": "+m.Link)
+	}
+	if p.Summary != "" && (p.What != p.Summary || p.Cure != p.Advice) {
+		paragraphs = append(paragraphs, "For an administrator: "+details)
+	}
+	m.Text = strings.Join(paragraphs, "\n\n")
+	return m
 }
 
 // unseen reports whether who would know of a cause is silent: then it is not known to be over.
@@ -167,7 +190,7 @@ func (n *Notifier) tell(ctx context.Context, t *target) error {
 	n.mu.Unlock()
 	for key, m := range t.told {
 		if is, open := due[key]; !open {
-			due[key] = Message{Workshop: m.Workshop, Cause: m.Cause, Over: true, Level: status.OK, Title: "Resolved: " + m.Title, Text: "This problem has been resolved: " + m.Title + "."}
+			due[key] = Message{Workshop: m.Workshop, Cause: m.Cause, Code: m.Code, Over: true, Level: status.OK, Title: "Resolved: " + m.Title, Text: "This problem has been resolved: " + m.Title + "."}
 		} else if is.Cause == m.Cause {
 			delete(due, key)
 		}

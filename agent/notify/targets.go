@@ -82,6 +82,9 @@ func (t *target) post(ctx context.Context, m Message) error {
 	if scheme, ntfy := map[string]string{"ntfy": "https", "ntfy+http": "http"}[u.Scheme]; ntfy {
 		u.Scheme, body = scheme, []byte(m.Text+"\n\n"+m.Workshop)
 		header = http.Header{"Title": {mime.BEncoding.Encode("utf-8", m.Title)}, "Priority": {map[status.Level]string{status.Fail: "4", status.Warn: "3", status.OK: "2"}[m.Level]}}
+		if m.Link != "" {
+			header.Set("Click", m.Link)
+		}
 	} else if t.secret != "" {
 		mac := hmac.New(sha256.New, []byte(t.secret))
 		mac.Write(body)

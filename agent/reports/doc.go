@@ -4,6 +4,6 @@
 //
 //	report.go     what a node says                ownreport.go  what a GPU-only node may say; what is wrong there
 //	reports.go    what was heard of all           worker.go     what a worker does, for people
-//	find.go       which node a word means         short.go      what is wrong, in a few words
+//	find.go       which node a word means         conditions.go what is wrong, as conditions
 //	templates.go  where templates run
 package reports

@@ -2,16 +2,11 @@ package reports
 
 import (
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"slices"
 	"time"
 
-	"github.com/dustin/go-humanize/english"
-
-	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -196,108 +191,9 @@ const (
 	WrongResultsExpiring wrongKind = "results-expiring" // likewise, on a machine with a shutdown command
 )
 
-// Problem is w for people; false for a kind that this build does not know. b is what
-// the machine costs.
-func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, bool) {
-	p := status.Problem{Level: status.Warn, Since: w.Since}
-	switch w.Kind {
-	case WrongNoGPU:
-		p.What, p.Cure = "the gpu role is unavailable", cure.GPUAgain.Say()
-	case WrongBlind:
-		p.What = "GPU usage cannot be measured"
-	case WrongLeaves:
-		p.What = "the machine is not accepting new jobs"
-	case WrongLoops:
-		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("ComfyUI on GPU %s keeps crashing", w.Worker), cure.WorkerLog.Say(w.Worker)
-	case WrongGPUCheck:
-		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("GPU %s failed its check and takes no jobs", w.Worker), cure.GPUCheckFailed.Say()
-	case WrongGPUWarning:
-		p.What, p.Cure = fmt.Sprintf("GPU %s passed its check with a warning", w.Worker), cure.GPUCheckWarns.Say()
-	case WrongCacheFault:
-		p.What, p.Cure = fmt.Sprintf("GPU %s restarts ComfyUI between participants, because it can't keep their cached results apart", w.Worker), cure.AvoidStrictMode.Say()
-	case WrongDynamicVRAM:
-		p.What, p.Cure = "ComfyUI's dynamic VRAM has failed repeatedly in the last hour", dynamicVRAMAdvice(w.Suggestion)
-	case WrongUnlisted:
-		p.What = fmt.Sprintf("GPU %s has model files that do not appear in ComfyUI", w.Worker)
-	case WrongPointers:
-		p.What, p.Cure = fmt.Sprintf("GPU %s has placeholders instead of model files, so jobs that load them will fail", w.Worker), cure.FetchLFS.Say()
-	case WrongAside:
-		p.Level, p.What = status.Fail, fmt.Sprintf("GPU %s is out of service", w.Worker)
-	case WrongDeaf:
-		p.What = fmt.Sprintf("ComfyUI on GPU %s stopped reporting job progress %d times in 10 minutes; the agent reconnected each time and the jobs continued", w.Worker, w.Times)
-		p.Cure = cure.OnePage.Say()
-	case WrongOurUser:
-		p.What, p.Cure = "a workflow can read the state folder, change models and custom nodes, and stop the agent, because ComfyUI runs as the agent's own user", cure.OwnUser.Say()
-		if w.Landlock {
-			p.What = "ComfyUI runs as the agent's own user, so even with Landlock, a node pack can control or stop the agent and read that user's other files"
-		}
-	case WrongOneUser:
-		p.What, p.Cure = "one person's workflow can read or stop another's, because this machine's ComfyUI processes all run as one user", cure.EachUser.Say()
-		if w.Landlock {
-			p.What = "even with Landlock, one person's workflow can monitor or stop another's, because this machine's ComfyUI processes all run as one user"
-		}
-	case WrongWritable:
-		p.What, p.Cure = "a workflow can change shared files because ComfyUI's system user can write to these folders", cure.NotWritable.Say()
-	case WrongStalledVolume:
-		p.Level, p.What, p.Cure = status.Fail, "the shared volume is not responding, so this machine is not accepting new jobs", cure.StalledVolume.Say()
-	case WrongLocalModels:
-		p.What = "the models folder could not be created on the shared volume (read-only or root_squash), so models are downloaded to this machine's own disk and the next machine will have to download them again"
-		p.Cure = cure.LocalModels.Say()
-	case WrongOneCopy:
-		p.What = "results are waiting for a second storage server to accept a copy, because --blob-ack=2 is set"
-	case WrongDiskFull:
-		p.Level, p.What, p.Cure = status.Fail, "this GPU machine's own disk is full, so it is not accepting jobs until there is room", cure.GPUDisk.Say()
-	case WrongResultsWaiting:
-		p.What = "finished results are waiting for disk space and will be delivered automatically. If the agent on this machine is restarted first, those jobs will have to render again"
-	case WrongResultsExpiring:
-		p.Level, p.Cure = status.Fail, cure.LargerDisk.Say()
-		p.What = fmt.Sprintf("finished results are waiting for disk space. After %s of waiting, or when the budget runs out, the machine will discard them and run its shutdown command, and those jobs will have to render again", roundly(gpu.ResultWaitLimit))
-	case WrongOutOfRAM:
-		p.What = fmt.Sprintf("ComfyUI on GPU %s ran out of system memory and was restarted (%s in 10 minutes)", w.Worker, english.Plural(w.Times, "time", ""))
-		p.Cure = cure.MoreRAM.Say()
-	case WrongIdle:
-		if b == nil {
-			return p, false
-		}
-		p.What = fmt.Sprintf("the machine has been idle for %s and costs %s per hour (%s spent so far)", roundly(now.Sub(time.UnixMilli(w.Since)).Round(time.Minute)), status.Money(b.Price.Hour, b.Price.Currency), status.Money(b.Spent, b.Price.Currency))
-		p.Cure = cure.DrainGiveBack.Say(node)
-		return p, true
-	default:
-		do, known := checkCures()[string(w.Kind)]
-		if !known {
-			return p, false
-		}
-		p.What, p.Cure = string(w.Kind), do.Say()
-		if w.Worker != "" {
-			p.Cure = cure.WaitComfyUI.Say(w.Worker)
-		}
-	}
-	if w.Text != "" {
-		p.What += ": " + w.Text
-	}
-	return p, true
-}
-
-func dynamicVRAMAdvice(suggestion string) string {
-	switch suggestion {
-	case dynamicvram.Off:
-		return cure.DynamicVRAMOff.Say()
-	case dynamicvram.NoCompiler:
-		return cure.CompilerOff.Say()
-	case dynamicvram.Unmanaged:
-		return cure.DynamicVRAMAttached.Say()
-	}
-	return cure.DynamicVRAMUpdate.Say()
-}
-
 // The checks of health that a node which only runs jobs has.
 const (
 	NameJoined  = "joined"
 	NameDisk    = "disk"
 	NameComfyUI = "comfyui"
 )
-
-// checkCures says what to do when one of them fails.
-func checkCures() map[string]cure.Cure {
-	return map[string]cure.Cure{NameJoined: cure.StartQueue, NameDisk: cure.GPUDisk, NameComfyUI: cure.StartComfyUI}
-}

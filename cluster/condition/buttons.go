@@ -15,10 +15,14 @@ var (
 	viewMachine       = action("view-machine", "View machine")
 	viewLog           = action("view-log", "View log")
 	addMachine        = action("add-machine", "Add a GPU machine")
-	freeSpace         = action("free-space", "Free up space")
+	freeSpace         = open("Free up space", "storage", "")
 	setBudget         = action("set-budget", "Set budget")
 	rehearse          = action("rehearse", "Rehearse")
 	openSettings      = action("settings", "Open settings")
+	restartWorker     = action("restart-worker", "Restart")
+	changeLimits      = action("settings", "Change limits")
+	viewPeople        = open("View people", "people", "")
+	reviewScripts     = open("Review scripts", "software", "Node pack scripts")
 	viewMachines      = open("View machines", "machines", "All machines")
 	viewRented        = open("View rented GPUs", "machines", "Rented GPUs")
 	viewModels        = open("View models", "templates", "Models")
@@ -33,5 +37,6 @@ var (
 // Reasons for having no button.
 const (
 	clearsAutomatically = "it clears automatically"
+	shownOnTile         = "it is shown in the person's panel, which has the buttons"
 	needsAdministrator  = "it can only be fixed on the machine itself"
 )

@@ -38,10 +38,11 @@ type Kind struct {
 	Button, Alternative status.Button
 	NoButton            string // the reason for having none
 
-	Notify    string  // the notification's status.Problem.Cause; "" sends none
-	Check     string  // the name of doctor's check; "" is "dashboard"
-	Unchecked bool    // something could not be checked
-	CausedBy  []*Kind // any of these replaces this one's row, unless their subjects differ
+	Notify      string  // the notification's status.Problem.Cause; "" sends none
+	Check       string  // the name of doctor's check; "" is "dashboard"
+	HealthCheck string  // the name of the health check whose failure it is
+	Unchecked   bool    // something could not be checked
+	CausedBy    []*Kind // any of these replaces this one's row, unless their subjects differ
 }
 
 // Args describes one instance of a kind.
@@ -81,6 +82,16 @@ func All() []*Kind {
 func Lookup(code string) *Kind {
 	if k := kinds[code]; k != nil {
 		return k
+	}
+	return &Kind{}
+}
+
+// ForHealthCheck returns the kind that a failed health check reports, or an empty kind.
+func ForHealthCheck(name string) *Kind {
+	for _, k := range kinds {
+		if name != "" && k.HealthCheck == name {
+			return k
+		}
 	}
 	return &Kind{}
 }

@@ -13,8 +13,7 @@ import (
 func Merge(all []status.Problem) []status.Problem {
 	var out []status.Problem
 	for _, p := range all {
-		repeats := func(q status.Problem) bool { return p.Code != "" && p.Code == q.Code && p.Subject == q.Subject }
-		if !slices.ContainsFunc(out, repeats) && !isExplained(p, all) {
+		if indexOfSame(p, out) < 0 && indexOfCause(p, all) < 0 {
 			out = append(out, p)
 		}
 	}
@@ -26,15 +25,31 @@ func severity(p status.Problem) int {
 	return slices.Index([]status.Level{status.Warn, status.Fail}, p.Level)
 }
 
-func isExplained(p status.Problem, all []status.Problem) bool {
+// indexOfCause returns the position of a problem that explains p, or -1.
+func indexOfCause(p status.Problem, all []status.Problem) int {
 	for _, kind := range Lookup(p.Code).CausedBy {
-		for _, cause := range all {
+		for i, cause := range all {
 			if kind.Is(cause) && severity(cause) >= severity(p) && overlap(cause.Subject, p.Subject) {
-				return true
+				return i
 			}
 		}
 	}
-	return false
+	return -1
+}
+
+// Row returns the row that represents p in a list: its root cause, an equivalent problem, or else p.
+func Row(p status.Problem, all []status.Problem) status.Problem {
+	if i := indexOfCause(p, all); i >= 0 {
+		return Row(all[i], all) // A cycle of causes would not compile.
+	}
+	if i := indexOfSame(p, all); i >= 0 {
+		return all[i]
+	}
+	return p
+}
+
+func indexOfSame(p status.Problem, all []status.Problem) int {
+	return slices.IndexFunc(all, func(q status.Problem) bool { return p.Code != "" && p.Code == q.Code && p.Subject == q.Subject })
 }
 
 // overlap reports whether two subjects agree in every field that both have.
@@ -63,6 +78,13 @@ func Checklist(keys []string, all []status.Problem) []status.ChecklistStep {
 		}
 	}
 	return steps
+}
+
+// Finding returns an instance of the kind as a line of the named check.
+func (k *Kind) Finding(check string, a Args) status.Finding {
+	f := Finding(k.New(a))
+	f.Check, f.Node = check, a.Node
+	return f
 }
 
 // Finding returns a problem as a line of the readiness check.

@@ -19,7 +19,7 @@ var (
 		Title:   "100% of budget spent",
 		Summary: "{Detail}",
 		Advice:  "Raise the budget to run more jobs on paid GPUs.",
-		Admin:   cure.RaiseBudget, Button: setBudget,
+		Admin:   cure.RaiseBudget, Button: action("set-budget", "Raise budget"),
 	})
 	BudgetBelowTimetable = declare(Kind{
 		Code: "budget-below-timetable", Level: status.Warn, Notify: "budget-forecast",

@@ -2,6 +2,7 @@ package cure
 
 // Installing and pinning ComfyUI.
 const (
+	SetupProgress Cure = "For setup progress, see `comfyume-agent comfyui ls`"
 	InstallTool   Cure = "Install it (on Debian or Ubuntu: apt-get install %s), and setup will continue."
 	TryNewest     Cure = "To try the newest release again, choose *Update* under Setup > Software and enter latest, or run: `comfyume-agent comfyui update latest`"
 	UpdateComfyUI Cure = "That node requires a newer version of ComfyUI. Choose *Update* under Setup > Software, or use another workflow."

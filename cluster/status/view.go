@@ -98,6 +98,8 @@ type View struct {
 	// Readiness holds the conditions that matter before a class but need no attention now, such as a missing rehearsal.
 	Readiness []Problem       `json:"readiness,omitempty"`
 	Checklist []ChecklistStep `json:"checklist,omitempty"`
+	// Unlisted holds the problems that a row of Attention replaces. Metrics count them, and their notifications stay open.
+	Unlisted []Problem `json:"-"`
 }
 
 // PaidUse is the GPU time and cost of some jobs that only called a paid service.

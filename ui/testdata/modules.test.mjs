@@ -56,16 +56,14 @@ test("a tile has a colour only if somebody needs the instructor", () => {
 test("questions come first, and what a tile or the bar shows is not said twice", () => {
   const view = workshop({
     people: [person({ error: "x", failures: 3, failed_at: now }), person({ name: "user002", title: "Bo Li", hand: now })],
-    attention: [{ level: "warn", what: "last job failed: x", user: "user001" }, { level: "warn", what: "the queue is paused by admin" }, { level: "fail", what: "the disk of mac is full", short: "Disk of mac full", cure: "Make room." }],
+    attention: [{ level: "warn", what: "last job failed: x", user: "user001" }, { level: "warn", code: "queue-paused", what: "the queue is paused by admin" }, { level: "fail", what: "the disk of mac is full", short: "Disk of mac full", cure: "Make room." }],
   });
   assert.deepEqual(needs(view, now).map((n) => `${n.who} ${n.short}`.trim()), ["Bo has a question", "Ann is stuck", "Disk of mac full"]);
 });
 
-test("having no GPU needs no attention while one will start by itself", () => {
-  const attention = [{ level: "warn", cause: "no-gpu", what: "no GPUs are connected" }, { level: "fail", cause: "disk@a", what: "full" }];
-  const causes = (head) => needs(workshop({ attention }, head), now).map((n) => n.cause);
-  assert.deepEqual(causes({}), ["no-gpu", "disk@a"]);
-  assert.deepEqual(causes({ standby: "on-demand" }), ["disk@a"]);
+test("a need shows the server's summary, or an older server's own words", () => {
+  const attention = [{ level: "warn", code: "a", summary: "The disk is full.", what: "disk: 99%" }, { level: "fail", what: "the gateway has no leader" }];
+  assert.deepEqual(needs(workshop({ attention }), now).map((n) => n.what), ["The disk is full.", "The gateway has no leader"]);
 });
 
 test("a deleted machine's GPU is not named", () => {
@@ -168,7 +166,6 @@ test("messages name GPUs as the page does, except in paths and commands", () => 
     ["cannot read /srv/mello/0 or mello/0.log", "Cannot read /srv/mello/0 or mello/0.log"],
     ["see comfyume-agent worker log mello/0", "See comfyume-agent worker log mello/0"],
     ["comfyume-agent queue resume", "comfyume-agent queue resume"],
-    ["comfyui: no GPU has connected", "No GPU has connected"],
     ["mello: the disk is full", "mello: the disk is full"],
     ["", ""],
   ]) assert.equal(sentence(view, text), want);

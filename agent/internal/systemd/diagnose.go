@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -31,7 +32,7 @@ func StartedAt(stateDir string) time.Time {
 // Diagnose returns doctor's finding about the service. silent is why its agent gave no answer, or
 // nil if it answered or was not asked.
 func (m Manager) Diagnose(ctx context.Context, u *Unit, silent error) status.Finding {
-	f := status.Finding{Check: "service", Level: status.Fail, Cure: cure.FixService.Say()}
+	kind, a := condition.ServiceDown, condition.Args{Node: "this machine"}
 	s, err := m.Status(ctx)
 	withLastError := func(what string) string {
 		if last := m.LastError(ctx); last != "" {
@@ -44,33 +45,33 @@ func (m Manager) Diagnose(ctx context.Context, u *Unit, silent error) status.Fin
 	}
 	switch {
 	case err != nil:
-		f.Level, f.Unchecked, f.What, f.Cure = status.Warn, true, fmt.Sprintf("could not get the service's status from systemd: %v", err), ""
+		kind, a.Detail = condition.CheckSkipped, fmt.Sprintf("could not get the service's status from systemd: %v", err)
 	case s.Restarting():
-		f.What = withLastError("the service has failed and is being restarted")
+		a.Detail = withLastError("the service has failed and is being restarted")
 	case s.Down() && s.Result == "success":
-		f.What, f.Cure = "the service is stopped", cure.StartService.Say()
+		a.Detail, a.Cure = "the service is stopped", cure.StartService.Say()
 	case s.Down():
-		f.What = withLastError("the service has failed")
+		a.Detail = withLastError("the service has failed")
 	case s.Active == "deactivating":
-		f.What, f.Cure = "the service is stopping", cure.ServiceLog.Say()
+		a.Detail, a.Cure = "the service is stopping", cure.ServiceLog.Say()
 	case strings.HasPrefix(s.Text, couldNotStart):
-		f.What = "the service " + s.Text
+		a.Detail = "the service " + s.Text
 	case s.Active != "active" || strings.HasPrefix(s.Text, "not ready"):
-		f.What = "the service is not ready: " + cmp.Or(strings.TrimPrefix(s.Text, "not ready: "), "still starting")
+		a.Detail = "the service is not ready: " + cmp.Or(strings.TrimPrefix(s.Text, "not ready: "), "still starting")
 		if s.Restarts > 0 {
-			f.What = withLastError(f.What)
+			a.Detail = withLastError(a.Detail)
 		}
 	case strings.Contains(s.Text, "not on the tailnet"):
-		f.What, f.Cure = "the service is "+s.Text, cure.ReachTailnet.Say()
+		a.Detail, a.Cure = "the service is "+s.Text, cure.ReachTailnet.Say()
 	case silent != nil:
-		f.What, f.Cure = fmt.Sprintf("the service is running, but %v", silent), cure.ServiceLog.Say()
+		a.Detail, a.Cure = fmt.Sprintf("the service is running, but %v", silent), cure.ServiceLog.Say()
 	case s.Restarts > 0 && time.Since(StartedAt(u.StateDir())) < recentRestart:
-		f.Level, f.Cure = status.Warn, cure.ServiceLog.Say()
-		f.What = withLastError("the service is running again after " + english.Plural(s.Restarts, "automatic restart", ""))
+		kind = condition.ServiceUnreliable
+		a.Detail = withLastError("the service is running again after " + english.Plural(s.Restarts, "automatic restart", ""))
 	case !s.Enabled:
-		f.Level, f.What, f.Cure = status.Warn, "the service is running, but won't start after a reboot", cure.EnableService.Say()
+		kind, a.Detail, a.Cure = condition.ServiceUnreliable, "the service is running, but won't start after a reboot", cure.EnableService.Say()
 	default:
-		f.Level, f.What, f.Cure = status.OK, "the service is running and set to start at boot", ""
+		return status.Finding{Check: "service", Level: status.OK, What: "the service is running and set to start at boot"}
 	}
-	return f
+	return kind.Finding("service", a)
 }

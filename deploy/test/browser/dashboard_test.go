@@ -49,6 +49,19 @@ func instructor(t *testing.T, a *e2e.Agent) *browser.Page {
 	return p
 }
 
+func TestANotificationsLinkSurvivesSigningIn(t *testing.T) {
+	t.Parallel()
+	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello"})
+	p := browser.Open(t, browser.Options{URL: a.URL + "/health", User: "admin", Password: "secret-admin", FrontendLabel: "link"})
+	p.Text(`location.href = "/admin/?tab#storage"`)
+	p.WaitText("Password")
+	p.FillSignIn()
+	p.WaitText("Free space now")
+	if got := p.Text("location.hash"); got != "#storage" {
+		t.Errorf("the dashboard opened at %q", got)
+	}
+}
+
 // The instructor opens the dashboard through the gateway, sees a job run without
 // touching the page, and cancels it.
 func TestDashboardIsLiveAndCancels(t *testing.T) {

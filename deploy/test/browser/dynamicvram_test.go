@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -31,9 +31,8 @@ func TestOnlyTheInstructorIsOfferedTheDynamicVRAMSetting(t *testing.T) {
 	}}
 	p := browser.Open(t, browser.Options{FrontendLabel: "dynamic-vram", URL: serveLesson(t, func(v *status.View) {
 		v.Attention = nil
-		for i, advice := range []cure.Cure{cure.DynamicVRAMOff, cure.CompilerOff} {
-			what := fmt.Sprintf("machine verda-%d: ComfyUI's dynamic VRAM has failed repeatedly in the last hour", i+1)
-			v.Attention = append(v.Attention, status.Problem{Level: status.Warn, What: what, Short: "Dynamic VRAM keeps failing", Cure: advice.Say()})
+		for i, kind := range []*condition.Kind{condition.DynamicVRAMFailing, condition.CompilerFailing} {
+			v.Attention = append(v.Attention, kind.New(condition.Args{Node: fmt.Sprint("verda-", i+1)}))
 		}
 	}, pictures(), settings)})
 	p.ClickOn("button.need", 1)

@@ -5,17 +5,13 @@ package browser_test
 import (
 	"encoding/json"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -151,46 +147,22 @@ func serveLesson(t *testing.T, change func(*status.View), rooms ...ui.Room) stri
 	return server.URL
 }
 
-// allAdvice returns every piece of advice in package cure.
-func allAdvice(t *testing.T) (all []string) {
-	t.Helper()
-	paths, err := filepath.Glob("../../../cluster/cure/*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range paths {
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
-		if err != nil {
-			t.Fatal(err)
+// everyCondition returns one problem of each kind that the readiness check can show.
+func everyCondition() (problems []status.Problem, checkup status.Checkup) {
+	args := condition.Args{Node: "studio", Worker: "studio/1", User: "user001", Template: "flux", Model: "vae/a", Name: "verda", Value: "3", Detail: "something is wrong"}
+	checkup = status.Checkup{Level: status.Fail, Words: "Not ready for class."}
+	for _, kind := range condition.All() {
+		if p := kind.New(args); p.Level != status.ToDo {
+			problems, checkup.Findings = append(problems, p), append(checkup.Findings, condition.Finding(p))
 		}
-		ast.Inspect(file, func(n ast.Node) bool {
-			spec, ok := n.(*ast.ValueSpec)
-			if !ok || fmt.Sprint(spec.Type) != "Cure" || len(spec.Values) != 1 {
-				return true
-			}
-			if literal, ok := spec.Values[0].(*ast.BasicLit); ok {
-				text, _ := strconv.Unquote(literal.Value) // the parser has checked it
-				all = append(all, cure.Cure(strings.ReplaceAll(text, "%s", "studio")).Say())
-			}
-			return true
-		})
 	}
-	if len(all) < 200 {
-		t.Fatalf("found only %d pieces of advice", len(all))
-	}
-	return all
+	return problems, checkup
 }
 
 func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
-	checkup := status.Checkup{Level: status.Fail}
-	var problems []status.Problem
-	for i, advice := range allAdvice(t) {
-		what := fmt.Sprintf("fault %d: the gateway can't reach the leader", i)
-		checkup.Findings = append(checkup.Findings, status.Finding{Check: "tailnet", Level: status.Fail, What: what, Cure: advice})
-		problems = append(problems, status.Problem{Level: status.Fail, What: what, Cure: advice})
-	}
+	problems, checkup := everyCondition()
 	doctor := ui.Room{
 		"GET /api/doctor": func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(checkup) },
 		"GET /api/plan":   answers(`null`),
@@ -206,10 +178,10 @@ func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 	showPage(p, "queue")
 	wantPlainWords(t, p, "queue")
 	showPage(p, "plan")
-	p.WaitText("fault 1: the web server can't reach the main server")
+	p.WaitText("Ask your administrator to renew it.")
 	wantPlainWords(t, p, "plan")
 	p.Text(`document.querySelectorAll(".advice details").forEach((d) => { d.open = true }), ""`)
-	p.WaitText(cure.PromoteHere.Say("studio"))
+	p.WaitText(cure.Renew.Say())
 
 	for _, state := range []string{"read-only", "lost"} {
 		p := browser.Open(t, browser.Options{FrontendLabel: state, URL: serveLesson(t, states()[state], pictures())})

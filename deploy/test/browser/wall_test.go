@@ -150,43 +150,10 @@ func TestQueueWithLongNamesFitsAPhone(t *testing.T) {
 func TestPlanOffersAButtonForEachFix(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
-	faults := []struct{ check, node, what, advice, button string }{
-		{"GPUs", "", "no GPUs are accepting jobs", cure.AddGPU.Say(), "Add a GPU machine"},
-		{"GPUs", "", "no GPUs are accepting jobs, so none could be checked", cure.RentsItself.Say(), "View rented GPUs"},
-		{"templates", "", "flux can run on 0 GPUs; missing: flux.safetensors", cure.FindModels.Say(), "Download models"},
-		{"templates", "", "grain can run on 0 GPUs; missing: node FilmGrain", cure.AddPack.Say(), "Add a node pack"},
-		{"templates", "", "flux.safetensors is gated and has not been downloaded yet", "", "View models"},
-		{"rehearsal", "", "No rehearsal has run.", cure.Rehearse.Say(), "Rehearse"},
-		{"clock", "studio", "the clock is 2m out of sync", cure.SetClock.Say(), "View machine"},
-		{"disk", "studio", "the disk is full", cure.MakeRoom.Say(), "View machine"},
-		{"models", "studio", "the models folder is missing", cure.MountModels.Say(), "View machine"},
-		{"models", "studio", "a model is corrupt", cure.ReplaceModel.Say(), "View models"},
-		{"ComfyUI", "studio", "ComfyUI is not responding", cure.StartComfyUI.Say(), "View machine"},
-		{"ComfyUI", "studio", "GPU studio/10: stopped", cure.RestartWorker.Say("studio/10", "studio/10"), "Start ComfyUI"},
-		{"isolation", "studio", "GPU studio/1: the self-check failed", cure.FixSelfCheck.Say("studio/1", "studio/1"), "View log"},
-		{"backups", "", "no backups are configured", cure.BackupTo.Say(), "View backups"},
-		{"tailnet", "unknown", "the machine is using a relay", cure.OpenOutgoing.Say(), "View machines"},
-		{"dashboard", "", "machine studio (gpu) is not responding", cure.StartNode.Say("studio"), "View machine"},
-		{"dashboard", "", "machine studio was paused by admin", cure.Undrain.Say("studio"), "Resume jobs"},
-		{"dashboard", "", "the queue is paused by admin", cure.Resume.Say(), "Resume"},
-		{"dashboard", "", "jobs from user001 are paused by admin", cure.ResumeScope.Say("user/user001"), "Resume jobs"},
-		{"dashboard", "", "GPU studio/1 is paused by admin", cure.ResumeScope.Say("worker/studio/1"), "Resume jobs"},
-		{"dashboard", "", "machine studio is billed in EUR", cure.BudgetCurrency.Say("EUR", "AUD"), "Set price"},
-		{"dashboard", "", "the budget is spent", cure.RaiseBudget.Say(), "Set budget"},
-		{"dashboard", "", "scripts need your approval", cure.AllowPack.Say("grain"), "Review scripts"},
-		{"dashboard", "", "a node pack was requested", cure.AnswerPack.Say("grain"), "View node packs"},
-		{"dashboard", "", "machine studio: setup failed", cure.LastLines.Say(cure.Driver.Say()), "View installations"},
-		{"dashboard", "", "the Verda balance is low", cure.TopUp.Say(), "View rented GPUs"},
-		{"dashboard", "", "the course was due to end", cure.EndCourse.Say(), "Change dates"},
-		{"dashboard", "", "the course can't be archived", cure.ArchiveAgain.Say(), "View course"},
-		{"dashboard", "", "the workshop is read-only", cure.PromoteHere.Say("studio"), "Recovery options"},
-		{"dashboard", "", "the default template is missing", cure.TemplatesFolder.Say(), "Open settings"},
-		{"future", "", "a fault without advice", "", "View machines"},
-	}
-	checkup := status.Checkup{Level: status.Fail, Words: "Not ready for class."}
-	for _, f := range faults {
-		checkup.Findings = append(checkup.Findings, status.Finding{Check: f.check, Node: f.node, Level: status.Fail, What: f.what, Cure: f.advice})
-	}
+	_, checkup := everyCondition()
+	older := status.Finding{Check: "dashboard", Level: status.Fail, What: "An older server's fault", Cure: cure.Renew.Say() + " " + cure.Resume.Say()}
+	checkup.Findings = append(checkup.Findings, older)
+	faults := checkup.Findings
 	rooms := ui.Room{
 		"GET /api/doctor": func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(checkup) },
 		"GET /api/plan":   func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `null`) },
@@ -204,17 +171,17 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 	}}, rooms))
 	t.Cleanup(server.Close)
 	p := browser.Open(t, browser.Options{FrontendLabel: "plan", URL: server.URL + "/#plan"})
-	p.WaitText("a fault without advice")
+	p.WaitText(older.What)
 	buttons := strings.Split(p.Text(`[...document.querySelectorAll(".fixes")].map((row) => row.querySelector("button")?.textContent ?? "").join("|")`), "|")
 	if len(buttons) != len(faults) {
 		t.Fatalf("got %d rows, want %d", len(buttons), len(faults))
 	}
 	for i, f := range faults {
-		if buttons[i] != f.button {
-			t.Errorf("%s: got the button %q, want %q", f.what, buttons[i], f.button)
+		if buttons[i] != f.Button.Label {
+			t.Errorf("%s: got the button %q, want %q", f.Code, buttons[i], f.Button.Label)
 		}
 	}
-	p.WaitText(cure.OpenOutgoing.Say())
+	p.WaitText(older.Cure)
 	keep(p, "plan-fixes")
 	p.Screen(390, 844, false)
 	keep(p, "plan-fixes-390")
@@ -224,7 +191,7 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 
 	// Each target starts below the fold.
 	for _, link := range []struct{ button, target string }{
-		{"View machine studio", `document.activeElement.closest('tr[data-machine="studio-id"]')`},
+		{"View machine", `document.activeElement.closest('tr[data-machine="studio-id"]')`},
 		{"View node packs", `document.activeElement.matches("h2") && document.activeElement.textContent === "Node packs"`},
 	} {
 		press(p, link.button)
@@ -237,7 +204,7 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 			t.Error("the whole dashboard can be scrolled out of the window")
 		}
 		p.Text(`location.hash = "plan"`)
-		p.WaitText("a fault without advice")
+		p.WaitText(older.What)
 	}
 	press(p, "Add a GPU machine")
 	wait(p, "dialog[open]")

@@ -71,7 +71,8 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 	gpu := func(name, state string, args ...string) *e2e.Agent {
 		return e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: name, StateDir: state, Args: args})
 	}
-	gpu("a", disk+"/state", "--comfyui-url", comfy.URL(), "--share", dir+"/a", "--control-url", clock.URL)
+	var c *e2e.Agent
+	a := gpu("a", disk+"/state", "--comfyui-url", comfy.URL(), "--share", dir+"/a", "--control-url", clock.URL)
 	b := gpu("b", "", "--comfyui-url=sketch", "--share", dir+"/b")
 	for _, line := range []string{"backup init --kit=" + dir + "/kit", "backup run", "backup drill --env-file=" + dir + "/kit"} {
 		does(t, s.Agent, strings.Fields(line)...)
@@ -101,9 +102,9 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 		{"late share", `share +b .*nothing is mounted.*\n.*attach the shared volume`, do("mv b away")},
 		{"quota of nothing", `storage quota reached for user002\n.*queue quota user002`, func() { does(t, s.Agent, "queue", "quota", "user002", "--disk=1B") }},
 		{"stale backup", `FAIL +backups .*last backup.*\n.*Back up now`, func() { do("mv keep gone")(); does(t, s.Agent, "queue", "mode", "fifo") }},
-		{"two agents", `a and c are connected to the same ComfyUI\n.*Stop one`, func() { gpu("c", "", "--comfyui-url", strings.Replace(comfy.URL(), "127.0.0.1", "localhost", 1)) }},
+		{"two agents", `a and c are connected to the same ComfyUI\n.*Stop one`, func() { c = gpu("c", "", "--comfyui-url", strings.Replace(comfy.URL(), "127.0.0.1", "localhost", 1)) }},
 		{"dead worker", `FAIL +ComfyUI +a .*\n.*Start ComfyUI`, kill},
-		{"no GPU", `no GPUs are accepting jobs\n.*node invite`, b.Kill},
+		{"no GPU", `no GPUs are accepting jobs.*\n.*node invite`, func() { a.Kill(); b.Kill(); c.Kill() }},
 		{"certificate without chain", `missing the intermediate certificates.*\n.*--tls-cert`, func() { lonely(t, dir, 90, true) }},
 		{"certificate expired", `FAIL +certificate .*expired on.*\n.*--tls-cert`, func() { lonely(t, dir, -1, false) }},
 	} {

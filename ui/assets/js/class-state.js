@@ -1,6 +1,6 @@
 // What holds for everybody, for the bar on every page.
-import { plainWords, splitAdvice } from "./advice.js";
-import { describeProblem, isThere, participants, pauseOf, runs, waits } from "./status.js";
+import { summary } from "./parts/condition.js";
+import { isThere, participants, pauseOf, runs, waits } from "./status.js";
 import { clock, count, list, since, span, upper } from "./words.js";
 import { calendarDay } from "./zone.js";
 
@@ -50,15 +50,15 @@ export function classState(view, now, quiet) {
   const stop = h.stopped;
   const stopped = () => {
     const running = view.queue.filter(runs).length;
-    const line = `${describeProblem(view, stop.what).replace(/[.!]$/, "")}.${waiting ? ` ${kept}.` : ""}${running ? ` ${upper(count(running, "job"))} still running.` : ""}`;
-    return { ...is("stopped", `Stopped: ${plainWords(stop.short)}`, line), ...(deliberate.includes(stop.cause) && { tone: "hold", icon: "pause" }) };
+    const line = `${summary(stop).replace(/[.!]$/, "")}.${waiting ? ` ${kept}.` : ""}${running ? ` ${upper(count(running, "job"))} still running.` : ""}`;
+    return { ...is("stopped", `Stopped: ${stop.short}`, line), ...(deliberate.includes(stop.cause) && { tone: "hold", icon: "pause" }) };
   };
   if (stop?.cause === "disk-full") return stopped();
   const sinceWhen = h.alone ? ` since ${clock(h.alone)}` : "";
   if (h.readonly && h.lost?.length && h.voters === h.lost.length) {
     return is("lost", `Stopped: ${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} offline`, `No response${sinceWhen}. You're viewing a read-only copy on ${h.node}.`);
   }
-  if (h.readonly) return is("read-only", h.leader ? "Read-only" : "Stopped: servers offline", h.leader ? splitAdvice(h.readonly).plain : `Too few servers ${h.alone ? "have responded" : "are responding"}${sinceWhen}. Running jobs will continue.`);
+  if (h.readonly) return is("read-only", h.leader ? "Read-only" : "Stopped: servers offline", h.leader ? "This server can't save changes at the moment." : `Too few servers ${h.alone ? "have responded" : "are responding"}${sinceWhen}. Running jobs will continue.`);
   if (h.course?.ended) {
     const archiving = h.course.problem ? "It can't be archived yet, so participants can still download their work." : "Verifying a backup before archiving the course…";
     const line = h.course.due ? archiving : `Participants can download their work until ${calendarDay(h.course.last_day)}.`;

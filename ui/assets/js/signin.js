@@ -2,12 +2,13 @@
 import { el } from "./dom.js";
 import { button } from "./parts/button.js";
 import { toast } from "./parts/toast.js";
-import { signIn } from "./tab.js";
+import { rememberPage, signIn } from "./tab.js";
 
 /** askForToken returns when the page is signed in. At a gateway the answer says where that is done. */
 export function askForToken(answer) {
   const where = answer.headers.get("Location");
   if (where) {
+    rememberPage();
     location.replace(where);
     return new Promise(() => {}); // this page ends here
   }

@@ -1,6 +1,6 @@
 // What the facts mean: how somebody is doing, who needs the instructor, what a GPU does.
 // Only this file decides; the views show what it says.
-import { plainWords } from "./advice.js";
+import { summary } from "./parts/condition.js";
 import { clock, count, first, place, since, span, upper } from "./words.js";
 
 const idleAfterError = 5 * 60_000;
@@ -61,19 +61,9 @@ export function withGpuNames(view, text) {
  * @returns {string}
  */
 export function sentence(view, text) {
-  const named = withGpuNames(view, text).replace(/^([\w.-]+: )?comfyui: /, "$1"); // this check's message names its own subject
+  const named = withGpuNames(view, text);
   return view.nodes.some((n) => n.name === named.split(/[ :']/, 1)[0]) ? named : upper(named);
 }
-
-/**
- * Rewords a problem of the workshop for the instructor, with GPUs' names and templates' titles.
- * @type {(view: any, text: string) => string}
- */
-export const plainProblem = (view, text) =>
-  withGpuNames(view, plainWords(text).replace(/(?<=["“])[^"“”]+(?=["”])|^\S+(?= can run on )/g, (name) => workflowTitle(view, name)));
-
-/** @type {(view: any, text: string) => string} Returns plainProblem as a sentence. */
-export const describeProblem = (view, text) => sentence(view, plainProblem(view, text));
 
 /**
  * Replaces a template's file name with its title, also in names such as "Rehearsal: NAME" and "NAME (2)".
@@ -142,38 +132,28 @@ export function statusOf(view, p, now) {
 
 /**
  * needs is everything that wants the instructor: questions first, then who is stuck, then machines. who
- * and short stand in the folded line, what and cure in the long list.
+ * and short stand in the folded line, what and condition in the long list.
  */
 export function needs(view, now) {
   const person = (p) => {
     const { tone, icon, line } = statusOf(view, p, now);
-    const cure = p.hand ? `Hand raised for ${span(Math.max(60_000, now - p.hand))}.` : p.cure;
+    const condition = p.hand ? { advice: `Hand raised for ${span(Math.max(60_000, now - p.hand))}.` } : { advice: p.advice, cure: p.cure };
     const short = p.hand ? "has a question" : "is stuck";
-    return { key: p.name, user: p.name, tone, icon, who: shortName(view, p.name), short, what: `${p.title}: ${line}`, cure };
+    return { key: p.name, user: p.name, tone, icon, who: shortName(view, p.name), short, what: `${p.title}: ${line}`, condition };
   };
   const problem = (a) => {
     const tone = a.level === "fail" ? "bad" : "hold";
-    return { key: a.what, cause: a.cause, tone, icon: "alert", who: plainWords(a.short || a.what), short: "", what: describeProblem(view, a.what), cure: a.cure ?? "" };
+    return { key: problemKey(a), tone, icon: "alert", who: a.short || summary(a), short: "", what: summary(a), condition: a };
   };
   const people = view.people.map(person).filter((n) => n.tone);
   const asks = (n) => n.tone === "call";
   // What concerns one person stands at their tile; what the bar says already is not said twice.
-  const rest = workshopProblems(view).filter((a) => a.what !== view.head.readonly && !a.what.startsWith("the queue is paused"));
+  const rest = workshopProblems(view).filter((a) => !["read-only", "queue-paused"].includes(a.code));
   return [...people.filter(asks), ...people.filter((n) => !asks(n)), ...rest.map(problem)];
 }
 
-/**
- * Returns the problems that concern no single person. Having no GPU is not one while a GPU will start by itself.
- * @type {(view: any) => any[]}
- */
-export const workshopProblems = (view) => view.attention.filter((a) => !a.user && !(a.cause === "no-gpu" && view.head.standby));
-
-/**
- * Reports whether a problem is about the disk of a server that stores files.
- * @type {(view: any, problem: {cause?: string}) => boolean}
- */
-export const isStorageProblem = (view, { cause = "" }) =>
-  cause.startsWith("disk-full") || view.nodes.some((/** @type {any} */ n) => n.space?.keeper && cause === `disk@${n.name}`);
+/** @type {(view: any) => any[]} Returns the problems that concern no single person. */
+export const workshopProblems = (view) => view.attention.filter((a) => !a.user);
 
 /**
  * Lists GPUs by name, without those of deleted machines.

@@ -30,6 +30,17 @@ function keep(hash = location.hash) {
 }
 addEventListener("hashchange", () => keep());
 
+const pageKey = "comfyume.page";
+
+/** Remembers the page that a link, such as a notification's, asked for while this tab signs in. */
+export const rememberPage = () => sessionStorage.setItem(pageKey, location.hash);
+
+function openRememberedPage() {
+  const page = sessionStorage.getItem(pageKey) ?? "";
+  sessionStorage.removeItem(pageKey);
+  if (!location.hash && /^#[a-z]+$/.test(page)) location.hash = page;
+}
+
 /** signIn signs this tab in with what counts once, or with the node's token. It returns the sentence of a refusal, or "". */
 export async function signIn(secret) {
   try {
@@ -38,6 +49,7 @@ export async function signIn(secret) {
     if (!r.ok) return sentence(r, body);
     ({ proof, assistant } = body);
     keep(location.hash.startsWith("#once=") ? "" : location.hash); // somebody may have gone on already
+    openRememberedPage();
     return "";
   } catch {
     return "The server didn't respond. Reload the page.";

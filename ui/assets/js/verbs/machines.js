@@ -54,9 +54,9 @@ function showInvitation(made, kind) {
 
 /** recover tells somebody under pressure what is safe, what goes on, and the next step. */
 export async function recover() {
-  const { lost = [], node, readonly } = view.head;
+  const { lost = [], node } = view.head;
   const [why, plan] = await get("api/takeover");
-  const problem = view.attention.find((a) => a.what === readonly);
+  const problem = view.attention.find((a) => a.cause === "read-only");
   const wait = `Check that ${list(lost) || "the coordinating server"} ${lost.length > 1 ? "are" : "is"} powered on and connected to the network. This page will reconnect automatically.`;
   const steps = [wait, plan.allowed ? `If the connection can't be restored, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
   dialog({

@@ -2,6 +2,7 @@
 import { classModes, classState } from "../class-state.js";
 import { el, parts } from "../dom.js";
 import { icon } from "../icons.js";
+import { opener } from "../pages.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
 import { now, quietFor, view } from "../store.js";
@@ -11,7 +12,7 @@ import { handouts, lesson, push } from "../verbs/handouts.js";
 import { showBilled } from "../verbs/course.js";
 import { addMachine, recover } from "../verbs/machines.js";
 import { addPeople } from "../verbs/add-people.js";
-import { stopButton } from "./stop.js";
+import { fixes } from "./fixes.js";
 
 const bar = document.getElementById("bar");
 
@@ -36,6 +37,12 @@ const more = (e) =>
     "Class mode",
     ...modes(),
   ]);
+
+/** @type {() => [words: string, icon: string, press: () => unknown]} The button that the server chose for the stop. */
+function stopButton() {
+  const [fix] = fixes(view.head.stopped);
+  return fix ? [fix.label, "next", fix.press] : ["View machines", "next", opener("machines")];
+}
 
 /** wayOut is the one main button: it ends the state that the bar shows. */
 const wayOut = {
@@ -79,6 +86,6 @@ export function drawBar() {
     ["deeds", acts && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
     ["mode", s.kind === "running" && (view.head.doing || "free"), classMode],
     ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
-    ["out", words && [words, view.head.stopped?.node, view.head.stopped?.worker], () => button(words, { icon: name, press, look: "main" })],
+    ["out", words && [words, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look: "main" })],
   ]);
 }

@@ -3,16 +3,17 @@
 import { el, keep } from "../dom.js";
 import { icon } from "../icons.js";
 import { opener } from "../pages.js";
-import { advice } from "../parts/advice.js";
+import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { jobProgress } from "../parts/progress.js";
 import { tile } from "../parts/tile.js";
 import { until } from "../parts/until.js";
 import { placeholderOf } from "../pictures.js";
-import { classHasBegun, gpuState, isStorageProblem, needs, participants, priceOf, short, statusOf } from "../status.js";
+import { classHasBegun, gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { money } from "../words.js";
+import { fixButtons } from "./fixes.js";
 import { openPerson, shownPerson } from "./person.js";
 
 export const title = "Class";
@@ -67,8 +68,7 @@ const canOpen = (need) => Boolean(need.user) || !assistant;
 
 function show(need) {
   if (!canOpen(need)) unfold();
-  else if (isStorageProblem(view, need)) location.hash = "storage";
-  else if (!need.user) location.hash = need.cause?.startsWith("course-") ? "plan" : "machines";
+  else if (!need.user) location.hash = need.condition.button?.page ?? "machines";
   else if (shownPerson() !== need.user) openPerson(need.user);
 }
 
@@ -80,8 +80,8 @@ const chip = (n) =>
 
 /** cure is the same need with what to do about it. */
 const cure = (n) =>
-  el("li", { "data-tone": n.tone }, icon(n.icon), el("div", el("b", n.what), advice(n.cure)),
-    canOpen(n) && button("Open", { label: `Open: ${n.who}`, press: () => show(n) }));
+  el("li", { "data-tone": n.tone }, icon(n.icon), el("div", el("b", n.what), guidance(n.condition)),
+    canOpen(n) && (fixButtons(n.condition)[0] ?? button("Open", { label: `Open: ${n.who}`, press: () => show(n) })));
 
 /** gpu is one cell of the strip: whom it works for, how long still, what is loaded, what it costs. */
 function gpu({ id, name, device, models, price, s }) {

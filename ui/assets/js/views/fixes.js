@@ -15,7 +15,6 @@ import { rehearse, setBudget, setPrice } from "../verbs/plan.js";
 import { rentMachine, rentingSettings } from "../verbs/renting.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
-import { showStorage } from "../verbs/storage.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
 /** @typedef {{ node?: string, worker?: string, user?: string, template?: string, model?: string, name?: string }} Subject */
@@ -41,7 +40,6 @@ const onWorker = (run) => ({ worker }) => {
 
 /** @type {Record<string, Action>} These also work while the workshop is read-only. */
 const readers = {
-  "free-space": () => showStorage(),
   "open": (_, { page, card }) => revealCard(page, card),
   "open-link": (_, { link }) => isWebLink(link) && open(link, "_blank", "noreferrer"),
   "recover": () => recover(),

@@ -16,7 +16,6 @@ import { now, view } from "../store.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
 import { setPrice } from "../verbs/plan.js";
-import { showStorage } from "../verbs/storage.js";
 import { bytes, count, money, since, span, upper } from "../words.js";
 import { fixButtons } from "./fixes.js";
 import { drawRenting, rentingCard } from "./renting.js";

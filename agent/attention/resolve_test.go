@@ -1,0 +1,39 @@
+package attention_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+func TestRentingThatGoesToPlanRaisesNoAlarm(t *testing.T) {
+	for _, gpu := range []string{"being set up", "booting", "waiting for ComfyUI", "idle, automatic renting", "silent, automatic renting"} {
+		v := workshopWith(gpu)
+		v.Head.Renting, v.Nodes[0].State = true, v.Workers[0].State
+		v.Attention = attention.List(attention.Facts{}, v)
+		attention.AddStop(&v, attention.Supply{OnDemand: true}, func(string) bool { return true })
+		if v.Head.Stopped != nil || len(v.Attention)+len(v.Unlisted) > 0 {
+			t.Errorf("%s: %+v %+v", gpu, v.Head.Stopped, v.Attention)
+		}
+	}
+}
+
+func TestReleasedAlertsStillSeeThatNoGPUWorks(t *testing.T) {
+	v := workshopWith("crash loop")
+	attention.AddStop(&v, attention.Supply{}, nil)
+	if len(v.Attention) != 1 || len(v.Unlisted) != 1 || v.Unlisted[0].Cause != status.NoGPU {
+		t.Errorf("got %+v and %+v", v.Attention, v.Unlisted)
+	}
+}
+
+func TestAWorkshopWithOnlyItsInstructorIsNotReady(t *testing.T) {
+	v := workshopWith("idle")
+	v.People = []status.Person{{Name: "admin", Instructor: true}}
+	attention.AddStop(&v, attention.Supply{}, nil)
+	if !slices.ContainsFunc(v.Readiness, condition.EmptyClass.Is) {
+		t.Errorf("got %+v", v.Readiness)
+	}
+}
