@@ -23,6 +23,7 @@ func connectHubs(cfg *config.Config, service *connections.Service, m *models.Mod
 				}
 				return key
 			},
+			InDoubt: func() bool { return m.IsTokenRejected(s) },
 			Test: func(ctx context.Context, v connections.Values) (connections.Result, error) {
 				message, err := m.TestToken(ctx, s, v["token"])
 				return connections.Result{Message: message, Rejected: cluster.CodeOf(err) == cluster.Invalid}, err

@@ -6,9 +6,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/condition"
-	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/roles/library/dispatch"
 )
 
 var checklistSteps = []string{
@@ -42,24 +40,6 @@ func unfinishedSteps(v *status.View) (out []status.Problem) {
 	}
 	require(course != nil && course.Scheduled, condition.TimetableToDo, condition.Args{})
 	require(isSetUp(connection(v, "notifications")), condition.NotificationsToDo, condition.Args{Name: "notifications"})
-	return out
-}
-
-// missingTokens returns a to-do for each template model that needs a site that isn't connected.
-func missingTokens(v *status.View, w dispatch.World) (out []status.Problem) {
-	holdings := w.Holdings()
-	for _, m := range w.Models() {
-		if !w.NeedsToken(m, holdings) || len(m.RequiredBy()) == 0 {
-			continue
-		}
-		site := connection(v, "huggingface")
-		if (hub.Accounts{}).Serves(hub.Civitai, m.Link) {
-			site = connection(v, "civitai")
-		}
-		if !isSetUp(site) {
-			out = append(out, condition.TokenToDo.New(condition.Args{Name: site.Name, Label: site.Title}))
-		}
-	}
 	return out
 }
 

@@ -123,7 +123,6 @@ func (v *Core) View() status.View {
 	templatecheck.AddRehearsal(&out, m.Operations(), m.Course().Since)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
 	v.addConnections(&out)
-	out.Readiness = append(out.Readiness, missingTokens(&out, models.World(v.Node))...)
 	v.resolveConditions(&out, log)
 	out.Attention = templatecheck.GroupModels(out.Attention)
 	out.Audit = v.audit()

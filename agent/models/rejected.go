@@ -15,13 +15,14 @@ var services = []hub.Service{hub.HuggingFace, hub.Civitai}
 func (m *Models) site(link string) hub.Site {
 	for _, s := range services {
 		if m.settings.Serves(s, link) {
-			return hub.Site{Service: s, TokenRejected: m.isRejected(s)}
+			return hub.Site{Service: s, TokenRejected: m.IsTokenRejected(s)}
 		}
 	}
 	return hub.Site{}
 }
 
-func (m *Models) isRejected(s hub.Service) bool {
+// IsTokenRejected reports whether a refused download has been traced to this server's token.
+func (m *Models) IsTokenRejected(s hub.Service) bool {
 	token, ok := m.rejected.Load(s)
 	return ok && token == m.accounts().Of(s).Token
 }
@@ -37,7 +38,7 @@ func (m *Models) checkTokens(ctx context.Context, table *catalogue.Table, checke
 			return (row.Licence.Gated && row.Size == 0 || slices.ContainsFunc(table.Holdings(), failed)) && hub.LinkOf(row).Tokens && accounts.Serves(s, row.Link)
 		}
 		key, token := hub.Link{URL: string(s)}, accounts.Of(s).Token
-		if token == "" || checked.waits(key) || !m.isRejected(s) && !slices.ContainsFunc(table.Models(), refused) {
+		if token == "" || checked.waits(key) || !m.IsTokenRejected(s) && !slices.ContainsFunc(table.Models(), refused) {
 			continue
 		}
 		checked.delay(key, lookAgainSoon)

@@ -32,17 +32,10 @@ var (
 		Advice:  "Upload a workflow, or choose one from ComfyUI's catalogue.",
 		Button:  viewTemplates,
 	})
-	TokenToDo = declare(Kind{
-		Code: "token-todo", Level: status.ToDo, Steps: []string{"{name}"},
-		Title:   "Add a token",
-		Summary: "A template needs a gated model from {label}.",
-		Advice:  "Add a {label} token to download it.",
-		Button:  action("edit-connection", "Add a token"),
-	})
 	GPUToDo = declare(Kind{
 		Code: "gpu-todo", Level: status.ToDo, Steps: []string{"gpu"},
 		Title:   "Get a GPU",
-		Summary: "No GPU is online, and {value}.",
+		Summary: "No GPU is available, and {value}.",
 		Advice:  "Rent GPUs from Verda, or connect a machine of your own.",
 		Button:  viewRented, Alternative: addMachine,
 	})

@@ -28,7 +28,7 @@ var (
 // Problems with access to a gated model. Name is the connection, and Value is the site's name.
 var (
 	ModelTokenMissing = declareModelCause(Kind{
-		Code: "model-token-missing", Check: "templates", Title: "A model needs a token",
+		Code: "model-token-missing", Check: "templates", Title: "A model needs a token", Steps: []string{"{name}"},
 		Summary: "A {value} token is needed to download {label}.",
 		Advice:  "Accept the model's licence, then add a token from the same {value} account.",
 		Button:  action("edit-connection", "Add token"), Alternative: openLicence,

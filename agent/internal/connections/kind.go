@@ -49,6 +49,8 @@ type Kind struct {
 	// Inspect checks what the workshop keeps at the service, once the saved values have passed their
 	// test. It never prevents a save. It may be nil.
 	Inspect func(ctx context.Context) (Result, error)
+	// InDoubt reports that the service has refused something. A retest follows each time it becomes true. It may be nil.
+	InDoubt func() bool
 	// RetestsHere reports whether this server runs the automatic retests. If it is nil, the leader does.
 	RetestsHere func() bool
 	// Allow may refuse a save, or a disconnect (next is nil). was is nil if nothing is stored, and

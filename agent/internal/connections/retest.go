@@ -38,7 +38,7 @@ func isDue(last state.ConnectionTest, classes []operations.Class, now time.Time)
 
 // retestWhenDue runs the automatic tests until ctx ends.
 func (s *Service) retestWhenDue(ctx context.Context, n *node.Node) {
-	m := n.Core.Machine
+	m, doubted := n.Core.Machine, map[*Kind]bool{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -49,7 +49,12 @@ func (s *Service) retestWhenDue(ctx context.Context, n *node.Node) {
 			continue // The results couldn't be stored.
 		}
 		for _, k := range s.registered() {
-			if s.status(k).Connected && k.retestsOn(n) && isDue(s.lastTest(k.Name), m.Operations().Timetable.Classes(), time.Now()) {
+			if !s.status(k).Connected || !k.retestsOn(n) {
+				continue
+			}
+			wasDoubted := doubted[k]
+			doubted[k] = k.InDoubt != nil && k.InDoubt()
+			if doubted[k] && !wasDoubted || isDue(s.lastTest(k.Name), m.Operations().Timetable.Classes(), time.Now()) {
 				s.Retest(ctx, k.Name)
 			}
 		}

@@ -49,12 +49,13 @@ func TestRetestSchedule(t *testing.T) {
 
 // flakyService counts the messages that its tests send. Its probe only notices outages.
 type flakyService struct {
-	down, rejects atomic.Bool
-	messages      atomic.Int64
+	down, rejects, inDoubt atomic.Bool
+	messages               atomic.Int64
 }
 
 func (f *flakyService) serve(s *server) *server {
 	k := storageKind()
+	k.InDoubt = f.inDoubt.Load
 	k.Probe = func(_ context.Context, v Values) (Result, error) {
 		if f.down.Load() {
 			return Result{Detail: "dial " + v["key"]}, errors.New("down for " + v["key"])
@@ -89,6 +90,9 @@ func TestRetestFindsAnOutageAndClearsItWithoutMessages(t *testing.T) {
 		}
 		service.down.Store(false)
 		c.Until("the failure clears", func() bool { return b.Status()[0].Failure == "" })
+		service.down.Store(true)
+		service.inDoubt.Store(true)
+		c.Until("a refusal leads to a retest", func() bool { return b.Status()[0].Failure != "" })
 		if sent := service.messages.Load(); sent != 1 {
 			t.Errorf("%d messages were sent, want only the save's", sent)
 		}

@@ -20,7 +20,20 @@ import (
 func TestInstructorStory(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
-	s := newCourseSetup(t, rented.NewAccount(t, "--comfyui-url=sketch"))
+	s := completeChecklist(t)
+	s.play(t, s.board, storyStep{"new kit", s.replaceKit})
+	// Sketch can finish a job between two updates of the dashboard, so only its result is certain to appear.
+	s.play(t, s.board, s.classSteps(func(t *testing.T, template classTemplate, states []tileState) {
+		if !slices.ContainsFunc(states, func(state tileState) bool { return state.Drawn == "result" }) {
+			t.Errorf("%s: the tile never showed a result: %+v", template.name, states)
+		}
+	})...)
+	s.play(t, s.board, storyStep{"end course", s.endCourse})
+}
+
+// completeChecklist starts a new server, and does every step of its checklist.
+func completeChecklist(t *testing.T, env ...string) *courseSetup {
+	s := newCourseSetup(t, rented.NewAccount(t, "--comfyui-url=sketch"), env...)
 	s.list = []classTemplate{{name: "harbour_image"}, {name: "harbour_video", video: true}}
 	s.home, s.silent = filepath.Join(t.TempDir(), "ComfyUI"), true
 	s.play(t, s.board, []storyStep{
@@ -33,13 +46,7 @@ func TestInstructorStory(t *testing.T) {
 		{"plan", s.planDay},
 		{"restore drill", s.testRestore},
 	}...)
-	// Sketch can finish a job between two updates of the dashboard, so only its result is certain to appear.
-	s.play(t, s.board, s.classSteps(func(t *testing.T, template classTemplate, states []tileState) {
-		if !slices.ContainsFunc(states, func(state tileState) bool { return state.Drawn == "result" }) {
-			t.Errorf("%s: the tile never showed a result: %+v", template.name, states)
-		}
-	})...)
-	s.play(t, s.board, storyStep{"end course", s.endCourse})
+	return s
 }
 
 func (s *courseSetup) uploadSketchTemplates(t *testing.T, board *browser.Page) {

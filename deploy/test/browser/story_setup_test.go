@@ -72,6 +72,13 @@ func awaitTick(t *testing.T, board *browser.Page, key string) {
 	waitFor(t, board, "the step "+key+" is ticked", fmt.Sprintf(`document.querySelector('[data-step=%q][data-done]')`, key))
 }
 
+// awaitReason waits until a step is open, and shows a reason that contains some text.
+func awaitReason(t *testing.T, board *browser.Page, key, text string) {
+	t.Helper()
+	board.Text(`location.hash = "checklist"`)
+	board.When(fmt.Sprintf(`document.querySelector('[data-step=%q]:not([data-done]) [data-reason]')?.innerText.includes(%q)`, key, text))
+}
+
 // testConnection presses the open form's Test button, and waits for a message.
 func testConnection(t *testing.T, board *browser.Page, want string) {
 	t.Helper()
@@ -83,13 +90,24 @@ func (s *courseSetup) enterCourse(t *testing.T, board *browser.Page) {
 	board.WaitText("Set up your course")
 	waitFor(t, board, "nothing is ticked", `document.querySelector("[data-step]") && !document.querySelector("[data-step][data-done]")`)
 	s.show(t, board, "first-visit")
+	s.nameCourse(t, board)
+	s.setZone(t, board)
+	s.addPeople(t, board)
+}
+
+func (s *courseSetup) nameCourse(t *testing.T, board *browser.Page) {
 	beginStep(t, board, "course", "Name the course")
 	setField(board, "Title", "AI Filmmaking")
 	confirm(t, board)
 	awaitTick(t, board, "course")
+}
+
+func (s *courseSetup) setZone(t *testing.T, board *browser.Page) {
 	beginStep(t, board, "zone", "Set the time zone")
 	awaitTick(t, board, "zone")
+}
 
+func (s *courseSetup) addPeople(t *testing.T, board *browser.Page) {
 	beginStep(t, board, "people", "Add people")
 	setField(board, "Paste names", "Name,Email\nWei Example,one@example.org\nWei Example,two@example.org")
 	board.WaitText("2 people are called Wei Example")
@@ -115,7 +133,12 @@ func (s *courseSetup) connectNotifications(t *testing.T, board *browser.Page) {
 }
 
 func (s *courseSetup) connectBackups(t *testing.T, board *browser.Page) {
-	downloads := board.SaveDownloads()
+	s.enterBucket(t, board)
+	press(board, "Download recovery kit")
+	s.saveKit(t, board)
+}
+
+func (s *courseSetup) enterBucket(t *testing.T, board *browser.Page) {
 	beginStep(t, board, "backups", "Set up backups")
 	setField(board, "Address", s.bucket.Address(false)+"/"+s.bucket.Bucket) // without .eu
 	setField(board, "Access key ID", `"`+s.bucket.KeyID+`"`)
@@ -124,7 +147,12 @@ func (s *courseSetup) connectBackups(t *testing.T, board *browser.Page) {
 	s.show(t, board, "wrong-secret")
 	setField(board, "Secret access key", "R2_SECRET_ACCESS_KEY="+s.bucket.Secret)
 	confirm(t, board)
-	press(board, "Download recovery kit")
+}
+
+// saveKit confirms the open dialog, keeps the kit that it downloads, and waits for a backup.
+func (s *courseSetup) saveKit(t *testing.T, board *browser.Page) {
+	downloads := board.SaveDownloads()
+	s.kit = ""
 	s.show(t, board, "kit")
 	confirm(t, board)
 	e2e.Until(t, classTimeout, "the kit has been downloaded", func() bool {
@@ -167,6 +195,20 @@ func (s *courseSetup) testRestore(t *testing.T, board *browser.Page) {
 	s.show(t, board, "connections")
 	awaitTick(t, board, "drill")
 	s.show(t, board, "checklist")
+}
+
+func (s *courseSetup) createNewKit(t *testing.T, board *browser.Page) {
+	showPage(board, "connections")
+	press(board, "Create a new kit")
+	setField(board, "To confirm", s.bucket.Secret)
+	s.saveKit(t, board)
+}
+
+// replaceKit checks that a restore test only counts for its own kit.
+func (s *courseSetup) replaceKit(t *testing.T, board *browser.Page) {
+	s.createNewKit(t, board)
+	awaitReason(t, board, "drill", "recovery kit has changed")
+	s.testRestore(t, board)
 }
 
 type rehearsalRun struct {

@@ -15,15 +15,6 @@ import { fixButtons } from "./fixes.js";
 
 let known = { models: [], terms: {} }, turn = 0;
 
-const sites = [{ name: "huggingface", title: "Hugging Face" }, { name: "civitai", title: "Civitai" }];
-
-/** @type {(m: {link?: string}) => {name: string, title: string}} Only these two sites have gated links. */
-const siteOf = (m) => sites[m.link?.includes("civitai") ? 1 : 0];
-
-/** Returns the connections whose token a template's missing models need, or needed until it was saved. */
-export const gatedSites = () => sites.filter((site) =>
-  view.connections?.some((c) => c.name === site.name && c.connected) || known.models.some((m) => m.needs_token && m.templates && siteOf(m) === site));
-
 // In the order in which they are listed.
 const tones = {
   failed: "bad", damaged: "bad", conflict: "bad", coming: "hold", waiting: "hold", missing: "hold", removing: "none", checking: "none",
