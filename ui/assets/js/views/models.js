@@ -132,9 +132,9 @@ export function gapOf(template) {
   };
 }
 
-/** followModels keeps the models up to date while an element is in the page, and calls changed after each look. */
-export async function followModels(changed, element = modelsCard) {
-  for (const mine = ++turn; mine === turn && element.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
+/** followModels keeps the models up to date while their card is in the page, and calls changed after each look. */
+export async function followModels(changed) {
+  for (const mine = ++turn; mine === turn && modelsCard.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
     modelsCard.hidden = Boolean(view.head.via);
     if (document.hidden || modelsCard.hidden) continue;
     const [why, said] = await get("api/models"), place = (m) => (isSpare(m) ? Object.keys(tones).length : Object.keys(tones).indexOf(m.state));
