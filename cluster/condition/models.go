@@ -75,8 +75,9 @@ var (
 	})
 	ModelFolderUnwritable = declareModelCause(Kind{
 		Code: "model-folder-unwritable", Check: "models", Title: "{node} cannot download a model",
-		Summary: "The models folder on {node} is missing or read-only, so {label} can't be saved.",
-		Advice:  "Ask your administrator to check the models folder on that machine.", NoButton: needsAdministrator,
+		CausedBy: []*Kind{ModelsFolderMissing, VolumeReadOnly},
+		Summary:  "The models folder on {node} is missing or read-only, so {label} can't be saved.",
+		Advice:   "Ask your administrator to check the models folder on that machine.", NoButton: needsAdministrator,
 	})
 )
 
@@ -84,13 +85,15 @@ var (
 var (
 	ModelCopyUnreadable = declareModelCause(Kind{
 		Code: "model-copy-unreadable", Check: "models", Title: "{node} cannot read a model",
-		Summary: "ComfyUI on {node} can't read {label}.",
-		Advice:  "Ask your administrator to check the permissions of the models folder on that machine.", NoButton: needsAdministrator,
+		CausedBy: []*Kind{ModelFileUnreadable},
+		Summary:  "ComfyUI on {node} can't read {label}.",
+		Advice:   "Ask your administrator to check the permissions of the models folder on that machine.", NoButton: needsAdministrator,
 	})
 	ModelCopyCorrupt = declareModelCause(Kind{
 		Code: "model-copy-corrupt", Check: "models", Title: "{node} has a corrupt model",
-		Summary: "The copy of {label} on {node} is corrupt or incomplete.",
-		Advice:  "Download the model again, or remove it if you don't need it.", Button: downloadAgain,
+		CausedBy: []*Kind{ModelFileInvalid, ModelPlaceholder},
+		Summary:  "The copy of {label} on {node} is corrupt or incomplete.",
+		Advice:   "Download the model again, or remove it if you don't need it.", Button: downloadAgain,
 	})
 	ModelCopyDiffers = declare(Kind{
 		Code: "model-copy-differs", Level: status.Fail, Blocks: status.BlocksSomeJobs, Check: "models", Title: "{node} has a corrupt model",

@@ -34,7 +34,7 @@ func TestGatedModelAsksForATokenAndThenItsLicence(t *testing.T) {
 
 	board.ClickOn(`a[href="#plan"]`, 1)
 	board.WaitText("Not ready for class")
-	if rows := board.Text(`String([...document.querySelectorAll("main li")].filter((row) => row.textContent.includes("flux.safetensors")).length)`); rows != "1" {
+	if rows := board.Text(`String([...document.querySelectorAll("main li")].filter((row) => row.innerText.includes("flux.safetensors")).length)`); rows != "1" {
 		t.Errorf("one licence makes %s rows", rows)
 	}
 	press(board, "Rehearse")

@@ -150,8 +150,10 @@ function statusOf(t) {
 
 /** @type {(t: any) => HTMLElement[]} The page's own download button also shows the size. */
 function nextSteps(t) {
-  if (isFaulty(t) && !(t.fetch && t.problem.button?.action === "download-models")) return fixButtons(t.problem);
-  return t.fetch && (t.lacks || !t.runs.length) ? [button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) })] : [];
+  const fixes = isFaulty(t) ? fixButtons(t.problem) : [];
+  if (!t.fetch || t.problem?.subject?.model || (t.runs.length && !t.lacks)) return fixes;
+  const download = button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) });
+  return t.problem?.button?.action === "download-models" ? [download] : [...fixes, download];
 }
 
 /** @type {Record<string, string>} */
