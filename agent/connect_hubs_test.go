@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/hub/hubtest"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
@@ -266,5 +267,27 @@ func TestGatedModelsReachAMachineWithoutTheToken(t *testing.T) {
 			}
 		}
 		w.checkSecrets()
+	})
+}
+
+func TestDeniedDownloadRestartsOnceAfterItsMachineHasGone(t *testing.T) {
+	huggingFace, civitai := hubtest.New(t), hubtest.New(t)
+	huggingFace.Token = plantedHFToken
+	id := catalogue.ID{Folder: "loras", Name: "grain.safetensors"}
+	link := huggingFace.AddGated("org/repo", id.Name, weightstest.Noise(1, 5001))
+	inVirtualTime(t, func(s *shop) {
+		w := startHubWorkshop(s, huggingFace, civitai)
+		w.add(catalogue.Model{ID: id, Link: link, Wanted: 1})
+		w.await(id, status.ModelFailed, "")
+		time.Sleep(5 * time.Second)
+		w.gpu.kill()
+		if err := cluster.Commit(s.t.Context(), w.leader().Core.Propose, &state.LeaveNode{ID: w.gpu.Self.ID}); err != nil {
+			s.t.Fatal(err)
+		}
+		w.save("huggingface", plantedHFToken)
+		time.Sleep(11 * time.Minute)
+		if attempt := w.leader().Core.Machine.Catalogue().Model(id).Wanted; attempt != 2 {
+			s.t.Errorf("the download is at attempt %d, want 2", attempt)
+		}
 	})
 }

@@ -32,8 +32,11 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 			more++
 		}
 	}
-	ends := map[jobs.ID]int64{}
+	ends, startsNoGPU := map[jobs.ID]int64{}, map[jobs.ID]bool{}
 	if forecast != nil {
+		for _, told := range forecast.Told {
+			startsNoGPU[told.Job] = told.Obstacle.Lasting || told.Obstacle.Kind == policy.LeftOver
+		}
 		for _, e := range forecast.Ends {
 			ends[e.Job] = e.At
 		}
@@ -55,7 +58,7 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		r.Blocked = turn.Worker == "" && turn.Reason != ""
 		if j.Reason == jobs.Because(jobs.WhyFreshStart) && turn.Reason == r.Reason {
 			r.Blocked = false
-		} else if !up && turn.Reason != status.LeftOverReason && (!j.PaidOnly || turn.Worker == "") {
+		} else if !up && !startsNoGPU[j.ID] && (!j.PaidOnly || turn.Worker == "") {
 			r.Reason, r.Start = "No GPU is online. This job will start when one connects.", 0
 		} else if r.Reason == "" {
 			r.Reason = turn.Reason

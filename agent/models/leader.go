@@ -74,6 +74,7 @@ func (m *Models) hear(_ context.Context, who peer.Who, r library.Report) (librar
 // Run keeps the catalogue up to date while this node leads, until ctx ends.
 func (m *Models) Run(ctx context.Context) error {
 	var looked, compared, retried, checked backoff
+	denied := map[catalogue.ID]bool{}
 	m.rounds(ctx, func() {
 		if m.leads() != nil {
 			return
@@ -89,7 +90,7 @@ func (m *Models) Run(ctx context.Context) error {
 				m.log.Debug("could not update the model catalogue; will retry", "err", err)
 			}
 		}
-	}, func() { m.lookUp(ctx, &looked) }, func() { m.compareLinks(ctx, &compared) }, func() { m.retryGated(ctx, &retried) },
+	}, func() { m.lookUp(ctx, &looked) }, func() { m.compareLinks(ctx, &compared) }, func() { m.retryGated(ctx, &retried, denied) },
 		func() { m.checkTokens(ctx, m.node.Core.Machine.Catalogue(), &checked) })
 	return nil
 }

@@ -53,13 +53,18 @@ func (b *backoff) waits(l hub.Link) bool                { return !b.until[l].IsZ
 func (b *backoff) delay(l hub.Link, wait time.Duration) { b.until[l] = time.Now().Add(wait) }
 
 // retryGated restarts the downloads that machines were refused, once the server's token opens them.
-func (m *Models) retryGated(ctx context.Context, tried *backoff) {
+// denied keeps the models that the server couldn't open either, because a rented machine may be gone
+// by then, and their jobs rent no other until the download restarts.
+func (m *Models) retryGated(ctx context.Context, tried *backoff, denied map[catalogue.ID]bool) {
 	tried.refresh(m.accounts())
 	table := m.node.Core.Machine.Catalogue()
 	for _, row := range table.Models() {
 		link := hub.LinkOf(row)
 		refused := func(h catalogue.Holding) bool { return hub.MayNeedToken(h.Failure(row.ID)) && !m.node.Gone(h.Node) }
-		if row.Wanted == 0 || tried.waits(link) || !slices.ContainsFunc(table.Holdings(), refused) || !m.hub.CanSign(link) || m.leads() != nil {
+		if row.Wanted == 0 || tried.waits(link) || !denied[row.ID] && !slices.ContainsFunc(table.Holdings(), refused) || m.leads() != nil {
+			continue
+		}
+		if denied[row.ID] = true; !m.hub.CanSign(link) {
 			continue
 		}
 		_, err := m.hub.Look(ctx, link)
@@ -73,6 +78,7 @@ func (m *Models) retryGated(ctx context.Context, tried *backoff) {
 		if err != nil {
 			tried.delay(link, lookAgainSoon)
 		} else {
+			delete(denied, row.ID)
 			tried.delay(link, lookAgain) // a machine of an earlier release is refused again
 		}
 	}

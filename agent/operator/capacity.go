@@ -58,7 +58,6 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Con
 			}
 			return n.Core.Scheduler.Forecast()
 		},
-		Expected: func(id jobs.ID) bool { return n.Turns(id.User)[id].Start > 0 },
 		Invite: func(ctx context.Context, in capacity.Invitation) (string, error) {
 			invite := o.inviter.Load()
 			if invite == nil {
@@ -84,7 +83,7 @@ func (o *Operator) Wanted() int {
 // Woke records the outcome of a --wake command or request, for the dashboard.
 func (o *Operator) Woke(err error) { o.failures.record(taskWake, err) }
 
-// Explain adds to a core node's forecast why leftover jobs start no machine.
+// Explain adds to a core node's forecast which jobs are blocked, and which start no machine.
 func (o *Operator) Explain(f *policy.Forecast) *policy.Forecast { return o.capacity.Explain(f) }
 
 // Readiness returns a core node's warnings about renting for upcoming classes.

@@ -104,13 +104,17 @@ func (v *View) usesNoGPU(j *jobs.Job) bool {
 // keeps is why this job of theirs may not begin now, "" if it may. What the instructor
 // wants now, and a daily, pass the class's and the user's bounds, and no pause.
 func (r *round) keeps(p *person, j *jobs.Job) string {
-	if away := r.view.Paused.Inputs; len(away) > 0 && slices.ContainsFunc(j.Inputs, func(in jobs.Input) bool { return away[in.Ref] }) {
+	if r.view.inputIsAway(j) {
 		return "an input file is in the backup bucket, which can't be reached right now; the job will start when it's back"
 	}
 	if (j.Urgent || j.Priority == jobs.Overnight) && !r.view.Paused.Users[p.name] {
 		return ""
 	}
 	return r.blocks(p, j)
+}
+
+func (v *View) inputIsAway(j *jobs.Job) bool {
+	return len(v.Paused.Inputs) > 0 && slices.ContainsFunc(j.Inputs, func(in jobs.Input) bool { return v.Paused.Inputs[in.Ref] })
 }
 
 // bound notes what bounds a user.

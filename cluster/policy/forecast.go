@@ -22,6 +22,8 @@ type Forecast struct {
 	Ends []End     `json:"ends,omitempty"`
 	// NextStart is when a new job would start, 0 = no estimate. The scheduler adds it after Look.
 	NextStart int64 `json:"next_start,omitempty"`
+	// Awaited lists the models that jobs are waiting for, by index in Told. The scheduler adds it, for the leader only.
+	Awaited map[int][]string `json:"-"`
 }
 
 // End is when a running job is expected to be done. Those of which nothing is known, and
@@ -35,6 +37,7 @@ type End struct {
 type Told struct {
 	Job jobs.ID `json:"job"`
 	jobs.Turn
+	Obstacle Obstacle `json:"obstacle,omitzero"`
 }
 
 // Turns of the jobs that wait, by id.
@@ -71,7 +74,7 @@ func (f *Forecast) Turn(t *jobs.Table, id jobs.ID) (jobs.Turn, bool) {
 }
 
 // tell adds a turn. The lists that are walked hold a job once.
-func (f *Forecast) tell(id jobs.ID, t jobs.Turn) { f.Told = append(f.Told, Told{id, t}) }
+func (f *Forecast) tell(id jobs.ID, t jobs.Turn) { f.Told = append(f.Told, Told{Job: id, Turn: t}) }
 
 // Look works out what will happen if nobody queues anything more. What is held up
 // keeps the place that it will have when it goes on.
@@ -82,16 +85,20 @@ func Look(v View) *Forecast {
 	if !slices.ContainsFunc(f.Told, func(t Told) bool { return t.Start == 0 }) {
 		return f
 	}
-	known, all := f.Turns(), gpus(v.workers())
+	known, all := make(map[jobs.ID]Told, len(f.Told)), gpus(v.workers())
+	for _, t := range f.Told {
+		known[t.Job] = t
+	}
 	f.Told = play(v.free(), r.bounds).Told
 	for i := range f.Told {
 		t := &f.Told[i]
-		turn, ok := known[t.Job]
+		told, ok := known[t.Job]
 		if !ok { // it is behind the first MaxForecast as things are
 			j, _ := v.Jobs.Job(t.Job)
-			turn = jobs.Turn{Run: t.Run, Reason: cmp.Or(r.held(&j, all), "many jobs ahead")}
+			why, obstacle := r.held(&j, all)
+			told = Told{Turn: jobs.Turn{Run: t.Run, Reason: cmp.Or(why, "many jobs ahead")}, Obstacle: obstacle}
 		}
-		t.Turn, t.Position = turn, i+1
+		t.Turn, t.Position, t.Obstacle = told.Turn, i+1, told.Obstacle
 		if t.Start > 0 && t.Start >= f.Last.Start {
 			f.Last = t.Turn
 		}
@@ -295,39 +302,53 @@ func (r *round) stuck(f *Forecast) {
 	r.view.Jobs.Waiting(func(j *jobs.Job) bool {
 		if _, told := known[j.ID]; !told && len(f.Told) < MaxForecast {
 			run, _ := r.view.expect(j, "", false)
-			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Run: run, Reason: r.lacks(j, all)})
+			why, obstacle := r.lacks(j, all)
+			f.Told = append(f.Told, Told{Job: j.ID, Turn: jobs.Turn{Position: len(f.Told) + 1, Run: run, Reason: why}, Obstacle: obstacle})
 		}
 		return len(f.Told) < MaxForecast
 	})
 }
 
 // held is what holds the job up that people or time can end, "" if nothing does.
-func (r *round) held(j *jobs.Job, all []jobs.Claim) string {
+func (r *round) held(j *jobs.Job, all []jobs.Claim) (string, Obstacle) {
 	switch {
 	case r.view.Paused.All:
-		return cmp.Or(r.view.Paused.Why, "the queue is paused")
+		return cmp.Or(r.view.Paused.Why, "the queue is paused"), Obstacle{}
 	case r.keeps(r.person(j.ID.User), j) != "":
-		return r.keeps(r.person(j.ID.User), j)
-	case j.Reason == jobs.Because(jobs.WhyFreshStart) && (len(all) == 0 || missing(j.Classes, all) != ""):
-		return j.Reason.Say()
+		return r.keeps(r.person(j.ID.User), j), r.ownObstacle(j)
+	case j.Reason == jobs.Because(jobs.WhyFreshStart) && (len(all) == 0 || len(missing(j.Classes, all)) > 0):
+		return j.Reason.Say(), Obstacle{}
 	case len(all) == 0:
-		return "No GPU is online. This job will start when one connects."
+		return "No GPU is online. This job will start when one connects.", Obstacle{Kind: NoGPUOnline}
 	case !slices.ContainsFunc(all, r.view.takes):
-		return "all GPUs are paused"
+		return "all GPUs are paused", Obstacle{}
 	}
-	return r.holds(j, all[0].Worker)
+	return r.holds(j, all[0].Worker), Obstacle{}
+}
+
+// ownObstacle classifies the reasons of keeps that neither the class mode nor a finished job will lift.
+func (r *round) ownObstacle(j *jobs.Job) Obstacle {
+	switch {
+	case r.view.inputIsAway(j):
+		return Obstacle{Kind: InputUnreachable, Lasting: true}
+	case r.view.Paused.Users[j.ID.User]:
+		return Obstacle{Kind: OwnerPaused, Lasting: true}
+	case r.person(j.ID.User).spent && !r.view.usesNoGPU(j):
+		return Obstacle{Kind: GPUTimeSpent, Lasting: true}
+	}
+	return Obstacle{}
 }
 
 // lacks is why nobody will take the job.
-func (r *round) lacks(j *jobs.Job, all []jobs.Claim) string {
-	if why := r.held(j, all); why != "" {
-		return why
+func (r *round) lacks(j *jobs.Job, all []jobs.Claim) (string, Obstacle) {
+	if why, obstacle := r.held(j, all); why != "" {
+		return why, obstacle
 	}
 	if len(j.NoRoom) > 0 && !slices.ContainsFunc(all, func(c jobs.Claim) bool { return c.Can(&jobs.Job{NoRoom: j.NoRoom}) }) {
-		return "waiting for a GPU with more memory than " + j.NoRoom[len(j.NoRoom)-1].Device
+		return "waiting for a GPU with more memory than " + j.NoRoom[len(j.NoRoom)-1].Device, Obstacle{Kind: NeedsMemory}
 	}
-	if lack := missing(j.Classes, all); lack != "" {
-		return "waiting for a GPU that has the node " + lack
+	if lack := missing(j.Classes, all); len(lack) > 0 {
+		return "waiting for a GPU that has the node " + names(lack), Obstacle{Kind: NeedsNode, Name: lack[0]}
 	}
 	return r.lacksModel(j, all)
 }
@@ -352,18 +373,18 @@ func modelLabel(name string) string {
 const LacksModel = "waiting for a GPU that has the model "
 
 // lacksModel is said of a job that only workers which are away could run.
-func (r *round) lacksModel(j *jobs.Job, all []jobs.Claim) string {
+func (r *round) lacksModel(j *jobs.Job, all []jobs.Claim) (string, Obstacle) {
 	for _, c := range all {
 		if m := r.view.unlisted(c, j.Models); m != "" {
-			return LacksModel + modelLabel(m) + " (the machine that has it is offline)"
+			return LacksModel + modelLabel(m) + " (the machine that has it is offline)", Obstacle{Kind: NeedsModel, Name: m}
 		}
 	}
-	return "waiting for a GPU with the required nodes and models"
+	return "waiting for a GPU with the required nodes and models", Obstacle{Kind: NoSuitableGPU}
 }
 
 // missing names the classes that no worker has; if each has some of them, those
 // that the best of them lacks.
-func missing(classes []string, all []jobs.Claim) string {
+func missing(classes []string, all []jobs.Claim) []string {
 	var least []string
 	for i, c := range all {
 		var out []string
@@ -376,7 +397,7 @@ func missing(classes []string, all []jobs.Claim) string {
 			least = out
 		}
 	}
-	return names(least)
+	return least
 }
 
 // names is the first of a list and how many more there are.

@@ -16,6 +16,7 @@
 //	vram.go      which jobs fit together on a GPU that several workers share
 //	memory.go    since when jobs have been passed over
 //	forecast.go  when each job will begin, or why it will not
+//	obstacle.go  why a job has no turn, as data
 //	nextstart.go when a job queued now would start
 //	estimate.go  how long a job will run
 //	order.go     what waits as pages show it, and moves within that

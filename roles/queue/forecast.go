@@ -27,7 +27,6 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 	if !s.moved.Swap(false) && s.forecast != nil && now.Sub(s.forecastAt) < forecastFor {
 		return s.forecast
 	}
-	var awaited map[int][]string
 	workers := map[cluster.WorkerID]bool{}
 	s.jobs.Jobs(func(t *jobs.Table) {
 		v, byWorker := s.view(t, rules)
@@ -45,12 +44,12 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 		s.forecast, s.forecastAt = policy.Look(v), now
 		s.forecast.NextStart = policy.NextStart(v)
 		s.nameStubborn(&v, s.forecast)
-		awaited = arrivals.Lacked(&v, s.forecast)
+		s.forecast.Awaited = arrivals.Lacked(&v, s.forecast)
 		for _, c := range slices.Concat(v.Idle, v.Soon, v.Busy) {
 			workers[c.Worker] = true
 		}
 	})
-	arrivals.Tell(s.forecast, awaited, len(workers), s.arrival) // which reads the table itself
+	arrivals.Tell(s.forecast, s.forecast.Awaited, len(workers), s.arrival) // which reads the table itself
 	return s.forecast
 }
 

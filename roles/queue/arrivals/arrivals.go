@@ -2,7 +2,6 @@
 package arrivals
 
 import (
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -14,7 +13,7 @@ import (
 func Lacked(v *policy.View, f *policy.Forecast) map[int][]string {
 	out := map[int][]string{}
 	for i, told := range f.Told {
-		if !strings.HasPrefix(told.Reason, policy.LacksModel) {
+		if told.Obstacle.Kind != policy.NeedsModel {
 			continue
 		}
 		j, _ := v.Jobs.Job(told.Job)

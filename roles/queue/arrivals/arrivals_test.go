@@ -24,9 +24,9 @@ func TestJobWaitsForTheWorkerThatLacksFewestModels(t *testing.T) {
 	}
 	tables.Jobs(func(table *jobs.Table) {
 		view := policy.View{Jobs: table, Idle: []jobs.Claim{{}}, Busy: []jobs.Claim{{Models: map[string]bool{"unet": true}}}, Listed: func(string) bool { return true }}
-		for reason, want := range map[string]string{policy.LacksModel: "map[0:[vae]]", "paused": "map[]"} {
-			if got := Lacked(&view, &policy.Forecast{Told: []policy.Told{{Job: id, Turn: jobs.Turn{Reason: reason}}}}); fmt.Sprint(got) != want {
-				t.Errorf("%s: got %v, want %s", reason, got, want)
+		for kind, want := range map[policy.ObstacleKind]string{policy.NeedsModel: "map[0:[vae]]", policy.OwnerPaused: "map[]"} {
+			if got := Lacked(&view, &policy.Forecast{Told: []policy.Told{{Job: id, Obstacle: policy.Obstacle{Kind: kind}}}}); fmt.Sprint(got) != want {
+				t.Errorf("%s: got %v, want %s", kind, got, want)
 			}
 		}
 	})

@@ -57,8 +57,6 @@ type Controller struct {
 	Release func(context.Context, cluster.NodeID) error
 	// Runnable lists the waiting jobs that no pause, limit or class mode holds back.
 	Runnable func() []jobs.ID
-	// Expected reports whether a waiting job has a start time, as it does during a model download.
-	Expected func(jobs.ID) bool
 	// Forecast returns the scheduler's forecast, or nil if there is none.
 	Forecast func() *policy.Forecast
 	// SettingUp reports whether a machine is making progress with its installation or models.

@@ -1,8 +1,6 @@
 package capacity
 
 import (
-	"slices"
-
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -28,24 +26,15 @@ func (o *observation) leftOver(w *world.World, ids []jobs.ID) map[jobs.ID]bool {
 	return found
 }
 
-// Explain returns the forecast with the reason why leftover jobs are waiting, if the workshop would
-// start a machine for any other job. The original is not changed.
-func (c *Controller) Explain(f *policy.Forecast) *policy.Forecast {
-	if f == nil || len(f.Told) == 0 || c.Runnable == nil {
-		return f
+// explainLeftOver gives the leftover jobs their reason for waiting.
+func (c *Controller) explainLeftOver(o *observation, all []policy.Told) {
+	if o.EndedAt == 0 || c.Runnable == nil {
+		return
 	}
-	o := &observation{Situation: Situation{Now: world.Now()}, table: c.Operations()}
-	o.readTimetable()
-	startsMachines := o.table.Renting.Settings.On || c.WakeLimit > 0
-	if o.EndedAt == 0 || !startsMachines || slices.ContainsFunc(c.Machines(), func(m world.Machine) bool { return len(m.Available()) > 0 }) {
-		return f
-	}
-	leftOver, explained := o.leftOver(c.World, c.Runnable()), *f
-	explained.Told = slices.Clone(f.Told)
-	for i := range explained.Told {
-		if told := &explained.Told[i]; leftOver[told.Job] {
-			told.Reason = status.LeftOverReason
+	leftOver := o.leftOver(c.World, c.Runnable())
+	for i := range all {
+		if told := &all[i]; leftOver[told.Job] {
+			told.Reason, told.Obstacle = status.LeftOverReason, policy.Obstacle{Kind: policy.LeftOver}
 		}
 	}
-	return &explained
 }

@@ -84,12 +84,8 @@ func (r *recentWork) countArrival(age int64) {
 }
 
 // readWork returns nil unless the workshop rents instances and has a forecast.
-func (c *Controller) readWork(o *observation) *recentWork {
-	if c.Forecast == nil || !o.Renting.On || o.Renting.Deployment != "" {
-		return nil
-	}
-	forecast := c.Forecast()
-	if forecast == nil {
+func (c *Controller) readWork(o *observation, forecast *policy.Forecast) *recentWork {
+	if forecast == nil || !rentsMachines(o.Renting) {
 		return nil
 	}
 	r := &recentWork{}

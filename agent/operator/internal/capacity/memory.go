@@ -2,25 +2,24 @@ package capacity
 
 import (
 	"cmp"
-	"maps"
 	"path"
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
 // memory holds a leader's observations since its election. Losing it delays a release by a few
-// minutes, and cannot cause a second rental or a deletion.
+// minutes, or lets refused jobs try one more machine. It cannot cause a deletion.
 type memory struct {
 	since    int64
 	machines map[string]machineHistory // by the name in the workshop
 	waiting  map[jobs.ID]int64         // since when each job has been able to start
-	// refused holds the waiting jobs that an idle machine did not take. Whether a machine has a
-	// job's nodes, models and memory shows only once it is there; another would do no better.
-	refused  map[jobs.ID]bool
-	software int64 // the revision of ComfyUI and the node packs with which they were refused
+
+	refused   map[jobs.ID]refusal
+	equipment string // with which they were refused
 
 	heldSince int64 // since when a full disk has held the queue
 
@@ -31,6 +30,7 @@ type memory struct {
 	night        nightState
 	nightSince   int64 // since when overnight renders have been due in that state
 	nightRefused bool
+	nightModels  int64 // see allDownloadsStamp
 }
 
 type machineHistory struct {
@@ -43,6 +43,10 @@ type machineHistory struct {
 const (
 	jobPatience   = 2 * minute
 	nightPatience = 4 * minute
+	// failurePatience applies once a model has failed, and lets a new attempt be reported.
+	failurePatience = 30 * second
+	// downloadPatience applies while a download has no expected end, such as between retries.
+	downloadPatience = 30 * minute
 )
 
 // complete adds the waiting jobs and the machines' history to an observation.
@@ -52,20 +56,21 @@ func (c *Controller) complete(o *observation) {
 		runnable = c.Runnable()
 	}
 	leftOver := o.leftOver(c.World, runnable)
-	work := c.readWork(o)
+	var forecast *policy.Forecast
+	if c.Forecast != nil && (len(runnable) > 0 || rentsMachines(o.Renting)) {
+		forecast = c.Forecast()
+	}
+	work, prospects := c.readWork(o, forecast), c.readProspects(o, forecast)
 	c.readTargetLimits(o)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.memory.refused == nil {
-		c.memory.since, c.memory.refused = o.Now, map[jobs.ID]bool{}
+		c.memory.since, c.memory.refused = o.Now, map[jobs.ID]refusal{}
 	}
-	if revision := o.table.Software.Revision; revision != c.memory.software {
-		c.memory.software, c.memory.nightRefused = revision, false
-		clear(c.memory.refused)
-	}
+	c.expireRefusals(o, prospects)
 	freeSince := c.followMachines(o)
 	c.followHold(o)
-	c.followJobs(o, c.withoutAwaitedPaid(o, runnable), leftOver, freeSince)
+	c.followJobs(o, c.withoutAwaitedPaid(o, runnable), leftOver, freeSince, prospects)
 	c.followNight(o, freeSince)
 	c.followLoad(o, work)
 }
@@ -117,28 +122,13 @@ func (c *Controller) lastJob(m world.Machine) (ended int64) {
 	return ended
 }
 
-func (c *Controller) followJobs(o *observation, runnable []jobs.ID, leftOver map[jobs.ID]bool, freeSince int64) {
-	m, waiting := &c.memory, make(map[jobs.ID]int64, len(runnable))
-	for _, id := range runnable {
-		waiting[id] = cmp.Or(m.waiting[id], o.Now)
-		if !m.refused[id] && freeSince != 0 && o.Now-max(freeSince, waiting[id]) >= jobPatience {
-			m.refused[id] = c.Expected == nil || !c.Expected(id)
-		}
-		if !m.refused[id] {
-			o.countJob(leftOver[id])
-		}
-	}
-	m.waiting = waiting
-	maps.DeleteFunc(m.refused, func(id jobs.ID, _ bool) bool { return waiting[id] == 0 })
-}
-
 func (c *Controller) followNight(o *observation, freeSince int64) {
 	m := &c.memory
 	if o.QueueHeld || o.OvernightDue && slices.ContainsFunc(c.Settings().Pauses, func(p state.Pause) bool { return p.Scope == state.PauseAll }) {
 		o.OvernightDue = false
 	}
-	if !o.OvernightDue || m.night != o.night {
-		m.night, m.nightSince, m.nightRefused = o.night, o.Now, false
+	if models := allDownloadsStamp(c.Catalogue()); !o.OvernightDue || m.night != o.night || m.nightModels != models {
+		m.night, m.nightModels, m.nightSince, m.nightRefused = o.night, models, o.Now, false
 	}
 	rendering := len(o.held) > 0
 	if freeSince != 0 && !rendering && o.Now-max(freeSince, m.nightSince) >= nightPatience {

@@ -33,19 +33,21 @@ var (
 
 // The ways in which a day can go wrong.
 const (
-	leaked      = "leaked"
-	rentedTwice = "rented_twice"
-	touched     = "foreign_touched"
-	jobsLost    = "jobs_lost"
-	costWrong   = "cost_off"
-	billedLate  = "billed_late"
-	nightMissed = "night_missed"
-	noService   = "no_service"
-	idled       = "idle_outside_hours"
-	lostGPUs    = "gpus_lost_to_outage"
-	brokenWord  = "promise_broken"
-	keptBroken  = "failed_gpu_kept"
-	overspent   = "extra_not_allowed"
+	leaked        = "leaked"
+	rentedTwice   = "rented_twice"
+	touched       = "foreign_touched"
+	jobsLost      = "jobs_lost"
+	costWrong     = "cost_off"
+	billedLate    = "billed_late"
+	nightMissed   = "night_missed"
+	noService     = "no_service"
+	idled         = "idle_outside_hours"
+	lostGPUs      = "gpus_lost_to_outage"
+	brokenWord    = "promise_broken"
+	keptBroken    = "failed_gpu_kept"
+	overspent     = "extra_not_allowed"
+	rentedBlocked = "rented_for_blocked_jobs"
+	notResumed    = "not_rented_after_fix"
 )
 
 // classDay is one seeded day, and what was observed of it.
@@ -53,6 +55,7 @@ type classDay struct {
 	*workshop
 	random *rand.Rand
 	surprises
+	revocation
 
 	machines          int
 	own               *gpu // a machine that the owner added, if any
@@ -74,6 +77,9 @@ func simulate(t *testing.T, seed uint64, plant func(*classDay)) (d *classDay) {
 	synctest.Test(t, func(t *testing.T) {
 		d = &classDay{workshop: newWorkshop(t, seed, state.Level), random: rand.New(rand.NewPCG(seed, 2)), faults: map[string]string{}}
 		d.setUp()
+		if seed%3 == 0 {
+			d.planRevocation(d.chance(0.75))
+		}
 		if plant != nil {
 			plant(d)
 		}
@@ -155,6 +161,9 @@ func (d *classDay) setUp() {
 		}
 	}
 	d.afterCommit = func(l *leader, c cluster.Command) {
+		if isIntent(c) {
+			d.checkBlockedOrder(l, c.(*operations.PutRented).Reason)
+		}
 		if isIntent(c) && c.(*operations.PutRented).Reason == operations.ForWait {
 			d.checkExtra()
 		}
@@ -180,10 +189,11 @@ func (d *classDay) checkExtra() {
 func (d *classDay) play() {
 	for now := time.Now(); now.Before(d.end) || now.Before(d.night) || now.Before(d.busyUntil) || now.Sub(d.lastWork) < 30*time.Minute; now = time.Now() {
 		if now.After(d.start) && now.Before(d.end) && !now.Before(d.downUntil) && d.chance(0.6*float64(d.machines)*float64(step)/float64(d.jobTime)) {
-			d.submit()
+			d.submitJob()
 		}
 		d.disturb()
 		d.surprise()
+		d.followRevocation()
 		d.tick(step)
 		d.checkSurprises()
 		d.checkNow()
@@ -319,7 +329,7 @@ func TestSimulatedClassDays(t *testing.T) {
 
 func simulateDays(t *testing.T) {
 	failed := map[string]int{}
-	var instances, leaders, interrupted, reclaims, done, calls, outages, edits, adoptions, failedChecks, extras int
+	var instances, leaders, interrupted, reclaims, done, calls, outages, edits, adoptions, failedChecks, extras, blocked int
 	var worstCost float64
 	var worstIdle, worstMachineIdle time.Duration
 	for seed := *simSeed; seed < *simSeed+uint64(*simDays); seed++ {
@@ -329,6 +339,9 @@ func simulateDays(t *testing.T) {
 			t.Errorf("seed %d: %s: %s", seed, kind, d.faults[kind])
 		}
 		extras += d.extras
+		if d.witness != nil {
+			blocked++
+		}
 		instances += len(d.tables.Operations().Renting.Machines)
 		leaders, interrupted, reclaims, done = leaders+d.leaders, interrupted+d.interrupted, reclaims+d.reclaims, done+d.counts().Done
 		worstCost, worstIdle = max(worstCost, math.Abs(d.costError)), max(worstIdle, d.idleBilled)
@@ -338,8 +351,8 @@ func simulateDays(t *testing.T) {
 	fmt.Printf("renting days=%d orders=%d api_calls=%d jobs_done=%d leader_changes=%d of_them_during_an_order=%d reclaims=%d worst_cost_error=%.2f%% longest_billed_after_work=%s",
 		*simDays, instances, calls, done, leaders, interrupted, reclaims, 100*worstCost, worstIdle)
 	fmt.Printf(" outages=%d timetable_edits=%d adoptions=%d failed_gpu_checks=%d longest_idle_outside_hours=%s", outages, edits, adoptions, failedChecks, worstMachineIdle)
-	fmt.Printf(" target=%s extra_orders=%d", *simTarget, extras)
-	for _, kind := range []string{leaked, rentedTwice, overspent, touched, jobsLost, costWrong, billedLate, nightMissed, noService, idled, lostGPUs, brokenWord, keptBroken} {
+	fmt.Printf(" target=%s extra_orders=%d days_with_blocked_jobs=%d", *simTarget, extras, blocked)
+	for _, kind := range []string{leaked, rentedTwice, overspent, touched, jobsLost, costWrong, billedLate, nightMissed, noService, idled, lostGPUs, brokenWord, keptBroken, rentedBlocked, notResumed} {
 		fmt.Printf(" %s=%d", kind, failed[kind])
 	}
 	fmt.Println()

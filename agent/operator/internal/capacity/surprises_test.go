@@ -76,9 +76,9 @@ func (d *classDay) verdaUnreachable() bool {
 	return time.Now().Before(d.downUntil) || time.Now().Before(d.offlineUntil)
 }
 
-// jobsWantMachine reports whether jobs are waiting that are not left over from a class.
+// jobsWantMachine reports whether jobs are waiting that are neither left over from a class nor known to be blocked.
 func (d *classDay) jobsWantMachine() bool {
-	return len(d.runnable()) > 0 && (time.Now().Before(d.end) || d.tables.Operations().Timetable.LastStep(time.Now().UnixMilli()).Do != operations.End) &&
+	return len(d.runnable()) > 0 && !d.knownBlocked() && (time.Now().Before(d.end) || d.tables.Operations().Timetable.LastStep(time.Now().UnixMilli()).Do != operations.End) &&
 		!slices.ContainsFunc(d.problems(), func(p status.Problem) bool { return p.Cause == "renting paused" && len(d.mock.Live()) == 0 })
 }
 

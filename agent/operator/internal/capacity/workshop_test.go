@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -29,6 +30,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
 	gpurole "github.com/ahelme/comfyume/roles/gpu"
+	"github.com/ahelme/comfyume/roles/queue/arrivals"
 )
 
 const (
@@ -71,6 +73,9 @@ type workshop struct {
 	tooLarge bool   // results wait although the queue is not held
 	gpusFull bool   // every GPU machine's own disk is full
 
+	modelTrouble   catalogue.Trouble // keeps videoModel from every machine
+	promisesStarts bool              // a planted bug: the forecast gives every job a start time
+
 	submitted int
 	lastJob   time.Time // when a machine at Verda last held one
 	cutOff    []string  // jobs that were on a machine when the workshop had it stopped
@@ -89,6 +94,8 @@ type gpu struct {
 	seen        int64
 	classes     map[string]bool // nil = all
 	bill        *reports.Bill
+
+	modelTrouble catalogue.Trouble // as last reported
 
 	lease         jobs.Lease
 	busy, storing bool
@@ -363,6 +370,7 @@ func (w *workshop) inOutage() bool {
 func (w *workshop) view() policy.View {
 	settings := w.tables.Settings()
 	v := policy.View{Now: world.Now(), Mode: w.mode, Passed: w.passed.Passed(), Paused: policy.Pause{All: len(settings.Pauses) > 0 || w.fullDisk != ""}}
+	v.Listed = videoModel.Matches
 	if c := settings.Class; c != nil {
 		v.Class = policy.Class{Mode: policy.ClassMode(c.Mode), N: int(c.N), Since: c.Since, Until: c.Until}
 	}
@@ -381,7 +389,7 @@ func (w *workshop) runnable() (out []jobs.ID) {
 func (w *workshop) forecast() (f *policy.Forecast) {
 	v := w.view()
 	for _, g := range w.gpus {
-		claim := jobs.Claim{Worker: cluster.WorkerID(g.name + "/0"), Node: cluster.NodeID(g.name), Classes: g.classes}
+		claim := w.claim(g)
 		switch n, _ := w.tables.Node(claim.Node); {
 		case !g.joined || g.off || g.broken || n.Drain != nil || w.inOutage():
 		case g.busy:
@@ -393,7 +401,13 @@ func (w *workshop) forecast() (f *policy.Forecast) {
 	w.tables.Jobs(func(t *jobs.Table) {
 		v.Jobs = t
 		f = policy.Look(v)
+		f.Awaited = arrivals.Lacked(&v, f)
 	})
+	if w.promisesStarts {
+		for i := range f.Told {
+			f.Told[i].Start = v.Now
+		}
+	}
 	return f
 }
 
@@ -434,6 +448,7 @@ func (w *workshop) work() {
 			w.commit(&jobs.GpuDone{Lease: g.lease})
 		}
 		g.seen = now.UnixMilli()
+		w.reportModels(g)
 		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && !g.broken && !w.gpusFull && n.Drain == nil && n.Left == 0 {
 			w.assign(g)
 		}
@@ -442,7 +457,7 @@ func (w *workshop) work() {
 
 func (w *workshop) assign(g *gpu) {
 	v := w.view()
-	v.Idle = []jobs.Claim{{Worker: cluster.WorkerID(g.name + "/0"), Node: cluster.NodeID(g.name), Classes: g.classes}}
+	v.Idle = []jobs.Claim{w.claim(g)}
 	var picked []jobs.Assign
 	var begin *dailies.Begin
 	w.tables.Dailies(func(d *dailies.Table, t *jobs.Table) {
