@@ -3,6 +3,7 @@ package dashboard
 import (
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -11,6 +12,7 @@ import (
 // resolveConditions derives the status bar and the checklist from a view's problems, and leaves one row for each cause.
 func (v *Core) resolveConditions(out *status.View, log consensus.Status) {
 	v.addStop(out, log)
+	attention.AddBlockedJobs(out, v.Node.Forecast(), v.Node.Core.Machine.Catalogue())
 	out.Checklist = checklist(out)
 	v.addOverdueGPU(out)
 	rows := condition.Merge(out.Attention)

@@ -30,6 +30,10 @@ const (
 	StopOutOfService StopCause = "out-of-service"
 	StopGPUsOffline  StopCause = "gpus-offline"
 	StopNoGPU        StopCause = "no-gpu"
+
+	// With these, no waiting job can start, but a different one could.
+	StopJobsBlocked StopCause = "jobs-blocked"
+	StopPeopleHeld  StopCause = "people-held" // by a pause or a limit
 )
 
 // Standby says why jobs will start without help although no GPU accepts them now.

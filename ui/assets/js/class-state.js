@@ -32,7 +32,7 @@ const looks = {
 };
 
 /** The causes of a stop that someone chose or planned. They aren't shown as faults. */
-const deliberate = ["gpus-paused", "class-ended"];
+const deliberate = ["gpus-paused", "class-ended", "people-held"];
 
 /**
  * classState is the state with its looks, a word or two and one line. Worst first: one bar shows one thing.

@@ -183,7 +183,7 @@ export const isThere = (w) => !gone.includes(w.state) && w.state !== "stopped";
 
 /**
  * Describes a working GPU that has no job. It is only idle if it would start one.
- * @param {{ head: { paused: boolean, stopped?: { short: string } }, nodes: { name: string, drained?: string }[] }} view
+ * @param {{ head: { paused: boolean, stopped?: { short: string, blocks?: string } }, nodes: { name: string, drained?: string }[] }} view
  * @param {{ node: string }} w
  * @returns {{ tone: string, words: string }}
  */
@@ -192,7 +192,7 @@ function idleState({ head, nodes }, w) {
   if (head.paused) return { tone: "none", words: "Paused" };
   if (drainedBy === "the budget") return { tone: "hold", words: "Stopped: budget spent" };
   if (drainedBy) return { tone: "hold", words: "Not accepting new jobs" };
-  return head.stopped ? { tone: "hold", words: `Stopped: ${head.stopped.short}` } : { tone: "none", words: "Idle" };
+  return head.stopped && head.stopped.blocks !== "some-jobs" ? { tone: "hold", words: `Stopped: ${head.stopped.short}` } : { tone: "none", words: "Idle" };
 }
 
 /** gpuState is a GPU in words: what it does, and when that ends. */
