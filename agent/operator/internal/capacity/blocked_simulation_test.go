@@ -67,7 +67,7 @@ func (d *classDay) followRevocation() {
 	if !d.restoreAt.IsZero() { // Changing the renting settings allows another try.
 		d.witness, d.observedSince = nil, now
 	}
-	if now.Sub(d.observedSince) >= 3*time.Minute {
+	if now.Sub(d.observedSince) >= time.Minute {
 		d.witness = d.leader
 	}
 

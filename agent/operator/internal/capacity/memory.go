@@ -43,8 +43,6 @@ type machineHistory struct {
 const (
 	jobPatience   = 2 * minute
 	nightPatience = 4 * minute
-	// failurePatience applies once a model has failed, and lets a new attempt be reported.
-	failurePatience = 30 * second
 	// downloadPatience applies while a download has no expected end, such as between retries.
 	downloadPatience = 30 * minute
 )

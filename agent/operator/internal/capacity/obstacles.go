@@ -41,7 +41,7 @@ func (c *Controller) Explain(f *policy.Forecast) *policy.Forecast {
 		case told.Start > 0, told.Obstacle.Lasting:
 		case refused && standingBy:
 			told.Obstacle, told.Reason = r.Obstacle, blockedReason
-		case refused && r.Kind == policy.ModelFailed && told.Obstacle.Kind == policy.ModelDownloading && settled:
+		case r.stalled && told.Obstacle.Kind == policy.ModelDownloading && settled:
 			told.Obstacle = r.Obstacle
 		default:
 			told.Obstacle.Lasting = settled && isLack(told.Obstacle)

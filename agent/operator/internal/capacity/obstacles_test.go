@@ -156,3 +156,17 @@ func TestMissingNodeLastsOnceTheGPUsHaveSettled(t *testing.T) {
 		w.wantObstacle(policy.NeedsNode, true)
 	})
 }
+
+func TestRestartedDownloadIsNotJudgedByTheLastFailure(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.requestModel(catalogue.Gated)
+		w.submitMany(1, needsVideoModel)
+		w.until("08:06")
+		w.requestModel(catalogue.Gated) // The machine has yet to report the new attempt.
+		w.tick(step)
+		w.modelTrouble = catalogue.Throttled
+		w.until("08:20")
+		w.wantMachines(1, 1)
+	})
+}

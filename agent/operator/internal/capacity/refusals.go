@@ -17,6 +17,7 @@ import (
 type refusal struct {
 	policy.Obstacle
 	downloads int64 // the downloadsStamp of the job's models
+	stalled   bool  // its model was still being retried after downloadPatience
 }
 
 // downloadsStamp changes whenever one of some models is requested again, which also happens when
@@ -74,7 +75,9 @@ func (c *Controller) expireRefusals(o *observation, p prospects) {
 	m.equipment, m.nightRefused = equipment, m.nightRefused && !changed
 	maps.DeleteFunc(m.refused, func(id jobs.ID, r refusal) bool {
 		j, open := c.Job(id)
-		expired := changed || !open || j.State != jobs.Pending || p.willStart(id) || downloadsStamp(table, j.Models) != r.downloads
+		// The failure may have been an earlier attempt's, reported late.
+		retrying := !r.stalled && p.told[id].Obstacle.Kind == policy.ModelDownloading
+		expired := changed || !open || j.State != jobs.Pending || p.willStart(id) || retrying || downloadsStamp(table, j.Models) != r.downloads
 		if expired {
 			delete(m.waiting, id)
 		}
@@ -108,7 +111,7 @@ func (c *Controller) followJobs(o *observation, runnable []jobs.ID, leftOver map
 			obstacle = cmp.Or(obstacle, lacking[name])
 		}
 		if obstacle.Lasting && !p.willStart(id) {
-			m.refused[id] = refusal{obstacle, downloadsStamp(c.Catalogue(), j.Models)}
+			m.refused[id] = refusal{obstacle, downloadsStamp(c.Catalogue(), j.Models), p.told[id].Obstacle.Kind == policy.ModelDownloading}
 		} else {
 			o.countJob(leftOver[id])
 		}
@@ -120,7 +123,7 @@ func (c *Controller) followJobs(o *observation, runnable []jobs.ID, leftOver map
 // some time, or zero if it is too early to tell.
 func obstacleAfter(seen policy.Obstacle, untouched int64) policy.Obstacle {
 	switch downloading := seen.Kind == policy.ModelDownloading; {
-	case seen.Lasting && untouched >= failurePatience:
+	case seen.Lasting:
 	case untouched < jobPatience, downloading && untouched < downloadPatience:
 		return policy.Obstacle{}
 	case downloading:
