@@ -53,7 +53,7 @@ func newMetrics(reg prometheus.Registerer, source ui.Source, h *life.Health, spa
 		scrubbed:  desc("files_scrubbed_timestamp_seconds", "Unix timestamp of the last full integrity check, or 0 if none has completed."),
 		atRisk:    desc("files_at_risk_current", "Files stored on only one machine, as seen from this machine."),
 		made:      desc("backup_last_success_timestamp_seconds", "Unix timestamp of the latest backup, or 0 if it is incomplete or no backup exists.", "place"),
-		proven:    desc("backup_last_proven_restore_timestamp_seconds", "Unix timestamp of the last successful restore drill, or 0 if none has succeeded.", "place"),
+		proven:    desc("backup_last_proven_restore_timestamp_seconds", "Unix timestamp of the last successful restore drill with the current kit, or 0 if there is none.", "place"),
 		kept:      desc("backup_in_order", "1 if backups to this target are healthy.", "place"),
 		attention: desc("attention_current", "Problems that need attention, by cause. These are the problems that --notify reports.", "cause"),
 		price:     desc("cost_per_hour", "Total hourly cost of the running machines.", "currency"),

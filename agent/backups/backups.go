@@ -436,11 +436,25 @@ func Check(b *Backups) life.Check {
 				all = append(all, p.problem(b.cfg.BackupEvery))
 			}
 			if err := errors.Join(all...); err != nil {
-				return "", cluster.Errorf(cluster.Unavailable, "%s", messages(all))
+				return "", cluster.Errorf(cluster.Unavailable, "%s%s", messages(all), b.lastBackupNote())
 			}
 			return b.words(), nil
 		},
 	}
+}
+
+// lastBackupNote gives the time of the oldest of the targets' last backups, if any has one.
+func (b *Backups) lastBackupNote() string {
+	var made []int64
+	for _, s := range b.States() {
+		if s.Made > 0 {
+			made = append(made, s.Made)
+		}
+	}
+	if made == nil {
+		return ""
+	}
+	return " (last backup " + b.core.Machine.TimeZone().Stamp(time.UnixMilli(slices.Min(made)), time.DateTime) + ")"
 }
 
 func messages(all []error) (out string) {

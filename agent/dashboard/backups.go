@@ -38,7 +38,8 @@ func backupProblem(b status.Backup, now int64) (_ status.Problem, found bool) {
 	switch {
 	case b.Offline:
 		return report(condition.BackupServerOffline, b.Problem)
-	case b.Problem != "": // The server's health check reports it.
+	case b.Problem != "": // This merges with the server's health check, which can be a few seconds behind.
+		return condition.BackupFailing.New(condition.Args{Node: b.Node, Detail: b.Place + ": " + b.Problem}), true
 	case b.Made == 0:
 		return report(condition.NoBackupYet, "no backup yet")
 	case b.ChangedSinceTest == status.KitChanged:
@@ -51,6 +52,16 @@ func backupProblem(b status.Backup, now int64) (_ status.Problem, found bool) {
 		return report(condition.RestoreTestOld, "no successful restore test in the past week")
 	}
 	return status.Problem{}, false
+}
+
+// backupServer names the server that writes the backups, or this one if none does.
+func backupServer(v *status.View) string {
+	for _, b := range v.Backups {
+		if !b.Offline {
+			return b.Node
+		}
+	}
+	return v.Head.Node
 }
 
 // addStoppedBackups adds a problem if backups are connected, but no online server writes any.

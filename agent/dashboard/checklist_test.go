@@ -44,6 +44,7 @@ func TestChecklistSaysWhyEachStepIsOpen(t *testing.T) {
 		{func(v *status.View) { v.Connections[notifications].Connected = false }, "notifications:notifications-todo"},
 		{func(v *status.View) { v.Connections[notifications].Problem = "No." }, "notifications:connection-unreadable"},
 		{func(v *status.View) { v.Connections[backups].Failure = "No." }, "backups:backup-location-failed" + noDrill},
+		{func(v *status.View) { v.Backups[0].Problem = "no access" }, "backups:backup-failing drill:backup-failing"},
 		{func(v *status.View) { v.Backups = nil }, "backups:no-backups" + noDrill},
 		{func(v *status.View) { v.Backups[0].Made = 0 }, "backups:no-backup-yet" + noDrill},
 		{func(v *status.View) { v.Backups[0].Offline, v.Backups[0].Problem = true, "offline" }, "backups:backup-server-offline" + noDrill},

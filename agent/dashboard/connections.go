@@ -19,13 +19,22 @@ func (v *Core) addConnections(out *status.View) {
 			kind, args.Node = condition.ConnectionUnreadable, out.Head.Node
 			args.Detail = "the " + c.Title + " connection isn't working, because this server can't decrypt its saved details"
 		case c.Name == "backups":
-			kind, args.Name = condition.BackupLocationFailed, ""
+			kind, args.Name, args.Node = condition.BackupLocationFailed, "", backupServer(out)
+		case c.Name == "verda":
+			kind = condition.VerdaTestFailed
+		case c.Name == "notifications":
+			kind = condition.NotificationsTestFailed
 		case c.Rejected && isModelSite(c.Name):
 			kind = condition.TokenRejected
 		}
 		out.Attention = append(out.Attention, kind.New(args))
 	}
 	v.addBackupProblems(out)
+}
+
+// quotesConnectionTest reports whether a problem may name a backup location, or quote a mail server.
+func quotesConnectionTest(p status.Problem) bool {
+	return condition.BackupLocationFailed.Is(p) || condition.NotificationsTestFailed.Is(p)
 }
 
 // connection returns the zero value if the server doesn't offer the connection.

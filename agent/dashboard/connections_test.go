@@ -1,9 +1,12 @@
 package dashboard
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -33,5 +36,28 @@ func TestStoppedBackupsNeedAttention(t *testing.T) {
 		if got := len(out.Attention) == 1 && out.Attention[0].Cause == "backups-stopped"; got != step.want {
 			t.Errorf("%s: %+v", step.name, out.Attention)
 		}
+	}
+}
+
+func TestFailedConnectionIsOneRow(t *testing.T) {
+	for name, alsoSeenAs := range map[string]*condition.Kind{
+		"backups": condition.BackupFailing, "verda": condition.VerdaUnreadable, "notifications": condition.NotificationsFailing,
+	} {
+		v, other := completedSetup(), alsoSeenAs.New(condition.Args{Node: "mello"})
+		v.Connections, v.Attention = []status.Connection{{Name: name, Connected: true, Failure: "No."}}, []status.Problem{other}
+		new(Core).addConnections(&v)
+		if rows := condition.Merge(v.Attention); len(v.Attention) != 2 || len(rows) != 1 || rows[0].Cause != other.Cause {
+			t.Errorf("%s: %+v", name, rows)
+		}
+	}
+}
+
+func TestGPUOnlyMachineIsNotToldWhyABucketFailed(t *testing.T) {
+	v := completedSetup()
+	v.Connections[0].Failure = "There is no bucket named private-films."
+	new(Core).addConnections(&v)
+	v.Checklist = checklist(&v)
+	if raw, err := json.Marshal(forGPUOnly(v)); err != nil || strings.Contains(string(raw), "private-films") {
+		t.Errorf("%s, %v", raw, err)
 	}
 }

@@ -50,6 +50,7 @@ func ServeViewWithArchives(s *peer.Server, source ui.Source, archived func() map
 // forGPUOnly leaves out what people write, and what went wrong for them: it is nobody's
 // business on a rented machine.
 func forGPUOnly(v status.View) status.View {
+	v.Attention = slices.DeleteFunc(v.Attention, quotesConnectionTest)
 	v.Audit, v.Backups, v.Connections, v.Classroom = nil, nil, nil, status.Classroom{}
 	for i := range v.People {
 		p := &v.People[i]

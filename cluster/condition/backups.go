@@ -31,9 +31,9 @@ var (
 		Admin:   cure.BackUpNow,
 		Button:  viewMachine, CausedBy: []*Kind{BackupsStopped},
 	})
-	// BackupLocationFailed is ConnectionFailed for the backups, whose own failure has the same cause.
+	// BackupLocationFailed explains BackupFailing, and shares its notification.
 	BackupLocationFailed = declare(Kind{
-		Code: "backup-location-failed", Level: status.Fail, Blocks: status.BlocksBackups, Steps: []string{"backups"}, Check: "backups", Notify: "connection-backups",
+		Code: "backup-location-failed", Level: status.Fail, Blocks: status.BlocksBackups, Steps: []string{"backups"}, Check: "backups", Notify: "backup@{node}",
 		Title:   "Backups connection failed",
 		Summary: "The backup location failed its last test. {value}",
 		Advice:  "Fix the cause, then choose Test on the Connections page.",

@@ -15,13 +15,11 @@ var (
 		Advice:  "Create a new token and enter it. If you no longer need one, disconnect {label} on the Connections page.",
 		Button:  action("edit-connection", "Replace token"),
 	})
-	ConnectionFailed = declare(Kind{
-		Code: "connection-failed", Level: status.Warn, Steps: []string{"{name}"}, Notify: "connection-{name}",
-		Title:   "{label} connection failed",
-		Summary: "The {label} connection failed its last test. {value}",
-		Advice:  "Fix the cause, then choose Test on the Connections page.",
-		Button:  openConnections,
-	})
+	ConnectionFailed = failedTest("connection-failed")
+	// The workshop also notices these two failures when it uses the service.
+	VerdaTestFailed         = failedTest("verda-test-failed", VerdaUnreadable)
+	NotificationsTestFailed = failedTest("notifications-test-failed", NotificationsFailing)
+
 	ConnectionUnreadable = declare(Kind{
 		Code: "connection-unreadable", Level: status.Warn, Steps: []string{"{name}"}, Notify: "connection-{name}@{node}",
 		Title:   "Connection needs attention",
@@ -31,3 +29,13 @@ var (
 		Button:  action("edit-connection", "Edit connection"),
 	})
 )
+
+func failedTest(code string, causes ...*Kind) *Kind {
+	return declare(Kind{
+		Code: code, Level: status.Warn, Steps: []string{"{name}"}, Notify: "connection-{name}",
+		Title:   "{label} connection failed",
+		Summary: "The {label} connection failed its last test. {value}",
+		Advice:  "Fix the cause, then choose Test on the Connections page.",
+		Button:  openConnections, CausedBy: causes,
+	})
+}

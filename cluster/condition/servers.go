@@ -68,7 +68,7 @@ var (
 		Title:   "Backup problem on {node}",
 		Summary: "Backups on {node} are failing or overdue.",
 		Advice:  "Test the backup connection, fix what it reports, then choose Back up now.",
-		Admin:   cure.BackUpNow, Button: viewBackups, Steps: []string{"backups", "drill"},
+		Admin:   cure.BackUpNow, Button: viewBackups, Steps: []string{"backups", "drill"}, CausedBy: []*Kind{BackupLocationFailed},
 	})
 	OffloadedFilesUnreadable = declare(Kind{
 		Code: "offloaded-files-unreadable", Level: status.Fail, Blocks: status.BlocksAccess, HealthCheck: "offloaded files", Notify: "offloaded files@{node}",

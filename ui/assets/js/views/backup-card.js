@@ -89,7 +89,7 @@ function draw() {
   parts(list, [
     ["kit", state && (state.needs_kit || state.kit_made > 0 || state.kit_outdated) && { first: state.needs_kit, made: state.kit_made ? ago(state.kit_made) : "", outdated: state.kit_outdated, unused: !inUse, needsSecret: state.needs_secret }, kitRow],
     ["backup", inUse && { targets: targets.map((t) => ({ ...t, last: ago(t.made) })), task: here && here.backup }, backupRow],
-    ["drill", inUse && { passed: ago(proven), reason: view.checklist.find((step) => step.key === "drill")?.reason?.summary, task: here && here.drill, next: !state?.kit_outdated }, drillRow],
+    ["drill", inUse && { passed: ago(proven), reason: view.checklist.find((step) => step.key === "drill")?.reason?.summary, task: here && here.drill, next: !state?.kit_outdated && targets.some((t) => t.made) }, drillRow],
   ]);
 }
 

@@ -72,18 +72,18 @@ function steps() {
   return view.checklist.filter((s) => s.key in known).map((s) => ({ ...s, ...known[s.key] }));
 }
 
-/** @type {(reason: any, hint: string) => HTMLElement} Says why a step is open. A failure also gets its fix. */
-const explanation = (reason, hint) => el("div.explanation",
+/** @type {(reason: any, hint: string, failing: boolean) => HTMLElement} Says why a step is open. */
+const explanation = (reason, hint, failing) => el("div.explanation",
   reason && el("p", { "data-reason": reason.code }, summary(reason)),
-  reason?.level === "fail" ? [guidance(reason), el("div.line.wrap", fixButtons(reason))] : el("p.quiet", reason?.level === "warn" ? reason.advice : hint));
+  failing ? [guidance(reason), el("div.line.wrap", fixButtons(reason))] : el("p.quiet", reason?.level === "warn" ? reason.advice : hint));
 
 const list = el("ol.checklist"), progress = el("span.quiet", { role: "status" });
 const page = el("div.page.welcome", section("Set up your course", list, progress));
 
-/** @type {(step: Step & Controls & {next: boolean}) => HTMLElement} */
-const row = ({ key, actions, hint, done, reason, next }) => el("li", { "data-step": key, "data-done": done },
+/** @type {(step: Step & Controls & {next: boolean, failing: boolean}) => HTMLElement} */
+const row = ({ key, actions, hint, done, reason, next, failing }) => el("li", { "data-step": key, "data-done": done },
   el("div.actions", actions.map(([label, press], i) => button(label, { look: next && !i ? "main" : null, acts: true, press: () => press() }))),
-  explanation(reason, hint), done ? pill("Done", "go", { icon: "check" }) : reason.level === "fail" && pill("Needs attention", "bad", { icon: "alert" }));
+  explanation(reason, hint, failing), done ? pill("Done", "go", { icon: "check" }) : failing && pill("Needs attention", "bad", { icon: "alert" }));
 
 /** @param {HTMLElement} main */
 export function mount(main) {
@@ -96,5 +96,7 @@ export function draw() {
   const all = steps(), required = all.filter((s) => !s.optional), left = required.filter((s) => !s.done);
   const words = left.length ? `${required.length - left.length} of ${required.length} done` : all.length ? "All done" : "Open the dashboard at the workshop's web address to see the checklist.";
   if (progress.textContent !== words) progress.textContent = words;
-  keep(list, all.map((s) => ({ ...s, next: s === left[0] })), "key", row);
+  /** @type {(s: Step) => boolean} A failure's fix is shown once, at the first step that it keeps open. */
+  const failing = (s) => s.reason?.level === "fail" && s === all.find((other) => other.reason?.code === s.reason.code && other.reason.subject?.name === s.reason.subject?.name);
+  keep(list, all.map((s) => ({ ...s, next: s === left[0], failing: failing(s) })), "key", row);
 }
