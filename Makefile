@@ -11,7 +11,7 @@ BUILD       := CGO_ENABLED=0 $(GO) build $(COMPILE) -tags nodynamic -ldflags '$(
 TEST        := $(GO) test $(COMPILE) -tags nodynamic,e2e,browser,real
 CACHE       := $(CURDIR)/.cache
 WHEELS      := $(CURDIR)/bin/wheels
-FRONTENDS   := 1.58.1
+FRONTENDS   := 1.59.1
 NODE_DOCS   := 0.5.20
 CATALOGUE   := 0.1.123
 STATE       ?= $(CACHE)/run
@@ -46,7 +46,7 @@ wheels:
 	  $(PYTHON) -m pip download --quiet --disable-pip-version-check --no-deps --only-binary=:all: --dest $(WHEELS) $$w || \
 	  echo "could not fetch $$w with pip; put its wheel into $(WHEELS)" >&2; done
 browser-wheels:
-	@$(MAKE) --no-print-directory wheels FRONTENDS="1.37.11 1.58.1 1.62.3" AXE=axe-playwright-python==0.1.8
+	@$(MAKE) --no-print-directory wheels FRONTENDS="1.37.11 1.58.1 1.59.1 1.62.3" AXE=axe-playwright-python==0.1.8
 
 ## make run: Start a whole workshop on this machine
 run:

@@ -167,7 +167,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.names.Tailnet = me.Host
 	a.self = cluster.Member{ID: me.ID, Name: me.Name, Roles: cfg.Roles, Version: cfg.Version, Level: state.Level}
 
-	files, err := a.prepare(ctx, stored)
+	switcher, err := a.prepare(ctx, stored)
 	if err != nil {
 		return nil, err
 	}
@@ -178,9 +178,10 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	a.startup = startup.NewGate(a.hasLeader)
 	a.site.DelayRequests(a.startup.WaitForRoute)
+	a.options.Switcher = switcher
 	a.options.Join(a.node)
 	a.connections.Join(a.node)
-	a.roles = &roles{began: time.Now(), files: files}
+	a.roles = &roles{began: time.Now(), frontend: switcher}
 	a.node.Report, a.node.Last = a.report, a.kept
 	source := a.source()
 	a.admin = admin.New(&a.cfg, a.node, source)
@@ -398,7 +399,8 @@ func (a *Agent) report() reports.Report {
 	if g := a.roles.gateway.Load(); g != nil {
 		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.webAddress(), a.webUntil()
 		r.Templates, r.Lacks = a.roles.templates(a.node.Core.Machine.PaidOnly())
-		r.Frontend, r.Described = a.roles.files.Version(), dashboard.DescribedBy(g)
+		r.Frontend, r.Described = a.roles.frontend.Files.Version(), dashboard.DescribedBy(g)
+		r.FrontendFixed, r.FrontendMissing = a.roles.frontend.Fixed, a.roles.frontend.Missing()
 		r.Loaded = g.LoadedDefinitions()
 	}
 	return r

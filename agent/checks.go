@@ -32,7 +32,7 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		frontend := &frontendVerifier{version: a.roles.files.Version(), verify: a.roles.files.Verify, zone: s.TimeZone}
+		frontend := &frontendVerifier{version: a.roles.frontend.Files.Version, verify: a.roles.frontend.Files.Verify, zone: s.TimeZone}
 		a.stack.Run("frontend verification", frontend.run)
 		out = append(out, checkFrontend(frontend.result), checkCourseAccounts(s.Core.Machine, a.gatewayStarted), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
 		for _, s := range a.roles.shelves {

@@ -16,7 +16,7 @@ const frontendEvery = time.Minute
 
 // frontendVerifier hashes the frontend's files in the background, so that the health check never waits for the disk.
 type frontendVerifier struct {
-	version string
+	version func() string
 	verify  func(interval time.Duration) (time.Time, error) // see frontend.Files.Verify
 	zone    func() cluster.TimeZone
 	last    atomic.Pointer[frontendResult]
@@ -32,7 +32,7 @@ func (v *frontendVerifier) result() (string, error) {
 	if last := v.last.Load(); last != nil {
 		return last.detail, last.err
 	}
-	return v.version + ", all files verified at startup", nil
+	return v.version() + ", all files verified at startup", nil
 }
 
 func (v *frontendVerifier) run(ctx context.Context) error {
@@ -44,7 +44,7 @@ func (v *frontendVerifier) run(ctx context.Context) error {
 		}
 		switch at, err := v.verify(0); {
 		case err == nil:
-			v.last.Store(&frontendResult{detail: fmt.Sprintf("%s, all files verified at %s", v.version, v.zone().Stamp(at, time.TimeOnly))})
+			v.last.Store(&frontendResult{detail: fmt.Sprintf("%s, all files verified at %s", v.version(), v.zone().Stamp(at, time.TimeOnly))})
 		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ENOMEM):
 			// An overloaded server says nothing about the files, so the last result still applies.
 		default:

@@ -16,7 +16,7 @@ import (
 func TestFrontendCheckFailsOnlyOnAMismatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		outcomes := make(chan error)
-		v := &frontendVerifier{version: "1.58.1", zone: func() cluster.TimeZone { return cluster.TimeZone{} }, verify: func(time.Duration) (time.Time, error) {
+		v := &frontendVerifier{version: func() string { return "1.58.1" }, zone: func() cluster.TimeZone { return cluster.TimeZone{} }, verify: func(time.Duration) (time.Time, error) {
 			return time.Now(), <-outcomes
 		}}
 		defer close(outcomes)

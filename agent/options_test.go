@@ -59,7 +59,7 @@ func TestSettingsHoldOnEveryMachine(t *testing.T) {
 			}
 			return all[key]
 		}
-		if _, all, _ := mello.settings("", ""); all["retain-temp"].Value != "1" || all["retain-temp"].From != "default" || !all["domain"].Change || all["frontend-version"].Change || all["frontend-version"].How == "" {
+		if _, all, _ := mello.settings("", ""); all["retain-temp"].Value != "1" || all["retain-temp"].From != "default" || !all["domain"].Change || all["tls-cert"].Change || all["tls-cert"].How == "" {
 			t.Errorf("at first there is %+v", all)
 		}
 		if got := set(mac, "retain-temp", "3"); got.Value != "3" || got.From != "page" {
@@ -78,7 +78,7 @@ func TestSettingsHoldOnEveryMachine(t *testing.T) {
 		mello = s.start("mello", "queue,gateway", started)
 		s.until("a machine that was restarted to follow", time.Minute, hold(mello))
 
-		for key, value := range map[string]string{"templates": dir + "/none", "retain-temp": "soon", "default-template": "none", "frontend-version": "2", "retain-tmp": "3"} {
+		for key, value := range map[string]string{"templates": dir + "/none", "retain-temp": "soon", "default-template": "none", "frontend-version": "2", "tls-cert": "a.pem", "retain-tmp": "3"} {
 			if code, _, said := mello.settings(key, value); code < 400 || code >= 500 || !strings.Contains(said, ".") {
 				t.Errorf("%s to %s is answered %d %s", key, value, code, said)
 			}

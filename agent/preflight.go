@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/internal/upgrade"
 	"github.com/ahelme/comfyume/agent/life"
@@ -52,7 +54,7 @@ func inspectFolder(cfg *config.Config) (consensus.Formats, error) {
 
 // prepare runs before the log is opened, which converts it and lets the data format rise. A start
 // that is going to fail must fail here, while the previous version can still open the folder.
-func (a *Agent) prepare(ctx context.Context, stored consensus.Formats) (*frontend.Files, error) {
+func (a *Agent) prepare(ctx context.Context, stored consensus.Formats) (*frontends.Switcher, error) {
 	if stored.Legacy || stored.Level > 0 && stored.Level < state.Level {
 		if err := checkSettings(a.cfg); err != nil {
 			return nil, err
@@ -61,14 +63,14 @@ func (a *Agent) prepare(ctx context.Context, stored consensus.Formats) (*fronten
 			return nil, err
 		}
 	}
-	files, err := loadFrontend(ctx, &a.cfg)
+	switcher, err := loadFrontend(ctx, &a.cfg)
 	if err != nil {
 		return nil, err
 	}
 	if err := folder.RecordFormat(a.cfg.StateDir); err != nil {
 		a.log.Warn("could not record the state folder's format", "err", err)
 	}
-	return files, nil
+	return switcher, nil
 }
 
 // checkSettings builds and discards the parts that can reject a setting or a file that it names.
@@ -130,7 +132,7 @@ func wheelFolders(cfg *config.Config) ([]string, error) {
 }
 
 // loadFrontend returns nil on a machine without the gateway role.
-func loadFrontend(ctx context.Context, cfg *config.Config) (*frontend.Files, error) {
+func loadFrontend(ctx context.Context, cfg *config.Config) (*frontends.Switcher, error) {
 	if !cfg.Has(cluster.Gateway) {
 		return nil, nil
 	}
@@ -138,10 +140,10 @@ func loadFrontend(ctx context.Context, cfg *config.Config) (*frontend.Files, err
 	if err != nil {
 		return nil, err
 	}
-	return frontend.Load(ctx, frontend.Config{
-		Version: cfg.FrontendVersion, Wheel: cfg.FrontendWheel, SHA256: cfg.FrontendSHA256, Dir: filepath.Join(cfg.StateDir, "frontend"),
-		Search: search, Index: cfg.PackageIndex, WithoutPip: wheels.PublicIndex(), Logger: cfg.Logger,
-	})
+	return frontends.Open(ctx, frontend.Config{
+		Version: frontends.ExplicitVersion(cfg), Wheel: cfg.FrontendWheel, SHA256: cfg.FrontendSHA256, Dir: filepath.Join(cfg.StateDir, "frontend"),
+		Search: search, Index: cfg.PackageIndex, WithoutPip: wheels.PublicIndex(), Logger: cmp.Or(cfg.Logger, slog.Default()),
+	}, frontends.IsFixed(cfg))
 }
 
 // upgradeChecks are warnings that only exist if an upgrade left something to do at this start.

@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/held"
 	"github.com/ahelme/comfyume/agent/internal/courses"
+	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
@@ -28,7 +29,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
-	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -38,11 +38,11 @@ import (
 
 // roles is what this node was started to do beside holding the table.
 type roles struct {
-	gateway atomic.Pointer[gateway.Gateway]
-	began   time.Time
-	files   *frontend.Files
-	shelves []shelf
-	fleet   atomic.Pointer[gpus.Fleet] // nil without the role gpu
+	gateway  atomic.Pointer[gateway.Gateway]
+	began    time.Time
+	frontend *frontends.Switcher
+	shelves  []shelf
+	fleet    atomic.Pointer[gpus.Fleet] // nil without the role gpu
 
 	// Set by open: the gateway is built before what is shown behind it.
 	dashboard atomic.Pointer[http.Handler]
@@ -129,7 +129,7 @@ func (a *Agent) startGateway() error {
 	instructor := cluster.User(a.cfg.AdminUsername)
 	gw := gateway.New(gateway.Config{
 		Node: a.self.ID, Listener: a.door, Tables: core.Machine, Replica: place{core}, Propose: core.Scheduler.Admit(), Watch: func() live.Watcher { return core.Machine.Watch() },
-		Blobs: core.Mirror, Subscribe: subscribe, Tell: a.node.Links.Tell, SignIn: a.sign, Named: a.named(), Frontend: r.files, Online: a.cfg.FrontendOnline,
+		Blobs: core.Mirror, Subscribe: subscribe, Tell: a.node.Links.Tell, SignIn: a.sign, Named: a.named(), Frontend: r.frontend.Files, Online: a.cfg.FrontendOnline,
 		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, OmitSketchExamples: !a.cfg.Dev, Admin: r.admin, AdminFile: ui.IsPublic, Health: r.healthz, IsToken: a.site.IsToken,
 		PriorityUser: config.OwnName(instructor),
 		TimeZone:     core.Machine.TimeZone,
@@ -156,6 +156,7 @@ func (a *Agent) startGateway() error {
 	admin.ServeSubmits(a.node.Server, gw)
 	(&rehearsal.Stage{Gateway: gw, Tables: core.Machine, Propose: core.Propose, Blobs: core.Mirror, Own: a.admin.Own, Logger: a.cfg.Logger}).Serve(a.node.Server)
 	a.stack.Run("gateway", gw.Run)
+	a.stack.Run("frontend version", func(ctx context.Context) error { return r.frontend.Run(ctx, a.options.Frontend, core.CaughtUp) })
 	a.stack.Run("template models", a.models.AtGateway(gw.TemplateSet))
 	a.stack.Run("templates", a.newTemplateAdmin().Run)
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)

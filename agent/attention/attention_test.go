@@ -68,7 +68,7 @@ func TestEverythingWrongInAFewWords(t *testing.T) {
 		"Disk on verda is 95% full", "GPU 2 keeps crashing",
 		"mac has a newer version", "GPU 3 and GPU 4 offline", "attic offline", "Version mismatch",
 		"Queue paused", "Freya Jensen paused", "GPU 2 paused", "New jobs paused on mello", "1 job without a second copy",
-		"Frontend too old for GPU 2", "Invalid ComfyUI node list from GPU 2", "1 node pack to review",
+		"ComfyUI asks for a newer frontend", "Invalid ComfyUI node list from GPU 2", "1 node pack to review",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)

@@ -1,53 +1,15 @@
 package attention
 
 import (
-	"cmp"
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/condition"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
-
-// otherFrontend names workers whose ComfyUI is made for a newer frontend than
-// participants get: pages and node packs may not fit each other. A newer page knows
-// older ComfyUIs, and the last number is for mended mistakes.
-func (f Facts) otherFrontend(workers []status.Worker) (out []status.Problem) {
-	for _, h := range f.Heard {
-		if h.Frontend == "" {
-			continue
-		}
-		for _, w := range workers {
-			if olderFrontend(h.Frontend, w.Frontend) && reports.Answers(w) {
-				out = append(out, status.Problem{
-					Level: status.Fail, What: fmt.Sprintf("ComfyUI %s on GPU %s needs frontend %s, but participants are using %s", w.ComfyUI, w.ID, w.Frontend, h.Frontend),
-					Short: "Frontend too old for " + gpu(workers, w.ID), Cure: cure.NewerFrontend.Say(w.Frontend, h.Frontend),
-				})
-			}
-		}
-		return out
-	}
-	return out
-}
-
-// frontendForm is a version as ComfyUI names it.
-var frontendForm = regexp.MustCompile(`^(\d{1,5})\.(\d{1,5})(\.\d{1,5})?$`)
-
-// olderFrontend compares the first two numbers. What is no version is older than nothing.
-func olderFrontend(served, wanted string) bool {
-	s, w := frontendForm.FindStringSubmatch(served), frontendForm.FindStringSubmatch(wanted)
-	if s == nil || w == nil {
-		return false
-	}
-	number := func(text string) int { n, _ := strconv.Atoi(text); return n } // five digits at most
-	return cmp.Or(cmp.Compare(number(s[1]), number(w[1])), cmp.Compare(number(s[2]), number(w[2]))) < 0
-}
 
 // described names workers whose description is not used, and packs that wait for a
 // person: new ones, and those of which a machine has another form than pages get.

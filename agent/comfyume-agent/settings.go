@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/options"
 )
 
@@ -35,10 +36,16 @@ func (s *configSet) Run(ctx context.Context, c *client) error {
 			return err
 		}
 	default:
+		if s.Key == frontends.Key {
+			c = c.patient() // It is downloaded first.
+		}
 		if err := c.post(ctx, "/api/settings", nil, map[string]string{"key": s.Key, "value": value}, &all); err != nil {
 			return err
 		}
 		all.Settings = slices.DeleteFunc(all.Settings, func(o options.Setting) bool { return o.Key != s.Key })
+		if len(all.Settings) > 0 && all.Settings[0].Warning != "" {
+			fmt.Fprintln(c.err, all.Settings[0].Warning)
+		}
 	}
 	return c.show(all, func(w io.Writer) {
 		for _, o := range all.Settings {

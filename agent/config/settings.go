@@ -118,7 +118,7 @@ func Settings() []Setting {
 		{Name: "admin-username", Env: "ADMIN_USERNAME", Shape: Text, Default: "admin", Group: groupPeople, Help: "The instructor's username."},
 		{Name: "admin-password", Env: "ADMIN_PASSWORD", Shape: Text, Secret: true, Group: groupPeople, Help: "The instructor's password. Default: generated on first start and saved in the state folder."},
 
-		{Name: "frontend-version", Shape: Text, Default: "1.58.1", Group: groupFrontend, Help: "Version of the ComfyUI frontend to serve to participants. Any version in the package index works."},
+		{Name: "frontend-version", Shape: Text, Default: "1.59.1", Group: groupFrontend, Help: "Version of the ComfyUI frontend to serve to participants. Any version in the package index works. If you set this, the frontend can't be changed on the dashboard."},
 		{Name: "frontend-wheel", Shape: Path, Group: groupFrontend, Help: "Path to a local copy of the frontend's Python wheel, used instead of downloading it."},
 		{Name: "wheel-dir", Shape: Path, Group: groupFrontend, Help: "Folder to search for wheels before downloading them. The binary's folder and its wheels/ subfolder are also searched."},
 		{Name: "frontend-sha256", Shape: Text, Group: groupFrontend, Help: "Expected SHA-256 checksum of the frontend wheel. If not set, the default version is checked against a built-in checksum, and other versions against their first download."},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/internal/courses"
+	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/internal/templatecheck"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
@@ -116,6 +117,8 @@ func (v *Core) View() status.View {
 	if v.RentingReadiness != nil {
 		out.Readiness = append(out.Readiness, v.RentingReadiness()...)
 	}
+	previous, _ := set.Option(frontends.PreviousKey)
+	out.Frontend = frontends.Describe(frontends.Gateways(all, now), out.Workers, previous.Value)
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
 	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)
 	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all, Released: releasedMachines(m.Operations().Renting)}, out)

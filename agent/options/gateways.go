@@ -20,6 +20,7 @@ func (o *Options) Join(n *node.Node) {
 		return
 	}
 	n.Core.OffloadEnabled = o.OffloadFiles
+	peer.Handle(n.Server, verbFrontend, peer.CoreOnly, o.serveFrontend)
 	peer.Handle(n.Server, verbFolder, peer.CoreOnly, func(_ context.Context, _ peer.Who, path string) (struct{}, error) {
 		if _, err := os.ReadDir(path); err != nil {
 			return struct{}{}, invalid("No gateway can read the folder %s (%v). Create it on a gateway server, or check the path.", path, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
+	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -26,6 +27,10 @@ type Setting struct {
 	How     string   `json:"how"` // how it is changed where Change is false
 	// Automatic is the value that the workshop chooses when Value is empty.
 	Automatic string `json:"automatic,omitempty"`
+	// Advice is How for the instructor, if How needs a terminal.
+	Advice string `json:"advice,omitempty"`
+	// Warning describes a risk of the current value.
+	Warning string `json:"warning,omitempty"`
 }
 
 // fromPage is From of what the instructor has set.
@@ -60,7 +65,7 @@ func (o *Options) rows() []row {
 	limit := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return []row{
 		{Setting{Key: keyTimeZone, Title: "Time zone", Kind: "text", Value: o.text(keyTimeZone, ""), Help: "A region and city, such as Australia/Sydney. All pages and commands use this time zone."}, option(keyTimeZone, parseTimeZone), false},
-		{Setting{Key: keyTemplates, Title: "Templates folder", Kind: "text", Value: o.TemplateDir(), Help: "A folder on a gateway server, such as /srv/templates. Its workflows are available to everyone."}, func(ctx context.Context, text string) (cluster.Command, error) {
+		{Setting{Key: keyTemplates, Title: "Templates folder", Kind: "text", Value: o.TemplateDir(), Help: "A folder on the web server, such as /srv/templates. Its workflows are available to everyone."}, func(ctx context.Context, text string) (cluster.Command, error) {
 			path, err := o.folder(ctx, text)
 			return &state.SetOption{Key: keyTemplates, Value: path}, err
 		}, false},
@@ -88,7 +93,7 @@ func (o *Options) rows() []row {
 		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The workshop's domain name, such as comfy.example.net. Used in sign-in links and on cards."}, option(keyDomain, o.webName), false},
 
 		o.fixed("tls-cert", "Certificate", "The TLS certificate for HTTPS. Renewed certificates are loaded automatically."),
-		o.fixed("frontend-version", "ComfyUI frontend", "The version of the ComfyUI interface that participants use."),
+		o.frontendRow(),
 	}
 }
 
@@ -104,6 +109,7 @@ func (o *Options) choices() []string {
 // fixed is a setting that holds from the start to the end of an agent.
 func (o *Options) fixed(key, title, help string) row {
 	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "To change it, restart each gateway with --" + key + "."}
+	s.Advice = "Ask your administrator to change this."
 	for _, v := range o.cfg.Shown {
 		if v.Name == key {
 			s.Value = v.Value
@@ -128,7 +134,7 @@ func (o *Options) List() (out []Setting) {
 		out = append(out, r.Setting)
 	}
 	for _, v := range set.Options {
-		if v.Value != "" && !slices.ContainsFunc(out, func(s Setting) bool { return s.Key == v.Key }) {
+		if v.Value != "" && v.Key != frontends.PreviousKey && !slices.ContainsFunc(out, func(s Setting) bool { return s.Key == v.Key }) {
 			out = append(out, Setting{Key: v.Key, Title: v.Key, Help: "The ComfyuME version on this machine doesn't support this setting.", Kind: "text", Choices: []string{}, Value: v.Value, From: fromPage, How: "Change it from a machine running a newer version."})
 		}
 	}
@@ -169,6 +175,8 @@ func (o *Options) Set(ctx context.Context, key, text string) error {
 		return cluster.Errorf(cluster.NotFound, "Unknown setting %q. The settings are %s.", key, strings.Join(keys, ", "))
 	case all[i].change == nil:
 		return cluster.Errorf(cluster.Conflict, "This setting can't be changed while the workshop is running. %s", all[i].How)
+	case key == frontends.Key:
+		return o.setFrontend(ctx, all[i].Value, text)
 	}
 	if text == "" && all[i].limit {
 		text = "0"

@@ -7,6 +7,7 @@
 //	values.go   what people may type    room.go   what the page and the command line ask
 //	gateways.go what the gateways have and can read
 //	timezone.go time zone names         offload.go moving older files to the backup bucket
+//	frontend.go switching ComfyUI's frontend
 package options
 
 import (
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -34,6 +36,9 @@ const (
 
 // Options are the settings as they hold on this node.
 type Options struct {
+	// Switcher is nil without the gateway role. Set it before Join.
+	Switcher *frontends.Switcher
+
 	cfg    *config.Config
 	covers func(name string) error
 	node   atomic.Pointer[node.Node] // nil until Join
@@ -56,7 +61,7 @@ func (o *Options) settings() state.Settings {
 // set is what the page has set, if this build understands it.
 func (o *Options) set(key string) (string, bool) {
 	v, ok := o.settings().Option(key)
-	return v.Value, ok && readable(key, v.Value)
+	return v.Value, ok && readable(key, v.Value) && (key != frontends.Key || !o.hasFixedFrontend())
 }
 
 func (o *Options) text(key, started string) string {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
+	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/sitename"
 	"github.com/ahelme/comfyume/cluster"
@@ -34,6 +35,8 @@ func readable(key, v string) bool {
 		return v == "true" || v == "false"
 	case dynamicvram.Key:
 		return slices.Contains(dynamicvram.Values(), v)
+	case frontends.Key:
+		return frontends.IsVersion(v)
 	case keyTemplates:
 		return filepath.IsAbs(v)
 	}

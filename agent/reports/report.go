@@ -41,6 +41,10 @@ type Report struct {
 	// Loaded lists the worker descriptions in a gateway's /object_info. It is nil for other nodes
 	// and for gateways of earlier releases.
 	Loaded []cluster.Ref `json:"loaded,omitzero"`
+	// FrontendFixed is set by a gateway whose own settings name its frontend.
+	FrontendFixed bool `json:"frontend_fixed,omitempty"`
+	// FrontendMissing is the version that the instructor chose, if a gateway has failed to load it.
+	FrontendMissing string `json:"frontend_missing,omitempty"`
 	// Replica is set by a serverless container.
 	Replica bool `json:"replica,omitempty"`
 	// NotifyFlag is set by a machine with --notify, which ignores the address on the Connections page.

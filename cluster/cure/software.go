@@ -8,4 +8,6 @@ const (
 	UpdateComfyUI Cure = "That node requires a newer version of ComfyUI. Choose *Update* under Setup > Software, or use another workflow."
 	Unpin         Cure = "To accept the tag's current commit, update ComfyUI to the same version with --force."
 	RehearseAgain Cure = "A pinned library is probably no longer available. Run a rehearsal on this machine before class."
+
+	SwitchFrontend Cure = "To switch, use Setup > Software or run: `comfyume-agent config set frontend-version %s`"
 )

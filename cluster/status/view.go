@@ -87,6 +87,7 @@ type View struct {
 	Backups   []Backup  `json:"backups,omitempty"`
 	Packs     []Pack    `json:"packs"`
 	Classroom Classroom `json:"classroom"`
+	Frontend  Frontend  `json:"frontend"`
 	// Templates are the workshop's workflows, each with the workers that can run it.
 	Templates []Template `json:"templates"`
 	// Connections are the outside services that can be set up on the Connections page.

@@ -14,7 +14,7 @@ import (
 )
 
 // usual is the version where a test is not about versions: what agents serve unless told otherwise.
-const usual = "1.58.1"
+const usual = "1.59.1"
 
 // frontends are the builds that the gateway must serve: the oldest that is supported, the default, and the newest.
 var frontends = []string{"1.37.11", usual, "1.62.3"}

@@ -14,6 +14,11 @@ import (
 
 const stillTemplate = "flux2_klein_4b_text_to_image"
 
+var realFilmTemplates = filmTemplates{
+	still: stillTemplate, imageToVideo: officialTemplate, textToVideo: distilledTemplate,
+	frames: 25, models: []string{"ltx-2-19b-distilled", "flux-2-klein"},
+}
+
 // TestRealFilm plays the participant's story with a real ComfyUI, and then reproduces every take in a plain one.
 func TestRealFilm(t *testing.T) {
 	c := &realClass{classFixture: newClassFixture(t)}
@@ -28,10 +33,7 @@ func TestRealFilm(t *testing.T) {
 	})
 	c.home = c.folder(t, "export/ComfyUI")
 	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
-	f := newFilmStory(t, &c.story, filmTemplates{
-		still: stillTemplate, imageToVideo: officialTemplate, textToVideo: distilledTemplate,
-		frames: 25, models: []string{"ltx-2-19b-distilled", "flux-2-klein"},
-	})
+	f := newFilmStory(t, &c.story, realFilmTemplates)
 	f.play(t, f.desk, append(f.shootingSteps(), storyStep{"export takes", f.exportTakes})...)
 	f.play(t, f.desk, append(f.editingSteps(), storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
 	fmt.Printf("film clicks_still=%d clicks_video=%d clicks_variations=%d clicks_next_shot=%d exported=%d identical_in_plain_comfyui=%d\n",

@@ -19,8 +19,8 @@ import (
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
-// sketchOfVersion starts a sketch that reports a ComfyUI release number, and returns its address.
-func sketchOfVersion(t *testing.T, version string) string {
+// sketchOfVersion starts a sketch that reports a ComfyUI release number and the frontend that it requires, and returns its address.
+func sketchOfVersion(t *testing.T, version, frontend string) string {
 	t.Helper()
 	s, err := sketch.New(sketch.Config{Dir: t.TempDir(), Addr: "127.0.0.1:0"})
 	if err != nil {
@@ -40,7 +40,7 @@ func sketchOfVersion(t *testing.T, version string) string {
 	mux := http.NewServeMux()
 	mux.Handle("/", httputil.NewSingleHostReverseProxy(target))
 	mux.HandleFunc("GET /system_stats", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprintf(w, `{"system":{"os":"posix","comfyui_version":%q},"devices":[{"name":"cpu","type":"cpu"}]}`, version) // The agent may have gone.
+		_, _ = fmt.Fprintf(w, `{"system":{"os":"posix","comfyui_version":%q,"required_frontend_version":%q},"devices":[{"name":"cpu","type":"cpu"}]}`, version, frontend) // The agent may have gone.
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
@@ -64,7 +64,7 @@ func TestTemplatesThatNeedANewerComfyUISaySo(t *testing.T) {
 	lay(t, dir+"/declared.json", fmt.Appendf(nil, graph, `"minComfyUIVersion":"0.40.0"`, "EmptyImage"))
 	lay(t, dir+"/new node.json", []byte(newNode))
 	version, official := cmp.Or(os.Getenv("COMFYUME_TEST_FRONTEND"), usual), os.Getenv("COMFYUME_TEST_OFFICIAL_TEMPLATES") == "true"
-	a := start(t, version, "--comfyui-url", sketchOfVersion(t, "0.29.0"), "--templates", dir, fmt.Sprint("--official-templates=", official))
+	a := start(t, version, "--comfyui-url", sketchOfVersion(t, "0.29.0", ""), "--templates", dir, fmt.Sprint("--official-templates=", official))
 	e2e.Until(t, 5*time.Minute, "the gateway knows ComfyUI's version and all templates", func() bool {
 		_, _, report, err := a.Client("user001").Do("GET", "/workshop/templates/versions", nil)
 		return err == nil && strings.Contains(string(report), "declared") && official == strings.Contains(string(report), "video_ltx2_5_t2v")

@@ -77,7 +77,7 @@ func startReleasedServer(t *testing.T, n *systemd.Network, binary, frontend stri
 		systemctl enable --now comfyume`)
 	systemd.Until(t, 5*time.Minute, "the old server is ready", systemd.Ready)
 	m.CopyIn(t, e2e.Binary(t), newRelease)
-	copyFrontend(t, m, "1.58.1", filepath.Dir(newRelease))
+	copyFrontend(t, m, "1.59.1", filepath.Dir(newRelease))
 	return m
 }
 

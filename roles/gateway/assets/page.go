@@ -17,12 +17,13 @@ type Extensions struct {
 	Read func(at string) ([]byte, bool)
 }
 
-// pageCache holds the page for the latest extensions.
+// pageCache holds the page for the latest frontend and extensions.
 type pageCache struct {
-	mu      sync.Mutex
-	startup *preload.Startup
-	version string
-	body    []byte
+	mu       sync.Mutex
+	frontend string // the version that startup describes
+	startup  *preload.Startup
+	version  string
+	body     []byte
 }
 
 // Page answers with the frontend's page, with preload hints for what it loads at start-up.
@@ -39,12 +40,12 @@ func (f *Server) hinted(extensions Extensions) ([]byte, bool) {
 	p := &f.page
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.startup == nil {
+	if version := f.Files.Version(); p.frontend != version {
 		index, ok := f.read("index.html")
 		if !ok {
 			return nil, false
 		}
-		p.startup = preload.Analyze(index, f.Files.Names(), f.read)
+		p.frontend, p.startup, p.body = version, preload.Analyze(index, f.Files.Names(), f.read), nil
 	}
 	if p.body == nil || p.version != extensions.Version {
 		p.version = extensions.Version

@@ -20,6 +20,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
 // pip puts a python3 on the PATH whose pip hands over one file, and returns
@@ -269,4 +270,18 @@ func checkBrotliFiles(t *testing.T, f *frontend.Files) {
 		t.Error("no file was compressed with Brotli")
 	}
 	t.Logf("Brotli files: %d bytes", total)
+}
+
+func TestPipTellsAMissingVersionFromAnUnreachableIndex(t *testing.T) {
+	for versions, want := range map[string]bool{"1.58.1, 1.59.1": true, "none": false} {
+		dir := t.TempDir()
+		script := "#!/bin/sh\necho 'ERROR: Could not find a version that satisfies the requirement (from versions: " + versions + ")'\nexit 1\n"
+		if err := os.WriteFile(filepath.Join(dir, "python3"), []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("PATH", dir)
+		if _, err := frontend.Load(t.Context(), quiet(frontend.Config{Dir: t.TempDir()})); err == nil || wheels.IsNotListed(err) != want {
+			t.Errorf("from versions %s: %v", versions, err)
+		}
+	}
 }

@@ -4,6 +4,7 @@
 // that the digest did not vouch for. It refuses to patch anything.
 //
 //	frontend.go  the version wanted: found, checked, served
+//	versions.go  the tested versions, and those on this machine
 //	unpack.go    its wheel, unpacked and compressed
 package frontend
 
@@ -19,30 +20,16 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
-// DefaultVersion is what people get unless the instructor chose another one. 1.62.3 shows no
-// results of jobs that end before it has noted that it queued them, on a real ComfyUI neither.
-const DefaultVersion = "1.58.1"
-
-// pins are the digests of the wheels that were tried with this agent.
-func pins() map[string]string {
-	return map[string]string{
-		"1.37.11": "6fed139ec942b05430559fa8e45b584029b3ed623899212ec6ffb5b09cdc042c",
-		"1.58.1":  "37912597537a731a8f421179618a736c24184c5bdbfa327f38b2fb7c291852d9",
-		"1.62.3":  "0f275b9b3bebee339c0b43f8f4faa1f97ec7d546370e91a08e5a4b4cc7826a4b",
-	}
-}
-
-func knownVersions() []string { return slices.Sorted(maps.Keys(pins())) }
-
 // Config of Load.
 type Config struct {
-	Version string   // "" = DefaultVersion
+	Version string   // "" = the tested version that Wheel or SHA256 names, or else DefaultVersion
 	Wheel   string   // a local wheel file; "" = look for it
 	SHA256  string   // the wheel's digest; "" = the known one of this version, or what it was when first used here
 	Dir     string   // folder of ours, where wheels are kept and unpacked
@@ -55,6 +42,11 @@ type Config struct {
 
 // Files are the frontend's static files.
 type Files struct {
+	builds atomic.Pointer[[]*build] // the one being served, then those served before it
+}
+
+// build is one unpacked version.
+type build struct {
 	version string
 	root    string
 	byPath  map[string]*Asset
@@ -81,7 +73,7 @@ var versionForm = regexp.MustCompile(`^[0-9]+(\.[0-9A-Za-z]+)*$`)
 // wheel first if need be. Its errors are one sentence with the cure.
 func Load(ctx context.Context, cfg Config) (*Files, error) {
 	if cfg.Version == "" {
-		cfg.Version = DefaultVersion
+		cfg.Version = cfg.impliedVersion()
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -119,7 +111,11 @@ func (cfg Config) firstUse() string {
 func (cfg Config) first(ctx context.Context) (*Files, error) {
 	wheel, err := cfg.find(ctx, "")
 	if err != nil {
-		return nil, cluster.Errorf(cluster.CodeOf(err), "%s. Versions tested with this agent: %s", cluster.MessageOf(err), strings.Join(knownVersions(), ", "))
+		failure := cluster.Errorf(cluster.CodeOf(err), "%s. Versions tested with this agent: %s", cluster.MessageOf(err), strings.Join(knownVersions(), ", "))
+		if wheels.IsNotListed(err) {
+			return nil, wheels.NotListed(failure)
+		}
+		return nil, failure
 	}
 	pin, err := wheels.Sum(wheel)
 	if err != nil {
@@ -145,7 +141,11 @@ func (cfg Config) find(ctx context.Context, pin string) (string, error) {
 		return cfg.Wheel, wheels.Check(cfg.Wheel, pin)
 	}
 	from := wheels.Source{Dir: filepath.Join(cfg.Dir, "wheels"), Search: cfg.Search, Index: cfg.Index, WithoutPip: cfg.WithoutPip, Logger: cfg.Logger}
-	return from.Find(ctx, wheels.Wheel{Title: "ComfyUI frontend", Distribution: "comfyui-frontend-package", Version: cfg.Version, SHA256: pin})
+	return from.Find(ctx, cfg.wheel(pin))
+}
+
+func (cfg Config) wheel(pin string) wheels.Wheel {
+	return wheels.Wheel{Title: "ComfyUI frontend", Distribution: "comfyui-frontend-package", Version: cfg.Version, SHA256: pin}
 }
 
 // load opens the unpacked wheel of this digest, or unpacks it.
@@ -191,8 +191,21 @@ func sweep(dir string) error {
 	return nil
 }
 
+func (f *Files) current() *build { return (*f.builds.Load())[0] }
+
+// maxBuilds bounds the versions whose files stay available after a switch.
+const maxBuilds = 4
+
+// Switch serves next's version from now on. Open pages can still load the chunks of their own
+// version, whose names contain a hash. Calls must not overlap.
+func (f *Files) Switch(next *Files) {
+	builds := append([]*build{next.current()}, *f.builds.Load()...)
+	builds = builds[:min(len(builds), maxBuilds)]
+	f.builds.Store(&builds)
+}
+
 // Version that is served.
-func (f *Files) Version() string { return f.version }
+func (f *Files) Version() string { return f.current().version }
 
 // Lookup returns the file at a path below the root, without a leading slash;
 // "" is index.html.
@@ -200,30 +213,35 @@ func (f *Files) Lookup(path string) (*Asset, bool) {
 	if path == "" {
 		path = "index.html"
 	}
-	a, ok := f.byPath[path]
-	return a, ok
+	for i, b := range *f.builds.Load() {
+		if a, ok := b.byPath[path]; ok && (i == 0 || a.Immutable) {
+			return a, true
+		}
+	}
+	return nil, false
 }
 
 // Names lists the paths of all files, sorted.
-func (f *Files) Names() []string { return slices.Sorted(maps.Keys(f.byPath)) }
+func (f *Files) Names() []string { return slices.Sorted(maps.Keys(f.current().byPath)) }
 
 // Extensions lists the frontend's own extension scripts as a server does.
-func (f *Files) Extensions() []string { return append([]string(nil), f.js...) }
+func (f *Files) Extensions() []string { return append([]string(nil), f.current().js...) }
 
 // Verify reads every file against its digest, at most every interval, and
 // returns the result with its time.
 func (f *Files) Verify(interval time.Duration) (at time.Time, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if time.Since(f.checked) > interval {
-		f.checkErr = f.verify()
-		f.checked = time.Now()
+	b := f.current()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.checked) > interval {
+		b.checkErr = b.verify()
+		b.checked = time.Now()
 	}
-	return f.checked, f.checkErr
+	return b.checked, b.checkErr
 }
 
-func (f *Files) verify() error {
-	for path, a := range f.byPath {
+func (b *build) verify() error {
+	for path, a := range b.byPath {
 		for i, file := range []string{a.Path, a.Gzip, a.Brotli} {
 			if file == "" {
 				continue

@@ -200,7 +200,7 @@ func open(tree, version, pin string) (*Files, error) {
 	if err := json.Unmarshal(raw, &m); err != nil || m.Wheel != pin {
 		return nil, fmt.Errorf("the frontend manifest is corrupt")
 	}
-	f := &Files{version: version, root: tree, byPath: make(map[string]*Asset, len(m.Files))}
+	b := &build{version: version, root: tree, byPath: make(map[string]*Asset, len(m.Files))}
 	for _, it := range m.Files {
 		a := &Asset{
 			Path: filepath.Join(tree, "static", filepath.FromSlash(it.Path)), Size: it.Size, ContentType: wheels.ContentType(it.Path),
@@ -225,12 +225,14 @@ func open(tree, version, pin string) (*Files, error) {
 			}
 			*t.path, *t.to = a.Path+t.ext, t.size
 		}
-		f.byPath[it.Path] = a
+		b.byPath[it.Path] = a
 		if strings.HasPrefix(it.Path, "extensions/") && strings.HasSuffix(it.Path, ".js") {
-			f.js = append(f.js, "/"+it.Path)
+			b.js = append(b.js, "/"+it.Path)
 		}
 	}
-	slices.Sort(f.js)
+	slices.Sort(b.js)
+	f := &Files{}
+	f.builds.Store(&[]*build{b})
 	// The digests of the files are checked once now, in the same pass that warms
 	// the page cache, and then again in the background.
 	if _, err := f.Verify(time.Minute); err != nil {

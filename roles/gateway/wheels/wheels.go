@@ -98,9 +98,26 @@ func (s Source) Find(ctx context.Context, w Wheel) (string, error) {
 		}
 		why = append(why, err)
 	}
-	return "", cluster.Errorf(cluster.Unavailable, "the %s %s package is missing and could not be downloaded (%v). Fix: on a machine with internet access, run `pip download --no-deps %s==%s`, copy %s into %s on this machine, and restart the agent",
+	failure := cluster.Errorf(cluster.Unavailable, "the %s %s package is missing and could not be downloaded (%v). Fix: on a machine with internet access, run `pip download --no-deps %s==%s`, copy %s into %s on this machine, and restart the agent",
 		w.Title, w.Version, oneLine(errors.Join(why...)), w.Distribution, w.Version, w.Name(), s.Dir)
+	if IsNotListed(errors.Join(why...)) {
+		return "", NotListed(failure)
+	}
+	return "", failure
 }
+
+type notListedError struct{ error }
+
+func (e notListedError) Unwrap() error { return e.error }
+
+// NotListed marks an error as meaning that the package index responded, but doesn't have the version.
+func NotListed(err error) error { return notListedError{err} }
+
+// IsNotListed reports whether an error was marked by NotListed.
+func IsNotListed(err error) bool { return errors.As(err, new(notListedError)) }
+
+// pipOtherVersions matches pip's list of alternatives, which is "none" if it can't reach the index.
+var pipOtherVersions = regexp.MustCompile(`\(from versions: \d`)
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
@@ -184,7 +201,7 @@ func (s Source) fetchIndex(ctx context.Context, w Wheel, dest string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("the package index does not list %s", w.Name())
+	return NotListed(fmt.Errorf("the package index does not list %s", w.Name()))
 }
 
 func get(ctx context.Context, u string) (io.ReadCloser, error) {
@@ -239,7 +256,11 @@ func (s Source) fetchPip(ctx context.Context, w Wheel, dest string) error {
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		return fmt.Errorf("pip: %w: %s", err, lines[len(lines)-1])
+		err = fmt.Errorf("pip: %w: %s", err, lines[len(lines)-1])
+		if pipOtherVersions.Match(out) {
+			return NotListed(err)
+		}
+		return err
 	}
 	return os.Rename(filepath.Join(dir, w.Name()), dest)
 }

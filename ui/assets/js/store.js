@@ -7,7 +7,7 @@ const staleAfter = 5000;
 
 const emptyView = () => ({
   head: null, counts: {}, nodes: [], workers: [], paid_workers: [], queue: [], more: 0, recent: [], attention: [], people: [], audit: [],
-  log: { servers: [] }, backups: [], packs: [], templates: [], classroom: { handouts: [], said: [], dailies: { until: 0 } },
+  log: { servers: [] }, backups: [], frontend: {}, packs: [], templates: [], classroom: { handouts: [], said: [], dailies: { until: 0 } },
   connections: [], readiness: [], checklist: [],
 });
 

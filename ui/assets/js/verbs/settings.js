@@ -1,8 +1,7 @@
 // Settings of the whole workshop: a list that the node sends, each with where its value comes from.
-import { plainWords } from "../advice.js";
 import { el } from "../dom.js";
 import { get } from "../feed.js";
-import { advice } from "../parts/advice.js";
+import { guidance } from "../parts/condition.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { titleOf } from "../views/templates.js";
@@ -45,8 +44,8 @@ function field(s) {
     : el("input", { name: s.key, type: "text", value: s.value, autocomplete: "off" });
   const off = !s.change;
   input.disabled = off;
-  const label = el("label", s.title, input, el("span.quiet.small", plainWords(s.help), " ", !off && origins[s.from]));
-  return off ? el("div", label, advice(s.how)) : label;
+  const label = el("label", s.title, input, el("span.quiet.small", [s.help, s.warning, !off && origins[s.from]].filter(Boolean).join(" ")));
+  return off ? el("div", label, guidance({ advice: s.advice, cure: s.how })) : label;
 }
 
 /** settings shows all of them and sends what was changed. Given a key, it focuses that setting. */

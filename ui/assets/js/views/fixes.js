@@ -8,6 +8,7 @@ import { testRestore } from "../verbs/backups.js";
 import { resume } from "../verbs/class.js";
 import { editConnection } from "../verbs/connections.js";
 import { editCourse, endCourse, showBilled } from "../verbs/course.js";
+import { switchFrontend } from "../verbs/frontend.js";
 import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog } from "../verbs/machines.js";
 import { byLink, fetchModel, modelOf, prefetch, prefetchAll } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
@@ -76,6 +77,7 @@ const actions = {
   "set-price": onMachine(setPrice),
   "settings": () => settings(),
   "start-worker": onWorker(begin),
+  "switch-frontend": () => switchFrontend(view.frontend.wanted),
   "test-restore": () => testRestore(() => revealCard("connections", "Backups")),
 };
 

@@ -9,6 +9,7 @@ import { followPlan, plan, unknown } from "../plan.js";
 import { listGpus } from "../status.js";
 import { view } from "../store.js";
 import { call } from "../verbs/do.js";
+import { switchFrontend } from "../verbs/frontend.js";
 import { allowPack, forbidPack } from "../verbs/machines.js";
 import * as verbs from "../verbs/software.js";
 import { bytes, count, list, upper } from "../words.js";
@@ -16,9 +17,10 @@ import { bytes, count, list, upper } from "../words.js";
 export const title = "Software";
 
 const machines = el("ul.list"), packs = el("ul.list"), environments = el("ul.list"), acts = el("div.line");
-const release = el("ul.list"), scripts = el("ul.list");
+const release = el("ul.list"), scripts = el("ul.list"), frontends = el("ul.list");
 
 const softwareCard = section("ComfyUI installations", [release, machines], acts);
+const frontendCard = section("ComfyUI frontend", frontends);
 const scriptsCard = section("Node pack scripts", scripts);
 const packsCard = section("Node packs", [packs, environments],
   button("Add a node pack", { icon: "plus", acts: true, press: verbs.addPack }));
@@ -50,6 +52,13 @@ function pinned(r) {
   const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), lost, advice(r.cure)];
   return el("li", el("div.grow", el("b", `Workshop version: ComfyUI ${r.version}`), el("span.sub", facts.filter(Boolean).join(" · ")), why),
     r.fallback && pill("Not the latest version", "hold"));
+}
+
+/** @type {(frontend: any) => HTMLElement} Draws status.Frontend in cluster/status. */
+function frontend({ current, wanted, previous, fixed }) {
+  const notes = ["The interface that participants use.", fixed && "Only your administrator can change it.", wanted && `ComfyUI asks for ${wanted.version}.`, current.caution];
+  const offer = (verb, target) => !fixed && target && button(`${verb} to ${target.version}`, { acts: true, press: () => switchFrontend(target) });
+  return row(`Version ${current.version}`, notes.filter(Boolean).join(" "), previous?.version !== wanted?.version && offer("Roll back", previous), offer("Switch", wanted));
 }
 
 const states = {
@@ -99,12 +108,14 @@ function script(p) {
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page", softwareCard, packsCard, scriptsCard));
+  main.replaceChildren(el("div.page", softwareCard, frontendCard, packsCard, scriptsCard));
   draw();
   followPlan(packsCard, draw);
 }
 
 export function draw() {
+  frontendCard.hidden = !view.frontend.current;
+  parts(frontends, [["frontend", view.frontend.current ? view.frontend : null, frontend]]);
   fill(scripts, view.packs, "name", script, "");
   scriptsCard.hidden = !view.packs.length;
   const { trial, previous } = plan?.software ?? {}, all = plan?.machines ?? [];

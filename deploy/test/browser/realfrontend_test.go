@@ -1,0 +1,70 @@
+//go:build real
+
+package browser_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// Whichever frontend ComfyUI requires, a new workshop is ready for class and the participant's story passes.
+func TestRealFrontendRequirement(t *testing.T) {
+	fixture := newClassFixture(t)
+	runTool(t, fixture.python, filepath.Join(tinyTemplates, "write_templates.py"), fixture.templates, fixture.modelHub, "--official", officialTemplate+".json")
+	runTool(t, "cp", "-R", fixture.models, filepath.Join(fixture.root, "models"))
+	for _, template := range fixture.classTemplates(t) { // The rehearsal only runs what the story uses.
+		if !slices.Contains([]string{stillTemplate, officialTemplate, distilledTemplate}, template.name) {
+			if err := os.Remove(filepath.Join(fixture.templates, template.name+".json")); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for _, required := range []string{usual, futureFrontend} {
+		t.Run(required, func(t *testing.T) {
+			c := startRequiringFrontend(t, fixture, required)
+			c.signInInstructor(t)
+			if required == futureFrontend {
+				tryUnpublishedFrontend(c.board)
+				press(c.board, "Cancel")
+			}
+			runTool(t, e2e.Binary(t), "rehearse", "--state-dir", c.agent.StateDir)
+			c.finishedRehearsal(t)
+			report := runTool(t, e2e.Binary(t), "doctor", "--state-dir", c.agent.StateDir)
+			if warns := strings.Contains(report, "asks for frontend"); warns != (required == futureFrontend) {
+				t.Errorf("doctor reported:\n%s", report)
+			}
+			showPage(c.board, "plan")
+			c.board.WaitText("Ready for class")
+			c.board.Goto("about:blank")
+
+			f := newFilmStory(t, c, realFilmTemplates)
+			f.play(t, f.desk, f.shootingSteps()...)
+			f.play(t, f.desk, f.editingSteps()...)
+		})
+	}
+}
+
+// startRequiringFrontend starts a new workshop on the fixture's copy of ComfyUI, with its requirement changed.
+func startRequiringFrontend(t *testing.T, fixture *classFixture, required string) *story {
+	path := filepath.Join(fixture.comfyUI, "requirements.txt")
+	lay(t, path, []byte(regexp.MustCompile(`(comfyui-frontend-package==)\S+`).ReplaceAllString(fileText(t, path), "${1}"+required)))
+	o, _ := frontendIndex(t)
+	o.StateDir, o.SharedFrontend = fixture.folder(t, "state-"+required), true
+	o.Args = append(o.Args, "--comfyui-dir", fixture.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t),
+		"--models-dir", fixture.folder(t, "models"), "--templates", fixture.templates)
+	c := &story{agent: e2e.Start(t, o)}
+	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
+	e2e.Until(t, classTimeout, "an idle GPU requires frontend "+required+" while the default is served", func() bool {
+		var view status.View
+		c.admin(t, "/api/status", &view)
+		return view.Frontend.Current.Version == usual && slices.ContainsFunc(view.Workers, func(w status.Worker) bool { return w.Frontend == required && w.State == "idle" })
+	})
+	return c
+}
