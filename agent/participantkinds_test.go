@@ -75,7 +75,7 @@ func participantData() []dataKind {
 func accountData() []dataKind {
 	return []dataKind{{
 		name:    "display name",
-		sources: []string{"people.Call", "people.Visit", "people.Disable", "people.Person.Name", "people.Table.rows", "people.Table.gone"},
+		sources: []string{"people.Call", "people.Visit", "people.SignIn", "people.Disable", "people.Person.Name", "people.Table.rows", "people.Table.gone"},
 		after:   likeDetails,
 		create:  func(p *participant) { p.admin("rename", object{"user": p.user, "title": p.private("name")}) },
 		present: func(p *participant) bool { return p.sees("/workshop/class", p.private("name")) },

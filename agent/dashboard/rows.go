@@ -111,7 +111,8 @@ func Row(j *jobs.Job) status.Job {
 type streak struct {
 	failures int
 	last     status.Job
-	over     bool // an earlier one went well
+	over     bool  // an earlier one went well
+	oldest   int64 // when their oldest job ended
 }
 
 // longest bounds a streak.
@@ -126,6 +127,7 @@ func streaks(t *jobs.Table) map[cluster.User]*streak {
 			s = &streak{}
 			out[j.ID.User] = s
 		}
+		s.oldest = j.Ended
 		switch {
 		case s.over || j.State == jobs.Cancelled:
 		case j.State != jobs.Failed:
@@ -143,7 +145,10 @@ func streaks(t *jobs.Table) map[cluster.User]*streak {
 func grid(known []people.Person, online map[cluster.User]int, load map[cluster.User]*status.Person, last map[cluster.User]*streak) []status.Person {
 	var out []status.Person
 	for _, p := range known {
-		row := status.Person{Name: p.Name, Title: cmp.Or(p.Title, string(p.Name)), Online: online[p.Name], Disabled: p.Disabled, Visited: p.Visited}
+		row := status.Person{Name: p.Name, Title: cmp.Or(p.Title, string(p.Name)), Online: online[p.Name], Disabled: p.Disabled, Visited: p.FirstSeen()}
+		if s := last[p.Name]; s != nil && row.Visited == 0 {
+			row.Visited = s.oldest // They only use the API, or signed in under an earlier release.
+		}
 		if l := load[p.Name]; l != nil {
 			row.Waiting, row.Running = l.Waiting, l.Running
 		}

@@ -50,3 +50,13 @@ func TestGPUsAreCalledByTheirNumbers(t *testing.T) {
 		t.Error(d)
 	}
 }
+
+func TestAnyPageOrJobCountsAsSigningIn(t *testing.T) {
+	job := jobs.Job{ID: jobs.ID{User: "api", Prompt: "a"}, Seq: 1, EndNumber: 1, State: jobs.Done, Ended: 3}
+	known := []people.Person{{Name: "never"}, {Name: "desk", SignedIn: 1}, {Name: "comfyui", Visited: 2}, {Name: "api"}}
+	for i, p := range grid(known, nil, nil, streaks(jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{job}}))) {
+		if p.Visited != int64(i) {
+			t.Errorf("%s was first seen at %d, want %d", p.Name, p.Visited, i)
+		}
+	}
+}

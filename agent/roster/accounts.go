@@ -73,7 +73,7 @@ func (r *Roster) accounts() *accounts {
 
 // hasWorked reports whether an account was ever opened, or has files or jobs.
 func (r *Roster) hasWorked(p people.Person) bool {
-	worked := p.Visited != 0 || r.stored(p.Name) > 0
+	worked := p.FirstSeen() != 0 || r.stored(p.Name) > 0
 	r.cfg.Tables.Files(func(t *files.Table) { worked = worked || len(t.Settings(p.Name)) > 0 })
 	r.cfg.Tables.Jobs(func(t *jobs.Table) { worked = worked || t.Remaining(p.Name) > 0 || len(t.History(p.Name)) > 0 })
 	return worked

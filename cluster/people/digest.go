@@ -24,4 +24,7 @@ func (p *Person) digest(d *cluster.Digest) {
 	if p.Given != "" {
 		d.Text(p.Given)
 	}
+	if p.SignedIn != 0 {
+		d.Int(p.SignedIn)
+	}
 }

@@ -38,7 +38,7 @@ func (c *Remove) plan(t *Table, now int64) (func() any, error) {
 		}
 		left := Person{Name: c.Name, Changed: now, Given: was.Given}
 		if !c.Files {
-			left.Title, left.Visited = was.Title, was.Visited
+			left.Title, left.Visited, left.SignedIn = was.Title, was.Visited, was.SignedIn
 		}
 		t.gone[c.Name] = left
 		delete(t.rows, c.Name)

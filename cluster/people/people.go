@@ -35,6 +35,7 @@ type Person struct {
 	Visited  int64        `cbor:"6,keyasint" json:"visited"`                   // first opened their ComfyUI, 0 = never
 	Title    string       `cbor:"7,keyasint,omitempty" json:"title,omitempty"` // how people call them: "Mara Lindqvist"
 	Given    string       `cbor:"8,keyasint,omitempty" json:"-"`               // the hash that a node's settings gave last, "" = none did
+	SignedIn int64        `cbor:"9,keyasint,omitempty" json:"-"`               // first opened any page, 0 = never or not recorded
 }
 
 // Called is how people call them.

@@ -364,6 +364,9 @@ func history(level uint32) (all []cluster.Command) {
 	// A test result is stored, unless it is for other values.
 	bucket.Test = state.ConnectionTest{At: 2, Failure: "f", Detail: "d", Command: "c", FailingSince: 1, Rejected: true}
 	do(&state.RecordConnectionTest{Tested: bucket}, &state.RecordConnectionTest{Tested: state.Connection{Name: "backups"}})
+
+	// Only a person with an account has a first sign-in.
+	do(&people.SignIn{Name: "bob"}, &people.SignIn{Name: "lee"})
 	return all
 }
 

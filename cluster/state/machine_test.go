@@ -53,6 +53,7 @@ func samples() []cluster.Command {
 		&people.Put{Name: "user001", Hash: "$2a$10$x", IfAbsent: true},
 		&people.Disable{Name: "user001", Undo: true},
 		&people.Visit{Name: "user001"},
+		&people.SignIn{Name: "user001"},
 		&people.Give{Name: "user001", Pass: people.Pass{ID: "l1", Kind: people.Link, Until: 1 << 50}},
 		&people.Redeem{Name: "user001", ID: "l1"},
 		&people.EndPass{Name: "user001", Pass: people.Pass{ID: "s1", Kind: people.Session, Until: 1 << 50}, All: true},

@@ -35,7 +35,7 @@ import (
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
-//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results
+//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins
 const baseLevel = 14
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -122,6 +122,7 @@ func rows() []command {
 		row[people.Put](1, planPeople, Core, audited(func(_ *Machine, c *people.Put) note { return names(string(c.Name)) }, "set the password for %s")),
 		row[people.Disable](1, planPeople, Instructor, audited(func(_ *Machine, c *people.Disable) note { return names(string(c.Name)).or(c.Undo) }, "disabled %s", "enabled %s")),
 		row[people.Visit](1, planPeople, Core),
+		row[people.SignIn](14, planPeople, Core),
 		row[people.Give](1, planPeople, Core, audited(func(_ *Machine, c *people.Give) note { return names(string(c.Name)).or(c.Pass.Kind == people.Link) }, "created an API token for %s", "created a sign-in link for %s")),
 		row[people.Redeem](1, planPeople, Core),
 		row[people.EndPass](1, planPeople, Core, audited(notePass, "revoked %[1]s's %[2]s", "revoked a sign-in link for %s", "signed %s out everywhere")),

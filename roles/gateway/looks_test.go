@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fasthttp/websocket"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
-	"github.com/fasthttp/websocket"
 )
 
 // look has the instructor look at somebody who allows it, and returns where.
@@ -115,7 +116,7 @@ func TestALookIsApart(t *testing.T) {
 		t.Errorf("the page may not ask: %v", a.header)
 	}
 	never := false
-	w.machine.People(func(t *people.Table) { p, _ := t.Person(bob); never = p.Visited == 0 })
+	w.machine.People(func(t *people.Table) { p, _ := t.Person(bob); never = p.FirstSeen() == 0 })
 	if !never {
 		t.Error("a look counts as bob's first visit")
 	}

@@ -90,6 +90,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	c := &web.Call{RequestCtx: ctx, Life: g.life, ID: id, User: id.User, Prefix: prefix, Path: rest, Memory: g.memory}
+	g.recordSignIn(c)
 	g.route(c)
 }
 

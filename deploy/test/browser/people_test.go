@@ -70,3 +70,22 @@ func TestAddPeopleFromAList(t *testing.T) {
 	press(p, "Add and create cards")
 	p.WaitText("Username: user001")
 }
+
+func TestNeverSignedInLeavesOutDeskUsersAndTheInstructor(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/desk", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "desk"})
+	desk.WaitText("New take")
+	desk.Goto("about:blank")
+	p := instructor(t, a)
+	p.Text(`import("./js/store.js").then((store) => (window.shown = store.view, ""))`)
+	p.Text(`import("./js/verbs/do.js").then(({ ask }) => ask({ user: "" }, "api/link")).then(() => "")`)
+	waitFor(t, p, "the instructor has a workspace", `shown.people.some((p) => p.instructor)`)
+	waitFor(t, p, "the Desk user is offline, and has signed in", `shown.people.some((p) => p.name === "user001" && p.visited && !p.online)`)
+	showPage(p, "people")
+	press(p, "Remove people")
+	press(p, "Select never signed in")
+	if got := p.Text(`[...document.querySelectorAll("dialog label:has(:checked)")].map((l) => l.innerText).join()`); got != "user002" {
+		t.Errorf("selected %q, want user002", got)
+	}
+}

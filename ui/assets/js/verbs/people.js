@@ -101,7 +101,7 @@ export const removeSeveral = instructorOnly(() => {
     title: "Remove people", yes: "Remove selected", danger: true,
     body: [
       el("p", "The people you select will no longer be able to sign in, and their unfinished jobs will be cancelled. Their files are kept."),
-      el("div.tools", button("Select never signed in", { press: select((p) => !p.visited) }), button("Clear selection", { press: select(() => false) })),
+      el("div.tools", button("Select never signed in", { press: select((p) => !p.instructor && !p.visited && !p.online && !p.waiting && !p.running) }), button("Clear selection", { press: select(() => false) })),
       el("ul.people-choices", rows.map((p) => el("li", el("label", p.tick, el("b", p.title), p.title !== p.name && el("span.quiet.small", p.name))))),
     ],
     do: async () => {
