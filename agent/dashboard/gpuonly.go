@@ -54,11 +54,11 @@ func forGPUOnly(v status.View) status.View {
 	v.Audit, v.Backups, v.Connections, v.Classroom = nil, nil, nil, status.Classroom{}
 	for i := range v.People {
 		p := &v.People[i]
-		p.Title, p.Error, p.Cure, p.HandText = string(p.Name), "", "", ""
+		p.Title, p.Error, p.Cure, p.Advice, p.HandText = string(p.Name), "", "", "", ""
 	}
 	for _, list := range [][]status.Job{v.Queue, v.Recent} {
 		for i := range list {
-			list[i].Title, list[i].Reason, list[i].Cure, list[i].At = "", "", "", ""
+			list[i].Title, list[i].Reason, list[i].Cure, list[i].Advice, list[i].At = "", "", "", "", ""
 		}
 	}
 	v.Attention, v.Checklist = withoutPeople(v.Attention), nil
@@ -91,6 +91,7 @@ func (g *GPUOnly) View() status.View {
 	v.Schema, v.Now = status.SchemaVersion, time.Now().UnixMilli()
 	v.Head.Node, v.Head.Version, v.Head.Ready, v.Head.Degraded = s.Self.Name, s.Self.Version, own.Health.Ready, own.Health.Degraded
 	v.Head.Via, v.Head.ReadOnly = via, g.readOnly(v)
+	v.Head.ReadOnlySummary = v.Head.ReadOnly
 	if at.IsZero() {
 		v.Workers = own.Workers
 		v.Nodes = []status.Node{{ID: s.Self.ID, Name: s.Self.Name, Roles: s.Self.Roles, Version: s.Self.Version, Level: s.Self.Level, State: "alive", Disk: own.Disk, Space: own.Space}}

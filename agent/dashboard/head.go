@@ -19,8 +19,10 @@ func (v *Core) head(s consensus.Status, all []reports.Heard) status.Head {
 	set := v.Node.Core.Machine.Settings()
 	h := status.Head{
 		Node: v.Node.Self.Name, Version: v.Node.Self.Version, Term: s.Term, Voters: s.Voters(), Leader: v.name(s.Leader), Level: v.Node.Core.Machine.Level(),
-		Mode: string(cmp.Or(policy.Mode(set.Mode), policy.Default)), Survives: v.survives(s), ReadOnly: v.readOnly(s),
+		Mode: string(cmp.Or(policy.Mode(set.Mode), policy.Default)),
 	}
+	h.Survives, h.SurvivesSummary = v.survives(s)
+	h.ReadOnly, h.ReadOnlySummary = v.readOnly(s)
 	if s.Lineage.Cluster != "" && s.Stopped == "" {
 		h.Alone = s.Alone
 	}
@@ -62,21 +64,22 @@ func address(all []reports.Heard, now time.Time) (url string, until int64) {
 	return url, until
 }
 
-// readOnly is why nothing can be changed, in a sentence.
-func (v *Core) readOnly(s consensus.Status) string {
+// readOnly is why nothing can be changed, for an administrator and for the instructor.
+func (v *Core) readOnly(s consensus.Status) (detail, summary string) {
 	switch {
 	case s.Lineage.Cluster == "":
-		return cmp.Or(v.Node.Core.Forming.WaitsFor(), "This machine does not have the workshop data yet.")
+		return cmp.Or(v.Node.Core.Forming.WaitsFor(), "This machine does not have the workshop data yet."), "This server hasn't joined the workshop yet, so you can't make changes."
 	case s.Stopped != "":
-		return s.Stopped
+		return s.Stopped, "This server can't save changes at the moment. See Machines > Needs attention."
 	case s.Leader == "":
-		return "There is no leader, usually because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes."
+		return "There is no leader, usually because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes.",
+			"Too few servers are responding. You can view everything, but you can't queue jobs or make changes."
 	}
-	return ""
+	return "", ""
 }
 
-// survives says what the workshop would survive now.
-func (v *Core) survives(s consensus.Status) string {
+// survives says what the workshop would survive now, for an administrator and for the instructor.
+func (v *Core) survives(s consensus.Status) (detail, summary string) {
 	var voters, silent, standby []string
 	for _, srv := range s.Servers {
 		away := !v.Node.Here(srv.Node)
@@ -91,19 +94,26 @@ func (v *Core) survives(s consensus.Status) string {
 	}
 	switch n := len(voters) + len(silent); {
 	case n == 0:
-		return ""
+		return "", ""
 	case n == 1 && len(silent) == 1:
-		return fmt.Sprintf("Only %s can accept changes, and it is not responding; %s.", silent[0], cure.Promote.Say())
+		return fmt.Sprintf("Only %s can accept changes, and it is not responding; %s.", silent[0], cure.Promote.Say()),
+			fmt.Sprintf("The main server, %s, is not responding. Changes are blocked until it returns or another server takes over.", silent[0])
 	case n == 1 && len(standby) > 0:
-		return fmt.Sprintf("%s is the leader and %s is on standby. The workshop data would survive a crash or power cut. Replicated data would also survive the loss of %s (%s).", voters[0], standby[0], voters[0], cure.Promote.Say())
+		return fmt.Sprintf("%s is the leader and %s is on standby. The workshop data would survive a crash or power cut. Replicated data would also survive the loss of %s (%s).", voters[0], standby[0], voters[0], cure.Promote.Say()),
+			fmt.Sprintf("The main server is %s. If it is lost, you can switch to %s, which keeps a copy of the workshop data.", voters[0], standby[0])
 	case n == 1:
-		return fmt.Sprintf("The workshop data is stored on one machine (%s). It would survive a crash or power cut, but not the loss of that machine or its disk.", voters[0])
+		detail = fmt.Sprintf("The workshop data is stored on one machine (%s). It would survive a crash or power cut, but not the loss of that machine or its disk.", voters[0])
+		return detail, detail
 	case n == 2:
-		return "There are 2 voting servers, so losing either would block all changes. This is temporary: the workshop automatically adjusts to 1 or 3 voting servers."
+		return "There are 2 voting servers, so losing either would block all changes. This is temporary: the workshop automatically adjusts to 1 or 3 voting servers.",
+			"Losing either of two servers would block all changes. This clears automatically."
 	case len(silent) >= (n+1)/2:
-		return fmt.Sprintf("There are %d voting servers, and %s are not responding. Changes are blocked until a majority of the voting servers are online. No saved data has been lost.", n, strings.Join(silent, " and "))
+		return fmt.Sprintf("There are %d voting servers, and %s are not responding. Changes are blocked until a majority of the voting servers are online. No saved data has been lost.", n, strings.Join(silent, " and ")),
+			"Too few servers are responding, so changes are blocked. No saved data has been lost."
 	case len(silent) > 0:
-		return fmt.Sprintf("There are %d voting servers, and %s is not responding. The workshop data is safe, but losing another server would block all changes.", n, silent[0])
+		return fmt.Sprintf("There are %d voting servers, and %s is not responding. The workshop data is safe, but losing another server would block all changes.", n, silent[0]),
+			fmt.Sprintf("The server %s is not responding. The workshop data is safe, but losing another server would block all changes.", silent[0])
 	}
-	return fmt.Sprintf("There are %d voting servers, so the workshop data would survive the loss of any one machine.", len(voters))
+	return fmt.Sprintf("There are %d voting servers, so the workshop data would survive the loss of any one machine.", len(voters)),
+		"The workshop data would survive the loss of any one server."
 }

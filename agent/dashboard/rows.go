@@ -99,7 +99,8 @@ func Row(j *jobs.Job) status.Job {
 		}
 	}
 	if f := j.Failure; f != nil {
-		r.Reason, r.Cure = saved.RemoveKeysFromText(f.Message.Say(), nil), jobCure(f)
+		fix := jobCure(f)
+		r.Reason, r.Cure, r.Advice = saved.RemoveKeysFromText(f.Message.Say(), nil), fix.Say(), fix.Advice()
 		if f.NodeType != "" {
 			r.Reason = fmt.Sprintf("%s (node %s, %s)", r.Reason, f.NodeID, f.NodeType)
 		}
@@ -153,7 +154,8 @@ func grid(known []people.Person, online map[cluster.User]int, load map[cluster.U
 			row.Waiting, row.Running = l.Waiting, l.Running
 		}
 		if s := last[p.Name]; s != nil && s.failures > 0 {
-			row.Error, row.Cure, row.Failures, row.FailedAt = s.last.Reason, s.last.Cure, s.failures, s.last.Ended
+			row.Error, row.Cure, row.Advice = s.last.Reason, s.last.Cure, s.last.Advice
+			row.Failures, row.FailedAt = s.failures, s.last.Ended
 		}
 		out = append(out, row)
 	}

@@ -60,3 +60,24 @@ func TestAnyPageOrJobCountsAsSigningIn(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedJobsHaveAdviceForTheInstructorButNotForGPUMachines(t *testing.T) {
+	tooLarge := jobs.Because(jobs.WhyInputTooLarge, "clip.mov")
+	for _, failure := range []jobs.Failure{
+		{Type: "out_of_system_memory"},
+		{Type: "model_permissions"},
+		{Type: "gpu_disk_full"},
+		{Type: "input_refused", Message: tooLarge},
+		{Type: "input_refused", Message: jobs.Because(jobs.WhySays, "verda", tooLarge)},
+	} {
+		job := jobs.Job{ID: jobs.ID{User: "ann", Prompt: "a"}, Seq: 1, EndNumber: 1, State: jobs.Failed, Failure: &failure}
+		last := streaks(jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{job}}))
+		v := status.View{Recent: []status.Job{Row(&job)}, People: grid([]people.Person{{Name: "ann"}}, nil, nil, last)}
+		if advice := v.Recent[0].Advice; advice == "" || advice != v.People[0].Advice {
+			t.Errorf("%+v: got %+v and %+v", failure, v.Recent, v.People)
+		}
+		if v = forGPUOnly(v); v.Recent[0].Advice+v.People[0].Advice != "" {
+			t.Errorf("a GPU machine sees %+v and %+v", v.Recent, v.People)
+		}
+	}
+}

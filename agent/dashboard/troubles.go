@@ -121,39 +121,36 @@ func (g *GPUOnly) Troubles(context.Context, string) (status.Troubles, error) {
 }
 
 // jobCure says what to do about a failed job, by the type of its failure.
-func jobCure(f *jobs.Failure) string {
-	if f == nil {
-		return ""
-	}
+func jobCure(f *jobs.Failure) cure.Cure {
 	if strings.Contains(f.Type, "OutOfMemory") {
-		return cure.SmallerJob.Say()
+		return cure.SmallerJob
 	}
-	if strings.HasPrefix(string(f.Message), string(jobs.Because(jobs.WhyInputTooLarge))) {
-		return cure.RaiseUploadMax.Say()
+	if f.Message.Unquote().Is(jobs.WhyInputTooLarge) {
+		return cure.RaiseUploadMax
 	}
 	switch f.Type {
 	case "worker_lost":
-		return cure.LostWorker.Say()
+		return cure.LostWorker
 	case "out_of_system_memory":
-		return cure.MoreRAM.Say()
+		return cure.MoreRAM
 	case "gpu_error":
-		return cure.GPUError.Say()
+		return cure.GPUError
 	case "model_permissions":
-		return cure.ModelPermissions.Say()
+		return cure.ModelPermissions
 	case "odd_frame_size":
-		return cure.EvenSize.Say()
+		return cure.EvenSize
 	case "not_retried":
-		return cure.PaidService.Say()
+		return cure.PaidService
 	case "input_missing", "input_refused":
-		return cure.UploadAgain.Say()
+		return cure.UploadAgain
 	case "no_space":
-		return cure.FreeKeepers.Say()
+		return cure.FreeKeepers
 	case "gpu_disk_full":
-		return cure.GPUDisk.Say()
+		return cure.GPUDisk
 	case "comfyui_too_old":
-		return cure.UpgradeComfyUI.Say()
+		return cure.UpgradeComfyUI
 	case "invalid_prompt", "prompt_refused", "prompt_outputs_failed_validation", "missing_node_type":
-		return cure.CompareNodes.Say()
+		return cure.CompareNodes
 	}
-	return cure.NodeSays.Say()
+	return cure.NodeSays
 }

@@ -29,6 +29,12 @@ var (
 	unescape = strings.NewReplacer("%25", "%", "%3A", ":")
 )
 
+// Is reports whether r is our reason with this code.
+func (r Reason) Is(c Code) bool {
+	head, _, _ := strings.Cut(string(r), ":")
+	return Reason(head) == Because(c)
+}
+
 // Said is a Reason in somebody else's words, which never pass for one of ours.
 func Said(words string) Reason { return Reason(strings.TrimLeft(words, "=")) }
 

@@ -84,8 +84,8 @@ func (l *Leadership) doWithin(ctx context.Context, within time.Duration, f func(
 }
 
 var (
-	errSilent = cluster.Errorf(cluster.Unavailable, "the leader is not responding; the request may still have taken effect")
-	errMoved  = cluster.Errorf(cluster.Unavailable, "the leader changed; the request may still have taken effect")
+	errSilent = cluster.Errorf(cluster.Unavailable, "the main server is not responding; the request may still have taken effect")
+	errMoved  = cluster.Errorf(cluster.Unavailable, "the main server changed; the request may still have taken effect")
 )
 
 // ask calls f for a leader elsewhere, and gives up on it when it is silent or

@@ -72,6 +72,8 @@ type Task struct {
 	Failed bool             `json:"failed"`
 	Lines  []string         `json:"lines,omitempty"` // the machine's own
 	Cure   string           `json:"cure,omitempty"`
+	// Advice is Cure for the instructor, if Cure needs a terminal.
+	Advice string `json:"advice,omitempty"`
 }
 
 // SetUp is a machine on its way to its first job, or to another version.

@@ -11,4 +11,6 @@ type Release struct {
 	Cure     string   `json:"cure,omitempty"`
 	// Templates are the titles of those that need a newer version because of the fallback, most important first.
 	Templates []string `json:"templates,omitempty"`
+	// Advice is Cure for the instructor, if Cure needs a terminal.
+	Advice string `json:"advice,omitempty"`
 }

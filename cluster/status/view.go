@@ -59,6 +59,8 @@ type Request struct {
 	Text   string       `json:"text"`
 	Cure   string       `json:"cure"`
 	ID     string       `json:"id"` // as the person's dialog shows it
+	// Advice is Cure for the instructor, if Cure needs a terminal.
+	Advice string `json:"advice,omitempty"`
 }
 
 // MinPrefix is the shortest beginning of an id that names a job, or an error.
@@ -152,6 +154,9 @@ type Head struct {
 	Degraded []string `json:"degraded"`
 	Survives string   `json:"survives"` // a sentence
 	ReadOnly string   `json:"readonly"` // why nothing can be changed from here, "" = it can
+	// SurvivesSummary and ReadOnlySummary say the same for the instructor.
+	SurvivesSummary string `json:"survives_summary,omitempty"`
+	ReadOnlySummary string `json:"readonly_summary,omitempty"`
 	// Via is the node whose view this is, if it is not this one's own, and Seen
 	// when it was fetched.
 	Via   string `json:"via,omitempty"`
@@ -345,6 +350,8 @@ type Job struct {
 	Blocked bool `json:"blocked,omitempty"`
 	// Copies is on how many machines the job is known to be, 0 = not known.
 	Copies int `json:"copies,omitempty"`
+	// Advice is Cure for the instructor, if Cure needs a terminal.
+	Advice string `json:"advice,omitempty"`
 }
 
 // Level of a Problem.
@@ -399,6 +406,8 @@ type Person struct {
 
 	// Instructor is set for the instructor's own workspace, which is not a member of the class.
 	Instructor bool `json:"instructor,omitempty"`
+	// Advice is Cure for the instructor, if Cure needs a terminal.
+	Advice string `json:"advice,omitempty"`
 }
 
 // Act is one line of the audit.

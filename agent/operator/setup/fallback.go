@@ -45,7 +45,7 @@ func (d *Desk) describeRelease(t operations.Table) status.Release {
 	r.Templates = d.lostTemplates
 	d.mu.Unlock()
 	r.Fallback = fmt.Sprintf("This workshop uses ComfyUI %s because %s.%s", r.Version, reason, describeLoss(r.Templates))
-	r.Lines, r.Cure = fallback.Lines, cure.TryNewest.Say()
+	r.Lines, r.Cure, r.Advice = fallback.Lines, cure.TryNewest.Say(), cure.TryNewest.Advice()
 	return r
 }
 

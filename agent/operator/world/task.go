@@ -42,7 +42,7 @@ func Task(machine string, p operations.Progress) status.Task {
 	}
 	t := status.Task{Node: machine, Phase: p.Phase, Words: cmp.Or(now.words, "about to start"), Failed: p.Failed}
 	if p.Failed {
-		t.Words, t.Lines, t.Cure = "failed while "+t.Words, p.Lines, now.cure.Say()
+		t.Words, t.Lines, t.Cure, t.Advice = "failed while "+t.Words, p.Lines, now.cure.Say(), now.cure.Advice()
 		return t
 	}
 	if now.usual > 0 && p.Seconds > 2*now.usual+60 {

@@ -182,7 +182,7 @@ func Terminal(j *jobs.Job, e *comfy.HistoryEntry) events.Message {
 // Failed reports whether a job's user is shown an error: it failed, or the workshop stopped it because
 // of a fault in the workflow.
 func Failed(j *jobs.Job) bool {
-	return j.State == jobs.Failed || j.State == jobs.Cancelled && strings.HasPrefix(string(j.Reason), string(jobs.Because(jobs.WhyMissingRoute)))
+	return j.State == jobs.Failed || j.State == jobs.Cancelled && j.Reason.Is(jobs.WhyMissingRoute)
 }
 
 // Failure returns that error, or nil if it is not known.

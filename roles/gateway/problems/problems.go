@@ -116,7 +116,7 @@ func intended(path string, status int, err error) bool {
 	if err == nil {
 		return strings.HasPrefix(path, "/admin/")
 	}
-	return cluster.MessageOf(err) == cluster.MessageOf(course.ErrEnded) // the leader's refusal arrives as a copy
+	return errors.Is(err, course.ErrEnded)
 }
 
 // Note logs a request that failed and remembers it for the dashboard. Names in
@@ -140,9 +140,10 @@ func (p *Book) Note(ctx *fasthttp.RequestCtx) {
 	route, _ := ctx.UserValue(web.RouteKey).(string)
 	p.log.Log(ctx, level, "request failed", "user", user, "method", string(ctx.Method()), "path", path, "status", code, "id", id, "err", errText(err))
 	if user != "" && !intended(string(ctx.Path()), code, err) {
+		fix := cureOf(code, err) // It names the user up to twice.
 		p.add(status.Request{
 			At: p.now().UnixMilli(), User: user, Method: string(ctx.Method()), Route: route, Path: path, Status: code,
-			Text: saved.RemoveKeysFromText(problemText(err, code), nil), Cure: cureOf(user, code, err), ID: id,
+			Text: saved.RemoveKeysFromText(problemText(err, code), nil), Cure: fix.Say(user, user), Advice: fix.Advice(), ID: id,
 		})
 	}
 }

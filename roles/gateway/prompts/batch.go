@@ -64,7 +64,7 @@ func (p *Queue) Reserve(user cluster.User, batch []*Prepared) (release func(), e
 	var waiting int
 	p.cfg.Tables.Jobs(func(t *jobs.Table) { waiting = t.Count().Waiting })
 	refuse := func(kind, details string) error {
-		return comfy.NewPromptError(kind, "Nothing was queued", details).WithStatus(fasthttp.StatusTooManyRequests)
+		return NoRoomError{comfy.NewPromptError(kind, "Nothing was queued", details).WithStatus(fasthttp.StatusTooManyRequests)}
 	}
 	return p.reserve(user, batch, func(queued int) error {
 		if limit := p.queueLimit(user); limit > 0 && queued+count > limit {
@@ -76,6 +76,12 @@ func (p *Queue) Reserve(user cluster.User, batch []*Prepared) (release func(), e
 		return nil
 	})
 }
+
+// NoRoomError refuses a whole batch because of a queue limit, which its details explain.
+type NoRoomError struct{ *comfy.PromptError }
+
+// Unwrap returns the error as ComfyUI would send it.
+func (e NoRoomError) Unwrap() error { return e.PromptError }
 
 // Enqueue queues a prepared job. Errors are those of Submit.
 func (p *Queue) Enqueue(ctx context.Context, job *Prepared) error {

@@ -1,5 +1,4 @@
 // The page: chooses the view that the address names, and draws again whatever a change touches.
-import { plainWords } from "./advice.js";
 import { el } from "./dom.js";
 import { listenToKeys } from "./keys.js";
 import { allowedPages } from "./pages.js";
@@ -47,8 +46,8 @@ let mounted = ""; // the page that is shown
 
 function draw() {
   // The buttons read this, see parts/button.js and verbs/do.js.
-  const why = quietFor() ? "You can't make changes while disconnected." : view.head?.readonly;
-  if (why) document.body.dataset.readonly = plainWords(why);
+  const why = quietFor() ? "You can't make changes while disconnected." : view.head?.readonly_summary || view.head?.readonly;
+  if (why) document.body.dataset.readonly = why;
   else delete document.body.dataset.readonly;
   document.body.toggleAttribute("data-assistant", Boolean(assistant));
   if (view.head) home ||= assistant || view.head.readonly || view.head.course?.ended || classHasBegun(view) ? "class" : "checklist";

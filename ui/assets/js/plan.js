@@ -1,5 +1,4 @@
 // Software, rehearsal, timetable and costs. They are asked of the leader while a page shows them.
-import { plainWords } from "./advice.js";
 import { get } from "./feed.js";
 import { toast } from "./parts/toast.js";
 import { view } from "./store.js";
@@ -18,7 +17,7 @@ let follower = null;
 /** refreshPlan reads the plan again if a page shows it. */
 export async function refreshPlan() {
   if (!follower?.isConnected) return;
-  const [why, said] = view.head.readonly ? [plainWords(view.head.readonly)] : await get(`api/plan?zone=${zone()}`);
+  const [why, said] = view.head.readonly ? [view.head.readonly_summary || view.head.readonly] : await get(`api/plan?zone=${zone()}`);
   [unknown, plan] = [why, why ? null : said];
   changed();
 }

@@ -17,11 +17,12 @@ const stillSeconds = 3 // a still's length when it is added
 
 // source is a take or an upload.
 type source struct {
-	id, name string
-	file     files.File
-	take     *takes.Take // nil for an upload
-	shot     string      // the take's shot ID
-	finalOf  string      // the ID of the draft that it is the newest overnight final of
+	id, name  string
+	shotTitle string // of a numbered take
+	file      files.File
+	take      *takes.Take // nil for an upload
+	shot      string      // the take's shot ID
+	finalOf   string      // the ID of the draft that it is the newest overnight final of
 }
 
 // library holds one participant's takes and uploads at one moment.
@@ -36,11 +37,12 @@ func (s *Service) library(c *web.Call) *library {
 	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, describe: s.Media.Describe}
 	names := s.Shots.Of(c, c.User)
 	for _, t := range s.Takes.All(c) {
-		name, shot := t.File.Place.Name, names.Of(&t.Take)
+		name, shot, title := t.File.Place.Name, names.Of(&t.Take), ""
 		if t.Number > 0 {
-			name = fmt.Sprintf("%s, take %d", cmp.Or(names.TitleOf(shot), "Untitled shot"), t.Number)
+			title = cmp.Or(names.TitleOf(shot), "Untitled shot")
+			name = fmt.Sprintf("%s, take %d", title, t.Number)
 		}
-		lib.sources[t.ID] = &source{id: t.ID, name: name, file: t.File, take: &t, shot: shot.Key}
+		lib.sources[t.ID] = &source{id: t.ID, name: name, shotTitle: title, file: t.File, take: &t, shot: shot.Key}
 	}
 	lib.pairFinals(s.draftPaths(c.User))
 	for _, f := range s.Media.Uploads(c.User) {

@@ -26,6 +26,9 @@ type sourceView struct {
 	Shot    string      `json:"shot_id,omitempty"`
 	Starred bool        `json:"starred,omitempty"`
 	FinalOf string      `json:"final_of,omitempty"`
+	// The parts of a numbered take's Name.
+	ShotTitle string `json:"shot_title,omitempty"`
+	Number    int64  `json:"n,omitempty"`
 }
 
 type clipView struct {
@@ -83,6 +86,9 @@ func (s *Service) Get(c *web.Call) {
 			ID: src.id, Name: src.name, File: f.Place, Kind: takes.KindOf(f.Place.Name), Size: f.Size, Shot: src.shot,
 			Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Version: media.ThumbnailVersion(c.User, f),
 			Starred: src.starred(), FinalOf: src.finalOf,
+		}
+		if src.take != nil {
+			view.ShotTitle, view.Number = src.shotTitle, src.take.Number
 		}
 		if used[src.id] || (view.Kind == "film" || view.Kind == "picture") && (src.take == nil || src.take.Sequence == nil) {
 			out.Sources = append(out.Sources, view)

@@ -3,6 +3,7 @@ package newtake
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -80,7 +81,10 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 		if partial.HTTPStatus() == http.StatusServiceUnavailable { // its advice is about a single job
 			partial.Detail.Message = "The queue didn't confirm the rest. Queue them again; no job will be added twice."
 		}
-		cause := strings.TrimPrefix(partial.Detail.Message, "Nothing was queued. ")
+		cause := partial.Detail.Message
+		if full, ok := errors.AsType[prompts.NoRoomError](err); ok {
+			cause = full.Detail.Details
+		}
 		partial.Detail.Message = fmt.Sprintf("Only %d of %d jobs could be queued. %s", len(result.Jobs), count, cause)
 		err = partial
 	}

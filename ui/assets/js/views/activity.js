@@ -1,6 +1,6 @@
 // The Activity page: who changed what, and the state of the servers' data.
 import { el, parts } from "../dom.js";
-import { advice } from "../parts/advice.js";
+import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { fill, folded, row, section } from "../parts/card.js";
 import { withGpuNames } from "../status.js";
@@ -25,7 +25,7 @@ export function mount(main) {
 export function draw() {
   fill(audit, view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })), "key", deed, "No activity yet.");
   fill(servers, view.log.servers, "node", server, "This machine has no copy of the workshop data.");
-  parts(survives, [["survives", view.head.survives || null, advice]]);
+  parts(survives, [["survives", view.head.survives ? { advice: view.head.survives_summary, cure: view.head.survives } : null, guidance]]);
   const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "replication to a second machine not confirmed";
   expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }

@@ -1,5 +1,4 @@
 // The top line: pages, the time, find, and whether what you see is new.
-import { plainWords } from "../advice.js";
 import { el, keep, parts } from "../dom.js";
 import { icon } from "../icons.js";
 import { allowedPages } from "../pages.js";
@@ -35,7 +34,7 @@ const link = (p) =>
 function live(head) {
   if (quietFor()) return ["Disconnected", "bad", "The server isn't responding. Reconnecting…"];
   if (head.via) return [`Via ${head.via}`, "hold", `You're connected to a machine that only runs jobs. The data on this page comes from ${head.via}.`];
-  return head.ready ? ["Live", "go", `Connected to ${head.node}`] : ["Not ready", "hold", plainWords(head.degraded.join("; "))];
+  return head.ready ? ["Live", "go", `Connected to ${head.node}`] : ["Not ready", "hold", "This server has a problem. See Machines > Needs attention."];
 }
 
 async function leave() {

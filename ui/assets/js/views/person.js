@@ -1,8 +1,7 @@
 // The side panel: one person, what they do, what went wrong and how to help, and everything you can do.
-import { splitAdvice } from "../advice.js";
 import { el } from "../dom.js";
 import { get } from "../feed.js";
-import { advice } from "../parts/advice.js";
+import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
 import { closePanel, fillPanel } from "../parts/panel.js";
@@ -106,10 +105,10 @@ function trouble(p, s, ended) {
   if (p.hand) return { name: p.name, tone: "call", what: p.hand_text || "Has a question", cure: `Hand raised for ${span(Math.max(60_000, now() - p.hand))}.` };
   if (!p.error || s.runs) return null;
   const what = p.failures > 1 ? `${p.error} (${p.failures} times)` : p.error;
-  return { name: p.name, tone: "bad", what, cure: p.cure ?? "", job: ended.find((j) => j.state === "failed") };
+  return { name: p.name, tone: "bad", what, advice: p.advice, cure: p.cure ?? "", job: ended.find((j) => j.state === "failed") };
 }
 
-function help({ name, tone, what, cure, job }) {
+function help({ name, tone, what, advice, cure, job }) {
   const who = shortName(view, name);
   const main = { icon: "say", look: "main", acts: true };
   const asked = () => [
@@ -117,10 +116,10 @@ function help({ name, tone, what, cure, job }) {
     button("Lower hand", { icon: "check", acts: true, press: () => lowerHand(name) }),
   ];
   const failed = () => [
-    button(`Message ${who}`, { ...main, press: () => say([name], splitAdvice(cure).plain) }),
+    button(`Message ${who}`, { ...main, press: () => say([name], advice || cure) }),
     job && button("Retry", { icon: "retry", acts: true, press: () => again(job) }),
   ];
-  return el("section", el("div.trouble", { "data-tone": tone }, el("b", what), advice(cure), el("span.line", tone === "call" ? asked() : failed())));
+  return el("section", el("div.trouble", { "data-tone": tone }, el("b", what), guidance({ advice, cure }), el("span.line", tone === "call" ? asked() : failed())));
 }
 
 /** deeds is everything you can do for somebody, always in the same place. */

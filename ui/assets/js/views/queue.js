@@ -1,7 +1,7 @@
 // The queue: who is next, when, and why somebody waits. One menu a row; marked rows get a bar of their own.
 import { el, keep, parts } from "../dom.js";
 import { icon } from "../icons.js";
-import { advice } from "../parts/advice.js";
+import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
@@ -47,7 +47,7 @@ const rows = table("Jobs", [
   { head: "Owner", class: "tight wide", cell: who },
   { head: "Time", class: "tight", cell: when },
   { head: "Duration", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
-  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), advice(j.cure)] },
+  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), guidance({ advice: j.advice, cure: j.cure })] },
   { head: "Actions", class: "tight", hide: true, cell: more },
 ], {
   key: "id",

@@ -1,8 +1,7 @@
 // Requests that a gateway refused: what happened, what helps, and the id that the person's own dialog showed.
-import { plainWords } from "../advice.js";
 import { el } from "../dom.js";
 import { get } from "../feed.js";
-import { advice } from "../parts/advice.js";
+import { guidance } from "../parts/condition.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { personOf } from "../status.js";
@@ -10,7 +9,7 @@ import { view } from "../store.js";
 import { clock, upper } from "../words.js";
 
 const row = (r) =>
-  el("li", el("span", el("span.quiet", clock(r.at)), " ", upper(plainWords(r.text))), advice(r.cure), r.id && el("span.sub", `Error ID ${r.id}, logged on ${r.node}`));
+  el("li", el("span", el("span.quiet", clock(r.at)), " ", upper(r.text)), guidance(r), r.id && el("span.sub", `Error ID ${r.id}, logged on ${r.node}`));
 
 export const refusedList = (requests) => el("ul.refused", requests.map(row));
 

@@ -1,6 +1,6 @@
 // The Software page: the ComfyUI version and node packs that GPU machines install.
 import { el, parts } from "../dom.js";
-import { advice } from "../parts/advice.js";
+import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { fill, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
@@ -28,7 +28,7 @@ const packsCard = section("Node packs", [packs, environments],
 const phases = ["driver", "packages", "share", "download", "python", "unpack", "libraries", "starting", "models", "first job"];
 
 const printed = (t) => t.failed
-  && [el("span.sub", `Output from ${t.node}:`), el("pre.printed", t.lines?.join("\n")), advice(t.cure)];
+  && [el("span.sub", `Output from ${t.node}:`), el("pre.printed", t.lines?.join("\n")), guidance(t)];
 
 function state(t) {
   if (t.failed) return pill("Failed", "bad", { icon: "alert" });
@@ -36,7 +36,7 @@ function state(t) {
 }
 
 function machine(m) {
-  const words = [m.version && `ComfyUI ${m.version}`, m.words !== "ready" && upper(m.words), m.left && `about ${m.left} min left`];
+  const words = [m.version && `ComfyUI ${m.version}`, m.words !== m.phase && upper(m.words), m.left && `about ${m.left} min left`];
   const far = (100 * phases.indexOf(m.phase)) / phases.length;
   return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI installation"),
     !m.failed && far >= 0 && progress(far, `Setting up ${m.node}`, "hold"), printed(m)), state(m));
@@ -44,12 +44,12 @@ function machine(m) {
 
 /**
  * Shows the workshop's version, and why it isn't the newest.
- * @param {{version: string, commit: string, locks: object[], fallback?: string, lines?: string[], cure?: string, templates?: string[]}} r
+ * @param {{version: string, commit: string, locks: object[], fallback?: string, lines?: string[], cure?: string, advice?: string, templates?: string[]}} r
  */
 function pinned(r) {
   const facts = [r.commit && `Commit ${r.commit.slice(0, 12)}`, r.locks.length && "Python libraries pinned"];
   const lost = r.templates && el("details", el("summary", "Templates that need a newer version"), el("pre.printed", r.templates.join("\n")));
-  const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), lost, advice(r.cure)];
+  const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), lost, guidance(r)];
   return el("li", el("div.grow", el("b", `Workshop version: ComfyUI ${r.version}`), el("span.sub", facts.filter(Boolean).join(" · ")), why),
     r.fallback && pill("Not the latest version", "hold"));
 }

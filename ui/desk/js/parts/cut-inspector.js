@@ -83,8 +83,8 @@ export class Inspector {
 
 /** @type {(source: Source, verb: string, attributes: object) => HTMLElement} */
 export function sourceButton(source, verb, attributes) {
-  const picture = still(source), [, shot = source.name, take] = source.name.match(/^(.*), (take \d+)$/) ?? [];
+  const picture = still(source), { shot_title: shot = source.name, n } = source;
   if (source.final_of) picture.append(el("span.sort", "Final"));
   return el("button.source", { type: "button", title: `${verb} ${source.name}`, ...attributes }, el("span.unseen", `${verb} `), picture,
-    el("span.line", source.starred && icon("star"), el("span.cut", shot), take && el("span.quiet", ` ${take}`)));
+    el("span.line", source.starred && icon("star"), el("span.cut", shot), n && el("span.quiet", ` take ${n}`)));
 }

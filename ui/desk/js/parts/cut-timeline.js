@@ -22,6 +22,8 @@
  * @typedef {object} Source A take or an upload.
  * @property {string} id
  * @property {string} name
+ * @property {string} [shot_title]
+ * @property {number} [n] The take's number.
  * @property {{type: string, filename: string}} file
  * @property {string} kind
  * @property {number} size
