@@ -59,7 +59,7 @@ func (d *classDay) followRevocation() {
 	free := false
 	for _, g := range d.gpus {
 		n, _ := d.tables.Node(d.claim(g).Node)
-		free = free || g.id != "" && g.joined && !g.off && !g.broken && n.Drain == nil && now.Sub(g.lastJob) > 2*step && !g.busy
+		free = free || g.id != "" && g.joined && !g.off && !g.broken && n.Drain == nil && n.Left == 0 && now.Sub(g.lastJob) > 2*step && !g.busy
 	}
 	if !free || d.modelTrouble == "" || d.observer != d.leader || d.inOutage() || now.Before(d.unreportedUntil) || len(d.runnable()) == 0 {
 		d.observer, d.observedSince = d.leader, now
