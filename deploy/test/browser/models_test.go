@@ -88,6 +88,7 @@ func TestModelsOnThePages(t *testing.T) {
 	wait(board, `dialog [name="country"]`)
 	board.Type("de" + kb.Tab + " " + kb.Tab + "1" + kb.Enter)
 	board.WaitText("this workshop is set to commercial use")
+	wait(board, `.model a[href$="/makers/film"]`)
 	push("Download for text_to_image")
 	board.WaitText("didn't provide the expected file")
 	push("Download 60 MB for text_to_video")

@@ -43,6 +43,7 @@ function about(m) {
     m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "Unused",
   ];
   const coming = m.copies.filter((c) => c.state === "coming"), buttons = nextSteps(m);
+  if (m.warning && m.licence.link) buttons.push(...fixButtons({ button: { action: "open-link", label: "Read licence", link: m.licence.link } }));
   return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
     coming.map((c) => downloadProgress(m, c)), (m.problem || !coming.length) && el("span.small", m.summary ?? upper(m.words)),
     isRequest(m) && el("span.sub", m.link), guidance(m.problem ?? (m.summary ? {} : { cure: m.cure })),

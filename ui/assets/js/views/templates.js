@@ -182,8 +182,8 @@ function template(t) {
     button("", { icon: "down", look: "plain", label: `Move ${t.title} ${way}`, acts: true, "data-move": String(by), press: () => move(t.name, by) });
   return el("li.template", { "data-hidden": t.hidden }, thumbnail(t),
     el("div.grow", el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
-      el("span.sub", facts.filter(Boolean).join(" · ")), el("span.sub", words, t.warning && el("span.sub", t.warning), optional),
-      isFaulty(t) && guidance(t.problem),
+      el("span.sub", facts.filter(Boolean).join(" · ")), el("span.sub", words), isFaulty(t) && guidance(t.problem),
+      t.warning && el("span.sub", t.warning), optional,
       t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go")),
     el("div.line.wrap", nextSteps(t), state,
       el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t)))));
