@@ -80,14 +80,18 @@ func visit(t *testing.T, a *e2e.Agent, user, mode, version string, b *browser.Br
 	return p
 }
 
+func baselineFile(version string) string {
+	if version == "1.59.1" {
+		version = "1.58.1" // It has no recording of its own, and may fail nothing that its predecessor doesn't.
+	}
+	return filepath.Join("testdata", "baseline", version+".json")
+}
+
 // judge compares what the visit complained about with the same frontend's visit to a real ComfyUI.
 func judge(t *testing.T, p *browser.Page, version string) int {
 	t.Helper()
 	p.WaitSettled()
-	if version == "1.59.1" {
-		version = "1.58.1" // It has no recording of its own, and may fail nothing that its predecessor doesn't.
-	}
-	b, err := browser.ReadBaseline(filepath.Join("testdata", "baseline", version+".json"))
+	b, err := browser.ReadBaseline(baselineFile(version))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -145,6 +145,7 @@ func states() map[string]func(*status.View) {
 	doing := func(mode string) func(*status.View) { return func(v *status.View) { v.Head.Doing = mode } }
 	alone := func(v *status.View) {
 		v.Head.Leader, v.Head.Ready, v.Head.Alone, v.Head.Lost = "", false, v.Now-2*minute, []string{"mello"}
+		v.Head.ReadOnlySummary = "Too few servers are responding. You can view everything, but you can't queue jobs or make changes."
 		v.Head.ReadOnly = "There is no leader, usually because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes."
 	}
 	return map[string]func(*status.View){

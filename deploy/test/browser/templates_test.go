@@ -136,7 +136,7 @@ func openTemplate(t *testing.T, p *browser.Page, file, version string, has map[s
 // judgeTemplates leaves out what only tells that a model's size could not be asked for outside.
 func judgeTemplates(t *testing.T, p *browser.Page, version string) {
 	t.Helper()
-	b, err := browser.ReadBaseline(filepath.Join("testdata", "baseline", version+".json"))
+	b, err := browser.ReadBaseline(baselineFile(version))
 	if err != nil {
 		t.Fatal(err)
 	}
