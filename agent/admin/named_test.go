@@ -96,7 +96,8 @@ func (s *site) blocked(u cluster.User) (blocked bool) {
 
 // audited reports whether the newest line of the activity log names the user.
 func (s *site) audited(u cluster.User) bool {
-	return strings.Contains((&dashboard.Core{Node: s.node, Now: time.Now}).View().Audit[0].What, string(u))
+	lines := (&dashboard.Core{Node: s.node, Now: time.Now}).View().Audit
+	return len(lines) > 0 && strings.Contains(lines[0].What, string(u))
 }
 
 const annsJob = `,"jobs":[{"user":"Ann","prompt_id":"aaaaaaaa12"}]`
@@ -153,23 +154,25 @@ var (
 
 func TestActionThatNamesAPersonAppliesOnlyToThem(t *testing.T) {
 	for verb, test := range personalVerbs {
-		for _, route := range actionRoutes {
-			for _, name := range namesForAnn {
-				nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
-					s := newSite(t, c)
-					if test.before != nil {
-						if _, err := s.node.Core.Propose.As("admin").Propose(t.Context(), test.before("ann"), test.before("bob")); err != nil {
-							t.Fatal(err)
+		t.Run(string(verb), func(t *testing.T) {
+			for _, route := range actionRoutes {
+				for _, name := range namesForAnn {
+					nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
+						s := newSite(t, c)
+						if test.before != nil {
+							if _, err := s.node.Core.Propose.As("admin").Propose(t.Context(), test.before("ann"), test.before("bob")); err != nil {
+								t.Fatal(err)
+							}
 						}
-					}
-					body := fmt.Sprintf(`{"verb":%q,%s%s}`, verb, name, test.fields)
-					s.post(route, body, http.StatusOK)
-					if got := usersWhere(func(u cluster.User) bool { return test.affected(s, u) }); !slices.Equal(got, []cluster.User{"ann"}) {
-						t.Errorf("%s %s affected %v", route, body, got)
-					}
-				})
+						body := fmt.Sprintf(`{"verb":%q,%s%s}`, verb, name, test.fields)
+						s.post(route, body, http.StatusOK)
+						if got := usersWhere(func(u cluster.User) bool { return test.affected(s, u) }); !slices.Equal(got, []cluster.User{"ann"}) {
+							t.Errorf("%s %s affected %v", route, body, got)
+						}
+					})
+				}
 			}
-		}
+		})
 	}
 }
 
