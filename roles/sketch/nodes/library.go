@@ -173,8 +173,8 @@ func sketchClasses() []Class {
 		},
 		{
 			Name: "SketchFail", display: "Sketch: fail", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchFail,
-			description: "Simulates a failure: an exception, an out-of-memory error, an ignored interrupt or a process exit.",
-			inputs:      []input{image1("image"), combo("mode", "raise", "oom", "hang", "exit")},
+			description: "Simulates a failure: an exception, an out-of-memory error, an ignored interrupt, a process exit or a dynamic VRAM error.",
+			inputs:      []input{image1("image"), combo("mode", "raise", "oom", "hang", "exit", "dynamic-vram")},
 		},
 	}
 }

@@ -295,6 +295,8 @@ func sketchFail(c *Call) (Result, error) {
 	switch c.text("mode") {
 	case "oom":
 		return Result{}, outOfMemory("simulated by SketchFail")
+	case "dynamic-vram":
+		return Result{}, Raise("RuntimeError", "Fault failed: 2")
 	case "exit":
 		c.Studio.Exit()
 		<-c.Server.Done() // a process that ended says nothing more
