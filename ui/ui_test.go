@@ -193,7 +193,7 @@ func TestFeedSendsSnapshotChangesAndBeats(t *testing.T) {
 	}
 	in := bufio.NewScanner(r.Body)
 	first := next(t, in)
-	if first.name != "snapshot" || first.data.Now == 0 || len(first.data.View) != 17 {
+	if first.name != "snapshot" || first.data.Now == 0 || len(first.data.View) != 18 {
 		t.Errorf("first event %q has %d sections", first.name, len(first.data.View))
 	}
 	w.set(func(v *status.View) { v.Queue[0].Percent = 43 })

@@ -190,7 +190,7 @@ func (p *patient) servesPages(ctx context.Context, address string) []sign {
 	case p.agent != Running:
 		return ill("port", "a gateway is responding on %s, but it may belong to another agent", address)
 	}
-	return well("the gateway is responding on %s", address)
+	return well("the web server is responding on %s", address)
 }
 
 func (p *patient) redirects(ctx context.Context, address string) []sign {
@@ -288,7 +288,7 @@ func (p *patient) dns(ctx context.Context) []sign {
 		public = port(p.gatewayAddress())
 	}
 	if answer, err := p.request(ctx, net.JoinHostPort(domain, public), true); err == nil && answer.ready != nil {
-		return well("%s, and a gateway is responding there", resolves)
+		return well("%s, and the workshop is responding there", resolves)
 	}
 	return ill(faultUnreached, "%s, which is not this machine, and no gateway could be reached there", resolves)
 }

@@ -112,7 +112,7 @@ func (p *patient) clientSecret(ctx context.Context) []sign {
 	err := tailnet.CheckClientSecret(ctx, string(p.ClientSecret), p.TailnetAPI)
 	switch {
 	case err == nil:
-		return well("the tailnet API accepted the OAuth client secret")
+		return well("Tailscale accepted the OAuth client secret")
 	case cluster.CodeOf(err) == cluster.Unavailable:
 		return unchecked("could not check the OAuth client secret: the tailnet API is unreachable or unavailable")
 	case cluster.CodeOf(err) == cluster.Invalid:
