@@ -11,6 +11,11 @@ import (
 // testedVersion matches a change of the tested ComfyUI version, which follows ComfyUI's releases.
 var testedVersion = regexp.MustCompile(`^Go name changed by a later release: roles/gpu/install\.Tested \(value\)$`)
 
+// defaultFrontend matches the one change of the default frontend that the upgrade guide announces.
+var defaultFrontend = regexp.MustCompile(`^Go name roles/gateway/frontend\.DefaultVersion \(value\) was "1\.58\.1" and is now "1\.59\.1"$`)
+
+const defaultFrontendReason = "a newer frontend has been tested; --frontend-version still selects the earlier one"
+
 // exceptions are the intended differences. Undoing one of those from a23c8c2 would break programs
 // written for 43d700e.
 var exceptions = []struct {
@@ -36,6 +41,9 @@ var exceptions = []struct {
 	},
 	{"43d700e", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
 	{"33311a8", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
+	{"43d700e", defaultFrontend, defaultFrontendReason},
+	{"33311a8", defaultFrontend, defaultFrontendReason},
+	{"d390220", defaultFrontend, defaultFrontendReason},
 }
 
 // renamedSettings are listed by config show under a new name since 43d700e. The old flags and
