@@ -193,3 +193,9 @@ test("a restarted machine's cost agrees with the total", () => {
   costs.machines.push({ name: "its old name", cost: { EUR: 0 } });
   assert.match(facts(workshop({ nodes: [node] }), now, costs)[0].line, /Cost breakdown/);
 });
+
+test("a GPU that is still starting shows no connection error", () => {
+  const gpu = { id: "a/0", state: "waiting for ComfyUI", detail: "Can't connect" };
+  assert.equal(gpuState(workshop({ readiness: [{ code: "gpu-starting", subject: { worker: "a/0" } }] }), gpu).words, "Waiting for ComfyUI");
+  assert.equal(gpuState(workshop(), gpu).words, "Waiting for ComfyUI: Can't connect");
+});

@@ -208,6 +208,8 @@ export function gpuState(view, w) {
   if (w.state === "takes no jobs") return { tone: "bad", words: `Out of service${detail}` };
   if (w.state === "waiting for the queue") return { tone: "hold", words: "Waiting for the queue" };
   if (w.state === "silent") return { tone: "bad", words: "Not responding" };
+  const starting = view.readiness?.some((p) => p.code === "gpu-starting" && p.subject.worker === w.id);
+  if (starting && w.state === "waiting for ComfyUI") return { tone: "hold", words: "Waiting for ComfyUI" }; // Failed connections are expected.
   const words = `${gpuLabels[w.state] ?? upper(w.state)}${detail}`;
   if (comes.includes(w.state)) return { tone: "hold", words };
   return { tone: gone.includes(w.state) ? "bad" : "none", words };
