@@ -58,8 +58,6 @@ func (r *Report) ResultsWaitingSince() int64 {
 }
 
 // DiskIsFull reports whether a worker is out of service because its machine's disk is full.
-//
-// Deprecated: It reads the machine's own words. Look for condition.GPUDiskFull instead.
 func DiskIsFull(w status.Worker) bool {
 	return w.State == string(gpu.Cordoned) && strings.Contains(w.Detail, gpu.DiskFullReason)
 }
