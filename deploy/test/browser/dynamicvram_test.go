@@ -35,7 +35,8 @@ func TestOnlyTheInstructorIsOfferedTheDynamicVRAMSetting(t *testing.T) {
 			v.Attention = append(v.Attention, kind.New(condition.Args{Node: fmt.Sprint("verda-", i+1)}))
 		}
 	}, pictures(), settings)})
-	p.ClickOn("button.need", 1)
+	press(p, "Dynamic VRAM keeps failing on verda-1")
+	p.When(`location.hash === "#machines"`)
 	for label, value := range map[string]string{"Turn off dynamic VRAM": "off", "Turn off the compiler": "no-compiler"} {
 		p.Click("^" + label + "$")
 		e2e.Until(t, time.Minute, "the setting is sent", func() bool { return len(saved) > 0 })
