@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/gpu/names"
 	"github.com/ahelme/comfyume/roles/library"
 )
@@ -271,6 +272,7 @@ func TestGatedModelsReachAMachineWithoutTheToken(t *testing.T) {
 }
 
 func TestDeniedDownloadRestartsOnceAfterItsMachineHasGone(t *testing.T) {
+	race.SkipSlow(t)
 	huggingFace, civitai := hubtest.New(t), hubtest.New(t)
 	huggingFace.Token = plantedHFToken
 	id := catalogue.ID{Folder: "loras", Name: "grain.safetensors"}
