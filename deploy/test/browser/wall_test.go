@@ -206,6 +206,6 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 		p.Text(`location.hash = "plan"`)
 		p.WaitText(older.What)
 	}
-	press(p, "Add a GPU machine")
+	pressMatching(p, "^Add a GPU machine")
 	wait(p, "dialog[open]")
 }
