@@ -20,10 +20,15 @@ func Workers(seen status.View, arriving func(node string) bool) (faults, passing
 			continue
 		}
 		p := workerProblem(w, seen, arriving)
-		// A GPU is briefly out of service while it switches environments. Its machine reports any lasting reason.
-		if condition.GPUStarting.Is(p) || condition.GPUOutOfService.Is(p) {
+		attached := !w.Ours && (arriving == nil || !arriving(w.Node))
+		switch {
+		case condition.GPUStarting.Is(p) && attached && w.State == string(gpurole.Waiting):
+			// Its owner may be restarting it, but nothing shows that it will come back.
+			passing = append(passing, condition.ComfyUIUnreachable.New(condition.Args{Node: w.Node, Worker: w.ID, Since: w.Since, Detail: p.What}))
+		case condition.GPUStarting.Is(p), condition.GPUOutOfService.Is(p):
+			// A GPU is briefly out of service while it switches environments. Its machine reports any lasting reason.
 			passing = append(passing, p)
-		} else {
+		default:
 			faults = append(faults, p)
 		}
 	}

@@ -40,7 +40,8 @@ func TestEmptyListsAreNotNull(t *testing.T) {
 		value := reflect.ValueOf(filled)
 		for i := range value.NumField() {
 			field := value.Type().Field(i)
-			if field.Type.Kind() == reflect.Slice && value.Field(i).IsNil() && !strings.Contains(field.Tag.Get("json"), ",omit") {
+			tag := field.Tag.Get("json")
+			if field.Type.Kind() == reflect.Slice && value.Field(i).IsNil() && tag != "-" && !strings.Contains(tag, ",omit") {
 				t.Errorf("%T.%s is null", filled, field.Name)
 			}
 		}
