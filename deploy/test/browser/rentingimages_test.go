@@ -28,6 +28,8 @@ func TestAdminNamesAnImageThatWasNotRecognised(t *testing.T) {
 
 	account.SetImages("gpu-standard-2")
 	board.ClickOn(`a[href="#plan"]`, 1)
+	board.WaitText("Verda has no suitable system image")
+	board.When(`[...document.querySelectorAll(".advice details")].some((d) => d.textContent.includes("gpu-standard-2") && (d.open = true))`)
 	board.WaitText("Verda lists gpu-standard-2")
 	keep(board, "renting-image-readiness")
 	account.RequireClean(t)
