@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/autocert"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
 	"github.com/ahelme/comfyume/agent/internal/forms"
@@ -96,6 +97,8 @@ type Agent struct {
 
 	certificate *certificate.File // nil: the gateway speaks plain HTTP
 	plain       net.Listener      // from where browsers are sent to the gateway; nil: nowhere
+
+	autocert atomic.Pointer[autocert.Manager] // nil without automatic certificates
 }
 
 // New builds the node and starts its parts, one after the other. What it
@@ -145,7 +148,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.openDiagnostics(recentLog)
 	a.connections = connections.New(cfg.StateDir, cfg.Logger)
 	a.backupManager = backups.NewManager(&a.cfg, a.connections)
-	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
+	a.options = options.New(&a.cfg, a.certificateFits)
 	a.names = site.Names(&a.cfg)
 	a.names.Domain = a.options.Domain
 	if a.site, err = site.New(&a.cfg, a.names); err != nil {
@@ -208,7 +211,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
 	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
-		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), a.newTemplateAdmin().Room(), a.catalogueRoutes(), a.connections.Room(), a.backupManager.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
+		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), a.newTemplateAdmin().Room(), a.catalogueRoutes(), a.connections.Room(), a.certificateRoutes(), a.backupManager.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeViewWithArchives(a.node.Server, source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
@@ -374,6 +377,7 @@ func (a *Agent) report() reports.Report {
 	r := reports.Report{Member: a.self, Space: a.space(), Workers: a.roles.fleet.Load().Rows()}
 	r.Disk, r.Member.Level = r.Space.Used, trial.Limit(a.cfg.StateDir, r.Member.Level)
 	r.NotifyFlag = len(a.cfg.NotifyTo) > 0
+	r.AutoCertificate = a.cfg.AutoCertificate()
 	if h := a.roles.health.Load(); h != nil {
 		r.Health, r.Problems = h.Report(), h.Problems()
 	}

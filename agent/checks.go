@@ -48,7 +48,9 @@ func (a *Agent) checks() []life.Check {
 	if s.Core != nil && s.Core.Scrub != nil {
 		out = append(out, node.CheckScrub(s.Core.Scrub.Status, time.Now))
 	}
-	if a.certificate != nil {
+	if m := a.autocert.Load(); m != nil {
+		out = append(out, a.autoCertificateChecks(m)...)
+	} else if a.certificate != nil {
 		out = append(out, checkCertificate(a.certificate), checkRenewal(a.certificate))
 	}
 	if len(a.cfg.NotifyTo) > 0 || s.Core != nil {

@@ -10,5 +10,13 @@ func (a *Agent) gatewayForDoctor() doctor.Gateway {
 		}
 		return a.door.Addr().String()
 	}
-	return doctor.Gateway{Address: address, Domain: a.options.Domain}
+	orderProblem := func() (problem string, valid bool) {
+		m := a.autocert.Load()
+		if m == nil {
+			return "the gateway is still starting", false
+		}
+		s := m.Status()
+		return s.Problem, s.Valid
+	}
+	return doctor.Gateway{Address: address, OrderProblem: orderProblem, Domain: a.options.Domain}
 }

@@ -21,9 +21,13 @@ import (
 
 // openGateway listens where browsers come in: over TLS if there is a certificate.
 func (a *Agent) openGateway() (err error) {
-	if a.cfg.TLSCert != "" {
-		a.certificate, err = certificate.Load(certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, DisableHTTP2: a.cfg.DisableHTTP2, Host: a.options.Domain, TimeZone: a.options.TimeZone, Logger: a.cfg.Logger})
-		if err != nil {
+	cfg := certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, DisableHTTP2: a.cfg.DisableHTTP2, Host: a.options.Domain, TimeZone: a.options.TimeZone, Logger: a.cfg.Logger}
+	if a.cfg.AutoCertificate() {
+		if err := a.startAutoCertificate(cfg); err != nil {
+			return err
+		}
+	} else if a.cfg.TLSCert != "" {
+		if a.certificate, err = certificate.Load(cfg); err != nil {
 			return err
 		}
 		a.stack.Run("certificate", a.certificate.Run)
@@ -36,6 +40,10 @@ func (a *Agent) openGateway() (err error) {
 	}
 	a.door = ln
 	a.stack.Push("gateway listener", func(context.Context) error { return closed(a.door.Close()) })
+	if m := a.autocert.Load(); m != nil {
+		a.door = m.Listen(a.door)
+		return a.openRedirect()
+	}
 	if a.certificate != nil {
 		a.door = a.certificate.Listen(a.door)
 		return a.openRedirect()

@@ -99,7 +99,7 @@ func checkPorts(cfg *config.Config) error {
 	ports := [][2]string{{"probe-listen", cfg.ProbeListen}}
 	if cfg.Has(cluster.Gateway) {
 		ports = append(ports, [2]string{"gateway-listen", cfg.GatewayListen})
-		if cfg.TLSCert != "" && cfg.RedirectListen != config.RedirectOff {
+		if cfg.ServesTLS() && cfg.RedirectListen != config.RedirectOff {
 			ports = append(ports, [2]string{"redirect-listen", cfg.RedirectListen})
 		}
 	}

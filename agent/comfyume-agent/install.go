@@ -29,7 +29,7 @@ type installCommand struct {
 	AbandonFiles int    `placeholder:"COUNT" help:"Give up the files whose only copy is in a backup bucket that the new settings disconnect. COUNT must be their number."`
 }
 
-// Run succeeds once the service is healthy, whatever else doctor finds: a new workshop has no GPU yet.
+// Run succeeds once the service is healthy and has its certificate, whatever else doctor finds: a new workshop has no GPU yet.
 func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 	binary, err := os.Executable()
 	if err == nil {
@@ -67,6 +67,15 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	}
 
 	g.StateDir, g.Addr = &result.Config.StateDir, ""
+	if result.Config.AutoCertificate() {
+		running, err := connectTo(t, g, result.Config.StateDir)
+		if err == nil {
+			err = awaitCertificate(ctx, t, running)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	found, err := checkup(ctx, t, g, nil)
 	if err != nil {
 		return err
@@ -119,7 +128,7 @@ func nextSteps(cfg *config.Config, found status.Checkup) []string {
 
 // publicAddress is the domain, with the gateway's port if browsers need it.
 func publicAddress(cfg *config.Config) string {
-	if _, port, err := net.SplitHostPort(cfg.GatewayListen); err == nil && port != "443" && cfg.TLSCert != "" {
+	if _, port, err := net.SplitHostPort(cfg.GatewayListen); err == nil && port != "443" && cfg.ServesTLS() {
 		return net.JoinHostPort(cfg.Domain, port)
 	}
 	return cfg.Domain

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -64,13 +65,18 @@ type Config struct {
 	GatewayListen  string // host:port, port 0 takes a free one
 	Domain         string // name under which browsers reach the gateway, "" = not known
 	WebNames       []string
-	TLSCert        string // PEM files, "" = plain HTTP
+	TLSCert        string // PEM files; see ServesTLS
 	TLSKey         string
 	DisableHTTP2   bool
 	DisableBBR     bool
 	RedirectListen string // host:port, "off", or "" = :80 beside a gateway with a certificate on 443
 	MaxQueueDepth  uint64 // waiting jobs; 0 = no limit
 	MaxBody        int64  // bytes; 0 = the gateway's own
+
+	ACMEAcceptTerms bool // see AutoCertificate
+	ACMEEmail       string
+	ACMEDirectory   string
+	ACMEClient      *http.Client // for tests; nil uses the default
 
 	Users         int    // accounts made when none are given
 	UserPrefix    string //
@@ -216,6 +222,7 @@ func (v *Values) Config() (Config, error) {
 		VerdaID: Secret(v.Text("verda-client-id")), VerdaSecret: Secret(v.Text("verda-client-secret")), VerdaURL: v.Text("verda-url"),
 		TailnetPort:  int(must(parseNumber(v.Text("tailnet-port")))),
 		NotifySecret: Secret(v.Text("notify-secret")), NotifyAfter: must(parseDuration(v.Text("notify-after"))),
+		ACMEAcceptTerms: must(parseSwitch(v.Text("acme-accept-terms"))), ACMEEmail: v.Text("acme-email"), ACMEDirectory: v.Text("acme-directory"),
 	}
 	memory, memoryErr := parseComfyUIMemory(v.Text("comfyui-memory"))
 	if memoryErr != nil {
@@ -382,11 +389,11 @@ func (c *Config) validateGateway() error {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
 			return cluster.Errorf(cluster.Invalid, "--redirect-listen=%s: use HOST:PORT, e.g. :80, or off", addr)
 		}
-		if c.TLSCert == "" {
+		if !c.ServesTLS() {
 			return cluster.Errorf(cluster.Invalid, "--redirect-listen=%s redirects browsers to HTTPS, but there is no certificate: set --tls-cert and --tls-key", addr)
 		}
 	}
-	return nil
+	return c.validateACME()
 }
 
 // SketchURL stands for our own small ComfyUI in place of an address.

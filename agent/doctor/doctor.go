@@ -62,6 +62,8 @@ func faultKinds() map[fault]*condition.Kind {
 		"dns":                 condition.DomainUnresolved,
 		"invalid":             condition.CertificateInvalid,
 		"renew":               condition.CertificateExpiring,
+		"not-issued":          condition.CertificateNotIssued,
+		"not-renewed":         condition.CertificateNotRenewed,
 		"plain":               condition.NoHTTPS,
 		"leftovers":           condition.PartialDownloads,
 		"driver":              condition.DriverUnusable,

@@ -30,6 +30,9 @@ import (
 type Gateway struct {
 	Address func() string // where it listens, "" until it does
 	Domain  func() string // the workshop's domain, which can change while the agent runs
+
+	// OrderProblem explains why the automatic certificate is missing or, if it is still valid, wasn't renewed.
+	OrderProblem func() (problem string, valid bool)
 }
 
 // faultUnreached marks a public address that could not be tested from this machine.
@@ -128,7 +131,7 @@ func (p *patient) ports(ctx context.Context) (out []sign) {
 	}
 	check(p.gatewayAddress(), p.servesPages)
 	redirect := p.RedirectListen
-	if redirect == "" && p.TLSCert != "" && port(p.GatewayListen) == "443" {
+	if redirect == "" && p.ServesTLS() && port(p.GatewayListen) == "443" {
 		redirect = config.DefaultRedirect
 	}
 	if p.agent == Running && redirect != "" && redirect != config.RedirectOff {
@@ -177,7 +180,7 @@ func (p *patient) acceptsConnections(ctx context.Context, address string) []sign
 }
 
 func (p *patient) servesPages(ctx context.Context, address string) []sign {
-	answer, err := p.request(ctx, localAddress(address), p.TLSCert != "")
+	answer, err := p.request(ctx, localAddress(address), p.ServesTLS())
 	switch {
 	case err != nil:
 		return p.notServing(address, err)
@@ -203,6 +206,8 @@ func (p *patient) redirects(ctx context.Context, address string) []sign {
 // certificate reads the files as the agent's user and, if the agent is running, checks what it serves.
 func (p *patient) certificate(ctx context.Context) []sign {
 	switch {
+	case p.AutoCertificate():
+		return p.autoCertificate(ctx)
 	case !p.Has(cluster.Gateway) || p.TLSCert == "" && strings.HasPrefix(p.GatewayListen, "127."):
 		return nil
 	case p.TLSCert == "":
@@ -238,12 +243,36 @@ func (p *patient) certificate(ctx context.Context) []sign {
 		return ill("renew", "%s", life.Sentence(err))
 	}
 	if err := verifyChain(chain); err != nil {
-		return ill("untrusted", "this machine doesn't trust the certificate, so browsers may show a warning (%v)", err)
+		return untrusted(err)
 	}
 	if p.agent == Down {
 		return unchecked("%s for %s, but the gateway's live certificate can't be checked until the agent is ready", subject, f.Host())
 	}
 	return well("%s for %s, valid until %s", subject, f.Host(), f.Day(f.Leaf().NotAfter))
+}
+
+func (p *patient) autoCertificate(ctx context.Context) []sign {
+	if p.gateway.OrderProblem == nil {
+		return unchecked("the automatic certificate can't be checked until the agent is ready")
+	}
+	switch problem, valid := p.gateway.OrderProblem(); {
+	case !valid:
+		return ill("not-issued", "%s", problem)
+	case problem != "":
+		return ill("not-renewed", "%s", problem)
+	}
+	answer, err := p.request(ctx, localAddress(p.gatewayAddress()), true)
+	if err != nil {
+		return ill("not-serving", "the TLS handshake with the gateway failed: %v", err)
+	}
+	if err := verifyChain(answer.chain); err != nil {
+		return untrusted(err)
+	}
+	return well("the gateway is serving a certificate for %s, valid until %s UTC and renewed automatically", p.domain(), answer.chain[0].NotAfter.UTC().Format(time.DateOnly))
+}
+
+func untrusted(err error) []sign {
+	return ill("untrusted", "this machine doesn't trust the certificate, so browsers may show a warning (%v)", err)
 }
 
 func verifyChain(chain []*x509.Certificate) error {
@@ -284,7 +313,7 @@ func (p *patient) dns(ctx context.Context) []sign {
 		return well("%s (this machine)", resolves)
 	}
 	public := "443" // A gateway without a certificate is behind a proxy.
-	if p.TLSCert != "" {
+	if p.ServesTLS() {
 		public = port(p.gatewayAddress())
 	}
 	if answer, err := p.request(ctx, net.JoinHostPort(domain, public), true); err == nil && answer.ready != nil {

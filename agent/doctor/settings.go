@@ -30,7 +30,7 @@ func Remember(cfg *config.Config) {
 }
 
 func needed() []string {
-	return strings.Fields(`roles dev network control-url gateway-listen probe-listen domain tls-cert tls-key backup-to share models-dir
+	return strings.Fields(`roles dev network control-url gateway-listen probe-listen domain tls-cert tls-key acme-accept-terms backup-to share models-dir
 		comfyui-url comfyui-dir comfyui-version comfyui-python comfyui-args comfyui-port`)
 }
 

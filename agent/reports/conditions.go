@@ -44,6 +44,10 @@ func (r *Report) failedCheck(p status.Problem, now time.Time) status.Problem {
 	switch {
 	case name == NameDisk:
 		kind, args.Value = r.diskKind()
+	case kind == condition.CertificateInvalid && r.AutoCertificate:
+		kind = condition.CertificateNotIssued
+	case kind == condition.CertificateExpiring && r.AutoCertificate:
+		kind = condition.CertificateNotRenewed
 	case kind == condition.CertificateExpiring && r.DoorUntil > 0:
 		args.Value = ". It expires " + humanize.RelTime(time.UnixMilli(r.DoorUntil), now, "ago", "from now")
 	case kind.Code == "":

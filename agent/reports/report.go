@@ -49,6 +49,8 @@ type Report struct {
 	Replica bool `json:"replica,omitempty"`
 	// NotifyFlag is set by a machine with --notify, which ignores the address on the Connections page.
 	NotifyFlag bool `json:"notify_flag,omitempty"`
+
+	AutoCertificate bool `json:"auto_certificate,omitempty"` // the gateway orders its own certificate
 }
 
 // Lack is what one worker has not of what a template names.

@@ -218,7 +218,7 @@ const (
 	OpenOutgoing  Cure = "Allow outgoing UDP, and outgoing TCP on port 443, in the machine's firewall."
 	FreePort      Cure = "Stop that program (find it with ss -ltnp), or start the agent on a different port."
 	SetDNS        Cure = "Add a DNS A record that points the domain to this machine's public IP address."
-	UseTLS        Cure = "Set --tls-cert and --tls-key, unless a proxy in front of the gateway handles HTTPS."
+	UseTLS        Cure = "Set --tls-cert and --tls-key, or --acme-accept-terms for an automatic certificate, unless a proxy in front of the gateway handles HTTPS."
 	Leftovers     Cure = "Delete the partial files, unless you still need those models."
 	OtherUse      Cure = "Another program is using the GPU. Find it with nvidia-smi and stop it."
 	RightFolder   Cure = "Set --models-dir to the folder that contains the models, or mount the volume at the current --models-dir path."

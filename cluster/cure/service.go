@@ -14,6 +14,7 @@ const (
 	UpgradeInstead   Cure = "To switch to this build safely, run: `sudo %s upgrade %s`"
 	InstallRestored  Cure = "To install the service with its original settings, run: `sudo comfyume-agent install --env-file=%s`"
 	RenewRestored    Cure = "The restored certificate won't be renewed. To use one that will, such as certbot's, add --tls-cert and --tls-key with its paths."
+	RetryCertificate Cure = "The agent keeps trying. Once the cause is fixed, you can retry sooner with: `sudo comfyume-agent install`"
 	OwnFolder        Cure = "`sudo chown -R %s: %s`"
 	CreateFolderUser Cure = "`sudo useradd --system --shell /usr/sbin/nologin %s; sudo chown -R %s: %s`"
 	ReadableKey      Cure = "To give the service its own copy of the certificate, updated at every renewal, run: `sudo comfyume-agent install`"

@@ -99,6 +99,8 @@ var routes = map[string]rule{
 	"POST /api/connections/test":       services,
 	"POST /api/connections/save":       services,
 	"POST /api/connections/disconnect": services,
+	"GET /api/certificate":             services,
+	"POST /api/certificate/retry":      services,
 	"GET /api/backups":                 services,
 	"POST /api/backups/kit":            services,
 	"POST /api/backups/run":            services,

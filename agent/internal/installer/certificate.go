@@ -112,7 +112,7 @@ func redirectsOnPort80(cfg *config.Config) bool {
 		_, port, err := net.SplitHostPort(address)
 		return err == nil && port == want
 	}
-	return cfg.Has(cluster.Gateway) && cfg.TLSCert != "" &&
+	return cfg.Has(cluster.Gateway) && cfg.ServesTLS() &&
 		(hasPort(cfg.RedirectListen, "80") || cfg.RedirectListen == "" && hasPort(cfg.GatewayListen, "443"))
 }
 

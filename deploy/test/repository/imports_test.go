@@ -44,6 +44,7 @@ var keepers = map[string][]string{
 	"github.com/fasthttp/websocket":   {"roles/gateway/live", "roles/comfy/client", "roles/sketch", "deploy/test/e2e", "deploy/test/chaos/oracle", "agent/comfyume-agent/local"},
 	"github.com/minio":                {"roles/backup"},
 	"filippo.io/age":                  {"roles/backup"},
+	"github.com/letsencrypt":          {"deploy/test/acmetest"},
 	"github.com/chromedp":             {"deploy/test/browser"},
 	"github.com/anishathalye":         {"deploy/test/chaos/oracle"},
 	"github.com/alecthomas/kong":      {"agent", "agent/comfyume-agent", "agent/comfyume-agent/local/comfyume-connect"},

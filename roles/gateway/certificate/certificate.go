@@ -1,7 +1,7 @@
 // Package certificate is the gateway's certificate: two PEM files that somebody
 // renews, read again when they change. It promises that a pair which cannot be
 // used never replaces one that can, that what is wrong is said in a sentence,
-// and that nothing has to be restarted. It refuses to fetch one.
+// and that nothing has to be restarted. NewManaged serves one that has no files.
 //
 //	certificate.go  what is served, and how long it is good   chain.go  the files as others write them
 package certificate
@@ -60,6 +60,15 @@ const maxPEM = 1 << 20
 // Load reads the files. A pair that cannot be served is an error; one that has
 // run out or is for another name is not: see Valid.
 func Load(cfg Config) (*File, error) {
+	f := newFile(cfg)
+	f.look()
+	if f.served == nil {
+		return nil, f.wrong
+	}
+	return f, nil
+}
+
+func newFile(cfg Config) *File {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -69,12 +78,7 @@ func Load(cfg Config) (*File, error) {
 	if cfg.Host == nil {
 		cfg.Host = func() string { return "" }
 	}
-	f := &File{cfg: cfg, log: cfg.Logger.With("component", "certificate")}
-	f.look()
-	if f.served == nil {
-		return nil, f.wrong
-	}
-	return f, nil
+	return &File{cfg: cfg, log: cfg.Logger.With("component", "certificate")}
 }
 
 // Run looks at the files until ctx ends.
