@@ -407,8 +407,11 @@ func (a *Accounts) enterInstructor(ctx context.Context, seen map[cluster.User]st
 	stands := a.tables.Settings().Instructor
 	password := a.cfg.AdminPassword
 	switch {
-	case password != "" && stands != "" && (signin.Verify(seen[name], string(password)) || signin.Verify(stands, string(password))):
-		return nil // also at another gateway: the same password anew would sign the instructor out
+	case password != "" && stands != "" && signin.Verify(seen[name], string(password)):
+		return nil
+	case password != "" && signin.Verify(stands, string(password)): // Setting it again would sign the instructor out.
+		seen[name] = stands
+		return a.writeSeen(seen)
 	case password == "" && stands != "":
 		return nil
 	case password == "":
@@ -421,7 +424,9 @@ func (a *Accounts) enterInstructor(ctx context.Context, seen map[cluster.User]st
 	if err != nil {
 		return fmt.Errorf("could not hash the instructor's password: %w", err)
 	}
-	if _, err := a.propose.Propose(ctx, &state.SetInstructor{Hash: hash, IfAbsent: a.cfg.AdminPassword == ""}); err != nil {
+	if stands != "" && seen[name] == "" && a.Passwords()[name] == "" { // An added gateway's settings may predate a change.
+		a.log.Warn("ignoring ADMIN_PASSWORD, because the instructor already has a different password")
+	} else if _, err := a.propose.Propose(ctx, &state.SetInstructor{Hash: hash, IfAbsent: a.cfg.AdminPassword == ""}); err != nil {
 		return fmt.Errorf("could not create the instructor's account: %w", err)
 	}
 	if a.cfg.AdminPassword == "" {

@@ -271,3 +271,27 @@ func enterOnce(ctx context.Context, cfg *config.Config, p cluster.Proposer, tabl
 	}
 	return a.Passwords(), err
 }
+
+func TestAChangedInstructorPasswordOutlivesTheSettings(t *testing.T) {
+	o := newOneNode()
+	starts := func(dir string, given config.Secret, want string) {
+		t.Helper()
+		enter(t, o, config.Config{StateDir: dir, AdminPassword: given})
+		if !signin.Verify(o.machine.Settings().Instructor, want) {
+			t.Fatalf("the password is not %q", want)
+		}
+	}
+	first, standby, added := t.TempDir(), t.TempDir(), t.TempDir()
+	enter(t, o, config.Config{StateDir: first}) // generates one
+	starts(first, "installed", "installed")
+	starts(standby, "installed", "installed")
+	hash, err := signin.HashPassword("changed")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.do(t, &state.SetInstructor{Hash: hash})
+	for _, dir := range []string{first, standby, added, added} {
+		starts(dir, "installed", "changed")
+	}
+	starts(standby, "edited", "edited")
+}

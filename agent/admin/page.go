@@ -21,6 +21,7 @@ func (a *API) Room() ui.Room {
 	room := roster.New(people)
 	maps.Copy(room, ui.Room{
 		"GET /api/node/only-copies": a.onlyCopies,
+		"POST /api/password":        a.changeInstructorPassword,
 		"GET /api/takeover": func(w http.ResponseWriter, r *http.Request) {
 			a.forecast(w, with(r, "verb", a.takeover()))
 		},

@@ -39,6 +39,10 @@ func (a *API) password(w http.ResponseWriter, r *http.Request) {
 		site.Refuse(w, err)
 		return
 	}
+	if r.PathValue("name") == a.cfg.AdminUsername {
+		a.setInstructorPassword(w, r, u.Password, u.Password == "")
+		return
+	}
 	a.putUser(w, r, &people.Put{Name: cluster.User(r.PathValue("name")), IfPresent: true}, u.Password)
 }
 

@@ -22,7 +22,7 @@ import (
 type userCommands struct {
 	Ls userList `cmd:"" help:"List users."`
 	people.Commands
-	Passwd  userPasswd  `cmd:"" help:"Set a user's password from standard input. If the input is empty, generate a password and print it once."`
+	Passwd  userPasswd  `cmd:"" help:"Set a participant's or the instructor's password from standard input. If the input is empty, generate a password and print it once."`
 	Disable userDisable `cmd:"" aliases:"block" help:"Block a user from signing in. Their work is kept."`
 	Link    userLink    `cmd:"" help:"Create a single-use sign-in link that works at any gateway."`
 	Token   userToken   `cmd:"" help:"Create, list or revoke a user's API tokens."`

@@ -38,7 +38,7 @@ func TestWhatAssistantsMayDo(t *testing.T) {
 			"POST /api/remove", "POST /api/models", "POST /api/settings", "POST /api/course/end", "POST /api/takeover",
 			`POST /api/shares/comments/remove {"share":"1","comment":"2"}`,
 			// Gaining rights.
-			"POST /api/link", "POST /api/token", "POST /api/node/invite", "POST /api/assistants/reset", `POST /api/do {"verb":"allow-pack"}`,
+			"POST /api/link", "POST /api/token", "POST /api/node/invite", "POST /api/assistants/reset", "POST /api/password", `POST /api/do {"verb":"allow-pack"}`,
 			`POST /api/do {"verb":"looks","mode":"told"}`, `POST /api/cards {"users":["Instructor"]}`, `POST /api/cards {"users":["ann"]}`,
 			`POST /api/cards {"users":["ann"],"keep":true}`, `POST /api/cards {"users":["ann","bob"]}`,
 		},

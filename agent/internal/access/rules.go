@@ -73,6 +73,8 @@ var routes = map[string]rule{
 	"POST /api/assistants/reset":  staff,
 	"POST /api/assistants/remove": staff,
 
+	"POST /api/password": instructorOnly("change the instructor's password"),
+
 	"GET /api/course":          course,
 	"POST /api/course":         course,
 	"POST /api/course/end":     course,

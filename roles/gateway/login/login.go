@@ -31,6 +31,10 @@ type signInView struct {
 	ToDashboard bool // the link is for the instructor or an assistant
 }
 
+// ForStaff reports whether the form was reached from the dashboard. It ignores the typed username,
+// which would reveal the instructor's.
+func (v signInView) ForStaff() bool { return strings.HasPrefix(v.Next+"/", AdminPrefix) }
+
 // Card is /s/TEXT, where the code on a sign-in card leads.
 func (p *Pages) Card(ctx *fasthttp.RequestCtx) {
 	p.signInPage(ctx, strings.TrimPrefix(web.RawPath(ctx), web.CardPrefix))
@@ -169,6 +173,9 @@ func (p *Pages) notSignedIn(ctx *fasthttp.RequestCtx, v signInView, err error) {
 		v.Wrong = "Incorrect username or password. Check your card and enter the four words in order. If it still doesn't work, ask your instructor."
 		if v.NotUsername = !cluster.User(strings.TrimSpace(v.Name)).Valid(); v.NotUsername {
 			v.Wrong = "Enter the username printed on your card, not your full name or email address. You can also scan the card's QR code."
+		}
+		if v.ForStaff() {
+			v.Wrong = "Incorrect username or password."
 		}
 	}
 	if code == cluster.Quota {

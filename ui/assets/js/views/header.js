@@ -8,6 +8,7 @@ import { toast } from "../parts/toast.js";
 import { quietFor, view } from "../store.js";
 import { assistant, signedIn, signOut } from "../tab.js";
 import { theme, themeNow } from "../theme.js";
+import { changePassword } from "../verbs/password.js";
 import { settings } from "../verbs/settings.js";
 import { drawZone } from "./zone.js";
 
@@ -47,6 +48,7 @@ const colours = [["", "System default"], ["light", "Light"], ["dark", "Dark"]];
 const choices = (e) =>
   menu(e.currentTarget, [
     { icon: "settings", words: "Workshop settings", hint: "Time zone, templates, limits and file retention.", acts: false, run: settings },
+    { icon: "key", words: "Change password", run: changePassword },
     "-",
     "Theme",
     ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),
