@@ -38,6 +38,7 @@ type volumeJSON struct {
 	Monthly  amount    `json:"monthly_price"`
 	Created  timestamp `json:"created_at"`
 	Mount    string    `json:"mount_command"`
+	Path     string    `json:"pseudo_path"`
 	Purged   bool      `json:"is_permanently_deleted"`
 }
 
@@ -52,8 +53,11 @@ func (j volumeJSON) volume() Volume {
 		GB: int(j.Size), OS: j.OS, Price: int64(cmp.Or(j.Hourly, j.Monthly/hoursPerMonth)),
 		Currency: strings.ToUpper(j.Currency), Created: time.Time(j.Created),
 	}
+	usual := "nfs." + strings.ToLower(j.Location) + ".datacrunch.io:/" + strings.TrimPrefix(j.Path, "/")
 	if match := exportPattern.FindStringSubmatch(j.Mount + " " + j.Target); match != nil {
 		v.Export = match[1]
+	} else if match := exportPattern.FindStringSubmatch(usual); match != nil && match[1] == usual && v.Shared() && j.Location != "" {
+		v.Export = usual
 	}
 	return v
 }

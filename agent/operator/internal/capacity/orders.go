@@ -24,7 +24,7 @@ import (
 const (
 	maxMachines = 20
 	maxListed   = 20 // types, and flags
-	minDiskGB   = 40
+	minDiskGB   = 50 // Verda is reported to refuse less
 	maxDiskGB   = 4000
 	defaultKeep = hour
 	longestKeep = 7 * 24 * hour

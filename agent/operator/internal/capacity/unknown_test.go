@@ -168,3 +168,10 @@ func TestUnknownReplicaStateIsBilledAndShown(t *testing.T) {
 		}
 	})
 }
+
+func TestDiskBelowVerdasMinimumIsRefused(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.wantSettingsRefused(operations.RentingSettings{DiskGB: 49}, "from 50 to")
+		w.turnOn(operations.RentingSettings{DiskGB: 50})
+	})
+}
