@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/certificate"
@@ -51,6 +53,8 @@ type Manager struct {
 	now       func() time.Time
 	challenge atomic.Pointer[tls.Certificate]
 
+	shareWarning rate.Sometimes
+
 	// Only Run's goroutine changes record and pair, so it reads them without the lock.
 	mu       sync.Mutex
 	record   record
@@ -66,6 +70,7 @@ func New(cfg Config) (*Manager, error) {
 		return nil, err
 	}
 	m := &Manager{cfg: cfg, log: cfg.Logger.With("component", "certificate"), now: time.Now, record: saved, pair: parsePair(saved.PEM)}
+	m.shareWarning.Interval = time.Hour
 	if m.pair != nil {
 		cfg.Certificate.Replace(m.pair)
 	}
@@ -115,10 +120,10 @@ func lifetime(pair *tls.Certificate) time.Duration {
 }
 
 func (m *Manager) share(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
+	ctx, cancel := context.WithTimeout(cluster.ActedBy(ctx, "the workshop"), shareTimeout)
 	defer cancel()
 	if err := m.cfg.Secrets.Store(ctx, SecretName, connections.Values{"pem": m.record.PEM, "directory": m.record.Directory}); err != nil {
-		m.log.Debug("could not share the certificate with the other servers; retrying", "err", err)
+		m.shareWarning.Do(func() { m.log.Warn("could not share the certificate with the other servers; retrying", "err", err) })
 	}
 }
 
