@@ -203,7 +203,7 @@ func (c *Controller) spaceProblems(s operations.RentingSettings, a *account) []s
 func (c *Controller) diskGB(s operations.RentingSettings) int64 {
 	switch {
 	case s.DiskGB != 0:
-		return s.DiskGB
+		return max(s.DiskGB, minDiskGB) // Stored settings may have less.
 	case s.Volume != "":
 		return verda.DefaultDiskGB
 	}
