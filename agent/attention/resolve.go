@@ -46,7 +46,7 @@ func (s *stop) list(v *status.View) {
 	switch i := slices.IndexFunc(v.Attention, func(p status.Problem) bool { return p.Code == row.Code && p.Subject == row.Subject }); {
 	case i >= 0:
 		v.Attention[i] = row
-	case planned:
+	case planned, row.NextStep:
 		v.Readiness = append(v.Readiness, row)
 	default:
 		v.Attention = append(v.Attention, row)

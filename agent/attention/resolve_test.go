@@ -37,3 +37,18 @@ func TestAWorkshopWithOnlyItsInstructorIsNotReady(t *testing.T) {
 		t.Errorf("got %+v", v.Readiness)
 	}
 }
+
+func TestAMissingGPUIsTheNextStepUntilOneIsNeeded(t *testing.T) {
+	for _, c := range []struct {
+		unplanned, want bool
+		waiting         int
+	}{{unplanned: true, want: true}, {unplanned: true, waiting: 1}, {}} {
+		v := workshopWith()
+		v.Counts.Waiting = c.waiting
+		attention.AddStop(&v, attention.Supply{Unplanned: c.unplanned}, nil)
+		counted := slices.Concat(v.Attention, v.Unlisted)
+		if v.Head.Stopped.NextStep != c.want || (len(v.Attention) == 0) != c.want || len(counted) != 1 || counted[0].Cause != status.NoGPU {
+			t.Errorf("%+v: got %+v and %+v", c, v.Head.Stopped, counted)
+		}
+	}
+}

@@ -18,6 +18,7 @@ type Supply struct {
 	AfterClass  bool   // but not now, because the class has ended
 	Arriving    bool   // a rented machine is on its way
 	AtLimit     bool   // no further machine may be rented
+	Unplanned   bool   // the course has never had a class in its timetable
 	FullDisk    string // the server whose full disk blocks all jobs, if any
 }
 
@@ -74,7 +75,11 @@ func gpuStop(seen status.View, s Supply, arriving func(node string) bool) (*stop
 	case canAdd && !s.AfterClass, g.stop == nil && s.OnDemand:
 		return nil, status.StandbyOnDemand
 	}
-	return cmp.Or(g.stop, &stop{status.StopNoGPU, "no GPU", condition.NoGPU.New(condition.Args{Detail: "no GPUs are accepting jobs"})}), ""
+	kind := condition.NoGPU
+	if s.Unplanned && seen.Counts.Waiting == 0 {
+		kind = condition.NoGPUYet
+	}
+	return cmp.Or(g.stop, &stop{status.StopNoGPU, "no GPU", kind.New(condition.Args{Detail: "no GPUs are accepting jobs"})}), ""
 }
 
 // workshopStop returns a cause that applies whatever the GPUs are doing.

@@ -7,19 +7,72 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-var checklistSteps = []string{
-	"course", "zone", "people", "templates", "huggingface", "civitai", "gpu", "models", "rehearsal", "timetable", "backups", "drill", "notifications",
+var checklistStages = []struct {
+	name  string
+	steps []string
+}{
+	{"video", []string{"templates", "huggingface", "civitai", "gpu", "models", "rehearsal"}},
+	{"class", []string{"course", "zone", "people", "timetable"}},
+	{"safety", []string{"backups", "drill", "notifications"}},
 }
+
+// prerequisites leaves out "models", because some of its problems only clear once a GPU is online.
+var prerequisites = map[string][]string{
+	"rehearsal": {"templates", "huggingface", "civitai", "gpu"},
+	"timetable": {"gpu", "zone"},
+	"drill":     {"backups"},
+}
+
+// imageToVideoTemplate uses the same models as LTX-2's distilled text-to-video template.
+const imageToVideoTemplate = "video_ltx2_i2v_distilled"
 
 // checklist derives the setup checklist from a view whose problems haven't been merged yet. A model
 // site only has a step if its token is needed or saved.
-func checklist(v *status.View) []status.ChecklistStep {
-	steps := condition.Checklist(checklistSteps, slices.Concat(v.Attention, unfinishedSteps(v), v.Readiness))
+func checklist(v *status.View) (steps []status.ChecklistStep) {
+	problems := slices.Concat(v.Attention, unfinishedSteps(v), v.Readiness)
+	for _, stage := range checklistStages {
+		for _, step := range condition.Checklist(stage.steps, problems) {
+			step.Stage, step.Needs = stage.name, missingPrerequisite(step.Key, steps)
+			if step.Key == "templates" && !slices.ContainsFunc(v.Templates, coversImageToVideo) {
+				step.Offer = imageToVideoTemplate
+			}
+			steps = append(steps, step)
+		}
+	}
+	rehearsed := slices.ContainsFunc(steps, func(s status.ChecklistStep) bool { return s.Key == "rehearsal" && s.Done })
 	return slices.DeleteFunc(steps, func(s status.ChecklistStep) bool {
+		if s.Key == "models" {
+			return s.Done || isLeftToRehearsal(*s.Reason, rehearsed)
+		}
 		return isModelSite(s.Key) && s.Done && !connection(v, s.Key).Connected
 	})
+}
+
+func missingPrerequisite(key string, earlier []status.ChecklistStep) string {
+	for _, s := range earlier {
+		// A warning about a model site, such as an outage, may not affect any download.
+		if slices.Contains(prerequisites[key], s.Key) && !s.Done && (!isModelSite(s.Key) || s.Reason.Level == status.Fail) {
+			return s.Key
+		}
+	}
+	return ""
+}
+
+// isLeftToRehearsal reports whether a problem with models needs no step of its own, because a
+// rehearsal downloads and checks them.
+func isLeftToRehearsal(p status.Problem, rehearsed bool) bool {
+	if condition.TemplateModelsMissing.Is(p) || condition.TemplateModelsQueued.Is(p) {
+		return !rehearsed
+	}
+	return p.Level == status.ToDo || condition.TemplatesUnchecked.Is(p)
+}
+
+// coversImageToVideo also counts the offered template if the instructor has hidden it.
+func coversImageToVideo(t status.Template) bool {
+	return t.Name == imageToVideoTemplate || isCourseTemplate(t) && t.Makes == templates.MakesVideo && t.LoadsImage
 }
 
 func unfinishedSteps(v *status.View) (out []status.Problem) {

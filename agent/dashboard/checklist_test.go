@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -24,7 +25,7 @@ func completedSetup() status.View {
 
 func TestChecklistSaysWhyEachStepIsOpen(t *testing.T) {
 	const backups, token, verda, notifications = 0, 1, 2, 3
-	const noTemplates, noDrill = "templates:templates-todo models:templates-todo rehearsal:templates-todo", " drill:restore-test-todo"
+	const noTemplates, noDrill = "templates:templates-todo rehearsal:templates-todo", " drill:restore-test-todo"
 	for i, c := range []struct {
 		undo func(*status.View)
 		want string
@@ -67,6 +68,70 @@ func TestChecklistSaysWhyEachStepIsOpen(t *testing.T) {
 		}
 		if got := strings.Join(open, " "); got != c.want {
 			t.Errorf("case %d: got %q, want %q", i, got, c.want)
+		}
+	}
+}
+
+func stepOf(v status.View, key string) status.ChecklistStep {
+	for _, step := range checklist(&v) {
+		if step.Key == key {
+			return step
+		}
+	}
+	return status.ChecklistStep{}
+}
+
+func setupWith(kinds ...*condition.Kind) status.View {
+	v := completedSetup()
+	for _, kind := range kinds {
+		v.Readiness = append(v.Readiness, kind.New(condition.Args{Name: "huggingface"}))
+	}
+	return v
+}
+
+func TestStepsNameTheirFirstMissingPrerequisite(t *testing.T) {
+	for i, c := range []struct {
+		view       status.View
+		step, want string
+	}{
+		{setupWith(condition.GPUToDo, condition.TemplatesToDo), "rehearsal", "templates"},
+		{setupWith(condition.GPUToDo, condition.TokenRejected), "rehearsal", "huggingface"},
+		{setupWith(condition.GPUToDo), "rehearsal", "gpu"},
+		{setupWith(condition.ConnectionFailed, condition.TemplateNodesMissing), "rehearsal", ""},
+		{setupWith(condition.TimeZoneToDo), "timetable", "zone"},
+	} {
+		if got := stepOf(c.view, c.step).Needs; got != c.want {
+			t.Errorf("case %d: got %q, want %q", i, got, c.want)
+		}
+	}
+}
+
+func TestModelsOnlyHaveAStepIfTheRehearsalWontSeeToThem(t *testing.T) {
+	for i, c := range []struct {
+		view status.View
+		want bool
+	}{
+		{setupWith(), false},
+		{setupWith(condition.TemplatesUnchecked), false},
+		{setupWith(condition.TemplateModelsQueued, condition.RehearsalRunning), false},
+		{setupWith(condition.TemplateModelsMissing), true},
+		{setupWith(condition.TemplateNodesMissing, condition.RehearsalMissing), true},
+	} {
+		if step := stepOf(c.view, "models"); (step.Key != "") != c.want {
+			t.Errorf("case %d: got %+v", i, step)
+		}
+	}
+}
+
+func TestImageToVideoIsOfferedUntilTheCourseHasIt(t *testing.T) {
+	for want, all := range map[string][]status.Template{
+		imageToVideoTemplate: {{Makes: "video"}, {Makes: "image", LoadsImage: true}, {Makes: "video", LoadsImage: true, Hidden: true}},
+		"":                   {{Makes: "video", LoadsImage: true}, {Name: imageToVideoTemplate, Hidden: true}},
+	} {
+		for _, template := range all {
+			if got := stepOf(status.View{Templates: []status.Template{template}}, "templates").Offer; got != want {
+				t.Errorf("%+v: got %q, want %q", template, got, want)
+			}
 		}
 	}
 }

@@ -22,6 +22,7 @@ func (v *Core) addStop(out *status.View, log consensus.Status) {
 	if v.OnDemand != nil {
 		supply.OnDemand, supply.AfterClass = v.OnDemand()
 	}
+	supply.Unplanned = out.Head.Course == nil || !out.Head.Course.Scheduled
 	supply.Arriving, supply.AtLimit = rentedMachines(t.Renting)
 	arriving := rentedNames(t.Renting, func(row operations.Rented) bool { return row.Stage.Active() && row.Ready == 0 && !row.Adopted })
 	attention.AddStop(out, supply, func(node string) bool { return slices.Contains(arriving, node) })

@@ -101,6 +101,7 @@ func TestTheBarAndDoctorNameTheSameCause(t *testing.T) {
 		level  status.Level
 	}{
 		condition.NoGPU:               {status.View{}, supply{}, status.Fail},
+		condition.NoGPUYet:            {status.View{}, supply{Unplanned: true}, status.Fail},
 		condition.BudgetExhausted:     {status.View{}, supply{BudgetSpent: true}, status.Fail},
 		condition.ClassEnded:          {status.View{}, supply{OnDemand: true, AfterClass: true}, status.Fail},
 		condition.BetweenClasses:      {status.View{Head: status.Head{Renting: true}}, supply{OnDemand: true, AfterClass: true}, status.Warn},

@@ -108,7 +108,8 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Newest: (&install.Installer{Source: cfg.ComfyUISource}).Newest, Models: models}
 	testJobs := setup.TestJobs{Desk: o.setup}
 	o.rentCheck = &rentcheck.Checker{
-		World: w, Renting: o.capacity, TestJob: testJobs.Do, Setup: o.setup.Show, Render: rehearsals.Single().Advance, CancelJobs: rehearsals.CancelJobs,
+		World: w, Renting: o.capacity, Rehearsals: rehearsals, TestJob: testJobs.Do, Setup: o.setup.Show,
+		Render: rehearsals.Single().Advance, CancelJobs: rehearsals.CancelJobs,
 	}
 	o.desks = map[string]desk{
 		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": clock, "cost": money, "renting": o.capacity,

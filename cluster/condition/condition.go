@@ -42,6 +42,7 @@ type Kind struct {
 	Check       string  // the name of doctor's check; "" is "dashboard"
 	HealthCheck string  // the name of the health check whose failure it is
 	Unchecked   bool    // something could not be checked
+	NextStep    bool    // see status.Condition
 	CausedBy    []*Kind // any of these replaces this one's row, unless their subjects differ
 }
 
@@ -104,7 +105,7 @@ func (k *Kind) New(a Args) status.Problem {
 	fill := a.replacer().Replace
 	p := status.Problem{Level: k.Level, Short: fill(k.Title), Since: a.Since, Cause: fill(k.Notify)}
 	p.Condition = status.Condition{
-		Code: k.Code, Blocks: k.Blocks, Summary: fill(k.Summary), Advice: fill(k.Advice), Button: k.Button, Alternative: k.Alternative,
+		Code: k.Code, Blocks: k.Blocks, Summary: fill(k.Summary), Advice: fill(k.Advice), Button: k.Button, Alternative: k.Alternative, NextStep: k.NextStep,
 		Subject: status.Subject{Node: a.Node, Worker: a.Worker, User: a.User, Template: a.Template, Model: a.Model, Name: a.Name},
 	}
 	p.Button.Label = fill(k.Button.Label)

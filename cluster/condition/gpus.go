@@ -14,6 +14,13 @@ var (
 		Advice:  "Start or add a GPU machine, or turn on renting. Until then, jobs stay queued.",
 		Admin:   cure.AddGPU, Button: addMachine,
 	})
+	NoGPUYet = declare(Kind{
+		Code: "no-gpu-yet", Level: status.Fail, NextStep: true, Blocks: status.BlocksJobs, Check: "GPUs",
+		Title:   "No GPU yet",
+		Summary: "The workshop doesn't have a GPU yet.",
+		Advice:  "Rent GPUs from Verda, or connect a machine of your own.",
+		Admin:   cure.AddGPU, Button: action("set-up-renting", "Set up renting"), Alternative: addMachine,
+	})
 	GPUOnDemand = declare(Kind{
 		Code: "gpu-on-demand", Level: status.Warn, Check: "GPUs",
 		Title:   "No GPU to check",

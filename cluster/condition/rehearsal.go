@@ -36,7 +36,7 @@ var (
 	RehearsalGPUChanged = declareUnrehearsed(Kind{
 		Code:    "rehearsal-gpu-changed",
 		Summary: "The GPU type has changed since you rehearsed {label}.",
-		Advice:  "Start or rent the type of GPU that you'll use in class, then rehearse again.", Alternative: viewMachines,
+		Advice:  "Rehearse again on the type of GPU that you'll use in class.", Alternative: viewMachines,
 	})
 	RehearsalComfyUIChanged = declareUnrehearsed(Kind{
 		Code:    "rehearsal-comfyui-changed",

@@ -24,20 +24,26 @@ type RentCheck struct {
 
 	Finished []CheckOutcome `cbor:"9,keyasint,omitempty"`  // in order
 	Log      string         `cbor:"10,keyasint,omitempty"` // the machine's last lines of output, after a failure
+
+	Rehearse bool `cbor:"11,keyasint,omitempty"` // also run a rehearsal; since RehearsingCheckLevel
 }
+
+// RehearsingCheckLevel is the first level at which a check can include a rehearsal.
+const RehearsingCheckLevel = 14
 
 // RentCheckStep names a step of a RentCheck.
 type RentCheckStep string
 
 // The steps, in order.
 const (
-	CheckRent    RentCheckStep = "rent"
-	CheckJoin    RentCheckStep = "join"
-	CheckInstall RentCheckStep = "install"
-	CheckGPU     RentCheckStep = "gpu"
-	CheckJob     RentCheckStep = "job"
-	CheckRender  RentCheckStep = "render"
-	CheckDelete  RentCheckStep = "delete"
+	CheckRent     RentCheckStep = "rent"
+	CheckJoin     RentCheckStep = "join"
+	CheckInstall  RentCheckStep = "install"
+	CheckGPU      RentCheckStep = "gpu"
+	CheckJob      RentCheckStep = "job"
+	CheckRender   RentCheckStep = "render"
+	CheckRehearse RentCheckStep = "rehearse"
+	CheckDelete   RentCheckStep = "delete"
 )
 
 // CheckOutcome is how a step ended. Skipped means that it could not be checked.
@@ -54,6 +60,9 @@ func (c RentCheck) Steps() []RentCheckStep {
 	steps := []RentCheckStep{CheckRent, CheckJoin, CheckInstall, CheckGPU, CheckJob}
 	if c.Render {
 		steps = append(steps, CheckRender)
+	}
+	if c.Rehearse {
+		steps = append(steps, CheckRehearse)
 	}
 	return append(steps, CheckDelete)
 }

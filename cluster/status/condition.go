@@ -13,6 +13,8 @@ type Condition struct {
 	Advice      string `json:"advice,omitempty"`
 	Button      Button `json:"button,omitzero"`
 	Alternative Button `json:"alternative,omitzero"`
+	// NextStep marks a normal stage of setting up, which pages don't show as a fault, whatever its level.
+	NextStep bool `json:"next_step,omitempty"`
 }
 
 // Subject is what a condition is about. The zero value is the whole workshop.
@@ -52,8 +54,13 @@ const ToDo Level = "todo"
 
 // ChecklistStep is one step of the setup checklist.
 type ChecklistStep struct {
-	Key  string `json:"key"`
-	Done bool   `json:"done"`
+	Key   string `json:"key"`
+	Stage string `json:"stage"`
+	Done  bool   `json:"done"`
 	// Reason is the worst condition that keeps the step open.
 	Reason *Problem `json:"reason,omitempty"`
+	// Needs is the key of an open step that must be done first.
+	Needs string `json:"needs,omitempty"`
+	// Offer names an official image-to-video template, if the course has none.
+	Offer string `json:"offer,omitempty"`
 }

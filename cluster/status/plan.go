@@ -57,6 +57,8 @@ type Order struct {
 	Spot    bool                        `json:"spot,omitempty"`    // renting/rent asks for a spot machine
 	DryRun  bool                        `json:"dry_run,omitempty"` // renting/rent only lists its calls
 	Render  bool                        `json:"render,omitempty"`  // VerbStartCheck also renders the default template
+	// Rehearse makes VerbStartCheck run a rehearsal before it deletes the machine. It overrides Render.
+	Rehearse bool `json:"rehearse,omitempty"`
 	// Extra marks a renting/rent of the machine that is offered for long waits. The end of class releases it.
 	Extra bool `json:"extra,omitempty"`
 	// Confirm accepts the consequence for which the same order was refused without it.

@@ -10,7 +10,7 @@ import (
 const (
 	// VerbEstimateCheck rents nothing, and answers with Plan.CheckEstimate.
 	VerbEstimateCheck = "rent-check/estimate"
-	// VerbStartCheck also takes Render, and the test job's deadline in Until.
+	// VerbStartCheck also takes Render or Rehearse, and the test job's deadline in Until.
 	VerbStartCheck = "rent-check/start"
 	// VerbCancelCheck cancels the running check. If Name is set, that must be its machine.
 	VerbCancelCheck = "rent-check/cancel"
@@ -24,6 +24,8 @@ type CheckEstimate struct {
 	Price      jobs.Price `json:"price"`
 	Basic      CheckCost  `json:"basic"`
 	WithRender CheckCost  `json:"with_render"`
+
+	WithRehearsal CheckCost `json:"with_rehearsal"`
 }
 
 // CheckCost is the expected time and cost of a check, and those at which it gives up.

@@ -131,6 +131,7 @@ type Template struct {
 	Changed   int64             `json:"changed,omitempty"`   // when its workflow last changed
 
 	Version      cluster.Ref       `json:"version,omitempty"`       // its checksum
+	LoadsImage   bool              `json:"loads_image,omitempty"`   // it takes an image as input
 	MissingNodes []string          `json:"missing_nodes,omitempty"` // some of the node classes that no GPU has
 	Proven       operations.Result `json:"proven,omitempty"`        // its rehearsal result with the current GPUs, ComfyUI and node packs
 	Problem      *Problem          `json:"problem,omitempty"`       // the first thing to fix

@@ -106,6 +106,7 @@ test("the bar says Stopped whenever no job can start, and not while a GPU is on 
   assert.equal(words({ leader: "", readonly: "full", stopped: { cause: "disk-full", short: "disk full", what: "full" } }), "Stopped: disk full");
   assert.equal(words({ course: { ended: now, last_day: "2027-01-18" } }), "Stopped: course ended");
   assert.equal(words({}, { workers: [] }), "Stopped: no GPU");
+  assert.equal(words({ stopped: { cause: "no-gpu", next_step: true } }, { workers: [] }), "Setting up");
   assert.equal(words({ standby: "starting" }), "GPU starting");
   assert.equal(words({ standby: "on-demand" }, { workers: [] }), "Standing by");
   const gpu = { id: "g", node: "a", state: "idle" };

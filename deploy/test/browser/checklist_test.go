@@ -79,6 +79,7 @@ func disconnectCard(t *testing.T, board *browser.Page, connection string) {
 }
 
 func (s undoing) clearTitle(t *testing.T, board *browser.Page) {
+	unfoldAll(board)
 	press(board, "Name the course")
 	setField(board, "Title", "")
 	confirm(t, board)
@@ -151,6 +152,7 @@ func (s undoing) revokeToken(t *testing.T, board *browser.Page) {
 
 func (s undoing) changeGPUType(t *testing.T, board *browser.Page) {
 	choose := func(first, fallback string) {
+		unfoldAll(board)
 		press(board, "Renting settings")
 		setField(board, "GPU type", first)
 		setField(board, "Fallback GPU type", fallback)
@@ -175,7 +177,7 @@ func (s undoing) clearTimetable(t *testing.T, board *browser.Page) {
 func (s undoing) disconnectBackups(t *testing.T, board *browser.Page) {
 	disconnectCard(t, board, "backups")
 	awaitReason(t, board, "backups", "Nothing is being backed up")
-	awaitReason(t, board, "drill", "working backups")
+	awaitReason(t, board, "drill", "backups first")
 	showPage(board, "machines")
 	board.WaitText("Set up backups on the Connections page")
 	s.enterBucket(t, board)

@@ -80,7 +80,7 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	press(p, "Add and create cards")
 	wait(p, "dialog .cards")
 	closeDialog(t, p)
-	waitTicked(p, "people gpu")
+	waitTicked(p, "gpu people")
 
 	for _, page := range []string{"checklist", "templates", "machines", "software", "connections", "storage", "activity", "class", "queue", "people", "plan", "screening", "help"} {
 		p.Screen(1440, 900, false)

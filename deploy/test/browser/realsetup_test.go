@@ -88,7 +88,7 @@ func (s *pageSetup) startHub(t *testing.T) string {
 }
 
 func (s *pageSetup) addTemplates(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "templates", "Add templates")
+	showPage(board, "templates")
 	dropTemplateFiles(t, board, [2]string{distilledTemplate + ".json", "\ufeff" + s.workflow})
 	wait(board, "dialog[open] .template-preview")
 	s.show(t, board, "upload-preview")
@@ -118,8 +118,8 @@ func (s *pageSetup) addToken(t *testing.T, board *browser.Page) {
 }
 
 func (s *pageSetup) rehearseTemplates(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "rehearsal", "Rehearse")
-	board.WaitText("Stop")
+	s.tryOnGPU(t, board)
+	s.rentGPU(t, board)
 	board.Text(`location.hash = "templates"`)
 	for _, name := range []string{distilledTemplate, officialTemplate} {
 		row := `document.querySelector("[data-key=` + name + `]")?.innerText`

@@ -42,6 +42,8 @@ func completeChecklist(t *testing.T, env ...string) *courseSetup {
 		{"notifications", s.connectNotifications},
 		{"backups", s.connectBackups},
 		{"Verda", s.connectVerda},
+		{"try it on a GPU", s.tryOnGPU},
+		{"rent for class", s.rentGPU},
 		{"rehearse", s.rehearse},
 		{"plan", s.planDay},
 		{"restore drill", s.testRestore},
@@ -49,12 +51,17 @@ func completeChecklist(t *testing.T, env ...string) *courseSetup {
 	return s
 }
 
+// sketchWorkflow returns a small variant of an example, for harbour_image or harbour_video.
+func sketchWorkflow(t *testing.T, name string) string {
+	t.Helper()
+	example := strings.Replace(name, "harbour", "../../../roles/gateway/templates/workflows/sketch_text_to", 1) + ".json"
+	return strings.Replace(fileText(t, example), strconv.Itoa(overnightWidth), "256", 1)
+}
+
 func (s *courseSetup) uploadSketchTemplates(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "templates", "Add templates")
+	showPage(board, "templates")
 	for _, template := range s.list {
-		example := strings.Replace(template.name, "harbour", "../../../roles/gateway/templates/workflows/sketch_text_to", 1) + ".json"
-		workflow := strings.Replace(fileText(t, example), strconv.Itoa(overnightWidth), "256", 1)
-		dropTemplateFiles(t, board, [2]string{template.name + ".json", workflow})
+		dropTemplateFiles(t, board, [2]string{template.name + ".json", sketchWorkflow(t, template.name)})
 		wait(board, "dialog[open] .template-preview")
 		confirm(t, board)
 		wait(board, "[data-key="+template.name+"]")

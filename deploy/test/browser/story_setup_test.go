@@ -177,9 +177,24 @@ func (s *courseSetup) connectVerda(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	board.Text(`location.hash = "machines"`)
 	turnOnRenting(t, board)
-	rentOnDashboard(t, board, s.account)
 	awaitTick(t, board, "gpu")
-	awaitTick(t, board, "models")
+}
+
+func (s *courseSetup) tryOnGPU(t *testing.T, board *browser.Page) {
+	beginStep(t, board, "rehearsal", "Try it on a GPU")
+	board.WaitText("Expected cost")
+	confirm(t, board)
+	board.WaitRehearsalVideo(3 * classTimeout)
+	s.account.RequireClean(t)
+	closeDialog(t, board)
+	awaitTick(t, board, "rehearsal")
+	wait(board, "[data-stage=video]:not([open])")
+}
+
+func (s *courseSetup) rentGPU(t *testing.T, board *browser.Page) {
+	showPage(board, "machines")
+	rentOnDashboard(t, board, s.account)
+	waitFor(t, board, "the GPU accepts jobs", `document.querySelector("#bar h1").textContent === "Running"`)
 }
 
 func (s *courseSetup) testRestore(t *testing.T, board *browser.Page) {
@@ -237,7 +252,7 @@ func (c *story) rehearse(t *testing.T, board *browser.Page) {
 	board.ClickOn(`a[href="#plan"]`, 1)
 	board.WaitText("Checked at") // The readiness check's rows move the button down.
 	board.Click("^Rehearse$")
-	waitFor(t, board, "the rehearsal has begun", `/^Stop$|Finished on/m.test(document.body.innerText)`)
+	board.WaitText("Rehearsal started.")
 	verdicts := map[string]string{}
 	for _, run := range c.finishedRehearsal(t) {
 		verdicts[run.Template] = run.Result + " " + run.Words

@@ -147,12 +147,17 @@ type Status struct {
 	Title     string      `json:"title"`
 	Thumbnail cluster.Ref `json:"thumbnail,omitempty"` // changes when the image does
 
-	Hidden    bool              `json:"-"`
-	Source    string            `json:"-"` // SourceAdded, SourceReplaced, SourceFolder or SourceExample
-	Makes     string            `json:"makes,omitempty"`
-	Rehearsal operations.Result `json:"-"` // see Template.Result
-	Version   cluster.Ref       `json:"-"`
-	Changed   int64             `json:"-"` // milliseconds since 1970
+	Hidden     bool              `json:"-"`
+	Source     string            `json:"-"` // SourceAdded, SourceReplaced, SourceFolder or SourceExample
+	Makes      string            `json:"makes,omitempty"`
+	LoadsImage bool              `json:"-"`
+	Rehearsal  operations.Result `json:"-"` // see Template.Result
+	Version    cluster.Ref       `json:"-"`
+	Changed    int64             `json:"-"` // milliseconds since 1970
+}
+
+func (n needs) loadsImage() bool {
+	return slices.ContainsFunc(n.classes, func(class string) bool { return n.required[class] && LoadedMedia(class) == MakesImage })
 }
 
 // lacking is what a worker with these classes and models lacks.
@@ -219,7 +224,7 @@ func (t *Set) Status(has func(class string) bool, there map[string][]string) []S
 	for _, name := range t.Order {
 		n := t.ByName[name].needs
 		s := Status{Name: stem(name), Empty: len(n.classes) == 0, Hidden: t.Hidden[name], Source: cmp.Or(t.sources[name], SourceExample), Makes: t.ByName[name].Makes()}
-		s.Default = s.Name == t.First
+		s.Default, s.LoadsImage = s.Name == t.First, n.loadsImage()
 		s.Models, s.Classes = n.lacking(has, there)
 		s.Ready = !s.Empty && len(s.Models)+len(s.Classes) == 0
 		out = append(out, s)

@@ -18,6 +18,7 @@ const looks = {
   loading: { tone: "none" },
   guest: { tone: "none", icon: "eye" },
   empty: { tone: "none" },
+  setup: { tone: "none" },
   ended: { tone: "none", icon: "clock" },
   billing: { tone: "hold", loud: true, icon: "alert" },
   running: { tone: "go", icon: "play" },
@@ -71,6 +72,7 @@ export function classState(view, now, quiet) {
     return is("paused", "Stopped: queue paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
   }
   if (stop && stop.cause !== "no-gpu") return stopped();
+  if (stop?.next_step) return is("setup", "Setting up", `${summary(stop)} ${stop.advice}`);
   if (!participants(view).length) return is("empty", "Almost ready", "Add participants to get started.");
   if (h.standby === "starting") return is("standby", "GPU starting", `${waiting ? `${kept}. ` : ""}Jobs will start as soon as it's ready.`);
   const noGpu = !view.workers.some(isThere);

@@ -1,6 +1,6 @@
 // Package rentcheck runs the rental check on the leader: it rents one machine, follows it to a GPU
-// check, a test job and optionally the default template, and deletes it. Each finished step is
-// stored, so a new leader resumes the check, and the machine is released whatever else happens.
+// check, a test job and optionally the default template or a rehearsal, and deletes it. Each finished
+// step is stored, so a new leader resumes the check, and the machine is released whatever else happens.
 package rentcheck
 
 import (
@@ -25,8 +25,9 @@ const (
 	second = 1000
 	minute = 60 * second
 
-	defaultLimit = 40 * minute // until the test job has finished
-	renderLimit  = 45 * minute // for downloading the template's models and rendering it
+	defaultLimit   = 40 * minute // until the test job has finished
+	renderLimit    = 45 * minute // for downloading the template's models and rendering it
+	rehearsalLimit = 80 * minute // likewise, for all templates
 	// deleteLimit allows for a machine that cannot be deleted until Verda has finished provisioning it.
 	deleteLimit = 30 * minute
 )
@@ -43,10 +44,17 @@ type Renter interface {
 	PriceAt(typeName, location string, spot bool) jobs.Price
 }
 
+// Rehearser runs the workshop's rehearsals.
+type Rehearser interface {
+	Do(context.Context, status.Order) (string, error)
+	Show(*status.Plan, status.Order)
+}
+
 // Checker runs rental checks. All fields are required.
 type Checker struct {
 	*world.World
-	Renting Renter
+	Renting    Renter
+	Rehearsals Rehearser
 	// TestJob carries out status.VerbTestJob.
 	TestJob func(context.Context, status.Order) (string, error)
 	// Setup adds each machine's installation progress to a plan.
@@ -98,6 +106,8 @@ func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (st
 		return "", cluster.Errorf(cluster.Conflict, "A rental check is already running on %s. Wait for it to finish, or cancel it.", previous.Machine)
 	case !renting.Settings.On:
 		return "", cluster.Errorf(cluster.Conflict, "The check can't start because renting is off. Turn it on first; a small budget is enough.")
+	case o.Rehearse && c.Level() < operations.RehearsingCheckLevel:
+		return "", cluster.Errorf(cluster.Conflict, "This needs every server to be upgraded. Until then, rent a GPU on the Machines page, and rehearse once it is ready.")
 	case o.Until != 0 && o.Until <= world.Now():
 		return "", cluster.Errorf(cluster.Invalid, "The check's time limit has already passed.")
 	}
@@ -111,7 +121,8 @@ func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (st
 	defer cancel()
 	now := world.Now()
 	check := operations.RentCheck{
-		Revision: previous.Revision, Began: now, Deadline: cmp.Or(o.Until, now+defaultLimit), Machine: name, Type: offer.Type, Render: o.Render,
+		Revision: previous.Revision, Began: now, Deadline: cmp.Or(o.Until, now+defaultLimit), Machine: name, Type: offer.Type,
+		Render: o.Render && !o.Rehearse, Rehearse: o.Rehearse,
 	}
 	if err := c.save(ctx, &check); err != nil {
 		return "", err
@@ -119,6 +130,8 @@ func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (st
 	rent := status.Order{Verb: "renting/rent", Name: offer.Type, Spot: offer.Spot, Until: check.Deadline}
 	if check.Render {
 		rent.Until += renderLimit
+	} else if check.Rehearse {
+		rent.Until += rehearsalLimit
 	}
 	_, refusal := c.Renting.Do(capacity.WithOrderID(ctx, orderID), rent)
 	if refusal == nil {

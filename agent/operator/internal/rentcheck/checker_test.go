@@ -88,7 +88,7 @@ func (w *workshop) changeLeader() {
 	}
 	w.renting.SetBudget = (&day.Money{World: view, Capacity: w.renting}).Do
 	w.checker = &rentcheck.Checker{
-		World: view, Renting: w.renting, Setup: func(*status.Plan, status.Order) {},
+		World: view, Renting: w.renting, Rehearsals: rehearsals(view), Setup: func(*status.Plan, status.Order) {},
 		TestJob: func(context.Context, status.Order) (string, error) { return status.TestJobFinished, w.jobErr },
 		Render: func(_ context.Context, run *operations.Run, _, _ string) (string, error) {
 			run.Template, run.Result = "video", w.render

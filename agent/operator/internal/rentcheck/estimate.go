@@ -17,8 +17,9 @@ import (
 
 // How long a check is expected to take. These are estimates; none was measured at Verda.
 const (
-	usualTime       = 15 * minute
-	usualRenderTime = 15 * minute
+	usualTime          = 15 * minute
+	usualRenderTime    = 15 * minute
+	usualRehearsalTime = 25 * minute
 )
 
 // freshEstimate reads the current prices and stock first.
@@ -67,6 +68,7 @@ func (c *Checker) estimate(o status.Order) (status.CheckEstimate, error) {
 		return status.CheckEstimate{
 			Type: offer.Type, GPU: fmt.Sprintf("%d x %s", offer.GPUs, offer.GPU), Spot: spot, Price: price,
 			Basic: expect(price, usualTime, limit), WithRender: expect(price, usualTime+usualRenderTime, limit+renderLimit),
+			WithRehearsal: expect(price, usualTime+usualRehearsalTime, limit+rehearsalLimit),
 		}, nil
 	}
 	return status.CheckEstimate{}, cluster.Errorf(cluster.Conflict, "No %.200s machine is in stock. Try again later, or choose another GPU type.", wanted)

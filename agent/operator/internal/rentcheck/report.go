@@ -11,13 +11,14 @@ import (
 
 func title(step operations.RentCheckStep) string {
 	return map[operations.RentCheckStep]string{
-		operations.CheckRent:    "Rent a machine",
-		operations.CheckJoin:    "Join the workshop",
-		operations.CheckInstall: "Install ComfyUI",
-		operations.CheckGPU:     "Test the GPU",
-		operations.CheckJob:     "Run a test job",
-		operations.CheckRender:  "Render the default template",
-		operations.CheckDelete:  "Delete the machine",
+		operations.CheckRent:     "Rent a machine",
+		operations.CheckJoin:     "Join the workshop",
+		operations.CheckInstall:  "Install ComfyUI",
+		operations.CheckGPU:      "Test the GPU",
+		operations.CheckJob:      "Run a test job",
+		operations.CheckRender:   "Render the default template",
+		operations.CheckRehearse: "Download models and rehearse",
+		operations.CheckDelete:   "Delete the machine",
 	}[step]
 }
 
@@ -82,6 +83,8 @@ func verdict(check operations.RentCheck) (status.CheckResult, string) {
 			return status.CheckCancelled, "The check was interrupted. " + deleted
 		case step.Result == operations.Skipped && step.Step == operations.CheckGPU:
 			result, words = status.CheckIncomplete, "The machine ran a job, but its GPU was not checked."
+		case step.Result == operations.Skipped && result == status.CheckPassed && check.Rehearse:
+			result, words = status.CheckIncomplete, "The GPU works, but every template had to be skipped."
 		case step.Result == operations.Skipped && result == status.CheckPassed:
 			result, words = status.CheckIncomplete, "The GPU works, but the default template was not checked."
 		}

@@ -19,8 +19,8 @@ const (
 	orderLimit = minute
 	// unreportedRounds is how many rounds a running machine is given to report a GPU check.
 	unreportedRounds = 10
-	// testJobTries is how many refusals in a row fail the test job.
-	testJobTries = 10
+	// maxRefusals is how many refusals in a row fail a step.
+	maxRefusals = 10
 	// accountPoll keeps the check well within Verda's rate limit.
 	accountPoll = 5 * second
 	// termGap is the pause between rounds after which another server is assumed to have led.
@@ -31,7 +31,7 @@ const (
 type attempt struct {
 	revision         int64 // of the check
 	began, lastRound int64
-	misses           int     // rounds in a row without a GPU check, or with a refused test job
+	misses           int     // rounds in a row without a GPU check, or with a refusal
 	accountRead      int64   // when the account was last read
 	account          outcome // what it showed then
 }
@@ -129,6 +129,9 @@ func (r *round) advance(ctx context.Context, step operations.RentCheckStep, sinc
 	case operations.CheckRender:
 		deadline = min(since, deadline) + renderLimit
 		out, err = r.render(ctx)
+	case operations.CheckRehearse:
+		deadline = min(since, deadline) + rehearsalLimit
+		out = r.rehearse(ctx, since)
 	}
 	if out.Result == "" && world.Now() >= deadline {
 		return failed("The time limit was reached. Last status: " + out.Detail), err
@@ -198,16 +201,20 @@ func (r *round) job(ctx context.Context) outcome {
 	words, err := r.TestJob(ctx, status.Order{Verb: status.VerbTestJob, Name: r.rental.Node})
 	switch {
 	case err != nil:
-		r.attempt.misses++
-		if r.attempt.misses >= testJobTries {
-			return failed(err.Error())
-		}
-		return running(err.Error())
+		return r.retry(err)
 	case words == status.TestJobFinished:
 		return passed(words)
 	}
 	r.attempt.misses = 0
 	return running(words)
+}
+
+// retry keeps a step running until it has been refused too often.
+func (r *round) retry(refusal error) outcome {
+	if r.attempt.misses++; r.attempt.misses >= maxRefusals {
+		return failed(refusal.Error())
+	}
+	return running(refusal.Error())
 }
 
 func (r *round) render(ctx context.Context) (outcome, error) {
@@ -238,7 +245,7 @@ func (r *round) delete(ctx context.Context) (outcome, error) {
 		return passed("Nothing was rented."), nil
 	}
 	// A job that waits for this machine would make the workshop rent another.
-	err := r.CancelJobs(ctx, cmp.Or(r.rental.Node, name))
+	err := errors.Join(r.stopRehearsal(ctx), r.CancelJobs(ctx, cmp.Or(r.rental.Node, name)))
 	if r.rental.Stage.Active() {
 		_, refusal := r.Renting.Do(cluster.ActedBy(ctx, actor), status.Order{Verb: "renting/release", Name: name})
 		return running("Releasing the machine"), errors.Join(err, refusal)

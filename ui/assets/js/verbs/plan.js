@@ -5,7 +5,6 @@ import { labelWithZone } from "../zone.js";
 import { can, instructorOnly } from "./do.js";
 import { field, formDialog } from "./form.js";
 
-export const rehearse = instructorOnly(() => order("rehearsal/begin"));
 export const stopRehearsal = can(() => order("rehearsal/stop"));
 
 const required = { required: true }, focused = { autofocus: true };

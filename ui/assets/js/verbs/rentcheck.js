@@ -7,6 +7,18 @@ import { can, instructorOnly } from "./do.js";
 import { openDialog } from "./form.js";
 import { enquire } from "./renting.js";
 
+/** @typedef {import("../costs.js").DisplayRate} DisplayRate */
+/** @typedef {import("../costs.js").Sums} Sums */
+
+/** @type {(estimate: { gpu: string, spot: boolean, price: import("./renting.js").Price }, display: DisplayRate) => HTMLElement} */
+export const machinePrice = ({ gpu, spot, price }, display) => el("p", el("b", gpu.replace(" x ", " × ")), `${spot ? " (spot)" : ""} at ${showHourly(price, display)}`);
+
+/** @type {(figures: { minutes: number, cost: Sums, limit_minutes: number, limit_cost: Sums }, display: DisplayRate) => HTMLElement[]} */
+export const expectedCost = ({ minutes, cost, limit_minutes: limit, limit_cost: limitCost }, display) => [
+  el("b", `Expected cost: about ${showSums(cost, display)} for ${minutes} minutes.`),
+  el("span.sub", `If it hasn't finished after ${limit} minutes, the check stops, having cost about ${showSums(limitCost, display)}. Disk charges are extra.`),
+];
+
 /** Shows what the check would rent and cost, and then starts it. */
 export const startCheck = instructorOnly(async () => {
   const answer = await enquire("rent-check/estimate");
@@ -15,18 +27,14 @@ export const startCheck = instructorOnly(async () => {
   const { display } = answer.costs;
   const template = view.templates.find((/** @type {{ default?: boolean }} */ t) => t.default);
   const render = el("input", { type: "checkbox", name: "render" }), expected = el("p", { role: "status" });
-  const showCost = () => {
-    const { minutes, cost, limit_minutes: limit, limit_cost: limitCost } = render.checked ? estimate.with_render : estimate.basic;
-    expected.replaceChildren(el("b", `Expected cost: about ${showSums(cost, display)} for ${minutes} minutes.`),
-      el("span.sub", `If it hasn't finished after ${limit} minutes, the check stops, having cost about ${showSums(limitCost, display)}. Disk charges are extra.`));
-  };
+  const showCost = () => expected.replaceChildren(...expectedCost(render.checked ? estimate.with_render : estimate.basic, display));
   render.addEventListener("change", showCost);
   showCost();
   openDialog({
     title: "Run a rental check", yes: "Rent and check",
     body: [
       el("p", "This rents the machine that your class would get now, tests its GPU, runs a small job and deletes the machine. The check continues if you close this page."),
-      el("p", el("b", estimate.gpu.replace(" x ", " × ")), `${estimate.spot ? " (spot)" : ""} at ${showHourly(estimate.price, display)}`),
+      machinePrice(estimate, display),
       template && el("label.inline", render, `Also render ${template.title || template.name} (downloads its models first)`),
       expected,
     ],

@@ -43,16 +43,16 @@ async function load(place, waiting, request, show) {
   return place.replaceChildren(el("div.trouble", { "data-tone": "bad" }, el("p", { "aria-live": "polite" }, why), el("div.line", retry)));
 }
 
-/** @type {(entry: Entry, added: () => void) => void} */
+/** @type {(entry: Entry, added?: () => void) => void} `added` is given if the catalogue is open behind it. */
 function choose(entry, added) {
   const place = el("div"), { name, title } = entry;
   let addition; // the body of POST api/templates/add, once the preview has loaded
   const box = openDialog({
-    title, yes: isAdded(entry) ? undefined : "Add template", no: "Back", body: [el("p", entry.description), place],
+    title, yes: isAdded(entry) ? undefined : "Add template", no: added ? "Back" : "Cancel", body: [el("p", entry.description), place],
     do: async () => {
       const answer = await ask(addition, "api/templates/add");
       if (!answer) return false;
-      added();
+      added?.();
       toast(answer.duplicate ? `You already have this template, as ${answer.title}.` : `Added ${answer.title}.`);
       return true;
     },
@@ -110,5 +110,16 @@ export const browseCatalogue = instructorOnly(() => {
     place.replaceChildren(search, results, skipped ? el("p.quiet.small", `${count(skipped, "entry", "entries")} in the catalogue couldn't be read.`) : "");
     draw();
     search.focus();
+  });
+});
+
+/** Previews one official template by its name, and offers to add it. */
+export const offerOfficial = instructorOnly((/** @type {string} */ name) => {
+  const place = el("div"), box = openDialog({ title: "Official template", body: place });
+  load(place, "Loading the catalogue… The first time can take a minute.", () => get("api/templates/official"), ({ templates }) => {
+    const entry = templates.find((/** @type {Entry} */ e) => e.name === name);
+    if (!entry) return place.replaceChildren(el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."));
+    box.addEventListener("close", () => choose(entry));
+    return box.close();
   });
 });

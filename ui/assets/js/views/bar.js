@@ -51,6 +51,7 @@ const wayOut = {
   class: () => ["Back to Normal", "close", () => setClass("free")],
   "no-gpu": () => ["Add a GPU machine", "plus", addMachine],
   stopped: () => (assistant ? [] : stopButton()),
+  setup: () => (assistant ? [] : stopButton()),
   standby: () => ["Pause", "pause", pause],
   billing: () => (assistant ? [] : ["Review costs", "next", showBilled]),
   empty: () => ["Add people", "plus", addPeople],
@@ -73,7 +74,7 @@ const classMode = (mode) => {
 export function drawBar() {
   const s = classState(view, now(), quietFor());
   const [words, name, press] = wayOut[s.kind]?.() ?? [];
-  const acts = ["running", "paused", "class", "no-gpu", "stopped", "standby"].includes(s.kind);
+  const acts = ["running", "paused", "class", "no-gpu", "setup", "stopped", "standby"].includes(s.kind);
   // On phones two buttons of the top line stand on the bar, so that line takes its colours too.
   for (const e of [bar, document.querySelector("header")]) {
     e.dataset.tone = s.tone;
@@ -86,6 +87,6 @@ export function drawBar() {
     ["deeds", acts && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
     ["mode", s.kind === "running" && (view.head.doing || "free"), classMode],
     ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
-    ["out", words && [words, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look: "main" })],
+    ["out", words && [words, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look: s.kind === "setup" ? null : "main" })],
   ]);
 }

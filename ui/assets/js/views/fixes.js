@@ -12,10 +12,12 @@ import { switchFrontend } from "../verbs/frontend.js";
 import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog } from "../verbs/machines.js";
 import { byLink, fetchModel, modelOf, prefetch, prefetchAll } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
-import { rehearse, setBudget, setPrice } from "../verbs/plan.js";
+import { setBudget, setPrice } from "../verbs/plan.js";
+import { setUpRenting } from "../verbs/prerequisites.js";
 import { rentMachine, rentingSettings } from "../verbs/renting.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
+import { rehearse } from "../verbs/try-gpu.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
 /** @typedef {{ node?: string, worker?: string, user?: string, template?: string, model?: string, name?: string }} Subject */
@@ -75,6 +77,7 @@ const actions = {
   "review-costs": () => showBilled(),
   "set-budget": () => setBudget(),
   "set-price": onMachine(setPrice),
+  "set-up-renting": () => setUpRenting(),
   "settings": () => settings(),
   "start-worker": onWorker(begin),
   "switch-frontend": () => switchFrontend(view.frontend.wanted),

@@ -33,7 +33,7 @@ const connect = (name) => () => editConnection(name);
 /** Returns the topics that whoever is signed in can act on. */
 export const topics = () => [
   ...topicsOf("Before class", false, [
-    ["Where do I start?", "Follow the checklist from top to bottom. Each step is ticked once it is done.", ["Open the checklist", opener("checklist")]],
+    ["Where do I start?", "Follow the checklist from top to bottom. It starts with your first video, and each step opens anything that it needs first.", ["Open the checklist", opener("checklist")]],
     ["How do I add participants or an assistant?", "Paste your class list, then print the sign-in cards. Passwords are only shown once. An assistant can run the class, but can't spend money or change the setup.",
       ["Add people", addPeople], ["Assistants", manageAssistants]],
     ["How do I add a template?", "On the Templates page, drop a workflow file, choose one from your own ComfyUI, or browse ComfyUI's catalogue. It appears for everyone, and its models download automatically.",
@@ -43,7 +43,8 @@ export const topics = () => [
     ["What if a workflow needs custom nodes?", "Add their node pack. You review it before it is installed on the GPU machines.", ["Add a node pack", addPack]],
     ["How do I get a GPU?", "Connect Verda, then turn on renting on the Machines page. GPUs are then rented when needed and deleted afterwards. For a machine of your own, run a setup script on it.",
       ["Connect Verda", connect("verda")], ["Open Machines", opener("machines")], ["Add a GPU machine", addMachine]],
-    ["How do I check that everything works?", "Rehearse to run every template on every GPU. On the day, fix anything that the readiness check lists.", ["Open Plan", () => revealCard("plan", "Readiness check")]],
+    ["How do I check that everything works?", "Try it on a GPU rehearses every template. If it has to rent a machine, it shows the price first and deletes the machine afterwards. On the day, fix anything that the readiness check lists.",
+      ["Open the checklist", opener("checklist")], ["Open Plan", () => revealCard("plan", "Readiness check")]],
     ["Why are the times wrong?", "All pages use the workshop's time zone, which may differ from your browser's.", ["Set the time zone", () => settings("time-zone")]],
   ]),
   ...topicsOf("During class", true, [

@@ -11,6 +11,7 @@ import { table } from "../parts/table.js";
 import { followPlan, plan, unknown } from "../plan.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
+import { rehearse } from "../verbs/try-gpu.js";
 import { bytes, clock, count, day, span, sums, upper } from "../words.js";
 import { dayOfDate } from "../zone.js";
 import { archiveCards, courseCards, drawCourse } from "./course.js";
@@ -62,8 +63,14 @@ const levels = { fail: ["Problem", "bad"], warn: ["Warning", "hold"], ok: ["OK",
 
 const checkLabels = { dashboard: "Workshop", quotas: "Limits", share: "Shared volume", tailnet: "Tailscale" };
 
+/** @type {(finding: { level: string, next_step?: boolean, unchecked?: boolean }) => HTMLElement} */
+function findingPill({ level, next_step: nextStep, unchecked }) {
+  if (nextStep) return pill("Next step", "none");
+  return unchecked ? pill("Not checked", "hold") : pill(...levels[level]);
+}
+
 const finding = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node && ` on ${f.node}`}`,
-  [summary(f), guidance(f)], el("span.line.wrap.fixes", fixButtons(f), f.unchecked ? pill("Not checked", "hold") : pill(...levels[f.level])));
+  [summary(f), guidance(f)], el("span.line.wrap.fixes", fixButtons(f), findingPill(f)));
 
 async function examine() {
   const began = (examined = now());
@@ -131,7 +138,7 @@ export function draw() {
   const hint = `A rehearsal tests each template (${view.templates.filter((t) => !t.hidden).length} in total) on every available GPU machine. The jobs run under your account.`;
   const idle = plan?.gpu_time?.rehearsal.idle, waited = idle >= 1000 ? ` Paid GPUs were idle for ${duration(idle)} during the rehearsal.` : "";
   rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.${waited}` : on ? "" : hint}` : unknown;
-  parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
+  parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
   fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker), title: titleOf(one.template), cause: causeOf(one) })), "key", run);
   drawGPUTime(plan?.gpu_time);

@@ -151,3 +151,20 @@ const requests = (user, take, isPrivate) => [
     button("Ask to share", { icon: "say", acts: true, press: () => say([user], `Please share ${take.file.filename} with me, so that I can comment on it.`) })),
   el("p.quiet.small", "A download can contain the workflow and its API keys."),
 ];
+
+/**
+ * Opens the player with the results of some of one person's jobs, starting with a video.
+ * @param {{ user: string, prompt_id: string }[]} wanted
+ */
+export async function playJobs(wanted) {
+  const [{ user }] = wanted, ticket = new Ticket({ user });
+  const [ticketError, [listError, jobs], importError] = await Promise.all([
+    ticket.renew(), get(`api/results?of=${encodeURIComponent(user)}`), importDesk().catch(() => "The player couldn't be loaded. Reload the page."),
+  ]);
+  const error = ticketError || listError || importError;
+  const found = error ? [] : jobs.filter((job) => wanted.some((one) => one.prompt_id === job.prompt_id));
+  const all = found.flatMap((job) => job.files.map((file) => asTake(job, file, ticket.value)));
+  if (!all.length) toast(error || "These files are no longer among your latest results. Look for them in My ComfyUI.", { bad: true });
+  if (!all.length || document.querySelector("dialog[open]")) ticket.revoke();
+  else play(all.find((take) => take.kind === "film") ?? all[0], null, { all: () => all, closed: () => ticket.revoke() });
+}

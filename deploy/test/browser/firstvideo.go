@@ -1,0 +1,125 @@
+package browser
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// FirstVideo holds what an instructor needs to get from a new server to a video on a rented GPU.
+type FirstVideo struct {
+	Workflow             string // the path of a workflow that saves a video
+	VerdaID, VerdaSecret string
+	Budget               string
+	GPUType              string            // "" keeps the recommended type
+	Timeout              time.Duration     // for the whole rental
+	Seen                 func(name string) // optional; called at each screen that is worth a screenshot
+}
+
+// Effort counts what a person did. Choosing from a list is two clicks; moving between fields is none.
+type Effort struct{ Clicks, Values, Files int }
+
+func (e Effort) String() string {
+	return fmt.Sprintf("clicks: %d, values typed: %d, files chosen: %d", e.Clicks, e.Values, e.Files)
+}
+
+// MakeFirstVideo follows the checklist until the video is playing, and leaves the player open. Open
+// the page at a new server's /admin/ with the instructor's password. That sign-in is included in the count.
+func (p *Page) MakeFirstVideo(v FirstVideo) Effort {
+	p.t.Helper()
+	if v.Seen == nil {
+		v.Seen = func(string) {}
+	}
+	c := countedPage{p, Effort{Clicks: 1, Values: 2}}
+	c.awaitNextStep("Upload a workflow")
+	c.chooseFile(v.Workflow)
+	c.confirm()
+
+	c.takeNextStep("Connect Verda")
+	c.fill("Client ID", v.VerdaID)
+	c.fill("Client secret", v.VerdaSecret)
+	c.confirm()
+
+	c.takeNextStep("Turn on renting")
+	c.fill("Budget", v.Budget)
+	if v.GPUType != "" {
+		c.setField("GPU type", v.GPUType)
+		c.Clicks += 2
+	}
+	c.confirm()
+
+	c.takeNextStep("Try it on a GPU")
+	p.WaitText("Expected cost: about")
+	v.Seen("price")
+	c.confirm()
+	v.Seen("trying")
+	p.WaitRehearsalVideo(v.Timeout)
+	v.Seen("video")
+	return c.Effort
+}
+
+// WaitRehearsalVideo waits on the checklist until Try it on a GPU has ended and its video is playing.
+func (p *Page) WaitRehearsalVideo(timeout time.Duration) {
+	p.t.Helper()
+	deadline := time.Now().Add(timeout)
+	for p.Text(`String(Boolean(document.querySelector("dialog.player")))`) != "true" {
+		if time.Now().After(deadline) || p.Text(`String(Boolean(document.querySelector(".attempt[data-failed]")))`) == "true" {
+			p.t.Fatalf("no video was played: %s", p.Text(`import("./js/plan.js").then(({ plan }) => JSON.stringify([plan?.rent_check, plan?.rehearsal]))`))
+		}
+		p.When(fmt.Sprintf(`document.querySelector("dialog.player, .attempt[data-failed]") || Date.now() > %d`, time.Now().Add(5*time.Second).UnixMilli()))
+	}
+	// Screen asks for reduced motion, which turns autoplay off.
+	if p.Text(`String(matchMedia("(prefers-reduced-motion: reduce)").matches)`) == "true" {
+		p.ClickOn(`dialog.player [aria-label="Play"]`, 1)
+	}
+	p.When(`[...document.querySelectorAll("dialog.player video")].some((v) => v.videoWidth && v.played.length && v.played.end(0) > v.played.start(0))`)
+}
+
+type countedPage struct {
+	*Page
+	Effort
+}
+
+// awaitNextStep waits until the checklist highlights a button.
+func (c *countedPage) awaitNextStep(label string) {
+	c.When(fmt.Sprintf(`document.querySelector(".checklist [data-look=main]")?.innerText === %q`, label))
+}
+
+func (c *countedPage) takeNextStep(label string) {
+	c.awaitNextStep(label)
+	c.Click("^" + label + "$")
+	c.Clicks++
+}
+
+func (c *countedPage) confirm() {
+	c.ClickOn("dialog[open] [data-yes]:enabled", 1)
+	c.When(`!document.querySelector("dialog.dialog")`)
+	c.Clicks++
+}
+
+func (c *countedPage) fill(label, value string) {
+	c.setField(label, value)
+	c.Values++
+}
+
+func (c *countedPage) setField(label, value string) {
+	field := fmt.Sprintf(`[...document.querySelectorAll("dialog[open] label")].find((l) => l.textContent.startsWith(%q))?.control`, label)
+	c.When(field)
+	c.Text(fmt.Sprintf(`Object.assign(%s, { value: %q }).dispatchEvent(new Event("input", { bubbles: true })), ""`, field, value))
+}
+
+// chooseFile stands in for the click that opens the system's file chooser, and for the choice.
+func (c *countedPage) chooseFile(path string) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.Text(fmt.Sprintf(`((transfer) => {
+		transfer.items.add(new File([%q], %q));
+		Object.assign(document.querySelector("main input[type=file]"), { files: transfer.files }).dispatchEvent(new Event("change"));
+		return "";
+	})(new DataTransfer())`, content, filepath.Base(path)))
+	c.Clicks++
+	c.Files++
+}

@@ -1,0 +1,53 @@
+// Starting a rehearsal, on a GPU that is online or on one that a rental check rents for it.
+import { el } from "../dom.js";
+import { opener } from "../pages.js";
+import { button } from "../parts/button.js";
+import { summary } from "../parts/condition.js";
+import { toast } from "../parts/toast.js";
+import { order } from "../plan.js";
+import { isThere } from "../status.js";
+import { view } from "../store.js";
+import { instructorOnly } from "./do.js";
+import { openDialog } from "./form.js";
+import { afterPrerequisites, stepOf } from "./prerequisites.js";
+import { expectedCost, machinePrice } from "./rentcheck.js";
+import { enquire } from "./renting.js";
+
+const begin = () => order("rehearsal/begin");
+const showProgress = opener("checklist");
+
+/** Shows the price, and rents once the instructor accepts it. */
+async function offerRental() {
+  const answer = await enquire("rent-check/estimate");
+  const estimate = answer?.check_estimate;
+  if (!estimate || document.querySelector("dialog[open]")) return;
+  const { display } = answer.costs, obstacle = stepOf("models")?.reason;
+  const box = openDialog({
+    title: "Try it on a GPU", yes: "Rent and try",
+    also: view.workers.some(isThere) && button("Try without renting", { press: async () => (await begin()) && box.close() }),
+    body: [
+      el("p", "This rents the machine that your class would get now, downloads the models, rehearses each template and deletes the machine. It continues if you close this page."),
+      obstacle && el("p.trouble", { "data-tone": "hold" }, `${summary(obstacle)} Unless you've fixed this, a template may fail.`),
+      machinePrice(estimate, display), el("p", expectedCost(estimate.with_rehearsal, display)),
+    ],
+    do: async () => {
+      const started = await order("rent-check/start", { name: estimate.type, spot: estimate.spot, rehearse: true });
+      if (started) showProgress();
+      return started;
+    },
+  });
+}
+
+/** Rehearses on the kind of GPU that a class would use, and only rents one if none is online. */
+export const tryOnGPU = instructorOnly(afterPrerequisites("rehearsal", async () => {
+  const plan = await enquire("");
+  if (!plan) return undefined;
+  if (plan.rent_check?.result === "running") return toast("A rental check is already running. Wait for it to finish, or cancel it.");
+  const { on, deployment, machines, types } = plan.renting, online = view.workers.filter(isThere);
+  const alreadyRented = machines?.some((m) => !m.released && types?.includes(m.type) && online.some((w) => w.node === m.node));
+  if (on && !deployment && !alreadyRented) return offerRental();
+  return online.length ? begin() : toast("No GPU is online. Run a job in My ComfyUI to start one, then try again.");
+}));
+
+/** Rehearses on the GPUs that are online, or offers to get one. */
+export const rehearse = instructorOnly(() => (view.workers.some(isThere) ? begin() : tryOnGPU()));
