@@ -11,7 +11,8 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
-const minInstructorPassword = 12 // characters
+// MinInstructorPassword is the length of the shortest new password, in characters.
+const MinInstructorPassword = 12
 
 // changeInstructorPassword asks for the current password, so that an unattended tab isn't enough to lock the instructor out.
 func (a *API) changeInstructorPassword(w http.ResponseWriter, r *http.Request) {
@@ -43,8 +44,8 @@ func (a *API) setInstructorPassword(w http.ResponseWriter, r *http.Request, pass
 		password = signin.GeneratePassword()
 		reply.Password = password
 	}
-	if utf8.RuneCountInString(password) < minInstructorPassword {
-		site.Refuse(w, cluster.Errorf(cluster.Invalid, "The new password needs at least %d characters.", minInstructorPassword))
+	if utf8.RuneCountInString(password) < MinInstructorPassword {
+		site.Refuse(w, cluster.Errorf(cluster.Invalid, "The new password needs at least %d characters.", MinInstructorPassword))
 		return
 	}
 	hash, err := signin.HashPassword(password)

@@ -27,6 +27,8 @@ type installCommand struct {
 	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the service, e.g. 2GiB, or none. Default: based on this machine's total memory."`
 	Reset        bool   `help:"Discard the installed service's flags and use only the ones you pass now. Secrets and the state folder are kept."`
 	AbandonFiles int    `placeholder:"COUNT" help:"Give up the files whose only copy is in a backup bucket that the new settings disconnect. COUNT must be their number."`
+	Guided       bool   `help:"Ask for a new server's settings and check each answer, or upgrade and repair the installed service (Linux only). install.sh uses this."`
+	ImportV1     string `name:"import-v1" placeholder:"DIR" help:"With --guided, import the accounts and files of the v1 installation in this folder."`
 }
 
 // Run succeeds once the service is healthy and has its certificate, whatever else doctor finds: a new workshop has no GPU yet.
@@ -45,6 +47,10 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	var result installer.Result
 	fix := cure.FixService
 	switch isRoot := os.Geteuid() == 0; {
+	case c.ImportV1 != "" && !c.Guided:
+		return &exit{exitUsage, "--import-v1 requires --guided"}
+	case runtime.GOOS == "darwin" && c.Guided:
+		return &exit{exitUsage, "--guided is only available on Linux"}
 	case runtime.GOOS == "darwin" && isRoot:
 		return &exit{exitUsage, "on macOS, run this command without sudo: the agent runs as your own user"}
 	case runtime.GOOS == "darwin" && c.OSUser+c.Memory != "":
@@ -56,6 +62,11 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 		return &exit{exitUsage, "installing the service requires root: run this command again with sudo"}
 	case !t.systemd.Available():
 		return &exit{exitUsage, "cannot install the service because this machine doesn't run systemd. In a container, start the agent directly with the same flags"}
+	case c.Guided:
+		result, err = c.runGuided(ctx, t, g, in)
+		if explained, ok := errors.AsType[*exit](err); ok {
+			return explained
+		}
 	default:
 		result, err = in.Systemd(ctx)
 	}
@@ -83,6 +94,10 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	steps := nextSteps(&result.Config, found)
 	reply := map[string]any{"changed": result.Changed, "binary": result.Binary, "state_dir": result.Config.StateDir, "doctor": found, "next_steps": steps}
 	return t.show(reply, func(w io.Writer) {
+		if c.Guided {
+			printGuidedResult(w, &result.Config, found)
+			return
+		}
 		_, _ = fmt.Fprintln(w)
 		plan.Checkup(w, found, true)
 		_, _ = fmt.Fprintf(w, "\nComfyuME %s is installed at %s, and its service is running.\n", version, result.Binary)
@@ -162,7 +177,7 @@ func (t *terminal) secretPrompt() func(prompt string) (string, error) {
 		case err := <-read:
 			return string(secret), err
 		case <-interrupted:
-			return "", errors.Join(errors.New("cancelled"), term.Restore(fd, state))
+			return "", errors.Join(installer.ErrCancelled, term.Restore(fd, state))
 		}
 	}
 }

@@ -34,6 +34,9 @@ type Installer struct {
 	// AskSecret prompts for a secret without showing it. Nil if there is no terminal.
 	AskSecret func(prompt string) (string, error)
 	Progress  io.Writer
+
+	answers       map[string]string                          // the secrets that a Guide asked for, by variable; nil without one
+	whileStarting func(ctx context.Context, stateDir string) // optional; runs beside the wait for the service
 }
 
 // Result describes a service that is running and healthy.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
@@ -295,7 +296,12 @@ func (in *Installer) activate(ctx context.Context, stateDir string, restart bool
 	if err := in.System.Start(ctx); err != nil {
 		return err
 	}
+	var background sync.WaitGroup
+	defer background.Wait()
 	return in.waitUntilReady(ctx, func(ctx context.Context, progress func(error)) error {
+		if in.whileStarting != nil {
+			background.Go(func() { in.whileStarting(ctx, stateDir) })
+		}
 		return in.System.WaitHealthy(ctx, stateDir, progress)
 	})
 }

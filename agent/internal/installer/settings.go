@@ -112,7 +112,12 @@ func (s *settings) load(environ []string) (*config.Values, config.Config, error)
 // askForSecrets prompts for what a new machine needs. Unless the service is healthy, it offers to
 // replace the Tailscale secret, which may have been mistyped.
 func (in *Installer) askForSecrets(s *settings, cfg *config.Config, healthy bool) error {
-	if in.AskSecret == nil || healthy {
+	for _, key := range slices.Sorted(maps.Keys(in.answers)) {
+		if err := s.secrets.set(key, in.answers[key]); err != nil {
+			return err
+		}
+	}
+	if in.AskSecret == nil || in.answers != nil || healthy {
 		return nil
 	}
 	given := func(key string) bool {

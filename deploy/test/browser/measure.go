@@ -20,10 +20,21 @@ import (
 // key, because Chromium caches nothing from a server whose certificate error it merely ignores.
 func NewDiskBrowser(t testing.TB, trusted *x509.Certificate) *Browser {
 	t.Helper()
+	return newDiskBrowser(t, trusted)
+}
+
+// NewBrowserFor is like NewDiskBrowser, but can only reach the certificate's domain, at a test machine's address.
+func NewBrowserFor(t testing.TB, trusted *x509.Certificate, address string) *Browser {
+	t.Helper()
+	return newDiskBrowser(t, trusted, chromedp.Flag("host-resolver-rules", "MAP "+trusted.DNSNames[0]+" "+address+", MAP * ~NOTFOUND"))
+}
+
+func newDiskBrowser(t testing.TB, trusted *x509.Certificate, extra ...chromedp.ExecAllocatorOption) *Browser {
+	t.Helper()
 	key := sha256.Sum256(trusted.RawSubjectPublicKeyInfo)
 	options := append(allocatorOptions(Require(t)), chromedp.UserDataDir(t.TempDir()),
 		chromedp.Flag("ignore-certificate-errors-spki-list", base64.StdEncoding.EncodeToString(key[:])))
-	alloc, freeAlloc := chromedp.NewExecAllocator(context.Background(), options...)
+	alloc, freeAlloc := chromedp.NewExecAllocator(context.Background(), append(options, extra...)...)
 	t.Cleanup(freeAlloc)
 	ctx, free := chromedp.NewContext(alloc)
 	t.Cleanup(free)

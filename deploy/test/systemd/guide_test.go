@@ -53,44 +53,22 @@ func videoTemplate(link string) string {
 	], "links": [[1, 1, 0, 3, 1, "IMAGE"], [2, 2, 0, 3, 0, "UPSCALE_MODEL"], [3, 3, 0, 4, 0, "IMAGE"], [4, 4, 0, 5, 0, "VIDEO"]]}`
 }
 
-// Every command of first-deployment.md runs on blank machines, in the page's order. Two differ:
-// the agent under test takes the place of `make dist`, and the invitation adds ComfyUI's --cpu.
+// A release is installed on a blank machine, and a real ComfyUI renders on a rented machine and on
+// one that was set up by hand. The invitation adds ComfyUI's --cpu to the page's command.
 func TestRealSystemdFirstDeployment(t *testing.T) {
 	systemd.Run(t, systemd.Options{RealComfyUI: true, LetsEncrypt: true}, func(n *systemd.Network) {
-		computer := n.NewMachine(t, "computer", systemd.MachineOptions{Blank: true})
+		n.PublishRelease(t)
 		server := n.NewMachine(t, "server", systemd.MachineOptions{Blank: true, Public: true})
-		gpu := n.NewGPU(t, gpuName, systemd.MachineOptions{Blank: true})
-		// There is no terminal, so the answers to install's questions come from the environment.
-		answers := "export COMFYUME_TS_CLIENT_SECRET=" + n.Control.ClientSecret() + " ADMIN_PASSWORD=" + systemd.AdminPassword + "\n"
+		install := deploymentScript(t, fromRelease)
+		expectUpgradeOutput(t, server.Converse(t, install, newServerReplies(n)...), 0, dashboardLine)
+		checkNewServer(t, server)
+		playFirstVideo(t, n, videoTemplate(n.Publish(t, "tint.safetensors", weightstest.Upscaler(0x10))))
 
-		commands, serverSection, install := readGuide(t, "first-deployment.md"), 0, ""
-		for _, c := range commands {
-			t.Log("$ ", c.text)
-			if strings.HasSuffix(c.section, "Install the server") {
-				serverSection++
-			}
-			switch {
-			case c.text == "make dist":
-				computer.CopyIn(t, e2e.Binary(t), "dist/comfyume-agent-linux-amd64")
-			case strings.HasPrefix(c.text, "scp "):
-				computer.Run(t, c.text)
-			case strings.Contains(c.text, " install --roles"):
-				install = c.text
-				t.Log(server.Run(t, answers+c.text))
-				checkNewServer(t, server)
-				checkRenewal(t, server)
-				server.WriteFile(t, "/srv/templates/first.json", videoTemplate(n.Publish(t, "tint.safetensors", weightstest.Upscaler(0x10))), 0o644)
-				systemd.Until(t, patience, "the template's model is listed", func() error { return server.Try("comfyume-agent model ls | grep 'tint.* kB'").Err() })
-			case strings.Contains(c.text, " node invite "):
-				gpu.RunSetupScript(t, server.Run(t, c.text+" "+onCPU))
-				server.AwaitSetup(t, gpu)
-			default:
-				server.Run(t, c.text)
-			}
-		}
-		if serverSection == 0 || serverSection > 5 || install == "" {
-			t.Fatalf("the server section has %d commands, want 1 to 5; its install command is %q", serverSection, install)
-		}
+		server.Run(t, "comfyume-agent rent off")
+		gpu := n.NewGPU(t, gpuName, systemd.MachineOptions{Blank: true})
+		gpu.RunSetupScript(t, server.Run(t, deploymentScript(t, "Rent a machine by hand")+" "+onCPU))
+		server.AwaitSetup(t, gpu)
+		server.Run(t, "comfyume-agent rehearse")
 		participant := server.Participant(t, "user001")
 		renderVideo(t, participant, gpu)
 		if c := runDoctor(t, server); c.Level == failure || !strings.Contains(c.String(), "\nOK rehearsal") {
@@ -105,11 +83,11 @@ func TestRealSystemdFirstDeployment(t *testing.T) {
 		server.Boot(t)
 		gpu.Boot(t)
 		renderVideo(t, participant, gpu)
-		systemd.Report("first_deployment commands=%d server_commands=%d video_after_power_cut_seconds=%.0f", len(commands), serverSection, time.Since(since).Seconds())
+		systemd.Report("first_deployment video_after_power_cut_seconds=%.0f", time.Since(since).Seconds())
 	})
 }
 
-// checkNewServer checks what the page says about a server without a GPU machine.
+// checkNewServer checks that a server only lacks what the checklist sets up.
 func checkNewServer(t *testing.T, server *systemd.Machine) {
 	t.Helper()
 	if err := systemd.Ready(); err != nil {
@@ -122,7 +100,7 @@ func checkNewServer(t *testing.T, server *systemd.Machine) {
 	expected := []string{"GPUs", "backups", "rehearsal", "templates"}
 	for _, f := range runDoctor(t, server).Findings {
 		if (f.Level == failure || f.Level == warning) && !slices.Contains(expected, f.Check) && f.Check != "disk" { // the disk is the host's
-			t.Errorf("the page says that doctor reports only %v, but it said %s", expected, describe(f))
+			t.Errorf("doctor should report only %v, but it said %s", expected, describe(f))
 		}
 	}
 }

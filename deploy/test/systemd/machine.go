@@ -27,6 +27,8 @@ type MachineOptions struct {
 	Blank bool
 	// Public gives the machine the address of Domain. Only one machine at a time can have it.
 	Public bool
+	// GoCaches gives install.sh this machine's Go modules and build cache.
+	GoCaches bool
 }
 
 // Machine is a Debian 12 machine. Commands can run concurrently with each other and with a power cut.
@@ -67,6 +69,10 @@ func (n *Network) NewMachine(t testing.TB, name string, o MachineOptions) *Machi
 	m.binds = []string{"--bind-ro=" + filepath.Join(n.cache, "debs") + ":/debs", "--bind=/dev/fuse"}
 	if n.options.RealComfyUI {
 		m.binds = append(m.binds, "--bind="+n.path("uv-cache")+":"+uvCache)
+	}
+	if o.GoCaches {
+		const cache = ":/var/cache/comfyume-install/"
+		m.binds = append(m.binds, "--bind="+goEnv(t, "GOCACHE")+cache+"build", "--bind-ro="+goEnv(t, "GOMODCACHE")+cache+"modules")
 	}
 	// The default route leads nowhere, but Tailscale waits until there is one. A fixed hardware
 	// address keeps the neighbours' ARP entries valid when a VM or another machine takes over the IP.

@@ -33,11 +33,12 @@ const (
 	wheelHost       = "files.pythonhosted.org"
 	letsEncryptHost = "acme-v02.api.letsencrypt.org"
 	fileHost        = "models.example.net"
+	goHost          = "dl.google.com"
 	verdaHost       = "api.verda.com"
 )
 
 func outsideHosts() []string {
-	return []string{controlHost, controlAPIHost, gitHost, indexHost, wheelHost, letsEncryptHost, fileHost, verdaHost}
+	return []string{controlHost, controlAPIHost, gitHost, indexHost, wheelHost, letsEncryptHost, fileHost, goHost, verdaHost}
 }
 
 // startOutside starts the web server behind all of outsideHosts.
@@ -64,7 +65,9 @@ func (n *Network) startOutside(t *testing.T) {
 	})
 	mux.HandleFunc(indexHost+"/simple/{project}/", wheels.serveProject)
 	mux.HandleFunc(wheelHost+"/", wheels.serveWheel)
-	mux.Handle(fileHost+"/", http.FileServer(http.Dir(n.path("files"))))
+	for _, prefix := range []string{fileHost + "/", gitHost + releasePath, goHost + "/go/"} {
+		mux.Handle(prefix, http.FileServer(http.Dir(n.path("files"))))
+	}
 	n.Verda = verdamock.New(verdamock.Config{Balance: 100, BootTime: time.Second})
 	mux.Handle(verdaHost+"/", n.Verda)
 	n.publishComfyUI(t)

@@ -16,6 +16,7 @@ import (
 // and then as it says to when certbot fails. The GPU machine survives.
 func TestSystemdReplaceLostServer(t *testing.T) {
 	systemd.Run(t, systemd.Options{LetsEncrypt: true}, func(n *systemd.Network) {
+		n.PublishRelease(t)
 		w := newWorkshop(t, n)
 		server, p := w.server, w.participant
 		password := server.Run(t, "comfyume-agent user card user001 --json | jq -r '.cards[0].password'")
@@ -41,7 +42,7 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 			disk := server.Run(t, "tar -cz /mnt/backup | base64")
 			server.Lose(t)
 			server = n.NewMachine(t, "replacement", systemd.MachineOptions{Public: true})
-			server.CopyIn(t, e2e.Binary(t), "/usr/local/bin/comfyume-agent-linux-amd64")
+			server.Run(t, deploymentScript(t, fromRelease)+" binaries")
 			server.WriteFile(t, "kit.env", kit, 0o600)
 			server.WriteFile(t, "disk", disk, 0o600)
 			server.Run(t, "base64 -d disk | tar -xz --no-same-owner -C /")

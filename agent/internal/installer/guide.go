@@ -1,0 +1,114 @@
+package installer
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/backups"
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/config/service"
+	"github.com/ahelme/comfyume/agent/importv1"
+	"github.com/ahelme/comfyume/agent/internal/systemd"
+)
+
+// Guide installs a server by asking for what it needs, or upgrades and repairs the installed one.
+type Guide struct {
+	*Installer
+	// Ask prompts for a line. Like AskSecret, it is nil if there is no terminal.
+	Ask func(prompt string) (string, error)
+	// Upgrade switches the service to Binary, or finishes an interrupted upgrade.
+	Upgrade func(context.Context) error
+	// Import imports into the running service, and writes a report.
+	Import func(ctx context.Context, stateDir string, sources importv1.Sources, report io.Writer) error
+	// V1 is the folder of a v1 installation to import.
+	V1 string
+
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+	Addresses  func() ([]net.Addr, error) // this machine's
+}
+
+// Run returns once the service is healthy. Call FinishImport afterwards.
+func (g *Guide) Run(ctx context.Context) (Result, error) {
+	g.answers, g.whileStarting = map[string]string{}, g.importAccounts
+	given, err := config.Load(g.Flags, g.Environ)
+	if err != nil {
+		return Result{}, err
+	}
+	unit, err := g.System.Installed()
+	if errors.Is(err, systemd.ErrNotInstalled) {
+		return g.installNew(ctx, given)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	if g.V1 != "" {
+		if err := g.planImport(""); err != nil {
+			return Result{}, err
+		}
+	}
+
+	hasData := hasWorkshopData(unit.StateDir())
+	upgrading := hasData && g.replacesBuild(unit.Binary)
+	if upgrading {
+		if err := g.Upgrade(ctx); err != nil {
+			return Result{}, err
+		}
+	}
+	result, err := g.repair(ctx, unit, given)
+	if err == nil && hasData && !upgrading { // An upgrade may have been interrupted after replacing the binary.
+		err = g.Upgrade(ctx)
+	}
+	result.Changed = result.Changed || upgrading
+	return result, err
+}
+
+func (g *Guide) installNew(ctx context.Context, given *config.Values) (Result, error) {
+	g.Flags = maps.Clone(g.Flags)
+	if !given.Given("roles") {
+		g.Flags["roles"] = "gateway,queue"
+	}
+	stateDir := g.System.Path(linuxStateDir)
+	if given.Given("state-dir") {
+		stateDir = given.Text("state-dir")
+	}
+	steps := []func(context.Context, *config.Values) error{g.checkWebPorts, g.askDomain, g.offerImport, g.chooseCertificate, g.askTailscale, g.askPassword}
+	if hasWorkshopData(stateDir) || backups.RestorePending(stateDir) { // It already has its accounts.
+		steps = []func(context.Context, *config.Values) error{g.checkWebPorts, g.askDomain, g.chooseCertificate, g.askTailscale}
+	}
+	for _, step := range steps {
+		if err := step(ctx, given); err != nil {
+			return Result{}, refuse("%v\nComfyuME was not installed. Run the same command again when you are ready.", err)
+		}
+	}
+	return g.Systemd(ctx)
+}
+
+// repair leaves the unit of a healthy service alone unless a setting was given, because it may have been edited by hand.
+func (g *Guide) repair(ctx context.Context, unit *systemd.Unit, given *config.Values) (Result, error) {
+	values, err := g.System.Settings(unit)
+	var cfg config.Config
+	if err == nil {
+		cfg, err = values.Config()
+	}
+	if err != nil { // The flags may correct the settings. Otherwise, this explains what is wrong.
+		return g.Systemd(ctx)
+	}
+	if err := g.recheckTailscale(ctx, given, &cfg); err != nil {
+		return Result{}, err
+	}
+	changes := len(g.Flags)+len(g.answers) > 0 || g.Reset || g.User+g.Memory != "" ||
+		slices.ContainsFunc(config.Settings(), func(s config.Setting) bool { return given.Given(s.Name) }) ||
+		modifiedSince(systemd.StartedAt(cfg.StateDir), g.System.Path(service.SecretsFile))
+	if changes || g.replacesBuild(unit.Binary) || systemd.Health(ctx, cfg.StateDir) != nil {
+		return g.Systemd(ctx)
+	}
+	changed, err := g.copyBinary(unit.Binary)
+	if err = errors.Join(err, g.syncCopies(ctx), g.System.Enable(ctx)); err == nil {
+		g.provideFFmpeg(ctx, &cfg, g.installWithApt)
+	}
+	return Result{Config: cfg, Binary: unit.Binary, Changed: changed}, err
+}

@@ -1,0 +1,133 @@
+#!/bin/sh
+# Installs, repairs or upgrades a ComfyuME server on Ubuntu or Debian.
+set -eu
+
+GO_VERSION=1.26.8
+RELEASE_URL=${RELEASE_URL:-https://github.com/ahelme/comfyume/releases/latest/download}
+cache=/var/cache/comfyume-install
+work=$cache/work
+
+usage() {
+	cat <<'END'
+Usage: install.sh [FLAG...]   Install, repair or upgrade. Takes the flags of comfyume-agent install.
+       install.sh binaries    Only put the binaries in /usr/local/bin, e.g. to restore a backup.
+
+In a clone, this script builds the source. In a release folder, it uses that folder's binaries.
+Anywhere else, it downloads the latest release, or the one at RELEASE_URL.
+END
+}
+
+say() { printf '%s\n' "$*" >&2; }
+
+fail() {
+	say "install.sh: $*"
+	exit 1
+}
+
+apt_get() { apt-get -qq -o DPkg::Lock::Timeout=300 "$@"; }
+
+install_packages() (
+	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+	if [ -n "$(dpkg --audit)$(ls /var/lib/dpkg/updates)" ]; then
+		say "Finishing an interrupted package installation..."
+		dpkg --configure -a || apt_get --no-remove --no-install-recommends --fix-broken install || true
+	fi
+	if command -v curl && command -v git && [ -s /etc/ssl/certs/ca-certificates.crt ]; then
+		return
+	fi
+	say "Installing curl and git..."
+	apt_get update || true # An unrelated source may be broken.
+	apt_get --no-remove --no-install-recommends install ca-certificates curl git
+)
+
+download() { # FOLDER_URL NAME
+	curl --fail --silent --show-error --location --proto '=https' --retry 3 \
+		--connect-timeout 30 --speed-limit 1000 --speed-time 60 --output "$work/$2" "$1/$2"
+}
+
+verify() { # NAME SHA256
+	[ "$(sha256sum <"$work/$1")" = "$2  -" ] ||
+		fail "$1 doesn't match its checksum, so it was not installed. Try again with a new download."
+}
+
+get_release() {
+	for name in sha256sums comfyume-agent-linux-amd64 comfyume-agent-linux-arm64; do
+		say "Getting $name..."
+		if [ -f "$here/sha256sums" ] && [ -f "$here/comfyume-agent-linux-$arch" ]; then
+			cp "$here/$name" "$work/" || fail "the release in $here is incomplete."
+		else
+			download "$RELEASE_URL" "$name" ||
+				fail "could not download $RELEASE_URL/$name. If no release has been published, run deploy/install.sh in a clone."
+		fi
+		if [ "$name" != sha256sums ]; then
+			verify "$name" "$(awk -v name="$name" '$2 == name { print $1 }' "$work/sha256sums")"
+			chmod 755 "$work/$name"
+		fi
+	done
+}
+
+get_go() {
+	say "Downloading Go $GO_VERSION..."
+	archive=go$GO_VERSION.linux-$arch.tar.gz
+	for name in "$archive.sha256" "$archive"; do
+		download https://dl.google.com/go "$name" || fail "could not download Go. Check the internet connection and try again."
+	done
+	verify "$archive" "$(cat "$work/$archive.sha256")"
+	tar -xzf "$work/$archive" -C "$work"
+	sync -f "$work" # A power cut must not leave a partial Go under its final name.
+	mv "$work/go" "$GOROOT"
+}
+
+build() (
+	export GOROOT="$cache/go$GO_VERSION" GOPATH="$cache/gopath" GOCACHE="$cache/build" GOMODCACHE="$cache/modules" \
+		GOTMPDIR="$work" GOFLAGS='' GOWORK=off GOOS=linux CGO_ENABLED=0
+	[ -d "$GOROOT" ] || get_go
+	cd "$here/.."
+	version=$(git describe --always --dirty 2>/dev/null || echo unknown)
+	for target in amd64 arm64; do
+		say "Building ComfyuME $version for $target. The first build takes several minutes..."
+		GOARCH=$target "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \
+			-ldflags "-s -w -X main.version=$version" -o "$work/comfyume-agent-linux-$target" ./agent/comfyume-agent ||
+			fail "the build failed. Check the free memory and disk space, then run this command again to resume."
+	done
+)
+
+main() {
+	case ${1:-} in -h | --help)
+		usage
+		return
+		;;
+	esac
+	if ! command -v apt-get >/dev/null || [ ! -d /run/systemd/system ]; then
+		fail "this script needs an Ubuntu or Debian server with systemd."
+	fi
+	[ "$(id -u)" = 0 ] || fail "run this command again with sudo."
+	arch=$(dpkg --print-architecture)
+	[ "$arch" = amd64 ] || [ "$arch" = arm64 ] || fail "ComfyuME needs a 64-bit x86 or ARM server, not $arch."
+	if [ "${1:-}" = binaries ] && [ -e /etc/systemd/system/comfyume.service ]; then
+		fail "ComfyuME is already installed. To upgrade it, run this script without arguments."
+	fi
+	here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
+
+	umask 022
+	mkdir -p "$cache"
+	exec 9>"$cache/lock"
+	flock --nonblock 9 || fail "another installation is running. Wait for it to finish."
+	rm -rf "$work"
+	mkdir "$work"
+	install_packages </dev/null >/dev/null 9>&- || fail "could not install curl and git."
+	if [ -d "$here/../agent/comfyume-agent" ]; then
+		build
+	else
+		get_release
+	fi
+
+	if [ "${1:-}" = binaries ]; then
+		install "$work"/comfyume-agent-linux-* /usr/local/bin/
+		say "The binaries are in /usr/local/bin."
+	else
+		exec "$work/comfyume-agent-linux-$arch" install --guided "$@"
+	fi
+}
+
+main "$@"

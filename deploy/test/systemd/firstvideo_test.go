@@ -1,0 +1,71 @@
+//go:build linux && real
+
+package systemd_test
+
+import (
+	"crypto/tls"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/systemd"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
+)
+
+// plainVideoTemplate needs no model, so the stub ComfyUI can run it.
+const plainVideoTemplate = `{"nodes": [
+	{"id": 1, "type": "EmptyImage", "widgets_values": [64, 64, 8, 2113632]},
+	{"id": 2, "type": "CreateVideo", "inputs": [{"name": "images", "link": 1}], "widgets_values": [8]},
+	{"id": 3, "type": "SaveVideo", "inputs": [{"name": "video", "link": 2}], "widgets_values": ["first", "auto", "auto"]}
+], "links": [[1, 1, 0, 2, 0, "IMAGE"], [2, 2, 0, 3, 0, "VIDEO"]]}`
+
+// playFirstVideo continues on a newly installed server with only a browser, until a video from a rented machine plays.
+func playFirstVideo(t *testing.T, n *systemd.Network, template string) {
+	t.Helper()
+	n.Verda.AddSharedVolume("models", "FIN-02", 200)
+	conn, err := tls.Dial("tcp", systemd.Domain+":443", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	workflow := filepath.Join(t.TempDir(), "first.json")
+	if err := errors.Join(conn.Close(), os.WriteFile(workflow, []byte(template), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	board := browser.Open(t, browser.Options{
+		URL: systemd.URL + "/admin/", User: "admin", Password: systemd.AdminPassword,
+		Browser: browser.NewBrowserFor(t, conn.ConnectionState().PeerCertificates[0], conn.RemoteAddr().String()),
+	})
+	var gpu *systemd.Machine
+	effort := board.MakeFirstVideo(browser.FirstVideo{
+		Workflow: workflow, VerdaID: verdamock.ClientID, VerdaSecret: verdamock.ClientSecret, Budget: "50", GPUType: "1H100.80S.30V", Timeout: 45 * time.Minute,
+		Seen: func(screen string) {
+			if screen == "trying" {
+				gpu = bootRentedMachine(t, n)
+			}
+		},
+	})
+	gpu.PowerCut(t)
+	if left, violations := n.Verda.Leftovers(), n.Verda.Violations(); len(left)+len(violations) > 0 || len(n.Verda.Instances()) != 1 {
+		t.Errorf("%d instances were rented; left at Verda: %q; violations: %q", len(n.Verda.Instances()), left, violations)
+	}
+	systemd.Report("first_video clicks=%d values=%d files=%d", effort.Clicks, effort.Values, effort.Files)
+}
+
+// bootRentedMachine does Verda's part. The machine has no GPU, so its ComfyUI uses the CPU.
+func bootRentedMachine(t *testing.T, n *systemd.Network) *systemd.Machine {
+	t.Helper()
+	systemd.Until(t, patience, "Verda starts an instance", func() error {
+		if len(n.Verda.Live()) == 0 {
+			return errors.New("there is none")
+		}
+		return nil
+	})
+	instance := n.Verda.Live()[0]
+	gpu := n.NewGPU(t, instance.Hostname, systemd.MachineOptions{})
+	gpu.WriteFile(t, "/etc/systemd/system/comfyume.service.d/cpu.conf", "[Service]\nEnvironment=COMFYUME_COMFYUI_ARGS=--cpu\n", 0o644)
+	gpu.RunSetupScript(t, instance.Script)
+	return gpu
+}
