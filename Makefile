@@ -116,7 +116,7 @@ lint-scripts:
 docs:
 	@CGO_ENABLED=0 $(GO) test $(COMPILE) -tags nodynamic -run '^TestReference' ./agent ./agent/comfyume-agent -update
 
-## make dist: Build static binaries for three platforms, with checksums
+## make dist: Build a release: binaries, install script, licence notices and checksums
 dist:
 	@VERSION='$(VERSION)' $(BATCH) $(CHECK) dist
 

@@ -264,6 +264,11 @@ func lint(j *job) error {
 
 func lintScripts(j *job) error { return j.command("sh", "deploy/lint/scripts.sh") }
 
+const (
+	agentSource   = "./agent/comfyume-agent"
+	connectSource = agentSource + "/local/comfyume-connect"
+)
+
 // dist runs two builds at a time, because linking uses little more than one core.
 func dist(j *job) error {
 	if err := errors.Join(os.RemoveAll("dist"), os.Mkdir("dist", 0o755)); err != nil {
@@ -283,10 +288,10 @@ func dist(j *job) error {
 	}
 	agent := func(system, architecture string) error {
 		ldflags := "-s -w -X main.version=" + cmp.Or(os.Getenv("VERSION"), "unknown")
-		return build(system, architecture, "comfyume-agent-"+system+"-"+architecture, ldflags, "./agent/comfyume-agent")
+		return build(system, architecture, "comfyume-agent-"+system+"-"+architecture, ldflags, agentSource)
 	}
 	connect := func() error {
-		return build("windows", "amd64", "comfyume-connect-windows-amd64.exe", "-s -w", "./agent/comfyume-agent/local/comfyume-connect")
+		return build("windows", "amd64", "comfyume-connect-windows-amd64.exe", "-s -w", connectSource)
 	}
 	err := together(
 		func() error { return errors.Join(agent("linux", "amd64"), agent("linux", "arm64")) },
@@ -295,5 +300,12 @@ func dist(j *job) error {
 	if err != nil {
 		return err
 	}
-	return j.in("dist").command("sh", "-c", "sha256sum comfyume-* >sha256sums && sha256sum -c sha256sums")
+	notices, err := thirdPartyNotices(".")
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile("dist/third-party-notices.txt", []byte(notices), 0o644); err != nil { //nolint:gosec // It is published.
+		return err
+	}
+	return j.in("dist").command("sh", "-c", "cp ../deploy/install.sh . && sha256sum comfyume-* install.sh *.txt >sha256sums && sha256sum -c sha256sums")
 }
