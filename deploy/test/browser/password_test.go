@@ -20,7 +20,7 @@ func TestInstructorChangesThePasswordAndSignsInAgain(t *testing.T) {
 		}
 	}
 	p.WaitText("Live")
-	p.ClickOn("#settings", 0)
+	p.ClickOn("#settings", 1)
 	p.Click("^Change password$")
 	p.WaitText("Confirm new password")
 	for _, try := range []struct{ current, again, want string }{
