@@ -68,9 +68,7 @@ func (f *flakyService) serve(s *server) *server {
 		}
 		return k.Probe(ctx, v)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.kinds = []*Kind{&k}
+	s.replaceKind(k)
 	return s
 }
 

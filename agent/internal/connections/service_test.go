@@ -56,6 +56,13 @@ func attach(t *testing.T, n *node.Node) *server {
 	return s
 }
 
+// replaceKind swaps in a copy, because the running service reads a registered kind without a lock.
+func (s *server) replaceKind(k Kind) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.kinds = []*Kind{&k}
+}
+
 func (s *server) request(route string, body any) (int, string) {
 	raw, err := json.Marshal(body)
 	if err != nil {
@@ -117,15 +124,17 @@ func TestSaveTestAndDisconnect(t *testing.T) {
 			t.Fatalf("the secret is missing, or readable in the snapshot: %v", err)
 		}
 
-		k := s.registered()[0]
+		k := *s.registered()[0]
 		k.Override = func() string { return "--storage" }
 		k.Allow = func(_ context.Context, was, next Values) error {
 			return cluster.Errorf(cluster.Conflict, "%s is in use (%d new values)", was["key"], len(next))
 		}
+		s.replaceKind(k)
 		s.expect("list", nil, http.StatusOK, `"connected":true,"override":"--storage"`)
 		s.expect("save", bucket("another"), http.StatusConflict, "[hidden] is in use (4 new")
 		s.expect("disconnect", nil, http.StatusConflict, "[hidden] is in use (0 new")
 		k.Allow, changed = nil, s.Changed()
+		s.replaceKind(k)
 		s.expect("disconnect", nil, http.StatusOK, "")
 		<-changed
 		s.expect("list", nil, http.StatusOK, `"connected":false`)
