@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -15,14 +16,18 @@ import (
 // AddBlockedJobs stops the status bar if none of the waiting jobs can run until someone acts, although
 // a different job could. It must follow AddStop. f may be nil.
 func AddBlockedJobs(v *status.View, f *policy.Forecast, models *catalogue.Table) {
-	if f == nil || v.Head.Stopped != nil || v.Head.Standby == status.StandbyStarting || v.Counts.Waiting == 0 {
+	if f == nil || v.Head.Stopped != nil || v.Head.Standby == status.StandbyStarting {
 		return
 	}
-	job, blocked := mostCommonObstacle(f)
-	if !blocked {
+	var s stop
+	switch job, blocked := mostCommonObstacle(f); {
+	case v.Counts.Waiting > 0 && blocked:
+		s = blockedStop(v.People, job, models)
+	case onlyHeldJobsWait(v):
+		s = stop{status.StopPeopleHeld, "waiting jobs are on hold", condition.JobsOnHold.New(condition.Args{})}
+	default:
 		return
 	}
-	s := blockedStop(v.People, job, models)
 	notify := s.problem.Cause
 	sameModel := func(p status.Problem) bool {
 		return p.Subject.Model != "" && p.Subject.Model == s.problem.Subject.Model && p.Blocks == status.BlocksSomeJobs
@@ -38,6 +43,11 @@ func AddBlockedJobs(v *status.View, f *policy.Forecast, models *catalogue.Table)
 	}
 	v.Head.Stopped, v.Head.Standby, v.Head.NextStart = s.status(*v), "", 0
 	v.Head.Stopped.Blocks = status.BlocksSomeJobs
+}
+
+// onlyHeldJobsWait reports whether every waiting job is on hold. Neither the counts nor the forecast include those.
+func onlyHeldJobsWait(v *status.View) bool {
+	return v.Counts.Waiting == 0 && slices.ContainsFunc(v.Queue, func(j status.Job) bool { return j.State == jobs.Held })
 }
 
 // mostCommonObstacle returns a job with the obstacle that blocks the most, if all are blocked.

@@ -55,3 +55,19 @@ func TestBarStopsOnlyIfNoWaitingJobCanRun(t *testing.T) {
 		}
 	}
 }
+
+func TestBarStopsIfEveryWaitingJobIsOnHold(t *testing.T) {
+	held, models := status.Job{User: "ann", State: jobs.Held}, catalogue.Restore(catalogue.Snapshot{})
+	v := status.View{Queue: []status.Job{held}}
+	attention.AddBlockedJobs(&v, &policy.Forecast{}, models)
+	stop := v.Head.Stopped
+	if stop == nil || stop.Cause != status.StopPeopleHeld || stop.Code != condition.JobsOnHold.Code || stop.Button.Page != "queue" || len(v.Attention) != 1 {
+		t.Errorf("the stop is %+v, and the rows are %+v", stop, v.Attention)
+	}
+
+	v = status.View{Queue: []status.Job{held, {User: "bob", State: jobs.Pending}}, Counts: status.Counts{Waiting: 1}}
+	attention.AddBlockedJobs(&v, &policy.Forecast{Told: []policy.Told{{Turn: jobs.Turn{Start: 1}}}}, models)
+	if v.Head.Stopped != nil || len(v.Attention) != 0 {
+		t.Errorf("with a job that can run, the stop is %+v, and the rows are %+v", v.Head.Stopped, v.Attention)
+	}
+}

@@ -47,6 +47,13 @@ var (
 		Advice:  "Resume, start or rent a GPU that can run them, or cancel those jobs.",
 		Button:  viewMachines, Alternative: viewBlockedJobs,
 	})
+	JobsOnHold = declare(Kind{
+		Code: "jobs-on-hold", Level: status.Warn, Blocks: status.BlocksSomeJobs,
+		Title:   "Jobs are on hold",
+		Summary: "The waiting jobs are on hold until their owners sign in to Comfy.org again.",
+		Advice:  "Ask them to sign in to Comfy.org in ComfyUI and run any workflow, or cancel those jobs.",
+		Button:  viewBlockedJobs,
+	})
 	JobsNeedBucket = declare(Kind{
 		Code: "jobs-need-bucket", Level: status.Warn, Blocks: status.BlocksSomeJobs, Notify: NotifyJobsBlocked,
 		Title:   "Jobs are waiting for the backup bucket",

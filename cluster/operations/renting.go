@@ -19,7 +19,8 @@ type Renting struct {
 	// Read it with ScaledDeployment.
 	Scaled string `cbor:"3,keyasint,omitempty"`
 
-	Check RentCheck `cbor:"4,keyasint,omitzero"`
+	Check   RentCheck   `cbor:"4,keyasint,omitzero"`
+	Blocked BlockedJobs `cbor:"5,keyasint,omitzero"`
 }
 
 // RentingSettings say what the workshop may rent.

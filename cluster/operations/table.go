@@ -95,6 +95,8 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 		return t.Renting.planPut(c.Rented)
 	case *SetRentCheck:
 		return func() { t.Renting.Check = c.RentCheck; t.Renting.Check.Revision++ }, same(t.Renting.Check.Revision, c.Revision)
+	case *SetBlockedJobs:
+		return func() { t.Renting.Blocked = c.BlockedJobs }, nil
 	case *SetScaled:
 		return func() { t.Renting.Scaled = c.Deployment }, nil
 	case *SetZeroBudget:

@@ -52,7 +52,7 @@ func everything() snapshot {
 			Rehearsal: operations.Rehearsal{Runs: []operations.Run{{}}, Proofs: []operations.Proof{{}}}, Timetable: operations.Timetable{Steps: []operations.Step{{}}},
 			Ledger:   operations.Ledger{Rentals: []operations.Rental{{}}, Charges: []operations.Charge{{}}},
 			Releases: operations.Releases{Fallback: operations.Fallback{Lines: []string{"l"}}, Pins: []operations.Pinned{{Locks: []operations.Lock{{Libraries: []string{"a==1"}}}}}},
-			Renting:  operations.Renting{Machines: []operations.Rented{{}}},
+			Renting:  operations.Renting{Machines: []operations.Rented{{}}, Blocked: operations.BlockedJobs{Jobs: []operations.BlockedJob{{}}}},
 		},
 		Catalogue: catalogue.Snapshot{Models: []catalogue.Model{{Sources: []catalogue.Source{{}}}}, Holdings: []catalogue.Holding{{Copies: []catalogue.Copy{{}}}}},
 		Dailies:   dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},

@@ -367,6 +367,10 @@ func history(level uint32) (all []cluster.Command) {
 
 	// Only a person with an account has a first sign-in.
 	do(&people.SignIn{Name: "bob"}, &people.SignIn{Name: "lee"})
+
+	// The blocked jobs are replaced as a whole.
+	blocked := operations.BlockedJobs{Equipment: "e", Jobs: []operations.BlockedJob{{Seq: 1, Obstacle: "needs-node", Need: 2, Downloads: 3, Stalled: true}}}
+	do(&operations.SetBlockedJobs{BlockedJobs: blocked}, &operations.SetBlockedJobs{})
 	return all
 }
 

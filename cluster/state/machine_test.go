@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 )
@@ -54,6 +55,7 @@ func samples() []cluster.Command {
 		&people.Disable{Name: "user001", Undo: true},
 		&people.Visit{Name: "user001"},
 		&people.SignIn{Name: "user001"},
+		&operations.SetBlockedJobs{BlockedJobs: operations.BlockedJobs{Equipment: "e", Jobs: []operations.BlockedJob{{Seq: 1, Obstacle: "needs-node", Need: 2, Downloads: 3, Stalled: true}}}},
 		&people.Give{Name: "user001", Pass: people.Pass{ID: "l1", Kind: people.Link, Until: 1 << 50}},
 		&people.Redeem{Name: "user001", ID: "l1"},
 		&people.EndPass{Name: "user001", Pass: people.Pass{ID: "s1", Kind: people.Session, Until: 1 << 50}, All: true},

@@ -35,7 +35,7 @@ import (
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
-//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins
+//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs
 const baseLevel = 14
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -208,6 +208,7 @@ func rows() []command {
 
 		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
 		row[operations.PutRented](9, planOperations, Core, below(RentalDetailsLevel, withoutFailure), audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
+		row[operations.SetBlockedJobs](operations.BlockedJobsLevel, planOperations, Core, harmless),
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
 		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),

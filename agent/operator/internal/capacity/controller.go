@@ -130,7 +130,7 @@ func (c *Controller) Round(ctx context.Context) error {
 		c.followConnectivity(world.Now())
 	}
 	o, d := c.decide()
-	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o), c.requeueOverdue(ctx, o))
+	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o), c.requeueOverdue(ctx, o), c.storeRefusals(ctx))
 	if !c.connected() {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 // memory holds a leader's observations since its election. Losing it delays a release by a few
-// minutes, or lets refused jobs try one more machine. It cannot cause a deletion.
+// minutes, or lets refused overnight renders try one more machine. It cannot cause a deletion.
+// The refused jobs are also stored; see storeRefusals.
 type memory struct {
 	since    int64
 	machines map[string]machineHistory // by the name in the workshop
@@ -63,7 +64,8 @@ func (c *Controller) complete(o *observation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.memory.refused == nil {
-		c.memory.since, c.memory.refused = o.Now, map[jobs.ID]refusal{}
+		stored := o.table.Renting.Blocked
+		c.memory.since, c.memory.refused, c.memory.equipment = o.Now, c.restoreRefusals(stored.Jobs), stored.Equipment
 	}
 	c.expireRefusals(o, prospects)
 	freeSince := c.followMachines(o)

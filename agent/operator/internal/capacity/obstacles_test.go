@@ -84,6 +84,30 @@ func TestBlockedJobsRentNothingUntilTheModelIsFixed(t *testing.T) {
 	}
 }
 
+func TestBlockedJobsRentNothingAfterARestart(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.requestModel(catalogue.Gated)
+		w.submitMany(2, needsVideoModel)
+		w.until("08:25")
+		w.wantMachines(1, 0)
+
+		w.leader = w.newLeader()
+		w.submitMany(1, needsVideoModel)
+		w.until("08:50")
+		w.wantMachines(1, 0)
+		w.wantObstacle(policy.ModelDenied, true)
+
+		w.leader = w.newLeader()
+		w.requestModel("")
+		w.until("09:01")
+		w.wantMachines(2, 1)
+		if stored := w.tables.Operations().Renting.Blocked; len(stored.Jobs) != 0 {
+			t.Errorf("still stored after the fix: %+v", stored)
+		}
+	})
+}
+
 func TestBlockedJobsLeaveAClassWithThePlannedMachines(t *testing.T) {
 	inClassWithTarget(t, 60, func(w *workshop) {
 		w.requestModel(catalogue.Gated)

@@ -2,6 +2,8 @@ package capacity
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,7 +44,8 @@ func allDownloadsStamp(table *catalogue.Table) (stamp int64) {
 // equipment identifies the software and hardware that a new machine would get.
 func (o *observation) equipment() string {
 	s := o.Renting
-	return fmt.Sprintln(o.table.Software.Revision, s.On, s.Types, s.Deployment, s.Volume, s.DiskGB, s.Image, s.Flags)
+	sum := sha256.Sum256(fmt.Appendln(nil, o.table.Software.Revision, s.On, s.Types, s.Deployment, s.Volume, s.DiskGB, s.Image, s.Flags))
+	return hex.EncodeToString(sum[:8])
 }
 
 // prospects holds the diagnosed forecast by job.
