@@ -61,6 +61,8 @@ func (c Code) Status() int {
 type Error struct {
 	Code    Code   `json:"code" cbor:"1,keyasint"`
 	Message string `json:"message" cbor:"2,keyasint"`
+	// Missing names the request field that has to be added, if that is the cause.
+	Missing string `json:"missing,omitempty" cbor:"3,keyasint,omitempty"`
 
 	format string // of Message, "" = it came from elsewhere
 	args   []any
@@ -98,6 +100,15 @@ func CodeOf(err error) Code {
 		return e.Code
 	}
 	return Internal
+}
+
+// MissingOf returns the Missing field of the first Error in err's chain, or "".
+func MissingOf(err error) string {
+	var e *Error
+	if errors.As(err, &e) {
+		return e.Missing
+	}
+	return ""
 }
 
 // MessageOf is what may be shown to a participant: the sentence of the first

@@ -78,7 +78,7 @@ func pauseBeforeRestart(ctx context.Context, t *terminal, notify func(string) er
 // extendStartTimeout shows the failure in `systemctl status`, and allows time for a hook and a pause.
 func extendStartTimeout(notify func(string) error, cause error, log *slog.Logger) {
 	const allowance = 6 * time.Minute
-	status := "could not start: " + strings.Join(strings.Fields(cause.Error()), " ")
+	status := life.StartFailed.Line(cause.Error())
 	if err := notify(fmt.Sprintf("STATUS=%s\nEXTEND_TIMEOUT_USEC=%d", status, allowance.Microseconds())); err != nil {
 		log.Warn("could not notify the service manager", "err", err)
 	}

@@ -21,3 +21,22 @@ func TestJobWaitingForADownloadIsBlocked(t *testing.T) {
 		t.Errorf("got %+v, want only the first job blocked", rows)
 	}
 }
+
+func TestJobSaysWhetherItsReasonIsAPause(t *testing.T) {
+	id := jobs.ID{User: "ann", Prompt: "p1"}
+	table := jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{{ID: id, State: jobs.Pending, Seq: 1, Order: 1}}})
+	for _, c := range []struct {
+		obstacle     policy.Obstacle
+		online, want bool
+	}{
+		{policy.Obstacle{Kind: policy.QueuePaused}, true, true},
+		{policy.Obstacle{Kind: policy.QueuePaused}, false, false},
+		{policy.Obstacle{Kind: policy.OwnerPaused, Lasting: true}, false, true},
+		{policy.Obstacle{Kind: policy.NeedsNode}, true, false},
+	} {
+		rows, _, _ := queued(table, nil, nil, c.online, &policy.Forecast{Told: []policy.Told{{Job: id, Turn: jobs.Turn{Reason: "why"}, Obstacle: c.obstacle}}})
+		if rows[0].ReasonIsPause != c.want {
+			t.Errorf("%+v: got %+v", c, rows[0])
+		}
+	}
+}

@@ -32,10 +32,10 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 			more++
 		}
 	}
-	ends, startsNoGPU := map[jobs.ID]int64{}, map[jobs.ID]bool{}
+	ends, obstacles := map[jobs.ID]int64{}, map[jobs.ID]policy.Obstacle{}
 	if forecast != nil {
 		for _, told := range forecast.Told {
-			startsNoGPU[told.Job] = told.Obstacle.Lasting || told.Obstacle.Kind == policy.LeftOver
+			obstacles[told.Job] = told.Obstacle
 		}
 		for _, e := range forecast.Ends {
 			ends[e.Job] = e.At
@@ -56,10 +56,13 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		r := Row(j)
 		r.Position, r.Start, r.Load, r.Run = turn.Position, turn.Start, turn.Load, turn.Run
 		r.Blocked = turn.Worker == "" && turn.Reason != ""
+		obstacle := obstacles[j.ID]
+		startsNoGPU := obstacle.Lasting || obstacle.Kind == policy.LeftOver
+		r.ReasonIsPause = obstacle.Kind == policy.QueuePaused || obstacle.Kind == policy.OwnerPaused
 		if j.Reason == jobs.Because(jobs.WhyFreshStart) && turn.Reason == r.Reason {
 			r.Blocked = false
-		} else if !up && !startsNoGPU[j.ID] && (!j.PaidOnly || turn.Worker == "") {
-			r.Reason, r.Start = "No GPU is online. This job will start when one connects.", 0
+		} else if !up && !startsNoGPU && (!j.PaidOnly || turn.Worker == "") {
+			r.Reason, r.Start, r.ReasonIsPause = "No GPU is online. This job will start when one connects.", 0, false
 		} else if r.Reason == "" {
 			r.Reason = turn.Reason
 		} else if turn.Reason != "" {
@@ -179,7 +182,7 @@ func withModeLabel(a state.Audit) string {
 		policy.WindDown: "Wind down",
 	}
 	label := cmp.Or(labels[policy.ClassMode(mode)], mode)
-	return strings.NewReplacer("mode to "+mode, "mode to "+label, "(job limit: ", "(jobs per participant: ").Replace(a.What)
+	return strings.Replace(a.What, mode, label, 1)
 }
 
 // audit is who did what, newest first. The table names jobs by their ids; people by their

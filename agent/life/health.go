@@ -45,7 +45,18 @@ type Checked struct {
 	Age      float64 `json:"age_s"` // since it last went well, -1 = never
 	Detail   string  `json:"detail"`
 	Cure     string  `json:"cure,omitempty"` // when it is not ok
+
+	Waiting Waiting `json:"waiting,omitempty"` // set if the failure is a normal part of starting
 }
+
+// Waiting says what a check that has not passed yet is waiting for.
+type Waiting string
+
+// The values of Waiting.
+const (
+	WaitingForStartup Waiting = "startup"
+	WaitingForSignIn  Waiting = "sign-in" // someone must open Tailscale's sign-in link
+)
 
 // Report is the body of /healthz for those who look after the node; others read
 // the first two lines of it. Ready means: this node can take work now.
@@ -78,6 +89,8 @@ type tried struct {
 	failed bool
 	detail string
 	cure   string // what to do now, when it failed
+
+	waiting Waiting
 }
 
 // advised is a failure that knows better what to do than its check does in general.
@@ -97,7 +110,7 @@ func NewHealth(version string, now func() time.Time, checks ...Check) *Health {
 	for i := range h.last {
 		c, kind := &h.checks[i], condition.ForHealthCheck(checks[i].Name)
 		c.Cure, c.Grave = cmp.Or(c.Cure, kind.New(condition.Args{}).Cure), c.Grave || kind.Level == status.Fail
-		h.last[i] = tried{failed: true, detail: "not checked yet", ended: now(), cure: c.Cure}
+		h.last[i] = tried{failed: true, detail: "not checked yet", ended: now(), cure: c.Cure, waiting: WaitingForStartup}
 	}
 	return h
 }
@@ -139,6 +152,10 @@ func (h *Health) Try(ctx context.Context, i int) bool {
 	defer h.mu.Unlock()
 	t := &h.last[i]
 	t.failed, t.detail, t.ended, t.cure = err != nil, detail, h.now(), c.Cure
+	t.waiting = ""
+	if errors.Is(err, ErrOpening) {
+		t.waiting = WaitingForStartup
+	}
 	if better := (*advised)(nil); errors.As(err, &better) {
 		t.cure = better.cure
 	}
@@ -184,7 +201,7 @@ func (h *Health) Report() Report {
 			continue
 		}
 		t := h.current(i)
-		out := Checked{Name: c.Name, Required: c.Required, OK: !t.failed, Age: -1, Detail: t.detail}
+		out := Checked{Name: c.Name, Required: c.Required, OK: !t.failed, Age: -1, Detail: t.detail, Waiting: t.waiting}
 		if !t.good.IsZero() {
 			out.Age = float64(h.now().Sub(t.good).Milliseconds()) / 1000
 		}
@@ -294,5 +311,5 @@ var ErrOpening = cluster.Errorf(cluster.Unavailable, "this machine is still star
 
 // Opening is what health says before there are checks.
 func Opening(since time.Time) Report {
-	return Report{Since: since.UTC().Truncate(time.Second), Degraded: []string{}, Checks: []Checked{{Name: "opening", Age: -1, Detail: "this machine is still starting"}}}
+	return Report{Since: since.UTC().Truncate(time.Second), Degraded: []string{}, Checks: []Checked{{Name: "opening", Age: -1, Detail: "this machine is still starting", Waiting: WaitingForStartup}}}
 }

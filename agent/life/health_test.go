@@ -33,3 +33,31 @@ func TestExpiredCheckDoesNotGiveItsPassingReason(t *testing.T) {
 		t.Error("not ready after the check has passed again")
 	}
 }
+
+func TestCheckSaysWhetherItIsWaitingForStartup(t *testing.T) {
+	var result error
+	h := life.NewHealth("test", time.Now, life.Check{Name: "gateway", Fresh: time.Hour, Do: func(context.Context) (string, error) { return "", result }})
+	if got := h.Report().Checks[0].Waiting; got != life.WaitingForStartup {
+		t.Errorf("before the first try: got %q", got)
+	}
+	for err, want := range map[error]life.Waiting{life.ErrOpening: life.WaitingForStartup, context.DeadlineExceeded: "", nil: ""} {
+		result = err
+		h.Try(t.Context(), 0)
+		if got := h.Report().Checks[0].Waiting; got != want {
+			t.Errorf("%v: got %q, want %q", err, got, want)
+		}
+	}
+}
+
+func TestStatusLineKeepsItsReleasedForm(t *testing.T) {
+	for state, want := range map[life.ServiceState]string{
+		life.StartFailed: "could not start: a: b",
+		life.NotReady:    "not ready: a: b",
+		life.OffTailnet:  "serving pages, but not on the tailnet: a: b",
+	} {
+		line := state.Line("a:\n b")
+		if got, detail := life.ParseStatusLine(line); line != want || got != state || detail != "a: b" {
+			t.Errorf("%q was read as %q and %q, want %q", line, got, detail, want)
+		}
+	}
+}

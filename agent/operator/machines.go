@@ -92,7 +92,7 @@ func (o *Operator) machines() (out []world.Machine) {
 		if i := slices.IndexFunc(said, func(h reports.Heard) bool { return h.Member.ID == n.ID }); i >= 0 {
 			h := &said[i]
 			m.Here, m.Seen, m.Workers, m.Bill = time.Since(h.At) <= reports.Fresh && h.Ended.IsZero(), h.At.UnixMilli(), h.Workers, h.Bill
-			m.Replica, m.ResultsWaiting = h.Replica, h.ResultsWaitingSince()
+			m.Replica, m.ResultsWaiting, m.DiskFull = h.Replica, h.ResultsWaitingSince(), h.OwnDiskFull()
 		}
 		if m.Here {
 			m.Report = o.heard[n.ID].Report

@@ -2,6 +2,7 @@ package reports
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,7 +58,14 @@ func (r *Report) ResultsWaitingSince() int64 {
 	return 0
 }
 
+// OwnDiskFull reports whether a GPU machine's own disk is full.
+func (r *Report) OwnDiskFull() bool {
+	return slices.ContainsFunc(r.Wrong, func(w Wrong) bool { return w.Kind == WrongDiskFull })
+}
+
 // DiskIsFull reports whether a worker is out of service because its machine's disk is full.
+//
+// Deprecated: Use Report.OwnDiskFull, which does not depend on the wording of the worker's status.
 func DiskIsFull(w status.Worker) bool {
 	return w.State == string(gpu.Cordoned) && strings.Contains(w.Detail, gpu.DiskFullReason)
 }

@@ -49,7 +49,7 @@ func Refuse(w http.ResponseWriter, err error) {
 	if code.Status() == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "30")
 	}
-	Answer(w, code.Status(), cluster.Error{Code: code, Message: life.Sentence(err)})
+	Answer(w, code.Status(), cluster.Error{Code: code, Message: life.Sentence(err), Missing: cluster.MissingOf(err)})
 }
 
 // ActorHeader is how the command line names the person at the keyboard. Who

@@ -255,7 +255,7 @@ func (s *Site) healthz(w http.ResponseWriter, r *http.Request) {
 	} else {
 		now := life.Opening(s.Began)
 		if url := s.Login.Load(); url != nil && *url != "" {
-			now.Checks = []life.Checked{{Name: life.TailnetCheck, Age: -1, Detail: "this machine has not joined the tailnet yet", Cure: cure.LogIn.Say(*url)}}
+			now.Checks = []life.Checked{{Name: life.TailnetCheck, Age: -1, Detail: "this machine has not joined the tailnet yet", Cure: cure.LogIn.Say(*url), Waiting: life.WaitingForSignIn}}
 		} else if s.slowJoin.Load() {
 			now.Checks = []life.Checked{{Name: life.TailnetCheck, Age: -1, Detail: waitingForControl, Cure: cure.ReachTailnet.Say()}}
 		}
@@ -293,9 +293,9 @@ func (s *Site) InWords() (ready bool, say string) {
 	r := h.Report()
 	if i := slices.IndexFunc(r.Checks, func(c life.Checked) bool { return c.Name == life.TailnetCheck && !c.OK }); i >= 0 {
 		if r.Ready {
-			return true, oneLine("serving pages, but not on the tailnet: " + r.Checks[i].Detail)
+			return true, life.OffTailnet.Line(r.Checks[i].Detail)
 		}
-		return false, oneLine("not ready: " + r.Checks[i].Detail)
+		return false, life.NotReady.Line(r.Checks[i].Detail)
 	}
 	if r.Ready {
 		if len(r.Degraded) > 0 {
@@ -305,10 +305,10 @@ func (s *Site) InWords() (ready bool, say string) {
 	}
 	for _, c := range r.Checks {
 		if !c.OK && c.Required {
-			return false, oneLine("not ready: " + c.Name + ": " + c.Detail)
+			return false, life.NotReady.Line(c.Name + ": " + c.Detail)
 		}
 	}
-	return false, "not ready"
+	return false, string(life.NotReady)
 }
 
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }

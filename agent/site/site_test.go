@@ -88,6 +88,9 @@ func TestTailnetLinkIsShownOnlyToTheOperator(t *testing.T) {
 			}
 		}
 	}
+	if body := send(t, s, "GET /healthz", s.Token, "", 503); !strings.Contains(body, `"waiting":"sign-in"`) {
+		t.Errorf("the health report does not say that it is waiting for a sign-in: %s", body)
+	}
 	s.Joined()
 	if ready, words := s.InWords(); ready || strings.Contains(words, link) {
 		t.Errorf("after joining: ready=%t, %s", ready, words)

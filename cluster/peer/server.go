@@ -171,7 +171,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if code == cluster.NoLeader {
 		w.Header().Set(leaderHeader, string(s.leader()))
 	}
-	raw, merr := cluster.Marshal(&cluster.Error{Code: code, Message: cluster.MessageOf(err)})
+	raw, merr := cluster.Marshal(&cluster.Error{Code: code, Message: cluster.MessageOf(err), Missing: cluster.MissingOf(err)})
 	if merr != nil {
 		raw = nil
 	}

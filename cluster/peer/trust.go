@@ -100,7 +100,7 @@ func (w Who) refusal(status int, leader cluster.NodeID, raw []byte, v Verb) *Ref
 	if !slices.Contains([]cluster.Code{cluster.Invalid, cluster.Forbidden, cluster.NotFound, cluster.Conflict, cluster.Unavailable}, why.Code) {
 		why.Code = cluster.Unavailable
 	}
-	why.Message = w.Says(why.Message)
+	why.Message, why.Missing = w.Says(why.Message), ""
 	return &Refused{Why: why}
 }
 

@@ -312,8 +312,10 @@ func (r *round) stuck(f *Forecast) {
 // held is what holds the job up that people or time can end, "" if nothing does.
 func (r *round) held(j *jobs.Job, all []jobs.Claim) (string, Obstacle) {
 	switch {
+	case r.view.Paused.All && r.view.Paused.Why != "":
+		return r.view.Paused.Why, Obstacle{}
 	case r.view.Paused.All:
-		return cmp.Or(r.view.Paused.Why, "the queue is paused"), Obstacle{}
+		return "the queue is paused", Obstacle{Kind: QueuePaused}
 	case r.keeps(r.person(j.ID.User), j) != "":
 		return r.keeps(r.person(j.ID.User), j), r.ownObstacle(j)
 	case j.Reason == jobs.Because(jobs.WhyFreshStart) && (len(all) == 0 || len(missing(j.Classes, all)) > 0):

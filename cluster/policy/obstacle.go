@@ -15,6 +15,7 @@ type ObstacleKind string
 
 // The obstacles that Look finds.
 const (
+	QueuePaused      ObstacleKind = "queue-paused"
 	OwnerPaused      ObstacleKind = "owner-paused"
 	GPUTimeSpent     ObstacleKind = "gpu-time-spent"
 	InputUnreachable ObstacleKind = "input-unreachable"

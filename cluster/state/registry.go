@@ -72,7 +72,7 @@ func rows() []command {
 		row[SetMode](1, planSettings, Instructor, audited(func(_ *Machine, c *SetMode) note { return names(c.Mode) }, "set the queue order to %s")),
 		row[SetPause](1, planSettings, Instructor, audited(notePause, "paused %s", "resumed %s", "paused %s: %s")),
 		row[SetInstructor](1, planSettings, Core, audited(func(*Machine, *SetInstructor) note { return note{} }, "set the instructor's password")),
-		row[SetClass](2, planSettings, Instructor, audited(noteClass, "set the class mode to %s", "set the class mode to %s (job limit: %d)", "set the class mode to %s until %s UTC", "set the class mode to %[1]s (job limit: %[3]d) until %[2]s UTC")),
+		row[SetClass](2, planSettings, Instructor, audited(noteClass, "set the class mode to %s", "set the class mode to %s (jobs per participant: %d)", "set the class mode to %s until %s UTC", "set the class mode to %[1]s (jobs per participant: %[3]d) until %[2]s UTC")),
 		row[SetQuota](2, planSettings, Instructor, audited(func(_ *Machine, c *SetQuota) note {
 			return person(c.Quota.User).with(c.Quota.Queued, c.Quota.Running, c.Quota.Minutes)
 		}, "set limits for %s: %d queued, %d running, %d GPU minutes a day", "set limits for everyone: %d queued, %d running, %d GPU minutes a day")),

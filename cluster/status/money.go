@@ -34,3 +34,6 @@ func Money(micro int64, currency string) string {
 
 // RateNeeded ends the refusal of a budget that cannot be counted without an exchange rate.
 const RateNeeded = "as the exchange rate."
+
+// MissingRate is the cluster.Error.Missing of that refusal.
+const MissingRate = "rate"

@@ -82,7 +82,19 @@ type Task struct {
 type SetUp struct {
 	Task
 	Version string `json:"version"` // "" = its owner's ComfyUI, or none yet
+
+	Purpose Purpose `json:"purpose,omitempty"` // an older server sends none
 }
+
+// Purpose says what the Task of a SetUp is for.
+type Purpose string
+
+// The values of Purpose.
+const (
+	PurposeSetUp  Purpose = "setup"
+	PurposeTrial  Purpose = "trial"  // installing Software.Trial
+	PurposeSwitch Purpose = "switch" // installing the workshop's version
+)
 
 // Rehearsal is the newest one's report.
 type Rehearsal struct {

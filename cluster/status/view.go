@@ -349,6 +349,8 @@ type Job struct {
 	// Blocked is set for a waiting job that no GPU could take even if it were next, such as one whose
 	// model is still downloading. Reason says why.
 	Blocked bool `json:"blocked,omitempty"`
+	// ReasonIsPause is set if Reason says that the queue or the job's owner is paused.
+	ReasonIsPause bool `json:"reason_is_pause,omitempty"`
 	// Copies is on how many machines the job is known to be, 0 = not known.
 	Copies int `json:"copies,omitempty"`
 	// Advice is Cure for the instructor, if Cure needs a terminal.

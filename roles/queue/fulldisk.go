@@ -1,10 +1,6 @@
 package queue
 
-import (
-	"strings"
-
-	"github.com/ahelme/comfyume/cluster/jobs"
-)
+import "github.com/ahelme/comfyume/cluster/jobs"
 
 // HoldWhile stops jobs from being assigned while why returns a reason, which waiting jobs then show.
 // It is meant for full disks. why is called often, and without the scheduler's lock.
@@ -29,7 +25,7 @@ func (s *Scheduler) rules() Rules {
 // discardedWithoutHold reports whether a result was given up for lack of space although the queue is
 // running. The job would start again at once, so only a strike limits how often it renders.
 func (s *Scheduler) discardedWithoutHold(reason jobs.Reason) bool {
-	return strings.HasSuffix(reason.Say(), jobs.Because(jobs.WhyServerDiskFull).Say()) && s.holdReason() == ""
+	return reason.Unquote().Is(jobs.WhyServerDiskFull) && s.holdReason() == ""
 }
 
 // Workers of earlier releases do not wait for space. They fail the job if a result is refused, and
@@ -40,5 +36,5 @@ func (s *Scheduler) failedForSpace(f jobs.Finish) bool {
 }
 
 func (s *Scheduler) gaveUpForSpace(reason jobs.Reason) bool {
-	return strings.HasSuffix(reason.Say(), jobs.Because(jobs.WhyTrouble).Say()) && s.holdReason() != ""
+	return reason.Unquote().Is(jobs.WhyTrouble) && s.holdReason() != ""
 }

@@ -50,7 +50,7 @@ func whyWaits(v status.View, j status.Job) string {
 	if j.Copies == 1 && !j.State.Ended() {
 		out = append(out, "not replicated yet")
 	}
-	if j.State.Waiting() && !strings.Contains(strings.ToLower(j.Reason), "paused") {
+	if j.State.Waiting() && !j.ReasonIsPause {
 		out = append(out, pausedWhy(v, j.User))
 	}
 	out = append(out, j.Reason)

@@ -117,6 +117,13 @@ func (*rollback) Run(ctx context.Context, a Agent) error {
 	return tell(ctx, a, status.Order{Verb: "comfyui/rollback"})
 }
 
+func installsTrial(m status.SetUp, version string) bool {
+	if olderServer := m.Purpose == ""; olderServer {
+		return strings.HasPrefix(m.Words, version)
+	}
+	return m.Purpose == status.PurposeTrial
+}
+
 // Run waits for the verdict. The trial goes on if this command is ended.
 func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 	if u.Force {
@@ -129,7 +136,7 @@ func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 		}
 		line := "testing " + version
 		for _, m := range p.Machines {
-			if line += "; " + m.Node + ": " + string(m.Phase); m.Failed && strings.HasPrefix(m.Words, p.Software.Trial) {
+			if line += "; " + m.Node + ": " + string(m.Phase); m.Failed && installsTrial(m, p.Software.Trial) {
 				return ""
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize"
@@ -40,7 +41,7 @@ func (Exit) Error() string { return "" }
 func order(ctx context.Context, a Agent, o status.Order) (p status.Plan, err error) {
 	_, o.Zone = time.Now().Zone()
 	err = a.Ask(ctx, "/api/plan", o, &p)
-	if err != nil && strings.HasSuffix(err.Error(), status.RateNeeded) {
+	if cluster.MissingOf(err) == status.MissingRate {
 		err = fmt.Errorf("%w (Use --rate.)", err)
 	}
 	return p, err

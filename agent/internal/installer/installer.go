@@ -12,7 +12,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -143,7 +142,7 @@ func (in *Installer) waitUntilReady(ctx context.Context, wait func(context.Conte
 			return
 		}
 		in.say("  %v", reason)
-		if !strings.Contains(reason.Error(), "sign in to Tailscale") {
+		if !errors.Is(reason, systemd.ErrSignIn) {
 			giveUp.Reset(problemTimeout)
 		}
 	})

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -34,11 +34,12 @@ func StartedAt(stateDir string) time.Time {
 func (m Manager) Diagnose(ctx context.Context, u *Unit, silent error) status.Finding {
 	kind, a := condition.ServiceDown, condition.Args{Node: "this machine"}
 	s, err := m.Status(ctx)
+	state, detail := life.ParseStatusLine(s.Text)
 	withLastError := func(what string) string {
 		if last := m.LastError(ctx); last != "" {
 			return what + "; last error: " + last
 		}
-		if strings.HasPrefix(s.Text, couldNotStart) { // Anyone can read this, unlike the journal.
+		if state == life.StartFailed { // Anyone can read this, unlike the journal.
 			return what + "; " + s.Text
 		}
 		return what
@@ -54,14 +55,17 @@ func (m Manager) Diagnose(ctx context.Context, u *Unit, silent error) status.Fin
 		a.Detail = withLastError("the service has failed")
 	case s.Active == "deactivating":
 		a.Detail, a.Cure = "the service is stopping", cure.ServiceLog.Say()
-	case strings.HasPrefix(s.Text, couldNotStart):
+	case state == life.StartFailed:
 		a.Detail = "the service " + s.Text
-	case s.Active != "active" || strings.HasPrefix(s.Text, "not ready"):
-		a.Detail = "the service is not ready: " + cmp.Or(strings.TrimPrefix(s.Text, "not ready: "), "still starting")
+	case s.Active != "active" || state == life.NotReady:
+		if state != life.NotReady {
+			detail = s.Text
+		}
+		a.Detail = "the service is not ready: " + cmp.Or(detail, "still starting")
 		if s.Restarts > 0 {
 			a.Detail = withLastError(a.Detail)
 		}
-	case strings.Contains(s.Text, "not on the tailnet"):
+	case state == life.OffTailnet:
 		a.Detail, a.Cure = "the service is "+s.Text, cure.ReachTailnet.Say()
 	case silent != nil:
 		a.Detail, a.Cure = fmt.Sprintf("the service is running, but %v", silent), cure.ServiceLog.Say()

@@ -34,9 +34,6 @@ type Status struct {
 	Pending  bool   // systemd is about to start or stop it
 }
 
-// couldNotStart begins the status of an agent that has failed, and is pausing before it exits.
-const couldNotStart = "could not start"
-
 // Restarting reports whether the agent has exited and systemd is about to start it again.
 func (s Status) Restarting() bool { return strings.Contains(s.Sub, "auto-restart") }
 
@@ -139,6 +136,9 @@ func lastIndex(lines []string, match func(string) bool) int {
 // ErrStarting is Health's answer until the agent's site is open.
 var ErrStarting = errors.New("this machine is still starting")
 
+// ErrSignIn is Health's answer while someone has to open Tailscale's sign-in link.
+var ErrSignIn = errors.New("this machine has not joined the tailnet yet")
+
 // Health asks the agent that uses a state folder whether it can take work. It returns nil if so,
 // and otherwise the agent's reason. It works with every released version.
 func Health(ctx context.Context, stateDir string) error {
@@ -180,8 +180,10 @@ func Health(ctx context.Context, stateDir string) error {
 	for _, check := range report.Checks {
 		switch {
 		case check.OK || slices.Contains(report.Degraded, check.Name):
-		case strings.HasPrefix(check.Detail, ErrStarting.Error()) || check.Detail == "not checked yet":
+		case check.Waiting == life.WaitingForStartup || olderReleaseIsStarting(check):
 			return ErrStarting
+		case check.Waiting == life.WaitingForSignIn:
+			return fmt.Errorf("%w (%s)", ErrSignIn, check.Cure)
 		case check.Name == "tailnet" && check.Cure != "": // It can hold a sign-in link.
 			return fmt.Errorf("%s (%s)", check.Detail, check.Cure)
 		default:
@@ -189,6 +191,12 @@ func Health(ctx context.Context, stateDir string) error {
 		}
 	}
 	return ErrStarting
+}
+
+// olderReleaseIsStarting recognises the text of releases that do not send Checked.Waiting. An upgrade
+// asks them before it begins, and after a rollback.
+func olderReleaseIsStarting(check life.Checked) bool {
+	return strings.HasPrefix(check.Detail, "this machine is still starting") || check.Detail == "not checked yet"
 }
 
 // readStateFile reads a short file for root from a folder that the service's user controls, so it
@@ -247,7 +255,7 @@ func (m Manager) WaitHealthy(ctx context.Context, stateDir string, progress func
 		if s.Down() || s.Restarts > restarts {
 			return fmt.Errorf("the service failed: %s", cmp.Or(m.LastError(ctx), "systemd reported the result "+s.Result))
 		}
-		if s.Sub == "start" && strings.HasPrefix(s.Text, couldNotStart) {
+		if state, _ := life.ParseStatusLine(s.Text); s.Sub == "start" && state == life.StartFailed {
 			return errors.New("the service " + s.Text)
 		}
 		reason := Health(ctx, stateDir)

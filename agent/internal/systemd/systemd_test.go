@@ -164,6 +164,23 @@ func TestWaitHealthy(t *testing.T) {
 	}
 }
 
+func TestHealthSaysWhatTheAgentIsWaitingFor(t *testing.T) {
+	for check, want := range map[string]error{
+		`{"name":"gateway","detail":"any wording","waiting":"startup"}`:                  systemd.ErrStarting,
+		`{"name":"tailnet","detail":"any wording","cure":"open it","waiting":"sign-in"}`: systemd.ErrSignIn,
+		`{"name":"opening","detail":"this machine is still starting"}`:                   systemd.ErrStarting,
+		`{"name":"commit","detail":"not checked yet"}`:                                   systemd.ErrStarting,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintf(w, `{"checks":[%s]}`, check) }))
+		t.Cleanup(server.Close)
+		stateDir := t.TempDir()
+		write(t, filepath.Join(stateDir, "site"), server.Listener.Addr().String())
+		if err := systemd.Health(t.Context(), stateDir); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", check, err, want)
+		}
+	}
+}
+
 func TestHealthDoesNotTrustTheStateFolder(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintf(w, `{"ready":%t}`, r.Header.Get("Authorization") == "")

@@ -113,7 +113,9 @@ func rateNeeded(renting bool, billed, entered string) error {
 	if renting {
 		why = fmt.Sprintf("Renting requires a budget in %s, the currency of your Verda account, or an exchange rate.", billed)
 	}
-	return cluster.Errorf(cluster.Invalid, "%s Enter the value of 1 %s in %s %s", why, billed, entered, status.RateNeeded)
+	err := cluster.Errorf(cluster.Invalid, "%s Enter the value of 1 %s in %s %s", why, billed, entered, status.RateNeeded)
+	err.Missing = status.MissingRate
+	return err
 }
 
 // converted returns a budget with its entered amount converted to the rate's billing currency.

@@ -74,6 +74,9 @@ func TestABudgetThatWouldCountNothingIsRefused(t *testing.T) {
 				t.Errorf("%+v: got %v, want %q", o, err, want)
 			}
 		}
+		if _, err := s.money.Do(t.Context(), status.Order{Verb: "cost/budget", Amount: "300 AUD"}); cluster.MissingOf(err) != status.MissingRate {
+			t.Errorf("%v does not name the missing rate", err)
+		}
 		if s.wantBudget("50.00 EUR", "50.00 EUR"); s.costs().Display.Rate != 0 {
 			t.Error("a refused order set the rate")
 		}

@@ -26,7 +26,7 @@ func substituteFor(missing, upload string, own []files.File) (name, advice strin
 	case upload == "image_upload":
 		return placeholderName, ""
 	case missing != "":
-		return "", fmt.Sprintf("it loads %q; upload a file of that name in My ComfyUI to have it rehearsed", missing)
+		return "", fmt.Sprintf("the template needs the input file %q; to rehearse it, upload a file with that name in My ComfyUI", missing)
 	case upload == "audio_upload":
 		kind, noun = "sound", "an audio file"
 	case upload != "video_upload":

@@ -211,7 +211,7 @@ func (d *Desk) advance(ctx context.Context, run *operations.Run, m world.Machine
 	case state.failingSince == 0:
 		state.failingSince = world.Now()
 	case world.Now()-state.failingSince > patience:
-		run.Result, run.Said = operations.Failed, "it could not be rehearsed: "+life.Sentence(err)
+		run.Result, run.Said = operations.Failed, "the rehearsal could not run: "+life.Sentence(err)
 	}
 	return err
 }
@@ -231,7 +231,7 @@ func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c
 	case j.State.Ended() || !queued && run.Job.Prompt != "":
 		run.Result = operations.Stopped
 	case world.Now()-max(d.began, m.Seen) > away:
-		run.Result, run.Said = operations.Failed, "its machine does not answer"
+		run.Result, run.Said = operations.Failed, "the GPU machine is not responding"
 	case !queued:
 		return d.queue(ctx, run, m, c)
 	case j.State == jobs.Pending || j.State == jobs.Held:
@@ -273,7 +273,7 @@ func (d *Desk) await(ctx context.Context, run *operations.Run, j *jobs.Job, node
 	since := max(j.Created, d.began, state.downloads.active)
 	idle := w.Job == nil && world.Now()-max(since, w.Since) > patience
 	if idle || world.Now()-max(since, state.scheduledAt) > blockedLimit {
-		run.Result, run.Said = operations.Failed, "it did not begin: "+cmp.Or(turn.Reason, string(j.State))
+		run.Result, run.Said = operations.Failed, "the job did not start: "+cmp.Or(turn.Reason, string(j.State))
 	}
 	return nil
 }

@@ -172,10 +172,10 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 		{name: "a wrong link", model: always(modelIn(status.ModelFailed, 0, "the source has no such file", "")), failure: "ltx.safetensors could not be downloaded: the source has no such file", within: 20 * time.Second},
 		{name: "a source that stays silent", model: always(silent), failure: "the source does not answer", within: 3 * time.Minute},
 		{name: "a stalled download", model: always(modelIn(status.ModelComing, 5, "", "")), failure: "no progress for 10 minutes", within: 11 * time.Minute},
-		{name: "a machine that downloads nothing", model: always(modelIn(status.ModelMissing, 0, "", "")), failure: "it did not begin", within: 3 * time.Minute},
-		{name: "a busy GPU that lacks the model", model: always(modelIn(status.ModelMissing, 0, "", "")), busy: true, failure: "it did not begin", within: 11 * time.Minute},
+		{name: "a machine that downloads nothing", model: always(modelIn(status.ModelMissing, 0, "", "")), failure: "the job did not start", within: 3 * time.Minute},
+		{name: "a busy GPU that lacks the model", model: always(modelIn(status.ModelMissing, 0, "", "")), busy: true, failure: "the job did not start", within: 11 * time.Minute},
 		{name: "a busy GPU and a download of 30 minutes", model: downloadFor(30 * time.Minute), busy: true, within: 31 * time.Minute},
-		{name: "a gateway that keeps failing", model: always(unlinked), gatewayErr: errors.New("no gateway"), failure: "could not be rehearsed", within: 3 * time.Minute},
+		{name: "a gateway that keeps failing", model: always(unlinked), gatewayErr: errors.New("no gateway"), failure: "the rehearsal could not run", within: 3 * time.Minute},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

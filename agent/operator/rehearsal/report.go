@@ -22,7 +22,7 @@ func passed(r operations.Rehearsal) bool {
 func describe(run operations.Run) string {
 	switch files := english.Plural(run.Files, "file", ""); {
 	case run.Result != operations.Passed:
-		return displayReason(run.Said)
+		return run.Said
 	case run.Unplayed > 0:
 		return fmt.Sprintf("%s received; %d could not be verified automatically, so check the output in My ComfyUI", files, run.Unplayed)
 	default:

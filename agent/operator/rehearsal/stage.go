@@ -148,13 +148,13 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		run.Result, run.Said = operations.Refused, refusal(err)
 		return run, nil
 	case job.APINodes:
-		run.Result, run.Said = operations.Skipped, "it calls a paid service"
+		run.Result, run.Said = operations.Skipped, "the template uses a paid service"
 		return run, nil
 	}
 	// Its classes give way to the address: a machine that lacks one fails it, and does not let it wait.
 	job.ID.Prompt, job.BodyHash, job.Title, job.Classes = c.ID, c.ID, title, append(s.ofPacks(job.Classes), operations.Address(run.Worker, c.Trial))
 	if len(job.Classes) > 1 && c.Trial != "" {
-		run.Result, run.Said = operations.Skipped, "it needs custom nodes, which a version on trial does not have"
+		run.Result, run.Said = operations.Skipped, "the template needs node packs, which aren't available while testing a new ComfyUI version"
 		return run, nil
 	}
 	run.Job = job.ID
@@ -178,7 +178,7 @@ func (s *Stage) ofPacks(classes []string) []string {
 func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string, c cue) (operations.Result, string) {
 	t, info := s.Gateway.TemplateSet().ByName[name+".json"], s.Gateway.Classes()
 	if t == nil || info == nil {
-		return operations.Refused, "the gateway does not know this template or its nodes now"
+		return operations.Refused, "the template or its nodes are not currently available on the gateway"
 	}
 	nodes, err := saved.Prompt(t.Data, info)
 	if err != nil {
@@ -234,7 +234,7 @@ func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (opera
 	}
 	entry, err := jobview.NewReader(s.Blobs).Entry(ctx, &j)
 	if err == nil && len(entry.Outputs) == 0 {
-		err = errors.New("it ran, and gave no result")
+		err = errors.New("the job ran but produced no output")
 	}
 	var results []files.File
 	for _, node := range entry.Outputs {
@@ -271,7 +271,7 @@ func isStoringElsewhere(t *jobs.Table, done *jobs.Job) (storing bool) {
 // play reads a picture. A film was read by ffmpeg where it was made, if it has a poster.
 func (s *Stage) play(ctx context.Context, u cluster.User, f files.File) (played bool, err error) {
 	if f.Size == 0 {
-		return false, errors.New("it has not arrived, or is empty")
+		return false, errors.New("the file is missing or empty")
 	}
 	from := picture.Source{Size: f.Size, Open: func() (io.ReadCloser, error) { return s.Blobs.Open(ctx, f.Ref) }}
 	if slices.Contains([]string{".png", ".jpg", ".jpeg"}, strings.ToLower(path.Ext(f.Place.Name))) && f.Proxies.Poster == "" {

@@ -32,3 +32,22 @@ func TestFailedSetupBlocksItsMachine(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestMachineSaysWhatItsTaskIsFor(t *testing.T) {
+	w := newWorkshop(t, 1)
+	table := w.leader().Operations()
+	for want, key := range map[status.Purpose]string{
+		status.PurposeSetUp:  operations.SetUp,
+		status.PurposeTrial:  operations.TrialKey(table.Software.Trial),
+		status.PurposeSwitch: operations.VersionKey(table.Version()),
+	} {
+		tasks := map[string]operations.Progress{operations.SetUp: {Phase: operations.Ready}}
+		tasks[key] = operations.Progress{Phase: operations.Libraries, Failed: true}
+		w.reports = []operations.Report{{Tasks: tasks}}
+		var p status.Plan
+		w.leader().Show(&p, status.Order{})
+		if m := p.Machines[0]; m.Purpose != want || !m.Failed {
+			t.Errorf("got %+v, want a failed %s", m, want)
+		}
+	}
+}

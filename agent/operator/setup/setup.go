@@ -160,17 +160,19 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 		} else if m.Report.Candidate != "" && m.Report.Version == "" && first.Phase == operations.Starting && !first.Failed {
 			t.Words = "checking release " + m.Report.Candidate
 		}
-		for _, other := range [][2]string{{operations.TrialKey(s.Trial), s.Trial + " (trial)"}, {operations.VersionKey(version), "switching to " + version}} {
-			if its, ok := m.Report.Tasks[other[0]]; ok {
-				t = world.Task(m.Name, its)
-				t.Words = other[1] + ": " + t.Words
-			}
+		purpose := status.PurposeSetUp
+		if its, ok := m.Report.Tasks[operations.VersionKey(version)]; ok {
+			t, purpose = world.Task(m.Name, its), status.PurposeSwitch
+			t.Words = "switching to " + version + ": " + t.Words
+		} else if its, ok := m.Report.Tasks[operations.TrialKey(s.Trial)]; ok {
+			t, purpose = world.Task(m.Name, its), status.PurposeTrial
+			t.Words = s.Trial + " (trial): " + t.Words
 		}
 		if check, failed := m.Report.FailedGPUCheck(); failed {
-			t = world.Task(m.Name, operations.Progress{Phase: operations.Starting, Failed: true, Lines: check.Lines})
+			t, purpose = world.Task(m.Name, operations.Progress{Phase: operations.Starting, Failed: true, Lines: check.Lines}), status.PurposeSetUp
 			t.Words, t.Cure = fmt.Sprintf("failed its GPU check: %q", check.Cause), cure.OutOfService.Say()
 		}
-		p.Machines = append(p.Machines, status.SetUp{Task: t, Version: m.Report.Version})
+		p.Machines = append(p.Machines, status.SetUp{Task: t, Version: m.Report.Version, Purpose: purpose})
 	}
 }
 

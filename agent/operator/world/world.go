@@ -41,6 +41,7 @@ type Machine struct {
 	Replica bool              // it is a serverless container
 	// ResultsWaiting is since when its finished results have waited for disk space, or 0.
 	ResultsWaiting int64
+	DiskFull       bool // its own disk
 }
 
 // GPUs returns its workers, except those that are reserved for paid services.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
-	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -66,7 +65,7 @@ const releasedOwnDiskFull operations.Reason = "own-disk-full"
 
 // ownDiskFull reports whether all of a machine's workers are out of service because its disk is full.
 func ownDiskFull(m world.Machine) bool {
-	return m.Here && len(m.Workers) > 0 && !slices.ContainsFunc(m.Workers, func(w status.Worker) bool { return !reports.DiskIsFull(w) })
+	return m.Here && m.DiskFull && !slices.ContainsFunc(m.Workers, func(w status.Worker) bool { return w.State != string(gpu.Cordoned) })
 }
 
 // followHold counts idle time from the start of a hold, since space is often freed within a minute.

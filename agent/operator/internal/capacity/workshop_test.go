@@ -344,7 +344,7 @@ func (w *workshop) machines() (out []world.Machine) {
 				m.ResultsWaiting = g.ends.UnixMilli()
 			}
 			if w.gpusFull {
-				workers[0].State, workers[0].Detail = string(gpurole.Cordoned), gpurole.DiskFullReason
+				workers[0].State, m.DiskFull = string(gpurole.Cordoned), true
 			}
 			if g.broken {
 				workers[0].State = reports.WorkerSetUp
