@@ -35,7 +35,7 @@ import (
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
-//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins
+//	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs
 const baseLevel = 14
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -72,7 +72,7 @@ func rows() []command {
 		row[SetMode](1, planSettings, Instructor, audited(func(_ *Machine, c *SetMode) note { return names(c.Mode) }, "set the queue order to %s")),
 		row[SetPause](1, planSettings, Instructor, audited(notePause, "paused %s", "resumed %s", "paused %s: %s")),
 		row[SetInstructor](1, planSettings, Core, audited(func(*Machine, *SetInstructor) note { return note{} }, "set the instructor's password")),
-		row[SetClass](2, planSettings, Instructor, audited(noteClass, "set the class mode to %s", "set the class mode to %s (job limit: %d)", "set the class mode to %s until %s UTC", "set the class mode to %[1]s (job limit: %[3]d) until %[2]s UTC")),
+		row[SetClass](2, planSettings, Instructor, audited(noteClass, "set the class mode to %s", "set the class mode to %s (jobs per participant: %d)", "set the class mode to %s until %s UTC", "set the class mode to %[1]s (jobs per participant: %[3]d) until %[2]s UTC")),
 		row[SetQuota](2, planSettings, Instructor, audited(func(_ *Machine, c *SetQuota) note {
 			return person(c.Quota.User).with(c.Quota.Queued, c.Quota.Running, c.Quota.Minutes)
 		}, "set limits for %s: %d queued, %d running, %d GPU minutes a day", "set limits for everyone: %d queued, %d running, %d GPU minutes a day")),
@@ -208,6 +208,7 @@ func rows() []command {
 
 		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
 		row[operations.PutRented](9, planOperations, Core, below(RentalDetailsLevel, withoutFailure), audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
+		row[operations.SetBlockedJobs](operations.BlockedJobsLevel, planOperations, Core, harmless),
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
 		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),
