@@ -330,6 +330,9 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 			if fault := w.process.Workspaces().CacheFault(); fault != "" {
 				out = append(out, reports.Wrong{Kind: reports.WrongCacheFault, Worker: w.id, Text: w.label() + fault})
 			}
+			if w.process.Workspaces().FramesUnlimited() {
+				out = append(out, reports.Wrong{Kind: reports.WrongFramesUnlimited, Worker: w.id})
+			}
 			if n := w.process.MemoryKills(time.Now().Add(-10 * time.Minute)); n > 0 {
 				out = append(out, reports.Wrong{Kind: reports.WrongOutOfRAM, Worker: w.id, Times: n})
 			}

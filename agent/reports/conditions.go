@@ -108,6 +108,8 @@ func (r *Report) fault(w Wrong, label string, now time.Time) (status.Problem, bo
 		kind, a.Detail = condition.GPUCheckWarning, fmt.Sprintf("GPU %s passed its check with a warning", w.Worker)
 	case WrongCacheFault:
 		kind, a.Detail = condition.CacheUnisolated, fmt.Sprintf("GPU %s restarts ComfyUI between participants, because it can't keep their cached results apart", w.Worker)
+	case WrongFramesUnlimited:
+		kind, a.Detail = condition.FramesUnlimited, fmt.Sprintf("the limit on cached frames doesn't work with the ComfyUI on GPU %s, so earlier takes can push models out of memory", w.Worker)
 	case WrongDynamicVRAM:
 		kind, a.Detail = dynamicVRAMKind(w.Suggestion), "ComfyUI's dynamic VRAM has failed repeatedly in the last hour"
 	case WrongUnlisted:

@@ -186,6 +186,7 @@ const (
 	WrongCacheFault    wrongKind = "cache-fault"
 	WrongDynamicVRAM   wrongKind = "dynamic-vram"
 
+	WrongFramesUnlimited wrongKind = "frames-unlimited"
 	WrongDiskFull        wrongKind = "disk-full"
 	WrongResultsWaiting  wrongKind = "results-waiting"
 	WrongResultsExpiring wrongKind = "results-expiring" // likewise, on a machine with a shutdown command

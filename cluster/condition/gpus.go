@@ -182,6 +182,13 @@ var (
 		Advice:  "Use fewer frames, a lower resolution or a smaller model, or a machine with more RAM.",
 		Admin:   cure.MoreRAM, Button: viewLog,
 	})
+	FramesUnlimited = declare(Kind{
+		Code: "frames-unlimited", Level: status.Warn,
+		Title:   "Models may reload more often on {label}",
+		Summary: "With this ComfyUI, {label} keeps old takes in memory, so changing templates can be slower after many jobs.",
+		Advice:  "For full speed, go back to the previous ComfyUI version or node packs.",
+		Admin:   cure.RestoreFrameLimit, Button: viewInstallations,
+	})
 	ModelsUndetected = declare(Kind{
 		Code: "models-undetected", Level: status.Warn, Blocks: status.BlocksSomeJobs,
 		Title:   "Some models aren't detected on {label}",

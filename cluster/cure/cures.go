@@ -100,6 +100,7 @@ const (
 	UseLinux             Cure = "If participants' files must stay private, run their jobs on Linux."
 	FixSelfCheck         Cure = "Check the log with `comfyume-agent worker log %s`. Roll back ComfyUI or remove the newest node pack, then run `comfyume-agent worker restart %s`"
 	AvoidStrictMode      Cure = "Jobs stay private, but each one reloads its models. For full speed, go back to the previous ComfyUI version or node packs."
+	RestoreFrameLimit    Cure = "Upgrade the agent, or go back to the previous ComfyUI version or node packs."
 	ManageComfyUI        Cure = "If you use node packs, let the agent start ComfyUI: replace --comfyui-url with --comfyui-dir."
 	UpgradeForWorkspaces Cure = "Upgrade that machine's agent. Jobs will then get private workspaces, as long as ComfyUI is started by the agent."
 )

@@ -26,6 +26,9 @@ func (h *Host) CacheFault() string {
 	return ""
 }
 
+// FramesUnlimited reports that this ComfyUI runs without the limit on earlier jobs' cached frames.
+func (h *Host) FramesUnlimited() bool { return h.framesUnlimited.Load() }
+
 // exposure records whose data one ComfyUI process may hold in memory. Node packs cache models by name
 // in module variables, which only a restart clears.
 type exposure struct {

@@ -105,6 +105,17 @@ func TestStrictModeRestartsBetweenUsers(t *testing.T) {
 	}
 }
 
+func TestAFailedFrameLimitOnlyWarns(t *testing.T) {
+	p := &forgetfulProcess{machine: newMachine(t, "")}
+	must(t, p.restart())
+	for _, failed := range []bool{true, false} {
+		p.set(func() { p.report = map[string]any{"frames_unlimited": failed} })
+		if p.load("alice", coreLoader, "film.safetensors"); p.FramesUnlimited() != failed || p.Strict() {
+			t.Errorf("after a report of %t: unlimited %t, strict %t", failed, p.FramesUnlimited(), p.Strict())
+		}
+	}
+}
+
 func TestAFailedCachePatchLeadsToStrictMode(t *testing.T) {
 	for want, fault := range map[string]func(*machine){
 		"patch of caching.get_node_signature": func(m *machine) { m.bypassed = []string{"caching.get_node_signature"} },

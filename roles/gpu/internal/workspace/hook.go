@@ -18,6 +18,9 @@ var hookSource []byte
 //go:embed comfyume_node_ids.py
 var nodeIDsSource []byte
 
+//go:embed comfyume_frames.py
+var framesSource []byte
+
 // HookName is the file name of the custom node that works with the Host.
 const HookName = "comfyume_workspace.py"
 
@@ -43,17 +46,20 @@ type report struct {
 	Downloads []period `json:"downloads"`
 	// Bypassed names the hook's patches that the job did not call.
 	Bypassed []string `json:"bypassed"`
+	// FramesUnlimited means that the limit on earlier jobs' frames doesn't work with this ComfyUI's cache.
+	FramesUnlimited bool `json:"frames_unlimited"`
 }
 
 // period is a start and an end in Unix nanoseconds.
 type period [2]int64
 
-// installHook writes the hook, and the module that it imports. ComfyUI would load that as a custom
-// node if they shared a folder.
+// installHook writes the hook, and the modules that it imports. ComfyUI would load those as custom
+// nodes if they shared a folder.
 func (h *Host) installHook() error {
 	for name, source := range map[string][]byte{
 		filepath.Join(h.HookDir(), HookName):                    hookSource,
 		filepath.Join(h.runtime, "lib", "comfyume_node_ids.py"): nodeIDsSource,
+		filepath.Join(h.runtime, "lib", "comfyume_frames.py"):   framesSource,
 	} {
 		if err := errors.Join(makeDir(filepath.Dir(name), 0o755), os.WriteFile(name, source, 0o600), os.Chmod(name, 0o644)); err != nil {
 			return err

@@ -33,12 +33,14 @@ import app.logger
 import execution
 import folder_paths
 import nodes
+import psutil
 from aiohttp import web
 from comfy.cli_args import args as command_line
 from comfy_execution.graph_utils import is_link
 from server import PromptServer
 
 sys.path.append(os.path.join(os.path.dirname(os.path.dirname(__file__)), "lib"))
+from comfyume_frames import FrameLimit
 from comfyume_node_ids import NodeIDs, UnchangedIDs
 
 # Values of these types hold their data in memory. Any other may be the path of a temporary file.
@@ -79,6 +81,7 @@ job: Job | None = None
 ended_jobs: collections.deque[str] = collections.deque(maxlen=100)
 expired: dict[int, str] = {}  # result signature -> the job that made its cached value unusable
 network_calls = 0
+frame_limit = FrameLimit(lambda: psutil.virtual_memory())  # The memory node replaces that function.
 socket_folder: str | None = None  # the job's, if its own temporary folder's path is too long
 
 
@@ -225,6 +228,7 @@ def receives_user_content(current: Job, prompt: Any, node_id: str) -> bool:
 
 
 async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *args: Any, **kwargs: Any) -> Any:
+    frame_limit.before_node(caches)
     current, calls, started = job, network_calls, time.time_ns()
     result = await plain_execute(prompt_server, prompt, caches, node_id, *args, **kwargs)
     if current is None:
@@ -509,7 +513,7 @@ async def end(request: Any) -> Any:
     if ended is not None:
         ended_jobs.append(ended.id)
         expired.update({ended.signatures[node_id]: ended.id for node_id in ended.transient if node_id in ended.signatures})
-        report = {"prompts": ended.prompts, "written": ended.written, "downloads": ended.downloads}
+        report = {"prompts": ended.prompts, "written": ended.written, "downloads": ended.downloads, "frames_unlimited": frame_limit.failed}
         report["bypassed"] = [label for label in patches if label not in ended.called]
         if entry := queue.history.get(ended.id):
             number, prompt_id, _, _, outputs = entry["prompt"][:5]

@@ -64,7 +64,8 @@ type Host struct {
 
 	checked atomic.Bool // mirrors run.checked for status reports, which must not wait for the disk
 	// cacheFault says why the last self-check found that the cache patches do not work; nil if they do.
-	cacheFault atomic.Pointer[string]
+	cacheFault      atomic.Pointer[string]
+	framesUnlimited atomic.Bool // from the last job's report
 
 	mu      sync.Mutex
 	run     *run // nil before the first Reset

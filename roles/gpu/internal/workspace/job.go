@@ -163,6 +163,7 @@ func (j *Job) End(ctx context.Context) error {
 		h.mu.Lock()
 		j.report = &r
 		h.mu.Unlock()
+		h.framesUnlimited.Store(r.FramesUnlimited)
 	}
 	if err := process.EndChildren(ctx, helpers); err != nil {
 		return fmt.Errorf("could not stop the job's child processes: %w", err)

@@ -3,8 +3,8 @@
 None of the loaders defines IS_CHANGED, so ComfyUI's cache alone would give one user another's result.
 """
 
-from . import batches, control, files, memory, models
+from . import batches, control, eviction, files, memory, models
 
 NODE_CLASS_MAPPINGS = {
-    name: value for module in (batches, control, files, memory, models) for name, value in vars(module).items() if name.startswith("Probe")
+    name: value for module in (batches, control, eviction, files, memory, models) for name, value in vars(module).items() if name.startswith("Probe")
 }

@@ -6,12 +6,15 @@ import (
 	"testing"
 )
 
-func TestNodeIDs(t *testing.T) {
+func TestNodeIDs(t *testing.T) { runPythonTests(t, "testdata/test_node_ids.py") }
+
+func TestFrameLimit(t *testing.T) { runPythonTests(t, "testdata/test_frames.py") }
+
+func runPythonTests(t *testing.T, script string) {
 	python, err := exec.LookPath("python3")
 	if err != nil || exec.Command(python, "-c", "import sys; sys.exit(sys.version_info < (3, 10))").Run() != nil {
 		t.Skip("needs Python 3.10 or later, as ComfyUI does")
 	}
-	const script = "testdata/test_node_ids.py"
 	if read(script) == "" { // Reading it also makes go test rerun this when it changes.
 		t.Fatal("missing " + script)
 	}
