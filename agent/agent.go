@@ -204,7 +204,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.admin.Shown = a.options.Shown
 	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
 	if a.node.Core != nil {
-		dialogs.Settings = a.node.Core.Machine.Settings
+		dialogs.Settings, dialogs.Operations = a.node.Core.Machine.Settings, a.node.Core.Machine.Operations
 		dialogs.Commit = func(ctx context.Context, c cluster.Command) error {
 			return cluster.Commit(ctx, a.node.Core.Propose.As(cluster.Actor(ctx)), c)
 		}

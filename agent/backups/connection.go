@@ -29,7 +29,7 @@ func (m *Manager) kind() connections.Kind {
 		Help: "Keeps a copy of everyone's work outside the server. Keep the bucket or folder private: videos and uploads in it aren't encrypted, and are never deleted.",
 		Fields: []connections.Field{
 			{Name: "type", Label: "Back up to", Choices: []connections.Choice{{Value: "bucket", Label: "Cloudflare R2 or another S3 bucket"}, {Value: "folder", Label: "A folder on the server"}}},
-			{Name: "address", Label: "Address", When: bucket, Address: true, Placeholder: "https://ACCOUNT.r2.cloudflarestorage.com", Hint: "In Cloudflare, open the bucket's Settings and copy the S3 API address."},
+			{Name: "address", Label: "Address", When: bucket, Address: true, Placeholder: "https://ACCOUNT.r2.cloudflarestorage.com", Hint: "When you create the bucket, choose a location near your server, not near you. It can't be changed later. Then copy the S3 API address from the bucket's Settings."},
 			{Name: "bucket", Label: "Bucket", When: bucket, Optional: true, Hint: "The name of an empty bucket. Leave blank if the address ends with it."},
 			{Name: "key_id", Label: "Access key ID", When: bucket, Secret: true, Hint: "Create an R2 API token with Object Read & Write permission."},
 			{Name: "secret", Label: "Secret access key", When: bucket, Secret: true},
@@ -112,6 +112,9 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 			notes = append(notes, "The bucket is in the EU jurisdiction, so .eu is added to its address.")
 		case len(found.Spec) < len(entered.Spec):
 			notes = append(notes, "The bucket isn't in the EU jurisdiction, so .eu is removed from its address.")
+		}
+		if backup.IsDistant(ctx, found) {
+			warnings = append(warnings, "Warning: the bucket responds slowly, so it may be far from your server. Backups, restores and files moved there will be slow. Consider a new bucket in a location near the server.")
 		}
 	}
 	if used {

@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/reports"
@@ -72,7 +71,7 @@ func isLeftToRehearsal(p status.Problem, rehearsed bool) bool {
 
 // coversImageToVideo also counts the offered template if the instructor has hidden it.
 func coversImageToVideo(t status.Template) bool {
-	return t.Name == imageToVideoTemplate || isCourseTemplate(t) && t.Makes == templates.MakesVideo && t.LoadsImage
+	return t.Name == imageToVideoTemplate || t.InCourse() && t.Makes == templates.MakesVideo && t.LoadsImage
 }
 
 func unfinishedSteps(v *status.View) (out []status.Problem) {
@@ -84,8 +83,8 @@ func unfinishedSteps(v *status.View) (out []status.Problem) {
 	course, hasGPU := v.Head.Course, slices.ContainsFunc(v.Workers, isUsableGPU)
 	require(course != nil && course.Title != "", condition.CourseToDo, condition.Args{})
 	require(v.Head.TimeZone != "", condition.TimeZoneToDo, condition.Args{})
-	require(slices.ContainsFunc(v.People, isNamedParticipant), condition.PeopleToDo, condition.Args{})
-	require(slices.ContainsFunc(v.Templates, isCourseTemplate), condition.TemplatesToDo, condition.Args{})
+	require(slices.ContainsFunc(v.People, status.Person.IsNamedParticipant), condition.PeopleToDo, condition.Args{})
+	require(slices.ContainsFunc(v.Templates, status.Template.InCourse), condition.TemplatesToDo, condition.Args{})
 	if v.Head.Renting {
 		require(hasGPU || !isBroken(connection(v, "verda")), condition.GPUToDo, condition.Args{Value: "the Verda connection isn't working"})
 	} else {
@@ -95,15 +94,6 @@ func unfinishedSteps(v *status.View) (out []status.Problem) {
 	require(isSetUp(connection(v, "notifications")), condition.NotificationsToDo, condition.Args{Name: "notifications"})
 	return out
 }
-
-// numberedAccount matches a new workshop's accounts, which belong to nobody yet.
-var numberedAccount = regexp.MustCompile(`\d{3}$`)
-
-func isNamedParticipant(p status.Person) bool {
-	return !p.Instructor && (p.Title != string(p.Name) || !numberedAccount.MatchString(p.Title))
-}
-
-func isCourseTemplate(t status.Template) bool { return t.Source != "example" && !t.Hidden }
 
 func isUsableGPU(w status.Worker) bool {
 	return w.State != reports.WorkerSetUp && (reports.Answers(w) || reports.Starts(w))

@@ -22,6 +22,9 @@ type Renting struct {
 	Check RentCheck `cbor:"4,keyasint,omitzero"`
 }
 
+// MaxRentedAtOnce bounds RentingSettings.MaxMachines.
+const MaxRentedAtOnce = 20
+
 // RentingSettings say what the workshop may rent.
 type RentingSettings struct {
 	On          bool     `cbor:"1,keyasint,omitempty" json:"on"`

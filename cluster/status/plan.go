@@ -52,7 +52,7 @@ type Order struct {
 	// applies to cost/budget, whose Name may give the billing currency, and to renting/on.
 	Rate string `json:"rate,omitempty"`
 
-	// Renting holds the settings of renting/on.
+	// Renting holds the settings of renting/on. Without a Verb, the answer has the offers for its Volume.
 	Renting *operations.RentingSettings `json:"renting,omitempty"`
 	Spot    bool                        `json:"spot,omitempty"`    // renting/rent asks for a spot machine
 	DryRun  bool                        `json:"dry_run,omitempty"` // renting/rent only lists its calls

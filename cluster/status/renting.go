@@ -62,6 +62,7 @@ type Offer struct {
 	SpotPrice jobs.Price `json:"spot_price"`
 	Stock     []string   `json:"stock"` // locations that have it on demand
 	SpotStock []string   `json:"spot_stock"`
+	RAMGB     int        `json:"ram_gb,omitempty"` // 0 if unknown
 }
 
 // The kinds of AccountItem.

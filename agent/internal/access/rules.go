@@ -41,6 +41,8 @@ var routes = map[string]rule{
 	"POST /api/form": byBody(func(g *Guard, r *http.Request, f forms.Request) error { return apply(dialogs, f.Form, g, r) }),
 	"GET /api/form":  func(g *Guard, r *http.Request) error { return apply(dialogs, r.URL.Query().Get("form"), g, r) },
 
+	"POST /api/renting/preview": spending,
+
 	"GET /api/workflows":     allowed,
 	"POST /api/handout":      allowed,
 	"POST /api/look":         allowed,

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/ui"
@@ -28,6 +29,8 @@ type Service struct {
 	Order    func(context.Context, status.Order) (status.Plan, error)
 	Models   func(context.Context, status.ModelAction) (status.Models, error)
 	Commit   func(context.Context, cluster.Command) error // under the context's actor
+
+	Operations func() operations.Table // set whenever Settings is
 
 	saving sync.Mutex // keeps two saves from overwriting each other's fields
 }
@@ -85,7 +88,7 @@ func Names() []string { return slices.Sorted(maps.Keys(registry)) }
 
 // Room returns the dashboard's routes.
 func (s *Service) Room() ui.Room {
-	return ui.Room{"POST /api/form": site.Asked(s.Save), "GET /api/form": func(w http.ResponseWriter, r *http.Request) {
+	return ui.Room{"POST /api/form": site.Asked(s.Save), "POST /api/renting/preview": site.Asked(s.PreviewRenting), "GET /api/form": func(w http.ResponseWriter, r *http.Request) {
 		site.Asked(func(ctx context.Context, _ struct{}) (Values, error) {
 			q := r.URL.Query()
 			return s.Open(ctx, Request{Form: q.Get("form"), Target: q.Get("target"), Zone: q.Get("zone")})
@@ -106,15 +109,24 @@ func (s *Service) open(ctx context.Context, r Request) (form, error) {
 		return form{}, cluster.Errorf(cluster.NotFound, "Unknown form %.40q. Reload the page and try again.", r.Form)
 	case r.Target != "" && !slices.Contains(targeted, r.Form):
 		return form{}, cluster.Errorf(cluster.Invalid, "The form %q applies to the whole workshop, so it can't have a target.", r.Form)
-	case s.Settings == nil:
-		return form{}, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
+	}
+	current, err := s.session(r)
+	if err != nil {
+		return form{}, err
+	}
+	return open(current, ctx)
+}
+
+func (s *Service) session(r Request) (*session, error) {
+	if s.Settings == nil {
+		return nil, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	}
 	view := s.View()
 	zone := view.TimeZone()
 	if !zone.IsSet() {
 		zone = cluster.TimeZoneNamed(r.Zone)
 	}
-	return open(&session{s, view, r.Target, zone, time.UnixMilli(view.Now)}, ctx)
+	return &session{s, view, r.Target, zone, time.UnixMilli(view.Now)}, nil
 }
 
 // Save changes the fields in the request and keeps the others.

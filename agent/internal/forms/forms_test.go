@@ -40,7 +40,8 @@ func workshop() (*Service, *[]any) {
 	plan.Costs.Display = operations.DisplayRate{From: "EUR", Currency: "AUD", Rate: 1_652_000}
 	plan.Renting.RentingSettings = rented
 	return &Service{
-		View: func() status.View { return view },
+		View:       func() status.View { return view },
+		Operations: func() operations.Table { return operations.Table{} },
 		Settings: func() state.Settings {
 			return state.Settings{Class: &state.Class{Mode: "sprint", N: 5}, Quotas: []state.Quota{{Queued: 4, Minutes: 30}, {User: "ann", Bytes: 1_234_567_891}}}
 		},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -22,18 +23,23 @@ const minTypeFields = 3
 
 func typeField(i int) string { return fmt.Sprint("type", i+1) }
 
-func (s *session) renting(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
-	was, budget := plan.Renting, plan.Costs.Budget
-	billing := cmp.Or(firstCurrency(was.Balance), budget.Currency, "EUR")
-	_, currency := budget.Entered()
-	currency = cmp.Or(currency, billing)
+// rentingCurrencies returns the currency of the Verda account, and the one that the budget was entered in.
+func rentingCurrencies(plan status.Plan) (billing, entered string) {
+	billing = cmp.Or(firstCurrency(plan.Renting.Balance), plan.Costs.Budget.Currency, "EUR")
+	_, entered = plan.Costs.Budget.Entered()
+	return billing, cmp.Or(entered, billing)
+}
+
+// rentingFields returns the saved settings, without recommendations.
+func rentingFields(plan status.Plan) fields {
+	was := plan.Renting
+	billing, currency := rentingCurrencies(plan)
 	values := fields{
-		"budget": budgetText(budget), "rate": budgetRate(plan.Costs, billing, currency),
-		"max": unlessZero(max(1, was.MaxMachines), 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume,
+		"budget": budgetText(plan.Costs.Budget), "rate": budgetRate(plan.Costs, billing, currency),
+		"max": unlessZero(was.MaxMachines, 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume,
 		"disk": unlessZero(was.DiskGB, 1), "image": was.Image, "target": unlessZero(was.TargetWait*100/60, 100),
 	}
-	shares := slices.DeleteFunc(slices.Clone(was.Account), func(item status.AccountItem) bool { return item.Kind != "shared-volume" })
+	shares := slices.DeleteFunc(slices.Clone(was.Account), func(item status.AccountItem) bool { return item.Kind != status.AccountSharedVolume })
 	if was.MaxMachines == 0 && len(shares) == 1 {
 		values["volume"] = shares[0].ID
 	}
@@ -42,10 +48,22 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	for i, name := range types {
 		values[typeField(i)] = name
 	}
+	return values
+}
+
+func (s *session) renting(ctx context.Context) (form, error) {
+	plan, err := s.Order(ctx, status.Order{})
+	was, values := plan.Renting, rentingFields(plan)
+	_, currency := rentingCurrencies(plan)
+	if err == nil && was.MaxMachines == 0 { // Nothing has been saved yet.
+		var advice RentingPreview
+		advice, err = s.advise(ctx, plan, nil)
+		maps.Copy(values, advice.Fields)
+	}
 	return form{Values{values, was.On}, func(in *input) (string, error) {
 		next := was.RentingSettings
 		next.MaxMachines, next.Spot, next.Types = required(in, "max", typed.Count), required(in, "spot", checkbox), nil
-		for i := range types {
+		for i := range max(minTypeFields, len(was.Types)) {
 			if name := in.text[typeField(i)]; name != "" && !slices.Contains(next.Types, name) {
 				next.Types, next.Deployment = append(next.Types, name), ""
 			}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -65,9 +67,11 @@ func (d *Money) setBudget(ctx context.Context, o status.Order, midnight int64) (
 	ledger.Budget = b
 	words := fmt.Sprintf("Budget set to %s (%s spent so far).", status.Money(amount.Micros, amount.Currency), status.Money(b.AsEntered(ledger.Used())))
 	if rate.Rate > 0 {
-		words += fmt.Sprintf(" That is %s at %s.", status.Money(b.Amount, b.Currency), describeRate(rate))
+		words += fmt.Sprintf(" That is %s at %s.", status.Money(b.Amount, b.Currency), describeRate(rate)) + questionRate(rate)
 	} else if len(billed) == 0 {
 		words += fmt.Sprintf(" Only machines with a price in %s will be counted.", b.Currency)
+	} else if shown := ledger.Display; shown.Rate > 0 && shown.From == b.Currency {
+		words += fmt.Sprintf(" That is %s at %s.", status.Money(world.Convert(b.Amount, shown), shown.Currency), describeRate(shown)) + questionRate(shown)
 	}
 	return words, d.commitBudget(ctx, b)
 }
@@ -163,6 +167,11 @@ func describeRate(r operations.DisplayRate) string {
 	return fmt.Sprintf("1 %s = %s %s", r.From, typed.Decimal(r.Rate, 1e6), r.Currency)
 }
 
+// questionRate returns a sentence to append if the rate looks inverted.
+func questionRate(r operations.DisplayRate) string {
+	return strings.TrimRight(" "+recommend.QuestionRate(r), " ")
+}
+
 // setRate sets or removes the exchange rate. A budget in the rate's currency keeps its entered amount.
 func (d *Money) setRate(ctx context.Context, o status.Order) (string, error) {
 	table := d.Operations()
@@ -174,7 +183,7 @@ func (d *Money) setRate(ctx context.Context, o status.Order) (string, error) {
 		if rate, err = readRate(o, table.Ledger, billed); err != nil {
 			return "", err
 		}
-		words = fmt.Sprintf("Costs will also be shown in %s, at %s.", rate.Currency, describeRate(rate))
+		words = fmt.Sprintf("Costs will also be shown in %s, at %s.", rate.Currency, describeRate(rate)) + questionRate(rate)
 	}
 	b := storedBudget(table.Ledger)
 	if amount, currency := b.Entered(); b.IsSet() && currency == rate.Currency && (len(billed) == 0 || slices.Contains(billed, rate.From)) {

@@ -44,6 +44,7 @@ type Type struct {
 
 	GPUs     int
 	VRAM     int // in GB, of all GPUs together
+	RAM      int // in GB; 0 if unknown
 	Currency string
 
 	headline listPrice
@@ -84,6 +85,10 @@ type gpuJSON struct {
 	Count       int `json:"number_of_gpus"`
 }
 
+type sizeJSON struct {
+	GB float64 `json:"size_in_gigabytes"`
+}
+
 // Types lists the machine types with prices in USD, or else in EUR.
 func (c *Client) Types(ctx context.Context, currency string) ([]Type, error) {
 	currency = PriceCurrency(currency)
@@ -93,9 +98,8 @@ func (c *Client) Types(ctx context.Context, currency string) ([]Type, error) {
 		Model, Currency string
 		GPU             gpuJSON
 		Local           []listPrice `json:"location_prices"`
-		Memory          struct {
-			GB float64 `json:"size_in_gigabytes"`
-		} `json:"gpu_memory"`
+		VRAM            sizeJSON    `json:"gpu_memory"`
+		RAM             sizeJSON    `json:"memory"`
 	}](ctx, c, "/instance-types?currency="+strings.ToLower(currency))
 	if err != nil {
 		return nil, err
@@ -103,7 +107,7 @@ func (c *Client) Types(ctx context.Context, currency string) ([]Type, error) {
 	types := make([]Type, len(rows))
 	for i, r := range rows {
 		types[i] = Type{
-			Name: r.Name, Model: r.Model, Description: r.GPU.Description, GPUs: r.GPU.Count, VRAM: int(r.Memory.GB),
+			Name: r.Name, Model: r.Model, Description: r.GPU.Description, GPUs: r.GPU.Count, VRAM: int(r.VRAM.GB), RAM: int(r.RAM.GB),
 			Currency: cmp.Or(strings.ToUpper(r.Currency), currency), headline: r.listPrice, local: r.Local,
 		}
 	}

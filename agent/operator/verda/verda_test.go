@@ -182,7 +182,7 @@ func TestCatalogue(t *testing.T) {
 			if typ.Rentable() == (strings.HasSuffix(typ.Name, ".CC") || strings.HasPrefix(typ.Name, "CPU")) {
 				t.Errorf("%s: rentable is %v", typ.Name, typ.Rentable())
 			}
-			if got := fmt.Sprintln(typ.Price("FIN-01", false), typ.Price("FIN-01", true), typ.Price("", false), typ.VRAM, typ.Currency); typ.Name == h100 && got != "2300000 805000 2392000 80 EUR\n" {
+			if got := fmt.Sprintln(typ.Price("FIN-01", false), typ.Price("FIN-01", true), typ.Price("", false), typ.VRAM, typ.RAM, typ.Currency); typ.Name == h100 && got != "2300000 805000 2392000 80 120 EUR\n" {
 				t.Errorf("H100: %s", got)
 			}
 		}

@@ -37,7 +37,7 @@ func TestChecklistLeadsToAFirstVideo(t *testing.T) {
 	workflow := filepath.Join(t.TempDir(), "harbour_video.json")
 	lay(t, workflow, []byte(sketchWorkflow(t, "harbour_video")))
 	effort := board.MakeFirstVideo(browser.FirstVideo{
-		Workflow: workflow, VerdaID: verdamock.ClientID, VerdaSecret: verdamock.ClientSecret, Budget: "50", GPUType: rentedType, Timeout: classTimeout,
+		Workflow: workflow, VerdaID: verdamock.ClientID, VerdaSecret: verdamock.ClientSecret, Budget: "50", Timeout: classTimeout,
 		Seen: func(name string) {
 			if name == "price" && len(s.account.Instances()) > 0 {
 				t.Error("a machine was rented before its price was accepted")
@@ -47,8 +47,8 @@ func TestChecklistLeadsToAFirstVideo(t *testing.T) {
 	})
 	t.Log(effort)
 	s.account.RequireClean(t)
-	if all := s.account.Instances(); len(all) != 1 {
-		t.Errorf("got %+v, want one machine", all)
+	if all := s.account.Instances(); len(all) != 1 || all[0].Type != "1V100.6V" {
+		t.Errorf("got %+v, want one machine of the recommended type", all)
 	}
 
 	board.Reload()

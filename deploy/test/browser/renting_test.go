@@ -64,6 +64,7 @@ func turnOnRenting(t *testing.T, board *browser.Page) {
 	board.WaitText("While your server is down, machines keep billing")
 	setField(board, "GPU type", rentedType)
 	setField(board, "Fallback GPU type", "1A100.22V")
+	setField(board, "Maximum number of machines", "1")
 	look(t, board, "renting-settings")
 	confirm(t, board)
 	board.WaitText("Renting is on: up to 1 machine")

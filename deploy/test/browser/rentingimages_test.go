@@ -24,7 +24,7 @@ func TestAdminNamesAnImageThatWasNotRecognised(t *testing.T) {
 	keep(board, "renting-image-refused")
 	setField(board, "Verda image", "gpu-standard")
 	confirm(t, board)
-	board.WaitText("Renting is on: up to 1 machine")
+	board.WaitText("Renting is on: up to 3 machines")
 
 	account.SetImages("gpu-standard-2")
 	board.ClickOn(`a[href="#plan"]`, 1)

@@ -140,6 +140,7 @@ func (s *courseSetup) connectBackups(t *testing.T, board *browser.Page) {
 
 func (s *courseSetup) enterBucket(t *testing.T, board *browser.Page) {
 	beginStep(t, board, "backups", "Set up backups")
+	board.WaitText("choose a location near your server")
 	setField(board, "Address", s.bucket.Address(false)+"/"+s.bucket.Bucket) // without .eu
 	setField(board, "Access key ID", `"`+s.bucket.KeyID+`"`)
 	setField(board, "Secret access key", strings.Repeat("0", 64))
@@ -175,9 +176,42 @@ func (s *courseSetup) connectVerda(t *testing.T, board *browser.Page) {
 	testConnection(t, board, "100.00 EUR")
 	s.show(t, board, "verda")
 	confirm(t, board)
+	s.readRecommendation(t, board)
 	board.Text(`location.hash = "machines"`)
 	turnOnRenting(t, board)
 	awaitTick(t, board, "gpu")
+}
+
+// readRecommendation opens the renting form, whose advice follows what is typed, and saves nothing.
+func (s *courseSetup) readRecommendation(t *testing.T, board *browser.Page) {
+	board.WaitText("Check your GPU quota")
+	beginStep(t, board, "gpu", "Turn on renting")
+	awaitNote(board, "type1", "Recommended: the cheapest type in stock")
+	awaitNote(board, "max", "Suggested: 1 machine for 2 participants")
+	awaitNote(board, "max", "estimate until a rehearsal")
+	awaitFields(board, "1V100.6V", "1") // The story's models are tiny.
+	setField(board, "Budget", "300 AUD")
+	setField(board, "Exchange rate", "0.6")
+	awaitNote(board, "rate", "you may mean 1.67")
+	board.WaitText("€500.00 (AUD 300.00)")
+	setField(board, "Exchange rate", "1.65")
+	board.WaitText("€181.82 (AUD 300.00)")
+	awaitNote(board, "max", "€0.14 (AUD 0.23) per hour")
+	s.show(t, board, "recommendation")
+	closeDialog(t, board)
+}
+
+// readMeasuredSuggestion checks that the rehearsal's times only count for the type that it ran on.
+func (s *courseSetup) readMeasuredSuggestion(t *testing.T, board *browser.Page) {
+	showPage(board, "machines")
+	press(board, "Actions for renting")
+	board.Click("^Renting settings")
+	awaitNote(board, "type1", "Recommended: 1 × Tesla V100")
+	awaitFields(board, rentedType, "1")
+	board.When(`!document.querySelector("[data-notes=max]").innerText.includes("until a rehearsal")`)
+	setField(board, "GPU type", "1L40S.20V")
+	awaitNote(board, "max", "estimate until a rehearsal")
+	closeDialog(t, board)
 }
 
 func (s *courseSetup) tryOnGPU(t *testing.T, board *browser.Page) {
@@ -189,6 +223,7 @@ func (s *courseSetup) tryOnGPU(t *testing.T, board *browser.Page) {
 	closeDialog(t, board)
 	awaitTick(t, board, "rehearsal")
 	wait(board, "[data-stage=video]:not([open])")
+	s.readMeasuredSuggestion(t, board)
 }
 
 func (s *courseSetup) rentGPU(t *testing.T, board *browser.Page) {

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// instanceType has Verda's naming scheme. The prices are examples.
+// instanceType has Verda's naming scheme. The prices and RAM sizes are examples.
 type instanceType struct {
-	name, model string
-	gpus, vram  int
-	price       float64 // euros per hour, on demand
+	name, model     string
+	gpus, vram, ram int
+	price           float64 // euros per hour, on demand
 }
 
 const (
@@ -30,14 +30,14 @@ func locations() []string { return []string{"FIN-01", "FIN-02", "FIN-03"} }
 
 func instanceTypes() []instanceType {
 	return []instanceType{
-		{"1H200.141S.44V", "H200", 1, 141, 3.00},
-		{"8H100.80S.176V", "H100", 8, 640, 18.40},
-		{"1H100.80S.30V", "H100", 1, 80, 2.30},
-		{"1RTXPRO6000.30V.CC", "RTX PRO 6000 CC", 1, 96, 0.10},
-		{"1A100.22V", "A100 80GB", 1, 80, 1.30},
-		{"1L40S.20V", "L40S", 1, 48, 0.90},
-		{"1V100.6V", "Tesla V100", 1, 16, 0.14},
-		{"CPU.4V.16G", "CPU Node", 0, 0, 0.03},
+		{"1H200.141S.44V", "H200", 1, 141, 185, 3.00},
+		{"8H100.80S.176V", "H100", 8, 640, 1480, 18.40},
+		{"1H100.80S.30V", "H100", 1, 80, 120, 2.30},
+		{"1RTXPRO6000.30V.CC", "RTX PRO 6000 CC", 1, 96, 90, 0.10},
+		{"1A100.22V", "A100 80GB", 1, 80, 120, 1.30},
+		{"1L40S.20V", "L40S", 1, 48, 60, 0.90},
+		{"1V100.6V", "Tesla V100", 1, 16, 23, 0.14},
+		{"CPU.4V.16G", "CPU Node", 0, 0, 16, 0.03},
 	}
 }
 
@@ -95,7 +95,7 @@ func (t instanceType) hardware() object {
 		"cpu":           object{"description": "22 CPU", "number_of_cores": 22},
 		"gpu":           object{"description": fmt.Sprintf("%dx %s", t.gpus, t.model), "number_of_gpus": t.gpus},
 		"gpu_memory":    object{"description": fmt.Sprintf("%dGB GPU RAM", t.vram), "size_in_gigabytes": t.vram},
-		"memory":        object{"description": "120GB RAM", "size_in_gigabytes": 120},
+		"memory":        object{"description": fmt.Sprintf("%dGB RAM", t.ram), "size_in_gigabytes": t.ram},
 		"storage":       object{"description": "dynamic"},
 	}
 }

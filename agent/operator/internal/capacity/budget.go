@@ -6,6 +6,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -31,6 +32,15 @@ func (c *Controller) setRentingBudget(ctx context.Context, o status.Order) error
 	}
 	_, err := c.SetBudget(ctx, status.Order{Verb: "cost/budget", Amount: amount.String(), Rate: o.Rate, Name: currency, Renting: o.Renting, At: o.At, Zone: o.Zone})
 	return err
+}
+
+// describeBudget gives the budget as it was entered and, if there is one, in the other currency.
+func describeBudget(l operations.Ledger) string {
+	b := l.Budget
+	if b.EnteredCurrency != "" {
+		return status.Money(b.Entered()) + " (" + status.Money(b.Amount, b.Currency) + ")"
+	}
+	return world.InBothCurrencies(b.Amount, b.Currency, l.Display)
 }
 
 // Currencies returns the currencies of the Verda account and of its price list, once the account has been read.

@@ -20,12 +20,29 @@ func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
 			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
 		} {
 			words := w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: step.amount, Rate: step.rate})
-			if !strings.Contains(words, "a budget of "+step.entered) {
+			if !strings.Contains(words, "a budget of "+step.entered) || !strings.Contains(words, step.counted) {
 				w.t.Errorf("%+v: the confirmation is %q", step, words)
 			}
 			if b := w.plan().Costs.Budget; status.Money(b.Entered()) != step.entered || status.Money(b.Amount, b.Currency) != step.counted {
 				w.t.Errorf("%+v: got %+v", step, b)
 			}
+		}
+	})
+}
+
+func TestRentingConfirmationQuestionsAnInvertedRateAndMentionsTheQuota(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		settings := &operations.RentingSettings{MaxMachines: 3, Types: []string{h200}}
+		words := w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: "300 AUD", Rate: "0.6"})
+		for _, want := range []string{"a budget of 300.00 AUD (500.00 EUR).", "you may mean 1.67.", "quota allows 3 machines"} {
+			if !strings.Contains(words, want) {
+				w.t.Errorf("%q is not in %q", want, words)
+			}
+		}
+		w.order(status.Order{Verb: "cost/rate", Amount: "1.65 AUD"})
+		words = w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: "100 EUR"})
+		if !strings.Contains(words, "a budget of 100.00 EUR (165.00 AUD).") || strings.Contains(words, "you may mean") || strings.Contains(words, "quota") {
+			w.t.Errorf("got %q", words)
 		}
 	})
 }

@@ -55,10 +55,7 @@ func describeTotal(table operations.Table, hours status.RentedHours, currency st
 	total := humanize.FtoaWithDigits(float64(hours.Millis+3*minute)/hour, 1) + " machine-hours"
 	cost, priced := hours.Cost[currency]
 	if priced {
-		total += ", about " + status.Money(cost, currency)
-		if rate := table.Ledger.Display; rate.Rate > 0 && rate.From == currency {
-			total += " (" + status.Money(int64(float64(cost)*float64(rate.Rate)/1e6), rate.Currency) + ")"
-		}
+		total += ", about " + world.InBothCurrencies(cost, currency, table.Ledger.Display)
 	}
 	if !table.Renting.Settings.On {
 		return []string{"The timetable needs " + total + ".", "Renting is off, so the workshop won't rent them."}

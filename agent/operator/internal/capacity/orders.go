@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -22,7 +23,7 @@ import (
 
 // Limits of the settings.
 const (
-	maxMachines = 20
+	maxMachines = operations.MaxRentedAtOnce
 	maxListed   = 20 // types, and flags
 	minDiskGB   = 50 // Verda is reported to refuse less
 	maxDiskGB   = 4000
@@ -113,9 +114,15 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	if err := c.setRentingBudget(ctx, o); err != nil {
 		return "", err
 	}
-	budget := c.Operations().Ledger.Budget
+	before := c.Operations()
 	c.replicasFailed, c.replicasWorked = 0, 0
-	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Entered()))
+	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), describeBudget(before.Ledger))
+	if question := recommend.QuestionRate(before.Ledger.Display); question != "" {
+		words += " " + question
+	}
+	if s.Deployment == "" && s.MaxMachines > max(1, before.Renting.Settings.MaxMachines) {
+		words += " " + recommend.QuotaReminder(s.MaxMachines)
+	}
 	if err := c.Commit(ctx, &operations.SetRenting{RentingSettings: s}); err != nil {
 		return "", err
 	}
@@ -236,7 +243,7 @@ func (c *Controller) rentByHand(ctx context.Context, o status.Order) (string, er
 		return "", refused("Couldn't rent a machine", err)
 	}
 	return fmt.Sprintf("Renting %s (%s, %s per hour). It will be kept until %s, then deleted once it is idle.",
-		row.Name, row.Type, status.Money(row.Price.Hour, row.Price.Currency), c.clock(row.KeepUntil)), nil
+		row.Name, row.Type, world.InBothCurrencies(row.Price.Hour, row.Price.Currency, table.Ledger.Display), c.clock(row.KeepUntil)), nil
 }
 
 func (c *Controller) clock(at int64) string {

@@ -12,7 +12,7 @@ import (
 )
 
 // Show adds the renting settings, the machines and the account.
-func (c *Controller) Show(p *status.Plan, _ status.Order) {
+func (c *Controller) Show(p *status.Plan, order status.Order) {
 	o, d := c.decide()
 	s := c.snapshot()
 	a := &s.account
@@ -20,6 +20,9 @@ func (c *Controller) Show(p *status.Plan, _ status.Order) {
 		RentingSettings: o.Renting, Connected: c.connected(), Checked: a.listedAt, Replicas: len(a.containers.replicas),
 		Wanted: []status.WantedMachine{}, Machines: []status.RentedMachine{}, Balance: status.Sums{},
 		Offers: a.offers(o.Renting), Account: a.items(o.table.Renting.Machines), Problems: append([]status.Problem{}, c.problems(o, s)...),
+	}
+	if order.Verb == "" && order.Renting != nil {
+		r.Offers = a.offers(*order.Renting)
 	}
 	r.TargetNote, r.Extra = o.targetNote(a), o.extraMachine(a)
 	if r.Extra != nil && c.ShortfallWith != nil { // a busy machine stays until the end of class
@@ -112,15 +115,15 @@ func cause(why operations.Reason) string {
 }
 
 func (a *account) offers(s operations.RentingSettings) []status.Offer {
-	out := []status.Offer{}
+	out, location := []status.Offer{}, a.onlyLocation(s)
 	for _, t := range a.types {
 		if !t.Rentable() {
 			continue
 		}
 		out = append(out, status.Offer{
-			Type: t.Name, GPU: t.Model, GPUs: t.GPUs, VRAMGB: t.VRAM,
-			Price:     jobs.Price{Hour: t.Price(s.Location, false), Currency: t.Currency},
-			SpotPrice: jobs.Price{Hour: t.Price(s.Location, true), Currency: t.Currency},
+			Type: t.Name, GPU: t.Model, GPUs: t.GPUs, VRAMGB: t.VRAM, RAMGB: t.RAM,
+			Price:     jobs.Price{Hour: t.Price(location, false), Currency: t.Currency},
+			SpotPrice: jobs.Price{Hour: t.Price(location, true), Currency: t.Currency},
 			Stock:     append([]string{}, a.locations(s, t.Name, false)...),
 			SpotStock: append([]string{}, a.locations(s, t.Name, true)...),
 		})

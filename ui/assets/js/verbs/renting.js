@@ -1,6 +1,7 @@
 // Renting GPU machines at Verda: the settings, and renting, adopting and releasing one machine.
-import { showHourly, showMoney } from "../costs.js";
+import { showHourly, showMoney, showSums } from "../costs.js";
 import { el } from "../dom.js";
+import { post } from "../feed.js";
 import { button } from "../parts/button.js";
 import { copyable } from "../parts/dialog.js";
 import { table } from "../parts/table.js";
@@ -11,7 +12,9 @@ import { ask, can, instructorOnly } from "./do.js";
 import { field, formDialog, openDialog, reportSaved, submit } from "./form.js";
 
 /** @typedef {{ hour: number, currency?: string }} Price */
-/** @typedef {{ type: string, gpu: string, gpus: number, vram_gb: number, price: Price, spot_price: Price, stock: string[] | null, spot_stock: string[] | null }} Offer */
+/** @typedef {{ type: string, gpu: string, gpus: number, vram_gb: number, price: Price, spot_price: Price, stock: string[] | null, spot_stock: string[] | null, recommended?: boolean, too_small?: boolean }} Offer */
+/** @typedef {{ text: string, warn?: boolean, cost?: Price }} Note */
+/** @typedef {{ fields: Record<string, string>, notes: Record<string, Note[]>, offers: Offer[], budget?: Record<string, number>, display: DisplayRate }} Preview forms.RentingPreview in agent/internal/forms. */
 /** @typedef {import("../costs.js").DisplayRate} DisplayRate */
 
 /** @type {(verb: string) => Promise<any>} Gives an order that changes nothing, so it needs no confirmation message. */
@@ -28,7 +31,17 @@ const inStock = (offer, spot) => Boolean((spot ? offer.spot_stock : offer.stock)
 
 /** @type {(offer: Offer, spot: boolean, display: DisplayRate) => string} */
 const describe = (offer, spot, display) =>
-  `${gpuName(offer)}, ${offer.vram_gb} GB: ${showHourly(spot ? offer.spot_price : offer.price, display)}${inStock(offer, spot) ? "" : " (sold out)"}`;
+  `${gpuName(offer)}, ${offer.vram_gb} GB: ${showHourly(spot ? offer.spot_price : offer.price, display)}${inStock(offer, spot) ? "" : " (sold out)"}${offer.recommended ? " (recommended)" : ""}${offer.too_small ? " (probably too small)" : ""}`;
+
+/** @type {(fields: Record<string, string>) => Promise<Preview | null>} Asks for advice on the renting settings with some edits. Null if there is none. */
+export async function previewRenting(fields) {
+  const [why, preview] = await post({ fields }, "api/renting/preview");
+  return why ? null : preview;
+}
+
+/** @type {(note: Note, display: DisplayRate) => HTMLElement} */
+const noteLine = ({ text, warn, cost }, display) =>
+  el(warn ? "span.sub.tone" : "span.sub", { "data-tone": warn && "hold" }, text, cost?.hour > 0 && ` That costs ${showHourly(cost, display)}.`);
 
 /** @type {() => HTMLElement} */
 const hoursField = () => field("Minimum rental time (hours)", "hours", { value: "1", required: true });
@@ -36,29 +49,27 @@ const hoursField = () => field("Minimum rental time (hours)", "hours", { value: 
 const spotLabel = "Spot (cheaper, but Verda can reclaim it during a job)";
 
 /**
- * A list of GPU types whose prices follow the spot checkbox.
- * @param {string} name The field's name.
- * @param {any} account The plan.
- * @param {HTMLInputElement} spot
- * @param {string | undefined} chosen
- * @param {string} none The text of the empty choice.
- * @returns {HTMLSelectElement}
+ * Lists the GPU types in a select, and keeps a value even if it is no longer offered.
+ * @param {HTMLSelectElement} select Its first option is the empty choice.
+ * @param {string} value
+ * @param {{ offers: Offer[], display: DisplayRate }} prices
+ * @param {boolean} spot
  */
-function typeSelect(name, account, spot, chosen, none) {
-  /** @type {Offer[]} */
-  const offers = account.renting.offers ?? [];
-  const select = el("select", { name });
-  /** @type {(value: string) => void} */
-  const draw = (value) => {
-    const unlisted = value && !offers.some((offer) => offer.type === value);
-    select.replaceChildren(el("option", { value: "" }, none), ...(unlisted ? [el("option", { value }, `${value} (no longer offered)`)] : []),
-      ...offers.map((offer) => el("option", { value: offer.type }, describe(offer, spot.checked, account.costs.display))));
-    select.value = value;
-  };
-  spot.addEventListener("change", () => draw(select.value));
-  draw(chosen ?? "");
-  return select;
+function listTypes(select, value, { offers, display }, spot) {
+  const unlisted = value && !offers.some((offer) => offer.type === value);
+  const options = [...(unlisted ? [[value, `${value} (no longer offered)`]] : []), ...offers.map((offer) => [offer.type, describe(offer, spot, display)])];
+  // Replacing the options would disturb a list that is open.
+  if (String(options) !== String([...select.options].slice(1).map((option) => [option.value, option.text]))) {
+    select.replaceChildren(select.options[0], ...options.map(([type, text]) => el("option", { value: type }, text)));
+  }
+  if (select.value !== value) select.value = value;
 }
+
+/** @type {(name: string, none: string) => HTMLSelectElement} */
+const typeSelect = (name, none) => el("select", { name }, el("option", { value: "" }, none));
+
+/** @type {(account: any) => { offers: Offer[], display: DisplayRate }} */
+const pricesOf = (account) => ({ offers: account.renting.offers ?? [], display: account.costs.display });
 
 /** Lists the GPU types with their prices and stock. */
 export const showTypes = can(async () => {
@@ -80,13 +91,13 @@ export const showTypes = can(async () => {
 export const rentingSettings = can(async () => {
   const account = await refresh();
   if (!account) return;
-  const was = account.renting, { budget, display } = account.costs;
+  const was = account.renting, { budget } = account.costs;
   const currency = Object.keys(was.balance ?? {})[0] ?? (budget.currency || "EUR");
   /** @type {(values: import("./form.js").Values) => unknown} */
   const body = ({ fields }) => {
     const spot = el("input", { type: "checkbox", name: "spot" });
-    const choices = Object.keys(fields).filter((name) => name.startsWith("type")).map((_, i) =>
-      typeSelect(`type${i + 1}`, account, spot, fields[`type${i + 1}`], i ? "None" : "Choose a type"));
+    const choices = Object.keys(fields).filter((name) => name.startsWith("type")).map((_, i) => typeSelect(`type${i + 1}`, i ? "None" : "Choose a type"));
+    for (const select of choices) listTypes(select, fields[select.name], pricesOf(account), fields.spot === "true");
     choices[0].required = !was.deployment;
     const shares = (was.account ?? []).filter((/** @type {any} */ item) => item.kind === "shared-volume");
     const volume = el("select", { name: "volume" }, el("option", { value: "" }, "None (each machine downloads its own models)"),
@@ -95,19 +106,42 @@ export const rentingSettings = can(async () => {
     const amount = el("input", { name: "budget", type: "text", autocomplete: "off", required: true, autofocus: true }), converted = el("span.sub");
     const entered = budget.entered_currency || budget.currency || currency;
     const rate = field(`Exchange rate (the value of 1 ${currency} in your budget's currency)`, "rate", { placeholder: "For example, 1.65" });
-    // Only a preview, and only for a number that can't be misread. The server reads the text.
-    amount.oninput = amount.onchange = () => {
-      const plain = entered === currency && /^\d+(\.\d\d?)?$/.test(amount.value);
-      converted.textContent = plain && display?.from === currency ? showMoney(Number(amount.value) * 1e6, currency, display) : "To use another currency, type it after the amount, such as 300 AUD.";
-      rate.hidden = entered === currency && /^[\d., ]*$/.test(amount.value);
-    };
     const max = el("input", { name: "max", type: "number", min: 1, required: true }), ceiling = el("span.sub");
-    const showCeiling = () => {
-      const chosen = (was.offers ?? []).filter((/** @type {Offer} */ offer) => choices.some((select) => select.value === offer.type));
-      const hour = Number(max.value) * Math.max(0, ...chosen.map((/** @type {Offer} */ offer) => (spot.checked ? offer.spot_price : offer.price).hour));
+    const notes = Object.fromEntries(["rate", "max", ...choices.map((select) => select.name)].map((name) => [name, el("div.notes", { "data-notes": name })]));
+    /** @type {Set<HTMLInputElement | HTMLSelectElement>} Controls that follow the server's recommendation until they are edited. */
+    const following = new Set([choices[0], max]);
+    /** @param {Preview} preview */
+    const show = (preview) => {
+      const { offers, display } = preview;
+      if (following.has(max)) max.value = preview.fields.max;
+      for (const select of choices) listTypes(select, following.has(select) ? preview.fields[select.name] : select.value, preview, spot.checked);
+      for (const [name, box] of Object.entries(notes)) box.replaceChildren(...(preview.notes[name] ?? []).map((note) => noteLine(note, display)));
+      converted.textContent = preview.budget && display.rate && display.from === currency ? showSums(preview.budget, display) : "To use another currency, type it after the amount, such as 300 AUD.";
+      const chosen = offers.filter((offer) => choices.some((select) => select.value === offer.type));
+      const hour = Number(max.value) * Math.max(0, ...chosen.map((offer) => (spot.checked ? offer.spot_price : offer.price).hour));
       ceiling.textContent = hour > 0 ? `At the maximum, machines cost up to ${showHourly({ hour, currency }, display)} at today's prices, plus storage.` : "";
     };
-    for (const control of [max, spot, ...choices]) for (const event of ["input", "change"]) control.addEventListener(event, showCeiling);
+    const watched = [amount, rate.querySelector("input"), max, volume, spot, ...choices];
+    let asking = false, outdated = false;
+    // One request at a time, and only an answer for the current values is shown.
+    const update = async () => {
+      rate.hidden = entered === currency && /^[\d., ]*$/.test(amount.value);
+      outdated = true;
+      if (asking) return;
+      asking = true;
+      await Promise.resolve(); // The dialog fills in all of its controls first.
+      while (outdated) {
+        outdated = false;
+        const edits = watched.filter((control) => !following.has(control)).map((control) => [control.name, control === spot ? String(spot.checked) : control.value]);
+        const preview = await previewRenting(Object.fromEntries(edits));
+        if (preview && !outdated) show(preview);
+      }
+      asking = false;
+    };
+    for (const control of watched) {
+      control.addEventListener("input", () => following.delete(control));
+      for (const event of ["input", "change"]) control.addEventListener(event, update);
+    }
     const target = field("Target wait in minutes (optional)", "target", { placeholder: "Off" });
     target.append(el("span.sub", "The timetable's machines stay on for the whole class. While jobs would wait longer than this, more are rented, up to the maximum, and released when it's quiet."));
     return [
@@ -115,9 +149,9 @@ export const rentingSettings = can(async () => {
       el("p.quiet", "Renting has only been tested with a simulated Verda service. After your first class, check in the Verda console that the machines were deleted. ",
         "While your server is down, machines keep billing unless you delete them there."),
       was.deployment && el("p", `Renting is currently set to scale the container deployment ${was.deployment}. Choose a GPU type to rent machines instead.`),
-      el("label", `Budget (${entered})`, amount, converted), rate, el("label", "Maximum number of machines", max, ceiling), target,
-      choices.map((select, i) => el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select)),
-      el("label.inline", spot, spotLabel), el("label", "Shared volume", volume),
+      el("label", `Budget (${entered})`, amount, converted), rate, notes.rate,
+      choices.map((select, i) => [el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select), notes[select.name]]),
+      el("label.inline", spot, spotLabel), el("label", "Maximum number of machines", max, ceiling), notes.max, target, el("label", "Shared volume", volume),
       field("Disk size in GB (optional)", "disk", { placeholder: "Automatic" }), field("Verda image (optional)", "image", { placeholder: "Automatic (Ubuntu with CUDA)" }),
     ];
   };
@@ -136,10 +170,11 @@ export const rentMachine = instructorOnly(async () => {
   if (!account) return;
   if (!account.renting.on) return rentingSettings();
   const spot = el("input", { type: "checkbox", name: "spot", checked: account.renting.spot });
-  /** @type {Offer[]} */
-  const offers = account.renting.offers ?? [];
+  const prices = pricesOf(account), { offers } = prices;
   const preferred = account.renting.types?.find((/** @type {string} */ name) => offers.some((offer) => offer.type === name && inStock(offer, spot.checked)));
-  const type = typeSelect("type", account, spot, preferred, "Choose a type");
+  const type = typeSelect("type", "Choose a type");
+  listTypes(type, preferred ?? "", prices, spot.checked);
+  spot.addEventListener("change", () => listTypes(type, type.value, prices, spot.checked));
   type.required = true;
   const dryRun = async () => {
     const answer = await submit(box, { form: "rent", more: { dry_run: "true" } });

@@ -11,7 +11,7 @@ import { instructorOnly } from "./do.js";
 import { openDialog } from "./form.js";
 import { afterPrerequisites, stepOf } from "./prerequisites.js";
 import { expectedCost, machinePrice } from "./rentcheck.js";
-import { enquire } from "./renting.js";
+import { enquire, previewRenting } from "./renting.js";
 
 const begin = () => order("rehearsal/begin");
 const showProgress = opener("checklist");
@@ -20,7 +20,10 @@ const showProgress = opener("checklist");
 async function offerRental() {
   const answer = await enquire("rent-check/estimate");
   const estimate = answer?.check_estimate;
-  if (!estimate || document.querySelector("dialog[open]")) return;
+  if (!estimate) return;
+  const advice = await previewRenting({ type1: estimate.type });
+  if (document.querySelector("dialog[open]")) return;
+  const tooSmall = advice?.offers.find((offer) => offer.type === estimate.type)?.too_small;
   const { display } = answer.costs, obstacle = stepOf("models")?.reason;
   const box = openDialog({
     title: "Try it on a GPU", yes: "Rent and try",
@@ -28,6 +31,7 @@ async function offerRental() {
     body: [
       el("p", "This rents the machine that your class would get now, downloads the models, rehearses each template and deletes the machine. It continues if you close this page."),
       obstacle && el("p.trouble", { "data-tone": "hold" }, `${summary(obstacle)} Unless you've fixed this, a template may fail.`),
+      tooSmall && el("p.trouble", { "data-tone": "hold" }, `${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in the renting settings.`),
       machinePrice(estimate, display), el("p", expectedCost(estimate.with_rehearsal, display)),
     ],
     do: async () => {

@@ -46,7 +46,7 @@ const picker = el("input", { type: "file", multiple: true, hidden: true, onchang
 function gpuStep() {
   /** @type {Action} */
   const rent = plan?.renting?.connected ? [view.head.renting ? "Renting settings" : "Turn on renting", setUpRenting] : ["Connect Verda", () => editConnection("verda")];
-  return { actions: [rent, ["Add a GPU machine", addMachine]], hint: "Rent GPUs from Verda automatically, or connect a machine of your own." };
+  return { actions: [rent, ["Add a GPU machine", addMachine]], hint: "Rent GPUs from Verda automatically, or connect a machine of your own. Check your GPU quota in the Verda console early, because an increase takes about one business day." };
 }
 
 /** @returns {Record<string, Controls>} */

@@ -1,0 +1,96 @@
+package forms
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// beforeRenting has a template with a 27 GB model, and a shared volume at whose location "medium" is sold out.
+func beforeRenting(t *testing.T, saved operations.RentingSettings) *Service {
+	s, _ := workshop()
+	view := status.View{Templates: []status.Template{{Name: "film", Makes: "video"}}}
+	s.View = func() status.View { return view }
+	s.Models = func(context.Context, status.ModelAction) (status.Models, error) {
+		return status.Models{Models: []status.Model{{Model: catalogue.Model{Facts: catalogue.Facts{Size: 27e9}, Templates: []string{"film"}}}}}, nil
+	}
+	s.Order = func(_ context.Context, o status.Order) (plan status.Plan, _ error) {
+		if o.Verb != "" {
+			t.Errorf("sent %+v", o)
+		}
+		plan.Renting = status.Renting{RentingSettings: saved, Balance: status.Sums{"EUR": 1}, Account: []status.AccountItem{{Kind: status.AccountSharedVolume, ID: "v"}}}
+		for i, name := range []string{"small", "medium", "large"} {
+			offer := status.Offer{Type: name, GPUs: 1, VRAMGB: 16 + 32*i, Price: jobs.Price{Hour: int64(i + 1), Currency: "EUR"}, Stock: []string{"FIN-01"}}
+			if name == "medium" && o.Renting != nil && o.Renting.Volume == "v" {
+				offer.Stock = nil
+			}
+			plan.Renting.Offers = append(plan.Renting.Offers, offer)
+		}
+		return plan, nil
+	}
+	return s
+}
+
+func TestRecommendationNeverReplacesAChoice(t *testing.T) {
+	for _, c := range []struct {
+		saved operations.RentingSettings
+		edits fields
+		want  string
+	}{
+		{want: "large 4"},
+		{edits: fields{"volume": ""}, want: "medium 4"},
+		{edits: fields{"type1": "small", "max": "1"}, want: "small 1"},
+		{edits: fields{"type1": "", "max": ""}, want: " "},
+		{saved: operations.RentingSettings{MaxMachines: 1, Types: []string{"small"}}, want: "small 1"},
+		{saved: operations.RentingSettings{On: true, MaxMachines: 2, Deployment: "containers"}, want: " 2"},
+	} {
+		s := beforeRenting(t, c.saved)
+		p, err := s.PreviewRenting(t.Context(), Request{Fields: c.edits})
+		if got := p.Fields["type1"] + " " + p.Fields["max"]; got != c.want || err != nil {
+			t.Errorf("%+v: the preview has %q, %v", c, got, err)
+		}
+		v, err := s.Open(t.Context(), request("renting", nil))
+		if got := v.Fields["type1"] + " " + v.Fields["max"]; c.edits == nil && got != c.want || err != nil {
+			t.Errorf("%+v: the form opens with %q, %v", c, got, err)
+		}
+	}
+}
+
+func TestPreviewMarksSmallTypesAndMentionsTheQuota(t *testing.T) {
+	p, err := beforeRenting(t, operations.RentingSettings{}).PreviewRenting(t.Context(), Request{Fields: fields{"type2": "small", "max": "5"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !p.Offers[0].TooSmall || p.Offers[1].TooSmall || p.Offers[1].Recommended || !p.Offers[2].Recommended {
+		t.Errorf("got %+v", p.Offers)
+	}
+	if len(p.Notes["type2"]) != 1 || !p.Notes["type2"][0].Warn || !strings.Contains(fmt.Sprint(p.Notes["max"]), "quota allows 5 machines") {
+		t.Errorf("got %+v", p.Notes)
+	}
+}
+
+func TestPreviewConvertsTheBudgetAndQuestionsAnInvertedRate(t *testing.T) {
+	for _, c := range []struct {
+		budget, rate, want string
+		questioned         bool
+	}{
+		{"300 AUD", "1,65", "181.82 EUR", false},
+		{"A$300", "0.6", "500.00 EUR", true},
+		{"300 AUD", "", "-", false},
+		{"300 AUD", "0", "-", false},
+		{"300 AUD", "1.8 NZD", "-", false},
+		{"50", "0.6", "50.00 EUR", false},
+		{"300 A", "lots", "-", false},
+	} {
+		p, err := beforeRenting(t, operations.RentingSettings{}).PreviewRenting(t.Context(), Request{Fields: fields{"budget": c.budget, "rate": c.rate}})
+		if p.Budget.String() != c.want || (p.Notes["rate"] != nil) != c.questioned || err != nil {
+			t.Errorf("%+v: got %s, %+v, %v", c, p.Budget, p.Notes["rate"], err)
+		}
+	}
+}

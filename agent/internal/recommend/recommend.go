@@ -1,0 +1,202 @@
+// Package recommend estimates which GPU type suits a workshop's templates and how many machines its
+// class needs, and recognises an inverted exchange rate. It only advises: nothing here refuses a choice.
+package recommend
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/agent/internal/typed"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Note is advice to show beside a field.
+type Note struct {
+	Text string     `json:"text"`
+	Warn bool       `json:"warn,omitempty"`
+	Cost jobs.Price `json:"cost,omitzero"` // of what Text suggests; the page shows it in both currencies
+}
+
+func note(format string, args ...any) Note { return Note{Text: fmt.Sprintf(format, args...)} }
+
+func warning(format string, args ...any) Note {
+	return Note{Text: fmt.Sprintf(format, args...), Warn: true}
+}
+
+// Workload is what a class will run. Sizes are in bytes.
+type Workload struct {
+	templates    []status.Template
+	participants int // 0 if nobody has been added yet
+
+	largestModel     int64
+	largestTemplate  string // its title
+	largestTotal     int64  // of that template's models
+	total            int64  // of all templates' models, each counted once
+	unknown          int    // models whose size isn't known
+	unknownMainModel string // one of them that is likely to be its template's largest
+}
+
+// mainFolders hold the models that decide how much memory a template needs.
+var mainFolders = []string{"checkpoints", "diffusion_models", "unet", "text_encoders", "clip"}
+
+// NewWorkload sums up a workshop's participants, its visible templates and the models that they require.
+func NewWorkload(v status.View, models []status.Model) Workload {
+	w := Workload{participants: countParticipants(v.People)}
+	w.templates = slices.DeleteFunc(slices.Clone(v.Templates), func(t status.Template) bool { return !t.InCourse() })
+	totals := make([]int64, len(w.templates))
+	for _, m := range models {
+		size, required := sizeOf(m), false
+		for i, t := range w.templates {
+			if slices.Contains(m.Templates, t.Name) {
+				totals[i], required = totals[i]+size, true
+			}
+		}
+		if !required {
+			continue
+		}
+		w.largestModel, w.total = max(w.largestModel, size), w.total+size
+		if size == 0 {
+			w.unknown++
+			if slices.Contains(mainFolders, m.Folder) {
+				w.unknownMainModel = cmp.Or(w.unknownMainModel, m.Name)
+			}
+		}
+	}
+	for i, t := range w.templates {
+		if totals[i] > w.largestTotal {
+			w.largestTemplate, w.largestTotal = cmp.Or(t.Title, t.Name), totals[i]
+		}
+	}
+	return w
+}
+
+func sizeOf(m status.Model) int64 {
+	size := m.Size
+	for _, c := range m.Copies {
+		size = cmp.Or(size, c.Size)
+	}
+	return size
+}
+
+// countParticipants leaves out the numbered accounts that nobody has used.
+func countParticipants(people []status.Person) (n int) {
+	for _, p := range people {
+		if !p.Instructor && !p.Disabled && (p.IsNamedParticipant() || p.Visited != 0) {
+			n++
+		}
+	}
+	return n
+}
+
+// Each GPU runs its own ComfyUI, so a machine's GPUs don't pool their memory, and they divide its RAM.
+func gpuMemory(o status.Offer) int64 { return int64(o.VRAMGB) * typed.GB / int64(max(1, o.GPUs)) }
+func ramPerGPU(o status.Offer) int64 { return int64(o.RAMGB) * typed.GB / int64(max(1, o.GPUs)) }
+
+// exceedsRAM is false if the provider didn't say how much RAM the type has.
+func exceedsRAM(bytes int64, o status.Offer) bool { return o.RAMGB > 0 && bytes > ramPerGPU(o) }
+
+func size(bytes int64) string { return humanize.Bytes(uint64(bytes)) }
+
+func label(o status.Offer) string { return fmt.Sprintf("%d × %s", o.GPUs, o.GPU) }
+
+func perGPU(o status.Offer) string {
+	if o.GPUs > 1 {
+		return " per GPU"
+	}
+	return ""
+}
+
+func terms(o status.Offer, spot bool) (price jobs.Price, inStock bool) {
+	if spot {
+		return o.SpotPrice, len(o.SpotStock) > 0
+	}
+	return o.Price, len(o.Stock) > 0
+}
+
+// Shortfall says why a type is too small, or returns "" if the models of known size fit it.
+func (w Workload) Shortfall(o status.Offer) string {
+	switch {
+	case w.largestModel > gpuMemory(o):
+		return fmt.Sprintf("%s is probably too small: your largest model is %s, and it has %s of GPU memory%s.",
+			label(o), size(w.largestModel), size(gpuMemory(o)), perGPU(o))
+	case exceedsRAM(w.largestTotal, o):
+		return fmt.Sprintf("%s is probably too small: the models for “%s” total %s, and it has %s of RAM%s.",
+			label(o), w.largestTemplate, size(w.largestTotal), size(ramPerGPU(o)), perGPU(o))
+	}
+	return ""
+}
+
+// Cheapest returns the cheapest type that fits and is in stock. If there is none, the note says why.
+func (w Workload) Cheapest(offers []status.Offer, spot bool) (status.Offer, Note) {
+	fitting := slices.DeleteFunc(slices.Clone(offers), func(o status.Offer) bool {
+		price, _ := terms(o, spot)
+		return price.Hour == 0 || w.Shortfall(o) != ""
+	})
+	slices.SortStableFunc(fitting, func(a, b status.Offer) int {
+		x, _ := terms(a, spot)
+		y, _ := terms(b, spot)
+		return cmp.Compare(x.Hour, y.Hour)
+	})
+	switch {
+	case len(w.templates) == 0:
+		return status.Offer{}, note("Add your templates to get a recommendation.")
+	case len(offers) == 0:
+		return status.Offer{}, warning("No type is recommended, because Verda's price list isn't available.")
+	case len(fitting) == 0:
+		return status.Offer{}, warning("No type appears to fit your templates, which need %s of GPU memory and %s of RAM. Try smaller models, or choose a large type and rehearse on it.",
+			size(w.largestModel), size(w.largestTotal))
+	case w.unknownMainModel != "":
+		return status.Offer{}, warning("No type is recommended, because the size of %s isn't known yet. Check its link or token on the Templates page.", w.unknownMainModel)
+	}
+	for _, o := range fitting {
+		if _, inStock := terms(o, spot); inStock {
+			return o, Note{}
+		}
+	}
+	return status.Offer{}, warning("Every type that fits your templates is sold out. The cheapest is %s, which you can still choose for later.", label(fitting[0]))
+}
+
+// TypeNotes explains the recommendation, and how the chosen type compares. chosen may be the zero value.
+func (w Workload) TypeNotes(offers []status.Offer, spot bool, chosen status.Offer) (notes []Note) {
+	switch best, whyNone := w.Cheapest(offers, spot); best.Type {
+	case "":
+		notes = append(notes, whyNone)
+	case chosen.Type:
+		notes = append(notes, note("Recommended: the cheapest type in stock that fits your templates."))
+	default:
+		notes = append(notes, note("Recommended: %s, the cheapest type in stock that is estimated to fit your templates.", label(best)))
+	}
+	if shortfall := w.Shortfall(chosen); chosen.Type != "" && shortfall != "" {
+		return append(notes, warning("%s", shortfall))
+	}
+	if chosen.Type == "" || len(w.templates) == 0 || w.unknownMainModel != "" {
+		return notes
+	}
+	return append(notes, w.fitNotes(chosen)...)
+}
+
+func (w Workload) fitNotes(o status.Offer) []Note {
+	if w.total+int64(w.unknown) == 0 {
+		return []Note{note("Your templates use no models, so any type should fit.")}
+	}
+	fit := note("Estimated from file sizes: your largest model (%s) fits its %s of GPU memory%s", size(w.largestModel), size(gpuMemory(o)), perGPU(o))
+	if o.RAMGB > 0 {
+		fit.Text += fmt.Sprintf(", and each template's models (up to %s) fit its %s of RAM%s", size(w.largestTotal), size(ramPerGPU(o)), perGPU(o))
+	}
+	fit.Text += "."
+	if w.unknown > 0 {
+		fit.Text += fmt.Sprintf(" This leaves out %s of unknown size.", english.Plural(w.unknown, "model", ""))
+	}
+	if exceedsRAM(w.total, o) {
+		return []Note{fit, warning("Switching templates will reload models from disk, because together they total %s.", size(w.total))}
+	}
+	if o.RAMGB > 0 && w.total > w.largestTotal {
+		fit.Text += fmt.Sprintf(" All of them (%s) fit in RAM together, so switching templates shouldn't reload them from disk.", size(w.total))
+	}
+	return []Note{fit}
+}
