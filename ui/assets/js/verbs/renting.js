@@ -144,14 +144,16 @@ export const rentingSettings = can(async () => {
     }
     const target = field("Target wait in minutes (optional)", "target", { placeholder: "Off" });
     target.append(el("span.sub", "The timetable's machines stay on for the whole class. While jobs would wait longer than this, more are rented, up to the maximum, and released when it's quiet."));
+    const [first, ...fallbacks] = choices.map((select, i) =>
+      [el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select), notes[select.name]]);
     return [
       el("p", "Machines are rented automatically for scheduled classes, queued jobs and overnight renders, and deleted afterwards."),
       el("p.quiet", "Renting has only been tested with a simulated Verda service. After your first class, check in the Verda console that the machines were deleted. ",
         "While your server is down, machines keep billing unless you delete them there."),
       was.deployment && el("p", `Renting is currently set to scale the container deployment ${was.deployment}. Choose a GPU type to rent machines instead.`),
       el("label", `Budget (${entered})`, amount, converted), rate, notes.rate,
-      choices.map((select, i) => [el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select), notes[select.name]]),
-      el("label.inline", spot, spotLabel), el("label", "Maximum number of machines", max, ceiling), notes.max, target, el("label", "Shared volume", volume),
+      first, el("label", "Maximum number of machines", max, ceiling), notes.max, target, fallbacks,
+      el("label.inline", spot, spotLabel), el("label", "Shared volume", volume),
       field("Disk size in GB (optional)", "disk", { placeholder: "Automatic" }), field("Verda image (optional)", "image", { placeholder: "Automatic (Ubuntu with CUDA)" }),
     ];
   };
