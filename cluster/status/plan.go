@@ -21,6 +21,7 @@ type Plan struct {
 	Packs        []AskedPack         `json:"packs"`
 	Environments []Environment       `json:"environments"`
 	Steps        []Step              `json:"steps"`
+	Days         []ClassDay          `json:"days,omitempty"`
 	RentedHours  RentedHours         `json:"rented_hours"`
 	Costs        Costs               `json:"costs"`
 	Renting      Renting             `json:"renting"`
@@ -28,6 +29,8 @@ type Plan struct {
 
 	RentCheck     *RentCheck     `json:"rent_check,omitempty"`     // nil if there has been none
 	CheckEstimate *CheckEstimate `json:"check_estimate,omitempty"` // only in the answer to VerbEstimateCheck
+
+	TimetableEstimate *TimetableEstimate `json:"timetable_estimate,omitempty"` // only in the answer to a dry run for class days
 }
 
 // Order is the body of POST /api/plan. Without a Verb it changes nothing.
@@ -52,10 +55,13 @@ type Order struct {
 	// applies to cost/budget, whose Name may give the billing currency, and to renting/on.
 	Rate string `json:"rate,omitempty"`
 
+	// Days holds the classes of VerbAddDays, in order.
+	Days []ClassHours `json:"days,omitempty"`
+
 	// Renting holds the settings of renting/on.
 	Renting *operations.RentingSettings `json:"renting,omitempty"`
 	Spot    bool                        `json:"spot,omitempty"`    // renting/rent asks for a spot machine
-	DryRun  bool                        `json:"dry_run,omitempty"` // renting/rent only lists its calls
+	DryRun  bool                        `json:"dry_run,omitempty"` // renting/rent only lists its calls; see also VerbAddDays
 	Render  bool                        `json:"render,omitempty"`  // VerbStartCheck also renders the default template
 	// Rehearse makes VerbStartCheck run a rehearsal before it deletes the machine. It overrides Render.
 	Rehearse bool `json:"rehearse,omitempty"`
@@ -137,6 +143,7 @@ type Environment struct {
 type Step struct {
 	operations.Step
 	Words string `json:"words"`
+	Day   string `json:"day,omitempty"` // the Key of its ClassDay, if it has one
 }
 
 // Sums are micro-units by currency. Currencies are never converted.

@@ -183,6 +183,9 @@ var dialogs = map[string]rule{
 	"adopt":     spending,
 	"downloads": software,
 
+	"class-days": spending,
+	"move-day":   spending,
+
 	"template-title": instructorOnly("rename templates"),
 }
 

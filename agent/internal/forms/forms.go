@@ -35,7 +35,7 @@ type Service struct {
 // Request names a form and, for Save, holds the edited fields.
 type Request struct {
 	Form   string            `json:"form"`
-	Target string            `json:"target"` // the user, machine or step that the form is about
+	Target string            `json:"target"` // the user, machine, step or class day that the form is about
 	Zone   string            `json:"zone"`   // the browser's time zone, used until the workshop has one
 	Fields map[string]string `json:"fields"`
 }
@@ -50,6 +50,8 @@ type Values struct {
 // Result says what a save did.
 type Result struct {
 	Words string `json:"words"`
+	// Estimate is set for a dry run of a form that plans class days.
+	Estimate *status.TimetableEstimate `json:"estimate,omitempty"`
 }
 
 type fields = map[string]string
@@ -72,13 +74,14 @@ type session struct {
 var registry = map[string]func(*session, context.Context) (form, error){
 	"limits": (*session).limits, "job-limit": (*session).jobLimit, "wind-down": (*session).windDown, "overnight": (*session).overnight,
 	"class-day": (*session).classDay, "new-step": (*session).newStep, "step": (*session).step,
+	"class-days": (*session).classDays, "move-day": (*session).moveDay,
 	"budget": (*session).budget, "rate": (*session).rate, "price": (*session).price,
 	"renting": (*session).renting, "rent": (*session).rent, "adopt": (*session).adopt, "downloads": (*session).downloads,
 	"template-title": (*session).templateTitle,
 }
 
 // targeted lists the forms that read a request's Target. The others apply to the whole workshop.
-var targeted = []string{"limits", "step", "price", "adopt", "template-title"}
+var targeted = []string{"limits", "step", "move-day", "price", "adopt", "template-title"}
 
 // Names lists the forms.
 func Names() []string { return slices.Sorted(maps.Keys(registry)) }
@@ -133,10 +136,10 @@ func (s *Service) Save(ctx context.Context, r Request) (Result, error) {
 		in.text[name] = text
 	}
 	if f.Stored && maps.Equal(in.text, f.Fields) {
-		return Result{"No changes to save."}, nil
+		return Result{Words: "No changes to save."}, nil
 	}
 	words, err := f.save(in)
-	return Result{words}, typed.Sentence(err)
+	return Result{Words: words, Estimate: in.estimate}, typed.Sentence(err)
 }
 
 // input is the current values with the edits applied, and the first field that could not be read.
@@ -144,6 +147,8 @@ type input struct {
 	text    fields
 	current Values
 	err     error
+
+	estimate *status.TimetableEstimate // from the answer to an order
 }
 
 // edited reports whether any of the fields differs from what is stored.
@@ -217,5 +222,6 @@ func (s *session) order(ctx context.Context, in *input, o status.Order) (string,
 	}
 	_, o.Zone = s.zone.In(s.now).Zone()
 	plan, err := s.Order(ctx, o)
+	in.estimate = plan.TimetableEstimate
 	return plan.Words, err
 }

@@ -22,7 +22,7 @@ import (
 var (
 	now     = time.Date(2027, time.January, 18, 12, 0, 0, 0, time.UTC)
 	night   = status.Night{From: at(-2), Until: at(60), Budget: 100_000} // ends more than a day from now
-	targets = map[string]string{"limits": "ann", "step": "7", "price": "n1", "template-title": "rain"}
+	targets = map[string]string{"limits": "ann", "step": "7", "move-day": "tomorrow", "price": "n1", "template-title": "rain"}
 	rented  = operations.RentingSettings{On: true, MaxMachines: 2, Types: []string{"a", "b"}, Spot: true, Volume: "v", Location: "FIN", DiskGB: 90, Flags: []string{"x=y"}}
 )
 
@@ -36,6 +36,7 @@ func workshop() (*Service, *[]any) {
 	view.Templates = []status.Template{{Name: "rain", Title: "Rain"}}
 	var plan status.Plan
 	plan.Steps = []status.Step{{Step: operations.Step{ID: 7, At: at(3)}}}
+	plan.Days = []status.ClassDay{{Key: "tomorrow", ClassHours: status.ClassHours{At: at(21), Until: at(29)}, Machines: 2}}
 	plan.Costs.Budget = operations.Budget{Amount: 121_212_121, Currency: "EUR", From: at(-50)}
 	plan.Costs.Display = operations.DisplayRate{From: "EUR", Currency: "AUD", Rate: 1_652_000}
 	plan.Renting.RentingSettings = rented
@@ -81,6 +82,8 @@ func TestOnlyEditedFieldsChange(t *testing.T) {
 		{"overnight", "until", "9am", status.Action{Verb: status.PlanDailies, Night: status.Night{From: night.From, Until: at(21), Budget: night.Budget}}},
 		{"step", "date", "Tomorrow", status.Order{Verb: "timetable/move", Step: 7, At: at(27)}},
 		{"class-day", "until", "17.00", status.Order{Verb: "timetable/day", At: at(21), Until: at(29), N: 1}},
+		{"class-days", "dry_run", "true", status.Order{Verb: status.VerbAddDays, Days: []status.ClassHours{{At: at(21), Until: at(29)}}, N: 2, DryRun: true}},
+		{"move-day", "date", "2027-01-20", status.Order{Verb: status.VerbMoveDay, Name: "tomorrow", At: at(45), Until: at(53), N: 2}},
 		{"budget", "amount", "A$200", status.Order{Verb: "cost/budget", Amount: "200 AUD", Name: "EUR"}},
 		{"budget", "since", "18.01.2027", status.Order{Verb: "cost/budget", Amount: "121.212121 EUR", Name: "EUR", At: at(-12)}},
 		{"rate", "currency", "nzd", status.Order{Verb: "cost/rate", Name: "EUR", Amount: "1.6520 NZD"}},

@@ -12,11 +12,17 @@ import (
 
 // moment reads the field "date" together with a time of day.
 func (s *session) moment(in *input, clock string) int64 {
-	at, err := typed.Moment(in.text["date"], in.text[clock], s.zone, s.now)
+	return s.momentOn(in, in.text["date"], clock)
+}
+
+// momentOn reads a time of day on a date.
+func (s *session) momentOn(in *input, date, clock string) int64 {
+	at, err := typed.Moment(date, in.text[clock], s.zone, s.now)
 	in.note(err)
 	return at.UnixMilli()
 }
 
+// classDay is the form of earlier releases, which plans one day. The dashboard uses classDays.
 func (s *session) classDay(ctx context.Context) (form, error) {
 	values := fields{"date": s.date(s.zone.StartOfDay(s.now, 1).UnixMilli()), "from": "09:00", "until": "17:00", "machines": "1"}
 	return form{Values{Fields: values}, func(in *input) (string, error) {

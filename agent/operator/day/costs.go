@@ -63,7 +63,7 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: storedBudget(t.Ledger), Used: t.Ledger.Used(), Display: t.Ledger.Display}
 	c.Billed, c.Currencies = d.billed(t, b), slices.Compact(d.billingCurrencies(t, b))
 	machines, days, users := lines{}, lines{}, lines{}
-	zone := d.zoneOfDays(o)
+	zone := zoneOfDays(d.World, o)
 	began := d.Course().Since
 	for _, r := range t.Ledger.Rentals {
 		if r.From = max(r.From, began); r.Until <= began { // earlier costs belong to an archived course
@@ -89,15 +89,23 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 		}
 	})
 	c.Machines, c.Days, c.People = machines.sorted(), days.sorted(), users.sorted()
-	assumed := d.outlook(c.Hour, t, b)
-	forecast(&c, t, assumed)
+	d.addForecast(&c, t, d.outlook(c.Hour, t, b))
+	p.Costs, p.GPUTime = c, gputime.Summarize(d.Machine, t, zone, time.UnixMilli(now))
+	if o.DryRun {
+		p.TimetableEstimate = d.estimate(o, c, t, b)
+	}
+}
+
+// addForecast sets the fields of c that depend on the timetable.
+func (d *Money) addForecast(c *status.Costs, t operations.Table, assumed outlook) {
+	c.Until, c.RunsOut = 0, 0
+	forecast(c, t, assumed)
 	if c.Until != 0 {
 		_, c.RunsOut = budgetLeft(t, assumed)
 	}
 	if d.Capacity != nil {
-		c.MaxForecast = maxForecast(c, t, assumed, d.Capacity.TargetPrice())
+		c.MaxForecast = maxForecast(*c, t, assumed, d.Capacity.TargetPrice())
 	}
-	p.Costs, p.GPUTime = c, gputime.Summarize(d.Machine, t, zone, time.UnixMilli(now))
 }
 
 // outlook adds everything that is billed now to hourly, and works out which of it will stay.

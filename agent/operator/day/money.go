@@ -116,7 +116,7 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations
 
 // Do sets the budget, the display rate, or a machine's price for all of its present rental.
 func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
-	ledger, midnight := d.Operations().Ledger, d.zoneOfDays(o).StartOfDay(time.Now(), 0).UnixMilli()
+	ledger, midnight := d.Operations().Ledger, zoneOfDays(d.World, o).StartOfDay(time.Now(), 0).UnixMilli()
 	switch {
 	case o.Verb == "cost/budget":
 		return d.setBudget(ctx, o, midnight)
@@ -140,10 +140,10 @@ func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 	return fmt.Sprintf("%s now costs %s per hour.", m.Name, status.Money(amount.Hour, amount.Currency)), d.Commit(ctx, &operations.Meter{Rentals: []operations.Rental{r}})
 }
 
-// zoneOfDays returns the zone in which costs are split into days: the workshop's, or the
+// zoneOfDays returns the zone in which calendar days are counted: the workshop's, or the
 // requester's if none is set.
-func (d *Money) zoneOfDays(o status.Order) cluster.TimeZone {
-	return d.TimeZone().Or(time.FixedZone("", o.Zone%86400))
+func zoneOfDays(w *world.World, o status.Order) cluster.TimeZone {
+	return w.TimeZone().Or(time.FixedZone("", o.Zone%86400))
 }
 
 // Concerns are the budget's warnings, and money that it would miss.

@@ -3,6 +3,7 @@ package day
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -17,13 +18,42 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// Do edits the timetable, and replies with the rented hours and their cost.
+// Do edits the timetable, and replies with the class days that changed, or else with the rented
+// hours and their cost.
 func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
 	before := c.rentedHours()
-	if err := c.editSteps(ctx, o); err != nil {
+	var revised *draft
+	err := c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
+		if revised, err = revise(c.World, table.Timetable, o); err != nil || o.DryRun && isForClassDays(o) {
+			return nil, err
+		}
+		return &operations.SetTimetable{Timetable: revised.Timetable}, nil
+	})
+	if err != nil {
 		return "", err
 	}
-	after := c.rentedHours()
+	notes := revised.notes
+	if limit := exceededMaximum(c.Operations().Renting.Settings, o.N); limit > 0 && o.Name != string(policy.Sprint) {
+		notes = append(notes, fmt.Sprintf("You planned %d machines, but the renting maximum is %d. Raise it in the renting settings.", o.N, limit))
+	}
+	switch {
+	case !isForClassDays(o):
+		return sentences(describeChange(before, c.rentedHours()), notes...), nil
+	case o.DryRun:
+		return "Nothing was changed.", nil
+	}
+	return sentences(revised.action+" "+revised.subject+".", notes...), nil
+}
+
+func isForClassDays(o status.Order) bool {
+	return o.Verb == status.VerbAddDays || o.Verb == status.VerbMoveDay || o.Verb == status.VerbRemoveDay
+}
+
+func sentences(first string, more ...string) string {
+	return strings.Join(append([]string{first}, more...), " ")
+}
+
+func describeChange(before, after status.RentedHours) string {
 	var added []string
 	for _, period := range after.Periods {
 		if !slices.Contains(before.Periods, period) {
@@ -32,11 +62,11 @@ func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
 	}
 	switch {
 	case len(added) > 0:
-		return "Timetable updated: " + strings.Join(added, "; ") + ". " + after.Words, nil
+		return "Timetable updated: " + strings.Join(added, "; ") + ". " + after.Words
 	case len(after.Periods) > 0 && len(after.Periods) == len(before.Periods):
-		return "Timetable updated, with no change to the rented hours. " + after.Words, nil
+		return "Timetable updated, with no change to the rented hours. " + after.Words
 	}
-	return "Timetable updated. " + after.Words, nil
+	return "Timetable updated. " + after.Words
 }
 
 func (c *Clock) rentedHours() status.RentedHours {
@@ -48,28 +78,55 @@ func (c *Clock) rentedHours() status.RentedHours {
 	return capacity.Hours(table, price, c.TimeZone())
 }
 
-func (c *Clock) editSteps(ctx context.Context, o status.Order) error {
-	return c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
-		t := table.Timetable
-		last := t.LastStep(world.Now()) // an end of class is kept, since it tells which jobs are left over
-		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s operations.Step) bool { return past(s) && (s != last || s.Do != operations.End) })
-		if t.Steps, err = edit(t.Steps, o); err == nil && len(t.Steps) > operations.MaxSteps {
-			err = cluster.Errorf(cluster.Quota, "The timetable is limited to %d steps. Remove some first.", operations.MaxSteps)
-		}
-		slices.SortStableFunc(t.Steps, func(a, b operations.Step) int { return cmp.Compare(a.At, b.At) })
-		return &operations.SetTimetable{Timetable: t}, err
-	})
+// revise applies an order to a copy of the timetable, and drops the steps that are long past.
+func revise(w *world.World, t operations.Timetable, o status.Order) (_ *draft, err error) {
+	last := t.LastStep(world.Now()) // an end of class is kept, since it tells which jobs are left over
+	t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s operations.Step) bool { return past(s) && (s != last || s.Do != operations.End) })
+	d := &draft{Timetable: t, zone: zoneOfDays(w, o)}
+	switch {
+	case o.N < 0 || o.N > 100:
+		err = errCount
+	case o.Verb == status.VerbAddDays && w.Course().HasEnded():
+		err = cluster.Errorf(cluster.Conflict, "The course has ended. Reopen or archive it before you plan more days.")
+	case o.Verb == status.VerbAddDays:
+		err = d.addDays(o)
+	case o.Verb == status.VerbMoveDay:
+		err = d.moveDay(o)
+	case o.Verb == status.VerbRemoveDay:
+		err = d.removeDay(o)
+	default:
+		d.Steps, err = edit(d.Steps, o)
+	}
+	if err == nil && len(d.Steps) > operations.MaxSteps {
+		err = cluster.Errorf(cluster.Quota, "The timetable is limited to %d steps. Remove some first.", operations.MaxSteps)
+	}
+	slices.SortStableFunc(d.Steps, byTime)
+	return d, err
+}
+
+func byTime(a, b operations.Step) int { return cmp.Compare(a.At, b.At) }
+
+// sortAfterAdding sorts steps that end with those of one class. Its end goes before any
+// other step at that time, or it would also end a class that warms up then.
+func sortAfterAdding(steps []operations.Step) []operations.Step {
+	if last := len(steps) - 1; steps[last].Do == operations.End {
+		steps = append([]operations.Step{steps[last]}, steps[:last]...)
+	}
+	slices.SortStableFunc(steps, byTime)
+	return steps
 }
 
 func past(s operations.Step) bool { return s.Done && world.Now()-s.At > 24*hour }
 
-var errOver = cluster.Errorf(cluster.Invalid, "That time has passed. Choose a time in the future.")
+var (
+	errOver    = cluster.Errorf(cluster.Invalid, "That time has passed. Choose a time in the future.")
+	errCount   = cluster.Errorf(cluster.Invalid, "Enter a number from 1 to 100.")
+	errOverlap = cluster.Errorf(cluster.Conflict, "This class or its 30-minute warm-up overlaps another class. Choose a different time, or move or remove the other class first.")
+)
 
 func edit(steps []operations.Step, o status.Order) ([]operations.Step, error) {
 	now, i := world.Now(), slices.IndexFunc(steps, func(s operations.Step) bool { return s.ID == o.Step })
 	switch verb := path.Base(o.Verb); {
-	case o.N < 0 || o.N > 100:
-		return nil, cluster.Errorf(cluster.Invalid, "Enter a number from 1 to 100.")
 	case verb == "day":
 		return addDay(steps, o)
 	case (verb == "add" || verb == "move") && o.At < now-minute:
@@ -94,21 +151,29 @@ func edit(steps []operations.Step, o status.Order) ([]operations.Step, error) {
 	return steps, nil
 }
 
+func checkLength(start, end int64) error {
+	if end-start < 15*minute || end-start > 23*hour {
+		return cluster.Errorf(cluster.Invalid, "The end time must be between 15 minutes and 23 hours after the start time.")
+	}
+	return nil
+}
+
 func addDay(steps []operations.Step, o status.Order) ([]operations.Step, error) {
 	overlaps := func(c operations.Class) bool {
-		return c.From < o.Until && o.At-30*minute < c.Until && c.Until > world.Now()
+		return c.From < o.Until && o.At-warmUpTime < c.Until && c.Until > world.Now()
 	}
-	switch {
-	case o.Until-o.At < 15*minute || o.Until-o.At > 23*hour:
-		return nil, cluster.Errorf(cluster.Invalid, "The end time must be between 15 minutes and 23 hours after the start time.")
+	switch err := checkLength(o.At, o.Until); {
+	case err != nil:
+		return nil, err
 	case o.Until <= world.Now():
 		return nil, errOver
 	case slices.ContainsFunc(capacity.Classes(operations.Timetable{Steps: steps}), overlaps):
-		return nil, cluster.Errorf(cluster.Conflict, "This class or its 30-minute warm-up overlaps another class. Choose a different time, or move or remove the other class's steps first.")
+		return nil, errOverlap
 	}
 	soon := func(at int64) int64 { return max(at, world.Now()) }
-	return add(steps, operations.Step{At: soon(o.At - 30*minute), Do: operations.WarmUp, N: max(1, o.N)}, operations.Step{At: soon(o.At), Do: string(policy.FreeRun)},
-		operations.Step{At: soon(o.Until - 10*minute), Do: string(policy.WindDown)}, operations.Step{At: o.Until, Do: operations.End}), nil
+	steps = add(steps, operations.Step{At: soon(o.At - warmUpTime), Do: operations.WarmUp, N: max(1, o.N)}, operations.Step{At: soon(o.At), Do: string(policy.FreeRun)},
+		operations.Step{At: soon(o.Until - 10*minute), Do: string(policy.WindDown)}, operations.Step{At: o.Until, Do: operations.End})
+	return sortAfterAdding(steps), nil
 }
 
 func add(steps []operations.Step, more ...operations.Step) []operations.Step {
@@ -137,12 +202,24 @@ func words(s operations.Step) string {
 	}[s.Do]
 }
 
-// Show adds the steps and the rented hours.
+// Show adds the steps, the class days and the rented hours.
 func (c *Clock) Show(p *status.Plan, _ status.Order) {
 	p.RentedHours = c.rentedHours()
-	for _, s := range slices.DeleteFunc(slices.Clone(c.Operations().Timetable.Steps), past) {
-		line := status.Step{Step: s, Words: words(s)}
-		if s.Do == operations.End && c.Operations().Renting.Settings.On {
+	table, dayOf := c.Operations(), map[int64]string{}
+	recent := slices.DeleteFunc(slices.Clone(table.Timetable.Steps), past)
+	for _, day := range classDays(table.Timetable.Steps) {
+		if past(day.steps[len(day.steps)-1]) {
+			continue
+		}
+		shown := day.status(table.Renting.Settings)
+		p.Days = append(p.Days, shown)
+		for _, s := range day.steps {
+			dayOf[s.ID] = shown.Key
+		}
+	}
+	for _, s := range recent {
+		line := status.Step{Step: s, Words: words(s), Day: dayOf[s.ID]}
+		if s.Do == operations.End && table.Renting.Settings.On {
 			line.Words = "End of class: rented GPUs finish their jobs and are then deleted, except any needed for overnight renders"
 		} else if s.Do == operations.End && !s.Done && s.At < world.Now()+12*hour && capacity.OvernightSoon(c.World) {
 			line.Words += ", once overnight renders are finished"

@@ -32,6 +32,7 @@ var editDialogs = []editDialog{
 	{"budget", "cost budget 200,50€ --since 18.01.2020", "plan", []string{"^Set budget$"}, `^200\.50\|EUR\|2020-01-18\|EUR\|$`},
 	{"rate", "cost rate 1,65 NZD", "plan", []string{"^Currency$"}, `^EUR\|NZD\|1\.65$`},
 	{"step", "timetable add 18.01.2099 9am demo", "plan", []string{"^Actions for the step", "^Reschedule"}, `^2099-01-18\|09:00$`},
+	{"move-day", "timetable day 19.01.2099 9am 1pm --machines=2", "plan", []string{"^Actions for the class", "^Move$"}, `^2099-01-19\|09:00\|13:00\|2$`},
 	{"price", "cost price mello 0,70_€/h", "machines", []string{"^Actions for mello$", "^Set price"}, `^0\.70\|EUR$`},
 	{"downloads", "model settings --country=AU --purpose=commercial --limit=2,5", "templates", []string{"^Download settings$"}, `^AU\|true\|2\.5$`},
 	{"template-title", "config set time-zone Australia/Sydney", "templates", []string{"^Actions for first_picture$", "^Edit title"}, `^First Picture$`},
@@ -47,7 +48,7 @@ var editDialogs = []editDialog{
 }
 
 // These forms only add something new, so they have no current values.
-var creatingForms = []string{"class-day", "new-step", "rent", "adopt"}
+var creatingForms = []string{"class-days", "new-step", "rent", "adopt"}
 
 // shareDialog is the desk's only edit dialog. checkShareDialog covers it.
 const shareDialog = "Share take"

@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
@@ -92,9 +91,9 @@ func TestTheEveningBefore(t *testing.T) {
 
 	board.ClickOn(`a[href="#plan"]`, 1)
 	board.WaitText("Not ready for class")
-	press("Plan a day")
+	press("Plan class days")
 	board.Click("^Add to timetable$")
-	board.WaitText("Wind down: only jobs")
+	wait(board, ".class-day")
 	board.WaitText("Renting is off, so the workshop won't rent them.")
 	press("Set budget")
 	wait(board, `dialog [name="amount"]`)
@@ -124,32 +123,25 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	board.Screen(1440, 2200, false)
 	board.ClickOn(`a[href="#plan"]`, 1)
 	date := func(days int) string { return time.Now().AddDate(0, 0, days).Format(time.DateOnly) }
-	save := func(name, want string) {
-		t.Helper()
-		board.Text(`document.getElementById("toasts").replaceChildren(), ""`)
-		confirm(t, board)
-		wait(board, ".toast")
-		if toast := board.Text(`document.querySelector(".toast").textContent`); !strings.Contains(toast, want) {
-			t.Errorf("%s: the toast says %q, want %q", name, toast, want)
-		}
-		board.When(fmt.Sprintf(`[...document.querySelectorAll("main .verdict")].some((p) => p.textContent.includes(%q))`, want))
-		look(t, board, name)
-	}
 	const total = "The timetable rents up to 8.5 machine-hours, about 19.55 EUR."
 
-	press(board, "Plan a day")
-	for label, value := range map[string]string{"Date": date(3), "Start time": "09:00", "End time": "17:00", "GPU machines": "1"} {
+	press(board, "Plan class days")
+	for label, value := range map[string]string{"First day": date(3), "Start time": "09:00", "End time": "17:00", "GPU machines": "1"} {
 		setField(board, label, value)
 	}
-	save("timetable-day", total)
+	confirm(t, board)
+	board.WaitText(total)
+	look(t, board, "timetable-day")
 
 	press(board, "Add a step")
 	for label, value := range map[string]string{"Step": "hands-off", "Date": date(2), "Time": "19:00"} {
 		setField(board, label, value)
 	}
-	save("timetable-evening", total)
+	confirm(t, board)
+	board.WaitText("Timetable updated, with no change to the rented hours. " + total)
+	look(t, board, "timetable-evening")
 	board.WaitText("Instructor only: only your jobs will start")
-	board.When(`/1 GPU machine from .*08:30 to 17:00$/.test([...document.querySelectorAll("main .verdict .sub")].map((e) => e.textContent).join("\n"))`)
+	board.WaitText("09:00 to 17:00 · 1 GPU machine")
 	board.Screen(390, 3400, true)
 	look(t, board, "timetable-phone")
 	account.RequireClean(t)

@@ -351,3 +351,30 @@ func TestDashboardByKeyboardAlone(t *testing.T) {
 	asked("move [] 1")
 	quiet(t, p)
 }
+
+func TestQueueSelectsAllListedJobs(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	p := browser.Open(t, browser.Options{URL: show(t, lesson{}, pictures()) + "#queue", FrontendLabel: "select-all"})
+	p.Screen(1440, 900, false)
+	const all, rows = "thead [type=checkbox]", "tbody [type=checkbox]"
+	count := func(selector string) int {
+		return readJSON[int](t, p, fmt.Sprintf("document.querySelectorAll(%q).length", selector))
+	}
+	wait(p, rows)
+	total := count(rows)
+	p.ClickOn(all, 1)
+	p.WaitText(fmt.Sprint(total, " jobs selected"))
+	look(t, p, "queue-select-all")
+	p.ClickOn(rows, 1)
+	wait(p, all+":indeterminate")
+	press(p, "Clear selection")
+
+	p.ClickOn("#filter", 1)
+	p.Type("mara")
+	p.When(fmt.Sprintf("document.querySelectorAll(%q).length < %d", rows, total))
+	p.ClickOn(all, 1)
+	p.When(fmt.Sprintf(`/^%d jobs? selected/.test(document.querySelector(".selection").innerText)`, count(rows)))
+	p.ClickOn(all, 1)
+	wait(p, ".selection[hidden]")
+}

@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -28,7 +29,7 @@ func TestInstructorStory(t *testing.T) {
 			t.Errorf("%s: the tile never showed a result: %+v", template.name, states)
 		}
 	})...)
-	s.play(t, s.board, storyStep{"end course", s.endCourse})
+	s.play(t, s.board, storyStep{"plan the course", s.planCourse}, storyStep{"end course", s.endCourse})
 }
 
 // completeChecklist starts a new server, and does every step of its checklist.
@@ -72,12 +73,65 @@ func (s *courseSetup) uploadSketchTemplates(t *testing.T, board *browser.Page) {
 func (s *courseSetup) planDay(t *testing.T, board *browser.Page) {
 	awaitTick(t, board, "rehearsal")
 	beginStep(t, board, "timetable", "Plan a day")
-	setField(board, "Date", time.Now().AddDate(0, 0, 3).Format(time.DateOnly))
+	setField(board, "First day", time.Now().AddDate(0, 0, 3).Format(time.DateOnly))
 	setField(board, "Start time", "09:00")
 	setField(board, "End time", "13:00")
 	setField(board, "GPU machines", "1")
 	confirm(t, board)
 	awaitTick(t, board, "timetable")
+}
+
+// planCourse replaces the day that planDay added with three weeks of classes, and moves one of them.
+func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
+	monday := time.Now().AddDate(0, 0, 14)
+	monday = monday.AddDate(0, 0, int(time.Monday-monday.Weekday()))
+	date := func(days int, layout string) string { return monday.AddDate(0, 0, days).Format(layout) }
+	waitForRows := func(n int) {
+		t.Helper()
+		waitFor(t, board, fmt.Sprint(n, " class days are listed"), fmt.Sprintf(`document.querySelectorAll(".class-day").length === %d`, n))
+	}
+	showPage(board, "plan")
+	pressMatching(board, "^Actions for the class on ")
+	pressMatching(board, "^Remove$")
+	confirm(t, board)
+	waitForRows(0)
+
+	press(board, "Edit details")
+	setField(board, "Start date", date(0, time.DateOnly))
+	setField(board, "End date", date(18, time.DateOnly))
+	confirm(t, board)
+	board.WaitText(date(18, "2 January 2006"))
+	press(board, "Plan class days")
+	board.WaitText("15 class days from " + date(0, "Mon 2 Jan") + " to " + date(18, "Mon 2 Jan"))
+	board.ClickOn("dialog[open] [name=tuesday]", 1)
+	board.ClickOn("dialog[open] [name=thursday]", 1)
+	setField(board, "End time", "13:00")
+	setField(board, "GPU machines", "2")
+	board.WaitText("9 class days from")
+	board.WaitText("only 1 of the 2 will be rented")
+	board.WaitText("over your budget of")
+	s.show(t, board, "plan-course")
+	press(board, "Raise the maximum to 2")
+	waitFor(t, board, "the estimate is for two machines", `!document.querySelector(".estimate[aria-busy], .estimate .button")`)
+	confirm(t, board)
+	waitForRows(9)
+	board.WaitText("The timetable rents up to 81 machine-hours")
+
+	press(board, "Actions for the class on "+date(2, "Monday 2 January"))
+	pressMatching(board, "^Move$")
+	setField(board, "Date", date(0, time.DateOnly))
+	board.WaitText("overlaps another class")
+	setField(board, "Date", date(3, time.DateOnly))
+	setField(board, "Start time", "10:00")
+	board.WaitText("The class for " + date(3, "Mon 2 Jan") + ", 10:00 to 13:00")
+	s.show(t, board, "move-day")
+	confirm(t, board)
+	board.WaitText("10:00 to 13:00 · 2 GPU machines")
+	pressMatching(board, "^"+date(3, "Monday 2 January"))
+	board.WaitText(date(3, "2 January") + ", 09:30")
+	waitForRows(9)
+	board.Text(`document.querySelector(".class-day").scrollIntoView({ block: "center" }), ""`)
+	s.show(t, board, "nine-days")
 }
 
 // endCourse checks that a participant's open page turns to download only, and stops the rented machine's bill.
@@ -94,6 +148,7 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	s.screenshot(board, "end-course")
 	confirm(t, board)
 	board.WaitText("Download only")
+	board.WaitText("Nothing scheduled.")
 	desk.WaitText("AI Filmmaking has ended.")
 	desk.WaitText("Download all my work")
 	s.screenshot(desk, "course-ended")

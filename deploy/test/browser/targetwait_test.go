@@ -46,8 +46,8 @@ func TestTargetWaitAndTheAddGPUButton(t *testing.T) {
 
 	board.Screen(1440, 2200, false)
 	showPage(board, "plan")
-	press(board, "Plan a day")
-	for label, value := range map[string]string{"Date": time.Now().AddDate(0, 0, 3).Format(time.DateOnly), "Start time": "09:00", "End time": "10:00", "GPU machines": "1"} {
+	press(board, "Plan class days")
+	for label, value := range map[string]string{"First day": time.Now().AddDate(0, 0, 3).Format(time.DateOnly), "Start time": "09:00", "End time": "10:00", "GPU machines": "1"} {
 		setField(board, label, value)
 	}
 	confirm(t, board)

@@ -60,7 +60,7 @@ export const commands = () => [
     ["plus", "Rent a GPU", rentMachine, "", "Verda renting"],
     ["plus", "Add a node pack", addPack, "", "of custom nodes"],
     ["play", "Rehearse", rehearse],
-    ["clock", "Plan a day", planDay],
+    ["clock", "Plan class days", planDay],
     ["plus", "Add people", addPeople],
     ["people", "Assistants", manageAssistants, "", "add an assistant"],
     ["print", "New sign-in cards", allCards],

@@ -20,7 +20,7 @@ export const field = (label, name, attributes) => el("label", label, el("input",
 const controls = (parent) => /** @type {HTMLInputElement[]} */ ([...parent.querySelectorAll("[name]")]);
 
 /** @type {(parent: HTMLElement) => Fields} */
-const readFields = (parent) => Object.fromEntries(controls(parent).map((c) => [c.name, c.type === "checkbox" ? String(c.checked) : c.value]));
+export const readFields = (parent) => Object.fromEntries(controls(parent).map((c) => [c.name, c.type === "checkbox" ? String(c.checked) : c.value]));
 
 /** @type {(parent: HTMLElement) => boolean} Points out the first field that is missing or incomplete. */
 const complete = (parent) => controls(parent).every((control) => control.reportValidity());

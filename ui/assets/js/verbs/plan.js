@@ -1,9 +1,11 @@
 // The rehearsal, the timetable and the budget.
 import { el } from "../dom.js";
-import { order, plan } from "../plan.js";
+import { order } from "../plan.js";
 import { labelWithZone } from "../zone.js";
-import { can, instructorOnly } from "./do.js";
+import { can } from "./do.js";
 import { field, formDialog } from "./form.js";
+
+export { planDay } from "./class-days.js";
 
 export const stopRehearsal = can(() => order("rehearsal/stop"));
 
@@ -12,15 +14,6 @@ const date = (label, name) => field(label, name, { type: "date", ...required });
 const time = (label, name, more) => field(labelWithZone(label), name, { type: "time", ...required, ...more });
 const number = (label, name) => field(label, name, { type: "number", min: 1, ...required });
 const hint = (...words) => el("p.quiet", words);
-
-export const planDay = instructorOnly(() => formDialog({
-  form: "class-day", title: "Plan a day", create: "Add to timetable",
-  body: () => [
-    date("Date", "date"), time("Start time", "from"), time("End time", "until"), number("GPU machines", "machines"),
-    hint("Warm-up begins 30 minutes before class. ", plan?.renting?.on ? "The machines are rented automatically and deleted after class."
-      : "Start the GPU machines before then, or turn on renting under Setup > Machines."),
-  ],
-}));
 
 const kinds = {
   demo: "Demo", "hands-off": "Instructor only", sprint: "Job limit", free: "Normal", "warm-up": "Warm up", "wind-down": "Wind down", end: "End of class",

@@ -61,7 +61,7 @@ export const topics = () => [
   ]),
   ...topicsOf("Costs and safety", false, [
     ["How do I limit what I spend?", "Set a budget, and plan each day so that rented GPUs are deleted after class. A machine that you rented by hand is billed until you delete it in the provider's console.",
-      ["Set budget", setBudget], ["Plan a day", planDay]],
+      ["Set budget", setBudget], ["Plan class days", planDay]],
     ["How do I make final renders overnight?", "Participants request them from their takes. You choose when they run.", ["Schedule overnight renders", planDailies]],
     ["How do I back up everyone's work?", "Choose a folder or a Cloudflare R2 bucket, download the recovery kit and test a restore. Keep the kit away from the server: backups can't be read without it.",
       ["Set up backups", connect("backups")]],

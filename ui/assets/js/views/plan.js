@@ -2,6 +2,7 @@
 import { showBudget, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
+import { icon } from "../icons.js";
 import { guidance, summary } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { fill, folded, more, row, section } from "../parts/card.js";
@@ -10,6 +11,7 @@ import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { followPlan, plan, unknown } from "../plan.js";
 import { now, view } from "../store.js";
+import { dateOf, moveDay, removeDay } from "../verbs/class-days.js";
 import * as verbs from "../verbs/plan.js";
 import { rehearse } from "../verbs/try-gpu.js";
 import { bytes, clock, count, day, span, sums, upper } from "../words.js";
@@ -46,7 +48,7 @@ const page = el("div.page", courseCards,
   folded("Checks passed", "", sound),
   section("Rehearsal", [rehearsed, runs], begin), gpuTimeCard, sizing,
   el("div.halves",
-    section("Timetable", [rented, steps], act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
+    section("Timetable", [rented, steps], act("Add a step", verbs.addStep, { look: "plain" }), act("Plan class days", verbs.planDay, { icon: "plus" })),
     section("Costs", totals, act("Currency", verbs.setRate, { look: "plain" }), act("Set budget", verbs.setBudget))),
   folded("Cost breakdown", "By machine, day and person", el("div", costs.map(([, rows]) => rows))), archiveCards);
 
@@ -107,6 +109,38 @@ const step = (s) => row(when(s.at), s.words, (s.skipped || s.done) && pill(s.ski
     "-", { words: "Remove", danger: true, run: () => verbs.removeStep(s) },
   ]));
 
+/** @typedef {import("../verbs/class-days.js").ClassDay} ClassDay */
+
+/** @type {Set<number>} The class days whose steps are shown, by the ID of their last step. */
+const expanded = new Set();
+
+/** @type {(d: ClassDay & { steps: { id: number }[] }) => HTMLElement} */
+function classDay(d) {
+  const { id } = d.steps.at(-1), name = `the class on ${dateOf(d)}`;
+  const machines = d.machines ? count(d.machines, "GPU machine") : "No warm-up";
+  const limited = d.maximum > 0 && !d.finished && el("span.sub.tone", { "data-tone": "hold" }, `Only ${d.maximum} will be rented (your renting maximum)`);
+  const list = el("ul.list", { hidden: !expanded.has(id) }, d.steps.map(step));
+  const flip = () => {
+    if (!expanded.delete(id)) expanded.add(id);
+    list.hidden = !expanded.has(id);
+    toggle.setAttribute("aria-expanded", String(expanded.has(id)));
+  };
+  const toggle = el("button.grow", { type: "button", "aria-expanded": String(expanded.has(id)), onclick: flip }, icon("down"),
+    el("span", el("b", dateOf(d)), el("span.sub", `${clock(d.at)} to ${day(d.at) === day(d.until) ? clock(d.until) : when(d.until)} · ${machines}`), limited));
+  return el("li.class-day", toggle, d.started && (d.finished ? pill("Done", "none") : pill("In progress", "go")),
+    !d.finished && more(name, [
+      { words: d.started ? "Change end time or machines" : "Move", run: () => moveDay(d) },
+      "-", { words: d.started ? "End now" : "Remove", danger: true, run: () => removeDay(d) },
+    ]), list);
+}
+
+/** @type {() => object[]} The class days with their steps, and the steps outside them, in order of time. */
+function timetableRows() {
+  const all = plan?.steps ?? [];
+  const days = (plan?.days ?? []).map((d) => ({ ...d, steps: all.filter((s) => s.day === d.key) }));
+  return [...days, ...all.filter((s) => !s.day).map((s) => ({ ...s, key: s.id }))].sort((a, b) => a.at - b.at);
+}
+
 function totalsOf(c) {
   const b = c.budget, lasts = c.runs_out ? `. Expected to run out around ${when(Math.round(c.runs_out / 3e5) * 3e5)}` : "";
   const show = (cost) => showSums(cost, c.display), budget = showBudget(c);
@@ -147,9 +181,8 @@ export function draw() {
   sizes.fill(keyed(r?.sizes));
   const hours = plan?.steps.length ? plan.rented_hours : null;
   rented.hidden = !hours?.words;
-  rented.replaceChildren(hours?.words ?? "", ...(hours?.periods ?? []).map((p) =>
-    el("span.sub", `${count(p.machines, "GPU machine")} from ${when(p.from)} to ${day(p.from) === day(p.until) ? clock(p.until) : when(p.until)}`)));
-  fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing scheduled.");
+  rented.textContent = hours?.words ?? "";
+  fill(steps, timetableRows(), "key", (item) => (item.steps ? classDay(item) : step(item)), unknown || "Nothing scheduled.");
   fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price under Setup > Machines to track spending.");
   for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]).map((l) => ({ ...l, shown: showSums(l.cost, plan.costs.display) })));
 }

@@ -40,8 +40,17 @@ const orders = {
   priority: ["Priority", "Your jobs go first. Other jobs run in order of priority: high, normal, then low."],
 };
 
+/** @type {string[]} The IDs of the listed jobs that can be selected. */
+let selectable = [];
+
+const selectAll = el("input", { type: "checkbox", onchange: () => {
+  for (const id of selectable) marked[selectAll.checked ? "add" : "delete"](id);
+  draw();
+} });
+const selectAllLabel = el("label.line", el("span.grip"), selectAll, el("span.unseen", "Select all"));
+
 const rows = table("Jobs", [
-  { head: "Select", class: "tight large", hide: true, cell: mark },
+  { head: selectAllLabel, class: "tight large", cell: mark },
   { head: "Position", class: "tight", cell: placeOf },
   { head: "Job", class: "wraps", cell: (j) => [el("b", titleOf(view, j)), el("span.sub.narrow", j.who)] },
   { head: "Owner", class: "tight wide", cell: who },
@@ -150,6 +159,11 @@ export function draw() {
 
   const there = new Set(view.queue.map((j) => j.id));
   for (const id of marked) if (!there.has(id)) marked.delete(id);
+  selectable = list.filter((j) => !j.ended).map((j) => j.id);
+  const selected = selectable.filter((id) => marked.has(id)).length;
+  selectAll.disabled = !selectable.length;
+  selectAll.checked = selected > 0 && selected === selectable.length;
+  selectAll.indeterminate = selected > 0 && !selectAll.checked;
   parts(selection, [["marked", marked.size > 0 && marked.size, markedBar]]);
   selection.hidden = !marked.size;
 }

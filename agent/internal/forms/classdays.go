@@ -1,0 +1,143 @@
+package forms
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/internal/typed"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+const (
+	usualStart = "09:00"
+	// longestRange is the most calendar days that are planned at a time.
+	longestRange = 366
+)
+
+// weekdayField is the name of a weekday's checkbox, such as "monday".
+func weekdayField(day time.Weekday) string { return strings.ToLower(day.String()) }
+
+// classDays plans a class on the chosen weekdays from "date" to "last". If "last" is blank or the
+// same date, it plans that one day, whatever its weekday.
+func (s *session) classDays(ctx context.Context) (form, error) {
+	plan, err := s.Order(ctx, status.Order{})
+	values := s.suggestDays()
+	if plan.Renting.On {
+		values["machines"] = strconv.FormatInt(plan.Renting.MaxMachines, 10)
+	}
+	return form{Values{Fields: values}, func(in *input) (string, error) {
+		o := status.Order{Verb: status.VerbAddDays, N: required(in, "machines", machineCount), DryRun: required(in, "dry_run", checkbox)}
+		for _, date := range s.chosenDates(in) {
+			o.Days = append(o.Days, status.ClassHours{At: s.momentOn(in, date, "from"), Until: s.momentOn(in, date, "until")})
+		}
+		return s.order(ctx, in, o)
+	}}, err
+}
+
+// suggestDays suggests Monday to Friday for the rest of the course, every day if less than a week
+// of it remains, or tomorrow if it has no dates.
+func (s *session) suggestDays() fields {
+	values := fields{"date": s.date(s.zone.StartOfDay(s.now, 1).UnixMilli()), "last": "", "from": usualStart, "until": "17:00", "machines": "1", "dry_run": "false"}
+	if course := s.view.Head.Course; course != nil {
+		earliest := values["date"]
+		if s.clock(s.view.Now) < usualStart {
+			earliest = s.date(s.view.Now)
+		}
+		if course.Start != "" && max(course.Start, course.End) >= earliest {
+			values["date"] = max(course.Start, earliest)
+		}
+		if course.End > values["date"] {
+			values["last"] = course.End
+		}
+	}
+	for day := range time.Weekday(7) {
+		values[weekdayField(day)] = strconv.FormatBool(day != time.Saturday && day != time.Sunday)
+	}
+	first, _ := time.Parse(time.DateOnly, values["date"])
+	if last, err := time.Parse(time.DateOnly, values["last"]); err == nil && last.Before(first.AddDate(0, 0, 6)) {
+		for day := first; !day.After(last); day = day.AddDate(0, 0, 1) {
+			values[weekdayField(day.Weekday())] = "true"
+		}
+	}
+	return values
+}
+
+// chosenDates reads the date range and the weekdays.
+func (s *session) chosenDates(in *input) (dates []string) {
+	readDate := func(text string) (time.Time, error) { return typed.Date(text, s.zone, s.now) }
+	first, last := required(in, "date", readDate), optional(in, "last", readDate)
+	var chosen [7]bool
+	for day := range time.Weekday(7) {
+		chosen[day] = required(in, weekdayField(day), checkbox)
+	}
+	switch {
+	case in.err != nil:
+		return nil
+	case in.blank("last") || last.Equal(first):
+		return []string{s.date(first.UnixMilli())}
+	case last.Before(first):
+		in.note(cluster.Errorf(cluster.Invalid, "The last day is before the first day. Change it, or leave it blank to plan one day."))
+		return nil
+	case !last.Before(s.zone.StartOfDay(first, longestRange)):
+		in.note(cluster.Errorf(cluster.Invalid, "You can plan up to a year at a time. Choose an earlier last day."))
+		return nil
+	}
+	for day := first; !day.After(last); day = s.zone.StartOfDay(day, 1) {
+		if chosen[s.zone.In(day).Weekday()] {
+			dates = append(dates, s.date(day.UnixMilli()))
+		}
+	}
+	if len(dates) == 0 {
+		in.note(cluster.Errorf(cluster.Invalid, "Select at least one weekday that falls between the first and last day."))
+	}
+	return dates
+}
+
+// moveDay changes a class day. One that has started has no fields for its start, and one without a
+// warm-up has none for its machines.
+func (s *session) moveDay(ctx context.Context) (form, error) {
+	plan, err := s.Order(ctx, status.Order{})
+	if err != nil {
+		return form{}, err
+	}
+	i := slices.IndexFunc(plan.Days, func(day status.ClassDay) bool { return day.Key == s.target })
+	if i < 0 {
+		return form{}, cluster.Errorf(cluster.NotFound, "This class day has been moved or removed. Check the timetable and try again.")
+	}
+	was := plan.Days[i]
+	values := fields{"until": s.clock(was.Until), "dry_run": "false"}
+	if !was.Started {
+		values["date"], values["from"] = s.date(was.At), s.clock(was.At)
+	}
+	if was.Machines > 0 {
+		values["machines"] = strconv.FormatInt(was.Machines, 10)
+	}
+	return form{Values{values, true}, func(in *input) (string, error) {
+		o := status.Order{Verb: status.VerbMoveDay, Name: was.Key, DryRun: required(in, "dry_run", checkbox)}
+		if was.Machines > 0 {
+			o.N = required(in, "machines", machineCount)
+		}
+		start := was.At
+		if !was.Started {
+			o.At = s.moment(in, "from")
+			start = o.At
+		}
+		o.Until = s.momentOn(in, s.date(start), "until")
+		if o.Until <= start && s.date(was.Until) != s.date(was.At) { // the class still runs past midnight
+			o.Until = s.momentOn(in, s.date(s.zone.StartOfDay(time.UnixMilli(start), 1).UnixMilli()), "until")
+		}
+		return s.order(ctx, in, o)
+	}}, nil
+}
+
+func machineCount(text string) (int64, error) {
+	n, err := typed.Count(text)
+	if err == nil && n == 0 {
+		err = cluster.Errorf(cluster.Invalid, "Enter at least 1 GPU machine.")
+	}
+	return n, err
+}

@@ -1,0 +1,43 @@
+package day
+
+import (
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// estimate forecasts the costs as if an order for class days had been carried out. It returns nil
+// for any other order, and for one that would be refused.
+func (d *Money) estimate(o status.Order, current status.Costs, t operations.Table, b bills) *status.TimetableEstimate {
+	if !isForClassDays(o) {
+		return nil
+	}
+	revised, err := revise(d.World, t.Timetable, o)
+	if err != nil {
+		return nil
+	}
+	t.Timetable = revised.Timetable
+	e := &status.TimetableEstimate{
+		Summary: revised.subject, Notes: revised.notes, Maximum: exceededMaximum(t.Renting.Settings, o.N),
+		Display: current.Display, Budget: current.Budget,
+	}
+	if !t.Renting.Settings.On {
+		e.Notes = append(e.Notes, "Renting is off, so start the GPU machines yourself, or turn on renting under Setup > Machines.")
+	}
+	assumed := d.outlook(status.Sums{}, t, b)
+	if assumed.unit.Hour == 0 {
+		return e
+	}
+	after := current
+	d.addForecast(&after, t, assumed)
+	e.Forecast, e.MaxForecast, e.Added = after.Forecast, after.MaxForecast, status.Sums{}
+	for currency, total := range after.Forecast {
+		if added := total - max(current.Forecast[currency], current.Spent[currency]); added > 0 {
+			e.Added[currency] = added
+		}
+	}
+	if e.Budget.IsSet() && e.Budget.Currency == assumed.unit.Currency {
+		left, _ := budgetLeft(t, assumed)
+		e.BudgetLeft = &left
+	}
+	return e
+}

@@ -1,0 +1,52 @@
+package status
+
+import "github.com/ahelme/comfyume/cluster/operations"
+
+// The verbs of an Order that work on whole class days. With DryRun they change nothing, and the
+// answer has a TimetableEstimate.
+const (
+	// VerbAddDays adds Days with N machines each, apart from those that are over or overlap a class.
+	VerbAddDays = "timetable/days"
+	// VerbMoveDay gives the class day whose Key is Name a new start (At), end (Until) and number of
+	// machines (N). An At or N of 0 keeps the current value.
+	VerbMoveDay = "timetable/move-day"
+	// VerbRemoveDay removes the class day whose Key is Name, or ends it if it is in progress.
+	VerbRemoveDay = "timetable/remove-day"
+)
+
+// ClassHours is when a class starts and ends, not counting its warm-up.
+type ClassHours struct {
+	At    int64 `json:"at"`
+	Until int64 `json:"until"`
+}
+
+// ClassDay summarises the timetable's steps from a warm-up to its end of class.
+type ClassDay struct {
+	ClassHours
+	// Key changes with the day's times, so an order from an outdated page is refused.
+	Key      string `json:"key"`
+	Machines int64  `json:"machines"`          // the most that a warm-up asks for; 0 without a warm-up
+	Maximum  int64  `json:"maximum,omitempty"` // the renting maximum, if it is below Machines
+	Started  bool   `json:"started"`           // its first step is due
+	Finished bool   `json:"finished"`
+}
+
+// TimetableEstimate is what a change to the class days would do, and what it would cost.
+type TimetableEstimate struct {
+	Summary string   `json:"summary"`
+	Notes   []string `json:"notes,omitempty"`
+	// Maximum is the renting maximum, if the order asks for more machines. The costs respect it.
+	Maximum int64 `json:"maximum,omitempty"`
+
+	// Forecast and MaxForecast are those of Costs after the change, and Added is the rise in
+	// Forecast. All three are empty if no machine price is known.
+	Forecast    Sums `json:"forecast,omitempty"`
+	MaxForecast Sums `json:"max_forecast,omitempty"`
+	Added       Sums `json:"added,omitempty"`
+
+	Display operations.DisplayRate `json:"display"`
+	Budget  operations.Budget      `json:"budget"`
+	// BudgetLeft is what the forecast leaves of the budget, and is negative if it exceeds it. It is
+	// nil unless there is a budget in the machines' currency.
+	BudgetLeft *int64 `json:"budget_left,omitempty"`
+}
