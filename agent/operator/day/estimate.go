@@ -27,11 +27,12 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 	if assumed.unit.Hour == 0 {
 		return e
 	}
+	const cent = 10_000
 	after := current
 	d.addForecast(&after, t, assumed)
 	e.Forecast, e.MaxForecast, e.Added = after.Forecast, after.MaxForecast, status.Sums{}
 	for currency, total := range after.Forecast {
-		if added := total - max(current.Forecast[currency], current.Spent[currency]); added > 0 {
+		if added := total - max(current.Forecast[currency], current.Spent[currency]); added >= cent {
 			e.Added[currency] = added
 		}
 	}

@@ -129,6 +129,8 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	for label, value := range map[string]string{"First day": date(3), "Start time": "09:00", "End time": "17:00", "GPU machines": "1"} {
 		setField(board, label, value)
 	}
+	board.WaitText("of your budget of €50.00.")
+	look(t, board, "timetable-estimate")
 	confirm(t, board)
 	board.WaitText(total)
 	look(t, board, "timetable-day")

@@ -366,7 +366,7 @@ func TestQueueSelectsAllListedJobs(t *testing.T) {
 	p.ClickOn(all, 1)
 	p.WaitText(fmt.Sprint(total, " jobs selected"))
 	look(t, p, "queue-select-all")
-	p.ClickOn(rows, 1)
+	p.ClickOn("tbody tr:first-child [type=checkbox]", 1)
 	wait(p, all+":indeterminate")
 	press(p, "Clear selection")
 

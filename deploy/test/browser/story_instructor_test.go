@@ -96,6 +96,7 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	waitForRows(0)
 
+	s.post(t, "/api/plan", map[string]any{"verb": "cost/rate", "name": "EUR", "amount": "1.65 AUD"})
 	press(board, "Edit details")
 	setField(board, "Start date", date(0, time.DateOnly))
 	setField(board, "End date", date(18, time.DateOnly))
@@ -109,7 +110,7 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	setField(board, "GPU machines", "2")
 	board.WaitText("9 class days from")
 	board.WaitText("only 1 of the 2 will be rented")
-	board.WaitText("over your budget of")
+	board.WaitText("over your budget of €50.00 (AUD 82.50).")
 	s.show(t, board, "plan-course")
 	press(board, "Raise the maximum to 2")
 	waitFor(t, board, "the estimate is for two machines", `!document.querySelector(".estimate[aria-busy], .estimate .button")`)
@@ -130,8 +131,11 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	pressMatching(board, "^"+date(3, "Monday 2 January"))
 	board.WaitText(date(3, "2 January") + ", 09:30")
 	waitForRows(9)
-	board.Text(`document.querySelector(".class-day").scrollIntoView({ block: "center" }), ""`)
-	s.show(t, board, "nine-days")
+	board.Screen(390, 3000, false)
+	look(t, board, "nine-days-phone")
+	board.Screen(1440, 1800, false)
+	look(t, board, "nine-days")
+	board.Screen(1440, 900, false)
 }
 
 // endCourse checks that a participant's open page turns to download only, and stops the rented machine's bill.

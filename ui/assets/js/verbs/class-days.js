@@ -36,7 +36,7 @@ function costLines({ forecast, max_forecast: highest, added, display, budget, bu
   const total = showSums(forecast, display), extra = showSums(added, display);
   const amounts = showBudget({ budget, used: Math.abs(left ?? 0), display });
   return [
-    el("p", "Total cost: ", el("b", `about ${total}`), extra && extra !== total && `, of which this change adds ${extra}`, "."),
+    el("p", "Total for the timetable: ", el("b", `about ${total}`), extra && extra !== total && `, of which this change adds ${extra}`, "."),
     highest && el("p", `Up to ${showSums(highest, display)} if the target wait rents extra machines.`),
     left >= 0 && el("p", `That leaves ${amounts.used} of your budget of ${amounts.total}.`),
     left < 0 && warning(`That is ${amounts.used} over your budget of ${amounts.total}. GPUs stop when the budget is spent, so raise it or plan less.`),
@@ -45,11 +45,12 @@ function costLines({ forecast, max_forecast: highest, added, display, budget, bu
 
 /**
  * Opens a form for class days, with an estimate that follows its fields.
- * @param {{ form: string, target?: string, title: string, create?: string, body: (values: import("./form.js").Values) => unknown }} options
+ * @param {{ form: string, target?: string, title: string, create?: string, hint: string, body: (values: import("./form.js").Values) => unknown }} options
  */
-async function estimateDialog({ form, target = "", body, ...options }) {
+async function estimateDialog({ form, target = "", body, hint, ...options }) {
   const outcome = el("div.estimate", { role: "status" });
-  const box = await formDialog({ form, target, ...options, body: (values) => [body(values), outcome] });
+  const content = (/** @type {import("./form.js").Values} */ values) => [body(values), outcome, el("p.quiet.small", hint)];
+  const box = /** @type {HTMLDialogElement | undefined} */ (await formDialog({ form, target, ...options, body: content }));
   if (!box) return;
   let latest = 0;
 
@@ -71,7 +72,7 @@ async function estimateDialog({ form, target = "", body, ...options }) {
     const estimate = answer?.estimate;
     outcome.removeAttribute("aria-busy");
     outcome.replaceChildren(...el("div", !estimate ? warning(why || "No estimate is available.") : [
-      el("b", upper(estimate.summary)), costLines(estimate), estimate.maximum > 0 && aboveMaximum(estimate.maximum, fields.machines),
+      el("b", upper(estimate.summary)), estimate.maximum > 0 && aboveMaximum(estimate.maximum, fields.machines), costLines(estimate),
       estimate.notes?.map((note) => el("p.quiet", note)),
     ]).childNodes);
   }
@@ -101,21 +102,22 @@ function planFields() {
   };
   return [
     el("div.field-pair", el("label", "First day", first), el("label", "Last day (optional)", last)), weekdays,
-    el("div.field-pair", timeField("Start time", "from"), timeField("End time", "until")), machinesField(),
-    el("p.quiet", "Machines warm up 30 minutes before each class. Rented ones are deleted afterwards."),
+    el("div.field-pair", timeField("Start time", "from"), timeField("End time", "until"), machinesField()),
   ];
 }
 
-export const planDay = instructorOnly(() => estimateDialog({ form: "class-days", title: "Plan class days", create: "Add to timetable", body: planFields }));
+export const planDay = instructorOnly(() => estimateDialog({
+  form: "class-days", title: "Plan class days", create: "Add to timetable", body: planFields,
+  hint: "Machines warm up 30 minutes before each class, and rented ones are deleted afterwards. The total includes storage and what you have already spent.",
+}));
 
 export const moveDay = instructorOnly((/** @type {ClassDay} */ classDay) => estimateDialog({
   form: "move-day", target: classDay.key, title: `${classDay.started ? "Change" : "Move"} the class on ${dateOf(classDay)}`,
   body: ({ fields }) => [
     "date" in fields && field("Date", "date", { type: "date", autofocus: true, ...required }),
-    el("div.field-pair", "from" in fields && timeField("Start time", "from"), timeField("End time", "until")),
-    "machines" in fields && machinesField(),
-    el("p.quiet", "date" in fields ? "The day's steps move with it." : "This class has started, so its date and start time can't change."),
+    el("div.field-pair", "from" in fields && timeField("Start time", "from"), timeField("End time", "until"), "machines" in fields && machinesField()),
   ],
+  hint: classDay.started ? "This class has started, so its date and start time can't change." : "The day's steps move with it.",
 }));
 
 export const removeDay = instructorOnly((/** @type {ClassDay} */ classDay) => openDialog({
