@@ -96,7 +96,10 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	waitForRows(0)
 
-	s.post(t, "/api/plan", map[string]any{"verb": "cost/rate", "name": "EUR", "amount": "1.65 AUD"})
+	press(board, "Currency")
+	setField(board, "Your currency", "AUD")
+	setField(board, "Exchange rate", "1.65")
+	confirm(t, board)
 	press(board, "Edit details")
 	setField(board, "Start date", date(0, time.DateOnly))
 	setField(board, "End date", date(18, time.DateOnly))
@@ -132,9 +135,9 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	board.WaitText(date(3, "2 January") + ", 09:30")
 	waitForRows(9)
 	board.Screen(390, 3000, false)
-	look(t, board, "nine-days-phone")
+	s.screenshot(board, "nine-days-phone")
 	board.Screen(1440, 1800, false)
-	look(t, board, "nine-days")
+	s.screenshot(board, "nine-days")
 	board.Screen(1440, 900, false)
 }
 
