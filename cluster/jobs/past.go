@@ -16,6 +16,10 @@ type past struct {
 	swaps  map[cluster.WorkerID][]swap // oldest first
 
 	lastWorker map[cluster.User]cluster.WorkerID
+
+	first     map[ID]bool // running jobs that are their worker's first with models
+	firstRuns []firstRun  // oldest first
+	firstLoad int64       // see Table.FirstLoad
 }
 
 // swap is a start for which models had to be loaded.
@@ -43,7 +47,7 @@ const (
 func newPast() past {
 	return past{
 		loaded: map[cluster.WorkerID]string{}, cold: map[ID]bool{}, runs: map[string][]Run{}, swaps: map[cluster.WorkerID][]swap{},
-		lastWorker: map[cluster.User]cluster.WorkerID{},
+		lastWorker: map[cluster.User]cluster.WorkerID{}, first: map[ID]bool{},
 	}
 }
 
@@ -66,7 +70,11 @@ func (t *Table) began(j *Job) {
 	a.began = max(a.began, j.Started)
 	t.past.lastWorker[j.ID.User] = j.Worker
 	delete(t.past.cold, j.ID)
+	delete(t.past.first, j.ID)
 	if load := j.LoadKey(); load != "" && t.past.loaded[j.Worker] != load {
+		if t.past.loaded[j.Worker] == "" {
+			t.past.first[j.ID] = true
+		}
 		t.past.loaded[j.Worker] = load
 		t.past.cold[j.ID] = true
 		all := append(t.past.swaps[j.Worker], swap{job: j.ID, at: j.Started})
@@ -89,16 +97,10 @@ func (t *Table) Swaps(w cluster.WorkerID, since int64) (n int, lost int64) {
 // lost notes what the loading of a job's models took, once others of its form
 // have shown how long it runs without.
 func (t *Table) lost(j *Job, runs []Run) {
-	var warm []int64
-	for _, r := range runs {
-		if r.Worker == j.Worker && !r.Cold {
-			warm = append(warm, r.Millis)
-		}
-	}
+	warm := warmTimes(runs, j.Worker)
 	if len(warm) == 0 {
 		return
 	}
-	slices.Sort(warm)
 	for i := range t.past.swaps[j.Worker] {
 		if s := &t.past.swaps[j.Worker][i]; s.job == j.ID {
 			s.lost = max(0, j.GpuDone-j.Started-warm[len(warm)/2])
@@ -108,8 +110,9 @@ func (t *Table) lost(j *Job, runs []Run) {
 
 // ran notes how long a job took when it has ended.
 func (t *Table) ran(j *Job) {
-	cold := t.past.cold[j.ID]
+	cold, first := t.past.cold[j.ID], t.past.first[j.ID]
 	delete(t.past.cold, j.ID)
+	delete(t.past.first, j.ID)
 	if j.State != Done || j.Form == "" || j.Started == 0 || j.GpuDone < j.Started {
 		return
 	}
@@ -124,6 +127,7 @@ func (t *Table) ran(j *Job) {
 		runs = runs[1:]
 	}
 	t.past.runs[j.Form] = append(runs, Run{Worker: j.Worker, Load: j.LoadKey(), Cold: cold, Millis: j.GpuDone - j.Started})
+	t.past.updateFirstLoad(j, first)
 }
 
 // recall works out past from the rows.

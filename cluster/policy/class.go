@@ -143,7 +143,7 @@ func (r *round) holds(j *jobs.Job, w cluster.WorkerID) string {
 	case v.Class.Mode == HandsOff && j.Priority != jobs.Instructor && !j.Urgent:
 		return "only the instructor's jobs can start right now"
 	case v.Class.Mode == WindDown:
-		run, load := v.expect(j, w, r.coldOn(w, j.LoadKey()))
+		run, load := r.expectNext(j, w, j.LoadKey())
 		if v.Now+run+load > v.Class.Until {
 			return "On hold: this won't finish before class ends at " + v.Class.endTime() + "."
 		}

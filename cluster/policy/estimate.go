@@ -41,6 +41,17 @@ func (v *View) expect(j *jobs.Job, w cluster.WorkerID, cold bool) (run, load int
 	}
 	if !cold {
 		load = 0
+	} else if v.Jobs.IsFirstLoad(j.ID) {
+		load = max(load, v.Jobs.FirstLoad())
+	}
+	return run, load
+}
+
+// expectNext is expect for a job that would be a worker's next in this round. models is its LoadKey.
+func (r *round) expectNext(j *jobs.Job, w cluster.WorkerID, models string) (run, load int64) {
+	run, load = r.view.expect(j, w, r.coldOn(w, models))
+	if models != "" && r.warmth(w) == "" {
+		load = max(load, r.view.Jobs.FirstLoad())
 	}
 	return run, load
 }

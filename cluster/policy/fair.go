@@ -26,7 +26,7 @@ func (r *round) chargeRunning() {
 	})
 	r.view.Jobs.Held(func(j *jobs.Job) bool { // what was given ahead follows what runs
 		if j.Started == 0 && j.GpuDone == 0 {
-			run, load := r.view.expect(j, j.Worker, r.coldOn(j.Worker, j.LoadKey()))
+			run, load := r.expectNext(j, j.Worker, j.LoadKey())
 			r.freeAt[j.Worker] = max(now, r.freeAt[j.Worker]) + load + run
 			r.person(j.ID.User).used += (load + run) * 1000
 		}

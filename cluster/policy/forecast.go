@@ -204,7 +204,7 @@ func (r *round) begun(f *Forecast) {
 			}
 		}
 		if j.State == jobs.Assigned {
-			run, load := r.view.expect(&j, j.Worker, r.coldOn(j.Worker, j.LoadKey()))
+			run, load := r.expectNext(&j, j.Worker, j.LoadKey())
 			start, when := max(f.Now+second, r.freeAt[j.Worker]-load-run), "About to start."
 			if wait := start - f.Now; wait > second { // assigned behind a job that is still running
 				when = fmt.Sprintf("Starts in about %s.", roughly(wait))
@@ -250,8 +250,7 @@ func (h *head) untold(r *round) {
 // foretell notes the turn of h's job on c.
 func (r *round) foretell(f *Forecast, h *head, c jobs.Claim) {
 	j, at := h.job, r.view.Now
-	cold := r.cold(c, h.load)
-	run, load := r.view.expect(j, c.Worker, cold)
+	run, load := r.expectNext(j, c.Worker, h.load)
 	t := jobs.Turn{Position: len(f.Told) + 1, Start: max(at, j.NotBefore, f.Now+second), Load: load, Run: run, Worker: c.Worker}
 	t.Reason = r.why(t, j, c, at-f.Now)
 	f.tell(j.ID, t)

@@ -204,3 +204,32 @@ func TestReasonsShowAQualifiedModelAsAPath(t *testing.T) {
 		}
 	}
 }
+
+func TestForecastCountsANewWorkersFirstLoad(t *testing.T) {
+	first := ran(1, "old", "F", "flux", 1, 307_000)
+	first.Phases.Loading = 100_000
+	later := []jobs.Job{
+		first, ran(2, "old", "F", "flux", 400_000, 18_000), ran(3, "old", "L", "ltx", 500_000, 65_000), ran(4, "old", "L", "ltx", 600_000, 40_000),
+	}
+	running := jobs.Job{ID: jobs.ID{User: "bob", Prompt: "now"}, Seq: 5, Order: 5, State: jobs.Running, Worker: "new", Epoch: 1, Form: "L", Models: []string{"ltx"}, Started: now - 9000}
+	for name, c := range map[string]struct {
+		past []jobs.Job
+		want string // each waiting job's start and load, in seconds
+	}{
+		"nothing is known":                {nil, "1+25 55+25 110+25"},
+		"only the loading phase is known": {[]jobs.Job{first}, "1+100 130+25 185+25"},
+		"later jobs show the whole load":  {later, "1+289 329+25 384+25"},
+		"the first job is running":        {append(slices.Clone(later), running), "320+0 360+25 415+25"},
+	} {
+		tab := queue(slices.Concat(c.past, []jobs.Job{
+			with(waitingOf("ann", 6), formed("L", "ltx")), with(waitingOf("ann", 7), formed("W", "wan")), with(waitingOf("ann", 8), formed("L", "ltx")),
+		})...)
+		var got []string
+		for _, turn := range policy.Look(policy.View{Jobs: tab, Mode: policy.FIFO, Now: now, Busy: []jobs.Claim{worker("new")}}).Told {
+			got = append(got, fmt.Sprintf("%d+%d", (turn.Start-now)/1000, turn.Load/1000))
+		}
+		if got := strings.Join(got, " "); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}

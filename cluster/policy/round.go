@@ -217,7 +217,7 @@ func (r *round) count(p *person, j *jobs.Job, w cluster.WorkerID, load string) {
 	p.running++
 	p.sprinted++
 	r.vram.add(j, w)
-	run, loading := r.view.expect(j, w, r.coldOn(w, load))
+	run, loading := r.expectNext(j, w, load)
 	p.used, p.began = p.used+(run+loading)*1000, r.view.Now
 	r.freeAt[w] = max(r.view.Now, r.freeAt[w]) + run + loading
 	if load != "" {

@@ -29,7 +29,7 @@ type Load struct {
 	Workers  int     // that are taking jobs
 	Starting []int64 // for each machine that is not ready, the time until it should be
 	Size     int     // the workers of one new machine
-	Setup    int64   // from ordering a machine until it is ready
+	Setup    int64   // from ordering a machine until it has loaded its first models
 
 	LastWaiting int64 // when a job last waited
 	LastHeld    int64 // when a job was last on hold
@@ -70,6 +70,7 @@ type recentWork struct {
 	pending         []jobs.ID // the waiting jobs, including those on hold
 	older, newer    int       // the running and finished jobs that were queued in each half of loadWindow
 	done, doneTotal int64     // the jobs that finished during loadWindow, and their GPU time
+	firstLoad       int64     // see jobs.Table.FirstLoad
 }
 
 type waitingJob struct{ queued, gpuTime int64 }
@@ -96,7 +97,7 @@ func (c *Controller) readWork(o *observation, forecast *policy.Forecast) *recent
 func (r *recentWork) read(t *jobs.Table, forecast *policy.Forecast, now int64) {
 	// Where a waiting job will run is not decided yet. followLoad counts only those that need a GPU.
 	counts := func(j *jobs.Job) bool { return j.Priority != jobs.Overnight && (j.State == jobs.Pending || !j.NoGPU) }
-	r.waiting = map[jobs.ID]waitingJob{}
+	r.waiting, r.firstLoad = map[jobs.ID]waitingJob{}, t.FirstLoad()
 	for _, told := range forecast.Told {
 		if j, ok := t.Job(told.Job); ok && told.Start > 0 && j.State == jobs.Pending && counts(&j) {
 			r.waiting[j.ID] = waitingJob{queued: j.Created, gpuTime: told.Load + told.Run}
@@ -132,7 +133,7 @@ func (c *Controller) followLoad(o *observation, r *recentWork) {
 		m.longSince, o.Load.LastWaiting = 0, cmp.Or(m.lastWaiting, m.since)
 		return
 	}
-	l := Load{Setup: setupTime(o.table.Renting.Machines), Size: 1}
+	l := Load{Setup: setupTime(o.table.Renting.Machines) + r.firstLoad, Size: 1}
 	sampled := r.done
 	for id, j := range r.waiting {
 		// A job that an idle rented machine did not take would not run on another either.

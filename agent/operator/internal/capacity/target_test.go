@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -293,4 +294,21 @@ func TestLowBalanceWarningAllowsForExtraMachines(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOfferedMachineIsReadyAfterItsFirstLoad(t *testing.T) {
+	inClassWithTarget(t, 0, func(w *workshop) {
+		job := w.newJob()
+		job.Models = []string{"video.safetensors"}
+		lease := jobs.Lease{Job: job.ID, Worker: "earlier/0", Epoch: 1}
+		w.commit(&job, &jobs.Assign{Lease: lease}, &jobs.Started{Lease: lease})
+		w.until("09:03")
+		w.commit(&jobs.GpuDone{Lease: lease})
+		w.commit(&jobs.Finish{Lease: lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64)), Phases: jobs.Phases{Loading: 120_000}})
+		w.submitMany(10, nil)
+		w.until("09:06")
+		if extra := w.plan().Renting.Extra; extra == nil || extra.Setup != 4+2 {
+			w.t.Errorf("got the offer %+v, want 4 minutes of setup and 2 of loading", extra)
+		}
+	})
 }
