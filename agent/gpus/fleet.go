@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/gpus/internal/readahead"
 	"github.com/ahelme/comfyume/agent/gpus/internal/volume"
 	"github.com/ahelme/comfyume/agent/gpus/internal/vram"
 	"github.com/ahelme/comfyume/agent/gpus/software"
@@ -52,9 +53,10 @@ type Fleet struct {
 	meter   *meter
 	proxies *proxies.Maker
 	footage *transfer.FootageCache
-	uploads chan struct{}    // see transfer.LimitedDepot
-	library *library.Library // nil without folders of models
-	own     []string         // the folder of people's own models, if it is one by itself
+	uploads chan struct{}     // see transfer.LimitedDepot
+	library *library.Library  // nil without folders of models
+	reader  *readahead.Reader // likewise
+	own     []string          // the folder of people's own models, if it is one by itself
 	dog     *watchdog
 	keeper  *software.Keeper    // nil unless ComfyUI is started here
 	memory  *comfyui.MemoryPool // nil if ComfyUI's memory is not limited here

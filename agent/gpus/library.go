@@ -44,6 +44,7 @@ func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
 		return err
 	}
 	cfg.Unavailable = func() bool { return f.awaitingMount.Load() || f.stalled() }
+	cfg.VolumeBusy = func() bool { return f.reader != nil && f.reader.VolumeBusy() }
 	// An attached ComfyUI's user is unknown. An error here is reported when ComfyUI is started.
 	if users, err := sandbox.FindUsers(f.cfg.ComfyUIUser); err == nil && f.cfg.Starts() && len(f.cfg.ComfyUIURLs) == 0 {
 		cfg.CheckRead = users.CheckRead

@@ -37,6 +37,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	f.footage = transfer.NewFootageCache(transfer.FootageCacheConfig{
 		Store: n.Blobs, RemoveBlobs: n.Core == nil, Journal: filepath.Join(cfg.StateDir, "downloaded-footage"), Logger: f.log,
 	})
+	f.proxies.AwaitFFmpeg = func(ctx context.Context) error { return software.AwaitMediaPackages(ctx, cfg.StateDir) }
 	if !proxies.Films() {
 		f.log.Info("ffmpeg is not installed, so ProRes and EXR results will have no previews; install it with " + ffmpegInstallCommand(runtime.GOOS))
 	}
@@ -56,8 +57,9 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		return nil, err
 	}
 	if f.library != nil {
+		f.reader = f.readAhead()
 		stack.Run("model files", f.abandonIfStalled(f.library.Run))
-		stack.Run("model read-ahead", f.readAhead().Run)
+		stack.Run("model read-ahead", f.reader.Run)
 	}
 	urls := cfg.ComfyUIURLs
 	if len(urls) == 0 && !cfg.Starts() {
@@ -80,8 +82,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	stack.Run("GPU sensors", f.abandonIfStalled(f.sense))
 	if cfg.Starts() {
 		f.keeper = software.New(cfg, func(ctx context.Context, r operations.Report) (operations.Orders, error) {
-			r.GPUChecks = f.gpuChecks()
-			return leader.Report(ctx, r)
+			return f.report(ctx, leader, r)
 		})
 		stack.Run("software", f.keeper.Run)
 		stack.Run("ComfyUI", f.abandonIfStalled(f.supervise))

@@ -48,9 +48,10 @@ rm "$secrets.new"
 packages() {
   [ "$(dpkg-query -W -f '${db:Status-Abbrev}\n' "$@" 2>/dev/null | grep -c '^ii $')" = $# ] && return
   dpkg --configure -a || true # recover from an interrupted install
-  apt-get -q update || echo "Some package sources could not be updated. Installing from the others."
+  [ -n "${updated:-}" ] || apt-get -q update || echo "Some package sources could not be updated. Installing from the others."
+  updated= # a retry updates again
   apt-get -qy -o DPkg::Lock::Timeout=300 --fix-broken install &&
-    apt-get -qy -o DPkg::Lock::Timeout=300 --no-install-recommends install "$@"
+    apt-get -qy -o DPkg::Lock::Timeout=300 --no-install-recommends install "$@" && updated=yes
 }
 right() { echo "$sum  $1" | sha256sum --check --status 2>/dev/null; }
 fetch() {
@@ -67,23 +68,30 @@ done
 steps() {
   # The agent is not allowed to load the driver. Without persistence mode, every call of nvidia-smi loads it again.
   { timeout 120 nvidia-smi -pm 1; timeout 120 nvidia-modprobe -u -c0; } >/dev/null 2>&1 || true
-  # gcc is for PyTorch's kernels, ffmpeg for video previews.
-  packages git ca-certificates python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg{{if .NFS}} nfs-common{{end}} || return
 {{- if .NFS}}
+  # Mount first, so that the agent can read models during the rest of the setup.
+  packages nfs-common || return
   echo "== share"
   mountpoint -q {{word .Share}} || timeout 60 mount -t nfs -o nconnect=16,acdirmax=3 {{word .NFS}} {{word .Share}} || return
   # nfs-common starts rpcbind on a public port. Only NFS 3 needs it.
   [ "$(findmnt -no FSTYPE {{word .Share}})" = nfs ] || systemctl mask --now rpcbind.socket rpcbind.service || true
+  echo "== packages"
 {{- end}}
+  # gcc is for PyTorch's kernels.
+  packages git ca-certificates python3 python3-dev gcc libc6-dev libgomp1
 }
 prepare() {
   until steps >"$1" 2>&1; do echo "== failed" >>"$1"; sleep 15; done
+  : >"$2" # before the agent continues
   echo "== done" >>"$1"
+  # Only video previews and node packs need these, so they are installed alongside ComfyUI.
+  until packages libgl1 ffmpeg >"$2" 2>&1; do echo "== failed" >>"$2"; sleep 15; done
+  echo "== done" >>"$2"
 }
 # A failure or a power cut must not leave an empty file: systemd treats an empty unit as masked.
 replace() { sync "$1.new"; mv "$1.new" "$1"; }
 printf '%s\n' "export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1" "$(declare -f packages steps prepare)" \
-  "prepare $state/prepare.log" >/etc/comfyume/prepare.new
+  "prepare $state/prepare.log $state/prepare-media.log" >/etc/comfyume/prepare.new
 replace /etc/comfyume/prepare
 touch "$state/prepare.log"
 

@@ -23,7 +23,7 @@ func runScriptFunctions(t *testing.T, stubs map[string]string, command string) (
 	for name, body := range stubs {
 		program += name + `() { echo "` + name + ` $*" >>"$CALLS"; ` + body + "; }\n"
 	}
-	program += strings.Join(regexp.MustCompile(`(?ms)^(pod_state|disable_updates|packages|steps)\(\) \{$.*?^\}$`).FindAllString(text, -1), "\n")
+	program += strings.Join(regexp.MustCompile(`(?ms)^(pod_state|disable_updates|packages|steps|prepare)\(\) \{$.*?^\}$`).FindAllString(text, -1), "\n")
 	cmd := exec.Command("bash", "-c", program+"\n"+command)
 	cmd.Env = append(os.Environ(), "CALLS="+log)
 	err = cmd.Run()
@@ -106,5 +106,17 @@ func TestARunPodPodKeepsItsIdentityOnItsVolume(t *testing.T) {
 		if err != nil || !strings.HasSuffix(calls, "report "+tc.want+"\n") {
 			t.Errorf("%s: %v\n%s", name, err, calls)
 		}
+	}
+}
+
+func TestFirstBootMountsFirstAndInstallsFFmpegLast(t *testing.T) {
+	stubs := map[string]string{
+		"dpkg-query": "false", "dpkg": "true", "timeout": "true", "mountpoint": "false", "findmnt": "echo nfs",
+		"apt-get": `case $* in *ffmpeg) echo "setup: $(tail -n 1 first), media: $(cat media)" >>"$CALLS" ;; esac`,
+	}
+	calls, err := runScriptFunctions(t, stubs, "cd '"+t.TempDir()+`'; echo '== done' >media; prepare first media; cat media >>"$CALLS"`)
+	want := regexp.MustCompile(`(?s)install nfs-common\n.* mount -t nfs .* install git [^\n]*libgomp1\n.* install libgl1 ffmpeg\nsetup: == done, media: \n== done\n$`)
+	if err != nil || !want.MatchString(calls) || strings.Count(calls, "apt-get -q update") != 1 {
+		t.Errorf("%v\n%s", err, calls)
 	}
 }

@@ -64,7 +64,9 @@ func (o *Operator) serveMachines() {
 		o.mu.Lock()
 		o.heard[who.Node] = heard{r.Bounded(), time.Now()}
 		o.mu.Unlock()
-		return o.packs.OrdersFor(r), nil
+		orders := o.packs.OrdersFor(r)
+		orders.Preload = o.preload.ModelsFor(r)
+		return orders, nil
 	})
 	var replayed atomic.Bool
 	peer.Handle(o.node.Server, verbNeeded, peer.Workers, func(ctx context.Context, who peer.Who, _ struct{}) (bool, error) {

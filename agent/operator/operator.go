@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/preload"
 	"github.com/ahelme/comfyume/agent/operator/internal/rentcheck"
 	"github.com/ahelme/comfyume/agent/operator/packs"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
@@ -61,6 +62,7 @@ type Operator struct {
 	setup     *setup.Desk
 	capacity  *capacity.Controller
 	rentCheck *rentcheck.Checker
+	preload   *preload.Planner
 	inviter   atomic.Pointer[Inviter]
 	failures  failures
 	concerns  atomic.Pointer[[]status.Problem]
@@ -93,6 +95,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines, FullDisks: n.FullDisks, WakeDeployment: verda.DeploymentAt(cfg.Wake)}
 	stage := rehearsal.Remote(n.AtGateway)
 	o.capacity = o.newCapacity(cfg, w)
+	o.preload = &preload.Planner{World: w, Forecast: o.capacity.Forecast, DefaultModels: stage.DefaultModels}
 	money := &day.Money{World: w, Capacity: o.capacity}
 	o.capacity.SetBudget, o.capacity.SpareBudget, o.capacity.ShortfallWith = money.Do, money.SpareBudget, money.ShortfallWith
 	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways}
@@ -201,7 +204,7 @@ const settle = 3 * time.Second
 
 // Run makes the rounds while this node leads, until ctx ends.
 func (o *Operator) Run(ctx context.Context) error {
-	rounds := map[string]func(context.Context) error{"node pack review": o.packs.Read, "status": o.gather}
+	rounds := map[string]func(context.Context) error{"node pack review": o.packs.Read, "status": o.gather, "model preloading": o.preload.Round}
 	for name, d := range o.desks {
 		rounds[name] = d.Round
 	}

@@ -20,6 +20,9 @@ type Orders struct {
 	// cannot pin its choice do not set it.
 	MayChoose bool     `cbor:",omitempty"`
 	Pins      []Pinned `cbor:",omitempty"`
+
+	// Preload lists the models that the machine's first job will probably need, the likeliest first.
+	Preload []string `cbor:",omitempty"`
 }
 
 // Report is how far such a machine is. It is a claim: see Bounded.
@@ -38,6 +41,8 @@ type Report struct {
 	// FetchesSources is false for machines of earlier releases, which would ignore Pin.Sources and Environment.Strict.
 	FetchesSources bool `cbor:",omitempty" json:",omitempty"`
 
+	// WantsPreload asks for Orders.Preload. It is set until the machine has started a job with models.
+	WantsPreload bool `cbor:",omitempty" json:",omitempty"`
 	// VolumeSpeed is how many bytes per second the machine read from model files that were not cached
 	// yet. It is 0 until enough has been read, and on machines of earlier releases.
 	VolumeSpeed int64 `cbor:",omitempty" json:",omitempty"`
@@ -123,7 +128,7 @@ func (r Report) Bounded() Report {
 	out.Candidate, _ = ParseVersion(r.Candidate) // likewise
 	out.Installed, out.Fallback = r.Installed.Bounded(), r.Fallback.Bounded()
 	out.GPUChecks = boundedGPUChecks(r.GPUChecks)
-	out.VolumeSpeed = max(0, min(r.VolumeSpeed, maxVolumeSpeed))
+	out.WantsPreload, out.VolumeSpeed = r.WantsPreload, max(0, min(r.VolumeSpeed, maxVolumeSpeed))
 	for key, p := range r.Tasks {
 		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
 			continue

@@ -65,6 +65,10 @@ func (l *Library) digest(ctx context.Context, at string) (cluster.Ref, error) {
 	defer f.Close()
 	sum, buf := sha256.New(), make([]byte, 1<<20)
 	for err == nil && ctx.Err() == nil {
+		if l.cfg.VolumeBusy != nil && l.cfg.VolumeBusy() {
+			pause(ctx, Beat, nil)
+			continue
+		}
 		var n int
 		n, err = f.Read(buf)
 		sum.Write(buf[:n])

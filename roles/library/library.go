@@ -27,7 +27,7 @@ import (
 	"github.com/ahelme/comfyume/roles/library/download"
 )
 
-// Config of a Library. All but CheckRead, Unavailable, Sign and Relay is required.
+// Config of a Library. All but CheckRead, Unavailable, VolumeBusy, Sign and Relay is required.
 type Config struct {
 	Node   cluster.NodeID
 	Dirs   []string // as ComfyUI reads them; they may come and go
@@ -50,6 +50,8 @@ type Config struct {
 	// Unavailable reports, without blocking, that the folders are not mounted yet or not responding.
 	// Downloads wait meanwhile.
 	Unavailable func() bool
+	// VolumeBusy reports, without blocking, that a first job's models are being read. Checksums wait meanwhile.
+	VolumeBusy func() bool
 
 	// Sign asks the leader for a signed address of an ordered model; see hub.Client.Sign. Relay opens a
 	// range of that model through the leader, if no address works. Set both or neither.

@@ -24,3 +24,11 @@ func (l *Library) Locate(name string) (found []Location) {
 	slices.SortFunc(found, func(a, b Location) int { return cmp.Compare(a.Path, b.Path) })
 	return found
 }
+
+// HasRead reports whether the library has downloaded or hashed a file, which may have left it cached.
+func (l *Library) HasRead(at Location) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.files[at.Path]
+	return f != nil && f.SHA256 != ""
+}

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/roles/library"
 )
@@ -24,6 +25,26 @@ func TestOnlyScannedModelsAreLocated(t *testing.T) {
 			if got := a.Locate(name); len(got) > 0 {
 				s.t.Errorf("%q is located at %v", name, got)
 			}
+		}
+	})
+}
+
+func TestChecksumsWaitWhileTheVolumeIsBusy(t *testing.T) {
+	inShop(t, func(s *shop) {
+		dir := s.t.TempDir()
+		s.write(filepath.Join(dir, lora.String()), s.file)
+		s.edit(lora, s.wanted)
+		s.volumeBusy.Store(true)
+		a := s.start("a", dir)
+		time.Sleep(time.Minute)
+		at := a.Locate(lora.Name)[0]
+		if a.HasRead(at) {
+			s.t.Error("the file was hashed while the volume was busy")
+		}
+		s.volumeBusy.Store(false)
+		s.reads("a: verified")
+		if !a.HasRead(at) {
+			s.t.Error("a verified file counts as unread")
 		}
 	})
 }

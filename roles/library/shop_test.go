@@ -26,6 +26,8 @@ import (
 // shop is real libraries on real folders with the real dispatcher and table, in virtual time. It is also their
 // link, which sends 64 kB a second on each connection.
 type shop struct {
+	volumeBusy atomic.Bool
+
 	t          *testing.T
 	file       []byte
 	dispatcher dispatch.Dispatcher
@@ -129,7 +131,7 @@ func (s *shop) start(name cluster.NodeID, dir string) *machine {
 	m := &machine{dir: dir}
 	cfg := library.Config{
 		Node: name, Dirs: []string{dir}, Into: []string{dir}, Own: []string{dir}, Memory: dir + string(name) + ".json", Rooms: names.NewRooms([]byte(name), ""), Hub: s,
-		Rendering: m.rendering.Load, Changed: func(_ context.Context, stale bool) { m.stale.CompareAndSwap(false, stale) }, Logger: slog.New(slog.DiscardHandler),
+		Rendering: m.rendering.Load, VolumeBusy: s.volumeBusy.Load, Changed: func(_ context.Context, stale bool) { m.stale.CompareAndSwap(false, stale) }, Logger: slog.New(slog.DiscardHandler),
 		Leader: func(_ context.Context, r library.Report) (library.Orders, error) {
 			for _, cmd := range s.dispatcher.Tidy(s.world()) {
 				_ = s.do(cmd) // another machine's report was quicker

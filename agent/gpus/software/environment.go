@@ -14,6 +14,9 @@ import (
 // runEnvironment installs an environment and runs it until ctx ends. If it does not start, the
 // error names the packs that are at fault.
 func (k *Keeper) runEnvironment(ctx context.Context, m Machine, base install.Base, e operations.Environment, tell install.Tell) error {
+	if err := k.awaitPackDependencies(ctx, tell); err != nil {
+		return err
+	}
 	dir, err := k.in.Environment(ctx, base, e.Packs, tell)
 	if err != nil {
 		return err

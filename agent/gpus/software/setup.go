@@ -33,6 +33,9 @@ func (k *Keeper) SetUp(ctx context.Context) (install.Base, error) {
 			return install.Base{}, ctx.Err()
 		}
 	}
+	if !k.cfg.Installs() { // The owner's ComfyUI may have node packs.
+		k.insist(ctx, operations.SetUp, func(tell install.Tell) error { return k.awaitPackDependencies(ctx, tell) })
+	}
 	base := install.Base{Dir: k.cfg.ComfyUIDir, Python: cmp.Or(k.cfg.ComfyUIPython, comfyui.FindPython(k.cfg.ComfyUIDir))}
 	k.insist(ctx, operations.SetUp, func(tell install.Tell) (err error) {
 		if err = k.chooseModelDirs(); err != nil || !k.cfg.Installs() {
@@ -62,7 +65,15 @@ func (k *Keeper) prepared() bool {
 	tell := k.tell(operations.SetUp)
 	if raw, err := os.ReadFile(filepath.Join(k.cfg.StateDir, Journal)); err == nil && !bytes.HasSuffix(raw, []byte("== done\n")) {
 		text, failed := strings.CutSuffix(string(raw), "== failed\n")
-		if _, rest, mounts := strings.Cut(text, "== share\n"); mounts {
+		if _, rest, mounted := strings.Cut(text, "== packages\n"); mounted {
+			k.locked(func() {
+				if k.report.Tasks[operations.SetUp].Phase == operations.Share { // tell would keep its failure
+					delete(k.report.Tasks, operations.SetUp)
+				}
+			})
+			tell(operations.Packages)
+			text = rest
+		} else if _, rest, mounts := strings.Cut(text, "== share\n"); mounts {
 			tell(operations.Share)
 			text = rest
 		} else {

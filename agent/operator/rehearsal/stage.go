@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -28,6 +29,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/picture"
 )
 
@@ -36,6 +38,7 @@ const (
 	verbQueue     peer.Verb = "rehearsal/queue"
 	verbLook      peer.Verb = "rehearsal/look"
 	verbTooNew    peer.Verb = "rehearsal/too-new"
+	verbModels    peer.Verb = "rehearsal/default-models"
 
 	client = "rehearsal" // of all jobs that are queued here
 )
@@ -71,6 +74,12 @@ func (r Remote) TooNew(ctx context.Context, upTo string) (titles []string, err e
 	return titles, err
 }
 
+// DefaultModels returns the qualified names of the models that the default template loads.
+func (r Remote) DefaultModels(ctx context.Context) (names []string, err error) {
+	err = r(ctx, verbModels, struct{}{}, &names)
+	return names, err
+}
+
 // Stage is a gateway's part: only it knows templates, nodes and files.
 type Stage struct {
 	Gateway *gateway.Gateway
@@ -88,6 +97,7 @@ func (s *Stage) Serve(at *peer.Server) {
 	peer.Handle(at, verbTemplates, peer.CoreOnly, s.templates)
 	peer.Handle(at, verbQueue, peer.CoreOnly, s.queue)
 	peer.Handle(at, verbLook, peer.CoreOnly, s.look)
+	peer.Handle(at, verbModels, peer.CoreOnly, s.defaultModels)
 	peer.Handle(at, verbTooNew, peer.CoreOnly, func(_ context.Context, _ peer.Who, upTo string) ([]string, error) {
 		return s.Gateway.TemplatesTooNew(upTo), nil
 	})
@@ -108,6 +118,16 @@ func (s *Stage) templates(_ context.Context, _ peer.Who, only []string) (all []s
 		return only, nil
 	}
 	return all, nil
+}
+
+func (s *Stage) defaultModels(context.Context, peer.Who, struct{}) (names []string, _ error) {
+	set := s.Gateway.TemplateSet()
+	set.Loads(func(template string, m templates.Model, _ string) {
+		if template == set.First {
+			names = append(names, catalogue.ID{Folder: m.Folder, Name: m.Name}.Qualified())
+		}
+	})
+	return names, nil
 }
 
 const small = `{"1":{"class_type":"EmptyImage","inputs":{"width":64,"height":64,"batch_size":1,"color":0}},"2":{"class_type":"PreviewImage","inputs":{"images":["1",0]}}}`

@@ -52,7 +52,7 @@ func TestSystemdFirstBoot(t *testing.T) {
 			gpu.WriteFile(t, "/etc/apt/sources.list.d/vendor.list", "deb https://models.example.net/gone ./\n", 0o644)
 			gpu.Run(t, "dpkg --remove ffmpeg; if apt-get update; then echo the source is not broken; exit 1; fi; rm -r /var/lib/apt/lists/*")
 			boot(t, gpu, onCPU)
-			gpu.Run(t, "test -x /usr/bin/ffmpeg")
+			systemd.Until(t, patience, "ffmpeg is installed", func() error { return gpu.Try("test -x /usr/bin/ffmpeg").Err() })
 			for _, timer := range []string{"apt-daily.timer", "apt-daily-upgrade.timer"} {
 				if gpu.Try("systemctl is-active "+timer).Code == 0 {
 					t.Errorf("%s could still update the driver during a class", timer)

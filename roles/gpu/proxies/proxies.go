@@ -28,6 +28,9 @@ const light = 128 << 10
 
 // Maker makes them on one machine, for all its workers.
 type Maker struct {
+	// AwaitFFmpeg, if set, waits while ffmpeg is being installed.
+	AwaitFFmpeg func(context.Context) error
+
 	pictures picture.Readers
 	user     string
 }
@@ -41,7 +44,7 @@ func (m *Maker) Make(ctx context.Context, blobs blob.Store, of files.NewOutput) 
 	d := describe(ctx, blobs, of.Ref)
 	extension := strings.TrimPrefix(strings.ToLower(path.Ext(of.Name)), ".")
 	format := cmp.Or(formats[d.Format], formats[extension])
-	if (format != "" || d.Kind == mediafile.KindAnimation) && d.Kind != mediafile.KindAudio && Films() && of.Size <= maxSource {
+	if (format != "" || d.Kind == mediafile.KindAnimation) && d.Kind != mediafile.KindAudio && of.Size <= maxSource && m.hasFFmpeg(ctx) {
 		if made, err = m.convert(ctx, blobs, of, &d, format); made.Poster != "" {
 			return made, err
 		}
@@ -56,6 +59,13 @@ func (m *Maker) Make(ctx context.Context, blobs blob.Store, of files.NewOutput) 
 	}
 	poster, _, putErr := blobs.Put(ctx, &out, int64(out.Len()))
 	return files.Proxies{Poster: poster}, errors.Join(err, putErr)
+}
+
+func (m *Maker) hasFFmpeg(ctx context.Context) bool {
+	if m.AwaitFFmpeg != nil {
+		_ = m.AwaitFFmpeg(ctx) // The machine may have an ffmpeg from elsewhere.
+	}
+	return Films()
 }
 
 // describe returns the zero Description on failure, because ffmpeg may still be able to read the file.

@@ -2,6 +2,7 @@ package proxies_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"image/jpeg"
 	"io"
@@ -30,6 +31,11 @@ func convert(t *testing.T, name string) (poster []byte, proxy string) {
 	if !proxies.Films() {
 		t.Skip("ffmpeg is not installed")
 	}
+	return convertWith(t, proxies.New(""), name)
+}
+
+func convertWith(t *testing.T, maker *proxies.Maker, name string) (poster []byte, proxy string) {
+	t.Helper()
 	store, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir(), MinFree: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +48,7 @@ func convert(t *testing.T, name string) (poster []byte, proxy string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, err := proxies.New("").Make(t.Context(), store, files.NewOutput{Name: name, Ref: ref, Size: size})
+	made, err := maker.Make(t.Context(), store, files.NewOutput{Name: name, Ref: ref, Size: size})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -236,5 +242,17 @@ func TestAnimationsBecomeVideos(t *testing.T) {
 		if got := fmt.Sprint(steps); got != "[0 1 2 2 3 4 5 5]" || seconds != want {
 			t.Errorf("%s: the square is at %s, over %s seconds", name, got, seconds)
 		}
+	}
+}
+
+func TestPosterWaitsForFFmpegToBeInstalled(t *testing.T) {
+	if !proxies.Films() {
+		t.Skip("ffmpeg is not installed")
+	}
+	installed, maker := os.Getenv("PATH"), proxies.New("")
+	t.Setenv("PATH", t.TempDir())
+	maker.AwaitFFmpeg = func(context.Context) error { return os.Setenv("PATH", installed) }
+	if poster, _ := convertWith(t, maker, "bt709.mov"); len(poster) == 0 {
+		t.Error("the video has no poster")
 	}
 }

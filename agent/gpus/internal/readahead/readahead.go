@@ -1,5 +1,5 @@
 // Package readahead reads the next jobs' model files into the page cache while the current jobs
-// render, so that ComfyUI does not have to wait for a slow volume.
+// render, or while a new machine installs, so that ComfyUI does not have to wait for a slow volume.
 //
 // A call on a stalled volume cannot be cancelled, so all work happens in one goroutine that nothing
 // waits for. Files are never mapped: a mapping that stalls can block the whole process.
@@ -35,6 +35,8 @@ type Config struct {
 	// Next returns the models of the job that will probably follow this one.
 	Next   func(context.Context, jobs.Lease) ([]string, error)
 	Locate func(model string) []library.Location
+	// HasRead reports whether the agent has read or written a file for another purpose.
+	HasRead func(library.Location) bool
 	// Memory returns the bytes that the machine or its control group has, and those that are free or page cache.
 	Memory  func() (total, available int64)
 	Stalled func() bool
@@ -49,20 +51,25 @@ type file interface {
 	resident(offset, length int64) bool
 }
 
+// progress is how much of each file has been read.
+type progress map[library.Location]int64
+
 // Reader reads ahead for all of a machine's workers.
 type Reader struct {
 	cfg  Config
 	open func(library.Location) (file, error)
 
-	leases []jobs.Lease               // of the running jobs
-	inUse  int64                      // the size of their models
-	done   map[library.Location]int64 // how much of each planned file has been read during them
+	leases []jobs.Lease // of the running jobs
+	inUse  int64        // the size of their models
+	done   progress     // of the planned files, during those jobs
 	buffer []byte
+
+	first preload
 }
 
 // New returns a Reader that does nothing before Run.
 func New(cfg Config) *Reader {
-	return &Reader{cfg: cfg, open: openModel, done: map[library.Location]int64{}}
+	return &Reader{cfg: cfg, open: openModel, done: progress{}, first: preload{passes: [2]progress{{}, {}}, uncached: map[library.Location]bool{}}}
 }
 
 // Run reads ahead until ctx ends. A read that is blocked then is left behind.
@@ -75,7 +82,11 @@ func (r *Reader) Run(ctx context.Context) error {
 			case <-ctx.Done():
 				return
 			case <-tick.C:
-				r.read(ctx, r.plan(ctx))
+				if r.awaitsFirstJob() {
+					r.preload(ctx)
+				} else {
+					r.read(ctx, r.plan(ctx))
+				}
 			}
 		}
 	}()
@@ -106,17 +117,9 @@ func (r *Reader) plan(ctx context.Context) (files []library.Location) {
 		clear(r.done) // The new job's models may have displaced them.
 	}
 	r.leases, r.inUse = leases, 0
-	seen := map[string]bool{}
-	locate := func(models []string) (found []library.Location) {
-		for _, name := range models {
-			if !seen[name] {
-				seen[name], found = true, append(found, r.cfg.Locate(name)...)
-			}
-		}
-		return found
-	}
+	seen := map[library.Location]bool{}
 	for _, j := range renders {
-		for _, f := range locate(j.Models) {
+		for _, f := range r.locate(j.Models, seen) {
 			r.inUse += f.Size
 		}
 	}
@@ -124,10 +127,22 @@ func (r *Reader) plan(ctx context.Context) (files []library.Location) {
 	defer cancel()
 	for _, l := range leases {
 		models, _ := r.cfg.Next(ctx, l) // An older or absent leader gives no hint.
-		files = append(files, locate(models)...)
+		files = append(files, r.locate(models, seen)...)
 	}
 	maps.DeleteFunc(r.done, func(f library.Location, _ int64) bool { return !slices.Contains(files, f) })
 	return files
+}
+
+// locate returns the models' files that are not in seen, and adds them to it.
+func (r *Reader) locate(models []string, seen map[library.Location]bool) (found []library.Location) {
+	for _, name := range models {
+		for _, f := range r.cfg.Locate(name) {
+			if !seen[f] {
+				seen[f], found = true, append(found, f)
+			}
+		}
+	}
+	return found
 }
 
 // budget is how much of the planned files may be in the page cache. It leaves room for the running
@@ -140,25 +155,51 @@ func (r *Reader) budget() int64 {
 // read continues with the files until it is time for a new plan, or reading is no longer allowed.
 func (r *Reader) read(ctx context.Context, files []library.Location) {
 	deadline := time.Now().Add(planEvery)
-	var before int64 // the size of the files ahead of this one
 	allowed := func(upTo int64) bool {
 		_, leases := r.running()
-		return ctx.Err() == nil && time.Now().Before(deadline) && slices.Equal(leases, r.leases) && before+upTo <= r.budget()
+		return ctx.Err() == nil && time.Now().Before(deadline) && slices.Equal(leases, r.leases) && upTo <= r.budget()
 	}
-	for _, f := range files {
-		if err := r.readFile(f, allowed); err != nil {
-			r.cfg.Logger.Debug("could not read a model ahead", "err", err)
-			r.done[f] = f.Size // ComfyUI will report it.
+	r.readFiles(files, r.done, allowed, func(c chunk) error {
+		if c.file.resident(c.offset, c.length) {
+			return nil
 		}
-		if r.done[f] < f.Size {
+		return r.readChunk(c)
+	})
+}
+
+// chunk is a range of an open file.
+type chunk struct {
+	file           file
+	at             library.Location
+	offset, length int64
+}
+
+func (r *Reader) readChunk(c chunk) error {
+	if r.buffer == nil {
+		r.buffer = make([]byte, chunkSize)
+	}
+	_, err := c.file.ReadAt(r.buffer[:c.length], c.offset)
+	return err
+}
+
+// readFiles calls read for the remaining chunks in order, until allowed refuses one. allowed is
+// given the chunk's end, counted from the start of the first file.
+func (r *Reader) readFiles(files []library.Location, done progress, allowed func(upTo int64) bool, read func(chunk) error) {
+	var before int64 // the size of the files ahead of this one
+	for _, f := range files {
+		if err := r.readFile(f, done, func(upTo int64) bool { return allowed(before + upTo) }, read); err != nil {
+			r.cfg.Logger.Debug("could not read a model ahead", "err", err)
+			done[f] = f.Size // ComfyUI will report it.
+		}
+		if done[f] < f.Size {
 			return
 		}
 		before += f.Size
 	}
 }
 
-func (r *Reader) readFile(at library.Location, allowed func(upTo int64) bool) (err error) {
-	more := func() bool { return r.done[at] < at.Size && allowed(min(r.done[at]+chunkSize, at.Size)) }
+func (r *Reader) readFile(at library.Location, done progress, allowed func(upTo int64) bool, read func(chunk) error) (err error) {
+	more := func() bool { return done[at] < at.Size && allowed(min(done[at]+chunkSize, at.Size)) }
 	if !more() {
 		return nil
 	}
@@ -167,18 +208,12 @@ func (r *Reader) readFile(at library.Location, allowed func(upTo int64) bool) (e
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if r.buffer == nil {
-		r.buffer = make([]byte, chunkSize)
-	}
 	for again := true; again; again = more() {
-		offset := r.done[at]
-		length := min(chunkSize, at.Size-offset)
-		if !f.resident(offset, length) {
-			if _, err := f.ReadAt(r.buffer[:length], offset); err != nil {
-				return err
-			}
+		c := chunk{f, at, done[at], min(chunkSize, at.Size-done[at])}
+		if err := read(c); err != nil {
+			return err
 		}
-		r.done[at] += length
+		done[at] += c.length
 	}
 	return nil
 }

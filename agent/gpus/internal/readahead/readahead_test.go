@@ -25,8 +25,9 @@ const (
 
 // machine runs a job with the model "current". Its volume needs ten seconds for a model.
 type machine struct {
-	t    *testing.T
-	stop func()
+	t      *testing.T
+	reader *Reader
+	stop   func()
 
 	mu        sync.Mutex
 	job       gpu.Render
@@ -57,7 +58,9 @@ func (f slowFile) ReadAt(p []byte, _ int64) (int, error) {
 	if blocked != nil {
 		<-blocked
 	}
-	time.Sleep(chunkTime)
+	if f.path != "downloaded" && f.path != "cached" {
+		time.Sleep(chunkTime)
+	}
 	return len(p), nil
 }
 
@@ -86,10 +89,12 @@ func withMachine(t *testing.T, test func(*machine)) {
 				return next, err
 			},
 			Locate:  func(name string) []library.Location { return []library.Location{{Path: name, Size: modelSize}} },
+			HasRead: func(at library.Location) bool { return at.Path == "downloaded" },
 			Memory:  func() (total, available int64) { m.with(func() { available = m.available }); return 8 << 30, available },
 			Stalled: func() (stalled bool) { m.with(func() { stalled = m.stalled }); return stalled },
 			Logger:  slog.New(slog.DiscardHandler),
 		})
+		m.reader = r
 		r.open = func(at library.Location) (file, error) {
 			if at.Path == "missing" {
 				return nil, os.ErrNotExist
