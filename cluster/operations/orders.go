@@ -37,7 +37,14 @@ type Report struct {
 
 	// FetchesSources is false for machines of earlier releases, which would ignore Pin.Sources and Environment.Strict.
 	FetchesSources bool `cbor:",omitempty" json:",omitempty"`
+
+	// VolumeSpeed is how many bytes per second the machine read from model files that were not cached
+	// yet. It is 0 until enough has been read, and on machines of earlier releases.
+	VolumeSpeed int64 `cbor:",omitempty" json:",omitempty"`
 }
+
+// maxVolumeSpeed bounds Report.VolumeSpeed.
+const maxVolumeSpeed = 1 << 40
 
 // SetUp is the key of a machine's first installation.
 const SetUp = "set-up"
@@ -116,6 +123,7 @@ func (r Report) Bounded() Report {
 	out.Candidate, _ = ParseVersion(r.Candidate) // likewise
 	out.Installed, out.Fallback = r.Installed.Bounded(), r.Fallback.Bounded()
 	out.GPUChecks = boundedGPUChecks(r.GPUChecks)
+	out.VolumeSpeed = max(0, min(r.VolumeSpeed, maxVolumeSpeed))
 	for key, p := range r.Tasks {
 		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
 			continue
