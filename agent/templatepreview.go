@@ -2,11 +2,14 @@ package agent
 
 import (
 	"context"
+	"maps"
 
 	"github.com/ahelme/comfyume/agent/internal/officialtemplates"
 	"github.com/ahelme/comfyume/agent/internal/preview"
+	"github.com/ahelme/comfyume/agent/internal/templatespeed"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
@@ -26,7 +29,7 @@ func (a *Agent) templatePreviews() *preview.Service {
 	}}
 }
 
-// catalogueRoutes serves template previews and the official catalogue.
+// catalogueRoutes serves template previews, their speed and the official catalogue.
 func (a *Agent) catalogueRoutes() ui.Room {
 	if a.cfg.Has(cluster.Gateway) {
 		peer.Handle(a.node.Server, verbInstalled, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (gateway.Installed, error) {
@@ -41,11 +44,28 @@ func (a *Agent) catalogueRoutes() ui.Room {
 	type named struct {
 		Name string `json:"name"`
 	}
-	return ui.Room{
+	room := ui.Room{
 		"POST /api/templates/preview": official.Preview.ServeHTTP,
 		"GET /api/templates/official": site.Asked(func(ctx context.Context, _ struct{}) (officialtemplates.Listing, error) { return official.List(ctx) }),
 		"POST /api/templates/official/preview": site.Asked(func(ctx context.Context, in named) (officialtemplates.Choice, error) {
 			return official.Describe(ctx, in.Name)
 		}),
 	}
+	maps.Copy(room, (&templatespeed.Service{Workshop: a.templatesWithTimings, Official: official.Loading}).Room())
+	return room
+}
+
+// templatesWithTimings returns nothing on a machine without the gateway role.
+func (a *Agent) templatesWithTimings() (all []templatespeed.Template, _ []operations.Timing) {
+	gw := a.roles.gateway.Load()
+	if gw == nil {
+		return nil, nil
+	}
+	set := gw.TemplateSet()
+	for _, s := range gw.Templates() {
+		if t := set.ByName[s.Name+".json"]; t != nil {
+			all = append(all, templatespeed.Template{Name: s.Name, Title: s.Title, Version: t.Version(), Hidden: set.Hidden[s.Name+".json"], Workflow: t.Data})
+		}
+	}
+	return all, a.node.Core.Machine.Operations().Rehearsal.Timings
 }

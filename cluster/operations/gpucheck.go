@@ -21,7 +21,19 @@ type GPUCheck struct {
 	Warning string `cbor:",omitempty" json:"warning,omitempty"`
 	// Lines are the last lines of output of a failed check. They never come from a participant's job.
 	Lines []string `cbor:",omitempty" json:"lines,omitempty"`
+
+	FastKernels FastKernels `cbor:",omitempty" json:"fast_kernels,omitempty"`
 }
+
+// FastKernels says whether ComfyUI uses its optimised CUDA kernels. It is "" if that is unknown, or
+// the GPU doesn't use CUDA.
+type FastKernels string
+
+// The known values of FastKernels.
+const (
+	FastKernelsOn  FastKernels = "on"
+	FastKernelsOff FastKernels = "off"
+)
 
 // GPUCheckState is how far a GPUCheck is.
 type GPUCheckState string
@@ -56,6 +68,9 @@ func boundedGPUChecks(checks []GPUCheck) (out []GPUCheck) {
 			if c.State == known {
 				bounded.State = known
 			}
+		}
+		if c.FastKernels == FastKernelsOn || c.FastKernels == FastKernelsOff {
+			bounded.FastKernels = c.FastKernels
 		}
 		for _, line := range c.Lines[max(0, len(c.Lines)-MaxLines):] {
 			bounded.Lines = append(bounded.Lines, plain(line, 240))

@@ -35,3 +35,12 @@ func TestGPUChecksAreBounded(t *testing.T) {
 		t.Errorf("got %d checks, a cause of %d bytes and the lines %.300q", len(got), len(got[0].Cause), lines)
 	}
 }
+
+func TestOnlyKnownKernelStatesAreAccepted(t *testing.T) {
+	for sent, want := range map[operations.FastKernels]operations.FastKernels{"on": "on", "off": "off", "": "", "a prompt": ""} {
+		got := operations.Report{GPUChecks: []operations.GPUCheck{{FastKernels: sent}}}.Bounded().GPUChecks[0].FastKernels
+		if got != want {
+			t.Errorf("%q became %q, want %q", sent, got, want)
+		}
+	}
+}

@@ -19,6 +19,8 @@ type Rehearsal struct {
 	Shares []string `cbor:"6,keyasint,omitempty" json:"-"`
 	// Proofs are the results of this rehearsal and earlier ones, oldest first. Since level 14.
 	Proofs []Proof `cbor:"7,keyasint,omitempty" json:"-"`
+	// Timings are from this rehearsal and earlier ones, oldest first. Since level 14.
+	Timings []Timing `cbor:"8,keyasint,omitempty" json:"-"`
 }
 
 // Proof is a template's result with one setup.

@@ -49,7 +49,7 @@ func everything() snapshot {
 		},
 		Operations: operations.Table{
 			Software:  operations.Software{Packs: []operations.Pack{{}}, Environments: []operations.Environment{{Packs: []operations.Pin{{}}}}},
-			Rehearsal: operations.Rehearsal{Runs: []operations.Run{{}}, Proofs: []operations.Proof{{}}}, Timetable: operations.Timetable{Steps: []operations.Step{{}}},
+			Rehearsal: operations.Rehearsal{Runs: []operations.Run{{}}, Proofs: []operations.Proof{{}}, Timings: []operations.Timing{{}}}, Timetable: operations.Timetable{Steps: []operations.Step{{}}},
 			Ledger:   operations.Ledger{Rentals: []operations.Rental{{}}, Charges: []operations.Charge{{}}},
 			Releases: operations.Releases{Fallback: operations.Fallback{Lines: []string{"l"}}, Pins: []operations.Pinned{{Locks: []operations.Lock{{Libraries: []string{"a==1"}}}}}},
 			Renting:  operations.Renting{Machines: []operations.Rented{{}}, Blocked: operations.BlockedJobs{Jobs: []operations.BlockedJob{{}}}},

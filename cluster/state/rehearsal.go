@@ -9,7 +9,7 @@ import (
 
 func withoutProofs(c *operations.SetRehearsal) cluster.Command {
 	older := *c
-	older.Proofs, older.Runs = nil, slices.Clone(c.Runs)
+	older.Proofs, older.Timings, older.Runs = nil, nil, slices.Clone(c.Runs)
 	for i := range older.Runs {
 		older.Runs[i].Version = ""
 	}

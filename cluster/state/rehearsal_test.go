@@ -10,7 +10,7 @@ import (
 
 func TestRehearsalProofsWaitForTheirLevel(t *testing.T) {
 	full := func() operations.Rehearsal {
-		return operations.Rehearsal{Runs: []operations.Run{{Template: "a", Version: "v"}}, Proofs: []operations.Proof{{Template: "a"}}}
+		return operations.Rehearsal{Runs: []operations.Run{{Template: "a", Version: "v"}}, Proofs: []operations.Proof{{Template: "a"}}, Timings: []operations.Timing{{Template: "a"}}}
 	}
 	for level, want := range map[uint32]operations.Rehearsal{13: {Runs: []operations.Run{{Template: "a"}}}, 14: full()} {
 		m, command := state.New(quiet()), &operations.SetRehearsal{Rehearsal: full()}

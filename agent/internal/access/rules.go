@@ -89,6 +89,8 @@ var routes = map[string]rule{
 	"POST /api/templates/add":    templates,
 	"GET /api/templates/form":    templates,
 	"POST /api/templates/form":   templates,
+	"GET /api/templates/speed":   templates,
+	"POST /api/templates/speed":  templates,
 	"POST /api/templates/hide":   templates,
 	"POST /api/templates/order":  templates,
 	"POST /api/templates/remove": templates,

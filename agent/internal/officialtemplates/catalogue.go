@@ -81,6 +81,30 @@ func (c *Catalogue) Describe(ctx context.Context, name string) (out Choice, err 
 	return out, err
 }
 
+// Workflow is an official template with its content.
+type Workflow struct {
+	Entry
+	Data []byte
+}
+
+// Loading returns the local templates that require a model whose file name matches, in List's order.
+func (c *Catalogue) Loading(ctx context.Context, match func(model string) bool) (out []Workflow, err error) {
+	x, err := c.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range x.entries {
+		if slices.ContainsFunc(x.models[e.Name], func(id catalogue.ID) bool { return match(id.Name) }) {
+			raw, _, err := x.files.Read(e.Name + ".json")
+			if err != nil {
+				return nil, fmt.Errorf("could not read the official template %s: %w", e.Name, err)
+			}
+			out = append(out, Workflow{e, raw})
+		}
+	}
+	return out, nil
+}
+
 // load downloads and reads the package, unless that has succeeded before.
 func (c *Catalogue) load(ctx context.Context) (*index, error) {
 	c.mu.Lock()

@@ -147,3 +147,24 @@ func TestTemplateWithAnEmptyLoaderAsksForAFile(t *testing.T) {
 		t.Errorf("the take is %+v", take)
 	}
 }
+
+// slowTemplate runs a base model, and has a bypassed branch with the distilled one.
+const slowTemplate = "../../../agent/internal/templatespeed/testdata/two_branches.json"
+
+func TestSlowTemplateLeadsToItsFasterVersion(t *testing.T) {
+	t.Parallel()
+	board := instructor(t, start(t, usual))
+	board.Text(`location.hash = "templates"`)
+	dropTemplateFiles(t, board, [2]string{"dawn.json", fileText(t, slowTemplate)})
+	confirmTemplate(t, board)
+	waitFor(t, board, "the row offers a download", `document.querySelector("[data-key=dawn] .faster")?.innerText.includes("Further download")`)
+	board.ClickOn("[data-key=dawn] .faster button", 1)
+	board.WaitText("Dawn: 20 sampling steps (40 passes)")
+	confirmTemplate(t, board)
+	board.WaitText("Your template “Dawn Distilled” does the same job in 4 passes instead of 40.")
+	board.WaitText("Make the faster version the default")
+	board.ClickOn("[data-key=dawn] .faster button", 1)
+	board.WaitText("Hide the slow version")
+	board.ClickOn("[data-key=dawn] .faster button", 1)
+	waitFor(t, board, "only the faster version is visible", `document.querySelector("[data-key=dawn][data-hidden]") && !document.querySelector(".faster")`)
+}

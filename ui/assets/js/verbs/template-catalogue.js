@@ -5,10 +5,11 @@ import { button } from "../parts/button.js";
 import { pill } from "../parts/pill.js";
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
-import { templatePreview } from "../views/template-preview.js";
+import { previewWithSpeed } from "../views/template-speed.js";
 import { bytes, count } from "../words.js";
 import { ask, instructorOnly } from "./do.js";
 import { openDialog } from "./form.js";
+import { addFaster, originOf } from "./templates.js";
 
 /**
  * @typedef {object} Entry A row of GET api/templates/official.
@@ -59,10 +60,13 @@ function choose(entry, added) {
   });
   const add = box.querySelector("[data-yes]");
   add?.toggleAttribute("disabled", true);
-  load(place, "Checking its models and licences…", () => post({ name }, "api/templates/official/preview"), ({ preview, file }) => {
-    const licences = [...new Set(preview.licences.map((/** @type {{ name: string }} */ l) => l.name).filter(Boolean))];
-    addition = { name, title, file, origin: { catalogue: name, licences, min_comfyui: preview.comfyui.needed } };
-    place.replaceChildren(templatePreview(preview));
+  load(place, "Checking its models and licences…", () => post({ name }, "api/templates/official/preview"), async ({ preview, file }) => {
+    addition = { name, title, file, origin: originOf(preview, name) };
+    place.replaceChildren(await previewWithSpeed(preview, file, (faster) => {
+      box.addEventListener("close", () => addFaster(faster, { name, title }));
+      box.close();
+      added?.();
+    }));
     add?.toggleAttribute("disabled", false);
   });
 }

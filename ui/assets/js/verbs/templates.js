@@ -3,13 +3,13 @@ import { el } from "../dom.js";
 import { get, post } from "../feed.js";
 import { toast } from "../parts/toast.js";
 import { now } from "../store.js";
-import { templatePreview } from "../views/template-preview.js";
+import { parseWorkflow, previewWithSpeed } from "../views/template-speed.js";
 import { since } from "../words.js";
 import { ask, instructorOnly } from "./do.js";
 import { openDialog } from "./form.js";
 
 /** @typedef {import("../views/templates.js").Template} Template */
-/** @typedef {{ name: string, file?: string, from?: string, replace?: string }} Addition The body of POST api/templates/read. */
+/** @typedef {{ name: string, title?: string, file?: string, from?: string, replace?: string }} Addition The body of POST api/templates/read. */
 
 export const limits = "Up to 100 templates. Each workflow can be up to 4 MB (256 kB compressed).";
 
@@ -38,25 +38,42 @@ const closed = (box) => new Promise((resolve) => box.addEventListener("close", r
 /** @type {(words: string, tone?: string) => HTMLElement} */
 const notice = (words, tone = "hold") => el("p.trouble", { "data-tone": tone }, words);
 
-/** @type {(base64: string) => unknown} */
-const parseWorkflow = (base64) => JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))));
+/** @type {(preview: import("../views/template-preview.js").Preview, name: string) => object} What is recorded about an official template. */
+export const originOf = (preview, name) =>
+  ({ catalogue: name, licences: [...new Set(preview.licences.map((l) => l.name).filter(Boolean))], min_comfyui: preview.comfyui.needed });
+
+/**
+ * Previews a slow workflow's counterpart, and adds it once the instructor confirms.
+ * @param {import("../views/template-speed.js").Counterpart} faster
+ * @param {{ name: string, title?: string, replace?: string }} slow
+ * @returns {Promise<unknown>} Resolves when the dialog closes.
+ */
+export function addFaster(faster, slow) {
+  const official = faster.source === "catalogue" ? faster.name : "";
+  const name = official || `${(faster.name ?? slow.name).replace(/\.\w{3,4}$/, "")}_distilled`;
+  const title = official ? faster.title : `${faster.title ?? slow.title} Distilled`;
+  return review({ name, title, file: faster.file, replace: slow.replace }, { official });
+}
 
 /**
  * Shows what a workflow makes and needs, and adds it once the instructor confirms.
  * @param {Addition} addition
- * @param {string} [position] Such as " (2 of 3)", when there are several files.
- * @param {string} [unreadable] Why the file couldn't be sent.
+ * @param {object} [options]
+ * @param {string} [options.position] Such as " (2 of 3)", when there are several files.
+ * @param {string} [options.unreadable] Why the file couldn't be sent.
+ * @param {string} [options.official] Its name in the official catalogue.
  * @returns {Promise<unknown>} Resolves when the dialog closes.
  */
-async function review(addition, position = "", unreadable = "") {
+async function review(addition, { position = "", unreadable = "", official = "" } = {}) {
   const [why, read] = unreadable ? [unreadable, {}] : await post(addition, "api/templates/read");
   if (why) return closed(openDialog({ title: `Can't add ${addition.name}${position}`, body: notice(why, "bad") }));
   if (read.duplicate) return closed(openDialog({ title: `Already added${position}`, body: el("p", `${addition.name} is the same workflow as the template “${read.title}”.`) }));
   const { name, replace } = addition;
+  let origin, instead;
   const title = el("input", { name: "title", value: read.title, maxlength: 80, autocomplete: "off" });
   const preview = el("div", el("p.quiet", { role: "status" }, "Checking its models and licences…"));
   const box = openDialog({
-    title: replace ? `Replace ${read.title}?` : `Add ${name}${position}`, yes: replace ? "Replace" : "Add template", no: position ? "Skip" : "Cancel",
+    title: replace ? `Replace ${read.title}?` : `Add ${addition.title ?? name}${position}`, yes: replace ? "Replace" : "Add template", no: position ? "Skip" : "Cancel",
     body: [
       replace ? el("p", `${name} will take its place, with the same title. It will need a new rehearsal. Participants keep any copies they saved.`) : el("label", "Title", title),
       read.keys_removed && notice("This workflow contains an API key, which will be removed. Participants need their own key to run it."),
@@ -64,24 +81,30 @@ async function review(addition, position = "", unreadable = "") {
       preview,
     ],
     do: async () => {
-      const added = await ask({ name, replace, title: title.value, file: read.file }, "api/templates/add");
+      const added = await ask({ name, replace, title: title.value, file: read.file, origin }, "api/templates/add");
       if (added) toast(`${replace ? "Replaced" : "Added"} ${added.title}.`);
       return Boolean(added);
     },
   });
   const confirm = box.querySelector("[data-yes]"), done = closed(box);
   confirm?.toggleAttribute("disabled", true);
-  post(parseWorkflow(read.file), "api/templates/preview").then(([failure, answer]) => {
-    preview.replaceChildren(failure ? notice(`Couldn't check its models and licences. ${failure}`) : templatePreview(answer));
+  const request = official ? post({ name: official }, "api/templates/official/preview") : post(parseWorkflow(read.file), "api/templates/preview");
+  request.then(async ([failure, answer]) => {
+    if (official && !failure) origin = originOf(answer.preview, official);
+    preview.replaceChildren(failure ? notice(`Couldn't check its models and licences. ${failure}`) : await previewWithSpeed(answer.preview ?? answer, read.file, (faster) => {
+      instead = faster;
+      box.close();
+    }));
     confirm?.toggleAttribute("disabled", false);
   });
-  return done;
+  await done;
+  return instead && addFaster(instead, { name, title: title.value, replace });
 }
 
 /** addTemplateFile previews a file and adds it. It takes the file, and optionally a template to replace and a position. */
 export const addTemplateFile = instructorOnly(async (/** @type {File} */ file, { replace = "", position = "" } = {}) => {
   const [why, content] = await readFile(file);
-  return review({ name: file.name, file: content, replace }, position, why);
+  return review({ name: file.name, file: content, replace }, { position, unreadable: why });
 });
 
 /** @type {(files: File[], replace?: string) => Promise<void>} */

@@ -31,7 +31,7 @@ function inputs(p) {
 }
 
 /** @type {(p: Preview) => string} */
-function download(p) {
+export function download(p) {
   const unknown = `${count(p.unknown_sizes, "model")} of unknown size`;
   if (p.unknown_sizes) {
     const listed = p.listed_size ? ` The catalogue lists ${bytes(p.listed_size)} for all its models.` : "";
@@ -81,14 +81,15 @@ function warnings(p) {
   ].filter(Boolean));
 }
 
-/** @type {(p: Preview) => HTMLElement} */
-export function templatePreview(p) {
+/** @type {(p: Preview, notice?: HTMLElement, speed?: unknown[]) => HTMLElement} */
+export function templatePreview(p, notice, speed) {
   const row = (/** @type {string} */ name, /** @type {unknown[]} */ ...content) => el("div", el("dt", name), el("dd", content));
   return el("div.template-preview.stack",
-    warnings(p).map(([words, tone]) => el("p.trouble", { "data-tone": tone }, words)),
+    warnings(p).map(([words, tone]) => el("p.trouble", { "data-tone": tone }, words)), notice,
     el("dl",
       row("Makes", upper(list(p.makes.map((kind) => ({ image: "images", "3d": "3D models" })[kind] ?? kind))) || "Unknown"),
       row("Input", inputs(p)),
+      speed && row("Speed", speed),
       row("Download", download(p)),
       p.models.length > 0 && row("Models", el("ul", p.models.map(modelRow))),
       p.licences.length > 0 && row("Licences", el("ul", p.licences.map(licenceRow)),

@@ -17,6 +17,7 @@ import { editForm } from "../verbs/template-form.js";
 import * as verbs from "../verbs/templates.js";
 import { fixButtons } from "./fixes.js";
 import { followModels, gapOf, modelsCard } from "./models.js";
+import { fasterNotice, passesHint, refreshSpeeds, speedOf, speedWords } from "./template-speed.js";
 
 /** @typedef {{ name: string, runs?: string[], title?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
 
@@ -91,6 +92,7 @@ function drag(e) {
 /** @param {HTMLElement} main */
 export function mount(main) {
   main.replaceChildren(el("div.page", { ondragover: drag, ondragleave: drag, ondrop: drag }, section("Templates", [dropZone, list, footnote]), modelsCard));
+  refreshSpeeds(draw, true);
   draw();
   followModels(draw);
 }
@@ -123,13 +125,29 @@ const move = can((/** @type {string} */ name, /** @type {number} */ by) => {
 
 export function draw() {
   const all = ordered();
-  fill(list, all.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs) })), "name", template, "No templates.");
+  refreshSpeeds(draw);
+  fill(list, all.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs), ...speedFields(t) })), "name", template, "No templates.");
   for (const arrow of list.querySelectorAll("[data-move]")) {
     const at = all.findIndex((t) => t.name === arrow.closest("li").dataset.key);
     arrow.setAttribute("aria-disabled", String(!all[at + Number(arrow.dataset.move)]));
   }
   footnote.textContent = all.some((t) => t.source === "example") ? "These built-in examples disappear when you add your first template."
     : "Participants see templates in this order. The default opens on their first visit.";
+  if (all.some((t) => speedOf(t.name)?.passes > speedOf(t.name)?.steps)) footnote.append(` ${passesHint}`);
+}
+
+/** @type {(t: Template) => object} Omits the counterpart's file, because rows are compared as JSON at every update. */
+function speedFields({ name }) {
+  const speed = speedOf(name), faster = speed?.faster && { ...speed.faster, file: undefined };
+  return { speed: { ...speed, faster }, rival: faster?.source === "workshop" && view.templates.find((/** @type {Template} */ t) => t.name === faster.name) };
+}
+
+/** @type {(t: Template & { rival?: Template }) => HTMLElement} The next step towards the faster version. rival is that version, if it has been added. */
+function fasterButton(t) {
+  const { rival } = t, offer = (/** @type {string} */ words, /** @type {() => unknown} */ press) => button(words, { label: `${words}: ${t.title}`, acts: true, press: can(press) });
+  if (!rival) return offer("Add the faster version", () => speedOf(t.name)?.faster?.file && verbs.addFaster(speedOf(t.name).faster, t));
+  if (rival.hidden) return offer("Show the faster version", () => verbs.setHidden(rival, false));
+  return t.default ? offer("Make the faster version the default", () => verbs.setDefault(rival)) : offer("Hide the slow version", () => verbs.setHidden(t, true));
 }
 
 /** @type {(t: any) => boolean} Whether a template has a problem to fix, rather than a step still to come. */
@@ -182,9 +200,11 @@ function template(t) {
     button("", { icon: "down", look: "plain", label: `Move ${t.title} ${way}`, acts: true, "data-move": String(by), press: () => move(t.name, by) });
   return el("li.template", { "data-hidden": t.hidden }, thumbnail(t),
     el("div.grow", el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
-      el("span.sub", facts.filter(Boolean).join(" · ")), el("span.sub", words), isFaulty(t) && guidance(t.problem),
+      el("span.sub", facts.filter(Boolean).join(" · ")), speedWords(t.speed) && el("span.sub", speedWords(t.speed)),
+      el("span.sub", words), isFaulty(t) && guidance(t.problem),
       t.warning && el("span.sub", t.warning), optional,
       t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go")),
     el("div.line.wrap", nextSteps(t), state,
-      el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t)))));
+      el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t)))),
+    !t.hidden && t.speed.faster && fasterNotice(t.speed, fasterButton(t)));
 }
