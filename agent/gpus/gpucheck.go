@@ -52,7 +52,7 @@ func (f *Fleet) recordPlannedCheck(nth int, state comfyui.State) {
 
 func reportedCheck(id cluster.WorkerID, state comfyui.State) operations.GPUCheck {
 	c := state.GPUCheck
-	out := operations.GPUCheck{Worker: string(id), State: operations.GPUCheckPending, Device: c.Device, Warning: c.Warning}
+	out := operations.GPUCheck{Worker: string(id), State: operations.GPUCheckPending, Device: c.Device, Warning: c.Warning, FastKernels: operations.FastKernels(c.FastKernels)}
 	switch {
 	case c.Failed:
 		out.State, out.Cause, out.Fix, out.Lines = operations.GPUCheckFailed, c.Cause, c.Fix, c.Lines

@@ -104,6 +104,8 @@ type Rehearsal struct {
 	Words  string   `json:"words"`
 	Class  string   `json:"class,omitempty"` // what Sizes are replays of
 	Sizes  []Sizing `json:"sizes"`
+
+	PerTake []GPUTypeTimes `json:"per_take,omitempty"` // also from earlier rehearsals
 }
 
 // Run is a line of it.

@@ -152,6 +152,7 @@ func report(w io.Writer, r status.Rehearsal) {
 			fmt.Fprintf(w, "\t\t\t\t\t-> %s\n", l.Cure)
 		}
 	}
+	reportPerTake(w, r.PerTake)
 	if len(r.Sizes) > 0 {
 		fmt.Fprintf(w, "\nEstimated waits by number of GPUs, simulated from %s\nGPUS\tTYPICAL WAIT\tLONG WAIT\tCOST\tTIMINGS FROM\n", r.Class)
 	}

@@ -130,6 +130,7 @@ func (s *Service) addWorkshop(ctx context.Context, f *File, heard map[string][]E
 			f.RehearsalTimes = append(f.RehearsalTimes, RehearsalTime{Template: run.Template, Device: run.Device, Phases: phases})
 		}
 	}
+	f.PerTake = gputime.PerTake(core.Machine.Operations().Rehearsal.Timings)
 	failed, checks := recentJobs(core.Machine)
 	history := jobview.NewReader(core.Mirror)
 	for _, j := range checks {

@@ -59,6 +59,8 @@ type File struct {
 
 	GPUTime        status.GPUTime  `json:"gpu_time,omitzero"`
 	RehearsalTimes []RehearsalTime `json:"rehearsal_times,omitempty"`
+
+	PerTake []status.GPUTypeTimes `json:"per_take,omitempty"`
 }
 
 // RehearsalTime shows where one template's time went in the latest rehearsal.
@@ -129,6 +131,8 @@ type GPUCheck struct {
 	Cause   string   `json:"cause,omitempty"`
 	Warning string   `json:"warning,omitempty"`
 	Lines   []string `json:"lines,omitempty"`
+
+	FastKernels string `json:"fast_kernels,omitempty"`
 }
 
 // Entry is one record of the agent's log.

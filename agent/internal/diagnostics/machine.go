@@ -74,7 +74,9 @@ func (m *Machine) addReport(r operations.Report) {
 		m.Software.Tasks = append(m.Software.Tasks, task)
 	}
 	for _, c := range r.GPUChecks {
-		m.GPUChecks = append(m.GPUChecks, GPUCheck{Worker: c.Worker, State: string(c.State), Device: c.Device, Cause: c.Cause, Warning: c.Warning, Lines: c.Lines})
+		m.GPUChecks = append(m.GPUChecks, GPUCheck{
+			Worker: c.Worker, State: string(c.State), Device: c.Device, Cause: c.Cause, Warning: c.Warning, Lines: c.Lines, FastKernels: string(c.FastKernels),
+		})
 	}
 }
 

@@ -87,3 +87,9 @@ var indexAndAllocator = regexp.MustCompile(`^\w+:\d+ | : \w*$`)
 
 // gpuModel reduces ComfyUI's "cuda:0 NVIDIA L40S : cudaMallocAsync" to the name that the driver gives.
 func gpuModel(device string) string { return indexAndAllocator.ReplaceAllString(device, "") }
+
+// DeviceModel returns the model of the GPU on which a run ended. A worker that was still starting
+// when the run was planned had not reported it yet.
+func DeviceModel(run operations.Run, w status.Worker) string {
+	return gpuModel(cmp.Or(w.Device, run.Device))
+}

@@ -130,6 +130,9 @@ func (d *Desk) Round(ctx context.Context) error {
 			errs = append(errs, d.advance(ctx, run, m, cue{ID: fmt.Sprint(prefix, r.Began, "-", i), Trial: r.Trial}))
 			run.Said, busy[run.Worker] = cluster.Plain(run.Said, 400), run.Result == ""
 			r.Proofs = templatecheck.Record(r.Proofs, t, *run, workerOf(m, run.Worker), m.Report.Version)
+			if run.Result == operations.Passed && r.Trial == "" {
+				r.Timings = operations.WithTiming(r.Timings, d.timingOf(t, *run, m))
+			}
 		}
 	}
 	if r.Count("") == 0 {

@@ -107,11 +107,12 @@ func (w *workshop) rehearse(t *testing.T) operations.Rehearsal {
 	w.Machine, w.began = state.New(slog.New(slog.DiscardHandler)), time.Now()
 	machines := func() []world.Machine {
 		node := state.Node{Member: cluster.Member{ID: "gpu", Name: "gpu"}}
-		worker := status.Worker{ID: "gpu/0", State: "idle", ComfyUI: "0.33.0"}
+		worker := status.Worker{ID: "gpu/0", State: "idle", ComfyUI: "0.33.0", Device: "cuda:0 NVIDIA L40S : cudaMallocAsync"}
+		report := operations.Report{VolumeSpeed: 4e8, GPUChecks: []operations.GPUCheck{{Worker: "gpu/0", FastKernels: operations.FastKernelsOn}, {Worker: "gpu/1"}}}
 		if w.busy {
 			worker.Job, worker.Since = &jobs.ID{User: "ann", Prompt: "p"}, world.Now()
 		}
-		return []world.Machine{{Node: node, Here: true, Seen: world.Now(), Workers: []status.Worker{worker}}}
+		return []world.Machine{{Node: node, Here: true, Seen: world.Now(), Workers: []status.Worker{worker}, Report: report}}
 	}
 	d := &Desk{
 		World: &world.World{Machine: w.Machine, Propose: w, Machines: machines}, Stage: w.gateway,
@@ -189,6 +190,10 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 				}
 				if p := r.Proofs; len(p) != 2 || p[0].Result != want || p[1].Setup.ComfyUI != "0.33.0" {
 					t.Errorf("recorded %+v", p)
+				}
+				g := Report(r).PerTake
+				if len(g) != 1 || len(g[0].Takes) != r.Count(operations.Passed) || g[0].Device != "NVIDIA L40S" || g[0].FastKernels != operations.FastKernelsOn || g[0].VolumeSpeed != 4e8 {
+					t.Errorf("times per take: %+v", g)
 				}
 				if took := time.Duration(r.Ended-r.Began) * time.Millisecond; r.Runs[1].Result != operations.Passed || took > c.within {
 					t.Errorf("image is %s after %s", r.Runs[1].Result, took)

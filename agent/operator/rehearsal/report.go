@@ -41,7 +41,7 @@ func (d *Desk) progress(run operations.Run) string {
 
 // Report puts a rehearsal into words.
 func Report(r operations.Rehearsal) status.Rehearsal {
-	out := status.Rehearsal{Rehearsal: r, Passed: passed(r), Lines: []status.Run{}, Sizes: []status.Sizing{}}
+	out := status.Rehearsal{Rehearsal: r, Passed: passed(r), Lines: []status.Run{}, Sizes: []status.Sizing{}, PerTake: gputime.PerTake(r.Timings)}
 	var bad []string
 	for _, run := range r.Runs {
 		line := status.Run{Run: run, Words: describe(run)}

@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
@@ -39,12 +41,14 @@ func completeChecklist(t *testing.T, env ...string) *courseSetup {
 	s.play(t, s.board, []storyStep{
 		{"course and people", s.enterCourse},
 		{"templates", s.uploadSketchTemplates},
+		{"slow template", s.previewSlowTemplate},
 		{"notifications", s.connectNotifications},
 		{"backups", s.connectBackups},
 		{"Verda", s.connectVerda},
 		{"try it on a GPU", s.tryOnGPU},
 		{"rent for class", s.rentGPU},
 		{"rehearse", s.rehearse},
+		{"time per take", s.readTakeTimes},
 		{"plan", s.planDay},
 		{"restore drill", s.testRestore},
 	}...)
@@ -67,6 +71,34 @@ func (s *courseSetup) uploadSketchTemplates(t *testing.T, board *browser.Page) {
 		wait(board, "[data-key="+template.name+"]")
 	}
 	awaitTick(t, board, "templates")
+}
+
+// previewSlowTemplate follows the offer of a faster version, and then adds neither.
+func (s *courseSetup) previewSlowTemplate(t *testing.T, board *browser.Page) {
+	showPage(board, "templates")
+	dropTemplateFiles(t, board, [2]string{"dawn.json", fileText(t, slowTemplate)})
+	board.WaitText("20 sampling steps (40 passes)")
+	board.WaitText("takes 4 passes instead of 40")
+	press(board, "Use the faster version")
+	board.WaitText("Add Dawn Distilled")
+	board.WaitText("4 sampling steps")
+	board.Click("^Cancel$")
+	waitFor(t, board, "the dialog has closed", `!document.querySelector("dialog[open]")`)
+}
+
+// readTakeTimes expects a time and a cost for each template, on the rented type of GPU.
+func (s *courseSetup) readTakeTimes(t *testing.T, board *browser.Page) {
+	waitFor(t, board, "each template has a time and cost per take", fmt.Sprintf(
+		`[...document.querySelectorAll(".take-times:first-child td:last-child")].filter((td) => /\d s\s+€\d\.\d{4}/.test(td.innerText)).length === %d`, len(s.list)))
+	board.WaitText("Fast kernels: unknown")
+	s.show(t, board, "take-times")
+
+	var file struct {
+		PerTake []status.GPUTypeTimes `json:"per_take"`
+	}
+	if s.admin(t, "/api/diagnostics", &file); len(file.PerTake) != 1 || len(file.PerTake[0].Takes) != len(s.list) || file.PerTake[0].Takes[0].FirstCost == 0 {
+		t.Errorf("the diagnostic file has the times %+v", file.PerTake)
+	}
 }
 
 func (s *courseSetup) planDay(t *testing.T, board *browser.Page) {

@@ -45,6 +45,9 @@ type GPUCheck struct {
 	Device, Warning string
 	Cause, Fix      string
 	Lines           []string // from a start that failed, so never from a job
+
+	// FastKernels is "on" or "off" if ComfyUI said whether it uses its optimised kernels on a CUDA GPU.
+	FastKernels string
 }
 
 // checkOutput collects what one process prints until it is ready for jobs.
@@ -52,8 +55,13 @@ type checkOutput struct {
 	mu                       sync.Mutex
 	started                  bool
 	device, warning, failure string
+	fastKernels              string
 	lines                    []string
 }
+
+// kernelsLine matches what ComfyUI's comfy/quant_ops.py logs about its optimised CUDA kernels. It
+// disables them unless PyTorch was built for CUDA 13 or later.
+var kernelsLine = regexp.MustCompile(`Found comfy_kitchen backend cuda: \{'available': (True|False), 'disabled': (True|False)|Failed to import comfy_kitchen`)
 
 var checkLine = regexp.MustCompile(`^\[comfyume\] GPU check (started|passed|warning|failed): ?(.*)`)
 
@@ -64,6 +72,11 @@ func (o *checkOutput) add(text string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.lines = append(o.lines[max(0, len(o.lines)-startupLines+1):], text)
+	if found := kernelsLine.FindStringSubmatch(text); found != nil {
+		if o.fastKernels = "off"; found[1] == "True" && found[2] == "False" {
+			o.fastKernels = "on"
+		}
+	}
 	switch found := checkLine.FindStringSubmatch(text); {
 	case found == nil:
 	case found[1] == "started":
@@ -114,6 +127,9 @@ func (p *Process) recordReady() {
 	}
 	c.output.mu.Lock()
 	check := GPUCheck{Passed: c.output.device != "", Device: c.output.device, Warning: c.output.warning}
+	if strings.Contains(check.Device, ", CUDA ") {
+		check.FastKernels = c.output.fastKernels
+	}
 	c.output.mu.Unlock()
 	if c.tritonIn == p.cfg.Python {
 		check.Warning = cmp.Or(check.Warning, c.warning)

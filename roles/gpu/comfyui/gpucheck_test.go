@@ -20,6 +20,8 @@ const (
 	refusedIfHidden = "has a GPU that needs a hidden file"
 	packCrashes     = "has a GPU, and a node pack that exits"
 	gpuErrorKey     = "COMFYUI_TEST_GPU_ERROR"
+	kernelsKey      = "COMFYUI_TEST_KERNELS" // a line to print while starting
+	deviceKey       = "COMFYUI_TEST_DEVICE"  // the end of the GPU's description
 
 	error304  = "RuntimeError: Unexpected error from cudaGetDeviceCount(). Did you run some cuda functions before calling NumCudaDevices() that might have already set an error? Error 304: OS call failed or operation not supported on this OS"
 	traceback = "Traceback of a health check"
@@ -49,7 +51,10 @@ func actStandaloneCheck(how string) int {
 	if os.Getenv("COMFYUME_CHECK_TRITON") != "" {
 		fmt.Println("[comfyume] GPU check warning: Triton doesn't work")
 	}
-	fmt.Println("[comfyume] GPU check passed: Test GPU")
+	if line := os.Getenv(kernelsKey); line != "" {
+		fmt.Println(line)
+	}
+	fmt.Println("[comfyume] GPU check passed: Test GPU" + os.Getenv(deviceKey))
 	return 0
 }
 
@@ -150,6 +155,26 @@ func TestTritonIsTriedOnceAndItsWarningStays(t *testing.T) {
 	c := until(t, p, "ready again", func(s comfyui.State) bool { return ready(s) && s.Starts == 2 }).GPUCheck
 	if !c.Passed || !strings.Contains(c.Warning, "Triton") || countLines(p, "warning: Triton") != 1 {
 		t.Errorf("%+v after %v", c, p.Tail(0))
+	}
+}
+
+func TestFastKernelsAreReadFromComfyUIsLog(t *testing.T) {
+	backend := func(name, available, disabled string) string {
+		return fmt.Sprintf("\x1b[32m[INFO]\x1b[0m Found comfy_kitchen backend %s: {'available': %s, 'disabled': %s, 'unavailable_reason': None}", name, available, disabled)
+	}
+	for _, c := range []struct{ line, device, want string }{
+		{backend("cuda", "True", "False"), ", CUDA 13.0", "on"},
+		{backend("cuda", "True", "True"), ", CUDA 12.8", "off"},
+		{backend("cuda", "False", "False"), ", CUDA 13.0", "off"},
+		{"[ERROR] Failed to import comfy_kitchen, Error: none", ", CUDA 13.0", "off"},
+		{backend("eager", "True", "False"), ", CUDA 13.0", ""},
+		{backend("cuda", "True", "True"), ", ROCm 7.1", ""},
+	} {
+		p, _ := startWithGPU(t, hasGPU, "", func(cfg *comfyui.Config) { cfg.Env = append(cfg.Env, kernelsKey+"="+c.line, deviceKey+"="+c.device) })
+		if got := until(t, p, "ready", ready).GPUCheck.FastKernels; got != c.want {
+			t.Errorf("%q on %q: got %q, want %q", c.line, c.device, got, c.want)
+		}
+		p.Stop("done")
 	}
 }
 

@@ -30,7 +30,7 @@ export function bytes(n) {
 const signs = { EUR: "€", USD: "$", GBP: "£" };
 
 /** money is an amount of micro-units: €0.70. */
-export const money = (micro, currency) => `${signs[currency] ?? `${currency} `}${(Math.round(micro / 1e4) / 100).toFixed(2)}`;
+export const money = (micro, currency, digits = 2) => `${signs[currency] ?? `${currency} `}${(Math.round(micro / 10 ** (6 - digits)) / 10 ** digits).toFixed(digits)}`;
 
 /** sums are amounts by currency; machines of different owners are not added up: "€3.20 and $1.00". */
 export const sums = (cost) => Object.entries(cost ?? {}).map(([currency, micro]) => money(micro, currency)).join(" and ");

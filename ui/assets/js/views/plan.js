@@ -17,6 +17,7 @@ import { dayOfDate } from "../zone.js";
 import { archiveCards, courseCards, drawCourse } from "./course.js";
 import { fixButtons } from "./fixes.js";
 import { drawGPUTime, duration, gpuTimeCard, splitBar } from "./gpu-time.js";
+import { drawTakeTimes, takeTimesCard } from "./take-times.js";
 import { titleOf } from "./templates.js";
 
 export const title = "Plan";
@@ -44,7 +45,7 @@ const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person
 const page = el("div.page", courseCards,
   section("Readiness check", [verdict, faults], button("Check again", { icon: "retry", press: examine })),
   folded("Checks passed", "", sound),
-  section("Rehearsal", [rehearsed, runs], begin), gpuTimeCard, sizing,
+  section("Rehearsal", [rehearsed, runs], begin), takeTimesCard, gpuTimeCard, sizing,
   el("div.halves",
     section("Timetable", [rented, steps], act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
     section("Costs", totals, act("Currency", verbs.setRate, { look: "plain" }), act("Set budget", verbs.setBudget))),
@@ -141,6 +142,7 @@ export function draw() {
   parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
   fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker), title: titleOf(one.template), cause: causeOf(one) })), "key", run);
+  drawTakeTimes(r?.per_take, plan?.costs.display, draw);
   drawGPUTime(plan?.gpu_time);
   sizing.hidden = !r?.sizes.length;
   replayed.textContent = `Based on a simulation of ${r?.class}. About 95% of jobs would start within the “Long wait” time.`;
