@@ -31,7 +31,7 @@ export const speedWords = (s = {}) => [
   s.warm_millis && `about ${takeTime(s.warm_millis)} per take${s.gpu ? ` on ${s.gpu}` : ""}`,
 ].filter(Boolean).join(", ").replace(/^a/, "A");
 
-export const passesHint = "With CFG above 1, each step takes two passes of the model. Passes only compare between templates that use the same model.";
+export const passesHint = "With CFG above 1, each step takes two passes of the model. Compare passes only between templates that use the same model.";
 
 /** @type {(s: Speed) => string} */
 export function fasterWords({ passes, faster: f }) {
