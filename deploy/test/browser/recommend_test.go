@@ -75,6 +75,7 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 
 	setField(board, "Exchange rate", "1.65")
 	awaitNote(board, "max", "That costs €2.70 (AUD 4.46) per hour.")
+	board.Text(`document.querySelector("dialog[open] [name=spot]").scrollIntoView({ block: "center" }), ""`)
 	board.ClickOn("dialog[open] [name=spot]", 1)
 	awaitFields(board, "1A100.22V", "3") // As a spot machine, the L40S is sold out where the shared volume is.
 	setField(board, "GPU type", "1V100.6V")
