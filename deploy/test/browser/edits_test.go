@@ -47,8 +47,8 @@ var editDialogs = []editDialog{
 	{"limits", "queue quota user001 --queued=4 --running=2 --gpu-minutes=1,5h --disk=1,25GB", "people", []string{"^Actions for Mara$", "^Limits"}, `^4\|2\|90\|1\.25$`},
 }
 
-// These forms only add something new, so they have no current values.
-var creatingForms = []string{"class-days", "new-step", "rent", "adopt"}
+// These dialogs only take something new, so they show no current values.
+var creatingForms = []string{"class-days", "new-step", "rent", "adopt", "Change your password"}
 
 // shareDialog is the desk's only edit dialog. checkShareDialog covers it.
 const shareDialog = "Share take"
