@@ -169,6 +169,12 @@ bench-gpu-time: require-comfyui all
 	  $(FIGURES) '^(classroom |--- SKIP)' $(TEST) -vet=off -ldflags=-s -count=1 -parallel 1 -timeout 30m -v \
 	  -run '^(TestBenchMac|TestBenchReadAhead|TestRealCacheSurvivesAnotherUsersJob)$$' ./deploy/test/e2e
 
+# make bench-first-load: Measure a new machine's time to its first job on a slow volume (as root)
+.PHONY: bench-first-load
+bench-first-load: all
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) CGO_ENABLED=0 \
+	  $(FIGURES) '^(systemd |--- SKIP)' $(TEST) -vet=off -ldflags=-s -count=1 -timeout 60m -v -run '^TestBenchFirstLoad$$' ./deploy/test/systemd
+
 # Large files between nodes: 2 GB over a test tailnet beside scp (SSHD=path if it is not /usr/sbin/sshd), and processes killed 20 times in 2 GB each.
 bench: bench-transfer
 # make bench-transfer: Measure a 2 GB transfer beside scp

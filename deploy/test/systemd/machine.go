@@ -29,6 +29,8 @@ type MachineOptions struct {
 	Public bool
 	// GoCaches gives install.sh this machine's Go modules and build cache.
 	GoCaches bool
+	// Export is a folder of the test's that the machine has at /srv/export.
+	Export string
 }
 
 // Machine is a Debian 12 machine. Commands can run concurrently with each other and with a power cut.
@@ -69,6 +71,9 @@ func (n *Network) NewMachine(t testing.TB, name string, o MachineOptions) *Machi
 	m.binds = []string{"--bind-ro=" + filepath.Join(n.cache, "debs") + ":/debs", "--bind=/dev/fuse"}
 	if n.options.RealComfyUI {
 		m.binds = append(m.binds, "--bind="+n.path("uv-cache")+":"+uvCache)
+	}
+	if o.Export != "" {
+		m.binds = append(m.binds, "--bind="+o.Export+":/srv/export")
 	}
 	if o.GoCaches {
 		const cache = ":/var/cache/comfyume-install/"

@@ -4,6 +4,9 @@ package systemd
 
 import (
 	"bytes"
+	"errors"
+	"io"
+	"log"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +18,9 @@ import (
 // ExhaustMemory is a text that makes the stub ComfyUI allocate memory without limit when a prompt
 // contains it. The stub only does so in a VM, because a container shares the host's memory.
 const ExhaustMemory = "exhaust-memory"
+
+// StubModel is a file on the shared volume. The stub reads it before it runs a prompt that contains its name.
+const StubModel = "models/checkpoints/video.safetensors"
 
 const (
 	stubPath = "/usr/local/bin/comfyui-stub"
@@ -32,7 +38,24 @@ func serveStub(args []string) error {
 	value := func(flag string) string { return args[slices.Index(args, flag)+1] }
 	jobDir := filepath.Dir(value("--output-directory"))
 	noHook := filepath.Base(jobDir) != "job" // 43d700e has no job workspaces
-	return standin.Serve("127.0.0.1:"+value("--port"), jobDir, standin.Options{Args: args, NoHook: noHook, OnPrompt: exhaustMemoryOnRequest})
+	return standin.Serve("127.0.0.1:"+value("--port"), jobDir, standin.Options{Args: args, NoHook: noHook, OnPrompt: func(prompt []byte) {
+		exhaustMemoryOnRequest(prompt)
+		loadModelOnRequest(prompt)
+	}})
+}
+
+func loadModelOnRequest(prompt []byte) {
+	if !bytes.Contains(prompt, []byte(filepath.Base(StubModel))) {
+		return
+	}
+	f, err := os.Open("/srv/export/" + StubModel)
+	if err == nil {
+		_, err = io.Copy(io.Discard, f)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
 }
 
 func exhaustMemoryOnRequest(prompt []byte) {
