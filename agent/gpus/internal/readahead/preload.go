@@ -86,6 +86,9 @@ func (r *Reader) preload(ctx context.Context) {
 	r.readFiles(files, p.passes[1], allowed, r.readChunk)
 	if !interrupted && !p.started.Load() {
 		p.busy.Store(false)
+		if r.buffer != nil { // Something was read.
+			r.cfg.Logger.Info("preloaded models", "files", len(files), "volume_bytes_per_second", p.speed.Load())
+		}
 		r.buffer = nil
 	}
 }
