@@ -41,9 +41,9 @@ var (
 	})
 	TimetableToDo = declare(Kind{
 		Code: "timetable-todo", Level: status.ToDo, Steps: []string{"timetable"},
-		Title:   "Plan a day",
+		Title:   "Plan class days",
 		Summary: "No class is scheduled for this course.",
-		Advice:  "Plan a day, so that the GPUs are ready when class starts.",
+		Advice:  "Plan your class days, so that the GPUs are ready when class starts.",
 		Button:  viewTimetable,
 	})
 	RestoreTestToDo = declare(Kind{

@@ -25,7 +25,7 @@ func TestChecklistLeadsToAFirstVideo(t *testing.T) {
 	press(board, "Rehearse")
 	wait(board, ".drop-zone")
 	for _, c := range []struct{ step, button, opens string }{
-		{"timetable", "Plan a day", "[data-form=connection-verda]"},
+		{"timetable", "Plan class days", "[data-form=connection-verda]"},
 		{"drill", "Test a restore", "[data-form=connection-backups]"},
 		{"gpu", "Set up renting", "[data-form=connection-verda]"},
 	} {

@@ -103,7 +103,7 @@ func (s *courseSetup) readTakeTimes(t *testing.T, board *browser.Page) {
 
 func (s *courseSetup) planDay(t *testing.T, board *browser.Page) {
 	awaitTick(t, board, "rehearsal")
-	beginStep(t, board, "timetable", "Plan a day")
+	beginStep(t, board, "timetable", "Plan class days")
 	setField(board, "First day", time.Now().AddDate(0, 0, 3).Format(time.DateOnly))
 	setField(board, "Start time", "09:00")
 	setField(board, "End time", "13:00")

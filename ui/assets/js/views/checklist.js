@@ -67,7 +67,7 @@ function controls() {
     models: step("View models", () => revealCard("templates", "Models"), "Every template needs its models on the GPU machines."),
     rehearsal: step("Try it on a GPU", tryOnGPU,
       `Downloads the models, rehearses each template and plays the result.${view.head.renting ? " You'll see the price before anything is rented." : ""}`),
-    timetable: step("Plan a day", afterPrerequisites("timetable", planDay), "Warms up the GPUs before class, and releases them afterwards."),
+    timetable: step("Plan class days", afterPrerequisites("timetable", planDay), "Warms up the GPUs before class, and releases them afterwards."),
     backups: step("Set up backups", setUpBackups, "Keeps a copy of everyone's work outside the server."),
     drill: step("Test a restore", afterPrerequisites("drill", () => testRestore(opener("connections"))), "Checks that your recovery kit can restore a backup."),
     notifications: { ...step("Get notifications", () => editConnection("notifications"), "Optional. Sends problems and budget warnings to your phone or email."), optional: true },
