@@ -151,6 +151,8 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	waitForRows(9)
 	board.WaitText("The timetable rents up to 81 machine-hours")
+	waitFor(t, board, "the readiness check warns about the budget",
+		`[...document.querySelectorAll(".card")].some((card) => /Readiness check[^]*The timetable needs about/.test(card.innerText))`)
 
 	press(board, "Actions for the class on "+date(2, "Monday 2 January"))
 	pressMatching(board, "^Move$")

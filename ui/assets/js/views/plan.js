@@ -54,12 +54,18 @@ const page = el("div.page", courseCards,
   folded("Cost breakdown", "By machine, day and person", el("div", costs.map(([, rows]) => rows))), archiveCards);
 
 let examined = 0; // when the last check began
+let examinedProblems = ""; // what needed attention then
+
+const currentProblems = () => view.attention.map((a) => `${a.code} ${a.level}`).sort().join();
 
 export function mount(main) {
   main.replaceChildren(page);
   examine();
   draw();
-  followPlan(page, draw);
+  followPlan(page, () => {
+    if (currentProblems() !== examinedProblems) refreshReadiness();
+    draw();
+  });
 }
 
 const levels = { fail: ["Problem", "bad"], warn: ["Warning", "hold"], ok: ["OK", "go"] };
@@ -75,9 +81,14 @@ function findingPill({ level, next_step: nextStep, unchecked }) {
 const finding = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node && ` on ${f.node}`}`,
   [summary(f), guidance(f)], el("span.line.wrap.fixes", fixButtons(f), findingPill(f)));
 
-async function examine() {
-  const began = (examined = now());
+function examine() {
   verdict.textContent = "Checking every machine…";
+  return refreshReadiness();
+}
+
+async function refreshReadiness() {
+  const began = (examined = now());
+  examinedProblems = currentProblems();
   const [why, found] = await get("api/doctor");
   if (began !== examined) return;
   const all = (found.findings ?? []).map((f, key) => ({ ...f, key }));
