@@ -22,6 +22,8 @@ func (p *Page) FillSignIn() {
 		return true;
 	})()`, p.opts.User, p.opts.Password))
 	p.Submit()
+	// The dashboard's sign-in arrives in the fragment, which a test must not replace before the page has read it.
+	p.When(`document.readyState === "complete" || !location.hash.startsWith("#once=")`)
 }
 
 // Submit presses the button of the page's only form and waits until another page is there.
