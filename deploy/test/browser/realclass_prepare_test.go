@@ -90,3 +90,15 @@ func (c *realClass) checkPhases(t *testing.T, board *browser.Page) {
 	c.screenshot(board, "gpu-time")
 	board.Screen(1440, 900, false)
 }
+
+// findSlowTemplates checks that the rehearsal report marks a base model's template, and leads to its faster version.
+func (c *realClass) findSlowTemplates(t *testing.T, board *browser.Page) {
+	waitFor(t, board, "the report marks a slow template", `/Klein[^]*Slow version/.test(document.querySelector(".take-times")?.innerText)`)
+	board.Screen(1440, 2000, false)
+	c.screenshot(board, "take-times")
+	board.ClickOn(`.take-times a[href="#templates"]`, 1)
+	wait(board, ".template .faster button")
+	c.screenshot(board, "slow-templates")
+	board.Screen(1440, 900, false)
+	showPage(board, "plan")
+}
