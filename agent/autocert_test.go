@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/acmetest"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -76,11 +77,12 @@ func (s *acmeSite) served(r *running) (leaf *x509.Certificate) {
 }
 
 func TestFailedCertificateOrdersAreExplainedAndRetried(t *testing.T) {
+	race.SkipSlow(t)
 	resolver := net.DefaultResolver // doctor looks up the domain
 	t.Cleanup(func() { net.DefaultResolver = resolver })
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("offline") }}
 
-	s := newACMESite(t, 45*time.Second)
+	s := newACMESite(t, 90*time.Second) // The failed renewal is shown for the last third.
 	s.Point(acmeDomain, "")
 	r := startAtLevel(t, s.config())
 	var previous *x509.Certificate

@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/officialtemplates"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
@@ -164,7 +165,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	}
 	for _, official := range all {
 		expected, listed := want[official.Name]
-		if delete(want, official.Name); !listed && testing.Short() {
+		if delete(want, official.Name); !listed && (testing.Short() || race.Enabled) {
 			continue
 		}
 		speed := s.Describe(t.Context(), official.Data)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,7 +33,9 @@ type Authority struct {
 	RootPEM   []byte // the root of the certificates that it issues
 
 	pebble    http.Handler
-	addresses sync.Map // net.IP by fully qualified name
+	store     *db.MemoryStore
+	lastAuthz atomic.Pointer[string] // its ID
+	addresses sync.Map               // net.IP by fully qualified name
 	orders    atomic.Int64
 }
 
@@ -41,7 +44,7 @@ func New(tb testing.TB, port int, lifetime time.Duration) *Authority {
 	tb.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	// Pebble only reads these from the environment, and tb.Setenv would rule out parallel tests.
-	if err = errors.Join(err, os.Setenv("PEBBLE_VA_NOSLEEP", "1"), os.Setenv("PEBBLE_AUTHZREUSE", "0")); err != nil {
+	if err = errors.Join(err, os.Setenv("PEBBLE_VA_NOSLEEP", "1"), os.Setenv("PEBBLE_AUTHZREUSE", "100")); err != nil {
 		tb.Fatal(err)
 	}
 	a := &Authority{Roots: x509.NewCertPool()}
@@ -56,7 +59,7 @@ func New(tb testing.TB, port int, lifetime time.Duration) *Authority {
 	quiet, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
 	issuer := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: uint64(lifetime.Seconds())}})
 	front := wfe.New(quiet, store, va.New(quiet, port, port, true, ln.Addr().String(), store), issuer, []string{"pebble.test"}, true, false, 0, 0)
-	a.pebble, a.RootPEM = front.Handler(), issuer.GetRootCert(0).PEM()
+	a.pebble, a.store, a.RootPEM = front.Handler(), store, issuer.GetRootCert(0).PEM()
 	a.Roots.AppendCertsFromPEM(a.RootPEM)
 	server := httptest.NewTLSServer(a)
 	tb.Cleanup(server.Close)
@@ -78,9 +81,28 @@ func (a *Authority) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(r.Context())
 		r.URL.Path = wfe.DirectoryPath
 	}
+	if id, ok := strings.CutPrefix(path, "/authZ/"); ok {
+		a.lastAuthz.Store(&id)
+	} else if path == "/order-plz" {
+		a.expireAuthorization()
+	}
 	a.pebble.ServeHTTP(w, r)
 	if path == "/order-plz" && w.Header().Get("Location") != "" {
 		a.orders.Add(1)
+	}
+}
+
+// expireAuthorization makes the next order validate again. Pebble can't be configured never to
+// reuse an authorization, so it is set to always try, which keeps the tests deterministic.
+func (a *Authority) expireAuthorization() {
+	id := a.lastAuthz.Load()
+	if id == nil {
+		return
+	}
+	if authz := a.store.GetAuthorizationByID(*id); authz != nil {
+		authz.Lock()
+		defer authz.Unlock()
+		authz.ExpiresDate = time.Time{}
 	}
 }
 
