@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,9 +37,11 @@ func TestRealFrontendRequirement(t *testing.T) {
 			}
 			runTool(t, e2e.Binary(t), "rehearse", "--state-dir", c.agent.StateDir)
 			c.finishedRehearsal(t)
-			report := runTool(t, e2e.Binary(t), "doctor", "--state-dir", c.agent.StateDir)
-			if warns := strings.Contains(report, "asks for frontend"); warns != (required == futureFrontend) {
-				t.Errorf("doctor reported:\n%s", report)
+			doctor := exec.CommandContext(t.Context(), e2e.Binary(t), "doctor", "--state-dir", c.agent.StateDir)
+			report, err := doctor.Output()
+			const onlyWarnings = 3 // This workshop has no backups.
+			if warns := strings.Contains(string(report), "asks for frontend"); warns != (required == futureFrontend) || doctor.ProcessState.ExitCode() != onlyWarnings {
+				t.Errorf("doctor reported (%v):\n%s", err, report)
 			}
 			showPage(c.board, "plan")
 			c.board.WaitText("Ready for class")
