@@ -1,6 +1,9 @@
 package day
 
 import (
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -23,7 +26,11 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 	if !t.Renting.Settings.On {
 		e.Notes = append(e.Notes, "Renting is off, so start the GPU machines yourself, or turn on renting under Setup > Machines.")
 	}
+	e.Notes = append(e.Notes, outsideCourse(revised, d.Course(), o)...)
 	assumed := d.outlook(status.Sums{}, t, b)
+	if assumed.standingMachines > 0 {
+		e.Notes = append(e.Notes, "The cost counts machines that you started yourself day and night until the last class, because they aren't deleted automatically.")
+	}
 	if assumed.unit.Hour == 0 {
 		return e
 	}
@@ -41,4 +48,18 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 		e.BudgetLeft = &left
 	}
 	return e
+}
+
+// outsideCourse returns a note about the order's days that fall outside the course's dates, if any do.
+func outsideCourse(d *draft, c course.Table, o status.Order) []string {
+	var outside []string
+	for _, day := range append([]status.ClassHours{{At: o.At}}, o.Days...) {
+		date := d.zone.In(time.UnixMilli(day.At)).Format(time.DateOnly)
+		if day.At != 0 && (date < c.Start || c.End != "" && date > c.End) {
+			outside = append(outside, d.date(day.At))
+		}
+	}
+	var notes draft
+	notes.noteDates("Outside the course's dates", outside)
+	return notes.notes
 }
