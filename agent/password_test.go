@@ -21,7 +21,7 @@ func TestInstructorChangesAndRecoversThePassword(t *testing.T) {
 		}
 	}
 	r.postAdmin(user1, "password", change, http.StatusForbidden)
-	for _, bad := range []string{`{"current":"wrong","password":"a longer password"}`, `{"current":"hush","password":"short"}`, `{"current":"hush"}`} {
+	for _, bad := range []string{`{"current":"wrong","password":"a longer password"}`, `{"current":"hush","password":"short"}`, `{"current":"hush","password":"            "}`, `{"current":"hush"}`} {
 		r.postAdmin(instructor, "password", bad, http.StatusBadRequest)
 	}
 	if got, _, _ := r.ask(http.MethodPost, r.door+"/admin/api/users/admin/password", instructor, "{}"); got == http.StatusOK {

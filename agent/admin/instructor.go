@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/ahelme/comfyume/agent/site"
@@ -44,7 +45,7 @@ func (a *API) setInstructorPassword(w http.ResponseWriter, r *http.Request, pass
 		password = signin.GeneratePassword()
 		reply.Password = password
 	}
-	if utf8.RuneCountInString(password) < MinInstructorPassword {
+	if utf8.RuneCountInString(strings.TrimSpace(password)) < MinInstructorPassword {
 		site.Refuse(w, cluster.Errorf(cluster.Invalid, "The new password needs at least %d characters.", MinInstructorPassword))
 		return
 	}
