@@ -164,5 +164,6 @@ func TestSlowTemplateLeadsToItsFasterVersion(t *testing.T) {
 	board.WaitText("Your template “Dawn Distilled” does the same job in 4 passes instead of 40.")
 	press(board, "Make the faster version the default: Dawn")
 	press(board, "Hide the slow version: Dawn")
+	board.WaitText("queued downloads for it continue")
 	waitFor(t, board, "only the faster version is visible", `document.querySelector("[data-key=dawn][data-hidden]") && !document.querySelector(".faster")`)
 }

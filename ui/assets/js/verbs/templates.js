@@ -130,9 +130,9 @@ export const addFromComfyUI = instructorOnly(async (replace = "") => {
   });
 });
 
-/** @type {(t: Template, hidden: boolean) => Promise<void>} */
-export async function setHidden(t, hidden) {
-  if (await ask({ name: t.name, hidden }, "api/templates/hide")) toast(`${t.title} is now ${hidden ? "hidden from" : "visible to"} participants.`, { undo: () => setHidden(t, !hidden) });
+/** @type {(t: Template, hidden: boolean, note?: string) => Promise<void>} */
+export async function setHidden(t, hidden, note = "") {
+  if (await ask({ name: t.name, hidden }, "api/templates/hide")) toast(`${t.title} is now ${hidden ? "hidden from" : "visible to"} participants.${note}`, { undo: () => setHidden(t, !hidden) });
 }
 
 /** @type {(names: string[]) => Promise<boolean>} */

@@ -48,7 +48,7 @@ function modelRow(m) {
   const size = m.size ? bytes(m.size) : "Size unknown";
   const [words, tone] = m.conflict ? ["Name conflict", "bad"]
     : m.state === "present" ? ["Already downloaded", "go"]
-      : m.state === "listed" ? ["Already in your models", "go"]
+      : m.state === "listed" ? ["Already on the model list", "none"]
         : m.optional ? ["Optional, not downloaded", "none"]
           : m.state === "no_link" ? ["No download link", "bad"] : [size, "none"];
   return el("li", el("span.grow", m.name, !m.optional && m.problem && el("span.sub", `${upper(m.problem)}.`)),

@@ -147,8 +147,10 @@ function fasterButton(t) {
   const { rival } = t, offer = (/** @type {string} */ words, /** @type {() => unknown} */ press) => button(words, { label: `${words}: ${t.title}`, acts: true, press: can(press) });
   if (!rival) return offer("Add the faster version", () => speedOf(t.name)?.faster?.file && verbs.addFaster(speedOf(t.name).faster, t));
   if (rival.hidden) return offer("Show the faster version", () => verbs.setHidden(rival, false));
-  return t.default ? offer("Make the faster version the default", () => verbs.setDefault(rival)) : offer("Hide the slow version", () => verbs.setHidden(t, true));
+  return t.default ? offer("Make the faster version the default", () => verbs.setDefault(rival)) : offer("Hide the slow version", () => verbs.setHidden(t, true, downloadsContinue));
 }
+
+const downloadsContinue = " Any queued downloads for it continue, unless you cancel them under Models.";
 
 /** @type {(t: any) => boolean} Whether a template has a problem to fix, rather than a step still to come. */
 const isFaulty = ({ problem }) => Boolean(problem?.blocks || problem?.code === "rehearsal-failed");
