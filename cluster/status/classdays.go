@@ -31,7 +31,7 @@ type ClassDay struct {
 	Finished bool   `json:"finished"`
 }
 
-// TimetableEstimate is what a change to the class days would do, and what it would cost.
+// TimetableEstimate describes the effect and cost of a proposed change to the class days.
 type TimetableEstimate struct {
 	Summary string   `json:"summary"`
 	Notes   []string `json:"notes,omitempty"`
@@ -46,7 +46,7 @@ type TimetableEstimate struct {
 
 	Display operations.DisplayRate `json:"display"`
 	Budget  operations.Budget      `json:"budget"`
-	// BudgetLeft is what the forecast leaves of the budget, and is negative if it exceeds it. It is
+	// BudgetLeft is the budget minus the forecast, so a shortfall is negative. It is
 	// nil unless there is a budget in the machines' currency.
 	BudgetLeft *int64 `json:"budget_left,omitempty"`
 }

@@ -18,8 +18,8 @@ import (
 
 const recordFile = "acme.json"
 
-// record is what a gateway keeps in its state folder. Having its own copy of the certificate lets
-// it serve HTTPS, and keep a new certificate, while the workshop has no leader.
+// record holds the ACME state in the gateway's state folder. A local copy of the certificate lets
+// the gateway serve HTTPS, and keep a new certificate, while the workshop has no leader.
 type record struct {
 	AccountKey  []byte   `json:"account_key"`
 	PEM         string   `json:"pem"`       // the certificate's key and chain

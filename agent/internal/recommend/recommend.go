@@ -28,7 +28,7 @@ func warning(format string, args ...any) Note {
 	return Note{Text: fmt.Sprintf(format, args...), Warn: true}
 }
 
-// Workload is what a class will run. Sizes are in bytes.
+// Workload summarises a class's templates and participants. Sizes are in bytes.
 type Workload struct {
 	templates    []status.Template
 	participants int // 0 if nobody has been added yet

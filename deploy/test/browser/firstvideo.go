@@ -109,7 +109,7 @@ func (c *countedPage) setField(label, value string) {
 	c.Text(fmt.Sprintf(`Object.assign(%s, { value: %q }).dispatchEvent(new Event("input", { bubbles: true })), ""`, field, value))
 }
 
-// chooseFile stands in for the click that opens the system's file chooser, and for the choice.
+// chooseFile simulates opening the file chooser and selecting a file.
 func (c *countedPage) chooseFile(path string) {
 	content, err := os.ReadFile(path)
 	if err != nil {
