@@ -188,3 +188,15 @@ test("a second clip that never finishes seeking does not stop the first, and a p
   advance(1000);
   assert.deepEqual([film.speed, video.paused], [0, true]);
 });
+
+test("the last frame is drawn again, although the video has ended", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  globalThis.window = globalThis;
+  const { film, video } = await load(16, 2.5, 40);
+  Object.defineProperties(video, { nodeName: { value: "VIDEO" }, ended: { value: true } });
+  film.go(39);
+  const first = video.currentTime;
+  t.mock.timers.tick(400);
+  assert.notEqual(video.currentTime, first);
+  assert.equal(Math.floor(video.currentTime * 16), 39);
+});

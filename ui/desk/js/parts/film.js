@@ -255,13 +255,13 @@ const repaintDelays = [400, 2000]; // milliseconds
 
 /**
  * Seeks to the same frame again if the video stays on it. On a busy computer, Chromium can fail to draw a paused frame
- * that closely follows another.
+ * that closely follows another. That includes the last frame, at which the video reports that it has ended.
  * @param {HTMLVideoElement & {repaintTimers?: number[]}} video
  */
 export function repaintLater(video) {
   const time = video.currentTime;
   const repaint = () => {
-    const unmoved = video.paused && !video.seeking && !video.ended && Math.abs(video.currentTime - time) < 0.001;
+    const unmoved = video.paused && !video.seeking && Math.abs(video.currentTime - time) < 0.001;
     if (unmoved && !isWebKit) video.currentTime -= 0.00001;
   };
   video.repaintTimers?.forEach((timer) => clearTimeout(timer));
