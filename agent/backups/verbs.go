@@ -139,6 +139,9 @@ func Prepare(ctx context.Context, b *Backups, in Asked) (any, error) {
 }
 
 func (b *Backups) initialise(ctx context.Context, newKit bool) (BackupInit, error) {
+	if b.core.Log.Lineage().Cluster == "" { // The target would be prepared for no workshop, and refuse every backup.
+		return BackupInit{}, cluster.Errorf(cluster.Unavailable, "this machine hasn't joined the workshop yet; try again when it has")
+	}
 	lock, err := readOwn(b.cfg.StateDir, lockFile)
 	if err != nil {
 		return BackupInit{}, err

@@ -557,15 +557,28 @@ func TestBackupIsRestoredWithoutThisProgram(t *testing.T) {
 func TestBackupsOnAMachineOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	hall, path := e2e.Hall(t), t.TempDir()
-	lead := e2e.Start(t, e2e.Options{Roles: "queue,gateway,gpu", Hall: hall, Name: "mello", Args: []string{"--comfyui-url", "sketch"}})
 	keep := e2e.Start(t, e2e.Options{Roles: "backup", Hall: hall, Name: "mac", Args: []string{"--backup-to=dir:" + path, "--backup-every=1h"}})
+	prepare := func() (string, error) {
+		return cli(t, keep, "backup", "init", "--kit="+filepath.Join(t.TempDir(), "kit"))
+	}
+	e2e.Until(t, time.Minute, "the machine refuses to prepare the target before it has a workshop", func() bool {
+		out, err := prepare()
+		if err == nil {
+			t.Fatalf("the target was prepared for no workshop:\n%s", out)
+		}
+		return strings.Contains(out, "hasn't joined the workshop yet")
+	})
+	lead := e2e.Start(t, e2e.Options{Roles: "queue,gateway,gpu", Hall: hall, Name: "mello", Args: []string{"--comfyui-url", "sketch"}})
 	picture, _ := work(t, lead.Client("user001"))
 	e2e.Until(t, time.Minute, "the place is prepared", func() bool {
-		_, err := cli(t, keep, "backup", "init", "--kit="+filepath.Join(t.TempDir(), "kit"))
+		_, err := prepare()
 		return err == nil
 	})
 	e2e.Until(t, time.Minute, "the backup is whole", func() bool {
-		_, err := cli(t, keep, "backup", "run")
+		out, err := cli(t, keep, "backup", "run")
+		if err != nil {
+			t.Log(out)
+		}
 		return err == nil
 	})
 	readable(t, path, "user001/output/kept_00001_.png", picture)
