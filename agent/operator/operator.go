@@ -161,10 +161,15 @@ func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) (_ []byte, er
 		return nil, errFollows
 	}
 	plan := status.Plan{Machines: []status.SetUp{}, Packs: []status.AskedPack{}, Environments: []status.Environment{}, Steps: []status.Step{}}
-	if in.Verb != "" {
-		if plan.Words, err = o.once(cluster.ActedBy(ctx, in.Actor), in); err != nil {
-			return nil, err
-		}
+	switch ctx = cluster.ActedBy(ctx, in.Actor); in.Verb {
+	case "":
+	case "pack/ask": // harmless when repeated, and it may wait for the registry
+		plan.RequestedPack, plan.Words, err = o.packs.Ask(ctx, in.Order)
+	default:
+		plan.Words, err = o.once(ctx, in)
+	}
+	if err != nil {
+		return nil, err
 	}
 	for name, d := range o.desks {
 		if in.User == "" || name == "pack" {
@@ -179,9 +184,7 @@ func (o *Operator) once(ctx context.Context, in order) (_ string, err error) {
 	switch {
 	case d == nil:
 		return "", world.Unknown(in.Order)
-	case in.Verb == "pack/ask": // harmless when repeated, and it may wait for the registry
-		return d.Do(ctx, in.Order)
-	case path.Dir(in.Verb) == "renting": // likewise, and it may wait for Verda
+	case path.Dir(in.Verb) == "renting": // harmless when repeated, and it may wait for Verda
 		return d.Do(capacity.WithOrderID(ctx, in.ID), in.Order)
 	case in.Verb == status.VerbStartCheck: // likewise
 		return o.rentCheck.Start(ctx, in.ID, in.Order)

@@ -30,6 +30,8 @@ type Plan struct {
 	RentCheck     *RentCheck     `json:"rent_check,omitempty"`     // nil if there has been none
 	CheckEstimate *CheckEstimate `json:"check_estimate,omitempty"` // only in the answer to VerbEstimateCheck
 
+	RequestedPack string `json:"requested_pack,omitempty"` // only in the answer to pack/ask: its name in Packs
+
 	TimetableEstimate *TimetableEstimate `json:"timetable_estimate,omitempty"` // only in the answer to a dry run for class days
 }
 

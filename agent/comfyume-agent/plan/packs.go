@@ -95,7 +95,8 @@ func (*packList) Run(ctx context.Context, a Agent, t Talk, v status.View) error 
 func (c *packAdd) Run(ctx context.Context, a Agent, t Talk) error {
 	name := ""
 	p, err := follow(ctx, a, t, status.Order{Verb: "pack/ask", Name: c.Pack, Commit: c.Commit}, func(p status.Plan) string {
-		if name, _, _ = strings.Cut(cmp.Or(p.Words, name), ":"); find(p, name).State == operations.Reading {
+		// A server of an earlier release only names the pack at the start of its message.
+		if name, _, _ = strings.Cut(cmp.Or(name, p.RequestedPack, p.Words), ":"); find(p, name).State == operations.Reading {
 			return "checking " + name
 		}
 		return ""

@@ -90,7 +90,7 @@ func (x *Extra) judgeExit(s comfyui.State, output string) error {
 	if s.Phase == comfyui.Again && s.Starts < 2 && !imports.TimedOut {
 		return nil
 	}
-	machineAtFault := s.Starts == 0 || strings.Contains(s.Problem, "memory") || strings.Contains(output, diskFull)
+	machineAtFault := s.Starts == 0 || s.OutOfMemory || strings.Contains(output, diskFull)
 	if x.Environment.Name == "" || machineAtFault {
 		return &install.Failure{Lines: install.Last(output)}
 	}

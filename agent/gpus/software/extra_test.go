@@ -17,7 +17,6 @@ func TestJudgeNamesTheSuspects(t *testing.T) {
 		failedA = loadA + "[comfyume] node pack a: failed\nKeyError\n"
 		loadB   = "[comfyume] node pack b: loading\n"
 		exit    = "ComfyUI exited"
-		killed  = "ComfyUI ran out of memory"
 		crashed = "ComfyUI stopped while importing this node pack. " + exit
 	)
 	ended := func(starts int, problem string) comfyui.State {
@@ -35,7 +34,7 @@ func TestJudgeNamesTheSuspects(t *testing.T) {
 		"error, then crash": {ended(2, exit), failedA + loadB, "[{a [KeyError]} {b [" + crashed + "]}]"},
 		"crash afterwards":  {ended(2, exit), loadedA, "[]"},
 		"hang":              {ended(1, exit), loadA + "Timeout (0:08:00)!\n", "[{a [Importing this node pack took too long. Timeout (0:08:00)!]}]"},
-		"out of memory":     {ended(2, killed), loadA, "the machine"},
+		"out of memory":     {comfyui.State{Phase: comfyui.Again, Starts: 2, Problem: exit, OutOfMemory: true}, loadA, "the machine"},
 		"disk full":         {comfyui.State{Phase: comfyui.Ready, Lacks: []string{"a"}}, failedA + diskFull, "the machine"},
 	} {
 		x := Extra{Environment: operations.Environment{Name: "common", Packs: pins("a b")}}

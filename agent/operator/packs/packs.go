@@ -62,7 +62,8 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error)
 	}
 	switch o.Verb {
 	case "pack/ask":
-		return d.ask(ctx, o)
+		_, words, err = d.Ask(ctx, o)
+		return words, err
 	case "pack/approve":
 		return edit(operations.DidApprove, func(s *operations.Software, p *operations.Pack) (string, error) { return d.approve(s, p, o) })
 	case "pack/remove":
@@ -82,15 +83,16 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error)
 	return "", world.Unknown(o)
 }
 
-func (d *Desk) ask(ctx context.Context, o status.Order) (words string, err error) {
+// Ask requests a node pack, and returns the name under which it is listed.
+func (d *Desk) Ask(ctx context.Context, o status.Order) (name, words string, err error) {
 	var pin operations.Pin
 	if known := d.Operations().Software.Pack(o.Name); known != nil {
 		pin = known.Pin
 	} else if pin, err = d.Registry.Find(ctx, o.Name, o.Names, o.User == ""); err != nil {
-		return "", err
+		return "", "", err
 	}
 	if o.Commit != "" && !operations.ValidName(o.Commit) {
-		return "", cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash. If the name contains a slash or another special character, use the commit hash.")
+		return "", "", cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash. If the name contains a slash or another special character, use the commit hash.")
 	}
 	err = d.editSoftware(ctx, operations.DidAsk, pin.Name, func(s *operations.Software) error {
 		p := s.Pack(pin.Name)
@@ -112,10 +114,10 @@ func (d *Desk) ask(ctx context.Context, o status.Order) (words string, err error
 		if o.User != "" && !slices.Contains(p.AskedBy, o.User) && len(p.AskedBy) < 25 {
 			p.AskedBy = append(slices.Clone(p.AskedBy), o.User)
 		}
-		words = p.Name + ": " + d.standing(*s, *p) + "."
+		name, words = p.Name, p.Name+": "+d.standing(*s, *p)+"."
 		return nil
 	})
-	return words, err
+	return name, words, err
 }
 
 // makeRoom refuses a wish too many, and lets the oldest go that came to nothing.

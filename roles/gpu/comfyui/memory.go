@@ -25,6 +25,9 @@ const (
 	allowanceFile = "memory-allowance"
 )
 
+// outOfMemoryError marks the errors that set State.OutOfMemory.
+type outOfMemoryError struct{ error }
+
 // memoryKill is a run of ComfyUI that was killed for lack of memory.
 type memoryKill struct {
 	generation int
@@ -93,7 +96,7 @@ func (p *Process) joinMemoryPool(ctx context.Context, program *sandbox.Program) 
 			return nil
 		}
 		recordKill()
-		return fmt.Errorf("ComfyUI ran out of system memory and was stopped (the limit is %s)", humanize.IBytes(uint64(pool.limit)))
+		return outOfMemoryError{fmt.Errorf("ComfyUI ran out of system memory and was stopped (the limit is %s)", humanize.IBytes(uint64(pool.limit)))}
 	}
 }
 

@@ -13,7 +13,7 @@ func TestComfyUIOverItsMemoryLimitIsKilledAndRestarted(t *testing.T) {
 	pool := comfyui.NewPollingPool(1<<10, slog.New(slog.DiscardHandler))
 	go func() { _ = pool.Run(t.Context()) }() // It never fails.
 	p := start(t, "well", func(c *comfyui.Config) { c.Memory = pool })
-	until(t, p, "restarted", func(s comfyui.State) bool { return s.Starts > 1 })
+	until(t, p, "restarted", func(s comfyui.State) bool { return s.Starts > 1 && s.OutOfMemory })
 	if !p.KilledForMemory(1) || p.KilledForMemory(0) || p.MemoryKills(time.Time{}) == 0 {
 		t.Error("the kill was not recorded")
 	}

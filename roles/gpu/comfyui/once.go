@@ -121,7 +121,7 @@ func (p *Process) obituary(err error) error {
 	case !errors.As(err, &how):
 		return errors.New("ComfyUI exited unexpectedly: check its log")
 	case how.Signal == syscall.SIGKILL:
-		return errors.New("ComfyUI was killed (signal 9), either manually or because the machine ran out of memory: check dmesg")
+		return outOfMemoryError{errors.New("ComfyUI was killed (signal 9), either manually or because the machine ran out of memory: check dmesg")}
 	case how.Signal != 0:
 		return fmt.Errorf("ComfyUI was terminated by signal %d (%s)", how.Signal, how.Signal)
 	}

@@ -40,8 +40,10 @@ type State struct {
 	Phase   Phase
 	Since   time.Time
 	Problem string // why it does not run, in a sentence
-	PID     int    // 0 = it does not run
-	Starts  int    // since this agent began
+	// OutOfMemory reports that the last run was killed for lack of system memory, or may have been.
+	OutOfMemory bool
+	PID         int // 0 = it does not run
+	Starts      int // since this agent began
 	// Lacks are custom nodes that could not be imported; the rest works.
 	Lacks []string
 	// Unlisted says that model files are not found by ComfyUI.
@@ -342,6 +344,7 @@ func (p *Process) failed(steady bool, err error) {
 	p.log.Warn("ComfyUI exited or failed to start; retrying", "err", err)
 	p.note(func(s *State) {
 		s.Phase, s.PID, s.Problem = Again, 0, err.Error()
+		_, s.OutOfMemory = errors.AsType[outOfMemoryError](err)
 		if recent >= loopEnds {
 			s.Phase = Looping
 		}
