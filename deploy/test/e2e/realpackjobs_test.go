@@ -18,6 +18,8 @@ type packJob struct {
 	want  string
 	// event is the type of a WebSocket message that must arrive.
 	event string
+	// withWorkflow sends a workflow beside the prompt, as ComfyUI's page does. Some nodes fail without one.
+	withWorkflow bool
 	// backups are the copies that only the workshop makes, of uploads that the job changes.
 	backups map[string]string
 }
@@ -200,6 +202,17 @@ func rgthreeJobs() []packJob {
 			"show":     graphNode("Image Comparer (rgthree)", nodeInputs{"image_a": e2e.Link("image", 0), "image_b": e2e.Link("inverted", 0)}),
 		}},
 		{name: "rgthree-seed", files: 1, want: `png 64x64`, graph: withSaver(seeded, "SaveImage", "rgthree-seed", nil)},
+		{name: "rgthree-puter-typed-id", want: `text\[0\]: 72\n`, withWorkflow: true, graph: powerPuterGraph("node(5).inputs.width")},
+		{name: "rgthree-puter-own-link", want: `text\[0\]: 32\n`, withWorkflow: true, graph: powerPuterGraph("input_node('a').inputs.height")},
+	}
+}
+
+// powerPuterGraph shows the result of some code that can look up node 5, an image of 72x32.
+func powerPuterGraph(code string) e2e.Graph {
+	return e2e.Graph{
+		"5": graphNode("EmptyImage", nodeInputs{"width": 72, "height": 32, "batch_size": 1, "color": 0}),
+		"6": graphNode("Power Puter (rgthree)", nodeInputs{"code": code, "outputs": nodeInputs{"outputs": []string{"STRING"}}, "a": e2e.Link("5", 0)}),
+		"7": graphNode("Display Any (rgthree)", nodeInputs{"source": e2e.Link("6", 0)}),
 	}
 }
 

@@ -136,7 +136,7 @@ func (s packSide) run(t *testing.T, job packJob) packResults {
 	before := s.storedFiles(t)
 	socket, clientID := openSocket(t, s.client)
 	s.client.JSON(t, "POST", "/history", `{"clear": true}`, nil)
-	ended := awaitSuccess(t, s.client, mustSubmitJob(t, s.client, job.graph, clientID))
+	ended := awaitSuccess(t, s.client, s.submit(t, job, clientID))
 	if s.dir != "" {
 		ended = s.lastPrompt(t)
 	}
@@ -167,6 +167,20 @@ func (s packSide) run(t *testing.T, job packJob) packResults {
 		break
 	}
 	return results
+}
+
+func (s packSide) submit(t *testing.T, job packJob, clientID string) string {
+	t.Helper()
+	if !job.withWorkflow {
+		return mustSubmitJob(t, s.client, job.graph, clientID)
+	}
+	var nodes []nodeInputs
+	for id, node := range job.graph {
+		nodes = append(nodes, nodeInputs{"id": id, "type": node.Class})
+	}
+	id, extra := newPromptID(), nodeInputs{"extra_pnginfo": nodeInputs{"workflow": nodeInputs{"nodes": nodes}}}
+	s.client.JSON(t, "POST", "/prompt", map[string]any{"prompt": job.graph, "prompt_id": id, "client_id": clientID, "extra_data": extra}, nil)
+	return id
 }
 
 // lastPrompt waits for the prompts that a pack has queued in a plain ComfyUI, and returns the last.

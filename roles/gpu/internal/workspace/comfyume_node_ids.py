@@ -83,17 +83,22 @@ def convert_workflow(workflow: Any, convert: Convert) -> Any:
 
 
 class IDText(str):
-    """A workflow node's internal ID. It also equals the original, which a user may have typed into a widget."""
+    """A node's internal ID. It also equals the original, which a user may have typed into a widget,
+    but never another user's ID for the same node."""
 
     original: str
 
     def __eq__(self, other: object) -> bool:
-        return str.__eq__(self, other) is True or self.original == other
+        return str.__eq__(self, other) is True or not isinstance(other, IDText) and self.original == other
 
     def __ne__(self, other: object) -> bool:
         return not self == other
 
     __hash__ = str.__hash__
+
+    def __str__(self) -> str:
+        """Survives a pack's str(node_id). Before Python 3.12, pathlib relies on str() to get a plain string."""
+        return str.__str__(self) if sys._getframe(1).f_globals.get("__name__") == "pathlib" else self
 
 
 class IDNumber(int):
@@ -102,7 +107,7 @@ class IDNumber(int):
     original: int
 
     def __eq__(self, other: object) -> bool:
-        return int.__eq__(self, other) is True or self.original == other
+        return int.__eq__(self, other) is True or not isinstance(other, IDNumber) and self.original == other
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -193,7 +198,8 @@ class NodeIDs:
         self.originals[internal] = self.prefixes.sub("", node_id)
         return internal
 
-    def assign_in_workflow(self, node_id: Any) -> Any:
+    def assign_comparable(self, node_id: Any) -> Any:
+        """Returns an internal ID that a pack can also find by comparing it with a typed one."""
         assigned: Any = node_id
         if type(node_id) is str:
             assigned = IDText(self.assign(node_id))
@@ -215,9 +221,10 @@ class NodeIDs:
             self.choose_shared_prefixes(prompt)
         info = extra_data.get("extra_pnginfo")
         if isinstance(info, dict) and isinstance(info.get("workflow"), dict):
-            workflow = self.wrap(Renumbered, convert_workflow(info["workflow"], self.assign_in_workflow))
+            workflow = self.wrap(Renumbered, convert_workflow(info["workflow"], self.assign_comparable))
             extra_data = {**extra_data, "extra_pnginfo": {**info, "workflow": workflow}}
-        return self.wrap(Prompt, convert_prompt(prompt, self.assign)), extra_data, [self.assign(node_id) for node_id in outputs]
+        nodes = {self.assign_comparable(node_id): node for node_id, node in convert_prompt(prompt, self.assign).items()}
+        return self.wrap(Prompt, nodes), extra_data, [self.assign(node_id) for node_id in outputs]
 
     def restore(self, value: Any, within_text: bool = True) -> Any:
         """Returns a copy of an event or a history entry with the original IDs."""

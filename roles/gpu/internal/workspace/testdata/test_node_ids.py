@@ -2,6 +2,8 @@
 
 import copy
 import json
+import operator
+import pathlib
 import random
 import unittest
 
@@ -69,6 +71,25 @@ class TestNodeIDs(unittest.TestCase):
         self.assertEqual(job.prompt.get("12:5")["class_type"], "Encode")
         self.assertIsNone(job.prompt.get("7"))
         self.assertRaises(KeyError, lambda: job.prompt["7"])
+
+    def test_a_typed_id_is_found_among_the_prompts_ids(self):
+        job = Job("alice")
+        all_node_ids = set(job.prompt.keys()).union(set())  # as ComfyUI's DynamicPrompt lists them
+        for ids in (all_node_ids, job.prompt, copy.deepcopy(job.prompt), [node_id for node_id, _ in job.prompt.items()]):
+            for typed, node in PROMPT.items():
+                for matches in (operator.eq, lambda a, b: b == a, lambda a, b: str(a) == b):
+                    self.assertEqual([job.prompt[n]["class_type"] for n in ids if matches(n, typed)], [node["class_type"]])
+        self.assertEqual(pathlib.PurePath("cache", job.id["9"]).name, job.outputs[0])
+
+    def test_two_users_ids_for_one_node_are_never_equal(self):
+        def forms(job):
+            number = job.workflow["nodes"][2]["id"]
+            return [job.id["9"], str(job.id["9"]), job.outputs[0], number, str(number)]
+
+        for hers in forms(Job("alice")):
+            self.assertNotIn(hers, forms(Job("bob")))
+            self.assertNotIn(hers, set(forms(Job("bob"))))
+            self.assertIn(hers, forms(Job("alice")))
 
     def test_a_typed_id_finds_a_node_in_a_subgraph_unless_it_is_ambiguous(self):
         job = Job("alice")
