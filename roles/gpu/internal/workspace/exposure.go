@@ -49,7 +49,9 @@ func (e *exposure) admit(j *Job, strict bool) error {
 		}
 	}
 	for name, earlier := range e.models {
-		if now, ok := given[name]; ok && now.version != earlier.version || !ok && j.packUse.spells(earlier) {
+		now, ok := given[name]
+		same := ok && (now.version == earlier.version || j.host.checksums.equal(now.protected, earlier.protected))
+		if ok && !same || !ok && j.packUse.spells(earlier) {
 			return fmt.Errorf("%w, because a node pack may remember another model of the same name", ErrNeedsRestart)
 		}
 	}
@@ -58,6 +60,19 @@ func (e *exposure) admit(j *Job, strict bool) error {
 	}
 	maps.Copy(e.models, given)
 	return nil
+}
+
+// noteReplaced handles a job that put another file in place of a protected model, which it can do
+// because it owns the folder. A pack may have loaded that file, so no later model is the same.
+func (e *exposure) noteReplaced(j *Job) {
+	for _, f := range j.staged {
+		if f.protected.source == "" || e.models[f.path] != f {
+			continue
+		}
+		if info, err := j.tree.Lstat(f.path); err != nil || stampOf(info) != f.protected.stamp {
+			e.models[f.path] = stagedFile{path: f.path, model: true}
+		}
+	}
 }
 
 // packUse lists the strings that a job's node packs receive, directly or from other nodes.

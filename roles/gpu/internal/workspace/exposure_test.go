@@ -3,8 +3,10 @@ package workspace_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
@@ -23,8 +25,12 @@ type forgetfulProcess struct {
 	restarts int
 }
 
+func (p *forgetfulProcess) model(user cluster.User) string {
+	return p.path("rooms/models/loras/" + savedFolder(user) + "/actor.safetensors")
+}
+
 func (p *forgetfulProcess) upload(user cluster.User, content string) {
-	write(p.t, p.path("rooms/models/loras/"+savedFolder(user)+"/actor.safetensors"), content)
+	write(p.t, p.model(user), content)
 }
 
 // load runs a job as a worker does, and returns the model that the pack used.
@@ -64,6 +70,87 @@ func TestAPackThatCachesModelsByNameGivesEachUserTheirOwn(t *testing.T) {
 				t.Errorf("%s, step %d: %s got %q after %d restarts", c.name, i, step.user, got, p.restarts)
 			}
 		}
+	}
+}
+
+const comfyUID = 54321
+
+// withIdenticalModels runs ComfyUI as an OS user, and gives alice and bob the same model.
+func withIdenticalModels(t *testing.T, uid int) *forgetfulProcess {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can run ComfyUI as another user")
+	}
+	p := &forgetfulProcess{machine: newMachine(t, "")}
+	p.launch.UID = uid
+	must(t, p.restart())
+	p.upload("alice", "popular")
+	p.upload("bob", "popular")
+	return p
+}
+
+func TestOnlyModelsWithDifferentBytesCostARestart(t *testing.T) {
+	p := withIdenticalModels(t, comfyUID)
+	p.upload("carol", "Carol's") // of the same size
+	for i, step := range []struct {
+		user     cluster.User
+		want     string
+		restarts int
+	}{{"alice", "popular", 0}, {"bob", "popular", 0}, {"alice", "popular", 0}, {"carol", "Carol's", 1}, {"bob", "popular", 2}, {"dave", "", 3}} {
+		if got := p.load(step.user, packLoader, "actor.safetensors"); got != step.want || p.restarts != step.restarts {
+			t.Errorf("step %d: %s got %q after %d restarts", i, step.user, got, p.restarts)
+		}
+	}
+	p.load("alice", packLoader, "actor.safetensors")
+	must(t, os.Remove(p.model("bob")))
+	p.upload("bob", "changed")
+	must(t, os.Chtimes(p.model("bob"), time.Time{}, time.Now().Add(time.Second)))
+	if got := p.load("bob", packLoader, "actor.safetensors"); got != "changed" {
+		t.Errorf("after a new upload, bob got %q", got)
+	}
+}
+
+func TestAModelIsHashedOnce(t *testing.T) {
+	p := withIdenticalModels(t, comfyUID)
+	p.load("alice", packLoader, "actor.safetensors")
+	p.load("bob", packLoader, "actor.safetensors")
+	// Only the agent's user can do this, and only reading the file again would reveal it.
+	info, err := os.Stat(p.model("alice"))
+	must(t, err)
+	p.upload("alice", "unknown")
+	must(t, os.Chtimes(p.model("alice"), time.Time{}, info.ModTime()))
+	if p.load("alice", packLoader, "actor.safetensors"); p.restarts != 0 {
+		t.Error("the model was read again")
+	}
+}
+
+func TestAModelThatComfyUICouldChangeIsNeverTakenForAnother(t *testing.T) {
+	for name, c := range map[string]struct {
+		uid            int
+		before, during func(*forgetfulProcess) error
+	}{
+		"ComfyUI runs as root": {uid: 0},
+		"ComfyUI owns it":      {uid: comfyUID, before: func(p *forgetfulProcess) error { return os.Chown(p.model("alice"), comfyUID, -1) }},
+		"anyone may write":     {uid: comfyUID, before: func(p *forgetfulProcess) error { return os.Chmod(p.model("alice"), 0o666) }},
+		"the job replaces it": {uid: comfyUID, during: func(p *forgetfulProcess) error {
+			write(p.t, p.job("tmp/merged"), "Alice's")
+			return os.Rename(p.job("tmp/merged"), p.job("models/loras/actor.safetensors"))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := withIdenticalModels(t, c.uid)
+			if c.before != nil {
+				must(t, c.before(p))
+			}
+			p.run("alice", fmt.Sprintf(packLoader, "actor.safetensors"), nil, func() {
+				if c.during != nil {
+					must(t, c.during(p))
+				}
+			})
+			if p.load("bob", packLoader, "actor.safetensors"); p.restarts != 1 {
+				t.Errorf("%d restarts", p.restarts)
+			}
+		})
 	}
 }
 

@@ -139,6 +139,8 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if text, saves := m.checkJob(read(m.job(name))); saves {
 			if err := os.WriteFile(m.job("output/"+name), []byte(text), 0o600); err != nil {
 				m.t.Error(err)
+			} else if err := os.Chown(m.job("output/"+name), m.launch.UID, -1); err != nil {
+				m.t.Error(err)
 			}
 		}
 		answer = map[string]any{"prompt_id": "check", "number": 1}

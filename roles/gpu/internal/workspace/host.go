@@ -61,6 +61,7 @@ type Host struct {
 	cfg                  Config
 	live, store, runtime string
 	downloads            *downloadStore
+	checksums            checksums
 
 	checked atomic.Bool // mirrors run.checked for status reports, which must not wait for the disk
 	// cacheFault says why the last self-check found that the cache patches do not work; nil if they do.

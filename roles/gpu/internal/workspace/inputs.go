@@ -30,6 +30,8 @@ type stagedFile struct {
 	version string // changes with its content
 	model   bool
 	cached  string // the read-only copy that it is a hard link to; "" if there is none
+
+	protected protectedFile // the private model that it is a hard link to, if ComfyUI cannot change that
 }
 
 // stamp changes when a file is written to or replaced.

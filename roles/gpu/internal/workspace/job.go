@@ -102,6 +102,7 @@ func (j *Job) Begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	j.checksumNamesakes() // Another job may have begun since Plan.
 	request, err := j.mount(home)
 	if err != nil {
 		return err
@@ -179,6 +180,7 @@ func (j *Job) unmount() error {
 		return nil
 	}
 	j.cleanScratch()
+	j.run.exposure.noteReplaced(j)
 	if err := h.swap(j.dir, j.home.dir, h.idleJob(), h.idleHome()); err != nil {
 		return fmt.Errorf("could not deactivate the job's workspace: %w", err)
 	}

@@ -36,6 +36,7 @@ func (j *Job) Plan(graph *workflow.Graph, info *workflow.ObjectInfo, savedFolder
 	j.createOutputFolders(graph, info)
 	j.keys = planKeys(graph, info, mentions, j.staged)
 	j.packUse = planPackUse(graph, info, mentions)
+	j.checksumNamesakes() // usually while the GPU is still busy with the previous job
 	j.downloads, j.models = j.host.downloads.list(true), j.run.listSharedModels()
 	j.account = savedFolder
 	_, err := j.host.homeOf(j.run, j.user, j.account)

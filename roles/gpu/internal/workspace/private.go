@@ -105,7 +105,12 @@ func (j *Job) addPrivateFiles(savedFolder string, mentions []mention) error {
 				return nil
 			}
 			f := stagedFile{path: path.Join(root.target, kind, name), version: fmt.Sprint(stampOf(info)), model: true}
-			return j.added(f, j.link(f.path, filepath.Join(root.dir, saved, stored)))
+			source := filepath.Join(root.dir, saved, stored)
+			err := j.link(f.path, source)
+			if linked, statErr := j.tree.Lstat(f.path); statErr == nil && os.SameFile(linked, info) && protectedFrom(j.run.UID, linked) {
+				f.protected = protectedFile{source, stampOf(linked)}
+			}
+			return j.added(f, err)
 		})
 		if err != nil {
 			return err
