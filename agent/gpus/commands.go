@@ -181,6 +181,9 @@ func (f *Fleet) printed(in LogAsk) (status.Printed, error) {
 			out.Lines = append(out.Lines, status.Line{At: l.At.UnixMilli(), Text: o.label() + l.Text})
 		}
 	}
+	if f.keeper != nil {
+		out.Lines = append(out.Lines, f.keeper.FailedStarts()...)
+	}
 	slices.SortStableFunc(out.Lines, func(a, b status.Line) int { return cmp.Compare(a.At, b.At) })
 	out.Lines = out.Lines[max(0, len(out.Lines)-in.Lines):]
 	return out, nil

@@ -79,7 +79,7 @@ type Progress struct {
 	// Faults are all the packs that are to blame. Blames and Lines repeat the first, for leaders of
 	// earlier releases, whose machines do not send Faults either.
 	Faults []Fault `cbor:",omitempty" json:",omitempty"`
-	// Warnings name the packs of a running environment whose install.py did not do all of its work.
+	// Warnings name, once Ready, the packs whose install.py left work undone; before that, those suspected of a failed start.
 	Warnings []Fault `cbor:",omitempty" json:",omitempty"`
 	// Unwritable says that it failed because the agent cannot write to the shared volume.
 	Unwritable bool `cbor:",omitempty" json:",omitempty"`

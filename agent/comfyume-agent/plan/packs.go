@@ -71,6 +71,11 @@ func (*packList) Run(ctx context.Context, a Agent, t Talk, v status.View) error 
 		for _, one := range p.Packs {
 			fmt.Fprintf(w, "%s\t%.10s\t%s\n", one.Name, one.Commit, one.Words)
 		}
+		for _, one := range p.Packs {
+			if one.Said != "" && (one.State == operations.Approved || one.State == operations.Broken) {
+				fmt.Fprintf(w, "\nOutput for %s:\n  | %s\n", one.Name, strings.ReplaceAll(one.Said, "\n", "\n  | "))
+			}
+		}
 		for _, e := range p.Environments {
 			fmt.Fprintf(w, "\nenvironment %s\n", e.Name)
 			if e.Strict {

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu/install"
 )
 
@@ -50,6 +52,13 @@ func (k *Keeper) runEnvironment(ctx context.Context, m Machine, base install.Bas
 		},
 	}
 	k.locked(func() { d.working = slices.Clone(k.working[base]) })
+	return k.confirmBlame(ctx, e, &d, failure, warnings)
+}
+
+// confirmBlame returns the error that names the packs at fault. Finding them can take several
+// builds and starts, so it reports the suspects first.
+func (k *Keeper) confirmBlame(ctx context.Context, e operations.Environment, d *diagnosis, failure *startFailure, warnings []operations.Fault) error {
+	k.reportSuspects(e, failure, warnings)
 	faults, err := d.faults(ctx, e.Packs, failure)
 	switch {
 	case err != nil:
@@ -58,6 +67,42 @@ func (k *Keeper) runEnvironment(ctx context.Context, m Machine, base install.Bas
 		return failure
 	}
 	return install.Blame(withWarnings(faults, warnings))
+}
+
+// reportSuspects shows a failed start in the machine's report and in its workers' logs. Suspects are
+// sent as warnings, which servers of earlier releases also display, and which disable no pack.
+func (k *Keeper) reportSuspects(e operations.Environment, failure *startFailure, warnings []operations.Fault) {
+	suspects := withWarnings(slices.Clone(failure.suspects), warnings)
+	var lines []string
+	for _, s := range suspects {
+		k.log.Warn("a node pack failed to load; checking the cause", "environment", e.Name, "pack", s.Pack, "output", s.Lines)
+		lines = append(append(lines, "[comfyume] The node pack "+s.Pack+" failed to load:"), s.Lines...)
+	}
+	if len(suspects) == 0 {
+		lines = append([]string{"[comfyume] ComfyUI failed to start with these node packs:"}, failure.lines...)
+	}
+	k.locked(func() {
+		if p, ok := k.report.Tasks[e.Key()]; ok {
+			if p.Phase == operations.Ready { // It ran on some GPUs before it failed on another.
+				p.Phase = operations.Starting
+			}
+			p.Warnings = suspects
+			k.report.Tasks[e.Key()] = p
+		}
+		for _, line := range lines {
+			k.failedStarts = append(k.failedStarts, status.Line{At: time.Now().UnixMilli(), Text: "[" + e.Name + "] " + line})
+		}
+		k.failedStarts = k.failedStarts[max(0, len(k.failedStarts)-maxFailedStartLines):]
+	})
+}
+
+const maxFailedStartLines = 200
+
+// FailedStarts returns the errors of environments that recently failed to start, oldest first. Their
+// processes are gone, so no worker's own log has them.
+func (k *Keeper) FailedStarts() (lines []status.Line) {
+	k.locked(func() { lines = slices.Clone(k.failedStarts) })
+	return lines
 }
 
 // withWarnings starts each fault with what the pack's install.py left undone, which often explains it.

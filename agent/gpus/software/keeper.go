@@ -23,6 +23,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu/install"
 )
 
@@ -45,6 +46,8 @@ type Keeper struct {
 	installed install.Installed                   // what base is, if the agent installed it
 	folders   map[string]string                   // that tasks use
 	working   map[install.Base][][]operations.Pin // lists of packs that have started
+
+	failedStarts []status.Line
 }
 
 // Installer is that of a machine with these settings.

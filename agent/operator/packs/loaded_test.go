@@ -58,3 +58,27 @@ func TestPackIsReadyWhenGatewaysListItsNodes(t *testing.T) {
 	loaded = second
 	expect("the gateway has loaded the new revision", true)
 }
+
+func TestSuspectIsShownButNotDisabled(t *testing.T) {
+	grain, other := operations.Pin{Name: "grain"}, operations.Pin{Name: "other"}
+	e := operations.Environment{Name: common, Revision: 1, Packs: []operations.Pin{grain, other}}
+	software := operations.Software{Environments: []operations.Environment{e}}
+	progress := operations.Progress{Phase: operations.Starting, Warnings: []operations.Fault{{Pack: "grain", Lines: []string{"KeyError"}}}}
+	m := world.Machine{Report: operations.Report{Tasks: map[string]operations.Progress{operations.SetUp: {Phase: operations.Ready}, e.Key(): progress}}}
+	d := &Desk{World: &world.World{Machines: func() []world.Machine { return []world.Machine{m} }}}
+
+	suspect := d.shown(software, operations.Pack{Pin: grain, State: operations.Approved})
+	if !strings.Contains(suspect.Words, "failed to load") || !strings.Contains(suspect.Said, "KeyError") {
+		t.Errorf("the suspect is %q, with %q", suspect.Words, suspect.Said)
+	}
+	if got := d.shown(software, operations.Pack{Pin: other, State: operations.Approved}); got.Words == suspect.Words || got.Said != "" {
+		t.Errorf("the other pack is %q, with %q", got.Words, got.Said)
+	}
+	if task := installTask(m, e); !strings.Contains(task.Words, "grain") || task.Failed || d.broken(e) != nil {
+		t.Errorf("the machine is shown as %+v, and blames %v", task, d.broken(e))
+	}
+	progress.Phase = operations.Ready
+	if m.Report.Tasks[e.Key()] = progress; suspects(m, e) != nil {
+		t.Error("a warning about install.py counts as a failure to load")
+	}
+}

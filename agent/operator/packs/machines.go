@@ -32,10 +32,26 @@ func installTask(m world.Machine, e operations.Environment) status.Task {
 	if feature := missingFeature(m.Report, e); feature != "" {
 		return status.Task{Node: m.Name, Phase: operations.Download, Failed: true, Words: "its agent is too old for " + feature, Cure: cure.UpgradeOlder.Say()}
 	}
-	return world.Task(m.Name, m.Report.Tasks[e.Key()])
+	task := world.Task(m.Name, m.Report.Tasks[e.Key()])
+	if names := suspects(m, e); names != nil && !task.Failed {
+		task.Words, task.Left = "checking why "+strings.Join(names, ", ")+" failed to load", 0
+	}
+	return task
 }
 
-// installWarning returns what one machine says that a pack's install.py left undone, or "".
+// suspects returns the packs that failed to load on a machine that is still confirming the cause.
+func suspects(m world.Machine, e operations.Environment) (names []string) {
+	p := m.Report.Tasks[e.Key()]
+	for _, pin := range e.Packs {
+		if p.Phase != operations.Ready && slices.ContainsFunc(p.Warnings, func(w operations.Fault) bool { return w.Pack == pin.Name }) {
+			names = append(names, pin.Name)
+		}
+	}
+	return names
+}
+
+// installWarning returns what one machine says about a pack: why it failed to load, or what its
+// install.py left undone. It returns "" if there is nothing.
 func (d *Desk) installWarning(e operations.Environment, pack string) string {
 	for _, m := range d.builders() {
 		for _, w := range m.Report.Tasks[e.Key()].Warnings {

@@ -159,6 +159,8 @@ func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 	switch {
 	case d.offered(*e):
 		return "installed; reload ComfyUI to use its nodes"
+	case slices.ContainsFunc(d.builders(), func(m world.Machine) bool { return slices.Contains(suspects(m, *e), p.Name) }):
+		return "approved; failed to load, checking the cause"
 	case len(d.builders()) > 0:
 		return "approved; installing"
 	}

@@ -81,6 +81,9 @@ func TestOnlyTheTwoBrokenPacksOfEightAreRemoved(t *testing.T) {
 	}
 	gpu := s.startGPU(t)
 	s.expect(t, healthy, map[string]string{"pack1": "No module named 'a_missing_module'", "pack2": "ValueError: a wrong setting"})
+	for _, command := range [][]string{{"pack", "ls"}, {"worker", "log", "verda/0", "--lines=2000"}} {
+		s.says(t, "No module named 'a_missing_module'", command...)
+	}
 	builds, err := filepath.Glob(gpu.StateDir + "-comfyui/software/environment-*")
 	if err != nil || len(builds) != 2 {
 		t.Errorf("built %q (%v), want one environment with all eight packs and one with six", builds, err)

@@ -204,7 +204,7 @@ func TestFailedBuildsAreBlamedAndTorchaudioIsProvided(t *testing.T) {
 	s.approve(t, "linked", "", map[string]string{"requirements.txt": "indirect"})
 	s.approve(t, "scripted", "import cloned", map[string]string{"install.py": "import os\nos.system('git clone " + x.url + "/call cloned')"})
 	x.startGPU(t, s, source)
-	e2e.Until(t, installLimit(), "the last pack is disabled", func() bool { return planOf(t, s.Agent).Packs[3].Said != "" })
+	e2e.Until(t, installLimit(), "the last pack is disabled", func() bool { return planOf(t, s.Agent).Packs[3].State == operations.Broken })
 	if audio := planOf(t, s.Agent).Packs[0]; audio.State != operations.Approved {
 		t.Fatalf("audio is %s: %s", audio.State, audio.Said)
 	}
