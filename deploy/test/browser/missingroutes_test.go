@@ -49,16 +49,38 @@ func TestPacksMissingRoutesAreExplainedOnce(t *testing.T) {
 			p.Text(`window.app.api.fetchApi("` + route + `", { method: "POST" }).then((r) => r.text())`)
 		}
 	}
+	// press clicks a pack's button, which runs a script.
+	press := func(script string) {
+		t.Helper()
+		p.Text(`document.body.append(Object.assign(document.createElement("button"), {
+			textContent: "Pack control", style: "position: fixed; top: 40%; left: 40%; z-index: 99999", onclick() { this.remove(); ` + script + ` },
+		})), ""`)
+		p.Click("^Pack control$")
+	}
+	const saveSettings = `for (const pack of ["footage", "styles"]) window.app.api.fetchApi("/" + pack + "/settings", { method: "POST" });`
 	cards := func() string {
 		return p.Text(`[...document.querySelectorAll("#workshop .inbox-text")].map((e) => e.textContent).join("|")`)
 	}
 	atEveryLoad := []string{"/footage/settings", "/footage/settings", "/footage/log", "/styles/settings"}
 
+	p.When(`performance.now() > (window.idleSince ??= performance.now()) + 1000`) // Closing the dialogs was an action.
 	call(atEveryLoad...)
+	// Notices arrive in order, so the page has the earlier ones once it shows this one.
+	call("/footage_upload_chunk")
+	p.WaitText("Footage: Your file wasn't uploaded")
+	p.WaitText("Open Uploads")
+	keep(p, "missing-routes-upload")
+	p.Click("^OK$")
+	e2e.Until(t, time.Minute, "the upload's notice is closed", func() bool { return !strings.Contains(cards(), "uploaded") })
+	if got := cards(); got != "" {
+		t.Errorf("requests that followed no action are reported: %s", got)
+	}
+
+	press(saveSettings)
 	p.WaitText("Footage, Styles: Its own settings can't be changed")
-	keep(p, "missing-routes-at-load")
-	if got := cards(); strings.Contains(got, "|") {
-		t.Errorf("more than one notice: %s", got)
+	keep(p, "missing-routes-after-click")
+	if got := cards(); strings.Contains(got, "|") || strings.Contains(got, "buttons and lists") {
+		t.Errorf("more than the button's requests are reported: %s", got)
 	}
 	p.Click("^OK$")
 	e2e.Until(t, time.Minute, "the acknowledgement is saved", func() bool {
@@ -69,16 +91,9 @@ func TestPacksMissingRoutesAreExplainedOnce(t *testing.T) {
 	p.Reload()
 	p.WaitAppReady()
 	p.CloseDialogs()
-	call(append(atEveryLoad, "/styles/list")...)
+	press(saveSettings + `new Image().src = "/styles/list";`)
 	p.WaitText("Styles: Its style and prompt lists are unavailable")
 	if got := cards(); strings.Contains(got, "settings") || strings.Contains(got, "Footage") {
 		t.Errorf("an acknowledged notice has returned: %s", got)
-	}
-	call("/footage_upload_chunk", "/footage_upload_chunk")
-	p.WaitText("Footage: Your file wasn't uploaded")
-	p.WaitText("Open Uploads")
-	keep(p, "missing-routes-upload")
-	if got := cards(); strings.Contains(got, "|") {
-		t.Errorf("more than one notice: %s", got)
 	}
 }

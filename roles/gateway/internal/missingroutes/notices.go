@@ -55,7 +55,7 @@ type Kind string
 const (
 	Upload  Kind = "upload"  // shown at every attempt
 	Job     Kind = "job"     // about a running job; shown every time
-	Control Kind = "control" // shown once, because packs make such requests whenever a page loads
+	Control Kind = "control" // shown once, and only by a page in which the request followed the user's action
 )
 
 // Notice tells a user about one route.
