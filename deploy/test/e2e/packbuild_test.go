@@ -83,13 +83,17 @@ func (x *libraryIndex) addArchive(t *testing.T, name string, files map[string]st
 	shell(t, dir, fmt.Sprintf("tar -czf %s-1.0.tar.gz %[1]s-1.0; rm -r %[1]s-1.0", name))
 }
 
-func (x *libraryIndex) addWheel(t *testing.T, name, version string) {
+func (x *libraryIndex) addWheel(t *testing.T, name, version string, requires ...string) {
 	t.Helper()
+	metadata := "Metadata-Version: 2.1\nName: " + name + "\nVersion: " + version + "\n"
+	for _, library := range requires {
+		metadata += "Requires-Dist: " + library + "\n"
+	}
 	var raw bytes.Buffer
 	z, info := zip.NewWriter(&raw), name+"-"+version+".dist-info/"
 	err := z.AddFS(os.DirFS(write(t, t.TempDir(), map[string]string{
 		name + ".py":      fmt.Sprintf("VERSION = %q", version),
-		info + "METADATA": "Metadata-Version: 2.1\nName: " + name + "\nVersion: " + version + "\n",
+		info + "METADATA": metadata,
 		info + "WHEEL":    "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
 		info + "RECORD":   "",
 	})))
@@ -211,5 +215,42 @@ func TestFailedBuildsAreBlamedAndTorchaudioIsProvided(t *testing.T) {
 	s.expect(t, []string{"audio"}, map[string]string{"online": "downloader 1.0 couldn't be built", "linked": "unapproved", "scripted": "install.py tried to use the network"})
 	if _, err := os.Stat(filepath.Join(x.traces, "unapproved")); err == nil || x.calls.Load() != 0 {
 		t.Errorf("code ran unconfined: %d calls, %v", x.calls.Load(), err)
+	}
+}
+
+func TestLibrariesGetTheVersionsThatPipWouldChoose(t *testing.T) {
+	t.Parallel()
+	x, s := newLibraryIndex(t), newPackShop(t)
+	// The stable release needs two source archives, and the pre-release needs none.
+	x.addWheel(t, "framework", "1.3", "grammar==1.0", "lexer")
+	x.addWheel(t, "framework", "1.4rc1")
+	// These have a wheel only for an older version, and the second one's build fails.
+	x.addWheel(t, "newer", "0.9")
+	x.addWheel(t, "fragile", "0.9")
+	x.addArchive(t, "fragile", map[string]string{"setup.py": "raise SystemExit('no compiler')"})
+	// Its newest version is for another platform, and its only archive is older than its wheel.
+	x.addWheel(t, "native", "1.5")
+	shell(t, x.dir, "cp native/native-1.5-py3-none-any.whl native/native-2.0-py3-none-win_amd64.whl")
+	for _, name := range []string{"grammar", "lexer", "newer", "native"} {
+		x.addArchive(t, name, x.project(name, "1", ""))
+	}
+	x.startGPU(t, s, releases(t))
+
+	files := pack("Grain", `import grammar, lexer, newer
+from importlib.metadata import version
+got = [version(name) for name in ("framework", "newer", "fragile", "native")]
+assert got == ["1.3", "1.0", "0.9", "1.5"], got
+assert {grammar.RAN, lexer.RAN, newer.RAN} == {"unprivileged, offline"}`, "1")
+	files["requirements.txt"] = "framework>=1.3\nnewer\nfragile\nnative\n"
+	commit := release(t, s.repos+"/grain", "v1", files)
+	does(t, s.Agent, "pack", "add", "file://"+s.repos+"/grain")
+	s.says(t, "builds fragile 1.0, grammar 1.0, lexer 1.0, newer 1.0 from source after approval", "pack", "show", "grain")
+	if n := x.archives.Load(); n != 0 {
+		t.Fatalf("%d source archives were downloaded before approval", n)
+	}
+	does(t, s.Agent, "pack", "approve", "grain", commit)
+	s.expect(t, []string{"grain"}, nil)
+	if x.calls.Load() != 0 {
+		t.Errorf("a build ran unconfined: %d calls", x.calls.Load())
 	}
 }

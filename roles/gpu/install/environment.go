@@ -21,7 +21,7 @@ type Base struct{ Dir, Python string }
 func PacksOf(dir string) string { return filepath.Join(dir, "custom_nodes") }
 
 // recipe is increased when environments are built differently, so that existing ones are rebuilt.
-const recipe = 3
+const recipe = 4
 
 // Environment installs packs, and returns the folder. Its venv has what they need otherwise than ComfyUI
 // has it, and finds the rest in ComfyUI's own, which stays as it is: that saves 6 GB each.

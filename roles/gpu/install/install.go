@@ -51,7 +51,7 @@ type Installer struct {
 	User string
 	// Hidden are folders with users' data, which Landlock hides from builds and install.py.
 	Hidden []string
-	// Logger receives warnings about archives that cannot be used. Nil discards them.
+	// Logger receives warnings about archives that cannot be used and builds that fail. Nil discards them.
 	Logger *slog.Logger
 
 	mu sync.Mutex

@@ -34,6 +34,11 @@ type request struct {
 	wheels             []wheel  // used for their libraries instead of the index
 	// unbuilt libraries are taken from source archives, and assumed to require nothing.
 	unbuilt []string
+	// preferWheels builds only what can't be installed otherwise, even if pip would choose other versions.
+	preferWheels bool
+	unbuildable  []string // libraries that are built only if there is no other way
+	// skipped, if set, receives the libraries of which uv passed over a version.
+	skipped *[]string
 }
 
 // resolvePacks lists the libraries of ComfyUI and of packs that are checked out in dir. It builds
@@ -60,21 +65,41 @@ func (r *resolver) resolvePacks(ctx context.Context, preferred []string, dir str
 			q.wheels, q.needs = append(q.wheels, w), append(q.needs, w.name+git.extras+git.marker)
 		}
 	}
+	pins, built, err := r.buildAndResolve(ctx, q, wheelsOnly)
+	if built && unsatisfiable(err) { // A built version may conflict with something, and an older wheel may not.
+		q.preferWheels = true
+		pins, _, err = r.buildAndResolve(ctx, q, wheelsOnly)
+	}
+	return pins, err
+}
+
+// buildAndResolve builds what a request needs, then adds requirements for which nothing may be built.
+// It also reports whether the result depends on a wheel that it built.
+func (r *resolver) buildAndResolve(ctx context.Context, q request, wheelsOnly []string) (_ []string, built bool, _ error) {
+	q.wheels = slices.Clone(q.wheels)
 	for {
 		pins, missing, err := r.plan(ctx, q)
 		if err != nil || len(missing)+len(wheelsOnly) == 0 {
-			return pins, err
+			return pins, built, err
 		}
 		if len(missing) == 0 {
-			q.needs = append(q.needs, wheelsOnly...)
-			return r.resolve(ctx, q)
+			q.needs = slices.Concat(q.needs, wheelsOnly)
+			pins, err = r.resolve(ctx, q)
+			return pins, built, err
 		}
 		for _, pin := range missing { // Their own requirements may need building in turn.
 			w, err := r.buildFromIndex(ctx, pin)
-			if err != nil {
-				return nil, err
+			if name := nameOf(pin); unsatisfiable(err) && !q.preferWheels && !slices.Contains(q.unbuildable, name) {
+				if r.in.Logger != nil {
+					r.in.Logger.Warn("could not build a library; looking for versions that have wheels", "library", pin, "err", err)
+				}
+				q.unbuildable = append(q.unbuildable, name)
+				break
 			}
-			q.wheels = append(q.wheels, w)
+			if err != nil {
+				return nil, built, err
+			}
+			q.wheels, built = append(q.wheels, w), true
 		}
 	}
 }
@@ -83,8 +108,20 @@ func (r *resolver) resolvePacks(ctx context.Context, preferred []string, dir str
 var wheelMissing = regexp.MustCompile("Wheels are required for `([a-z0-9][a-z0-9-]*)`")
 
 // plan resolves without running any code, and also returns the pins that have to be built. Their
-// own requirements are unknown until then. Versions with wheels are preferred to newer ones without.
+// own requirements are unknown until then.
 func (r *resolver) plan(ctx context.Context, q request) (pins, missing []string, err error) {
+	var skipped []string
+	if !q.preferWheels {
+		q.skipped = &skipped
+	}
+	if pins, missing, err = r.planFewestBuilds(ctx, q); err != nil {
+		return nil, nil, err
+	}
+	return r.reconsider(ctx, q, pins, missing, skipped)
+}
+
+// planFewestBuilds is plan, except that versions with wheels are preferred to newer ones without.
+func (r *resolver) planFewestBuilds(ctx context.Context, q request) (pins, missing []string, err error) {
 	pins, err = r.resolve(ctx, q)
 	withoutBuilding := err
 	for unsatisfiable(err) {
@@ -102,21 +139,35 @@ func (r *resolver) plan(ctx context.Context, q request) (pins, missing []string,
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, name := range q.unbuilt {
-		if version := versionOf(pins, name); version != "" {
-			// uv also names libraries of which only some other version lacks a wheel.
-			pin := name + "==" + version
-			if _, err := r.runCompile(ctx, request{needs: []string{pin}}, "lock.txt", "--no-deps"); unsatisfiable(err) {
-				missing = append(missing, pin)
-			} else if err != nil {
-				return nil, nil, err
-			}
-		}
+	// uv also names libraries of which only some other version lacks a wheel.
+	if missing, err = r.withoutWheels(ctx, pinsOf(pins, q.unbuilt)); err != nil {
+		return nil, nil, err
 	}
 	if len(missing) == 0 && withoutBuilding != nil {
 		return nil, nil, withoutBuilding
 	}
 	return pins, missing, nil
+}
+
+// withoutWheels returns the pins for which the index has no wheel.
+func (r *resolver) withoutWheels(ctx context.Context, pins []string) (missing []string, err error) {
+	for _, pin := range pins {
+		if found, err := r.available(ctx, request{needs: []string{pin}}); err != nil {
+			return nil, err
+		} else if !found {
+			missing = append(missing, pin)
+		}
+	}
+	return missing, nil
+}
+
+// available reports whether the index can satisfy a request, ignoring what the libraries require in turn.
+func (r *resolver) available(ctx context.Context, q request) (bool, error) {
+	_, err := r.runCompile(ctx, q, "lock.txt", "--no-deps")
+	if unsatisfiable(err) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // resolve lists the libraries of a request, changing as few preferred versions as it can.
@@ -182,7 +233,12 @@ func (r *resolver) runCompile(ctx context.Context, q request, output string, arg
 	if err != nil {
 		return "", err
 	}
-	if _, err := r.in.uv(ctx, dir, args...); err != nil {
+	if q.skipped == nil {
+		_, err = r.in.uv(ctx, dir, args...)
+	} else {
+		*q.skipped, err = r.in.uvSkipping(ctx, dir, args)
+	}
+	if err != nil {
 		return "", blameRequirements(err)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, output))
@@ -224,6 +280,37 @@ func versionOf(pins []string, name string) string {
 	return ""
 }
 
+func nameOf(pin string) string {
+	name, _, _ := strings.Cut(pin, "==")
+	return name
+}
+
+// pinsOf returns the pins of some libraries.
+func pinsOf(pins, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(pins), func(pin string) bool { return !slices.Contains(names, nameOf(pin)) })
+}
+
+// planPreview is plan for a machine that may be unable to build.
+func (r *resolver) planPreview(ctx context.Context, q request) (pins, missing []string, err error) {
+	if pins, missing, err = r.plan(ctx, q); err != nil || len(missing) == 0 {
+		return pins, nil, err
+	}
+	c, refusal := r.in.confine(ctx, r.base) // only to see whether this machine can
+	if refusal == nil {
+		c.close()
+		return pins, missing, nil
+	}
+	if !errors.As(refusal, new(*confinementError)) {
+		return nil, nil, refusal
+	}
+	if pins, missing, err = r.planFewestBuilds(ctx, q); err != nil || len(missing) == 0 {
+		return pins, nil, err
+	}
+	return nil, nil, badRequirements(fmt.Sprintf("%s must be built from source.\n%v", listPins(missing), refusal))
+}
+
+func listPins(pins []string) string { return strings.ReplaceAll(strings.Join(pins, ", "), "==", " ") }
+
 // Preview says what some requirements would do to ComfyUI's libraries: "changes numpy 2.3.1 to 1.26.4" first,
 // then "adds piexif 1.1.3", then what would be built. It builds and runs nothing.
 func (in *Installer) Preview(ctx context.Context, base Base, needs []string) ([]string, error) {
@@ -233,7 +320,7 @@ func (in *Installer) Preview(ctx context.Context, base Base, needs []string) ([]
 			return nil, err
 		}
 		r := in.newResolver(base, have)
-		more, missing, err := r.plan(ctx, request{preferred: have, needs: needs})
+		more, missing, err := r.planPreview(ctx, request{preferred: have, needs: needs})
 		if err != nil {
 			return nil, err
 		}
@@ -263,16 +350,8 @@ func (in *Installer) Preview(ctx context.Context, base Base, needs []string) ([]
 		if len(missing) == 0 {
 			return changed, nil
 		}
-		names := strings.ReplaceAll(strings.Join(missing, ", "), "==", " ")
-		c, err := in.confine(ctx, base) // only to see whether this machine can
-		if errors.As(err, new(*confinementError)) {
-			return nil, badRequirements(fmt.Sprintf("%s must be built from source.\n%v", names, err))
-		} else if err != nil {
-			return nil, err
-		}
-		c.close()
 		// The list is cut to its first lines, and this one matters more than the last additions.
 		changed = changed[:min(len(changed), operations.MaxLines-1)]
-		return append(changed, "builds "+names+" from source after approval, which may add or change further libraries"), nil
+		return append(changed, "builds "+listPins(missing)+" from source after approval, which may add or change further libraries"), nil
 	})
 }

@@ -145,13 +145,21 @@ func uvWheel() (link, sum string) {
 
 // uv runs the one that $UV names, else the pinned one, which is fetched the first time.
 func (in *Installer) uv(ctx context.Context, dir string, args ...string) (string, error) {
+	path, err := in.findUV(ctx)
+	if err != nil {
+		return "", err
+	}
+	return in.run(ctx, dir, append([]string{path}, args...)...)
+}
+
+func (in *Installer) findUV(ctx context.Context) (string, error) {
 	path := cmp.Or(os.Getenv("UV"), filepath.Join(in.Dir, "uv-"+uvVersion))
 	if _, err := os.Stat(path); err != nil {
 		if err := fetchUV(ctx, path); err != nil {
 			return "", fmt.Errorf("could not download uv %s: %w", uvVersion, err)
 		}
 	}
-	return in.run(ctx, dir, append([]string{path}, args...)...)
+	return path, nil
 }
 
 func fetchUV(ctx context.Context, to string) error {
