@@ -137,13 +137,13 @@ func (k *Known) settlePacks(ctx context.Context) {
 	k.mu.RLock()
 	before := k.packs
 	k.mu.RUnlock()
-	now := packs{given: map[string]*given{}}
+	now, docs := packs{given: map[string]*given{}}, map[cluster.Ref]*inventory.Description{}
 	for _, name := range slices.Sorted(maps.Keys(k.offers)) {
 		forms, row := k.offers.forms(name), said[name]
 		now.known = append(now.known, Pack{Name: name, Allowed: row.Files, Changed: row.Changed, Forms: forms[:min(len(forms), maxForms)]})
 		switch have := before.given[name]; {
 		case row.Changed == 0 && forms[0].core && k.wants(name):
-			if err := k.allow(ctx, name, forms[0], true); err != nil {
+			if err := k.allow(ctx, name, forms[0], true, docs); err != nil {
 				now.due = true
 				k.cfg.Logger.Debug("could not enable a node pack's browser scripts; will retry", "pack", name, "err", err)
 			}
@@ -200,16 +200,19 @@ func (k *Known) pack(ctx context.Context, ref cluster.Ref) (*inventory.NodePack,
 // allowWithin bounds how long keeping and entering a pack may take.
 const allowWithin = 20 * time.Second
 
-// allow keeps a form of a pack and enters it.
-func (k *Known) allow(ctx context.Context, name string, form PackForm, ifAbsent bool) error {
+// allow keeps a form of a pack and enters it. docs caches descriptions, which take seconds to read with many packs.
+func (k *Known) allow(ctx context.Context, name string, form PackForm, ifAbsent bool, docs map[cluster.Ref]*inventory.Description) error {
 	ctx, cancel := context.WithTimeout(ctx, allowWithin)
 	defer cancel()
-	left := int64(maxOfMachine)
-	doc, err := k.open(ctx, form.in, &left)
-	if err != nil {
-		return err
+	if docs[form.in] == nil {
+		left := int64(maxOfMachine)
+		doc, err := k.open(ctx, form.in, &left)
+		if err != nil {
+			return err
+		}
+		docs[form.in] = doc
 	}
-	p := doc.Packs()[name]
+	p := docs[form.in].Packs()[name]
 	if p == nil {
 		return cluster.Errorf(cluster.NotFound, "the node pack %s was modified during this request: try again", name)
 	}
@@ -250,7 +253,7 @@ func (k *Known) AllowPack(ctx context.Context, name, form string) error {
 	})
 	switch {
 	case len(forms) == 1:
-		return k.allow(ctx, name, forms[0], false)
+		return k.allow(ctx, name, forms[0], false, map[cluster.Ref]*inventory.Description{})
 	case len(forms) > 1:
 		return cluster.Errorf(cluster.Conflict, "the machines have different versions of the node pack %s: specify a version (%s)", name, cure.SeePacks.Say())
 	case all[i].Allowed != "" && strings.HasPrefix(string(all[i].Allowed), form):
