@@ -240,10 +240,12 @@ func (w *Workflow) match(literals []workflow.Input, values []rawjson.Span, input
 	return found
 }
 
-// holds reports whether every copy that h has equals value.
+// holds reports whether every copy that h has equals value. A seed's copy by name may differ: a script that
+// draws one while queueing updates only widgets_values.
 func (w *Workflow) holds(h holder, value json.RawMessage) bool {
-	for _, span := range h.copies {
-		if !w.spend((span.End-span.Start)/256) || !Equal(w.bytes(span), value) {
+	for i, span := range h.copies {
+		drawn := i > 0 && strings.HasSuffix(span.Key, "seed")
+		if !w.spend((span.End-span.Start)/256) || !drawn && !Equal(w.bytes(span), value) {
 			return false
 		}
 	}
