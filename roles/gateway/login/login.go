@@ -52,12 +52,15 @@ func (p *Pages) Login(ctx *fasthttp.RequestCtx) {
 	case string(ctx.QueryArgs().Peek("how")) == "basic":
 		p.loginBasic(ctx)
 	default:
-		p.signInPage(ctx, string(ctx.QueryArgs().Peek("link")))
+		link := string(ctx.QueryArgs().Peek("link"))
+		if p.signInPage(ctx, link); link != "" {
+			ctx.Response.Header.Set("Referrer-Policy", "strict-origin") // as for a card
+		}
 	}
 }
 
 // signInPage shows the sign-in form. Opening a link does not use it up. Someone who is already
-// signed in and opens their card's link goes to their start page.
+// signed in and opens their card's link goes to their start page, and with any other link to the page that it names.
 func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 	v := signInView{Next: string(ctx.QueryArgs().Peek("next"))}
 	if link != "" {
@@ -65,7 +68,7 @@ func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 			p.notSignedIn(ctx, v, err)
 			return
 		}
-		if v.Card && string(p.here(ctx)) == v.Name {
+		if (v.Card || v.Next != "") && string(p.here(ctx)) == v.Name {
 			u := cluster.User(v.Name)
 			web.Redirect(ctx, whereTo(v.Next, u, startPage(ctx, u, "")), fasthttp.StatusSeeOther)
 			return
