@@ -45,11 +45,13 @@ func (t *Table) Digest(d *cluster.Digest) {
 		if l.Position != 0 || l.Hidden || l.Result != (TemplateResult{}) { // absent below level 13
 			d.Int(l.Position).Bool(l.Hidden).Int(l.Result.Rehearsal).Text(string(l.Result.Version)).Bool(l.Result.Passed)
 		}
-		if l.Form != nil {
-			d.Row("template form").Text(string(l.Form.Version)).Text(l.Form.Opens)
-			for _, f := range l.Form.Fields {
-				d.Text(f.Node).Text(f.Widget).Text(f.Label).Text(f.Purpose)
-			}
+		digestForm(d, "template form", l.Form)
+		digestForm(d, "template settings", l.Settings)
+		if l.Purpose != "" {
+			d.Row("template purpose").Text(l.Purpose)
+		}
+		if c := l.Capture; c != nil {
+			d.Row("template capture").Text(string(c.Version)).Text(c.Software).Bytes(c.Data).Text(c.Failure).Int(c.Since)
 		}
 	}
 	for _, s := range t.stored {
@@ -63,6 +65,16 @@ func (t *Table) Digest(d *cluster.Digest) {
 		for _, w := range f.Templates {
 			d.Text(w.Name).Text(string(w.Ref)).Int(w.Size).Int(w.At)
 		}
+	}
+}
+
+func digestForm(d *cluster.Digest, row string, form *TemplateForm) {
+	if form == nil {
+		return
+	}
+	d.Row(row).Text(string(form.Version)).Text(form.Opens)
+	for _, f := range form.Fields {
+		d.Text(f.Node).Text(f.Widget).Text(f.Label).Text(f.Purpose)
 	}
 }
 

@@ -49,23 +49,30 @@ type SetTemplateForm struct {
 // Kind of SetTemplateForm.
 func (SetTemplateForm) Kind() cluster.Kind { return KindSetTemplateForm }
 
-func (c *SetTemplateForm) plan(t *Table, _ int64, _ string) (func() any, error) {
-	form := c.Form
+func (form TemplateForm) check() error {
 	switch {
 	case len(form.Fields) > MaxFormFields:
-		return nil, cluster.Errorf(cluster.Invalid, "A form can have up to %d fields.", MaxFormFields)
+		return cluster.Errorf(cluster.Invalid, "A form can have up to %d fields.", MaxFormFields)
 	case !slices.Contains([]string{"", OpensAsForm, OpensAsGraph}, form.Opens):
-		return nil, cluster.Errorf(cluster.Invalid, "A template opens as a form or as a graph.")
+		return cluster.Errorf(cluster.Invalid, "A template opens as a form or as a graph.")
 	case (len(form.Fields) > 0 || form.Version != "") && !form.Version.Valid():
-		return nil, cluster.Errorf(cluster.Invalid, "a form's fields need the checksum of their template")
+		return cluster.Errorf(cluster.Invalid, "a form's fields need the checksum of their template")
 	}
 	for _, f := range form.Fields {
 		if f.Label == "" || utf8.RuneCountInString(f.Label) > MaxFieldLabel {
-			return nil, cluster.Errorf(cluster.Invalid, "Each field needs a label of up to %d characters.", MaxFieldLabel)
+			return cluster.Errorf(cluster.Invalid, "Each field needs a label of up to %d characters.", MaxFieldLabel)
 		}
 		if max(len(f.Node), len(f.Widget), len(f.Purpose)) > maxFieldName {
-			return nil, cluster.Errorf(cluster.Invalid, "The field %q can't be added, because its name in the workflow is too long.", f.Label)
+			return cluster.Errorf(cluster.Invalid, "The field %q can't be added, because its name in the workflow is too long.", f.Label)
 		}
+	}
+	return nil
+}
+
+func (c *SetTemplateForm) plan(t *Table, _ int64, _ string) (func() any, error) {
+	form := c.Form
+	if err := form.check(); err != nil {
+		return nil, err
 	}
 	return t.planListing(c.Name, func(l *Listing) {
 		l.Form = nil

@@ -31,6 +31,10 @@ type Listing struct {
 	Hidden   bool           `cbor:"6,keyasint,omitempty"`
 	Result   TemplateResult `cbor:"7,keyasint,omitzero"`
 	Form     *TemplateForm  `cbor:"8,keyasint,omitempty"` // nil if it wasn't edited
+
+	Capture  *TemplateCapture `cbor:"9,keyasint,omitempty"`
+	Purpose  string           `cbor:"10,keyasint,omitempty"` // "" = derived from its inputs and result
+	Settings *TemplateForm    `cbor:"11,keyasint,omitempty"` // the fields under More settings; nil if they weren't edited
 }
 
 // SetTemplateTitle sets a template's title. An empty one restores the default.

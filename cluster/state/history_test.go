@@ -371,6 +371,12 @@ func history(level uint32) (all []cluster.Command) {
 	// The blocked jobs are replaced as a whole.
 	blocked := operations.BlockedJobs{Equipment: "e", Jobs: []operations.BlockedJob{{Seq: 1, Obstacle: "needs-node", Need: 2, Downloads: 3, Stalled: true}}}
 	do(&operations.SetBlockedJobs{BlockedJobs: blocked}, &operations.SetBlockedJobs{})
+
+	// A failed capture keeps the earlier one.
+	capture := classroom.TemplateCapture{Version: ref, Software: "a", Data: []byte("d")}
+	do(&classroom.SetTemplateCapture{Name: "rain", Capture: capture}, &classroom.SetTemplateCapture{Name: "rain"})
+	do(&classroom.SetTemplateCapture{Name: "rain", Capture: classroom.TemplateCapture{Version: ref, Software: "b", Failure: "f"}})
+	do(&classroom.SetTemplatePurpose{Name: "rain", Purpose: "Weather"}, &classroom.SetTemplateSettings{Name: "rain", Version: ref, Fields: form.Fields})
 	return all
 }
 

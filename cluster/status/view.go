@@ -135,6 +135,8 @@ type Template struct {
 	MissingNodes []string          `json:"missing_nodes,omitempty"` // some of the node classes that no GPU has
 	Proven       operations.Result `json:"proven,omitempty"`        // its rehearsal result with the current GPUs, ComfyUI and node packs
 	Problem      *Problem          `json:"problem,omitempty"`       // the first thing to fix
+	Capture      Capture           `json:"capture,omitzero"`
+	Purpose      string            `json:"purpose,omitempty"` // such as "Video from an image"
 }
 
 // Bounds of the lists.
