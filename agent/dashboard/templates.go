@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
@@ -34,5 +35,6 @@ func addTitles(all []status.Template, m *state.Machine) {
 	})
 	for i := range all {
 		all[i].Title, all[i].Licences = templates.Title(listings, all[i].Name), licences[all[i].Name]
+		all[i].Purpose = cmp.Or(classroom.FindListing(listings, all[i].Name).Purpose, all[i].Purpose)
 	}
 }

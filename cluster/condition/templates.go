@@ -36,6 +36,18 @@ var (
 		Advice:  "Download the models to every machine, and check that each has the same node packs.",
 		Admin:   cure.FindModels, Button: downloadModels,
 	})
+	TemplateNotPrepared = declare(Kind{
+		Code: "template-not-prepared", Level: status.Warn, Steps: []string{"rehearsal"}, Check: "templates",
+		Title:   "Not prepared",
+		Summary: "Participants can't queue {label} from the Desk until your browser has prepared it.",
+		Advice:  "Select Prepare, and leave the new tab open until it has finished. Then rehearse.", Button: action("prepare-templates", "Prepare"),
+	})
+	TemplateScriptsBlocked = declare(Kind{
+		Code: "template-scripts-blocked", Level: status.Warn, Steps: []string{"rehearsal"}, Check: "templates",
+		Title:   "Scripts not allowed",
+		Summary: "Preparing {label} for the Desk needs the browser scripts of a node pack.",
+		Advice:  "Allow the pack's scripts if you trust it, or hide the template.", Button: reviewScripts,
+	})
 	TemplatesUnchecked = declare(Kind{
 		Code: "templates-unchecked", Level: status.Warn, Unchecked: true, Steps: []string{"models"}, Check: "templates",
 		Title:   "Waiting for a GPU",

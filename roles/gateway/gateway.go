@@ -34,6 +34,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/carry"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
+	"github.com/ahelme/comfyume/roles/gateway/internal/capture"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
@@ -226,6 +227,7 @@ type Gateway struct {
 	failures  *failures.Handler
 	dailies   *dailies.Desk
 	newTakes  *newtake.Service
+	captures  *capture.Service
 	repeats   *newtake.Notices
 	uploads   *uploads.Desk
 	models    *ownmodels.Desk

@@ -103,7 +103,8 @@ var law = map[string]rule{
 	"GET /workshop/takes/{take}/workflow": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/workflow"} }},
 
 	"GET /workshop/takes/{take}/settings": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/settings"} }},
-	"GET /workshop/new/templates":         {shared, nil}, "POST /workshop/new": {acts, nil},
+	"POST /workshop/capture/next":         {acts, nil}, "POST /workshop/capture": {acts, nil},
+	"GET /workshop/new/templates": {shared, nil}, "POST /workshop/new": {acts, nil},
 	"GET /workshop/new":     {own, func(b belongings) []string { return []string{"/workshop/new?take=" + b.take} }},
 	"GET /workshop/dailies": {own, at("/workshop/dailies")}, "POST /workshop/takes/{take}/daily": {acts, nil}, "POST /workshop/dailies/{id}/remove": {acts, nil},
 

@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -37,6 +38,10 @@ func (g *Gateway) Templates() []templates.Status {
 		if t := set.ByName[s.Name+".json"]; t != nil {
 			all[i].Thumbnail, all[i].Rehearsal = t.Thumbnail(listings, s.Name), t.Result(listings, s.Name)
 			all[i].Changed, all[i].Version = t.ModTime.UnixMilli(), t.Version()
+			all[i].Purpose, all[i].Capture = t.Purpose(listings, s.Name), g.captures.State(t, s, classroom.FindListing(listings, s.Name).Capture)
+			if c := all[i].Capture; c.Packs && c.Missing() && all[i].Rehearsal == operations.Passed {
+				all[i].Rehearsal = "" // An earlier release rehearsed an inexact prompt.
+			}
 		}
 	}
 	return all

@@ -275,7 +275,7 @@ func TestNewTakeRefusesBadInput(t *testing.T) {
 		fromTemplate + `,"overnight":true`:                    "existing take",
 		fromTemplate + `,"vary":{"node":"2","widget":"seed"}`: "one value for each",
 		`"template":"plain.json","count":2`:                   "no seed",
-		`"template":"with_pack.json"`:                         "node pack",
+		`"template":"with_pack.json"`:                         "hasn't prepared",
 
 		fromTemplate + `,"vary":{"node":"2","widget":"steps","values":["8","8"]}`:  "would be the same",
 		fromTemplate + `,"vary":{"node":"2","widget":"steps","values":["8","99"]}`: "at most 50",
@@ -284,7 +284,7 @@ func TestNewTakeRefusesBadInput(t *testing.T) {
 	}
 	w.refused(404, `"template":"gone.json"`, "no longer available")
 	w.refused(404, fromTemplate+`,"shot":{"id":"gone"}`, "shot no longer exists")
-	if f := w.form("template=with_pack.json"); !strings.Contains(f.Declined, "node pack") || f.Open != "../?template=with_pack&source=workshop" {
+	if f := w.form("template=with_pack.json"); !strings.Contains(f.Declined, "hasn't prepared") || f.Open != "../?template=with_pack&source=workshop" {
 		t.Errorf("a template with a node pack has the form %+v", f)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/apiv2"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/internal/capture"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
@@ -171,6 +172,8 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/workshop/new/templates", reads, 0, g.newTakes.List},
 		{"GET", "/workshop/new", reads, 0, g.newTakes.Form},
 		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.newTakes.Create},
+		{"POST", "/workshop/capture/next", writes, capture.MaxRequest, g.captures.List},
+		{"POST", "/workshop/capture", writes, capture.MaxReport, g.captures.Report},
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
 		{"POST", "/workshop/frames", writes, frames.MaxRequest, g.frames.Extract},

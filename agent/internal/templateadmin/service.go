@@ -57,7 +57,9 @@ type Added struct {
 	Duplicate   bool     `json:"duplicate,omitempty"`
 	KeysRemoved bool     `json:"keys_removed,omitempty"`
 	Problems    []string `json:"problems,omitempty"` // nodes that open with values in the wrong fields
-	Workflow    []byte   `json:"file,omitempty"`     // as it would be stored; only Read returns it
+	// Prepare reports that the instructor's browser can now capture its prompt for the Desk; only Add sets it.
+	Prepare  bool   `json:"prepare,omitempty"`
+	Workflow []byte `json:"file,omitempty"` // as it would be stored; only Read returns it
 }
 
 var errNoGateway = cluster.Errorf(cluster.Conflict, "Templates can't be changed from this machine. Open the dashboard at the workshop's web address.")
@@ -124,6 +126,9 @@ func (s *Service) Add(ctx context.Context, in Addition) (Added, error) {
 			s.Logger.Warn("could not store a template's thumbnail; its rehearsal will create one", "template", out.Name, "err", err)
 		}
 	}
+	out.Prepare = slices.ContainsFunc(s.Gateway().Templates(), func(t templates.Status) bool {
+		return t.Name == out.Name && t.Capture.State == status.CaptureDue
+	})
 	return out, nil
 }
 

@@ -24,6 +24,12 @@ func AddModels(v *status.View, w dispatch.World) {
 		for _, p := range n.problems {
 			setProblem(t, p)
 		}
+		switch c := t.Capture; {
+		case c.Packs && c.State == status.CaptureDue:
+			urgent = append(urgent, finding{condition.TemplateNotPrepared, t, ""})
+		case c.State == status.CaptureNeedsScripts:
+			urgent = append(urgent, finding{condition.TemplateScriptsBlocked, t, t.Name + " needs the browser scripts of " + c.Detail})
+		}
 		if len(t.Runs) > 0 && t.Lacks == "" {
 			continue
 		}

@@ -131,6 +131,8 @@ func (s setup) change(t *status.Template, g gpu, p operations.Proof) *condition.
 	switch {
 	case s.isEdited(t, p):
 		return condition.RehearsalTemplateChanged
+	case t.Capture.Packs && !ranWithCapture(t.Capture, p):
+		return condition.RehearsalIncomplete
 	case p.Result == operations.Skipped: // It would be skipped with any setup.
 	case !g.ran(was):
 		return condition.RehearsalGPUChanged
@@ -140,6 +142,18 @@ func (s setup) change(t *status.Template, g gpu, p operations.Proof) *condition.
 		return condition.RehearsalPacksChanged
 	}
 	return nil
+}
+
+// ranWithCapture reports whether a proof counts for a template with node packs. Without its captured prompt,
+// a template can only fail for lack of nodes, or be skipped for good because its capture failed.
+func ranWithCapture(c status.Capture, p operations.Proof) bool {
+	switch {
+	case !c.Missing():
+		return p.Began >= c.Since || p.Result != operations.Skipped && !isPartial(p) // The capture can arrive during a rehearsal.
+	case c.State == status.CaptureFailed:
+		return p.Result == operations.Skipped
+	}
+	return p.Result == operations.Failed
 }
 
 // isEdited compares checksums or, without them, dates. A copied file's date may be in the future.

@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
@@ -150,6 +151,9 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		if t := s.Gateway.TemplateSet().ByName[run.Template+".json"]; t != nil {
 			run.Version = t.Version()
 		}
+		if s.awaitsCapture(run.Template) {
+			return c.Run, nil // Without a job or a result, the leader asks again.
+		}
 		if run.Result, run.Said = s.prompt(req, user, run.Template, c); run.Result != "" {
 			return run, nil
 		}
@@ -200,28 +204,78 @@ func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string,
 	if t == nil || info == nil {
 		return operations.Refused, "the template or its nodes are not currently available on the gateway"
 	}
-	nodes, err := saved.Prompt(t.Data, info)
-	if err != nil {
-		return operations.Refused, err.Error()
+	graph, result, said := s.templatePrompt(name, t, info, c.ID)
+	if result != "" {
+		return result, said
 	}
-	for _, n := range nodes {
-		class, _ := info.Class(n.Class)
-		for input, raw := range n.Inputs {
-			spec, _ := class.Input(input)
-			if file, ok := rawjson.Text(raw); ok && spec.Upload != "" && !s.Gateway.Media().Owns(user, file) {
+	for _, n := range graph.Nodes {
+		class, _ := info.Class(n.ClassType)
+		for _, in := range n.Inputs {
+			spec, _ := class.Input(in.Name)
+			if kind := templates.FileKind(n.ClassType, spec); kind != "" {
+				spec.Upload = cmp.Or(spec.Upload, string(kind)+"_upload")
+			}
+			if file, ok := rawjson.Text(in.Raw); ok && spec.Upload != "" && !s.Gateway.Media().Owns(user, file) {
 				substitute, advice := substituteFor(file, spec.Upload, s.Gateway.Media().All(user))
 				if advice != "" {
 					return operations.Skipped, advice
 				}
-				n.Inputs[input] = rawjson.Quote(substitute)
-			}
-			if spec.Type == "INT" && strings.HasSuffix(input, "seed") && workflow.ParseLink(raw) == nil {
-				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(c.ID)) >> 2)
+				if err := graph.SetText(n.ID, in.Name, substitute); err != nil {
+					return operations.Refused, err.Error()
+				}
 			}
 		}
 	}
-	req.Prompt, req.ExtraData = rawjson.Encode(nodes), rawjson.Encode(origin{t.Version()})
+	req.Prompt, req.ExtraData = graph.Bytes(), rawjson.Encode(origin{t.Version()})
 	return "", ""
+}
+
+// templatePrompt returns a template's prompt with new seeds, or the result of a run that can't have one.
+func (s *Stage) templatePrompt(name string, t *templates.Template, info *workflow.ObjectInfo, id string) (*workflow.Graph, operations.Result, string) {
+	switch c := s.capture(name); {
+	case c.State == status.CaptureDone || c.State == status.CaptureOutdated:
+		graph, err := s.Gateway.TemplatePrompt(name, id)
+		if err != nil {
+			return nil, operations.Skipped, "only ComfyUI can queue the template: " + cluster.MessageOf(err)
+		}
+		return graph, "", ""
+	case !c.Packs || c.State == status.CaptureNeedsNodes: // The gateway names the missing nodes.
+	case c.State == status.CaptureFailed:
+		return nil, operations.Skipped, "only ComfyUI can queue the template, because " + c.Detail
+	default:
+		return nil, operations.Skipped, "the template uses node packs, and hasn't been prepared on the Templates page"
+	}
+	nodes, err := saved.Prompt(t.Data, info)
+	if err != nil {
+		return nil, operations.Refused, err.Error()
+	}
+	for _, n := range nodes {
+		class, _ := info.Class(n.Class)
+		for input, raw := range n.Inputs {
+			if spec, _ := class.Input(input); spec.Type == "INT" && strings.HasSuffix(input, "seed") && workflow.ParseLink(raw) == nil {
+				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(id)) >> 2)
+			}
+		}
+	}
+	graph, err := workflow.ParseGraph(rawjson.Encode(nodes))
+	if err != nil {
+		return nil, operations.Refused, err.Error()
+	}
+	return graph, "", ""
+}
+
+func (s *Stage) capture(name string) status.Capture {
+	for _, t := range s.Gateway.Templates() {
+		if t.Name == name {
+			return t.Capture
+		}
+	}
+	return status.Capture{}
+}
+
+// awaitsCapture reports whether the instructor's browser is about to capture a template.
+func (s *Stage) awaitsCapture(name string) bool {
+	return s.Gateway.CapturingTemplates() && s.capture(name).State == status.CaptureDue
 }
 
 // refusal is the first complaint about a workflow.

@@ -113,13 +113,6 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	wait(p, "[data-template]")
 	onPhoneAndLaptop(t, p, "empty-desk")
 
-	// A template that only ComfyUI can queue says why.
-	p.ClickOn(`[data-template^=with_progress]`, 1)
-	p.WaitText("is from a node pack")
-	wait(p, `dialog a[href*="template=with_progress"]`)
-	onPhoneAndLaptop(t, p, "declined")
-	p.Click("^Cancel$")
-
 	// A still. A lost answer keeps the prompt, and trying again queues nothing twice.
 	p.ClickOn(`[data-template^=sketch_text_to_image]`, 1)
 	typePrompt(t, p, "A harbour")

@@ -298,7 +298,7 @@ var scriptedClass = regexp.MustCompile(`^(CustomCombo|Painter|SaveGLB|CameraAngl
 func (m *maker) nodeDoubt(n *node) string {
 	class, known := m.info.Class(n.Type)
 	switch {
-	case PageOnly(n.Type) || known && !class.Core():
+	case PageOnly(n.Type) || known && FromPack(class):
 		return "is from a node pack, whose scripts could change what is sent"
 	case !known:
 		return "isn't installed, or works only in the browser"

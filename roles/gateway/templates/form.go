@@ -74,6 +74,14 @@ const (
 // IsFile reports whether a field of this kind names a file.
 func (k FieldKind) IsFile() bool { return k == KindImage || k == KindVideo || k == KindAudio }
 
+// FileKind returns the kind of file that an input chooses, or "". Node packs name such a list after its kind.
+func FileKind(class string, spec workflow.InputSpec) FieldKind {
+	if kind := FieldKind(LoadedMedia(class)); kind.IsFile() && (spec.Upload != "" || spec.Type == workflow.TypeCombo && spec.Name == string(kind)) {
+		return kind
+	}
+	return ""
+}
+
 // servedCopy caches a template's form and the workflow that contains it.
 type servedCopy struct {
 	mu   sync.Mutex
@@ -111,9 +119,14 @@ func (t *Set) withForm(file string, info *workflow.ObjectInfo) (Form, []byte, er
 	}
 	c.info, c.edit = info, edit
 	c.data, _ = template.WithoutKeys(info)
-	if c.form, c.err = readForm(c.data, info); c.err == nil {
+	if c.form, c.err = readForm(c.data, nil, info); c.err == nil {
 		c.form = c.form.edited(edit, template.version)
 		c.data = writeForm(c.data, c.form)
+	}
+	if template.capture != nil && info != nil && template.Conversion(info).Capture != nil {
+		if c.form, c.err = readForm(template.capture.Workflow, template.capture.Prompt, info); c.err == nil {
+			c.form = c.form.edited(edit, template.version)
+		}
 	}
 	return c.form, c.data, c.err
 }
@@ -121,12 +134,17 @@ func (t *Set) withForm(file string, info *workflow.ObjectInfo) (Form, []byte, er
 // FormOf returns the form of any saved workflow, such as a take's. Its fields suit saved.WithValues.
 func FormOf(raw []byte, info *workflow.ObjectInfo) (Form, error) {
 	repaired, _ := saved.Repair(raw) // saved.ExactPrompt reports the problems
-	return readForm(repaired, info)
+	return readForm(repaired, nil, info)
 }
 
-// readForm returns a workflow's own form, or else derives one.
-func readForm(raw []byte, info *workflow.ObjectInfo) (Form, error) {
-	g, err := readFormGraph(raw, info)
+// FormWithPrompt is like FormOf, for a workflow that can't be converted exactly. prompt is what a page sent for it.
+func FormWithPrompt(raw, prompt []byte, info *workflow.ObjectInfo) (Form, error) {
+	return readForm(raw, prompt, info)
+}
+
+// readForm returns a workflow's own form, or else derives one. Without a prompt, it converts the workflow.
+func readForm(raw, prompt []byte, info *workflow.ObjectInfo) (Form, error) {
+	g, err := readFormGraph(raw, prompt, info)
 	if err != nil {
 		return Form{}, cluster.Errorf(cluster.Invalid, "This workflow can't have a form: %v.", err)
 	}
@@ -170,8 +188,13 @@ const (
 	maxProbes   = 200
 )
 
-func readFormGraph(raw []byte, info *workflow.ObjectInfo) (*formGraph, error) {
-	nodes, err := saved.Prompt(raw, info)
+func readFormGraph(raw, prompt []byte, info *workflow.ObjectInfo) (_ *formGraph, err error) {
+	var nodes map[string]saved.Node
+	if prompt == nil {
+		nodes, err = saved.Prompt(raw, info)
+	} else {
+		err = json.Unmarshal(prompt, &nodes)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -189,6 +212,9 @@ func readFormGraph(raw []byte, info *workflow.ObjectInfo) (*formGraph, error) {
 			continue
 		}
 		target := nodes[c.Targets[0].Node]
+		if value := target.Inputs[c.Targets[0].Input]; value == nil || workflow.ParseLink(value) != nil {
+			continue // A script has removed or linked it.
+		}
 		class, _ := info.Class(target.Class)
 		spec, _ := class.Input(c.Targets[0].Input)
 		g.fields = append(g.fields, newField(c, target.Class, spec, target.Inputs[c.Targets[0].Input]))
@@ -238,9 +264,9 @@ func newField(c saved.Control, class string, spec workflow.InputSpec, value json
 		Node: c.Node, Widget: c.Widget, NodeName: c.NodeName, Kind: KindOther, Value: rawjson.Scalar(value), Targets: c.Targets,
 		control: c, inputType: cmp.Or(spec.Type, "*"),
 	}
-	switch loaded := FieldKind(LoadedMedia(class)); {
-	case loaded.IsFile() && (spec.Upload != "" || spec.Type == workflow.TypeCombo && spec.Name == string(loaded)):
-		f.Kind = loaded
+	switch file := FileKind(class, spec); {
+	case file != "":
+		f.Kind = file
 	case spec.Upload != "" || spec.Multiselect:
 	case spec.Type == "STRING":
 		f.Kind = KindText

@@ -17,7 +17,18 @@ type FieldChoice struct {
 
 // Choose returns the stored form of the instructor's choices among f's Fields and Others.
 func (f Form) Choose(choices []FieldChoice) ([]classroom.FormField, error) {
-	available := slices.Concat(f.Fields, f.Others)
+	return choose(slices.Concat(f.Fields, f.Others), choices, Field.purpose)
+}
+
+// ChooseSettings is like Form.Choose, for the fields under More settings.
+func ChooseSettings(available []Field, choices []FieldChoice) ([]classroom.FormField, error) {
+	return choose(slices.Clone(available), choices, Field.SettingKey)
+}
+
+// SettingKey differs if a replaced template uses the same node and widget for another setting.
+func (f Field) SettingKey() string { return cluster.Clip(string(f.Kind)+" "+f.NodeName, 100) }
+
+func choose(available []Field, choices []FieldChoice, purpose func(Field) string) ([]classroom.FormField, error) {
 	var out []classroom.FormField
 	for _, c := range choices {
 		at := findField(available, c.Node, c.Widget)
@@ -26,7 +37,7 @@ func (f Form) Choose(choices []FieldChoice) ([]classroom.FormField, error) {
 		}
 		field := available[at]
 		label := cmp.Or(cluster.Plain(c.Label, len(c.Label)), field.Label)
-		out = append(out, classroom.FormField{Node: c.Node, Widget: c.Widget, Label: label, Purpose: field.purpose()})
+		out = append(out, classroom.FormField{Node: c.Node, Widget: c.Widget, Label: label, Purpose: purpose(field)})
 		available = slices.Delete(available, at, at+1)
 	}
 	return out, nil

@@ -260,6 +260,26 @@ func (g *formGraph) imageRole(f Field) FieldRole {
 	return ""
 }
 
+// mayHaveRole excludes settings that only share a role's name, such as a length of -1 for "all frames" or the
+// ratio by which two embeddings are mixed.
+func (g *formGraph) mayHaveRole(f Field, role FieldRole) bool {
+	n, _ := strconv.ParseFloat(f.Value, 64) // anything else counts as 0
+	switch {
+	case f.Kind == KindChoice:
+		return true
+	case f.Kind != KindInteger && f.Kind != KindNumber:
+		return false
+	case role == RoleSize:
+		return n > 0 && !slices.Contains(g.names(f), "ratio")
+	}
+	return n > 0 || role == RoleSeed
+}
+
+// knows reports whether the graph reveals a size or length, so that a field has to affect it to get its role.
+func (g *formGraph) knows(role FieldRole, fact func(workflow.Facts) any) bool {
+	return fact != nil && role != RoleSeed && slices.ContainsFunc(g.outputs, func(id string) bool { return fact(g.Facts(id)) != fact(workflow.Facts{}) })
+}
+
 func (g *formGraph) assignSettings() {
 	for _, setting := range settingRoles {
 		if setting.role == RoleSeconds && !g.saves(MakesVideo) && !g.saves(MakesAudio) {
@@ -268,12 +288,12 @@ func (g *formGraph) assignSettings() {
 		var named, deciding []*Field
 		for i := range g.fields {
 			f := &g.fields[i]
-			if f.Role == "" && slices.Contains([]FieldKind{KindInteger, KindNumber, KindChoice}, f.Kind) && g.named(*f, setting.name) {
+			if f.Role == "" && g.named(*f, setting.name) && g.mayHaveRole(*f, setting.role) {
 				named = append(named, f)
 			}
 		}
 		for _, f := range named {
-			if len(named) == 1 || setting.fact != nil && g.affects(*f, setting.fact) {
+			if len(named) == 1 && !g.knows(setting.role, setting.fact) || setting.fact != nil && g.affects(*f, setting.fact) {
 				deciding = append(deciding, f)
 			}
 		}
@@ -281,7 +301,7 @@ func (g *formGraph) assignSettings() {
 		case len(deciding) > 0 || len(named) == 0:
 		case setting.role == RoleSeed: // any seed gives a new result
 			deciding = named[:1]
-		case !slices.ContainsFunc(named, func(f *Field) bool { return f.Node != named[0].Node }):
+		case len(named) > 1 && !slices.ContainsFunc(named, func(f *Field) bool { return f.Node != named[0].Node }):
 			deciding = named
 		}
 		for _, f := range deciding {

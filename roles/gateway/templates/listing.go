@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 )
@@ -80,4 +82,21 @@ func capitalise(word string) string {
 	letters := []rune(word)
 	letters[0] = unicode.ToTitle(letters[0])
 	return string(letters)
+}
+
+// Purpose returns the instructor's description of what a template is for, or else one such as "Video from an image".
+func (t *Template) Purpose(listings []classroom.Listing, name string) string {
+	if own := classroom.FindListing(listings, name).Purpose; own != "" || t.Makes() == "" {
+		return own
+	}
+	var sources []string
+	for _, input := range [][2]string{{MakesVideo, "footage"}, {MakesImage, "an image"}, {MakesAudio, "audio"}} {
+		if t.needs.loads(input[0]) {
+			sources = append(sources, input[1])
+		}
+	}
+	if len(sources) == 0 {
+		sources = []string{"text"}
+	}
+	return capitalise(t.Makes()) + " from " + english.WordSeries(sources, "and")
 }

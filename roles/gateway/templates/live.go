@@ -47,6 +47,7 @@ type Live struct {
 
 	stored    map[string]*Template // added from the dashboard
 	listings  []classroom.Listing
+	captures  map[string]*classroom.TemplateCapture // by file name
 	readiness map[string]Readiness
 }
 
@@ -129,6 +130,9 @@ func (l *Live) publish() {
 	sources := l.withStored(all)
 	if len(all) == 0 {
 		all = examples(l.cfg.OmitSketchExamples)
+	}
+	for file, t := range all {
+		all[file] = t.withCapture(file, l.captures[file])
 	}
 	l.set.Store(newSet(all, sources).arranged(l.cfg.First(), l.listings, l.readiness))
 }

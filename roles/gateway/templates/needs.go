@@ -144,6 +144,15 @@ func modelsOf(node saved.Instance, shared []declaredModel) (out []Model) {
 	for input, name := range node.ModelInputs {
 		add(workflow.Loads(node.Type, input), name)
 	}
+	for _, value := range node.Values { // a row of a node pack's LoRA list
+		var row struct {
+			On   bool
+			Lora string
+		}
+		if rawjson.Begins(value) == '{' && json.Unmarshal(value, &row) == nil && row.On && workflow.IsModel(row.Lora) {
+			add("loras", row.Lora)
+		}
+	}
 	inputs := loaderInputs(node.Type)
 	if inputs == nil && len(node.ModelInputs) >= len(declared) && (len(node.ModelInputs) > 0 || len(shared) == 0) { // an unknown loader whose models all come from outside
 		return out

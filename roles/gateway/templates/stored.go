@@ -26,8 +26,14 @@ func (l *Live) Refresh() *Set {
 	if l.cfg.Classroom != nil {
 		l.cfg.Classroom(func(t *classroom.Table) { rows, l.listings = t.StoredTemplates(), t.Listings() })
 	}
-	if stored := l.parseStored(rows); !maps.Equal(stored, l.stored) {
-		l.stored = stored
+	captures := map[string]*classroom.TemplateCapture{}
+	for _, listing := range l.listings {
+		if listing.Capture != nil {
+			captures[listing.Name+".json"] = listing.Capture
+		}
+	}
+	if stored := l.parseStored(rows); !maps.Equal(stored, l.stored) || !maps.Equal(captures, l.captures) {
+		l.stored, l.captures = stored, captures
 		l.publish()
 	}
 	if l.cfg.Readiness != nil {

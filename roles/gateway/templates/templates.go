@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
@@ -54,6 +55,10 @@ type Template struct {
 	keyless  *keylessCopy
 	served   *servedCopy
 	preview  []byte
+
+	capture    *Capture
+	conversion *conversionCache
+	namesPack  bool
 }
 
 // Preview returns the JPEG that comes with a built-in example, or nil.
@@ -146,6 +151,7 @@ type Status struct {
 
 	Title     string      `json:"title"`
 	Thumbnail cluster.Ref `json:"thumbnail,omitempty"` // changes when the image does
+	Purpose   string      `json:"purpose,omitempty"`
 
 	Hidden     bool              `json:"-"`
 	Source     string            `json:"-"` // SourceAdded, SourceReplaced, SourceFolder or SourceExample
@@ -154,10 +160,11 @@ type Status struct {
 	Rehearsal  operations.Result `json:"-"` // see Template.Result
 	Version    cluster.Ref       `json:"-"`
 	Changed    int64             `json:"-"` // milliseconds since 1970
+	Capture    status.Capture    `json:"-"`
 }
 
-func (n needs) loadsImage() bool {
-	return slices.ContainsFunc(n.classes, func(class string) bool { return n.required[class] && LoadedMedia(class) == MakesImage })
+func (n needs) loads(kind string) bool {
+	return slices.ContainsFunc(n.classes, func(class string) bool { return n.required[class] && LoadedMedia(class) == kind })
 }
 
 // lacking is what a worker with these classes and models lacks.
@@ -224,7 +231,7 @@ func (t *Set) Status(has func(class string) bool, there map[string][]string) []S
 	for _, name := range t.Order {
 		n := t.ByName[name].needs
 		s := Status{Name: stem(name), Empty: len(n.classes) == 0, Hidden: t.Hidden[name], Source: cmp.Or(t.sources[name], SourceExample), Makes: t.ByName[name].Makes()}
-		s.Default, s.LoadsImage = s.Name == t.First, n.loadsImage()
+		s.Default, s.LoadsImage = s.Name == t.First, n.loads(MakesImage)
 		s.Models, s.Classes = n.lacking(has, there)
 		s.Ready = !s.Empty && len(s.Models)+len(s.Classes) == 0
 		out = append(out, s)

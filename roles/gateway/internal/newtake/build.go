@@ -3,6 +3,7 @@ package newtake
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
@@ -14,8 +15,11 @@ import (
 // build returns the source's request with edits made in both its prompt and its workflow.
 //
 // The form's controls are set by the converter. Other inputs, such as a seed inside a subgraph, are located by their
-// value. If that fails, a take's job is stored without a workflow and opens from its prompt, and a template is declined.
-func (src *source) build(edits []edit) (*comfy.PromptRequest, error) {
+// value. If that fails, or a pack's script may undo it, a take's job is stored without a workflow and opens from its prompt, and a template is declined.
+func (src *source) build(edits []edit, now time.Time) (*comfy.PromptRequest, error) {
+	if src.capture != nil {
+		return src.buildCaptured(edits, now)
+	}
 	controls, located, err := src.split(edits)
 	if err != nil {
 		return nil, err
@@ -33,6 +37,9 @@ func (src *source) build(edits []edit) (*comfy.PromptRequest, error) {
 	if len(located) > 0 {
 		if req.ExtraData, err = drawingOf(req.ExtraData, graph).apply(located, graph, req.ExtraData); err != nil {
 			return nil, err
+		}
+		if slices.ContainsFunc(located, func(e edit) bool { return src.unreliable(e.id()) }) {
+			req.ExtraData = withoutWorkflow(req.ExtraData)
 		}
 		if src.draft == nil {
 			flow := comfy.Workflow(req.ExtraData)

@@ -39,6 +39,13 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 	if err != nil {
 		return nil, err
 	}
+	if r.FrameRate != 0 {
+		rates, err := src.rateEdits(r.FrameRate)
+		if err != nil {
+			return nil, err
+		}
+		edits = append(rates, edits...) // The varied value stays last.
+	}
 	for _, f := range src.allFields() {
 		value := f.Value
 		if at := slices.IndexFunc(edits, func(e edit) bool { return f.feeds(e.id()) }); at >= 0 {

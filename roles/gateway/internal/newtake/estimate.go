@@ -62,8 +62,8 @@ func (s *Service) estimate(user cluster.User, src *source) estimate {
 // gpuTime returns the median of the most similar runs in milliseconds, or 0 if there are none.
 func (s *Service) gpuTime(src *source) int64 {
 	forms := []string{src.graph.Form()}
-	if src.draft == nil {
-		forms = append(forms, rehearsedForm(src))
+	if src.rehearsed != "" {
+		forms = append(forms, src.rehearsed)
 	}
 	var warm, cold, ofTemplate []int64
 	s.Tables.Dailies(func(_ *dailies.Table, t *jobs.Table) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -16,6 +17,8 @@ type listedTemplate struct {
 	Title     string                `json:"title"`
 	Thumbnail string                `json:"thumbnail"` // an address relative to the Desk
 	Makes     string                `json:"makes"`
+	Purpose   string                `json:"purpose"`
+	GPUTime   int64                 `json:"gpu_ms"` // of a typical take; 0 if unknown
 	Inputs    []templates.FieldKind `json:"inputs"` // the kind of each file that its form takes
 	Default   bool                  `json:"default"`
 	Declined  string                `json:"declined"`
@@ -50,6 +53,10 @@ func (s *Service) List(c *web.Call) {
 			Thumbnail: "../api/workflow_templates/" + templates.Pack + "/" + url.PathEscape(status.Name) + ".jpg",
 			Default:   status.Default, Declined: src.declined, Open: src.open, ready: status.Ready,
 		}
+		if t.Purpose = status.Purpose; src.declined == "" {
+			t.GPUTime = s.gpuTime(src)
+			src.addPromptInputs()
+		}
 		for _, f := range src.allFields() {
 			if f.Kind.IsFile() {
 				t.Inputs = append(t.Inputs, f.Kind)
@@ -70,6 +77,7 @@ type form struct {
 	Open     string   `json:"open"`
 	Estimate estimate `json:"estimate"`
 	Seeded   bool     `json:"seeded"` // new seeds give different results
+	Timing   *timing  `json:"timing,omitempty"`
 }
 
 func (f *form) add(one field, main bool) {
@@ -101,6 +109,8 @@ func (s *Service) Form(c *web.Call) {
 		}
 	default:
 		out.Estimate, out.Seeded = s.estimate(c.User, src), len(src.seedGroups()) > 0
+		out.Timing = src.timing()
+		src.markListed(classroom.FindListing(s.Listings(), src.template).Settings)
 		for i, f := range src.allFields() {
 			missing := s.lacksFile(c.User, f, f.Value)
 			if missing {

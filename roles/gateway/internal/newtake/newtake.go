@@ -10,8 +10,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -47,6 +49,8 @@ type Service struct {
 	Shots     *shots.Index
 	Templates func() *templates.Set
 	Statuses  func() []templates.Status // with titles, in the instructor's order
+	Listings  func() []classroom.Listing
+	Now       func() time.Time // in the workshop's time zone
 	// NextStart returns when a new job would start, in milliseconds since 1970, or 0. It may be nil.
 	NextStart func() int64
 	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
@@ -60,6 +64,7 @@ type Request struct {
 	Template  string  `json:"template"`
 	Take      string  `json:"take"`
 	Values    []Value `json:"values"`
+	FrameRate int     `json:"frame_rate,omitempty"` // see timing; 0 keeps the source's
 	Count     int     `json:"count"`
 	NewSeeds  bool    `json:"new_seeds"`
 	Vary      Vary    `json:"vary"`

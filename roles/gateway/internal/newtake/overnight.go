@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
@@ -58,7 +59,7 @@ func (s *Service) wish(c *web.Call, src *source, values []Value) (w dailies.Wish
 	if err != nil {
 		return w, err
 	}
-	req, err := src.build(edits)
+	req, err := src.build(edits, time.Time{})
 	if err != nil {
 		return w, err
 	}

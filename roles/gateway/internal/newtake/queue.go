@@ -105,7 +105,7 @@ func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (p
 		if err != nil {
 			return nil, err
 		}
-		req, err := src.build(edits)
+		req, err := src.build(edits, s.Now())
 		if err != nil {
 			return nil, err
 		}

@@ -27,8 +27,58 @@ type seedGroup struct {
 func isSeedName(name string) bool { return strings.HasSuffix(strings.ToLower(name), "seed") }
 
 // seedGroups returns the seeds that affect any output of the job, including those in primitives and subgraphs.
-// All outputs run again, so a branch that kept its seed would only repeat itself.
-func (src *source) seedGroups() (groups []seedGroup) {
+// All outputs run again, so a branch that kept its seed would only repeat itself. A seed that only leads to text,
+// such as a prompt enhancer's, would make it another shot, so it counts only if there is no other.
+func (src *source) seedGroups() []seedGroup {
+	direct := src.nodesBeforeText()
+	if groups := src.seedGroupsOf(func(node string) bool { return direct[node] }); len(groups) > 0 {
+		return groups
+	}
+	return src.seedGroupsOf(func(string) bool { return true })
+}
+
+// nodesBeforeText returns the nodes that reach an output without their result being turned into text.
+func (src *source) nodesBeforeText() map[string]bool {
+	consumed, reached := map[string]bool{}, map[string]bool{}
+	for _, n := range src.graph.Nodes {
+		for _, in := range n.Inputs {
+			if in.Link != nil {
+				consumed[in.Link.Node] = true
+			}
+		}
+	}
+	pending := slices.DeleteFunc(slices.Clone(src.graph.Nodes), func(n *workflow.Node) bool {
+		class, _ := src.info.Class(n.ClassType)
+		return consumed[n.ID] && (class == nil || !class.OutputNode || src.isText(&workflow.Link{Node: n.ID}) && templates.SavedMedia(n.ClassType) == "")
+	})
+	for ; len(pending) > 0; pending = pending[1:] {
+		n := pending[0]
+		if reached[n.ID] {
+			continue
+		}
+		reached[n.ID] = true
+		for _, in := range n.Inputs {
+			if in.Link == nil || src.isText(in.Link) {
+				continue
+			}
+			if from, ok := src.graph.Node(in.Link.Node); ok {
+				pending = append(pending, from)
+			}
+		}
+	}
+	return reached
+}
+
+func (src *source) isText(l *workflow.Link) bool {
+	n, ok := src.graph.Node(l.Node)
+	if !ok {
+		return false
+	}
+	class, _ := src.info.Class(n.ClassType)
+	return class != nil && l.Slot >= 0 && l.Slot < len(class.Outputs) && string(class.Outputs[l.Slot]) == `"STRING"`
+}
+
+func (src *source) seedGroupsOf(counts func(node string) bool) (groups []seedGroup) {
 	usage, found := src.graph.Usage(src.request.PartialExecutionTargets...), 0
 	inForm, linked, groupOf := map[workflow.InputID]bool{}, src.linkedSeeds(), map[string]int{}
 	for _, f := range src.allFields() {
@@ -41,7 +91,7 @@ func (src *source) seedGroups() (groups []seedGroup) {
 	for _, n := range src.graph.Nodes {
 		for _, in := range n.Inputs {
 			id := workflow.InputID{Node: n.ID, Input: in.Name}
-			if _, isNumber := number(in.Raw); !isNumber || !usage.Nodes[n.ID] {
+			if _, isNumber := number(in.Raw); !isNumber || !usage.Nodes[n.ID] || !counts(n.ID) {
 				continue
 			}
 			if !inForm[id] && !isSeedName(in.Name) && !slices.ContainsFunc(usage.Targets[id], isSeedName) {

@@ -28,13 +28,17 @@ type source struct {
 	open     string // the address that opens it in ComfyUI, relative to the Desk
 	declined string // why the Desk can't queue it; graph may then be nil
 
-	template string       // without .json; "" for a take that wasn't made from one on the Desk
-	draft    *takes.Draft // nil for a template
+	template string             // without .json; "" for a take that wasn't made from one on the Desk
+	draft    *takes.Draft       // nil for a template
+	capture  *templates.Capture // of a template that the converter can't convert exactly
+	// unreliable reports whether an input of a take may lose a new value when the workflow is reopened.
+	unreliable func(workflow.InputID) bool
 
-	info    *workflow.ObjectInfo // with the user's own files and models; may be nil
-	request comfy.PromptRequest
-	graph   *workflow.Graph // of request; it is never changed
-	outputs []string        // nil means all
+	info      *workflow.ObjectInfo // with the user's own files and models; may be nil
+	request   comfy.PromptRequest
+	graph     *workflow.Graph // of request; it is never changed
+	outputs   []string        // nil means all
+	rehearsed string          // the form of a template's job in a rehearsal
 
 	fields, others []field
 	located        map[workflow.InputID]widgets.Widget // of a template
@@ -49,6 +53,9 @@ type field struct {
 	WidgetStep float64 `json:"widget_step,omitempty"`
 	// Dynamic reports that ComfyUI's page removes comments and braces from this text, and picks from {a|b}.
 	Dynamic bool `json:"dynamic,omitempty"`
+	// Listed is its position under More settings, from 1, where it has ListedLabel. It is 0 if it isn't shown there.
+	Listed      int    `json:"listed,omitempty"`
+	ListedLabel string `json:"listed_label,omitempty"`
 
 	// control reports that saved.WithValues can set it. Otherwise its widget is located by its value.
 	control bool
@@ -140,11 +147,14 @@ func (s *Service) readTemplate(status templates.Status) *source {
 	}
 	src := entry.source
 	src.title, src.fields, src.others = status.Title, slices.Clone(src.fields), slices.Clone(src.others)
+	if src.graph == nil && info != nil {
+		src.declined = cmp.Or(withoutCapture(status), src.declined)
+	}
 	return &src
 }
 
 func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo) source {
-	src := source{template: name, info: info, open: "../?shot=" + url.QueryEscape(name)}
+	src := source{template: name, info: info, open: "../?shot=" + url.QueryEscape(name), unreliable: func(workflow.InputID) bool { return false }}
 	if templates.CanOpen(name) {
 		src.open = "../?template=" + name + "&source=" + templates.Pack
 	}
@@ -157,6 +167,10 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 		src.declined = cluster.MessageOf(err)
 		return src
 	}
+	if c := set.ByName[name+".json"].Conversion(info).Capture; c != nil {
+		src.useCapture(c, form)
+		return src
+	}
 	flow := set.Served(name+".json", info)
 	if src.graph, err = convert(flow, info); err != nil {
 		src.declined = cluster.MessageOf(err)
@@ -167,7 +181,7 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 		src.declined = onlyInComfyUI(form.Fields[i].Label)
 	}
 	src.fields, src.others = src.usable(form.Fields, src.graph), src.usable(form.Others, src.graph)
-	src.located = drawingOf(src.request.ExtraData, src.graph).widgetOf
+	src.located, src.rehearsed = drawingOf(src.request.ExtraData, src.graph).widgetOf, rehearsedForm(&src)
 	return src
 }
 
@@ -177,7 +191,7 @@ func (src *source) canChange(id workflow.InputID) bool {
 		return true
 	}
 	_, inForm := src.fieldFor(id)
-	return inForm
+	return inForm && src.capture == nil
 }
 
 func onlyInComfyUI(label string) string { return label + " can only be edited in ComfyUI." }
@@ -194,11 +208,16 @@ func (s *Service) loadTake(c *web.Call, id string) (*source, error) {
 	}
 	if flow := comfy.Workflow(draft.Request.ExtraData); flow != nil && src.info != nil && !widgets.TooComplex(flow) {
 		flow = widgets.Reopenable(flow)
-		if form, err := templates.FormOf(flow, src.info); err == nil { // without a form, the prompt's own inputs are offered
-			converted, _ := convert(flow, src.info) // nil if only a browser can convert it
-			src.fields, src.others = src.usable(form.Fields, converted), src.usable(form.Others, converted)
+		var form templates.Form // Without one, the prompt's own inputs are offered.
+		converted, err := convert(flow, src.info)
+		if err == nil {
+			form, _ = templates.FormOf(flow, src.info)
+		} else {
+			form, _ = templates.FormWithPrompt(flow, src.request.Prompt, src.info)
 		}
+		src.fields, src.others = src.usable(form.Fields, converted), src.usable(form.Others, converted)
 	}
+	src.unreliable = s.unreliableInputs(src)
 	return src, s.personalise(c.User, src)
 }
 
@@ -228,7 +247,7 @@ func (src *source) usable(all []templates.Field, converted *workflow.Graph) []fi
 				f.WidgetStep = config.Step
 			}
 		}
-		if src.draft != nil {
+		if src.draft != nil || src.capture != nil {
 			f.Value = rawjson.Scalar(value)
 			f.expanded = f.control && f.Kind == templates.KindText && f.Value != own.Value &&
 				(dynamicPrompt.MatchString(own.Value) || f.Value != rawjson.Scalar(literal(converted, inputID(f.Targets[0]))))
@@ -307,8 +326,8 @@ func (src *source) addPromptInputs() {
 				continue
 			}
 			id, loads := workflow.InputID{Node: n.ID, Input: in.Name}, templates.FieldKind(templates.LoadedMedia(n.ClassType))
-			isFile, isPrompt := loads.IsFile() && src.spec(id).Upload != "", !hasPrompt && text != "" && value == text
-			if !isFile && !isPrompt || len(src.others) >= maxFields || covered[id] {
+			isFile, isPrompt := templates.FileKind(n.ClassType, src.spec(id)) != "", !hasPrompt && text != "" && value == text
+			if !isFile && !isPrompt || len(src.others) >= maxFields || covered[id] || src.capture != nil && !src.canChange(id) {
 				continue
 			}
 			f := src.inputField(id, string(loads), cmp.Or(n.Title, n.ClassType))
@@ -318,6 +337,7 @@ func (src *source) addPromptInputs() {
 				continue
 			}
 			f.Label, f.Role, hasPrompt = "Prompt", templates.RolePrompt, true
+			f.Dynamic = src.capture != nil && slices.Contains(src.capture.Dynamic, target(id))
 			src.fields = slices.Insert(src.fields, 0, f)
 		}
 	}

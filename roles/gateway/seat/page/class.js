@@ -7,6 +7,7 @@
 // has quiet: true and is then only a button below the inbox.
 import { api } from "../../scripts/api.js";
 import { calendarDay, clockWithZone, setZone, textWithZone } from "../../workshop/ui/assets/js/zone.js";
+import { prepareTemplates } from "./capture.js";
 import { panel } from "./cards.js";
 import { hand } from "./hand.js";
 import { listHandouts, openHandout } from "./handouts.js";
@@ -71,6 +72,7 @@ followPosters();
 nameJobs();
 nameLastWork();
 openAsked();
+prepareTemplates(ask);
 
 // The gateway tells only pages that said on their socket that they understand it: others
 // would report a message that they do not know. Every new socket is told so.

@@ -20,7 +20,8 @@ export async function openAsked() {
   }
 }
 
-async function ready() {
+/** Resolves to the workflow store once the page has opened what it opens by itself. */
+export async function ready() {
   // The spinner is shown until all tabs are restored; the last of them would replace what we open.
   const starting = () => !app.extensionManager?.workflow?.activeWorkflow || app.extensionManager.spinner;
   for (let i = 0; i < patience && starting(); i++) {

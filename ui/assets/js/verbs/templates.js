@@ -7,6 +7,7 @@ import { parseWorkflow, previewWithSpeed } from "../views/template-speed.js";
 import { since } from "../words.js";
 import { ask, instructorOnly } from "./do.js";
 import { openDialog } from "./form.js";
+import { prepareTemplates } from "./prepare.js";
 
 /** @typedef {import("../views/templates.js").Template} Template */
 /** @typedef {{ name: string, title?: string, file?: string, from?: string, replace?: string }} Addition The body of POST api/templates/read. */
@@ -55,6 +56,13 @@ export function addFaster(faster, slow) {
   return review({ name, title, file: faster.file, replace: slow.replace }, { official });
 }
 
+let unprepared = false; // a template that was just added
+
+function prepareAdded() {
+  if (unprepared) prepareTemplates();
+  unprepared = false;
+}
+
 /**
  * Shows what a workflow makes and needs, and adds it once the instructor confirms.
  * @param {Addition} addition
@@ -83,6 +91,8 @@ async function review(addition, { position = "", unreadable = "", official = "" 
     do: async () => {
       const added = await ask({ name, replace, title: title.value, file: read.file, origin }, "api/templates/add");
       if (added) toast(`${replace ? "Replaced" : "Added"} ${added.title}.`);
+      unprepared ||= Boolean(added?.prepare);
+      if (!position) prepareAdded();
       return Boolean(added);
     },
   });
@@ -110,6 +120,7 @@ export const addTemplateFile = instructorOnly(async (/** @type {File} */ file, {
 /** @type {(files: File[], replace?: string) => Promise<void>} */
 export async function addTemplateFiles(files, replace) {
   for (const [i, file] of files.entries()) await addTemplateFile(file, { replace, position: files.length > 1 ? ` (${i + 1} of ${files.length})` : "" });
+  prepareAdded();
 }
 
 /** addFromComfyUI lists the instructor's saved workflows. It takes a template to replace, if any. */

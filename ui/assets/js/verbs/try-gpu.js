@@ -9,11 +9,17 @@ import { isThere } from "../status.js";
 import { view } from "../store.js";
 import { instructorOnly } from "./do.js";
 import { openDialog } from "./form.js";
+import { prepareForRehearsal } from "./prepare.js";
 import { afterPrerequisites, stepOf } from "./prerequisites.js";
 import { expectedCost, machinePrice } from "./rentcheck.js";
 import { enquire, previewRenting } from "./renting.js";
 
-const begin = () => order("rehearsal/begin");
+async function begin() {
+  const started = await order("rehearsal/begin");
+  if (started) prepareForRehearsal();
+  return started;
+}
+
 const showProgress = opener("checklist");
 
 /** Shows the price, and rents once the instructor accepts it. */
@@ -36,8 +42,10 @@ async function offerRental() {
     ],
     do: async () => {
       const started = await order("rent-check/start", { name: estimate.type, spot: estimate.spot, rehearse: true });
-      if (started) showProgress();
-      return started;
+      if (!started) return false;
+      showProgress();
+      prepareForRehearsal();
+      return true;
     },
   });
 }

@@ -13,6 +13,7 @@ import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog }
 import { byLink, fetchModel, modelOf, prefetch, prefetchAll } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
+import { prepareTemplates } from "../verbs/prepare.js";
 import { setUpRenting } from "../verbs/prerequisites.js";
 import { rentMachine, rentingSettings } from "../verbs/renting.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
@@ -65,6 +66,7 @@ const actions = {
   "edit-course": () => editCourse(),
   "end-course": () => endCourse(),
   "model-link": ({ model }) => byLink(modelOf(model)),
+  "prepare-templates": () => prepareTemplates(),
   "rehearse": () => rehearse(),
   "release-worker": onWorker(release),
   "rent-machine": () => rentMachine(),

@@ -12,6 +12,7 @@ import { at, headers } from "../tab.js";
 import { can } from "../verbs/do.js";
 import { field, formDialog } from "../verbs/form.js";
 import { prefetch } from "../verbs/models.js";
+import { prepareTemplates } from "../verbs/prepare.js";
 import { browseCatalogue } from "../verbs/template-catalogue.js";
 import { editForm } from "../verbs/template-form.js";
 import * as verbs from "../verbs/templates.js";
@@ -19,7 +20,7 @@ import { fixButtons } from "./fixes.js";
 import { followModels, gapOf, modelsCard } from "./models.js";
 import { fasterNotice, passesHint, refreshSpeeds, speedOf, speedWords } from "./template-speed.js";
 
-/** @typedef {{ name: string, runs?: string[], title?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
+/** @typedef {{ name: string, runs?: string[], title?: string, purpose?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
 
 /** @type {(name: string) => string} */
 export const titleOf = (name) => view.templates.find((/** @type {Template} */ t) => t.name === name)?.title || name;
@@ -153,7 +154,7 @@ function fasterButton(t) {
 const downloadsContinue = " Any queued downloads for it continue, unless you cancel them under Models.";
 
 /** @type {(t: any) => boolean} Whether a template has a problem to fix, rather than a step still to come. */
-const isFaulty = ({ problem }) => Boolean(problem?.blocks || problem?.code === "rehearsal-failed");
+const isFaulty = ({ problem }) => Boolean(problem?.blocks || ["rehearsal-failed", "template-scripts-blocked"].includes(problem?.code));
 
 /** @type {(t: any) => [string, HTMLElement]} A sentence and a pill. t is a Template with its gapOf. */
 function statusOf(t) {
@@ -174,6 +175,18 @@ function nextSteps(t) {
   if (!t.fetch || t.problem?.subject?.model || (t.runs.length && !t.lacks)) return fixes;
   const download = button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) });
   return t.problem?.button?.action === "download-models" ? [download] : [...fixes, download];
+}
+
+/** @type {(t: any) => [string, string]} What the Desk lacks for a template, and the button that prepares it. */
+function preparation({ hidden, capture, problem }) {
+  const explained = problem?.button?.action === "prepare-templates";
+  if (hidden || !capture) return ["", ""];
+  return {
+    "needs-nodes": ["Once a GPU has its nodes, your browser has to prepare it for the Desk.", ""],
+    "due": [explained ? "" : "Participants can't queue it from the Desk until your browser has prepared it.", "Prepare"],
+    "outdated": ["ComfyUI's frontend or a node pack has changed. The Desk still uses the earlier preparation.", "Prepare again"],
+    "failed": [`Participants can only queue it from ComfyUI, because ${capture.detail}.`, "Prepare again"],
+  }[capture.state] ?? ["", ""];
 }
 
 /** @type {Record<string, string>} */
@@ -197,16 +210,17 @@ const actions = (t) => [
 function template(t) {
   const [words, state] = statusOf(t);
   const optional = !t.hidden && t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
-  const facts = [t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`, sources[t.source], t.name, ...(t.licences ?? [])];
+  const [unprepared, prepare] = preparation(t);
+  const facts = [t.purpose || t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`, sources[t.source], t.name, ...(t.licences ?? [])];
   const arrow = (/** @type {string} */ way, /** @type {number} */ by) =>
     button("", { icon: "down", look: "plain", label: `Move ${t.title} ${way}`, acts: true, "data-move": String(by), press: () => move(t.name, by) });
   return el("li.template", { "data-hidden": t.hidden }, thumbnail(t),
     el("div.grow", el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
       el("span.sub", facts.filter(Boolean).join(" · ")), speedWords(t.speed) && el("span.sub", speedWords(t.speed)),
       el("span.sub", words), isFaulty(t) && guidance(t.problem),
-      t.warning && el("span.sub", t.warning), optional,
+      unprepared && el("span.sub", unprepared), t.warning && el("span.sub", t.warning), optional,
       t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go")),
-    el("div.line.wrap", nextSteps(t), state,
+    el("div.line.wrap", nextSteps(t), prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) }), state,
       el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t)))),
     !t.hidden && t.speed.faster && fasterNotice(t.speed, fasterButton(t)));
 }

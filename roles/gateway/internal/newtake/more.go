@@ -1,0 +1,113 @@
+package newtake
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+// maxListed is the length of the default list under More settings.
+const maxListed = 8
+
+// usefulSettings are those that a filmmaker may want, most wanted first. Each pattern matches a field's label in
+// lower case, and class narrows it to some node types.
+var usefulSettings = []struct {
+	label       string
+	name, class *regexp.Regexp
+}{
+	{"Negative prompt", regexp.MustCompile(`^negative prompt( \d+)?$`), nil},
+	{"Enhance the prompt", regexp.MustCompile(`prompt.*enhance|enhance.*prompt`), regexp.MustCompile(`Bool`)},
+	{"Turbo mode", regexp.MustCompile(`turbo|lightning`), regexp.MustCompile(`Bool`)},
+	{"Steps", regexp.MustCompile(`^steps$`), nil},
+	{"Prompt strength (CFG)", regexp.MustCompile(`^(cfg|guidance)$`), nil},
+	{"Image strength", regexp.MustCompile(`^strength$`), regexp.MustCompile(`(?i)Im(g|age)ToVideo|AddGuide`)},
+	{"Amount of change", regexp.MustCompile(`^denoise$`), nil},
+	{"LoRA", regexp.MustCompile(`^lora( name)?$`), nil},
+	{"LoRA strength", regexp.MustCompile(`^strength( model)?$`), regexp.MustCompile(`(?i)lora`)},
+	{"Upscale factor", regexp.MustCompile(`^(scale by|scale|multiplier)$`), regexp.MustCompile(`(?i)upscale|SeedVR`)},
+}
+
+// markListed numbers and labels the fields that are shown under More settings. own is the instructor's list, or nil.
+func (src *source) markListed(own *classroom.TemplateForm) {
+	if own != nil && src.markOwn(own.Fields) {
+		return
+	}
+	depths, position := map[string]int{}, 0
+	for _, useful := range usefulSettings {
+		var matches []*field
+		for i := range src.others {
+			f := &src.others[i]
+			n, _ := src.graph.Node(f.Targets[0].Node)
+			if f.Listed == 0 && !src.unreliable(inputID(f.Targets[0])) && useful.name.MatchString(strings.ToLower(f.Label)) &&
+				(useful.class == nil || useful.class.MatchString(n.ClassType)) {
+				matches = append(matches, f)
+			}
+		}
+		if position+len(matches) > maxListed {
+			continue
+		}
+		slices.SortStableFunc(matches, func(a, b *field) int {
+			return src.depth(a.Targets[0].Node, depths) - src.depth(b.Targets[0].Node, depths)
+		})
+		for i, f := range matches {
+			position++
+			if f.Listed, f.ListedLabel = position, useful.label; len(matches) > 1 {
+				f.ListedLabel = fmt.Sprintf("%s %d", useful.label, i+1)
+			}
+		}
+	}
+}
+
+// markOwn reports false if the template has been replaced by one that has none of these fields.
+func (src *source) markOwn(chosen []classroom.FormField) bool {
+	found := len(chosen) == 0
+	for position, c := range chosen {
+		at := slices.IndexFunc(src.others, func(f field) bool { return f.Node == c.Node && f.Widget == c.Widget && f.SettingKey() == c.Purpose })
+		if at >= 0 {
+			src.others[at].Listed, src.others[at].ListedLabel, found = position+1, c.Label, true
+		}
+	}
+	return found
+}
+
+// depth is the length of the longest chain of nodes before one, which orders the passes of a workflow.
+func (src *source) depth(id string, known map[string]int) int {
+	n, ok := src.graph.Node(id)
+	if d, done := known[id]; done || !ok {
+		return d
+	}
+	known[id] = 0 // in case of a cycle
+	longest := 0
+	for _, in := range n.Inputs {
+		if in.Link != nil {
+			longest = max(longest, 1+src.depth(in.Link.Node, known))
+		}
+	}
+	known[id] = longest
+	return longest
+}
+
+// MoreSettings returns the fields under More settings in a template's form, and those that could be added.
+// It returns none if the Desk can't queue the template.
+func (s *Service) MoreSettings(name string) (listed, others []templates.Field) {
+	src, err := s.namedTemplate(name)
+	if err != nil {
+		return nil, nil
+	}
+	src.completeFields()
+	src.markListed(classroom.FindListing(s.Listings(), name).Settings)
+	slices.SortStableFunc(src.others, func(a, b field) int { return a.Listed - b.Listed })
+	for _, f := range src.others {
+		if f.Listed > 0 {
+			f.Label = f.ListedLabel
+			listed = append(listed, f.Field)
+		} else if !f.Kind.IsFile() { // These are always shown.
+			others = append(others, f.Field)
+		}
+	}
+	return listed, others
+}

@@ -1,0 +1,18 @@
+// Preparing templates for the Desk. That runs node packs' scripts, so it happens in a tab of My ComfyUI that has no opener.
+import { toast } from "../parts/toast.js";
+import { view } from "../store.js";
+import { ask, instructorOnly } from "./do.js";
+
+/** prepareTemplates takes the name of a template whose preparation has failed, to try it again. */
+export const prepareTemplates = instructorOnly(async (retry = "") => {
+  const pass = await ask({ user: "" }, "api/link");
+  if (!pass) return;
+  open(`${pass.text}&${new URLSearchParams({ next: `/?${new URLSearchParams({ prepare: retry })}` })}`, "_blank", "noopener");
+  toast("Preparing templates for the Desk in a new tab. If none opened, select Prepare on the Templates page.");
+});
+
+/** Opens that tab if a rehearsal is about to need it. */
+export function prepareForRehearsal() {
+  const waits = (/** @type {any} */ t) => !t.hidden && t.capture?.packs && ["due", "needs-nodes", "needs-scripts"].includes(t.capture.state);
+  if (view.templates.some(waits)) prepareTemplates();
+}
