@@ -45,6 +45,11 @@ export class InputPicker {
   chosen;
   /** @type {Promise<boolean>} Resolves when no upload or frame is pending, to whether the last one arrived. */
   ready = Promise.resolve(true);
+  /** @type {(ratio: number) => void} Called with the aspect ratio of each image that is chosen. */
+  onShape = () => {};
+  #ratio = NaN;
+  #crop = el("div.crop", { hidden: true });
+  #cropNote = el("p.chosen-crop", { role: "status", hidden: true }, "This image has another shape than the take. Most templates keep only the marked area.");
   #pending = new AbortController();
   #preview = el("div.preview");
   #name = el("p.chosen", { role: "status" });
@@ -67,17 +72,37 @@ export class InputPicker {
     this.toggle = button("Choose", { "aria-expanded": "false", hidden: !this.inputs.length, press: () => this.#expand(this.#list.hidden) });
     this.uploadButton = button("Upload", { icon: "up", press: () => file.click() });
     this.node = el("div.picker", { role: "group", "aria-label": field.label },
-      this.#preview, el("div", el("b", field.label), this.#name, el("div.line.wrap", this.toggle, this.uploadButton, file)), this.#list);
+      this.#preview, el("div", el("b", field.label), this.#name, this.#cropNote, el("div.line.wrap", this.toggle, this.uploadButton, file)), this.#list);
+    new MutationObserver(() => this.#measure()).observe(this.#preview, { childList: true, subtree: true });
+    this.#preview.addEventListener("load", () => this.#measure(), true);
     this.show(undefined);
   }
 
   /** @param {Input | undefined} input */
   show(input) {
     this.chosen = input;
+    this.#ratio = NaN;
+    this.showCrop(NaN);
     const image = input?.thumbnail ? el("img", { src: input.thumbnail, alt: "" }) : el("span.plain", icon(this.kind.icon));
-    this.#preview.replaceChildren(input?.media && !input.thumbnail ? still(input.media) : el("div.still", image));
+    this.#preview.replaceChildren(input?.media && !input.thumbnail ? still(input.media) : el("div.still", image), this.#crop);
     this.#name.textContent = input?.label ?? `${this.inputs.length ? "Choose or upload" : "Upload"} ${this.kind.noun}.`;
     this.toggle.textContent = input ? "Change" : "Choose";
+  }
+
+  /** A thumbnail has its image's shape. */
+  #measure() {
+    const image = this.#preview.querySelector("img"), ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
+    if (!(ratio > 0) || ratio === this.#ratio) return;
+    this.#ratio = ratio;
+    this.onShape(ratio);
+  }
+
+  /** @param {number} ratio Marks the centre of the image that has this aspect ratio, unless little would be lost. */
+  showCrop(ratio) {
+    const own = this.#ratio, frame = 16 / 9;
+    this.#crop.hidden = this.#cropNote.hidden = !(Math.abs(Math.log(own / ratio)) > 0.05);
+    this.#crop.style.setProperty("width", `${100 * Math.min(1, own / frame) * Math.min(1, ratio / own)}%`);
+    this.#crop.style.setProperty("height", `${100 * Math.min(1, frame / own) * Math.min(1, own / ratio)}%`);
   }
 
   /** @returns {string} The chosen file. It throws if there is none. */

@@ -16,6 +16,8 @@ import { el } from "./dom.js";
  * @property {boolean} [main] GPU time grows with it.
  * @property {number} [step] A size that is not a multiple of it may be rounded.
  * @property {number} [widget_step] A number is rounded to min plus the nearest multiple of it.
+ * @property {number} [listed] Its position under More settings, from 1, if it is shown there.
+ * @property {string} [listed_label]
  * @property {boolean} [dynamic] ComfyUI removes comments from this text, and picks from {a|b}.
  */
 

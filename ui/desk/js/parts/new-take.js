@@ -4,11 +4,12 @@ import { $, button, dialog, el, icon, link, toast } from "./dom.js";
 import { get, post } from "./gate.js";
 import { InputPicker, isFileKind, listInputs } from "./input-picker.js";
 import { BatchControl, isNumber, isSeed, settingControl } from "./new-take-fields.js";
+import { FormatControl } from "./new-take-format.js";
 import { called, shotOf, title } from "./player.js";
 import { about, clock, count, upper } from "./words.js";
 
 /** @typedef {import("./new-take-fields.js").Field} Field */
-/** @typedef {{file: string, title: string, thumbnail?: string, makes: string, inputs?: string[], declined?: string}} Template */
+/** @typedef {{file: string, title: string, thumbnail?: string, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
 
 /**
  * @typedef {object} Options
@@ -38,12 +39,12 @@ export const newTakeButton = () => button("New take", { icon: "plus", look: "mai
  * @returns {HTMLElement}
  */
 export const templateTiles = (templates, choose) => el("div.tiles.templates", templates.map((template) => {
-  const { thumbnail, makes, inputs, declined } = template;
+  const { thumbnail, makes, purpose, gpu_ms: ms, declined } = template;
   const placeholder = el("span.plain", icon({ video: "film", audio: "sound" }[makes] ?? "picture"));
   const image = thumbnail && el("img", { src: thumbnail, alt: "", onerror: () => image.replaceWith(placeholder) });
-  const summary = makes && upper(inputs?.length ? `${[...new Set(inputs)].join(" and ")} to ${makes}` : makes);
+  const time = declined ? "Runs in ComfyUI only" : ms > 0 && `${upper(about(ms / 1000))} per take`;
   return el("button", { type: "button", "data-template": template.file, onclick: () => choose(template) },
-    el("div.still", image || placeholder), el("b", template.title), el("span.quiet.small", declined ? "Runs in ComfyUI only" : summary));
+    el("div.still", image || placeholder), el("b", purpose || template.title), purpose && el("span.small", template.title), time && el("span.quiet.small", time));
 }));
 
 /** @type {() => string} */
@@ -114,6 +115,10 @@ class NewTake {
   form;
   /** @type {{template: string} | {take: string}} */
   source;
+  /** @type {FormatControl | undefined} */
+  format;
+  /** @type {InputPicker | undefined} */
+  startImage;
   /** @type {HTMLInputElement | undefined} */
   shotName;
   /** @type {HTMLSelectElement | undefined} */
@@ -255,13 +260,26 @@ class NewTake {
    * @returns {HTMLElement | false}
    */
   #settings(fields, named = false) {
+    return this.#grid(this.#settingControls(fields, named).map((control) => control.node));
+  }
+
+  /** @param {HTMLElement[]} nodes */
+  #grid(nodes) {
+    return nodes.length > 0 && el("div.settings", nodes);
+  }
+
+  /**
+   * @param {Field[]} fields
+   * @param {boolean} [named]
+   */
+  #settingControls(fields, named = false) {
     const placeholder = (/** @type {Field} */ field) => {
       if (this.mode === "overnight") return `${field.value} (same as draft)`;
       return isSeed(field) ? "Random" : undefined;
     };
     const controls = fields.map((field) => settingControl(field, { named, placeholder: placeholder(field) }));
     this.#controls.push(...controls);
-    return controls.length > 0 && el("div.settings", controls.map((control) => control.node));
+    return controls;
   }
 
   /** @param {...any} children */
@@ -290,6 +308,7 @@ class NewTake {
     const variations = this.mode === "variations";
     const editable = (/** @type {Field[]} */ list) => list.filter((field) => field.kind !== "other" && !(variations && isSeed(field)));
     const fields = editable(this.form.fields), others = editable(this.form.others);
+    const listed = others.filter((field) => field.listed).sort((a, b) => a.listed - b.listed).map((field) => ({ ...field, label: field.listed_label }));
     const isSetting = (/** @type {Field} */ field) => !isFileKind(field.kind);
     const pickers = (/** @type {Field[]} */ list) => list.filter((field) => isFileKind(field.kind)).map((field) => {
       const picker = new InputPicker(field, inputs, (message) => this.#fail(message));
@@ -298,10 +317,20 @@ class NewTake {
     });
     this.#controls = [];
     const prompts = this.#settings(fields.filter((field) => field.role === "prompt"));
-    const files = pickers(fields), settings = this.#settings(fields.filter((field) => isSetting(field) && field.role !== "prompt"));
-    const rest = [pickers(others), this.#settings(others.filter(isSetting), true)].flat();
+    const files = pickers(fields), main = this.#settingControls(fields.filter((field) => isSetting(field) && field.role !== "prompt"));
+    const format = this.format = new FormatControl(main, this.form.timing, !this.takes);
+    const nodesOf = (/** @type {{node: HTMLElement}[]} */ controls) => controls.map((control) => control.node);
+    const settings = this.#grid([...format.nodes, ...nodesOf(main.filter((control) => !format.replaced.includes(control)))]);
+    const rest = [pickers(others), this.#grid(nodesOf([...this.#settingControls(listed.filter(isSetting)), ...format.replaced]))].flat();
+    this.startImage = this.#pickers().find(({ field }) => field.role === "start_image");
+    if (this.startImage) {
+      this.startImage.onShape = (ratio) => {
+        format.setImage(ratio);
+        if (this.format === format) this.#summarise();
+      };
+    }
     const { seeded } = this.form;
-    this.batch = variations ? new BatchControl([2, 3, 4], 4, [...fields, ...others].filter(isSetting), seeded) : new BatchControl([1, 2, 3, 4], 1, [], seeded);
+    this.batch = variations ? new BatchControl([2, 3, 4], 4, [...fields, ...listed].filter(isSetting), seeded) : new BatchControl([1, 2, 3, 4], 1, [], seeded);
     const { countLabel, varyLabel, values } = this.batch;
     if (variations) return [prompts, files, el("div.settings", varyLabel, countLabel), values, this.#more(settings, rest)];
     return [prompts, files, settings, el("div.settings", this.#shotFields(takes), seeded && countLabel), this.#more(rest)];
@@ -350,6 +379,7 @@ class NewTake {
     }
     const { count: jobs, setting: varied } = this.batch, wait = (startsAt - Date.now()) / 1000;
     for (const { field, node } of this.#controls) node.hidden = field === varied;
+    this.startImage?.showCrop(this.format.ratio);
     if (this.shotName) this.shotName.parentElement.hidden = this.shotName.disabled = Boolean(this.shotChoice.value);
     for (const { input, field } of this.#seeds()) input.placeholder = this.#hasTypedSeed() ? field.value : "Random";
     const costlier = this.#controls.some((control) => control.field.main && (control.field === varied || control.value() !== control.field.value));
@@ -415,7 +445,7 @@ class NewTake {
     if (overrides.new_seeds) for (const { input } of this.#seeds()) input.value = "";
     this.#summarise();
     const shot = this.shotName && (this.shotChoice.value ? { id: this.shotChoice.value } : { title: this.shotName.value });
-    await this.#send({ ...this.source, values: this.#values(), count: jobs, new_seeds: !vary && !this.#hasTypedSeed(), vary, shot, ...overrides });
+    await this.#send({ ...this.source, values: this.#values(), frame_rate: this.format.frameRate, count: jobs, new_seeds: !vary && !this.#hasTypedSeed(), vary, shot, ...overrides });
     return `Queued ${count(jobs, this.mode === "variations" ? "variation" : "take")}.`;
   }
 

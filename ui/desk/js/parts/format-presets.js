@@ -1,0 +1,38 @@
+// The sizes and frame counts that a model accepts.
+
+/** @typedef {{fps: number, adjustable: boolean, frame_step: number, frame_offset: number}} Timing */
+
+const usualStep = 16; // for a size whose node states none
+
+/** @type {(a: number, b: number) => number} How far apart two aspect ratios are; 0.03 is about 3%. */
+export const distance = (a, b) => Math.abs(Math.log(a / b));
+
+/**
+ * Returns the accepted size that is closest to a shape and a pixel count.
+ * @param {number} ratio
+ * @param {number} pixels
+ * @param {import("./new-take-fields.js").Field[]} fields The width and the height.
+ * @returns {number[]}
+ */
+export function fitSize(ratio, pixels, fields) {
+  const [widths, heights] = [Math.sqrt(pixels * ratio), Math.sqrt(pixels / ratio)].map((exact, i) => {
+    const { min, max } = fields[i], step = Math.max(fields[i].step ?? usualStep, fields[i].widget_step ?? 1);
+    const lowest = Math.max(1, Math.ceil(Number(min ?? 0) / step)), highest = Math.floor(Number(max ?? Infinity) / step);
+    return [Math.floor, Math.ceil].map((round) => Math.min(highest, Math.max(lowest, round(exact / step))) * step);
+  });
+  const error = (/** @type {number[]} */ [width, height]) => 3 * distance(width / height, ratio) + distance(width * height, pixels);
+  return widths.flatMap((width) => heights.map((height) => [width, height])).sort((a, b) => error(a) - error(b))[0];
+}
+
+/**
+ * Returns the frame count that the model accepts and that is closest to a length.
+ * @param {number} seconds
+ * @param {number} fps
+ * @param {Timing} timing
+ * @param {{min?: string, max?: string}} field
+ * @returns {number}
+ */
+export function framesFor(seconds, fps, { frame_step: step, frame_offset: offset }, { min, max }) {
+  const lowest = Math.ceil((Math.max(1, Number(min ?? 1)) - offset) / step), highest = Math.floor((Number(max ?? Infinity) - offset) / step);
+  return Math.min(highest, Math.max(lowest, Math.round((seconds * fps - offset) / step))) * step + offset;
+}
