@@ -11,8 +11,11 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // The steps of TestRealClass that the instructor takes before the class.
@@ -101,4 +104,41 @@ func (c *realClass) findSlowTemplates(t *testing.T, board *browser.Page) {
 	c.screenshot(board, "slow-templates")
 	board.Screen(1440, 900, false)
 	showPage(board, "plan")
+}
+
+// runFasterVersions adds the distilled copies that the Klein templates offer, and rehearses them.
+func (c *realClass) runFasterVersions(t *testing.T, board *browser.Page) {
+	showPage(board, "templates")
+	for _, name := range []string{"flux2_klein_4b_text_to_image", "flux2_klein_9b_text_to_image"} {
+		press(board, "Add the faster version: "+templates.DefaultTitle(name))
+		confirmTemplate(t, board)
+		faster := func() status.Template {
+			var view struct{ Templates []status.Template }
+			c.admin(t, "/api/status", &view)
+			for _, one := range view.Templates {
+				if one.Name == name+"_distilled" {
+					return one
+				}
+			}
+			return status.Template{}
+		}
+		e2e.Until(t, classTimeout, "its model is downloaded", func() bool {
+			for _, model := range c.requiredModels(t) {
+				if file := path.Base(model.ID); model.NeedsLink {
+					press(board, "Add link for "+file)
+					wait(board, "dialog[open] input[type=url]")
+					board.Type(c.modelLink(file) + kb.Enter)
+					waitForNoDialog(t, board)
+				}
+			}
+			return len(faster().Runs) > 0
+		})
+		pressMatching(board, "^Actions for "+name+"_distilled$")
+		pressMatching(board, "^Rehearse$")
+		e2e.Until(t, classTimeout, "its rehearsal has ended", func() bool { return faster().Rehearsal != "" })
+		if got := faster(); got.Rehearsal != operations.Passed {
+			t.Errorf("the faster version is %+v", got)
+		}
+	}
+	c.screenshot(board, "faster-versions")
 }

@@ -40,7 +40,7 @@ func TestRealClass(t *testing.T) {
 		storyStep{"time zone", c.acceptTimeZone}, storyStep{"download", c.downloadModels},
 		storyStep{"rehearse", c.rehearse}, storyStep{"GPU time", c.checkPhases}, storyStep{"slow templates", c.findSlowTemplates})
 	c.play(t, c.board, c.classSteps(checkTile)...)
-	c.play(t, c.board, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})
+	c.play(t, c.board, storyStep{"faster versions", c.runFasterVersions}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})
 	fmt.Printf("class templates=%d drafts=%d overnight=%d exported=%d identical_in_plain_comfyui=%d\n",
 		len(c.list), len(c.drafts), len(c.overnight), len(c.exported), c.identical)
 }

@@ -4,12 +4,17 @@ package browser_test
 
 import (
 	"fmt"
+	"math"
 	"net/http"
+	"net/url"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 const stillTemplate = "flux2_klein_4b_text_to_image"
@@ -35,7 +40,7 @@ func TestRealFilm(t *testing.T) {
 	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
 	f := newFilmStory(t, &c.story, realFilmTemplates)
 	f.play(t, f.desk, append(f.shootingSteps(), storyStep{"export takes", f.exportTakes})...)
-	f.play(t, f.desk, append(f.editingSteps(), storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
+	f.play(t, f.desk, append(f.editingSteps(), storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
 	fmt.Printf("film clicks_still=%d clicks_video=%d clicks_variations=%d clicks_next_shot=%d exported=%d identical_in_plain_comfyui=%d\n",
 		f.clicks["still"], f.clicks["video"], f.clicks["variations"], f.clicks["next"], len(c.exported), c.identical)
 }
@@ -53,4 +58,44 @@ func (f *filmStory) exportTakes(t *testing.T, _ *browser.Page) {
 	if f.exported = unpack(t, f.fetch(t, "/workshop/takes/home.zip"), f.home); len(f.exported) != len(f.seen) {
 		t.Errorf("exported %q, want %d takes", f.exported, len(f.seen))
 	}
+}
+
+// checkFrameRates expects each LTX-2 template's picture and sound to be equally long, at both usual rates.
+func (f *filmStory) checkFrameRates(t *testing.T, _ *browser.Page) {
+	var list struct {
+		Templates []struct{ File, Makes string }
+	}
+	f.api.JSON(t, "GET", "/workshop/new/templates", nil, &list)
+	upload(t, f.api, nil, "start.png", f.fetch(t, "/view?type=output&poster=1&"+url.Values{"filename": {f.shots[0].File.Filename}, "subfolder": {f.shots[0].File.Subfolder}}.Encode()))
+	f.newTakes(t, f.unseen(t))
+	for _, template := range list.Templates {
+		var form struct{ Fields []templates.Field }
+		f.api.JSON(t, "GET", "/workshop/new?template="+template.File, nil, &form)
+		var values []saved.Value
+		for _, field := range form.Fields {
+			if value := map[templates.FieldRole]string{templates.RoleStartImage: "start.png", templates.RoleFrames: "97"}[field.Role]; value != "" {
+				values = append(values, saved.Value{Node: field.Node, Widget: field.Widget, Value: value})
+			}
+		}
+		for _, rate := range []int{24, 25} {
+			if template.Makes != templates.MakesVideo {
+				continue
+			}
+			f.api.JSON(t, "POST", "/workshop/new", map[string]any{"template": template.File, "values": values, "frame_rate": rate}, nil)
+			file := writeTemp(t, download(t, f.api, f.newTakes(t, 1)[0].File))
+			var picture, sound float64
+			_, err := fmt.Sscan(runTool(t, "ffprobe", "-v", "error", "-show_entries", "stream=duration", "-of", "default=nw=1:nk=1", file), &picture, &sound)
+			fmt.Printf("frame_rate template=%s fps=%d picture=%.3f sound=%.3f\n", template.File, rate, picture, sound)
+			if err != nil || math.Abs(picture*float64(rate)-97) > 0.1 || math.Abs(picture-sound)*float64(rate) > 2 {
+				t.Errorf("%s at %d fps has %v s of picture and %v s of sound (%v)", template.File, rate, picture, sound, err)
+			}
+		}
+	}
+}
+
+// unseen counts the takes that the story hasn't looked at, such as its rendered cut.
+func (f *filmStory) unseen(t *testing.T) int {
+	var list struct{ Takes []filmTake }
+	f.api.JSON(t, "GET", "/workshop/takes", nil, &list)
+	return len(slices.DeleteFunc(list.Takes, func(take filmTake) bool { return f.seen[take.ID] || take.N == 0 }))
 }
