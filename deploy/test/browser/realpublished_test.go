@@ -46,31 +46,28 @@ func TestRealPublishedWorkflows(t *testing.T) {
 		lay(t, filepath.Join(templateDir, filepath.Base(file)), raw)
 	}
 	a := start(t, usual, "--templates", templateDir, "--node-web=*", "--comfyui-url", rewritingProxy(t, comfyUI, withModelsOf(t, all), nil))
-	c, b := a.Client("user001"), browser.NewBrowser(t)
+	c := a.Client("user001")
 	waitForNode(t, c, "KSampler")
 	instruct(t, a, "queue", "pause")
 	e2e.Until(t, 5*time.Minute, "the packs' scripts are allowed", func() bool {
 		return !strings.Contains(runTool(t, e2e.Binary(t), "pack", "ls", "--state-dir", a.StateDir), "needs approval")
 	})
 
-	board := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", Browser: b})
-	wait(board, "#live .pill")
-	showPage(board, "templates")
-	wait(board, `[aria-label^="Prepare: "]`)
-	board.Text(`String(document.querySelector('[aria-label^="Prepare: "]').click())`)
-	tab, began := openPreparation(t, b, a), time.Now()
-	board.Goto("about:blank")
-	wait(tab, "#workshop-prepare")
-	tab.Text(`window.close = () => {}, ""`)
-	e2e.Until(t, time.Hour, "every template has been tried", func() bool {
-		var list struct{ Templates []struct{ Declined string } }
-		c.JSON(t, "GET", "/workshop/new/templates", nil, &list)
-		time.Sleep(2 * time.Second) // Listing them takes CPU time from the browser.
-		return !strings.Contains(fmt.Sprint(list), "hasn't prepared")
+	t.Run("prepare", func(t *testing.T) { // Its browser then closes.
+		b := browser.NewBrowser(t)
+		board := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", Browser: b})
+		wait(board, "#live .pill")
+		showPage(board, "templates")
+		wait(board, `[aria-label^="Prepare: "]`)
+		board.Text(`String(document.querySelector('[aria-label^="Prepare: "]').click())`)
+		openPreparation(t, b, a)
+		board.Goto("about:blank")
+		e2e.Until(t, time.Hour, "every template has been tried", func() bool {
+			var list struct{ Templates []struct{ Declined string } }
+			c.JSON(t, "GET", "/workshop/new/templates", nil, &list)
+			return !strings.Contains(fmt.Sprint(list), "hasn't prepared")
+		})
 	})
-	t.Logf("prepared in %s", time.Since(began).Round(time.Second))
-	keep(tab, "published-preparation")
-	tab.Goto("about:blank")
 
 	p, counts := visit(t, a, "user001", "prefix", usual, nil), map[string]int{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
