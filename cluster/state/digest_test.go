@@ -44,7 +44,7 @@ func everything() snapshot {
 		Classroom: classroom.Snapshot{
 			Handouts: []classroom.Handout{{Number: 1, Name: "n", To: []cluster.User{"ann"}, Inputs: []classroom.Input{{Name: "a"}}, Opened: []classroom.Opening{{User: "ann"}}}},
 			Number:   1, Lesson: &classroom.Lesson{Name: "l"}, Said: []classroom.Said{{At: 1, To: []cluster.User{"ann"}}}, Hands: []classroom.Hand{{User: "ann"}},
-			Listings: []classroom.Listing{{Name: "t", Form: &classroom.TemplateForm{Fields: []classroom.FormField{{}}}}}, Stored: []classroom.StoredTemplate{{Name: "t", Origin: classroom.TemplateOrigin{Licences: []string{"l"}}}},
+			Listings: []classroom.Listing{{Name: "t", Form: &classroom.TemplateForm{Fields: []classroom.FormField{{}}}, Capture: &classroom.TemplateCapture{}, Settings: &classroom.TemplateForm{}}}, Stored: []classroom.StoredTemplate{{Name: "t", Origin: classroom.TemplateOrigin{Licences: []string{"l"}}}},
 			Told: 1, Looks: []classroom.Looks{{User: "ann", Last: []classroom.Look{{At: 1}}}}, Folders: []classroom.Folder{{Node: "n", Templates: []classroom.Template{{Name: "t"}}}},
 		},
 		Operations: operations.Table{

@@ -137,3 +137,22 @@ func TestRehearsalWithoutProofsStillCounts(t *testing.T) {
 	w.view.Templates[0].Changed = 7
 	w.expect("rehearsal-template-changed")
 }
+
+func TestTemplateWithNodePacksOnlyCountsWithItsCapture(t *testing.T) {
+	w := newWorkshop(t)
+	w.ops.Rehearsal = operations.Rehearsal{Began: 5, Ended: 6, Runs: []operations.Run{{Template: "film", Worker: "gpu/0", Device: "L40S", Result: operations.Passed}}}
+	capture := &w.view.Templates[0].Capture
+	*capture = status.Capture{State: status.CaptureDue, Packs: true}
+	w.expect("rehearsal-incomplete") // An earlier release passed it.
+	*capture = status.Capture{State: status.CaptureDone, Packs: true, Since: 7}
+	w.expect("rehearsal-incomplete")
+
+	*capture = status.Capture{State: status.CaptureDue, Packs: true}
+	w.rehearse(0, operations.Skipped)
+	w.expect("rehearsal-incomplete")
+	*capture = status.Capture{State: status.CaptureDone, Packs: true, Since: w.view.Now + 1}
+	w.expect("rehearsal-incomplete")
+	w.rehearse(0, operations.Passed)
+	capture.State = status.CaptureOutdated
+	w.expect("")
+}

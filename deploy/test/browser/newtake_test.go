@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -297,4 +298,35 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	}
 	becomes(t, p, `[...document.querySelectorAll(".variations img")].map((img) => img.naturalWidth)`, "128,192,256")
 	onPhoneAndLaptop(t, p, "stills")
+}
+
+func TestShapeFollowsTheStartImageAndShowsTheCrop(t *testing.T) {
+	t.Parallel()
+	_, ann, p := emptyDesk(t)
+	const size = `["width", "height"].map((name) => document.querySelector("dialog [name=" + name + "]").value)`
+	p.WaitText("Video from an image")
+	p.ClickOn(`[data-template^=sketch_image_to_video]`, 1)
+	typePrompt(t, p, "Rain")
+	p.Text(chooseFile)
+	becomes(t, p, `new Set(`+size+`).size`, "1")
+	becomes(t, p, `document.querySelector(".picker .crop").hidden`, "true")
+	chooseShape(p, "9:16")
+	p.WaitText("keep only the marked area")
+	p.ClickOn("dialog [name=seconds]", 3)
+	p.Type("0.52")
+	p.WaitText("0.5 s, 12 frames at 24 fps")
+	onPhoneAndLaptop(t, p, "crop")
+	want := p.Text(`String(` + size + `)`)
+	p.Click("^Queue take$")
+	waitForTakes(t, ann, 1)
+	var history map[string]struct{ Prompt []json.RawMessage }
+	ann.JSON(t, "GET", "/history", nil, &history)
+	width, height, _ := strings.Cut(want, ",")
+	for _, job := range history {
+		for _, value := range []string{`"width":` + width, `"height":` + height, `"length":12`} {
+			if !strings.Contains(string(job.Prompt[2]), value) {
+				t.Errorf("the job lacks %s: %s", value, job.Prompt[2])
+			}
+		}
+	}
 }

@@ -122,8 +122,7 @@ func TestTemplateWithANodePackIsPreparedForTheDesk(t *testing.T) {
 		t.Errorf("the form offers %v, but only the slider loses its value", form.Others)
 	}
 	desk.ClickOn(`[data-template^=Sliders]`, 1)
-	wait(desk, "dialog [name=shape]")
-	desk.Text(`Object.assign(document.querySelector("dialog [name=shape]"), { value: "1" }).dispatchEvent(new Event("change", { bubbles: true })), ""`)
+	chooseShape(desk, "1:1")
 	desk.WaitText("80 × 80")
 	desk.Click("^Queue take$")
 	waitForTakes(t, ann, 1)

@@ -40,7 +40,11 @@ func TestRealPackTemplate(t *testing.T) {
 	browser.Require(t)
 	a, b := fixture.StartWorkshop(t, e2e.PackWorkshopOptions{}).Agent, browser.NewBrowser(t)
 	f := &filmStory{story: &story{agent: a, api: a.Client("user001")}, seen: map[string]bool{}, clicks: map[string]int{}}
-	waitForNode(t, f.api, "VHS_VideoCombine")
+	e2e.Until(t, classTimeout, "pages get the packs' scripts", func() bool {
+		var scripts []string
+		f.api.JSON(t, "GET", "/extensions", nil, &scripts)
+		return strings.Contains(fmt.Sprint(scripts), "rgthree") && strings.Contains(fmt.Sprint(scripts), "VideoHelperSuite")
+	})
 	board := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", Browser: b})
 	wait(board, "#live .pill")
 	showPage(board, "templates")
@@ -50,6 +54,7 @@ func TestRealPackTemplate(t *testing.T) {
 	board.WaitText("absent.safetensors")
 	keep(board, "pack-template-preview")
 	confirm(t, board)
+	board.WaitText("Preparing templates for the Desk")
 	openPreparation(t, b, a)
 	e2e.Until(t, classTimeout, "both are prepared", func() bool {
 		var list struct{ Templates []struct{ Declined string } }

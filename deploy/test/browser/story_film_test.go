@@ -189,12 +189,20 @@ func (f *filmStory) makeStill(t *testing.T, p *browser.Page) {
 	f.show(t, p, "empty-desk")
 	counted := f.countClicks(t, p, "still")
 	p.ClickOn(`[data-template="`+f.templates.still+`.json"]`, 1)
+	chooseShape(p, "16:9")
 	f.queue(t, p, "A harbour at dawn", "still-form")
 	counted()
 	goTo(p, "takes")
 	if f.shots = f.newTakes(t, 1); f.shots[0].Kind != "picture" || f.shots[0].Prompt != "A harbour at dawn" {
 		t.Errorf("the still is %+v", f.shots[0])
 	}
+}
+
+func chooseShape(p *browser.Page, name string) {
+	wait(p, "dialog [name=shape]")
+	p.Text(fmt.Sprintf(`{ const shape = document.querySelector("dialog [name=shape]");
+		shape.value = [...shape.options].find((option) => option.text === %q).value;
+		String(shape.dispatchEvent(new Event("change", { bubbles: true }))) }`, name))
 }
 
 func (f *filmStory) makeVideo(t *testing.T, p *browser.Page) {
