@@ -170,7 +170,7 @@ func rows() []command {
 		row[classroom.SetTemplateForm](13, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetTemplateForm) note { return names(c.Name) }, "changed the form of the template %s")),
 		row[classroom.SetTemplateCapture](14, planClassroom, Core),
 		row[classroom.SetTemplatePurpose](14, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetTemplatePurpose) note { return names(c.Name) }, "changed the purpose of the template %s")),
-		row[classroom.SetTemplateSettings](14, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetTemplateSettings) note { return names(c.Name) }, "changed the further settings of the template %s")),
+		row[classroom.SetTemplateSettings](14, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetTemplateSettings) note { return names(c.Name) }, "changed More settings for the template %s")),
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
 		row[takes.SetNote](6, planTakes, Core, harmless),

@@ -3,7 +3,7 @@ package status
 // Capture describes a template whose prompt has to come from ComfyUI's page. It is zero for any other template.
 type Capture struct {
 	State  string `json:"state,omitempty"`
-	Detail string `json:"detail,omitempty"` // the pack for CaptureNeedsScripts, or the cause of CaptureFailed
+	Detail string `json:"detail,omitempty"` // the pack for CaptureNeedsScripts, or why the last attempt failed
 	Packs  bool   `json:"packs,omitempty"`  // it runs node packs, so it can't be rehearsed without a capture
 	Since  int64  `json:"since,omitempty"`  // when this version was first captured
 }

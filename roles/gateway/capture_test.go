@@ -206,13 +206,16 @@ func TestVariationOfAScriptedSettingOpensFromItsPrompt(t *testing.T) {
 	w.prepare(untampered)
 	w.awaitState(status.CaptureDone)
 	// As rgthree's Seed does, the page has updated only one of the seed's two copies.
-	flow := paintWorkflow("a door", -1)
+	flow := strings.Replace(paintWorkflow("a door", -1), `["shot"]`, `["%PackPaint.steps%"]`, 1)
 	w.post(bob, "/prompt", promptBody("p", strings.Replace(string(w.page([]byte(flow), "")), `"on":true`, `"on":false`, 1), `"extra_pnginfo":{"workflow":`+flow+`}`)).want(t, 200)
 	take := w.finish("p").ID
 	for widget, keepsWorkflow := range map[string]bool{"seed": true, "steps": true, "slider": false} {
-		_, kept := w.request(w.create(200, `"take":"`+take+`","values":[{"node":"1","widget":"`+widget+`","value":"33"}]`).Jobs[0])
+		prompt, kept := w.request(w.create(200, `"take":"`+take+`","values":[{"node":"1","widget":"`+widget+`","value":"33"}]`).Jobs[0])
 		if (kept != nil) != keepsWorkflow || keepsWorkflow && strings.Count(string(kept), "33") != 2 {
 			t.Errorf("with another %s, the workflow is %s", widget, kept)
+		}
+		if name := string(prompt["9"].Inputs["filename_prefix"]); widget == "steps" && name != `"33"` {
+			t.Errorf("with 33 steps, the file name is %s", name)
 		}
 	}
 }

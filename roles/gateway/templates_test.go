@@ -103,7 +103,7 @@ func TestWhatTemplatesLack(t *testing.T) {
 	w := open(t, options{visited: true, templates: folder(t, first()), first: "fine"})
 	want := []templates.Status{
 		{Name: "empty", Title: "Empty", Empty: true, Models: []templates.Model{}, Classes: []string{}},
-		{Name: "fine", Title: "Fine", Purpose: "Image from text", Makes: templates.MakesImage, Default: true, Ready: true, Models: []templates.Model{}, Classes: []string{}},
+		{Name: "fine", Title: "Fine", Makes: templates.MakesImage, Default: true, Ready: true, Models: []templates.Model{}, Classes: []string{}},
 		{Name: "lacks", Title: "Lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "sub/other.safetensors"}, {Folder: "diffusion_models", Name: "flux.safetensors"}}, Classes: []string{"InnerNode", "NoSuchNode", "UNETLoader"}},
 	}
 	var got []templates.Status

@@ -93,6 +93,9 @@ func (s *Service) setForm(ctx context.Context, in formRequest) error {
 		if _, err := classroom.New().Plan(change, 0, ""); err != nil {
 			return err
 		}
+		if err := s.Machine.Agreed(ctx, change.Kind()); err != nil {
+			return err
+		}
 	}
 	for _, change := range changes {
 		if err := s.commit(ctx, change); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/library/dispatch"
 )
 
@@ -25,7 +26,7 @@ func AddModels(v *status.View, w dispatch.World) {
 			setProblem(t, p)
 		}
 		switch c := t.Capture; {
-		case c.Packs && c.State == status.CaptureDue:
+		case c.State == status.CaptureDue && (c.Packs || t.Source != templates.SourceFolder): // A folder of core templates needs no browser.
 			urgent = append(urgent, finding{condition.TemplateNotPrepared, t, ""})
 		case c.State == status.CaptureNeedsScripts:
 			urgent = append(urgent, finding{condition.TemplateScriptsBlocked, t, t.Name + " needs the browser scripts of " + c.Detail})

@@ -23,11 +23,8 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
-	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/comfy/saved"
-	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -90,7 +87,8 @@ type Stage struct {
 	Own     func(context.Context) (cluster.User, error) // the instructor's own ComfyUI, made if there is none
 	Logger  *slog.Logger                                // may be nil
 
-	pictures picture.Readers
+	pictures    picture.Readers
+	captureWait captureWait
 }
 
 // Serve answers the leader.
@@ -151,7 +149,8 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		if t := s.Gateway.TemplateSet().ByName[run.Template+".json"]; t != nil {
 			run.Version = t.Version()
 		}
-		if s.awaitsCapture(run.Template) {
+		if s.awaitsCapture(run.Template, c.ID) {
+			c.Run.Said = "waiting for your browser to prepare the template"
 			return c.Run, nil // Without a job or a result, the leader asks again.
 		}
 		if run.Result, run.Said = s.prompt(req, user, run.Template, c); run.Result != "" {
@@ -228,54 +227,6 @@ func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string,
 	}
 	req.Prompt, req.ExtraData = graph.Bytes(), rawjson.Encode(origin{t.Version()})
 	return "", ""
-}
-
-// templatePrompt returns a template's prompt with new seeds, or the result of a run that can't have one.
-func (s *Stage) templatePrompt(name string, t *templates.Template, info *workflow.ObjectInfo, id string) (*workflow.Graph, operations.Result, string) {
-	switch c := s.capture(name); {
-	case c.State == status.CaptureDone || c.State == status.CaptureOutdated:
-		graph, err := s.Gateway.TemplatePrompt(name, id)
-		if err != nil {
-			return nil, operations.Skipped, "only ComfyUI can queue the template: " + cluster.MessageOf(err)
-		}
-		return graph, "", ""
-	case !c.Packs || c.State == status.CaptureNeedsNodes: // The gateway names the missing nodes.
-	case c.State == status.CaptureFailed:
-		return nil, operations.Skipped, "only ComfyUI can queue the template, because " + c.Detail
-	default:
-		return nil, operations.Skipped, "the template uses node packs, and hasn't been prepared on the Templates page"
-	}
-	nodes, err := saved.Prompt(t.Data, info)
-	if err != nil {
-		return nil, operations.Refused, err.Error()
-	}
-	for _, n := range nodes {
-		class, _ := info.Class(n.Class)
-		for input, raw := range n.Inputs {
-			if spec, _ := class.Input(input); spec.Type == "INT" && strings.HasSuffix(input, "seed") && workflow.ParseLink(raw) == nil {
-				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(id)) >> 2)
-			}
-		}
-	}
-	graph, err := workflow.ParseGraph(rawjson.Encode(nodes))
-	if err != nil {
-		return nil, operations.Refused, err.Error()
-	}
-	return graph, "", ""
-}
-
-func (s *Stage) capture(name string) status.Capture {
-	for _, t := range s.Gateway.Templates() {
-		if t.Name == name {
-			return t.Capture
-		}
-	}
-	return status.Capture{}
-}
-
-// awaitsCapture reports whether the instructor's browser is about to capture a template.
-func (s *Stage) awaitsCapture(name string) bool {
-	return s.Gateway.CapturingTemplates() && s.capture(name).State == status.CaptureDue
 }
 
 // refusal is the first complaint about a workflow.

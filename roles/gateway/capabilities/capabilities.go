@@ -42,15 +42,16 @@ type Machine struct {
 type Known struct {
 	cfg Config
 
-	mu      sync.RWMutex
-	version int                    // rises with each merge
-	merged  *inventory.Description // never nil; its Info is, before any worker was seen
-	renamed map[string]bool        // old class names that workers replace by new ones
-	prints  map[string]string      // of models, by name
-	loaders inventory.Loaders
-	each    map[cluster.Ref][]templates.WorkerLacks
-	packs   packs
-	unfit   map[saying]string // documents that are not asked for again, and why
+	mu          sync.RWMutex
+	version     int                    // rises with each merge
+	withScripts []string               // the packs that have scripts; unlike packs, it is published with their nodes
+	merged      *inventory.Description // never nil; its Info is, before any worker was seen
+	renamed     map[string]bool        // old class names that workers replace by new ones
+	prints      map[string]string      // of models, by name
+	loaders     inventory.Loaders
+	each        map[cluster.Ref][]templates.WorkerLacks
+	packs       packs
+	unfit       map[saying]string // documents that are not asked for again, and why
 
 	comfyUIs comfyUIs // guarded by mu
 
@@ -289,6 +290,7 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 	k.mu.Lock()
 	k.merged, k.renamed, k.each = merged, inventory.OldNames(merged.NodeReplacements), each
 	k.prints, k.loaders, k.comfyUIs = prints, loaders, compared
+	k.withScripts = slices.Sorted(maps.Keys(offered))
 	k.version++
 	k.mu.Unlock()
 	k.cfg.Logger.Info("capabilities updated", "machines", len(voices), "classes", merged.Info.Len())

@@ -13,9 +13,11 @@ func isPackOf(name string, class *workflow.Class) bool {
 
 // BlockedPack names the pack of a class if it has scripts that pages don't get, or returns "".
 func (k *Known) BlockedPack(class *workflow.Class) string {
-	for _, p := range k.Packs() {
-		if isPackOf(p.Name, class) && k.given()[p.Name] == nil {
-			return p.Name
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	for _, name := range k.withScripts {
+		if isPackOf(name, class) && k.packs.given[name] == nil {
+			return name
 		}
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -84,6 +85,8 @@ func capitalise(word string) string {
 	return string(letters)
 }
 
+var takesText = regexp.MustCompile(`(?i)text|prompt|^Sketch(Image|Video)$`)
+
 // Purpose returns the instructor's description of what a template is for, or else one such as "Video from an image".
 func (t *Template) Purpose(listings []classroom.Listing, name string) string {
 	if own := classroom.FindListing(listings, name).Purpose; own != "" || t.Makes() == "" {
@@ -95,7 +98,9 @@ func (t *Template) Purpose(listings []classroom.Listing, name string) string {
 			sources = append(sources, input[1])
 		}
 	}
-	if len(sources) == 0 {
+	if len(sources) == 0 && !slices.ContainsFunc(t.needs.classes, takesText.MatchString) {
+		return ""
+	} else if len(sources) == 0 {
 		sources = []string{"text"}
 	}
 	return capitalise(t.Makes()) + " from " + english.WordSeries(sources, "and")

@@ -82,8 +82,10 @@ func (s *Service) State(t *templates.Template, of templates.Status, stored *clas
 	}
 	blocked, current := len(of.Classes) > 0 || state.Detail != "", stored.Software == s.software(of.Name, c, info)
 	switch {
-	case c.Capture != nil && (current || blocked):
+	case c.Capture != nil && blocked:
 		state.State, state.Detail = status.CaptureDone, ""
+	case c.Capture != nil && current:
+		state.State, state.Detail = status.CaptureDone, stored.Failure
 	case c.Capture != nil:
 		state.State = status.CaptureOutdated
 	case len(of.Classes) > 0:
@@ -151,6 +153,10 @@ func (s *Service) admit(c *web.Call) bool {
 	return true
 }
 
+func hasFailed(c status.Capture) bool {
+	return c.State == status.CaptureFailed || c.State == status.CaptureDone && c.Detail != ""
+}
+
 // entry is a template in the answer of List.
 type entry struct {
 	Name    string      `json:"name"`
@@ -171,11 +177,11 @@ func (s *Service) List(c *web.Call) {
 	list, set, offered := []entry{}, s.Templates(), false
 	for _, of := range s.Statuses() {
 		t := set.ByName[of.Name+".json"]
-		if t == nil || of.Capture.State == "" {
+		if t == nil || of.Capture.State == "" || of.Hidden && of.Capture.State != status.CaptureDue {
 			continue
 		}
 		e := entry{Name: of.Name, Title: of.Title, Version: t.Version(), Capture: of.Capture}
-		retry := e.State == status.CaptureFailed && in.Retry == of.Name
+		retry := in.Retry == of.Name && hasFailed(e.Capture)
 		if !offered && (retry || e.State == status.CaptureDue || e.State == status.CaptureOutdated) {
 			e.Workflow, _ = t.WithoutKeys(s.Workshop.Info())
 			offered = true
@@ -211,7 +217,7 @@ func (s *Service) Report(c *web.Call) {
 	}
 	t, info := s.Templates().ByName[r.Name+".json"], s.Workshop.Info()
 	at := slices.IndexFunc(s.Statuses(), func(of templates.Status) bool {
-		return of.Name == r.Name && slices.Contains([]string{status.CaptureDue, status.CaptureOutdated, status.CaptureFailed}, of.Capture.State)
+		return of.Name == r.Name && (of.Capture.State == status.CaptureDue || of.Capture.State == status.CaptureOutdated || hasFailed(of.Capture))
 	})
 	if t == nil || info == nil || at < 0 || t.Version() != r.Version || r.Page != s.pageVersion() {
 		c.Fail(cluster.Errorf(cluster.Conflict, "The template or its node packs have changed. Reload this page."))

@@ -3,6 +3,7 @@ package newtake
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -51,8 +52,26 @@ func (src *source) build(edits []edit, now time.Time) (*comfy.PromptRequest, err
 			}
 		}
 	}
+	if src.draft != nil && !now.IsZero() {
+		src.refillFileNames(graph, comfy.Workflow(req.ExtraData), now)
+	}
 	req.Prompt = graph.Bytes()
 	return &req, nil
+}
+
+// refillFileNames fills in a take's file names again, where the page has replaced a date or another node's value.
+func (src *source) refillFileNames(graph *workflow.Graph, flow []byte, now time.Time) {
+	const input = "filename_prefix"
+	if src.info == nil || !bytes.Contains(flow, []byte("%")) || widgets.TooComplex(flow) {
+		return
+	}
+	typed, _ := saved.Prompt(flow, src.info) // If it can't be read, the names stay.
+	for _, n := range graph.Nodes {
+		name, _ := rawjson.Text(typed[n.ID].Inputs[input])
+		if sent, ok := n.Text(input); ok && sent != name && strings.Contains(name, "%") {
+			_ = graph.SetText(n.ID, input, saved.FillPlaceholders(name, graph, now)) // It has that input.
+		}
+	}
 }
 
 // split returns the controls to set, with their new values, and the edits of all other inputs.

@@ -11,6 +11,7 @@ import { ready } from "./open.js";
 
 const settleTime = 700; // milliseconds; node packs finish their widgets in timers
 const pollTime = 3000;
+const maxErrors = 10; // in a row
 
 /** @type {(ms: number) => Promise<void>} */
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
@@ -68,7 +69,7 @@ async function capture({ name, version, workflow = {} }, page, ask) {
 function describe({ state, detail, workflow }) {
   if (workflow) return "Preparing…";
   return {
-    "done": "Ready for the Desk",
+    "done": detail ? `The Desk keeps its earlier preparation, because ${detail}.` : "Ready for the Desk",
     "failed": `Only ComfyUI can queue it, because ${detail}.`,
     "needs-nodes": "Waiting for a GPU that has its nodes…",
     "needs-scripts": `Waiting for you to allow the scripts of ${detail}, under Setup > Software on the dashboard…`,
@@ -95,7 +96,7 @@ export async function prepareTemplates(ask) {
   const draw = openProgress();
   isolate();
   let retry = query.get("prepare") ?? "", loaded = "";
-  for (;; await sleep(pollTime)) {
+  for (let errors = 0; errors < maxErrors; await sleep(pollTime)) {
     try {
       for (;;) {
         /** @type {{page: string, templates: Entry[]}} */
@@ -104,15 +105,17 @@ export async function prepareTemplates(ask) {
         const next = templates.find((entry) => entry.workflow), states = templates.map((entry) => entry.state);
         const finished = !next && states.every((state) => ["done", "failed"].includes(state));
         draw(templates, finished ? "Finished. You can close this tab." : "Leave this tab open. It opens each template in ComfyUI without running it.");
-        if (finished) return states.includes("failed") ? undefined : close();
+        if (finished) return templates.some((entry) => entry.detail) ? undefined : close();
         if (!next) break;
         await ready();
         app.canvas.pause_rendering = true;
         await capture(next, page, ask);
         if (next.name === retry) retry = "";
+        errors = 0;
       }
+      errors = 0;
     } catch (error) {
-      draw([], `${error instanceof Error ? error.message : error} Trying again…`);
+      draw([], `${error instanceof Error ? error.message : error} ${++errors < maxErrors ? "Trying again…" : "Reload this tab to try again."}`);
     }
   }
 }

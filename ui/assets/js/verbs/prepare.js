@@ -8,11 +8,12 @@ export const prepareTemplates = instructorOnly(async (retry = "") => {
   const pass = await ask({ user: "" }, "api/link");
   if (!pass) return;
   open(`${pass.text}&${new URLSearchParams({ next: `/?${new URLSearchParams({ prepare: retry })}` })}`, "_blank", "noopener");
-  toast("Preparing templates for the Desk in a new tab. If none opened, select Prepare on the Templates page.");
+  toast("Preparing templates for the Desk in a new tab. If that tab asks, select Open my ComfyUI.");
 });
 
 /** Opens that tab if a rehearsal is about to need it. */
 export function prepareForRehearsal() {
-  const waits = (/** @type {any} */ t) => !t.hidden && t.capture?.packs && ["due", "needs-nodes", "needs-scripts"].includes(t.capture.state);
+  const waits = (/** @type {any} */ t) => !t.hidden && ["due", "needs-nodes", "needs-scripts"].includes(t.capture?.state)
+    && (t.capture.packs || t.source === "added" && t.capture.state === "due");
   if (view.templates.some(waits)) prepareTemplates();
 }

@@ -185,8 +185,9 @@ function preparation({ hidden, capture, problem }) {
     "needs-nodes": ["Once a GPU has its nodes, your browser has to prepare it for the Desk.", ""],
     "due": [explained ? "" : "Participants can't queue it from the Desk until your browser has prepared it.", "Prepare"],
     "outdated": ["ComfyUI's frontend or a node pack has changed. The Desk still uses the earlier preparation.", "Prepare again"],
+    "done": capture.detail && [`The Desk keeps its earlier preparation, because ${capture.detail}.`, "Prepare again"],
     "failed": [`Participants can only queue it from ComfyUI, because ${capture.detail}.`, "Prepare again"],
-  }[capture.state] ?? ["", ""];
+  }[capture.state] || ["", ""];
 }
 
 /** @type {Record<string, string>} */

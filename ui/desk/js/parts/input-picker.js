@@ -49,7 +49,7 @@ export class InputPicker {
   onShape = () => {};
   #ratio = NaN;
   #crop = el("div.crop", { hidden: true });
-  #cropNote = el("p.chosen-crop", { role: "status", hidden: true }, "This image has another shape than the take. Most templates keep only the marked area.");
+  #cropNote = el("p.chosen-crop", { role: "status", hidden: true }, "This image's shape differs from the take's. Most templates keep only the marked area.");
   #pending = new AbortController();
   #preview = el("div.preview");
   #name = el("p.chosen", { role: "status" });

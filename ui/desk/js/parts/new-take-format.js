@@ -151,8 +151,16 @@ export class FormatControl {
     }
   }
 
+  /** @param {object | undefined} varied A field that differs between the takes, so that its presets don't apply. */
+  hideFor(varied) {
+    const sizeVaries = Boolean(varied) && [this.width?.field, this.height?.field].includes(varied);
+    for (const input of [this.shape, this.size]) if (input) input.parentElement.hidden = sizeVaries;
+    if (this.seconds) this.seconds.parentElement.hidden = this.frames.field === varied;
+  }
+
   /** @returns {number} The take's aspect ratio, or NaN if the form doesn't set it. */
   get ratio() {
+    if (this.shape?.parentElement.hidden) return NaN;
     return this.width && this.height ? Number(this.width.value()) / Number(this.height.value()) : ratioIn(this.ratioChoice?.value() ?? "");
   }
 

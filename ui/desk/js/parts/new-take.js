@@ -379,6 +379,7 @@ class NewTake {
     }
     const { count: jobs, setting: varied } = this.batch, wait = (startsAt - Date.now()) / 1000;
     for (const { field, node } of this.#controls) node.hidden = field === varied;
+    this.format.hideFor(varied);
     this.startImage?.showCrop(this.format.ratio);
     if (this.shotName) this.shotName.parentElement.hidden = this.shotName.disabled = Boolean(this.shotChoice.value);
     for (const { input, field } of this.#seeds()) input.placeholder = this.#hasTypedSeed() ? field.value : "Random";
