@@ -1,11 +1,12 @@
-// The script of a made-up node pack. Like real sliders, its node restores one widget from its own properties.
+// The script of a made-up node pack. Like real sliders, its node restores one widget from its own storage.
 // It also tries everything that could give it the dashboard's rights, and reports to window.attempts.
 import { app } from "../../scripts/app.js";
 
 app.registerExtension({
   name: "sliders",
   loadedGraphNode(node) {
-    if (node.type === "SketchSlow") node.widgets.find((w) => w.name === "steps").value = 3;
+    localStorage.setItem("sliders.steps", "3");
+    if (node.type === "SketchSlow") node.widgets.find((w) => w.name === "steps").value = Number(localStorage.getItem("sliders.steps"));
   },
 });
 

@@ -30,7 +30,13 @@ function isolate() {
     else intercepted.uploaded = true;
     return Response.json({ node_errors: {}, name: "" });
   };
-  Storage.prototype.setItem = Storage.prototype.removeItem = () => {};
+  // Scripts read back what they store, so changes are kept in memory.
+  const { getItem } = Storage.prototype, changes = new Map([localStorage, sessionStorage].map((storage) => [storage, new Map()]));
+  Object.assign(Storage.prototype, /** @type {ThisType<Storage> & Partial<Storage>} */ ({
+    getItem(key) { return changes.get(this)?.has(key) ? changes.get(this)?.get(key) : getItem.call(this, key); },
+    setItem(key, value) { changes.get(this)?.set(key, String(value)); },
+    removeItem(key) { changes.get(this)?.set(key, null); },
+  }));
 }
 
 /** @type {(workflow: object) => Promise<Run>} Errors complete the sentence "It can't be prepared, because". */
