@@ -71,7 +71,11 @@ func TestTemplateWithANodePackIsPreparedForTheDesk(t *testing.T) {
 	}
 	stopped := make(chan error, 1)
 	go func() { stopped <- comfyUI.Run(t.Context()) }()
-	t.Cleanup(func() { <-stopped })
+	t.Cleanup(func() {
+		if err := <-stopped; err != nil {
+			t.Logf("sketch stopped: %v", err)
+		}
+	})
 	const script = "/extensions/sliders/sliders.js"
 	asPack := func(info []byte) []byte {
 		return bytes.ReplaceAll(info, []byte("custom_nodes.sketch"), []byte("custom_nodes.sliders"))

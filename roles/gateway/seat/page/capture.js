@@ -2,6 +2,7 @@
 // that Run would send. Nothing is queued. The gateway's part is in roles/gateway/internal/capture.
 // @ts-expect-error ComfyUI's frontend serves this module.
 import { app } from "../../scripts/app.js";
+// @ts-expect-error The gateway serves this module from ui/desk.
 import { element } from "./inbox.js";
 import { ready } from "./open.js";
 
