@@ -49,9 +49,10 @@ func TestRealPackTemplate(t *testing.T) {
 	wait(board, "#live .pill")
 	showPage(board, "templates")
 	dropTemplateFiles(t, board, [2]string{"Pier.json", packTemplate}, [2]string{"Absent.json", strings.Replace(packTemplate, "darken", "absent", 1)})
-	board.WaitText("darken.safetensors")
+	const preview = `document.querySelector("dialog[open] .template-preview")?.innerText`
+	board.When(preview + `.includes("darken.safetensors")`)
 	board.ClickOn("dialog[open] [data-yes]", 1)
-	board.WaitText("absent.safetensors")
+	board.When(preview + `.includes("absent.safetensors")`)
 	keep(board, "pack-template-preview")
 	confirm(t, board)
 	board.WaitText("Preparing templates for the Desk")
