@@ -33,12 +33,17 @@ func TestEditedFormOpensInAppMode(t *testing.T) {
 	board.Text(`{ const list = document.querySelector("dialog select");
 		list.value = [...list.options].find((o) => o.text.startsWith("Steps")).value;
 		String(list.dispatchEvent(new Event("change"))) }`)
-	board.ClickOn(`dialog [value="form"]`, 1)
+	board.Text(`{ const list = document.querySelector("dialog [name=add-setting]");
+		list.value = [...list.options].find((o) => o.text.startsWith("Color")).value;
+		list.dispatchEvent(new Event("change"));
+		document.querySelector("dialog [name=purpose]").value = "Title card";
+		String(document.querySelector('dialog [value="form"]').click()) }`)
 	if barriers := board.Barriers(); len(barriers) > 0 {
 		t.Errorf("accessibility: %q", barriers)
 	}
 	keepBoth(board, "template-form", "dialog")
 	confirm(t, board)
+	board.WaitText("Title card")
 
 	p := visit(t, a, "user001", "prefix", usual, nil)
 	const want = "Seed=5,Card <width>=96,Steps=1"
@@ -53,4 +58,9 @@ func TestEditedFormOpensInAppMode(t *testing.T) {
 		return shown == want
 	})
 	keep(p, "template-form-app")
+
+	p.Goto(a.URL + "/user001/workshop/desk")
+	p.WaitText("Title card")
+	p.ClickOn("[data-template]", 1)
+	wait(p, "dialog details [name=color]")
 }
