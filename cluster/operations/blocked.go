@@ -7,6 +7,7 @@ import "github.com/ahelme/comfyume/cluster"
 type BlockedJobs struct {
 	Equipment string       `cbor:"1,keyasint,omitempty"` // a checksum of the software and hardware that they were tried with
 	Jobs      []BlockedJob `cbor:"2,keyasint,omitempty"` // ordered by Seq
+	Night     string       `cbor:"3,keyasint,omitempty"` // identifies the overnight renders that it could not run either
 }
 
 // BlockedJob is one job's obstacle.

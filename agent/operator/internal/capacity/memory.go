@@ -12,8 +12,7 @@ import (
 )
 
 // memory holds a leader's observations since its election. Losing it delays a release by a few
-// minutes, or lets refused overnight renders try one more machine. It cannot cause a deletion.
-// The refused jobs are also stored; see storeRefusals.
+// minutes, and cannot cause a deletion. The refusals are also stored; see storeRefusals.
 type memory struct {
 	since    int64
 	machines map[string]machineHistory // by the name in the workshop
@@ -28,10 +27,9 @@ type memory struct {
 	spareSince                       map[string]int64 // see Machine
 	paidStarting                     int64            // when a worker for paid services was last seen starting
 
-	night        nightState
-	nightSince   int64 // since when overnight renders have been due in that state
+	night        string // see nightStamp
+	nightSince   int64  // since when overnight renders have been due in that state
 	nightRefused bool
-	nightModels  int64 // see allDownloadsStamp
 }
 
 type machineHistory struct {
@@ -66,6 +64,7 @@ func (c *Controller) complete(o *observation) {
 	if c.memory.refused == nil {
 		stored := o.table.Renting.Blocked
 		c.memory.since, c.memory.refused, c.memory.equipment = o.Now, c.restoreRefusals(stored.Jobs), stored.Equipment
+		c.memory.night, c.memory.nightSince, c.memory.nightRefused = stored.Night, o.Now, stored.Night != ""
 	}
 	c.expireRefusals(o, prospects)
 	freeSince := c.followMachines(o)
@@ -127,8 +126,8 @@ func (c *Controller) followNight(o *observation, freeSince int64) {
 	if o.QueueHeld || o.OvernightDue && slices.ContainsFunc(c.Settings().Pauses, func(p state.Pause) bool { return p.Scope == state.PauseAll }) {
 		o.OvernightDue = false
 	}
-	if models := allDownloadsStamp(c.Catalogue()); !o.OvernightDue || m.night != o.night || m.nightModels != models {
-		m.night, m.nightModels, m.nightSince, m.nightRefused = o.night, models, o.Now, false
+	if night := o.nightStamp(c.Catalogue()); !o.OvernightDue || m.night != night {
+		m.night, m.nightSince, m.nightRefused = night, o.Now, false
 	}
 	rendering := len(o.held) > 0
 	if freeSince != 0 && !rendering && o.Now-max(freeSince, m.nightSince) >= nightPatience {

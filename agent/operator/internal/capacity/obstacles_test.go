@@ -6,6 +6,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -104,6 +105,31 @@ func TestBlockedJobsRentNothingAfterARestart(t *testing.T) {
 		w.wantMachines(2, 1)
 		if stored := w.tables.Operations().Renting.Blocked; len(stored.Jobs) != 0 {
 			t.Errorf("still stored after the fix: %+v", stored)
+		}
+	})
+}
+
+func TestBlockedOvernightRendersRentNothingAfterARestart(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.requestModel(catalogue.Gated)
+		job := w.newJob()
+		needsVideoModel(&job)
+		w.commit(&dailies.Ask{Wish: dailies.Wish{Job: job, Draft: "a.png", Guess: 60_000}})
+		w.planNight(at("08:05"), at("15:00"))
+		w.until("08:35")
+		w.wantMachines(1, 0)
+
+		w.leader = w.newLeader()
+		w.until("09:05")
+		w.wantMachines(1, 0)
+
+		w.leader = w.newLeader()
+		w.requestModel("")
+		w.until("09:35")
+		w.wantMachines(2, 0)
+		if c, stored := w.counts(), w.tables.Operations().Renting.Blocked; c.Done != 1 || stored.Night != "" {
+			t.Errorf("after the fix: jobs %+v, stored %+v", c, stored)
 		}
 	})
 }

@@ -33,18 +33,23 @@ func downloadsStamp(table *catalogue.Table, models []string) (stamp int64) {
 	return stamp
 }
 
-// allDownloadsStamp is the downloadsStamp of every model.
-func allDownloadsStamp(table *catalogue.Table) (stamp int64) {
+// nightStamp changes with the remaining overnight renders, and whenever any model is requested again.
+func (o *observation) nightStamp(table *catalogue.Table) string {
+	var downloads int64
 	for _, row := range table.Models() {
-		stamp += row.Wanted
+		downloads += row.Wanted
 	}
-	return stamp
+	return checksum(o.night.Plan, o.night.unfinished, downloads)
 }
 
 // equipment identifies the software and hardware that a new machine would get.
 func (o *observation) equipment() string {
 	s := o.Renting
-	sum := sha256.Sum256(fmt.Appendln(nil, o.table.Software.Revision, s.On, s.Types, s.Deployment, s.Volume, s.DiskGB, s.Image, s.Flags))
+	return checksum(o.table.Software.Revision, s.On, s.Types, s.Deployment, s.Volume, s.DiskGB, s.Image, s.Flags)
+}
+
+func checksum(values ...any) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, values...))
 	return hex.EncodeToString(sum[:8])
 }
 

@@ -20,7 +20,7 @@ func (c *Controller) storeRefusals(ctx context.Context) error {
 		return nil
 	}
 	next, stored := c.blockedJobs(), c.Operations().Renting.Blocked
-	if next.Equipment == stored.Equipment && slices.Equal(next.Jobs, stored.Jobs) {
+	if next.Equipment == stored.Equipment && next.Night == stored.Night && slices.Equal(next.Jobs, stored.Jobs) {
 		return nil
 	}
 	return c.Commit(cluster.ActedBy(ctx, ""), &operations.SetBlockedJobs{BlockedJobs: next})
@@ -36,11 +36,15 @@ func (c *Controller) blockedJobs() operations.BlockedJobs {
 			all = append(all, operations.BlockedJob{Seq: j.Seq, Obstacle: string(r.Kind), Need: int64(need), Downloads: r.downloads, Stalled: r.stalled})
 		}
 	}
-	if len(all) == 0 {
+	night := ""
+	if c.memory.nightRefused {
+		night = c.memory.night
+	}
+	if len(all) == 0 && night == "" {
 		return operations.BlockedJobs{}
 	}
 	slices.SortFunc(all, func(a, b operations.BlockedJob) int { return cmp.Compare(a.Seq, b.Seq) })
-	return operations.BlockedJobs{Equipment: c.memory.equipment, Jobs: all[:min(len(all), maxStoredRefusals)]}
+	return operations.BlockedJobs{Equipment: c.memory.equipment, Jobs: all[:min(len(all), maxStoredRefusals)], Night: night}
 }
 
 // restoreRefusals returns an earlier leader's refusals of the jobs that are still waiting.
