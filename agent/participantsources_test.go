@@ -29,7 +29,8 @@ func notParticipantData() map[string][]string {
 		"accepted and ignored": {"POST /free", "PATCH /internal/logs/subscribe", "POST /api/etn/workflow/{act}"},
 		"not stored":           {"cluster.Change.Users"},
 		"the staff's": {
-			"POST /admin/{rest...}", "people.PutAssistant", "people.RemoveAssistant", "people.Assistant.Name",
+			"POST /admin/{rest...}", "POST /workshop/capture", "POST /workshop/capture/next",
+			"people.PutAssistant", "people.RemoveAssistant", "people.Assistant.Name",
 			"course.End", "course.Ending.Staff", "operations.SetRehearsal", "operations.SetRentCheck",
 		},
 		"the events themselves": {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,6 +28,7 @@ var (
 )
 
 // FillPlaceholders replaces %date:FORMAT% and %Node.widget% in a file name, as a page does when it queues g.
+// The caller passes now in the workshop's time zone.
 func FillPlaceholders(text string, g *workflow.Graph, now time.Time) string {
 	return namePattern.ReplaceAllStringFunc(text, func(match string) string {
 		parts := strings.Split(match[1:len(match)-1], ".")
@@ -54,9 +56,9 @@ func formatDate(format string, t time.Time) string {
 	return dateField.ReplaceAllStringFunc(format, func(field string) string {
 		switch field {
 		case "yy":
-			return t.Format("06")
+			return fmt.Sprintf("%02d", t.Year()%100)
 		case "yyyy":
-			return t.Format("2006")
+			return strconv.Itoa(t.Year())
 		case "yyy":
 			return field
 		}
