@@ -92,6 +92,7 @@ func TestTheEveningBefore(t *testing.T) {
 	board.ClickOn(`a[href="#plan"]`, 1)
 	board.WaitText("Not ready for class")
 	press("Plan class days")
+	wait(board, ".estimate:not([aria-busy]) > b") // The estimate moves the buttons.
 	board.Click("^Add to timetable$")
 	wait(board, ".class-day")
 	board.WaitText("Renting is off, so the workshop won't rent them.")
