@@ -19,7 +19,7 @@ const (
 	MaxCaptureFailure  = 300
 )
 
-// TemplateCapture is what the instructor's browser reported about one version of a template. It is replaced, never changed.
+// TemplateCapture holds the capture result for one version of a template. It is immutable.
 type TemplateCapture struct {
 	Version  cluster.Ref `cbor:"1,keyasint"`           // the checksum of the template
 	Software string      `cbor:"2,keyasint"`           // identifies the frontend, scripts and nodes of the last attempt

@@ -145,7 +145,7 @@ func (s setup) change(t *status.Template, g gpu, p operations.Proof) *condition.
 }
 
 // ranWithCapture reports whether a proof counts for a template with node packs. Without its captured prompt,
-// a template can only fail for lack of nodes, or be skipped for good because its capture failed.
+// only two results count: a failure caused by missing nodes, and a skip after a failed capture.
 func ranWithCapture(c status.Capture, p operations.Proof) bool {
 	switch {
 	case !c.Missing():

@@ -137,7 +137,7 @@ func FormOf(raw []byte, info *workflow.ObjectInfo) (Form, error) {
 	return readForm(repaired, nil, info)
 }
 
-// FormWithPrompt is like FormOf, for a workflow that can't be converted exactly. prompt is what a page sent for it.
+// FormWithPrompt is like FormOf, for a workflow that can't be converted exactly. It uses the frontend's prompt instead.
 func FormWithPrompt(raw, prompt []byte, info *workflow.ObjectInfo) (Form, error) {
 	return readForm(raw, prompt, info)
 }

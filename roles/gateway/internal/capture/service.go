@@ -191,7 +191,7 @@ func (s *Service) List(c *web.Call) {
 	c.Answer(map[string]any{"page": s.pageVersion(), "templates": list})
 }
 
-// run is what a page would send after opening a workflow.
+// run holds the prompt and workflow of an intercepted queue request.
 type run struct {
 	Prompt   json.RawMessage `json:"prompt"`
 	Workflow json.RawMessage `json:"workflow"`
