@@ -27,7 +27,7 @@ type participant struct {
 
 	firstPassword, card, apiToken  string
 	cookies                        []*http.Cookie
-	clipJob, failedJob, renderTake string
+	clipJob, failedJob, renderTake, plannedShot string
 	clip, render                   []byte
 	deleted                        []string
 	share, peerShare               string
@@ -258,4 +258,9 @@ func (p *participant) openedHandout(name string) bool {
 	return slices.ContainsFunc(p.view().Classroom.Handouts, func(h status.Handout) bool {
 		return h.Name == name && slices.Contains(h.Opened, p.user)
 	})
+}
+
+// nameStill makes the take "still" a reference, or removes that reference.
+func (p *participant) nameStill(name string) {
+	p.post("/workshop/film/references", object{"value": p.take("still").File.Path() + " [output]", "name": name})
 }

@@ -286,6 +286,27 @@ func takeData() []dataKind {
 			return true
 		},
 	}, {
+		name:    "film and its shot list",
+		sources: []string{"POST /workshop/film", "POST /workshop/film/list", "POST /workshop/film/shots", "POST /workshop/film/shot", ".workshop/film.json", ".workshop"},
+		after:   likeFiles,
+		create: func(p *participant) {
+			p.post("/workshop/film", object{"title": p.private("film")})
+			var reply struct{ Added []string }
+			p.decode(p.post("/workshop/film/shots", object{"shots": []object{{"prompt": p.private("plan")}}}), &reply)
+			p.plannedShot = reply.Added[0]
+		},
+		discard: func(p *participant) { p.post("/workshop/film/shot", object{"id": p.plannedShot, "delete": true}) },
+		present: func(p *participant) bool {
+			return p.sees("/workshop/film", p.private("film")) && p.sees("/workshop/film", p.private("plan"))
+		},
+	}, {
+		name:    "reference",
+		sources: []string{"POST /workshop/film/references"},
+		after:   likeFiles,
+		create:  func(p *participant) { p.nameStill(p.private("reference")) },
+		discard: func(p *participant) { p.nameStill("") },
+		present: func(p *participant) bool { return p.sees("/workshop/film", p.private("reference")) },
+	}, {
 		name:    "cut",
 		sources: []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut.json"},
 		after:   outcomes{kept, kept, cutNotRestored, kept, kept, erased, archived, kept},

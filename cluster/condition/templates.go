@@ -39,13 +39,13 @@ var (
 	TemplateNotPrepared = declare(Kind{
 		Code: "template-not-prepared", Level: status.Warn, Steps: []string{"rehearsal"}, Check: "templates",
 		Title:   "Not prepared",
-		Summary: "Participants can't queue {label} from the Desk until your browser has prepared it.",
+		Summary: "Participants can't queue {label} from the Film page until your browser has prepared it.",
 		Advice:  "Select Prepare, and leave the new tab open until it has finished. Then rehearse.", Button: action("prepare-templates", "Prepare"),
 	})
 	TemplateScriptsBlocked = declare(Kind{
 		Code: "template-scripts-blocked", Level: status.Warn, Steps: []string{"rehearsal"}, Check: "templates",
 		Title:   "Scripts not allowed",
-		Summary: "Preparing {label} for the Desk needs the browser scripts of a node pack.",
+		Summary: "Preparing {label} for the Film page needs the browser scripts of a node pack.",
 		Advice:  "Allow the pack's scripts if you trust it, or hide the template.", Button: reviewScripts,
 	})
 	TemplatesUnchecked = declare(Kind{

@@ -26,6 +26,7 @@ type Table struct {
 	Ending   Ending        `cbor:"11,keyasint,omitzero"`
 	Archives []Archived    `cbor:"12,keyasint,omitempty"` // oldest first
 	Restores []Restoration `cbor:"13,keyasint,omitempty"` // into the current course
+	Defaults Defaults      `cbor:"14,keyasint,omitzero" json:",omitzero"`
 }
 
 // Details describe a course. The dates are calendar days in the workshop's time zone, written as
@@ -79,7 +80,7 @@ type Restoration struct {
 }
 
 // ErrEnded answers a participant's change during the download-only period.
-var ErrEnded = cluster.Errorf(cluster.Forbidden, "This course has ended. You can still view and download your work from your desk, but you can't run jobs or make changes.")
+var ErrEnded = cluster.Errorf(cluster.Forbidden, "This course has ended. You can still view and download your work on the Film page, but you can't run jobs or make changes.")
 
 // HasEnded reports whether the download-only period has begun. Passing the end date doesn't begin it.
 func (t Table) HasEnded() bool { return t.Ending.At != 0 }

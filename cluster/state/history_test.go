@@ -377,6 +377,7 @@ func history(level uint32) (all []cluster.Command) {
 	do(&classroom.SetTemplateCapture{Name: "rain", Capture: capture}, &classroom.SetTemplateCapture{Name: "rain"})
 	do(&classroom.SetTemplateCapture{Name: "rain", Capture: classroom.TemplateCapture{Version: ref, Software: "b", Failure: "f"}})
 	do(&classroom.SetTemplatePurpose{Name: "rain", Purpose: "Weather"}, &classroom.SetTemplateSettings{Name: "rain", Version: ref, Fields: form.Fields})
+	do(&course.SetDefaults{Defaults: course.Defaults{Shape: "2.39:1", FPS: 25, FirstPage: course.PageComfyUI}}, &course.SetDefaults{Defaults: course.Defaults{FPS: 16}})
 	return all
 }
 

@@ -14,6 +14,10 @@ type Course struct {
 	// NeedsBackups is set if the problem is that there is no backup target.
 	NeedsBackups bool `json:"needs_backups,omitempty"`
 
+	Shape     string `json:"shape"` // the class defaults
+	FPS       int    `json:"fps"`
+	FirstPage string `json:"first_page"`
+
 	Archives int `json:"archives,omitempty"` // the number of archived courses
 
 	// For the setup checklist.

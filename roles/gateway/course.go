@@ -35,9 +35,9 @@ func (g *Gateway) refusedAfterCourse(c *web.Call, e effect) bool {
 	return true
 }
 
-// opensDesk reports whether a visit to ComfyUI should open the desk instead, where the downloads are.
+// opensFilm reports whether a visit to ComfyUI should open Film instead, where the downloads are.
 // A link to a particular workflow still opens it.
-func (g *Gateway) opensDesk(c *web.Call) bool {
+func (g *Gateway) opensFilm(c *web.Call) bool {
 	return web.Followed(c.RequestCtx) && len(c.URI().QueryString()) == 0 && g.course().ReadOnly(c.User)
 }
 
@@ -46,7 +46,8 @@ func (g *Gateway) opensDesk(c *web.Call) bool {
 func (g *Gateway) neverExpires(u cluster.User, p files.Place) bool {
 	current := g.course()
 	restored, ok := current.Restoration(u)
-	return current.ReadOnly(u) || ok && g.cfg.Now().UnixMilli()-restored.At < g.cfg.KeepOutputs().Milliseconds() || g.takes.Starred(u, p) || g.cut.Uses(g.life, u, p)
+	return current.ReadOnly(u) || ok && g.cfg.Now().UnixMilli()-restored.At < g.cfg.KeepOutputs().Milliseconds() || g.takes.Starred(u, p) ||
+		g.cut.Uses(g.life, u, p) || g.film.IsReference(g.life, u, p)
 }
 
 // accountSuffix distinguishes an account from one with the same username in an earlier course. It is

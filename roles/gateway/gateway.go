@@ -38,8 +38,10 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
+	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
 	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
 	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/newtake"
@@ -221,6 +223,7 @@ type Gateway struct {
 	takes     *takes.Desk
 	shared    *shared.Handler
 	shots     *shots.Index
+	film      *film.Service
 	cut       *cut.Service
 	frames    *frames.Service
 	render    *render.Service
@@ -291,7 +294,9 @@ func New(cfg Config) *Gateway {
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
 		InCut: func(ctx context.Context, u cluster.User) func(*files.File) bool { return g.cut.Contains(ctx, u) },
 	})
-	g.shots = shots.New(shots.Config{Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.workflowTitles, CourseBegan: func() int64 { return g.course().Since }})
+	films := film.Store{Documents: g.userdata, Files: cfg.Tables.Files, Propose: cfg.Propose}
+	g.shots = shots.New(shots.Config{Planned: films.Planned, Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.workflowTitles, CourseBegan: func() int64 { return g.course().Since }})
+	g.film = &film.Service{Store: films, Shots: g.shots, Media: g.media, Defaults: func() course.Defaults { return g.course().Defaults }, Now: cfg.Now}
 	g.versions = &minversion.Checker{ReadOfficial: cfg.OfficialTemplates.Read, Workshop: g.templates.Now, ComfyUI: g.caps.Doc, Replaced: g.caps.Replaced}
 	g.prompts = prompts.New(prompts.Config{
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
@@ -301,8 +306,8 @@ func New(cfg Config) *Gateway {
 		Explain: g.versions.Explain, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
 		QueueLimit: cfg.QueueLimit, PaidWorker: cfg.PaidWorker, PageQueued: func(ctx context.Context, job *jobs.Submit) { g.repeats.Queued(ctx, job) },
 	})
-	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
-	g.cut = &cut.Service{Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media, Dailies: cfg.Tables.Dailies}
+	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots, References: films.ReferenceNames})
+	g.cut = &cut.Service{Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media, Dailies: cfg.Tables.Dailies, Film: g.film}
 	g.shared = &shared.Handler{
 		Store: shared.NewStore(sharingTables(cfg.Tables), cfg.Blobs, cfg.Called), Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
 		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.quotas,
@@ -313,6 +318,10 @@ func New(cfg Config) *Gateway {
 	g.models = &ownmodels.Desk{Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil), Take: cfg.Take, Propose: cfg.Propose, Quotas: g.quotas}
 	g.packs = &ownpacks.Desk{Leader: cfg.Packs, Quotas: g.quotas}
 	g.uploads = &uploads.Desk{Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Models: g.models, People: cfg.Tables.People, Quotas: g.quotas}
+	g.uploads.IsFrame = func(u cluster.User, content cluster.Ref) (is bool) {
+		cfg.Tables.Files(func(t *files.Table) { is = lineage.IsFrame(t, u, content) })
+		return is
+	}
 	g.carry = carry.New(carry.Config{
 		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made, Catalogue: cfg.Tables.Catalogue,
 		Markers: g.shared.Store.MarkersByTake, Cut: g.cut.Export, OpenClean: g.shared.Store.OpenClean, Known: g.caps,
@@ -334,6 +343,7 @@ func New(cfg Config) *Gateway {
 	g.lately = lately{cfg.Replica, g.life}
 	g.login = login.New(g.life, cfg.SignIn, g.log)
 	g.login.Title = func() string { return g.course().Title }
+	g.login.WorksInComfyUI = g.worksInComfyUI
 	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: g.shots, Titles: g.workflowTitles}
 	g.looks = &looks.Desk{Life: g.life, TimeZone: g.timeZone, SignIn: cfg.SignIn, Tables: cfg.Tables, Last: g.last, Memory: g.memory, Files: cfg.Frontend, Online: cfg.Online}
 	g.admin = adminproxy.New(adminproxy.Config{Handler: cfg.Admin, File: cfg.AdminFile, Login: g.login, Logger: g.log})

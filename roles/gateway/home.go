@@ -41,8 +41,8 @@ func (g *Gateway) home(c *web.Call) {
 		g.looks.Page(c)
 		return
 	}
-	if g.opensDesk(c) {
-		web.Redirect(c.RequestCtx, c.Prefix+"/workshop/desk", fasthttp.StatusFound)
+	if g.opensFilm(c) {
+		web.Redirect(c.RequestCtx, c.Prefix+"/workshop/film", fasthttp.StatusFound)
 		return
 	}
 	c.AccountSuffix = g.accountSuffix(c.User)

@@ -117,6 +117,8 @@ var law = map[string]rule{
 	"POST /workshop/takes/{take}/share": {acts, nil}, "POST /workshop/shared/{share}/withdraw": {acts, nil}, "POST /workshop/shared/{share}/copy": {acts, nil}, "POST /workshop/shared/{share}/read": {acts, nil},
 
 	"GET /workshop/cut": {own, at("/workshop/cut")}, "POST /workshop/cut": {acts, nil}, "POST /workshop/cut/add": {acts, nil},
+	"GET /workshop/film": {own, at("/workshop/film")}, "POST /workshop/film": {acts, nil}, "POST /workshop/film/list": {acts, nil},
+	"POST /workshop/film/shots": {acts, nil}, "POST /workshop/film/shot": {acts, nil}, "POST /workshop/film/references": {acts, nil},
 	"GET /workshop/cut/clips/{id}": {own, uploadedClip},
 
 	"GET /workshop/uploads": {own, at("/workshop/uploads")}, "POST /workshop/uploads": {acts, nil}, "PUT /workshop/uploads/{id}": {acts, nil},
@@ -283,6 +285,7 @@ func newCourt(t *testing.T) *court {
 		b := c.w.settle(u)
 		c.w.upload(u, "/upload/image", part{"image", b.named + ".mp4", string(clip) + b.inside}).want(t, 200)
 		c.w.post(u, "/workshop/cut/add", idList(strings.TrimPrefix(uploadedClip(b)[0], "/workshop/cut/clips/"))).want(t, 200)
+		c.w.planShots(u, b.inside)
 		if u != dan {
 			b.share = c.w.share(u, b.take, `{"people":["`+string(dan)+`"],"workflow":true,"allow_uncleaned":true,"title":"`+b.inside+`"}`).ID
 			b.comment = c.w.comment(u, b.share, `{"text":"`+b.inside+`"}`)[0].ID

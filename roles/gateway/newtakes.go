@@ -16,7 +16,7 @@ func (g *Gateway) addNewTakes() {
 	g.newTakes = &newtake.Service{
 		Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas,
 		Media: g.media, Shots: g.shots, Templates: g.templates.Now, Statuses: g.Templates, NextStart: cfg.NextStart, OnDemand: cfg.OnDemand,
-		Listings: g.listings, Now: func() time.Time { return g.timeZone().In(cfg.Now()) },
+		Listings: g.listings, FailedJob: g.failures.Draft, Now: func() time.Time { return g.timeZone().In(cfg.Now()) },
 	}
 	g.captures = &capture.Service{
 		Instructor: cfg.PriorityUser, Workshop: g.caps, Templates: g.TemplateSet, Statuses: g.Templates, Propose: cfg.Propose, Now: cfg.Now,

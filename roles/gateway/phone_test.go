@@ -10,12 +10,12 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
-func TestSigningInOnAPhoneOpensTheDesk(t *testing.T) {
+func TestSigningInOnAPhoneOpensFilm(t *testing.T) {
 	const (
 		iPhone  = "User-Agent: Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X) Version/18.0 Mobile/15E148 Safari/604.1"
 		iPad    = "User-Agent: Mozilla/5.0 (iPad; CPU OS 18_0 like Mac OS X) CriOS/130.0 Mobile/15E148 Safari/604.1"
 		firefox = "User-Agent: Mozilla/5.0 (Android 15; Mobile; rv:140.0) Gecko/140.0 Firefox/140.0"
-		desk    = "/user002/workshop/desk"
+		desk    = "/user002/workshop/film"
 		comfyUI = "/user002/"
 	)
 	w := open(t, options{visited: true})
@@ -34,7 +34,7 @@ func TestSigningInOnAPhoneOpensTheDesk(t *testing.T) {
 		w.do(&people.GiveCard{Name: bob, Card: row})
 		b := w.browser()
 		page := b.send("GET", "/s/"+card+"?next="+c.next, "", c.header).want(t, 200).body
-		offersBoth := strings.Contains(page, "Open my desk") && strings.Contains(page, `name="open" value="comfyui"`)
+		offersBoth := strings.Contains(page, "Open my film") && strings.Contains(page, `name="open" value="comfyui"`)
 		if offersBoth != (c.next == "" && (c.want == desk || c.choice != "")) {
 			t.Errorf("%+v: the page offers the desk and ComfyUI = %t", c, offersBoth)
 		}

@@ -62,7 +62,7 @@ var routesWithKeys = []string{
 	"GET /api/v2/jobs/{id}", "GET /api/v2/jobs/{id}/workflow", "GET /api/workflow_templates/{pack}/{file}",
 	"GET /workshop/desk", "GET /workshop/takes", "GET /workshop/takes/{take}", "GET /workshop/takes/{take}/workflow", "GET /workshop/new",
 	"GET /workshop/takes/home.zip", "GET /workshop/cut", "GET /workshop/cut/clips/{id}", "GET /workshop/cut/export.zip",
-	"GET /workshop/waiting", "GET /workshop/queue", "GET /workshop/failures", "GET /workshop/dailies",
+	"GET /workshop/film", "GET /workshop/waiting", "GET /workshop/queue", "GET /workshop/failures", "GET /workshop/dailies",
 }
 
 const keyClasses = `{
@@ -174,6 +174,7 @@ func openWithKeys(t *testing.T) *keyWorld {
 	imported := w.takeNamed(importedImage)
 	b.take = w.takeNamed("rain.mp4")
 	w.post(bob, "/workshop/cut/add", idList(b.take)).want(t, 200)
+	w.planShots(bob, "A harbour "+promptKey)
 	var overnight struct{ ID string }
 	w.post(bob, "/workshop/takes/"+b.take+"/daily", `{"changes":[{"node":"1","input":"steps","value":8}]}`).want(t, 200).json(t, &overnight)
 	w.do(&dailies.Begin{ID: jobs.ID{User: bob, Prompt: overnight.ID}, Try: 1})
@@ -184,7 +185,7 @@ func openWithKeys(t *testing.T) *keyWorld {
 	w.queueWithKeys("repeat") // leaves a notice that names the shot
 
 	w.targets = map[string][]string{
-		"GET /userdata/{file}":                      {"/userdata/workflows%2Flarge.json", "/userdata/provider.conf", "/userdata/.workshop%2Fcut.json"},
+		"GET /userdata/{file}":                      {"/userdata/workflows%2Flarge.json", "/userdata/provider.conf", "/userdata/.workshop%2Fcut.json", "/userdata/.workshop%2Ffilm.json"},
 		"GET /history/{id}":                         {"/history/printed", "/history/failed"},
 		"GET /jobs/{id}":                            {"/jobs/printed", "/jobs/failed"},
 		"GET /view":                                 {"/view?type=output&filename=rain.mp4"},

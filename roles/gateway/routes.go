@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/roles/gateway/apiv2"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
 	"github.com/ahelme/comfyume/roles/gateway/internal/capture"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
+	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
 	"github.com/ahelme/comfyume/roles/gateway/internal/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/internal/render"
@@ -66,7 +68,7 @@ func (g *Gateway) table() []route {
 // userRoutes are about what the user has and does.
 func (g *Gateway) userRoutes(body int64) []route {
 	return []route{
-		{"GET", "/", reads, 0, g.home},
+		{"GET", "/", reads, 0, g.usesPage(course.PageComfyUI, g.home)},
 		{"GET", "/ws", reads, 0, g.hub.Socket},
 		{"GET", "/user.css", reads, 0, g.userdata.Styles},
 		{"GET", "/favicon.ico", reads, 0, g.assets.Favicon},
@@ -88,7 +90,7 @@ func (g *Gateway) userRoutes(body int64) []route {
 		{"POST", "/userdata/{file}/move/{dest}", writes, body, g.userdata.MoveUserdata},
 
 		{"GET", "/prompt", reads, 0, g.prompts.PromptInfo},
-		{"POST", "/prompt", writes, body, g.prompts.Prompt},
+		{"POST", "/prompt", writes, body, g.usesPage(course.PageComfyUI, g.prompts.Prompt)},
 		{"GET", "/queue", reads, 0, g.prompts.Queue},
 		{"POST", "/queue", writes, body, g.prompts.ChangeQueue},
 		{"POST", "/interrupt", writes, body, g.prompts.Interrupt},
@@ -149,8 +151,14 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/api/workflow_templates/{pack}/{file}", reads, 0, g.workflowTemplate},
 		{"GET", "/templates/{file...}", reads, 0, g.officialTemplate},
 		{"GET", "/docs/{file...}", reads, 0, g.assets.NodeDocs},
-		{"GET", "/workshop/desk", reads, 0, desk.Page("desk", g.last.Saved)},
-		{"GET", "/workshop/takes", reads, 0, desk.Page("takes", g.takes.List)},
+		{"GET", "/workshop/desk", reads, 0, replacedByFilm(g.last.Saved)},
+		{"GET", "/workshop/takes", reads, 0, replacedByFilm(g.takes.List)},
+		{"GET", "/workshop/film", reads, 0, g.usesPage(course.PageFilm, desk.Page("film", g.film.Get))},
+		{"POST", "/workshop/film", writes, film.MaxRequest, g.film.Edit},
+		{"POST", "/workshop/film/list", writes, film.MaxRequest, g.film.ReadList},
+		{"POST", "/workshop/film/shots", writes, film.MaxRequest, g.film.AddShots},
+		{"POST", "/workshop/film/shot", writes, film.MaxRequest, g.film.EditShot},
+		{"POST", "/workshop/film/references", writes, film.MaxRequest, g.film.SetReference},
 		{"GET", "/workshop/takes/home.zip", reads, 0, g.carry.Home},
 		{"GET", "/workshop/cut/export.zip", reads, 0, g.carry.Editing},
 		{"GET", "/workshop/ui/{file...}", reads, 0, desk.File},
@@ -171,7 +179,7 @@ func (g *Gateway) serverRoutes() []route {
 		{"POST", "/workshop/takes/{take}/again", writes, takes.MaxAsked, g.takes.Again},
 		{"GET", "/workshop/new/templates", reads, 0, g.newTakes.List},
 		{"GET", "/workshop/new", reads, 0, g.newTakes.Form},
-		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.newTakes.Create},
+		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.usesPage(course.PageFilm, g.newTakes.Create)},
 		{"POST", "/workshop/capture/next", writes, capture.MaxRequest, g.captures.List},
 		{"POST", "/workshop/capture", writes, capture.MaxReport, g.captures.Report},
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},

@@ -77,11 +77,12 @@ var routes = map[string]rule{
 
 	"POST /api/password": instructorOnly("change the instructor's password"),
 
-	"GET /api/course":          course,
-	"POST /api/course":         course,
-	"POST /api/course/end":     course,
-	"POST /api/course/reopen":  course,
-	"POST /api/course/restore": course,
+	"GET /api/course":           course,
+	"POST /api/course":          course,
+	"POST /api/course/end":      course,
+	"POST /api/course/defaults": course,
+	"POST /api/course/reopen":   course,
+	"POST /api/course/restore":  course,
 
 	"POST /api/templates/preview":          software,
 	"GET /api/templates/official":          software,

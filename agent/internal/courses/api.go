@@ -1,6 +1,7 @@
 package courses
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -77,11 +78,12 @@ type Restoring struct {
 // Room returns the routes.
 func (a *API) Room() ui.Room {
 	return ui.Room{
-		"GET /api/course":          site.Asked(a.Edit),
-		"POST /api/course":         site.Asked(a.Edit),
-		"POST /api/course/end":     site.Asked(a.End),
-		"POST /api/course/reopen":  site.Asked(a.Reopen),
-		"POST /api/course/restore": site.Asked(a.Restore),
+		"GET /api/course":           site.Asked(a.Edit),
+		"POST /api/course":          site.Asked(a.Edit),
+		"POST /api/course/defaults": site.Asked(a.SetDefaults),
+		"POST /api/course/end":      site.Asked(a.End),
+		"POST /api/course/reopen":   site.Asked(a.Reopen),
+		"POST /api/course/restore":  site.Asked(a.Restore),
 	}
 }
 
@@ -116,6 +118,14 @@ func (a *API) Edit(ctx context.Context, in Changes) (Info, error) {
 		}
 		in.End, err = a.readDate(in.End)
 		return &in, err
+	})
+}
+
+// SetDefaults changes the class defaults that are not empty.
+func (a *API) SetDefaults(ctx context.Context, in course.Defaults) (Info, error) {
+	return a.do(ctx, func() (cluster.Command, error) {
+		was := a.Machine.Course().Defaults
+		return &course.SetDefaults{Defaults: course.Defaults{Shape: cmp.Or(in.Shape, was.Shape), FPS: cmp.Or(in.FPS, was.FPS), FirstPage: cmp.Or(in.FirstPage, was.FirstPage)}}, nil
 	})
 }
 

@@ -7,6 +7,7 @@
 //
 //	GET  /api/course           Info
 //	POST /api/course           Changes
+//	POST /api/course/defaults  course.Defaults
 //	POST /api/course/end       Ending
 //	POST /api/course/reopen
 //	POST /api/course/restore   Restoring

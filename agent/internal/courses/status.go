@@ -18,9 +18,9 @@ const noBackupTarget = "no backup target is set up"
 // Status describes the current course. backups are the targets of all the workshop's servers.
 func Status(m *state.Machine, backups []status.Backup, now time.Time) *status.Course {
 	t, ops := m.Course(), m.Operations()
-	rehearsal := ops.Rehearsal
+	rehearsal, defaults := ops.Rehearsal, t.Defaults.OrStandard()
 	c := &status.Course{
-		Title: t.Title, Start: t.Start, End: t.End, Archives: len(t.Archives),
+		Title: t.Title, Start: t.Start, End: t.End, Archives: len(t.Archives), Shape: defaults.Shape, FPS: defaults.FPS, FirstPage: defaults.FirstPage,
 		Scheduled: slices.ContainsFunc(ops.Timetable.Classes(), func(c operations.Class) bool { return c.Until > t.Since }),
 		Rehearsed: rehearsal.Ended > t.Since && rehearsal.Count(operations.Passed) > 0 && rehearsal.Count(operations.Failed, operations.Refused, operations.Stopped) == 0,
 	}

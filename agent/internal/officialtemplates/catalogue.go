@@ -37,6 +37,8 @@ type index struct {
 type Listing struct {
 	Templates []Entry `json:"templates"`
 	Skipped   int     `json:"skipped"` // entries that couldn't be read
+	// ForReferences names the template to suggest for making an image from references, or is "".
+	ForReferences string `json:"for_references"`
 }
 
 // List returns the templates, and marks those that the workshop has the models for.
@@ -54,7 +56,24 @@ func (c *Catalogue) List(ctx context.Context) (Listing, error) {
 		models := x.models[e.Name]
 		entries[i].Suggested = len(models) > 0 && !slices.ContainsFunc(models, func(id catalogue.ID) bool { return !workshop.Has(id) })
 	}
-	return Listing{entries, x.skipped}, nil
+	return Listing{entries, x.skipped, x.forReferences(workshop.Has)}, nil
+}
+
+// forReferences returns the local image editing template with the fewest missing models, preferring one that
+// uses a model of the workshop's, and then the most used.
+func (x *index) forReferences(has func(catalogue.ID) bool) (name string) {
+	var best []int
+	for _, e := range x.entries {
+		models := x.models[e.Name]
+		if e.Kind != "image" || len(models) == 0 || !slices.Contains(e.Tags, "Image Edit") || slices.Contains(e.Tags, "Relight") {
+			continue
+		}
+		missing := len(slices.DeleteFunc(slices.Clone(models), has))
+		if rank := []int{missing / len(models), missing}; best == nil || slices.Compare(rank, best) < 0 {
+			name, best = e.Name, rank
+		}
+	}
+	return name
 }
 
 // Choice answers POST /api/templates/official/preview.

@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -116,6 +117,11 @@ func TestPreviewsAgreeWithTheRealIndex(t *testing.T) {
 	}
 	if got := suggested(l); !slices.Contains(got, "video_ltx2_i2v_distilled") || !slices.Contains(got, "video_ltx2_i2v") || slices.Contains(got, "video_ltx2_3_i2v") {
 		t.Errorf("suggested: %v", got)
+	}
+
+	klein := map[string]bool{"flux-2-klein-4b.safetensors": true, "qwen_3_4b.safetensors": true, "flux2-vae.safetensors": true}
+	if got := c.index.forReferences(func(id catalogue.ID) bool { return klein[id.Name] }); !strings.Contains(got, "klein_image_edit_4b") || l.ForReferences == "" {
+		t.Errorf("for references, it suggests %q with Klein 4B, and %q without", got, l.ForReferences)
 	}
 
 	var groups []struct{ Templates []indexed }

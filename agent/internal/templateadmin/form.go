@@ -16,7 +16,7 @@ type formAnswer struct {
 	templates.Form
 	Version cluster.Ref `json:"version"`
 	Purpose string      `json:"purpose"` // the instructor's own, or ""
-	// Settings are the fields under More settings on the Desk, and OtherSettings those that could be added.
+	// Settings are the fields under More settings on the Film page, and OtherSettings those that could be added.
 	Settings       []templates.Field `json:"settings"`
 	OtherSettings  []templates.Field `json:"other_settings"`
 	SettingsEdited bool              `json:"settings_edited"`

@@ -106,7 +106,7 @@ func TestTemplateWithANodePackIsPreparedForTheDesk(t *testing.T) {
 
 	press(board, "Prepare: Sliders")
 	tab := openPreparation(t, b, a)
-	tab.WaitText("Ready for the Desk")
+	tab.WaitText("Ready for the Film page")
 	keep(tab, "template-preparation")
 	if got := tab.Text("window.attempts"); got != "5 tried, got: " {
 		t.Errorf("the pack's script: %s", got)

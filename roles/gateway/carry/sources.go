@@ -186,6 +186,9 @@ func (tr *tracer) origin(ctx context.Context, s lineage.Source, shot int) origin
 	if s.Kind == lineage.KindFrame {
 		o.Label = fmt.Sprintf("frame %d of %s", s.Frame+1, o.Label)
 	}
+	if s.Reference != "" {
+		o.Label = fmt.Sprintf("the reference “%s” (%s)", s.Reference, o.Label)
+	}
 	switch {
 	case s.Deleted:
 		o.Remark = "Since deleted or replaced. Its origin is unknown."

@@ -1,5 +1,5 @@
-// Package desk serves the pages of participants that need scripts: their desk, which says what
-// runs, what comes and what was made, and their takes. They are written in ui/desk and live on
+// Package desk serves the pages of participants that need scripts: Film, Cut, Uploads and
+// the others. They are written in ui/desk and live on
 // what other routes answer. It promises that a page runs no script but the workshop's own, and
 // that who has none finds the way to the pages that do without.
 //
@@ -27,14 +27,14 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
-	"desk":    {title: "Desk", styles: []string{"still", "new-take"}, data: []string{"queue", "failures", "desk", "takes?newest=6"}},
+	"access":  {title: "Workspace access", styles: []string{"help"}},
+	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film", "takes", "queue", "failures", "new/templates"}},
 	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut"}},
 	"dailies": {title: "Overnight renders", styles: []string{"still", "new-take"}, data: []string{"dailies", "takes"}},
 	"files":   {title: "My files"},
 	"help":    {title: "Help"},
 	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},
 	"uploads": {title: "Uploads", styles: []string{"still", "player", "new-take"}, data: []string{"uploads"}},
-	"takes":   {title: "Takes", styles: []string{"still", "player", "sharing", "new-take", "variations"}, data: []string{"takes"}},
 }
 
 type page struct {

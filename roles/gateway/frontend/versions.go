@@ -33,7 +33,7 @@ func Caution(version string) string {
 	switch {
 	case strings.HasPrefix(version, "1.61."), strings.HasPrefix(version, "1.62."):
 		// 1.61.13 and 1.62.3 drop events that arrive before the response to POST /prompt.
-		return "Frontends 1.61 and 1.62 have a known fault: a very short job's result may not appear on the canvas. It still appears on the Takes page."
+		return "Frontends 1.61 and 1.62 have a known fault: a very short job's result may not appear on the canvas. It still appears on the Film page."
 	case version != "" && pins()[version] == "":
 		return "Frontend " + version + " hasn't been tested with ComfyuME. Run a template in My ComfyUI before class."
 	}

@@ -22,6 +22,8 @@ const realm = `Basic realm="ComfyuME Workshop", charset="UTF-8"`
 type Pages struct {
 	// Title returns the course title for the sign-in page. Nil: there is none.
 	Title func() string
+	// WorksInComfyUI reports whether signing in should open ComfyUI instead of Film. Nil: it should.
+	WorksInComfyUI func(cluster.User) bool
 
 	signIn *signin.SignIn
 	life   context.Context // of the gateway: a request's own ends too soon for what is committed

@@ -26,9 +26,10 @@ type signInView struct {
 	Wrong  string // what did not work
 	Course string // its title
 
-	NotUsername bool // Name can't be a username
-	ToDesk      bool // signing in opens the desk
-	ToDashboard bool // the link is for the instructor or an assistant
+	NotUsername bool   // Name can't be a username
+	ToFilm      bool   // signing in is known to open Film
+	AsStart     string // the start page of who is signed in already
+	ToDashboard bool   // the link is for the instructor or an assistant
 }
 
 // ForStaff reports whether the form was reached from the dashboard. It ignores the typed username,
@@ -70,7 +71,7 @@ func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 		}
 		if (v.Card || v.Next != "") && string(p.here(ctx)) == v.Name {
 			u := cluster.User(v.Name)
-			web.Redirect(ctx, whereTo(v.Next, u, startPage(ctx, u, "")), fasthttp.StatusSeeOther)
+			web.Redirect(ctx, whereTo(v.Next, u, p.startPage(ctx, u, "")), fasthttp.StatusSeeOther)
 			return
 		}
 	}
@@ -92,10 +93,11 @@ func (p *Pages) SignedIn(ctx *fasthttp.RequestCtx) bool { return p.here(ctx) != 
 // show answers with the sign-in page, which also says if somebody else sits there already.
 func (p *Pages) show(ctx *fasthttp.RequestCtx, v signInView) {
 	if u := p.here(ctx); u != "" && string(u) != v.Name {
-		v.As = p.signIn.Called(u)
+		v.As, v.AsStart = p.signIn.Called(u), p.startPage(ctx, u, "")
 	}
 	v.ToDashboard = v.Link != "" && p.signIn.OpensDashboard(cluster.User(v.Name))
-	v.ToDesk = v.Next == "" && isPhone(ctx) && !v.ToDashboard
+	// A typed username is ignored, because the answer would show whether that person exists.
+	v.ToFilm = v.Next == "" && !v.ToDashboard && (IsPhone(ctx) || v.Link != "" && p.opensFilm(ctx, cluster.User(v.Name)))
 	if p.Title != nil {
 		v.Course = p.Title()
 	}
@@ -148,7 +150,7 @@ func (p *Pages) signedIn(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	web.SetCookie(ctx, sessionCookie, text, signin.SessionLife)
-	web.Redirect(ctx, whereTo(form.Get("next"), id.User, startPage(ctx, id.User, form.Get("open"))), fasthttp.StatusSeeOther)
+	web.Redirect(ctx, whereTo(form.Get("next"), id.User, p.startPage(ctx, id.User, form.Get("open"))), fasthttp.StatusSeeOther)
 }
 
 // readForm reads a form that a page of this gateway sent.
@@ -228,7 +230,9 @@ func (p *Pages) Logout(ctx *fasthttp.RequestCtx) {
 	case ctx.IsGet() || ctx.IsHead():
 		v := signInView{}
 		if id, err := p.Identify(ctx); err == nil {
-			v.As = p.signIn.Called(id.User)
+			if v.As = p.signIn.Called(id.User); !id.Staff() {
+				v.AsStart = p.startPage(ctx, id.User, "")
+			}
 		}
 		web.Page(ctx, "signout", v)
 	case ctx.IsPost():

@@ -8,8 +8,8 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// isPhone reports whether a request comes from a phone's browser. Tablets have room for ComfyUI.
-func isPhone(ctx *fasthttp.RequestCtx) bool {
+// IsPhone reports whether a request comes from a phone's browser. Tablets have room for ComfyUI.
+func IsPhone(ctx *fasthttp.RequestCtx) bool {
 	if hint := ctx.Request.Header.Peek("Sec-CH-UA-Mobile"); len(hint) > 0 {
 		return string(hint) == "?1"
 	}
@@ -17,11 +17,15 @@ func isPhone(ctx *fasthttp.RequestCtx) bool {
 	return strings.Contains(agent, "Mobi") && !strings.Contains(agent, "iPad")
 }
 
-// startPage is where a participant goes after signing in without a destination: the desk on a phone,
-// unless they chose ComfyUI, and ComfyUI elsewhere.
-func startPage(ctx *fasthttp.RequestCtx, u cluster.User, choice string) string {
-	if isPhone(ctx) && choice != "comfyui" {
-		return "/" + string(u) + "/workshop/desk"
+// opensFilm reports whether signing in without a destination opens Film, as it always does on a phone.
+func (p *Pages) opensFilm(ctx *fasthttp.RequestCtx, u cluster.User) bool {
+	return IsPhone(ctx) || p.WorksInComfyUI != nil && !p.WorksInComfyUI(u)
+}
+
+// startPage is where a participant goes after signing in without a destination. choice is the button that they pressed.
+func (p *Pages) startPage(ctx *fasthttp.RequestCtx, u cluster.User, choice string) string {
+	if choice != "comfyui" && p.opensFilm(ctx, u) {
+		return "/" + string(u) + "/workshop/film"
 	}
 	return "/" + string(u) + "/"
 }

@@ -117,7 +117,7 @@ func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 		return nil, fmt.Errorf("could not read the history of job %s: %w", id, err)
 	}
 	if name := p.PaidNode(&comfy.PromptRequest{Prompt: e.Prompt.Prompt, PartialExecutionTargets: e.Prompt.Outputs}); name != "" {
-		return nil, cluster.Errorf(cluster.Conflict, "This job uses the paid %s node, which is charged to its owner's Comfy.org account. Ask %s to run it again from their Desk or ComfyUI.", name, id.User)
+		return nil, cluster.Errorf(cluster.Conflict, "This job uses the paid %s node, which is charged to its owner's Comfy.org account. Ask %s to run it again from the Film page or ComfyUI.", name, id.User)
 	}
 	return json.Marshal(struct {
 		Prompt   json.RawMessage `json:"prompt"`

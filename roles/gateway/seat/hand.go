@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/roles/gateway/desk"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/valyala/fasthttp"
 )
@@ -52,7 +54,7 @@ func (s *Seats) Hand(c *web.Call) {
 	s.Class(c)
 }
 
-// Page is GET /workshop/: the same for people, without any script.
+// Page is GET /workshop/: the Workspace access page, which also works without scripts.
 func (s *Seats) Page(c *web.Call) {
 	n := s.of(c.User)
 	type line struct{ Ago, Actor, Text string }
@@ -64,8 +66,15 @@ func (s *Seats) Page(c *web.Call) {
 	for _, one := range n.Look.Last {
 		looks = append(looks, line{s.ago(one.At), one.Actor, map[bool]string{true: "your results", false: "your workspace"}[one.Results]})
 	}
-	web.Page(c.RequestCtx, "class", map[string]any{"Now": n, "Said": lines, "Looks": looks, "TimeZone": n.TimeZone, "Home": c.Prefix + "/"})
+	content, err := web.Fragment("class", map[string]any{"Now": n, "Said": lines, "Looks": looks, "TimeZone": n.TimeZone, "Home": c.Prefix + "/"})
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	accessPage()(c, content)
 }
+
+var accessPage = sync.OnceValue(func() func(*web.Call, []byte) { return desk.Filled("access") })
 
 // ago is how long something is ago, as one says it: the browser's clock is not known here.
 func (s *Seats) ago(at int64) string {

@@ -70,6 +70,9 @@ func (d *Desk) lineageIndex(c *web.Call, names *shots.List, all []Take) (index *
 		sources[i] = asSource(c, names, &all[i])
 	}
 	d.cfg.Tables.Takes(func(_ *takes.Table, t *files.Table) { index = lineage.NewIndex(t, c.User, sources) })
+	if d.cfg.References != nil {
+		index.References = d.cfg.References(c, c.User)
+	}
 	return index
 }
 

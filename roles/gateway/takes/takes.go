@@ -57,6 +57,8 @@ type Config struct {
 	Quotas    *quota.Book
 	Bound     func(cluster.User) int64 // bytes that somebody's files may take, 0 = no limit; nil: none
 	Shots     *shots.Index             // nil: the Desk builds its own
+	// References returns the names of a user's references by their content. It may be nil.
+	References func(context.Context, cluster.User) map[cluster.Ref]string
 }
 
 // Tables are where takes stand.

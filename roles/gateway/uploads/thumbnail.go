@@ -38,7 +38,8 @@ type storedFile struct {
 	File      files.Place `json:"file"`
 	Kind      string      `json:"kind"`
 	Version   string      `json:"v"`
-	Thumbnail string      `json:"thumbnail,omitempty"` // relative to the Desk's pages
+	Thumbnail string      `json:"thumbnail,omitempty"` // relative to the Film page
+	Frame     bool        `json:"frame,omitempty"`     // it was extracted from another file
 }
 
 func describe(owner cluster.User, f *files.File) storedFile {

@@ -34,7 +34,7 @@ const (
 	maxListed     = 200
 )
 
-// Desk answers about uploads. All exported fields but Thumbnails are required; Expire must run for old ones to go.
+// Desk answers about uploads. All exported fields but Thumbnails and IsFrame are required; Expire must run for old ones to go.
 type Desk struct {
 	Dir    string // where unfinished ones lie
 	Most   int64  // bytes of one file
@@ -44,6 +44,7 @@ type Desk struct {
 	Quotas *quota.Book
 
 	Thumbnails *Thumbnails
+	IsFrame    func(cluster.User, cluster.Ref) bool // reports whether an upload was extracted from another file
 
 	locks sync.Map // *sync.Mutex by cluster.User
 	last  sync.Map // the finished by cluster.User that came last: its answer may have been lost
@@ -65,7 +66,9 @@ func (d *Desk) List(c *web.Call) {
 	all, list := d.Media.Uploads(c.User), []storedFile{}
 	slices.SortStableFunc(all, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
 	for _, f := range all[:min(len(all), maxListed)] {
-		list = append(list, describe(c.User, &f))
+		file := describe(c.User, &f)
+		file.Frame = d.IsFrame != nil && d.IsFrame(c.User, f.Ref)
+		list = append(list, file)
 	}
 	c.Answer(map[string]any{"files": list, "unfinished": d.unfinished(c.User)})
 }

@@ -24,6 +24,11 @@ func (ud *Store) Contents(ctx context.Context, u cluster.User, path string, limi
 // SaveIf writes one of the caller's documents unless check returns an error. While check runs, this
 // gateway has every earlier change, and holds back the caller's other saves.
 func (ud *Store) SaveIf(c *web.Call, path string, raw []byte, check func() error) error {
+	return ud.Update(c, path, func() ([]byte, error) { return raw, check() })
+}
+
+// Update is SaveIf for contents that depend on what is saved.
+func (ud *Store) Update(c *web.Call, path string, contents func() ([]byte, error)) error {
 	defer ud.cfg.Quotas.Of(c.User).Change()()
 	if ud.cfg.Newest != nil {
 		ctx, cancel := context.WithTimeout(c, newestWithin)
@@ -32,7 +37,8 @@ func (ud *Store) SaveIf(c *web.Call, path string, raw []byte, check func() error
 			return cluster.Errorf(cluster.Unavailable, "The server can't save right now. Try again in a moment.")
 		}
 	}
-	if err := check(); err != nil {
+	raw, err := contents()
+	if err != nil {
 		return err
 	}
 	cmd, err := ud.putDoc(c, &files.PutDoc{User: c.User, Path: path}, raw)

@@ -36,14 +36,15 @@ var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncM
 {{define "counts"}}{{.Waiting}} {{if eq .Waiting 1}}job{{else}}jobs{{end}} waiting, {{.Running}} running.{{end}}
 {{define "waiting"}}{{template "head" "My jobs"}}{{template "places" .Home}}<main><h1>My jobs</h1>
 {{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>Across the workshop: {{template "counts" .}}</p>{{template "zone" .TimeZone}}</main></body></html>{{end}}
-{{define "class"}}{{template "head" "Workshop"}}{{template "places" .Home}}<main><h1>Workshop</h1>
+{{define "class"}}<noscript>{{template "places" .Home}}</noscript><div class="help access"><h1>Workspace access</h1>
+<form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} is asking to view your workspace. They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">Decline</button></p>
+{{else if .Told}}<p>Your instructor and assistants can view your workspace without asking. They can't change anything.</p>{{else if .Until}}<p>Your instructor and assistants can currently view your workspace. <button class="button" name="look" value="0">Revoke access</button></p>{{else}}<p>Your instructor and assistants must ask before they view your workspace.</p>{{end}}{{end}}</form>
+<h2>Access history</h2>{{range .Looks}}<p>{{.Ago}}: {{.Actor}} viewed {{.Text}}</p>{{else}}<p>Nobody has viewed your work.</p>{{end}}
+<h2>Your class</h2>
 {{with .Now.Paused}}<p class="wrong">Paused by {{.Actor}}{{with .Why}}: {{.}}{{end}}. Your jobs keep their position in the queue.</p>{{end}}{{with .Now.Class}}<p class="wrong">{{.}}</p>{{end}}
 {{range .Said}}<p>{{.Text}}<br><small>{{.Actor}}, {{.Ago}}</small></p>{{else}}<p>No recent announcements.</p>{{end}}
 <form method="post" action="{{.Home}}workshop/">{{with .Now.Hand}}<p>Your hand is raised{{with .Text}}: {{.}}{{else}}.{{end}}</p><p><button class="button" name="undo" value="1">Lower hand</button></p>{{else}}<label>What do you need help with? (optional) <input name="text" maxlength="200"></label><p><button class="button">Raise hand</button></p>{{end}}</form>
-<form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} is asking to view your workspace. They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">Decline</button></p>
-{{else if .Told}}<p>Your instructor and assistants can view your workspace without asking. They can't change anything.</p>{{else if .Until}}<p>Your instructor and assistants can currently view your workspace. <button class="button" name="look" value="0">Revoke access</button></p>{{end}}{{end}}</form>
-{{with .Looks}}<h2>Access history</h2>{{range .}}<p>{{.Ago}}: {{.Actor}} viewed {{.Text}}</p>{{end}}{{end}}
-{{template "zone" .TimeZone}}</main></body></html>{{end}}
+<noscript>{{template "zone" .TimeZone}}</noscript></div>{{end}}
 {{define "misnamed"}}{{template "head" "Wrong address"}}<main><h1>This workshop uses a different address</h1><p>{{.}}</p>
 <p>If the workshop is behind a proxy, the proxy must forward the original Host header. In nginx: <code>proxy_set_header Host $http_host;</code></p></main></body></html>{{end}}
 {{define "lookover"}}{{template "head" "No access"}}<main><h1>You don't have access to this workspace</h1><p>{{.}}</p></main></body></html>{{end}}

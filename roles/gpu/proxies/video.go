@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
@@ -73,10 +74,10 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 	if decoder := alphaDecoders[d.Codec]; d.Alpha && decoder != "" && !needsProxy { // a proxy plays without alpha
 		withAlpha := *b
 		withAlpha.options = []string{"-c:v", decoder}
-		made.Poster, _ = withAlpha.still(ctx, colour+onBlack+","+posterScale(d)+",format=rgb24") // ffmpeg may lack libvpx
+		made.Poster, _ = withAlpha.poster(ctx, d, colour+onBlack+","+posterScale(d)+",format=rgb24") // ffmpeg may lack libvpx
 	}
 	if made.Poster == "" {
-		if made.Poster, err = b.still(ctx, colour+posterScale(d)+","+cmp.Or(toSDR, toPoster)); err != nil {
+		if made.Poster, err = b.poster(ctx, d, colour+posterScale(d)+","+cmp.Or(toSDR, toPoster)); err != nil {
 			return made, err
 		}
 	}
@@ -91,6 +92,20 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 	made.Proxy, err = b.write(ctx, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?"}, picture, info.keepFrames(b.format), proxyEncoding)...)
 	return made, err
 }
+
+// poster shows the middle of a video, because variations of one start image all begin alike. If a
+// file's length is wrong, it shows the first frame.
+func (b *bench) poster(ctx context.Context, d *mediafile.Description, filters string) (blob.Ref, error) {
+	middle := *b
+	middle.options = append(slices.Clone(b.options), "-ss", fmt.Sprintf("%.3f", min(d.Seconds/2, maxPosterSeek)))
+	if ref, err := middle.still(ctx, filters); err == nil {
+		return ref, nil
+	}
+	return b.still(ctx, filters)
+}
+
+// maxPosterSeek bounds the decoding for a poster of a video without keyframes, in seconds.
+const maxPosterSeek = 10
 
 func millis(seconds float64) int64 { return max(1, int64(math.Round(min(seconds, 1e6)*1000))) }
 

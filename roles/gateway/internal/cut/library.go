@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
@@ -30,12 +31,14 @@ type library struct {
 	sources  map[string]*source // by ID
 	finals   map[string]*source // the newest overnight final, by its draft's ID
 	drafts   map[string]string  // the ID of every final's draft
+	film     film.Film          // empty if it can't be read now
 	describe func(context.Context, files.File) (mediafile.Description, error)
 }
 
 func (s *Service) library(c *web.Call) *library {
 	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, describe: s.Media.Describe}
 	names := s.Shots.Of(c, c.User)
+	lib.film, _ = s.Film.Current(c, c.User)
 	for _, t := range s.Takes.All(c) {
 		name, shot, title := t.File.Place.Name, names.Of(&t.Take), ""
 		if t.Number > 0 {

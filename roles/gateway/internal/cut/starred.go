@@ -18,11 +18,16 @@ import (
 // put it in the cut.
 const RenderFolder = "cuts"
 
-// starred makes a cut with one starred take of each shot, or its overnight final, in the order in which
-// the shots were begun. It prefers a video to a still, and then the newest take.
+// starred makes a cut with the chosen take of each shot in the film, or its overnight final, in the film's order.
+// If a shot has no chosen take, it prefers a starred video to a starred still, and then the newest.
 func (l *library) starred(ctx context.Context) Timeline {
 	var order []string
 	candidates := map[string][]*source{} // by shot, the newest first
+	for _, shot := range l.film.Shots {
+		if candidates[shot.ID] = nil; !shot.Aside {
+			order = append(order, shot.ID)
+		}
+	}
 	for _, src := range slices.SortedFunc(maps.Values(l.sources), oldestFirst) {
 		if src.take == nil || src.file.Place.Subfolder == RenderFolder {
 			continue
@@ -36,6 +41,11 @@ func (l *library) starred(ctx context.Context) Timeline {
 			if final := l.finals[src.id]; final != nil {
 				candidates[key] = slices.Insert(candidates[key], 0, final)
 			}
+		}
+	}
+	for _, shot := range l.film.Shots {
+		if src := l.sources[shot.Chosen]; src != nil && src.starred() && src.shot == shot.ID && src.take.Sequence == nil {
+			candidates[shot.ID] = []*source{cmp.Or(l.finals[src.id], src)}
 		}
 	}
 	var clips []Clip

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -44,6 +45,7 @@ type Service struct {
 	Shots     *shots.Index
 	Media     *media.Store
 	Dailies   func(func(*dailies.Table, *jobs.Table))
+	Film      *film.Service
 }
 
 // document is a saved cut. Its owner can also write it through /userdata, so it is validated when read.

@@ -1,4 +1,4 @@
-// Package failures lists a participant's failed jobs for their desk, and retries or dismisses them.
+// Package failures lists a participant's failed jobs for the Film page, and retries or dismisses them.
 //
 // A failure is listed until it is retried, dismissed or deleted from the job history. Dismissals are stored with the
 // user's settings, so they apply on every device and leave ComfyUI's history and the dashboard unchanged.
@@ -17,10 +17,12 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -91,42 +93,59 @@ func (h *Handler) Retry(c *web.Call) {
 }
 
 func (h *Handler) retry(c *web.Call, prompt string) (string, error) {
-	failed := h.failed(c.User)
-	i := slices.IndexFunc(failed, func(j jobs.Job) bool { return j.ID.Prompt == prompt })
-	if i < 0 {
-		return "", cluster.Errorf(cluster.NotFound, "This job is no longer in your history.")
-	}
-	body, err := h.request(c, &failed[i])
+	j, req, err := h.request(c, prompt)
 	if err != nil {
 		return "", err
 	}
-	queued, err := h.Submit(c, c.User, body, failed[i].Recipe.Provenance)
+	req.PromptID, req.ClientID = uuid.NewSHA1(uuid.NameSpaceURL, fmt.Appendf(nil, "comfyume:retry:%s:%d", j.ID.Prompt, j.Seq)).String(), j.ClientID
+	body, err := req.Encode()
+	if err != nil {
+		return "", err
+	}
+	queued, err := h.Submit(c, c.User, body, j.Recipe.Provenance)
 	if err != nil {
 		return "", err
 	}
 	return queued.PromptID, h.setDismissed(c, []string{prompt}, true)
 }
 
-// request builds the POST /prompt body that repeats a job. Its prompt id follows from the failed job.
-func (h *Handler) request(ctx context.Context, j *jobs.Job) ([]byte, error) {
-	entry, err := h.Jobs.Entry(ctx, j)
+// Draft returns one of the caller's failed jobs as something to edit and run again.
+func (h *Handler) Draft(c *web.Call, prompt string) (takes.Draft, error) {
+	j, req, err := h.request(c, prompt)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Unavailable, "This job's workflow can't be loaded right now. Try again in a minute.")
+		return takes.Draft{}, err
+	}
+	graph, err := workflow.ParseGraph(req.Prompt)
+	if err != nil {
+		return takes.Draft{}, errNotSaved
+	}
+	draft := takes.Draft{Graph: graph, Request: req, Outputs: req.PartialExecutionTargets}
+	draft.Take.Shot, draft.Take.Provenance = j.WorkflowID, j.Recipe.Provenance
+	return draft, nil
+}
+
+var errNotSaved = cluster.Errorf(cluster.NotFound, "This job's workflow wasn't saved. Run it again from ComfyUI.")
+
+// request returns one of the caller's failed jobs, and the request that repeats it.
+func (h *Handler) request(c *web.Call, prompt string) (j *jobs.Job, req comfy.PromptRequest, _ error) {
+	failed := h.failed(c.User)
+	i := slices.IndexFunc(failed, func(j jobs.Job) bool { return j.ID.Prompt == prompt })
+	if i < 0 {
+		return nil, req, cluster.Errorf(cluster.NotFound, "This job is no longer in your history.")
+	}
+	j = &failed[i]
+	entry, err := h.Jobs.Entry(c, j)
+	if err != nil {
+		return nil, req, cluster.Errorf(cluster.Unavailable, "This job's workflow can't be loaded right now. Try again in a minute.")
 	}
 	extra, err := rawjson.ParseObject(rawjson.OrEmpty(entry.Prompt.ExtraData))
 	if err != nil || rawjson.Begins(entry.Prompt.Prompt) != '{' {
-		return nil, cluster.Errorf(cluster.NotFound, "This job's workflow wasn't saved. Run it again from ComfyUI.")
+		return nil, req, errNotSaved
 	}
 	extra.Delete("create_time")
+	extra.Delete("client_id")
 	shots.Pin(&extra, j.WorkflowID)
-	req := comfy.PromptRequest{
-		PromptID:                uuid.NewSHA1(uuid.NameSpaceURL, fmt.Appendf(nil, "comfyume:retry:%s:%d", j.ID.Prompt, j.Seq)).String(),
-		ClientID:                j.ClientID,
-		Prompt:                  entry.Prompt.Prompt,
-		ExtraData:               extra.Bytes(),
-		PartialExecutionTargets: entry.Prompt.Outputs,
-	}
-	return req.Encode()
+	return j, comfy.PromptRequest{Prompt: entry.Prompt.Prompt, ExtraData: extra.Bytes(), PartialExecutionTargets: entry.Prompt.Outputs}, nil
 }
 
 // failed returns a user's failed jobs, the newest first. Overnight renders have their own page.

@@ -31,6 +31,8 @@ type Source struct {
 	Label   string `json:"label"`            // of the take or upload, such as "Take 3 · Harbour"
 	Deleted bool   `json:"deleted,omitempty"`
 	Value   string `json:"value,omitempty"` // the file that the workflow loads, as it names it
+
+	Reference string `json:"reference,omitempty"` // the name that its owner gave it
 }
 
 // Input is a file that a job loaded.
@@ -78,6 +80,8 @@ type Take struct {
 
 // Index resolves the inputs of one participant's takes.
 type Index struct {
+	References map[cluster.Ref]string // names by content
+
 	takes   map[string]*Take
 	results map[content]result
 	stored  map[content]bool
@@ -123,7 +127,7 @@ func (x *Index) Sources(inputs []Input) []Source {
 	sources := make([]Source, len(inputs))
 	for i, in := range inputs {
 		sources[i] = x.source(in)
-		sources[i].Value = in.Value
+		sources[i].Value, sources[i].Reference = in.Value, x.References[in.Ref]
 	}
 	return sources
 }

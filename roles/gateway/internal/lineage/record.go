@@ -46,3 +46,9 @@ func (r Record) Save(t *files.Table, user cluster.User, frame cluster.Ref) ([]cl
 	oldest := slices.MinFunc(docs, func(a, b files.Doc) int { return cmp.Compare(a.Created, b.Created) })
 	return []cluster.Command{&files.DeleteDoc{User: user, Path: oldest.Path}, put}, nil
 }
+
+// IsFrame reports whether one of a user's images was extracted from a video or another image.
+func IsFrame(t *files.Table, user cluster.User, content cluster.Ref) bool {
+	_, ok := t.Doc(user, recordPath(content))
+	return ok
+}

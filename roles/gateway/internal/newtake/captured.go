@@ -53,7 +53,7 @@ func withoutCapture(t templates.Status) string {
 	case status.CaptureFailed:
 		return "Only ComfyUI can queue this workflow, because " + c.Detail + "."
 	case status.CaptureDue, status.CaptureNeedsScripts:
-		return "Your instructor hasn't prepared this template for the Desk yet. Until then, you can queue it from ComfyUI."
+		return "Your instructor hasn't prepared this template for the Film page yet. Until then, you can queue it from ComfyUI."
 	}
 	return ""
 }

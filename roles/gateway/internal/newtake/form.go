@@ -78,6 +78,7 @@ type form struct {
 	Estimate estimate `json:"estimate"`
 	Seeded   bool     `json:"seeded"` // new seeds give different results
 	Timing   *timing  `json:"timing,omitempty"`
+	Template string   `json:"template,omitempty"` // the file that it is, or was made from
 }
 
 func (f *form) add(one field, main bool) {
@@ -88,14 +89,17 @@ func (f *form) add(one field, main bool) {
 	}
 }
 
-// Form is GET /workshop/new?template=FILE or ?take=ID. With overnight=1, it lists what a take's final render can change.
+// Form is GET /workshop/new?template=FILE, ?take=ID or ?job=ID. With overnight=1, it lists what a take's final render can change.
 func (s *Service) Form(c *web.Call) {
-	src, err := s.load(c, string(c.QueryArgs().Peek("template")), string(c.QueryArgs().Peek("take")))
+	src, err := s.load(c, string(c.QueryArgs().Peek("template")), string(c.QueryArgs().Peek("take")), string(c.QueryArgs().Peek("job")))
 	if err != nil {
 		c.Fail(err)
 		return
 	}
 	out := form{Title: src.title, Fields: []field{}, Others: []field{}, Declined: src.declined, Open: src.open}
+	if src.template != "" {
+		out.Template = src.template + ".json"
+	}
 	switch {
 	case src.declined != "":
 	case src.draft != nil && c.QueryArgs().GetBool("overnight"):

@@ -51,6 +51,7 @@ type Service struct {
 	Statuses  func() []templates.Status // with titles, in the instructor's order
 	Listings  func() []classroom.Listing
 	Now       func() time.Time // in the workshop's time zone
+	FailedJob func(c *web.Call, id string) (takes.Draft, error)
 	// NextStart returns when a new job would start, in milliseconds since 1970, or 0. It may be nil.
 	NextStart func() int64
 	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
@@ -63,6 +64,7 @@ type Service struct {
 type Request struct {
 	Template  string  `json:"template"`
 	Take      string  `json:"take"`
+	Job       string  `json:"job,omitempty"` // a failed job to start from
 	Values    []Value `json:"values"`
 	FrameRate int     `json:"frame_rate,omitempty"` // see timing; 0 keeps the source's
 	Count     int     `json:"count"`

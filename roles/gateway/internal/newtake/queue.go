@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -22,9 +21,6 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
-
-// titleWords is the number of a prompt's words that name a new shot.
-const titleWords = 6
 
 // batchID returns an ID that is the same whenever a user sends this request.
 func batchID(user cluster.User, r Request) string {
@@ -93,7 +89,7 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 
 // prepare builds and checks the jobs that are not yet in result, and sets its shot.
 func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (prepared []*prompts.Prepared, err error) {
-	src, err := s.load(c, r.Template, r.Take)
+	src, err := s.load(c, r.Template, r.Take, r.Job)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +154,7 @@ func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit)
 	list := s.Shots.Of(c, c.User)
 	if r.Shot.ID == "" {
 		id := comfy.WorkflowID(src.request.ExtraData)
-		if words := firstWords(src.promptWithoutKeys(edits)); title == "" && words != "" {
+		if words := shots.FirstWords(src.promptWithoutKeys(edits)); title == "" && words != "" {
 			return list.NewShotFromPrompt(id, words).Key, nil
 		}
 		return list.NewShot(id, cmp.Or(title, src.title)).Key, nil
@@ -190,21 +186,4 @@ func (src *source) promptText(edits []edit) string {
 		return f.Value
 	}
 	return ""
-}
-
-// firstWords turns the beginning of a prompt into a title. It ends at the first clause of three words or
-// more, and never with a word such as "the".
-func firstWords(prompt string) string {
-	const punctuation = `.,;:!?`
-	var words []string
-	for word := range strings.FieldsSeq(cluster.Clip(prompt, 1000)) {
-		if words = append(words, word); len(words) == titleWords || len(words) >= 3 && strings.TrimRight(word, punctuation) != word {
-			break
-		}
-	}
-	minor := []string{"a", "an", "and", "as", "at", "by", "for", "from", "in", "into", "is", "of", "on", "the", "through", "to", "with"}
-	for len(words) > 1 && slices.Contains(minor, strings.ToLower(words[len(words)-1])) {
-		words = words[:len(words)-1]
-	}
-	return capitalise(strings.TrimRight(strings.Join(words, " "), punctuation))
 }

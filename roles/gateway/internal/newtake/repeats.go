@@ -26,7 +26,7 @@ func (e *repeatError) Unwrap() error { return e.Refusal() }
 
 func (s *Service) refuseRepeat(c *web.Call, src *source, r *Request, job *jobs.Submit, req *comfy.PromptRequest) error {
 	// Takes of earlier releases have no fingerprint.
-	if src.draft != nil && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.graph.Bytes()) {
+	if src.draft != nil && !src.failed && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.graph.Bytes()) {
 		return &repeatError{takes.Repeat{Take: r.Take, Label: src.title}}
 	}
 	if repeat, ok := s.findRepeat(c, job); ok {

@@ -30,6 +30,7 @@ type source struct {
 
 	template string             // without .json; "" for a take that wasn't made from one on the Desk
 	draft    *takes.Draft       // nil for a template
+	failed   bool               // draft describes a job that made no take
 	capture  *templates.Capture // of a template that the converter can't convert exactly
 	// unreliable reports whether an input of a take may lose a new value when the workflow is reopened.
 	unreliable func(workflow.InputID) bool
@@ -114,9 +115,11 @@ func (src *source) spec(id workflow.InputID) (spec workflow.InputSpec) {
 	return spec
 }
 
-func (s *Service) load(c *web.Call, template, take string) (*source, error) {
+func (s *Service) load(c *web.Call, template, take, job string) (*source, error) {
 	switch {
-	case (template == "") == (take == ""):
+	case job != "" && template+take == "":
+		return s.loadFailedJob(c, job)
+	case (template == "") == (take == "") || job != "":
 		return nil, invalid("Choose either a template or a take.")
 	case take != "":
 		return s.loadTake(c, take)
@@ -202,10 +205,20 @@ func (s *Service) loadTake(c *web.Call, id string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	src := &source{
-		title: s.Takes.Label(c, c.User, &draft.Take), open: "../?take=" + url.QueryEscape(id), template: draft.Take.Provenance.Template,
-		draft: &draft, info: s.Known.Info(), request: draft.Request, graph: draft.Graph, outputs: draft.Outputs,
+	return s.completeDraft(c, &source{title: s.Takes.Label(c, c.User, &draft.Take), open: "../?take=" + url.QueryEscape(id), draft: &draft})
+}
+
+func (s *Service) loadFailedJob(c *web.Call, id string) (*source, error) {
+	draft, err := s.FailedJob(c, id)
+	if err != nil {
+		return nil, err
 	}
+	return s.completeDraft(c, &source{title: "The failed job", open: "../", draft: &draft, failed: true})
+}
+
+func (s *Service) completeDraft(c *web.Call, src *source) (*source, error) {
+	draft := src.draft
+	src.template, src.info, src.request, src.graph, src.outputs = draft.Take.Provenance.Template, s.Known.Info(), draft.Request, draft.Graph, draft.Outputs
 	if flow := comfy.Workflow(draft.Request.ExtraData); flow != nil && src.info != nil && !widgets.TooComplex(flow) {
 		flow = widgets.Reopenable(flow)
 		var form templates.Form // Without one, the prompt's own inputs are offered.

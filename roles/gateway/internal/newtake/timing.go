@@ -117,7 +117,7 @@ func (src *source) rateEdits(rate int) (edits []edit, err error) {
 	t := src.timing()
 	switch {
 	case t == nil || !t.Adjustable:
-		return nil, invalid("This workflow's frame rate can't be changed from the Desk.")
+		return nil, invalid("This workflow's frame rate can't be changed from the Film page.")
 	case rate < 1 || rate > maxFrameRate:
 		return nil, invalid("Choose a frame rate between 1 and %d fps.", maxFrameRate)
 	}

@@ -13,13 +13,14 @@ import (
 	rows "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // The shot that holds a participant's rendered cuts.
-const shotKey, shotTitle = "rendered-cuts", "Rendered cuts"
+const shotKey, shotTitle = film.RenderedCuts, "Rendered cuts"
 
 // workFolder avoids /tmp where it can, because that is often kept in memory.
 func workFolder() string {

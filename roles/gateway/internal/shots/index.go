@@ -32,6 +32,8 @@ type Config struct {
 	Takes   func(func(*takes.Table, *files.Table))
 	Jobs    func(func(*jobs.Table)) // nil: jobs are not considered
 	Sources func(cluster.User) []userdata.Source
+	// Planned returns the shots that a user added to their film. It may be nil.
+	Planned func(context.Context, cluster.User) []Planned
 	// Titles returns a function that gives the name to show for a workflow. Nil: names are shown unchanged.
 	Titles func() func(name string) string
 }
@@ -68,6 +70,14 @@ func (x *Index) Of(ctx context.Context, u cluster.User) *List {
 	for as, title := range r.titles {
 		key := l.Lookup(as.key, as.model).Key
 		l.renamed[key] = max(l.renamed[key], l.filter.Text(title))
+	}
+	l.began, l.planned = r.began, map[string]string{}
+	if x.cfg.Planned != nil {
+		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+		defer cancel()
+		for _, p := range x.cfg.Planned(ctx, u) {
+			l.AddPlanned(p)
+		}
 	}
 	if x.cfg.Titles != nil {
 		l.title = x.cfg.Titles()

@@ -39,3 +39,6 @@ func WorkflowID(key string) string {
 	id, _, _ = strings.Cut(id, copyMark)
 	return id
 }
+
+// ValidKey reports whether a job could be stored under a key.
+func ValidKey(key string) bool { return key != "" && len(key) <= maxKey }

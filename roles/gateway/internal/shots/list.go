@@ -39,6 +39,8 @@ type List struct {
 	title   func(name string) string // may be nil
 	stored  map[storedAs]bool        // see records
 	renamed map[string]string        // titles by key
+	planned map[string]string        // titles from prompts, by key
+	began   map[storedAs]int64       // see records
 	filter  *redact.Filter
 }
 

@@ -31,7 +31,7 @@ func (l *List) Renamed(s Shot) string { return l.renamed[s.Key] }
 // OwnTitle returns the title that the user gave a shot, or "" if it is named after its workflow.
 func (l *List) OwnTitle(s Shot) string {
 	if l.Renamed(s) == "" && strings.Contains(s.Key, newShotMark) {
-		return s.Name
+		return cmp.Or(l.planned[s.Key], s.Name)
 	}
 	return l.Renamed(s)
 }
@@ -44,7 +44,7 @@ func (l *List) TitleIsPrompt(s Shot) bool {
 // TitleOf returns the title to show for a shot, or "" if it has none.
 func (l *List) TitleOf(s Shot) string { return cmp.Or(l.OwnTitle(s), l.Title(s.Name)) }
 
-// Find returns the shot with this key, if the user has a take or job in it.
+// Find returns the shot with this key, if it is planned or the user has a take or job in it.
 func (l *List) Find(key string) (Shot, bool) {
 	for as := range l.stored {
 		if s := l.Lookup(as.key, as.model); key != "" && s.Key == key {
@@ -91,6 +91,45 @@ func (l *List) NewShot(workflowID, title string) Shot {
 // NewShotFromPrompt is NewShot for a title that was taken from a prompt.
 func (l *List) NewShotFromPrompt(workflowID, words string) Shot {
 	return l.newShot(workflowID, fromPromptMark, words)
+}
+
+// Planned is a shot that was added to a film, and exists even without takes.
+type Planned struct {
+	Key, Title string
+	FromPrompt bool // Title quotes a prompt
+}
+
+// AddPlanned adds a shot to the list. A title that its takes were given takes precedence.
+func (l *List) AddPlanned(p Planned) {
+	l.stored[storedAs{key: p.Key}] = true
+	shot, title := l.Lookup(p.Key, ""), l.filter.Text(p.Title)
+	if p.FromPrompt {
+		l.planned[shot.Key] = title
+	} else if l.renamed[shot.Key] == "" && (title != l.TitleOf(shot) || l.TitleIsPrompt(shot)) {
+		l.renamed[shot.Key] = title
+	}
+}
+
+// Plan returns a new shot like NewShot, and adds it to the list.
+func (l *List) Plan(title string, fromPrompt bool) Shot {
+	mark := newShotMark
+	if fromPrompt {
+		mark = fromPromptMark
+	}
+	shot := l.newShot("", mark, title)
+	l.AddPlanned(Planned{shot.Key, shot.Name, fromPrompt})
+	return shot
+}
+
+// InUse returns the keys of the shots that have takes or unfinished jobs, in the order that they were begun.
+func (l *List) InUse() []string {
+	began := map[string]int64{}
+	for as, at := range l.began {
+		if key := l.Lookup(as.key, as.model).Key; key != "" {
+			began[key] = min(cmp.Or(began[key], at), at)
+		}
+	}
+	return slices.SortedFunc(maps.Keys(began), func(a, b string) int { return cmp.Or(cmp.Compare(began[a], began[b]), cmp.Compare(a, b)) })
 }
 
 // nameInUse reports whether a shot with takes or unfinished jobs has this name, which it keeps when it is renamed.

@@ -1,6 +1,7 @@
 package shots
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -28,10 +29,12 @@ type records struct {
 	used   map[string]usage  // has an entry for each key of a job or take
 	stored map[storedAs]bool // true if it has a take or an unfinished job
 	titles map[storedAs]string
+	began  map[storedAs]int64 // when the oldest take was saved or the oldest unfinished job was queued
 }
 
 func (x *Index) recordsOf(u cluster.User) records {
-	r := records{map[string]usage{}, map[storedAs]bool{}, map[storedAs]string{}}
+	r := records{map[string]usage{}, map[storedAs]bool{}, map[storedAs]string{}, map[storedAs]int64{}}
+	begin := func(as storedAs, at int64) { r.stored[as], r.began[as] = true, min(cmp.Or(r.began[as], at), at) }
 	renamed := map[string]bool{}
 	x.cfg.Takes(func(t *takes.Table, ft *files.Table) {
 		titled := func(f *files.File) (takes.Take, storedAs) {
@@ -47,7 +50,7 @@ func (x *Index) recordsOf(u cluster.User) records {
 			row, as := titled(f)
 			r.used[row.Shot], r.used[as.key] = usage{}, usage{}
 			if f.Origin.Role != files.RoleCompanion {
-				r.stored[as] = true
+				begin(as, f.Created)
 			}
 		})
 	})
@@ -59,7 +62,9 @@ func (x *Index) recordsOf(u cluster.User) records {
 			r.used[j.WorkflowID] = r.used[j.WorkflowID].with(j)
 		}
 		as := storedAs{j.WorkflowID, j.Recipe.Model}
-		r.stored[as] = r.stored[as] || open
+		if r.stored[as] = r.stored[as] || open; open {
+			begin(as, j.Created)
+		}
 	}
 	x.cfg.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {

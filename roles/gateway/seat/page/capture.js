@@ -76,7 +76,7 @@ async function capture({ name, version, workflow = {} }, page, ask) {
 function describe({ state, detail, workflow }) {
   if (workflow) return "Preparing…";
   return {
-    "done": detail ? `The Desk keeps its earlier preparation, because ${detail}.` : "Ready for the Desk",
+    "done": detail ? `The Film page keeps its earlier preparation, because ${detail}.` : "Ready for the Film page",
     "failed": `Only ComfyUI can queue it, because ${detail}.`,
     "needs-nodes": "Waiting for a GPU that has its nodes…",
     "needs-scripts": `Waiting for you to allow the scripts of ${detail}, under Setup > Software on the dashboard…`,

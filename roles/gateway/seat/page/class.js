@@ -28,7 +28,7 @@ import { pages, signOut } from "./ways.js";
 /** ended explains download-only access. */
 const ended = ({ course }) => (course?.read_only ? [{
   key: "ended", blocking: true, label: "Course ended",
-  text: `This course has ended, so you can't run or save workflows. Download your work from your desk by ${calendarDay(course.last_day)}.`,
+  text: `This course has ended, so you can't run or save workflows. Download your work from the Film page by ${calendarDay(course.last_day)}.`,
 }] : []);
 
 const parts = [ended, models, inputs, versions, packs, missingRoutes, repeats, waiting, pages, hand, signOut];

@@ -6,5 +6,5 @@
 export const repeats = (now) => (now.repeats ?? []).map(({ take, label, at }) => ({
   key: `repeat ${at} ${take}`, at, lead: "Same seed.",
   text: `${take ? `This run only repeats ${label}` : "These jobs will give identical results"}. Use a random seed instead.`,
-  buttons: take ? [{ words: "Make variations", href: `workshop/desk?variations=${encodeURIComponent(take)}`, target: "_blank" }] : [],
+  buttons: take ? [{ words: "Make variations", href: `workshop/film?variations=${encodeURIComponent(take)}`, target: "_blank" }] : [],
 }));

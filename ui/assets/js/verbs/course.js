@@ -16,6 +16,9 @@ import { openDialog } from "./form.js";
  * @property {string} title
  * @property {string} start
  * @property {string} end
+ * @property {string} [shape]
+ * @property {number} [fps]
+ * @property {string} [first_page]
  * @property {number} [ended]
  * @property {string} [last_day]
  * @property {boolean} [due]
@@ -41,7 +44,7 @@ export const editCourse = instructorOnly(() => {
   dialog({
     title: "Course details", yes: "Save",
     body: [
-      el("label", "Title", title, el("span.quiet.small", "Shown on the sign-in page, sign-in cards and everyone's desk.")),
+      el("label", "Title", title, el("span.quiet.small", "Shown on the sign-in page, sign-in cards and participants' pages.")),
       el("label", "Start date (optional)", start),
       el("label", "End date (optional)", end, el("span.quiet.small", "You'll be reminded to end the course after this date. Nothing happens automatically.")),
     ],
@@ -52,6 +55,24 @@ export const editCourse = instructorOnly(() => {
       if (!(await ask(Object.fromEntries(edits), "api/course"))) return false;
       return toast("Saved.");
     },
+  });
+});
+
+export const firstPages = { film: "Film", comfyui: "ComfyUI" };
+
+export const editDefaults = instructorOnly(() => {
+  const was = course();
+  const select = (/** @type {string} */ name, /** @type {any[][]} */ options) => el("select", { name }, options.map(([value, text]) => el("option", { value, selected: value === was[name] }, text)));
+  const shape = select("shape", ["16:9", "2.39:1", "4:3", "1:1", "9:16"].map((name) => [name, name]));
+  const fps = select("fps", [24, 25, 30].map((rate) => [rate, `${rate} fps`])), page = select("first_page", Object.entries(firstPages));
+  dialog({
+    title: "Class defaults", yes: "Save",
+    body: [
+      el("div.columns", el("label", "Film shape", shape), el("label", "Frame rate", fps)),
+      el("p.quiet.small", "New takes follow this format wherever their template can. Participants can change it for their own film."),
+      el("label", "First page", page, el("span.quiet.small", "After their first visit, signing in opens whichever they used last.")),
+    ],
+    do: async () => Boolean(await ask({ shape: shape.value, fps: Number(fps.value), first_page: page.value }, "api/course/defaults")) && toast("Saved."),
   });
 });
 

@@ -8,7 +8,7 @@ export const prepareTemplates = instructorOnly(async (retry = "") => {
   const pass = await ask({ user: "" }, "api/link");
   if (!pass) return;
   open(`${pass.text}&${new URLSearchParams({ next: `/?${new URLSearchParams({ prepare: retry })}` })}`, "_blank", "noopener");
-  toast("Preparing templates for the Desk in a new tab. If that tab asks, select Open my ComfyUI.");
+  toast("Preparing templates for the Film page in a new tab. If that tab asks, select Open my ComfyUI.");
 });
 
 /** Opens that tab if a rehearsal is about to need it. */

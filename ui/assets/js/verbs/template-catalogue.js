@@ -117,11 +117,11 @@ export const browseCatalogue = instructorOnly(() => {
   });
 });
 
-/** Previews one official template by its name, and offers to add it. */
-export const offerOfficial = instructorOnly((/** @type {string} */ name) => {
+/** Previews one official template by its name, and offers to add it. Without a name, it is the one suggested for references. */
+export const offerOfficial = instructorOnly((/** @type {string | undefined} */ name) => {
   const place = el("div"), box = openDialog({ title: "Official template", body: place });
-  load(place, "Loading the catalogue… The first time can take a minute.", () => get("api/templates/official"), ({ templates }) => {
-    const entry = templates.find((/** @type {Entry} */ e) => e.name === name);
+  load(place, "Loading the catalogue… The first time can take a minute.", () => get("api/templates/official"), ({ templates, for_references: suggested }) => {
+    const entry = templates.find((/** @type {Entry} */ e) => e.name === (name ?? suggested));
     if (!entry) return place.replaceChildren(el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."));
     box.addEventListener("close", () => choose(entry));
     return box.close();

@@ -90,7 +90,7 @@ export const editForm = instructorOnly(async (/** @type {import("../views/templa
       form.outdated && el("p.trouble", { "data-tone": "hold" }, "The template was replaced and no longer has all the fields you chose, so its default fields are shown."),
       el("h2", "Fields"),
       !fields.length && el("p.quiet", "No fields were found. Add them below. Some settings are listed only after a GPU that can run this template has connected."),
-      main.nodes, (form.settings || form.other_settings) && [el("h2", "More settings on the Desk"), more.nodes], opens,
+      main.nodes, (form.settings || form.other_settings) && [el("h2", "More settings on the Film page"), more.nodes], opens,
       el("p.quiet.small", "Only settings that are visible without opening a subgraph can be fields. Participants' saved copies don't change."),
     ].flat(2),
     do: () => {

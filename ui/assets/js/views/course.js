@@ -30,7 +30,7 @@ function dates({ start, end }) {
 /** @type {(c: import("../verbs/course.js").Course) => HTMLElement} */
 function describe(c) {
   const name = c.title || "Untitled course";
-  if (!c.ended) return row(name, dates(c) || "No dates set");
+  if (!c.ended) return row(name, [dates(c) || "No dates set", c.shape && el("span.sub", `Films are ${c.shape} at ${c.fps} fps by default. A first visit opens ${verbs.firstPages[c.first_page]}.`)]);
   const access = c.due ? "Participants keep download access until a new backup has been verified."
     : `Participants can download their work until the end of ${calendarDay(c.last_day)}. The course will then be archived.`;
   const state = !c.due ? pill("Download only", "hold") : c.problem ? pill("Not archived", "bad") : pill("Archiving…", "hold");
@@ -41,7 +41,7 @@ function describe(c) {
 const billingWarning = (warning) => row(warning.short, "Ending a course doesn't delete machines or volumes that you set up yourself.", act("Review costs", verbs.showBilled));
 
 /** @type {(c: import("../verbs/course.js").Course) => HTMLElement} */
-const buttons = (c) => el("span.line.wrap", act("Edit details", verbs.editCourse, "plain"), c.ended
+const buttons = (c) => el("span.line.wrap", act("Edit details", verbs.editCourse, "plain"), act("Class defaults", verbs.editDefaults, "plain"), c.ended
   ? [
     act("Reopen course", verbs.reopenCourse), act("Change date", verbs.changeLastDay),
     c.due ? c.problem && act("Try again", verbs.retryArchive) : act("Archive now", verbs.archiveNow),

@@ -13,14 +13,14 @@ import { can } from "../verbs/do.js";
 import { field, formDialog } from "../verbs/form.js";
 import { prefetch } from "../verbs/models.js";
 import { prepareTemplates } from "../verbs/prepare.js";
-import { browseCatalogue } from "../verbs/template-catalogue.js";
+import { browseCatalogue, offerOfficial } from "../verbs/template-catalogue.js";
 import { editForm } from "../verbs/template-form.js";
 import * as verbs from "../verbs/templates.js";
 import { fixButtons } from "./fixes.js";
 import { followModels, gapOf, modelsCard } from "./models.js";
 import { fasterNotice, passesHint, refreshSpeeds, speedOf, speedWords } from "./template-speed.js";
 
-/** @typedef {{ name: string, runs?: string[], title?: string, purpose?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
+/** @typedef {{ name: string, runs?: string[], title?: string, purpose?: string, thumbnail?: string, source?: string, makes?: string, loads_image?: boolean, hidden?: boolean, default?: boolean }} Template */
 
 /** @type {(name: string) => string} */
 export const titleOf = (name) => view.templates.find((/** @type {Template} */ t) => t.name === name)?.title || name;
@@ -49,7 +49,7 @@ export const editTitle = ({ name }) => formDialog({
   form: "template-title", target: name, title: "Edit template title",
   body: () => [
     field("Title", "title", { maxlength: 80, autofocus: true }),
-    el("p.quiet.small", `Participants see this title in ComfyUI and on their desk. Leave it blank to use one based on the file name, ${name}.json.`),
+    el("p.quiet.small", `Participants see this title in ComfyUI and on the Film page. Leave it blank to use one based on the file name, ${name}.json.`),
   ],
 });
 
@@ -57,6 +57,10 @@ export const title = "Templates";
 
 const list = el("ul.list", { "aria-label": "Templates" });
 const footnote = el("p.quiet.pad");
+
+const referencesHint = el("div.line.wrap.pad", { "data-instructor": true },
+  el("p.grow", "To keep a character the same across shots, participants need a template that makes a new image from references."),
+  button("Suggest a template", { acts: true, press: () => offerOfficial(undefined) }));
 
 let replacing = ""; // the template that the chosen file replaces
 const picker = el("input#template-files", {
@@ -92,7 +96,7 @@ function drag(e) {
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page", { ondragover: drag, ondragleave: drag, ondrop: drag }, section("Templates", [dropZone, list, footnote]), modelsCard));
+  main.replaceChildren(el("div.page", { ondragover: drag, ondragleave: drag, ondrop: drag }, section("Templates", [dropZone, list, referencesHint, footnote]), modelsCard));
   refreshSpeeds(draw, true);
   draw();
   followModels(draw);
@@ -132,6 +136,7 @@ export function draw() {
     const at = all.findIndex((t) => t.name === arrow.closest("li").dataset.key);
     arrow.setAttribute("aria-disabled", String(!all[at + Number(arrow.dataset.move)]));
   }
+  referencesHint.hidden = all.some((t) => t.makes === "image" && t.loads_image && !t.hidden);
   footnote.textContent = all.some((t) => t.source === "example") ? "These built-in examples disappear when you add your first template."
     : "Participants see templates in this order. The default opens on their first visit.";
   if (all.some((t) => speedOf(t.name)?.passes > speedOf(t.name)?.steps)) footnote.append(` ${passesHint}`);
@@ -182,10 +187,10 @@ function preparation({ hidden, capture, problem }) {
   const explained = problem?.button?.action === "prepare-templates";
   if (hidden || !capture) return ["", ""];
   return {
-    "needs-nodes": ["Once a GPU has its nodes, your browser has to prepare it for the Desk.", ""],
-    "due": [explained ? "" : "Participants can't queue it from the Desk until your browser has prepared it.", "Prepare"],
-    "outdated": ["ComfyUI's frontend or a node pack has changed. The Desk still uses the earlier preparation.", "Prepare again"],
-    "done": capture.detail && [`The Desk keeps its earlier preparation, because ${capture.detail}.`, "Prepare again"],
+    "needs-nodes": ["Once a GPU has its nodes, your browser has to prepare it for the Film page.", ""],
+    "due": [explained ? "" : "Participants can't queue it from the Film page until your browser has prepared it.", "Prepare"],
+    "outdated": ["ComfyUI's frontend or a node pack has changed. The Film page still uses the earlier preparation.", "Prepare again"],
+    "done": capture.detail && [`The Film page keeps its earlier preparation, because ${capture.detail}.`, "Prepare again"],
     "failed": [`Participants can only queue it from ComfyUI, because ${capture.detail}.`, "Prepare again"],
   }[capture.state] || ["", ""];
 }

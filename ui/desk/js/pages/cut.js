@@ -237,7 +237,7 @@ async function refresh() {
 }
 
 frame("Cut");
-viewer.stage.append(el("div.stage-empty", el("h2", "Start your cut"), el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."), link("Star your best takes", "takes", { icon: "star" })));
+viewer.stage.append(el("div.stage-empty", el("h2", "Start your cut"), el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."), link("Star your best takes", "film", { icon: "star" })));
 editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria-label": "Takes and uploads", "data-acts": true },
   el("div.choices", Object.keys(filters).map((name) => el("button", { type: "button", value: name, onclick: () => showInBin(name, binPage) }, name))),
   el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));

@@ -4,13 +4,13 @@ import { $, act, button, el, icon, link, parts } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, onQueueChange, post } from "../parts/gate.js";
 import { head as fileHeader } from "../parts/head.js";
-import { newTake } from "../parts/new-take.js";
-import { called, shotOf, title } from "../parts/player.js";
+import { queueOvernight } from "../parts/new-take.js";
 import { still } from "../parts/still.js";
+import { called, shotOf, title } from "../parts/take-names.js";
 import { clock, count } from "../parts/words.js";
 
 /** @type {(takes: object[]) => void} */
-const tonight = (takes) => newTake({ takes, mode: "overnight", queued: () => act(read()) });
+const tonight = (takes) => queueOvernight(takes, () => act(read()));
 
 const pathOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/");
 
@@ -86,7 +86,7 @@ function daily({ id, draft, name, made, changes, state, why, sibling }) {
     el("p.quiet", result && "Requested: ", changes.map((c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ")),
     why && el("p", why),
     el("div.line",
-      result && link(draft ? "Compare" : "View", `takes#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),
+      result && link(draft ? "Compare" : "View", `film#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),
       again && button(state === "waiting" ? "Edit" : "Queue again", { press: () => tonight([draft]) }),
       !sibling && button(state === "rendering" ? "Stop" : "Remove", { look: "plain", press: remove })));
 }
@@ -96,7 +96,7 @@ const sheet = (words) => (list) => el("section.stack", el("h2", words), el("ul.d
 const nothing = () => el("div.shot", el("h2", "Draft by day, render by night"),
   el("p", "Star your best takes, then come back here to re-render them with more steps, a higher resolution or a better model. ",
     "The final versions will render after class."),
-  el("div.line", link("Go to Takes", "takes", { icon: "star", look: "main" })));
+  el("div.line", link("Go to Film", "film", { icon: "star", look: "main" })));
 
 let reads = 0;
 

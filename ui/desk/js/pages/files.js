@@ -28,7 +28,7 @@ function enhance(form) {
     openDialog({
       title: `Delete ${count(selected(), "file")}?`, yes: "Delete permanently", danger: true, do: () => form.submit(),
       body: [
-        el("p", "This can't be undone. Deleted results also disappear from Takes, even if they're starred or shared."),
+        el("p", "This can't be undone. Deleted results also disappear from Film, even if they're starred or shared."),
         form.querySelector("[data-in-cut]:checked") && el("p", "This includes footage in your cut, which will be left with a gap."),
       ],
     });

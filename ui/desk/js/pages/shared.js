@@ -126,9 +126,9 @@ const section = (id, heading, ...empty) => el("section.stack", { id, "aria-label
 frame("Shared");
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
-    link("Share a take", "takes", { icon: "people", "data-acts": true })),
+    link("Share a take", "film", { icon: "people", "data-acts": true })),
   section("shares", "Shared with you", "Nothing has been shared with you yet."),
-  section("mine", "Shared by you", "To share a take, open it on the Takes page and select Share."));
+  section("mine", "Shared by you", "To share a take, open it on the Film page and select Share."));
 
 /** Opens the share that the address names, such as from a comment in the inbox. */
 function showLinked() {

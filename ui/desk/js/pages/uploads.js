@@ -4,6 +4,7 @@ import { frame } from "../parts/frame.js";
 import { get, post } from "../parts/gate.js";
 import { folderOf, myModels, readModels } from "../parts/models.js";
 import { myPacks, readPacks } from "../parts/packs.js";
+import { referenceButton } from "../parts/references.js";
 import { send } from "../parts/send.js";
 import { still } from "../parts/still.js";
 import { clock, day, size } from "../parts/words.js";
@@ -69,20 +70,14 @@ const inputKinds = { picture: "image", film: "video", sound: "audio" };
 /** @param {Upload} upload */
 async function show(upload) {
   const { play } = await import("../parts/player.js"), all = there.files.filter((f) => inputKinds[f.kind]);
-  play(all.find((f) => f.id === upload.id) ?? upload, null, { all: () => all, closed: () => {} });
+  play(all.find((f) => f.id === upload.id) ?? upload, null, {
+    all: () => all, closed: () => {}, use: ({ media, frame }) => location.replace(newTakeAddress(media, frame)),
+    actions: (one) => [one.kind === "picture" && referenceButton(one)],
+  });
 }
 
-/**
- * Opens the New take dialog. A video is used whole if a template takes footage, and otherwise gives its last frame.
- * @param {Upload} upload
- */
-async function startTake({ name, kind, thumbnail }) {
-  const [{ newTake }, { templates }] = await Promise.all([import("../parts/new-take.js"), get("new/templates")]);
-  const needsFrame = kind === "film" ? !templates.some((t) => t.inputs?.includes("video")) : kind === "picture" && !/\.(png|jpe?g|webp)$/i.test(name);
-  if (needsFrame) toast(kind === "film" ? "Extracting the last frame…" : "Converting the image…");
-  const input = needsFrame ? { kind: "image", ...await post("frames", { upload: name, frame: -1 }) } : { kind: inputKinds[kind], value: name, label: name, thumbnail };
-  newTake({ input });
-}
+/** @type {(upload: Upload, frame?: number) => string} */
+const newTakeAddress = ({ name }, frame) => `film?${new URLSearchParams({ upload: name, ...(frame !== undefined && { frame }) })}`;
 
 /** @param {Upload} f */
 function stored(f) {
@@ -91,7 +86,7 @@ function stored(f) {
   return el("li",
     isMedia ? el("button.open", { type: "button", "aria-label": `Open ${f.name}`, onclick: () => act(show(f)) }, image) : image,
     el("b.cut", { title: f.name }, f.name), el("span.quiet.small", `${size(f.size)} · ${day(f.at)}, ${clock(f.at)}`),
-    isMedia && button("New take from this", { acts: true, label: `New take from this: ${f.name}`, press: () => act(startTake(f)) }));
+    isMedia && link("New take from this", newTakeAddress(f), { "data-acts": true, "aria-label": `New take from this: ${f.name}` }));
 }
 
 function drawStored() {
@@ -108,6 +103,7 @@ function draw() {
 async function read() {
   readModels();
   there = await get("uploads");
+  there.files = there.files.filter((f) => !f.frame); // My files lists extracted frames
   for (const f of there.files) Object.assign(f, { title: f.name, shot_title: "Uploads" }); // the player's heading
   drawStored();
   draw();

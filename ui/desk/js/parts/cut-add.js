@@ -1,4 +1,4 @@
-// The Add to cut button of the Takes page and the player.
+// The Add to cut button of the Film page and the player.
 import { act, button, toast } from "./dom.js";
 import { post } from "./gate.js";
 import { count } from "./words.js";

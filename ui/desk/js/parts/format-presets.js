@@ -2,6 +2,15 @@
 
 /** @typedef {{fps: number, adjustable: boolean, frame_step: number, frame_offset: number}} Timing */
 
+/** The formats that a film can have. See CheckFormat in cluster/course. */
+export const filmShapes = ["16:9", "2.39:1", "4:3", "1:1", "9:16"], frameRates = [24, 25, 30];
+
+/** @type {(text: string) => number} The aspect ratio in a choice such as "16:9 (Widescreen)", or NaN. */
+export function ratioIn(text) {
+  const [, width, height] = /(\d+(?:\.\d+)?):(\d+(?:\.\d+)?)/.exec(text) ?? [];
+  return Number(width) / Number(height);
+}
+
 const usualStep = 16; // for a size whose node states none
 
 /** @type {(a: number, b: number) => number} How far apart two aspect ratios are; 0.03 is about 3%. */

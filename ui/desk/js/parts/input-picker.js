@@ -1,9 +1,9 @@
 // A form's file field: chooses one of the participant's takes or uploads, or uploads a new file.
 import { button, el, icon } from "./dom.js";
 import { get, post } from "./gate.js";
-import { title } from "./player.js";
 import { send } from "./send.js";
-import { still } from "./still.js";
+import { frameAt, still } from "./still.js";
+import { title, valueOf } from "./take-names.js";
 
 /**
  * @typedef {object} Input A file for a field.
@@ -11,47 +11,81 @@ import { still } from "./still.js";
  * @property {string} label
  * @property {string} [thumbnail] The address of its image.
  * @property {any} [media] The take or upload, from which a thumbnail is drawn.
- * @property {{take: string} | {upload: string}} [source] Identifies it to POST frames.
+ * @property {string} [kind] Of the field that it suits.
+ * @property {number} [frame] It stands for this frame of media, which is extracted only when a job is queued.
+ * @property {boolean} [reference]
  */
 
-/** @type {Record<string, {noun: string, icon: string, kinds: string[], accept: string}>} By the kind of field. */
+/** @typedef {{name: string, value: string, thumbnail: string}} Reference */
+
+export const lastFrame = -1;
+
+/** @type {Record<string, {noun: string, icon: string, accept: string}>} By the kind of field. */
 const fieldKinds = {
-  image: { noun: "an image", icon: "picture", kinds: ["picture", "film"], accept: "image/*,video/*" },
-  video: { noun: "a video", icon: "film", kinds: ["film"], accept: "video/*" },
-  audio: { noun: "an audio file", icon: "sound", kinds: ["sound"], accept: "audio/*" },
+  image: { noun: "an image", icon: "picture", accept: "image/*,video/*" },
+  video: { noun: "a video", icon: "film", accept: "video/*" },
+  audio: { noun: "an audio file", icon: "sound", accept: "audio/*" },
 };
 const pageSize = 24;
 const unloadable = /\.(exr|hdr|dpx|svg|psd)$/i; // by ComfyUI's Load Image node
+const loadsDirectly = /\.(png|jpe?g|webp)$/i;
 
 /** @type {(kind: string) => boolean} */
 export const isFileKind = (kind) => Object.hasOwn(fieldKinds, kind);
 
 /**
- * Lists a participant's takes and uploads, newest first.
+ * @param {any} media A take or an upload.
+ * @param {number} [frame] Without one, the whole file is used, unless it is an image that needs converting.
+ * @returns {Input}
+ */
+export function inputOf(media, frame) {
+  const name = media.file.type === "input" ? valueOf(media) : title(media), value = valueOf(media);
+  if (frame !== undefined) return { kind: "image", value, media, frame, label: `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}` };
+  const kind = { picture: "image", film: "video", sound: "audio" }[media.kind];
+  return { kind, value, media, label: name, frame: kind === "image" && !loadsDirectly.test(media.file.filename) ? 0 : undefined };
+}
+
+/** @type {(reference: Reference) => Input} */
+export const referenceInput = ({ name, value, thumbnail }) => ({ kind: "image", value, thumbnail, label: name, reference: true });
+
+/** @type {(input: Input) => Promise<Input>} Returns an input that is a file, by extracting its frame if it has one. */
+export async function extracted(input) {
+  if (input.frame === undefined) return input;
+  const { media, frame } = input;
+  return { kind: "image", ...await post("frames", { frame, ...(media.file.type === "input" ? { upload: input.value } : { take: media.id }) }) };
+}
+
+/**
+ * Lists a participant's references, and then their other takes and uploads, newest first.
  * @param {any[]} takes
+ * @param {Reference[]} [references]
  * @returns {Promise<Input[]>}
  */
-export async function listInputs(takes) {
-  const { files } = await get("uploads");
-  const made = takes.filter((take) => !take.sequence).map((take) => ({
-    value: `${[take.file.subfolder, take.file.filename].filter(Boolean).join("/")} [output]`, label: title(take), media: take, source: { take: take.id },
-  }));
-  const uploaded = files.map((/** @type {any} */ file) => ({ value: file.name, label: file.name, media: file, source: { upload: file.name } }));
-  return [...made, ...uploaded].filter(({ media }) => media.file && !unloadable.test(media.file.filename)).sort((a, b) => b.media.at - a.media.at);
+export async function listInputs(takes, references = []) {
+  return inputsOf([...takes, ...(await get("uploads")).files], references);
 }
+
+/** @type {(media: any[], references: Reference[]) => Input[]} */
+function inputsOf(media, references) {
+  const usable = media.filter(({ file, sequence }) => file && !sequence && !unloadable.test(file.filename));
+  const others = usable.sort((a, b) => b.at - a.at).map((one) => inputOf(one)).filter(({ value }) => !references.some((one) => one.value === value));
+  return [...references.map(referenceInput), ...others];
+}
+
+/** @type {(input: Input) => HTMLElement} */
+export const thumbnail = (input) => (input.thumbnail ? el("div.still", el("img", { src: input.thumbnail, alt: "" })) : still(input.media));
 
 export class InputPicker {
   /** @type {Input | undefined} */
   chosen;
-  /** @type {Promise<boolean>} Resolves when no upload or frame is pending, to whether the last one arrived. */
-  ready = Promise.resolve(true);
-  /** @type {(ratio: number) => void} Called with the aspect ratio of each image that is chosen. */
-  onShape = () => {};
-  #ratio = NaN;
+  /** The aspect ratio of the chosen image, once it is known. */
+  ratio = NaN;
+  preview = el("div.preview");
+  cropNote = el("p.chosen-crop", { role: "status", hidden: true }, "This image's shape differs from the take's. Most templates keep only the marked area.");
+  /** @type {Promise<boolean>} Resolves when no upload is pending, to whether the last one arrived. */
+  #ready = Promise.resolve(true);
   #crop = el("div.crop", { hidden: true });
-  #cropNote = el("p.chosen-crop", { role: "status", hidden: true }, "This image's shape differs from the take's. Most templates keep only the marked area.");
   #pending = new AbortController();
-  #preview = el("div.preview");
   #name = el("p.chosen", { role: "status" });
   #list = el("div.tiles", { hidden: true });
 
@@ -59,57 +93,91 @@ export class InputPicker {
    * @param {import("./new-take-fields.js").Field} field
    * @param {Input[]} inputs
    * @param {(message: string) => void} fail Shows an error.
+   * @param {(chosen?: boolean) => void} changed Called when the participant has chosen a file, and when its shape is known.
    */
-  constructor(field, inputs, fail) {
+  constructor(field, inputs, fail, changed) {
     this.field = field;
     this.kind = fieldKinds[field.kind];
-    this.inputs = inputs.filter(({ media }) => this.kind.kinds.includes(media.kind));
+    this.inputs = inputs.filter((input) => this.#suits(input));
+    this.changed = changed;
     this.fail = fail;
     const file = el("input", { type: "file", accept: this.kind.accept, hidden: true, onchange: () => {
       if (file.files.length) this.#upload(file.files[0]);
       file.value = "";
     } });
-    this.toggle = button("Choose", { "aria-expanded": "false", hidden: !this.inputs.length, press: () => this.#expand(this.#list.hidden) });
+    this.toggle = button("Choose", { "aria-expanded": "false", hidden: !this.inputs.length, press: () => this.expand(this.#list.hidden) });
     this.uploadButton = button("Upload", { icon: "up", press: () => file.click() });
     this.node = el("div.picker", { role: "group", "aria-label": field.label },
-      this.#preview, el("div", el("b", field.label), this.#name, this.#cropNote, el("div.line.wrap", this.toggle, this.uploadButton, file)), this.#list);
-    new MutationObserver(() => this.#measure()).observe(this.#preview, { childList: true, subtree: true });
-    this.#preview.addEventListener("load", () => this.#measure(), true);
+      this.preview, el("div", el("b", field.label), this.#name, this.cropNote, el("div.line.wrap", this.toggle, this.uploadButton, file)), this.#list);
+    new MutationObserver(() => this.#measure()).observe(this.preview, { childList: true, subtree: true });
+    this.preview.addEventListener("load", () => this.#measure(), true);
     this.show(undefined);
+  }
+
+  /** @type {(input: Input) => boolean} A video can supply an image. */
+  #suits = ({ kind }) => kind === this.field.kind || kind === "video" && this.field.kind === "image";
+
+  /**
+   * Updates the takes and references to choose from.
+   * @param {any[]} takes
+   * @param {Reference[]} references
+   */
+  offer(takes, references) {
+    const uploads = this.inputs.filter(({ media }) => media?.file.type === "input").map(({ media }) => media);
+    this.inputs = inputsOf([...takes, ...uploads], references).filter((input) => this.#suits(input));
+    this.toggle.hidden = !this.inputs.length;
+  }
+
+  /** @returns {Input | undefined} The form's own file, which is empty unless the participant has it or none is needed. */
+  get own() {
+    const { value } = this.field;
+    return value ? { label: value.replace(/ \[\w+\]$/, ""), ...this.inputs.find((one) => one.value === value), value, frame: undefined } : undefined;
   }
 
   /** @param {Input | undefined} input */
   show(input) {
     this.chosen = input;
-    this.#ratio = NaN;
+    this.ratio = NaN;
     this.showCrop(NaN);
-    const image = input?.thumbnail ? el("img", { src: input.thumbnail, alt: "" }) : el("span.plain", icon(this.kind.icon));
-    this.#preview.replaceChildren(input?.media && !input.thumbnail ? still(input.media) : el("div.still", image), this.#crop);
+    this.preview.replaceChildren(input?.thumbnail || input?.media ? thumbnail(input) : el("div.still", el("span.plain", icon(this.kind.icon))), this.#crop);
+    if (input?.frame !== undefined && input.media.kind === "film") {
+      frameAt(input.media, input.frame).then((src) => this.chosen === input && this.preview.firstChild.replaceWith(thumbnail({ ...input, thumbnail: src })), () => {});
+    }
     this.#name.textContent = input?.label ?? `${this.inputs.length ? "Choose or upload" : "Upload"} ${this.kind.noun}.`;
     this.toggle.textContent = input ? "Change" : "Choose";
   }
 
   /** A thumbnail has its image's shape. */
   #measure() {
-    const image = this.#preview.querySelector("img"), ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
-    if (!(ratio > 0) || ratio === this.#ratio) return;
-    this.#ratio = ratio;
-    this.onShape(ratio);
+    const image = this.preview.querySelector("img"), ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
+    if (!(ratio > 0) || ratio === this.ratio) return;
+    this.ratio = ratio;
+    this.changed();
   }
 
   /** @param {number} ratio Marks the centre of the image that has this aspect ratio, unless little would be lost. */
   showCrop(ratio) {
-    const own = this.#ratio, frame = 16 / 9;
-    this.#crop.hidden = this.#cropNote.hidden = !(Math.abs(Math.log(own / ratio)) > 0.05);
+    const own = this.ratio, frame = 16 / 9;
+    this.#crop.hidden = this.cropNote.hidden = !(Math.abs(Math.log(own / ratio)) > 0.05);
     this.#crop.style.setProperty("width", `${100 * Math.min(1, own / frame) * Math.min(1, ratio / own)}%`);
     this.#crop.style.setProperty("height", `${100 * Math.min(1, frame / own) * Math.min(1, own / ratio)}%`);
   }
 
-  /** @returns {string} The chosen file. It throws if there is none. */
+  /** @returns {Promise<boolean>} Makes value ready, and reports whether a pending upload arrived. It throws if no file is chosen. */
+  async prepare() {
+    if (!await this.#ready) return false;
+    const { chosen } = this;
+    if (!chosen) {
+      (this.inputs.length ? this.toggle : this.uploadButton).focus();
+      throw Object.assign(new Error(`${this.field.label}: choose or upload ${this.kind.noun}.`), { picker: this });
+    }
+    this.prepared = await extracted(chosen);
+    return true;
+  }
+
+  /** @returns {string} */
   value() {
-    if (this.chosen) return this.chosen.value;
-    (this.inputs.length ? this.toggle : this.uploadButton).focus();
-    throw new Error(`${this.field.label}: choose or upload ${this.kind.noun}.`);
+    return this.prepared.value;
   }
 
   /** Stops a pending upload. Choosing the same file again resumes it. */
@@ -118,23 +186,23 @@ export class InputPicker {
   }
 
   /** @type {(input: Input) => boolean} */
-  #needsFrame = (input) => this.field.kind === "image" && input.media?.kind === "film";
+  #needsFrame = (input) => this.field.kind === "image" && input.kind === "video";
 
   /**
    * @param {boolean} open
    * @param {number} [limit]
    */
-  #expand(open, limit = pageSize) {
+  expand(open, limit = pageSize) {
     const tile = (/** @type {Input} */ input) => {
-      const image = still(input.media), onclick = () => {
-        this.#load(async () => input);
+      const image = thumbnail(input), onclick = () => {
         this.toggle.focus();
+        this.#load(async () => input);
       };
-      if (this.#needsFrame(input)) image.append(el("span.sort", "Last frame"));
+      if (input.reference || this.#needsFrame(input)) image.append(el("span.sort", input.reference ? "Reference" : "Last frame"));
       return el("button", { type: "button", title: input.label, "aria-pressed": String(input.value === this.chosen?.value), onclick }, image, el("span.cut", input.label));
     };
     const more = this.inputs.length > limit && el("button.more", { type: "button", onclick: () => {
-      this.#expand(true, limit + pageSize);
+      this.expand(true, limit + pageSize);
       this.#list.children[limit].focus();
     } }, "Show more");
     this.#list.hidden = !open;
@@ -152,7 +220,7 @@ export class InputPicker {
         this.#name.textContent = waits ? "Connection lost. The upload will resume automatically." : `Uploading ${file.name}… ${Math.floor(100 * have / (file.size || 1))}%`;
       };
       const { name } = await send(file, undefined, progress, signal);
-      const input = (await listInputs([])).find(({ value, media }) => value === name && this.kind.kinds.includes(media.kind));
+      const input = (await listInputs([])).find((one) => one.value === name && this.#suits(one));
       if (!input) throw new Error(`${name} was uploaded, but it can't be used as ${this.kind.noun}.`);
       this.inputs = [input, ...this.inputs.filter(({ value }) => value !== name)];
       this.toggle.hidden = false;
@@ -167,22 +235,19 @@ export class InputPicker {
   #load(obtain) {
     this.cancel();
     const { signal } = this.#pending = new AbortController();
-    this.#expand(false);
-    this.ready = (async () => {
+    this.expand(false);
+    this.#ready = (async () => {
       try {
-        let input = await obtain(signal);
-        if (this.#needsFrame(input)) {
-          this.#name.textContent = "Extracting the last frame…";
-          input = await post("frames", { ...input.source, frame: -1 });
-        }
+        const input = await obtain(signal);
         signal.throwIfAborted();
-        this.show(input);
+        this.show(this.#needsFrame(input) ? inputOf(input.media, lastFrame) : input);
+        this.changed(true);
         return true;
       } catch (error) {
         if (signal.aborted) return false;
         this.show(this.chosen);
         this.fail(error.message);
-        this.ready = Promise.resolve(true);
+        this.#ready = Promise.resolve(true);
         return false;
       }
     })();

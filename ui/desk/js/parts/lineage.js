@@ -1,7 +1,7 @@
 // The player's links to what a take was made from, and to the takes that were made from it.
 import { el } from "./dom.js";
 
-/** @typedef {{kind: string, take?: string, frame: number, at_ms: number, label: string, deleted?: boolean}} Link */
+/** @typedef {{kind: string, take?: string, frame: number, at_ms: number, label: string, reference?: string, deleted?: boolean}} Link */
 
 /**
  * @param {{from?: Link[], used_by?: Link[]} | undefined} details The response of GET takes/ID.
@@ -11,7 +11,7 @@ import { el } from "./dom.js";
 export function lineage(details, open) {
   /** @type {(link: Link, frame: string) => HTMLElement} */
   const row = (link, frame) => {
-    const notes = [link.kind === "frame" && `${frame} ${link.frame + 1}`, link.kind === "upload" && "upload", link.deleted && "deleted"].filter(Boolean);
+    const notes = [link.kind === "frame" && `${frame} ${link.frame + 1}`, link.reference && `reference: ${link.reference}`, link.kind === "upload" && "upload", link.deleted && "deleted"].filter(Boolean);
     const name = link.take && !link.deleted ? el("button", { type: "button", onclick: () => open(link) }, link.label) : link.label;
     return el("div", name, notes.length > 0 && el("span.quiet", ` (${notes.join(", ")})`));
   };

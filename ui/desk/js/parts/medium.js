@@ -49,7 +49,7 @@ export class Medium {
    */
   refresh() {
     const { take, video } = this;
-    if (video && take.poster && !video.poster) video.poster = posterOf(take);
+    if (video && take.poster && !video.poster && video.readyState < video.HAVE_CURRENT_DATA) video.poster = posterOf(take);
     return this.proxied || !take.proxy || Boolean(video?.videoWidth && video.readyState >= video.HAVE_CURRENT_DATA);
   }
 
@@ -75,6 +75,7 @@ export class Medium {
     this.video = Object.assign(element, { preload: "auto", src: shown(this.take) });
     this.video.setAttribute("playsinline", "");
     if (this.take.poster) this.video.poster = posterOf(this.take);
+    element.addEventListener("loadeddata", () => element.removeAttribute("poster"), { once: true }); // it shows the middle frame
     const requireSize = () => this.video && !element.videoWidth && this.unplayed();
     this.video.addEventListener("loadedmetadata", () => {
       if (!sound && !element.videoWidth && isWebKit) setTimeout(requireSize, sizeTimeout);

@@ -135,10 +135,10 @@ export class BatchControl {
     this.settings = settings;
     const onchange = () => this.#draw();
     const name = (/** @type {Field} */ field) => [field.label, settings.some((other) => other !== field && other.label === field.label) && field.node_name].filter(Boolean).join(" · ");
-    this.counter = el("select", { name: "count", onchange }, counts.map((n) => el("option", { selected: n === count }, String(n))));
+    this.counter = el("select", { name: "count", onchange }, counts.map((n) => el("option", { value: n, selected: n === count }, n > 1 ? `${n} takes` : "1 take")));
     this.chooser = el("select", { name: "vary", onchange }, el("option", { disabled: !seeded }, "Seed (new for each take)"), settings.map((field) => el("option", name(field))));
     this.values = el("div.settings", { hidden: true });
-    this.countLabel = el("label", "Takes", this.counter);
+    this.countLabel = el("label", el("span", "Takes"), this.counter);
     this.varyLabel = el("label.double", "Vary", this.chooser);
     this.#draw();
   }

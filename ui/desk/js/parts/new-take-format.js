@@ -1,22 +1,19 @@
 // A take's shape, size, length and frame rate. They set the workflow's own width, height and frame count.
 import { el } from "./dom.js";
-import { distance, fitSize, framesFor } from "./format-presets.js";
+import { distance, filmShapes, fitSize, frameRates, framesFor, ratioIn } from "./format-presets.js";
 
 /** @typedef {import("./new-take-fields.js").Control & {input: HTMLInputElement}} Control */
 /** @typedef {import("./format-presets.js").Timing} Timing */
+/** @typedef {{ratio?: number, pixels?: number, seconds?: number, fps?: number}} Choices */
 
 /** @type {[string, number][]} */
-const shapes = [["16:9", 16 / 9], ["9:16", 9 / 16], ["1:1", 1], ["4:3", 4 / 3], ["2.39:1", 2.39]];
-const frameRates = [24, 25, 30];
+const shapes = filmShapes.map((name) => [name, ratioIn(name)]);
 const draftPixels = 0.4; // of the template's
 const draftWarning = "With most models, a draft's composition differs from the full size's.";
 const sameShape = 0.04; // a distance
 
-/** @type {(text: string) => number} The aspect ratio in a choice such as "16:9 (Widescreen)", or NaN. */
-function ratioIn(text) {
-  const [, width, height] = /(\d+(?:\.\d+)?):(\d+(?:\.\d+)?)/.exec(text) ?? [];
-  return Number(width) / Number(height);
-}
+/** @type {<T>(list: T[], ratio: number, ratioOf: (item: T) => number) => T} */
+const nearestOf = (list, ratio, ratioOf) => list.toSorted((a, b) => distance(ratioOf(a), ratio) - distance(ratioOf(b), ratio))[0];
 
 /** @type {(n: number) => string} */
 const twoDecimals = (n) => String(Math.round(n * 100) / 100);
@@ -31,26 +28,23 @@ export class FormatControl {
   replaced = [];
   /** @type {number | undefined} The start image's aspect ratio. */
   #image;
-  #shapeChosen = false;
 
   /**
    * @param {Control[]} controls The form's main settings.
    * @param {Timing | undefined} timing
-   * @param {boolean} followsImage Whether the shape follows the start image until the participant chooses one.
    */
-  constructor(controls, timing, followsImage) {
+  constructor(controls, timing) {
     const only = (/** @type {string} */ role) => {
       const all = controls.filter(({ field }) => field.role === role && field.kind === "integer");
       return all.length === 1 ? all[0] : undefined;
     };
     this.timing = timing;
-    this.followsImage = followsImage;
     this.width = only("width");
     this.height = only("height");
     this.frames = timing?.frame_step ? only("frames") : undefined;
     this.ratioChoice = controls.find(({ field }) => field.role === "size" && field.choices?.some((choice) => ratioIn(choice) > 0));
     if (this.width && this.height) this.#addSize([this.width, this.height]);
-    this.ratioChoice?.input.addEventListener("change", () => { this.#shapeChosen = true; });
+    this.duration = controls.find(({ field }) => field.role === "seconds" && !field.choices);
     if (this.frames) this.#addLength(this.frames);
     if (timing?.adjustable) this.#addRate(timing.fps);
     this.#describe();
@@ -62,18 +56,14 @@ export class FormatControl {
     this.own = { ratio: width / height, pixels: width * height };
     const [named] = shapes.find(([, ratio]) => distance(ratio, width / height) < sameShape) ?? [];
     const options = [["own", named ?? `${twoDecimals(width / height)}:1`], ...shapes.filter(([name]) => name !== named).map(([name, ratio]) => [String(ratio), name])];
-    this.shape = select("shape", [...options, ["image", "Start image"], ["custom", "Custom"]], () => {
-      this.#shapeChosen = true;
-      this.#setSize();
-    });
+    this.shape = select("shape", [...options, ["image", "Start image"], ["custom", "Custom"]], () => this.#setSize());
     for (const option of [...this.shape.options].slice(-2)) option.hidden = true;
-    this.size = select("size", [["1", "Standard"], [String(draftPixels), "Draft"]], () => this.#setSize());
+    this.size = select("size", [["1", "Full size"], [String(draftPixels), "Draft"]], () => this.#setSize());
     this.sizeNote = el("span.quiet.small", { role: "status" });
-    this.nodes.push(el("label", "Shape", this.shape), el("label", "Size", this.size, this.sizeNote));
+    this.nodes.push(el("label", el("span", "Shape"), this.shape), el("label", el("span", "Size"), this.size, this.sizeNote));
     this.replaced.push(...sides);
     for (const { input } of sides) {
       input.addEventListener("input", () => {
-        this.#shapeChosen = true;
         this.shape.value = "custom";
         this.size.value = "1";
         this.custom = { ratio: this.ratio, pixels: Number(sides[0].value()) * Number(sides[1].value()) };
@@ -85,7 +75,7 @@ export class FormatControl {
   #setSize() {
     const sides = [this.width, this.height], shape = this.shape.value, share = Number(this.size.value);
     const base = shape === "custom" ? this.custom : this.own;
-    const ratio = Number(shape) || (shape === "image" ? this.#image : base.ratio), fields = sides.map(({ field }) => field);
+    const ratio = Number(shape) || (shape === "image" && this.#image || base.ratio), fields = sides.map(({ field }) => field);
     const unchanged = share === 1 && base === this.own && distance(ratio, base.ratio) < sameShape;
     const size = unchanged ? fields.map(({ value }) => value) : fitSize(ratio, base.pixels * share, fields);
     sides.forEach(({ input }, i) => { input.value = String(size[i]); });
@@ -97,7 +87,7 @@ export class FormatControl {
     const inSeconds = () => twoDecimals(Number(frames.value()) / this.#fps);
     this.seconds = el("input", { name: "seconds", type: "number", min: 0.01, step: "any", value: inSeconds(), oninput: () => this.#setFrames() });
     this.lengthNote = el("span.quiet.small", { role: "status" });
-    this.nodes.push(el("label", "Length (seconds)", this.seconds, this.lengthNote));
+    this.nodes.push(el("label", el("span", "Length (seconds)"), this.seconds, this.lengthNote));
     this.replaced.push(frames);
     frames.input.addEventListener("input", () => {
       this.seconds.value = inSeconds();
@@ -118,7 +108,7 @@ export class FormatControl {
     const rates = [...new Set([own, ...frameRates])].sort((a, b) => a - b);
     this.rate = select("frame-rate", rates.map((rate) => [String(rate), `${twoDecimals(rate)} fps`]), () => this.#setFrames());
     this.rate.value = String(own);
-    this.nodes.push(el("label", "Frame rate", this.rate));
+    this.nodes.push(el("label", el("span", "Frame rate"), this.rate));
   }
 
   get #fps() {
@@ -138,17 +128,46 @@ export class FormatControl {
 
   /** @param {number | undefined} ratio The start image's aspect ratio, if it is known. */
   setImage(ratio) {
+    if (!this.shape || Object.is(ratio, this.#image)) return;
     this.#image = ratio;
-    const follows = ratio && this.followsImage && !this.#shapeChosen;
+    [...this.shape.options].at(-2).hidden = !ratio && this.shape.value !== "image";
+    if (ratio && this.shape.value === "image") this.#setSize();
+  }
+
+  /** @type {(field: object) => boolean} Reports whether choose sets a field. */
+  sets = (field) => [...this.replaced, this.ratioChoice, this.duration].some((control) => control?.field === field);
+
+  /** @returns {Choices} */
+  get choices() {
+    const seconds = this.frames ? Number(this.seconds.value) || undefined : this.duration && Number(this.duration.value());
+    return { ratio: this.ratio || undefined, pixels: this.width && this.height && Number(this.width.value()) * Number(this.height.value()), seconds, fps: this.rate && this.#fps };
+  }
+
+  /** @param {Choices & {draft?: boolean}} choices Applies those that this form has a control for. */
+  choose({ ratio, pixels, draft, seconds, fps }) {
     if (this.shape) {
-      [...this.shape.options].at(-2).hidden = !ratio;
-      if (follows) this.shape.value = "image";
-      else if (!ratio && this.shape.value === "image") this.shape.value = "own";
-      if (follows || this.shape.value === "image" || this.shape.value === "own") this.#setSize();
-    } else if (follows && this.ratioChoice) {
-      const choices = this.ratioChoice.field.choices.filter((choice) => ratioIn(choice) > 0);
-      [this.ratioChoice.input.value] = choices.sort((a, b) => distance(ratioIn(a), ratio) - distance(ratioIn(b), ratio));
+      this.size.value = (pixels ? pixels < 0.7 * this.own.pixels : draft) ? String(draftPixels) : "1";
+      const nearest = ratio && nearestOf([...this.shape.options].slice(0, -2), ratio, (option) => Number(option.value) || this.own.ratio);
+      const isPreset = !ratio || distance(Number(nearest.value) || this.own.ratio, ratio) < 2 * sameShape;
+      this.custom = { ratio, pixels: this.own.pixels };
+      this.shape.value = isPreset ? nearest?.value ?? this.shape.value : "custom";
+      this.#setSize();
+    } else if (ratio && this.ratioChoice) {
+      this.ratioChoice.input.value = nearestOf(this.ratioChoice.field.choices.filter((choice) => ratioIn(choice) > 0), ratio, ratioIn);
     }
+    if (this.rate && [...this.rate.options].some((option) => option.value === String(fps))) this.rate.value = String(fps);
+    if (seconds && this.frames) this.seconds.value = twoDecimals(seconds);
+    if (this.frames && (seconds || this.frameRate)) this.#setFrames();
+    if (seconds && this.duration) {
+      const { input, field } = this.duration, wanted = field.kind === "integer" ? Math.max(1, Math.round(seconds)) : seconds;
+      input.value = String(Math.min(Number(field.max ?? Infinity), Math.max(Number(field.min ?? 0), wanted)));
+    }
+    this.#describe();
+  }
+
+  /** @returns {boolean} */
+  get isDraft() {
+    return this.size?.value === String(draftPixels);
   }
 
   /** @param {object | undefined} varied A field that differs between the takes, so that its presets don't apply. */

@@ -1,4 +1,5 @@
 // One take at full size, or two against each other.
+import { closeOnBack } from "./back.js";
 import { CommentPanel } from "./comment-panel.js";
 import { $, act, button, el, icon, link } from "./dom.js";
 import { address, downloadLink } from "./file.js";
@@ -7,18 +8,13 @@ import { lineage } from "./lineage.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
 import { still } from "./still.js";
+import { called, shotOf, title } from "./take-names.js";
 import { UseFrame } from "./use-frame.js";
 import { Viewer, isTyping } from "./viewer.js";
-import { day } from "./words.js";
 
 const ways = [["wipe", "Wipe"], ["side", "Side by side"], ["flip", "Flip"]];
 const reel = 24; // takes below the stage
 const calm = matchMedia("(prefers-reduced-motion: reduce)");
-
-/** called is a take within its shot; what no job of the workshop made has no number. title is it anywhere. */
-export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
-export const shotOf = (take) => take.shot_title || take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
-export const title = (take) => [take.title ?? called(take), take.owner_name ?? shotOf(take)].join(" · ");
 
 const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 
@@ -26,7 +22,8 @@ const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
  * mark(take, value), note(take, text), again(take), drop(take), closed(take). The dashboard uses this player too: without
  * more, mark, note or drop, the matching parts are left out. Also optional: actions(take), elements for the top of the side
- * panel; comments(take), its CommentSource or null; at, a position in milliseconds to open at. It returns the player.
+ * panel; comments(take), its CommentSource or null; use(input), which starts a new take;
+ * address, the fragment that opens it again; at, a position in milliseconds to open at. It returns the player.
  */
 export function play(first, second, how) {
   const player = new Player(first, second, how);
@@ -46,7 +43,7 @@ class Player {
       "aria-label": "Wipe position" });
     this.top = el("header");
     this.reel = el("nav.reel");
-    this.useFrame = new UseFrame(this.film);
+    this.useFrame = new UseFrame(this.film, how.use);
     this.actions = el("div.take-actions");
     this.side = el("div.take-details");
     this.box.append(this.top, this.viewer.node, this.reel, el("aside", this.useFrame.node, this.actions, this.comments?.node, this.side));
@@ -59,6 +56,7 @@ class Player {
     this.inbox = $("#inbox"); // only participants' pages have one
     if (this.inbox) this.box.prepend(this.inbox);
     this.box.showModal();
+    closeOnBack(this.box, this.how.address);
     this.focusWatcher = new MutationObserver(() => this.restoreFocus());
     this.focusWatcher.observe(document.body, { childList: true, subtree: true });
     this.show();
@@ -188,7 +186,7 @@ class Player {
       button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
       el("h1.cut", b && together(a, b) ? a.owner_name ?? shotOf(a) : title(a)),
       b ? el("span.choices", { role: "group", "aria-label": "Comparison mode" }, ways.map((one) => this.choice(...one))) : this.markers(a),
-      button(b ? "Exit compare" : "Compare",
+      (b || this.how.all().some((take) => take !== a)) && button(b ? "Exit compare" : "Compare",
         { icon: "compare", class: "button comparer", label: b ? "Exit compare" : "Compare with another take", press: () => this.compare() }),
       !b && link("Download", downloadLink(a).href, { icon: "save", class: "button getter", download: downloadLink(a).download, "aria-label": "Download" }));
   }
@@ -212,12 +210,13 @@ class Player {
   }
 
   near() {
-    return this.how.all().filter((take) => together(take, this.a));
+    const all = this.how.all(), sameShot = all.filter((take) => together(take, this.a));
+    return this.b && !together(this.a, this.b) ? all : sameShot;
   }
 
-  /** compare sets the take before this one against it, or ends that. */
+  /** compare sets the take before this one against it, or ends that. A shot's only take is compared with a neighbouring shot's. */
   compare() {
-    const all = this.near(), at = all.indexOf(this.a);
+    const all = this.near().length > 1 ? this.near() : this.how.all(), at = all.indexOf(this.a);
     this.b = this.b ? null : all[at + 1] ?? all[at - 1] ?? null;
     this.flipped = false;
     this.show();
@@ -242,7 +241,7 @@ class Player {
   /** about says what made the take, or what differs between the two. */
   about() {
     const { a, b } = this;
-    this.useFrame.show(b ? null : this.medium(a), a.file.type === "input" ? a.file.filename : title(a));
+    this.useFrame.show(b ? null : this.medium(a));
     if (this.side.contains(document.activeElement) && document.activeElement.matches("textarea")) return;
     const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
     if (b) {

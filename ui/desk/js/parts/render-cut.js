@@ -67,7 +67,7 @@ export class RenderPanel {
     if (status.state === "failed") return el("div.notice", { "data-tone": "bad", role: "alert" }, icon("alert"), el("p", status.error), close);
     if (status.state === "done") {
       return el("div.notice", { "data-tone": "go", role: "status" }, icon("film"), el("p", "Your cut is rendered. It's now a take that you can share or download."),
-        link("Open take", `takes#${status.take}`, { look: "main" }), close);
+        link("Open take", `film#${status.take}`, { look: "main" }), close);
     }
     return el("div.notice", icon("clock"), el("p"), button("Stop", { press: () => act(this.#send(`${route}/cancel`)) }));
   }

@@ -1,10 +1,10 @@
 // The dialogs that rename a shot and move takes to another one.
 import { act, dialog, el, toast } from "./dom.js";
 import { post } from "./gate.js";
-import { shotOf } from "./player.js";
 import { count } from "./words.js";
 
 /** @typedef {{id: string, shot_id?: string}} Take */
+/** @typedef {{id: string, title: string}} Shot */
 
 /** @type {(attributes: object) => HTMLInputElement} */
 const titleField = (attributes) => el("input", { name: "title", maxlength: 100, autocomplete: "off", ...attributes });
@@ -30,13 +30,13 @@ async function change(route, request, outcome, reload) {
 }
 
 /**
- * @param {Take} take Any take of the shot.
+ * @param {Shot} shot One that has takes.
  * @param {() => Promise<unknown>} reload
  */
-export function renameShot(take, reload) {
-  const before = shotOf(take), field = titleField({ value: before, autofocus: true });
+export function renameShot({ id, title: before }, reload) {
+  const field = titleField({ value: before, autofocus: true });
   const rename = () => field.value.trim() === before
-    || change("shots/rename", { shot_id: take.shot_id, title: field.value }, ({ undo }) => ["Shot renamed.", undo], reload);
+    || change("shots/rename", { shot_id: id, title: field.value }, ({ undo }) => ["Shot renamed.", undo], reload);
   dialog({
     title: "Rename shot", yes: "Rename", do: rename,
     body: el("div.stack", el("label", "Title", field), el("p.quiet.small", "Takes that you've already shared keep their titles.")),
@@ -46,14 +46,14 @@ export function renameShot(take, reload) {
 
 /**
  * @param {Take[]} moving
- * @param {Take[]} all Every take, newest first.
+ * @param {Shot[]} shots
  * @param {() => Promise<unknown>} reload
  */
-export function moveTakes(moving, all, reload) {
-  const others = [...Map.groupBy(all, (take) => take.shot_id)].filter(([id]) => id && moving.some((take) => take.shot_id !== id));
+export function moveTakes(moving, shots, reload) {
+  const others = shots.filter(({ id }) => id && moving.some((take) => take.shot_id !== id));
   const field = titleField({ autofocus: true }), named = el("label", "Title", field);
   const shot = el("select", { name: "shot", onchange: () => (named.hidden = Boolean(shot.value)) },
-    el("option", { value: "" }, "New shot"), others.map(([id, [take]]) => el("option", { value: id }, shotOf(take))));
+    el("option", { value: "" }, "New shot"), others.map(({ id, title }) => el("option", { value: id }, title)));
   const move = () => change("takes/move", { ids: moving.map((take) => take.id), shot_id: shot.value, title: field.value },
     ({ shot_title: title, undo }) => [`${count(undo.length, "take")} moved${title ? ` to ${title}` : ""}.`, { undo }], reload);
   dialog({ title: `Move ${count(moving.length, "take")}`, yes: "Move", do: move, body: el("div.stack", el("label", "Move to", shot), named) });

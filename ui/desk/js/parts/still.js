@@ -94,7 +94,7 @@ function showUnavailable(host, load) {
 }
 
 /** still is that picture. told hears how many seconds a film has. */
-export function still(take, told = () => {}) {
+export function still(take, told = /** @type {(seconds: number) => void} */ (() => {})) {
   const host = el("div.still");
   if (take.length_ms) told(take.length_ms / 1000);
   if (take.poster) picture(host, take);
@@ -156,10 +156,28 @@ function film(host, take, told) {
 
 /** firstFrame has the browser read as much of a film as it needs for one frame. */
 async function firstFrame(take) {
+  const frame = await capture(take, 0.001); // else its first frame is not painted
+  frames.set(take.id, frame);
+  if (frames.size > KEPT) {
+    const [[oldest, { url }]] = frames;
+    URL.revokeObjectURL(url);
+    frames.delete(oldest);
+  }
+  return frame;
+}
+
+/** @type {(take: any, frame: number) => Promise<string>} Resolves to the address of a small copy of a video's frame, or of its last if frame is -1. */
+export async function frameAt(take, frame) {
+  const { fps, frames: all } = await head(take);
+  return (await capture(take, fps ? ((frame < 0 ? all - 1 : frame) + 0.5) / fps : Infinity)).url;
+}
+
+/** @type {(take: any, position: number) => Promise<{url: string, seconds: number}>} */
+async function capture(take, position) {
   const video = el("video", { preload: "metadata" });
   video.muted = true;
   const come = new Promise((done, fail) => {
-    video.onloadedmetadata = () => (video.currentTime = 0.001); // else its first frame is not painted
+    video.onloadedmetadata = () => (video.currentTime = Math.min(position, video.duration));
     video.onseeked = done;
     video.onerror = fail;
     setTimeout(fail, 20_000);
@@ -171,14 +189,7 @@ async function firstFrame(take) {
     const canvas = el("canvas", { width: Math.round(video.videoWidth * scale), height: Math.round(video.videoHeight * scale) });
     canvas.getContext("2d").drawImage(video, 0, 0, canvas.width, canvas.height);
     const picture = await new Promise((done) => canvas.toBlob(done, "image/jpeg", 0.8));
-    const frame = { url: URL.createObjectURL(picture), seconds: video.duration };
-    frames.set(take.id, frame);
-    if (frames.size > KEPT) {
-      const [[oldest, { url }]] = frames;
-      URL.revokeObjectURL(url);
-      frames.delete(oldest);
-    }
-    return frame;
+    return { url: URL.createObjectURL(picture), seconds: video.duration };
   } finally {
     release(video);
   }

@@ -1,10 +1,11 @@
 // Plays up to four takes together on one clock, so that the best can be starred.
+import { closeOnBack } from "./back.js";
 import { differences, facts, marked } from "./differ.js";
-import { $, act, button, el } from "./dom.js";
+import { $, button, el } from "./dom.js";
 import { Film } from "./film.js";
-import { get, post } from "./gate.js";
+import { get } from "./gate.js";
 import { Medium } from "./medium.js";
-import { called, shotOf, title } from "./player.js";
+import { called, shotOf, title } from "./take-names.js";
 import { Viewer } from "./viewer.js";
 
 const maxDifferences = 2; // in one label
@@ -44,7 +45,7 @@ const readOnly = (video) => new Proxy({ play: async () => {}, pause() {}, wanted
 /**
  * @typedef {object} Options
  * @property {(take: any) => void} open Opens a take in the player.
- * @property {() => void} closed Called when the marks may have changed.
+ * @property {(take: any, mark: string) => Promise<unknown>} mark Sets take.mark immediately, and resets it if it can't be saved.
  */
 
 /**
@@ -88,6 +89,7 @@ class Variations {
       viewer.node, this.toasts); // a toast outside a modal dialog can't be clicked
     document.body.append(box);
     box.showModal();
+    closeOnBack(box);
     this.#setLead();
     if (!matchMedia("(prefers-reduced-motion: reduce)").matches) viewer.film.play();
     viewer.focus();
@@ -156,17 +158,9 @@ class Variations {
 
   /** @param {number} index */
   #star(index) {
-    const take = this.takes[index], before = take.mark, mark = before === "star" ? "" : "star";
-    const show = (/** @type {string} */ value) => {
-      take.mark = value;
-      this.tiles[index].star.setAttribute("aria-pressed", String(value === "star"));
-    };
-    show(mark);
-    // One request at a time, so that the last key press is the one that counts.
-    this.saving = act(Promise.resolve(this.saving).then(() => post("takes/mark", { ids: [take.id], mark })).catch((error) => {
-      show(before);
-      throw error;
-    }));
+    const take = this.takes[index], show = () => this.tiles[index].star.setAttribute("aria-pressed", String(take.mark === "star"));
+    this.options.mark(take, take.mark === "star" ? "" : "star").then(show);
+    show();
   }
 
   /** @param {KeyboardEvent} e */
@@ -181,6 +175,5 @@ class Variations {
     for (const { medium } of this.tiles) medium.drop();
     document.body.append(this.toasts);
     this.box.remove();
-    this.options.closed();
   }
 }

@@ -1,0 +1,33 @@
+// Unsent prompts, kept in this browser. Signing out clears its storage.
+import { store } from "../parts/dom.js";
+
+/** @typedef {{prompt?: string, template?: string, sent?: boolean, target?: string}} Draft */
+
+const maxDrafts = 200;
+
+export class Drafts {
+  /** @param {string} owner Another participant's drafts are deleted. */
+  constructor(owner) {
+    this.owner = owner;
+    if (store.get("drafts")?.owner !== owner) store.set("drafts", { owner, entries: [] });
+  }
+
+  /** @returns {Map<string, Draft>} It is read each time, because another tab may have changed it. */
+  #read() {
+    const saved = store.get("drafts");
+    return new Map(saved?.owner === this.owner ? saved.entries : []);
+  }
+
+  /** @type {(key: string) => Draft | undefined} */
+  get(key) {
+    return this.#read().get(key);
+  }
+
+  /** @type {(key: string, draft: Draft | undefined) => void} */
+  set(key, draft) {
+    const all = this.#read();
+    all.delete(key);
+    if (draft) all.set(key, draft);
+    store.set("drafts", { owner: this.owner, entries: [...all].slice(-maxDrafts) });
+  }
+}

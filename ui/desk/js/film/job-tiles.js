@@ -1,0 +1,150 @@
+// The tiles of waiting, running and failed jobs.
+import { act, button, el, icon, toast } from "../parts/dom.js";
+import { get, post } from "../parts/gate.js";
+import { about, count, place, upper } from "../parts/words.js";
+import { refresh } from "./state.js";
+
+/**
+ * @typedef {object} Progress The data of a workshop_progress message.
+ * @property {string} prompt_id
+ * @property {number} percent Of the whole job.
+ * @property {string} stage For example "Sampling, pass 1 of 2".
+ * @property {number} [step] Of the running node, if it counts steps.
+ * @property {number} [steps]
+ * @property {{step: number, at: number}} [first] The earliest step seen of the running node.
+ */
+
+/** @type {Map<string, {progress?: Progress, preview?: string}>} By prompt ID. A message can arrive before the page knows that its job is running. */
+const live = new Map();
+const maxTracked = 20;
+
+/** @param {string} id */
+function liveData(id) {
+  if (!live.has(id)) live.set(id, {});
+  if (live.size > maxTracked) {
+    const [[oldest, { preview }]] = live;
+    URL.revokeObjectURL(preview);
+    live.delete(oldest);
+  }
+  return live.get(id);
+}
+
+/** @param {Progress} progress */
+export function updateProgress(progress) {
+  const { prompt_id: id, stage, step = 0, steps } = progress, data = liveData(id), before = data.progress;
+  const sameNode = before?.stage === stage && before.steps === steps && (before.step ?? 0) <= step;
+  data.progress = { ...progress, first: sameNode ? before.first : { step, at: Date.now() } };
+  for (const node of nodesOf(id)) showLive(node, id);
+}
+
+/** @param {{about: {prompt_id: string}, picture: Blob}} preview */
+export function updatePreview({ about: { prompt_id: id }, picture }) {
+  const data = liveData(id), before = data.preview;
+  data.preview = URL.createObjectURL(picture);
+  for (const node of nodesOf(id)) showLive(node, id);
+  URL.revokeObjectURL(before);
+}
+
+/** @type {(id: string) => number | undefined} */
+export const percentOf = (id) => live.get(id)?.progress?.percent;
+
+/** @type {(id: string) => NodeListOf<HTMLElement>} */
+const nodesOf = (id) => document.querySelectorAll(`[data-running="${CSS.escape(id)}"]`);
+
+/** @type {(progress: Progress) => string} For example "Sampling · Step 5 of 20, about 40 s left in this stage". */
+function describe({ stage, step = 0, steps, first }) {
+  if (!steps) return stage;
+  const secondsLeft = step > first.step ? ((Date.now() - first.at) / 1000 / (step - first.step)) * (steps - step) : 0;
+  return `${stage} · Step ${step} of ${steps}${secondsLeft ? `, ${about(secondsLeft)} left in this stage` : ""}`;
+}
+
+/** @type {(node: HTMLElement, id: string) => HTMLElement} */
+function showLive(node, id) {
+  const { progress, preview } = live.get(id) ?? {}, image = node.querySelector("img"), bar = node.querySelector(".bar");
+  if (preview && image) Object.assign(image, { src: preview, hidden: false });
+  if (!progress) return node;
+  node.style.setProperty("--done", String(progress.percent));
+  bar?.setAttribute("aria-valuenow", String(progress.percent));
+  node.querySelector(".percent")?.replaceChildren(`${progress.percent}%`);
+  node.querySelector(".stage-name")?.replaceChildren(describe(progress));
+  return node;
+}
+
+/** @type {(id: string) => HTMLElement} A bar without text, for the strip of shots. */
+export const progressLine = (id) => showLive(el("span.bar", { "data-running": id }), id);
+
+/**
+ * Cancels jobs. Undo queues the same again, with the same seeds.
+ * @param {any[]} jobs
+ * @param {string} message
+ */
+async function cancel(jobs, message) {
+  const workflows = await Promise.all(jobs.map(async ({ prompt_id: id }) => (await get(`../jobs/${id}`)).workflow));
+  for (const { prompt_id: id } of jobs.toReversed()) await post(`../jobs/${id}/cancel`, {});
+  toast(message, () => act((async () => {
+    for (const { prompt, extra_data: extra } of workflows) await post("../prompt", { prompt, extra_data: extra, client_id: extra?.client_id });
+  })()));
+}
+
+/** @type {(label: string, press: () => unknown) => HTMLElement} */
+const closeButton = (label, press) => button(label, { icon: "close", square: true, look: "plain", acts: true, press });
+
+/** @type {(job: any, title: string) => HTMLElement} */
+const running = (job, title) => showLive(el("div.tile", { "data-job": "running", "data-running": job.prompt_id },
+  el("div.picture", el("img", { alt: `Preview of ${title}`, hidden: true }), el("span.stage-name", "Starting…"),
+    el("span.bar", { role: "progressbar", "aria-label": `Progress of ${title}`, "aria-valuemin": 0, "aria-valuemax": 100 })),
+  el("p", el("b.live", "Rendering"), el("span.quiet.percent"), closeButton(`Stop the job in ${title}`, () => act(cancel([job], `${title} was stopped. No output was saved.`))))), job.prompt_id);
+
+/**
+ * A job with a reason but no start time needs more than its turn, such as a missing model, and others may pass it.
+ * @type {(jobs: any[], title: string) => HTMLElement}
+ */
+function waiting(jobs, title) {
+  const [{ at, position, reason, run_s: run }] = jobs, takes = count(jobs.length, "take");
+  const line = !position || reason && !at ? "Waiting" : position === 1 ? "You're next" : `${upper(place(position))} in line`;
+  const why = reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…";
+  return el("div.tile", { "data-job": "waiting", "data-wide": why.length > 70 },
+    el("div.picture.note", el("b", at ? `Starts about ${at}` : "No start time yet"), el("span.place", line, run > 0 && ` · will take ${about(run)}`), el("span.quiet", why)),
+    el("p", el("b", `${takes} waiting`), closeButton(`Cancel ${takes} of ${title}`, () => act(cancel(jobs, `Cancelled ${takes} of ${title}.`)))));
+}
+
+/** @type {(error: Error & {said?: any}) => string} ComfyUI's summary alone doesn't name the input at fault. */
+function refusal(error) {
+  const [node] = Object.values(error.said?.node_errors ?? {});
+  const { message, details } = node?.errors?.[0] ?? error.said?.error ?? error;
+  return [node?.class_type, message, details].filter(Boolean).join(": ");
+}
+
+/** @type {(path: string, body: object, done?: () => void) => Promise<void>} */
+const send = (path, body, done) => post(path, body).then(done, (error) => toast(refusal(error), null, "bad")).finally(refresh);
+
+/** @type {(failures: any[], title: string, edit: (failures: any[]) => void) => HTMLElement} */
+function failed(failures, title, edit) {
+  const [{ reason, detail }] = failures, ids = failures.map((failure) => failure.prompt_id);
+  const dismiss = () => send("failures/dismiss", { ids }, () => toast(`Dismissed ${count(ids.length, "failed job")}.`, () => send("failures/dismiss", { ids, undo: true })));
+  const retry = async () => {
+    for (const id of ids.toReversed()) await send(`failures/${encodeURIComponent(id)}/retry`, {}, () => toast(`Queued ${title} again.`));
+  };
+  return el("div.tile", { "data-job": "failed", "data-wide": true },
+    el("div.picture.note", { role: "status", tabindex: 0 }, el("b", icon("alert"), ids.length > 1 ? `${ids.length} takes failed` : "This take failed"), el("span", reason), detail && el("span.detail.quiet", detail)),
+    el("p", button("Edit and retry", { acts: true, press: () => edit(failures) }), button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: retry }), closeButton(`Dismiss ${title}`, dismiss)));
+}
+
+/**
+ * Jobs that were queued together wait in one tile, and failures with the same cause share one.
+ * @param {import("./state.js").Shot} shot
+ * @param {(failures: any[]) => void} edit
+ * @returns {[string, object, () => HTMLElement][]} For parts.
+ */
+export function jobTiles({ jobs, failures, title }, edit) {
+  const groups = (/** @type {any[]} */ list, /** @type {(job: any) => string} */ key) => [...Map.groupBy(list, key).values()];
+  const ids = (/** @type {any[]} */ list) => list.map((job) => job.prompt_id);
+  /** @type {(list: any[], data: object, draw: () => HTMLElement) => [string, object, () => HTMLElement]} */
+  const tile = (list, data, draw) => [list.at(-1).prompt_id, [title, ids(list), data], draw];
+  return [
+    ...groups(failures, (job) => job.reason + job.detail).map((list) => tile(list, "failed", () => failed(list, title, edit))),
+    ...jobs.filter((job) => job.state === "running").map((job) => tile([job], "running", () => running(job, title))),
+    ...groups(jobs.filter((job) => job.state !== "running"), (job) => job.batch ?? job.prompt_id)
+      .map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, title))),
+  ];
+}

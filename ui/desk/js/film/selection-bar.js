@@ -1,0 +1,59 @@
+// The actions for the selected takes, which replace the prompt bar.
+import { addToCutButton } from "../parts/cut-add.js";
+import { button, el, link, parts, toast } from "../parts/dom.js";
+import { downloadLink } from "../parts/file.js";
+import { moveTakes } from "../parts/shot-edits.js";
+import { maxTogether } from "../parts/variations-batch.js";
+import { count, size } from "../parts/words.js";
+import { clearSelection, selectedTakes } from "./filter.js";
+import { load, state } from "./state.js";
+import { ids, mark, remove, shareOf, shareTakeButton, show, together, variationsButton } from "./take-actions.js";
+
+export const selectionBar = el("div");
+
+const maxInAddress = 600; // takes
+
+/** @type {() => string} The address of a ZIP with all takes. */
+export const allTakesZIP = () => `takes/home.zip?until=${state.takes[0]?.at ?? 0}`;
+
+/** @type {(takes: any[]) => string} The address names these takes, or the others if they are fewer. It is "" if both are too many. */
+function zipOf(takes) {
+  const wanted = new Set(takes), others = state.takes.filter((take) => !wanted.has(take));
+  if (!others.length) return allTakesZIP();
+  if (Math.min(takes.length, others.length) > maxInAddress) return "";
+  return `${allTakesZIP()}&${takes.length <= others.length ? `only=${ids(takes)}` : `but=${ids(others)}`}`;
+}
+
+/** @param {any[]} takes */
+function downloadButton(takes) {
+  const { href, download } = takes.length > 1 ? { href: zipOf(takes), download: true } : downloadLink(takes[0]);
+  if (href) return link(download === true ? "Download ZIP" : "Download", href, { icon: "save", download });
+  return button("Download ZIP", { icon: "save", press: () => toast(`Too many takes for one ZIP. Select up to ${maxInAddress}, or use Download all.`) });
+}
+
+async function afterMove() {
+  clearSelection();
+  await load();
+}
+
+/** @param {any[]} takes */
+function actions(takes) {
+  const [first] = takes, isOne = takes.length === 1;
+  return el("div.selection", { role: "toolbar", "aria-label": "Selection" },
+    el("b", { role: "status" }, `${count(takes.length, "take")}, ${size(takes.reduce((sum, take) => sum + take.size, 0))}`),
+    isOne && first.job && variationsButton(first),
+    !isOne && takes.length <= maxTogether && button("Compare", { icon: "compare", look: "main", press: () => (takes.length === 2 ? show(first, takes[1]) : together(takes.toReversed())) }),
+    button("Star", { icon: "star", acts: true, press: () => mark(takes, "star").then(clearSelection) }),
+    isOne && shareTakeButton(first),
+    addToCutButton(takes),
+    button("Move…", { acts: true, title: "Move to another shot", press: () => moveTakes(takes, state.shots, afterMove) }),
+    downloadButton(takes),
+    button("Delete", { icon: "bin", acts: true, press: () => remove(takes) }),
+    button("Clear selection", { icon: "close", square: true, look: "plain", press: clearSelection }));
+}
+
+export function drawSelection() {
+  const takes = selectedTakes();
+  document.body.classList.toggle("selecting", takes.length > 0);
+  parts(selectionBar, [["actions", takes.length > 0 && [ids(takes), shareOf(takes[0])?.to, state.takes.length], () => actions(takes)]]);
+}

@@ -1,0 +1,94 @@
+// A shot's menu, and moving shots.
+import { act, dialog, el, menu, shot as workflowAddress, toast } from "../parts/dom.js";
+import { renameShot } from "../parts/shot-edits.js";
+import { selectAll } from "./filter.js";
+import { editFilm, load, renderedCuts, state } from "./state.js";
+
+/** @typedef {import("./state.js").Shot} Shot */
+
+/** @type {(id: string, change: object) => Promise<any>} */
+const editShot = (id, change) => editFilm("film/shot", { id, ...change });
+
+/** @type {(shot: Shot, by: number) => void} */
+export function moveBy(shot, by) {
+  const film = state.shots.filter(({ number, listed }) => number && listed), at = film.findIndex(({ id }) => id === shot.id);
+  if (at >= 0 && film[at + by]) act(editShot(shot.id, { before: film[at + (by > 0 ? by + 1 : by)]?.id ?? "" }));
+}
+
+let dragged = "";
+
+/** @type {(shot: Shot) => object} The attributes of an element that drags a shot. */
+export const draggable = ({ id, number }) => ({
+  draggable: String(Boolean(number)),
+  ondragstart: (/** @type {DragEvent} */ e) => {
+    dragged = id;
+    e.dataTransfer.setData("application/x-shot", id);
+    e.dataTransfer.effectAllowed = "move";
+  },
+  ondragend: () => { dragged = ""; },
+});
+
+/**
+ * Lets a shot be dropped on an element, where it takes the place of another.
+ * @param {HTMLElement} node
+ * @param {string} id
+ */
+export function acceptDrops(node, id) {
+  const shots = () => [dragged, id].map((key) => state.shots.find((shot) => shot.id === key && shot.number && shot.listed));
+  node.addEventListener("dragover", (e) => {
+    const [from, to] = shots();
+    if (!from || !to || from === to) return;
+    e.preventDefault();
+    node.dataset.drop = from.number < to.number ? "after" : "before";
+  });
+  node.addEventListener("dragleave", () => delete node.dataset.drop);
+  node.addEventListener("drop", (e) => {
+    const [from, to] = shots();
+    e.preventDefault();
+    delete node.dataset.drop;
+    if (from && to) moveBy(from, to.number - from.number);
+  });
+}
+
+/** @param {Shot} shot One without takes. */
+function editPlan(shot) {
+  const title = el("input", { name: "title", value: shot.title, maxlength: 100, autocomplete: "off", autofocus: true });
+  const prompt = el("textarea", { name: "prompt", rows: 5 }, shot.prompt);
+  dialog({
+    title: "Edit shot", yes: "Save", body: el("div.stack", el("label", "Title", title), el("label", "Prompt", prompt)),
+    do: () => editShot(shot.id, { title: title.value, prompt: prompt.value }).catch((error) => {
+      toast(error.message, null, "bad");
+      return false;
+    }),
+  });
+}
+
+/** @param {Shot} shot One without takes or jobs. */
+async function deleteShot({ id }) {
+  const { shots } = state.film, at = shots.findIndex((/** @type {Shot} */ shot) => shot.id === id);
+  const { title, prompt, title_is_prompt: isPrompt } = shots[at];
+  await editShot(id, { delete: true });
+  toast(`Deleted ${title}.`, () => act(editFilm("film/shots", { shots: [{ title: isPrompt ? "" : title, prompt }] })
+    .then(({ added }) => editShot(added[0], { before: shots[at + 1]?.id ?? "" }))));
+}
+
+/**
+ * @param {HTMLElement} opener
+ * @param {Shot} shot
+ * @param {any[]} visible Its takes that pass the filter.
+ */
+export function shotMenu(opener, shot, visible) {
+  const { id, number, takes } = shot, editable = !document.body.hasAttribute("data-download-only"), listed = editable && shot.listed;
+  const setAside = (/** @type {boolean} */ aside) => editShot(id, { aside });
+  menu(opener, [
+    editable && takes.length > 0 && id && id !== renderedCuts && { words: "Rename…", run: () => renameShot(shot, load) },
+    listed && !takes.length && { words: "Edit…", run: () => editPlan(shot) },
+    listed && number > 1 && { words: "Move up", keys: "Alt+↑", run: () => moveBy(shot, -1) },
+    listed && state.shots[number]?.number && { words: "Move down", keys: "Alt+↓", run: () => moveBy(shot, 1) },
+    listed && number && { words: "Set aside", hint: "Keeps its takes", run: () => act(setAside(true).then(() => toast(`${shot.title} was set aside.`, () => act(setAside(false))))) },
+    listed && !number && { words: "Return to the film", run: () => act(setAside(false)) },
+    visible.length > 0 && { words: "Select all", acts: false, run: () => selectAll(visible) },
+    takes[0]?.shot && { words: "Open in ComfyUI", acts: false, run: () => location.assign(workflowAddress(takes[0].shot)) },
+    listed && !takes.length && !shot.jobs.length && { words: "Delete shot", danger: true, run: () => act(deleteShot(shot)) },
+  ]);
+}

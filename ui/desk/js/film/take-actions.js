@@ -1,0 +1,207 @@
+// Starring, annotating, deleting, sharing and playing takes.
+import { addToCutButton } from "../parts/cut-add.js";
+import { button, dialog, el, toast } from "../parts/dom.js";
+import { get, post } from "../parts/gate.js";
+import { queueVariations } from "../parts/new-take.js";
+import { play } from "../parts/player.js";
+import { referenceButton } from "../parts/references.js";
+import { runAgain } from "../parts/run-again.js";
+import { commentsOf, isActive, shareButton, shareDialog, sharedWith, suggestedTitle } from "../parts/sharing.js";
+import { stillsLoaded } from "../parts/still.js";
+import { playTogether } from "../parts/variations.js";
+import { batchOf } from "../parts/variations-batch.js";
+import { VideoPrefetch } from "../parts/video-prefetch.js";
+import { count } from "../parts/words.js";
+import { filter, selected, visibleTakes } from "./filter.js";
+import { changed, editFilm, existingTakes, findShot, isStill, markEdited, onChange, refresh, showFilm, state } from "./state.js";
+
+/** What the page supplies. */
+export const page = {
+  /** @type {import("./drafts.js").Drafts} */
+  drafts: undefined,
+  /** @type {(input: import("../parts/input-picker.js").Input) => unknown} Starts a new take. */
+  use: undefined,
+  /** @type {(take: any) => void} Moves the focus to a take's tile. */
+  focus: undefined,
+};
+
+/** @type {any} */
+let player = null;
+let sharing = { mine: [], people: [] }; // see GET shared
+
+/** @type {(takes: any[]) => string[]} */
+export const ids = (takes) => takes.map((take) => take.id);
+
+/** @type {(request: Promise<unknown>, undo?: () => void) => Promise<boolean>} Says why a request failed. */
+const attempt = (request, undo) => request.then(() => true, (error) => {
+  undo?.();
+  toast(error.message, null, "bad");
+  return false;
+});
+
+let marking = Promise.resolve(true);
+
+/**
+ * Marks takes immediately, and saves marks one request at a time. Starring one take also chooses it for its shot.
+ * @param {any[]} takes
+ * @param {string} value
+ */
+export function mark(takes, value) {
+  const before = takes.map((take) => take.mark), [first] = takes;
+  const saved = takes.length === 1 && value === "star" && state.film.shots.find((/** @type {any} */ shot) => shot.id === first.shot_id);
+  const set = (/** @type {(i: number) => string} */ to) => {
+    takes.forEach((take, i) => { take.mark = to(i); });
+    changed();
+  };
+  for (const take of takes) {
+    state.unsaved.add(take);
+    filter.justRejected.add(take.id);
+  }
+  if (saved) saved.chosen = first.id;
+  set(() => value);
+  marking = marking.then(async () => {
+    const done = await attempt(post("takes/mark", { ids: ids(takes), mark: value }), () => set((i) => before[i]));
+    for (const take of takes.filter((one) => !unsentNotes.has(one))) state.unsaved.delete(take);
+    takes.forEach(markEdited);
+    const hasRivals = saved && findShot(saved.id)?.takes.some((take) => take !== first && take.mark === "star");
+    return done && hasRivals ? attempt(editFilm("film/shot", { id: saved.id, chosen: first.id })) : done;
+  });
+  return marking;
+}
+
+/** @type {(take: any, value: string) => Promise<boolean>} */
+export const toggleMark = (take, value) => mark([take], take.mark === value ? "" : value);
+
+/** @param {any[]} takes Deleting takes that are in the cut needs confirmation. */
+export async function remove(takes) {
+  const cut = await get("cut?ids=1").catch(() => ({ ids: [] })); // Undo is still offered
+  if (takes.every((take) => state.deleted.has(take.id)) || document.querySelector("dialog.dialog[open]")) return; // a repeated key press
+  const used = takes.filter((take) => cut.ids.includes(take.id)).length;
+  if (!used) return discard(takes);
+  const which = takes.length === 1 ? "This take is" : `${used} of these takes ${used === 1 ? "is" : "are"}`;
+  dialog({
+    title: `Delete ${count(takes.length, "take")}?`, yes: "Delete", danger: true, do: () => discard(takes),
+    body: el("p", `${which} in your cut, which will be left with a gap.`),
+  });
+}
+
+/** @param {any[]} takes */
+function discard(takes) {
+  const hide = (/** @type {boolean} */ hidden) => {
+    for (const take of takes) state.deleted[hidden ? "add" : "delete"](take.id);
+    selected.clear();
+    changed();
+  };
+  hide(true);
+  const removed = attempt(post("takes/remove", { ids: ids(takes) }), () => hide(false)).then(refresh);
+  toast(`${count(takes.length, "take")} deleted.`, async () => {
+    await removed;
+    if (!await attempt(post("takes/restore", { ids: ids(takes) }))) return;
+    hide(false);
+    await refresh();
+  });
+}
+
+/** @type {Map<any, number>} The timer of each note that is being typed. */
+const unsentNotes = new Map();
+
+/** @type {(take: any, text: string) => void} */
+function note(take, text) {
+  take.note = text;
+  state.unsaved.add(take);
+  clearTimeout(unsentNotes.get(take));
+  unsentNotes.set(take, setTimeout(async () => {
+    unsentNotes.delete(take);
+    await attempt(post("takes/note", { id: take.id, note: text }));
+    if (!unsentNotes.has(take)) state.unsaved.delete(take);
+    markEdited(take);
+  }, 500));
+}
+
+addEventListener("pagehide", () => {
+  for (const [take, timer] of unsentNotes) {
+    clearTimeout(timer);
+    navigator.sendBeacon("takes/note", new Blob([JSON.stringify({ id: take.id, note: take.note })], { type: "application/json" }));
+  }
+  unsentNotes.clear();
+});
+
+/** @type {(take: any) => import("../parts/sharing.js").Share | undefined} */
+export const shareOf = (take) => sharing.mine.find((one) => one.take === take.id);
+
+export async function readShares() {
+  sharing = await get("shared?mine=1");
+  changed();
+  player?.update();
+}
+
+/** @type {(take: any) => HTMLElement} */
+export const shareTakeButton = (take) => shareButton(shareOf(take), async () => {
+  if (!await attempt(readShares())) return;
+  shareDialog({ take: take.id, title: suggestedTitle(take), frames: take.sequence?.frames, share: shareOf(take), people: sharing.people, changed: readShares });
+});
+
+/** @param {any} take */
+export function vary(take) {
+  player?.film.pause();
+  queueVariations(take, { takes: existingTakes(), references: state.film.references, drafts: page.drafts });
+}
+
+/** @type {(take: any) => HTMLElement} */
+export const variationsButton = (take) => button("Variations", { icon: "copy", acts: true, press: () => vary(take) });
+
+/** @type {(take: any) => any[]} */
+export const batchWith = (take) => batchOf(take, existingTakes());
+
+/** @type {(take: any) => HTMLElement} */
+export const togetherButton = (take) => button("Play together", { icon: "play", press: () => together(batchWith(take)) });
+
+/** @param {any[]} takes */
+export function together(takes) {
+  if (!takes.length) return;
+  prefetch.yieldTo(takes);
+  const open = () => playTogether(takes, { open: show, mark: (take, value) => mark([take], value) });
+  if (!player) return open();
+  player.box.addEventListener("close", open);
+  player.close();
+}
+
+const prefetch = new VideoPrefetch(() => (player ? undefined : existingTakes()[0]), stillsLoaded);
+document.addEventListener("visibilitychange", () => prefetch.update());
+onChange(() => {
+  player?.refresh();
+  queueMicrotask(() => prefetch.update()); // after the tiles have requested their posters
+});
+
+/** @type {(take: any) => any[]} */
+const playerActions = (take) => [
+  take.job && variationsButton(take), batchWith(take).length > 0 && togetherButton(take), isStill(take) && referenceButton(take, showFilm),
+  ...addToCutButton([take]), shareTakeButton(take), isActive(shareOf(take)) && el("p.quiet.small", sharedWith(shareOf(take), sharing.people)),
+];
+
+/**
+ * Opens the player.
+ * @param {any} take
+ * @param {any} [other] A take to compare it with.
+ */
+export function show(take, other) {
+  const both = [take, other].filter(Boolean);
+  let next = (/** @type {any} */ last) => page.focus(last);
+  prefetch.yieldTo(both);
+  player = play(take, other, {
+    note, again: runAgain, all: visibleTakes, actions: playerActions, address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
+    more: (/** @type {any} */ one) => get(`takes/${encodeURIComponent(one.id)}`),
+    mark: (/** @type {any} */ one, /** @type {string} */ value) => mark([one], value),
+    drop: (/** @type {any} */ one) => remove([one]),
+    comments: (/** @type {any} */ one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
+    use: (/** @type {any} */ input) => {
+      next = () => page.use(input);
+      player.close();
+    },
+    closed: (/** @type {any} */ last) => {
+      player = null;
+      changed(); // for notes
+      next(last);
+    },
+  });
+}

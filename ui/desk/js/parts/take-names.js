@@ -1,0 +1,14 @@
+// The names of takes and shots.
+import { day } from "./words.js";
+
+/** @type {(take: any) => string} A take's name within its shot. A file that no job made has no number. */
+export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
+
+/** @type {(take: any) => string} */
+export const shotOf = (take) => take.shot_title || take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
+
+/** @type {(take: any) => string} A take's name outside its shot. */
+export const title = (take) => [take.title ?? called(take), take.owner_name ?? shotOf(take)].join(" · ");
+
+/** @type {(take: any) => string} A take or an upload, as a workflow names it. */
+export const valueOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/") + (file.type === "input" ? "" : " [output]");
