@@ -33,7 +33,13 @@ import (
 )
 
 // patience is how long a wait may take before the test is called failed. The pages are large and a CI machine is slow.
-const patience = 150 * time.Second
+// COMFYUME_TEST_PATIENCE shortens it, as in "20s", so that a test that is being written fails sooner.
+var patience = func() time.Duration {
+	if d, err := time.ParseDuration(os.Getenv("COMFYUME_TEST_PATIENCE")); err == nil {
+		return d
+	}
+	return 150 * time.Second
+}()
 
 // Options say which page to open and as whom.
 type Options struct {

@@ -17,18 +17,28 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-const stillTemplate = "flux2_klein_4b_text_to_image"
+const stillTemplate, referenceTemplate = "flux2_klein_4b_text_to_image", "image_flux2_klein_image_edit_4b_distilled"
 
 var realFilmTemplates = filmTemplates{
-	still: stillTemplate, imageToVideo: officialTemplate, textToVideo: distilledTemplate,
+	still: stillTemplate, fromReference: referenceTemplate, imageToVideo: officialTemplate, textToVideo: distilledTemplate,
 	frames: 25, models: []string{"ltx-2-19b-distilled", "flux-2-klein"},
+}
+
+// addFilmTemplates adds the two official templates that the story uses, and installs every model.
+func (f *classFixture) addFilmTemplates(t *testing.T) {
+	for _, name := range []string{officialTemplate, referenceTemplate} {
+		runTool(t, f.python, filepath.Join(tinyTemplates, "write_templates.py"), f.templates, f.modelHub, "--official", name+".json")
+	}
+	installed := filepath.Join(f.root, "models")
+	runTool(t, "cp", "-R", f.models, installed)
+	klein := filepath.Join(installed, "diffusion_models", "flux-2-klein-4b")
+	runTool(t, "cp", klein+".safetensors", klein+"-fp8.safetensors")
 }
 
 // TestRealFilm plays the participant's story with a real ComfyUI, and then reproduces every take in a plain one.
 func TestRealFilm(t *testing.T) {
 	c := &realClass{classFixture: newClassFixture(t)}
-	runTool(t, c.python, filepath.Join(tinyTemplates, "write_templates.py"), c.templates, c.modelHub, "--official", officialTemplate+".json")
-	runTool(t, "cp", "-R", c.models, filepath.Join(c.root, "models"))
+	c.addFilmTemplates(t)
 	c.agent = e2e.Start(t, e2e.Options{
 		StateDir: c.folder(t, "state"),
 		Args: []string{
@@ -39,10 +49,10 @@ func TestRealFilm(t *testing.T) {
 	c.home = c.folder(t, "export/ComfyUI")
 	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
 	f := newFilmStory(t, &c.story, realFilmTemplates)
-	f.play(t, f.desk, append(f.shootingSteps(), storyStep{"export takes", f.exportTakes})...)
-	f.play(t, f.desk, append(f.editingSteps(), storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
-	fmt.Printf("film clicks_still=%d clicks_video=%d clicks_variations=%d clicks_next_shot=%d exported=%d identical_in_plain_comfyui=%d\n",
-		f.clicks["still"], f.clicks["video"], f.clicks["variations"], f.clicks["next"], len(c.exported), c.identical)
+	f.play(t, f.page, append(f.shootingSteps(), storyStep{"export takes", f.exportTakes})...)
+	f.play(t, f.page, append(f.editingSteps(), storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
+	fmt.Printf("film clicks=%v exported=%d identical_in_plain_comfyui=%d\n",
+		f.clicks, len(c.exported), c.identical)
 }
 
 func (f *filmStory) fetch(t *testing.T, path string) []byte {

@@ -18,10 +18,9 @@ import (
 // Whichever frontend ComfyUI requires, a new workshop is ready for class and the participant's story passes.
 func TestRealFrontendRequirement(t *testing.T) {
 	fixture := newClassFixture(t)
-	runTool(t, fixture.python, filepath.Join(tinyTemplates, "write_templates.py"), fixture.templates, fixture.modelHub, "--official", officialTemplate+".json")
-	runTool(t, "cp", "-R", fixture.models, filepath.Join(fixture.root, "models"))
+	fixture.addFilmTemplates(t)
 	for _, template := range fixture.classTemplates(t) { // The rehearsal only runs what the story uses.
-		if !slices.Contains([]string{stillTemplate, officialTemplate, distilledTemplate}, template.name) {
+		if !slices.Contains([]string{stillTemplate, referenceTemplate, officialTemplate, distilledTemplate}, template.name) {
 			if err := os.Remove(filepath.Join(fixture.templates, template.name+".json")); err != nil {
 				t.Fatal(err)
 			}
@@ -48,8 +47,8 @@ func TestRealFrontendRequirement(t *testing.T) {
 			c.board.Goto("about:blank")
 
 			f := newFilmStory(t, c, realFilmTemplates)
-			f.play(t, f.desk, f.shootingSteps()...)
-			f.play(t, f.desk, f.editingSteps()...)
+			f.play(t, f.page, f.shootingSteps()...)
+			f.play(t, f.page, f.editingSteps()...)
 		})
 	}
 }

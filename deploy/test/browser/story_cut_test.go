@@ -119,7 +119,7 @@ func (f *filmStory) exportCut(t *testing.T, p *browser.Page) {
 	folder := filepath.Join(t.TempDir(), "ComfyUI")
 	unpack(t, []byte(fileText(t, archives[0])), folder)
 	sources := f.open(t, "file://"+filepath.Join(folder, "..", "Sources.html"))
-	for _, text := range append([]string{"The ferry arrives", "Gulls take off", "Boats drift", "A harbour at dawn"}, f.templates.models...) {
+	for _, text := range append([]string{"The ferry arrives", "Gulls take off", "Boats drift", "A harbour at dawn", "the reference “Keeper”"}, f.templates.models...) {
 		sources.WaitText(text)
 	}
 	sources.Screen(1440, 2400, false)

@@ -19,19 +19,20 @@ import (
 
 // filmTemplates names the templates that a film is made with, and what they produce.
 type filmTemplates struct {
-	still, imageToVideo, textToVideo string
-	frames                           int      // of each video
-	models                           []string // that the Sources page must name
+	still, fromReference, imageToVideo, textToVideo string
+	frames                                          int      // of each video
+	models                                          []string // that the Sources page must name
 }
 
 // filmStory is one participant's way through Getting started, to a cut that is exported and screened.
 type filmStory struct {
 	*story
 	templates    filmTemplates
-	desk         *browser.Page
+	page         *browser.Page
 	boardBrowser *browser.Browser
 	seen         map[string]bool // take IDs
-	shots        []filmTake      // in the order that they were made
+	still        filmTake
+	shots        []filmTake // in the order that they were made
 	cut          []filmClip
 	clicks       map[string]int
 }
@@ -39,10 +40,15 @@ type filmStory struct {
 func TestParticipantStory(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
-	c := &story{agent: e2e.Start(t, e2e.Options{Env: []string{slowPosters(t)}}), silent: true}
-	f := newFilmStory(t, c, filmTemplates{still: "sketch_text_to_image", imageToVideo: "sketch_image_to_video", textToVideo: "sketch_text_to_video", frames: 48})
-	f.play(t, f.desk, f.shootingSteps()...)
-	f.play(t, f.desk, f.editingSteps()...)
+	dir := t.TempDir()
+	examples, _ := filepath.Glob("../../../roles/gateway/templates/workflows/sketch_*.json") // The pattern is valid.
+	runTool(t, "cp", append(examples, "testdata/sketch_image_from_reference.json", dir)...)
+	c := &story{agent: e2e.Start(t, e2e.Options{Env: []string{slowPosters(t)}, Args: []string{"--templates", dir}}), silent: true}
+	f := newFilmStory(t, c, filmTemplates{
+		still: "sketch_text_to_image", fromReference: "sketch_image_from_reference", imageToVideo: "sketch_image_to_video", textToVideo: "sketch_text_to_video", frames: 48,
+	})
+	f.play(t, f.page, f.shootingSteps()...)
+	f.play(t, f.page, f.editingSteps()...)
 }
 
 // slowPosters returns a PATH whose ffmpeg takes two seconds longer for a poster. As with a real video,
@@ -61,21 +67,17 @@ func slowPosters(t *testing.T) string {
 	return "PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH")
 }
 
-// newFilmStory signs the participant and the instructor in with their links, and opens the Desk.
+// newFilmStory signs the participant and the instructor in with their links, which opens Film.
 func newFilmStory(t *testing.T, c *story, templates filmTemplates) *filmStory {
 	link := func(user string) string {
 		return regexp.MustCompile(`http\S+`).FindString(runTool(t, e2e.Binary(t), "user", "link", user, "--state-dir", c.agent.StateDir))
 	}
 	c.api, c.browser = c.agent.Client("user001"), browser.NewBrowser(t)
 	f := &filmStory{story: c, templates: templates, boardBrowser: browser.NewBrowser(t), seen: map[string]bool{}, clicks: map[string]int{}}
-	canvas := browser.Open(t, browser.Options{URL: link(c.api.User), FrontendLabel: "ComfyUI", Browser: c.browser, ReducedMotion: true})
-	canvas.Submit()
-	canvas.WaitAppReady()
-	canvas.CloseDialogs()
-	canvas.Click("^My desk$")
-	f.desk = c.browser.Window(t, browser.Options{URL: c.api.Base + "/workshop/desk", FrontendLabel: "desk"})
-	f.desk.Screen(1440, 900, false)
-	canvas.Goto("about:blank") // ComfyUI's page keeps a core busy.
+	f.page = browser.Open(t, browser.Options{URL: link(c.api.User), FrontendLabel: "film", Browser: c.browser})
+	f.page.Click("^Open my film$")
+	wait(f.page, "main.film")
+	f.page.Screen(1440, 900, false)
 	f.board = browser.Open(t, browser.Options{URL: link("admin"), FrontendLabel: "dashboard", Browser: f.boardBrowser})
 	f.board.Submit()
 	f.board.Screen(1440, 900, false)
@@ -84,10 +86,13 @@ func newFilmStory(t *testing.T, c *story, templates filmTemplates) *filmStory {
 
 func (f *filmStory) shootingSteps() []storyStep {
 	return []storyStep{
+		{"shot list", f.pasteShotList},
+		{"reference", f.makeReference},
 		{"still", f.makeStill},
 		{"video", f.makeVideo},
 		{"variations", f.makeVariations},
 		{"next shot", f.makeNextShot},
+		{"failure", f.editAndRetry},
 		{"pause", f.makeVideoDuringPause},
 	}
 }
@@ -135,13 +140,17 @@ func (f *filmStory) newTakes(t *testing.T, n int) []filmTake {
 	return list.Takes
 }
 
+// queue replaces the prompt, unless it is "", and queues a take.
 func (f *filmStory) queue(t *testing.T, p *browser.Page, prompt, name string) {
 	t.Helper()
-	waitFor(t, p, "the prompt has the focus", `document.activeElement.matches("[data-new-take] [name=prompt]")`)
-	p.Type(prompt)
+	waitForBar(p)
+	if prompt != "" {
+		p.When(`document.activeElement.matches(".prompt-bar [name=prompt]")`)
+		p.Text(`document.activeElement.select(), ""`)
+		p.Type(prompt)
+	}
 	f.show(t, p, name)
-	p.Click("^Queue take$")
-	waitFor(t, p, "the dialog has closed", `!document.querySelector("dialog.new-take")`)
+	queueFromBar(p)
 }
 
 func (f *filmStory) sources(t *testing.T, take filmTake) string {
@@ -162,15 +171,15 @@ func goTo(p *browser.Page, page string) {
 	wait(p, link+"[aria-current]")
 }
 
-// openTake opens a take in the player, once Takes shows it under its shot with its number.
+// openTake opens a take in the player, once Film shows it in its shot with its number.
 func openTake(p *browser.Page, take filmTake) {
-	p.ClickOn(fmt.Sprintf(`.cell[title^="Take %d · %s"]`, take.N, take.ShotTitle), 1)
+	clickTile(p, fmt.Sprintf("Take %d · %s", take.N, take.ShotTitle))
 	wait(p, "dialog.player[open]")
 }
 
 func closePlayer(p *browser.Page) {
 	p.ClickOn(`.player [aria-label="Close"]`, 1)
-	p.When(`!document.querySelector("dialog[open]")`)
+	p.When(`!document.querySelector("dialog[open]") && !history.state?.dialog`)
 }
 
 // star stars a take in the player, and waits until the server has the mark.
@@ -184,41 +193,61 @@ func (f *filmStory) star(t *testing.T, p *browser.Page, take filmTake) {
 	})
 }
 
-func (f *filmStory) makeStill(t *testing.T, p *browser.Page) {
-	wait(p, "[data-template]")
-	f.show(t, p, "empty-desk")
-	counted := f.countClicks(t, p, "still")
-	p.ClickOn(`[data-template="`+f.templates.still+`.json"]`, 1)
-	chooseShape(p, "16:9")
-	f.queue(t, p, "A harbour at dawn", "still-form")
-	counted()
-	goTo(p, "takes")
-	if f.shots = f.newTakes(t, 1); f.shots[0].Kind != "picture" || f.shots[0].Prompt != "A harbour at dawn" {
-		t.Errorf("the still is %+v", f.shots[0])
-	}
+func (f *filmStory) pasteShotList(t *testing.T, p *browser.Page) {
+	wait(p, ".first [data-template]")
+	f.show(t, p, "first-visit")
+	defer f.countClicks(t, p, "list")()
+	p.Click("^Paste a shot list$")
+	p.Type("1. The keeper: A portrait of the old keeper\r2. Boats drift: A harbour at dawn\r\r3. The ferry arrives\r4. Night falls")
+	p.WaitText("Add 4 shots")
+	f.show(t, p, "shot-list")
+	p.Click("^Add 4 shots$")
+	p.WaitText("4 shots, 0 chosen")
+	p.When(barPrompt + ` === "A portrait of the old keeper"`)
 }
 
-func chooseShape(p *browser.Page, name string) {
-	wait(p, "dialog [name=shape]")
-	p.Text(fmt.Sprintf(`{ const shape = document.querySelector("dialog [name=shape]");
-		shape.value = [...shape.options].find((option) => option.text === %q).value;
-		String(shape.dispatchEvent(new Event("change", { bubbles: true }))) }`, name))
+func (f *filmStory) makeReference(t *testing.T, p *browser.Page) {
+	defer f.countClicks(t, p, "reference")()
+	chooseTemplate(p, f.templates.still)
+	f.queue(t, p, "", "reference-form")
+	f.still = f.newTakes(t, 1)[0]
+	openTake(p, f.still)
+	p.Click("^Save as reference$")
+	wait(p, ".dialog [name=reference]:focus")
+	p.Type("Keeper\r")
+	p.WaitText("Saved Keeper as a reference")
+	closePlayer(p)
+}
+
+func (f *filmStory) makeStill(t *testing.T, p *browser.Page) {
+	defer f.countClicks(t, p, "still")()
+	reference := f.still
+	selectShot(p, "Boats drift")
+	p.Click("^References$")
+	wait(p, ".references .use")
+	f.show(t, p, "references")
+	p.Click("^Keeper$")
+	wait(p, `.prompt-bar .file[title="Keeper"]`)
+	f.queue(t, p, "", "still-form")
+	if f.still = f.newTakes(t, 1)[0]; f.still.Kind != "picture" || f.still.Prompt != "A harbour at dawn" || f.sources(t, f.still) != "[{take "+reference.ID+" 0}]" {
+		t.Errorf("the still is %+v, from %s", f.still, f.sources(t, f.still))
+	}
 }
 
 func (f *filmStory) makeVideo(t *testing.T, p *browser.Page) {
 	defer f.countClicks(t, p, "video")()
-	still := f.shots[0]
-	openTake(p, still)
+	openTake(p, f.still)
+	p.WaitText("(reference: Keeper)")
 	p.Click("^Use this image$")
+	wait(p, `.prompt-bar .file[title$="Boats drift"]`)
 	f.queue(t, p, "Boats drift", "video-form")
 	f.shots = f.newTakes(t, 1)
-	if got, want := f.sources(t, f.shots[0]), "[{take "+still.ID+" 0}]"; got != want {
-		t.Errorf("the video came from %s, want %s", got, want)
+	if got, want := f.sources(t, f.shots[0]), "[{take "+f.still.ID+" 0}]"; got != want || f.shots[0].ShotTitle != f.still.ShotTitle {
+		t.Errorf("the video in %s came from %s, want %s", f.shots[0].ShotTitle, got, want)
 	}
 }
 
 func (f *filmStory) makeVariations(t *testing.T, p *browser.Page) {
-	closePlayer(p)
 	counted := f.countClicks(t, p, "variations")
 	openTake(p, f.shots[0])
 	p.Click("^Variations$")
@@ -228,6 +257,8 @@ func (f *filmStory) makeVariations(t *testing.T, p *browser.Page) {
 	counted()
 	waitFor(t, p, "the dialog has closed", `!document.querySelector("dialog.new-take")`)
 	closePlayer(p)
+	wait(p, "[data-job=running], .batch")
+	keep(p, "film-jobs")
 	batch, pictures := f.newTakes(t, 4), map[string]bool{}
 	for _, take := range append(batch, f.shots[0]) {
 		picture, _, _ := strings.Cut(decodedStreams(t, writeTemp(t, download(t, f.api, take.File))), "\n")
@@ -251,6 +282,10 @@ func (f *filmStory) makeNextShot(t *testing.T, p *browser.Page) {
 	counted := f.countClicks(t, p, "next")
 	p.ClickOn(".variations figure:nth-child(3) figcaption button:last-child", 1)
 	p.Click("^Continue from last frame$")
+	wait(p, `.prompt-bar .file[title^="Last frame"]`)
+	if got := p.Text(barPrompt); got != "Boats drift" {
+		t.Errorf("the next shot starts with the prompt %q", got)
+	}
 	f.queue(t, p, "Gulls take off", "next-shot-form")
 	counted()
 	next := f.newTakes(t, 1)[0]
@@ -258,12 +293,33 @@ func (f *filmStory) makeNextShot(t *testing.T, p *browser.Page) {
 		t.Errorf("the next shot came from %s, want %s", got, want)
 	}
 	f.shots = append(f.shots, next)
-	closePlayer(p)
 	openTake(p, next)
 	p.WaitText(fmt.Sprintf("(frame %d)", f.templates.frames))
 	f.show(t, p, "lineage")
 	f.star(t, p, next)
 	closePlayer(p)
+}
+
+// editAndRetry queues a video from an image that can't be read, and then from the reference instead.
+func (f *filmStory) editAndRetry(t *testing.T, p *browser.Page) {
+	upload(t, f.api, nil, "corrupt.png", []byte("\x89PNG\r\n\x1a\n and no more"))
+	selectShot(p, "Night falls")
+	chooseInput(p, "corrupt.png")
+	queueFromBar(p)
+	waitFor(t, p, "the job has failed", `document.querySelector("[data-job=failed]")`)
+	f.show(t, p, "failed")
+	counted := f.countClicks(t, p, "retry")
+	p.Click("^Edit and retry$")
+	chooseInput(p, "Keeper")
+	if got := p.Text(barPrompt); got != "Night falls" {
+		t.Errorf("the failed job's prompt is %q", got)
+	}
+	queueFromBar(p)
+	counted()
+	p.When(`!document.querySelector("[data-job=failed]")`)
+	if take := f.newTakes(t, 1)[0]; take.ShotTitle != "Night falls" || take.Kind != "film" {
+		t.Errorf("the retry made %+v", take)
+	}
 }
 
 func (f *filmStory) makeVideoDuringPause(t *testing.T, p *browser.Page) {
@@ -273,14 +329,15 @@ func (f *filmStory) makeVideoDuringPause(t *testing.T, p *browser.Page) {
 	setField(board, "Reason", reason)
 	confirm(t, board)
 
-	goTo(p, "desk")
-	p.Click("^New take$")
-	p.ClickOn(`dialog [data-template="`+f.templates.textToVideo+`.json"]`, 1)
-	f.queue(t, p, "The ferry arrives", "text-form")
-	p.WaitText(reason)
+	chooseTemplate(p, f.templates.textToVideo)
+	p.ClickOn(`[aria-label="Film actions"]`, 1)
+	p.Click("^Queue several shots")
+	p.WaitText("Each shot gets one take")
+	f.show(t, p, "queue-shots")
+	p.Click("^Queue 1 take$")
+	p.When(fmt.Sprintf(`document.querySelector("[data-job=waiting]")?.textContent.includes(%q)`, reason))
 	board.WaitText("1 job waiting")
-	goTo(p, "takes")
-	p.WaitText("Gulls take off")
+	f.show(t, p, "waiting")
 
 	board.Click("^Resume$")
 	take := f.newTakes(t, 1)[0]
@@ -289,5 +346,5 @@ func (f *filmStory) makeVideoDuringPause(t *testing.T, p *browser.Page) {
 	f.star(t, p, take)
 	closePlayer(p)
 	p.WaitQuiet()
-	f.show(t, p, "takes")
+	f.show(t, p, "film")
 }

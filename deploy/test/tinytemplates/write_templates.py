@@ -14,6 +14,7 @@ MODEL_HUB = "https://huggingface.co"
 
 # The widths, heights and frame count that the templates come with, and what each becomes.
 SMALLER = {1024: 128, 1280: 256, 720: 128, 121: 25, 1536: 256}
+MEGAPIXELS = 0.02
 SIZE_NODES = {"EmptyImage", "PrimitiveInt", "ResizeImageMaskNode", "ResizeImagesByLongerEdge"}
 
 # The official counterpart of each workshop template, by the workshop's file name.
@@ -46,6 +47,8 @@ def shrink(template: dict[str, Any]) -> None:
                 node["widgets_values"] = [
                     SMALLER.get(value, value) for value in node["widgets_values"]
                 ]
+            elif node["type"] == "ImageScaleToTotalPixels":
+                node["widgets_values"][1] = MEGAPIXELS
 
 
 def main() -> None:
