@@ -61,7 +61,7 @@ export const setClass = can((mode) => (choose[mode] ?? set)(mode));
 /** myComfyUI opens the instructor's own in another tab. */
 export const myComfyUI = instructorOnly(async () => {
   const pass = await ask({ user: "" }, "api/link");
-  if (pass && !open(pass.text, "_blank", "noopener")) toast("Opening your ComfyUI in a new tab…");
+  if (pass && !open(`${pass.text}&${new URLSearchParams({ next: `/${pass.user}/` })}`, "_blank", "noopener")) toast("Opening your ComfyUI in a new tab…");
 });
 
 /** demoNow lets the instructor's next job start at once, and goes where that is queued. */
