@@ -1,7 +1,8 @@
 // The film's title and format, the strip of its shots, and search.
-import { act, button, dialog, el, icon, keep, menu, parts, toast } from "../parts/dom.js";
+import { act, button, dialog, el, icon, keep, menu, parts, shot as workflowAddress, toast } from "../parts/dom.js";
 import { exportForEditing } from "../parts/exports.js";
 import { filmShapes, frameRates, ratioIn } from "../parts/format-presets.js";
+import { get } from "../parts/gate.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
 import { count, size } from "../parts/words.js";
@@ -34,6 +35,11 @@ function download(href) {
   const link = document.body.appendChild(el("a", { href, download: true, hidden: true })); // startExport handles its click
   link.click();
   link.remove();
+}
+
+async function openLastSaved() {
+  const { shot } = await get("desk");
+  location.assign(shot ? workflowAddress(shot) : "../");
 }
 
 export class FilmHead {
@@ -79,6 +85,7 @@ export class FilmHead {
       hasTakes && { icon: "check", words: "Select takes", run: () => document.body.classList.add("picking") },
       hasTakes && { icon: "save", words: "Download all", hint: "Your takes, workflows and a contact sheet", run: () => download(allTakesZIP()) },
       hasTakes && { icon: "cut", words: "Export for editing", run: exportForEditing },
+      !document.body.hasAttribute("data-download-only") && { icon: "out", words: "Continue in ComfyUI", hint: "Opens the workflow that you saved last", run: () => act(openLastSaved()) },
       { icon: "bin", words: `${size(used)}${limit ? ` of ${size(limit)}` : ""} used`, hint: whoSeesTakes, run: () => location.assign("files") },
     ]);
   }
