@@ -78,8 +78,9 @@ export class BarView {
 
   /** @param {KeyboardEvent} e */
   #key(e) {
-    if (e.key === "Enter" && (e.ctrlKey || e.metaKey)) this.queue.click();
-    else if (e.key !== "Escape") return;
+    if (e.key === "Enter" && (e.ctrlKey || e.metaKey)) {
+      if (!e.repeat) this.queue.click();
+    } else if (e.key !== "Escape") return;
     else if (this.#open) this.closePanel();
     else this.fold();
     e.preventDefault();

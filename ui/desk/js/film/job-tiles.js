@@ -104,7 +104,7 @@ function waiting(jobs, title) {
   const line = !position || reason && !at ? "Waiting" : position === 1 ? "You're next" : `${upper(place(position))} in line`;
   const why = reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…";
   return el("div.tile", { "data-job": "waiting", "data-wide": why.length > 70 },
-    el("div.picture.note", el("b", at ? `Starts about ${at}` : "No start time yet"), el("span.place", line, run > 0 && ` · will take ${about(run)}`), el("span.quiet", why)),
+    el("div.picture.note", { title: "Start times are estimates. Your jobs keep running if you close your laptop." }, el("b", at ? `Starts about ${at}` : "No start time yet"), el("span.place", line, run > 0 && ` · will take ${about(run)}`), el("span.quiet", why)),
     el("p", el("b", `${takes} waiting`), closeButton(`Cancel ${takes} of ${title}`, () => act(cancel(jobs, `Cancelled ${takes} of ${title}.`)))));
 }
 
@@ -118,15 +118,15 @@ function refusal(error) {
 /** @type {(path: string, body: object, done?: () => void) => Promise<void>} */
 const send = (path, body, done) => post(path, body).then(done, (error) => toast(refusal(error), null, "bad")).finally(refresh);
 
-/** @type {(failures: any[], title: string, edit: (failures: any[]) => void) => HTMLElement} */
-function failed(failures, title, edit) {
+/** @type {(failures: any[], title: string, edit: (failures: any[]) => void, named: boolean) => HTMLElement} */
+function failed(failures, title, edit, named) {
   const [{ reason, detail }] = failures, ids = failures.map((failure) => failure.prompt_id);
   const dismiss = () => send("failures/dismiss", { ids }, () => toast(`Dismissed ${count(ids.length, "failed job")}.`, () => send("failures/dismiss", { ids, undo: true })));
   const retry = async () => {
     for (const id of ids.toReversed()) await send(`failures/${encodeURIComponent(id)}/retry`, {}, () => toast(`Queued ${title} again.`));
   };
   return el("div.tile", { "data-job": "failed", "data-wide": true },
-    el("div.picture.note", { role: "status", tabindex: 0 }, el("b", icon("alert"), ids.length > 1 ? `${ids.length} takes failed` : "This take failed"), el("span", reason), detail && el("span.detail.quiet", detail)),
+    el("div.picture.note", { role: "status", tabindex: 0 }, el("b", icon("alert"), ids.length > 1 ? `${ids.length} takes failed` : `${named ? title : "This take"} failed`), el("span", reason), detail && el("span.detail.quiet", detail)),
     el("p", button("Edit and retry", { acts: true, press: () => edit(failures) }), button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: retry }), closeButton(`Dismiss ${title}`, dismiss)));
 }
 
@@ -136,15 +136,16 @@ function failed(failures, title, edit) {
  * @param {(failures: any[]) => void} edit
  * @returns {[string, object, () => HTMLElement][]} For parts.
  */
-export function jobTiles({ jobs, failures, title }, edit) {
+export function jobTiles({ id, jobs, failures, title }, edit) {
+  const name = (/** @type {any} */ job) => !id && job.title || title; // Jobs without a workflow share a row.
   const groups = (/** @type {any[]} */ list, /** @type {(job: any) => string} */ key) => [...Map.groupBy(list, key).values()];
   const ids = (/** @type {any[]} */ list) => list.map((job) => job.prompt_id);
   /** @type {(list: any[], data: object, draw: () => HTMLElement) => [string, object, () => HTMLElement]} */
   const tile = (list, data, draw) => [list.at(-1).prompt_id, [title, ids(list), data], draw];
   return [
-    ...groups(failures, (job) => job.reason + job.detail).map((list) => tile(list, "failed", () => failed(list, title, edit))),
-    ...jobs.filter((job) => job.state === "running").map((job) => tile([job], "running", () => running(job, title))),
+    ...groups(failures, (job) => name(job) + job.reason + job.detail).map((list) => tile(list, "failed", () => failed(list, name(list[0]), edit, !id))),
+    ...jobs.filter((job) => job.state === "running").map((job) => tile([job], "running", () => running(job, name(job)))),
     ...groups(jobs.filter((job) => job.state !== "running"), (job) => job.batch ?? job.prompt_id)
-      .map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, title))),
+      .map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, name(list[0])))),
   ];
 }

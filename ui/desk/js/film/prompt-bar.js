@@ -53,7 +53,7 @@ export class PromptBar {
     });
     for (const type of ["input", "change"]) view.form.addEventListener(type, () => this.#update());
     view.target.addEventListener("click", () => this.#targetMenu());
-    view.queue.addEventListener("click", () => this.#submit());
+    view.queue.addEventListener("click", (e) => e.detail > 1 || this.#submit()); // A double click can outlast the request.
     view.onOpen = () => {
       for (const picker of this.form?.pickers ?? []) picker.offer(existingTakes(), state.film.references);
       this.draw();
