@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-func TestFailedJobStaysOnTheDesk(t *testing.T) {
+func TestFailedJobStaysOnTheFilmPage(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann := a.Client("user001")
@@ -22,21 +22,24 @@ func TestFailedJobStaysOnTheDesk(t *testing.T) {
 		}
 		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph, "extra_data": map[string]any{"workshop": map[string]string{"name": name}}}, nil)
 	}
-	p := deskPage(t, a, "desk")
-	p.WaitText("Choose a template")
+	p := deskPage(t, a, "film")
+	p.WaitText("What is your first shot?")
 	fail("Shot <3> rooftop", "raise")
-	p.WaitText("Shot <3> rooftop failed. The SketchFail node reported an error.")
+	p.WaitText("Shot <3> rooftop")
+	p.WaitText("The SketchFail node reported an error.")
 	p.WaitText("Simulated failure from SketchFail.")
 	fail("Harbour wide", "oom")
 	allEnded(t, ann)
 
-	p = deskPage(t, a, "desk") // another device
-	p.WaitText("Harbour wide failed. The GPU ran out of memory (sketch CPU")
-	everywhere(t, p, "desk-failed")
+	p = deskPage(t, a, "film") // another device
+	for _, text := range []string{"Shot <3> rooftop", "Harbour wide", "The GPU ran out of memory (sketch CPU"} {
+		p.WaitText(text)
+	}
+	everywhere(t, p, "film-failed")
 	rows := func(want string) {
 		t.Helper()
 		e2e.Until(t, time.Minute, want+" failures are shown", func() bool {
-			return p.Text(`String(document.querySelectorAll(".failure").length)`) == want
+			return p.Text(`String(document.querySelectorAll("[data-job=failed]").length)`) == want
 		})
 	}
 	press(p, "Dismiss Harbour wide")
@@ -45,7 +48,5 @@ func TestFailedJobStaysOnTheDesk(t *testing.T) {
 	instruct(t, a, "queue", "pause")
 	press(p, "Retry Shot <3> rooftop")
 	rows("0")
-	e2e.Until(t, time.Minute, "the job is waiting again", func() bool {
-		return p.Text(`document.querySelector(".sheet h3")?.innerText ?? ""`) == "Shot <3> rooftop"
-	})
+	wait(p, `[data-job=waiting] [aria-label="Cancel 1 take of Shot <3> rooftop"]`)
 }

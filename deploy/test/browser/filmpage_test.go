@@ -52,14 +52,31 @@ func selectShot(p *browser.Page, title string) {
 // clickTile clicks the take whose name begins so, as in "Take 2 · Harbour". It scrolls until its row is drawn.
 func clickTile(p *browser.Page, name string) {
 	selector := fmt.Sprintf(`.tile .picture[title^=%q]`, name)
-	p.When(fmt.Sprintf(`document.querySelector(%q) || document.querySelector(".takes:empty")?.scrollIntoView()`, selector))
-	clickInView(p, selector)
+	p.When(fmt.Sprintf(`((tile, rows) => {
+		(tile ?? rows[(window.rowsTried = (window.rowsTried ?? 0) + 1) %% rows.length])?.scrollIntoView({ block: "center" });
+		return tile;
+	})(document.querySelector(%q), document.querySelectorAll(".takes:empty"))`, selector))
+	p.ClickOn(selector, 1)
 }
 
 // clickInView first scrolls an element out from under the page's bars.
 func clickInView(p *browser.Page, selector string) {
 	p.When(fmt.Sprintf(`((e) => e && (e.scrollIntoView({ block: "center" }), true))(document.querySelector(%q))`, selector))
 	p.ClickOn(selector, 1)
+}
+
+// typePrompt replaces the prompt, which must have the focus.
+func typePrompt(p *browser.Page, text string) {
+	waitForBar(p)
+	p.When(`document.activeElement.matches(".prompt-bar .text textarea")`)
+	p.Text(`document.activeElement.select(), ""`)
+	p.Type(text)
+}
+
+func openMoreSettings(p *browser.Page) {
+	waitForBar(p)
+	p.ClickOn(`.prompt-bar [aria-label="More settings"]`, 1)
+	wait(p, ".prompt-bar .panel:not([hidden])")
 }
 
 // chooseShape sets the shape under More settings.

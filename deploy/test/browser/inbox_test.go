@@ -78,10 +78,12 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 		allEnded(t, ann)
 	}
 
-	p := deskPage(t, a, "takes")
+	p := deskPage(t, a, "film")
+	p.ClickOn(`[aria-label="Film actions"]`, 1)
 	p.WaitText(whoSeesTakes)
+	p.Type(kb.Escape)
 	p.WaitText("First Picture")
-	p.ClickOn(`.cell[title^="Take 1"]`, 1) // the comment will be on the other take
+	clickTile(p, "Take 1") // the comment will be on the other take
 	p.Click("^Share…$")
 	p.WaitText("Your instructor and assistants can already watch and download all your takes")
 	if title := p.Text(`document.querySelector("dialog:not(.player) [type=text]").value`); title != "First Picture, take 1" {
@@ -114,21 +116,21 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	}
 
 	for page, text := range map[string]string{
-		"desk": "Latest take: First Picture", "takes": whoSeesTakes, "shared": whoSeesTakes, "dailies": "Draft by day",
+		"film": "First Picture", "": "Workspace access", "shared": whoSeesTakes, "dailies": "Draft by day",
 		"uploads": "Your instructor and assistants can, in your takes", "files": "Largest files first", "help": "Make your first video",
 	} {
 		p.Goto("about:blank")
 		p.Goto(pages + page)
 		p.WaitText(text)
 		inboxShows(t, p, "Screening in five minutes", "Paused", "Inbox 4")
-		if got := p.Text(`[...document.querySelectorAll("#top nav a")].map((a) => a.textContent).join()`); got != "Desk,Takes,Cut,Shared,Overnight,Uploads,Help" {
+		if got := p.Text(`[...document.querySelectorAll("#top nav a")].map((a) => a.textContent).join()`); got != "Film,Cut,Shared,Overnight,Uploads,Help" {
 			t.Errorf("the navigation of %s is %s", page, got)
 		}
 		if got := p.Text(`String(document.querySelector("#inbox").offsetHeight <= 48)`); got != "true" {
 			t.Errorf("on %s, the inbox is taller than one line", page)
 		}
 		keep(p, "inbox-"+page+"-1440")
-		p.Screen(390, 844, page == "takes")
+		p.Screen(390, 844, page == "shared")
 		look(t, p, "inbox-"+page+"-390")
 		p.Screen(1440, 900, false)
 	}
@@ -214,13 +216,13 @@ func TestInboxInComfyUICoversNothingOfAnApp(t *testing.T) {
 			p.Click("^Mark all as read$")
 			waitRead(t, a.Client("user001"), 3)
 			e2e.Until(t, 2*time.Minute, "nothing is unread", func() bool { return p.Text(`document.querySelector(".inbox-count").textContent`) == "" })
-			p.Goto(a.URL + "/user001/workshop/desk")
+			p.Goto(a.URL + "/user001/workshop/film")
 			inboxShows(t, p, "Paused by the instructor.")
 			if unread := p.Text(`document.querySelector(".inbox-count").textContent`); unread != "" {
-				t.Errorf("%s messages that were read in ComfyUI are unread on the desk", unread)
+				t.Errorf("%s messages that were read in ComfyUI are unread on the Film page", unread)
 			}
-			if desk := style("body", "fontFamily"); font != desk {
-				t.Errorf("the panel's typeface is %s, and the desk's %s", font, desk)
+			if film := style("body", "fontFamily"); font != film {
+				t.Errorf("the panel's typeface is %s, and the Film page's %s", font, film)
 			}
 		})
 	}

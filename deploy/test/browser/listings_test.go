@@ -63,9 +63,9 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 	p.AsPhone()
 	p.Goto(link(t, a, "user001"))
 	keepBoth(p, "signin", "form")
-	p.Click("^Open my desk$")
+	p.Click("^Open my film$")
 	p.WaitText("Colour <fields>")
-	keepBoth(p, "templates-desk", "h1")
+	keepBoth(p, "templates-film", "h1")
 	if testing.Short() {
 		return // TestTemplatesThatNeedANewerComfyUISaySo also checks a title in ComfyUI
 	}

@@ -39,8 +39,8 @@ func waitForTakes(t *testing.T, c *e2e.Client, n int) []queuedTake {
 	return list.Takes
 }
 
-// emptyDesk opens the Desk once the gateway knows the GPU's nodes. Until then, it declines every template.
-func emptyDesk(t *testing.T) (*e2e.Agent, *e2e.Client, *browser.Page) {
+// emptyFilm opens the Film page once the gateway knows the GPU's nodes. Until then, it declines every template.
+func emptyFilm(t *testing.T) (*e2e.Agent, *e2e.Client, *browser.Page) {
 	t.Helper()
 	a := start(t, usual)
 	ann := a.Client("user001")
@@ -49,7 +49,7 @@ func emptyDesk(t *testing.T) (*e2e.Agent, *e2e.Client, *browser.Page) {
 		ann.JSON(t, "GET", "/workshop/new?template=sketch_text_to_image.json", nil, &form)
 		return len(form.Fields) > 0
 	})
-	return a, ann, deskPage(t, a, "desk")
+	return a, ann, deskPage(t, a, "film")
 }
 
 // becomes waits until a JavaScript expression has a value.
@@ -80,13 +80,6 @@ func onPhoneAndLaptop(t *testing.T, p *browser.Page, name string) {
 	}
 }
 
-// typePrompt waits for a form, whose prompt must have the focus, and types.
-func typePrompt(t *testing.T, p *browser.Page, text string) {
-	t.Helper()
-	becomes(t, p, `document.activeElement.matches("[data-new-take] [name=prompt]")`, "true")
-	p.Type(text)
-}
-
 const (
 	// A video that has played to its end shows its last frame.
 	framesTogether = `[...document.querySelectorAll(".variations video")].map((v) => v.seeking || !v.paused ? "moving" : Math.floor(Math.min(v.currentTime, v.duration - 0.001) * 24))`
@@ -110,42 +103,42 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	if _, err := exec.LookPath("ffmpeg"); err != nil {
 		t.Skip("ffmpeg is not installed: the next shot was not tested")
 	}
-	a, ann, p := emptyDesk(t)
+	_, ann, p := emptyFilm(t)
 	wait(p, "[data-template]")
-	onPhoneAndLaptop(t, p, "empty-desk")
+	onPhoneAndLaptop(t, p, "first-visit")
 
 	// A still. A lost answer keeps the prompt, and trying again queues nothing twice.
-	p.ClickOn(`[data-template^=sketch_text_to_image]`, 1)
-	typePrompt(t, p, "A harbour")
+	clickInView(p, `.first [data-template^=sketch_text_to_image]`)
+	typePrompt(p, "A harbour")
 	p.Text(loseFirstAnswer)
-	p.Click("^Queue take$")
+	p.Click("^Queue$")
 	p.WaitText("Can't connect")
-	p.Text(`[0, 1].map(() => document.querySelector("dialog [data-yes]").click()), ""`)
-	becomes(t, p, `document.querySelector("dialog")`, "null")
+	p.Text(`[0, 1].map(() => document.querySelector(".go .button").click()), ""`)
+	p.WaitText("Queued 1 take.")
 	if got := waitForTakes(t, ann, 1)[0]; got.Prompt != "A harbour" || got.ShotTitle != "A harbour" {
 		t.Errorf("the still is %+v", got)
 	}
 
-	// A video from that still, in three clicks.
-	p.WaitText("Latest take: A harbour")
-	p.Click("^New take$")
-	wait(p, "dialog [data-template]")
-	onPhoneAndLaptop(t, p, "templates")
-	p.ClickOn(`dialog [data-template^=sketch_image_to_video]`, 1)
-	typePrompt(t, p, "Boats drift")
-	becomes(t, p, `document.querySelector(".picker .chosen").textContent`, "Take 1 · A harbour")
-	wait(p, ".picker .preview img")
+	// A video from that still. A slow double click queues it once.
+	wait(p, ".tile[data-take]")
+	p.Click("^New shot$")
+	chooseTemplate(p, "sketch_image_to_video")
+	typePrompt(p, "Boats drift")
+	wait(p, `.prompt-bar .file[title="Take 1 · A harbour"] img`)
 	onPhoneAndLaptop(t, p, "form")
-	p.Click("^Queue take$")
+	queueFromBar(p)
+	waitForBar(p)
+	p.ClickOn(".go .button", 2)
 	video := waitForTakes(t, ann, 2)[0]
 
-	// Four variations, in two.
-	p.WaitText("Latest take: Boats drift")
+	// Four variations.
+	clickTile(p, "Take 1 · Boats drift")
 	p.Click("^Variations$")
-	wait(p, "[data-new-take=variations]")
-	p.WaitText("of GPU time")
+	p.When(`document.querySelector("dialog .estimate")?.innerText.includes("of GPU time")`)
 	onPhoneAndLaptop(t, p, "variations")
 	p.Click("^Queue 4 takes$")
+	p.When(`!document.querySelector("dialog.new-take")`)
+	closePlayer(p)
 	batch, seeds := waitForTakes(t, ann, 6)[:4], map[string]bool{video.Seed: true}
 	slices.Reverse(batch)
 	for _, take := range batch {
@@ -199,20 +192,19 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 		}
 	}
 	p.Click("^Use this frame$")
-	typePrompt(t, p, "A ferry")
-	p.Click("^Queue take$")
+	typePrompt(p, "A ferry")
+	queueFromBar(p)
 	checkSource(8, "A ferry")
 
 	// In an image field, a video means its last frame.
-	p.Goto(a.URL + "/user001/workshop/takes")
-	p.Click("^New take$")
-	p.ClickOn(`dialog [data-template^=sketch_image_to_video]`, 1)
-	typePrompt(t, p, "Gulls")
-	p.Click("^Change$")
-	p.WaitText("Last frame")
-	onPhoneAndLaptop(t, p, "picker")
-	p.ClickOn(`.picker .tiles [title^="Take 4"]`, 1)
-	p.Click("^Queue take$")
+	p.Click("^New shot$")
+	typePrompt(p, "Gulls")
+	p.ClickOn(".prompt-bar .file", 1)
+	p.When(`document.querySelector(".picker .tiles").innerText.includes("Last frame")`)
+	keep(p, "new-take-picker")
+	clickInView(p, `.picker .tiles [title^="Take 4"]`)
+	wait(p, `.prompt-bar .file[title^="Last frame of Take 4"]`)
+	queueFromBar(p)
 	checkSource(9, "Gulls")
 }
 
@@ -226,42 +218,36 @@ const chooseFile = `new OffscreenCanvas(64, 64).getContext("2d").canvas.convertT
 
 func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	t.Parallel()
-	a, ann, p := emptyDesk(t)
+	a, ann, p := emptyFilm(t)
 	set := func(name, value string) {
 		p.Text(fmt.Sprintf(`Object.assign(document.querySelector("dialog [name=%s]"), { value: %q }).dispatchEvent(new Event("change", { bubbles: true })), ""`, name, value))
 	}
 
-	p.ClickOn(`[data-template^=sketch_image_to_video]`, 1)
-	typePrompt(t, p, "Rain")
-	p.Click("^Queue take$")
+	chooseTemplate(p, "sketch_image_to_video")
+	typePrompt(p, "Rain")
+	p.Click("^Queue$")
 	p.WaitText("Start image: choose or upload an image.")
 	p.Text(chooseFile)
-	wait(p, ".picker .preview img")
-	p.Click("^Change template$")
-	p.ClickOn(`dialog [data-template^=sketch_text_to_image]`, 1)
-	becomes(t, p, `document.querySelector("dialog [name=prompt]")?.value`, "Rain")
+	wait(p, ".prompt-bar .file img")
+	chooseTemplate(p, "sketch_text_to_image")
+	becomes(t, p, barPrompt, "Rain")
+	openMoreSettings(p)
 	typeSeed := func(value string) {
-		p.Text(fmt.Sprintf(`Object.assign(document.querySelector("dialog [name=seed]"), { value: %q }).dispatchEvent(new Event("input", { bubbles: true })), ""`, value))
+		p.Text(fmt.Sprintf(`Object.assign(document.querySelector(".prompt-bar [name=seed]"), { value: %q }).dispatchEvent(new Event("input", { bubbles: true })), ""`, value))
 	}
 	typeSeed("9007199254740993")
 	p.WaitText("ComfyUI would round this seed.")
 	keep(p, "new-take-rounded-seed")
 	const seed = "1125899906842624"
 	typeSeed(seed)
-	set("seed", seed)
-	p.Click("^Queue take$")
+	queueFromBar(p)
 	first := waitForTakes(t, ann, 1)[0]
 	if first.Seed != seed {
 		t.Errorf("the seed is %s, want %s", first.Seed, seed)
 	}
 
 	// The same values again.
-	p.WaitText("Latest take: Rain")
-	p.Click("^New take$")
-	p.ClickOn(`dialog [data-template^=sketch_text_to_image]`, 1)
-	typePrompt(t, p, "Rain")
-	set("seed", seed)
-	p.Click("^Queue take$")
+	p.Click("^Queue$")
 	p.WaitText("Queue anyway")
 	onPhoneAndLaptop(t, p, "repeat-in-form")
 	p.Click("^New seeds$")
@@ -270,7 +256,7 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	}
 
 	// The link in ComfyUI's notice opens Variations.
-	p.Goto(a.URL + "/user001/workshop/desk?variations=" + first.ID)
+	p.Goto(a.URL + "/user001/workshop/film?variations=" + first.ID)
 	wait(p, "[data-new-take=variations]")
 	set("vary", "Width")
 	set("count", "3")
@@ -286,11 +272,10 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	}
 
 	// Three selected stills are compared in the same grid.
-	p.Goto(a.URL + "/user001/workshop/takes")
 	p.WaitText("Your variations are ready")
 	onPhoneAndLaptop(t, p, "takes")
-	for _, n := range []string{"2", "3", "4"} {
-		p.ClickOn(`.cell[title^="Take `+n+`"] .pick`, 1)
+	for _, n := range []string{"3", "4", "5"} {
+		clickInView(p, `.tile:has([title^="Take `+n+`"]) .tick`)
 	}
 	p.Click("^Compare$")
 	for _, label := range []string{"Width 128", "Width 192", "Width 256"} {
@@ -300,24 +285,27 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	onPhoneAndLaptop(t, p, "stills")
 }
 
-func TestShapeFollowsTheStartImageAndShowsTheCrop(t *testing.T) {
+func TestShapeCanFollowTheStartImageAndShowsTheCrop(t *testing.T) {
 	t.Parallel()
-	_, ann, p := emptyDesk(t)
-	const size = `["width", "height"].map((name) => document.querySelector("dialog [name=" + name + "]").value)`
+	_, ann, p := emptyFilm(t)
+	const size = `["width", "height"].map((name) => document.querySelector(".prompt-bar [name=" + name + "]").value)`
 	p.WaitText("Video from an image")
-	p.ClickOn(`[data-template^=sketch_image_to_video]`, 1)
-	typePrompt(t, p, "Rain")
+	chooseTemplate(p, "sketch_image_to_video")
+	typePrompt(p, "Rain")
 	p.Text(chooseFile)
+	p.WaitText("keep only the marked area")
+	becomes(t, p, size, "384,216")
+	chooseShape(p, "Start image")
 	becomes(t, p, `new Set(`+size+`).size`, "1")
-	becomes(t, p, `document.querySelector(".picker .crop").hidden`, "true")
+	becomes(t, p, `document.querySelector(".prompt-bar .crop").hidden`, "true")
 	chooseShape(p, "9:16")
 	p.WaitText("keep only the marked area")
-	p.ClickOn("dialog [name=seconds]", 3)
+	p.ClickOn(".prompt-bar [name=seconds]", 3)
 	p.Type("0.52")
 	p.WaitText("0.5 s, 12 frames at 24 fps")
 	onPhoneAndLaptop(t, p, "crop")
 	want := p.Text(`String(` + size + `)`)
-	p.Click("^Queue take$")
+	queueFromBar(p)
 	waitForTakes(t, ann, 1)
 	var history map[string]struct{ Prompt []json.RawMessage }
 	ann.JSON(t, "GET", "/history", nil, &history)

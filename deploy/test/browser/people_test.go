@@ -71,17 +71,17 @@ func TestAddPeopleFromAList(t *testing.T) {
 	p.WaitText("Username: user001")
 }
 
-func TestNeverSignedInLeavesOutDeskUsersAndTheInstructor(t *testing.T) {
+func TestNeverSignedInLeavesOutFilmUsersAndTheInstructor(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
-	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/desk", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "desk"})
-	desk.WaitText("New take")
-	desk.Goto("about:blank")
+	film := deskPage(t, a, "film")
+	film.WaitText("What is your first shot?")
+	film.Goto("about:blank")
 	p := instructor(t, a)
 	p.Text(`(window.load = (name) => import(new URL(name, document.querySelector("script[src$='/app.js']").src)))("store.js").then((store) => (window.shown = store.view, ""))`)
 	p.Text(`load("verbs/do.js").then(({ ask }) => ask({ user: "" }, "api/link")).then(() => "")`)
 	waitFor(t, p, "the instructor has a workspace", `shown.people.some((p) => p.instructor)`)
-	waitFor(t, p, "the Desk user is offline, and has signed in", `shown.people.some((p) => p.name === "user001" && p.visited && !p.online)`)
+	waitFor(t, p, "the Film user is offline, and has signed in", `shown.people.some((p) => p.name === "user001" && p.visited && !p.online)`)
 	showPage(p, "people")
 	press(p, "Remove people")
 	press(p, "Select never signed in")

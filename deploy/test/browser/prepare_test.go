@@ -62,7 +62,7 @@ func openPreparation(t *testing.T, b *browser.Browser, a *e2e.Agent) *browser.Pa
 }
 
 // A pack's template waits for its scripts and for the instructor's browser, in which they gain none of her rights.
-func TestTemplateWithANodePackIsPreparedForTheDesk(t *testing.T) {
+func TestTemplateWithANodePackIsPreparedForTheFilmPage(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
 	comfyUI, err := sketch.New(sketch.Config{Dir: t.TempDir()})
@@ -92,12 +92,11 @@ func TestTemplateWithANodePackIsPreparedForTheDesk(t *testing.T) {
 	board.WaitText("Not prepared")
 	keepBoth(board, "template-not-prepared", ".template")
 
-	desk := deskPage(t, a, "desk")
-	desk.ClickOn(`[data-template^=Sliders]`, 1)
-	desk.WaitText("hasn't prepared this template")
-	wait(desk, `dialog a[href*="template=Sliders"]`)
-	onPhoneAndLaptop(t, desk, "declined")
-	desk.Click("^Cancel$")
+	film := deskPage(t, a, "film")
+	chooseTemplate(film, "Sliders")
+	film.WaitText("hasn't prepared this template")
+	wait(film, `.prompt-bar a[href*="template=Sliders"]`)
+	onPhoneAndLaptop(t, film, "declined")
 	pressMatching(board, "^Actions for Sliders$")
 	pressMatching(board, "^Rehearse$")
 	showPage(board, "plan")
@@ -125,10 +124,10 @@ func TestTemplateWithANodePackIsPreparedForTheDesk(t *testing.T) {
 	if ann.JSON(t, "GET", "/workshop/new?template=Sliders", nil, &form); strings.Contains(fmt.Sprint(form.Others), "{steps}") || !strings.Contains(fmt.Sprint(form.Others), "{seconds}") {
 		t.Errorf("the form offers %v, but only the slider loses its value", form.Others)
 	}
-	desk.ClickOn(`[data-template^=Sliders]`, 1)
-	chooseShape(desk, "1:1")
-	desk.WaitText("80 × 80")
-	desk.Click("^Queue take$")
+	chooseTemplate(film, "Sliders")
+	chooseShape(film, "1:1")
+	film.WaitText("80 × 80")
+	queueFromBar(film)
 	waitForTakes(t, ann, 1)
 	var history map[string]struct{ Prompt []json.RawMessage }
 	ann.JSON(t, "GET", "/history", nil, &history)

@@ -30,8 +30,8 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-// With every field changed, the Desk's prompt for a template is the one that ComfyUI's page sends for the same
-// values, or the Desk declines. The page also sends that prompt for the workflow that the take keeps.
+// With every field changed, the Film page's prompt for a template is the one that ComfyUI's page sends for the same
+// values, or the Film page declines. The page also sends that prompt for the workflow that the take keeps.
 func TestRealDeskPromptsEqualThePage(t *testing.T) {
 	browser.Require(t)
 	all, required := localVideoTemplates(t), []string{"video_ltx2_i2v", "video_ltx2_i2v_distilled"}
@@ -64,7 +64,7 @@ func TestRealDeskPromptsEqualThePage(t *testing.T) {
 		})
 		instruct(t, a, "queue", "pause")
 		p := visit(t, a, "user001", "prefix", usual, nil)
-		compareTemplates(t, p, info, all, required, func(name string) (deskJob, error) { return queueFromDesk(t, c, name) })
+		compareTemplates(t, p, info, all, required, func(name string) (filmJob, error) { return queueFromFilm(t, c, name) })
 	})
 	t.Run("every setting in ComfyUI's own frontend", func(t *testing.T) {
 		p := browser.Open(t, browser.Options{URL: comfyUI.Base, FrontendLabel: "ComfyUI's own", ReducedMotion: true})
@@ -72,7 +72,7 @@ func TestRealDeskPromptsEqualThePage(t *testing.T) {
 			return p.Text(`String(!!window.app?.extensionManager?.workflow?.activeWorkflow)`) == "true"
 		})
 		p.WaitQuiet()
-		compareTemplates(t, p, info, all, required, func(name string) (deskJob, error) { return convertWithAllChanged(t, all[name], info) })
+		compareTemplates(t, p, info, all, required, func(name string) (filmJob, error) { return convertWithAllChanged(t, all[name], info) })
 	})
 }
 
@@ -94,16 +94,16 @@ func addEmptyModels(t *testing.T, baseDir string, raw []byte) {
 	})
 }
 
-// deskJob is a template with new values, and the Desk's result.
-type deskJob struct {
+// filmJob is a template with new values, and the Film page's result.
+type filmJob struct {
 	template []byte
 	values   []saved.Value
 	workflow []byte // which the take keeps
 	prompt   map[string]saved.Node
 }
 
-// queueFromDesk changes every field of a template's form, and returns the job that is then in the paused queue.
-func queueFromDesk(t *testing.T, c *e2e.Client, name string) (deskJob, error) {
+// queueFromFilm changes every field of a template's form, and returns the job that is then in the paused queue.
+func queueFromFilm(t *testing.T, c *e2e.Client, name string) (filmJob, error) {
 	t.Helper()
 	var form struct {
 		Fields, Others []templates.Field
@@ -111,23 +111,23 @@ func queueFromDesk(t *testing.T, c *e2e.Client, name string) (deskJob, error) {
 	}
 	c.JSON(t, "GET", "/workshop/new?template="+url.QueryEscape(name+".json"), nil, &form)
 	if form.Declined != "" {
-		return deskJob{}, errors.New(form.Declined)
+		return filmJob{}, errors.New(form.Declined)
 	}
-	// Unless a seed is entered, the Desk draws new ones.
+	// Unless a seed is entered, the Film page draws new ones.
 	seeds := slices.DeleteFunc(form.Others, func(f templates.Field) bool { return !strings.HasSuffix(f.Widget, "seed") })
 	fields := slices.Concat(form.Fields, seeds)
-	job := deskJob{template: []byte(userdata(t, c, name)), values: otherValues(fields)}
+	job := filmJob{template: []byte(userdata(t, c, name)), values: otherValues(fields)}
 	for i, v := range job.values {
 		if strings.HasPrefix(v.Value, chosenFile) {
 			upload(t, c, nil, v.Value, []byte(v.Value))
 		}
 		if seed, err := strconv.ParseFloat(v.Value, 64); err == nil && strings.Contains(v.Widget, "seed") {
-			job.values[i].Value = strconv.FormatFloat(seed, 'f', -1, 64) // the Desk refuses a seed that the page would round
+			job.values[i].Value = strconv.FormatFloat(seed, 'f', -1, 64) // the Film page refuses a seed that the page would round
 		}
 	}
 	request := map[string]any{"template": name + ".json", "values": job.values, "request": name}
 	code, _, answer, err := c.Do("POST", "/workshop/new", request)
-	if bytes.Contains(answer, []byte("{red|blue}")) { // the Desk refuses choices in a text that is inside a subgraph
+	if bytes.Contains(answer, []byte("{red|blue}")) { // the Film page refuses choices in a text that is inside a subgraph
 		t.Logf("without choices: %s", name)
 		for i, v := range job.values {
 			job.values[i].Value = strings.ReplaceAll(v.Value, "{red|blue}", "red")
@@ -138,7 +138,7 @@ func queueFromDesk(t *testing.T, c *e2e.Client, name string) (deskJob, error) {
 		t.Errorf("%s: %d, %v: %s", name, code, err, answer)
 	}
 	if code != http.StatusOK {
-		return deskJob{}, fmt.Errorf("%w: %.400s", errInvalidPrompt, answer)
+		return filmJob{}, fmt.Errorf("%w: %.400s", errInvalidPrompt, answer)
 	}
 	var queue struct {
 		Pending [][]json.RawMessage `json:"queue_pending"`
@@ -152,7 +152,7 @@ func queueFromDesk(t *testing.T, c *e2e.Client, name string) (deskJob, error) {
 	if !slices.ContainsFunc(fields, func(f templates.Field) bool {
 		return f.Role == templates.RoleSeed || strings.HasSuffix(f.Widget, "seed")
 	}) {
-		job.values = append(job.values, seedsOf(job.prompt)...) // the page gets those that the Desk drew
+		job.values = append(job.values, seedsOf(job.prompt)...) // the page gets those that the Film page drew
 	}
 	job.workflow = comfy.Workflow(queue.Pending[0][3])
 	c.JSON(t, "POST", "/queue", map[string]bool{"clear": true}, nil)
@@ -171,7 +171,7 @@ func seedsOf(prompt map[string]saved.Node) (seeds []saved.Value) {
 }
 
 // convertWithAllChanged also changes the settings that aren't on the form. Its prompt needn't be valid.
-func convertWithAllChanged(t *testing.T, raw []byte, info *workflow.ObjectInfo) (job deskJob, err error) {
+func convertWithAllChanged(t *testing.T, raw []byte, info *workflow.ObjectInfo) (job filmJob, err error) {
 	t.Helper()
 	set, err := templates.Single(raw)
 	if err != nil {
@@ -191,12 +191,12 @@ func convertWithAllChanged(t *testing.T, raw []byte, info *workflow.ObjectInfo) 
 
 var errInvalidPrompt = errors.New("the prompt isn't valid in this ComfyUI")
 
-func compareTemplates(t *testing.T, p *browser.Page, info *workflow.ObjectInfo, all map[string][]byte, required []string, desk func(name string) (deskJob, error)) {
+func compareTemplates(t *testing.T, p *browser.Page, info *workflow.ObjectInfo, all map[string][]byte, required []string, convert func(name string) (filmJob, error)) {
 	t.Helper()
 	var equal, declined, wrong, invalid, changed int
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return slices.Contains(required, name) })
 	for _, name := range slices.Concat(required, others) {
-		job, err := desk(name)
+		job, err := convert(name)
 		changed += len(job.values)
 		switch {
 		case err != nil && slices.Contains(required, name):
@@ -217,7 +217,7 @@ func compareTemplates(t *testing.T, p *browser.Page, info *workflow.ObjectInfo, 
 	}
 	fmt.Printf("prompts templates=%d equal=%d declined=%d wrong=%d not_valid=%d changed_values=%d (%s)\n", len(all), equal, declined, wrong, invalid, changed, t.Name())
 	if equal < len(all)*2/3 {
-		t.Error("too few templates can be queued from the Desk")
+		t.Error("too few templates can be queued from the Film page")
 	}
 }
 
@@ -236,7 +236,7 @@ func lacksNodes(t *testing.T, raw []byte, info *workflow.ObjectInfo) bool {
 
 const chosenFile = "chosen "
 
-// otherValues returns a new value for each field that the Desk can edit. No two texts, files or seeds are the same.
+// otherValues returns a new value for each field that the Film page can edit. No two texts, files or seeds are the same.
 func otherValues(fields []templates.Field) (values []saved.Value) {
 	for i, f := range fields {
 		value := f.Value
@@ -279,7 +279,7 @@ func otherNumber(f templates.Field) string {
 }
 
 // equalsThePage compares a job's prompt with the page's for the template with the values entered, and for its workflow.
-func equalsThePage(t *testing.T, p *browser.Page, name string, job deskJob) bool {
+func equalsThePage(t *testing.T, p *browser.Page, name string, job filmJob) bool {
 	t.Helper()
 	ours, entered, reopened := job.prompt, pagePrompts(t, p, job.template, job.values), pagePrompts(t, p, job.workflow, nil)
 	problems := map[string][]string{

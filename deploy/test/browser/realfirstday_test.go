@@ -37,7 +37,7 @@ func TestRealFirstDay(t *testing.T) {
 
 	d.rent(t)
 	p := d.open(t, card(t, d.agent, "user001"))
-	p.Click("^Open my ComfyUI$")
+	p.Click("^Open ComfyUI instead$")
 	p.WaitAppReady()
 	p.CloseDialogs()
 	p.OpenWorkflow(distilledTemplate + ".json")
@@ -49,8 +49,8 @@ func TestRealFirstDay(t *testing.T) {
 	p.Goto("about:blank") // the stock page keeps a processor busy
 	d.release(t)
 
-	p.Goto(d.api.Base + "/workshop/takes")
-	p.ClickOn(`.cell[title^="Take 2"]`, 1)
+	p.Goto(d.api.Base + "/workshop/film")
+	clickTile(p, "Take 2")
 	waitFor(t, p, "the video has loaded", `document.querySelector(".player video")?.readyState >= 2`)
 	p.ClickOn(`.player [aria-label="Play"]`, 1)
 	waitFor(t, p, "the video plays with audio after its machine was deleted",

@@ -34,7 +34,7 @@ const packTemplate = `{"version":0.4,"last_node_id":12,"last_link_id":16,"groups
 "links":[[1,1,0,2,0,"MODEL"],[2,1,1,2,1,"CLIP"],[3,2,1,3,0,"CLIP"],[4,2,1,4,0,"CLIP"],[5,5,0,6,0,"IMAGE"],[6,6,0,7,0,"IMAGE"],[7,1,2,8,1,"VAE"],[8,2,0,10,0,"MODEL"],[9,3,0,10,1,"CONDITIONING"],
 [10,4,0,10,2,"CONDITIONING"],[11,8,0,10,3,"LATENT"],[12,10,0,11,0,"LATENT"],[13,1,2,11,1,"VAE"],[14,11,0,12,0,"IMAGE"],[15,7,0,8,0,"IMAGE"],[16,9,0,10,4,"INT"]]}`
 
-// TestRealPackTemplate adds a workflow with node packs, makes takes from it on the Desk, and reproduces each in a plain ComfyUI.
+// TestRealPackTemplate adds a workflow with node packs, makes takes from it on the Film page, and reproduces each in a plain ComfyUI.
 func TestRealPackTemplate(t *testing.T) {
 	fixture := e2e.NewRealPacks(t)
 	browser.Require(t)
@@ -55,7 +55,7 @@ func TestRealPackTemplate(t *testing.T) {
 	board.When(preview + `.includes("absent.safetensors")`)
 	keep(board, "pack-template-preview")
 	confirm(t, board)
-	board.WaitText("Preparing templates for the Desk")
+	board.WaitText("Preparing templates for the Film page")
 	openPreparation(t, b, a)
 	e2e.Until(t, classTimeout, "both are prepared", func() bool {
 		var list struct{ Templates []struct{ Declined string } }
@@ -81,14 +81,14 @@ func TestRealPackTemplate(t *testing.T) {
 	keep(board, "pack-templates")
 	board.Goto("about:blank")
 
-	p := deskPage(t, a, "desk")
-	p.ClickOn(`[data-template="Pier.json"]`, 1)
-	wait(p, ".picker")
+	p := deskPage(t, a, "film")
+	chooseTemplate(p, "Pier")
 	p.Text(strings.Replace(chooseFile, "<b>wall.png", "wall.png", 1))
+	wait(p, ".prompt-bar .file img")
+	chooseShape(p, "Start image")
 	p.WaitText("96 × 96")
-	p.ClickOn("[name=prompt]", 3)
+	p.ClickOn(".prompt-bar .text textarea", 1)
 	f.queue(t, p, "A {red|blue} pier", "pack-form")
-	goTo(p, "takes")
 	first := f.newTakes(t, 1)[0]
 	openTake(p, first)
 	p.Click("^Variations$")
@@ -96,9 +96,7 @@ func TestRealPackTemplate(t *testing.T) {
 	waitFor(t, p, "the dialog has closed", `!document.querySelector("dialog.new-take")`)
 	f.newTakes(t, 4)
 	p.Click("^Continue from last frame$")
-	wait(p, "dialog [name=prompt]")
-	p.Click("^Change template$")
-	p.ClickOn(`dialog [data-template="Pier.json"]`, 1)
+	wait(p, `.prompt-bar .file[title^="Last frame"]`)
 	f.queue(t, p, "Gulls", "pack-next-shot")
 	if got, want := f.sources(t, f.newTakes(t, 1)[0]), "[{frame "+first.ID+" 3}]"; got != want {
 		t.Errorf("the next shot came from %s, want %s", got, want)

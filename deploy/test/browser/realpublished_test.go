@@ -26,7 +26,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-// With every field that it shows changed, the Desk's prompt for a published workflow is the one that ComfyUI's page
+// With every field that it shows changed, the Film page's prompt for a published workflow is the one that ComfyUI's page
 // sends for the same values, and for the workflow that the take keeps.
 func TestRealPublishedWorkflows(t *testing.T) {
 	dir, comfyUI := os.Getenv("COMFYUME_WORKFLOWS_DIR"), os.Getenv("COMFYUME_WORKFLOWS_COMFYUI")
@@ -77,7 +77,7 @@ func TestRealPublishedWorkflows(t *testing.T) {
 	}
 	fmt.Printf("published workflows=%d %v\n", len(all), counts)
 	if counts["equal"] == 0 {
-		t.Error("the Desk queued none of them")
+		t.Error("the Film page queued none of them")
 	}
 }
 
@@ -178,7 +178,7 @@ func comparePublished(t *testing.T, p *browser.Page, c *e2e.Client, name string)
 	c.JSON(t, "POST", "/queue", map[string]bool{"clear": true}, nil)
 
 	entered := pagePrompt(t, p, []byte(userdata(t, c, name)), values)
-	for _, seed := range seedsOf(ours) { // The Desk draws those that weren't entered. Reopening checks them.
+	for _, seed := range seedsOf(ours) { // The Film page draws those that weren't entered. Reopening checks them.
 		if n, ok := entered[seed.Node]; ok && !slices.ContainsFunc(values, func(v saved.Value) bool { return v.Node == seed.Node && v.Widget == seed.Widget }) {
 			n.Inputs[seed.Widget] = json.RawMessage(seed.Value)
 		}
@@ -194,7 +194,7 @@ func comparePublished(t *testing.T, p *browser.Page, c *e2e.Client, name string)
 	return "equal", fmt.Sprintf("%s; %v", strings.Join(labels, ", "), form.Timing)
 }
 
-// nextInteger returns a value that the Desk's presets could produce, which is on every usual step.
+// nextInteger returns a value that the Film page's presets could produce, which is on every usual step.
 func nextInteger(f shownField) string {
 	n, _ := strconv.ParseInt(f.Value, 10, 64)
 	limit, err := strconv.ParseFloat(f.Max, 64)

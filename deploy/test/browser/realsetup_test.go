@@ -141,8 +141,8 @@ func (s *pageSetup) makeFirstVideo(t *testing.T, _ *browser.Page) {
 	s.screenshot(p, "setup-first-screen")
 	s.runDraft(t, p, classTemplate{name: distilledTemplate, video: true}) // It opened as the default.
 	s.screenshot(p, "setup-first-video")
-	p.Goto(s.api.Base + "/workshop/takes")
-	p.ClickOn(`.cell[title^="Take 1"]`, 1)
+	p.Goto(s.api.Base + "/workshop/film")
+	clickTile(p, "Take 1")
 	waitFor(t, p, "the video has loaded", `document.querySelector(".player video")?.readyState >= 2`)
 	s.show(t, p, "take")
 	p.Goto("about:blank")

@@ -25,7 +25,7 @@ func TestBatchWithAFixedSeedOffersVariations(t *testing.T) {
 		t.Fatalf("the batch has the notices %+v, want one", class.Repeats)
 	}
 	address := p.Text(`document.querySelector('#workshop a[href*="variations="]').href`)
-	if want := a.URL + "/user001/workshop/desk?variations=" + class.Repeats[0].Take; address != want {
+	if want := a.URL + "/user001/workshop/film?variations=" + class.Repeats[0].Take; address != want {
 		t.Fatalf("the notice links to %s, want %s", address, want)
 	}
 	p.Goto(address)

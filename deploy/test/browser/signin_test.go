@@ -23,6 +23,8 @@ func TestBrowsersOwnSignIn(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	p := browser.Open(t, browser.Options{URL: a.URL + "/login?how=basic", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "basic", BasicAuth: true, ReducedMotion: true})
+	p.WaitText("What is your first shot?")
+	p.Goto(a.URL + "/user001/")
 	p.WaitAppReady()
 	if cookies := p.Text(`document.cookie`); cookies != "" {
 		t.Errorf("a script reads %q", cookies)
@@ -53,7 +55,7 @@ func TestLinkWorkAndSignOut(t *testing.T) {
 	p := browser.Open(t, browser.Options{URL: invitation, FrontendLabel: "link", ReducedMotion: true})
 	p.WaitText("Welcome, user001")
 	keep(p, "signin-1-link")
-	p.Submit()
+	p.Click("^Open ComfyUI instead$")
 	p.WaitAppReady()
 	if at := p.Location(); !strings.HasPrefix(at, a.URL+"/user001/") {
 		t.Errorf("the link leads to %s", at)
@@ -101,7 +103,7 @@ func TestPassesByButton(t *testing.T) {
 	other := browser.Open(t, browser.Options{URL: made, FrontendLabel: "link", ReducedMotion: true})
 	other.WaitText("Welcome, user002")
 	other.Submit()
-	other.WaitAppReady()
+	other.WaitText("What is your first shot?")
 
 	press(p, "Actions for user002")
 	p.Click("^API token$")
@@ -186,6 +188,8 @@ func TestSecondPersonInOneBrowser(t *testing.T) {
 	})
 	t.Run("second", func(t *testing.T) {
 		p := browser.Open(t, browser.Options{URL: a.URL + "/login", User: "user002", Password: a.Client("user002").Pass, FrontendLabel: usual, Browser: b, ReducedMotion: true})
+		wait(p, "main.film")
+		p.Goto(a.URL + "/user002/")
 		p.WaitAppReady()
 		if strings.Contains(p.Text(stored), "canary-of-user001") {
 			t.Error("the second person's browser holds the first one's draft")

@@ -48,9 +48,9 @@ func TestABudgetInAnotherCurrencyStopsTheClass(t *testing.T) {
 	board.Screen(390, 844, true)
 	look(t, board, "stopped-budget-phone")
 	board.Screen(1440, 1000, false)
-	desk := deskPage(t, a, "desk")
-	desk.WaitText("the workshop's GPU budget has been spent")
-	keep(desk, "desk-stopped-budget")
+	film := deskPage(t, a, "film")
+	film.WaitText("the workshop's GPU budget has been spent")
+	keep(film, "film-stopped-budget")
 
 	board.Click("^Raise budget$")
 	if got := shownValues(board); !strings.HasPrefix(got, "0.0001|AUD|") || !strings.HasSuffix(got, "|EUR|1.65") {

@@ -60,7 +60,7 @@ func (c *story) renderOvernight(t *testing.T, board *browser.Page) {
 
 	p.WaitText("until " + until)
 	p.WaitText("Download with contact sheet")
-	const pairsScript = `[...document.querySelectorAll('.daily a[href^="takes#"]')].map((a) => a.hash.slice(1))`
+	const pairsScript = `[...document.querySelectorAll('.daily a[href^="film#"]')].map((a) => a.hash.slice(1))`
 	waitFor(t, p, "every render is beside its draft", fmt.Sprintf(`new Set(%s.filter((ids) => ids.includes("+"))).size === %d`, pairsScript, len(starred)))
 	p.WaitQuiet()
 	c.screenshot(p, "overnight-results")

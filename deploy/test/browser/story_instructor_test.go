@@ -178,8 +178,8 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	showPage(board, "checklist")
 	board.WaitText("All done")
-	desk := s.open(t, s.api.Base+"/workshop/desk")
-	desk.WaitText("Raise hand")
+	film := s.open(t, s.api.Base+"/workshop/film")
+	film.WaitText("Raise hand")
 	board.ClickOn(`a[href="#plan"]`, 1)
 	press(board, "End course")
 	machine := s.account.Live()[0].Hostname
@@ -189,9 +189,9 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	board.WaitText("Download only")
 	board.WaitText("Nothing scheduled.")
-	desk.WaitText("AI Filmmaking has ended.")
-	desk.WaitText("Download all my work")
-	s.screenshot(desk, "course-ended")
+	film.WaitText("AI Filmmaking has ended.")
+	film.WaitText("Download all my work")
+	s.screenshot(film, "course-ended")
 
 	board.WaitText("Still paying")
 	showPage(board, "machines")

@@ -69,7 +69,7 @@ func (c *story) runTemplates(t *testing.T, board *browser.Page, checkTile func(*
 	wait(board, c.tile())
 	p := c.open(t, card(t, c.agent, c.api.User))
 	c.screenshot(p, "card")
-	p.Click("^Open my ComfyUI$")
+	p.Click("^Open ComfyUI instead$")
 	p.WaitAppReady()
 	p.CloseDialogs()
 	for _, template := range c.list {
@@ -126,11 +126,11 @@ func (c *story) playOnDashboard(t *testing.T, board *browser.Page) {
 
 func (c *story) compare(t *testing.T, _ *browser.Page) {
 	a, b := c.drafts[len(c.drafts)-1], c.drafts[len(c.drafts)-2]
-	p := c.open(t, c.api.Base+"/workshop/takes")
-	p.WaitText(fmt.Sprintf("%d takes", len(c.drafts)))
+	p := c.open(t, c.api.Base+"/workshop/film")
+	p.WaitText(fmt.Sprint(len(c.list), " shot"))
 	p.WaitQuiet()
-	c.screenshot(p, "takes")
-	p.ClickOn(fmt.Sprintf(`.cell[title^="Take %d"]`, a.take.N), 1)
+	c.screenshot(p, "film")
+	clickTile(p, fmt.Sprint("Take ", a.take.N))
 	p.ClickOn(".player .comparer", 1)
 	for _, text := range []string{"A " + a.seed, "B " + b.seed, "Prompt"} {
 		p.WaitText(text)

@@ -59,8 +59,8 @@ func TestEditedFormOpensInAppMode(t *testing.T) {
 	})
 	keep(p, "template-form-app")
 
-	p.Goto(a.URL + "/user001/workshop/desk")
+	p.Goto(a.URL + "/user001/workshop/film")
 	p.WaitText("Title card")
-	p.ClickOn("[data-template]", 1)
-	wait(p, "dialog details [name=color]")
+	openMoreSettings(p)
+	p.When(`document.querySelector(".prompt-bar [name=color]")?.checkVisibility()`)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/hub/hubtest"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
@@ -126,7 +127,7 @@ const emptyLoader = `{"last_node_id":2,"last_link_id":1,"version":0.4,"links":[[
 
 func TestTemplateWithAnEmptyLoaderAsksForAFile(t *testing.T) {
 	t.Parallel()
-	a, ann, p := emptyDesk(t)
+	a, ann, p := emptyFilm(t)
 	board := instructor(t, a)
 	showPage(board, "templates")
 	dropTemplateFiles(t, board, [2]string{"Copy.json", emptyLoader})
@@ -135,14 +136,15 @@ func TestTemplateWithAnEmptyLoaderAsksForAFile(t *testing.T) {
 	confirm(t, board)
 
 	p.Reload()
-	p.ClickOn(`[data-template^=Copy]`, 1)
+	chooseTemplate(p, "Copy")
+	p.ClickOn(".prompt-bar .file", 1)
 	p.WaitText("Upload an image.")
-	p.Click("^Queue take$")
+	p.Click("^Queue$")
 	p.WaitText(": choose or upload an image.")
 	keep(p, "empty-loader-required")
 	p.Text(chooseFile)
-	wait(p, ".picker .preview img")
-	p.Click("^Queue take$")
+	wait(p, ".prompt-bar .file img")
+	queueFromBar(p)
 	if take := waitForTakes(t, ann, 1)[0]; take.Kind != "picture" {
 		t.Errorf("the take is %+v", take)
 	}
@@ -150,6 +152,18 @@ func TestTemplateWithAnEmptyLoaderAsksForAFile(t *testing.T) {
 
 // slowTemplate runs a base model, and has a bypassed branch with the distilled one.
 const slowTemplate = "../../../agent/internal/templatespeed/testdata/two_branches.json"
+
+func TestTemplatesPageSuggestsATemplateForReferences(t *testing.T) {
+	t.Parallel()
+	board := instructor(t, start(t, usual, "--huggingface-url", hubtest.New(t).URL))
+	showPage(board, "templates")
+	board.Click("^Suggest a template$")
+	wait(board, "dialog[open] .template-preview")
+	board.WaitText("A text prompt and ")
+	keep(board, "suggested-template")
+	confirm(t, board)
+	board.When(`document.querySelectorAll(".template").length === 1 && !document.body.innerText.includes("Suggest a template")`)
+}
 
 func TestSlowTemplateLeadsToItsFasterVersion(t *testing.T) {
 	t.Parallel()

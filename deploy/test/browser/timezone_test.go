@@ -56,22 +56,22 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	}
 	admin.Screen(1440, 900, false)
 
-	desk := open("/user001/workshop/desk", "user001", a.Client("user001").Pass, "Australia/Sydney")
-	desk.WaitText("The class ends at " + clockIn("UTC", end) + " UTC.") // no zone is set yet
+	film := open("/user001/workshop/film", "user001", a.Client("user001").Pass, "Australia/Sydney")
+	film.WaitText("The class ends at " + clockIn("UTC", end) + " UTC.") // no zone is set yet
 	press(admin, "Use Sydney time as the workshop's time zone")
 	admin.WaitText("time zone is now Australia/Sydney")
-	desk.WaitText("The class ends at " + sydney)
-	if text := desk.Text(`document.body.innerText`); strings.Contains(text, "UTC") || strings.Contains(text, "Sydney time") {
+	film.WaitText("The class ends at " + sydney)
+	if text := film.Text(`document.body.innerText`); strings.Contains(text, "UTC") || strings.Contains(text, "Sydney time") {
 		t.Errorf("a browser in the workshop's zone is told about zones: %s", text)
 	}
-	keep(desk, "zone-2-desk")
-	fitsEveryWidth(t, desk, "the desk")
+	keep(film, "zone-2-film")
+	fitsEveryWidth(t, film, "the Film page")
 	fitsEveryWidth(t, admin, "the dashboard") // its top bar has no note about the zone now
 
-	remote := open("/user002/workshop/desk", "user002", a.Client("user002").Pass, "Europe/Berlin")
+	remote := open("/user002/workshop/film", "user002", a.Client("user002").Pass, "Europe/Berlin")
 	remote.WaitText("The class ends at " + sydney)
 	remote.WaitText("Sydney time")
-	everywhere(t, remote, "zone-3-desk-berlin")
+	everywhere(t, remote, "zone-3-film-berlin")
 	remote.Screen(1440, 900, false)
 	remote.Goto(a.URL + "/user002/")
 	remote.WaitAppReady()
@@ -99,8 +99,8 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	admin.WaitText("set the class mode to Wind down until " + perth)
 	admin.WaitText("Perth time")
 	keep(admin, "zone-6-perth")
-	desk.WaitText("The class ends at " + perth)
-	desk.WaitText("Perth time")
+	film.WaitText("The class ends at " + perth)
+	film.WaitText("Perth time")
 }
 
 func TestBarShowsWhenANewJobWouldStart(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -53,9 +54,11 @@ func TestUseThisFrame(t *testing.T) {
 		clip.Frames, clip.First = 40, 100*i
 		render(t, ann, fmt.Sprint("clip", i, ".mp4"), clip.Bytes(t))
 	}
-	p := deskPage(t, a, "takes")
+	sources := waitForTakes(t, ann, len(clips))
+	slices.Reverse(sources)
+	instruct(t, a, "queue", "pause")
+	p := deskPage(t, a, "film")
 	p.Screen(1000, 640, true)
-	p.WaitText("5 takes")
 	p.Text(recordFrames)
 	defer func() {
 		if t.Failed() {
@@ -63,82 +66,89 @@ func TestUseThisFrame(t *testing.T) {
 		}
 	}()
 
-	waitFor := func(condition string) {
-		t.Helper()
-		e2e.Until(t, 2*time.Minute, condition, func() bool { return p.Text("String("+condition+")") == "true" })
-	}
-	// use presses a button, and returns the number in the frame that the dialog was opened with.
-	use := func(button string) int {
+	use := func(button string) {
 		p.Click("^" + button + "$")
-		waitFor(`document.querySelector("[data-new-take]")?.textContent.includes("Frame ")`)
+		p.When(`!document.querySelector(".player") && !history.state?.dialog && document.querySelector(".prompt-bar:not([aria-busy]) .file")?.title.match(/^(Last f|F)rame/)`)
+	}
+	// queue replaces the waiting job, and returns the number in the frame that the new one starts from.
+	queue := func() int {
+		ann.JSON(t, "POST", "/queue", map[string]any{"clear": true}, nil)
+		queueFromBar(p)
 		_, _, data, err := ann.Do("GET", "/view?type=input&filename="+url.QueryEscape(p.Text("extracted")), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return mediatest.Number(mediatest.PNG(t, data))
 	}
-	cancel := func() {
-		p.Click("^Cancel$")
-		waitFor(`!document.querySelector(".new-take")`)
-	}
-	closePlayer := func() {
-		p.ClickOn(`.player [aria-label="Close"]`, 1)
-		waitFor(`!document.querySelector(".player")`)
-	}
 	seek := func(frame int) {
 		p.Text(fmt.Sprintf(`{ const s = document.querySelector(".player .transport input[type=range]"); s.value = %d; s.dispatchEvent(new Event("input")); "" }`, frame))
 		p.WaitText(fmt.Sprint("frame ", frame+1, " of 40"))
 	}
-	openCell := func(k int) { // it may be below the window
-		cell := fmt.Sprintf(`document.querySelector('.cell[data-k="%d"]')`, k)
-		waitFor(fmt.Sprintf(`(%s?.click(), Boolean(document.querySelector(".player")))`, cell))
-	}
 	open := func(i int) {
-		openCell(len(clips) - 1 - i)
+		p.When(fmt.Sprintf(`(document.querySelector("#shots > ul")?.scrollIntoView(),
+			document.querySelector('[data-take=%q] .picture')?.click(), document.querySelector(".player"))`, sources[i].ID))
 		p.WaitText(" of 40")
 	}
 
-	for i := len(clips) - 1; i >= 0; i-- {
-		open(i)
+	// A frame that is chosen and then abandoned leaves nothing in Uploads.
+	open(0)
+	use("Continue from last frame")
+	typePrompt(p, "Gulls")
+	chooseTemplate(p, "sketch_text_to_video")
+	var uploads struct{ Files []struct{ Name string } }
+	if ann.JSON(t, "GET", "/workshop/uploads", nil, &uploads); len(uploads.Files) != len(clips) {
+		t.Errorf("nothing was queued, but the uploads are %v", uploads.Files)
+	}
+
+	for i := range clips {
 		frames := []int{0, 21, 39}
 		if i >= constantRates { // only the browser can say which picture has this number
 			frames = []int{30}
 		}
 		for _, frame := range frames {
+			open(i)
 			seek(frame)
-			got := use("Use this frame")
+			use("Use this frame")
+			typePrompt(p, "Gulls")
+			got := queue()
 			if i < constantRates && got != 100*i+frame {
 				t.Errorf("clip %d: frame %d was extracted as %d", i, frame, got)
 			}
-			cancel()
 			if frame > 0 && frame < 39 {
+				open(i)
+				seek(frame)
 				waitForNumberedFrame(t, p, got)
+				closePlayer(p)
 			}
 		}
-		closePlayer()
+	}
+
+	// A video that is playing stops at the frame that is used.
+	open(0)
+	p.Type(" ")
+	p.When(`!document.querySelector(".player video").paused`)
+	p.Text(`{ const video = document.querySelector(".player video");
+		document.querySelector(".use-frame button").addEventListener("click", () => (window.stoppedAt = video.paused && Math.min(39, Math.floor(video.currentTime * 16)))); "" }`)
+	use("Use this frame")
+	typePrompt(p, "Gulls")
+	if got, want := fmt.Sprint(queue()), p.Text("String(stoppedAt)"); got != want {
+		t.Errorf("frame %s was extracted, but the video stopped at %s", got, want)
 	}
 
 	open(0)
-	p.Type(" ")
-	waitFor(`!document.querySelector(".player video").paused`)
-	got := use("Use this frame")
-	cancel()
-	waitForNumberedFrame(t, p, got)
-	if p.Text(`String(document.querySelector(".player video").paused)`) != "true" {
-		t.Error("the video is still playing")
-	}
-
-	if got := use("Continue from last frame"); got != 39 {
+	use("Continue from last frame")
+	typePrompt(p, "Gulls")
+	if got := queue(); got != 39 {
 		t.Errorf("the last frame was extracted as %d", got)
 	}
-	p.ClickOn(".new-take [data-yes]", 1)
+	instruct(t, a, "queue", "resume")
 	var list struct{ Takes []struct{ ID string } } // newest first
 	e2e.Until(t, 2*time.Minute, "the next shot is a take", func() bool {
 		ann.JSON(t, "GET", "/workshop/takes", nil, &list)
 		return len(list.Takes) > len(clips)
 	})
 	allEnded(t, ann)
-	p.Goto(a.URL + "/user001/workshop/takes?reloaded#" + list.Takes[0].ID)
+	p.Goto(a.URL + "/user001/workshop/film?reloaded#" + list.Takes[0].ID)
 	p.WaitText("(frame 40)")
 	everywhere(t, p, "use-frame")
 	p.Click("^copy_00001")

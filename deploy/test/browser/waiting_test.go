@@ -28,7 +28,7 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 			mine, other := a.Client("user001"), a.Client("user002")
 			p := visit(t, a, "user001", "prefix", version, nil)
 			p.CloseDialogs()
-			for _, way := range []string{"My desk", "My takes", "Help", "Sign out", "Raise hand"} {
+			for _, way := range []string{"My film", "Help", "Sign out", "Raise hand"} {
 				p.WaitText(way)
 			}
 			p.LoadGraph(slowGraph(0.1, 1, 3, "randomize"))
@@ -108,7 +108,7 @@ func TestComfyUIWithAndWithoutOurScripts(t *testing.T) {
 			p.QueueByButton()
 			p.WaitFrame("execution_success", 1)
 			keep(p, "without-"+version)
-			if said := p.Text(`document.body.innerText`); strings.Contains(said, "My desk") || strings.Contains(said, "extensions/workshop") {
+			if said := p.Text(`document.body.innerText`); strings.Contains(said, "My film") || strings.Contains(said, "extensions/workshop") {
 				t.Errorf("the page says %s", said)
 			}
 		})

@@ -10,14 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-// A filmmaker's day at their desk: they begin with a template, follow a job that another page queued, read what
+// A filmmaker's day on the Film page: they begin with a template, follow a job that another page queued, read what
 // they wait for and until when, what holds it up and what the instructor says, and raise their hand. Everybody can
 // read each state of it, on a laptop and on a phone, light and dark.
-func TestDeskOfTheDay(t *testing.T) {
+func TestFilmPageThroughTheDay(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann, ben := a.Client("user001"), a.Client("user002")
@@ -31,7 +30,7 @@ func TestDeskOfTheDay(t *testing.T) {
 		t.Helper()
 		c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(0x3366cc, 256, seconds, 1000)}, nil)
 	}
-	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/desk", User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
+	p := deskPage(t, a, "film")
 	states := 0
 	see := func(name string) {
 		t.Helper()
@@ -40,11 +39,11 @@ func TestDeskOfTheDay(t *testing.T) {
 				continue // the gate sees each state once
 			}
 			p.Screen(width, 844, i > 1)
-			look(t, p, fmt.Sprintf("desk-%s-%d-dark=%t", name, width, i > 1))
+			look(t, p, fmt.Sprintf("day-%s-%d-dark=%t", name, width, i > 1))
 		}
 		states++
 	}
-	p.WaitText("Choose a template to get started")
+	p.WaitText("What is your first shot?")
 	p.WaitText("First Picture")
 	see("new")
 
@@ -53,11 +52,7 @@ func TestDeskOfTheDay(t *testing.T) {
 	}
 	queue(ann, 600)
 	p.WaitText("Step ")
-	p.WaitText("Last saved")
-	if at := p.Text(`[...document.links].find((a) => a.textContent === "Continue in ComfyUI").search`); at != "?shot=Scene%203%2FShot%2012" {
-		t.Errorf("Continue leads to %q", at)
-	}
-	e2e.Until(t, time.Minute, "the picture develops", func() bool { return p.Text(`String(document.querySelector(".now .screen > img").naturalWidth)`) != "0" })
+	p.When(`document.querySelector("[data-job=running] img")?.naturalWidth > 0`)
 	queue(ann, 60)
 	p.WaitText("You're next")
 	see("busy")
@@ -66,7 +61,7 @@ func TestDeskOfTheDay(t *testing.T) {
 	steer("class", "say", "Bring one take that you like.")
 	inboxShows(t, p, "Bring one take that you like.", "Paused")
 	e2e.Until(t, time.Minute, "a job that cannot start is not called next", func() bool {
-		return strings.HasPrefix(p.Text(`document.querySelector(".sheet .place").textContent`), "Waiting")
+		return strings.HasPrefix(p.Text(`document.querySelector("[data-job=waiting] .place")?.textContent ?? ""`), "Waiting")
 	})
 	see("paused")
 	p.Click("^OK$")
@@ -82,7 +77,7 @@ func TestDeskOfTheDay(t *testing.T) {
 	steer("queue", "class", "free")
 
 	stopped := listed(t, ann)[0].ID
-	p.Click("^Stop$")
+	clickInView(p, `[aria-label^="Stop the job"]`)
 	p.WaitText("was stopped")
 	p.Text(`([...document.querySelectorAll(".toast button")].find((b) => b.textContent === "Undo").click(), "")`)
 	e2e.Until(t, time.Minute, "the same waits again", func() bool {
@@ -91,7 +86,7 @@ func TestDeskOfTheDay(t *testing.T) {
 	})
 	ann.JSON(t, "POST", "/queue", map[string]any{"clear": true}, nil)
 	ann.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
-	p.WaitText("No jobs running")
+	p.When(`!document.querySelector("[data-job]")`)
 	see("idle")
 
 	p.Click("^Raise hand$")
@@ -107,16 +102,22 @@ func TestDeskOfTheDay(t *testing.T) {
 
 	queue(ben, 600) // nobody hears of others' work
 	if slices.ContainsFunc([]string{"Step ", "SketchSlow"}, func(s string) bool { return strings.Contains(p.Text(`document.querySelector("main").innerText`), s) }) {
-		t.Error("Ann's desk shows Ben's job")
+		t.Error("Ann's film shows Ben's job")
 	}
-	p.Goto(a.URL + "/user001/workshop/takes")
-	p.WaitText("Takes")
-	see("takes")
+	for _, old := range []string{"desk", "takes"} {
+		p.Goto(a.URL + "/user001/workshop/" + old)
+		wait(p, "main.film .prompt-bar")
+	}
 
 	var room struct{ Used int64 }
 	ann.JSON(t, "GET", "/workshop/takes", nil, &room)
 	steer("queue", "quota", "user001", fmt.Sprintf("--disk=%dB", room.Used+1))
-	p.Goto(a.URL + "/user001/workshop/desk")
+	p.Reload()
 	inboxShows(t, p, "Your storage is almost full", "B. Free up space")
 	see("full")
+
+	p.Block("*://*:*/*/assets/*") // ComfyUI's page would keep a core busy.
+	p.ClickOn(`[aria-label="Film actions"]`, 1)
+	p.Click("^Continue in ComfyUI")
+	p.When(`location.search === "?shot=Scene%203%2FShot%2012"`)
 }

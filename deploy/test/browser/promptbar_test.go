@@ -1,0 +1,150 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"bytes"
+	"fmt"
+	"image"
+	"image/png"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+)
+
+// pasteShots adds shots, and waits until the prompt bar has the first.
+func pasteShots(p *browser.Page, list string, n int) {
+	p.Click("^Paste a shot list$")
+	p.Type(list)
+	p.Click(fmt.Sprintf("^Add %d shots$", n))
+	wait(p, ".shot[aria-current=true]")
+	waitForBar(p)
+}
+
+func TestUnsentPromptIsKeptUntilSignOut(t *testing.T) {
+	t.Parallel()
+	a, _, p := emptyFilm(t)
+	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off", 2)
+	chooseTemplate(p, "sketch_text_to_video")
+	typePrompt(p, "Unsent fog")
+	p.Type(kb.Escape)
+	becomes(t, p, barPrompt, "Unsent fog")
+	p.Reload()
+	waitForBar(p)
+	becomes(t, p, barPrompt, "Unsent fog")
+	selectShot(p, "Pier")
+	becomes(t, p, barPrompt, "Gulls take off")
+	selectShot(p, "Harbour")
+	becomes(t, p, barPrompt, "Unsent fog")
+
+	p.Goto(a.URL + "/logout")
+	p.Submit()
+	p.WaitText("You're signed out")
+	if left := p.Text(kept); left != "{}{}" {
+		t.Errorf("the browser keeps %s", left)
+	}
+	p.Goto(a.URL + "/login")
+	p.FillSignIn()
+	waitForBar(p) // Film was used last.
+	selectShot(p, "Harbour")
+	becomes(t, p, barPrompt, "Boats drift")
+}
+
+func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyFilm(t)
+	board := instructor(t, a)
+	showPage(board, "plan")
+	press(board, "Class defaults")
+	setField(board, "Film shape", "1:1")
+	setField(board, "Frame rate", "25")
+	setField(board, "First page", "comfyui")
+	confirm(t, board)
+	board.WaitText("Films are 1:1 at 25 fps by default. A first visit opens ComfyUI.")
+	board.Goto(link(t, a, "user002"))
+	board.WaitText("Open my ComfyUI")
+
+	// Sketch's model has a fixed frame rate.
+	const settings = `[` + barPrompt + `, ...["width", "height", "frames"].map((name) => document.querySelector(".prompt-bar [name=" + name + "]")?.value)]`
+	p.Reload()
+	p.WaitText("1:1 · 25 fps")
+	chooseTemplate(p, "sketch_text_to_video")
+	typePrompt(p, "Rain")
+	becomes(t, p, settings, "Rain,288,288,48")
+	p.ClickOn(".film-head .format", 1)
+	setField(p, "Shape", "4:3")
+	confirm(t, p)
+	becomes(t, p, settings, "Rain,336,256,48")
+
+	chooseShape(p, "9:16")
+	p.ClickOn(".prompt-bar [name=seconds]", 3)
+	p.Type("0.5")
+	const chosen = "Rain,216,384,12"
+	becomes(t, p, settings, chosen)
+	queueFromBar(p)
+	take := waitForTakes(t, ann, 1)[0]
+	p.Reload()
+	clickTile(p, "Take 1")
+	p.Click("^Continue from last frame$")
+	wait(p, `.prompt-bar .file[title^="Last frame"]`)
+	becomes(t, p, settings, chosen)
+	queueFromBar(p)
+	var next struct{ Width, Height int }
+	if ann.JSON(t, "GET", "/workshop/takes/"+waitForTakes(t, ann, 2)[0].ID, nil, &next); take.Prompt != "Rain" || next.Width != 216 || next.Height != 384 {
+		t.Errorf("the first take is %+v, and the next shot's %+v", take, next)
+	}
+	p.WaitText("2 shots")
+	p.Click("^New shot$")
+	becomes(t, p, settings, chosen)
+}
+
+func TestReferencesComeFirstInAPicker(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyFilm(t)
+	for i, name := range []string{"keeper.png", "newer.png"} {
+		var content bytes.Buffer
+		if err := png.Encode(&content, image.NewGray(image.Rect(0, 0, 32+i, 32))); err != nil {
+			t.Fatal(err)
+		}
+		upload(t, ann, nil, name, content.Bytes())
+	}
+	p.Goto(a.URL + "/user001/workshop/uploads")
+	p.ClickOn(`[aria-label="Open keeper.png"]`, 1)
+	p.Click("^Save as reference$")
+	wait(p, ".dialog [name=reference]:focus")
+	p.Type("Keeper\r")
+	p.WaitText("Saved Keeper as a reference")
+	closePlayer(p)
+	p.ClickOn(`[aria-label="New take from this: newer.png"]`, 1)
+	wait(p, `.prompt-bar .file[title="newer.png"]`)
+	p.ClickOn(".prompt-bar .file", 1)
+	becomes(t, p, `[...document.querySelectorAll(".picker .tiles button")].map((tile) => tile.title)`, "Keeper,newer.png")
+}
+
+func TestQueueingSeveralShotsStopsAtAQuota(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyFilm(t)
+	instruct(t, a, "queue", "pause")
+	instruct(t, a, "queue", "quota", "user001", "--queued=2")
+	pasteShots(p, "Boats\rGulls\rFog", 3)
+	chooseTemplate(p, "sketch_text_to_image")
+	p.Click("^Queue shots$")
+	p.Click("^Queue 3 takes$")
+	p.WaitText("Queued 2 of 3.")
+	keep(p, "queue-shots-quota")
+	becomes(t, p, `[...document.querySelectorAll("dialog [type=checkbox]")].map((box) => box.checked)`, "false,false,true")
+
+	instruct(t, a, "queue", "resume")
+	allEnded(t, ann)
+	p.Click("^Queue 1 take$")
+	waitForNoDialog(t, p)
+	got := ""
+	for _, take := range waitForTakes(t, ann, 3) {
+		got += take.ShotTitle + ":" + take.Prompt + " "
+	}
+	if want := "Fog:Fog Gulls:Gulls Boats:Boats "; got != want {
+		t.Errorf("the takes are %q, want %q", got, want)
+	}
+}
