@@ -139,7 +139,7 @@ bench: all
 
 # The page of takes with 2,000 of them, in the browser.
 bench: bench-takes
-# make bench-takes: Measure the Takes page with 2,000 takes
+# make bench-takes: Measure the Film page with 2,000 takes
 bench-takes: all browser-wheels
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(TEST) -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./deploy/test/browser
 

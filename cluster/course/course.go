@@ -22,11 +22,12 @@ import (
 // a lock. Times are milliseconds since 1970.
 type Table struct {
 	Details
-	Since    int64         `cbor:"10,keyasint,omitempty"` // when the previous course was archived
-	Ending   Ending        `cbor:"11,keyasint,omitzero"`
-	Archives []Archived    `cbor:"12,keyasint,omitempty"` // oldest first
-	Restores []Restoration `cbor:"13,keyasint,omitempty"` // into the current course
-	Defaults Defaults      `cbor:"14,keyasint,omitzero" json:",omitzero"`
+	Since       int64         `cbor:"10,keyasint,omitempty"` // when the previous course was archived
+	Ending      Ending        `cbor:"11,keyasint,omitzero"`
+	Archives    []Archived    `cbor:"12,keyasint,omitempty"` // oldest first
+	Restores    []Restoration `cbor:"13,keyasint,omitempty"` // into the current course
+	Defaults    Defaults      `cbor:"14,keyasint,omitzero" json:",omitzero"`
+	FormatSince int64         `cbor:"15,keyasint,omitempty" json:",omitempty"` // when the default shape or frame rate last changed
 }
 
 // Details describe a course. The dates are calendar days in the workshop's time zone, written as

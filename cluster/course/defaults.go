@@ -49,9 +49,12 @@ type SetDefaults struct {
 // Kind of SetDefaults.
 func (SetDefaults) Kind() cluster.Kind { return KindSetDefaults }
 
-func (c *SetDefaults) apply(t *Table, _ int64) error {
+func (c *SetDefaults) apply(t *Table, now int64) error {
 	if !slices.Contains([]string{"", PageFilm, PageComfyUI}, c.Defaults.FirstPage) {
 		return cluster.Errorf(cluster.Invalid, "The first page must be %s or %s.", PageFilm, PageComfyUI)
+	}
+	if was, next := t.Defaults.OrStandard(), c.Defaults.OrStandard(); was.Shape != next.Shape || was.FPS != next.FPS {
+		t.FormatSince = now
 	}
 	t.Defaults = c.Defaults
 	return CheckFormat(t.Defaults.Shape, t.Defaults.FPS)

@@ -37,7 +37,7 @@ func (f filmView) titles() string {
 	return strings.Join(titles, " | ")
 }
 
-func (w *world) film(u cluster.User) (f filmView) {
+func (w *world) readFilm(u cluster.User) (f filmView) {
 	w.t.Helper()
 	w.get(u, "/workshop/film").want(w.t, 200).json(w.t, &f)
 	return f
@@ -111,13 +111,13 @@ func TestNewCutFollowsTheFilm(t *testing.T) {
 func TestFilmFormatFollowsTheClassUntilChosen(t *testing.T) {
 	w := openDesk(t, nil)
 	format := func(f filmView) string { return fmt.Sprint(f.Shape, " ", f.FPS) }
-	if got := format(w.film(bob)); got != "16:9 24" {
+	if got := format(w.readFilm(bob)); got != "16:9 24" {
 		t.Errorf("the standard format is %s", got)
 	}
 	w.editFilm(bob, "", map[string]any{"shape": "9:16"})
 	w.asInstructor(&course.SetDefaults{Defaults: course.Defaults{Shape: "2.39:1", FPS: 25}})
 	w.post(bob, "/workshop/film", `{"fps":16}`).want(t, 400)
-	if own, other := w.editFilm(bob, "", map[string]any{"title": " The\nLighthouse "}), w.film(ann); format(own) != "9:16 25" || own.Title != "The Lighthouse" || format(other) != "2.39:1 25" {
+	if own, other := w.editFilm(bob, "", map[string]any{"title": " The\nLighthouse "}), w.readFilm(ann); format(own) != "9:16 25" || own.Title != "The Lighthouse" || format(other) != "2.39:1 25" {
 		t.Errorf("the films are %+v and %+v", own, other)
 	}
 }
@@ -147,14 +147,14 @@ func TestRestoredFilmIsMergedOnce(t *testing.T) {
 	remove := map[string]any{"id": f.Shots[1].ID, "delete": true}
 	w.editFilm(bob, "/shot", remove)
 	w.do(&files.PutDoc{User: bob, Path: ".workshop/film (restored).json", Data: backup, Size: int64(len(backup))})
-	if got := w.film(bob).titles(); got != "One | Two | Three" {
+	if got := w.readFilm(bob).titles(); got != "One | Two | Three" {
 		t.Errorf("after the restore, the shots are %q", got)
 	}
 	if got := w.editFilm(bob, "/shot", remove).titles(); got != "One | Three" {
 		t.Errorf("after deleting the shot again, the shots are %q", got)
 	}
 	w.post(bob, "/userdata/.workshop%2Ffilm.json", `{"shots":[7,{"id":""}],"fps":"x","shape":"3:1"}`).want(t, 200)
-	if f := w.film(bob); len(f.Shots) != 0 || f.Shape != "16:9" {
+	if f := w.readFilm(bob); len(f.Shots) != 0 || f.Shape != "16:9" {
 		t.Errorf("a malformed film reads as %+v", f)
 	}
 }
@@ -197,6 +197,9 @@ func TestSigningInOpensThePageUsedLast(t *testing.T) {
 	signIn(film).send("GET", comfyUI+"?shot=x", "", navigate).want(t, 200)
 	b := signIn(comfyUI)
 	b.send("GET", film, "", navigate, "Sec-CH-UA-Mobile: ?1").want(t, 200)
+	signIn(comfyUI).send("GET", film, "", navigate).want(t, 200)
+	b.send("POST", comfyUI+"prompt", "{}", "Sec-Fetch-Site: same-origin")
+	signIn(film).send("POST", comfyUI+"api/prompt", "{}", "Sec-Fetch-Site: same-origin")
 	signIn(comfyUI)
 	for _, old := range []string{"desk", "takes"} {
 		if got := b.send("GET", "/user002/workshop/"+old+"?variations=a", "", navigate).want(t, 302).header.Get("Location"); got != film+"?variations=a" {

@@ -296,7 +296,7 @@ func New(cfg Config) *Gateway {
 	})
 	films := film.Store{Documents: g.userdata, Files: cfg.Tables.Files, Propose: cfg.Propose}
 	g.shots = shots.New(shots.Config{Planned: films.Planned, Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.workflowTitles, CourseBegan: func() int64 { return g.course().Since }})
-	g.film = &film.Service{Store: films, Shots: g.shots, Media: g.media, Defaults: func() course.Defaults { return g.course().Defaults }, Now: cfg.Now}
+	g.film = &film.Service{Store: films, Shots: g.shots, Media: g.media, Course: g.course, Now: cfg.Now}
 	g.versions = &minversion.Checker{ReadOfficial: cfg.OfficialTemplates.Read, Workshop: g.templates.Now, ComfyUI: g.caps.Doc, Replaced: g.caps.Replaced}
 	g.prompts = prompts.New(prompts.Config{
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,

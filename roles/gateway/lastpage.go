@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -46,8 +47,10 @@ func (g *Gateway) worksInComfyUI(u cluster.User) bool {
 // because they always open Film.
 func (g *Gateway) usesPage(page string, handle func(*web.Call)) func(*web.Call) {
 	return func(c *web.Call) {
-		fromBrowser := web.Followed(c.RequestCtx) || c.IsPost() && string(c.Request.Header.Peek("Sec-Fetch-Site")) == "same-origin"
-		if fromBrowser && c.ID.LooksAt() == "" && !login.IsPhone(c.RequestCtx) && !g.course().ReadOnly(c.User) && g.lastPage(c.User) != page {
+		// Film's Undo also posts a prompt, but only ComfyUI's page puts /api in front of its routes.
+		ownRequest := strings.Contains(web.RawPath(c.RequestCtx), "/api/") == (page == course.PageComfyUI)
+		fromPage := web.Followed(c.RequestCtx) || c.IsPost() && ownRequest && string(c.Request.Header.Peek("Sec-Fetch-Site")) == "same-origin"
+		if fromPage && c.ID.LooksAt() == "" && !login.IsPhone(c.RequestCtx) && !g.course().ReadOnly(c.User) && g.lastPage(c.User) != page {
 			g.recordPage(c.User, page)
 		}
 		handle(c)

@@ -21,7 +21,7 @@ func TestDatesAreInTheWorkshopsTimeZone(t *testing.T) {
 	w.do(&state.SetOption{Key: state.OptionTimeZone, Value: "Pacific/Kiritimati"}) // UTC+14
 	w.must(w.api.Edit(w.ctx, Changes{Title: new("Film"), Start: new("18 Jan 2027")}))
 	info := w.must(w.api.Edit(w.ctx, Changes{End: new("2027-02-05")}))
-	if want := (status.Course{Title: "Film", Start: "2027-01-18", End: "2027-02-05"}); info.Course != want {
+	if want := (status.Course{Title: "Film", Start: "2027-01-18", End: "2027-02-05", Shape: "16:9", FPS: 24, FirstPage: "film"}); info.Course != want {
 		t.Errorf("got %+v", info.Course)
 	}
 	midnight := time.Date(2027, 2, 5, 10, 0, 0, 0, time.UTC)

@@ -17,7 +17,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"strings"
 	"sync/atomic"
 	"testing"
 

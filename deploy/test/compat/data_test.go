@@ -188,6 +188,28 @@ func (w *workshop) expect(stored map[string]any) {
 			w.release.report(w.t, "stored data: %s%s", label, lost)
 		}
 	}
+	if w.has("class handout") {
+		w.expectShotsInFilm()
+	}
+}
+
+// expectShotsInFilm checks that the film has the shots of a release's takes, in the order that they were begun.
+func (w *workshop) expectShotsInFilm() {
+	w.t.Helper()
+	var begun, inFilm []string
+	for _, take := range slices.Backward(list(field(w.call("kim", "GET /workshop/takes", ""), "takes"))) {
+		if id := text(take, "shot_id"); id != "" && id != "rendered-cuts" && !slices.Contains(begun, id) {
+			begun = append(begun, id)
+		}
+	}
+	for _, shot := range list(field(w.call("kim", "GET /workshop/film", ""), "shots")) {
+		if id := text(shot, "id"); slices.Contains(begun, id) {
+			inFilm = append(inFilm, id)
+		}
+	}
+	if !slices.Equal(inFilm, begun) {
+		w.t.Errorf("the film has the shots %q, want %q", inFilm, begun)
+	}
 }
 
 // finishWaitingJobs resumes Lee's queue and checks the image that each waiting job produces.

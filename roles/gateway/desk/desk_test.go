@@ -25,7 +25,7 @@ func TestPagesAreWhole(t *testing.T) {
 			t.Errorf("%s has no title", name)
 		}
 	}
-	for _, name := range []string{"desk", "takes", "help"} {
+	for _, name := range []string{"film", "help"} {
 		all := modules("desk/js/pages/" + name + ".js")
 		if len(all) < 5 {
 			t.Errorf("%s has %d modules", name, len(all))

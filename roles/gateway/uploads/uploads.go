@@ -65,10 +65,14 @@ func (d *Desk) List(c *web.Call) {
 	}
 	all, list := d.Media.Uploads(c.User), []storedFile{}
 	slices.SortStableFunc(all, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
-	for _, f := range all[:min(len(all), maxListed)] {
-		file := describe(c.User, &f)
-		file.Frame = d.IsFrame != nil && d.IsFrame(c.User, f.Ref)
-		list = append(list, file)
+	listed := map[bool]int{} // Extracted frames are counted separately, so that they displace no upload.
+	for _, f := range all {
+		isFrame := d.IsFrame != nil && d.IsFrame(c.User, f.Ref)
+		if listed[isFrame]++; listed[isFrame] <= maxListed {
+			file := describe(c.User, &f)
+			file.Frame = isFrame
+			list = append(list, file)
+		}
 	}
 	c.Answer(map[string]any{"files": list, "unfinished": d.unfinished(c.User)})
 }

@@ -17,15 +17,19 @@ type Service struct {
 	Store
 	Shots    *shots.Index
 	Media    *media.Store
-	Defaults func() course.Defaults
+	Course   func() course.Table
 	Now      func() time.Time
 }
 
 // Current returns a user's film with all its shots, and with the class's format where it has none of its own.
 func (s *Service) Current(ctx context.Context, u cluster.User) (Film, error) {
 	f, err := s.Read(ctx, u)
-	list, defaults := s.Shots.Of(ctx, u), s.Defaults().OrStandard()
+	list, class := s.Shots.Of(ctx, u), s.Course()
 	f.arrange(list)
+	if f.FormatSince != 0 && (f.Shape == "" || f.FPS == 0) {
+		f.FormatSince = max(f.FormatSince, class.FormatSince)
+	}
+	defaults := class.Defaults.OrStandard()
 	f.Shape, f.FPS = cmp.Or(f.Shape, defaults.Shape), cmp.Or(f.FPS, defaults.FPS)
 	for i := range f.Shots {
 		shot := list.Lookup(f.Shots[i].ID, "")
