@@ -72,7 +72,7 @@ func TestAnotherUserClearsTheBrowsersCache(t *testing.T) {
 		want string
 	}{{ann, ""}, {bob, `"cache"`}, {bob, ""}} {
 		b.as(t, step.user)
-		if got := b.open("/workshop/takes").want(t, 200).header.Get("Clear-Site-Data"); got != step.want {
+		if got := b.open("/workshop/film").want(t, 200).header.Get("Clear-Site-Data"); got != step.want {
 			t.Errorf("step %d: Clear-Site-Data is %q, want %q", i, got, step.want)
 		}
 	}
@@ -114,7 +114,7 @@ func TestDeskPagesNameOnlyCacheableFilesAndRealData(t *testing.T) {
 	w := open(t, options{visited: true})
 	b := w.browser()
 	b.as(t, ann)
-	for _, page := range []string{"desk", "takes", "dailies", "uploads", "help"} {
+	for _, page := range []string{"film", "dailies", "uploads", "help"} {
 		body := b.open("/user001/workshop/"+page).want(t, 200).body
 		for _, m := range regexp.MustCompile(`<script type="module" src="([^"]+)"`).FindAllStringSubmatch(body, -1) {
 			if got := b.send("GET", "/user001/workshop/"+m[1], "").want(t, 200).header.Get("Cache-Control"); !strings.Contains(got, "immutable") {

@@ -104,7 +104,7 @@ func TestPagesNameTheCourseAndSayThatItHasEnded(t *testing.T) {
 	if got, want := w.get(bob, "/workshop/class").body, `"read_only":true,"last_day":"`+until.AddDate(0, 0, -1).Format(time.DateOnly); !strings.Contains(got, want) {
 		t.Errorf("got %s", got)
 	}
-	if a := w.ask(ask{user: bob, target: "/user002/", header: navigation}); a.status != 302 || a.header.Get("Location") != "/user002/workshop/desk" {
+	if a := w.ask(ask{user: bob, target: "/user002/", header: navigation}); a.status != 302 || a.header.Get("Location") != "/user002/workshop/film" {
 		t.Errorf("opening ComfyUI: %d %s", a.status, a.header.Get("Location"))
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/comfy/events"
-	"github.com/ahelme/comfyume/roles/gateway"
 )
 
 type filmView struct {
@@ -179,7 +178,6 @@ func TestSigningInOpensThePageUsedLast(t *testing.T) {
 	const film, comfyUI, navigate = "/user002/workshop/film", "/user002/", "Sec-Fetch-Mode: navigate"
 	w := open(t, options{})
 	w.do(&state.SetLevel{Level: state.Level})
-	w.reopen(t, func(c *gateway.Config) { c.Course = w.machine.Course })
 	signIn := func(want string) *browser {
 		t.Helper()
 		b, form := w.browser(), url.Values{"name": {string(bob)}, "password": {right + " of " + string(bob)}}

@@ -12,7 +12,7 @@ import (
 func TestOwnPages(t *testing.T) {
 	w := open(t, options{visited: true})
 	b := w.browser()
-	signedIn := []string{"/user001/workshop/", "/user001/workshop/waiting", "/logout", "/login", "/health"}
+	signedIn := []string{"/user001/workshop/waiting", "/logout", "/login", "/health"}
 	for i, target := range append([]string{"/", "/login", "/login?link=old", "/workshop/help"}, signedIn...) {
 		if i == 4 {
 			b.as(t, ann)
@@ -32,7 +32,7 @@ func TestOwnPages(t *testing.T) {
 			t.Errorf("%s does not lead to the help", target)
 		}
 	}
-	if a := b.open("/user001/workshop/help"); !strings.Contains(a.body, `href="/user001/workshop/desk"`) || !strings.Contains(a.body, "red") {
+	if a := b.open("/user001/workshop/help"); !strings.Contains(a.body, `href="/user001/workshop/film"`) || !strings.Contains(a.body, "red") {
 		t.Errorf("the help of somebody who is signed in: %d %.300s", a.status, a.body)
 	}
 	for _, want := range []string{"Request node pack", "Make your first video", "Who can see my work?", `workshop/shared">Shared<`, "comfyume-agent connect "} {
@@ -59,7 +59,11 @@ func TestMyFilesIsADeskPageThatWorksWithoutScripts(t *testing.T) {
 	if strings.Contains(page.body, "needs JavaScript") || strings.Contains(page.body, "<style") || strings.Contains(page.body, " style=") {
 		t.Errorf("the page needs scripts, or has styles that its policy refuses: %s", page.body)
 	}
-	desk := w.ask(ask{user: ann, method: "GET", target: "/user001/workshop/desk", header: []string{"Accept: text/html"}}).want(t, 200)
+	access := w.get(ann, "/user001/workshop/").want(t, 200).body
+	if !strings.Contains(access, "desk/js/pages/access.js") || !strings.Contains(access, "<h1>Workspace access</h1>") || !strings.Contains(access, `workshop/help"`) {
+		t.Errorf("Workspace access lacks its heading or the navigation: %s", access)
+	}
+	desk := w.ask(ask{user: ann, method: "GET", target: "/user001/workshop/film", header: []string{"Accept: text/html"}}).want(t, 200)
 	for _, name := range []string{"Content-Security-Policy", "Cross-Origin-Opener-Policy"} {
 		if got := page.header.Get(name); got == "" || got != desk.header.Get(name) {
 			t.Errorf("%s is %q", name, got)

@@ -197,7 +197,7 @@ func openWithKeys(t *testing.T) *keyWorld {
 		"GET /workshop/takes/{take}/workflow":       {"/workshop/takes/" + imported + "/workflow"},
 		"GET /workshop/new":                         {"/workshop/new?take=" + imported, "/workshop/new?template=paid"},
 		"GET /workshop/cut/clips/{id}":              {"/workshop/cut/clips/" + b.take},
-		"GET /workshop/ui/{file...}":                {"/workshop/ui/desk/js/pages/takes.js"},
+		"GET /workshop/ui/{file...}":                {"/workshop/ui/desk/js/pages/film.js"},
 		"GET /{rest...}":                            {"/scripts/app.js"},
 
 		"GET /api/etn/model_info/{folder}":         {"/api/etn/model_info/checkpoints"},

@@ -108,7 +108,7 @@ func isCounted(lines []string) bool {
 }
 
 // framing matches a shot size, which belongs in the prompt even if a colon follows it.
-var framing = regexp.MustCompile(`(?i)^(?:(?:extreme |medium |very )?(?:close[- ]?up|wide|long|medium|mid|aerial|establishing|tracking|insert|two|over[- ]the[- ]shoulder)(?: shot)?|e?cu|mcu|ms|e?ws|e?ls|pov|ots|int|ext)$`)
+var framing = regexp.MustCompile(`(?i)^(?:(?:extreme |medium |very )?(?:close[- ]?up|wide|long|medium|mid|aerial|establishing|tracking|insert|over[- ]the[- ]shoulder)(?: shot)?|two[- ]shot|e?cu|mcu|ms|e?ws|e?ls|pov|ots|int|ext)$`)
 
 func splitTitle(text string) entry {
 	if m := named.FindStringSubmatch(text); m != nil && len(m[1]) <= 60 && !framing.MatchString(m[1]) {

@@ -3,7 +3,8 @@
 /** @typedef {{fps: number, adjustable: boolean, frame_step: number, frame_offset: number}} Timing */
 
 /** The formats that a film can have. See CheckFormat in cluster/course. */
-export const filmShapes = ["16:9", "2.39:1", "4:3", "1:1", "9:16"], frameRates = [24, 25, 30];
+export const filmShapes = ["16:9", "2.39:1", "4:3", "1:1", "9:16"];
+export const frameRates = [24, 25, 30];
 
 /** @type {(text: string) => number} The aspect ratio in a choice such as "16:9 (Widescreen)", or NaN. */
 export function ratioIn(text) {
