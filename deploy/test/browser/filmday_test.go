@@ -92,7 +92,7 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 	p.Click("^Raise hand$")
 	p.WaitText("What do you need help with?")
 	see("hand")
-	p.Text(`document.querySelector("textarea").value = "My film is black"`)
+	p.Text(`document.querySelector("dialog textarea").value = "My film is black"`)
 	p.Text(`(document.querySelector("dialog [data-yes]").click(), "")`)
 	p.WaitText("Hand raised")
 	var class struct{ Hand struct{ Text string } }

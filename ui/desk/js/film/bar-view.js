@@ -89,7 +89,7 @@ export class BarView {
   /** On a phone, this also opens the bar as a sheet. */
   focus() {
     this.node.toggleAttribute("data-open", true);
-    (this.prompt.disabled ? this.queue : this.prompt).focus();
+    this.prompt.focus();
   }
 
   fold() {
@@ -129,8 +129,8 @@ export class BarView {
     this.more.replaceChildren(...[settingsGrid(others), ...moreFiles.map((picker) => picker.node)].filter(Boolean));
     this.#moreButton.hidden = !this.more.children.length;
     this.#notes.replaceChildren(...[format?.lengthNote, format?.sizeNote, prompts[0]?.node.querySelector("[role=status]"), form?.startImage?.cropNote, this.#note].filter(Boolean));
-    this.prompt.disabled = Boolean(form) && !prompts.length;
-    this.prompt.placeholder = this.prompt.disabled ? "This template takes no prompt" : "Describe what we see, what moves and what we hear";
+    this.prompt.readOnly = Boolean(form) && !prompts.length;
+    this.prompt.placeholder = this.prompt.readOnly ? "This template takes no prompt" : "Describe what we see, what moves and what we hear";
     this.queue.hidden = !form;
   }
 

@@ -175,6 +175,7 @@ export class PromptBar {
     const number = ++this.#loads;
     this.#typed = false;
     this.view.say("");
+    this.view.prompt.readOnly = false; // Typing can begin before the form arrives.
     this.view.form.setAttribute("aria-busy", "true");
     this.#loading = this.#read(options).then((show) => number === this.#loads && show(), (error) => {
       if (number !== this.#loads) return;
