@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fxamacker/cbor/v2"
@@ -14,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -151,6 +153,12 @@ func (c *class) addAgain(p *participant) {
 func TestParticipantDataAfterRestoringABackup(t *testing.T) {
 	t.Parallel()
 	c := startClass(t)
+	capture := classroom.TemplateCapture{Version: cluster.Ref(strings.Repeat("a", 64)), Software: "1.59.1", Data: []byte("a captured prompt")}
+	n, _ := c.agent.Storage()
+	if err := cluster.Commit(t.Context(), n.Core.Propose, &classroom.SetTemplateCapture{Name: "rain", Capture: capture}); err != nil {
+		t.Fatal(err)
+	}
+	c.admin("course/defaults", object{"shape": "2.39:1"})
 	backup, kit := c.backUp()
 	for _, kind := range participantData() {
 		if kind.discard != nil {
@@ -166,6 +174,14 @@ func TestParticipantDataAfterRestoringABackup(t *testing.T) {
 	c.stop()
 	c.backupsPage = c.restore(c.config(t), kit, backup)
 	c.expect("replacing the server", c.owner, func(o outcomes) outcome { return o.replacement })
+	c.tables().Classroom(func(table *classroom.Table) {
+		if got := classroom.FindListing(table.Listings(), "rain").Capture; got == nil || !bytes.Equal(got.Data, capture.Data) {
+			t.Errorf("the template's capture was restored as %+v", got)
+		}
+	})
+	if !c.owner.sees("/workshop/film", `"shape":"2.39:1"`) {
+		t.Error("the class defaults were not restored")
+	}
 }
 
 func TestParticipantDataAfterRemoval(t *testing.T) {

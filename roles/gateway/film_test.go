@@ -175,7 +175,7 @@ func TestFailedJobCanBeEditedAndQueued(t *testing.T) {
 }
 
 func TestSigningInOpensThePageUsedLast(t *testing.T) {
-	const film, comfyUI, navigate = "/user002/workshop/film", "/user002/", "Sec-Fetch-Mode: navigate"
+	const film, comfyUI = "/user002/workshop/film", "/user002/"
 	w := open(t, options{})
 	w.do(&state.SetLevel{Level: state.Level})
 	signIn := func(want string) *browser {
@@ -191,16 +191,16 @@ func TestSigningInOpensThePageUsedLast(t *testing.T) {
 	signIn(comfyUI)
 	w.asInstructor(&course.SetDefaults{})
 	w.do(&people.Visit{Name: bob}) // as under an earlier release
-	signIn(comfyUI).send("GET", film, "", navigate).want(t, 200)
-	signIn(film).send("GET", comfyUI+"?shot=x", "", navigate).want(t, 200)
+	signIn(comfyUI).follow(film).want(t, 200)
+	signIn(film).follow(comfyUI+"?shot=x").want(t, 200)
 	b := signIn(comfyUI)
-	b.send("GET", film, "", navigate, "Sec-CH-UA-Mobile: ?1").want(t, 200)
-	signIn(comfyUI).send("GET", film, "", navigate).want(t, 200)
-	b.send("POST", comfyUI+"prompt", "{}", "Sec-Fetch-Site: same-origin")
-	signIn(film).send("POST", comfyUI+"api/prompt", "{}", "Sec-Fetch-Site: same-origin")
+	b.send("GET", film, "", "Sec-Fetch-Site: none", "Sec-Fetch-Mode: navigate", "Sec-CH-UA-Mobile: ?1").want(t, 200)
+	signIn(comfyUI).follow(film).want(t, 200)
+	b.send("POST", comfyUI+"prompt", "{}")
+	signIn(film).send("POST", comfyUI+"api/prompt", "{}")
 	signIn(comfyUI)
 	for _, old := range []string{"desk", "takes"} {
-		if got := b.send("GET", "/user002/workshop/"+old+"?variations=a", "", navigate).want(t, 302).header.Get("Location"); got != film+"?variations=a" {
+		if got := b.follow("/user002/workshop/"+old+"?variations=a").want(t, 302).header.Get("Location"); got != film+"?variations=a" {
 			t.Errorf("%s leads to %s", old, got)
 		}
 	}
