@@ -135,6 +135,22 @@ func TestPosterLooksLikeItsVideo(t *testing.T) {
 	}
 }
 
+func TestPosterShowsTheMiddleFrame(t *testing.T) {
+	poster, _ := convert(t, "../../../../deploy/test/browser/testdata/frames.mp4") // 48 frames, each numbered by six stripes
+	img, err := jpeg.Decode(bytes.NewReader(poster))
+	if err != nil {
+		t.Fatal(err)
+	}
+	frame := 0
+	for bit := range 6 {
+		r, _, _, _ := img.At(16*bit+8, 16).RGBA()
+		frame |= int(r>>15) << bit
+	}
+	if frame != 24 {
+		t.Errorf("the poster shows frame %d, want 24", frame)
+	}
+}
+
 func TestProxyOfVariableRateVideoKeepsItsFrames(t *testing.T) {
 	_, proxy := convert(t, "vfr.mov")
 	times := func(path string) []string {
