@@ -275,7 +275,8 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	p.WaitText("Your variations are ready")
 	onPhoneAndLaptop(t, p, "takes")
 	for _, n := range []string{"3", "4", "5"} {
-		clickInView(p, `.tile:has([title^="Take `+n+`"]) .tick`)
+		p.When(`((tile) => (tile?.focus(), tile))(document.querySelector('.tile [title^="Take ` + n + `"]'))`)
+		p.Type(" ")
 	}
 	p.Click("^Compare$")
 	for _, label := range []string{"Width 128", "Width 192", "Width 256"} {

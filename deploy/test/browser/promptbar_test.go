@@ -76,12 +76,12 @@ func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {
 	p.ClickOn(".film-head .format", 1)
 	setField(p, "Shape", "4:3")
 	confirm(t, p)
-	becomes(t, p, settings, "Rain,336,256,48")
+	becomes(t, p, settings, "Rain,320,240,48")
 
 	chooseShape(p, "9:16")
 	p.ClickOn(".prompt-bar [name=seconds]", 3)
 	p.Type("0.5")
-	const chosen = "Rain,216,384,12"
+	const chosen = "Rain,224,384,12"
 	becomes(t, p, settings, chosen)
 	queueFromBar(p)
 	take := waitForTakes(t, ann, 1)[0]
@@ -92,7 +92,7 @@ func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {
 	becomes(t, p, settings, chosen)
 	queueFromBar(p)
 	var next struct{ Width, Height int }
-	if ann.JSON(t, "GET", "/workshop/takes/"+waitForTakes(t, ann, 2)[0].ID, nil, &next); take.Prompt != "Rain" || next.Width != 216 || next.Height != 384 {
+	if ann.JSON(t, "GET", "/workshop/takes/"+waitForTakes(t, ann, 2)[0].ID, nil, &next); take.Prompt != "Rain" || next.Width != 224 || next.Height != 384 {
 		t.Errorf("the first take is %+v, and the next shot's %+v", take, next)
 	}
 	p.WaitText("2 shots")
