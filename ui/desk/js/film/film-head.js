@@ -49,7 +49,7 @@ export class FilmHead {
   #format = button(this.#formatText, { after: "down", look: "plain", class: "button format", title: "Change the film's format", press: editFormat });
   #count = el("span#many");
   #strip = el("ol.strip", { "aria-label": "Shots in film order", tabindex: 0 });
-  #filters = el("div.filters", { hidden: true });
+  #filters = el("div.filters", { hidden: true, onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Escape" && this.closeFilters() });
   #thumbnails = new IntersectionObserver((entries) => {
     for (const { target } of entries.filter((entry) => entry.isIntersecting)) {
       this.#thumbnails.unobserve(target);

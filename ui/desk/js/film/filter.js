@@ -47,7 +47,10 @@ export function visibleShots() {
   });
 }
 
-export const visibleTakes = () => visibleShots().flatMap((shot) => shot.takes);
+/** @type {(shot: Shot) => any[]} A shot's takes, with the chosen one first. */
+export const inPageOrder = ({ chosen, takes }) => (chosen ? [chosen, ...takes.filter((take) => take !== chosen)] : takes);
+
+export const visibleTakes = () => visibleShots().flatMap(inPageOrder);
 
 /** @type {Set<string>} By ID. */
 export const selected = new Set();
@@ -66,7 +69,7 @@ export function selectAll(takes) {
  * @param {boolean} [range] Selects every take from the last one, in the order of the page.
  */
 export function toggleSelected(take, range = false) {
-  const all = visibleShots().flatMap(({ chosen, takes }) => [...new Set([chosen, ...takes])].filter(Boolean));
+  const all = visibleTakes();
   const [from, to] = [all.indexOf(anchor), all.indexOf(take)].sort((a, b) => a - b);
   anchor = take;
   if (range && from >= 0) selectAll(all.slice(from, to + 1));

@@ -7,9 +7,12 @@ import { maxTogether } from "../parts/variations-batch.js";
 import { count, size } from "../parts/words.js";
 import { clearSelection, selectedTakes } from "./filter.js";
 import { load, state } from "./state.js";
-import { ids, mark, remove, shareOf, shareTakeButton, show, together, variationsButton } from "./take-actions.js";
+import { ids, mark, page, remove, shareOf, shareTakeButton, show, together, variationsButton } from "./take-actions.js";
 
-export const selectionBar = el("div");
+let byKeyboard = false; // how the bar was last used
+let newest; // of the selected takes, which gets the focus when the bar closes
+
+export const selectionBar = el("div", { onkeydown: () => (byKeyboard = true), onpointerdown: () => (byKeyboard = false) });
 
 const maxInAddress = 600; // takes
 
@@ -53,7 +56,9 @@ function actions(takes) {
 }
 
 export function drawSelection() {
-  const takes = selectedTakes();
+  const takes = selectedTakes(), hadFocus = selectionBar.contains(document.activeElement);
   document.body.classList.toggle("selecting", takes.length > 0);
   parts(selectionBar, [["actions", takes.length > 0 && [ids(takes), shareOf(takes[0])?.to, state.takes.length], () => actions(takes)]]);
+  if (hadFocus && !takes.length && document.activeElement === document.body && byKeyboard) page.focus(newest);
+  [newest] = takes;
 }

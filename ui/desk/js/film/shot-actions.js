@@ -9,10 +9,17 @@ import { editFilm, load, renderedCuts, state } from "./state.js";
 /** @type {(id: string, change: object) => Promise<any>} */
 const editShot = (id, change) => editFilm("film/shot", { id, ...change });
 
-/** @type {(shot: Shot, by: number) => void} */
+/** @type {Promise<unknown>} */
+let moving = Promise.resolve();
+
+/** @type {(shot: Shot, by: number) => void} Each move starts from where the one before it left the shot. */
 export function moveBy(shot, by) {
-  const film = state.shots.filter(({ number, listed }) => number && listed), at = film.findIndex(({ id }) => id === shot.id);
-  if (at >= 0 && film[at + by]) act(editShot(shot.id, { before: film[at + (by > 0 ? by + 1 : by)]?.id ?? "" }));
+  const moved = moving.then(() => {
+    const film = state.shots.filter(({ number, listed }) => number && listed), at = film.findIndex(({ id }) => id === shot.id);
+    return at >= 0 && film[at + by] && editShot(shot.id, { before: film[at + (by > 0 ? by + 1 : by)]?.id ?? "" });
+  });
+  moving = moved.catch(() => {});
+  act(moved);
 }
 
 let dragged = "";

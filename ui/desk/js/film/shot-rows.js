@@ -1,7 +1,7 @@
 // The shots, one row each. Only the rows near the window have tiles.
 import { $, button, el, parts } from "../parts/dom.js";
 import { count } from "../parts/words.js";
-import { isFiltering, selectAll, setFilter, visibleShots } from "./filter.js";
+import { inPageOrder, isFiltering, selectAll, setFilter, visibleShots } from "./filter.js";
 import { jobTiles } from "./job-tiles.js";
 import { acceptDrops, draggable, moveBy, shotMenu } from "./shot-actions.js";
 import { findShot } from "./state.js";
@@ -34,6 +34,12 @@ class Row {
     this.bar = bar;
     acceptDrops(this.node, id);
     this.words.addEventListener("click", (e) => !e.target.closest("button") && getSelection().isCollapsed && bar.select(id));
+    this.node.addEventListener("keydown", (e) => {
+      const by = e.altKey && { ArrowUp: -1, ArrowDown: 1 }[e.key];
+      if (!by || document.body.hasAttribute("data-download-only")) return;
+      e.preventDefault();
+      moveBy(this.shot, by);
+    });
   }
 
   /** @param {Shot} shot */
@@ -55,15 +61,9 @@ class Row {
 
   #number() {
     const { id, number, title } = this.shot;
-    const move = (/** @type {KeyboardEvent} */ e) => {
-      const by = e.altKey && { ArrowUp: -1, ArrowDown: 1 }[e.key];
-      if (!by) return;
-      e.preventDefault();
-      moveBy(this.shot, by);
-    };
     return el("button.number", {
       type: "button", "aria-label": `${number ?? "–"}: make a take of ${title}`, title: number ? "Make a take of this shot. Drag to reorder." : null,
-      onclick: () => this.bar.select(id, true), onkeydown: move, ...draggable(this.shot),
+      onclick: () => this.bar.select(id, true), ...draggable(this.shot),
     }, String(number ?? "–"));
   }
 
@@ -135,7 +135,7 @@ export class ShotRows {
   draw() {
     const shots = visibleShots(), old = this.#rows, focused = document.activeElement;
     const focusedRow = [...old.values()].find((row) => row.node.contains(focused)), focusedTile = focused?.closest("[data-take]");
-    const position = focusedRow && [...focusedRow.tiles.children].indexOf(focusedTile), wasNumber = focused?.matches(".number");
+    const position = focusedRow && [...focusedRow.tiles.children].indexOf(focusedTile);
     this.node.style.setProperty("--slots", String(slots()));
     this.#rows = new Map(shots.map(({ id }) => [id, old.get(id) ?? new Row(id, this.bar)]));
     for (const [id, { node }] of old) {
@@ -155,7 +155,7 @@ export class ShotRows {
     if (!focusedRow || document.activeElement !== document.body) return;
     // A row or tile that was moved or deleted has lost the focus.
     const tiles = focusedRow.tiles.children, tile = focusedTile && ($(`[data-take="${CSS.escape(focusedTile.getAttribute("data-take"))}"]`, focusedRow.tiles) ?? tiles[position] ?? tiles[position - 1]);
-    (tile ? $("button.picture", tile) : wasNumber && $(".number", focusedRow.words) || undefined)?.focus();
+    (focused.isConnected ? /** @type {HTMLElement} */ (focused) : tile && $("button.picture", tile) || $(".number", focusedRow.words)).focus();
   }
 
   /** @param {any} take */
@@ -173,7 +173,7 @@ export class ShotRows {
   #key(e) {
     const id = /** @type {HTMLElement} */ (e.target).closest("[data-take]")?.getAttribute("data-take");
     if (!id || e.ctrlKey || e.metaKey || e.altKey) return;
-    const rows = [...this.#rows.values()].map(({ shot }) => [...new Set([shot.chosen, ...shot.takes])].filter(Boolean)).filter((takes) => takes.length);
+    const rows = [...this.#rows.values()].map(({ shot }) => inPageOrder(shot)).filter((takes) => takes.length);
     const row = rows.findIndex((takes) => takes.some((take) => take.id === id)), all = rows.flat(), at = all.findIndex((take) => take.id === id);
     const next = { ArrowLeft: all[at - 1], ArrowRight: all[at + 1], ArrowUp: rows[row - 1]?.[0], ArrowDown: rows[row + 1]?.[0], Home: all[0], End: all.at(-1) }[e.key];
     if (!next) return;

@@ -186,10 +186,12 @@ const playerActions = (take) => [
  */
 export function show(take, other) {
   const both = [take, other].filter(Boolean);
+  const order = new Map(visibleTakes().map((one, i) => [one, i])); // starring must not reorder the takes under the arrow keys
+  const all = () => visibleTakes().sort((a, b) => (order.get(a) ?? -1) - (order.get(b) ?? -1));
   let next = (/** @type {any} */ last) => page.focus(last);
   prefetch.yieldTo(both);
   player = play(take, other, {
-    note, again: runAgain, all: visibleTakes, actions: playerActions, address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
+    note, again: runAgain, all, actions: playerActions, address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
     more: (/** @type {any} */ one) => get(`takes/${encodeURIComponent(one.id)}`),
     mark: (/** @type {any} */ one, /** @type {string} */ value) => mark([one], value),
     drop: (/** @type {any} */ one) => remove([one]),

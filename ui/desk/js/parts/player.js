@@ -177,7 +177,7 @@ class Player {
   }
 
   label(letter, take) {
-    return el("span.which", { "data-letter": letter }, letter, el("span", ` ${called(take)}`), this.markers(take, true));
+    return el("span.which", { "data-letter": letter }, letter, el("span.cut", ` ${together(this.a, this.b) ? called(take) : title(take)}`), this.markers(take, true));
   }
 
   header() {
