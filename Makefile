@@ -137,9 +137,9 @@ bench: all
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^[a-z0-9_]+ [a-z_0-9]+=' $(TEST) -count=1 -timeout 20m -run '^TestBench' -v ./deploy/test/e2e
 	@$(FIGURES) '^Benchmark' $(TEST) -run '^$$' -bench . -benchtime $(if $(SHORT),1x,1s) ./cluster/... ./roles/...
 
-# The page of takes with 2,000 of them, in the browser.
+# The Film page with 1,000 takes, in the browser.
 bench: bench-takes
-# make bench-takes: Measure the Film page with 2,000 takes
+# make bench-takes: Measure the Film page with 1,000 takes in 100 shots
 bench-takes: all browser-wheels
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(TEST) -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./deploy/test/browser
 

@@ -27,6 +27,14 @@ func fetchSource(p *browser.Page, address string) string {
 	})()`, address))
 }
 
+// reloadRequests names what came from the network: every file, and the lists that the page was drawn from. The prompt
+// bar's form and inputs are requested when it is drawn, and updates follow.
+const reloadRequests = `((all) => {
+	const drawn = all.find((r) => /\/(new\?|uploads$)/.test(r.name)).startTime;
+	return all.filter((r) => r.transferSize && !r.name.endsWith(".svg") && r.initiatorType !== "video" && (r.initiatorType !== "fetch" || r.startTime < drawn))
+		.map((r) => r.name.split("/").pop()).sort().join();
+})(performance.getEntriesByType("resource"))`
+
 // Posters are cached, but whoever uses the browser next cannot get them even with their exact address.
 func TestCachedPostersStayPrivate(t *testing.T) {
 	t.Parallel()
@@ -38,7 +46,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	p := browser.Open(t, browser.Options{URL: a.URL + "/login", FrontendLabel: "cache"})
 	signIn := func(user string) {
 		t.Helper()
-		p.Goto(a.URL + "/login?next=" + url.QueryEscape("/"+user+"/workshop/takes"))
+		p.Goto(a.URL + "/login?next=" + url.QueryEscape("/"+user+"/workshop/film"))
 		p.Text(fmt.Sprintf(`((fields) => (fields.name.value = %q, fields.password.value = %q, ""))(document.querySelector("form").elements)`, user, a.Client(user).Pass))
 		p.Submit()
 	}
@@ -55,7 +63,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 		t.Helper()
 		signIn("user001")
 		e2e.Until(t, time.Minute, "the poster", func() bool {
-			prefixed = p.Text(`document.querySelector('.cell img[src*="poster="]')?.src ?? ""`)
+			prefixed = p.Text(`document.querySelector('.tile img[src*="poster="]')?.src ?? ""`)
 			return prefixed != ""
 		})
 		root = strings.Replace(prefixed, "/user001/", "/", 1)
@@ -65,15 +73,16 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 
 	cacheAnnsPoster()
 	p.Reload()
-	p.WaitText("1 take")
-	if got := p.Text(`performance.getEntriesByType("resource").filter((r) => r.transferSize && !r.name.endsWith(".svg") && r.initiatorType !== "video").map((r) => r.name.split("/").pop()).sort().join()`); got != "class,takes" {
-		t.Errorf("a reload requests %s, want each list once and no files but the newest video", got)
+	wait(p, `.tile img[src*="poster="]`)
+	waitForBar(p)
+	if got, want := p.Text(reloadRequests), "class,failures,film,queue,takes,templates"; got != want {
+		t.Errorf("a reload requests %s, want %s: each list once and no files but the newest video", got, want)
 	}
 	// The player's poster comes from the cache, so it appears while the video is still loading.
 	var poster string
 	e2e.Until(t, time.Minute, "the player", func() bool {
 		poster = p.Text(`(() => {
-			document.querySelector(".cell")?.click();
+			document.querySelector(".tile button.picture")?.click();
 			const video = document.querySelector(".stage video");
 			if (!video) return "";
 			return video.checkVisibility() && video.readyState === video.HAVE_NOTHING && video.poster || "none";
@@ -84,7 +93,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 		t.Errorf("while the video loads, the player's poster is %s, want %s", poster, prefixed)
 	}
 	signIn("user002") // without signing out, and without opening ComfyUI
-	p.WaitText("No takes yet")
+	p.WaitText("What is your first shot?")
 	expect("another user", "403", prefixed)
 	expect("another user", "404", root)
 
@@ -94,7 +103,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	instructor.JSON(t, "POST", "/api/look", map[string]string{"user": "user001"}, &look)
 	viewed := strings.TrimSuffix(look.URL, "/") + strings.TrimPrefix(root, a.URL)
 	status := fmt.Sprintf(`new Promise((done) => Object.assign(new Image(), { onload: () => done("shown"), onerror: () => done("refused"), src: %q }))`, viewed)
-	p.Goto(look.URL + "workshop/takes")
+	p.Goto(look.URL + "workshop/film")
 	if got := p.Text(status); got != "shown" {
 		t.Errorf("in the read-only view, the poster is %s", got)
 	}
@@ -112,7 +121,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	}
 }
 
-// The Takes page downloads the newest video before anybody opens it, and the player uses that download.
+// The Film page downloads the newest video before anybody opens it, and the player uses that download.
 func TestNewestVideoLoadsBeforeItIsOpened(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
@@ -121,9 +130,9 @@ func TestNewestVideoLoadsBeforeItIsOpened(t *testing.T) {
 		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(rgb, 64, 48, 24, "shot")}, nil)
 	}
 	allEnded(t, ann)
-	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes", User: "user001", Password: ann.Pass, FrontendLabel: "prefetch"})
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/film", User: "user001", Password: ann.Pass, FrontendLabel: "prefetch"})
 	e2e.Until(t, time.Minute, "both takes have a poster", func() bool {
-		return p.Text(`String(document.querySelectorAll('.cell img[src*="poster="]').length)`) == "2"
+		return p.Text(`String(document.querySelectorAll('.tile img[src*="poster="]').length)`) == "2"
 	})
 	p.Reload() // forgets the first frames that may have stood in for late posters
 	const downloads = `[...new Set(performance.getEntriesByType("resource").filter((r) => r.initiatorType === "video" && r.name.includes("play=1")).map((r) => r.name))].join(" ")`
@@ -132,7 +141,7 @@ func TestNewestVideoLoadsBeforeItIsOpened(t *testing.T) {
 		early = p.Text(downloads)
 		return early != ""
 	})
-	p.Text(`document.querySelector(".cell").click(), ""`) // no pointer, which would start a download itself
+	p.Text(`document.querySelector(".tile button.picture").click(), ""`) // no pointer, which would start a download itself
 	e2e.Until(t, time.Minute, "the video plays", func() bool {
 		return p.Text(`String(document.querySelector(".stage video")?.readyState >= 2)`) == "true"
 	})
@@ -151,8 +160,8 @@ func TestDownloadAfterPlaybackIsTheOriginal(t *testing.T) {
 		t.Fatal(err)
 	}
 	keepResult(t, ann, "", "clip.mp4", original)
-	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes", User: "user001", Password: ann.Pass, FrontendLabel: "playback"})
-	p.WaitText("1 take")
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/film", User: "user001", Password: ann.Pass, FrontendLabel: "playback"})
+	waitForTiles(p, 1)
 	for range 2 {
 		got := p.Text(`(async () => {
 			const src = "../view?filename=clip.mp4", video = Object.assign(document.createElement("video"), { src, muted: true, preload: "auto" });

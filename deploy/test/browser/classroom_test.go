@@ -29,7 +29,7 @@ const (
 	canvasReady    = `window.app?.graph?.nodes?.length > 0 && window.app.extensionManager?.workflow?.activeWorkflow && !document.getElementById("splash-loader")`
 	dashboardReady = `document.querySelector("canvas[data-picture]")`
 	takesReady     = `((stills) => stills.length > 0 && stills.every((still) => still.querySelector("img")?.naturalWidth > 0))(
-		[...document.querySelectorAll(".cell .still")].filter((still) => still.getBoundingClientRect().top < innerHeight))`
+		[...document.querySelectorAll(".tile .still")].filter((still) => still.getBoundingClientRect().top < innerHeight))`
 )
 
 // BenchmarkClassroom measures the pages over a distant classroom's link, as deploy/guide/performance.md describes.
@@ -112,7 +112,7 @@ func (c *classroom) dashboard(b *testing.B) {
 
 func (c *classroom) takes(b *testing.B) {
 	c.renderTakes(b, 20)
-	c.warmPage(b, "takes", participant, "workshop/takes", takesReady)
+	c.warmPage(b, "takes", participant, "workshop/film", takesReady)
 }
 
 // warmPage measures one of the gateway's own pages, whose address is relative to where the user's session starts.

@@ -81,7 +81,7 @@ func (s *site) saveVideo(b *testing.B, name string, video []byte, node string) (
 }
 
 // video measures the first frame on a connection that has carried only a small page, and on one that has carried the
-// video before, as a participant's has after an earlier result. Both have been idle since. The Takes page
+// video before, as a participant's has after an earlier result. Both have been idle since. The Film page
 // downloads its newest video unasked, so the player is also measured with an older one.
 func (c *classroom) video(b *testing.B) {
 	source, master := footage(b), masterFootage(b)
@@ -132,14 +132,14 @@ func (c *classroom) loadVideo(b *testing.B, measurement string, paths map[*site]
 	return runs
 }
 
-// openTake measures a click on the Takes page until the first frame of the video that was saved under a name.
+// openTake measures a click on the Film page until the first frame of the video that was saved under a name.
 func (c *classroom) openTake(b *testing.B, measurement, name string, prepare func(*laptop)) (runs loads) {
 	repeat(b, []*site{c.ours}, func(b *testing.B, s *site) {
 		l := c.newLaptop(b, s, participant)
-		l.StartLoading(l.origin + s.prefix + "/workshop/takes")
+		l.StartLoading(l.origin + s.prefix + "/workshop/film")
 		l.When(takesReady)
 		prepare(l)
-		click := fmt.Sprintf(`document.querySelector('.cell[title*="%s-%s"]').click(), ""`, name, s.name)
+		click := fmt.Sprintf(`document.querySelector('.tile .picture[title*="%s-%s"]').click(), ""`, name, s.name)
 		runs = append(runs, l.measure(measurement, func() { l.Text(click) },
 			`[...document.querySelectorAll(".stage video")].some((v) => v.readyState >= v.HAVE_CURRENT_DATA && v.duration > 4)`))
 		keep(l.Page, "classroom-video-player-"+s.name)

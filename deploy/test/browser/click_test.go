@@ -42,9 +42,9 @@ func TestLiveUpdateDoesNotLoseAClick(t *testing.T) {
 		clickDuringUpdate(p, "^In the queue", `"prompt_id"`, func() { queue(t, a, "user002", 7) })
 		wait(p, `[aria-label="Actions for SketchSlow by user002"]`)
 	})
-	t.Run("desk", func(t *testing.T) {
-		p := deskPage(t, a, "desk")
-		p.WaitText("Welcome")
+	t.Run("film", func(t *testing.T) {
+		p := deskPage(t, a, "film")
+		p.WaitText("What is your first shot?")
 		clickDuringUpdate(p, "^Raise hand$", "back after lunch", func() {
 			instruct(t, a, "queue", "pause", "--why", "back after lunch")
 		})

@@ -42,7 +42,7 @@ func TestCompareShowsEveryInputThatDiffers(t *testing.T) {
 	takes := listTakes(t, ann)
 	p := deskPage(t, a, "dailies") // signing in would drop the fragment
 	p.WaitText("Overnight renders")
-	p.Goto(a.URL + "/user001/workshop/takes#" + takes[1].ID + "+" + takes[0].ID)
+	p.Goto(a.URL + "/user001/workshop/takes#" + takes[1].ID + "+" + takes[0].ID) // the old address keeps its fragment
 	p.WaitText("only in B")
 	const want = `Steps / A 1 / B 2
 EmptyImage: Color / A 1056816 / B 4214880

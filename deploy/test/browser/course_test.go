@@ -64,12 +64,12 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	show(desk, "5-signin")
 	desk = browser.Open(t, browser.Options{URL: a.URL + "/user001/", User: "user001", Password: ann.Pass, FrontendLabel: usual, ReducedMotion: true})
 	desk.WaitText("AI Filmmaking, Summer 2027 has ended.")
-	desk.WaitText("Latest takes")
-	show(desk, "6-desk")
+	waitForTiles(desk, 1)
+	show(desk, "6-film")
 	if text := desk.Text(`document.body.innerText`); strings.Contains(text, "Raise hand") || !strings.Contains(text, "Download all my work") {
-		t.Errorf("the desk of an ended course: %s", text)
+		t.Errorf("the Film page of an ended course: %s", text)
 	}
-	desk.Click("^View take")
+	clickInView(desk, ".tile button.picture")
 	wait(desk, ".player")
 	show(desk, "7-take")
 

@@ -139,8 +139,8 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	older := map[string]any{"ids": []string{made.Takes[1].ID}, "mark": "star"}
 	ann.JSON(t, "POST", "/workshop/takes/mark", older, nil)
 
-	p := deskPage(t, a, "takes")
-	p.ClickOn(`.cell[title*="ake 2"]`, 1)
+	p := deskPage(t, a, "film")
+	clickInView(p, `.tile .picture[title*="ake 2"]`)
 	p.Click("^Add to cut$")
 	p.WaitText("1 take added to your cut.")
 	p.Click("^Delete take$")
@@ -193,8 +193,8 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	p.Click("^Keep this version$")
 	awaitCut(t, p, ann, two+"0+72", one+"72+72")
 
-	takes := deskPage(t, a, "takes")
-	takes.ClickOn(`.cell[title*="ake 1"]`, 1)
+	takes := deskPage(t, a, "film")
+	clickInView(takes, `.tile .picture[title*="ake 1"]`)
 	takes.Click("^Delete take$")
 	takes.WaitText("This take is in your cut")
 	takes.ClickOn("dialog [data-yes]", 1)

@@ -128,16 +128,16 @@ func TestWhatBrowsersCannotShowHasAProxy(t *testing.T) {
 	render(t, ann, "list.mp4", []byte("#EXTM3U\n#EXT-X-TARGETDURATION:4\n#EXTINF:4,\n"+other+"\n#EXT-X-ENDLIST\n"))
 	render(t, ann, "large.png", photo(t, 1))
 
-	p := deskPage(t, a, "takes")
+	p := deskPage(t, a, "film")
 	p.WaitText("Corrupt")
 	e2e.Until(t, time.Minute, "three posters", func() bool {
-		return p.Text(`String(document.querySelectorAll('.cell img[src*="poster="]').length)`) == "3"
+		return p.Text(`String(document.querySelectorAll('.tile img[src*="poster="]').length)`) == "3"
 	})
-	p.ClickOn(`.cell[title$=".exr"]`, 1)
+	clickInView(p, `.tile .picture[title$=".exr"]`)
 	e2e.Until(t, time.Minute, "the EXR is shown", func() bool { return p.Text(`String(document.querySelector(".medium img")?.naturalWidth)`) == "96" })
 	p.Type(kb.Escape)
 	e2e.Until(t, time.Minute, "the player has closed", func() bool { return p.Text(`String(!document.querySelector(".player"))`) == "true" })
-	p.ClickOn(`.cell[title$=".mov"]`, 1)
+	clickInView(p, `.tile .picture[title$=".mov"]`)
 	for _, words := range []string{"8-bit proxy", "ProRes", "frame 1 of 48"} {
 		p.WaitText(words)
 	}

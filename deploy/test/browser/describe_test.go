@@ -26,8 +26,8 @@ func TestPlayerEndsAtTheLastFrameOfThePicture(t *testing.T) {
 		t.Fatal(err)
 	}
 	upload(t, ann, map[string]string{"type": "output"}, "long-audio.webm", clip)
-	p := deskPage(t, a, "takes")
-	p.ClickOn(".cell", 1)
+	p := deskPage(t, a, "film")
+	clickInView(p, ".tile button.picture")
 	p.WaitText(" of 8")
 	p.Type(kb.End + kb.ArrowRight)
 	p.WaitText("frame 8 of 8")
@@ -81,9 +81,9 @@ func TestPlayerShowsTheKnownColour(t *testing.T) {
 		}
 		upload(t, a.Client("user001"), map[string]string{"type": "output"}, name, clip)
 	}
-	p := deskPage(t, a, "takes")
+	p := deskPage(t, a, "film")
 	for _, name := range names {
-		p.ClickOn(`.cell[title*="`+name+`"]`, 1)
+		clickInView(p, `.tile .picture[title*="`+name+`"]`)
 		shown := ""
 		e2e.Until(t, 2*time.Minute, name+" is shown", func() bool {
 			shown = p.Text(shownColour)
@@ -114,8 +114,8 @@ func TestAnimatedWebPIsAClip(t *testing.T) {
 		return len(list.Takes) == 1 && list.Takes[0].Kind == "film"
 	})
 	ann.JSON(t, "POST", "/workshop/takes/"+url.PathEscape(list.Takes[0].ID)+"/share", map[string]any{"class": true}, nil)
-	p := deskPage(t, a, "takes")
-	p.ClickOn(".cell", 1)
+	p := deskPage(t, a, "film")
+	clickInView(p, ".tile button.picture")
 	p.WaitText(" of 8")
 	p.WaitText("96 × 64")
 	p.WaitText("Comments")
@@ -149,8 +149,8 @@ func TestShareDialogAsksAboutFilesThatCannotBeCleaned(t *testing.T) {
 		"extra_data": json.RawMessage(`{"extra_pnginfo":{"workflow":{"nodes":[{"id":1,"type":"SketchCopy","widgets_values":["IMG_0412.heic"]}]}}}`),
 	}, nil)
 	allEnded(t, ann)
-	p := deskPage(t, a, "takes")
-	p.ClickOn(".cell", 1)
+	p := deskPage(t, a, "film")
+	clickInView(p, ".tile button.picture")
 	p.Click("^Share…$")
 	choose := func(label string) {
 		p.WaitText(label)

@@ -42,6 +42,7 @@ var editDialogs = []editDialog{
 	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
 	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},
 	{"Course details", "course set --title=Film_lab --start=18.01.2099 --end=5_Feb_2099", "plan", []string{"^Edit details$"}, `^Film lab\|2099-01-18\|2099-02-05$`},
+	{"Class defaults", "config set time-zone Australia/Sydney", "plan", []string{"^Class defaults$"}, `^4:3\|25\|comfyui$`},
 	{"Change download access", "course end tomorrow --yes", "plan", []string{"^Change date$"}, `^\d{4}-\d\d-\d\d$`},
 	{"Rename ", "user rename user001 Mara", "people", []string{"^Actions for Mara$", "^Rename"}, `^Mara$`},
 	{"limits", "queue quota user001 --queued=4 --running=2 --gpu-minutes=1,5h --disk=1,25GB", "people", []string{"^Actions for Mara$", "^Limits"}, `^4\|2\|90\|1\.25$`},
@@ -50,8 +51,8 @@ var editDialogs = []editDialog{
 // These dialogs only take something new, so they show no current values.
 var creatingForms = []string{"class-days", "new-step", "rent", "adopt", "Change your password"}
 
-// shareDialog is the desk's only edit dialog. checkShareDialog covers it.
-const shareDialog = "Share take"
+// The participants' edit dialogs. checkShareDialog and TestFilmDialogsShowAndKeepCurrentValues cover them.
+const shareDialog, formatDialog, shotDialog, referenceDialog = "Share take", "Film format", "Edit shot", "Edit reference"
 
 // shownValues waits for a dialog and returns its fields' values, joined by "|".
 func shownValues(p *browser.Page) string {
@@ -80,8 +81,8 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 		return fmt.Sprint(listed)
 	}
 	before := shares()
-	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/desk", User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
-	desk.Goto(a.URL + "/user001/workshop/takes#" + take) // signing in drops the fragment
+	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/help", User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
+	desk.Goto(a.URL + "/user001/workshop/film#" + take) // signing in drops the fragment
 	pressMatching(desk, "^(Share|Change sharing)…$")
 	if shown := shownValues(desk); shown != "Dusk|true|false|true|true" {
 		t.Errorf("%s shows %q", shareDialog, shown)
@@ -121,8 +122,41 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 	}
 }
 
+func TestFilmDialogsShowAndKeepCurrentValues(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	ann.JSON(t, "POST", "/workshop/film", map[string]any{"shape": "9:16", "fps": 25}, nil)
+	ann.JSON(t, "POST", "/workshop/film/shots", map[string]any{"shots": []map[string]string{{"title": "Dusk", "prompt": "A harbour"}}}, nil)
+	sketchTake(t, ann, "Portrait", "The old keeper")
+	ann.JSON(t, "POST", "/workshop/film/references", map[string]any{"value": "sketch_00001_.png [output]", "name": "Keeper"}, nil)
+	saved := func() string {
+		var film struct{ Shape, FPS, Shots, References any }
+		ann.JSON(t, "GET", "/workshop/film", nil, &film)
+		return fmt.Sprint(film)
+	}
+	before, p := saved(), deskPage(t, a, "film")
+	for _, d := range []editDialog{
+		{id: formatDialog, buttons: []string{"^9:16 · 25 fps$"}, shows: "9:16|25"},
+		{id: shotDialog, buttons: []string{"^Actions for Dusk$", "^Edit…$"}, shows: "Dusk|A harbour"},
+		{id: referenceDialog, buttons: []string{"^Take 1 · Portrait", "^(Save as|Edit) reference$"}, shows: "Keeper"},
+	} {
+		for _, pattern := range d.buttons {
+			pressMatching(p, pattern)
+		}
+		if shown := shownValues(p); shown != d.shows {
+			t.Errorf("%s shows %q, want %q", d.id, shown, d.shows)
+		}
+		pressMatching(p, "^Save$")
+		p.When(`!document.querySelector("dialog.dialog[open]")`)
+		if after := saved(); after != before {
+			t.Errorf("saving %s unchanged turned %s into %s", d.id, before, after)
+		}
+	}
+}
+
 func TestEveryEditDialogIsListed(t *testing.T) {
-	declared := regexp.MustCompile(`\bform: "([a-z-]+)"|title: ["` + "`" + `]([^"$` + "`" + `]+).*yes: .*"Save\b`)
+	declared := regexp.MustCompile(`\bform: "([a-z-]+)"|title: (?:\w+ \? )?["` + "`" + `]([^"$` + "`" + `]+).*yes: .*"Save\b`)
 	sources := os.DirFS("../../../ui")
 	err := fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".js") || name == "assets/js/verbs/form.js" || name == "assets/js/verbs/connections.js" { // generic forms
@@ -136,7 +170,7 @@ func TestEveryEditDialogIsListed(t *testing.T) {
 			} else if !regexp.MustCompile(`yes: .*"Save\b`).MatchString(line) {
 				continue
 			}
-			if id != shareDialog && !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
+			if !slices.Contains([]string{shareDialog, formatDialog, shotDialog, referenceDialog}, id) && !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
 				t.Errorf("%s has an edit dialog that is not in editDialogs: %s", name, line)
 			}
 		}
@@ -209,6 +243,7 @@ func TestEditDialogsShowAndKeepCurrentValues(t *testing.T) {
 	}
 
 	checkShareDialog(t, a)
+	admin.JSON(t, "POST", "/api/course/defaults", map[string]any{"shape": "4:3", "fps": 25, "first_page": "comfyui"}, nil) // no command sets them
 	run("config set time-zone Australia/Sydney")
 	for _, d := range editDialogs {
 		run(d.command)

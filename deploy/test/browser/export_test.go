@@ -25,8 +25,8 @@ func TestRefusedExportSaysWhyAndDownloadsLater(t *testing.T) {
 	keepResult(t, c, "", "clip.mp4", frames(t))
 	// Larger than the buffers of a connection, so that a download stays open until it is read.
 	c.JSON(t, "POST", "/userdata/workflows%2Flarge.json", fmt.Sprintf(`{"x":%q}`, strings.Repeat("x", 40<<20)), nil)
-	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes", User: c.User, Password: c.Pass, FrontendLabel: "export"})
-	p.WaitText("Download all")
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/film", User: c.User, Password: c.Pass, FrontendLabel: "export"})
+	waitForTiles(p, 1)
 	downloads := p.SaveDownloads()
 
 	var open []*http.Response
@@ -42,7 +42,7 @@ func TestRefusedExportSaysWhyAndDownloadsLater(t *testing.T) {
 		}
 		open = append(open, resp)
 	}
-	p.ClickOn("#home", 1)
+	chooseFilmAction(p, "Download all")
 	p.WaitText("You already have 3 exports downloading.")
 	keep(p, "export-refused")
 
@@ -55,7 +55,7 @@ func TestRefusedExportSaysWhyAndDownloadsLater(t *testing.T) {
 		code, _, _, err := c.Do("GET", "/workshop/takes/home.zip?check=1", nil)
 		return err == nil && code == http.StatusOK
 	})
-	p.ClickOn("#home", 1)
+	chooseFilmAction(p, "Download all")
 	keep(p, "export-started")
 	e2e.Until(t, 2*time.Minute, "the browser has saved the ZIP", func() bool {
 		archive, err := zip.OpenReader(filepath.Join(downloads, "user001 takes.zip"))
@@ -71,10 +71,10 @@ func TestExportForEditing(t *testing.T) {
 	var list struct{ Takes []struct{ ID string } }
 	c.JSON(t, "GET", "/workshop/takes", nil, &list)
 	id := list.Takes[0].ID
-	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes", User: c.User, Password: c.Pass, FrontendLabel: "export"})
-	p.WaitText("Export for editing")
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/film", User: c.User, Password: c.Pass, FrontendLabel: "export"})
+	waitForTiles(p, 1)
 	downloads := p.SaveDownloads()
-	p.ClickOn("#export-cut", 1)
+	chooseFilmAction(p, "Export for editing")
 	p.ClickOn("dialog[open] [data-yes]", 1)
 	p.WaitText("Your cut has no clips yet.")
 

@@ -100,8 +100,8 @@ func (s *realScreening) render(t *testing.T) {
 }
 
 func (s *realScreening) share(t *testing.T) {
-	p := openAs(t, s.author, "/workshop/takes")
-	p.ClickOn(".cell", 1)
+	p := openAs(t, s.author, "/workshop/film")
+	clickInView(p, ".tile button.picture")
 	waitFor(t, p, "the take plays", playsWithAudio)
 	p.Type("k")
 	atBothWidths(t, p, "player")
@@ -171,10 +171,10 @@ func (s *realScreening) screen(t *testing.T) {
 }
 
 func (s *realScreening) readComment(t *testing.T) {
-	p := openAs(t, s.author, "/workshop/desk")
+	p := openAs(t, s.author, "/workshop/film")
 	p.WaitText("Hold this frame longer")
-	waitFor(t, p, "the latest take and both thumbnails have loaded", `[...document.querySelectorAll(".now img, .latest img")].filter((i) => i.naturalWidth).length === 3`)
-	atBothWidths(t, p, "desk")
+	waitFor(t, p, "both takes' thumbnails have loaded", `[...document.querySelectorAll(".tile img")].filter((i) => i.naturalWidth).length === 2`)
+	atBothWidths(t, p, "film")
 	p.Click("^View$")
 	p.WaitText("frame 37 of 72")
 	waitFor(t, p, "the comment is shown as text, at its timecode",

@@ -60,8 +60,8 @@ func TestRealTakePlaysFromTheBucket(t *testing.T) {
 	})
 	lookWhenStill(t, board, "storage-offloaded")
 
-	p := openAs(t, author, "/workshop/takes")
-	p.ClickOn(".cell", 1)
+	p := openAs(t, author, "/workshop/film")
+	clickInView(p, ".tile button.picture")
 	waitFor(t, p, "the take plays", playsWithAudio)
 	p.WaitText("of 240")
 	p.Type(kb.Home)

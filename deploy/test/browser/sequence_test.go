@@ -12,8 +12,8 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-// An image sequence is one cell on the Takes page, and is downloaded, removed and restored whole.
-func TestImageSequenceOnTheTakesPage(t *testing.T) {
+// An image sequence is one tile on the Film page, and is downloaded, removed and restored whole.
+func TestImageSequenceOnTheFilmPage(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann := a.Client("user001")
@@ -29,16 +29,15 @@ func TestImageSequenceOnTheTakesPage(t *testing.T) {
 	}
 
 	p := browser.Open(t, browser.Options{URL: card(t, a, "user001"), FrontendLabel: "sequence"})
-	p.Click("^Open my ComfyUI$")
-	p.WaitAppReady()
-	p.Goto(a.URL + "/user001/workshop/takes")
-	p.Screen(1280, 800, false)
-	for _, words := range []string{"5 takes", "24 frames", "Take 5"} {
+	p.Click("^Open my film$")
+	p.ClickOn(".rest", 1)
+	waitForTiles(p, 5)
+	for _, words := range []string{"24 frames", "Take 5"} {
 		p.WaitText(words)
 	}
 	look(t, p, "sequence-grid")
 
-	p.ClickOn(`.cell[title^="Take 1"]`, 1)
+	clickInView(p, `.tile .picture[title^="Take 1"]`)
 	p.WaitText("Image sequence of 24 frames")
 	look(t, p, "sequence-player")
 	download := p.Text(`fetch(document.querySelector(".player .getter").href).then((r) => r.text())`)
@@ -47,10 +46,10 @@ func TestImageSequenceOnTheTakesPage(t *testing.T) {
 			t.Errorf("the download lacks %s", frame)
 		}
 	}
-	p.Type(kb.Escape)
+	escapePlayer(p)
 	p.Type(kb.Delete)
 	p.WaitText("1 take deleted.")
-	p.WaitText("4 takes")
+	waitForTiles(p, 4)
 	p.Click("^Undo$")
 	p.WaitText("24 frames")
 }

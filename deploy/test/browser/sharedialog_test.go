@@ -11,8 +11,8 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-// The owner's side of sharing: the dialog, the notice on the desk, and a player that closes on withdrawal.
-func TestSharingFromTheTakesPage(t *testing.T) {
+// The owner's side of sharing: the dialog, the notice on Film, and a player that closes on withdrawal.
+func TestSharingFromTheFilmPage(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann, bob := a.Client("user001"), a.Client("user002")
@@ -28,7 +28,7 @@ func TestSharingFromTheTakesPage(t *testing.T) {
 	bob.JSON(t, "POST", "/workshop/takes/"+newestTake(bob, 0xa05030)+"/share", map[string]any{"class": true, "workflow": true, "title": "Harbour at dusk"}, &bobs)
 	newestTake(ann, 0x305080)
 	pages := a.URL + "/user001/workshop/"
-	p := browser.Open(t, browser.Options{URL: pages + "takes", User: "user001", Password: ann.Pass, FrontendLabel: "sharing"})
+	p := browser.Open(t, browser.Options{URL: pages + "film", User: "user001", Password: ann.Pass, FrontendLabel: "sharing"})
 	check := func(name string) {
 		t.Helper()
 		p.Screen(390, 900, false)
@@ -37,8 +37,8 @@ func TestSharingFromTheTakesPage(t *testing.T) {
 		keep(p, "class-sharing-"+name+"-1440")
 	}
 	p.Screen(1440, 900, false)
-	p.WaitText("1 take")
-	p.ClickOn(".cell", 1)
+	waitForTiles(p, 1)
+	clickInView(p, ".tile button.picture")
 	p.Click("^Share…$")
 	p.WaitText("Choose classmates")
 	p.ClickOn(".share-choices summary", 1)
@@ -49,11 +49,11 @@ func TestSharingFromTheTakesPage(t *testing.T) {
 
 	var listed struct{ Shares []struct{ ID string } }
 	bob.JSON(t, "GET", "/workshop/shared", nil, &listed)
-	p.Goto(pages + "desk")
-	p.WaitText("Latest takes")
+	p.Goto(pages + "film")
+	wait(p, `.tile .picture[aria-label$="shared"]`)
 	bob.JSON(t, "POST", "/workshop/shared/"+listed.Shares[0].ID+"/comments", map[string]any{"text": "Hold <b>this</b> longer", "at_ms": 1000}, nil)
 	p.WaitText("Hold <b>this</b> longer")
-	check("desk")
+	check("film")
 	p.Click("^View$")
 	p.WaitText("Comments (1)")
 	check("comment")

@@ -23,9 +23,9 @@ func sketchTake(t *testing.T, ann *e2e.Client, title, prompt string) {
 	allEnded(t, ann)
 }
 
-// waitForShots waits until the Takes page has these headings, joined by "|".
+// waitForShots waits until the Film page has these headings, joined by "|".
 func waitForShots(p *browser.Page, headings string) {
-	p.When(`[...document.querySelectorAll("#grid h2")].map((h) => h.textContent).join("|") === "` + headings + `"`)
+	p.When(`[...document.querySelectorAll(".shot h2")].map((h) => h.textContent).join("|") === "` + headings + `"`)
 }
 
 func TestShotsAreRenamedAndUploadsStartATake(t *testing.T) {
@@ -36,11 +36,12 @@ func TestShotsAreRenamedAndUploadsStartATake(t *testing.T) {
 	sketchTake(t, ann, "Harbour", "A harbour in fog, seen from the end of a long wooden pier")
 	sketchTake(t, ann, "Roof", "Rain on a tin roof")
 
-	p := deskPage(t, a, "takes")
-	waitForShots(p, "Roof|Harbour")
+	p := deskPage(t, a, "film")
+	waitForShots(p, "Harbour|Roof")
 	p.WaitText("Rain on a tin roof")
-	if rows := p.Text(`String(document.querySelectorAll("#grid [role=row]").length)`); rows != "2" {
-		t.Errorf("two small shots take %s rows, want one for their titles and one for their takes", rows)
+	waitForTiles(p, 3)
+	if rows := p.Text(`String(new Set([...document.querySelectorAll(".tile")].map((tile) => tile.getBoundingClientRect().top)).size)`); rows != "2" {
+		t.Errorf("the takes of two small shots fill %s rows, want one for each shot", rows)
 	}
 	pressMatching(p, "^Actions for Roof$")
 	pressMatching(p, "^Rename…$")
@@ -48,17 +49,18 @@ func TestShotsAreRenamedAndUploadsStartATake(t *testing.T) {
 	p.Type("<b>Storm")
 	look(t, p, "shots-rename")
 	p.Type(kb.Enter)
-	waitForShots(p, "<b>Storm|Harbour")
+	waitForShots(p, "Harbour|<b>Storm")
 	pressMatching(p, "^Undo$")
-	waitForShots(p, "Roof|Harbour")
+	waitForShots(p, "Harbour|Roof")
 
-	p.Text(`document.querySelector('.cell[title^="Take 2"] .pick').click(), ""`)
+	chooseFilmAction(p, "Select takes")
+	clickTile(p, "Take 2 · Harbour")
 	pressMatching(p, "^Move…$")
 	wait(p, "dialog[open] input:focus")
 	p.Type("Pier")
 	look(t, p, "shots-move")
 	p.Type(kb.Enter)
-	waitForShots(p, "Roof|Pier|Harbour")
+	waitForShots(p, "Harbour|Roof|Pier")
 	everywhere(t, p, "shots")
 
 	// An upload has a thumbnail, opens in the player and starts a take.
@@ -76,5 +78,5 @@ func TestShotsAreRenamedAndUploadsStartATake(t *testing.T) {
 	look(t, p, "uploads-player")
 	pressMatching(p, "^Close$")
 	pressMatching(p, "^New take from this")
-	p.When(`document.querySelector("[data-new-take] .chosen")?.textContent === "plate.png"`)
+	wait(p, `.prompt-bar .file[title="plate.png"]`)
 }

@@ -4,7 +4,6 @@ package browser_test
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"image"
@@ -13,6 +12,7 @@ import (
 	"mime/multipart"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +21,7 @@ import (
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/slowlink"
 )
 
 // frames is a film of 48 frames, 12 a second. Each shows its number as six stripes, black for 0 and white for 1.
@@ -104,7 +105,7 @@ const shownFrame = `(() => {
 	return String([0, 1, 2, 3, 4, 5].reduce((n, i) => n + (c.getImageData(16 * i + 8, 16, 1, 1).data[0] > 128 ? 2 ** i : 0), 0));
 })()`
 
-// A filmmaker's first ten minutes: they scan their card, and what their jobs make stands on their page of takes, sorted by
+// A filmmaker's first ten minutes: they scan their card, and what their jobs make stands on their Film page, grouped by
 // the workflow that made it. They compare two, go through a film frame by frame, star one and write a note, which are there
 // after a reload. What they remove comes back, all of it goes home in one ZIP, and a take's workflow opens in ComfyUI.
 // Nobody else sees any of it.
@@ -131,21 +132,21 @@ func TestTakes(t *testing.T) {
 
 	b := browser.NewBrowser(t)
 	p := browser.Open(t, browser.Options{URL: card(t, a, "user001"), FrontendLabel: "takes", Browser: b})
-	p.Click("^Open my ComfyUI$")
+	p.Click("^Open ComfyUI instead$")
 	p.WaitAppReady()
-	p.WaitText("My takes")
-	p.Goto(a.URL + "/user001/workshop/takes")
+	p.WaitText("My film")
+	p.Goto(a.URL + "/user001/workshop/film")
 	p.Screen(1280, 800, false)
-	p.WaitText("4 takes")
+	waitForTiles(p, 4)
 	p.WaitText("Scene 3/Shot 12")
 	for _, words := range []string{"OpenEXR", "Corrupt"} {
 		p.WaitText(words)
 	}
 	run(0x405060, 7002)
-	p.WaitText("5 takes") // by itself
+	waitForTiles(p, 5) // by itself
 	look(t, p, "takes-grid")
 
-	p.ClickOn(`.cell[title^="Take 2"]`, 1)
+	clickInView(p, `.tile .picture[title^="Take 2"]`)
 	p.WaitText("Scene 3/Shot 12")
 	p.Type("s")
 	if label := p.Text(`document.querySelector(".player .reject").innerText.trim()`); label != "Reject" {
@@ -158,23 +159,24 @@ func TestTakes(t *testing.T) {
 		p.WaitText(words)
 	}
 	look(t, p, "takes-compare")
-	p.Type(kb.Escape)
+	escapePlayer(p)
 	e2e.Until(t, time.Minute, "the note is kept", func() bool {
 		_, _, list, err := ann.Do("GET", "/workshop/takes", nil)
 		return err == nil && strings.Contains(string(list), "This one: hold it longer") && strings.Contains(string(list), `"mark":"star"`)
 	})
 	p.Reload()
+	p.ClickOn("[type=search]", 1)
 	p.WaitText("5 takes")
 	p.Click("^Starred$")
 	p.WaitText("1 of 5 takes")
-	p.ClickOn(".cell", 1)
+	clickInView(p, ".tile button.picture")
 	e2e.Until(t, time.Minute, "the note is there", func() bool {
 		return p.Text(`document.querySelector(".player textarea")?.value ?? ""`) == "This one: hold it longer"
 	})
-	p.Type(kb.Escape)
+	escapePlayer(p)
 	p.Click("^Videos$")
 
-	p.ClickOn(`.cell[title*="sure"]`, 1)
+	clickInView(p, `.tile .picture[title*="sure"]`)
 	p.WaitText("frame 1 of 48")
 	for n := 1; n <= 30; n++ {
 		p.Type(kb.ArrowRight)
@@ -195,45 +197,53 @@ func TestTakes(t *testing.T) {
 	e2e.Until(t, time.Minute, "full screen", func() bool { return p.Text(`document.fullscreenElement?.className ?? ""`) == "viewer" })
 	p.Type("f")
 	e2e.Until(t, time.Minute, "the end of full screen", func() bool { return p.Text(`String(document.fullscreenElement)`) == "null" })
-	p.Type(kb.Escape)
+	escapePlayer(p)
 	for i, width := range []int64{390, 1280, 390} {
 		p.Screen(width, 844, i > 0)
 		look(t, p, fmt.Sprintf("takes-%d-dark=%t", width, i > 0))
 	}
 
 	p.Screen(1280, 800, false)
-	p.Click("^Images$")
-	p.ClickOn(`.cell[title^="Take 1"]`, 1)
-	p.Type(kb.Escape)
+	p.Click("^Stills$")
+	clickInView(p, `.tile .picture[title^="Take 1"]`)
+	escapePlayer(p)
+	wait(p, `.picture[title^="Take 1"]:focus`)
 	p.Type(kb.Delete)
 	p.WaitText("1 take deleted.")
 	p.WaitText("3 of 4 takes")
 	p.Click("^Undo$")
 	p.WaitText("4 of 5 takes")
-	home := p.Text(`fetch([...document.links].find((a) => a.textContent.includes("Download all")).href).then(async (r) => r.status + " " + (await r.text()))`)
-	for _, part := range []string{"200 PK", "Takes/Scene 3/Shot 12/002 ", "Contact sheet.html", "This one: hold it longer"} {
+	saved := filepath.Join(p.SaveDownloads(), "user001 takes.zip")
+	chooseFilmAction(p, "Download all")
+	var home string
+	e2e.Until(t, time.Minute, "the browser has saved the ZIP", func() bool {
+		raw, err := os.ReadFile(saved)
+		home = string(raw)
+		return err == nil && strings.Contains(home, "PK\x05\x06") // the end of its directory
+	})
+	for _, part := range []string{"Takes/Scene 3/Shot 12/002 ", "Contact sheet.html", "This one: hold it longer"} {
 		if !strings.Contains(home, part) {
 			t.Errorf("the ZIP to take home has no %q; it begins with %.100q", part, home)
 		}
 	}
-	p.ClickOn(`.cell[title^="Take 1"]`, 1)
+	clickInView(p, `.tile .picture[title^="Take 1"]`)
 	p.Click("^Open workflow$")
 	p.WaitAppReady()
 	e2e.Until(t, time.Minute, "its workflow is open", func() bool { return p.ActiveWorkflow().Path == "workflows/Scene 3/Shot 12 take 1.json" })
 
-	q := browser.Open(t, browser.Options{URL: a.URL + "/user002/workshop/takes", User: "user002", Password: a.Client("user002").Pass, FrontendLabel: "no takes"})
-	q.WaitText("No takes yet")
+	q := browser.Open(t, browser.Options{URL: a.URL + "/user002/workshop/film", User: "user002", Password: a.Client("user002").Pass, FrontendLabel: "no takes"})
+	q.WaitText("What is your first shot?")
 	look(t, q, "takes-none")
 }
 
-// firstScreen is when the first takes have stood in the page and when each in the window had its picture, in milliseconds
-// since the page was asked for.
+// firstScreen resolves to when the first tiles were drawn, in milliseconds since 1970, and then to how long after the
+// navigation that was and how long until every tile in the window had its picture.
 const firstScreen = `new Promise((done) => {
-	let names = 0;
+	let drawn = 0;
 	const look = () => {
-		const cells = [...document.querySelectorAll(".cell")].filter((c) => c.getBoundingClientRect().top < innerHeight);
-		if (cells.length) names ||= performance.now();
-		if (names && cells.every((c) => c.querySelector(".still > img, .plain"))) done(Math.round(names) + " pictures_ms=" + Math.round(performance.now()));
+		const stills = [...document.querySelectorAll(".tile .still")].filter((still) => still.getBoundingClientRect().top < innerHeight);
+		if (stills.length) drawn ||= performance.now();
+		if (drawn && stills.every((still) => still.querySelector("img, .plain"))) done([performance.timeOrigin + drawn, drawn, performance.now()].map(Math.round).join(" "));
 		else requestAnimationFrame(look);
 	};
 	look();
@@ -254,43 +264,67 @@ const scrolled = `new Promise((done) => {
 	requestAnimationFrame(go);
 })`
 
-// TestBenchTakes measures the page with 2,000 takes, 500 of them films. The newest fifth, which is what it
-// scrolls through, is made by jobs and so has posters.
+// TestBenchTakes measures the Film page with 1,000 takes in 100 shots: the round trips until its first tiles are drawn
+// over a classroom's link, and the frame rate while it scrolls. The link carries HTTP/1.1, so a visit with an empty
+// cache needs more round trips than it does over HTTPS.
 func TestBenchTakes(t *testing.T) {
-	all := 2000
+	shots := 100
 	switch os.Getenv("COMFYUME_BENCH") {
 	case "":
 		t.Skip("a measurement, not a test: `make bench` runs it")
 	case "short":
-		all = 40
+		shots = 4
 	}
 	a := start(t, usual)
 	ann := a.Client("user001")
-	film, photos := frames(t), make([][]byte, 4)
-	for i := range photos {
-		photos[i] = photo(t, i)
+	for shot := range shots {
+		renderBenchShot(t, ann, shot)
 	}
-	for i := range all {
-		tail := binary.BigEndian.AppendUint32([]byte("\x00\x00\x00\x0cfree"), uint32(i)) // makes it another file
-		name, content := fmt.Sprintf("picture %d.png", i), photos[i%4]
-		if i%4 == 0 {
-			name, content = fmt.Sprintf("film %d.mp4", i), film
+	takes, before := len(listTakes(t, ann)), peakMB(t, a, true)
+	link := slowlink.New(slowlink.Classroom)
+	t.Cleanup(link.Close)
+	distant, err := link.Listen(strings.TrimPrefix(a.URL, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const page = "/user001/workshop/film"
+	recorder := &browser.Recorder{}
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes", Recorder: recorder})
+	p.Screen(1440, 900, false)
+	for _, visit := range []struct{ link, cache, origin string }{
+		{"classroom", "empty", "http://" + distant}, {"classroom", "warm", "http://" + distant}, {"local", "empty", a.URL}, {"local", "warm", a.URL},
+	} {
+		p.Goto("about:blank")
+		began := time.Now()
+		p.StartLoading(visit.origin + page)
+		p.When(`location.protocol === "http:"`)
+		var drawnAt, drawn, pictures int64
+		if _, err := fmt.Sscan(p.Text(firstScreen), &drawnAt, &drawn, &pictures); err != nil {
+			t.Fatal(err)
 		}
-		if content = append(bytes.Clone(content), tail...); i < all-all/5 {
-			keepResult(t, ann, fmt.Sprint("scene ", i/100), name, content)
-		} else {
-			render(t, ann, name, content)
+		figures := fmt.Sprint("round_trips=", len(recorder.Between(began, time.Now()).CriticalChain(time.UnixMilli(drawnAt))))
+		if visit.link == "local" {
+			figures = "frames_per_second=" + p.Text(scrolled)
 		}
+		fmt.Printf("takes count=%d shots=%d link=%s cache=%s names_ms=%d pictures_ms=%d %s rss_more_mb=%d\n",
+			takes, shots, visit.link, visit.cache, drawn, pictures, figures, peakMB(t, a, false)-before)
 	}
-	before := peakMB(t, a, true)
-	for visit := range 1 + all/1000 { // each with an empty cache; the first while Chromium is still starting
-		t.Run(fmt.Sprint(visit), func(t *testing.T) {
-			p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes"})
-			p.Goto(a.URL + "/user001/workshop/takes")
-			first, frames := p.Text(firstScreen), p.Text(scrolled)
-			fmt.Printf("takes count=%d names_ms=%s frames_per_second=%s rss_more_mb=%d\n", all, first, frames, peakMB(t, a, false)-before)
-		})
+}
+
+// renderBenchShot makes a shot of ten takes, a video and nine stills, and waits for them.
+func renderBenchShot(t *testing.T, c *e2e.Client, shot int) {
+	t.Helper()
+	title, stills := fmt.Sprint("Shot ", shot+1), e2e.Graph{}
+	for i := range 9 {
+		image := fmt.Sprint("image", i)
+		stills[image] = e2e.Node{Class: "SketchImage", Inputs: map[string]any{"prompt": title, "width": 384, "height": 216, "seed": i}}
+		stills[fmt.Sprint(i)] = e2e.Node{Class: "SaveImage", Inputs: map[string]any{"images": e2e.Link(image, 0), "filename_prefix": "still"}}
 	}
+	extra := map[string]any{"extra_pnginfo": map[string]any{"workflow": map[string]any{"id": title}}, "workshop": map[string]any{"name": title}}
+	for _, graph := range []e2e.Graph{stills, e2e.Video(0x020305*shot, 64, 8, 24, "clip")} {
+		c.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph, "extra_data": extra}, nil)
+	}
+	allEnded(t, c)
 }
 
 // peakMB is the most memory that the agent has had since it was last counted anew.
