@@ -72,7 +72,10 @@ export const editDefaults = instructorOnly(() => {
       el("p.quiet.small", "New takes follow this format wherever their template can. Participants can change it for their own film."),
       el("label", "First page", page, el("span.quiet.small", "After their first visit, signing in opens whichever they used last.")),
     ],
-    do: async () => Boolean(await ask({ shape: shape.value, fps: Number(fps.value), first_page: page.value }, "api/course/defaults")) && toast("Saved."),
+    do: async () => {
+      const edits = Object.entries({ shape: shape.value, fps: Number(fps.value), first_page: page.value }).filter(([key, value]) => value !== was[key]);
+      return !edits.length || Boolean(await ask(Object.fromEntries(edits), "api/course/defaults")) && toast("Saved.");
+    },
   });
 });
 
