@@ -29,6 +29,8 @@ export const state = {
   deleted: new Set(),
   /** @type {Set<any>} Takes whose note or mark is not saved yet. */
   unsaved: new Set(),
+  /** @type {Map<string, string>} By shot, the ID of a chosen take that is not saved yet. */
+  choosing: new Map(),
   /** @type {any} */
   queue: { jobs: [] },
   /** @type {any[]} */
@@ -79,7 +81,7 @@ function buildShots() {
   for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...jobsOf.keys(), ...failuresOf.keys()])) {
     const saved = listed.get(id), takes = takesOf.get(id) ?? [], jobs = jobsOf.get(id) ?? [], failures = failuresOf.get(id) ?? [];
     const title = takes.length ? shotOf(takes[0]) : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
-    const chosen = chosenOf(takes, saved?.chosen), prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
+    const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen), prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
     const shot = { id, title, prompt, listed: Boolean(saved), takes, chosen, jobs, failures };
     if (id && id !== renderedCuts && !saved?.aside) inFilm.push({ ...shot, number: inFilm.length + 1 });
     else outside.push(shot);

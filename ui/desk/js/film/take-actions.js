@@ -57,14 +57,18 @@ export function mark(takes, value) {
     state.unsaved.add(take);
     filter.justRejected.add(take.id);
   }
-  if (saved) saved.chosen = first.id;
+  if (saved) state.choosing.set(saved.id, first.id);
   set(() => value);
   marking = marking.then(async () => {
     const done = await attempt(post("takes/mark", { ids: ids(takes), mark: value }), () => set((i) => before[i]));
     for (const take of takes.filter((one) => !unsentNotes.has(one))) state.unsaved.delete(take);
     takes.forEach(markEdited);
-    const hasRivals = saved && findShot(saved.id)?.takes.some((take) => take !== first && take.mark === "star");
-    return done && hasRivals ? attempt(editFilm("film/shot", { id: saved.id, chosen: first.id })) : done;
+    const isLatest = () => saved && state.choosing.get(saved.id) === first.id;
+    const hasRivals = isLatest() && findShot(saved.id)?.takes.some((take) => take !== first && take.mark === "star");
+    const chosen = done && hasRivals ? await attempt(editFilm("film/shot", { id: saved.id, chosen: first.id })) : done;
+    if (isLatest()) state.choosing.delete(saved.id);
+    if (!chosen) changed();
+    return chosen;
   });
   return marking;
 }
