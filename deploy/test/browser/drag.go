@@ -39,3 +39,23 @@ func (p *Page) Drag(from, to string, across float64, touch bool) {
 		}
 	}
 }
+
+// DragAndDrop drags a draggable element with the mouse, and drops it once the target matches the selector accepts.
+func (p *Page) DragAndDrop(from, to, accepts string) {
+	p.t.Helper()
+	centre := func(selector string) (x, y float64) {
+		point := look[string](p, "find "+selector, fmt.Sprintf(`((r) => r.x + r.width / 2 + " " + (r.y + r.height / 2))(document.querySelector(%q).getBoundingClientRect())`, selector))
+		if _, err := fmt.Sscan(point, &x, &y); err != nil {
+			p.t.Fatalf("locate %s: %v", selector, err)
+		}
+		return x, y
+	}
+	x, y := centre(from)
+	p.do("press "+from, chromedp.MouseEvent(chromedp.MousePressed, x, y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+	x, y = centre(to)
+	p.until(to+" to accept "+from, func() bool {
+		p.do("drag "+from, chromedp.MouseEvent(chromedp.MouseMoved, x, y, chromedp.ButtonLeft))
+		return look[bool](p, "look at "+to, fmt.Sprintf(`document.querySelector(%q).matches(%q)`, to, accepts))
+	})
+	p.do("drop "+from, chromedp.MouseEvent(chromedp.MouseReleased, x, y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+}

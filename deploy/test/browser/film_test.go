@@ -82,9 +82,10 @@ func TestShotsAreReorderedAndSetAside(t *testing.T) {
 	choose("Harbour", "Move down")
 	waitForShots(p, "Pier|Harbour|Roof")
 
-	p.Drag(".shot:nth-child(1) .number", ".shot:nth-child(3) .words", 0.5, false)
+	p.Text(`scrollTo(0, 0), ""`)
+	p.DragAndDrop(".shot:nth-child(1) .number", ".shot:nth-child(3)", "[data-drop=after]")
 	waitForShots(p, "Harbour|Roof|Pier")
-	p.Drag(".strip li:nth-child(2) button", ".strip li:nth-child(1)", 0.5, false)
+	p.DragAndDrop(".strip li:nth-child(2) button", ".strip li:nth-child(1)", "[data-drop=before]")
 	waitForShots(p, "Roof|Harbour|Pier")
 
 	// The second key is pressed before the server has answered the first.
@@ -206,7 +207,7 @@ func TestFilmByKeyboard(t *testing.T) {
 	waitForTiles(p, 3)
 	waitForFocus(p, "Take 1 · Harbour")
 
-	p.Type("/wet")
+	p.Type("/" + kb.Backspace + "wet") // unlike a keyboard, chromedp types a character whose keydown was cancelled
 	waitForShots(p, "Roof")
 	tabTo(t, p, "Starred")
 	p.Type(kb.Enter)

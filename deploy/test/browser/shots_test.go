@@ -60,7 +60,7 @@ func TestShotsAreRenamedAndUploadsStartATake(t *testing.T) {
 	p.Type("Pier")
 	look(t, p, "shots-move")
 	p.Type(kb.Enter)
-	waitForShots(p, "Harbour|Roof|Pier")
+	waitForShots(p, "Harbour|Pier|Roof")
 	everywhere(t, p, "shots")
 
 	// An upload has a thumbnail, opens in the player and starts a take.
