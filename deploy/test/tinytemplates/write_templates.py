@@ -43,7 +43,7 @@ def shrink(template: dict[str, Any]) -> None:
     types = SIZE_NODES | {subgraph["id"] for subgraph in subgraphs}
     for graph in [template, *subgraphs]:
         for node in graph["nodes"]:
-            if node["type"] in types:
+            if node["type"] in types and "widgets_values" in node:
                 node["widgets_values"] = [
                     SMALLER.get(value, value) for value in node["widgets_values"]
                 ]
