@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"image"
 	"image/png"
@@ -84,16 +85,22 @@ func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {
 	const chosen = "Rain,224,384,12"
 	becomes(t, p, settings, chosen)
 	queueFromBar(p)
-	take := waitForTakes(t, ann, 1)[0]
+	waitForTakes(t, ann, 1)
 	p.Reload()
 	clickTile(p, "Take 1")
 	p.Click("^Continue from last frame$")
 	wait(p, `.prompt-bar .file[title^="Last frame"]`)
 	becomes(t, p, settings, chosen)
 	queueFromBar(p)
-	var next struct{ Width, Height int }
-	if ann.JSON(t, "GET", "/workshop/takes/"+waitForTakes(t, ann, 2)[0].ID, nil, &next); take.Prompt != "Rain" || next.Width != 224 || next.Height != 384 {
-		t.Errorf("the first take is %+v, and the next shot's %+v", take, next)
+	waitForTakes(t, ann, 2)
+	var history map[string]struct{ Prompt []json.RawMessage }
+	ann.JSON(t, "GET", "/history", nil, &history)
+	for _, job := range history {
+		for _, value := range []string{`"Rain"`, `"width":224`, `"height":384`, `"length":12`} {
+			if !bytes.Contains(job.Prompt[2], []byte(value)) {
+				t.Errorf("a job lacks %s: %s", value, job.Prompt[2])
+			}
+		}
 	}
 	p.WaitText("2 shots")
 	p.Click("^New shot$")
@@ -133,6 +140,7 @@ func TestQueueingSeveralShotsStopsAtAQuota(t *testing.T) {
 	p.Click("^Queue shots$")
 	p.Click("^Queue 3 takes$")
 	p.WaitText("Queued 2 of 3.")
+	becomes(t, p, `document.querySelectorAll("[data-job=waiting]").length`, "2")
 	keep(p, "queue-shots-quota")
 	becomes(t, p, `[...document.querySelectorAll("dialog [type=checkbox]")].map((box) => box.checked)`, "false,false,true")
 
