@@ -23,8 +23,6 @@ func TestBrowsersOwnSignIn(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	p := browser.Open(t, browser.Options{URL: a.URL + "/login?how=basic", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "basic", BasicAuth: true, ReducedMotion: true})
-	p.WaitText("What is your first shot?")
-	p.Goto(a.URL + "/user001/")
 	p.WaitAppReady()
 	if cookies := p.Text(`document.cookie`); cookies != "" {
 		t.Errorf("a script reads %q", cookies)
