@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway"
 )
 
 type filmView struct {
@@ -204,4 +207,20 @@ func TestSigningInOpensThePageUsedLast(t *testing.T) {
 			t.Errorf("%s leads to %s", old, got)
 		}
 	}
+}
+
+func TestImageThatFeedsNoOutputIsNotRequired(t *testing.T) {
+	dir := t.TempDir()
+	flow := strings.Replace(twoPassTemplate, `"nodes":[`, `"nodes":[{"id":4,"type":"LoadImage","outputs":[{"name":"IMAGE","type":"IMAGE","links":[]}],"widgets_values":["logo.png","image"]},`, 1)
+	if err := os.WriteFile(filepath.Join(dir, "two_passes.json"), []byte(flow), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w := openDesk(t, func(c *gateway.Config) { c.TemplateDir = func() string { return dir } })
+	if form := w.get(bob, "/workshop/new?template=two_passes.json").want(t, 200).body; strings.Count(form, `"unused":true`) != 1 {
+		t.Errorf("the form is %s", form)
+	}
+	if list := w.get(bob, "/workshop/new/templates").body; !strings.Contains(list, `"inputs":["image"]`) {
+		t.Errorf("the templates are %s", list)
+	}
+	w.create(200, fromTemplate)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -56,9 +57,10 @@ func (s *Service) List(c *web.Call) {
 		if t.Purpose = status.Purpose; src.declined == "" {
 			t.GPUTime = s.gpuTime(src)
 			src.addPromptInputs()
+			src.markUnusedFiles()
 		}
 		for _, f := range src.allFields() {
-			if f.Kind.IsFile() {
+			if f.Kind.IsFile() && !f.Unused {
 				t.Inputs = append(t.Inputs, f.Kind)
 			}
 		}
@@ -126,10 +128,26 @@ func (s *Service) Form(c *web.Call) {
 	c.Answer(out)
 }
 
+// markUnusedFiles marks the file fields whose nodes ComfyUI would not run.
+func (src *source) markUnusedFiles() {
+	var outputs []string
+	for _, n := range src.graph.Nodes {
+		if class, known := src.info.Class(n.ClassType); !known || class.OutputNode {
+			outputs = append(outputs, n.ID)
+		}
+	}
+	used := src.graph.Usage(outputs...).Nodes
+	for _, list := range [][]field{src.fields, src.others} {
+		for i := range list {
+			list[i].Unused = list[i].Kind.IsFile() && !slices.ContainsFunc(list[i].Targets, func(t saved.Target) bool { return used[t.Node] })
+		}
+	}
+}
+
 // lacksFile reports whether a field needs a file, and value isn't one of the user's. Node packs spell an
 // optional file that isn't used "None".
 func (s *Service) lacksFile(user cluster.User, f field, value string) bool {
-	if !f.Kind.IsFile() || value == f.Value && strings.EqualFold(value, "none") {
+	if !f.Kind.IsFile() || f.Unused || value == f.Value && strings.EqualFold(value, "none") {
 		return false
 	}
 	_, owned := s.Media.UserFile(user, value)

@@ -57,6 +57,8 @@ type field struct {
 	// Listed is its position under More settings, from 1, where it has ListedLabel. It is 0 if it isn't shown there.
 	Listed      int    `json:"listed,omitempty"`
 	ListedLabel string `json:"listed_label,omitempty"`
+	// Unused reports that a file feeds no output, as when its branch is bypassed. It needs no value.
+	Unused bool `json:"unused,omitempty"`
 
 	// control reports that saved.WithValues can set it. Otherwise its widget is located by its value.
 	control bool
@@ -289,6 +291,7 @@ func (s *Service) personalise(user cluster.User, src *source) (err error) {
 // completeFields adds the settings that the form lacks, and gives each field its step and choices.
 func (src *source) completeFields() {
 	src.addPromptInputs()
+	src.markUnusedFiles()
 	settings, position := src.settings(), map[workflow.InputID]int{}
 	used, covered := src.graph.Usage(src.outputs...).Nodes, src.coveredInputs()
 	for i, one := range settings {

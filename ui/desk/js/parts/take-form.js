@@ -66,7 +66,7 @@ export class TakeForm {
   constructor(source, form, { inputs, fail, changed, variations = false }) {
     this.source = source;
     this.form = form;
-    const editable = (/** @type {Field[]} */ list) => list.filter((field) => field.kind !== "other" && !(variations && isSeed(field)));
+    const editable = (/** @type {Field[]} */ list) => list.filter((field) => field.kind !== "other" && !field.unused && !(variations && isSeed(field)));
     const fields = editable(form.fields), others = editable(form.others);
     const listed = others.filter((field) => field.listed).sort((a, b) => a.listed - b.listed).map((field) => ({ ...field, label: field.listed_label }));
     const isSetting = (/** @type {Field} */ field) => !isFileKind(field.kind);
