@@ -12,6 +12,7 @@ import { takeTile } from "./take-tile.js";
 /** @typedef {{target: string, select: (id: string, focus?: boolean) => unknown, editFailed: (failures: any[]) => unknown}} Bar */
 
 const pageSize = 48; // takes that each click on the last tile adds
+const firstRows = 5; // get their tiles in the first frame, before the observer reports
 const phoneWidth = 820, rowStart = 660, tileWidth = 185; // pixels
 
 /** @type {() => number} How many tiles fit beside the chosen take. */
@@ -146,6 +147,7 @@ export class ShotRows {
     for (const [list, inFilm] of [[this.#film, true], [this.#outside, false]]) {
       shots.filter((shot) => Boolean(shot.number) === inFilm).forEach((shot, i) => {
         const row = this.#rows.get(shot.id);
+        if (!old.size && i < firstRows) row.isNear = true;
         row.draw(shot);
         if (list.children[i] !== row.node) list.insertBefore(row.node, list.children[i] ?? null);
         if (!old.has(shot.id)) this.#observer.observe(row.node);
