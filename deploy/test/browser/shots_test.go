@@ -77,6 +77,7 @@ func TestShotsAreRenamedAndUploadsStartATake(t *testing.T) {
 	wait(p, ".player .medium img")
 	look(t, p, "uploads-player")
 	pressMatching(p, "^Close$")
-	pressMatching(p, "^New take from this")
+	waitForClosedPlayer(p)
+	p.Click("^New take from this")
 	wait(p, `.prompt-bar .file[title="plate.png"]`)
 }
