@@ -29,10 +29,9 @@ func (f *classFixture) addFilmTemplates(t *testing.T) {
 	for _, name := range []string{officialTemplate, referenceTemplate} {
 		runTool(t, f.python, filepath.Join(tinyTemplates, "write_templates.py"), f.templates, f.modelHub, "--official", name+".json")
 	}
-	installed := filepath.Join(f.root, "models")
-	runTool(t, "cp", "-R", f.models, installed)
-	klein := filepath.Join(installed, "diffusion_models", "flux-2-klein-4b")
+	klein := filepath.Join(f.models, "diffusion_models", "flux-2-klein-4b")
 	runTool(t, "cp", klein+".safetensors", klein+"-fp8.safetensors")
+	runTool(t, "cp", "-R", f.models, filepath.Join(f.root, "models"))
 }
 
 // TestRealFilm plays the participant's story with a real ComfyUI, and then reproduces every take in a plain one.

@@ -265,8 +265,7 @@ const scrolled = `new Promise((done) => {
 })`
 
 // TestBenchTakes measures the Film page with 1,000 takes in 100 shots: the round trips until its first tiles are drawn
-// over a classroom's link, and the frame rate while it scrolls. The link carries HTTP/1.1, so a visit with an empty
-// cache needs more round trips than it does over HTTPS.
+// over a classroom's link, and the frame rate while it scrolls. It uses HTTP/2, as a class does.
 func TestBenchTakes(t *testing.T) {
 	shots := 100
 	switch os.Getenv("COMFYUME_BENCH") {
@@ -275,7 +274,9 @@ func TestBenchTakes(t *testing.T) {
 	case "short":
 		shots = 4
 	}
-	a := start(t, usual)
+	browser.Require(t)
+	certificate := e2e.TrustedCertificate(t)
+	a := e2e.Start(t, e2e.Options{TLS: true, Args: []string{"--tls-cert", certificate.CertFile, "--tls-key", certificate.KeyFile}})
 	ann := a.Client("user001")
 	for shot := range shots {
 		renderBenchShot(t, ann, shot)
@@ -283,21 +284,24 @@ func TestBenchTakes(t *testing.T) {
 	takes, before := len(listTakes(t, ann)), peakMB(t, a, true)
 	link := slowlink.New(slowlink.Classroom)
 	t.Cleanup(link.Close)
-	distant, err := link.Listen(strings.TrimPrefix(a.URL, "http://"))
+	distant, err := link.Listen(strings.TrimPrefix(a.URL, "https://"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	const page = "/user001/workshop/film"
 	recorder := &browser.Recorder{}
-	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes", Recorder: recorder})
+	p := browser.Open(t, browser.Options{
+		URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes", Recorder: recorder,
+		Browser: browser.NewDiskBrowser(t, certificate.Certificate),
+	})
 	p.Screen(1440, 900, false)
 	for _, visit := range []struct{ link, cache, origin string }{
-		{"classroom", "empty", "http://" + distant}, {"classroom", "warm", "http://" + distant}, {"local", "empty", a.URL}, {"local", "warm", a.URL},
+		{"classroom", "empty", "https://" + distant}, {"classroom", "warm", "https://" + distant}, {"local", "empty", a.URL}, {"local", "warm", a.URL},
 	} {
 		p.Goto("about:blank")
 		began := time.Now()
 		p.StartLoading(visit.origin + page)
-		p.When(`location.protocol === "http:"`)
+		p.When(`location.protocol === "https:"`)
 		var drawnAt, drawn, pictures int64
 		if _, err := fmt.Sscan(p.Text(firstScreen), &drawnAt, &drawn, &pictures); err != nil {
 			t.Fatal(err)

@@ -78,7 +78,7 @@ function buildShots() {
   const [jobsOf, failuresOf] = [state.queue.jobs, state.failures].map((list) => Map.groupBy(list, (/** @type {any} */ job) => job.workflow_id ?? ""));
   const listed = new Map(state.film.shots.map((/** @type {any} */ shot) => [shot.id, shot]));
   const inFilm = [], outside = [];
-  for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...jobsOf.keys(), ...failuresOf.keys()])) {
+  for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...[...failuresOf.keys()].reverse(), ...jobsOf.keys()])) {
     const saved = listed.get(id), takes = takesOf.get(id) ?? [], jobs = jobsOf.get(id) ?? [], failures = failuresOf.get(id) ?? [];
     const title = takes.length ? shotOf(takes[0]) : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
     const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen), prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
