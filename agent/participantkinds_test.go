@@ -58,8 +58,6 @@ var (
 	onlyFiles   = lost("backup.md: restoring one participant returns only their files")
 	oneGateway  = lost("reference/http-api.md: gateways don't share unfinished uploads")
 
-	cutNotRestored = outcome{knownFailure: true, reason: "the cut is restored as .workshop/cut (restored).json, which no page reads"}
-
 	likeFiles       = outcomes{kept, kept, kept, kept, kept, erased, archived, kept}
 	likeDetails     = outcomes{kept, kept, kept, onlyFiles, kept, erased, archived, kept}
 	likeClassroom   = outcomes{kept, kept, kept, onlyFiles, kept, erased, archived, notRestored}
@@ -308,12 +306,19 @@ func takeData() []dataKind {
 		present: func(p *participant) bool { return p.sees("/workshop/film", p.private("reference")) },
 	}, {
 		name:    "cut",
-		sources: []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut.json"},
-		after:   outcomes{kept, kept, cutNotRestored, kept, kept, erased, archived, kept},
+		sources: []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut.json", ".workshop/cut-versions.json"},
+		after:   likeFiles,
 		create:  func(p *participant) { p.saveCut(p.private("cut"), p.cut().Clips) },
 		discard: func(p *participant) { p.saveCut(p.private("cut"), []object{}) },
 		present: func(p *participant) bool {
 			c := p.cut()
+			var earlier struct{ Versions []struct{ ID, Reason string } }
+			p.decode(p.read("/workshop/cut?versions=1"), &earlier)
+			for _, v := range earlier.Versions {
+				if v.Reason == "backup" {
+					p.decode(p.read("/workshop/cut?version="+v.ID), &c)
+				}
+			}
 			return c.Title == p.private("cut") && len(c.Clips) == 1 && c.Clips[0]["gap"] != true
 		},
 	}, {

@@ -196,6 +196,7 @@ func openWithKeys(t *testing.T) *keyWorld {
 		"GET /workshop/takes/{take}":                {"/workshop/takes/" + imported},
 		"GET /workshop/takes/{take}/workflow":       {"/workshop/takes/" + imported + "/workflow"},
 		"GET /workshop/new":                         {"/workshop/new?take=" + imported, "/workshop/new?template=paid"},
+		"GET /workshop/cut":                         {"/workshop/cut", "/workshop/cut?versions=1"},
 		"GET /workshop/cut/clips/{id}":              {"/workshop/cut/clips/" + b.take},
 		"GET /workshop/ui/{file...}":                {"/workshop/ui/desk/js/pages/film.js"},
 		"GET /{rest...}":                            {"/scripts/app.js"},

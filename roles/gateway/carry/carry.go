@@ -100,6 +100,7 @@ type download struct {
 	refs        []cluster.Ref // its stored files
 	files       func(context.Context) ([]parcel.File, error)
 	uncleaned   []string // the names of the clips that keep their metadata
+	gaps        []string // the names of the clips whose files are gone
 }
 
 // serve sends the ZIP that plan describes, or a range of it, within the limits on exports.
@@ -128,7 +129,8 @@ func (k *Carrier) serve(c *web.Call, plan func() (download, error)) {
 		c.Response.Header.Set("Cache-Control", "no-store")
 		c.Answer(struct {
 			Uncleaned []string `json:"uncleaned,omitempty"`
-		}{d.uncleaned})
+			Gaps      []string `json:"gaps,omitempty"`
+		}{d.uncleaned, d.gaps})
 		return
 	}
 	p, err := k.prepare(c, d)

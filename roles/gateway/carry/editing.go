@@ -26,7 +26,7 @@ var errEmptyCut = cluster.Errorf(cluster.NotFound, "Your cut has no clips yet. S
 
 // Editing is GET /workshop/cut/export.zip: the cut's media, timelines and sources. With notes=1 the
 // timelines include private notes and comments. It takes check=1 as Home does, and then lists the
-// clips whose metadata can't be removed.
+// clips whose metadata can't be removed, and the gaps.
 //
 // The ZIP has the layout of an OpenTimelineIO bundle, so it can be renamed to .otioz.
 func (k *Carrier) Editing(c *web.Call) {
@@ -39,6 +39,9 @@ func (k *Carrier) Editing(c *web.Call) {
 		d := download{disposition: mime.FormatMediaType("attachment", map[string]string{"filename": name})}
 		media := map[cluster.Ref]parcel.File{}
 		for _, clip := range e.Timeline.Clips {
+			if clip.Gap {
+				d.gaps = append(d.gaps, clip.Name)
+			}
 			if clip.Gap || media[clip.File.Ref].Open != nil {
 				continue
 			}

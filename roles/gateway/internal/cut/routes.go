@@ -56,6 +56,7 @@ func viewOf(c *Clip) clipView {
 
 // Get is GET /workshop/cut: the caller's cut and the files that it could use. With ?starred=1 it is
 // the cut that their starred takes would give. With ?ids=1 it is only the IDs in the saved cut.
+// ?versions=1 lists the earlier versions, and ?version=ID is one of them.
 func (s *Service) Get(c *web.Call) {
 	c.Response.Header.Set("Cache-Control", "no-store")
 	if c.QueryArgs().GetBool("ids") {
@@ -66,8 +67,19 @@ func (s *Service) Get(c *web.Call) {
 		}
 		return
 	}
+	if c.QueryArgs().GetBool("versions") {
+		if views, err := s.versionViews(c); err != nil {
+			c.Fail(err)
+		} else {
+			c.Answer(map[string][]versionView{"versions": views})
+		}
+		return
+	}
 	lib := s.library(c)
 	t, revision, err := s.current(c, lib)
+	if id := c.QueryArgs().Peek("version"); err == nil && len(id) > 0 {
+		t, err = s.version(c, lib, string(id))
+	}
 	if err != nil {
 		c.Fail(err)
 		return
@@ -108,15 +120,17 @@ func (s *Service) Clip(c *web.Call) {
 }
 
 // Save is POST /workshop/cut with the title, the clips, and the revision that was edited.
+// With keep_previous, the cut that it replaces becomes an earlier version.
 func (s *Service) Save(c *web.Call) {
 	var request struct {
 		document
-		Revision string `json:"revision"`
+		Revision     string `json:"revision"`
+		KeepPrevious bool   `json:"keep_previous"`
 	}
 	if !c.Read(&request) {
 		return
 	}
-	revision, err := s.save(c, &request.document, request.Revision)
+	revision, err := s.save(c, &request.document, request.Revision, request.KeepPrevious)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -124,14 +138,14 @@ func (s *Service) Save(c *web.Call) {
 	c.Answer(map[string]string{"revision": revision})
 }
 
-func (s *Service) save(c *web.Call, d *document, revision string) (string, error) {
+func (s *Service) save(c *web.Call, d *document, revision string, keepPrevious bool) (string, error) {
 	if d.Shots == nil {
 		return "", cluster.Errorf(cluster.Invalid, "The request has no list of clips.")
 	}
 	if err := d.validate(); err != nil {
 		return "", err
 	}
-	return s.write(c, s.library(c).resolve(c, d), revision)
+	return s.write(c, s.library(c).resolve(c, d), revision, keepPrevious)
 }
 
 // Add is POST /workshop/cut/add with {"ids"}. It appends the takes and uploads that aren't in the cut
@@ -170,6 +184,6 @@ func (s *Service) add(c *web.Call, ids []string) (added int, _ error) {
 			added++
 		}
 	}
-	_, err = s.write(c, t, revision)
+	_, err = s.write(c, t, revision, false)
 	return added, err
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -46,6 +47,9 @@ type Service struct {
 	Media     *media.Store
 	Dailies   func(func(*dailies.Table, *jobs.Table))
 	Film      *film.Service
+	Files     func(func(*files.Table))
+	Propose   cluster.Proposer
+	Now       func() time.Time
 }
 
 // document is a saved cut. Its owner can also write it through /userdata, so it is validated when read.
@@ -114,13 +118,18 @@ func (s *Service) read(ctx context.Context, u cluster.User) (_ *document, revisi
 
 var errChanged = cluster.Errorf(cluster.Conflict, "Your cut was changed in another tab or on another device.")
 
-// write saves a timeline if the saved cut still has the given revision, and returns the new one.
-// Repeating a save succeeds, because its first response may have been lost.
-func (s *Service) write(c *web.Call, t Timeline, revision string) (string, error) {
-	d := document{Title: t.Title, Shots: make([]shot, len(t.Clips))}
+func documentOf(t *Timeline) *document {
+	d := &document{Title: t.Title, Shots: make([]shot, len(t.Clips))}
 	for i := range t.Clips {
 		d.Shots[i] = t.Clips[i].saved
 	}
+	return d
+}
+
+// write saves a timeline if the saved cut still has the given revision, and returns the new one.
+// Repeating a save succeeds, because its first response may have been lost.
+func (s *Service) write(c *web.Call, t Timeline, revision string, keepPrevious bool) (string, error) {
+	d := documentOf(&t)
 	if err := checkLimits(d.Shots); err != nil {
 		return "", err
 	}
@@ -130,6 +139,13 @@ func (s *Service) write(c *web.Call, t Timeline, revision string) (string, error
 	}
 	if len(raw) > MaxRequest {
 		return "", web.TooLarge(MaxRequest)
+	}
+	old, current, err := s.read(c, c.User)
+	if err == nil && current == revision && current != revisionOf(raw) {
+		err = s.keepReplaced(c, old, d, keepPrevious)
+	}
+	if err != nil {
+		return "", err
 	}
 	return revisionOf(raw), s.Documents.SaveIf(c, documentPath, raw, func() error {
 		_, current, err := s.read(c, c.User)

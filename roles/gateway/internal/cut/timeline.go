@@ -7,6 +7,7 @@
 //	timeline.go  timing, which ui/desk/js/parts/cut-timeline.js repeats
 //	store.go     the saved document        library.go  the files that a cut can use
 //	starred.go   the first cut             routes.go   the page's requests
+//	versions.go  earlier versions
 package cut
 
 import (
@@ -136,12 +137,15 @@ func checkLimits(shots []shot) error {
 	if len(shots) > MaxClips {
 		return cluster.Errorf(cluster.Invalid, "A cut can have up to %d shots.", MaxClips)
 	}
-	var seconds float64
-	for i := range shots {
-		seconds += float64(shots[i].Out-shots[i].In) / shots[i].Rate.Float()
-	}
-	if seconds > MaxMinutes*60+0.001 {
+	if secondsOf(shots) > MaxMinutes*60+0.001 {
 		return cluster.Errorf(cluster.Invalid, "A cut can be up to %d minutes long.", MaxMinutes)
 	}
 	return nil
+}
+
+func secondsOf(shots []shot) (seconds float64) {
+	for i := range shots {
+		seconds += float64(shots[i].Out-shots[i].In) / shots[i].Rate.Float()
+	}
+	return seconds
 }

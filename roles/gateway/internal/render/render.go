@@ -43,11 +43,13 @@ var (
 // Config of a Service. All fields are required.
 type Config struct {
 	Timeline func(*web.Call) (cut.Timeline, error)
-	Frames   *frames.Service
-	Runner   *ffmpeg.Runner
-	Blobs    blob.Store
-	Quotas   *quota.Book
-	Propose  cluster.Proposer
+	// KeepVersion adds the timeline to the caller's earlier versions.
+	KeepVersion func(*web.Call, *cut.Timeline) error
+	Frames      *frames.Service
+	Runner      *ffmpeg.Runner
+	Blobs       blob.Store
+	Quotas      *quota.Book
+	Propose     cluster.Proposer
 	// Account returns a value that changes when a username passes to someone else.
 	Account func(cluster.User) string
 	Logger  *slog.Logger
@@ -136,6 +138,9 @@ func (s *Service) start(c *web.Call) error {
 	}
 	if _, err := s.cfg.Runner.CheckInputs(c, inputs); err != nil {
 		return err
+	}
+	if err := s.cfg.KeepVersion(c, &t); err != nil {
+		s.cfg.Logger.Warn("could not keep the version of a cut that is rendered", "err", err)
 	}
 	j := &job{user: c.User, account: s.cfg.Account(c.User), timeline: t, status: status{State: waiting, Frames: t.Frames()}}
 	s.mu.Lock()

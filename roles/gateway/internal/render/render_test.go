@@ -41,6 +41,7 @@ type fixture struct {
 	service  *Service
 	timeline cut.Timeline
 	account  string
+	kept     []int64 // the length of each version
 }
 
 func newFixture(t *testing.T, rate mediafile.Fraction) *fixture {
@@ -50,7 +51,8 @@ func newFixture(t *testing.T, rate mediafile.Fraction) *fixture {
 	store := media.New(media.Config{Files: w.Tables.Files, Blobs: w.Blobs, Propose: w.Propose, Quotas: w.Quotas, Take: w.Blobs.Put, Logger: w.Logger, Now: time.Now})
 	f.service = New(Config{
 		Timeline: func(*web.Call) (cut.Timeline, error) { return f.timeline, nil }, Frames: &frames.Service{Media: store, Runner: runner},
-		Runner: runner, Blobs: w.Blobs, Quotas: w.Quotas, Propose: w.Propose, Account: func(cluster.User) string { return f.account }, Logger: w.Logger, Now: time.Now,
+		KeepVersion: func(_ *web.Call, t *cut.Timeline) error { f.kept = append(f.kept, t.Frames()); return nil },
+		Runner:      runner, Blobs: w.Blobs, Quotas: w.Quotas, Propose: w.Propose, Account: func(cluster.User) string { return f.account }, Logger: w.Logger, Now: time.Now,
 	})
 	return f
 }
@@ -103,6 +105,9 @@ func (f *fixture) render() (files.File, string) {
 	got, all := f.status("ann"), f.results()
 	if got.State != done || len(all) != 1 || got.Take != takes.FileID(&all[0]) || got.Rendered != got.Frames {
 		f.t.Fatalf("status %+v, results %+v", got, all)
+	}
+	if !slices.Contains(f.kept, got.Frames) {
+		f.t.Errorf("the rendered cut is not among the versions %v", f.kept)
 	}
 	return all[0], f.save(all[0].Ref, "cut.mp4")
 }

@@ -3,6 +3,7 @@ import { Inspector, rateLabel, sourceButton } from "../parts/cut-inspector.js";
 import { CutStore, withKey } from "../parts/cut-store.js";
 import { fps, indexAt, layOut, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
 import { Track } from "../parts/cut-track.js";
+import { openVersions, versionLabel } from "../parts/cut-versions.js";
 import { CutVideo } from "../parts/cut-video.js";
 import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
@@ -30,7 +31,8 @@ let timeline = layOut([], new Map()), drawn = "", inspected, filter = "Takes", b
 // Editing.
 
 const selected = () => indexAt(timeline, film.frame);
-const readOnly = () => document.body.hasAttribute("data-download-only");
+const downloadOnly = () => document.body.hasAttribute("data-download-only");
+const readOnly = () => downloadOnly() || Boolean(cut.viewing);
 const commit = () => cut.commit();
 
 /** @param {number} position A timeline frame. */
@@ -122,6 +124,12 @@ const whenSaved = (action) => () => {
   return act(cut.saved().then(action));
 };
 
+/** Names the files that the cut is missing, including any that were deleted since the last refresh. */
+async function findGaps() {
+  await cut.load();
+  return timeline.clips.filter((clip) => !clip.source).map((clip) => clip.name);
+}
+
 // Drawing.
 
 const editor = el("div.editor", { hidden: true });
@@ -132,10 +140,12 @@ const inspector = new Inspector({
   mark, commit, nudge, remove, reset: resetTrim, trim: (edge, to) => trim(selected(), edge, to),
   swap: (id) => swap(new Map([[timeline.clips[selected()].key, id]])),
 });
-const render = new RenderPanel(whenSaved);
+const render = new RenderPanel(whenSaved, findGaps);
 const title = el("input.far", { "aria-label": "Title", maxlength: 60, "data-cut": "title", onchange: rename, onkeydown: (event) => event.key === "Enter" && viewer.focus() });
 const undo = button("Undo", { square: true, icon: "undo", acts: true, "data-cut": "undo", press: () => cut.undo() });
 const redo = button("Redo", { square: true, icon: "redo", acts: true, "data-cut": "redo", press: () => cut.redo() });
+const versions = button("Earlier versions", { square: true, icon: "clock", "data-cut": "versions",
+  press: whenSaved(() => openVersions(versions, (version) => act(cut.view(version.id, versionLabel(version))))) });
 const more = button("More actions", { square: true, icon: "more", acts: true, press: () => menu(more, [
   { icon: "star", words: "Start again from starred takes", run: () => act(startAgain()) },
   { icon: "bin", words: "Remove all shots", run: () => edit([], 0) },
@@ -168,9 +178,11 @@ function draw() {
   $("#saved").textContent = { saving: "Saving…", saved: cut.revision ? "Saved" : clips.length ? "From your starred takes" : "" }[state] ?? "Not saved";
   $("#limits").textContent = `Up to ${limits.clips} shots and ${limits.minutes} minutes. The cut uses the highest frame rate and the largest size among its videos.`;
   Object.assign(editor.dataset, { state, shots: clips.length });
-  $("#deliver").hidden = !clips.length;
-  undo.disabled = !cut.past.length;
-  redo.disabled = !cut.future.length;
+  editor.toggleAttribute("data-viewing", Boolean(cut.viewing));
+  $("#deliver").hidden = !clips.length || Boolean(cut.viewing);
+  more.disabled = title.readOnly = readOnly();
+  undo.disabled = !cut.past.length || readOnly();
+  redo.disabled = !cut.future.length || readOnly();
   drawNotices(clips.filter((clip) => finals.has(clip.id)).map((clip) => [clip.key, finals.get(clip.id)]));
   drawBin();
 }
@@ -187,11 +199,14 @@ function drawPosition() {
 function drawNotices(finals) {
   const notice = (tone, shape, words, ...actions) => el("div.notice", { "data-tone": tone, role: tone === "bad" ? "alert" : "status" }, icon(shape), el("p", words), actions);
   parts($("#notices"), [
+    ["viewing", cut.viewing || null, (label) => notice("go", "clock", `Previewing an earlier version (${label}). If you restore it, your current cut is kept as a version.`,
+      button("Restore", { look: "main", acts: true, "data-cut": "restore", press: () => cut.stopViewing(true) }),
+      button("Back to current cut", { "data-cut": "current", press: () => cut.stopViewing(false) }))],
     ["conflict", cut.state === "conflict" || null, () => notice("bad", "alert", `${cut.problem} Your changes here aren't saved.`,
       button("Load that version", { "data-cut": "reload", press: () => act(cut.load(true)) }),
       button("Keep this version", { "data-cut": "overwrite", press: () => act(cut.overwrite()) }))],
     ["failed", cut.state === "failed" && cut.problem, (problem) => notice("bad", "alert", `Your latest changes aren't saved. ${problem}`, button("Retry", { press: () => cut.save() }))],
-    ["finals", finals.length > 0 && finals, () => notice("go", "clock", `${finals.length > 1 ? "Overnight finals are" : "An overnight final is"} ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
+    ["finals", finals.length > 0 && !cut.viewing && finals, () => notice("go", "clock", `${finals.length > 1 ? "Overnight finals are" : "An overnight final is"} ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
       button(finals.length > 1 ? "Use finals" : "Use final", { acts: true, "data-cut": "finals", press: () => swap(new Map(finals)) }))],
   ]);
 }
@@ -243,7 +258,7 @@ editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria
   el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.unseen", "Cut"), title, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
-    el("div#cut-actions.line.wrap", undo, redo, more, el("div#deliver.line.wrap", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
+    el("div#cut-actions.line.wrap", undo, redo, versions, more, el("div#deliver.line.wrap", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
   el("div#notices.stack"), render.node, editor, el("p#limits.quiet.small"));
 // After a click on a button, Space still plays the cut instead of pressing that button again.
 $("#main").addEventListener("click", (event) => {

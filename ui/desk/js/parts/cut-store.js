@@ -16,6 +16,9 @@ export const withKey = (clip) => ({ ...clip, key: ++keys });
 const same = (a, b) => a.title === b.title && a.clips.length === b.clips.length
   && a.clips.every((clip, i) => clip.id === b.clips[i].id && clip.in === b.clips[i].in && clip.out === b.clips[i].out);
 
+/** @type {(saved: any) => Version} Reads the server's response. */
+const versionOf = ({ title, clips }) => ({ title, clips: clips.map(withKey) });
+
 export class CutStore {
   /** @type {Version} */
   version = { title: "", clips: [] };
@@ -32,6 +35,9 @@ export class CutStore {
   /** Empty until the cut is first saved. */
   revision = "";
   limits = { clips: 0, minutes: 0 };
+  /** The label of the earlier version that is shown in place of the cut, or "". */
+  viewing = "";
+  #keepPrevious = false; // the next save asks the server to keep what it replaces
   #committed = this.version; // differs from version during a drag
   /** @type {Version | null} Sent again before anything newer, because the server may have saved it. */
   #unconfirmed = null;
@@ -61,7 +67,8 @@ export class CutStore {
     if (adopt) [this.revision, this.state, this.#unconfirmed] = [saved.revision, "saved", null];
     if (changed) {
       if (before.title) this.past.push(before);
-      this.version = this.#committed = { title: saved.title, clips: saved.clips.map(withKey) };
+      this.version = this.#committed = versionOf(saved);
+      this.viewing = "";
       this.future = [];
     }
     this.#onChange();
@@ -81,8 +88,32 @@ export class CutStore {
     this.#onChange();
   }
 
+  /**
+   * Shows an earlier version until stopViewing is called.
+   * @param {string} id
+   * @param {string} label
+   */
+  async view(id, label) {
+    const earlier = await get(`cut?version=${id}`);
+    for (const source of earlier.sources) this.sources.set(source.id, source);
+    this.version = { ...versionOf(earlier), title: this.#committed.title };
+    this.viewing = label;
+    this.#onChange();
+  }
+
+  /** @param {boolean} restore Make the earlier version the cut, as a step that Undo reverses. */
+  stopViewing(restore) {
+    this.viewing = "";
+    if (restore && !same(this.version, this.#committed)) {
+      this.#keepPrevious = true;
+      this.commit();
+    } else this.version = this.#committed;
+    this.#onChange();
+  }
+
   /** Saves the previewed changes as one step of the history. */
   commit() {
+    if (this.viewing) return;
     if (same(this.version, this.#committed)) {
       this.#committed = this.version;
       return;
@@ -102,7 +133,7 @@ export class CutStore {
 
   /** @type {(from: Version[], to: Version[]) => void} */
   #travel(from, to) {
-    if (!from.length) return;
+    if (!from.length || this.viewing) return;
     to.push(this.#committed);
     this.#use(from.pop());
   }
@@ -117,6 +148,7 @@ export class CutStore {
   /** Resolves a conflict by replacing the other version with this one. */
   async overwrite() {
     this.revision = (await get("cut")).revision;
+    this.#keepPrevious = true;
     this.save();
   }
 
@@ -133,7 +165,9 @@ export class CutStore {
     try {
       for (let sent; sent !== this.#committed; this.#unconfirmed = null) {
         sent = this.#unconfirmed ??= this.#committed;
-        this.revision = (await post("cut", { ...sent, revision: this.revision })).revision;
+        const keep = this.#keepPrevious;
+        this.revision = (await post("cut", { ...sent, revision: this.revision, keep_previous: keep })).revision;
+        if (keep && sent === this.#committed) this.#keepPrevious = false;
       }
       this.state = "saved";
     } catch (error) {

@@ -39,15 +39,20 @@ export async function startExport(event) {
   await download(link.href);
 }
 
+/** @type {(names: string[]) => string} */
+export const gapWarning = (names) => `Your cut has ${names.length > 1 ? "gaps where these files were" : "a gap where this file was"} deleted or replaced: ${[...new Set(names)].join("; ")}.`;
+
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
   const words = el("p"), warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
-  /** @type {(answer: {uncleaned?: string[]}) => string} Shows which clips keep their metadata. */
-  const warn = ({ uncleaned = [] }) => {
-    warning.hidden = !uncleaned.length;
-    words.textContent = warning.hidden ? ""
-      : `Metadata can't be removed from: ${uncleaned.join("; ")}. Anyone who gets the ZIP may see an embedded workflow, API keys or a location.`;
+  /** @type {(answer: {uncleaned?: string[], gaps?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
+  const warn = ({ uncleaned = [], gaps = [] }) => {
+    words.textContent = [
+      gaps.length && gapWarning(gaps),
+      uncleaned.length && `Metadata can't be removed from: ${uncleaned.join("; ")}. Anyone who gets the ZIP may see an embedded workflow, API keys or a location.`,
+    ].filter(Boolean).join(" ");
+    warning.hidden = !words.textContent;
     return words.textContent;
   };
   const checked = get("cut/export.zip?check=1").then(warn, () => {}); // download reports a refusal

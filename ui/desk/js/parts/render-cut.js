@@ -1,5 +1,6 @@
 // Renders the cut on the server, and shows how far it is.
-import { act, button, el, icon, link, parts } from "./dom.js";
+import { act, button, dialog, el, icon, link, parts } from "./dom.js";
+import { gapWarning } from "./exports.js";
 import { get, post } from "./gate.js";
 import { count } from "./words.js";
 
@@ -27,10 +28,20 @@ export class RenderPanel {
   #timer = 0;
   #version = 0; // changes with each request, so that a late response is ignored
 
-  /** @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved. */
-  constructor(whenSaved) {
-    this.button = button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#send(route)) });
+  /**
+   * @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved.
+   * @param {() => Promise<string[]>} gaps Names the files that the cut is missing.
+   */
+  constructor(whenSaved, gaps) {
+    this.button = button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#start(gaps)) });
     get(route).then((status) => this.#version === 0 && status.state !== "done" && this.#show(status), () => {}); // the page reports a lost connection
+  }
+
+  /** @param {() => Promise<string[]>} findGaps */
+  async #start(findGaps) {
+    const gaps = await findGaps();
+    if (!gaps.length) await this.#send(route);
+    else dialog({ title: "Render with missing files?", yes: "Render anyway", body: el("p", gapWarning(gaps)), do: () => void act(this.#send(route)) });
   }
 
   /** @param {string} path */
@@ -58,7 +69,7 @@ export class RenderPanel {
     if (!isActive(status)) return;
     const { ahead, rendered = 0, frames } = status;
     const progress = ahead ? `Waiting for ${count(ahead, "other render")}.` : `Rendering: ${Math.floor(99 * rendered / frames)}%.`;
-    this.node.querySelector("p").textContent = `${progress} You can leave this page: the result will be in Takes. Later edits aren't included.`;
+    this.node.querySelector("p").textContent = `${progress} You can leave this page: the result will be on the Film page. Later edits aren't included.`;
   }
 
   /** @param {Status} status */

@@ -1,0 +1,73 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/mediatest"
+)
+
+// openCutOf uploads clips as a.mp4, b.mp4 and so on, adds them to the cut, and opens the Cut page.
+func openCutOf(t *testing.T, clips ...mediatest.Clip) (*browser.Page, *e2e.Client) {
+	t.Helper()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	for i, clip := range clips {
+		name := fmt.Sprintf("%c.mp4", 'a'+i)
+		upload(t, ann, nil, name, clip.Bytes(t))
+		var cut struct{ Sources []struct{ ID, Name string } }
+		ann.JSON(t, "GET", "/workshop/cut", nil, &cut)
+		for _, source := range cut.Sources {
+			if source.Name == name {
+				ann.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": []string{source.ID}}, nil)
+			}
+		}
+	}
+	return deskPage(t, a, "cut"), ann
+}
+
+func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{}, mediatest.Clip{First: 100})
+	both := []string{"a.mp4 0-24 0+24", "b.mp4 0-24 24+24"}
+	awaitCut(t, p, ann, both...)
+	p.ClickOn(`[aria-label="More actions"]`, 1)
+	p.Click("^Remove all shots$")
+	awaitCut(t, p, ann)
+	p.Reload()
+	p.WaitText("No shots yet")
+
+	p.ClickOn("[data-cut=versions]", 1)
+	p.WaitText("2 shots · 0:02")
+	look(t, p, "cut-versions")
+	p.ClickOn(".menu button:first-of-type", 1)
+	p.WaitText("Previewing an earlier version")
+	awaitCutFrame(t, p, 0, 0)
+	p.ClickOn("[data-cut=current]", 1)
+	awaitCut(t, p, ann)
+	p.ClickOn("[data-cut=versions]", 1)
+	p.ClickOn(".menu button:first-of-type", 1)
+	p.ClickOn("[data-cut=restore]", 1)
+	awaitCut(t, p, ann, both...)
+	p.ClickOn("[data-cut=undo]", 1)
+	awaitCut(t, p, ann)
+	p.ClickOn("[data-cut=redo]", 1)
+	awaitCut(t, p, ann, both...)
+
+	upload(t, ann, map[string]string{"overwrite": "true"}, "b.mp4", mediatest.Clip{First: 200}.Bytes(t))
+	const warning = "Your cut has a gap where this file was deleted or replaced: b.mp4."
+	for _, control := range []string{"[data-cut=render]", "#export-cut"} {
+		p.ClickOn(control, 1)
+		p.WaitText(warning)
+		p.Click("^Cancel$")
+		p.When(`!document.querySelector("dialog[open]")`)
+	}
+	var render struct{ State string }
+	if ann.JSON(t, "GET", "/workshop/cut/render", nil, &render); render.State != "" {
+		t.Errorf("a cancelled render is %s", render.State)
+	}
+}
