@@ -308,8 +308,8 @@ func takeData() []dataKind {
 		name:    "cut",
 		sources: []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut.json", ".workshop/cut-versions.json"},
 		after:   likeFiles,
-		create:  func(p *participant) { p.saveCut(p.private("cut"), p.cut().Clips) },
-		discard: func(p *participant) { p.saveCut(p.private("cut"), []object{}) },
+		create:  func(p *participant) { p.saveCut(p.private("film"), p.cut().Clips) },
+		discard: func(p *participant) { p.saveCut(p.private("film"), []object{}) },
 		present: func(p *participant) bool {
 			c := p.cut()
 			var earlier struct{ Versions []struct{ ID, Reason string } }
@@ -319,11 +319,11 @@ func takeData() []dataKind {
 					p.decode(p.read("/workshop/cut?version="+v.ID), &c)
 				}
 			}
-			return c.Title == p.private("cut") && len(c.Clips) == 1 && c.Clips[0]["gap"] != true
+			return c.Title == p.private("film") && len(c.Clips) == 1 && c.Clips[0]["gap"] != true
 		},
 	}, {
 		name:    "rendered cut",
-		sources: []string{"POST /workshop/cut/render", "POST /workshop/cut/render/cancel", "files.Adopt"},
+		sources: []string{"POST /workshop/cut/render", "POST /workshop/cut/render/cancel", "files.Adopt", ".workshop/renders"},
 		after:   likeFiles,
 		create: func(p *participant) {
 			p.post("/workshop/cut/render", object{})

@@ -307,11 +307,12 @@ func New(cfg Config) *Gateway {
 		QueueLimit: cfg.QueueLimit, PaidWorker: cfg.PaidWorker, PageQueued: func(ctx context.Context, job *jobs.Submit) { g.repeats.Queued(ctx, job) },
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots, References: films.ReferenceNames})
-	g.cut = &cut.Service{Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media, Dailies: cfg.Tables.Dailies, Film: g.film, Files: cfg.Tables.Files, Propose: cfg.Propose, Now: cfg.Now}
+	g.cut = &cut.Service{Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media, Dailies: cfg.Tables.Dailies, Film: g.film, Files: cfg.Tables.Files, Propose: cfg.Propose, Blobs: cfg.Blobs, Now: cfg.Now}
 	g.shared = &shared.Handler{
 		Store: shared.NewStore(sharingTables(cfg.Tables), cfg.Blobs, cfg.Called), Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
-		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.quotas,
+		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.quotas, RenderTitle: g.cut.RenderTitle,
 	}
+	g.film.Cut, g.cut.Comments = g.cut, g.shared.Store.MarkersByTake
 	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Retry, Propose: cfg.Propose, Quotas: g.quotas}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now, History: g.reader}
 	g.addNewTakes()
@@ -332,7 +333,7 @@ func New(cfg Config) *Gateway {
 	g.uploads.Thumbnails = uploads.NewThumbnails(g.media, converter)
 	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: converter, Quotas: g.quotas, Propose: cfg.Propose, Logger: g.log}
 	g.render = render.New(render.Config{
-		Timeline: g.cut.Timeline, KeepVersion: g.cut.KeepRendered, Frames: g.frames, Runner: converter, Blobs: cfg.Blobs, Quotas: g.quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
+		Timeline: g.cut.Timeline, KeepVersion: g.cut.KeepRendered, Record: g.cut.RecordRender, Frames: g.frames, Runner: converter, Blobs: cfg.Blobs, Quotas: g.quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
 	})
 	g.vhs = vhs.New(vhs.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, ServeFile: g.media.Whole, Converter: converter, Logger: g.log})
 	g.rgthree = &rgthree.Handler{Workshop: g.caps}

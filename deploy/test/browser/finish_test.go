@@ -5,6 +5,7 @@ package browser_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -70,4 +71,41 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 	if ann.JSON(t, "GET", "/workshop/cut/render", nil, &render); render.State != "" {
 		t.Errorf("a cancelled render is %s", render.State)
 	}
+}
+
+// renderCut presses Render cut, and returns the new take's ID.
+func renderCut(t *testing.T, p *browser.Page, c *e2e.Client) string {
+	t.Helper()
+	p.ClickOn("[data-cut=render]", 1)
+	var render struct{ Take, Error string }
+	e2e.Until(t, 2*time.Minute, "the render", func() bool {
+		c.JSON(t, "GET", "/workshop/cut/render", nil, &render)
+		return render.Take != "" || render.Error != ""
+	})
+	if render.Error != "" {
+		t.Fatal(render.Error)
+	}
+	return render.Take
+}
+
+func TestFinishKeepsTheTitleAndTheComments(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{}, mediatest.Clip{First: 100})
+	ann.JSON(t, "POST", "/workshop/film", map[string]any{"title": "Who is <there>?"}, nil)
+	p.Reload()
+	p.When(`document.querySelector("[data-cut=title]")?.value === "Who is <there>?"`)
+	take := renderCut(t, p, ann)
+	var share struct{ ID, Title string }
+	if ann.JSON(t, "POST", "/workshop/takes/"+take+"/share", map[string]any{"class": true}, &share); share.Title != "Who is <there>?" {
+		t.Errorf("the render is shared as %q", share.Title)
+	}
+	ann.JSON(t, "POST", "/workshop/shared/"+share.ID+"/comments", map[string]any{"text": "Hold <b>this</b>", "at_ms": 1250}, nil)
+
+	p.Reload()
+	p.WaitText("Hold <b>this</b>")
+	p.ClickOn(".comment-pins i", 1)
+	awaitCutFrame(t, p, 30, 106)
+	p.ClickOn("[data-cut=earlier]", 1)
+	p.WaitText("Shot 1 · 00:00:00:06")
+	everywhere(t, p, "cut-comments")
 }

@@ -72,7 +72,7 @@ func (k *Carrier) cut(c *web.Call) (cut.Export, error) {
 func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export, files map[cluster.Ref]parcel.File) []parcel.File {
 	var used []*cut.Clip
 	paths, names := map[cluster.Ref]location{}, uniqueNames{}
-	t := timelineOf(e.Timeline, func(clip *cut.Clip) location {
+	t := timelineOf(e, func(clip *cut.Clip) location {
 		if _, ok := paths[clip.File.Ref]; !ok {
 			stem, ext := mediaName(clip)
 			name := stem + strings.Trim(names.suffix(stem, ext), " ()") + ext

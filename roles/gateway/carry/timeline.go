@@ -52,6 +52,8 @@ type event struct {
 	at      location // zero for a gap
 	note    string
 	markers []marker
+	// feedback holds the comments on renders of the cut, including private ones.
+	feedback []marker
 }
 
 // marker is a comment on a frame that the event uses.
@@ -62,7 +64,8 @@ type marker struct {
 }
 
 // timelineOf places a cut's clips. One for which locate has no path becomes a gap.
-func timelineOf(from cut.Timeline, locate func(*cut.Clip) location) timeline {
+func timelineOf(export *cut.Export, locate func(*cut.Clip) location) timeline {
+	from := &export.Timeline
 	t := timeline{title: from.Title, rate: from.Rate, events: make([]event, len(from.Clips))}
 	for i, clip := range from.Clips {
 		e := &t.events[i]
@@ -70,6 +73,12 @@ func timelineOf(from cut.Timeline, locate func(*cut.Clip) location) timeline {
 			e.at = locate(&clip)
 		}
 		e.Gap = e.at.Path == ""
+	}
+	for _, c := range export.Comments {
+		if c.Clip >= 0 {
+			e := &t.events[c.Clip]
+			e.feedback = append(e.feedback, marker{c.Comment, c.SourceFrame, c.Frame - e.Start})
+		}
 	}
 	return t
 }
@@ -155,7 +164,7 @@ func homeTimeline(e *cut.Export, list []packed, in *inputs, all bool) timeline {
 	if !all || len(e.Timeline.Clips) == 0 || !e.Saved && !complete {
 		return starredTimeline(starred)
 	}
-	t := timelineOf(e.Timeline, func(c *cut.Clip) location {
+	t := timelineOf(e, func(c *cut.Clip) location {
 		if p := byID[c.Take]; p != nil {
 			return p.location
 		}
@@ -192,6 +201,11 @@ func (t *timeline) annotate(all []takes.Take, drafts map[string]string, comments
 		e := &t.events[i]
 		if e.Gap {
 			continue
+		}
+		for _, m := range e.feedback {
+			if private || !m.Private {
+				e.markers = append(e.markers, m)
+			}
 		}
 		var texts []string
 		for id := e.Take; id != ""; id = drafts[id] {

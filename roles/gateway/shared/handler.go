@@ -36,6 +36,8 @@ type Handler struct {
 	Media      *media.Store
 	Propose    cluster.Proposer
 	Quotas     *quota.Book
+	// RenderTitle returns the title of a rendered cut, or "" for any other file.
+	RenderTitle func(context.Context, cluster.User, *files.File) string
 }
 
 func (h *Handler) viewer(u cluster.User) viewer {

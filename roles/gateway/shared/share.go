@@ -32,10 +32,30 @@ func (h *Handler) Share(c *web.Call) {
 }
 
 // Uncleaned is GET /workshop/takes/{take}/share. It names the files that would be passed on with their
-// metadata if the take were shared with its workflow, so that the owner can decide.
+// metadata if the take were shared with its workflow, so that the owner can decide. With ?title=1 it
+// gives the title of a rendered cut instead.
 func (h *Handler) Uncleaned(c *web.Call) {
+	if c.QueryArgs().GetBool("title") {
+		title, err := h.renderTitle(c)
+		answer(c, map[string]string{"title": title}, err)
+		return
+	}
 	names, err := h.uncleaned(c)
 	answer(c, map[string][]string{"uncleaned": names}, err)
+}
+
+func (h *Handler) renderTitle(c *web.Call) (string, error) {
+	take, err := h.ownTake(c)
+	if err != nil {
+		return "", err
+	}
+	return h.defaultTitle(c, take), nil
+}
+
+// defaultTitle is empty unless the take is a rendered cut.
+func (h *Handler) defaultTitle(c *web.Call, take *takes.Take) string {
+	title := []rune(h.RenderTitle(c, c.User, &take.File))
+	return string(title[:min(len(title), sharing.MaxTitle)])
 }
 
 func (h *Handler) uncleaned(c *web.Call) ([]string, error) {
@@ -97,6 +117,9 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 		Owner: c.User, Take: take.ID, File: files.Picked{Place: take.File.Place, Ref: take.File.Ref}, Frames: int64(len(take.Frames())),
 		Title: cluster.Plain(in.Title, MaxRequest), To: sharing.Audience(in.Audience), Workflow: in.Workflow,
 		AllowUncleaned: in.Workflow && in.AllowUncleaned,
+	}
+	if cmd.Title == "" {
+		cmd.Title = h.defaultTitle(c, take)
 	}
 	switch { // shot and file names can quote the prompt, so they are never the default
 	case cmd.Title != "":

@@ -15,10 +15,11 @@ type Export struct {
 	Starred  []string          // the IDs of all starred takes, in the order in which their shots were begun
 	Finals   map[string]string // the ID of each draft's overnight final
 	Drafts   map[string]string // the ID of each final's draft, which is always older
+	Comments []Comment         // on renders
 	Names    map[string]string // the name to show for each ID
 }
 
-// Export returns the caller's cut. It fails if a shot's file can't be read, and then only Timeline and Saved are missing.
+// Export returns the caller's cut. It fails if a shot's file can't be read, and then only Timeline, Saved and Comments are missing.
 func (s *Service) Export(c *web.Call) (Export, error) {
 	lib := s.library(c)
 	e := Export{Drafts: lib.drafts, Finals: map[string]string{}, Names: map[string]string{}}
@@ -39,7 +40,7 @@ func (s *Service) Export(c *web.Call) (Export, error) {
 	slices.SortStableFunc(e.Starred, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
 	t, revision, err := s.current(c, lib)
 	if err = cmp.Or(err, t.checkReadable()); err == nil {
-		e.Timeline, e.Saved = t, revision != ""
+		e.Timeline, e.Saved, e.Comments = t, revision != "", s.comments(c, lib, &t)
 	}
 	return e, err
 }

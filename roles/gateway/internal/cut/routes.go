@@ -1,6 +1,7 @@
 package cut
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -46,6 +47,7 @@ type timelineView struct {
 	Height     int                `json:"height"`
 	Clips      []clipView         `json:"clips"`
 	Sources    []sourceView       `json:"sources"` // the newest first
+	Comments   []Comment          `json:"comments"`
 	MaxClips   int                `json:"max_clips"`
 	MaxMinutes int                `json:"max_minutes"`
 }
@@ -87,7 +89,7 @@ func (s *Service) Get(c *web.Call) {
 	if c.QueryArgs().GetBool("starred") {
 		t = lib.starred(c)
 	}
-	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, []clipView{}, []sourceView{}, MaxClips, MaxMinutes}
+	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, []clipView{}, []sourceView{}, s.comments(c, lib, &t), MaxClips, MaxMinutes}
 	used := map[string]bool{}
 	for i := range t.Clips {
 		out.Clips, used[t.Clips[i].saved.ID] = append(out.Clips, viewOf(&t.Clips[i])), true
@@ -142,10 +144,18 @@ func (s *Service) save(c *web.Call, d *document, revision string, keepPrevious b
 	if d.Shots == nil {
 		return "", cluster.Errorf(cluster.Invalid, "The request has no list of clips.")
 	}
+	lib := s.library(c)
+	if d.Title == "" {
+		d.Title = cmp.Or(lib.film.Title, s.Title(c, c.User))
+	}
 	if err := d.validate(); err != nil {
 		return "", err
 	}
-	return s.write(c, s.library(c).resolve(c, d), revision, keepPrevious)
+	revision, err := s.write(c, lib.resolve(c, d), revision, keepPrevious)
+	if err == nil && d.Title != lib.title() {
+		err = s.renameFilm(c, d.Title)
+	}
+	return revision, err
 }
 
 // Add is POST /workshop/cut/add with {"ids"}. It appends the takes and uploads that aren't in the cut

@@ -12,12 +12,14 @@ import (
 	"unicode"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -49,6 +51,8 @@ type Service struct {
 	Film      *film.Service
 	Files     func(func(*files.Table))
 	Propose   cluster.Proposer
+	Blobs     blob.Store
+	Comments  func(context.Context, cluster.User) map[string]shared.Markers // by take ID
 	Now       func() time.Time
 }
 
@@ -75,8 +79,11 @@ type shot struct {
 
 func (s *shot) valid() bool {
 	return s.ID != "" && len(s.ID) <= maxName && 0 <= s.In && s.In < s.Out && s.Out <= maxFrame &&
-		min(s.Rate.Num, s.Rate.Den) > 0 && max(s.Rate.Num, s.Rate.Den) <= maxRateTerm &&
-		min(s.Width, s.Height) >= 0 && max(s.Width, s.Height) <= maxSide
+		validRate(s.Rate) && min(s.Width, s.Height) >= 0 && max(s.Width, s.Height) <= maxSide
+}
+
+func validRate(r mediafile.Fraction) bool {
+	return min(r.Num, r.Den) > 0 && max(r.Num, r.Den) <= maxRateTerm
 }
 
 // validate checks a document from outside, and tidies its names.
@@ -171,6 +178,9 @@ func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision strin
 		t = lib.starred(c)
 	default:
 		t = lib.resolve(c, d)
+		if lib.film.Title != "" {
+			t.Title = lib.title()
+		}
 	}
 	return t, revision, err
 }

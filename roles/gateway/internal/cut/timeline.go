@@ -7,7 +7,8 @@
 //	timeline.go  timing, which ui/desk/js/parts/cut-timeline.js repeats
 //	store.go     the saved document        library.go  the files that a cut can use
 //	starred.go   the first cut             routes.go   the page's requests
-//	versions.go  earlier versions
+//	versions.go  earlier versions          title.go    what it shares with the film
+//	renders.go   what each render shows    comments.go comments on renders
 package cut
 
 import (

@@ -15,13 +15,26 @@ import (
 // Service handles the routes under /workshop/film. All fields are required.
 type Service struct {
 	Store
-	Shots    *shots.Index
-	Media    *media.Store
-	Course   func() course.Table
-	Now      func() time.Time
+	Shots  *shots.Index
+	Media  *media.Store
+	Course func() course.Table
+	Now    func() time.Time
+	Cut    Cut
+}
+
+// Cut is the participant's cut, which shares the film's title.
+type Cut interface {
+	Title(context.Context, cluster.User) string
+	FollowFilm(*web.Call, Change) error
+}
+
+// Change describes an edit of the film that the cut follows.
+type Change struct {
+	Title *string // nil if it was not edited
 }
 
 // Current returns a user's film with all its shots, and with the class's format where it has none of its own.
+// An untitled film has the cut's title.
 func (s *Service) Current(ctx context.Context, u cluster.User) (Film, error) {
 	f, err := s.Read(ctx, u)
 	list, class := s.Shots.Of(ctx, u), s.Course()
@@ -30,6 +43,9 @@ func (s *Service) Current(ctx context.Context, u cluster.User) (Film, error) {
 		f.FormatSince = max(f.FormatSince, class.FormatSince)
 	}
 	defaults := class.Defaults.OrStandard()
+	if f.Title == "" {
+		f.Title = s.Cut.Title(ctx, u)
+	}
 	f.Shape, f.FPS = cmp.Or(f.Shape, defaults.Shape), cmp.Or(f.FPS, defaults.FPS)
 	for i := range f.Shots {
 		shot := list.Lookup(f.Shots[i].ID, "")
@@ -82,17 +98,23 @@ func (s *Service) Edit(c *web.Call) {
 	if !c.Read(&r) {
 		return
 	}
-	s.answer(c, nil, s.Update(c, func(f *Film, _ *shots.List) error {
+	var change Change
+	err := s.Update(c, func(f *Film, _ *shots.List) error {
 		if r.Title != nil {
 			if f.Title = cluster.Plain(*r.Title, 4*maxTitle); len(f.Title) > maxTitle {
 				return invalid("This title is too long. Shorten it and try again.")
 			}
+			change.Title = &f.Title
 		}
 		if r.Shape != nil || r.FPS != nil {
 			f.Shape, f.FPS, f.FormatSince = *cmp.Or(r.Shape, &f.Shape), *cmp.Or(r.FPS, &f.FPS), s.Now().UnixMilli()
 		}
 		return course.CheckFormat(f.Shape, f.FPS)
-	}))
+	})
+	if err == nil {
+		err = s.Cut.FollowFilm(c, change)
+	}
+	s.answer(c, nil, err)
 }
 
 func invalid(format string, args ...any) error {

@@ -45,11 +45,13 @@ type Config struct {
 	Timeline func(*web.Call) (cut.Timeline, error)
 	// KeepVersion adds the timeline to the caller's earlier versions.
 	KeepVersion func(*web.Call, *cut.Timeline) error
-	Frames      *frames.Service
-	Runner      *ffmpeg.Runner
-	Blobs       blob.Store
-	Quotas      *quota.Book
-	Propose     cluster.Proposer
+	// Record saves the timeline that a file was rendered from.
+	Record  func(context.Context, cluster.User, cluster.Ref, *cut.Timeline) error
+	Frames  *frames.Service
+	Runner  *ffmpeg.Runner
+	Blobs   blob.Store
+	Quotas  *quota.Book
+	Propose cluster.Proposer
 	// Account returns a value that changes when a username passes to someone else.
 	Account func(cluster.User) string
 	Logger  *slog.Logger

@@ -40,6 +40,7 @@ type fixture struct {
 	t        *testing.T
 	service  *Service
 	timeline cut.Timeline
+	recorded cluster.Ref
 	account  string
 	kept     []int64 // the length of each version
 }
@@ -52,7 +53,11 @@ func newFixture(t *testing.T, rate mediafile.Fraction) *fixture {
 	f.service = New(Config{
 		Timeline: func(*web.Call) (cut.Timeline, error) { return f.timeline, nil }, Frames: &frames.Service{Media: store, Runner: runner},
 		KeepVersion: func(_ *web.Call, t *cut.Timeline) error { f.kept = append(f.kept, t.Frames()); return nil },
-		Runner:      runner, Blobs: w.Blobs, Quotas: w.Quotas, Propose: w.Propose, Account: func(cluster.User) string { return f.account }, Logger: w.Logger, Now: time.Now,
+		Record: func(_ context.Context, _ cluster.User, ref cluster.Ref, _ *cut.Timeline) error {
+			f.recorded = ref
+			return nil
+		},
+		Runner: runner, Blobs: w.Blobs, Quotas: w.Quotas, Propose: w.Propose, Account: func(cluster.User) string { return f.account }, Logger: w.Logger, Now: time.Now,
 	})
 	return f
 }
@@ -108,6 +113,9 @@ func (f *fixture) render() (files.File, string) {
 	}
 	if !slices.Contains(f.kept, got.Frames) {
 		f.t.Errorf("the rendered cut is not among the versions %v", f.kept)
+	}
+	if f.recorded != all[0].Ref {
+		f.t.Error("the render has no record")
 	}
 	return all[0], f.save(all[0].Ref, "cut.mp4")
 }
@@ -305,6 +313,18 @@ func TestLargeCutsAreScaledDown(t *testing.T) {
 	for _, c := range [][4]int{{3840, 2160, 1920, 1080}, {2160, 3840, 1080, 1920}, {1920, 1088, 1920, 1088}, {2048, 2048, 1088, 1088}, {321, 1, 322, 2}} {
 		if got := formatOf(&cut.Timeline{Width: c[0], Height: c[1]}); got.width != c[2] || got.height != c[3] {
 			t.Errorf("%d by %d becomes %+v", c[0], c[1], got)
+		}
+	}
+}
+
+func TestRendersAreNamedAfterTheTitle(t *testing.T) {
+	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
+	for _, c := range [][2]string{
+		{"The Lighthouse", "The Lighthouse.mp4"}, {"The Lighthouse", "The Lighthouse (2).mp4"}, {"灯台 1/2... or not...", "灯台 1_2. or not.mp4"}, {"..", "Cut.mp4"},
+	} {
+		place, err := f.service.adopt(t.Context(), "ann", files.File{Ref: f.Store([]byte("x")), Size: 1}, c[0])
+		if err != nil || place.Name != c[1] {
+			t.Errorf("%q is stored as %q, %v", c[0], place.Name, err)
 		}
 	}
 }

@@ -1,12 +1,15 @@
 package render
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"os"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -14,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/film"
+	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
@@ -57,7 +61,10 @@ func (s *Service) render(ctx context.Context, j *job) (take string, err error) {
 	if s.cfg.Account(j.user) != j.account {
 		return "", context.Canceled
 	}
-	return s.addTake(ctx, j.user, f)
+	if err := s.cfg.Record(ctx, j.user, f.Ref, &j.timeline); err != nil {
+		s.cfg.Logger.Warn("could not record what a rendered cut shows", "err", err)
+	}
+	return s.addTake(ctx, j.user, f, j.timeline.Title)
 }
 
 // storeFiles checks the movie, and stores it and its poster as blobs.
@@ -94,20 +101,48 @@ func (s *Service) storeFiles(ctx context.Context, j *job, workspace *ffmpeg.Work
 }
 
 // addTake adds the file to the shot of rendered cuts.
-func (s *Service) addTake(ctx context.Context, user cluster.User, f files.File) (string, error) {
+func (s *Service) addTake(ctx context.Context, user cluster.User, f files.File, title string) (string, error) {
 	f.Created = s.cfg.Now().UnixMilli()
-	f.Place = files.Place{Area: files.Output, Subfolder: cut.RenderFolder, Name: fmt.Sprintf("cut_%d.mp4", f.Created)}
-	outcome, err := web.Commit(ctx, s.cfg.Propose, &files.Adopt{User: user, Files: []files.File{f}})
-	if err != nil {
+	var err error
+	if f.Place, err = s.adopt(ctx, user, f, title); err != nil {
 		return "", err
-	}
-	var added []files.Place
-	if err := outcome.Decode(&added); err != nil || !slices.Contains(added, f.Place) {
-		return "", errors.Join(err, errors.New("the render's file name is in use"))
 	}
 	move := &rows.MoveTakes{User: user, At: f.Created, Moves: []rows.Move{{Paths: []string{f.Place.Path()}, Shot: shotKey, Title: shotTitle}}}
 	if _, err := web.Commit(context.WithoutCancel(ctx), s.cfg.Propose, move); err != nil { // it is still a take, without a shot
 		s.cfg.Logger.Debug("could not put a rendered cut into its shot", "err", err)
 	}
 	return takes.FileID(&f), nil
+}
+
+const (
+	maxFileTitle = 120 // bytes
+	maxNumbered  = 999 // renders with one title
+)
+
+var repeatedDots = regexp.MustCompile(`\.{2,}`)
+
+// adopt stores the file as "TITLE.mp4", or as "TITLE (2).mp4" and so on if that name is in use.
+func (s *Service) adopt(ctx context.Context, user cluster.User, f files.File, title string) (files.Place, error) {
+	// /view refuses a name with two dots in a row.
+	stem := strings.TrimRight(repeatedDots.ReplaceAllString(cluster.Clip(title, maxFileTitle), "."), ". ")
+	stem = cmp.Or(strings.TrimLeft(stem, ". "), "Cut")
+	for n := 1; n <= maxNumbered; n++ {
+		suffix := ""
+		if n > 1 {
+			suffix = fmt.Sprintf(" (%d)", n)
+		}
+		f.Place = files.Place{Area: files.Output, Subfolder: cut.RenderFolder, Name: parcel.Name(stem + suffix + ".mp4")}
+		if _, inUse := s.cfg.Frames.Media.UserFile(user, f.Place.Path()+" [output]"); inUse {
+			continue
+		}
+		outcome, err := web.Commit(ctx, s.cfg.Propose, &files.Adopt{User: user, Files: []files.File{f}})
+		if err != nil {
+			return f.Place, err
+		}
+		var added []files.Place
+		if err := outcome.Decode(&added); err != nil || slices.Contains(added, f.Place) {
+			return f.Place, err
+		}
+	}
+	return f.Place, errors.New("the render's file name is in use")
 }

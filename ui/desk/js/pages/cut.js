@@ -1,4 +1,5 @@
 // Cut: the participant's shots in order, trimmed and played straight through.
+import { CommentList } from "../parts/cut-comments.js";
 import { Inspector, rateLabel, sourceButton } from "../parts/cut-inspector.js";
 import { CutStore, withKey } from "../parts/cut-store.js";
 import { fps, indexAt, layOut, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
@@ -140,6 +141,7 @@ const inspector = new Inspector({
   mark, commit, nudge, remove, reset: resetTrim, trim: (edge, to) => trim(selected(), edge, to),
   swap: (id) => swap(new Map([[timeline.clips[selected()].key, id]])),
 });
+const commentList = new CommentList(seek);
 const render = new RenderPanel(whenSaved, findGaps);
 const title = el("input.far", { "aria-label": "Title", maxlength: 60, "data-cut": "title", onchange: rename, onkeydown: (event) => event.key === "Enter" && viewer.focus() });
 const undo = button("Undo", { square: true, icon: "undo", acts: true, "data-cut": "undo", press: () => cut.undo() });
@@ -169,6 +171,9 @@ function draw() {
     film.fps = fps(timeline.rate);
     film.go(film.frame);
   }
+  const comments = cut.viewing ? [] : cut.comments;
+  track.drawComments(comments);
+  commentList.draw(comments, timeline.rate);
   inspected = undefined;
   drawPosition();
   const { clips, frames, rate, width, height } = timeline;
@@ -259,7 +264,7 @@ editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.unseen", "Cut"), title, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
     el("div#cut-actions.line.wrap", undo, redo, versions, more, el("div#deliver.line.wrap", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
-  el("div#notices.stack"), render.node, editor, el("p#limits.quiet.small"));
+  el("div#notices.stack"), render.node, editor, commentList.node, el("p#limits.quiet.small"));
 // After a click on a button, Space still plays the cut instead of pressing that button again.
 $("#main").addEventListener("click", (event) => {
   if (event.detail && document.activeElement.matches("main button")) viewer.node.focus({ preventScroll: true });

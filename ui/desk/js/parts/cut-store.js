@@ -34,10 +34,13 @@ export class CutStore {
   problem = "";
   /** Empty until the cut is first saved. */
   revision = "";
+  /** @type {import("./cut-comments.js").CutComment[]} Placed in the cut as it was last loaded. */
+  comments = [];
   limits = { clips: 0, minutes: 0 };
   /** The label of the earlier version that is shown in place of the cut, or "". */
   viewing = "";
   #keepPrevious = false; // the next save asks the server to keep what it replaces
+  #savedTitle = "";
   #committed = this.version; // differs from version during a drag
   /** @type {Version | null} Sent again before anything newer, because the server may have saved it. */
   #unconfirmed = null;
@@ -64,7 +67,8 @@ export class CutStore {
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
     const adopt = discard || idle && this.state === "saved" && this.version === before;
     const changed = adopt && (discard || !saved.revision || saved.revision !== this.revision) && !same(before, saved);
-    if (adopt) [this.revision, this.state, this.#unconfirmed] = [saved.revision, "saved", null];
+    if (adopt) [this.revision, this.state, this.#unconfirmed, this.comments] = [saved.revision, "saved", null, saved.comments];
+    if (adopt) this.#savedTitle = saved.title;
     if (changed) {
       if (before.title) this.past.push(before);
       this.version = this.#committed = versionOf(saved);
@@ -166,10 +170,13 @@ export class CutStore {
       for (let sent; sent !== this.#committed; this.#unconfirmed = null) {
         sent = this.#unconfirmed ??= this.#committed;
         const keep = this.#keepPrevious;
-        this.revision = (await post("cut", { ...sent, revision: this.revision, keep_previous: keep })).revision;
+        const title = sent.title === this.#savedTitle ? undefined : sent.title; // The film may have been renamed meanwhile.
+        this.revision = (await post("cut", { ...sent, title, revision: this.revision, keep_previous: keep })).revision;
+        this.#savedTitle = sent.title;
         if (keep && sent === this.#committed) this.#keepPrevious = false;
       }
       this.state = "saved";
+      if (this.comments.length) this.load().catch(() => {}); // Otherwise they move at the next refresh.
     } catch (error) {
       this.state = error.status === 409 ? "conflict" : "failed";
       this.problem = error.message;

@@ -47,9 +47,10 @@ export class Track {
   #frame = 0;
   #ruler = el("div.ruler", { "aria-hidden": "true", onpointerdown: (event) => this.#scrub(event) });
   #playhead = el("i.playhead");
+  #pins = el("div.comment-pins", { "aria-hidden": "true" });
   #marker = el("i.drop-marker", { hidden: true });
   list = el("div.track", { role: "listbox", "aria-label": "Shots in the cut", "aria-orientation": "horizontal", tabindex: 0 });
-  #content = el("div.timeline-content", this.#ruler, this.list, this.#playhead, this.#marker);
+  #content = el("div.timeline-content", this.#ruler, this.#pins, this.list, this.#playhead, this.#marker);
   node = el("div.timeline", this.#content);
 
   /** @param {Actions} actions */
@@ -79,12 +80,19 @@ export class Track {
     this.#measure();
   }
 
+  /** @param {import("./cut-comments.js").CutComment[]} comments */
+  drawComments(comments) {
+    keep(this.#pins, comments.filter((comment) => comment.clip >= 0), "id", ({ frame, author_name: author, text }) =>
+      el("i", { title: `${author}: ${text}`, style: { "--frame": frame }, onclick: () => this.#actions.seek(frame) }));
+  }
+
   #measure() {
     const { clips, frames, rate } = this.#timeline, room = this.node.clientWidth - 2 * this.#content.offsetLeft - 1;
     const typical = clips.map((clip) => clip.length).sort((a, b) => a - b)[clips.length >> 1];
     if (!this.#trimming) this.#scale = frames ? Math.min(maxWidth / frames, Math.max(room / frames, typicalClipWidth / typical)) : room / fps(rate) / 10;
     const width = Math.max(room, frames * this.#scale), second = fps(rate) * this.#scale;
     this.#content.style.width = `${width}px`;
+    this.#content.style.setProperty("--frame-width", `${this.#scale}px`);
     clips.forEach((clip, i) => {
       const node = this.list.children[i];
       node.style.width = `${clip.length * this.#scale}px`;

@@ -25,10 +25,12 @@ export const whoSeesTakes = "Classmates can't see your takes until you share the
 
 /**
  * Suggests a title that names the take's shot, unless that would show the prompt. The dialog shows it before anyone else sees it.
- * @param {{n?: number, shot?: string, shot_title?: string, shot_title_is_prompt?: boolean}} take
+ * A rendered cut is named after its film.
+ * @param {{file?: {subfolder?: string, filename: string}, n?: number, shot?: string, shot_title?: string, shot_title_is_prompt?: boolean}} take
  * @returns {string}
  */
-export function suggestedTitle({ n, shot, shot_title: title = shot, shot_title_is_prompt: isPrompt }) {
+export function suggestedTitle({ file, n, shot, shot_title: title = shot, shot_title_is_prompt: isPrompt }) {
+  if (file?.subfolder === "cuts" && !/^cut_\d+\./.test(file.filename) && title === "Rendered cuts") return file.filename.replace(/( \(\d+\))?\.mp4$/, "");
   const name = isPrompt ? "" : [...(title ?? "").replace(/^Class\/\d+ /, "")].slice(0, 80).join("");
   if (!n) return name;
   return name ? `${name}, take ${n}` : `Take ${n}`;
@@ -111,6 +113,9 @@ function withEdits(current, opened, saved) {
  */
 export function shareDialog({ take, title, frames, share, people, changed }) {
   const name = el("input", { type: "text", maxlength: 100, value: share?.title ?? title, autofocus: true });
+  if (!share) { // A file name can't hold every title. Without a reply, the suggestion stays.
+    get(`takes/${take}/share?title=1`).then((render) => render.title && name.value === title && (name.value = render.title), () => {});
+  }
   const instructor = checkbox(share?.to.instructor), everyone = checkbox(share?.to.class), workflow = checkbox(share?.workflow);
   const classmates = people.map((p) => ({ ...p, box: checkbox(share?.to.people?.includes(p.user)) }));
   const followClass = () => {
