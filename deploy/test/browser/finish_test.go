@@ -109,3 +109,21 @@ func TestFinishKeepsTheTitleAndTheComments(t *testing.T) {
 	p.WaitText("Shot 1 · 00:00:00:06")
 	everywhere(t, p, "cut-comments")
 }
+
+func TestFinishChoosesTheFormatAndMarksOtherShots(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{Height: 180}, mediatest.Clip{Rate: "30", Frames: 30, First: 100, Width: 192, Height: 320})
+	const marked = `[...document.querySelectorAll(".clip:has(.mismatch)")].map((clip) => clip.title).join()`
+	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "b.mp4 0-30 24+24")
+	p.WaitText("16:9 · 24 fps")
+	p.When(marked + ` === "b.mp4"`)
+
+	p.ClickOn("[data-cut=format]", 1)
+	p.When(`!!document.querySelector("dialog [name=shape]")`)
+	p.Text(`(document.querySelector("dialog [name=shape]").value = "1:1", document.querySelector("dialog [name=fps]").value = "30")`)
+	p.Click("^Save$")
+	awaitCut(t, p, ann, "a.mp4 0-24 0+30", "b.mp4 0-30 30+30")
+	p.WaitText("This shot is 24 fps and the cut is 30 fps, so some frames are repeated. This shot has a different shape")
+	p.When(`(({width, height}) => width > 100 && Math.abs(width - height) < 1)(document.querySelector("[data-front]")?.getBoundingClientRect() ?? {})`)
+	everywhere(t, p, "cut-format")
+}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -14,24 +13,18 @@ import (
 // maxEvents is the limit of one CMX 3600 list, whose events have three digits.
 const maxEvents = 999
 
-// edlRate returns the timeline's rate, or 24 fps if SMPTE timecode does not have that rate.
-func (t *timeline) edlRate() mediafile.Fraction {
-	return standardRates[max(0, slices.IndexFunc(standardRates, func(r mediafile.Fraction) bool { return sameRate(r, t.rate) }))]
-}
-
 // edls writes the timeline as CMX 3600 edit decision lists: more than one only if it exceeds the
 // limits of the format.
 func (t *timeline) edls() (lists [][]byte) {
-	rate := t.edlRate()
+	rate := t.rate
 	base := int64(labelRate(rate))
 	start, end := startHour*3600*base, hoursInDay*3600*base
-	length := func(e *event) int64 { return framesIn(float64(e.Length)/t.rate.Float(), rate) }
 	for events := t.events; len(events) > 0; {
 		var b strings.Builder
 		// Readers refuse a comment before the first event, so the title states the rate.
 		fmt.Fprintf(&b, "TITLE: %s, %s fps\nFCM: NON-DROP FRAME\n", oneLine(t.title), formatRate(rate.Float()))
-		for n, at := 1, start; len(events) > 0 && n <= maxEvents && (n == 1 || at+length(&events[0]) < end); n++ {
-			frames := length(&events[0])
+		for n, at := 1, start; len(events) > 0 && n <= maxEvents && (n == 1 || at+events[0].Length < end); n++ {
+			frames := events[0].Length
 			events[0].writeEDL(&b, n, timecode(at, base), frames, rate)
 			at += frames
 			events = events[1:]
@@ -74,8 +67,7 @@ func (e *event) writeEDL(b *strings.Builder, number int, at mediafile.Timecode, 
 		fmt.Fprintf(b, "* COMMENT: %s\n", oneLine(e.note))
 	}
 	for _, m := range e.markers { // locators have record timecodes
-		offset := min(frames-1, (m.offset*frames+e.Length-1)/e.Length)
-		fmt.Fprintf(b, "* LOC: %s %-7s %s\n", advance(at, offset), m.colour(), m.text())
+		fmt.Fprintf(b, "* LOC: %s %-7s %s\n", advance(at, m.offset), m.colour(), m.text())
 	}
 }
 

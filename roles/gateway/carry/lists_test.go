@@ -109,7 +109,7 @@ func TestTimelineRate(t *testing.T) {
 		for _, rate := range rates {
 			list = append(list, starred("a.mp4", 100, rate, 0))
 		}
-		if got := formatRate(starredOf(list).edlRate().Float()); got != want {
+		if got := formatRate(starredOf(list).rate.Float()); got != want {
 			t.Errorf("clips of %v fps get a timeline of %s, want %s", rates, got, want)
 		}
 	}

@@ -49,7 +49,7 @@ func sheet(list []packed, edit *timeline, zone cluster.TimeZone) []byte {
 	var b bytes.Buffer
 	data := map[string]any{"Shots": shots, "Zone": zone, "Omitted": edit.omitted, "CutLost": edit.cutLost}
 	if len(edit.events) > 0 {
-		data["Title"], data["Rate"] = edit.title, formatRate(edit.edlRate().Float())
+		data["Title"], data["Rate"] = edit.title, formatRate(edit.rate.Float())
 	}
 	if err := sheetPage.Execute(&b, data); err != nil {
 		panic(err) // the template and its data are ours

@@ -18,17 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
-// standardRates are the rates that editors offer for a timeline, in order of preference.
-var standardRates = []mediafile.Fraction{
-	{Num: 24, Den: 1},
-	{Num: 25, Den: 1},
-	{Num: 24000, Den: 1001},
-	{Num: 30, Den: 1},
-	{Num: 30000, Den: 1001},
-	{Num: 50, Den: 1},
-	{Num: 60, Den: 1},
-	{Num: 60000, Den: 1001},
-}
+var standardRates = cut.StandardRates()
 
 // An exported timeline runs from 01:00:00:00 to midnight at most.
 const (

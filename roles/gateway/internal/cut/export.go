@@ -39,7 +39,7 @@ func (s *Service) Export(c *web.Call) (Export, error) {
 	}
 	slices.SortStableFunc(e.Starred, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
 	t, revision, err := s.current(c, lib)
-	if err = cmp.Or(err, t.checkReadable()); err == nil {
+	if err = cmp.Or(err, lib.filmErr, t.checkReadable()); err == nil {
 		e.Timeline, e.Saved, e.Comments = t, revision != "", s.comments(c, lib, &t)
 	}
 	return e, err

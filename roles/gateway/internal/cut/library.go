@@ -31,14 +31,15 @@ type library struct {
 	sources  map[string]*source // by ID
 	finals   map[string]*source // the newest overnight final, by its draft's ID
 	drafts   map[string]string  // the ID of every final's draft
-	film     film.Film          // empty if it can't be read now
+	film     film.Film          // empty, in the class's format, if it can't be read now
+	filmErr  error
 	describe func(context.Context, files.File) (mediafile.Description, error)
 }
 
 func (s *Service) library(c *web.Call) *library {
 	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, describe: s.Media.Describe}
 	names := s.Shots.Of(c, c.User)
-	lib.film, _ = s.Film.Current(c, c.User)
+	lib.film, lib.filmErr = s.Film.Current(c, c.User)
 	for _, t := range s.Takes.All(c) {
 		name, shot, title := t.File.Place.Name, names.Of(&t.Take), ""
 		if t.Number > 0 {
@@ -142,5 +143,5 @@ func (l *library) resolve(ctx context.Context, d *document) Timeline {
 		}
 		clips[i] = c
 	}
-	return layOut(d.Title, clips)
+	return l.layOut(d.Title, clips, d.Format)
 }

@@ -45,6 +45,7 @@ type timelineView struct {
 	Rate       mediafile.Fraction `json:"rate"`
 	Width      int                `json:"width"`
 	Height     int                `json:"height"`
+	Shape      string             `json:"shape,omitempty"` // the film's, unless the cut has its own format
 	Clips      []clipView         `json:"clips"`
 	Sources    []sourceView       `json:"sources"` // the newest first
 	Comments   []Comment          `json:"comments"`
@@ -80,16 +81,19 @@ func (s *Service) Get(c *web.Call) {
 	lib := s.library(c)
 	t, revision, err := s.current(c, lib)
 	if id := c.QueryArgs().Peek("version"); err == nil && len(id) > 0 {
-		t, err = s.version(c, lib, string(id))
+		t, err = s.version(c, lib, string(id), t.savedFormat())
 	}
 	if err != nil {
 		c.Fail(err)
 		return
 	}
 	if c.QueryArgs().GetBool("starred") {
-		t = lib.starred(c)
+		t = lib.layOut(t.Title, lib.starred(c).Clips, t.savedFormat())
 	}
-	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, []clipView{}, []sourceView{}, s.comments(c, lib, &t), MaxClips, MaxMinutes}
+	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, "", []clipView{}, []sourceView{}, s.comments(c, lib, &t), MaxClips, MaxMinutes}
+	if t.followsFilm {
+		out.Shape = lib.film.Shape
+	}
 	used := map[string]bool{}
 	for i := range t.Clips {
 		out.Clips, used[t.Clips[i].saved.ID] = append(out.Clips, viewOf(&t.Clips[i])), true
@@ -151,7 +155,12 @@ func (s *Service) save(c *web.Call, d *document, revision string, keepPrevious b
 	if err := d.validate(); err != nil {
 		return "", err
 	}
-	revision, err := s.write(c, lib.resolve(c, d), revision, keepPrevious)
+	stored, _, err := s.read(c, c.User)
+	if err != nil {
+		return "", err
+	}
+	d.Format = lib.formatToSave(c, stored)
+	revision, err = s.write(c, lib.resolve(c, d), revision, keepPrevious)
 	if err == nil && d.Title != lib.title() {
 		err = s.renameFilm(c, d.Title)
 	}

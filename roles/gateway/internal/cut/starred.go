@@ -59,7 +59,7 @@ func (l *library) starred(ctx context.Context) Timeline {
 			clips, saved = append(clips, *best), append(saved, best.saved)
 		}
 	}
-	return layOut(l.title(), clips)
+	return l.layOut(l.title(), clips, &format{FollowsFilm: true})
 }
 
 // best returns the first video, or else the first still, or nil.

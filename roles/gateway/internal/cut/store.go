@@ -58,8 +58,9 @@ type Service struct {
 
 // document is a saved cut. Its owner can also write it through /userdata, so it is validated when read.
 type document struct {
-	Title string `json:"title"`
-	Shots []shot `json:"clips"`
+	Title  string  `json:"title"`
+	Shots  []shot  `json:"clips"`
+	Format *format `json:"format,omitempty"` // nil in a cut from an earlier release
 }
 
 // shot is a saved clip, with enough about its file to keep its place as a gap.
@@ -90,6 +91,9 @@ func validRate(r mediafile.Fraction) bool {
 func (d *document) validate() error {
 	if d.Title = oneLine(d.Title); d.Title == "" {
 		d.Title = defaultTitle
+	}
+	if d.Format != nil && !d.Format.valid() {
+		d.Format = nil
 	}
 	for i := range d.Shots {
 		if d.Shots[i].Name = oneLine(d.Shots[i].Name); !d.Shots[i].valid() {
@@ -126,7 +130,7 @@ func (s *Service) read(ctx context.Context, u cluster.User) (_ *document, revisi
 var errChanged = cluster.Errorf(cluster.Conflict, "Your cut was changed in another tab or on another device.")
 
 func documentOf(t *Timeline) *document {
-	d := &document{Title: t.Title, Shots: make([]shot, len(t.Clips))}
+	d := &document{Title: t.Title, Shots: make([]shot, len(t.Clips)), Format: t.savedFormat()}
 	for i := range t.Clips {
 		d.Shots[i] = t.Clips[i].saved
 	}
@@ -164,10 +168,11 @@ func (s *Service) write(c *web.Call, t Timeline, revision string, keepPrevious b
 }
 
 // Timeline returns the caller's cut, made from their starred takes if they haven't saved one.
-// It fails if a shot's file can't be read.
+// It fails if the film or a shot's file can't be read.
 func (s *Service) Timeline(c *web.Call) (Timeline, error) {
-	t, _, err := s.current(c, s.library(c))
-	return t, cmp.Or(err, t.checkReadable())
+	lib := s.library(c)
+	t, _, err := s.current(c, lib)
+	return t, cmp.Or(err, lib.filmErr, t.checkReadable())
 }
 
 func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision string, err error) {

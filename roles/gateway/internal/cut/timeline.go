@@ -7,13 +7,12 @@
 //	timeline.go  timing, which ui/desk/js/parts/cut-timeline.js repeats
 //	store.go     the saved document        library.go  the files that a cut can use
 //	starred.go   the first cut             routes.go   the page's requests
-//	versions.go  earlier versions          title.go    what it shares with the film
+//	versions.go  earlier versions          film.go     what it shares with the film
 //	renders.go   what each render shows    comments.go comments on renders
+//	format.go    its frame rate and size
 package cut
 
 import (
-	"math"
-
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
@@ -25,18 +24,17 @@ const (
 	MaxMinutes = 30
 )
 
-const maxRate = 60 // of a timeline, in frames per second
-
-// stillRate counts a still's length, and is the rate of a cut without video.
+// stillRate counts a still's length.
 var stillRate = mediafile.Fraction{Num: 24, Den: 1}
 
-// Timeline is a cut with its files and timing resolved. It has the highest frame rate of its videos,
-// up to 60 fps, and the display size of the largest. Without video it has 24 fps and its first still's size.
+// Timeline is a cut with its files and timing resolved. Its rate is one of StandardRates.
 type Timeline struct {
 	Title         string
 	Rate          mediafile.Fraction
 	Width, Height int
 	Clips         []Clip
+
+	followsFilm bool
 }
 
 // Clip is one shot of a Timeline.
@@ -87,29 +85,11 @@ func (t Timeline) SourceFrame(clip Clip, i int64) int64 {
 	return clip.In + i*clip.Rate.Num*t.Rate.Den/(clip.Rate.Den*t.Rate.Num)
 }
 
-// layOut chooses the rate and size, and places the clips. Gaps count as the clips that they were, so
-// deleting a file moves nothing.
-func layOut(title string, clips []Clip) Timeline {
-	t := Timeline{Title: title, Clips: clips}
-	for i := range clips {
-		if s := &clips[i].saved; !s.Still {
-			if rate := s.timelineRate(); rate.Float() > t.Rate.Float() {
-				t.Rate = rate
-			}
-			if s.Width*s.Height > t.Width*t.Height {
-				t.Width, t.Height = s.Width, s.Height
-			}
-		}
-	}
-	if t.Rate.Num == 0 {
-		t.Rate = stillRate
-	}
-	if t.Width == 0 && len(clips) > 0 {
-		t.Width, t.Height = clips[0].saved.Width, clips[0].saved.Height
-	}
-	if t.Width == 0 || t.Height == 0 {
-		t.Width, t.Height = 1920, 1080
-	}
+// layOut places clips in the format that they imply.
+func layOut(title string, clips []Clip) Timeline { return layOutIn(formatOfClips(clips), title, clips) }
+
+func layOutIn(f format, title string, clips []Clip) Timeline {
+	t := Timeline{Title: title, Rate: f.Rate, Width: f.Width, Height: f.Height, Clips: clips, followsFilm: f.FollowsFilm}
 	var start int64
 	for i := range clips {
 		c := &clips[i]
@@ -117,14 +97,6 @@ func layOut(title string, clips []Clip) Timeline {
 		start += c.Length
 	}
 	return t
-}
-
-// timelineRate returns the rate that a video asks of the timeline. Editors can't use a rate such as 29.41.
-func (s *shot) timelineRate() mediafile.Fraction {
-	if fps := s.Rate.Float(); s.Variable || fps > maxRate || fps < 1 {
-		return mediafile.Fraction{Num: int64(min(maxRate, max(1, math.Round(fps)))), Den: 1}
-	}
-	return s.Rate
 }
 
 // rescale converts a number of frames to another rate, rounding to the nearest frame.

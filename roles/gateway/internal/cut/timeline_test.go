@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
@@ -26,15 +27,41 @@ func TestRateAndSize(t *testing.T) {
 	for want, shots := range map[string][]shot{
 		"{24 1} 1920x1080 0":       nil,
 		"{24 1} 4000x3000 72":      {still},
-		"{16 1} 200x100 96":        {still, video(rate(16, 1), 200)},
+		"{24 1} 200x100 144":       {still, video(rate(16, 1), 200)},
 		"{24 1} 300x100 168":       {video(rate(16, 1), 300), video(rate(24, 1), 200), video(rate(24000, 1001), 100)},
 		"{24000 1001} 300x100 120": {video(rate(16, 1), 300), video(rate(24000, 1001), 100)},
+		"{30000 1001} 100x100 48":  {video(rate(29982, 1000), 100)},
 		"{60 1} 100x100 12":        {video(rate(240, 1), 100)},
 		"{30 1} 100x100 49":        {{Out: 48, Rate: rate(2951, 100), Variable: true, Width: 100, Height: 100}},
 	} {
 		line := timelineOf(shots...)
 		if got := fmt.Sprintf("%v %dx%d %d", line.Rate, line.Width, line.Height, line.Frames()); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestTheFilmSetsRateAndShape(t *testing.T) {
+	for _, c := range []struct {
+		shape         string
+		width, height int
+		want          string
+	}{
+		{"16:9", 320, 192, "640x360"},
+		{"16:9", 1280, 736, "1280x720"},
+		{"16:9", 2160, 3840, "1920x1080"},
+		{"2.39:1", 1280, 536, "1280x536"},
+		{"4:3", 640, 480, "960x720"},
+		{"1:1", 1024, 1024, "1080x1080"},
+		{"9:16", 720, 1280, "720x1280"},
+	} {
+		lib := library{film: film.Film{Shape: c.shape, FPS: 25}}
+		line := lib.layOut("", []Clip{
+			clipOf(shot{Out: 60, Rate: rate(60, 1), Width: c.width, Height: c.height}),
+			clipOf(shot{Out: 24, Rate: stillRate, Still: true, Width: 4000, Height: 3000}),
+		}, &format{FollowsFilm: true})
+		if got := fmt.Sprintf("%dx%d", line.Width, line.Height); got != c.want || line.Rate != rate(25, 1) || line.Frames() != 50 {
+			t.Errorf("%+v gives %s with %d frames at %v", c, got, line.Frames(), line.Rate)
 		}
 	}
 }
@@ -81,7 +108,7 @@ func TestAcceptedDocumentsLayOut(t *testing.T) {
 		accepted++
 		line := timelineOf(d.Shots...)
 		c := line.Clips[0]
-		if last := line.SourceFrame(c, c.Length-1); line.Frames() > MaxMinutes*60*maxRate+2 || last < c.In || last >= c.Out {
+		if last := line.SourceFrame(c, c.Length-1); line.Frames() > MaxMinutes*60*60+2 || last < c.In || last >= c.Out {
 			t.Fatalf("%s has %d frames, and its first clip ends on frame %d", raw, line.Frames(), last)
 		}
 	}

@@ -183,9 +183,11 @@ func (s *Service) versionViews(c *web.Call) ([]versionView, error) {
 	return views, err
 }
 
-func (s *Service) version(c *web.Call, lib *library, id string) (Timeline, error) {
+// version returns an earlier version as restoring it would, in the format that the cut has now.
+func (s *Service) version(c *web.Call, lib *library, id string, f *format) (Timeline, error) {
 	list, _, err := s.versions(c, c.User)
 	if at := list.index(id); at >= 0 {
+		list[at].Cut.Format = f
 		return lib.resolve(c, &list[at].Cut), nil
 	}
 	return Timeline{}, cmp.Or[error](err, cluster.Errorf(cluster.NotFound, "This version of your cut is no longer available."))

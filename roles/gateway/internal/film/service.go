@@ -22,7 +22,7 @@ type Service struct {
 	Cut    Cut
 }
 
-// Cut is the participant's cut, which shares the film's title.
+// Cut is the participant's cut, which shares the film's title and format.
 type Cut interface {
 	Title(context.Context, cluster.User) string
 	FollowFilm(*web.Call, Change) error
@@ -30,7 +30,8 @@ type Cut interface {
 
 // Change describes an edit of the film that the cut follows.
 type Change struct {
-	Title *string // nil if it was not edited
+	Title  *string // nil if it was not edited
+	Format bool    // a shape or a frame rate was chosen
 }
 
 // Current returns a user's film with all its shots, and with the class's format where it has none of its own.
@@ -106,7 +107,7 @@ func (s *Service) Edit(c *web.Call) {
 			}
 			change.Title = &f.Title
 		}
-		if r.Shape != nil || r.FPS != nil {
+		if change.Format = r.Shape != nil || r.FPS != nil; change.Format {
 			f.Shape, f.FPS, f.FormatSince = *cmp.Or(r.Shape, &f.Shape), *cmp.Or(r.FPS, &f.FPS), s.Now().UnixMilli()
 		}
 		return course.CheckFormat(f.Shape, f.FPS)

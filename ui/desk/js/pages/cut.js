@@ -1,6 +1,7 @@
 // Cut: the participant's shots in order, trimmed and played straight through.
 import { CommentList } from "../parts/cut-comments.js";
-import { Inspector, rateLabel, sourceButton } from "../parts/cut-inspector.js";
+import { chooseFormat, formatLabel } from "../parts/cut-format.js";
+import { Inspector, sourceButton } from "../parts/cut-inspector.js";
 import { CutStore, withKey } from "../parts/cut-store.js";
 import { fps, indexAt, layOut, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
 import { Track } from "../parts/cut-track.js";
@@ -146,6 +147,9 @@ const render = new RenderPanel(whenSaved, findGaps);
 const title = el("input.far", { "aria-label": "Title", maxlength: 60, "data-cut": "title", onchange: rename, onkeydown: (event) => event.key === "Enter" && viewer.focus() });
 const undo = button("Undo", { square: true, icon: "undo", acts: true, "data-cut": "undo", press: () => cut.undo() });
 const redo = button("Redo", { square: true, icon: "redo", acts: true, "data-cut": "redo", press: () => cut.redo() });
+const formatText = el("span");
+const format = button(formatText, { after: "down", look: "plain", title: "Change the film's format", "data-cut": "format", hidden: true,
+  press: whenSaved(() => chooseFormat(cut.format, () => cut.load())) });
 const versions = button("Earlier versions", { square: true, icon: "clock", "data-cut": "versions",
   press: whenSaved(() => openVersions(versions, (version) => act(cut.view(version.id, versionLabel(version))))) });
 const more = button("More actions", { square: true, icon: "more", acts: true, press: () => menu(more, [
@@ -160,7 +164,7 @@ function rename() {
 }
 
 function draw() {
-  const { version, sources, state, limits } = cut, next = layOut(version.clips, sources);
+  const { version, sources, state, limits } = cut, next = layOut(version.clips, sources, cut.format);
   const finals = new Map([...sources.values()].reverse().map((source) => [source.final_of, source.id]));
   editor.hidden = false;
   track.draw(next, (clip) => finals.has(clip.id));
@@ -179,13 +183,16 @@ function draw() {
   const { clips, frames, rate, width, height } = timeline;
   if (document.activeElement !== title) title.value = version.title;
   $("#summary").textContent = clips.length
-    ? `${count(clips.length, "shot")} · ${timecode(frames, Math.round(fps(rate)))} · ${rateLabel(rate)} · ${width} × ${height}` : "No shots yet";
+    ? `${count(clips.length, "shot")} · ${timecode(frames, Math.round(fps(rate)))}` : "No shots yet";
   $("#saved").textContent = { saving: "Saving…", saved: cut.revision ? "Saved" : clips.length ? "From your starred takes" : "" }[state] ?? "Not saved";
-  $("#limits").textContent = `Up to ${limits.clips} shots and ${limits.minutes} minutes. The cut uses the highest frame rate and the largest size among its videos.`;
+  $("#limits").textContent = `Up to ${limits.clips} shots and ${limits.minutes} minutes.`;
   Object.assign(editor.dataset, { state, shots: clips.length });
   editor.toggleAttribute("data-viewing", Boolean(cut.viewing));
   $("#deliver").hidden = !clips.length || Boolean(cut.viewing);
-  more.disabled = title.readOnly = readOnly();
+  formatText.textContent = formatLabel(cut.format);
+  format.hidden = false;
+  editor.style.setProperty("--shape", String(width / height));
+  format.disabled = more.disabled = title.readOnly = readOnly();
   undo.disabled = !cut.past.length || readOnly();
   redo.disabled = !cut.future.length || readOnly();
   drawNotices(clips.filter((clip) => finals.has(clip.id)).map((clip) => [clip.key, finals.get(clip.id)]));
@@ -197,7 +204,7 @@ function drawPosition() {
   track.show(film.frame);
   if (clip && clip === inspected) return;
   inspected = clip;
-  inspector.draw(clip, `Shot ${index + 1} of ${timeline.clips.length}`, [...cut.sources.values()]);
+  inspector.draw(clip, `Shot ${index + 1} of ${timeline.clips.length}`, [...cut.sources.values()], timeline);
 }
 
 /** @param {[number, string][]} finals The clips that have an overnight final, as swap takes them. */
@@ -262,7 +269,7 @@ editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria
   el("div.choices", Object.keys(filters).map((name) => el("button", { type: "button", value: name, onclick: () => showInBin(name, binPage) }, name))),
   el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.unseen", "Cut"), title, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
+  el("header.head", el("div", el("h1.unseen", "Cut"), title, el("div.line.wrap", format, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" })))),
     el("div#cut-actions.line.wrap", undo, redo, versions, more, el("div#deliver.line.wrap", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
   el("div#notices.stack"), render.node, editor, commentList.node, el("p#limits.quiet.small"));
 // After a click on a button, Space still plays the cut instead of pressing that button again.

@@ -1,4 +1,5 @@
 // The panel for the shot under the playhead: its trim, its position and its other takes.
+import { mismatch, rateLabel } from "./cut-format.js";
 import { fps } from "./cut-timeline.js";
 import { button, el, icon, keep } from "./dom.js";
 import { still } from "./still.js";
@@ -9,9 +10,6 @@ import { timecode } from "./words.js";
 
 const stillSliderSeconds = 20;
 const maxTakes = 60;
-
-/** @type {(rate: import("./cut-timeline.js").Rate) => string} */
-export const rateLabel = (rate) => `${Number(fps(rate).toFixed(3))} fps`;
 
 /**
  * @typedef {object} Actions Each applies to the selected shot.
@@ -28,6 +26,7 @@ export class Inspector {
   #actions;
   #name = el("h2");
   #about = el("p.quiet.small");
+  #mismatch = el("p.mismatch.small");
   #takes = el("div.sources");
   #others = el("section.stack", { "data-acts": true }, el("h3", "Swap for another take"), this.#takes);
 
@@ -47,7 +46,7 @@ export class Inspector {
     this.trim = el("section.stack", this.bar,
       el("dl.trim-times", el("div", el("dt", "In"), this.times.in), el("div", el("dt", "Out"), this.times.out), el("div", el("dt", "Duration"), this.times.length)),
       el("div.line", { "data-acts": true }, this.markIn, action(["Set out", el("kbd", { "aria-hidden": "true" }, "O")], "set-out", () => actions.mark("out")), this.reset));
-    this.node = el("section.inspector", { "aria-label": "Selected shot" }, el("header", this.#name, this.#about), this.trim,
+    this.node = el("section.inspector", { "aria-label": "Selected shot" }, el("header", this.#name, this.#about, this.#mismatch), this.trim,
       el("div.line", { "data-acts": true },
         action("Earlier", "earlier", () => actions.nudge(-1), { icon: "back" }), action("Later", "later", () => actions.nudge(1), { after: "next" }),
         action("Remove from cut", "remove", actions.remove, { square: true, icon: "bin" })),
@@ -58,14 +57,16 @@ export class Inspector {
    * @param {Placed | undefined} clip
    * @param {string} position Such as "Shot 2 of 5".
    * @param {Source[]} sources
+   * @param {import("./cut-timeline.js").Format} cutFormat
    */
-  draw(clip, position, sources) {
+  draw(clip, position, sources, cutFormat) {
     this.node.toggleAttribute("data-empty", !clip);
     if (!clip) return;
     const { source, rate } = clip, base = Math.max(1, Math.round(fps(rate))), shot = source?.shot_id ?? clip.shot_id;
     this.#name.textContent = source?.name ?? clip.name;
     const format = [clip.still ? "Still" : rateLabel(rate), clip.width > 0 && `${clip.width} × ${clip.height}`];
     this.#about.textContent = [position, ...(source ? format : ["Deleted or replaced"])].filter(Boolean).join(" · ");
+    this.#mismatch.textContent = source ? mismatch(clip, cutFormat) : "";
     this.trim.hidden = !source;
     this.sliders.in.hidden = this.reset.hidden = Boolean(clip.still);
     const max = clip.still ? Math.max(clip.out, stillSliderSeconds * base) : clip.frames;

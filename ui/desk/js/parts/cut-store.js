@@ -1,5 +1,5 @@
 // The cut that is being edited: its undo history, and saving it after every change.
-import { fps } from "./cut-timeline.js";
+import { defaultFormat, fps } from "./cut-timeline.js";
 import { get, post } from "./gate.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
@@ -36,6 +36,7 @@ export class CutStore {
   revision = "";
   /** @type {import("./cut-comments.js").CutComment[]} Placed in the cut as it was last loaded. */
   comments = [];
+  format = defaultFormat;
   limits = { clips: 0, minutes: 0 };
   /** The label of the earlier version that is shown in place of the cut, or "". */
   viewing = "";
@@ -64,6 +65,7 @@ export class CutStore {
     const saved = await get("cut");
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
+    this.format = { rate: saved.rate, width: saved.width, height: saved.height, shape: saved.shape };
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
     const adopt = discard || idle && this.state === "saved" && this.version === before;
     const changed = adopt && (discard || !saved.revision || saved.revision !== this.revision) && !same(before, saved);

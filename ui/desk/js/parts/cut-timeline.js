@@ -37,7 +37,10 @@
 /** @typedef {Clip & {start: number, length: number, source?: Source}} Placed In timeline frames. A gap has no source. */
 /** @typedef {{rate: Rate, frames: number, width: number, height: number, clips: Placed[]}} Timeline */
 
-const maxRate = 60;
+/** @typedef {{rate: Rate, width: number, height: number, shape?: string}} Format The server decides it. A cut with a shape follows the film. */
+
+/** @type {Format} */
+export const defaultFormat = { rate: { num: 24, den: 1 }, width: 1920, height: 1080 };
 
 /** @type {(rate: Rate) => number} */
 export const fps = ({ num, den }) => num / den;
@@ -45,24 +48,15 @@ export const fps = ({ num, den }) => num / den;
 /** @type {(frames: number, from: Rate, to: Rate) => number} */
 export const rescale = (frames, from, to) => Math.round(frames * to.num * from.den / (to.den * from.num));
 
-/** @type {(clip: Clip) => Rate} */
-function timelineRate({ rate, variable }) {
-  const usable = !variable && fps(rate) >= 1 && fps(rate) <= maxRate;
-  return usable ? rate : { num: Math.min(maxRate, Math.max(1, Math.round(fps(rate)))), den: 1 };
-}
-
-/** @type {(clips: Clip[], sources: Map<string, Source>) => Timeline} */
-export function layOut(clips, sources) {
-  const videos = clips.filter((clip) => !clip.still);
-  const [rate = { num: 24, den: 1 }] = videos.map(timelineRate).sort((a, b) => fps(b) - fps(a));
-  const [largest = clips[0]] = videos.toSorted((a, b) => b.width * b.height - a.width * a.height);
+/** @type {(clips: Clip[], sources: Map<string, Source>, format?: Format) => Timeline} */
+export function layOut(clips, sources, { rate, width, height } = defaultFormat) {
   let frames = 0;
   const placed = clips.map((clip) => {
     const start = frames, length = Math.max(1, rescale(clip.out - clip.in, clip.rate, rate));
     frames += length;
     return { ...clip, start, length, source: sources.get(clip.id) };
   });
-  return { rate, frames, width: largest?.width || 1920, height: largest?.height || 1080, clips: placed };
+  return { rate, frames, width, height, clips: placed };
 }
 
 /** @type {(timeline: Timeline, frame: number) => number} Returns the index of the clip at a timeline frame, or -1. */

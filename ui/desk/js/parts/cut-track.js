@@ -1,4 +1,5 @@
 // The cut's timeline: a ruler, the playhead and one track, whose clips can be dragged and trimmed.
+import { mismatch } from "./cut-format.js";
 import { fps, indexAt, layOut, rescale } from "./cut-timeline.js";
 import { el, icon, keep } from "./dom.js";
 import { still } from "./still.js";
@@ -65,8 +66,10 @@ export class Track {
    */
   draw(timeline, hasFinal) {
     this.#timeline = timeline;
-    const items = timeline.clips.map((clip) => ({ key: clip.key, id: clip.id, name: clip.source?.name ?? clip.name, source: clip.source, final: hasFinal(clip) }));
-    keep(this.list, items, "key", ({ key, id, name, source, final }) => {
+    const items = timeline.clips.map((clip) => ({
+      key: clip.key, id: clip.id, name: clip.source?.name ?? clip.name, source: clip.source, final: hasFinal(clip), differs: clip.source && mismatch(clip, timeline),
+    }));
+    keep(this.list, items, "key", ({ key, id, name, source, final, differs }) => {
       const index = () => this.#timeline.clips.findIndex((clip) => clip.key === key);
       /** @param {"in" | "out"} edge */
       const handle = (edge) => el("i.handle", { "data-edge": edge, "data-acts": true, onpointerdown: (event) => this.#trim(event, index(), edge) });
@@ -75,7 +78,8 @@ export class Track {
         onclick: () => this.#actions.seek(this.#timeline.clips[index()].start),
         onpointerdown: (event) => this.dragIn(event, (before) => this.#actions.move(index(), before)),
       }, source ? still(source) : el("div.still", el("span.plain", "Gap")),
-      el("p", final && el("span.final", icon("clock"), el("span.unseen", "Final available: ")), el("span.cut", name)), source && [handle("in"), handle("out")]);
+      el("p", final && el("span.final", icon("clock"), el("span.unseen", "Final available: ")),
+        differs ? el("span.mismatch", { title: differs }, icon("alert"), el("span.unseen", "Different format: ")) : null, el("span.cut", name)), source && [handle("in"), handle("out")]);
     });
     this.#measure();
   }

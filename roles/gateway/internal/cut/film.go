@@ -45,6 +45,9 @@ func (s *Service) FollowFilm(c *web.Call, change film.Change) error {
 		if change.Title != nil {
 			d.Title = cmp.Or(oneLine(*change.Title), defaultTitle)
 		}
+		if change.Format {
+			d.Format = &format{FollowsFilm: true}
+		}
 		raw, err := json.Marshal(d)
 		if revisionOf(raw) == revision {
 			return nil, errUnchanged
