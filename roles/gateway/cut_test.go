@@ -257,3 +257,23 @@ func TestCutSurvivesArchivingAndRestoringUnderAnotherName(t *testing.T) {
 	w.wantCutTiming(alumna, trimmedCut)
 	w.wantCutTiming(ann, "")
 }
+
+func TestSavedCutOffersNewlyStarredShots(t *testing.T) {
+	w, _ := withCut(t, options{})
+	sameShot, newShot := w.videoTake("p2", "street", "", "16.mp4"), w.videoTake("p3", "zoo", "", "23.976.mp4")
+	offered := func() []string {
+		var page struct {
+			NewShots []string `json:"new_shots"`
+		}
+		w.get(ann, "/workshop/cut").want(t, 200).json(t, &page)
+		return page.NewShots
+	}
+	w.post(ann, "/workshop/takes/mark", idList(sameShot, newShot)).want(t, 200)
+	if got := offered(); !slices.Equal(got, []string{newShot}) {
+		t.Errorf("the cut offers %v, want %s", got, newShot)
+	}
+	w.post(ann, "/workshop/cut/add", idList(newShot)).want(t, 200)
+	if got := offered(); len(got) > 0 {
+		t.Errorf("the cut still offers %v", got)
+	}
+}

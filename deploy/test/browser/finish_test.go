@@ -73,13 +73,17 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 	}
 }
 
-// renderCut presses Render cut, and returns the new take's ID.
+// renderCut double-clicks Render cut, and returns the new take's ID.
 func renderCut(t *testing.T, p *browser.Page, c *e2e.Client) string {
 	t.Helper()
-	p.ClickOn("[data-cut=render]", 1)
+	p.When(`document.querySelector(".editor")?.dataset.state === "saved"`)
+	p.Text(`[1, 2].map(() => document.querySelector("[data-cut=render]").click()).join()`)
 	var render struct{ Take, Error string }
 	e2e.Until(t, 2*time.Minute, "the render", func() bool {
 		c.JSON(t, "GET", "/workshop/cut/render", nil, &render)
+		if shown := p.Text(`document.querySelector("#toasts > [data-tone=bad]")?.textContent ?? ""`); shown != "" {
+			t.Errorf("the page shows an error: %s", shown)
+		}
 		return render.Take != "" || render.Error != ""
 	})
 	if render.Error != "" {
@@ -126,4 +130,34 @@ func TestFinishChoosesTheFormatAndMarksOtherShots(t *testing.T) {
 	p.WaitText("This shot is 24 fps and the cut is 30 fps, so some frames are repeated. This shot has a different shape")
 	p.When(`(({width, height}) => width > 100 && Math.abs(width - height) < 1)(document.querySelector("[data-front]")?.getBoundingClientRect() ?? {})`)
 	everywhere(t, p, "cut-format")
+}
+
+func TestFinishOffersNewShotsAndAddsAClipOnce(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{})
+	p.ClickOn(".bin [value=Uploads]", 1)
+	p.ClickOn(`[title="Add a.mp4"]`, 1)
+	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "a.mp4 0-24 24+24")
+	p.ClickOn(`[title="Add a.mp4"]`, 2) // the second click of a double click
+
+	ann.JSON(t, "POST", "/userdata/workflows%2FRain.json", `{"id":"rain","nodes":[]}`, nil)
+	extra := map[string]any{"extra_pnginfo": map[string]any{"workflow": map[string]any{"id": "rain"}}}
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(0x806040, 64, "rain"), "extra_data": extra}, nil)
+	allEnded(t, ann)
+	var made struct{ Takes []struct{ ID string } }
+	ann.JSON(t, "GET", "/workshop/takes", nil, &made)
+	mark := func(mark string) {
+		ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{made.Takes[0].ID}, "mark": mark}, nil)
+	}
+	mark("star")
+	p.Reload()
+	p.WaitText("1 starred shot isn't in your cut.")
+	p.ClickOn("[data-cut=new-shots]", 1)
+	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "a.mp4 0-24 24+24", "Rain, take 1 0-72 48+72")
+	p.When(`!document.querySelector("[data-cut=new-shots]")`)
+
+	mark("")
+	p.Goto(p.Text(`new URL("dailies", location.href).href`))
+	p.WaitText("Drafts in your cut")
+	p.WaitText("Render 1 take tonight")
 }

@@ -49,6 +49,7 @@ type timelineView struct {
 	Clips      []clipView         `json:"clips"`
 	Sources    []sourceView       `json:"sources"` // the newest first
 	Comments   []Comment          `json:"comments"`
+	NewShots   []string           `json:"new_shots"` // the starred takes of shots that the cut lacks
 	MaxClips   int                `json:"max_clips"`
 	MaxMinutes int                `json:"max_minutes"`
 }
@@ -90,7 +91,7 @@ func (s *Service) Get(c *web.Call) {
 	if c.QueryArgs().GetBool("starred") {
 		t = lib.layOut(t.Title, lib.starred(c).Clips, t.savedFormat())
 	}
-	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, "", []clipView{}, []sourceView{}, s.comments(c, lib, &t), MaxClips, MaxMinutes}
+	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, "", []clipView{}, []sourceView{}, s.comments(c, lib, &t), lib.newShots(c, &t), MaxClips, MaxMinutes}
 	if t.followsFilm {
 		out.Shape = lib.film.Shape
 	}

@@ -62,6 +62,22 @@ func (l *library) starred(ctx context.Context) Timeline {
 	return l.layOut(l.title(), clips, &format{FollowsFilm: true})
 }
 
+// newShots returns the ID of the take that starred would use, for each shot that has no take in a timeline.
+func (l *library) newShots(ctx context.Context, t *Timeline) []string {
+	used := map[string]bool{}
+	for i := range t.Clips {
+		s := &t.Clips[i].saved
+		used[cmp.Or(s.Shot, s.ID)] = true
+	}
+	ids := []string{}
+	for _, c := range l.starred(ctx).Clips {
+		if s := &c.saved; !used[cmp.Or(s.Shot, s.ID)] && !used[l.drafts[s.ID]] {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
 // best returns the first video, or else the first still, or nil.
 func (l *library) best(ctx context.Context, candidates []*source) (still *Clip) {
 	for _, src := range candidates {

@@ -7,7 +7,7 @@ import { fps, indexAt, layOut, sourceFrame, swapped, trimmed } from "../parts/cu
 import { Track } from "../parts/cut-track.js";
 import { openVersions, versionLabel } from "../parts/cut-versions.js";
 import { CutVideo } from "../parts/cut-video.js";
-import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
+import { $, act, button, el, icon, keep, link, menu, parts, store, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { frame } from "../parts/frame.js";
 import { get, onQueueChange } from "../parts/gate.js";
@@ -20,6 +20,7 @@ import { count, timecode } from "../parts/words.js";
 
 const refreshInterval = 30_000; // milliseconds
 const binPage = 48;
+const maxSeen = 1000;
 const shortcuts = [
   ["I O", "Set the shot's in or out point"], ["↑ ↓", "Previous or next cut"], ["Alt ← →", "Move the shot"], ["Delete", "Remove the shot"],
   ["Ctrl Z", "Undo, or redo with Shift"],
@@ -113,6 +114,24 @@ function swap(takes) {
   withClips([...takes.values()], (found) => {
     const { clips } = cut.version, replace = (clip) => (takes.has(clip.key) ? swapped(clip, found[keys.indexOf(clip.key)]) : clip);
     edit(clips.map(replace), clips.findIndex((clip) => takes.has(clip.key)));
+  });
+}
+
+/** @type {Set<string>} Takes that were in the cut or were dismissed, and so aren't offered as new. */
+const seen = new Set(store.get("cut-seen", []));
+
+/** @param {string[]} ids */
+function markSeen(ids) {
+  if (ids.every((id) => seen.has(id))) return;
+  for (const id of ids) seen.add(id);
+  store.set("cut-seen", [...seen].slice(-maxSeen));
+}
+
+/** @param {string[]} ids Appends those that aren't in the cut. */
+function addNewShots(ids) {
+  withClips(ids, (found) => {
+    const { clips } = cut.version;
+    edit([...clips, ...found.filter(({ id }) => !clips.some((clip) => clip.id === id)).map(withKey)], clips.length);
   });
 }
 
@@ -210,6 +229,12 @@ function drawPosition() {
 /** @param {[number, string][]} finals The clips that have an overnight final, as swap takes them. */
 function drawNotices(finals) {
   const notice = (tone, shape, words, ...actions) => el("div.notice", { "data-tone": tone, role: tone === "bad" ? "alert" : "status" }, icon(shape), el("p", words), actions);
+  if (cut.revision && !cut.viewing) markSeen(timeline.clips.map((clip) => clip.id));
+  const newShots = cut.newShots.filter((id) => !seen.has(id));
+  const dismiss = () => {
+    markSeen(newShots);
+    draw();
+  };
   parts($("#notices"), [
     ["viewing", cut.viewing || null, (label) => notice("go", "clock", `Previewing an earlier version (${label}). If you restore it, your current cut is kept as a version.`,
       button("Restore", { look: "main", acts: true, "data-cut": "restore", press: () => cut.stopViewing(true) }),
@@ -218,6 +243,8 @@ function drawNotices(finals) {
       button("Load that version", { "data-cut": "reload", press: () => act(cut.load(true)) }),
       button("Keep this version", { "data-cut": "overwrite", press: () => act(cut.overwrite()) }))],
     ["failed", cut.state === "failed" && cut.problem, (problem) => notice("bad", "alert", `Your latest changes aren't saved. ${problem}`, button("Retry", { press: () => cut.save() }))],
+    ["starred", newShots.length > 0 && !readOnly() && newShots, () => notice("go", "star", `${count(newShots.length, "starred shot")} ${newShots.length > 1 ? "aren't" : "isn't"} in your cut.`,
+      button("Add to the end", { acts: true, "data-cut": "new-shots", press: () => addNewShots(newShots) }), button("Dismiss", { look: "plain", press: dismiss }))],
     ["finals", finals.length > 0 && !cut.viewing && finals, () => notice("go", "clock", `${finals.length > 1 ? "Overnight finals are" : "An overnight final is"} ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
       button(finals.length > 1 ? "Use finals" : "Use final", { acts: true, "data-cut": "finals", press: () => swap(new Map(finals)) }))],
   ]);
@@ -227,7 +254,7 @@ function drawBin() {
   const found = [...cut.sources.values()].filter(filters[filter]);
   for (const choice of $(".bin .choices").children) choice.ariaPressed = String(choice.value === filter);
   keep($(".bin .sources"), found.slice(0, binSize), "id", (source) => sourceButton(source, "Add", {
-    "data-source": source.id, onclick: () => insert(source.id), onpointerdown: (event) => track.dragIn(event, (before) => insert(source.id, before)),
+    "data-source": source.id, onclick: (event) => event.detail < 2 && insert(source.id), onpointerdown: (event) => track.dragIn(event, (before) => insert(source.id, before)),
   }));
   $("#bin-empty").hidden = found.length > 0;
   $("#bin-more").hidden = found.length <= binSize;

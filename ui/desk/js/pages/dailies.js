@@ -1,4 +1,4 @@
-// Dailies: starred drafts to ask for by day, and by morning each render beside its draft.
+// Overnight renders: the cut's drafts and starred ones to queue, and each finished render beside its draft.
 import { setting } from "../parts/differ.js";
 import { $, act, button, el, icon, link, parts } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
@@ -24,11 +24,13 @@ function hours({ from, until, open, spent_percent: spent }) {
 const head = ({ words, ids }) => el("header.head", el("div", el("h1.far", "Overnight renders"), el("p.quiet", words)),
   ids.length > 0 && link("Download with contact sheet", `takes/home.zip?only=${ids}`, { icon: "save", download: true }));
 
-const starred = (shots) => el("section.stack", el("h2", "Starred drafts"), shots.map((takes) => el("div.shot",
-  el("div.line", el("h3.grow", shotOf(takes[0])),
+/** @type {(heading: string, takes: any[]) => HTMLElement} */
+const draftGroup = (heading, takes) => el("div.shot",
+  el("div.line", el("h3.grow", heading),
     button(`Render ${count(takes.length, "take")} tonight`, { look: "main", acts: true, press: () => tonight(takes) })),
-  el("div.drafts", takes.map((t) => el("button", { type: "button", onclick: () => tonight([t]) },
-    still(t), called(t)))))));
+  el("div.drafts", takes.map((t) => el("button", { type: "button", onclick: () => tonight([t]) }, still(t), called(t)))));
+
+const byShot = (heading) => (shots) => el("section.stack", el("h2", heading), shots.map((takes) => draftGroup(shotOf(takes[0]), takes)));
 
 const states = {
   waiting: ["clock", "Waiting"], yielding: ["clock", "Waiting"], rendering: ["play", "Rendering"],
@@ -101,7 +103,7 @@ const nothing = () => el("div.shot", el("h2", "Draft by day, render by night"),
 let reads = 0;
 
 async function read() {
-  const number = ++reads, [night, { takes }] = await Promise.all([get("dailies"), get("takes")]);
+  const number = ++reads, [night, { takes }, cut] = await Promise.all([get("dailies"), get("takes"), get("cut?ids=1").catch(() => ({ ids: [] }))]);
   if (number !== reads) return; // a later request has newer data
   const all = night.dailies.map((d) => ({
     ...d, name: d.draft, draft: takes.find((t) => pathOf(t) === d.draft),
@@ -109,14 +111,18 @@ async function read() {
   }));
   // One job makes a whole batch: its takes are one draft.
   const jobs = new Set(all.flatMap((d) => [d.draft?.job, d.job]));
-  const drafts = takes.filter((t) => t.mark === "star" && t.job && !jobs.has(t.job) && jobs.add(t.job));
+  const isNewDraft = (t) => t?.job && !jobs.has(t.job) && jobs.add(t.job);
+  const inCut = cut.ids.map((id) => takes.find((t) => t.id === id)).filter(isNewDraft);
+  const drafts = takes.filter((t) => t.mark === "star" && isNewDraft(t));
+  const shots = (list) => [...Map.groupBy(list, (t) => t.shot_id).values()];
   const some = (list) => list.length > 0 && list;
   parts($("#main"), [
     ["head", { words: hours(night), ids: all.flatMap((d) => d.made.map((t) => t.id)).slice(0, 600) }, head],
-    ["starred", some([...Map.groupBy(drafts, (t) => t.shot_id).values()]), starred],
+    ["cut", some(shots(inCut)), byShot("Drafts in your cut")],
+    ["starred", some(shots(drafts)), byShot("Starred drafts")],
     ["open", some(withBatches(all.filter((d) => !d.job).reverse(), takes)), sheet("Queued")],
     ["ended", some(withBatches(all.filter((d) => d.job), takes)), sheet("Contact sheet")],
-    ["nothing", !all.length && !drafts.length, nothing],
+    ["nothing", !all.length && !drafts.length && !inCut.length, nothing],
   ]);
 }
 

@@ -37,6 +37,8 @@ export class CutStore {
   /** @type {import("./cut-comments.js").CutComment[]} Placed in the cut as it was last loaded. */
   comments = [];
   format = defaultFormat;
+  /** @type {string[]} The starred takes of shots that the cut lacked when it was last loaded. */
+  newShots = [];
   limits = { clips: 0, minutes: 0 };
   /** The label of the earlier version that is shown in place of the cut, or "". */
   viewing = "";
@@ -66,6 +68,7 @@ export class CutStore {
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
     this.format = { rate: saved.rate, width: saved.width, height: saved.height, shape: saved.shape };
+    this.newShots = saved.new_shots;
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
     const adopt = discard || idle && this.state === "saved" && this.version === before;
     const changed = adopt && (discard || !saved.revision || saved.revision !== this.revision) && !same(before, saved);

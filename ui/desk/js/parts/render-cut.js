@@ -26,6 +26,7 @@ export class RenderPanel {
   /** @type {Status} */
   #status = { state: "" };
   #timer = 0;
+  #starting = false;
   #version = 0; // changes with each request, so that a late response is ignored
 
   /**
@@ -39,9 +40,15 @@ export class RenderPanel {
 
   /** @param {() => Promise<string[]>} findGaps */
   async #start(findGaps) {
-    const gaps = await findGaps();
-    if (!gaps.length) await this.#send(route);
-    else dialog({ title: "Render with missing files?", yes: "Render anyway", body: el("p", gapWarning(gaps)), do: () => void act(this.#send(route)) });
+    if (this.#starting || isActive(this.#status) || document.querySelector("dialog[open]")) return; // a double click
+    this.#starting = true;
+    try {
+      const gaps = await findGaps();
+      if (!gaps.length) await this.#send(route);
+      else dialog({ title: "Render with missing files?", yes: "Render anyway", body: el("p", gapWarning(gaps)), do: () => void act(this.#send(route)) });
+    } finally {
+      this.#starting = false;
+    }
   }
 
   /** @param {string} path */
