@@ -23,9 +23,12 @@ func (a *API) inCut(ctx context.Context, u cluster.User) func(*files.File) bool 
 			_ = f.Close()                                       // It was only read.
 		}
 	}
-	var cut struct{ Clips []struct{ ID string } }
+	var cut struct {
+		Clips      []struct{ ID string }
+		Soundtrack struct{ ID string }
+	}
 	_ = json.Unmarshal(doc.Data, &cut) // Its owner can overwrite it with anything.
-	ids := map[string]bool{}
+	ids := map[string]bool{cut.Soundtrack.ID: true}
 	for _, clip := range cut.Clips {
 		ids[clip.ID] = true
 	}

@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -160,4 +161,71 @@ func TestFinishOffersNewShotsAndAddsAClipOnce(t *testing.T) {
 	p.Goto(p.Text(`new URL("dailies", location.href).href`))
 	p.WaitText("Drafts in your cut")
 	p.WaitText("Render 1 take tonight")
+}
+
+// setCutField enters a value into one of the Cut page's fields, and waits until it is saved.
+func setCutField(p *browser.Page, name, value string) {
+	p.Text(fmt.Sprintf(`((e) => (e.value = %q, String(e.dispatchEvent(new Event("change")))))(document.querySelector("[data-cut=%s]"))`, value, name))
+	p.When(`document.querySelector(".editor").dataset.state === "saved"`)
+}
+
+// recordSound samples the soundtrack and the shot on screen while the cut plays.
+const recordSound = `(() => {
+	window.samples = [];
+	const audio = document.querySelector(".stage audio");
+	setInterval(() => {
+		const video = document.querySelector("[data-front] video");
+		if (video && !video.paused) samples.push({ name: video.closest(".medium").ariaLabel, muted: video.muted, video: video.currentTime, audio: audio.currentTime, playing: !audio.paused, volume: audio.volume });
+	}, 30);
+	return "";
+})()`
+
+func TestFinishAddsATitleMusicAndFades(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{Frames: 48, AudioSeconds: 2}, mediatest.Clip{First: 100, AudioSeconds: 1})
+	upload(t, ann, nil, "tide.mp3", mediatest.FFmpeg(t, nil, "-f", "lavfi", "-i", "sine=duration=20", "-f", "mp3", "-"))
+	p.Reload()
+	awaitCut(t, p, ann, "a.mp4 0-48 0+48", "b.mp4 0-24 48+24")
+	p.ClickOn("[data-cut=mute]", 1)
+	p.ClickOn("[data-cut=add-card]", 1)
+	p.When(`document.activeElement.matches("dialog textarea")`)
+	p.Type("The <b>Light")
+	p.Click("^Add$")
+	awaitCut(t, p, ann, "Title card: The <b>Light 0-72 0+72", "a.mp4 0-48 72+48", "b.mp4 0-24 120+24")
+	p.ClickOn("[data-cut=edit-card]", 1)
+	p.When(`document.activeElement.value === "The <b>Light"`)
+	p.Text(`((e) => (e.value = "The Lighthouse\nالمنارة!", String(e.dispatchEvent(new Event("input")))))(document.activeElement)`)
+	look(t, p, "cut-card")
+	p.Click("^Save$")
+	clips := []string{"Title card: The Lighthouse المنارة! 0-72 0+72", "a.mp4 0-48 72+48", "b.mp4 0-24 120+24"}
+	awaitCut(t, p, ann, clips...)
+
+	setCutField(p, "soundtrack", p.Text(`document.querySelector("[data-cut=soundtrack]").options[1].value`))
+	p.When(`document.querySelector(".music").textContent === "tide.mp3"`)
+	for name, value := range map[string]string{"soundtrack-offset": "1", "soundtrack-level": "-6", "soundtrack-fade_out": "0.5", "fade_in": "1", "fade_out": "0.5"} {
+		setCutField(p, name, value)
+	}
+	p.Reload()
+	awaitCut(t, p, ann, clips...)
+	const fade = `getComputedStyle(document.querySelector(".stage")).getPropertyValue("--fade")`
+	p.When(fade + ` === "0"`)
+	p.Text(recordSound)
+	p.Type(" ")
+	p.When(`document.querySelector(".stage").dataset.frame === "143" && document.querySelector(".stage audio").paused && ` + fade + ` === "0"`)
+	// a.mp4 begins two seconds into the soundtrack.
+	if p.Text(`String(samples.some((s) => s.name === "Video a.mp4" && s.playing && Math.abs(s.audio - s.video - 2) < 0.15 && Math.abs(s.volume - 0.5) < 0.01)
+		&& samples.every((s) => s.muted === (s.name === "Video a.mp4")))`) != "true" {
+		t.Errorf("playback was %s", p.Text(`JSON.stringify(samples)`))
+	}
+	p.ClickOn(`.clip[title="a.mp4"]`, 1)
+	awaitCutFrame(t, p, 72, 0)
+	everywhere(t, p, "cut-finish")
+	fitsEveryWidth(t, p, "cut-finish")
+
+	renderCut(t, p, ann)
+	p.ClickOn("#export-cut", 1)
+	p.WaitText("The EDL can't carry the soundtrack (tide.mp3, from 1.00 s, at -6 dB), the fade from black (1.00 s)")
+	if errors := p.ConsoleErrors(); len(errors) > 0 {
+		t.Errorf("console errors: %s", strings.Join(errors, "; "))
+	}
 }

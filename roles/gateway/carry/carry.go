@@ -101,6 +101,7 @@ type download struct {
 	files       func(context.Context) ([]parcel.File, error)
 	uncleaned   []string // the names of the clips that keep their metadata
 	gaps        []string // the names of the clips whose files are gone
+	notInEDL    []string
 }
 
 // serve sends the ZIP that plan describes, or a range of it, within the limits on exports.
@@ -130,7 +131,8 @@ func (k *Carrier) serve(c *web.Call, plan func() (download, error)) {
 		c.Answer(struct {
 			Uncleaned []string `json:"uncleaned,omitempty"`
 			Gaps      []string `json:"gaps,omitempty"`
-		}{d.uncleaned, d.gaps})
+			NotInEDL  []string `json:"not_in_edl,omitempty"`
+		}{d.uncleaned, d.gaps, d.notInEDL})
 		return
 	}
 	p, err := k.prepare(c, d)

@@ -9,6 +9,7 @@ import (
 	"mime"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +27,7 @@ var errEmptyCut = cluster.Errorf(cluster.NotFound, "Your cut has no clips yet. S
 
 // Editing is GET /workshop/cut/export.zip: the cut's media, timelines and sources. With notes=1 the
 // timelines include private notes and comments. It takes check=1 as Home does, and then lists the
-// clips whose metadata can't be removed, and the gaps.
+// clips whose metadata can't be removed, the gaps, and what the EDL lacks.
 //
 // The ZIP has the layout of an OpenTimelineIO bundle, so it can be renamed to .otioz.
 func (k *Carrier) Editing(c *web.Call) {
@@ -38,7 +39,12 @@ func (k *Carrier) Editing(c *web.Call) {
 		name := parcel.Name(e.Timeline.Title + " for editing.zip")
 		d := download{disposition: mime.FormatMediaType("attachment", map[string]string{"filename": name})}
 		media := map[cluster.Ref]parcel.File{}
-		for _, clip := range e.Timeline.Clips {
+		clips := e.Timeline.Clips
+		if s := e.Timeline.Soundtrack; s != nil {
+			clips = append(slices.Clone(clips), s.Clip)
+		}
+		d.notInEDL = notInEDL(&e.Timeline)
+		for _, clip := range clips {
 			if clip.Gap {
 				d.gaps = append(d.gaps, clip.Name)
 			}

@@ -35,6 +35,9 @@ func (t *timeline) edls() (lists [][]byte) {
 				fmt.Fprintf(&b, "* NOT LISTED: %s (%s)\n", o.Path, o.Reason)
 			}
 		}
+		if len(events) == 0 && len(t.notInEDL) > 0 {
+			fmt.Fprintf(&b, "\n* NOT IN THIS EDL, SEE THE OTIO FILE: %s\n", strings.Join(t.notInEDL, "; "))
+		}
 		lists = append(lists, []byte(b.String()))
 	}
 	return lists
@@ -46,9 +49,9 @@ func (e *event) writeEDL(b *strings.Builder, number int, at mediafile.Timecode, 
 		reel = "BL" // black
 	} else if !e.Still {
 		in = e.sourceIn(rate)
-		if channels := e.Description.Audio.Channels; channels == 1 {
+		if channels := e.Description.Audio.Channels; channels == 1 && !e.Muted {
 			tracks = "B" // video and audio 1
-		} else if channels > 1 {
+		} else if channels > 1 && !e.Muted {
 			tracks = "AA/V"
 		}
 	}

@@ -14,26 +14,29 @@ import (
 // OTIO_SCHEMA first.
 type otioObject map[string]any
 
-// otio writes the timeline in the format of OpenTimelineIO 0.15 and later, with one video track and
-// its audio track. Media is linked relative to the root of the ZIP.
+// otio writes the timeline in the format of OpenTimelineIO 0.15 and later, with one video track,
+// its audio track and the soundtrack. Media is linked relative to the root of the ZIP.
 func (t *timeline) otio() []byte {
 	var video, audio []otioObject
 	hasAudio := false
 	for i := range t.events {
 		e := &t.events[i]
-		picture, sound := t.otioGap(e.Name, e), t.otioGap("", e)
+		picture, sound := t.otioGap(e.Name, e.Length), t.otioGap("", e.Length)
 		if !e.Gap {
 			picture = t.otioClip(e)
 			picture["markers"] = e.otioMarkers()
 		}
-		if !e.Gap && e.Description.Audio.Channels > 0 {
+		if !e.Gap && !e.Muted && e.Description.Audio.Channels > 0 {
 			sound, hasAudio = t.otioClip(e), true
 		}
 		video, audio = append(video, picture), append(audio, sound)
 	}
-	tracks := []otioObject{otioItem("Track.1", "V1", otioObject{"kind": "Video", "children": video})}
+	tracks := []otioObject{otioItem("Track.1", "V1", otioObject{"kind": "Video", "children": t.otioFades(video, t.fadeIn, t.fadeOut)})}
 	if hasAudio {
 		tracks = append(tracks, otioItem("Track.1", "A1", otioObject{"kind": "Audio", "children": audio}))
+	}
+	if t.soundtrack != nil {
+		tracks = append(tracks, t.otioSoundtrack())
 	}
 	raw, err := json.MarshalIndent(otioNamed("Timeline.1", t.title, otioObject{
 		"global_start_time": otioTime(int64(math.Round(startHour*3600*labelRate(t.rate))), t.rate),
@@ -45,8 +48,8 @@ func (t *timeline) otio() []byte {
 	return append(raw, '\n')
 }
 
-func (t *timeline) otioGap(name string, e *event) otioObject {
-	return otioItem("Gap.1", name, otioObject{"source_range": otioRange(otioTime(0, t.rate), otioTime(e.Length, t.rate))})
+func (t *timeline) otioGap(name string, frames int64) otioObject {
+	return otioItem("Gap.1", name, otioObject{"source_range": otioRange(otioTime(0, t.rate), otioTime(frames, t.rate))})
 }
 
 // otioClip counts the start in source frames and the duration in timeline frames, so that both the

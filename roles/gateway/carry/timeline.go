@@ -33,6 +33,10 @@ type timeline struct {
 	events  []event
 	omitted []omitted // starred takes that are in no event
 	cutLost bool      // it replaces a cut that could not be read
+
+	fadeIn, fadeOut int64 // frames
+	soundtrack      *soundtrack
+	notInEDL        []string
 }
 
 type omitted struct{ Path, Reason string }
@@ -63,6 +67,12 @@ func timelineOf(export *cut.Export, locate func(*cut.Clip) location) timeline {
 			e.at = locate(&clip)
 		}
 		e.Gap = e.at.Path == ""
+	}
+	t.fadeIn, t.fadeOut, t.notInEDL = from.FadeIn, from.FadeOut, notInEDL(from)
+	if s := from.Soundtrack; s != nil && !s.Gap {
+		if at := locate(&s.Clip); at.Path != "" {
+			t.soundtrack = &soundtrack{event{Clip: s.Clip, at: at}, s.Level, s.FadeIn, s.FadeOut}
+		}
 	}
 	for _, c := range export.Comments {
 		if c.Clip >= 0 {

@@ -119,7 +119,7 @@ func clipOf(s shot) Clip {
 	return Clip{Name: s.Name, Rate: s.Rate, In: s.In, Out: s.Out, Still: s.Still, saved: s}
 }
 
-// resolve finds a document's files. Of a file that exists, only the trim is taken from the document.
+// resolve finds a document's files. Of a file that exists, only the trim, mute and card text are taken from the document.
 // A shot whose file can't be read stays as it was saved.
 func (l *library) resolve(ctx context.Context, d *document) Timeline {
 	clips := make([]Clip, len(d.Shots))
@@ -141,7 +141,13 @@ func (l *library) resolve(ctx context.Context, d *document) Timeline {
 			c.In, c.Out = min(rescale(s.In, s.Rate, c.Rate), out-1), out
 			c.saved.In, c.saved.Out = c.In, c.Out
 		}
+		if c.Muted, c.saved.Muted = s.Muted, s.Muted; c.Still && s.Card != "" {
+			c.Name, c.saved.Card = oneLine("Title card: "+s.Card), s.Card
+			c.saved.Name = c.Name
+		}
 		clips[i] = c
 	}
-	return l.layOut(d.Title, clips, d.Format)
+	t := l.layOut(d.Title, clips, d.Format)
+	l.applyFinish(ctx, &t, d.finish)
+	return t
 }

@@ -40,6 +40,7 @@ type clipView struct {
 }
 
 type timelineView struct {
+	finish
 	Revision   string             `json:"revision"`
 	Title      string             `json:"title"`
 	Rate       mediafile.Fraction `json:"rate"`
@@ -48,6 +49,7 @@ type timelineView struct {
 	Shape      string             `json:"shape,omitempty"` // the film's, unless the cut has its own format
 	Clips      []clipView         `json:"clips"`
 	Sources    []sourceView       `json:"sources"` // the newest first
+	Sounds     []sourceView       `json:"sounds"`  // possible soundtracks
 	Comments   []Comment          `json:"comments"`
 	NewShots   []string           `json:"new_shots"` // the starred takes of shots that the cut lacks
 	MaxClips   int                `json:"max_clips"`
@@ -91,7 +93,11 @@ func (s *Service) Get(c *web.Call) {
 	if c.QueryArgs().GetBool("starred") {
 		t = lib.layOut(t.Title, lib.starred(c).Clips, t.savedFormat())
 	}
-	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, "", []clipView{}, []sourceView{}, s.comments(c, lib, &t), lib.newShots(c, &t), MaxClips, MaxMinutes}
+	out := timelineView{
+		Revision: revision, Title: t.Title, Rate: t.Rate, Width: t.Width, Height: t.Height, finish: t.finish,
+		Clips: []clipView{}, Sources: []sourceView{}, Sounds: []sourceView{},
+		Comments: s.comments(c, lib, &t), NewShots: lib.newShots(c, &t), MaxClips: MaxClips, MaxMinutes: MaxMinutes,
+	}
 	if t.followsFilm {
 		out.Shape = lib.film.Shape
 	}
@@ -108,6 +114,9 @@ func (s *Service) Get(c *web.Call) {
 		}
 		if src.take != nil {
 			view.ShotTitle, view.Number = src.shotTitle, src.take.Number
+		}
+		if src.isSound() {
+			out.Sounds = append(out.Sounds, view)
 		}
 		if used[src.id] || (view.Kind == "film" || view.Kind == "picture") && (src.take == nil || src.take.Sequence == nil) {
 			out.Sources = append(out.Sources, view)
@@ -129,15 +138,11 @@ func (s *Service) Clip(c *web.Call) {
 // Save is POST /workshop/cut with the title, the clips, and the revision that was edited.
 // With keep_previous, the cut that it replaces becomes an earlier version.
 func (s *Service) Save(c *web.Call) {
-	var request struct {
-		document
-		Revision     string `json:"revision"`
-		KeepPrevious bool   `json:"keep_previous"`
-	}
+	var request saveRequest
 	if !c.Read(&request) {
 		return
 	}
-	revision, err := s.save(c, &request.document, request.Revision, request.KeepPrevious)
+	revision, err := s.save(c, &request)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -145,23 +150,27 @@ func (s *Service) Save(c *web.Call) {
 	c.Answer(map[string]string{"revision": revision})
 }
 
-func (s *Service) save(c *web.Call, d *document, revision string, keepPrevious bool) (string, error) {
-	if d.Shots == nil {
-		return "", cluster.Errorf(cluster.Invalid, "The request has no list of clips.")
-	}
-	lib := s.library(c)
-	if d.Title == "" {
-		d.Title = cmp.Or(lib.film.Title, s.Title(c, c.User))
-	}
-	if err := d.validate(); err != nil {
-		return "", err
-	}
+func (s *Service) save(c *web.Call, r *saveRequest) (string, error) {
 	stored, _, err := s.read(c, c.User)
 	if err != nil {
 		return "", err
 	}
+	lib := s.library(c)
+	r.Title = cmp.Or(r.Title, lib.film.Title)
+	d, err := r.applyTo(cmp.Or(stored, &document{}))
+	if err == nil {
+		err = d.validate()
+	}
+	if err != nil {
+		return "", err
+	}
+	if d.Soundtrack != nil {
+		if src := lib.sources[d.Soundtrack.ID]; src != nil && !src.isSound() {
+			return "", cluster.Errorf(cluster.Invalid, "%s isn't an audio file. Use a WAV, MP3, M4A, FLAC or Ogg file as the soundtrack.", src.name)
+		}
+	}
 	d.Format = lib.formatToSave(c, stored)
-	revision, err = s.write(c, lib.resolve(c, d), revision, keepPrevious)
+	revision, err := s.write(c, lib.resolve(c, d), r.Revision, r.KeepPrevious)
 	if err == nil && d.Title != lib.title() {
 		err = s.renameFilm(c, d.Title)
 	}

@@ -61,6 +61,7 @@ type document struct {
 	Title  string  `json:"title"`
 	Shots  []shot  `json:"clips"`
 	Format *format `json:"format,omitempty"` // nil in a cut from an earlier release
+	finish
 }
 
 // shot is a saved clip, with enough about its file to keep its place as a gap.
@@ -76,6 +77,8 @@ type shot struct {
 	Still    bool               `json:"still,omitempty"`
 	Width    int                `json:"width"`
 	Height   int                `json:"height"`
+	Muted    bool               `json:"muted,omitempty"`
+	Card     string             `json:"card,omitempty"` // the text of a title card, which the page drew into this still
 }
 
 func (s *shot) valid() bool {
@@ -99,6 +102,12 @@ func (d *document) validate() error {
 		if d.Shots[i].Name = oneLine(d.Shots[i].Name); !d.Shots[i].valid() {
 			return cluster.Errorf(cluster.Invalid, "Shot %d needs an ID, a frame rate, and an in point before its out point.", i+1)
 		}
+		if len(d.Shots[i].Card) > maxCard {
+			return cluster.Errorf(cluster.Invalid, "The title card at shot %d has too much text.", i+1)
+		}
+	}
+	if err := d.finish.validate(); err != nil {
+		return err
 	}
 	return checkLimits(d.Shots)
 }
@@ -130,7 +139,7 @@ func (s *Service) read(ctx context.Context, u cluster.User) (_ *document, revisi
 var errChanged = cluster.Errorf(cluster.Conflict, "Your cut was changed in another tab or on another device.")
 
 func documentOf(t *Timeline) *document {
-	d := &document{Title: t.Title, Shots: make([]shot, len(t.Clips)), Format: t.savedFormat()}
+	d := &document{Title: t.Title, Shots: make([]shot, len(t.Clips)), Format: t.savedFormat(), finish: t.finish}
 	for i := range t.Clips {
 		d.Shots[i] = t.Clips[i].saved
 	}
@@ -203,13 +212,16 @@ func (s *Service) Contains(ctx context.Context, u cluster.User) func(*files.File
 	return func(f *files.File) bool { return slices.Contains(ids, sourceID(f)) }
 }
 
-// savedIDs returns the ID of each shot in the saved cut, without opening any media.
+// savedIDs returns the ID of each shot in the saved cut and of its soundtrack, without opening any media.
 func (s *Service) savedIDs(ctx context.Context, u cluster.User) ([]string, error) {
 	ids := []string{}
 	d, _, err := s.read(ctx, u)
 	if d != nil {
 		for i := range d.Shots {
 			ids = append(ids, d.Shots[i].ID)
+		}
+		if d.Soundtrack != nil {
+			ids = append(ids, d.Soundtrack.ID)
 		}
 	}
 	return ids, err

@@ -9,7 +9,8 @@
 //	starred.go   the first cut             routes.go   the page's requests
 //	versions.go  earlier versions          film.go     what it shares with the film
 //	renders.go   what each render shows    comments.go comments on renders
-//	format.go    its frame rate and size
+//	format.go    its frame rate and size   finish.go   its soundtrack and fades
+//	request.go   merging an edit with what is stored
 package cut
 
 import (
@@ -33,8 +34,12 @@ type Timeline struct {
 	Rate          mediafile.Fraction
 	Width, Height int
 	Clips         []Clip
+	// FadeIn and FadeOut count frames within the first and the last clip. The first or last frame is black.
+	FadeIn, FadeOut int64
+	Soundtrack      *Soundtrack // nil if there is none, or none of it is within the timeline
 
 	followsFilm bool
+	finish      finish
 }
 
 // Clip is one shot of a Timeline.
@@ -51,7 +56,8 @@ type Clip struct {
 	In, Out       int64 // source frames; Out is exclusive
 	Start, Length int64 // timeline frames
 	Still         bool  // one image, held for Length
-	Gap           bool  // the file was deleted or replaced; the clip keeps its length
+	Muted         bool
+	Gap           bool // the file was deleted or replaced; the clip keeps its length
 
 	saved      shot
 	unreadable bool // the file exists but can't be read now; the clip has only what was saved
@@ -63,6 +69,9 @@ func (t Timeline) checkReadable() error {
 		if t.Clips[i].unreadable {
 			return ErrUnreadable(t.Clips[i].Name)
 		}
+	}
+	if t.Soundtrack != nil && t.Soundtrack.unreadable {
+		return ErrUnreadable(t.Soundtrack.Name)
 	}
 	return nil
 }
@@ -105,10 +114,12 @@ func rescale(frames int64, from, to mediafile.Fraction) int64 {
 	return (2*num + den) / (2 * den)
 }
 
+var errTooManyClips = cluster.Errorf(cluster.Invalid, "A cut can have up to %d shots.", MaxClips)
+
 // checkLimits refuses a cut that is too long. It opens no files.
 func checkLimits(shots []shot) error {
 	if len(shots) > MaxClips {
-		return cluster.Errorf(cluster.Invalid, "A cut can have up to %d shots.", MaxClips)
+		return errTooManyClips
 	}
 	if secondsOf(shots) > MaxMinutes*60+0.001 {
 		return cluster.Errorf(cluster.Invalid, "A cut can be up to %d minutes long.", MaxMinutes)

@@ -30,10 +30,11 @@ const (
 
 // Files in the workspace.
 const (
-	videoName  = "video.h264"
-	audioName  = "audio.pcm"
-	movieName  = "cut.mp4"
-	posterName = "poster.jpg"
+	videoName      = "video.h264"
+	audioName      = "audio.pcm"
+	soundtrackName = "soundtrack.pcm"
+	movieName      = "cut.mp4"
+	posterName     = "poster.jpg"
 )
 
 // format is a timeline's output size and highest bit rate.
@@ -90,25 +91,34 @@ func (e *encoder) encode(ctx context.Context) (err error) {
 		}
 		e.progress(clip.Start + clip.Length)
 	}
-	err = e.workspace.Run(ctx, nil, []string{
-		"-nostdin", "-r", e.rate(), "-f", "h264", "-i", videoName, "-f", "s16le", "-ar", strconv.Itoa(sampleRate), "-ac", "2", "-i", audioName,
-		"-c:v", "copy", "-video_track_timescale", strconv.FormatInt(e.Rate.Num*max(1, 24_000/e.Rate.Num), 10),
-		"-c:a", "aac", "-b:a", strconv.Itoa(audioBitRate), "-movflags", "+faststart+write_colr", "-f", "mp4", movieName,
-	}, io.Discard)
+	mix, err := e.mixSoundtrack(ctx)
 	if err != nil {
 		return err
 	}
+	err = e.workspace.Run(ctx, nil, slices.Concat([]string{"-nostdin", "-r", e.rate(), "-f", "h264", "-i", videoName}, pcmInput(audioName), mix, []string{
+		"-c:v", "copy", "-video_track_timescale", strconv.FormatInt(e.Rate.Num*max(1, 24_000/e.Rate.Num), 10),
+		"-c:a", "aac", "-b:a", strconv.Itoa(audioBitRate), "-movflags", "+faststart+write_colr", "-f", "mp4", movieName,
+	}), io.Discard)
+	if err != nil {
+		return err
+	}
+	afterFade := fmt.Sprintf("%.6f", max(0, float64(e.FadeIn)-0.5)/e.Rate.Float())
 	poster := fmt.Sprintf("scale='min(%d,iw)':'min(%[1]d,ih)':force_original_aspect_ratio=decrease:force_divisible_by=2,format=rgb24", files.PosterSide)
 	return e.workspace.Run(ctx, nil, []string{
-		"-nostdin", "-f", "mov", "-i", movieName, "-frames:v", "1", "-vf", poster, "-pix_fmt", "yuvj420p", "-q:v", "3", "-f", "mjpeg", posterName,
+		"-nostdin", "-ss", afterFade, "-f", "mov", "-i", movieName, "-frames:v", "1", "-vf", poster, "-pix_fmt", "yuvj420p", "-q:v", "3", "-f", "mjpeg", posterName,
 	}, io.Discard)
 }
 
 func (e *encoder) rate() string { return fmt.Sprintf("%d/%d", e.Rate.Num, e.Rate.Den) }
 
+func (e *encoder) sampleAt(frame int64) int64 { return frame * sampleRate * e.Rate.Den / e.Rate.Num }
+
+func pcmInput(name string) []string {
+	return []string{"-f", "s16le", "-ar", strconv.Itoa(sampleRate), "-ac", "2", "-i", name}
+}
+
 func (e *encoder) encodeClip(ctx context.Context, clip *cut.Clip, video, audio io.Writer) error {
-	sampleAt := func(frame int64) int64 { return frame * sampleRate * e.Rate.Den / e.Rate.Num }
-	samples := sampleAt(clip.Start+clip.Length) - sampleAt(clip.Start)
+	samples := e.sampleAt(clip.Start+clip.Length) - e.sampleAt(clip.Start)
 	sound := &boundedWriter{to: audio, left: samples * bytesPerSample}
 	if clip.Gap {
 		black := []string{"-f", "lavfi", "-i", fmt.Sprintf("color=black:size=%dx%d:rate=%s", e.width, e.height, e.rate())}
@@ -121,7 +131,7 @@ func (e *encoder) encodeClip(ctx context.Context, clip *cut.Clip, video, audio i
 	if err := e.workspace.Run(ctx, &source.Input, e.videoOptions(clip, source.Video), video); err != nil {
 		return err
 	}
-	if audio := clip.Description.Audio; audio.Codec != "" || audio.Channels > 0 {
+	if audio := clip.Description.Audio; !clip.Muted && (audio.Codec != "" || audio.Channels > 0) {
 		filters := append(source.Audio, fmt.Sprintf("aresample=%d:async=1:min_hard_comp=0.02:first_pts=0,apad,atrim=end_sample=%d", sampleRate, samples))
 		options := []string{"-nostdin", "-map", "0:a:0", "-af", strings.Join(filters, ","), "-ac", "2", "-f", "s16le", "pipe:1"}
 		if err := e.workspace.Run(ctx, &source.Input, options, sound); err != nil {
@@ -141,6 +151,12 @@ func (e *encoder) videoOptions(clip *cut.Clip, decode []string) []string {
 		// Rounding each frame's start up selects the same frames as Timeline.SourceFrame.
 		"tpad=stop=-1:stop_mode=clone", "fps=fps=" + e.rate() + ":round=up",
 	})
+	if clip.Start == 0 && e.FadeIn > 0 {
+		filters = append(filters, fmt.Sprintf("fade=t=in:s=0:n=%d", e.FadeIn))
+	}
+	if clip.Start+clip.Length == e.Frames() && e.FadeOut > 0 {
+		filters = append(filters, fmt.Sprintf("fade=t=out:s=%d:n=%d", clip.Length-1-e.FadeOut, e.FadeOut))
+	}
 	bitRate := strconv.FormatInt(e.bitRate, 10)
 	return []string{
 		"-nostdin", "-map", "0:v:0", "-vf", strings.Join(filters, ","), "-filter_threads", "1", "-frames:v", strconv.FormatInt(clip.Length, 10),

@@ -138,6 +138,9 @@ func (s *Service) start(c *web.Call) error {
 	for i := range t.Clips {
 		inputs = append(inputs, t.Clips[i].File.Ref)
 	}
+	if t.Soundtrack != nil {
+		inputs = append(inputs, t.Soundtrack.File.Ref)
+	}
 	if _, err := s.cfg.Runner.CheckInputs(c, inputs); err != nil {
 		return err
 	}

@@ -1,5 +1,8 @@
 // Cut: the participant's shots in order, trimmed and played straight through.
+import { cardFolder, editCard } from "../parts/cut-card.js";
 import { CommentList } from "../parts/cut-comments.js";
+import { FinishBar } from "../parts/cut-finish-bar.js";
+import { placeFinish } from "../parts/cut-finish.js";
 import { chooseFormat, formatLabel } from "../parts/cut-format.js";
 import { Inspector, sourceButton } from "../parts/cut-inspector.js";
 import { CutStore, withKey } from "../parts/cut-store.js";
@@ -26,7 +29,7 @@ const shortcuts = [
   ["Ctrl Z", "Undo, or redo with Shift"],
 ];
 /** @type {Record<string, (source: Source) => boolean>} */
-const filters = { Takes: (source) => source.file.type === "output", Starred: (source) => source.starred, Uploads: (source) => source.file.type === "input" };
+const filters = { Takes: (source) => source.file.type === "output", Starred: (source) => source.starred, Uploads: ({ file }) => file.type === "input" && file.subfolder !== cardFolder };
 
 const cut = new CutStore(draw);
 let timeline = layOut([], new Map()), drawn = "", inspected, filter = "Takes", binSize = binPage;
@@ -97,6 +100,29 @@ function resetTrim() {
   edit(clips.with(selected(), trimmed(clip, 0, clip.frames)), selected());
 }
 
+/** @param {boolean} muted */
+function mute(muted) {
+  const { clips } = cut.version;
+  edit(clips.with(selected(), { ...clips[selected()], muted }), selected());
+}
+
+/** @param {Partial<import("../parts/cut-finish.js").Finish>} change */
+function changeFinish(change) {
+  if (!readOnly()) cut.preview(change);
+  commit();
+}
+
+/** @param {Clip} [old] The card to edit. A new one goes in front of the selected shot. */
+function openCard(old) {
+  film.pause();
+  editCard(old?.card ?? "", timeline, (card, source) => {
+    const { clips } = cut.version, at = clips.findIndex((clip) => clip.key === old?.key), before = Math.max(0, selected());
+    cut.sources.set(source.id, source);
+    if (at >= 0) edit(clips.with(at, swapped(clips[at], card)), at);
+    else edit(clips.toSpliced(before, 0, withKey(card)), before);
+  });
+}
+
 let fetching = Promise.resolve();
 
 /** @type {(ids: string[], use: (clips: Clip[]) => void) => void} Fetches whole clips, and uses them in the order of the calls. */
@@ -148,7 +174,7 @@ const whenSaved = (action) => () => {
 /** Names the files that the cut is missing, including any that were deleted since the last refresh. */
 async function findGaps() {
   await cut.load();
-  return timeline.clips.filter((clip) => !clip.source).map((clip) => clip.name);
+  return [...timeline.clips, timeline.finish.sound].filter((clip) => clip && !clip.source).map((clip) => clip.name);
 }
 
 // Drawing.
@@ -158,9 +184,10 @@ const viewer = new Viewer(editor, { continuous: true, onChange: drawPosition, sh
 const video = new CutVideo(viewer.stage);
 const track = new Track({ seek, move, trim, commit });
 const inspector = new Inspector({
-  mark, commit, nudge, remove, reset: resetTrim, trim: (edge, to) => trim(selected(), edge, to),
+  mark, commit, nudge, remove, mute, editCard: () => openCard(timeline.clips[selected()]), reset: resetTrim, trim: (edge, to) => trim(selected(), edge, to),
   swap: (id) => swap(new Map([[timeline.clips[selected()].key, id]])),
 });
+const finishBar = new FinishBar(changeFinish, () => openCard());
 const commentList = new CommentList(seek);
 const render = new RenderPanel(whenSaved, findGaps);
 const title = el("input.far", { "aria-label": "Title", maxlength: 60, "data-cut": "title", onchange: rename, onkeydown: (event) => event.key === "Enter" && viewer.focus() });
@@ -185,7 +212,10 @@ function rename() {
 function draw() {
   const { version, sources, state, limits } = cut, next = layOut(version.clips, sources, cut.format);
   const finals = new Map([...sources.values()].reverse().map((source) => [source.final_of, source.id]));
+  next.finish = placeFinish(next, version, cut.sounds);
   editor.hidden = false;
+  finishBar.draw(version, cut.sounds);
+  finishBar.node.inert = readOnly();
   track.draw(next, (clip) => finals.has(clip.id));
   if (drawn !== (drawn = JSON.stringify(next))) { // saving and refreshing must not interrupt playback
     timeline = next;
@@ -292,7 +322,7 @@ async function refresh() {
 
 frame("Cut");
 viewer.stage.append(el("div.stage-empty", el("h2", "Start your cut"), el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."), link("Star your best takes", "film", { icon: "star" })));
-editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria-label": "Takes and uploads", "data-acts": true },
+editor.append(viewer.node, track.node, finishBar.node, inspector.node, el("section.bin", { "aria-label": "Takes and uploads", "data-acts": true },
   el("div.choices", Object.keys(filters).map((name) => el("button", { type: "button", value: name, onclick: () => showInBin(name, binPage) }, name))),
   el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));
 $("#main").replaceChildren(

@@ -1,6 +1,6 @@
 // The panel for the shot under the playhead: its trim, its position and its other takes.
 import { mismatch, rateLabel } from "./cut-format.js";
-import { fps } from "./cut-timeline.js";
+import { fps, nameOf } from "./cut-timeline.js";
 import { button, el, icon, keep } from "./dom.js";
 import { still } from "./still.js";
 import { timecode } from "./words.js";
@@ -19,6 +19,8 @@ const maxTakes = 60;
  * @property {() => void} reset
  * @property {(by: number) => void} nudge
  * @property {() => void} remove
+ * @property {(muted: boolean) => void} mute
+ * @property {() => void} editCard
  * @property {(id: string) => void} swap
  */
 
@@ -46,7 +48,10 @@ export class Inspector {
     this.trim = el("section.stack", this.bar,
       el("dl.trim-times", el("div", el("dt", "In"), this.times.in), el("div", el("dt", "Out"), this.times.out), el("div", el("dt", "Duration"), this.times.length)),
       el("div.line", { "data-acts": true }, this.markIn, action(["Set out", el("kbd", { "aria-hidden": "true" }, "O")], "set-out", () => actions.mark("out")), this.reset));
-    this.node = el("section.inspector", { "aria-label": "Selected shot" }, el("header", this.#name, this.#about, this.#mismatch), this.trim,
+    this.muted = el("input", { type: "checkbox", "data-cut": "mute", onchange: () => actions.mute(this.muted.checked) });
+    this.mute = el("label.choice", { "data-acts": true }, this.muted, "Mute this shot");
+    this.card = action("Edit text", "edit-card", actions.editCard, { acts: true });
+    this.node = el("section.inspector", { "aria-label": "Selected shot" }, el("header", this.#name, this.#about, this.#mismatch), this.card, this.trim, this.mute,
       el("div.line", { "data-acts": true },
         action("Earlier", "earlier", () => actions.nudge(-1), { icon: "back" }), action("Later", "later", () => actions.nudge(1), { after: "next" }),
         action("Remove from cut", "remove", actions.remove, { square: true, icon: "bin" })),
@@ -63,7 +68,10 @@ export class Inspector {
     this.node.toggleAttribute("data-empty", !clip);
     if (!clip) return;
     const { source, rate } = clip, base = Math.max(1, Math.round(fps(rate))), shot = source?.shot_id ?? clip.shot_id;
-    this.#name.textContent = source?.name ?? clip.name;
+    this.#name.textContent = nameOf(clip);
+    this.card.hidden = !clip.card;
+    this.mute.hidden = !source || Boolean(clip.still);
+    this.muted.checked = Boolean(clip.muted);
     const format = [clip.still ? "Still" : rateLabel(rate), clip.width > 0 && `${clip.width} × ${clip.height}`];
     this.#about.textContent = [position, ...(source ? format : ["Deleted or replaced"])].filter(Boolean).join(" · ");
     this.#mismatch.textContent = source ? mismatch(clip, cutFormat) : "";

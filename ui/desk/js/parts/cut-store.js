@@ -3,7 +3,7 @@ import { defaultFormat, fps } from "./cut-timeline.js";
 import { get, post } from "./gate.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
-/** @typedef {{title: string, clips: Clip[]}} Version */
+/** @typedef {{title: string, clips: Clip[]} & import("./cut-finish.js").Finish} Version */
 
 const maxHistory = 200;
 const retryDelay = 5000; // milliseconds
@@ -13,15 +13,22 @@ let keys = 0;
 export const withKey = (clip) => ({ ...clip, key: ++keys });
 
 /** @type {(a: Version, b: Version) => boolean} */
-const same = (a, b) => a.title === b.title && a.clips.length === b.clips.length
-  && a.clips.every((clip, i) => clip.id === b.clips[i].id && clip.in === b.clips[i].in && clip.out === b.clips[i].out);
+const same = (a, b) => fingerprint(a) === fingerprint(b);
+
+/** @type {(version: Version) => string} Covers everything that can be edited. */
+function fingerprint({ title, clips, soundtrack: sound, fade_in: fadeIn = 0, fade_out: fadeOut = 0 }) {
+  return JSON.stringify([
+    title, fadeIn, fadeOut, sound ? [sound.id, sound.offset, sound.level, sound.fade_in, sound.fade_out] : null,
+    clips.map((clip) => [clip.id, clip.in, clip.out, Boolean(clip.muted), clip.card ?? ""]),
+  ]);
+}
 
 /** @type {(saved: any) => Version} Reads the server's response. */
-const versionOf = ({ title, clips }) => ({ title, clips: clips.map(withKey) });
+const versionOf = ({ title, clips, soundtrack = null, fade_in = 0, fade_out = 0 }) => ({ title, clips: clips.map(withKey), soundtrack, fade_in, fade_out });
 
 export class CutStore {
   /** @type {Version} */
-  version = { title: "", clips: [] };
+  version = versionOf({ title: "", clips: [] });
   /** @type {Map<string, import("./cut-timeline.js").Source>} The newest first. */
   sources = new Map();
   /** @type {Version[]} */
@@ -39,6 +46,8 @@ export class CutStore {
   format = defaultFormat;
   /** @type {string[]} The starred takes of shots that the cut lacked when it was last loaded. */
   newShots = [];
+  /** @type {import("./cut-timeline.js").Source[]} Possible soundtracks. */
+  sounds = [];
   limits = { clips: 0, minutes: 0 };
   /** The label of the earlier version that is shown in place of the cut, or "". */
   viewing = "";
@@ -69,6 +78,7 @@ export class CutStore {
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
     this.format = { rate: saved.rate, width: saved.width, height: saved.height, shape: saved.shape };
     this.newShots = saved.new_shots;
+    this.sounds = saved.sounds;
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
     const adopt = discard || idle && this.state === "saved" && this.version === before;
     const changed = adopt && (discard || !saved.revision || saved.revision !== this.revision) && !same(before, saved);
@@ -176,7 +186,8 @@ export class CutStore {
         sent = this.#unconfirmed ??= this.#committed;
         const keep = this.#keepPrevious;
         const title = sent.title === this.#savedTitle ? undefined : sent.title; // The film may have been renamed meanwhile.
-        this.revision = (await post("cut", { ...sent, title, revision: this.revision, keep_previous: keep })).revision;
+        const clips = sent.clips.map((clip) => ({ ...clip, muted: Boolean(clip.muted), card: clip.card ?? "" })); // An omitted field keeps its stored value.
+        this.revision = (await post("cut", { ...sent, title, clips, revision: this.revision, keep_previous: keep })).revision;
         this.#savedTitle = sent.title;
         if (keep && sent === this.#committed) this.#keepPrevious = false;
       }

@@ -14,6 +14,8 @@
  * @property {number} [frames] In the whole video.
  * @property {boolean} [variable]
  * @property {boolean} [still]
+ * @property {boolean} [muted]
+ * @property {string} [card] The text of a title card.
  * @property {number} width
  * @property {number} height
  */
@@ -24,7 +26,7 @@
  * @property {string} name
  * @property {string} [shot_title]
  * @property {number} [n] The take's number.
- * @property {{type: string, filename: string}} file
+ * @property {{type: string, filename: string, subfolder?: string}} file
  * @property {string} kind
  * @property {number} size
  * @property {string} v
@@ -35,7 +37,7 @@
  */
 
 /** @typedef {Clip & {start: number, length: number, source?: Source}} Placed In timeline frames. A gap has no source. */
-/** @typedef {{rate: Rate, frames: number, width: number, height: number, clips: Placed[]}} Timeline */
+/** @typedef {{rate: Rate, frames: number, width: number, height: number, clips: Placed[], finish?: import("./cut-finish.js").PlacedFinish}} Timeline */
 
 /** @typedef {{rate: Rate, width: number, height: number, shape?: string}} Format The server decides it. A cut with a shape follows the film. */
 
@@ -59,6 +61,9 @@ export function layOut(clips, sources, { rate, width, height } = defaultFormat) 
   return { rate, frames, width, height, clips: placed };
 }
 
+/** @type {(clip: Placed) => string} */
+export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\s+/g, " ")}` : clip.source?.name ?? clip.name);
+
 /** @type {(timeline: Timeline, frame: number) => number} Returns the index of the clip at a timeline frame, or -1. */
 export const indexAt = ({ clips }, frame) => clips.findLastIndex((clip) => clip.start <= frame);
 
@@ -74,7 +79,7 @@ export function trimmed(clip, from, to) {
 
 /** @type {(old: Clip, whole: Clip) => Clip} Replaces a clip with another take, keeping its trim in time where that take is long enough. */
 export function swapped(old, whole) {
-  const next = { ...whole, key: old.key }, from = rescale(old.in, old.rate, whole.rate), to = rescale(old.out, old.rate, whole.rate);
+  const next = { ...whole, key: old.key, muted: old.muted }, from = rescale(old.in, old.rate, whole.rate), to = rescale(old.out, old.rate, whole.rate);
   if (whole.still) return trimmed(next, from, to);
   if (old.still || from >= whole.out) return next;
   return trimmed(next, from, old.out === old.frames ? whole.out : to);

@@ -1,6 +1,6 @@
 // The cut's timeline: a ruler, the playhead and one track, whose clips can be dragged and trimmed.
 import { mismatch } from "./cut-format.js";
-import { fps, indexAt, layOut, rescale } from "./cut-timeline.js";
+import { fps, indexAt, layOut, nameOf, rescale } from "./cut-timeline.js";
 import { el, icon, keep } from "./dom.js";
 import { still } from "./still.js";
 
@@ -49,9 +49,11 @@ export class Track {
   #ruler = el("div.ruler", { "aria-hidden": "true", onpointerdown: (event) => this.#scrub(event) });
   #playhead = el("i.playhead");
   #pins = el("div.comment-pins", { "aria-hidden": "true" });
+  #music = el("div.music");
+  #lane = el("div.lane", { hidden: true }, this.#music);
   #marker = el("i.drop-marker", { hidden: true });
   list = el("div.track", { role: "listbox", "aria-label": "Shots in the cut", "aria-orientation": "horizontal", tabindex: 0 });
-  #content = el("div.timeline-content", this.#ruler, this.#pins, this.list, this.#playhead, this.#marker);
+  #content = el("div.timeline-content", this.#ruler, this.#pins, this.list, this.#lane, this.#playhead, this.#marker);
   node = el("div.timeline", this.#content);
 
   /** @param {Actions} actions */
@@ -67,9 +69,9 @@ export class Track {
   draw(timeline, hasFinal) {
     this.#timeline = timeline;
     const items = timeline.clips.map((clip) => ({
-      key: clip.key, id: clip.id, name: clip.source?.name ?? clip.name, source: clip.source, final: hasFinal(clip), differs: clip.source && mismatch(clip, timeline),
+      key: clip.key, id: clip.id, name: nameOf(clip), muted: clip.muted, source: clip.source, final: hasFinal(clip), differs: clip.source && mismatch(clip, timeline),
     }));
-    keep(this.list, items, "key", ({ key, id, name, source, final, differs }) => {
+    keep(this.list, items, "key", ({ key, id, name, source, final, differs, muted }) => {
       const index = () => this.#timeline.clips.findIndex((clip) => clip.key === key);
       /** @param {"in" | "out"} edge */
       const handle = (edge) => el("i.handle", { "data-edge": edge, "data-acts": true, onpointerdown: (event) => this.#trim(event, index(), edge) });
@@ -79,9 +81,19 @@ export class Track {
         onpointerdown: (event) => this.dragIn(event, (before) => this.#actions.move(index(), before)),
       }, source ? still(source) : el("div.still", el("span.plain", "Gap")),
       el("p", final && el("span.final", icon("clock"), el("span.unseen", "Final available: ")),
+        muted && el("span.muted", icon("muted"), el("span.unseen", "Muted: ")),
         differs ? el("span.mismatch", { title: differs }, icon("alert"), el("span.unseen", "Different format: ")) : null, el("span.cut", name)), source && [handle("in"), handle("out")]);
     });
+    this.#drawSound(timeline.finish?.sound);
     this.#measure();
+  }
+
+  /** @param {import("./cut-finish.js").PlacedSound | undefined} sound */
+  #drawSound(sound) {
+    this.#lane.hidden = !sound;
+    if (!sound) return;
+    this.#music.textContent = sound.source ? sound.name : `${sound.name} was deleted or replaced`;
+    for (const key of ["start", "length", "fadeIn", "fadeOut"]) this.#music.style.setProperty(`--${key}`, `calc(${sound[key]} * var(--frame-width))`);
   }
 
   /** @param {import("./cut-comments.js").CutComment[]} comments */

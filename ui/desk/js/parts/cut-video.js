@@ -1,4 +1,6 @@
 // A whole cut with the interface of one video element, so that the ordinary player can play it.
+import { faded } from "./cut-finish.js";
+import { SoundtrackPlayer } from "./cut-soundtrack.js";
 import { fps, indexAt, layOut, sourceFrame } from "./cut-timeline.js";
 import { el } from "./dom.js";
 import { shown } from "./file.js";
@@ -54,6 +56,7 @@ export class CutVideo {
   /** @type {Placed | undefined} The clip from which the preloader last started. */
   #preloading;
   #audio = { volume: 1, muted: false };
+  #soundtrack = new SoundtrackPlayer(() => this.#refused());
   #request = 0;
   /** @type {number | undefined} When the position last advanced, in milliseconds. */
   #clock;
@@ -61,11 +64,13 @@ export class CutVideo {
   /** @param {HTMLElement} stage Its data-frame is the timeline frame, while that is paused and on screen. */
   constructor(stage) {
     this.#stage = stage;
+    stage.append(this.#soundtrack.element);
   }
 
   /** @param {import("./cut-timeline.js").Timeline} timeline */
   load(timeline) {
     this.#timeline = timeline;
+    this.#soundtrack.load(timeline.finish?.sound, fps(timeline.rate));
     this.#preloader.retry();
     this.#schedule();
   }
@@ -81,6 +86,7 @@ export class CutVideo {
   set currentTime(seconds) {
     this.#position = Math.floor(seconds * fps(this.#timeline.rate));
     this.ended = false;
+    this.#soundtrack.pause();
     this.#stop();
   }
 
@@ -100,6 +106,7 @@ export class CutVideo {
       for (const { element } of this.#layers.values()) element?.play().catch(() => {});
       this.#stop();
     }
+    if (this.paused) this.#soundtrack.prepare();
     this.paused = !this.#timeline.frames;
     this.#preloader.retryFailed();
     this.#schedule();
@@ -107,6 +114,7 @@ export class CutVideo {
 
   pause() {
     this.paused = true;
+    this.#soundtrack.pause();
     this.#stop();
   }
 
@@ -150,6 +158,8 @@ export class CutVideo {
       layer.node.setAttribute("data-front", "");
       this.#front = layer;
     }
+    if (ready) this.#stage.style.setProperty("--fade", String(timeline.finish ? faded(timeline.finish, frame, timeline.frames - 1) : 1));
+    this.#soundtrack.follow(this.#position, ready && !this.paused, { ...this.#audio, playbackRate: this.playbackRate });
     if (!ready || !this.paused || !nextReady) this.#schedule();
     if (ready && this.paused) {
       this.#stage.dataset.frame = String(frame);
@@ -165,7 +175,7 @@ export class CutVideo {
     if (!video) return (this.#position += elapsed * rate) < end;
     if (video.ended || clip.out / fps(clip.rate) - video.currentTime < cutEarly * this.playbackRate) return false;
     layer.frame = undefined;
-    Object.assign(video, this.#audio);
+    Object.assign(video, { volume: this.#audio.volume, muted: this.#audio.muted || Boolean(clip.muted) });
     if (video.playbackRate !== this.playbackRate) video.playbackRate = this.playbackRate;
     if (video.paused) video.play().catch((error) => error.name === "NotAllowedError" && this.#refused());
     const position = clip.start + (video.currentTime - clip.in / fps(clip.rate)) * rate;

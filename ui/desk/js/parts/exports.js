@@ -46,8 +46,11 @@ export const gapWarning = (names) => `Your cut has ${names.length > 1 ? "gaps wh
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
   const words = el("p"), warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
-  /** @type {(answer: {uncleaned?: string[], gaps?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
-  const warn = ({ uncleaned = [], gaps = [] }) => {
+  const edl = el("p.quiet", { hidden: true });
+  /** @type {(answer: {uncleaned?: string[], gaps?: string[], not_in_edl?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
+  const warn = ({ uncleaned = [], gaps = [], not_in_edl: notInEDL = [] }) => {
+    edl.hidden = !notInEDL.length;
+    edl.textContent = `The EDL can't carry ${new Intl.ListFormat("en").format(notInEDL)}. Import content.otio to keep them, and set any soundtrack level in your editor.`;
     words.textContent = [
       gaps.length && gapWarning(gaps),
       uncleaned.length && `Metadata can't be removed from: ${uncleaned.join("; ")}. Anyone who gets the ZIP may see an embedded workflow, API keys or a location.`,
@@ -61,7 +64,7 @@ export function exportForEditing() {
     body: el("div.stack",
       el("p", "Download your cut as one ZIP: its clips, an OpenTimelineIO timeline and an EDL, with comments as markers."),
       el("p.quiet", "The ZIP also has a Sources page, which shows your prompts and models to anyone you send it to."),
-      warning,
+      edl, warning,
       el("label.choice", notes, "Include private notes", el("small", "Your notes on takes, and private comments, appear in the timelines."))),
     yes: "Download ZIP",
     do: async (box) => {

@@ -1,0 +1,72 @@
+// Plays a cut's soundtrack in step with its picture.
+import { faded } from "./cut-finish.js";
+import { address } from "./file.js";
+
+const maxDrift = 0.12; // seconds; correcting less would be audible at every cut
+const metadataTimeout = 20_000; // milliseconds
+
+/** @type {(source: import("./cut-timeline.js").Source) => string} */
+const urlOf = (source) => address(source, { v: source.v });
+
+/** @type {(source: import("./cut-timeline.js").Source) => Promise<number>} Resolves to an audio file's length in seconds, or 0 if it states none. */
+export function measure(source) {
+  const audio = Object.assign(new Audio(), { preload: "metadata", src: urlOf(source) });
+  return new Promise((resolve, reject) => {
+    const fail = () => reject(new Error(`Can't play ${source.name}. Check your connection, or upload it as a WAV or MP3 file.`));
+    audio.onloadedmetadata = () => resolve(Number.isFinite(audio.duration) ? audio.duration : 0);
+    audio.onerror = fail;
+    setTimeout(fail, metadataTimeout);
+  });
+}
+
+export class SoundtrackPlayer {
+  element = Object.assign(document.createElement("audio"), { preload: "auto" });
+  /** @type {import("./cut-finish.js").PlacedSound | undefined} */
+  #sound;
+  #fps = 1;
+  #onRefused;
+
+  /** @param {() => void} onRefused Called if the browser needs another click before it plays audio. */
+  constructor(onRefused) {
+    this.#onRefused = onRefused;
+  }
+
+  /** @type {(sound: import("./cut-finish.js").PlacedSound | undefined, fps: number) => void} */
+  load(sound, fps) {
+    this.#sound = sound?.source && sound;
+    this.#fps = fps;
+    if (!this.#sound) this.pause();
+    else if (this.element.getAttribute("src") !== urlOf(sound.source)) this.element.src = urlOf(sound.source);
+  }
+
+  /** Call during a click. Reloads a file that failed, and lets Safari play it later. */
+  prepare() {
+    if (!this.#sound) return;
+    if (this.element.error) this.element.load();
+    this.element.play().catch(() => {});
+    this.pause();
+  }
+
+  pause() {
+    this.element.pause();
+  }
+
+  /**
+   * @param {number} position In timeline frames.
+   * @param {boolean} playing
+   * @param {{volume: number, muted: boolean, playbackRate: number}} player
+   */
+  follow(position, playing, { volume, muted, playbackRate }) {
+    const sound = this.#sound, audio = this.element;
+    if (!sound) return;
+    const at = position - sound.start, audible = playing && at >= 0 && at < sound.length;
+    const time = (sound.in + Math.min(Math.max(0, at), sound.length)) / this.#fps;
+    if (!audible) this.pause();
+    if (time >= audio.duration || audio.error) return;
+    if (!audio.seeking && Math.abs(audio.currentTime - time) > (audio.paused ? 0.5 / this.#fps : maxDrift * playbackRate)) audio.currentTime = time;
+    audio.volume = volume * 10 ** (sound.level / 20) * faded(sound, at, sound.length);
+    audio.muted = muted;
+    if (audio.playbackRate !== playbackRate) audio.playbackRate = playbackRate;
+    if (audible && audio.paused && !audio.ended) audio.play().catch((error) => error.name === "NotAllowedError" && this.#onRefused());
+  }
+}
