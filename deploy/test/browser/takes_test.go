@@ -306,7 +306,9 @@ func TestBenchTakes(t *testing.T) {
 		if _, err := fmt.Sscan(p.Text(firstScreen), &drawnAt, &drawn, &pictures); err != nil {
 			t.Fatal(err)
 		}
-		figures := fmt.Sprint("round_trips=", len(recorder.Between(began, time.Now()).CriticalChain(time.UnixMilli(drawnAt))))
+		chain := recorder.Between(began, time.Now()).CriticalChain(time.UnixMilli(drawnAt))
+		t.Log(chain.Table(began))
+		figures := fmt.Sprint("round_trips=", len(chain))
 		if visit.link == "local" {
 			figures = "frames_per_second=" + p.Text(scrolled)
 		}

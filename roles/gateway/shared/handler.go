@@ -36,7 +36,7 @@ type Handler struct {
 	Media      *media.Store
 	Propose    cluster.Proposer
 	Quotas     *quota.Book
-	// RenderTitle returns the title of a rendered cut, or "" for any other file.
+	// RenderTitle returns the title of a rendered cut, or "" for any other file. It may be nil.
 	RenderTitle func(context.Context, cluster.User, *files.File) string
 }
 

@@ -54,6 +54,9 @@ func (h *Handler) renderTitle(c *web.Call) (string, error) {
 
 // defaultTitle is empty unless the take is a rendered cut.
 func (h *Handler) defaultTitle(c *web.Call, take *takes.Take) string {
+	if h.RenderTitle == nil {
+		return ""
+	}
 	title := []rune(h.RenderTitle(c, c.User, &take.File))
 	return string(title[:min(len(title), sharing.MaxTitle)])
 }

@@ -61,6 +61,6 @@ export function chooseFiles(form, { previous, sameShot, input, shot }) {
 /** @type {(picker: import("../parts/input-picker.js").InputPicker, isStart: boolean, shot?: import("./state.js").Shot) => Input | undefined} */
 function suggestion({ inputs }, isStart, shot) {
   const reference = inputs.find((input) => input.reference), own = stillOf(shot) && inputOf(stillOf(shot));
-  const newest = inputs.find(({ media }) => media && isStill(media) && media.mark !== "reject" && !media.frame);
+  const newest = inputs.find(({ media }) => media && isStill(media) && media.mark !== "reject" && !media.frame && media.file.subfolder !== "title-cards");
   return isStart ? own ?? newest ?? reference : reference ?? own ?? newest;
 }

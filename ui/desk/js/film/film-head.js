@@ -1,7 +1,8 @@
 // The film's title and format, the strip of its shots, and search.
-import { act, button, dialog, el, icon, keep, menu, parts, shot as workflowAddress, toast } from "../parts/dom.js";
+import { act, button, el, icon, keep, menu, parts, shot as workflowAddress } from "../parts/dom.js";
 import { exportForEditing } from "../parts/exports.js";
-import { filmShapes, frameRates, ratioIn } from "../parts/format-presets.js";
+import { editFormat } from "../parts/film-format.js";
+import { ratioIn } from "../parts/format-presets.js";
 import { get } from "../parts/gate.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
@@ -13,22 +14,6 @@ import { acceptDrops, draggable } from "./shot-actions.js";
 import { editFilm, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
-
-function editFormat() {
-  const select = (/** @type {string} */ name, /** @type {any[]} */ values, unit = "") => el("select", { name }, values.map((value) => el("option", { value, selected: value === state.film[name] }, value + unit)));
-  const shape = select("shape", filmShapes), fps = select("fps", frameRates, " fps");
-  dialog({
-    title: "Film format", yes: "Save",
-    body: [
-      el("div.columns", el("label", "Shape", shape), el("label", "Frame rate", fps)),
-      el("p.quiet", "New takes follow this format wherever their template can. Some models have a fixed frame rate. Existing takes don't change."),
-    ],
-    do: () => editFilm("film", { shape: shape.value, fps: Number(fps.value) }).catch((error) => {
-      toast(error.message, null, "bad");
-      return false;
-    }),
-  });
-}
 
 /** @param {string} href */
 function download(href) {
@@ -46,7 +31,7 @@ export class FilmHead {
   #title = el("input.film-title", { "aria-label": "Film title", placeholder: "Untitled film", maxlength: 60, autocomplete: "off", title: "Rename",
     onchange: () => act(editFilm("film", { title: this.#title.value })), onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Enter" && this.#title.blur() });
   #formatText = el("span");
-  #format = button(this.#formatText, { after: "down", look: "plain", class: "button format", title: "Change the film's format", press: editFormat });
+  #format = button(this.#formatText, { after: "down", look: "plain", class: "button format", title: "Change the film's format", press: () => editFormat(state.film, (format) => editFilm("film", format)) });
   #count = el("span#many");
   #strip = el("ol.strip", { "aria-label": "Shots in film order", tabindex: 0 });
   #filters = el("div.filters", { hidden: true, onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Escape" && this.closeFilters() });

@@ -1,7 +1,7 @@
 // Choosing the cut's frame rate and shape, and describing shots that differ from them.
 import { fps } from "./cut-timeline.js";
-import { dialog, el, toast } from "./dom.js";
-import { distance, filmShapes, frameRates } from "./format-presets.js";
+import { editFormat } from "./film-format.js";
+import { distance } from "./format-presets.js";
 import { get, post } from "./gate.js";
 
 /** @typedef {import("./cut-timeline.js").Format} Format */
@@ -28,20 +28,6 @@ export function mismatch(clip, { rate, width, height }) {
  * @param {() => Promise<unknown>} changed
  */
 export async function chooseFormat(format, changed) {
-  const film = await get("film");
-  /** @type {(name: string, values: any[], unit?: string) => HTMLSelectElement} */
-  const select = (name, values, unit = "") => el("select", { name }, values.map((value) => el("option", { value, selected: value === film[name] }, value + unit)));
-  const shape = select("shape", filmShapes), rate = select("fps", frameRates, " fps");
-  dialog({
-    title: "Film format", yes: "Save",
-    body: [
-      el("div.columns", el("label", "Shape", shape), el("label", "Frame rate", rate)),
-      !format.shape && el("p", `This cut has its own format, ${formatLabel(format)}. Saving replaces it with the film's.`),
-      el("p.quiet", "The cut, its renders, its exports and new takes use this format. Shots keep their speed."),
-    ],
-    do: () => post("film", { shape: shape.value, fps: Number(rate.value) }).then(changed).then(() => true, (error) => {
-      toast(error.message, null, "bad");
-      return false;
-    }),
-  });
+  const warning = !format.shape && `This cut has its own format, ${formatLabel(format)}. Saving replaces it with the film's.`;
+  editFormat(await get("film"), (chosen) => post("film", chosen).then(changed), warning);
 }
