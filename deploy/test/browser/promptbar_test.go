@@ -53,6 +53,36 @@ func TestUnsentPromptIsKeptUntilSignOut(t *testing.T) {
 	becomes(t, p, barPrompt, "Boats drift")
 }
 
+func TestEachShotKeepsItsUnsentSettingsAndItsPlan(t *testing.T) {
+	t.Parallel()
+	_, ann, p := emptyFilm(t)
+	upload(t, ann, nil, "first.png", photo(t, 0))
+	upload(t, ann, nil, "second.png", photo(t, 1))
+	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off", 2)
+	chooseTemplate(p, "sketch_image_to_video")
+	chooseInput(p, "first.png")
+	p.Text(`for (const [name, value] of [["seconds", 1], ["count", 3], ["size", 0.4]]) {
+		const input = Object.assign(document.querySelector(".prompt-bar [name=" + name + "]"), { value });
+		for (const type of ["input", "change"]) input.dispatchEvent(new Event(type, { bubbles: true }));
+	} ""`)
+	const settings = `[...document.querySelectorAll(".quick :is(input, select)")].map((e) => e.value).concat(document.querySelector(".prompt-bar .file")?.title).join()`
+	selectShot(p, "Pier")
+	chooseTemplate(p, "sketch_text_to_image")
+	selectShot(p, "Harbour")
+	becomes(t, p, settings, "1,3,0.4,first.png")
+	p.Reload()
+	waitForBar(p)
+	becomes(t, p, settings, "1,3,0.4,first.png")
+
+	selectShot(p, "Pier")
+	typePrompt(p, "An empty jetty")
+	p.Click("^Queue shots$")
+	becomes(t, p, `document.querySelector(".dialog li:last-child p")?.textContent ?? ""`, "An empty jetty")
+	p.Click("^Cancel$")
+	queueFromBar(p)
+	wait(p, `.shot-prompt[title="Planned as: Gulls take off"]`)
+}
+
 func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {
 	t.Parallel()
 	a, ann, p := emptyFilm(t)

@@ -1,6 +1,7 @@
 // The prompt bar's elements. prompt-bar.js decides what they show.
 import { button, el, icon, parts } from "../parts/dom.js";
 import { settingsGrid } from "../parts/take-form.js";
+import { state } from "./state.js";
 
 /** @typedef {import("../parts/take-form.js").TakeForm} TakeForm */
 /** @typedef {import("../parts/input-picker.js").InputPicker} InputPicker */
@@ -137,7 +138,9 @@ export class BarView {
   /** @param {TakeForm | undefined} form */
   update(form) {
     this.estimate.replaceChildren(...form?.estimate() ?? []);
-    this.#note.textContent = form?.form.estimate.note ?? "";
+    const { estimate, timing } = form?.form ?? {}, { fps } = state.film;
+    const fixedRate = timing && !timing.adjustable && timing.frame_step > 0 && timing.fps !== fps && `This template always makes ${timing.fps} fps, and your film is ${fps} fps.`;
+    this.#note.textContent = [estimate?.note, fixedRate].filter(Boolean).join(" ");
     for (const [picker, thumbnail] of this.#thumbnails) thumbnail.title = picker.chosen?.label ?? `Choose ${picker.kind.noun}`;
   }
 

@@ -64,3 +64,19 @@ function suggestion({ inputs }, isStart, shot) {
   const newest = inputs.find(({ media }) => media && isStill(media) && media.mark !== "reject" && !media.frame && media.file.subfolder !== "title-cards");
   return isStart ? own ?? newest ?? reference : reference ?? own ?? newest;
 }
+
+/** @type {(templates: Template[]) => Template | undefined} The first, unless it takes no prompt and another needs nothing else. */
+export const firstTemplate = (templates) => (!templates[0]?.purpose && templates.find((one) => one.purpose && !one.declined && !one.inputs?.length)) || templates[0];
+
+/** @type {(form: TakeForm, template: string) => import("./drafts.js").Draft} */
+export const settingsOf = (form, template) => ({
+  template, choices: portableChoices(form), format: JSON.stringify(filmFormat()), count: form.batch.count, files: form.pickers.map((picker) => picker.chosen ?? null),
+});
+
+/** @type {(form: TakeForm, draft: import("./drafts.js").Draft) => void} The draft must be of the same template. */
+export function restoreSettings(form, { choices, format, count, files }) {
+  if (!choices) return;
+  form.format.choose({ ...choices, ...(format === JSON.stringify(filmFormat()) ? {} : filmFormat()) });
+  if (form.form.seeded) form.batch.counter.value = String(count);
+  form.pickers.forEach((picker, i) => files[i] && picker.show(files[i]));
+}

@@ -1,7 +1,19 @@
-// Unsent prompts, kept in this browser. Signing out clears its storage.
+// Unsent prompts and their settings, kept in this browser. Signing out clears its storage.
 import { store } from "../parts/dom.js";
 
-/** @typedef {{prompt?: string, template?: string, sent?: boolean, target?: string}} Draft */
+/**
+ * @typedef {object} Draft
+ * @property {string} [prompt]
+ * @property {string} [plan] The shot's planned prompt at the time.
+ * @property {string} [template]
+ * @property {import("./carry-over.js").Choices} [choices]
+ * @property {string} [format] The film's at the time.
+ * @property {number} [count]
+ * @property {any[]} [files]
+ * @property {string} [after] The shot that a new one follows.
+ * @property {boolean} [sent]
+ * @property {string} [target] The prompt bar's shot.
+ */
 
 const maxDrafts = 200;
 

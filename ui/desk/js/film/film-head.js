@@ -67,7 +67,7 @@ export class FilmHead {
     const { used, limit } = state.storage, hasTakes = state.takes.length > 0;
     menu(opener, [
       !document.body.hasAttribute("data-download-only") && state.shots.some((shot) => shot.number) && { icon: "play", words: "Queue several shots…", run: this.actions.queueShots },
-      hasTakes && { icon: "check", words: "Select takes", run: () => document.body.classList.add("picking") },
+      hasTakes && { icon: "check", words: document.body.matches(".picking") ? "Stop selecting" : "Select takes", run: () => document.body.classList.toggle("picking") },
       hasTakes && { icon: "save", words: "Download all", hint: "Your takes, workflows and a contact sheet", run: () => download(allTakesZIP()) },
       hasTakes && { icon: "cut", words: "Export for editing", run: exportForEditing },
       !document.body.hasAttribute("data-download-only") && { icon: "out", words: "Continue in ComfyUI", hint: "Opens the workflow that you saved last", run: () => act(openLastSaved()) },

@@ -41,7 +41,7 @@ export function visibleShots() {
     });
   }
   return state.shots.flatMap((shot) => {
-    const takes = shot.takes.filter((take) => fits(take) && matches(searchText(take)));
+    const takes = shot.takes.filter((take) => fits(take) && matches(`${searchText(take)} ${shot.plan.toLowerCase()}`));
     const isMatch = takes.length > 0 || filter.kind === "all" && matches(`${shot.title} ${shot.prompt}`.toLowerCase());
     return isMatch ? [{ ...shot, takes, chosen: takes.includes(shot.chosen) ? shot.chosen : undefined }] : [];
   });

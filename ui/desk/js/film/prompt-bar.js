@@ -6,13 +6,14 @@ import { TakeForm, checkInputs, queueJobs, repeatWarning } from "../parts/take-f
 import { count } from "../parts/words.js";
 import { referenceTiles, templateIcon, templateTiles } from "./bar-panels.js";
 import { BarView } from "./bar-view.js";
-import { chooseFiles, filmFormat, known, portableChoices, takeChoices, templateFor } from "./carry-over.js";
+import { chooseFiles, filmFormat, firstTemplate, known, portableChoices, restoreSettings, settingsOf, takeChoices, templateFor } from "./carry-over.js";
 import { queueShots } from "./shot-list.js";
 import { changed, editFilm, existingTakes, findShot, isStill, refresh, renderedCuts, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
 /** @typedef {import("./state.js").Shot} Shot */
 /** @typedef {import("../parts/input-picker.js").Input} Input */
+/** @typedef {{take?: any, job?: string, template?: string, input?: Input, keepPrompt?: boolean, sameShot?: boolean, draft?: import("./drafts.js").Draft}} LoadOptions */
 
 const maxSavedPrompt = 2000; // characters of a shot's own prompt; its takes have the whole
 
@@ -34,6 +35,8 @@ export class PromptBar {
   #file = ""; // of the template
   /** @type {string[]} The failed jobs that the next request replaces. */
   #failed = [];
+  /** @type {{id: string, text: string} | undefined} The target's planned prompt, when it was last drawn. */
+  #plan;
   #loads = 0;
   #typed = false; // the prompt changed since the last load began
   #loading = Promise.resolve();
@@ -52,6 +55,7 @@ export class PromptBar {
       this.#saveDraft();
     });
     for (const type of ["input", "change"]) view.form.addEventListener(type, () => this.#update());
+    view.form.addEventListener("change", (e) => e.target === view.prompt || this.#saveDraft());
     view.target.addEventListener("click", () => this.#targetMenu());
     view.queue.addEventListener("click", (e) => e.detail > 1 || this.#submit()); // A double click can outlast the request.
     view.onOpen = () => {
@@ -68,9 +72,10 @@ export class PromptBar {
     this.#choices = filmFormat();
     this.#format = JSON.stringify(this.#choices);
     if (shot) return this.select(shot.id);
-    const { prompt, template } = this.drafts.get("shot ") ?? {};
-    this.view.prompt.value = prompt ?? "";
-    return this.#load({ take: state.takes.find((take) => take.template && take.job && !take.final_of), template, keepPrompt: prompt !== undefined });
+    const draft = this.drafts.get("shot ");
+    this.view.prompt.value = draft?.prompt ?? "";
+    this.#after = draft?.after ?? "";
+    return this.#load({ take: state.takes.find((take) => take.template && take.job && !take.final_of), template: draft?.template, keepPrompt: Boolean(draft), draft });
   }
 
   async #readTemplates() {
@@ -84,13 +89,16 @@ export class PromptBar {
 
   /** @param {boolean} [sent] */
   #saveDraft(sent = false) {
-    this.drafts.set(`shot ${this.target}`, { prompt: this.view.prompt.value, template: this.form && "template" in this.form.source ? this.#file : undefined, sent });
+    const { form, view } = this, isReady = form && "template" in form.source && !view.form.hasAttribute("aria-busy");
+    const settings = isReady ? settingsOf(form, this.#file) : this.drafts.get(`shot ${this.target}`);
+    this.drafts.set(`shot ${this.target}`, { ...settings, prompt: view.prompt.value, plan: findShot(this.target)?.plan, after: this.#after, sent });
   }
 
-  /** @type {(shot: Shot) => import("./drafts.js").Draft | undefined} A prompt that was sent counts until it has a take. */
+  /** @type {(shot: Shot) => import("./drafts.js").Draft | undefined} A draft that was sent counts until it has a take. An edited plan replaces its prompt. */
   #draftOf(shot) {
     const draft = this.drafts.get(`shot ${shot.id}`);
-    return draft?.sent && !shot.jobs.length && !shot.failures.length ? undefined : draft;
+    if (!draft || draft.sent && !shot.jobs.length && !shot.failures.length) return undefined;
+    return !shot.takes.length && draft.plan !== shot.plan ? { ...draft, prompt: shot.plan } : draft;
   }
 
   /** @param {string} id */
@@ -114,7 +122,7 @@ export class PromptBar {
     const draft = this.#draftOf(shot);
     this.view.prompt.value = draft?.prompt ?? (lastTake(shot)?.prompt || shot.prompt);
     this.#setTarget(id);
-    return this.#load({ take: lastTake(shot), template: draft?.template, keepPrompt: Boolean(draft), sameShot: false });
+    return this.#load({ take: lastTake(shot), template: draft?.template, keepPrompt: Boolean(draft), sameShot: false, draft });
   }
 
   /** Starts a shot after the last one, with the bar's prompt and settings. */
@@ -130,7 +138,7 @@ export class PromptBar {
   chooseTemplate({ file }) {
     this.view.closePanel();
     this.view.focus();
-    return this.#load({ template: file }).then(() => this.view.prompt.value && this.#saveDraft());
+    return this.#loadAndSave({ template: file });
   }
 
   /**
@@ -146,12 +154,12 @@ export class PromptBar {
     this.view.closePanel();
     this.view.focus();
     if (!template) return this.view.say(`No template takes ${input.kind} input yet. Ask your instructor to add one, or build your own workflow.`, [link("Open ComfyUI", "../", { icon: "out" })]);
-    if (!take) return this.#load({ template: template.file, input: file });
+    if (!take) return this.#loadAndSave({ template: template.file, input: file });
     const staysInShot = isStill(take) && shot?.number, draft = staysInShot ? this.#draftOf(shot) : this.drafts.get("shot ");
     this.view.prompt.value = draft?.prompt || take.prompt || "";
     this.#after = shot?.id ?? "";
     this.#setTarget(staysInShot ? shot.id : "");
-    return this.#load({ take: take.job && take, template: template.file, input: file, keepPrompt: Boolean(draft?.prompt) });
+    return this.#loadAndSave({ take: take.job && take, template: template.file, input: file, keepPrompt: Boolean(draft?.prompt) });
   }
 
   /** @param {any[]} failures Of one shot, with one cause. */
@@ -167,9 +175,16 @@ export class PromptBar {
     this.#update();
   }
 
+  /** @param {LoadOptions} options Those of a choice that the participant made. */
+  async #loadAndSave(options) {
+    const number = this.#loads + 1;
+    await this.#load(options);
+    if (number === this.#loads && (this.view.prompt.value || options.input)) this.#saveDraft();
+  }
+
   /**
    * Replaces the form. The template's own form is preferred to the take's, because it knows the full size.
-   * @param {{take?: any, job?: string, template?: string, input?: Input, keepPrompt?: boolean, sameShot?: boolean}} options
+   * @param {LoadOptions} options
    */
   #load(options) {
     const number = ++this.#loads;
@@ -186,15 +201,15 @@ export class PromptBar {
   }
 
   /**
-   * @param {{take?: any, job?: string, template?: string, input?: Input, keepPrompt?: boolean, sameShot?: boolean}} options
+   * @param {LoadOptions} options
    * @returns {Promise<() => void>} A function that shows the form.
    */
-  async #read({ take, job, template, input, keepPrompt = !take && !job, sameShot = true }) {
+  async #read({ take, job, template, input, keepPrompt = !take && !job, sameShot = true, draft }) {
     const read = (/** @type {any} */ source) => get(`new?${new URLSearchParams(source)}`).then((response) => ({ source, response }));
     const listed = (/** @type {string} */ file) => this.templates.find((one) => one.file === file)?.file;
     const inputs = listInputs(existingTakes(), state.film.references).catch(() => []);
     const earlier = job ? await read({ job }) : take && await read({ take: take.id }).catch(() => undefined);
-    const file = job ? undefined : listed(template) ?? (earlier ? listed(earlier.response.template) : listed(this.#file) ?? this.templates[0]?.file);
+    const file = job ? undefined : listed(template) ?? (earlier ? listed(earlier.response.template) : listed(this.#file) ?? firstTemplate(this.templates)?.file);
     const { source, response } = file ? await read({ template: file }) : earlier ?? {};
     const options = { inputs: await inputs, fail: (/** @type {string} */ message) => this.view.say(message), changed: (/** @type {boolean} */ chosen) => this.#fileChanged(chosen) };
     return () => {
@@ -211,6 +226,7 @@ export class PromptBar {
       if (!job) this.form.format.choose(known({ ...choices, pixels: file && isSame ? choices.pixels : undefined, draft: file ? choices.draft : false }));
       this.#choices = known({ ...choices, pixels: undefined });
       chooseFiles(this.form, { previous, sameShot: sameShot || isNew, input, shot: findShot(this.target) });
+      if (file && file === draft?.template) restoreSettings(this.form, draft);
       return this.#update();
     };
   }
@@ -237,6 +253,7 @@ export class PromptBar {
   #fileChanged(chosen) {
     if (chosen && !this.view.isOpen(this.view.more)) this.view.closePanel();
     if (chosen) this.view.say("");
+    if (chosen) this.#saveDraft();
     this.#update();
   }
 
@@ -255,7 +272,10 @@ export class PromptBar {
   draw() {
     const { view } = this, shot = this.target ? findShot(this.target) : undefined, format = filmFormat();
     if (this.target && !shot) this.target = ""; // It was deleted.
-    const next = (findShot(this.#after)?.number ?? state.shots.filter(({ number }) => number).length) + 1;
+    const last = state.shots.filter(({ number }) => number).length, next = findShot(this.#after)?.number < last ? "+" : last + 1;
+    const planChanged = shot && this.#plan?.id === shot.id && this.#plan.text !== shot.plan && !shot.takes.length;
+    this.#plan = shot && { id: shot.id, text: shot.plan };
+    if (planChanged) view.prompt.value = shot.plan;
     view.showTarget(String(shot ? shot.number ?? "–" : next), shot?.title ?? "New shot");
     if (view.isOpen(view.templates)) parts(view.templates, [["tiles", [this.templates, this.#file], () => this.tiles()]]);
     if (view.isOpen(view.references)) parts(view.references, [["tiles", state.film.references, () => referenceTiles((input) => this.use(input))]]);
@@ -285,10 +305,20 @@ export class PromptBar {
 
   #targetMenu() {
     const item = (/** @type {Shot} */ { id, number, title }) => ({ words: `${number}. ${title}`, checked: id === this.target, run: () => {
-      this.select(id, true);
+      if (!this.target && this.form?.startImage?.chosen?.frame !== undefined) this.#moveFrameTo(findShot(id));
+      else this.select(id, true);
       this.scrollTo(id);
     } });
     menu(this.view.target, [{ words: "New shot", checked: !this.target, run: () => this.newShot() }, ...state.shots.filter(({ number }) => number).map(item)]);
+  }
+
+  /** @param {Shot} shot It gets the frame and the settings with which a new shot was about to start. */
+  #moveFrameTo(shot) {
+    this.view.prompt.value = this.#draftOf(shot)?.prompt || shot.prompt || this.view.prompt.value;
+    this.#setTarget(shot.id);
+    this.#saveDraft();
+    this.#update();
+    this.view.focus();
   }
 
   /** Opens the dialog that queues a take for several shots. */
@@ -297,9 +327,9 @@ export class PromptBar {
     const { form, view } = this;
     if (!form || !checkInputs(view.form, (input) => view.reveal(input))) return view.focus();
     const summary = [this.template?.purpose, this.template?.title ?? form.form.title, form.format.lengthNote?.textContent, form.format.isDraft && "draft size"].filter(Boolean).join(" · ");
-    return queueShots(form, summary, async (shot) => {
-      const take = lastTake(shot), draft = this.#draftOf(shot)?.prompt;
-      return draft || take && (await get(`takes/${encodeURIComponent(take.id)}`)).prompts[0] || shot.prompt; // The list has only an excerpt.
+    return queueShots(form, summary, (shot) => this.#draftOf(shot)?.prompt, async (shot) => {
+      const take = lastTake(shot);
+      return take && (await get(`takes/${encodeURIComponent(take.id)}`)).prompts[0] || shot.prompt; // The list has only an excerpt.
     });
   }
 
@@ -343,7 +373,7 @@ export class PromptBar {
       this.drafts.set("shot ", undefined);
       if (!this.target) this.#setTarget(id);
       this.#after = "";
-    } else if (findShot(id).listed && !findShot(id).takes.length && findShot(id).prompt !== saved) await editFilm("film/shot", { id, prompt: saved });
+    }
     if (id === this.target) this.#saveDraft();
     await queueJobs({ ...request, shot: { id } });
     if (id === this.target && view.prompt.value === prompt) this.#saveDraft(true);

@@ -66,16 +66,18 @@ export const stillOf = (shot) => [shot?.chosen, ...shot?.takes ?? []].find((take
  * Queues one take for each of several shots, with their own prompts and stills and the prompt bar's other settings.
  * @param {import("../parts/take-form.js").TakeForm} form
  * @param {string} summary Those settings.
+ * @param {(shot: Shot) => string | undefined} draftOf The prompt that was last typed for a shot.
  * @param {(shot: Shot) => Promise<string>} promptOf
  */
-export function queueShots(form, summary, promptOf) {
+export function queueShots(form, summary, draftOf, promptOf) {
   const { startImage } = form, [promptControl] = form.prompts, estimate = el("p.estimate", { role: "status" });
   const shots = state.shots.filter((shot) => shot.number);
   const lacksTake = (/** @type {Shot} */ shot) => !shot.jobs.length && (startImage ? shot.takes.every(isStill) : !shot.takes.length);
   const rows = shots.map((shot) => {
-    const lacks = promptControl && !shot.prompt ? "No prompt" : startImage && !stillOf(shot) ? "No still to start from" : "";
+    const lacks = promptControl && !(draftOf(shot) || shot.prompt) ? "No prompt" : startImage && !stillOf(shot) ? "No still to start from" : "";
     const box = el("input", { type: "checkbox", checked: !lacks && lacksTake(shot), disabled: Boolean(lacks) });
-    return { shot, box, node: el("li", el("label", box, el("b.cut", `${shot.number}. ${shot.title}`), el("span.quiet.small", lacks || (shot.takes.length ? count(shot.takes.length, "take") : "")))) };
+    return { shot, box, node: el("li", el("label", box, el("b.cut", `${shot.number}. ${shot.title}`), el("span.quiet.small", lacks || (shot.takes.length ? count(shot.takes.length, "take") : ""))),
+      promptControl && el("p.cut.quiet.small", draftOf(shot) || shot.prompt)) };
   });
   const checked = () => rows.filter(({ box }) => box.checked);
   const update = () => {
@@ -86,7 +88,7 @@ export function queueShots(form, summary, promptOf) {
   /** @type {(shot: Shot, request: any) => Promise<void>} */
   const queue = async (shot, request) => {
     /** @type {any[][]} */
-    const own = [[promptControl, promptControl && await promptOf(shot)], [startImage, startImage && (await extracted(inputOf(stillOf(shot)))).value]];
+    const own = [[promptControl, promptControl && (draftOf(shot) || await promptOf(shot))], [startImage, startImage && (await extracted(inputOf(stillOf(shot)))).value]];
     const values = own.filter(([control]) => control).map(([{ field }, value]) => ({ node: field.node, widget: field.widget, value }));
     await queueJobs({ ...request, values: [...request.values, ...values], count: 1, shot: { id: shot.id } });
   };

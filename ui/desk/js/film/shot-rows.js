@@ -54,7 +54,7 @@ class Row {
       ["number", [id, number, title], () => this.#number()],
       ["title", title, () => el("h2.cut", { title }, title)],
       ["menu", title, () => button(`Actions for ${title}`, { icon: "more", square: true, look: "plain", press: (/** @type {any} */ e) => shotMenu(e.currentTarget, findShot(id), this.shot.takes) })],
-      ["prompt", prompt || null, () => el("p.shot-prompt", prompt)],
+      ["prompt", prompt ? [prompt, shot.plan] : null, () => el("p.shot-prompt", { title: shot.plan && shot.plan !== prompt ? `Planned as: ${shot.plan}` : null }, prompt)],
       ["batch", batch.length > 0 && !batch.some((take) => take.mark) && newest.id, () => el("div.batch", { role: "status" }, "Your variations are ready.", togetherButton(newest))],
     ]);
     if (this.isNear) parts(this.tiles, this.#tiles());

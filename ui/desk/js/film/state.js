@@ -10,6 +10,7 @@ import { clock } from "../parts/words.js";
  * @property {string} id Empty for the takes that have no workflow.
  * @property {string} title
  * @property {string} prompt
+ * @property {string} plan The prompt that it was added with, or "".
  * @property {number} [number] Its position in the film, from 1. Shots outside the film have none.
  * @property {boolean} listed The film has it, so it can be moved or set aside.
  * @property {any[]} takes Newest first.
@@ -82,7 +83,7 @@ function buildShots() {
     const saved = listed.get(id), takes = takesOf.get(id) ?? [], jobs = jobsOf.get(id) ?? [], failures = failuresOf.get(id) ?? [];
     const title = takes.length ? shotOf(takes[0]) : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
     const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen), prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
-    const shot = { id, title, prompt, listed: Boolean(saved), takes, chosen, jobs, failures };
+    const shot = { id, title, prompt, plan: saved?.prompt ?? "", listed: Boolean(saved), takes, chosen, jobs, failures };
     if (id && id !== renderedCuts && !saved?.aside) inFilm.push({ ...shot, number: inFilm.length + 1 });
     else outside.push(shot);
   }

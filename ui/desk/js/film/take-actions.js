@@ -12,7 +12,7 @@ import { playTogether } from "../parts/variations.js";
 import { batchOf } from "../parts/variations-batch.js";
 import { VideoPrefetch } from "../parts/video-prefetch.js";
 import { count } from "../parts/words.js";
-import { filter, selected, visibleTakes } from "./filter.js";
+import { clearSelection, filter, visibleTakes } from "./filter.js";
 import { changed, editFilm, existingTakes, findShot, isStill, markEdited, onChange, refresh, showFilm, state } from "./state.js";
 
 /** What the page supplies. */
@@ -93,8 +93,7 @@ export async function remove(takes) {
 function discard(takes) {
   const hide = (/** @type {boolean} */ hidden) => {
     for (const take of takes) state.deleted[hidden ? "add" : "delete"](take.id);
-    selected.clear();
-    changed();
+    clearSelection();
   };
   hide(true);
   const removed = attempt(post("takes/remove", { ids: ids(takes) }), () => hide(false)).then(refresh);

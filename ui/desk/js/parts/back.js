@@ -15,7 +15,7 @@ addEventListener("popstate", () => {
   const wasLeaving = leaving;
   leaving = false;
   if (wasLeaving && current?.open) enter();
-  else if (!isOurs()) current?.close();
+  else if (!isOurs() && current?.open) for (const dialog of [...document.querySelectorAll("dialog")].reverse()) dialog.close(); // and any on top of it
 });
 
 /**

@@ -116,7 +116,7 @@ export class TakeForm {
   estimate(jobs = this.batch.count) {
     const { gpu_ms: ms, starts_at: startsAt } = this.form.estimate ?? {};
     const costlier = this.settings.some(({ field, value }) => field.main && (field === this.batch.setting || value() !== field.value));
-    const gpuTime = ms ? `${upper(about(jobs * ms / 1000))} of GPU time${costlier ? " before your changes" : ""}` : "GPU time not known yet";
+    const gpuTime = ms ? `${upper(about(jobs * ms / 1000))} of GPU time${costlier ? " at the original settings" : ""}` : "GPU time not known yet";
     return [el("b", gpuTime), el("span", startsAt > 0 && (startsAt - Date.now() < 30_000 ? "Starts now." : `Starts at about ${clock(startsAt)}.`))];
   }
 
