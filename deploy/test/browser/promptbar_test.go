@@ -75,6 +75,7 @@ func TestEachShotKeepsItsUnsentSettingsAndItsPlan(t *testing.T) {
 	becomes(t, p, settings, "1,3,0.4,first.png")
 
 	selectShot(p, "Pier")
+	p.ClickOn(".prompt-bar .text textarea", 1)
 	typePrompt(p, "An empty jetty")
 	p.Click("^Queue shots$")
 	becomes(t, p, `document.querySelector(".dialog li:last-child p")?.textContent ?? ""`, "An empty jetty")
