@@ -34,8 +34,9 @@ function build(templates) {
   const head = new FilmHead({ select, addShots: paste, queueShots: () => bar.queueShots() });
   const footer = el("div.shots-footer", button("New shot", { icon: "plus", acts: true, press: () => bar.newShot() }));
   const rows = new ShotRows(bar, footer), welcome = el("div"), dock = el("div.dock", selectionBar, bar.view.node);
+  const tiles = el("div", { style: { display: "contents" } });
   const firstVisit = () => el("section.first",
-    el("h2", "What is your first shot?"), el("p.quiet", "Choose what to make, then describe it below."), bar.tiles(),
+    el("h2", "What is your first shot?"), el("p.quiet", "Choose what to make, then describe it below."), tiles,
     button("Paste a shot list", { icon: "list", press: paste }), el("p.quiet.small", whoSeesTakes));
   Object.assign(page, { drafts, use: (/** @type {any} */ input) => bar.use(input), focus: (/** @type {any} */ take) => rows.focus(take) });
   main.replaceChildren(head.node, welcome, dock, rows.node);
@@ -47,7 +48,8 @@ function build(templates) {
     rows.draw();
     drawSelection();
     footer.hidden = isEmpty || isFiltering();
-    parts(welcome, [["first", isEmpty && !hasEnded && [bar.templates, bar.template], firstVisit], ["none", isEmpty && hasEnded, () => el("p.first", "You have no takes.")]]);
+    parts(tiles, [["tiles", isEmpty && [bar.templates, bar.template], () => bar.tiles()]]);
+    parts(welcome, [["first", isEmpty && !hasEnded, firstVisit], ["none", isEmpty && hasEnded, () => el("p.first", "You have no takes.")]]);
     showTitle();
   });
   addEventListener("keydown", (e) => keys(e, head));
