@@ -52,6 +52,7 @@ func TestStoredData(t *testing.T) {
 		upgrade("kill", func(w *workshop) {
 			w.start("killed", "")
 			w.expect(atKill)
+			w.expectShotsInFilm()
 			w.finishWaitingJobs("first", "second")
 		})
 		upgrade("stop", func(w *workshop) {
@@ -68,6 +69,7 @@ func TestStoredData(t *testing.T) {
 			w.run("backup restore {backup} --env-file=kit.env")
 			w.start("restored", w.backupFlags())
 			w.expect(atBackup)
+			w.expectShotsInFilm()
 			w.run("backup verify {backup}")
 			w.finishWaitingJobs("first", "second")
 		})
@@ -76,6 +78,7 @@ func TestStoredData(t *testing.T) {
 			w.start("state", "")
 			w.run("raft snapshot restore second.snapshot --yes")
 			w.expect(atBackup)
+			w.expectShotsInFilm()
 			w.finishWaitingJobs("first", "second")
 		})
 	})
@@ -188,14 +191,14 @@ func (w *workshop) expect(stored map[string]any) {
 			w.release.report(w.t, "stored data: %s%s", label, lost)
 		}
 	}
-	if w.has("class handout") {
-		w.expectShotsInFilm()
-	}
 }
 
 // expectShotsInFilm checks that the film has the shots of a release's takes, in the order that they were begun.
 func (w *workshop) expectShotsInFilm() {
 	w.t.Helper()
+	if !w.has("class handout") {
+		return // The release has no takes.
+	}
 	var begun, inFilm []string
 	for _, take := range slices.Backward(list(field(w.call("kim", "GET /workshop/takes", ""), "takes"))) {
 		if id := text(take, "shot_id"); id != "" && id != "rendered-cuts" && !slices.Contains(begun, id) {
