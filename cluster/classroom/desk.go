@@ -6,7 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// The kinds of the commands that decide how a template works on the Desk, since level 14.
+// The kinds of the commands that decide how a template works on the Film page, since level 14.
 const (
 	KindSetTemplateCapture  cluster.Kind = 519
 	KindSetTemplatePurpose  cluster.Kind = 520

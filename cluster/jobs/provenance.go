@@ -6,8 +6,8 @@ import "github.com/ahelme/comfyume/cluster"
 type Provenance struct {
 	// Fingerprint is the same for jobs with the same prompt, models and input file contents.
 	Fingerprint string `cbor:"1,keyasint,omitempty"`
-	Batch       string `cbor:"2,keyasint,omitempty"` // the same for jobs that were queued together on the Desk
-	Template    string `cbor:"3,keyasint,omitempty"` // the name of the template that the Desk used
+	Batch       string `cbor:"2,keyasint,omitempty"` // the same for jobs that were queued together on the Film page
+	Template    string `cbor:"3,keyasint,omitempty"` // the name of the template that the Film page used
 	VariedFrom  string `cbor:"4,keyasint,omitempty"` // the ID of the take that it is a variation of
 	FinalOf     string `cbor:"5,keyasint,omitempty"` // the ID of the draft that it is the overnight render of
 }

@@ -73,7 +73,7 @@ func (a Audience) without(u cluster.User) Audience {
 type Share struct {
 	ID       int64        `cbor:"1,keyasint"` // never reused
 	Owner    cluster.User `cbor:"2,keyasint"`
-	Take     string       `cbor:"3,keyasint"` // its ID on the owner's Takes page
+	Take     string       `cbor:"3,keyasint"` // its ID on the owner's Film page
 	File     files.Picked `cbor:"4,keyasint"` // the first frame of an image sequence
 	Frames   int64        `cbor:"5,keyasint,omitempty"`
 	Title    string       `cbor:"6,keyasint"`

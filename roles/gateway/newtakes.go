@@ -10,7 +10,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-// addNewTakes sets up the service that queues jobs from the Desk.
+// addNewTakes sets up the service that queues jobs from the Film page.
 func (g *Gateway) addNewTakes() {
 	cfg := &g.cfg
 	g.newTakes = &newtake.Service{
@@ -25,8 +25,8 @@ func (g *Gateway) addNewTakes() {
 	g.repeats = &newtake.Notices{Service: g.newTakes, Changed: func(u cluster.User) { g.hub.Refresh(u) }, Now: cfg.Now}
 }
 
-// TemplatePrompt returns the prompt that the Desk would queue for a template, with its own files and new seeds
-// that depend on id. It fails if the Desk can't queue the template.
+// TemplatePrompt returns the prompt that the Film page would queue for a template, with its own files and new seeds
+// that depend on id. It fails if the Film page can't queue the template.
 func (g *Gateway) TemplatePrompt(name, id string) (*workflow.Graph, error) {
 	return g.newTakes.Prompt(name, id)
 }

@@ -59,7 +59,7 @@ func openCrowd(t testing.TB, size, takesEach int) *crowd {
 	return c
 }
 
-// The subscriptions of the pages. Takes, Cut and the ComfyUI panel make no request that the Desk doesn't.
+// The subscriptions of the pages. Cut and the ComfyUI panel make no request that the Film page doesn't.
 const (
 	onReleasedPage = `{"type":"workshop","data":{"all":true}}`
 	onDesk         = `{"type":"workshop","data":{"all":true,"shares":"mine"}}`
@@ -238,7 +238,7 @@ func TestOneCommentSendsLittle(t *testing.T) {
 		t.Errorf("with everyone on Shared, a comment sends %d bytes, want at most %d", got, size*maxCommentBytesEach)
 	}
 	if got, _ := c.costOfComment(onDesk); got > 2*maxCommentBytesEach {
-		t.Errorf("with everyone on the Desk, a comment sends %d bytes, want at most %d for its author and the owner", got, 2*maxCommentBytesEach)
+		t.Errorf("with everyone on the Film page, a comment sends %d bytes, want at most %d for its author and the owner", got, 2*maxCommentBytesEach)
 	}
 }
 

@@ -57,7 +57,7 @@ type Added struct {
 	Duplicate   bool     `json:"duplicate,omitempty"`
 	KeysRemoved bool     `json:"keys_removed,omitempty"`
 	Problems    []string `json:"problems,omitempty"` // nodes that open with values in the wrong fields
-	// Prepare reports that the instructor's browser can now capture its prompt for the Desk; only Add sets it.
+	// Prepare reports that the instructor's browser can now capture its prompt for the Film page; only Add sets it.
 	Prepare  bool   `json:"prepare,omitempty"`
 	Workflow []byte `json:"file,omitempty"` // as it would be stored; only Read returns it
 }

@@ -12,6 +12,6 @@
 //	word.go      what a ComfyUI refuses at once, in the answer
 //	secrets.go   tokens that came with a job, in memory alone
 //	paid.go      the credentials with which a user repeats a job that has paid nodes
-//	batch.go     checks for several jobs from the Desk, before any is queued
+//	batch.go     checks for several jobs from the Film page, before any is queued
 //	fingerprint.go  recognises a job that repeats another
 package prompts

@@ -27,7 +27,7 @@ const (
 )
 
 // credentialCache holds the Comfy.org credentials of each user's latest job, in memory only, so
-// that the user can repeat a job from the Desk.
+// that the user can repeat a job from the Film page.
 type credentialCache struct {
 	now     func() time.Time
 	account func(cluster.User) string

@@ -102,8 +102,8 @@ type take struct {
 
 	TitleIsPrompt bool `json:"shot_title_is_prompt,omitempty"` // ShotTitle is the beginning of a prompt
 
-	Template   string `json:"template,omitempty"`    // the title of the template that the Desk used
-	Batch      string `json:"batch,omitempty"`       // the same for takes that were queued together on the Desk
+	Template   string `json:"template,omitempty"`    // the title of the template that the Film page used
+	Batch      string `json:"batch,omitempty"`       // the same for takes that were queued together on the Film page
 	VariedFrom string `json:"varied_from,omitempty"` // a take's ID
 	FinalOf    string `json:"final_of,omitempty"`    // the ID of the draft, if this is an overnight render
 

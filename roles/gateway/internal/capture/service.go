@@ -3,7 +3,7 @@
 //
 // A tab of the instructor's ComfyUI lists the templates to capture, opens each without queueing it, and reports
 // what the page would have sent. Node packs' scripts run in that tab, so its reports are untrusted (verify.go).
-// The tab then opens copies with test values, which show which inputs the Desk can change (probe.go).
+// The tab then opens copies with test values, which show which inputs the Film page can change (probe.go).
 package capture
 
 import (
@@ -240,7 +240,7 @@ func (s *Service) Report(c *web.Call) {
 }
 
 // evaluate returns the probes that the report still lacks, or else sets stored.Data. Errors complete the
-// sentence "It can't be queued from the Desk, because".
+// sentence "It can't be queued from the Film page, because".
 func (s *Service) evaluate(t *templates.Template, info *workflow.ObjectInfo, r *report, stored *classroom.TemplateCapture) ([]json.RawMessage, error) {
 	if r.Failure != "" {
 		return nil, errors.New(r.Failure)

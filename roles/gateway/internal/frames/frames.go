@@ -54,7 +54,7 @@ type request struct {
 type response struct {
 	Value     string `json:"value"`
 	Label     string `json:"label"`
-	Thumbnail string `json:"thumbnail"` // relative to the Desk's pages
+	Thumbnail string `json:"thumbnail"` // relative to the participant pages
 }
 
 // Extract is POST /workshop/frames.

@@ -127,7 +127,7 @@ func (s *Service) Prompt(name, id string) (*workflow.Graph, error) {
 	return workflow.ParseGraph(req.Prompt)
 }
 
-// namedTemplate returns a template that the Desk can queue, even if it is hidden.
+// namedTemplate returns a template that the Film page can queue, even if it is hidden.
 func (s *Service) namedTemplate(name string) (*source, error) {
 	all := s.Statuses()
 	at := slices.IndexFunc(all, func(t templates.Status) bool { return t.Name == name })

@@ -16,7 +16,7 @@ import (
 type listedTemplate struct {
 	File      string                `json:"file"`
 	Title     string                `json:"title"`
-	Thumbnail string                `json:"thumbnail"` // an address relative to the Desk
+	Thumbnail string                `json:"thumbnail"` // an address relative to the Film page
 	Makes     string                `json:"makes"`
 	Purpose   string                `json:"purpose"`
 	GPUTime   int64                 `json:"gpu_ms"` // of a typical take; 0 if unknown
@@ -28,7 +28,7 @@ type listedTemplate struct {
 	ready bool
 }
 
-// rank orders templates: those that the Desk can run now come first, beginning with the default.
+// rank orders templates: those that the Film page can run now come first, beginning with the default.
 func (t listedTemplate) rank() int {
 	switch {
 	case t.Declined != "":

@@ -92,7 +92,7 @@ func (src *source) depth(id string, known map[string]int) int {
 }
 
 // MoreSettings returns the fields under More settings in a template's form, and those that could be added.
-// It returns none if the Desk can't queue the template.
+// It returns none if the Film page can't queue the template.
 func (s *Service) MoreSettings(name string) (listed, others []templates.Field) {
 	src, err := s.namedTemplate(name)
 	if err != nil {

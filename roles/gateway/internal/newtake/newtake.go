@@ -1,4 +1,4 @@
-// Package newtake queues jobs from the Desk: a new take from a template, variations of a take, and overnight renders.
+// Package newtake queues jobs from the Film page: a new take from a template, variations of a take, and overnight renders.
 //
 // All of them take one path. A source (source.go) is a prompt with the workflow that shows it. A request becomes a
 // list of edits for each job (edits.go, seeds.go), which are made in both (build.go). The jobs then pass the same
@@ -126,7 +126,7 @@ func (s *Service) Create(c *web.Call) {
 	c.Response.SetBodyRaw(body.Bytes())
 }
 
-// oneMessage puts all of an error into its message, which is the only part that the Desk shows.
+// oneMessage puts all of an error into its message, which is the only part that the Film page shows.
 func oneMessage(err error) *comfy.PromptError {
 	p, ok := errors.AsType[*comfy.PromptError](err)
 	if !ok {

@@ -25,10 +25,10 @@ const maxFields = 1000
 // source is the template or take that jobs are made from.
 type source struct {
 	title    string
-	open     string // the address that opens it in ComfyUI, relative to the Desk
-	declined string // why the Desk can't queue it; graph may then be nil
+	open     string // the address that opens it in ComfyUI, relative to the Film page
+	declined string // why the Film page can't queue it; graph may then be nil
 
-	template string             // without .json; "" for a take that wasn't made from one on the Desk
+	template string             // without .json; "" for a take that wasn't made from one on the Film page
 	draft    *takes.Draft       // nil for a template
 	failed   bool               // draft describes a job that made no take
 	capture  *templates.Capture // of a template that the converter can't convert exactly

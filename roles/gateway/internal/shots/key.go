@@ -7,7 +7,7 @@
 //	ID                 the first workflow that had this id, or an unnamed one that has not been saved yet
 //	ID::copy:CREATED   a later saved workflow with the same id; its creation time survives a rename
 //	ID::name:NAME      a handout, or a named workflow that is not saved, such as an official template
-//	ID::copy:shot-RANDOM::name:TITLE   a shot that was created on the Desk; RANDOM starts with "auto-" if TITLE is from a prompt
+//	ID::copy:shot-RANDOM::name:TITLE   a shot that was created on the Film page; RANDOM starts with "auto-" if TITLE is from a prompt
 //
 // Names are looked up when takes are listed. Renaming a workflow renames its shot, and saving a copy moves no takes.
 // The shot of a deleted workflow keeps its name for as long as one of its jobs is in the history.

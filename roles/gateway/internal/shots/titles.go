@@ -12,7 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
-// newShotMark is in the key of a shot that was created on the Desk. Such a key ends with the shot's first title, so
+// newShotMark is in the key of a shot that was created on the Film page. Such a key ends with the shot's first title, so
 // creating the shot needs no command of its own.
 const newShotMark = copyMark + "shot-"
 

@@ -1,4 +1,4 @@
-// Preparing templates for the Desk. That runs node packs' scripts, so it happens in a tab of My ComfyUI that has no opener.
+// Preparing templates for the Film page. That runs node packs' scripts, so it happens in a tab of My ComfyUI that has no opener.
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
 import { ask, instructorOnly } from "./do.js";

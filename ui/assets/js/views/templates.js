@@ -182,7 +182,7 @@ function nextSteps(t) {
   return t.problem?.button?.action === "download-models" ? [download] : [...fixes, download];
 }
 
-/** @type {(t: any) => [string, string]} What the Desk lacks for a template, and the button that prepares it. */
+/** @type {(t: any) => [string, string]} What the Film page lacks for a template, and the button that prepares it. */
 function preparation({ hidden, capture, problem }) {
   const explained = problem?.button?.action === "prepare-templates";
   if (hidden || !capture) return ["", ""];
