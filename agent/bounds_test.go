@@ -91,7 +91,7 @@ var bounds = map[string][]string{
 	"Request size, except uploads":                           nil, // of settings, which the documents' own test knows
 	"Request and image memory per user":                      nil,
 	"All files":                                              nil,
-	"Video loaded ahead on the Film page":                   nil, // in ui/desk/js/parts/video-prefetch.js
+	"Video loaded ahead on the Film page":                    nil, // in ui/desk/js/parts/video-prefetch.js
 	"Takes loaded ahead in the projector window":             nil, // in ui/desk/js/parts/preloader.js
 	"Projector download":                                     nil,
 	"Rejected uploads":                                       nil,

@@ -3,6 +3,7 @@
 package gateway_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 	"os"
@@ -41,6 +42,9 @@ func TestExportedTimelinesHaveTheFramesOfTheCut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := openClass(t)
 			timeline := w.numberedCut(shots)
+			if rate := fmt.Sprintf("%.4g", timeline.Rate.Float()); rate != name {
+				t.Fatalf("the cut has %s fps", rate)
+			}
 			var want []int
 			var audio []bool
 			var markers []e2e.TimelineMarker
@@ -88,7 +92,8 @@ func TestExportedTimelinesHaveTheFramesOfTheCut(t *testing.T) {
 	}
 }
 
-// numberedCut saves a cut of ann's in which the frames of shot n are numbered from 1000n.
+// numberedCut saves a cut of ann's in which the frames of shot n are numbered from 1000n. It has no
+// format, like one from an earlier release, so it takes the highest rate of its videos.
 func (w *world) numberedCut(shots []exportedShot) cut.Timeline {
 	w.t.Helper()
 	var trims []trim
@@ -109,6 +114,15 @@ func (w *world) numberedCut(shots []exportedShot) cut.Timeline {
 		}
 	}
 	w.saveTrims("Night walk", trims...)
+	const path = "/userdata/.workshop%2Fcut.json"
+	var document map[string]json.RawMessage
+	w.get(ann, path).want(w.t, 200).json(w.t, &document)
+	delete(document, "format")
+	released, err := json.Marshal(document)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.post(ann, path, string(released)).want(w.t, 200)
 	for _, id := range deleted {
 		w.post(ann, "/workshop/takes/remove", `{"ids":["`+id+`"]}`).want(w.t, 200)
 	}

@@ -51,8 +51,8 @@ var editDialogs = []editDialog{
 // These dialogs only take something new, so they show no current values.
 var creatingForms = []string{"class-days", "new-step", "rent", "adopt", "Change your password"}
 
-// The participants' edit dialogs. checkShareDialog and TestFilmDialogsShowAndKeepCurrentValues cover them.
-const shareDialog, formatDialog, shotDialog, referenceDialog = "Share take", "Film format", "Edit shot", "Edit reference"
+// The participants' edit dialogs. checkShareDialog, TestFilmDialogsShowAndKeepCurrentValues and finish_test.go cover them.
+const shareDialog, formatDialog, shotDialog, referenceDialog, cardDialog = "Share take", "Film format", "Edit shot", "Edit reference", "Title card"
 
 // shownValues waits for a dialog and returns its fields' values, joined by "|".
 func shownValues(p *browser.Page) string {
@@ -170,7 +170,7 @@ func TestEveryEditDialogIsListed(t *testing.T) {
 			} else if !regexp.MustCompile(`yes: .*"Save\b`).MatchString(line) {
 				continue
 			}
-			if !slices.Contains([]string{shareDialog, formatDialog, shotDialog, referenceDialog}, id) && !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
+			if !slices.Contains([]string{shareDialog, formatDialog, shotDialog, referenceDialog, cardDialog}, id) && !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
 				t.Errorf("%s has an edit dialog that is not in editDialogs: %s", name, line)
 			}
 		}
