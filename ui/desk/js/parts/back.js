@@ -8,7 +8,8 @@ let address = "";
 const isOurs = () => Boolean(history.state?.dialog);
 
 function enter() {
-  if (!leaving) history[isOurs() ? "replaceState" : "pushState"]({ dialog: true }, "", address || location.href);
+  // The state also holds a dashboard tab's sign-in, which a reload needs.
+  if (!leaving) history[isOurs() ? "replaceState" : "pushState"]({ ...history.state, dialog: true }, "", address || location.href);
 }
 
 addEventListener("popstate", () => {
