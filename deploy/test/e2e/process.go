@@ -279,7 +279,7 @@ func (w writer) Write(p []byte) (int, error) {
 func FreeAddr(t testing.TB) string {
 	t.Helper()
 	for range 1000 {
-		port := 10000 + (os.Getpid()*131+int(tried.Add(1)))%22000
+		port := 10100 + (os.Getpid()*131+int(tried.Add(1)))%22000 // Chromium refuses port 10080.
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
 			continue
