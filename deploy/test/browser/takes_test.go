@@ -105,9 +105,9 @@ const shownFrame = `(() => {
 	return String([0, 1, 2, 3, 4, 5].reduce((n, i) => n + (c.getImageData(16 * i + 8, 16, 1, 1).data[0] > 128 ? 2 ** i : 0), 0));
 })()`
 
-// A filmmaker's first ten minutes: they scan their card, and what their jobs make stands on their Film page, grouped by
-// the workflow that made it. They compare two, go through a film frame by frame, star one and write a note, which are there
-// after a reload. What they remove comes back, all of it goes home in one ZIP, and a take's workflow opens in ComfyUI.
+// A participant signs in with their card, and sees their takes on Film, grouped by workflow. They compare two takes,
+// step through a video, and add a star and a note that survive a reload. They then restore a deleted take, download
+// everything as a ZIP, and open a take's workflow in ComfyUI.
 // Nobody else sees any of it.
 func TestTakes(t *testing.T) {
 	t.Parallel()

@@ -27,7 +27,7 @@ var standInLabel = sync.OnceValue(func() *image.Gray {
 	return decoded.(*image.Gray)
 })
 
-// generatorClasses stand in for an image model and a video model. They are listed as core nodes, because the Film page
+// generatorClasses simulate an image model and a video model. They are listed as core nodes, because the Film page
 // declines workflows with nodes from a pack.
 func generatorClasses() []Class {
 	prompt := input{name: "prompt", section: workflow.Required, typ: "STRING", config: `{"default":"","multiline":true}`}

@@ -16,7 +16,7 @@ const (
 	maxCard         = 2000 // bytes
 )
 
-// finish is what a saved cut has besides its shots. Times are in seconds, so they survive a change of rate.
+// finish holds a saved cut's soundtrack and fades. Times are in seconds, so they survive a change of rate.
 type finish struct {
 	Soundtrack *soundtrack `json:"soundtrack,omitempty"`
 	FadeIn     float64     `json:"fade_in,omitempty"`  // from black
