@@ -8,6 +8,10 @@ import (
 	"fmt"
 	"image"
 	"image/png"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -51,6 +55,32 @@ func TestUnsentPromptIsKeptUntilSignOut(t *testing.T) {
 	waitForBar(p) // Film was used last.
 	selectShot(p, "Harbour")
 	becomes(t, p, barPrompt, "Boats drift")
+}
+
+// Browsers obey Clear-Site-Data on 127.0.0.1, so a proxy removes it, as if this were any other plain HTTP address.
+func TestSignOutClearsUnsentPromptsOverPlainHTTP(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	server, err := url.Parse(a.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	forward := httputil.NewSingleHostReverseProxy(server)
+	forward.ModifyResponse = func(r *http.Response) error {
+		r.Header.Del("Clear-Site-Data")
+		return nil
+	}
+	proxy := httptest.NewServer(forward)
+	t.Cleanup(proxy.Close)
+	p := browser.Open(t, browser.Options{URL: proxy.URL + "/user001/workshop/film", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "film"})
+	p.Screen(1440, 900, false)
+	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off", 2)
+	typePrompt(p, "Unsent fog")
+	becomes(t, p, "String(("+kept+`).includes("Unsent fog"))`, "true")
+	p.Goto(proxy.URL + "/logout")
+	p.Submit()
+	p.WaitText("You're signed out")
+	becomes(t, p, kept, "{}{}")
 }
 
 func TestEachShotKeepsItsUnsentSettingsAndItsPlan(t *testing.T) {

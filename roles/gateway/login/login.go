@@ -248,7 +248,7 @@ func (p *Pages) Logout(ctx *fasthttp.RequestCtx) {
 			web.SetCookie(ctx, name, "", 0)
 		}
 		ctx.Response.Header.Set("Clear-Site-Data", `"cache", "cookies", "storage"`)
-		web.Page(ctx, "signedout", nil)
+		web.SignedOutPage(ctx)
 	default:
 		web.Plain(ctx, fasthttp.StatusMethodNotAllowed, "405: Method Not Allowed")
 	}
