@@ -31,6 +31,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
 	"github.com/ahelme/comfyume/agent/internal/forms"
+	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/internal/trial"
@@ -211,11 +212,12 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
 	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
-		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), a.newTemplateAdmin().Room(), a.catalogueRoutes(), a.connections.Room(), a.certificateRoutes(), a.backupManager.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
+		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), renders.Routes(a.node), a.newTemplateAdmin().Room(), a.catalogueRoutes(), a.connections.Room(), a.certificateRoutes(), a.backupManager.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeViewWithArchives(a.node.Server, source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
 		dashboard.ServePacks(a.node.Server, a.roles.gateway.Load)
+		renders.Serve(a.node.Server, a.roles.gateway.Load)
 	}
 	if cfg.Has(cluster.GPU) {
 		gpus.Serve(a.node.Server, a.roles.fleet.Load)

@@ -107,6 +107,7 @@ func TestAssistantsGetNoKeysFromAnyRoute(t *testing.T) {
 		{route: "GET /api/troubles", query: "of=user001", shows: "heavy"},
 		{route: "GET /api/template/thumbnail", query: "id=" + string(thumbnail), shows: "jpeg"},
 		{route: "POST /api/do", body: `{"verb":"say","text":"Lunch"}`},
+		{route: "GET /api/renders", shows: "renders"},
 		{route: "GET /api/form", query: "form=job-limit"},
 		{route: "POST /api/form", body: `{"form":"job-limit","fields":{"jobs":"2"}}`},
 		{route: "POST /api/handout", body: `{"name":"Rain","workflow":` + workflowWithKeys + `}`},
@@ -165,8 +166,12 @@ func TestAssistantsGetNoKeysFromAnyRoute(t *testing.T) {
 	withdraw := dashboardRequest{route: "POST /api/shares/withdraw", body: `{"share":"` + share.ID + `"}`}
 	onDashboard(withdraw)
 
+	if status, body, _ := r.ask(http.MethodPost, r.door+"/admin/api/renders/stop", sam, `{"id":"x"}`); status != http.StatusNotFound || strings.Contains(string(body), keyMark) {
+		t.Errorf("stopping an unknown render: %d %s", status, body)
+	}
+
 	for _, route := range r.agent.DashboardRoutes() {
-		if route == withdraw.route || slices.ContainsFunc(requests, func(q dashboardRequest) bool { return q.route == route }) {
+		if route == withdraw.route || route == "POST /api/renders/stop" || slices.ContainsFunc(requests, func(q dashboardRequest) bool { return q.route == route }) {
 			continue
 		}
 		method, path, _ := strings.Cut(route, " ")

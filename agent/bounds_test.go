@@ -86,6 +86,9 @@ var bounds = map[string][]string{
 	"Sources of one take":                                    {"roles/gateway/internal/lineage.maxInputs"},
 	"Length of a cut":                                        {"roles/gateway/internal/cut.MaxClips", "roles/gateway/internal/cut.MaxMinutes"},
 	"Rendered cut":                                           {"roles/gateway/internal/render.MaxMinutes", "roles/gateway/internal/render.timeLimit"},
+	"Expected wait for a render or proxy":                    {"roles/gateway/internal/render.maxWait"},
+	"Proxy of an upload":                                     {"roles/gateway/internal/render.maxProxyMinutes", "roles/gateway/internal/render.timeLimit"},
+	"Proxies of uploads kept by a gateway":                   {"roles/gateway/internal/render.maxProxies", "roles/gateway/internal/render.maxProxyBytes"},
 	"Undo":                                                   nil, // in ui/desk/js/parts/cut-store.js
 	"Clips loaded ahead of playback":                         nil, // in ui/desk/js/parts/cut-video.js
 	"Request size, except uploads":                           nil, // of settings, which the documents' own test knows

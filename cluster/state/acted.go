@@ -15,7 +15,7 @@ type Acted struct {
 	Numbers []int64  `cbor:"4,keyasint,omitempty"`
 }
 
-var actedWords = []string{"%s", "sent the %[2]s command to GPU %[1]s", "imported data from the previous workshop (files: %d, bytes: %d)"}
+var actedWords = []string{"%s", "sent the %[2]s command to GPU %[1]s", "imported data from the previous workshop (files: %d, bytes: %d)", "stopped %s's render"}
 
 // Asked says that a worker was asked for something: "restart".
 func Asked(w cluster.WorkerID, what string) *Acted {
@@ -26,6 +26,9 @@ func Asked(w cluster.WorkerID, what string) *Acted {
 func Imported(files int, bytes int64) *Acted {
 	return &Acted{Way: 2, Numbers: []int64{int64(files), bytes}}
 }
+
+// StoppedRender says that a participant's render or proxy was stopped.
+func StoppedRender(owner cluster.User) *Acted { return &Acted{Way: 3, Names: []string{string(owner)}} }
 
 // Kind of Acted.
 func (Acted) Kind() cluster.Kind { return KindActed }

@@ -292,7 +292,8 @@ func New(cfg Config) *Gateway {
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
-		InCut: func(ctx context.Context, u cluster.User) func(*files.File) bool { return g.cut.Contains(ctx, u) },
+		UploadProxy: func(c *web.Call, f files.File) { g.render.ServeProxy(c, f) },
+		InCut:       func(ctx context.Context, u cluster.User) func(*files.File) bool { return g.cut.Contains(ctx, u) },
 	})
 	films := film.Store{Documents: g.userdata, Files: cfg.Tables.Files, Propose: cfg.Propose}
 	g.shots = shots.New(shots.Config{Planned: films.Planned, Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.workflowTitles, CourseBegan: func() int64 { return g.course().Since }})
@@ -333,7 +334,7 @@ func New(cfg Config) *Gateway {
 	g.uploads.Thumbnails = uploads.NewThumbnails(g.media, converter)
 	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: converter, Quotas: g.quotas, Propose: cfg.Propose, Logger: g.log}
 	g.render = render.New(render.Config{
-		Timeline: g.cut.Timeline, KeepVersion: g.cut.KeepRendered, Record: g.cut.RecordRender, Frames: g.frames, Runner: converter, Blobs: cfg.Blobs, Quotas: g.quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
+		Timeline: g.cut.Timeline, Upload: g.cut.UploadClip, KeepVersion: g.cut.KeepRendered, Record: g.cut.RecordRender, Frames: g.frames, Runner: converter, Blobs: cfg.Blobs, Quotas: g.quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
 	})
 	g.vhs = vhs.New(vhs.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, ServeFile: g.media.Whole, Converter: converter, Logger: g.log})
 	g.rgthree = &rgthree.Handler{Workshop: g.caps}

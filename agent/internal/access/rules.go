@@ -37,6 +37,9 @@ var routes = map[string]rule{
 
 	"GET /api/template/thumbnail": allowed,
 
+	"GET /api/renders":       allowed,
+	"POST /api/renders/stop": allowed,
+
 	"POST /api/do":   byBody(func(g *Guard, r *http.Request, a status.Action) error { return apply(actions, a.Verb, g, r) }),
 	"POST /api/form": byBody(func(g *Guard, r *http.Request, f forms.Request) error { return apply(dialogs, f.Form, g, r) }),
 	"GET /api/form":  func(g *Guard, r *http.Request) error { return apply(dialogs, r.URL.Query().Get("form"), g, r) },

@@ -43,6 +43,8 @@ type Config struct {
 	// KeepTemp is how long temporary files are kept now; KeepOutputs results, 0 = for ever.
 	KeepTemp, KeepOutputs func() time.Duration
 	Starred               func(cluster.User, files.Place) bool // a result that stays however old it is. Nil: none
+	// UploadProxy serves the proxy of an uploaded video. Nil: none
+	UploadProxy func(*web.Call, files.File)
 	// InCut returns a test for the files in a user's cut. Nil: none
 	InCut  func(context.Context, cluster.User) func(*files.File) bool
 	Logger *slog.Logger
@@ -103,6 +105,8 @@ func (m *Store) View(c *web.Call) {
 		m.info(c, f)
 	case len(a.Peek("poster")) > 0:
 		m.poster(c, f)
+	case len(a.Peek("proxy")) > 0 && f.Place.Area == files.Input && f.Proxies.Proxy == "" && m.cfg.UploadProxy != nil:
+		m.cfg.UploadProxy(c, f)
 	case len(a.Peek("proxy")) > 0 && f.Proxies.Millis > 0:
 		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")
 	case len(a.Peek("proxy")) > 0:
@@ -175,8 +179,11 @@ func (m *Store) serveFile(c *web.Call, b blob.File, f files.File) {
 // over plain HTTP; ComfyUI's are recognised by the header that browsers send for a <video> element.
 func (m *Store) contentFor(c *web.Call, b blob.File, f files.File) (content *io.SectionReader, changes string, err error) {
 	if ctype, _ := web.MediaType(f.Place.Name); strings.HasPrefix(ctype, "video/") {
-		c.Response.Header.Set(fasthttp.HeaderVary, "Sec-Fetch-Dest")
-		if len(c.QueryArgs().Peek("play")) > 0 || string(c.Request.Header.Peek("Sec-Fetch-Dest")) == "video" {
+		explicit := len(c.QueryArgs().Peek("play")) > 0 || len(c.QueryArgs().Peek("proxy")) > 0
+		if !explicit { // Otherwise a player and the preloader share one cached copy.
+			c.Response.Header.Set(fasthttp.HeaderVary, "Sec-Fetch-Dest")
+		}
+		if explicit || string(c.Request.Header.Peek("Sec-Fetch-Dest")) == "video" {
 			return m.clips.ForPlayback(c.Life, f.Ref, b, b.Size())
 		}
 	}

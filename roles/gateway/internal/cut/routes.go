@@ -2,6 +2,7 @@ package cut
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -62,7 +63,8 @@ func viewOf(c *Clip) clipView {
 
 // Get is GET /workshop/cut: the caller's cut and the files that it could use. With ?starred=1 it is
 // the cut that their starred takes would give. With ?ids=1 it is only the IDs in the saved cut.
-// ?versions=1 lists the earlier versions, and ?version=ID is one of them.
+// ?versions=1 lists the earlier versions, and ?version=ID is one of them. With ?cache=1 a browser may
+// keep the answer, which would otherwise replace the page that has the same address.
 func (s *Service) Get(c *web.Call) {
 	c.Response.Header.Set("Cache-Control", "no-store")
 	if c.QueryArgs().GetBool("ids") {
@@ -122,7 +124,17 @@ func (s *Service) Get(c *web.Call) {
 			out.Sources = append(out.Sources, view)
 		}
 	}
-	c.Answer(out)
+	raw, err := json.Marshal(out)
+	if err != nil {
+		c.Fail(err)
+	} else if !c.QueryArgs().GetBool("cache") || !c.UserDataNotModified(raw) {
+		c.Compressed(raw)
+	}
+}
+
+// UploadClip returns the whole of one of the caller's uploads.
+func (s *Service) UploadClip(c *web.Call, f files.File) (Clip, error) {
+	return s.library(c).clip(c, sourceID(&f))
 }
 
 // Clip is GET /workshop/cut/clips/{id}: the whole of a take or an upload as a clip, or why it can't be one.

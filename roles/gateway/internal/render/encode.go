@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // The format of a rendered cut.
@@ -52,55 +54,97 @@ func formatOf(t *cut.Timeline) format {
 
 func seconds(t *cut.Timeline) float64 { return float64(t.Frames()) / t.Rate.Float() }
 
-// maxBytes bounds the size of the rendered file. Each clip may overrun the bit rate by one second's buffer.
-func maxBytes(t *cut.Timeline) int64 {
-	return int64(float64(formatOf(t).bitRate+2*audioBitRate) / 8 * (seconds(t) + float64(len(t.Clips)) + 2))
-}
-
-// encoder renders one timeline. Each clip is encoded by its own run of ffmpeg, so memory does not
-// depend on their number. The runs append to one H.264 stream and one PCM stream, which have no
+// encoder renders one timeline. Each part of a clip is encoded by its own run of ffmpeg, so memory does
+// not depend on their number. The runs append to one H.264 stream and one PCM stream, which have no
 // timestamps that could drift.
 type encoder struct {
 	*cut.Timeline
 	format
-	user      cluster.User
-	frames    *frames.Service
-	workspace *ffmpeg.Workspace
-	progress  func(frames int64)
+	user     cluster.User
+	frames   *frames.Service
+	runner   *ffmpeg.Runner
+	turnCost float64
+
+	// Set by open.
+	workspace    *ffmpeg.Workspace
+	video, audio *os.File
+	pictures     *boundedWriter
 }
 
-// encode writes movieName and posterName.
-func (e *encoder) encode(ctx context.Context) (err error) {
-	video, err := e.workspace.Create(videoName)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, video.Close()) }()
-	audio, err := e.workspace.Create(audioName)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, audio.Close()) }()
-
-	pictures := &boundedWriter{to: video, left: maxBytes(e.Timeline)}
+// maxBytes bounds the size of the rendered file. Each part may overrun the bit rate by one second's buffer.
+func (e *encoder) maxBytes() int64 {
+	parts := 0
 	for i := range e.Clips {
-		clip := &e.Clips[i]
-		if err := e.encodeClip(ctx, clip, pictures, audio); err != nil {
-			return &clipError{number: i + 1, name: clip.Name, err: err}
-		}
-		e.progress(clip.Start + clip.Length)
+		parts += len(e.partsOf(&e.Clips[i]))
 	}
+	return int64(float64(e.bitRate+2*audioBitRate) / 8 * (seconds(e.Timeline) + float64(parts) + 2))
+}
+
+// workFolder avoids /tmp where it can, because that is often kept in memory.
+func workFolder() string {
+	if info, err := os.Stat("/var/tmp"); os.Getenv("TMPDIR") == "" && err == nil && info.IsDir() {
+		return "/var/tmp"
+	}
+	return os.TempDir()
+}
+
+// open creates the temporary files, unless they exist.
+func (e *encoder) open() (err error) {
+	if e.workspace != nil {
+		return nil
+	}
+	if e.workspace, err = e.runner.NewWorkspace(workFolder()); err != nil {
+		return err
+	}
+	if e.video, err = e.workspace.Create(videoName); err != nil {
+		return err
+	}
+	e.pictures = &boundedWriter{to: e.video, left: e.maxBytes()}
+	e.audio, err = e.workspace.Create(audioName)
+	return err
+}
+
+// close deletes the temporary files.
+func (e *encoder) close() (err error) {
+	for _, f := range []*os.File{e.video, e.audio} {
+		if f != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}
+	if e.workspace != nil {
+		err = errors.Join(err, e.workspace.Close())
+	}
+	return err
+}
+
+// openMovie opens movieName, and checks that it has every frame.
+func (e *encoder) openMovie(ctx context.Context) (movie *os.File, size int64, d mediafile.Description, err error) {
+	if movie, size, err = e.workspace.Open(movieName, e.maxBytes()); err != nil {
+		return nil, 0, d, err
+	}
+	if d, err = mediafile.Describe(ctx, movie, size); err == nil && d.Frames != e.Frames() {
+		err = fmt.Errorf("the render has %d frames instead of %d", d.Frames, e.Frames())
+	}
+	if err != nil {
+		return nil, 0, d, errors.Join(err, movie.Close())
+	}
+	return movie, size, d, nil
+}
+
+// mux writes movieName from the two streams and the soundtrack.
+func (e *encoder) mux(ctx context.Context) error {
 	mix, err := e.mixSoundtrack(ctx)
 	if err != nil {
 		return err
 	}
-	err = e.workspace.Run(ctx, nil, slices.Concat([]string{"-nostdin", "-r", e.rate(), "-f", "h264", "-i", videoName}, pcmInput(audioName), mix, []string{
+	return e.workspace.Run(ctx, nil, slices.Concat([]string{"-nostdin", "-r", e.rate(), "-f", "h264", "-i", videoName}, pcmInput(audioName), mix, []string{
 		"-c:v", "copy", "-video_track_timescale", strconv.FormatInt(e.Rate.Num*max(1, 24_000/e.Rate.Num), 10),
 		"-c:a", "aac", "-b:a", strconv.Itoa(audioBitRate), "-movflags", "+faststart+write_colr", "-f", "mp4", movieName,
 	}), io.Discard)
-	if err != nil {
-		return err
-	}
+}
+
+// makePoster writes posterName from movieName.
+func (e *encoder) makePoster(ctx context.Context) error {
 	afterFade := fmt.Sprintf("%.6f", max(0, float64(e.FadeIn)-0.5)/e.Rate.Float())
 	poster := fmt.Sprintf("scale='min(%d,iw)':'min(%[1]d,ih)':force_original_aspect_ratio=decrease:force_divisible_by=2,format=rgb24", files.PosterSide)
 	return e.workspace.Run(ctx, nil, []string{

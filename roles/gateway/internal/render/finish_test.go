@@ -53,7 +53,7 @@ func TestCorruptSoundtrackIsNamed(t *testing.T) {
 	f.add("clip", mediatest.Clip{Frames: 2}.Bytes(t), 0, 2)
 	f.setSoundtrack("music.mp3", []byte("not audio"), cut.Soundtrack{Clip: cut.Clip{Length: 2}})
 	f.call("ann", f.service.Start, 200)
-	f.service.renderNext(t.Context())
+	f.drain()
 	if got := f.status("ann"); got.State != failed || !strings.Contains(got.Error, "soundtrack") || len(f.results()) > 0 {
 		t.Errorf("the render ended as %+v", got)
 	}

@@ -52,6 +52,10 @@ func newFixture(t *testing.T, rate mediafile.Fraction) *fixture {
 	store := media.New(media.Config{Files: w.Tables.Files, Blobs: w.Blobs, Propose: w.Propose, Quotas: w.Quotas, Take: w.Blobs.Put, Logger: w.Logger, Now: time.Now})
 	f.service = New(Config{
 		Timeline: func(*web.Call) (cut.Timeline, error) { return f.timeline, nil }, Frames: &frames.Service{Media: store, Runner: runner},
+		Upload: func(c *web.Call, file files.File) (cut.Clip, error) {
+			d, err := store.Describe(c, file)
+			return cut.Clip{File: file, Description: d, Rate: d.Rate, Out: d.Frames}, err
+		},
 		KeepVersion: func(_ *web.Call, t *cut.Timeline) error { f.kept = append(f.kept, t.Frames()); return nil },
 		Record: func(_ context.Context, _ cluster.User, ref cluster.Ref, _ *cut.Timeline) error {
 			f.recorded = ref
@@ -59,7 +63,14 @@ func newFixture(t *testing.T, rate mediafile.Fraction) *fixture {
 		},
 		Runner: runner, Blobs: w.Blobs, Quotas: w.Quotas, Propose: w.Propose, Account: func(cluster.User) string { return f.account }, Logger: w.Logger, Now: time.Now,
 	})
+	t.Cleanup(func() { f.service.Run(t.Context()) }) // The context has ended, so this only deletes temporary files.
 	return f
+}
+
+// drain works until the queue is empty.
+func (f *fixture) drain() {
+	for f.service.runStep(f.t.Context()) {
+	}
 }
 
 // add appends frames in to out of a file. Without content it appends a gap.
@@ -106,7 +117,7 @@ func (f *fixture) save(ref cluster.Ref, name string) string {
 func (f *fixture) render() (files.File, string) {
 	f.t.Helper()
 	f.call("ann", f.service.Start, 200)
-	f.service.renderNext(f.t.Context())
+	f.drain()
 	got, all := f.status("ann"), f.results()
 	if got.State != done || len(all) != 1 || got.Take != takes.FileID(&all[0]) || got.Rendered != got.Frames {
 		f.t.Fatalf("status %+v, results %+v", got, all)
@@ -285,7 +296,7 @@ func TestRenderDoesNotReachTheNextOwnerOfAUsername(t *testing.T) {
 	f.add("clip", mediatest.Clip{}.Bytes(t), 0, 2)
 	f.call("ann", f.service.Start, 200)
 	f.account = "someone else"
-	f.service.renderNext(t.Context())
+	f.drain()
 	if got := f.status("ann"); got.State != "" || len(f.results()) > 0 {
 		t.Errorf("status %+v, results %+v", got, f.results())
 	}
@@ -300,7 +311,7 @@ func TestCorruptClipIsNamed(t *testing.T) {
 	clear(content[bytes.Index(content, []byte("mdat"))+4 : bytes.Index(content, []byte("moov"))-4])
 	f.add("Ferry", content, 0, 2)
 	f.call("ann", f.service.Start, 200)
-	f.service.renderNext(t.Context())
+	f.drain()
 	if got := f.status("ann"); got.State != failed || !strings.Contains(got.Error, "shot 2 (Ferry)") || len(f.results()) > 0 {
 		t.Errorf("status %+v, results %+v", got, f.results())
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,79 +14,47 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	rows "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
-	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
-	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // The shot that holds a participant's rendered cuts.
 const shotKey, shotTitle = film.RenderedCuts, "Rendered cuts"
 
-// workFolder avoids /tmp where it can, because that is often kept in memory.
-func workFolder() string {
-	if info, err := os.Stat("/var/tmp"); os.Getenv("TMPDIR") == "" && err == nil && info.IsDir() {
-		return "/var/tmp"
-	}
-	return os.TempDir()
-}
-
-// render encodes a job's timeline and returns the ID of the new take.
-func (s *Service) render(ctx context.Context, j *job) (take string, err error) {
-	workspace, err := s.cfg.Runner.NewWorkspace(workFolder())
-	if err != nil {
+// deliver stores a finished render and returns the ID of the new take.
+func (s *Service) deliver(ctx context.Context, j *job, e *encoder) (take string, err error) {
+	if err := e.makePoster(ctx); err != nil {
 		return "", err
 	}
-	defer func() {
-		if err := workspace.Close(); err != nil {
-			s.cfg.Logger.Warn("could not delete a render's temporary files", "err", err)
-		}
-	}()
-	e := &encoder{Timeline: &j.timeline, format: formatOf(&j.timeline), user: j.user, frames: s.cfg.Frames, workspace: workspace}
-	e.progress = func(frames int64) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		j.status.Rendered = frames
-	}
-	if err := e.encode(ctx); err != nil {
-		return "", err
-	}
-	f, err := s.storeFiles(ctx, j, workspace)
+	f, err := s.storeFiles(ctx, e)
 	if err != nil {
 		return "", err
 	}
 	if s.cfg.Account(j.user) != j.account {
 		return "", context.Canceled
 	}
-	if err := s.cfg.Record(ctx, j.user, f.Ref, &j.timeline); err != nil {
+	if err := s.cfg.Record(ctx, j.user, f.Ref, e.Timeline); err != nil {
 		s.cfg.Logger.Warn("could not record what a rendered cut shows", "err", err)
 	}
-	return s.addTake(ctx, j.user, f, j.timeline.Title)
+	return s.addTake(ctx, j.user, f, e.Title)
 }
 
-// storeFiles checks the movie, and stores it and its poster as blobs.
-func (s *Service) storeFiles(ctx context.Context, j *job, workspace *ffmpeg.Workspace) (f files.File, err error) {
-	movie, size, err := workspace.Open(movieName, maxBytes(&j.timeline))
+// storeFiles stores the movie and its poster as blobs.
+func (s *Service) storeFiles(ctx context.Context, e *encoder) (f files.File, err error) {
+	movie, size, d, err := e.openMovie(ctx)
 	if err != nil {
 		return f, err
 	}
 	defer func() { err = errors.Join(err, movie.Close()) }()
-	d, err := mediafile.Describe(ctx, movie, size)
-	if err != nil {
-		return f, err
-	}
-	if d.Frames != j.timeline.Frames() {
-		return f, fmt.Errorf("the render has %d frames instead of %d", d.Frames, j.timeline.Frames())
-	}
-	poster, posterSize, err := workspace.Open(posterName, maxPoster)
+	poster, posterSize, err := e.workspace.Open(posterName, maxPoster)
 	if err != nil {
 		return f, err
 	}
 	defer func() { err = errors.Join(err, poster.Close()) }()
 
-	own := s.cfg.Quotas.Of(j.user)
+	own := s.cfg.Quotas.Of(e.user)
 	if err := own.Room(size); err != nil {
 		return f, err
 	}

@@ -19,6 +19,7 @@ import { clock, count, span, upper } from "../words.js";
 import { dragRows } from "./drag.js";
 import { extraGPU } from "./extra-gpu.js";
 import { openPerson } from "./person.js";
+import { followRenders, rendersCard } from "./renders.js";
 
 export const title = "Queue";
 
@@ -136,7 +137,8 @@ search.addEventListener("input", () => {
 
 export function mount(main) {
   const tools = el("div.tools", tabs, search, el("span.grow"), order);
-  main.replaceChildren(el("div.page", tools, extra.element, night, el("div.card", rows, none), selection));
+  main.replaceChildren(el("div.page", tools, extra.element, night, el("div.card", rows, none), rendersCard, selection));
+  followRenders();
   extra.element.hidden = true;
   if (view.head.renting && !assistant) followPlan(extra.element, extra.draw);
   draw();

@@ -73,7 +73,7 @@ export class CutStore {
    */
   async load(discard = false) {
     const before = this.version, idle = this.state === "saved" && before === this.#committed, load = ++this.#loads;
-    const saved = await get("cut");
+    const saved = await get("cut?cache=1");
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
     this.format = { rate: saved.rate, width: saved.width, height: saved.height, shape: saved.shape };

@@ -8,6 +8,7 @@ import { awaitsFirstFrame, isWebKit, repaintLater } from "./film.js";
 import { Medium } from "./medium.js";
 import { retryLater } from "./outage.js";
 import { Preloader } from "./preloader.js";
+import { isPending, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.js";
 
 /** @typedef {import("./cut-timeline.js").Placed} Placed */
 
@@ -25,11 +26,11 @@ import { Preloader } from "./preloader.js";
 const cutEarly = 0.012; // seconds before an out point, so that the frame after it is never drawn
 const proxyEstimate = 20e6; // bytes
 
-/** @type {(clip: Placed) => string} */
-const urlOf = (clip) => (clip.source ? shown(clip.source) : "");
+/** @type {(clip: Placed) => string} It is empty for a gap, and while an upload's proxy is pending. */
+const urlOf = (clip) => (clip.source && !isPending(proxyStatus(clip.source)) ? shown(withProxy(clip.source)) : "");
 
 /** @type {(clip: Placed) => string} */
-const keyOf = (clip) => `${clip.key} ${urlOf(clip)}`;
+const keyOf = (clip) => `${clip.key} ${clip.source ? clip.id : ""} ${urlOf(clip)}`;
 
 /**
  * The next clip waits under the current one, already at its in point, and a clip is only raised once
@@ -65,6 +66,10 @@ export class CutVideo {
   constructor(stage) {
     this.#stage = stage;
     stage.append(this.#soundtrack.element);
+    proxyChanges.addEventListener("change", () => {
+      this.#preloading = undefined;
+      this.#schedule();
+    });
   }
 
   /** @param {import("./cut-timeline.js").Timeline} timeline */
@@ -199,7 +204,8 @@ export class CutVideo {
   #preload(index) {
     const { clips } = this.#timeline, streaming = [...this.#layers.values()].filter((layer) => !layer.blobURL).map((layer) => layer.url);
     const sources = new Set([...clips.slice(index), ...clips.slice(0, index).reverse()].flatMap((clip) => clip.source ?? []));
-    const downloads = [...sources].map((source) => ({ url: shown(source), bytes: source.proxy ? Math.min(source.size, proxyEstimate) : source.size }))
+    const downloads = [...sources].filter((source) => !isPending(proxyStatus(source))).map(withProxy)
+      .map((source) => ({ url: shown(source), bytes: source.proxy ? Math.min(source.size, proxyEstimate) : source.size }))
       .filter(({ url }) => !streaming.includes(url));
     this.#preloader.want(downloads);
   }
@@ -250,6 +256,7 @@ export class CutVideo {
 /** @type {(layer: Layer, clip: Placed, frame: number) => boolean} Sends a layer to a source frame, and reports whether it is there. */
 function seek(layer, clip, frame) {
   const video = layer.medium?.video;
+  if (layer.medium?.checking) return false;
   if (!video) return layer.node.querySelector("img")?.complete ?? true;
   if (video.readyState < video.HAVE_METADATA || awaitsFirstFrame(video) || video.seeking) return false;
   if (layer.frame === frame) return video.readyState >= video.HAVE_CURRENT_DATA;

@@ -5,6 +5,7 @@ import { isWebKit } from "./film.js";
 import { head } from "./head.js";
 import { isUnavailable } from "./outage.js";
 import { release } from "./still.js";
+import { isPending, progressOf, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.js";
 
 const untouched = "You can download the original file.";
 const sizeTimeout = 5000; // milliseconds to wait for a video's size, which WebKit can report after its other metadata
@@ -27,13 +28,15 @@ const started = (video) => new Promise((done) => {
 export class Medium {
   /** @param {HTMLVideoElement} [element] An unused element to play it in. */
   constructor(take, told, element) {
-    this.take = take;
+    const upload = proxyStatus(take);
+    this.take = take = withProxy(take);
     this.told = told;
     this.seen = {};
     this.proxied = Boolean(take.proxy);
     this.node = el("div.medium", { role: "group", "aria-label": `${kindLabels[take.kind] ?? "File"} ${take.file.filename}` });
     const kind = way(take);
-    if (kind === "img") this.picture();
+    if (isPending(upload)) this.awaitProxy();
+    else if (kind === "img") this.picture();
     else if (kind === "video") this.film(element);
     else this.say(format(take), `This file type can't be previewed in a browser. ${untouched}`);
     this.head = started(this.video).then(() => head(take)).then((said) => this.learn(said));
@@ -41,6 +44,20 @@ export class Medium {
       const first = take.proxy ? "an 8-bit proxy of the first frame" : "the first frame";
       this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames. Showing ${first}. The download includes every original frame.`));
     } else if (take.proxy) this.node.append(el("p.proxy", `Showing an 8-bit proxy. ${untouched}`));
+    else if (upload?.error) this.node.append(el("p.proxy", `Couldn't make a proxy, so this may not play correctly. ${upload.error}`));
+  }
+
+  /** Shows the progress of an upload's proxy. Afterwards this is outdated, and must be replaced. */
+  awaitProxy() {
+    this.onProxyChange = () => {
+      const status = proxyStatus(this.take);
+      this.checking = status.state === "checking";
+      this.outdated = !isPending(status);
+      if (this.outdated) this.told();
+      else if (!this.checking) this.say("Preparing a proxy for playback", progressOf(status));
+    };
+    proxyChanges.addEventListener("change", this.onProxyChange);
+    this.onProxyChange();
   }
 
   /**
@@ -49,6 +66,7 @@ export class Medium {
    */
   refresh() {
     const { take, video } = this;
+    if (this.outdated) return false;
     if (video && take.poster && !video.poster && video.readyState < video.HAVE_CURRENT_DATA) video.poster = posterOf(take);
     return this.proxied || !take.proxy || Boolean(video?.videoWidth && video.readyState >= video.HAVE_CURRENT_DATA);
   }
@@ -107,6 +125,7 @@ export class Medium {
   }
 
   drop() {
+    proxyChanges.removeEventListener("change", this.onProxyChange);
     if (this.video) release(this.video);
     this.video = null;
   }

@@ -149,6 +149,7 @@ class Player {
   /** learned shows what came to be known, unless somebody writes there. */
   learned() {
     if (!this.box.open) return;
+    if ([...this.media.values()].some((one) => one.outdated)) this.refresh();
     this.follow();
     this.about();
   }

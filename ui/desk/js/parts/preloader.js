@@ -99,7 +99,7 @@ export class Preloader {
     let blob;
     try {
       alive();
-      const response = await fetch(url, { cache: "no-store", signal: abort.signal });
+      const response = await fetch(url, { cache: "no-cache", signal: abort.signal });
       if (!response.ok) throw new Error(`HTTP ${response.status}`);
       entry.bytes = Number(response.headers.get("Content-Length") ?? Infinity);
       this.#fill();

@@ -2,12 +2,13 @@
 import { act, button, dialog, el, icon, link, parts } from "./dom.js";
 import { gapWarning } from "./exports.js";
 import { get, post } from "./gate.js";
-import { count } from "./words.js";
+import { about, count } from "./words.js";
 
 /**
  * @typedef {object} Status The response to GET cut/render.
  * @property {"" | "waiting" | "rendering" | "done" | "failed"} state
- * @property {number} [ahead]
+ * @property {number} [others]
+ * @property {number} [seconds_left]
  * @property {number} [frames]
  * @property {number} [rendered]
  * @property {string} [take]
@@ -74,8 +75,9 @@ export class RenderPanel {
     this.node.dataset.render = status.state;
     parts(this.node, [["status", isActive(status) ? "active" : status.state !== "" && status, () => this.#notice(status)]]);
     if (!isActive(status)) return;
-    const { ahead, rendered = 0, frames } = status;
-    const progress = ahead ? `Waiting for ${count(ahead, "other render")}.` : `Rendering: ${Math.floor(99 * rendered / frames)}%.`;
+    const { others, rendered = 0, frames, seconds_left: left = 0 } = status;
+    const turns = others ? `, taking turns with ${count(others, "other participant")}` : "";
+    const progress = `Rendering: ${Math.floor(99 * rendered / frames)}%, ${about(left)} left${turns}.`;
     this.node.querySelector("p").textContent = `${progress} You can leave this page: the result will be on the Film page. Later edits aren't included.`;
   }
 
