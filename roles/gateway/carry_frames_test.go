@@ -114,15 +114,7 @@ func (w *world) numberedCut(shots []exportedShot) cut.Timeline {
 		}
 	}
 	w.saveTrims("Night walk", trims...)
-	const path = "/userdata/.workshop%2Fcut.json"
-	var document map[string]json.RawMessage
-	w.get(ann, path).want(w.t, 200).json(w.t, &document)
-	delete(document, "format")
-	released, err := json.Marshal(document)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.post(ann, path, string(released)).want(w.t, 200)
+	w.dropCutFormat()
 	for _, id := range deleted {
 		w.post(ann, "/workshop/takes/remove", `{"ids":["`+id+`"]}`).want(w.t, 200)
 	}
@@ -136,6 +128,20 @@ func (w *world) numberedCut(shots []exportedShot) cut.Timeline {
 		}
 	}
 	return timeline
+}
+
+// dropCutFormat makes ann's cut one from an earlier release, which takes its rate and size from its videos.
+func (w *world) dropCutFormat() {
+	w.t.Helper()
+	const path = "/userdata/.workshop%2Fcut.json"
+	var document map[string]json.RawMessage
+	w.get(ann, path).want(w.t, 200).json(w.t, &document)
+	delete(document, "format")
+	released, err := json.Marshal(document)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.post(ann, path, string(released)).want(w.t, 200)
 }
 
 func unpackFiles(t *testing.T, contents map[string]string) string {

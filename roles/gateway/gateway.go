@@ -289,10 +289,12 @@ func New(cfg Config) *Gateway {
 	}
 	g.userdata = userdata.New(keeps)
 	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Titles: g.workflowTitles, Shares: func(u cluster.User) string { return g.shared.Version(u) }, OwnShares: func(u cluster.User) string { return g.shared.OwnVersion(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Repeats: g.repeatNotices, Now: cfg.Now})
+	converter := ffmpeg.New(cfg.Blobs) // shared, so that its limits apply to the whole gateway
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
-		InCut: func(ctx context.Context, u cluster.User) func(*files.File) bool { return g.cut.Contains(ctx, u) },
+		InCut:  func(ctx context.Context, u cluster.User) func(*files.File) bool { return g.cut.Contains(ctx, u) },
+		Runner: converter,
 	})
 	films := film.Store{Documents: g.userdata, Files: cfg.Tables.Files, Propose: cfg.Propose}
 	g.shots = shots.New(shots.Config{Planned: films.Planned, Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.workflowTitles, CourseBegan: func() int64 { return g.course().Since }})
@@ -325,11 +327,10 @@ func New(cfg Config) *Gateway {
 	}
 	g.carry = carry.New(carry.Config{
 		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made, Catalogue: cfg.Tables.Catalogue,
-		Markers: g.shared.Store.MarkersByTake, Cut: g.cut.Export, OpenClean: g.shared.Store.OpenClean, Known: g.caps,
+		Markers: g.shared.Store.MarkersByTake, Cut: g.cut.Export, OpenClean: g.shared.Store.OpenClean, Prober: g.media.Prober(), Known: g.caps,
 	})
 	g.apiv2 = apiv2.New(apiv2.Config{Tables: cfg.Tables, Prompts: g.prompts, Reader: g.reader, Media: g.media, Turns: cfg.Turns, Subscribe: cfg.Subscribe, Holds: cfg.SignIn.Holds})
 	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
-	converter := ffmpeg.New(cfg.Blobs) // shared, so that its limits apply to the whole gateway
 	g.uploads.Thumbnails = uploads.NewThumbnails(g.media, converter)
 	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: converter, Quotas: g.quotas, Propose: cfg.Propose, Logger: g.log}
 	g.render = render.New(render.Config{

@@ -117,7 +117,7 @@ var patterns = []struct {
 	{regexp.MustCompile(`(?i)((?:token|secret|password|api[_-]?key|authkey)=|--[\w-]*(?:token|secret|password|key) )\S+`), "$1" + hiddenSecret},
 	{regexp.MustCompile(`[\w.+-]+@[\w-]+(?:\.[\w-]+)*\.[A-Za-z]{2,}`), hiddenName},
 	{regexp.MustCompile(`(/home/|/Users/)[^/\s]+`), "$1" + hiddenName},
-	{regexp.MustCompile(`(?i)[^\s"'=(]+\.(?:png|jpe?g|webp|gif|tiff?|exr|heic|psd|mp4|mov|mkv|webm|avi|mxf|wav|mp3|flac|m4a|srt|latent)\b`), hiddenFile},
+	{regexp.MustCompile(`(?i)[^\s"'=(]+\.(?:png|jpe?g|webp|gif|tiff?|exr|heic|psd|mp4|mov|mkv|webm|avi|mxf|mts|m2ts|ts|wav|mp3|flac|m4a|srt|latent)\b`), hiddenFile},
 }
 
 // text returns text without what is private, within the size limit of one string.

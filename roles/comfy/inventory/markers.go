@@ -17,7 +17,7 @@ const markerPrefix = private.Folder + "-marker-"
 const anyExtension = "any-extension"
 
 const markerExtensions = anyExtension + ` png jpg jpeg webp gif bmp tif tiff exr hdr dpx tga avif heic psd svg
-	mp4 mov mkv webm avi m4v mxf mpg mpeg wav mp3 flac ogg opus m4a aac aif aiff
+	mp4 mov mkv webm avi m4v mxf mts m2ts ts mpg mpeg wav mp3 flac ogg opus m4a aac aif aiff
 	txt json csv srt vtt md yaml yml xml pdf cube ttf otf zip
 	glb gltf obj fbx stl ply bvh latent safetensors npy npz pt pkl`
 

@@ -42,6 +42,7 @@ type Config struct {
 	Markers   func(context.Context, cluster.User) map[string]shared.Markers            // comments by take ID; nil: there are none
 	Cut       func(*web.Call) (cut.Export, error)                                      // nil: exports have no timeline
 	OpenClean func(context.Context, cluster.Ref) (blob.File, *io.SectionReader, error) // opens a blob without its metadata; required with Cut
+	Prober    *clipinfo.Prober                                                         // nil: only timecode tracks are read
 	Known     *capabilities.Known                                                      // nil: Sources says that paid services are unknown
 }
 
@@ -102,6 +103,7 @@ type download struct {
 	uncleaned   []string // the names of the clips that keep their metadata
 	gaps        []string // the names of the clips whose files are gone
 	notInEDL    []string
+	notes       []string // about footage, each after its clip's name
 }
 
 // serve sends the ZIP that plan describes, or a range of it, within the limits on exports.
@@ -132,7 +134,8 @@ func (k *Carrier) serve(c *web.Call, plan func() (download, error)) {
 			Uncleaned []string `json:"uncleaned,omitempty"`
 			Gaps      []string `json:"gaps,omitempty"`
 			NotInEDL  []string `json:"not_in_edl,omitempty"`
-		}{d.uncleaned, d.gaps, d.notInEDL})
+			Notes     []string `json:"notes,omitempty"`
+		}{d.uncleaned, d.gaps, d.notInEDL, d.notes})
 		return
 	}
 	p, err := k.prepare(c, d)

@@ -27,7 +27,7 @@ var errEmptyCut = cluster.Errorf(cluster.NotFound, "Your cut has no clips yet. S
 
 // Editing is GET /workshop/cut/export.zip: the cut's media, timelines and sources. With notes=1 the
 // timelines include private notes and comments. It takes check=1 as Home does, and then lists the
-// clips whose metadata can't be removed, the gaps, and what the EDL lacks.
+// clips whose metadata can't be removed, the gaps, what the EDL lacks, and notes on footage.
 //
 // The ZIP has the layout of an OpenTimelineIO bundle, so it can be renamed to .otioz.
 func (k *Carrier) Editing(c *web.Call) {
@@ -38,7 +38,7 @@ func (k *Carrier) Editing(c *web.Call) {
 		}
 		name := parcel.Name(e.Timeline.Title + " for editing.zip")
 		d := download{disposition: mime.FormatMediaType("attachment", map[string]string{"filename": name})}
-		media := map[cluster.Ref]parcel.File{}
+		media, removedTimecodes := map[cluster.Ref]parcel.File{}, map[cluster.Ref]string{}
 		clips := e.Timeline.Clips
 		if s := e.Timeline.Soundtrack; s != nil {
 			clips = append(slices.Clone(clips), s.Clip)
@@ -58,12 +58,28 @@ func (k *Carrier) Editing(c *web.Call) {
 			if !cleaned {
 				d.uncleaned = append(d.uncleaned, clip.Name)
 			}
+			timecode, err := k.cameraTimecode(c, &clip)
+			if err != nil {
+				return download{}, cut.ErrUnreadable(clip.Name)
+			}
+			if cleaned {
+				removedTimecodes[clip.File.Ref] = timecode
+			}
 			media[clip.File.Ref], d.refs = f, append(d.refs, clip.File.Ref)
+		}
+		for _, clip := range e.Timeline.Clips {
+			for _, note := range footageNotes(&clip, removedTimecodes[clip.File.Ref]) {
+				if note = clip.Name + ": " + note; !slices.Contains(d.notes, note) {
+					d.notes = append(d.notes, note)
+				}
+			}
 		}
 		if d.refs == nil {
 			return download{}, errEmptyCut
 		}
-		d.files = func(ctx context.Context) ([]parcel.File, error) { return k.packCut(ctx, c, &e, media), nil }
+		d.files = func(ctx context.Context) ([]parcel.File, error) {
+			return k.packCut(ctx, c, &e, media, removedTimecodes)
+		}
 		return d, nil
 	})
 }
@@ -75,7 +91,7 @@ func (k *Carrier) cut(c *web.Call) (cut.Export, error) {
 	return k.cfg.Cut(c)
 }
 
-func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export, files map[cluster.Ref]parcel.File) []parcel.File {
+func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export, files map[cluster.Ref]parcel.File, removedTimecodes map[cluster.Ref]string) ([]parcel.File, error) {
 	var used []*cut.Clip
 	paths, names := map[cluster.Ref]location{}, uniqueNames{}
 	t := timelineOf(e, func(clip *cut.Clip) location {
@@ -86,6 +102,12 @@ func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export, files
 		}
 		return paths[clip.File.Ref]
 	})
+	for i := range t.events {
+		t.events[i].removedTimecode = removedTimecodes[t.events[i].File.Ref]
+	}
+	if err := k.useCameraTimecodes(c, &t); err != nil {
+		return nil, err
+	}
 	var media []parcel.File
 	newest := int64(0)
 	for _, clip := range used {
@@ -104,7 +126,7 @@ func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export, files
 	for i := range out {
 		out[i].Modified = c.TimeZone.Or(time.UTC).In(out[i].Modified)
 	}
-	return out
+	return out, nil
 }
 
 var (

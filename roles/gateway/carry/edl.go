@@ -66,6 +66,9 @@ func (e *event) writeEDL(b *strings.Builder, number int, at mediafile.Timecode, 
 		return
 	}
 	fmt.Fprintf(b, "* FROM CLIP NAME: %s\n* SOURCE FILE: %s/%s\n", e.at.Clip, path.Dir(e.at.Path), e.at.Clip)
+	for _, note := range footageNotes(&e.Clip, e.removedTimecode) {
+		fmt.Fprintf(b, "* COMMENT: %s\n", note)
+	}
 	if e.note != "" {
 		fmt.Fprintf(b, "* COMMENT: %s\n", oneLine(e.note))
 	}

@@ -100,6 +100,9 @@ func (e *event) otioMarkers() []otioObject {
 		})
 		out = append(out, byFrame[frame])
 	}
+	for _, note := range footageNotes(&e.Clip, e.removedTimecode) {
+		add(e.In, "YELLOW", note)
+	}
 	if e.note != "" {
 		add(e.In, "YELLOW", "Note: "+oneLine(e.note))
 	}

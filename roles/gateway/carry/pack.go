@@ -103,6 +103,7 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 	e, err := k.cut(c) // a cut that cannot be read holds up nothing else
 	t := homeTimeline(&e, list, in, all)
 	t.cutLost = all && err != nil
+	_ = k.useCameraTimecodes(c, &t) // Nor does a busy ffprobe. The remaining clips then start at zero.
 	comments := k.commentsOf(ctx, c)
 	t.annotate(chosen, e.Drafts, comments, c.QueryArgs().GetBool("notes"))
 	out = append(out, lists(list, &t, newest, zone, model)...)

@@ -48,6 +48,8 @@ type event struct {
 	markers []marker
 	// feedback holds the comments on renders of the cut, including private ones.
 	feedback []marker
+	// removedTimecode is the camera's, if the exported file has lost it.
+	removedTimecode string
 }
 
 // marker is a comment on a frame that the event uses.

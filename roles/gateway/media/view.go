@@ -1,6 +1,7 @@
 package media
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
+	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/picture"
@@ -29,6 +31,7 @@ type Store struct {
 	pictures picture.Readers
 	shelf    picture.Shelf // of small ones
 	clips    *clipinfo.Cache
+	prober   *clipinfo.Prober
 }
 
 // Config of a Store.
@@ -45,6 +48,7 @@ type Config struct {
 	Starred               func(cluster.User, files.Place) bool // a result that stays however old it is. Nil: none
 	// InCut returns a test for the files in a user's cut. Nil: none
 	InCut  func(context.Context, cluster.User) func(*files.File) bool
+	Runner *ffmpeg.Runner // for ffprobe. Nil: one with its own limits
 	Logger *slog.Logger
 	Now    func() time.Time
 }
@@ -52,7 +56,7 @@ type Config struct {
 // New makes a Store. Expire must run for old files to go.
 func New(cfg Config) *Store {
 	open := func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return cfg.Blobs.Open(ctx, ref) }
-	return &Store{cfg: cfg, clips: clipinfo.New(open)}
+	return &Store{cfg: cfg, clips: clipinfo.New(open), prober: clipinfo.NewProber(cmp.Or(cfg.Runner, ffmpeg.New(cfg.Blobs)))}
 }
 
 // placeOf reads a graph's or a page's way of naming a file: base may hold a

@@ -200,7 +200,7 @@ func KindOf(name string) string {
 	switch strings.ToLower(path.Ext(name)) {
 	case ".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".exr", ".hdr", ".tif", ".tiff", ".dpx", ".bmp", ".svg", ".psd":
 		return "picture"
-	case ".mp4", ".m4v", ".webm", ".mov", ".mkv", ".avi", ".mxf":
+	case ".mp4", ".m4v", ".webm", ".mov", ".mkv", ".avi", ".mxf", ".mts", ".m2ts", ".ts":
 		return "film"
 	case ".wav", ".mp3", ".flac", ".ogg", ".opus", ".m4a", ".aac", ".aif", ".aiff":
 		return "sound"

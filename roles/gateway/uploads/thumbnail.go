@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"image/jpeg"
 	"image/png"
 	"net/url"
@@ -18,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -65,13 +65,13 @@ func extension(f *files.File) string { return strings.ToLower(path.Ext(f.Place.N
 // Thumbnails makes thumbnails of uploaded videos, and of images that browsers can't show.
 type Thumbnails struct {
 	media  *media.Store
-	runner *ffmpeg.Runner
+	frames *frames.Service
 	cache  *cache.Cache[string, []byte]
 }
 
 // NewThumbnails returns a Thumbnails with an empty cache.
 func NewThumbnails(store *media.Store, runner *ffmpeg.Runner) *Thumbnails {
-	return &Thumbnails{store, runner, cache.New[string, []byte](maxThumbnailBytes)}
+	return &Thumbnails{store, &frames.Service{Media: store, Runner: runner}, cache.New[string, []byte](maxThumbnailBytes)}
 }
 
 // serve answers with a JPEG of the first frame of the upload that filename and subfolder name. It answers 204 if there is
@@ -101,12 +101,7 @@ func (t *Thumbnails) serve(c *web.Call) {
 }
 
 func (t *Thumbnails) render(c *web.Call, f files.File) ([]byte, error) {
-	d, err := t.media.Describe(c.Life, f)
-	if err != nil {
-		return nil, err
-	}
-	fit := fmt.Sprintf(`scale=max(1\,%[1]d*min(1\,dar)):max(1\,%[1]d/max(1\,dar)),setsar=1,format=rgb24`, thumbnailSide)
-	frame, err := t.runner.Still(c.Life, c.User, ffmpeg.Input{Files: []cluster.Ref{f.Ref}, Ext: extension(&f)}, d.ColourFilter()+","+fit)
+	frame, err := t.frames.Poster(c.Life, c.User, f, thumbnailSide)
 	if err != nil {
 		return nil, err
 	}

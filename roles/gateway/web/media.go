@@ -30,6 +30,12 @@ func MediaType(name string) (ctype string, inline bool) {
 		return "video/quicktime", true
 	case ".mkv":
 		return "video/x-matroska", true
+	case ".avi":
+		return "video/x-msvideo", false
+	case ".mxf":
+		return "video/x-mxf", false
+	case ".mts", ".m2ts", ".ts":
+		return "video/mp2t", false
 	case ".wav":
 		return "audio/wav", true
 	case ".mp3":

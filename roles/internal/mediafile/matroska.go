@@ -63,6 +63,7 @@ type matroskaReader struct {
 	*source
 	tick          float64 // seconds
 	tracks        int
+	audioTracks   int
 	track         matroskaTrack // the one whose elements are being read
 	video, audio  matroskaTrack // the first of each kind
 	cluster       int64         // timestamp of the current cluster, in ticks
@@ -106,8 +107,10 @@ func (r *matroskaReader) element(e Part, start fields) {
 	case idTrackType:
 		if kind := start.unsigned(); kind == videoTrack && r.video == nil {
 			r.video = r.track
-		} else if kind == audioTrack && r.audio == nil {
-			r.audio = r.track
+		} else if kind == audioTrack {
+			if r.audioTracks++; r.audio == nil {
+				r.audio = r.track
+			}
 		}
 	case idCodecPrivate:
 		r.track[e.ID] = r.body(e, 1024)
@@ -138,7 +141,7 @@ func (r *matroskaReader) element(e Part, start fields) {
 
 func (r *matroskaReader) describe() (d Description) {
 	if a := r.audio; a != nil {
-		d.Kind = KindAudio
+		d.Kind, d.AudioTracks = KindAudio, r.audioTracks
 		d.Audio = Audio{Codec: codecName(string(a[idCodecID])), Channels: max(1, a.number(idChannels)), Seconds: float64(2*r.packets[1]-r.packets[0]) * r.tick}
 		if rate := a[idSampleRate].float(); rate > 0 && rate < math.MaxInt32 {
 			d.Audio.SampleRate = int(rate)
@@ -163,7 +166,7 @@ func (r *matroskaReader) describe() (d Description) {
 		return d
 	}
 	r.describeTiming(&d)
-	d.Timecode = parseTimecode(r.timecode, int64(math.Round(d.Rate.Float())))
+	d.Timecode = ParseTimecode(r.timecode, d.Rate)
 	return d
 }
 

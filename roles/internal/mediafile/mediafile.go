@@ -51,7 +51,8 @@ type Description struct {
 	Variable bool     `json:"variable,omitempty"` // the frames differ in duration
 	Timecode Timecode `json:"timecode,omitzero"`  // of the first frame
 
-	Audio Audio `json:"audio,omitzero"`
+	Audio       Audio `json:"audio,omitzero"`
+	AudioTracks int   `json:"-"`
 
 	// For making proxies and previews.
 	WebCodec bool     `json:"-"` // H.264, VP8 or VP9, with 8 bits and 4:2:0 chroma, which all browsers play
@@ -128,7 +129,9 @@ var formats = []struct {
 	{"ID3", "mp3", KindAudio, nil},
 	{"OggS" + strings.Repeat("?", 24) + "OpusHead", "ogg", KindAudio, nil},
 	{"OggS" + strings.Repeat("?", 24) + "\x01vorbis", "ogg", KindAudio, nil},
-	{"", "mp4", "", readMP4}, // older QuickTime files start with any box
+	{strings.Repeat("G"+strings.Repeat("?", 187), 4), "ts", KindVideo, nil},
+	{strings.Repeat("????G"+strings.Repeat("?", 187), 4), "ts", KindVideo, nil}, // camcorders add a time to each packet
+	{"", "mp4", "", readMP4},                                                    // older QuickTime files start with any box
 }
 
 // Describe inspects a file of the given size. Errors other than ErrUnreadable come from ctx or from
@@ -144,7 +147,7 @@ func DescribeHeader(ctx context.Context, file io.ReaderAt, size int64) (Descript
 }
 
 func describeSource(s *source) (Description, error) {
-	head := s.read(0, 36)
+	head := s.read(0, 4*192)
 	var d Description
 	for _, f := range formats {
 		if !head.matches(f.magic) {
@@ -156,7 +159,7 @@ func describeSource(s *source) (Description, error) {
 		d.Format = f.name
 		break
 	}
-	if s.err != nil || !d.valid() {
+	if s.err != nil || !d.Valid() {
 		return Description{}, cmp.Or(s.err, ErrUnreadable)
 	}
 	if !(d.Audio.Seconds > 0 && d.Audio.Seconds <= maxSeconds) {
@@ -165,8 +168,8 @@ func describeSource(s *source) (Description, error) {
 	return d, nil
 }
 
-// valid is written so that NaN fails too.
-func (d *Description) valid() bool {
+// Valid reports whether d is within the limits of what counts as a clip. NaN is not.
+func (d *Description) Valid() bool {
 	rate := d.Rate.Float()
 	timed := d.Frames > 0 && d.Seconds > 0 && d.Seconds <= maxSeconds && rate > 0 && rate <= maxRate
 	return d.Kind != "" && (timed || d.Frames == 0) && d.Width <= maxSide && d.Height <= maxSide

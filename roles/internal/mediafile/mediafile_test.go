@@ -127,6 +127,7 @@ func TestVideoEqualsFFprobe(t *testing.T) {
 		}
 		if a := report.Streams[len(report.Streams)-1]; a.Type == "audio" {
 			want.Audio.Channels, want.Audio.SampleRate = a.Channels, a.SampleRate
+			want.AudioTracks = 1
 		}
 		timecode := cmp.Or(v.Tags.Timecode, report.Format.Tags.Timecode)
 		if got != want || got.Timecode.String() != timecode || math.Abs(got.Seconds*want.Rate.Float()-float64(v.Frames)) > 1e-6 {

@@ -47,6 +47,11 @@ func readMP4(s *source) (d Description) {
 			d.Audio.SampleRate = int(t.timescale)
 		}
 	}
+	for _, t := range r.tracks {
+		if t.handler == "soun" && t.timing.frames > 0 {
+			d.AudioTracks++
+		}
+	}
 	t := r.first("vide")
 	if t == nil {
 		return d

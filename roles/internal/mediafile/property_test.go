@@ -180,7 +180,7 @@ func checkBounds(t *testing.T, raw []byte) {
 		}
 		return
 	}
-	moves := d.Kind == mediafile.KindVideo && d.Format != "avi" && d.Format != "mxf" || d.Kind == mediafile.KindAnimation
+	moves := d.Kind == mediafile.KindVideo && d.Format != "avi" && d.Format != "mxf" && d.Format != "ts" || d.Kind == mediafile.KindAnimation
 	timed := d.Frames > 0 && d.Seconds > 0 && d.Seconds <= 7*24*3600 && d.Rate.Float() > 0 && d.Rate.Float() <= 1000
 	seconds, _ := d.Timecode.Label()
 	sane := d.Width >= 0 && d.Height >= 0 && d.Audio.Channels >= 0 && d.Rotation >= 0 && d.Rotation < 360 && seconds >= 0 && seconds < 24*3600

@@ -90,8 +90,9 @@ func newTimecode(frame, base int64, dropFrame bool) Timecode {
 	return t
 }
 
-// parseTimecode returns the zero value if text is not a timecode.
-func parseTimecode(text string, base int64) Timecode {
+// ParseTimecode returns the zero value if text is not a timecode at that rate.
+func ParseTimecode(text string, rate Fraction) Timecode {
+	base := int64(math.Round(rate.Float()))
 	var h, m, s, f uint8
 	var separator rune
 	if _, err := fmt.Sscanf(text, "%d:%d:%d%c%d", &h, &m, &s, &separator, &f); err != nil || m > 59 || s > 59 || int64(f) >= base {

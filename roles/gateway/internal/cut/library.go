@@ -3,11 +3,13 @@ package cut
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/film"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -87,6 +89,13 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 		return refuse("Save the image sequence as a video first.")
 	}
 	d, err := l.describe(ctx, src.file)
+	if errors.Is(err, ffmpeg.ErrUnavailable) {
+		const advice = "Its format needs ffmpeg on the workshop's server. Ask your instructor to install it, or convert the clip to H.264 MP4."
+		if src.take != nil { // A starred take must not hold up the export of the others.
+			return refuse(advice)
+		}
+		return Clip{}, cluster.Errorf(cluster.Unavailable, "Can't read %s. %s", src.name, advice)
+	}
 	if err != nil {
 		return Clip{}, ErrUnreadable(src.name)
 	}
@@ -103,7 +112,7 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 		s.Rate = mediafile.Fraction{Num: int64(math.Round(d.Rate.Float() * 1000)), Den: 1000}
 	}
 	if !s.valid() {
-		return refuse("A cut can use images, and MP4, MOV, WebM or MKV videos.")
+		return refuse("A cut can use images, and MP4, MOV, WebM, MKV, MXF, AVI, MTS, M2TS or TS videos. Convert this file to H.264 MP4, for example with HandBrake.")
 	}
 	c := clipOf(s)
 	c.File, c.Description = src.file, d

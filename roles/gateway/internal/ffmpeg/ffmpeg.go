@@ -82,14 +82,20 @@ func (r *Runner) acquire(ctx context.Context, p pool, user cluster.User, in Inpu
 
 // Probe returns ffprobe's JSON report on the first video stream. entries is its -show_entries.
 func (r *Runner) Probe(ctx context.Context, user cluster.User, in Input, entries string) ([]byte, error) {
-	return r.probe(ctx, user, in, entries, probeTimeout)
+	return r.probe(ctx, user, in, probeTimeout, "-select_streams", "v:0", "-show_entries", entries)
 }
 
-func (r *Runner) probe(ctx context.Context, user cluster.User, in Input, entries string, timeout time.Duration) ([]byte, error) {
+func (r *Runner) probe(ctx context.Context, user cluster.User, in Input, timeout time.Duration, options ...string) ([]byte, error) {
 	return r.run(ctx, user, command{
 		program: "ffprobe", pool: r.probes, timeout: timeout, input: in,
-		output: []string{"-select_streams", "v:0", "-show_entries", entries, "-of", "json"},
+		output: slices.Concat(options, []string{"-of", "json"}),
 	})
+}
+
+// Rejected reports whether an error means that ffprobe ran and could not read its input.
+func Rejected(err error) bool {
+	var ended *sandbox.Ended
+	return errors.As(err, &ended) && ended.Signal == 0 && ended.Code == 1
 }
 
 // Encode returns the WebM file that the output options describe. If the time or size limit is

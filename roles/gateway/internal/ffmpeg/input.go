@@ -42,6 +42,8 @@ func demuxer(ext string) string {
 		return "mov"
 	case ".webm", ".mkv":
 		return "matroska"
+	case ".mts", ".m2ts", ".ts":
+		return "mpegts"
 	case ".ogg", ".opus":
 		return "ogg"
 	case ".aif", ".aiff":
@@ -51,6 +53,9 @@ func demuxer(ext string) string {
 	}
 	return ""
 }
+
+// IsTransportStream reports whether the input is an MPEG transport stream.
+func (in Input) IsTransportStream() bool { return demuxer(in.Ext) == "mpegts" }
 
 // inputURL is where ffmpeg finds file number N. It reaches the address only through inputServer.
 const inputURL = "http://input.invalid/"

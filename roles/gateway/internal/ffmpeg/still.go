@@ -18,11 +18,11 @@ const (
 // ErrTooSlow reports that a still image was not reached in time.
 var ErrTooSlow = errors.New("ffmpeg ran out of time")
 
-// Inspect is Probe for work that someone asked for, which may take longer than a preview.
-func (r *Runner) Inspect(ctx context.Context, user cluster.User, in Input, entries string) ([]byte, error) {
+// Inspect returns ffprobe's JSON output for work that someone asked for, which may take longer than a preview.
+func (r *Runner) Inspect(ctx context.Context, user cluster.User, in Input, options ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, stillTimeout, ErrTooSlow)
 	defer cancel()
-	return r.probe(ctx, user, in, entries, maxWorkspaceRun)
+	return r.probe(ctx, user, in, maxWorkspaceRun, options...)
 }
 
 // Still returns the first frame that leaves a filter chain, as a PNG. Unlike Encode, it fails when

@@ -110,9 +110,8 @@ func TestExtractedFrameIsTheRequestedOne(t *testing.T) {
 		"animated.gif":     {mediatest.Clip{Rate: "25", Ext: ".gif", Filter: "split[a][b];[a]palettegen[p];[b][p]paletteuse", Args: []string{"-c:v", "gif"}}, map[int]int{35: 35, Last: 59}},
 		"animated.png":     {mediatest.Clip{Rate: "25", Ext: ".apng", Args: []string{"-c:v", "apng"}}, map[int]int{35: 35, Last: 59}},
 		// Frames 30 to 59 last three times as long, so the player counts about 12 frames per second.
-		"variable.mp4": {mediatest.Clip{Filter: "setpts='if(lt(N,30),N,3*N-60)'", Args: []string{"-vsync", "passthrough", "-bf", "0"}}, map[int]int{5: 10, 31: 40, Last: 59}},
-		// Browsers show the first frame until its timestamp.
-		"late start.mkv": {mediatest.Clip{Ext: ".mkv", Args: []string{"-output_ts_offset", "0.5"}}, map[int]int{0: 0, 47: 35, Last: 59}},
+		"variable.mp4":   {mediatest.Clip{Filter: "setpts='if(lt(N,30),N,3*N-60)'", Args: []string{"-vsync", "passthrough", "-bf", "0"}}, map[int]int{5: 10, 31: 40, Last: 59}},
+		"late start.mkv": {mediatest.Clip{Ext: ".mkv", Args: []string{"-output_ts_offset", "0.5"}}, map[int]int{0: 0, 47: 47, 59: 59, Last: 59}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)

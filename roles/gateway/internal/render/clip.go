@@ -2,7 +2,6 @@ package render
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,22 +12,49 @@ import (
 )
 
 func (e *encoder) encodeClip(ctx context.Context, clip *cut.Clip, video, audio io.Writer) error {
-	samples := e.sampleAt(clip.Start+clip.Length) - e.sampleAt(clip.Start)
-	sound := &boundedWriter{to: audio, left: samples * bytesPerSample}
+	if err := e.encodeVideo(ctx, clip, 0, clip.Length, video); err != nil {
+		return err
+	}
+	return e.encodeAudio(ctx, clip, 0, clip.Length, audio)
+}
+
+// encodeVideo writes count frames of a clip as H.264, from timeline frame clip.Start+first.
+// Consecutive parts of a clip give the same frames as the whole.
+func (e *encoder) encodeVideo(ctx context.Context, clip *cut.Clip, first, count int64, out io.Writer) error {
 	if clip.Gap {
 		black := []string{"-f", "lavfi", "-i", fmt.Sprintf("color=black:size=%dx%d:rate=%s", e.width, e.height, e.rate())}
-		return errors.Join(e.workspace.Run(ctx, nil, append(black, e.videoOptions(clip, nil)...), video), sound.fill())
+		return e.workspace.Run(ctx, nil, append(black, e.videoOptions(e.fitFilters(clip, false), count)...), out)
 	}
-	source, err := e.frames.From(ctx, e.user, clip.File, e.SourceFrame(*clip, 0), clip.Rate, e.width, e.height)
+	from := e.SourceFrame(*clip, first)
+	source, err := e.frames.From(ctx, e.user, clip.File, from, clip.Rate, e.width, e.height)
 	if err != nil {
 		return err
 	}
-	if err := e.workspace.Run(ctx, &source.Input, e.videoOptions(clip, source.Video), video); err != nil {
+	filters := slices.Concat(source.Video, e.fitFilters(clip, source.YUV), e.timingFilters(clip, from-e.SourceFrame(*clip, 0), first))
+	return e.workspace.Run(ctx, &source.Input, e.videoOptions(filters, count), out)
+}
+
+// encodeAudio writes the PCM that goes with the same frames as in encodeVideo.
+func (e *encoder) encodeAudio(ctx context.Context, clip *cut.Clip, first, count int64, out io.Writer) error {
+	start := e.sampleAt(clip.Start + first)
+	samples := e.sampleAt(clip.Start+first+count) - start
+	sound := &boundedWriter{to: out, left: samples * bytesPerSample}
+	if d := &clip.Description; clip.Gap || clip.Muted || d.Audio.Codec == "" && d.Audio.Channels == 0 {
+		return sound.fill()
+	}
+	from := e.SourceFrame(*clip, first)
+	source, err := e.frames.From(ctx, e.user, clip.File, from, clip.Rate, e.width, e.height)
+	if err != nil {
 		return err
 	}
-	if audio := clip.Description.Audio; !clip.Muted && (audio.Codec != "" || audio.Channels > 0) {
-		filters := append(source.Audio, fmt.Sprintf("aresample=%d:async=1:min_hard_comp=0.02:first_pts=0,apad,atrim=end_sample=%d", sampleRate, samples))
-		options := []string{"-nostdin", "-map", "0:a:0", "-af", strings.Join(filters, ","), "-ac", "2", "-f", "s16le", "pipe:1"}
+	if graph := source.Audio(sampleRate); graph != "" {
+		// At another rate than the clip's, a part can begin within a source frame.
+		skip := max(0, start-e.sampleAt(clip.Start)-(from-clip.In)*sampleRate*clip.Rate.Den/clip.Rate.Num)
+		graph += fmt.Sprintf(",atrim=start_sample=%d:end_sample=%d", skip, skip+samples)
+		options := []string{"-nostdin", "-filter_complex", graph, "-filter_complex_threads", "1", "-f", "s16le", "pipe:1"}
+		if clip.Description.AudioTracks > 1 { // A corrupt track must not silence the others.
+			options = slices.Insert(options, 0, "-max_error_rate", "1")
+		}
 		if err := e.workspace.Run(ctx, &source.Input, options, sound); err != nil {
 			return err
 		}
@@ -36,25 +62,39 @@ func (e *encoder) encodeClip(ctx context.Context, clip *cut.Clip, video, audio i
 	return sound.fill()
 }
 
-// videoOptions encode a clip's frames, given the filters that decode them at its own rate.
-func (e *encoder) videoOptions(clip *cut.Clip, decode []string) []string {
-	filters := slices.Concat(decode, []string{
-		premultiply(clip),
-		fmt.Sprintf("pad=%d:%d:(ow-iw)/2:(oh-ih)/2", e.width, e.height),
-		"scale=out_color_matrix=bt709:out_range=tv:flags=bicubic+accurate_rnd+full_chroma_inp", "format=yuv420p", "setsar=1",
-		"setparams=colorspace=bt709:color_primaries=bt709:color_trc=iec61966-2-1:range=tv",
-		// Rounding each frame's start up selects the same frames as Timeline.SourceFrame.
-		"tpad=stop=-1:stop_mode=clone", "fps=fps=" + e.rate() + ":round=up",
-	})
+// fitFilters centre frames in the output's size and pixel format. They take RGB unless yuv is set.
+func (e *encoder) fitFilters(clip *cut.Clip, yuv bool) []string {
+	filters := []string{fmt.Sprintf("pad=%d:%d:(ow-iw)/2:(oh-ih)/2", e.width, e.height)}
+	if !yuv {
+		filters = []string{premultiply(clip), filters[0], "scale=out_color_matrix=bt709:out_range=tv:flags=bicubic+accurate_rnd+full_chroma_inp", "format=yuv420p"}
+	}
+	return append(filters, "setsar=1", "setparams=colorspace=bt709:color_primaries=bt709:color_trc=iec61966-2-1:range=tv:field_mode=prog")
+}
+
+// timingFilters convert to the timeline's rate and add its fades. Their input begins skipped source frames
+// after the clip's in point, and their output at frame first of the clip.
+func (e *encoder) timingFilters(clip *cut.Clip, skipped, first int64) []string {
+	// Rounding each frame's start up selects the same frames as Timeline.SourceFrame.
+	fps := "fps=fps=" + e.rate() + ":round=up"
+	filters := []string{"tpad=stop=-1:stop_mode=clone", fmt.Sprintf("setpts=PTS+%d", skipped), fps, fmt.Sprintf("trim=start_pts=%d", first)}
+	fade := func(direction string, start, frames int64) string {
+		return fmt.Sprintf("fade=t=%s:st=%.6f:d=%.6f", direction, float64(start)/e.Rate.Float(), float64(frames)/e.Rate.Float())
+	}
 	if clip.Start == 0 && e.FadeIn > 0 {
-		filters = append(filters, fmt.Sprintf("fade=t=in:s=0:n=%d", e.FadeIn))
+		filters = append(filters, fade("in", 0, e.FadeIn))
 	}
 	if clip.Start+clip.Length == e.Frames() && e.FadeOut > 0 {
-		filters = append(filters, fmt.Sprintf("fade=t=out:s=%d:n=%d", clip.Length-1-e.FadeOut, e.FadeOut))
+		filters = append(filters, fade("out", clip.Length-1-e.FadeOut, e.FadeOut))
 	}
+	// Newer versions of ffmpeg forget the rate after setpts, and the encoder needs it.
+	return append(filters, "setpts=PTS-STARTPTS", fps)
+}
+
+// videoOptions encode the first count frames that leave the filters.
+func (e *encoder) videoOptions(filters []string, count int64) []string {
 	bitRate := strconv.FormatInt(e.bitRate, 10)
 	return []string{
-		"-nostdin", "-map", "0:v:0", "-vf", strings.Join(filters, ","), "-filter_threads", "1", "-frames:v", strconv.FormatInt(clip.Length, 10),
+		"-nostdin", "-map", "0:v:0", "-vf", strings.Join(filters, ","), "-filter_threads", "1", "-frames:v", strconv.FormatInt(count, 10),
 		"-c:v", "libx264", "-threads", "2", "-preset", "veryfast", "-crf", "18", "-maxrate", bitRate, "-bufsize", bitRate,
 		// A raw stream can't reorder frames, and frequent key frames make stepping quick.
 		"-bf", "0", "-g", "24", "-x264-params", "stitchable=1", "-a53cc", "0",

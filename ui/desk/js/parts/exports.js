@@ -46,9 +46,11 @@ export const gapWarning = (names) => `Your cut has ${names.length > 1 ? "gaps wh
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
   const words = el("p"), warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
-  const edl = el("p.quiet", { hidden: true });
-  /** @type {(answer: {uncleaned?: string[], gaps?: string[], not_in_edl?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
-  const warn = ({ uncleaned = [], gaps = [], not_in_edl: notInEDL = [] }) => {
+  const edl = el("p.quiet", { hidden: true }), footage = el("div.stack", { hidden: true });
+  /** @type {(answer: {uncleaned?: string[], gaps?: string[], not_in_edl?: string[], notes?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
+  const warn = ({ uncleaned = [], gaps = [], not_in_edl: notInEDL = [], notes: footageNotes = [] }) => {
+    footage.hidden = !footageNotes.length;
+    footage.replaceChildren(...footageNotes.map((note) => el("p.quiet", note)));
     edl.hidden = !notInEDL.length;
     edl.textContent = `The EDL can't carry ${new Intl.ListFormat("en").format(notInEDL)}. Import content.otio to keep them, and set any soundtrack level in your editor.`;
     words.textContent = [
@@ -64,7 +66,7 @@ export function exportForEditing() {
     body: el("div.stack",
       el("p", "Download your cut as one ZIP: its clips, an OpenTimelineIO timeline and an EDL, with comments as markers."),
       el("p.quiet", "The ZIP also has a Sources page, which shows your prompts and models to anyone you send it to."),
-      edl, warning,
+      edl, footage, warning,
       el("label.choice", notes, "Include private notes", el("small", "Your notes on takes, and private comments, appear in the timelines."))),
     yes: "Download ZIP",
     do: async (box) => {

@@ -20,11 +20,11 @@ import { title, valueOf } from "./take-names.js";
 
 export const lastFrame = -1;
 
-/** @type {Record<string, {noun: string, icon: string, accept: string}>} By the kind of field. */
+/** @type {Record<string, {noun: string, convertTo: string, icon: string, accept: string}>} By the kind of field. */
 const fieldKinds = {
-  image: { noun: "an image", icon: "picture", accept: "image/*,video/*" },
-  video: { noun: "a video", icon: "film", accept: "video/*" },
-  audio: { noun: "an audio file", icon: "sound", accept: "audio/*" },
+  image: { noun: "an image", convertTo: "PNG or JPEG", icon: "picture", accept: "image/*,video/*" },
+  video: { noun: "a video", convertTo: "H.264 MP4", icon: "film", accept: "video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
+  audio: { noun: "an audio file", convertTo: "WAV or MP3", icon: "sound", accept: "audio/*" },
 };
 const pageSize = 24;
 const unloadable = /\.(exr|hdr|dpx|svg|psd)$/i; // by ComfyUI's Load Image node
@@ -221,7 +221,7 @@ export class InputPicker {
       };
       const { name } = await send(file, undefined, progress, signal);
       const input = (await listInputs([])).find((one) => one.value === name && this.#suits(one));
-      if (!input) throw new Error(`${name} was uploaded, but it can't be used as ${this.kind.noun}.`);
+      if (!input) throw new Error(`${name} was uploaded, but it can't be used as ${this.kind.noun}. Convert it to ${this.kind.convertTo} and upload it again.`);
       this.inputs = [input, ...this.inputs.filter(({ value }) => value !== name)];
       this.toggle.hidden = false;
       return input;

@@ -1,0 +1,58 @@
+package carry
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
+
+// cameraTimecode returns the timecode that an uploaded MP4 keeps outside a timecode track, as Sony's cameras
+// do, or "". Removing the file's metadata removes it too. Exports work without ffprobe, but can't report it then.
+func (k *Carrier) cameraTimecode(c *web.Call, clip *cut.Clip) (string, error) {
+	d := &clip.Description
+	if k.cfg.Prober == nil || clip.Upload == "" || d.Kind != mediafile.KindVideo || d.Format != "mp4" || d.Timecode.Base > 0 {
+		return "", nil
+	}
+	report, err := k.cfg.Prober.Probe(c.Life, c.User, ffmpeg.Input{Files: []cluster.Ref{clip.File.Ref}, Ext: ".mp4"}, d.Kind)
+	if errors.Is(err, ffmpeg.ErrUnavailable) || errors.Is(err, mediafile.ErrUnreadable) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	return report.Timecode, nil
+}
+
+// useCameraTimecodes makes a timeline count from the cameras' timecodes in the files that keep them.
+func (k *Carrier) useCameraTimecodes(c *web.Call, t *timeline) error {
+	for i := range t.events {
+		clip := &t.events[i].Clip
+		timecode, err := k.cameraTimecode(c, clip)
+		if err != nil {
+			return cut.ErrUnreadable(clip.Name)
+		}
+		if timecode != "" && t.events[i].removedTimecode == "" {
+			clip.Description.Timecode = mediafile.ParseTimecode(timecode, clip.Rate)
+		}
+	}
+	return nil
+}
+
+// footageNotes tell the editor what neither timeline carries of a clip. removedTimecode may be "".
+func footageNotes(clip *cut.Clip, removedTimecode string) (notes []string) {
+	if removedTimecode != "" {
+		notes = append(notes, fmt.Sprintf("The camera's timecode was removed with the file's metadata. The original starts at %s.", removedTimecode))
+	}
+	switch d := &clip.Description; {
+	case clip.Muted:
+	case d.AudioTracks > 1:
+		notes = append(notes, fmt.Sprintf("The file has %d audio tracks. Render cut mixes them, but your editor may play only the first.", d.AudioTracks))
+	case d.Audio.Channels > 2:
+		notes = append(notes, fmt.Sprintf("The file has %d audio channels. Render cut mixes them, but your editor may play only two.", d.Audio.Channels))
+	}
+	return notes
+}
