@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 	"github.com/ahelme/comfyume/roles/mediatest"
 )
@@ -134,21 +133,5 @@ func TestSplitClipsKeepEveryFrame(t *testing.T) {
 	}
 	if _, path := f.render(); !slices.Equal(mediatest.Numbers(t, path), want) {
 		t.Errorf("the frames are\n%v, want\n%v", mediatest.Numbers(t, path), want)
-	}
-}
-
-func TestPartsCoverAClipAndContainItsFades(t *testing.T) {
-	for length := int64(61); length < 400; length++ {
-		e := &encoder{Timeline: &cut.Timeline{FadeIn: 30, FadeOut: 30}, format: format{width: 16, height: 16}, turnCost: 1e-6}
-		var next int64
-		for _, p := range e.partsOf(&cut.Clip{Still: true, Length: length}) {
-			if p.offset != next || p.length <= 30 {
-				t.Fatalf("%d frames have a part of %d at %d", length, p.length, p.offset)
-			}
-			next += p.length
-		}
-		if next != length {
-			t.Errorf("the parts of %d frames have %d", length, next)
-		}
 	}
 }

@@ -23,8 +23,6 @@ type part struct {
 	offset, length int64
 }
 
-func (p part) isLast() bool { return p.offset+p.length == p.Length }
-
 // frameCost is the cost of one timeline frame of a clip.
 func (e *encoder) frameCost(clip *cut.Clip) float64 {
 	pixels := float64(e.width * e.height)
@@ -34,10 +32,9 @@ func (e *encoder) frameCost(clip *cut.Clip) float64 {
 	return pixels / 1e6
 }
 
-// partsOf splits a long clip, so that no turn is long. A fade never crosses from one part to the next.
+// partsOf splits a long clip, so that no turn is long.
 func (e *encoder) partsOf(clip *cut.Clip) []part {
 	size := keyFrameInterval * int64(math.Ceil(e.turnCost/e.frameCost(clip)/keyFrameInterval))
-	size = max(size, e.FadeIn+1, e.FadeOut+1)
 	parts := make([]part, max(1, clip.Length/size))
 	for i := range parts {
 		parts[i] = part{clip, int64(i) * size, size}
