@@ -70,7 +70,9 @@ func (c Clip) File(t testing.TB) string {
 
 	filter := fmt.Sprintf("scale=flags=accurate_rnd+full_chroma_inp:out_color_matrix=%s:out_range=tv,format=yuv444p,scale=%d:%d:flags=neighbor,format=yuv420p,setsar=1",
 		matrix, cmp.Or(c.Width, 320), cmp.Or(c.Height, 192))
-	if !c.BT709 { // newer versions of ffmpeg would add tags
+	if c.BT709 { // newer versions of ffmpeg take the tags from the frames
+		filter += ",setparams=color_primaries=bt709:color_trc=bt709"
+	} else {
 		filter += ",setparams=colorspace=unknown:range=unknown"
 	}
 	if c.ComfyUI {

@@ -56,7 +56,7 @@ func PNG(t testing.TB, data []byte) image.Image {
 func Numbers(t testing.TB, path string) (numbers []int) {
 	t.Helper()
 	const side = 160
-	raw := FFmpeg(t, nil, "-i", path, "-map", "0:v:0", "-vsync", "passthrough", "-s", "160x160", "-pix_fmt", "rgba", "-f", "rawvideo", "-")
+	raw := FFmpeg(t, nil, "-i", path, "-map", "0:v:0", "-fps_mode", "passthrough", "-s", "160x160", "-pix_fmt", "rgba", "-f", "rawvideo", "-")
 	for ; len(raw) >= side*side*4; raw = raw[side*side*4:] {
 		numbers = append(numbers, Number(&image.RGBA{Pix: raw, Stride: side * 4, Rect: image.Rect(0, 0, side, side)}))
 	}

@@ -50,7 +50,7 @@ func (f *filmStory) edit(t *testing.T, p *browser.Page) {
 // greyFrames decodes a video into small grey frames, fitted into the film's shape as a render does.
 func (f *filmStory) greyFrames(t *testing.T, take filmTake) (frames []string) {
 	const size = 64 * 36
-	raw := runTool(t, "ffmpeg", "-v", "error", "-i", writeTemp(t, download(t, f.api, take.File)), "-vsync", "passthrough", "-vf",
+	raw := runTool(t, "ffmpeg", "-v", "error", "-i", writeTemp(t, download(t, f.api, take.File)), "-fps_mode", "passthrough", "-vf",
 		"format=rgb24,scale=640:360:force_original_aspect_ratio=decrease,pad=640:360:-1:-1,scale=64:36,format=gray", "-f", "rawvideo", "-")
 	for ; len(raw) >= size; raw = raw[size:] {
 		frames = append(frames, raw[:size])

@@ -46,7 +46,7 @@ func TestUseThisFrame(t *testing.T) {
 		{Rate: "16"},
 		{Rate: "24000/1001", AudioSeconds: 3},
 		{Rate: "24"},
-		{Filter: "setpts='if(lt(N,20),N,3*N-40)'", Args: []string{"-vsync", "passthrough"}},
+		{Filter: "setpts='if(lt(N,20),N,3*N-40)'", Args: []string{"-fps_mode", "passthrough"}},
 		{Args: []string{"-output_ts_offset", "0.25"}},
 	}
 	const constantRates = 3

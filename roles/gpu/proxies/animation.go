@@ -44,8 +44,8 @@ func (b *bench) animation(ctx context.Context, of files.NewOutput, d *mediafile.
 		return made, err
 	}
 	frames := max(1, math.Round(d.Seconds*rate))
-	filters := fmt.Sprintf("fps=%v,%s,format=rgb24,%s,%s,tpad=stop_mode=clone:stop=-1", rate, onBlack, fit(proxySide), toBT709) // tpad holds the last frame
-	options := []string{"-vf", filters, "-frames:v", fmt.Sprint(int64(frames)), "-color_primaries", "bt709", "-color_trc", "iec61966-2-1"}
+	filters := fmt.Sprintf("fps=%v,%s,format=rgb24,%s,%s,%s,tpad=stop_mode=clone:stop=-1", rate, onBlack, fit(proxySide), toBT709, sRGBTags) // tpad holds the last frame
+	options := []string{"-vf", filters, "-frames:v", fmt.Sprint(int64(frames))}
 	if made.Proxy, err = b.write(ctx, slices.Concat(options, proxyEncoding)...); err == nil {
 		made.Millis = millis(frames / rate)
 	}

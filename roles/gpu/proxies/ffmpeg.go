@@ -97,8 +97,12 @@ func (b *bench) lay(ctx context.Context, ref blob.Ref) error {
 }
 
 func (b *bench) picture(ctx context.Context) (made files.Proxies, err error) {
-	if made.Poster, err = b.still(ctx, fit(files.PosterSide)); err == nil {
-		made.Proxy, err = b.still(ctx, fit(proxySide))
+	colour := ""
+	if b.format == "exr_pipe" {
+		colour = mediafile.EXRFilter() + ","
+	}
+	if made.Poster, err = b.still(ctx, colour+fit(files.PosterSide)); err == nil {
+		made.Proxy, err = b.still(ctx, colour+fit(proxySide))
 	}
 	return made, err
 }
@@ -107,8 +111,9 @@ func fit(side int) string {
 	return fmt.Sprintf("scale='min(%d,iw)':'min(%[1]d,ih)':force_original_aspect_ratio=decrease:force_divisible_by=2", side)
 }
 
+// still makes a JPEG. It names JPEG's colour matrix, because ffmpeg 7.1 and later would keep the source's.
 func (b *bench) still(ctx context.Context, filters string) (blob.Ref, error) {
-	return b.write(ctx, "-frames:v", "1", "-vf", filters, "-pix_fmt", "yuvj420p", "-q:v", "3", "-f", "mjpeg")
+	return b.write(ctx, "-frames:v", "1", "-vf", filters, "-pix_fmt", "yuvj420p", "-colorspace", "bt470bg", "-q:v", "3", "-f", "mjpeg")
 }
 
 // write has ffmpeg make a file, and keeps it.
@@ -136,9 +141,6 @@ func (b *bench) run(ctx context.Context, out io.Writer, program string, how ...s
 		return err
 	}
 	args := []string{path, "-protocol_whitelist", "file", "-max_pixels", fmt.Sprint(picture.MaxPixels), "-f", b.format}
-	if b.format == "exr_pipe" {
-		args = append(args, "-apply_trc", "iec61966_2_1") // its light is linear; screens want sRGB
-	}
 	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, b.options, []string{"-i", b.input}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: out, Err: io.Discard, LowPriority: true})
 	if err != nil {
 		return err

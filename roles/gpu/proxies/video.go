@@ -43,14 +43,17 @@ const toBT709 = "scale=out_color_matrix=bt709:out_range=tv:flags=accurate_rnd+fu
 // toPoster converts through RGB, which gives a poster JPEG's colour matrix whichever the video has.
 const toPoster = "scale=flags=accurate_rnd+full_chroma_int,format=rgb24"
 
-var (
-	// A key frame every twelve frames makes stepping quick.
-	proxyEncoding = []string{
-		"-c:v", "libx264", "-preset", "veryfast", "-crf", "20", "-g", "12", "-pix_fmt", "yuv420p", "-colorspace", "bt709", "-color_range", "tv",
-		"-c:a", "aac", "-ac", "2", "-movflags", "+faststart", "-f", "mp4",
-	}
-	bt709Tags = []string{"-color_primaries", "bt709", "-color_trc", "bt709"}
+// These filters tag a proxy. ffmpeg 7.1 and later ignore the output options for primaries and transfer.
+const (
+	bt709Tags = "setparams=color_primaries=bt709:color_trc=bt709"
+	sRGBTags  = "setparams=color_primaries=bt709:color_trc=iec61966-2-1"
 )
+
+// proxyEncoding has a key frame every twelve frames, which makes stepping quick.
+var proxyEncoding = []string{
+	"-c:v", "libx264", "-preset", "veryfast", "-crf", "20", "-g", "12", "-pix_fmt", "yuv420p", "-colorspace", "bt709", "-color_range", "tv",
+	"-c:a", "aac", "-ac", "2", "-movflags", "+faststart", "-f", "mp4",
+}
 
 func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Description) (made files.Proxies, err error) {
 	const entries = "stream=color_space,color_transfer,color_primaries,time_base,width,height,sample_aspect_ratio:format=duration:library_version=name,major"
@@ -85,11 +88,11 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 	if !needsProxy {
 		return made, nil
 	}
-	picture := []string{"-vf", colour + fit(proxySide) + "," + cmp.Or(toSDR, "null") + "," + toBT709}
+	filters := colour + fit(proxySide) + "," + cmp.Or(toSDR, "null") + "," + toBT709
 	if toSDR != "" || s.Transfer == "" {
-		picture = append(picture, bt709Tags...)
+		filters += "," + bt709Tags
 	}
-	made.Proxy, err = b.write(ctx, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?"}, picture, info.keepFrames(b.format), proxyEncoding)...)
+	made.Proxy, err = b.write(ctx, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?", "-vf", filters}, info.keepFrames(b.format), proxyEncoding)...)
 	return made, err
 }
 

@@ -40,7 +40,10 @@ func convertWith(t *testing.T, maker *proxies.Maker, name string) (poster []byte
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, err := os.ReadFile(filepath.Join("testdata", name))
+	if !filepath.IsAbs(name) {
+		name = filepath.Join("testdata", name)
+	}
+	source, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +114,7 @@ func TestPostersAndProxiesHaveTheSourceColours(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			poster, proxy := convert(t, name)
 			checkBars(t, "poster", poster)
-			checkBars(t, "proxy", output(t, "ffmpeg", proxy, "-frames:v", "1", "-vf", "format=rgb24", "-q:v", "2", "-f", "mjpeg", "-"))
+			checkBars(t, "proxy", output(t, "ffmpeg", proxy, "-frames:v", "1", "-vf", "format=rgb24", "-colorspace", "bt470bg", "-q:v", "2", "-f", "mjpeg", "-"))
 			tags := output(t, "ffprobe", proxy, "-select_streams", "v", "-show_entries", "stream=color_space,color_transfer,color_primaries", "-of", "csv=p=0")
 			if got := strings.TrimSpace(string(tags)); got != "bt709,bt709,bt709" {
 				t.Errorf("the proxy is tagged %s", got)
@@ -246,6 +249,9 @@ func TestAnimationsBecomeVideos(t *testing.T) {
 			t.Fatalf("%s has no proxy", name)
 		}
 		wantColour(t, name, proxy)
+		if tags := output(t, "ffprobe", proxy, "-show_entries", "stream=color_space,color_transfer,color_primaries", "-of", "csv=p=0"); !bytes.HasPrefix(tags, []byte("bt709,iec61966-2-1,bt709")) {
+			t.Errorf("%s: the proxy is tagged %s", name, tags)
+		}
 		var steps []int
 		for row := range slices.Chunk(output(t, "ffmpeg", proxy, "-vf", "crop=96:16:0:0,scale=6:1:flags=area,format=gray", "-f", "rawvideo", "-"), 6) {
 			steps = append(steps, slices.Index(row, slices.Max(row)))

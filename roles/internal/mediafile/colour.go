@@ -25,10 +25,12 @@ func encodedByComfyUI(metadata []byte, node string) bool {
 }
 
 // ColourFilter returns an ffmpeg filter that labels decoded frames with their colour matrix and range,
-// so that a later conversion is right. It is never empty, and belongs at the start of a filter chain.
+// so that a later conversion is right, or EXRFilter. It is never empty, and belongs at the start of a filter chain.
 func (d *Description) ColourFilter() string {
 	matrix := d.Colour.Matrix
 	switch {
+	case d.Format == "exr":
+		return EXRFilter()
 	case d.UntaggedBT601:
 		matrix = bt601
 	case matrix == 0 && d.IsH264() && d.Height >= 720: // as players assume; ffmpeg would assume BT.601

@@ -60,9 +60,6 @@ func (in Input) arguments() ([]string, error) {
 	switch {
 	case IsImage(in.Ext):
 		source = []string{"-f", "image2", "-start_number", "0", "-i", inputURL + "%d" + in.Ext}
-		if in.Ext == ".exr" {
-			source = slices.Insert(source, 0, "-apply_trc", "iec61966_2_1") // linear light to sRGB
-		}
 	case demuxer(in.Ext) != "":
 		source = []string{"-f", demuxer(in.Ext), "-i", inputURL + "0"}
 	default:

@@ -110,7 +110,7 @@ func TestExtractedFrameIsTheRequestedOne(t *testing.T) {
 		"animated.gif":     {mediatest.Clip{Rate: "25", Ext: ".gif", Filter: "split[a][b];[a]palettegen[p];[b][p]paletteuse", Args: []string{"-c:v", "gif"}}, map[int]int{35: 35, Last: 59}},
 		"animated.png":     {mediatest.Clip{Rate: "25", Ext: ".apng", Args: []string{"-c:v", "apng"}}, map[int]int{35: 35, Last: 59}},
 		// Frames 30 to 59 last three times as long, so the player counts about 12 frames per second.
-		"variable.mp4": {mediatest.Clip{Filter: "setpts='if(lt(N,30),N,3*N-60)'", Args: []string{"-vsync", "passthrough", "-bf", "0"}}, map[int]int{5: 10, 31: 40, Last: 59}},
+		"variable.mp4": {mediatest.Clip{Filter: "setpts='if(lt(N,30),N,3*N-60)'", Args: []string{"-fps_mode", "passthrough", "-bf", "0"}}, map[int]int{5: 10, 31: 40, Last: 59}},
 		// Browsers show the first frame until its timestamp.
 		"late start.mkv": {mediatest.Clip{Ext: ".mkv", Args: []string{"-output_ts_offset", "0.5"}}, map[int]int{0: 0, 47: 35, Last: 59}},
 	} {
@@ -161,7 +161,7 @@ func TestColoursAreKept(t *testing.T) {
 
 // In PQ, a signal of 58% is HDR's reference white, which would otherwise come out as mid-grey.
 func TestHDRIsToneMapped(t *testing.T) {
-	clip := mediatest.Clip{Frames: 2, Colour: color.RGBA{R: 148, G: 148, B: 148}, Args: []string{"-color_trc", "smpte2084", "-color_primaries", "bt2020", "-colorspace", "bt2020nc"}}
+	clip := mediatest.Clip{Frames: 2, Colour: color.RGBA{R: 148, G: 148, B: 148}, Filter: "setparams=color_trc=smpte2084:color_primaries=bt2020:colorspace=bt2020nc"}
 	want := color.RGBA{R: 226, G: 226, B: 226}
 	if got := color.RGBAModel.Convert(firstFrame(t, "hdr.mp4", clip.Bytes(t)).At(160, 150)).(color.RGBA); mediatest.Distance(got, want) > 4 {
 		t.Errorf("got %v, want %v", got, want)

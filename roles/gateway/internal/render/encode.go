@@ -104,7 +104,8 @@ func (e *encoder) encode(ctx context.Context) (err error) {
 	afterFade := fmt.Sprintf("%.6f", max(0, float64(e.FadeIn)-0.5)/e.Rate.Float())
 	poster := fmt.Sprintf("scale='min(%d,iw)':'min(%[1]d,ih)':force_original_aspect_ratio=decrease:force_divisible_by=2,format=rgb24", files.PosterSide)
 	return e.workspace.Run(ctx, nil, []string{
-		"-nostdin", "-ss", afterFade, "-f", "mov", "-i", movieName, "-frames:v", "1", "-vf", poster, "-pix_fmt", "yuvj420p", "-q:v", "3", "-f", "mjpeg", posterName,
+		"-nostdin", "-ss", afterFade, "-f", "mov", "-i", movieName, "-frames:v", "1", "-vf", poster, "-pix_fmt", "yuvj420p",
+		"-colorspace", "bt470bg", "-q:v", "3", "-f", "mjpeg", posterName, // JPEG's matrix; ffmpeg 7.1 and later would keep the video's
 	}, io.Discard)
 }
 

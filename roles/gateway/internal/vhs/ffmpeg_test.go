@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"image/color"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/vhs"
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 func withFFmpeg(t *testing.T) *fixture {
@@ -74,12 +76,22 @@ func TestPreviewShowsTheSelectedFrames(t *testing.T) {
 			t.Fatalf("%s: not WebM: %.20q", query, preview)
 		}
 		var got []int
-		for _, brightness := range runFFmpeg(t, []byte(preview), "-i", "-", "-vsync", "passthrough", "-s", "1x1", "-pix_fmt", "gray", "-f", "rawvideo", "-") {
+		for _, brightness := range runFFmpeg(t, []byte(preview), "-i", "-", "-fps_mode", "passthrough", "-s", "1x1", "-pix_fmt", "gray", "-f", "rawvideo", "-") {
 			got = append(got, (int(brightness)+5)/10)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: got frames %v, want %v", query, got, want)
 		}
+	}
+}
+
+func TestPreviewOfEXRFramesIsInSRGB(t *testing.T) {
+	f := withFFmpeg(t)
+	f.store("ann", "input/exr/f.001.exr", mediatest.EXR(t, mediatest.Orange, "half"))
+	preview := f.get("ann", "/viewvideo?type=input&filename=exr&format=folder")
+	rgb := runFFmpeg(t, []byte(preview), "-i", "-", "-sws_flags", "accurate_rnd+full_chroma_int", "-pix_fmt", "rgb24", "-f", "rawvideo", "-")
+	if got := (color.RGBA{R: rgb[0], G: rgb[1], B: rgb[2]}); mediatest.Distance(got, mediatest.Orange) > 3 {
+		t.Errorf("got %v, want %v", got, mediatest.Orange)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // Limits of a preview.
@@ -129,6 +130,9 @@ func (s selection) sequenceCommand(src source) (ffmpeg.Input, []string) {
 		if extension(src.files[i]) == in.Ext {
 			in.Files = append(in.Files, src.files[i].Ref)
 		}
+	}
+	if in.Ext == ".exr" {
+		return in, s.videoOptions([]string{mediafile.EXRFilter()})
 	}
 	return in, s.videoOptions(nil)
 }
