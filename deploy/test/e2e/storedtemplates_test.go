@@ -133,7 +133,7 @@ func TestAddedTemplatesAreRestoredWithoutTheirKeys(t *testing.T) {
 	}
 	changeTemplates(t, b, "hide", map[string]any{"name": "draft", "hidden": false})
 	awaitTemplates(t, b, "Night_shot", "draft")
-	activity := does(t, b, "status", "--json")
+	activity, _ := cli(t, b, "status", "--json") // It exits with 3 until the GPU has started, and a failure lacks the lines.
 	for _, line := range []string{"added the template Night_shot", "hid the template draft", "removed the template old"} {
 		if !strings.Contains(activity, line) {
 			t.Errorf("the activity log lacks %q", line)
