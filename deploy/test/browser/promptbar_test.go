@@ -60,7 +60,7 @@ func TestUnsentPromptIsKeptUntilSignOut(t *testing.T) {
 // Browsers obey Clear-Site-Data on 127.0.0.1, so a proxy removes it, as if this were any other plain HTTP address.
 func TestSignOutClearsUnsentPromptsOverPlainHTTP(t *testing.T) {
 	t.Parallel()
-	a := start(t, usual)
+	a, _, _ := emptyFilm(t)
 	server, err := url.Parse(a.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -75,6 +75,7 @@ func TestSignOutClearsUnsentPromptsOverPlainHTTP(t *testing.T) {
 	p := browser.Open(t, browser.Options{URL: proxy.URL + "/user001/workshop/film", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "film"})
 	p.Screen(1440, 900, false)
 	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off", 2)
+	chooseTemplate(p, "sketch_text_to_video")
 	typePrompt(p, "Unsent fog")
 	becomes(t, p, "String(("+kept+`).includes("Unsent fog"))`, "true")
 	p.Goto(proxy.URL + "/logout")

@@ -64,7 +64,7 @@ func TestCameraFootagePlaysThroughAProxy(t *testing.T) {
 
 	upload(t, ann, nil, "d.mov", mediatest.Clip{Frames: 10, BT709: true, Ext: ".mov", Args: proRes}.Bytes(t))
 	p.Goto(a.URL + "/user001/workshop/uploads")
-	p.ClickOn(`[title*="d.mov"], [aria-label*="d.mov"]`, 1)
+	p.ClickOn(`[aria-label="Open d.mov"]`, 1)
 	p.When(`document.querySelector(".player video")?.videoWidth > 0`)
 	p.WaitText("Showing an 8-bit proxy")
 	if errors := p.ConsoleErrors(); len(errors) > 0 {

@@ -13,10 +13,13 @@ import (
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 func (f *filmStory) editingSteps() []storyStep {
-	return []storyStep{{"cut", f.edit}, {"render", f.render}, {"export for editing", f.exportCut}, {"screen", f.screen}}
+	return []storyStep{
+		{"cut", f.edit}, {"finish", f.finish}, {"render", f.render}, {"screen", f.screen}, {"comment", f.readComment}, {"export for editing", f.exportCut},
+	}
 }
 
 type filmClip struct {
@@ -45,6 +48,40 @@ func (f *filmStory) edit(t *testing.T, p *browser.Page) {
 	p.When(fmt.Sprintf(`document.querySelector(".stage").dataset.frame === "%d"`, f.cut[2].Start+f.cut[2].Length-1))
 	f.waitForPlayback(t, p, "[data-front] video")
 	f.show(t, p, "cut")
+}
+
+// finish adds a title, a phone clip, a ProRes clip and music, and plays the film.
+func (f *filmStory) finish(t *testing.T, p *browser.Page) {
+	phone := mediatest.Clip{Rate: "30000/1001", Frames: 15, First: 100, Width: 192, Height: 320, BT709: true, AudioSeconds: 0.5, Ext: ".mov"}
+	upload(t, f.api, nil, "phone.mov", phone.Bytes(t))
+	upload(t, f.api, nil, "camera.mov", mediatest.Clip{Frames: 12, First: 200, BT709: true, AudioSeconds: 0.5, Ext: ".mov", Args: proRes}.Bytes(t))
+	upload(t, f.api, nil, "tide.mp3", mediatest.FFmpeg(t, nil, "-f", "lavfi", "-i", "sine=duration=20", "-f", "mp3", "-"))
+	p.Text(`String(dispatchEvent(new Event("focus")))`) // as when returning from the Uploads tab
+	p.Type(kb.Home)
+	p.ClickOn("[data-cut=add-card]", 1)
+	p.When(`document.activeElement.matches("dialog textarea")`)
+	p.Type(screenedTitle)
+	p.Click("^Add$")
+	wait(p, `.clip[title^="Title card"][data-start="0"]`)
+	clickInView(p, ".bin [value=Uploads]")
+	for _, name := range []string{"phone.mov", "camera.mov"} {
+		clickInView(p, `[title="Add `+name+`"]`)
+		wait(p, `.clip[title="`+name+`"]`)
+	}
+	setCutField(p, "soundtrack", p.Text(`document.querySelector("[data-cut=soundtrack]").options[1].value`))
+	setCutField(p, "title", screenedTitle)
+	var saved struct{ Clips []filmClip }
+	if f.api.JSON(t, "GET", "/workshop/cut", nil, &saved); len(saved.Clips) != 6 {
+		t.Fatalf("the cut is %+v", saved.Clips)
+	}
+	f.cut = saved.Clips
+	last := f.cut[5].Start + f.cut[5].Length - 1
+	p.Type(kb.End)
+	awaitCutFrame(t, p, last, 211)
+	p.Type(kb.Home + " ")
+	p.When(`document.querySelector(".stage audio").currentTime > 1`)
+	awaitCutFrame(t, p, last, 211)
+	f.show(t, p, "finished")
 }
 
 // greyFrames decodes a video into small grey frames, fitted into the film's shape as a render does.
@@ -85,7 +122,7 @@ func (f *filmStory) render(t *testing.T, p *browser.Page) {
 		t.Fatalf("the render has %d frames, and the cut is %+v", len(rendered), f.cut)
 	}
 	for i, shot := range []int{2, 0, 1} {
-		clip, source := f.cut[i], f.greyFrames(t, f.shots[shot])
+		clip, source := f.cut[i+1], f.greyFrames(t, f.shots[shot])
 		first, last := closestFrame(source, rendered[clip.Start]), closestFrame(source, rendered[clip.Start+clip.Length-1])
 		if first != clip.In || last != clip.Out-1 {
 			t.Errorf("the render has frames %d to %d of %+v", first, last, clip)
@@ -98,17 +135,29 @@ func (f *filmStory) render(t *testing.T, p *browser.Page) {
 	f.show(t, p, "render-in-player")
 	p.Click("^Share…$")
 	p.WaitText("for feedback and screening")
-	p.Text(`document.querySelector(".dialog [type=text]").select(), ""`)
-	p.Type(screenedTitle)
+	becomes(t, p, `document.querySelector(".dialog [type=text]").value`, screenedTitle)
 	p.Text(`[...document.querySelectorAll(".dialog label")].find((l) => l.textContent.startsWith("Whole class")).click(), ""`)
 	f.show(t, p, "share")
 	p.ClickOn(".dialog [data-yes]", 1)
 	p.WaitText("Shared with the class")
 }
 
-func (f *filmStory) exportCut(t *testing.T, p *browser.Page) {
+const filmComment = "Hold the ferry longer"
+
+// readComment finds the instructor's comment on the screened film at its shot in the cut.
+func (f *filmStory) readComment(t *testing.T, p *browser.Page) {
+	var shared struct{ Takes []struct{ ID string } }
+	f.admin(t, "/api/shares", &shared)
+	instructor := &e2e.Client{Base: f.agent.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	instructor.JSON(t, "POST", "/api/shares/comments", map[string]any{"share": shared.Takes[0].ID, "text": filmComment, "at_ms": 3250}, nil)
 	closePlayer(p)
 	goTo(p, "cut")
+	p.WaitText(filmComment)
+	p.WaitText("Shot 2 · 00:00:03:06")
+	f.show(t, p, "comment")
+}
+
+func (f *filmStory) exportCut(t *testing.T, p *browser.Page) {
 	downloads := p.SaveDownloads()
 	p.Click("^Export for editing$")
 	p.Click("^Download ZIP$")
@@ -119,6 +168,11 @@ func (f *filmStory) exportCut(t *testing.T, p *browser.Page) {
 	})
 	folder := filepath.Join(t.TempDir(), "ComfyUI")
 	unpack(t, []byte(fileText(t, archives[0])), folder)
+	for _, text := range []string{filmComment, "phone.mov", "camera.mov", "tide.mp3"} {
+		if !strings.Contains(fileText(t, filepath.Join(folder, "..", "content.otio")), text) {
+			t.Errorf("the exported timeline lacks %q", text)
+		}
+	}
 	sources := f.open(t, "file://"+filepath.Join(folder, "..", "Sources.html"))
 	for _, text := range append([]string{"The ferry arrives", "Gulls take off", "Boats drift", "A harbour at dawn", "the reference “Keeper”"}, f.templates.models...) {
 		sources.WaitText(text)
