@@ -15,11 +15,11 @@ import (
 // Request is one call to a handler, and afterwards its response.
 type Request struct {
 	*web.Call
-	t *testing.T
+	t testing.TB
 }
 
 // NewRequest takes a request line such as "GET /history?offset=1". The user counts as signed in.
-func NewRequest(t *testing.T, user cluster.User, line, body string) Request {
+func NewRequest(t testing.TB, user cluster.User, line, body string) Request {
 	method, target, _ := strings.Cut(line, " ")
 	var request fasthttp.Request
 	request.Header.SetMethod(method)
@@ -59,14 +59,14 @@ func (r Request) Serve(handler func(*web.Call), wantStatus int) string {
 func (r Request) Header(name string) string { return string(r.Response.Header.Peek(name)) }
 
 // Decode parses a JSON body.
-func Decode[T any](t *testing.T, body string) (value T) {
+func Decode[T any](t testing.TB, body string) (value T) {
 	t.Helper()
 	Check(t, json.Unmarshal([]byte(body), &value))
 	return value
 }
 
 // Check fails the test on an error.
-func Check(t *testing.T, err error) {
+func Check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

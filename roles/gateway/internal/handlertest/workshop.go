@@ -36,11 +36,11 @@ type Workshop struct {
 	// FreeSpace is the largest number of bytes that Quotas accepts at once.
 	FreeSpace int64
 
-	t *testing.T
+	t testing.TB
 }
 
 // New returns a workshop that has only its accounts.
-func New(t *testing.T) *Workshop {
+func New(t testing.TB) *Workshop {
 	t.Helper()
 	w := &Workshop{t: t, Logger: slog.New(slog.DiscardHandler), FreeSpace: math.MaxInt64}
 	w.Tables = state.New(w.Logger)

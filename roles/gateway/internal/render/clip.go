@@ -92,13 +92,17 @@ func (e *encoder) timingFilters(clip *cut.Clip, skipped, first int64) []string {
 
 // videoOptions encode the first count frames that leave the filters.
 func (e *encoder) videoOptions(filters []string, count int64) []string {
-	bitRate := strconv.FormatInt(e.bitRate, 10)
+	options := []string{"-nostdin", "-map", "0:v:0", "-vf", strings.Join(filters, ","), "-filter_threads", "1", "-frames:v", strconv.FormatInt(count, 10)}
+	return slices.Concat(options, e.h264Options(), []string{"-f", "h264", "pipe:1"})
+}
+
+func (f format) h264Options() []string {
+	bitRate := strconv.FormatInt(f.bitRate, 10)
 	return []string{
-		"-nostdin", "-map", "0:v:0", "-vf", strings.Join(filters, ","), "-filter_threads", "1", "-frames:v", strconv.FormatInt(count, 10),
 		"-c:v", "libx264", "-threads", "2", "-preset", "veryfast", "-crf", "18", "-maxrate", bitRate, "-bufsize", bitRate,
 		// A raw stream can't reorder frames, and frequent key frames make stepping quick.
 		"-bf", "0", "-g", "24", "-x264-params", "stitchable=1", "-a53cc", "0",
-		"-colorspace", "bt709", "-color_primaries", "bt709", "-color_trc", "iec61966-2-1", "-color_range", "tv", "-f", "h264", "pipe:1",
+		"-colorspace", "bt709", "-color_primaries", "bt709", "-color_trc", "iec61966-2-1", "-color_range", "tv",
 	}
 }
 

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 // fixture renders one timeline for whoever asks.
 type fixture struct {
 	*handlertest.Workshop
-	t        *testing.T
+	t        testing.TB
 	service  *Service
 	timeline cut.Timeline
 	recorded cluster.Ref
@@ -45,7 +45,7 @@ type fixture struct {
 	kept     []int64 // the length of each version
 }
 
-func newFixture(t *testing.T, rate mediafile.Fraction) *fixture {
+func newFixture(t testing.TB, rate mediafile.Fraction) *fixture {
 	w := handlertest.New(t)
 	f := &fixture{Workshop: w, t: t, timeline: cut.Timeline{Rate: rate, Width: 320, Height: 192}}
 	runner := ffmpeg.New(w.Blobs)
