@@ -60,6 +60,7 @@ func cameraFiles() []footage {
 		{name: "camcorder.MTS", filter: fields("bottom,setfield=bff"), args: words("-flags +ildct+ilme -c:a ac3 -f mpegts -mpegts_m2ts_mode 1 -g 70")},
 		{name: "recording.ts", args: words("-c:v mpeg2video -q:v 2 -g 15 -sc_threshold 1000000000"), lost: 15, patch: func(file []byte) []byte { return file[5*188:] }},
 		{name: "camera.mxf", tracks: words("0 0 b"), args: words("-c:v mpeg2video -q:v 2 -bf 2 -pix_fmt yuv422p -timecode 10:00:00:00"), comment: "3 audio tracks"},
+		{name: "h264.mxf", filter: fields("top,setfield=tff"), args: words("-flags +ildct+ilme -g 12")},
 		{name: "camera.avi", args: words("-c:v mpeg4 -q:v 2 -bf 2 -c:a pcm_s16le")},
 		{name: "prores.mov", args: words("-c:v prores -c:a pcm_s24le")},
 	}
@@ -156,7 +157,7 @@ func TestCameraFilesHaveTheSameFramesEverywhere(t *testing.T) {
 
 	var check struct{ Uncleaned, Notes []string }
 	w.get(ann, editingZIP+"?check=1").want(t, 200).json(t, &check)
-	if !slices.Equal(check.Uncleaned, []string{"camcorder.MTS", "recording.ts", "camera.mxf", "camera.avi"}) {
+	if !slices.Equal(check.Uncleaned, []string{"camcorder.MTS", "recording.ts", "camera.mxf", "h264.mxf", "camera.avi"}) {
 		t.Errorf("the export says that %q keep their metadata", check.Uncleaned)
 	}
 	zip := w.unzipped(ann, editingZIP)

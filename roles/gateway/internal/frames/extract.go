@@ -81,7 +81,7 @@ func extension(d *mediafile.Description, name string) string {
 // extract returns the image that the player shows for a frame number: the last one that starts
 // before the middle of that frame, counted from the first picture at the clip's average rate.
 func (s *Service) extract(ctx context.Context, user cluster.User, c *clip, frame int64) ([]byte, error) {
-	filters := c.deinterlace()
+	filters := c.frameFilters()
 	at := c.probed.Start + c.Seconds
 	if c.Frames > 1 {
 		if frame != Last {
@@ -114,16 +114,18 @@ func (s *Service) Poster(ctx context.Context, user cluster.User, f files.File, s
 		return nil, err
 	}
 	size := fmt.Sprintf("'max(1,%d*min(1,dar))':'max(1,%[1]d/max(1,dar))'", side)
-	return s.Runner.Still(ctx, user, in, strings.Join(slices.Concat(c.deinterlace(), c.displayFilters(size), []string{"format=rgb24"}), ","))
+	return s.Runner.Still(ctx, user, in, strings.Join(slices.Concat(c.frameFilters(), c.displayFilters(size), []string{"format=rgb24"}), ","))
 }
 
-// deinterlace returns the filters that show each interlaced frame at the moment of its first field. They need
-// the neighbouring frames, so they come first.
-func (c *clip) deinterlace() []string {
-	if !c.probed.Interlaced {
-		return nil
+// frameFilters give progressive frames with reliable timestamps. They need every decoded frame, so they come first.
+func (c *clip) frameFilters() (filters []string) {
+	if c.Format == "mxf" && c.stream.Codec == "h264" && c.Frames > 1 { // Its index may time frames in decoding order.
+		filters = append(filters, "settb=AVTB", fmt.Sprintf("setpts=STARTPTS+N*%d/%d/TB", c.Rate.Den, c.Rate.Num))
 	}
-	return []string{"bwdif=mode=send_frame:deint=interlaced"}
+	if c.probed.Interlaced { // Each frame shows the moment of its first field.
+		filters = append(filters, "bwdif=mode=send_frame:deint=interlaced")
+	}
+	return filters
 }
 
 func (c *clip) toneMap() string { return mediafile.ToneMap(c.stream.Transfer, c.stream.Primaries) }

@@ -44,7 +44,7 @@ func (s *Service) From(ctx context.Context, user cluster.User, f files.File, fir
 	if r.YUV {
 		picture = c.yuvFilters(size)
 	}
-	r.Video = slices.Concat(c.deinterlace(), timing, picture)
+	r.Video = slices.Concat(c.frameFilters(), timing, picture)
 	r.Input, err = s.inputAt(ctx, user, c, start)
 	return r, err
 }
