@@ -6,7 +6,7 @@ VERSION     := $(shell git describe --always --dirty 2>/dev/null || echo unknown
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 # The binaries are stripped, so compiling their debug information would be wasted time.
 COMPILE     := -trimpath -gcflags=all=-dwarf=false
-# nodynamic: with it AVIF is read (roles/picture/avif.go); a build without it does without that.
+# nodynamic: with it AVIF and HEIC are read (roles/picture/avif.go); a build without it reads neither.
 BUILD       := CGO_ENABLED=0 $(GO) build $(COMPILE) -tags nodynamic -ldflags '$(LDFLAGS)'
 TEST        := $(GO) test $(COMPILE) -tags nodynamic,e2e,browser,real
 CACHE       := $(CURDIR)/.cache
@@ -74,7 +74,7 @@ test-all: test
 	@$(MAKE) --no-print-directory test-extra
 
 ## make test-extra [STAGES=e2e]: Processes, browsers, race detector, S3, earlier releases, lint and more
-STAGES ?= e2e browser chaos compat lint-scripts race arm64 s3 http2 fuzz lint
+STAGES ?= e2e browser chaos compat lint-scripts race arm64 s3 http2 new-ffmpeg fuzz lint
 test-extra: all browser-wheels bin/versitygw
 	@PYTHON='$(PYTHON)' $(BATCH) $(CHECK) $(STAGES)
 

@@ -34,6 +34,7 @@ func allStages() []stage {
 		{name: "systemd", run: systemd},
 		{name: "s3", run: s3},
 		{name: "http2", run: http2},
+		{name: "new-ffmpeg", run: newFFmpeg},
 		{name: "fuzz", run: fuzz},
 		{name: "chaos", run: chaos},
 		{name: "compat", run: compat},
