@@ -12,7 +12,8 @@ func TestNoticesCoverShippedModules(t *testing.T) {
 		t.Fatal(err)
 	}
 	for part, want := range map[string]bool{
-		"= Go: LICENSE": true, "= tailscale.com v": true, "Mozilla Public License": true, "lib/LICENSE.aom": true, "= github.com/chromedp": false,
+		"= Go: LICENSE": true, "= tailscale.com v": true, "Mozilla Public License": true, "lib/LICENSE.aom": true,
+		"lib/LICENSE.libheif": true, "lib/LICENSE.libde265": true, "= github.com/chromedp": false,
 	} {
 		if strings.Contains(text, part) != want {
 			t.Errorf("the notices contain %q: %t", part, !want)

@@ -12,33 +12,30 @@ import (
 	"golang.org/x/image/draw"
 )
 
-// convert makes what was asked for of pictures that Check lets pass.
+// convert makes what was asked for.
 func convert(op, how string, raws [][]byte) ([]byte, error) {
-	img, kind, err := image.Decode(bytes.NewReader(raws[0]))
+	p, err := decode(raws[0])
 	if err != nil {
-		return nil, ErrUnreadable
+		return nil, err
 	}
-	if op == opPreview || op == opSmall {
+	if op == opPreview || op == opSmall || op == opDisplay {
 		number, err := strconv.Atoi(how)
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, ErrUnreadable
+		case op == opPreview:
+			return inJPEG(onWhite(p.pixels), number)
+		case op == opSmall:
+			return inJPEG(onWhite(p.display(number)), smallQuality)
 		}
-		if op == opPreview {
-			return inJPEG(onWhite(img, img.Bounds().Size()), number)
-		}
-		small := onWhite(img, fit(img.Bounds().Size(), number))
-		if kind == "jpeg" {
-			small = orient(plain(small), orientation(raws[0]))
-		}
-		return inJPEG(small, smallQuality)
+		var out bytes.Buffer
+		err = (&png.Encoder{CompressionLevel: png.NoCompression}).Encode(&out, p.display(number))
+		return out.Bytes(), err
 	}
-	pic := plain(img)
+	pic := plain(p.pixels)
 	switch op {
 	case opPixels:
-		if kind == "jpeg" {
-			pic = orient(pic, orientation(raws[0]))
-		}
-		return pack(pic), nil
+		return pack(orient(pic, p.Orientation)), nil
 	case opColours:
 		for i := 3; i < len(pic.Pix); i += 4 {
 			pic.Pix[i] = 255
@@ -51,11 +48,11 @@ func convert(op, how string, raws [][]byte) ([]byte, error) {
 		if len(raws) < 2 {
 			return nil, ErrUnreadable
 		}
-		other, _, err := image.Decode(bytes.NewReader(raws[1]))
+		other, err := decode(raws[1])
 		if err != nil {
-			return nil, ErrUnreadable
+			return nil, err
 		}
-		mask := plain(other)
+		mask := plain(other.pixels)
 		if mask.Rect != pic.Rect {
 			return nil, ErrSizes
 		}
@@ -88,15 +85,11 @@ func fit(size image.Point, most int) image.Point {
 	return image.Pt(max(1, size.X*most/longer), max(1, size.Y*most/longer))
 }
 
-// onWhite is a picture in a size, without transparency.
-func onWhite(img image.Image, size image.Point) image.Image {
-	flat := image.NewRGBA(image.Rectangle{Max: size})
+// onWhite is a picture without transparency.
+func onWhite(img image.Image) image.Image {
+	flat := image.NewRGBA(image.Rectangle{Max: img.Bounds().Size()})
 	draw.Draw(flat, flat.Rect, image.White, image.Point{}, draw.Src)
-	if size == img.Bounds().Size() {
-		draw.Draw(flat, flat.Rect, img, img.Bounds().Min, draw.Over)
-	} else {
-		draw.BiLinear.Scale(flat, flat.Rect, img, img.Bounds(), draw.Over, nil)
-	}
+	draw.Draw(flat, flat.Rect, img, img.Bounds().Min, draw.Over)
 	return flat
 }
 

@@ -1,49 +1,6 @@
 package picture
 
-import (
-	"encoding/binary"
-	"image"
-)
-
-// orientation reads how a camera was held from the EXIF part of a JPEG: 1 to 8,
-// 1 when it does not say.
-func orientation(jpeg []byte) int {
-	for i := 2; i+4 <= len(jpeg) && jpeg[i] == 0xff; {
-		size := int(binary.BigEndian.Uint16(jpeg[i+2:]))
-		if jpeg[i+1] == 0xda || size < 2 || i+2+size > len(jpeg) { // the picture begins
-			break
-		}
-		body := jpeg[i+4 : i+2+size]
-		if jpeg[i+1] == 0xe1 && len(body) > 14 && string(body[:6]) == "Exif\x00\x00" {
-			return tiffOrientation(body[6:])
-		}
-		i += 2 + size
-	}
-	return 1
-}
-
-func tiffOrientation(tiff []byte) int {
-	var order binary.ByteOrder = binary.BigEndian
-	if tiff[0] == 'I' {
-		order = binary.LittleEndian
-	}
-	at := uint64(order.Uint32(tiff[4:]))
-	if at+2 > uint64(len(tiff)) {
-		return 1
-	}
-	for n := order.Uint16(tiff[at:]); n > 0; n-- {
-		entry := at + 2 + 12*uint64(n-1)
-		if entry+12 > uint64(len(tiff)) {
-			continue
-		}
-		if order.Uint16(tiff[entry:]) == 0x0112 {
-			if v := int(order.Uint16(tiff[entry+8:])); v >= 1 && v <= 8 {
-				return v
-			}
-		}
-	}
-	return 1
-}
+import "image"
 
 // orient turns a picture upright.
 func orient(from *image.NRGBA, how int) *image.NRGBA {

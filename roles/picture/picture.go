@@ -6,7 +6,7 @@
 //
 //	agent --the picture--> reader --what was asked for--> agent
 //	picture.go, shelf.go   reader.go, header.go
-//	                       convert.go, orient.go (how the camera was held), avif.go (a kind)
+//	                       convert.go, photo.go, orient.go, colour.go, avif.go, heic.go
 //
 // The reader is this same binary, started again: see Main.
 package picture
@@ -42,6 +42,12 @@ const (
 	Waits     = 10 * time.Second // for a turn
 )
 
+// Limits of a Slow image. A 12-megapixel HEIC takes 5 to 10 seconds.
+const (
+	maxSlowWork = 60 * time.Second  // of CPU time
+	slowWithin  = 120 * time.Second // to wait for its turn, and again to be read
+)
+
 // The ways in which a picture is not read. What a page shows then is its matter.
 var (
 	ErrUnreadable = errors.New("this image is corrupt or in an unsupported format")
@@ -57,13 +63,16 @@ type Source struct {
 	// Streamed marks an image that is downloaded as it is read. Such images have their own queue, so
 	// that a stalled download delays no other image.
 	Streamed bool
+	// Slow marks a HEIC or AVIF image, whose decoder runs as WebAssembly. Such images get more time,
+	// and their own queue.
+	Slow bool
 }
 
 // Readers read pictures, a few at a time. The zero value is ready.
 type Readers struct {
 	memory int64 // of a process; 0 = MaxMemory
 
-	local, streamed queue
+	local, streamed, slow queue
 }
 
 // queue admits AtOnce readers, and OfOne requests per person.
@@ -84,7 +93,13 @@ func (r *Readers) Preview(ctx context.Context, who string, quality int, out io.W
 	return r.read(ctx, who, out, []string{opPreview, strconv.Itoa(quality)}, from)
 }
 
-// Small is a JPEG of a picture, upright and at most so many pixels wide and high, on
+// Display writes an uncompressed PNG of an image as a browser shows it: upright and in sRGB. Neither
+// side is longer than most pixels.
+func (r *Readers) Display(ctx context.Context, who string, most int, out io.Writer, from Source) error {
+	return r.read(ctx, who, out, []string{opDisplay, strconv.Itoa(most)}, from)
+}
+
+// Small is a JPEG of a picture, upright, in sRGB and at most so many pixels wide and high, on
 // white where it is transparent.
 func (r *Readers) Small(ctx context.Context, who string, most int, out io.Writer, from Source) error {
 	return r.read(ctx, who, out, []string{opSmall, strconv.Itoa(most)}, from)
@@ -119,7 +134,10 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 	if !prepared.Load() {
 		return errUnprepared
 	}
-	q := &r.local
+	q, work, within, wait := &r.local, MaxWork, Within, Waits
+	if from[0].Slow {
+		q, work, within, wait = &r.slow, maxSlowWork, slowWithin, slowWithin
+	}
 	for _, s := range from {
 		if s.Size > MaxBytes {
 			return ErrTooMuch
@@ -129,8 +147,8 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 		}
 		args = append(args, strconv.FormatInt(s.Size, 10))
 	}
-	args = append([]string{strconv.FormatInt(cmp.Or(r.memory, MaxMemory), 10)}, args...)
-	leave, err := q.turn(ctx, who)
+	args = append([]string{strconv.FormatInt(cmp.Or(r.memory, MaxMemory), 10), work.String()}, args...)
+	leave, err := q.turn(ctx, who, wait)
 	if err != nil {
 		return err
 	}
@@ -149,7 +167,7 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 		}()
 		in[i] = io.LimitReader(f, s.Size)
 	}
-	ctx, cancel := context.WithTimeout(ctx, Within)
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, itself())
 	cmd.Args = append([]string{readerName}, args...)
@@ -172,8 +190,8 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 }
 
 // turn waits until somebody may have a picture read.
-func (r *queue) turn(ctx context.Context, who string) (leave func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, Waits)
+func (r *queue) turn(ctx context.Context, who string, wait time.Duration) (leave func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	r.mu.Lock()
 	if r.all == nil {

@@ -1,7 +1,6 @@
 package picture
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -9,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // readerName is how a process that reads a picture is called.
@@ -18,6 +18,7 @@ const readerName = "comfyume-picture"
 const (
 	opPreview = "preview"
 	opSmall   = "small"
+	opDisplay = "display"
 	opColours = "colours"
 	opAlpha   = "alpha"
 	opMasked  = "masked"
@@ -52,12 +53,12 @@ func Main() {
 
 // bound lets the system end this process when it takes too much, also when nobody is
 // left who would.
-func bound(memory int64) {
+func bound(memory int64, work time.Duration) {
 	debug.SetMemoryLimit(memory / 4 * 3)                            // from there on garbage is collected at once
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // of all processes this one goes first
 	_ = syscall.Setpgid(0, 0)
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, 0, 10) // all threads; what people wait for goes first
-	seconds := uint64(MaxWork.Seconds())              // of all cores together
+	seconds := uint64(work.Seconds())                 // of all cores together
 	_ = syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: seconds, Max: seconds})
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
@@ -70,19 +71,23 @@ func bound(memory int64) {
 	}
 }
 
-// answer does what a reader is asked for: args are how much memory it may take, what,
+// answer does what a reader is asked for: args are how much memory and CPU time it may take, what,
 // how, and the sizes of the pictures that follow each other in in.
 func answer(args []string, in io.Reader) ([]byte, error) {
-	if len(args) < 4 {
+	if len(args) < 5 {
 		return nil, ErrUnreadable
 	}
 	memory, err := strconv.ParseInt(args[0], 10, 64)
 	if err != nil {
 		return nil, ErrUnreadable
 	}
-	bound(memory)
+	work, err := time.ParseDuration(args[1])
+	if err != nil {
+		return nil, ErrUnreadable
+	}
+	bound(memory, work)
 	var raws [][]byte
-	for _, text := range args[3:] {
+	for _, text := range args[4:] {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < 0 || n > MaxBytes {
 			return nil, ErrTooMuch
@@ -91,10 +96,7 @@ func answer(args []string, in io.Reader) ([]byte, error) {
 		if _, err := io.ReadFull(in, raw); err != nil {
 			return nil, ErrUnreadable
 		}
-		if err := Check(bytes.NewReader(raw)); err != nil {
-			return nil, err
-		}
 		raws = append(raws, raw)
 	}
-	return convert(args[1], args[2], raws)
+	return convert(args[2], args[3], raws)
 }

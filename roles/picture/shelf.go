@@ -139,9 +139,23 @@ func (s *Shelf) Small(ctx context.Context, who, name string, most int, from Sour
 	}
 }
 
+// SmallFromLarge is Small for a Slow image. It derives every size from one of large pixels, so that the
+// original is decoded once.
+func (s *Shelf) SmallFromLarge(ctx context.Context, who, name string, most, large int, from Source) ([]byte, error) {
+	if kept, err := s.Kept(name, most); err == nil {
+		return kept, nil
+	}
+	raw, err := s.Small(ctx, who, name, large, from)
+	if err != nil || most >= large {
+		return raw, err
+	}
+	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(raw)), nil }
+	return s.Small(ctx, who, name, most, Source{Size: int64(len(raw)), Open: open})
+}
+
 // shrink makes it. A stranger's picture is read in a process of its own.
 func (s *Shelf) shrink(ctx context.Context, who string, most int, from Source) ([]byte, error) {
-	if from.Size <= light {
+	if from.Size <= light && !from.Slow {
 		file, err := from.Open()
 		if err != nil {
 			return nil, err

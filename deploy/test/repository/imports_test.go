@@ -51,6 +51,8 @@ var keepers = map[string][]string{
 	"golang.org/x/image":              {"roles/picture"}, // others would unpack strangers' pictures in the agent; see drawsText
 	"github.com/hhrutter/tiff":        {"roles/picture"},
 	"github.com/gen2brain/avif":       {"roles/picture"},
+	"github.com/gen2brain/heic":       {"roles/picture"},
+	"github.com/kovidgoyal":           {"roles/picture"},
 	"image/gif":                       {"roles/picture"},
 }
 

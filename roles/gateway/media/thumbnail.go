@@ -27,8 +27,8 @@ func cacheIfVersioned(c *web.Call, f files.File) {
 	}
 }
 
-// widest is how many pixels a small picture may have in a row.
-const widest = 1024
+// widest is how many pixels a small picture may have in a row. Pages show a HEIC photo at this size.
+const widest = 1920
 
 // small serves a picture at most so many pixels wide and high; what cannot be converted is
 // served as it is.
@@ -38,7 +38,7 @@ func (m *Store) small(c *web.Call, f files.File, most int) {
 	if web.HasETag(c.RequestCtx, etag) {
 		c.SetStatusCode(fasthttp.StatusNotModified)
 	} else {
-		raw, err := m.shelf.Small(c, string(c.User), string(f.Ref), most, m.source(c, f))
+		raw, err := m.smallCopy(c, f, most)
 		if err != nil {
 			m.cfg.Logger.Debug("could not resize the image; serving the original", "user", c.User, "err", err)
 			m.Whole(c, f)
@@ -50,4 +50,12 @@ func (m *Store) small(c *web.Call, f files.File, most int) {
 	c.Response.Header.Set(fasthttp.HeaderETag, etag)
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, no-cache")
 	cacheIfVersioned(c, f)
+}
+
+func (m *Store) smallCopy(c *web.Call, f files.File, most int) ([]byte, error) {
+	from := m.source(c, f)
+	if from.Slow {
+		return m.shelf.SmallFromLarge(c, string(c.User), string(f.Ref), most, widest, from)
+	}
+	return m.shelf.Small(c, string(c.User), string(f.Ref), most, from)
 }

@@ -184,11 +184,14 @@ func (m *Store) contentFor(c *web.Call, b blob.File, f files.File) (content *io.
 }
 
 // source is a file as a picture to be read.
-func (m *Store) source(c *web.Call, f files.File) picture.Source {
+func (m *Store) source(ctx context.Context, f files.File) picture.Source {
 	store, ok := m.cfg.Blobs.(interface {
 		Streams(context.Context, cluster.Ref) bool
 	})
-	return picture.Source{Size: f.Size, Streamed: ok && store.Streams(c, f.Ref), Open: func() (io.ReadCloser, error) { return m.cfg.Blobs.Open(c, f.Ref) }}
+	return picture.Source{
+		Size: f.Size, Streamed: ok && store.Streams(ctx, f.Ref), Slow: isHEIF(f.Place.Name),
+		Open: func() (io.ReadCloser, error) { return m.cfg.Blobs.Open(ctx, f.Ref) },
+	}
 }
 
 // unread is why a picture was not read, for who wanted it.

@@ -73,7 +73,7 @@ func (m *Media) Serve(c *web.Call) {
 var plainExtension = regexp.MustCompile(`^\.[a-z0-9]{1,12}$`)
 
 // mayHoldLocation reports whether a take's metadata may have come from a camera or recorder. That includes
-// files of unknown kinds, such as HEIC photos and camcorder video.
+// files of unknown kinds, such as raw photos and camcorder video.
 func mayHoldLocation(f files.File) bool { return takes.KindOf(f.Place.Name) != "model" }
 
 // mayKeepMetadata reports whether the take may be served unchanged if it can't be cleaned. Its metadata

@@ -198,7 +198,7 @@ func (d *Desk) gpus() map[cluster.WorkerID]string {
 // KindOf is what a page can do with a file, by its name.
 func KindOf(name string) string {
 	switch strings.ToLower(path.Ext(name)) {
-	case ".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".exr", ".hdr", ".tif", ".tiff", ".dpx", ".bmp", ".svg", ".psd":
+	case ".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".heic", ".heif", ".exr", ".hdr", ".tif", ".tiff", ".dpx", ".bmp", ".svg", ".psd":
 		return "picture"
 	case ".mp4", ".m4v", ".webm", ".mov", ".mkv", ".avi", ".mxf":
 		return "film"

@@ -50,7 +50,7 @@ func describe(owner cluster.User, f *files.File) storedFile {
 	}
 	query := url.Values{"type": {string(files.Input)}, "subfolder": {f.Place.Subfolder}, "filename": {f.Place.Name}, "v": {out.Version}}
 	switch ext := extension(f); {
-	case slices.Contains([]string{".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif"}, ext):
+	case slices.Contains([]string{".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".heic", ".heif"}, ext):
 		query.Set("small", strconv.Itoa(thumbnailSide))
 		out.Thumbnail = "../view?" + query.Encode()
 	case out.Kind == "film" || ffmpeg.IsImage(ext):

@@ -32,8 +32,8 @@ func (t *timing) image(d Description) Description {
 	switch {
 	case d.Width == 0 || d.Height == 0:
 	case t.frames > 1:
-		d.Kind = KindAnimation
-		t.observe(t.last) // unlike a video's, it is deliberate
+		d.Kind, d.Orientation, d.Rotation = KindAnimation, 0, 0 // it is shown through its proxy
+		t.observe(t.last)                                       // unlike a video's, it is deliberate
 		t.describe(&d)
 		d.PeakRate = fractionOf(1 / t.shortest)
 	default:
@@ -61,6 +61,10 @@ func readPNG(s *source) (d Description) {
 		case "cICP":
 			p := s.body(chunk, 4)
 			d.Colour = newColour(uint64(p.number(0, 1)), uint64(p.number(1, 1)), 0, p.number(3, 1) == 1)
+		case "iCCP":
+			s.addProfile(&d, chunk, 0)
+		case "eXIf":
+			d.setOrientation(s.exifOrientation(chunk.Body, chunk.Size))
 		case "acTL":
 			animated = true
 		case "fcTL":
@@ -80,6 +84,8 @@ func readWebP(s *source) (d Description) {
 		switch p := s.body(chunk, 16); {
 		case chunk.Type == "ANMF":
 			t.add(1, webpFrame(p).Seconds)
+		case chunk.Type == "ICCP":
+			s.addProfile(&d, chunk, 0)
 		case d.Width > 0:
 		case chunk.Type == "VP8X":
 			d.Width, d.Height, d.Alpha = int(p.littleEndian(4, 3))+1, int(p.littleEndian(7, 3))+1, p.number(0, 1)&0x10 != 0
@@ -168,7 +174,9 @@ func readJPEG(s *source) Description {
 	if err != nil {
 		return Description{Kind: KindImage} // Go does not read every kind of JPEG
 	}
-	return Description{Kind: KindImage, Width: config.Width, Height: config.Height}
+	d := Description{Kind: KindImage, Width: config.Width, Height: config.Height}
+	s.readJPEGMetadata(&d)
+	return d
 }
 
 // maxTextBytes bounds the text chunks that are returned for one PNG.

@@ -2,7 +2,7 @@
 // it, and holds the one reader of each container's structure.
 //
 // MP4, QuickTime, Matroska, WebM, PNG, WebP and GIF are described in full. Of other known formats
-// only the kind is given, and of a JPEG also the stored size. Files are untrusted: reads and memory
+// only the kind is given, and of a photo also its size and orientation. Files are untrusted: reads and memory
 // are bounded whatever they contain.
 package mediafile
 
@@ -40,6 +40,10 @@ type Description struct {
 	Bits        int      `json:"bits,omitempty"`        // per sample of a PNG
 	Colour      Colour   `json:"colour,omitzero"`
 	Alpha       bool     `json:"alpha,omitempty"`
+
+	// Of a still image; see NeedsConversion.
+	Orientation int  `json:"-"` // as in EXIF, where it may also mirror; Rotation follows it
+	HasProfile  bool `json:"-"` // an ICC profile
 
 	// UntaggedBT601 marks video that ComfyUI encoded without colour tags: Save WEBM, and Save Video in
 	// 0.29. Its matrix is BT.601, whereas players and editors assume BT.709 for HD.
@@ -112,9 +116,10 @@ var formats = []struct {
 	{"GIF8?a", "gif", "", readGIF},
 	{"\xff\xd8\xff", "jpeg", "", readJPEG},
 	{"\x1a\x45\xdf\xa3", "matroska", "", readMatroska},
-	{"????ftypavi?", "avif", KindImage, nil},
-	{"????ftyphei?", "heif", KindImage, nil},
-	{"????ftypmif1", "heif", KindImage, nil},
+	{"????ftypavif", "avif", "", readHEIF},
+	{"????ftypavis", "avif", KindImage, nil}, // animated
+	{"????ftyphei?", "heif", "", readHEIF},
+	{"????ftypmif1", "heif", "", readHEIF},
 	{"????ftyp", "mp4", "", readMP4},
 	{"II*\x00", "tiff", KindImage, nil},
 	{"MM\x00*", "tiff", KindImage, nil},
@@ -207,7 +212,8 @@ type source struct {
 	reads int
 	err   error
 
-	headerOnly bool // see DescribeHeader
+	headerOnly bool   // see DescribeHeader
+	profile    []Part // where a still image's ICC profile was found
 }
 
 // ReadAt implements io.ReaderAt.

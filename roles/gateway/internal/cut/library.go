@@ -93,8 +93,8 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 	s := shot{ID: id, Name: oneLine(src.name), Shot: src.shot, Frames: d.Frames, Out: d.Frames, Rate: d.Rate, Variable: d.Variable}
 	s.Width, s.Height = d.DisplaySize()
 	switch {
-	case (d.Format == "avif" || d.Format == "heif") && src.file.Proxies.Proxy == "":
-		return refuse("The server can't render AVIF or HEIF images. Save it as PNG or JPEG first.")
+	case d.IsHEIF() && !d.NeedsConversion() && src.file.Proxies.Proxy == "":
+		return refuse("The server can't read this AVIF or HEIC image, which may be too large, HDR or animated. Save it as PNG or JPEG first.")
 	case d.Kind == mediafile.KindImage:
 		s.Still, s.Rate, s.Out = true, stillRate, stillSeconds*stillRate.Num
 	case d.Kind == mediafile.KindAnimation && src.file.Proxies.Millis == 0:

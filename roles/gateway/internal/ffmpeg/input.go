@@ -23,6 +23,8 @@ type Input struct {
 	Files   []blob.Ref
 	Ext     string   // of every file, in lower case with its dot
 	Options []string // ffmpeg's input options, such as -ss
+
+	Converter Converter // if set, Workspace.Run reads its copy of a still image
 }
 
 // IsImage reports whether files with a lower-case extension can be the frames of an Input.

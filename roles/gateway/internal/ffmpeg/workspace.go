@@ -87,6 +87,9 @@ func (w *Workspace) Open(name string, maxSize int64) (_ *os.File, size int64, er
 
 // Run runs the program until it ends or ctx does. in may be nil. What the program writes to "pipe:1" goes to out.
 func (w *Workspace) Run(ctx context.Context, in *Input, options []string, out io.Writer) error {
+	if in != nil && in.Converter != nil {
+		return w.runConverted(ctx, in, options, out)
+	}
 	return w.run(ctx, in, options, out, limitScript, maxWorkspaceRun)
 }
 

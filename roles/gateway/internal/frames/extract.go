@@ -67,10 +67,12 @@ func (s *Service) inspect(ctx context.Context, user cluster.User, f files.File) 
 	switch {
 	case d.Kind == mediafile.KindAudio:
 		return nil, cluster.Errorf(cluster.Invalid, "This file has only audio, so it has no frames.")
-	case (animatedWebP || d.Format == "avif" || d.Format == "heif") && f.Proxies.Proxy != "": // ffmpeg can't read these
+	case d.NeedsConversion():
+		return s.convertedStill(user, f, c), nil
+	case (animatedWebP || d.IsHEIF()) && f.Proxies.Proxy != "": // ffmpeg can't read these
 		return s.inspect(ctx, user, files.File{Ref: f.Proxies.Proxy})
-	case d.Format == "avif" || d.Format == "heif":
-		return nil, cluster.Errorf(cluster.Invalid, "The server can't read AVIF or HEIC images. Upload a PNG or JPEG instead.")
+	case d.IsHEIF():
+		return nil, cluster.Errorf(cluster.Invalid, "The server can't read this AVIF or HEIC image, which may be too large, HDR or animated. Upload a PNG or JPEG instead.")
 	case animatedWebP:
 		return nil, cluster.Errorf(cluster.Invalid, "Frames can't be extracted from an animated WebP. In ComfyUI, save the shot with the Save Video node instead.")
 	}

@@ -20,10 +20,12 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/mediatest"
+	"github.com/ahelme/comfyume/roles/picture"
 )
 
 func TestMain(m *testing.M) {
 	sandbox.Main()
+	picture.Main()
 	os.Exit(m.Run())
 }
 

@@ -27,10 +27,12 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 	"github.com/ahelme/comfyume/roles/mediatest"
+	"github.com/ahelme/comfyume/roles/picture"
 )
 
 func TestMain(m *testing.M) {
 	sandbox.Main()
+	picture.Main()
 	os.Exit(m.Run())
 }
 

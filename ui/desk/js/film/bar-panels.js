@@ -45,7 +45,7 @@ async function uploadReference(file, status) {
 /** @type {(use: (input: Input) => void) => HTMLElement} */
 export function referenceTiles(use) {
   const inputs = state.film.references.map(referenceInput), status = el("span.quiet", { role: "status" });
-  const file = el("input", { type: "file", accept: "image/*", hidden: true, onchange: () => {
+  const file = el("input", { type: "file", accept: "image/*,.heic,.heif", hidden: true, onchange: () => {
     if (file.files.length) uploadReference(file.files[0], status);
     file.value = "";
   } });

@@ -34,12 +34,23 @@ export const thumbnailOf = (take, side) => address(take, { small: side, v: take.
  */
 const version = (take) => (take.v && !take.route ? { v: take.v } : {});
 
+const convertedSide = 1920; // pixels
+
 /**
- * Returns the address of a take's playback copy: the original, except that a video's index comes first.
+ * Reports whether the gateway converts an image for the page. Only Safari can show HEIC.
+ * @param {{file: {filename?: string}, route?: string}} take
+ * @returns {boolean}
+ */
+export const isConverted = (take) => !take.route && /\.hei[cf]$/i.test(take.file.filename);
+
+/**
+ * Returns the address of a take's playback copy: the original, except that a video's index comes first and HEIC becomes JPEG.
  * @param {{file: object, kind: string, v?: string}} take
  * @returns {string}
  */
-export const playbackOf = (take) => address(take, take.kind === "film" ? { play: 1, ...version(take) } : {});
+export const playbackOf = (take) => (isConverted(take)
+  ? thumbnailOf(take, convertedSide)
+  : address(take, take.kind === "film" ? { play: 1, ...version(take) } : {}));
 
 /** shown is where a page gets it from: its proxy, if it has one. The projector has loaded it ahead. */
 export const shown = (take) => take.blobURL ?? (take.proxy ? address(take, { proxy: 1, ...version(take) }) : playbackOf(take));
@@ -51,7 +62,7 @@ const shows = /^(png|jpe?g|webp|gif|avif)$/, plays = /^(mp4|m4v|mov|webm|mkv|wav
 /** way is how a browser shows it: "img", "video" (a sound too), or "" if it does not. */
 export function way(take) {
   if (take.proxy) return take.length_ms ? "video" : "img";
-  if (shows.test(ending(take))) return "img";
+  if (shows.test(ending(take)) || isConverted(take)) return "img";
   return plays.test(ending(take)) ? "video" : "";
 }
 

@@ -22,7 +22,7 @@ export const lastFrame = -1;
 
 /** @type {Record<string, {noun: string, icon: string, accept: string}>} By the kind of field. */
 const fieldKinds = {
-  image: { noun: "an image", icon: "picture", accept: "image/*,video/*" },
+  image: { noun: "an image", icon: "picture", accept: "image/*,.heic,.heif,video/*" },
   video: { noun: "a video", icon: "film", accept: "video/*" },
   audio: { noun: "an audio file", icon: "sound", accept: "audio/*" },
 };

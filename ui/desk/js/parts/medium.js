@@ -1,6 +1,6 @@
 // A take as large as there is room, or words in its place.
 import { el, icon } from "./dom.js";
-import { codecOf, format, posterOf, shown, way } from "./file.js";
+import { codecOf, format, isConverted, posterOf, shown, way } from "./file.js";
 import { isWebKit } from "./film.js";
 import { head } from "./head.js";
 import { isUnavailable } from "./outage.js";
@@ -61,7 +61,7 @@ export class Medium {
 
   picture() {
     const img = el("img", { alt: `Image ${this.take.file.filename}`, src: shown(this.take) });
-    img.onload = () => this.proxied || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
+    img.onload = () => this.proxied || isConverted(this.take) || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
     img.onerror = async () => {
       if (await isUnavailable(img.src)) this.sayUnavailable();
       else this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
