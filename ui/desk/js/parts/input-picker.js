@@ -22,7 +22,7 @@ export const lastFrame = -1;
 
 /** @type {Record<string, {noun: string, convertTo: string, icon: string, accept: string}>} By the kind of field. */
 const fieldKinds = {
-  image: { noun: "an image", convertTo: "PNG or JPEG", icon: "picture", accept: "image/*,video/*" },
+  image: { noun: "an image", convertTo: "PNG or JPEG", icon: "picture", accept: "image/*,.heic,.heif,video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
   video: { noun: "a video", convertTo: "H.264 MP4", icon: "film", accept: "video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
   audio: { noun: "an audio file", convertTo: "WAV or MP3", icon: "sound", accept: "audio/*" },
 };
