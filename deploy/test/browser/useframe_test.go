@@ -46,10 +46,10 @@ func TestUseThisFrame(t *testing.T) {
 		{Rate: "16"},
 		{Rate: "24000/1001", AudioSeconds: 3},
 		{Rate: "24"},
-		{Filter: "setpts='if(lt(N,20),N,3*N-40)'", Args: []string{"-fps_mode", "passthrough"}},
 		{Args: []string{"-output_ts_offset", "0.25"}},
+		{Filter: "setpts='if(lt(N,20),N,3*N-40)'", Args: []string{"-fps_mode", "passthrough"}},
 	}
-	const constantRates = 3
+	const constantRates = 4
 	for i, clip := range clips {
 		clip.Frames, clip.First = 40, 100*i
 		render(t, ann, fmt.Sprint("clip", i, ".mp4"), clip.Bytes(t))

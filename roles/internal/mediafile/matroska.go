@@ -172,6 +172,7 @@ func (r *matroskaReader) describe() (d Description) {
 
 func (r *matroskaReader) describeTiming(d *Description) {
 	slices.Sort(r.frames) // they are stored in decoding order
+	d.Start = float64(r.frames[0]) * r.tick
 	stated := float64(r.video[idDefaultDuration].unsigned()) / 1e9
 	var t timing
 	for i := 1; i < len(r.frames); i++ {

@@ -51,6 +51,7 @@ type Description struct {
 
 	Frames   int64    `json:"frames,omitempty"`   // 0 for a still image
 	Seconds  float64  `json:"seconds,omitempty"`  // of the frames; the audio may be longer
+	Start    float64  `json:"start,omitempty"`    // the first frame's time in seconds, if it is noticeably late
 	Rate     Fraction `json:"rate,omitzero"`      // frames per second; the average if Variable
 	Variable bool     `json:"variable,omitempty"` // the frames differ in duration
 	Timecode Timecode `json:"timecode,omitzero"`  // of the first frame
@@ -102,6 +103,9 @@ const (
 	maxSide    = 1 << 20 // pixels
 	maxTracks  = 64
 )
+
+// minLateFrames is the least delay of a first frame that is reported. Audio codecs cause shorter ones.
+const minLateFrames = 0.25
 
 // maxReads bounds the reads of one file. It allows for about three hours of Matroska with audio.
 const maxReads = 1_000_000
@@ -169,6 +173,9 @@ func describeSource(s *source) (Description, error) {
 	}
 	if !(d.Audio.Seconds > 0 && d.Audio.Seconds <= maxSeconds) {
 		d.Audio.Seconds = 0
+	}
+	if !(d.Start*d.Rate.Float() >= minLateFrames && d.Start <= maxSeconds) {
+		d.Start = 0
 	}
 	return d, nil
 }

@@ -19,6 +19,7 @@ type mp4Track struct {
 	handler         string
 	timescale       float64
 	edited          float64 // length after its edit list, in the movie's timescale; 0 without one
+	delay           float64 // before its first edit, in the same unit
 	defaultDuration int64   // of a sample in a fragment
 	rotation        int
 	entry           fields // the first sample description, from its box header
@@ -56,7 +57,7 @@ func readMP4(s *source) (d Description) {
 	if t == nil {
 		return d
 	}
-	d.Kind, d.Rotation = KindVideo, t.rotation
+	d.Kind, d.Rotation, d.Start = KindVideo, t.rotation, t.delay/r.timescale
 	d.videoEntry(t.entry)
 	d.UntaggedBT601 = r.generated && d.IsH264() && d.Colour == Colour{}
 	t.timing.describe(&d)
@@ -141,10 +142,12 @@ func (r *mp4Reader) decode(kind string, p fields) {
 	case "hdlr":
 		t.handler = cmp.Or(t.handler, p.text(8, 4)) // QuickTime has a second one, for the data reference
 	case "elst":
-		t.edited = 0
+		t.edited, t.delay = 0, 0
 		for at := 8; at+2*wide+4 <= len(p); at += 2*wide + 4 {
 			if p[at+wide]&0x80 == 0 { // an edit with a negative media time is a delay
 				t.edited += float64(uint64(p.number(at, wide)))
+			} else if t.edited == 0 {
+				t.delay += float64(uint64(p.number(at, wide)))
 			}
 		}
 	case "stsd":

@@ -36,18 +36,21 @@ func New(open Opener) *Cache {
 
 // Describe returns the zero Description for a file that is not readable media. Containers such as
 // AVI and MXF get their timing and audio channels from their proxy, which has the same frames. So
-// does an animation, whose proxy repeats the frames that its encoder merged. If the original can't be
-// read now, the proxy's timing is returned together with the error.
+// does an animation, whose proxy repeats the frames that its encoder merged. Start is that of the proxy,
+// which is what plays. If the original can't be read now, the proxy's timing is returned together with the error.
 func (c *Cache) Describe(ctx context.Context, f files.File) (mediafile.Description, error) {
 	d, err := c.whole.load(ctx, f.Ref)
-	if d.Frames > 0 && d.Kind != mediafile.KindAnimation || f.Proxies.Proxy == "" || d.Kind == mediafile.KindImage {
+	timed := d.Frames > 0 && d.Kind != mediafile.KindAnimation
+	if timed && d.Start == 0 || f.Proxies.Proxy == "" || d.Kind == mediafile.KindImage {
 		return d, err
 	}
 	if proxy, proxyErr := c.whole.load(ctx, f.Proxies.Proxy); proxy.Frames == 0 {
 		err = errors.Join(err, proxyErr)
+	} else if timed {
+		d.Start = proxy.Start
 	} else {
 		d.Kind, d.Frames, d.Seconds, d.Rate, d.Variable = cmp.Or(d.Kind, proxy.Kind), proxy.Frames, proxy.Seconds, proxy.Rate, proxy.Variable
-		d.Audio.Channels = proxy.Audio.Channels
+		d.Start, d.Audio.Channels = proxy.Start, proxy.Audio.Channels
 	}
 	return d, err
 }

@@ -39,6 +39,20 @@ func TestOnlyVideosThatBrowsersShowDifferentlyNeedAProxy(t *testing.T) {
 	}
 }
 
+func TestDescriptionTellsPlayersWhenThePictureStarts(t *testing.T) {
+	f := newFixture(t)
+	proxy := f.Store(mediatest.Clip{Frames: 4}.Bytes(t))
+	for _, ext := range []string{".mp4", ".mkv"} {
+		file := f.file("late"+ext, mediatest.Clip{Frames: 4, Ext: ext, Args: []string{"-output_ts_offset", "0.25"}}.Bytes(t))
+		original, err := f.service.Media.Describe(t.Context(), file)
+		handlertest.Check(t, err)
+		file.Proxies.Proxy = proxy
+		if proxied, err := f.service.Media.Describe(t.Context(), file); original.Start != 0.25 || proxied.Start != 0 || err != nil {
+			t.Errorf("%s starts at %v, and at %v with a proxy: %v", ext, original.Start, proxied.Start, err)
+		}
+	}
+}
+
 func TestOnlyFFprobesAnswersAreCached(t *testing.T) {
 	f := newFixture(t)
 	content := mediatest.Clip{Frames: 4, Ext: ".mxf", Args: []string{"-c:v", "mpeg2video"}}.Bytes(t)

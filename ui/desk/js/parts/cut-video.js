@@ -4,7 +4,7 @@ import { SoundtrackPlayer } from "./cut-soundtrack.js";
 import { fps, indexAt, layOut, sourceFrame } from "./cut-timeline.js";
 import { el } from "./dom.js";
 import { shown } from "./file.js";
-import { awaitsFirstFrame, isWebKit, repaintLater } from "./film.js";
+import { awaitsFirstFrame, isWebKit, repaintLater, startOf } from "./film.js";
 import { Medium } from "./medium.js";
 import { retryLater } from "./outage.js";
 import { Preloader } from "./preloader.js";
@@ -20,7 +20,7 @@ import { isPending, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.
  * @property {HTMLVideoElement} [element]
  * @property {string} [blobURL]
  * @property {boolean} [reloading] Its file is unavailable, and another attempt is scheduled.
- * @property {number} [frame] The source frame that it was last sent to, unless it has played since.
+ * @property {number} [time] The position that it was last sent to, unless it has played since.
  */
 
 const cutEarly = 0.012; // seconds before an out point, so that the frame after it is never drawn
@@ -178,12 +178,13 @@ export class CutVideo {
     const elapsed = (now - (this.#clock ?? now)) / 1000 * this.playbackRate;
     this.#clock = now;
     if (!video) return (this.#position += elapsed * rate) < end;
-    if (video.ended || clip.out / fps(clip.rate) - video.currentTime < cutEarly * this.playbackRate) return false;
-    layer.frame = undefined;
+    const time = video.currentTime - startOf(video);
+    if (video.ended || clip.out / fps(clip.rate) - time < cutEarly * this.playbackRate) return false;
+    layer.time = undefined;
     Object.assign(video, { volume: this.#audio.volume, muted: this.#audio.muted || Boolean(clip.muted) });
     if (video.playbackRate !== this.playbackRate) video.playbackRate = this.playbackRate;
     if (video.paused) video.play().catch((error) => error.name === "NotAllowedError" && this.#refused());
-    const position = clip.start + (video.currentTime - clip.in / fps(clip.rate)) * rate;
+    const position = clip.start + (time - clip.in / fps(clip.rate)) * rate;
     this.#position = Math.min(end - 1, Math.max(this.#position, position));
     return true;
   }
@@ -216,7 +217,7 @@ export class CutVideo {
     if (layer) return layer;
     if (clip.source) {
       const { blob } = this.#preloader.get(urlOf(clip)) ?? {}, blobURL = blob && URL.createObjectURL(blob);
-      const element = clip.still ? undefined : this.#spare.pop(), medium = new Medium({ ...clip.source, blobURL }, () => this.#reloadIfUnavailable(keyOf(clip)), element);
+      const element = clip.still ? undefined : this.#spare.pop(), medium = new Medium({ ...clip.source, blobURL }, () => this.#learned(keyOf(clip)), element);
       layer = { url: urlOf(clip), node: medium.node, medium, element: medium.video, blobURL };
     } else layer = { url: "", node: el("div.medium", el("p.original", el("b", "Gap. "), `${clip.name} was deleted or replaced.`)) };
     this.#layers.set(keyOf(clip), layer);
@@ -240,9 +241,10 @@ export class CutVideo {
     if (layer.blobURL) URL.revokeObjectURL(layer.blobURL);
   }
 
-  /** @param {string} key */
-  #reloadIfUnavailable(key) {
+  /** @param {string} key Of a layer whose file may have turned out to start late, or to be unavailable. */
+  #learned(key) {
     const layer = this.#layers.get(key);
+    if (layer?.medium?.video && startOf(layer.medium.video)) this.#schedule();
     if (!layer?.medium?.unavailable || layer.reloading) return;
     layer.reloading = true;
     retryLater(() => {
@@ -259,8 +261,9 @@ function seek(layer, clip, frame) {
   if (layer.medium?.checking) return false;
   if (!video) return layer.node.querySelector("img")?.complete ?? true;
   if (video.readyState < video.HAVE_METADATA || awaitsFirstFrame(video) || video.seeking) return false;
-  if (layer.frame === frame) return video.readyState >= video.HAVE_CURRENT_DATA;
-  layer.frame = frame;
-  video.currentTime = Math.min((frame + 0.5) / fps(clip.rate), video.duration - 0.001);
+  const time = startOf(video) + (frame + 0.5) / fps(clip.rate);
+  if (layer.time === time) return video.readyState >= video.HAVE_CURRENT_DATA;
+  layer.time = time;
+  video.currentTime = Math.min(time, video.duration - 0.001);
   return false;
 }

@@ -117,7 +117,7 @@ export class Film {
   /** go shows frame n. The half keeps off the edge between two frames, where browsers show either. */
   go(n) {
     this.frame = Math.max(0, Math.min(this.frames - 1, Math.round(n)));
-    for (const video of [this.lead, this.second]) if (video) seek(video, (this.frame + 0.5) / this.fps);
+    for (const video of [this.lead, this.second]) if (video) seek(video, startOf(video) + (this.frame + 0.5) / this.fps);
     this.told(this);
   }
 
@@ -158,7 +158,7 @@ export class Film {
     });
     const look = (time) => {
       if (run !== this.#run || !this.playing) return;
-      const frame = Math.min(this.frames - 1, Math.floor(lead.currentTime * this.fps));
+      const frame = Math.min(this.frames - 1, Math.floor(Math.max(0, lead.currentTime - startOf(lead)) * this.fps));
       if (second && this.trimsSpeed) follow(lead, second);
       else if (second) this.#alignByPausing(time);
       if (frame !== this.frame) {
@@ -233,6 +233,9 @@ export class Film {
  * @param {HTMLVideoElement} video
  */
 export const awaitsFirstFrame = (video) => !isWebKit && video.readyState === 1 && !video.seeking;
+
+/** @type {(video: any) => number} The time from which frames are counted. A clip's picture can start after its sound. */
+export const startOf = (video) => video.firstFrameTime ?? 0;
 
 function seek(video, seconds) {
   video.wanted = seconds;

@@ -6,6 +6,7 @@ import { address } from "./file.js";
  * @property {number} [fps]
  * @property {number} [frames]
  * @property {number} [duration] Seconds of video or animation, without any audio that outlasts it.
+ * @property {number} [start] The time of the first frame, in seconds.
  * @property {string} [codec]
  * @property {number} [bits]
  * @property {number} [width] Of a clip as it is displayed, like its height.
@@ -34,8 +35,8 @@ async function read(take) {
     await response.body?.cancel(); // during an upgrade, an older server sends the whole file
     throw new Error("no description");
   }
-  const { rate, frames, seconds, codec, bits, width, height, pixel_aspect: aspect, rotation } = await response.json();
+  const { rate, frames, seconds, start, codec, bits, width, height, pixel_aspect: aspect, rotation } = await response.json();
   const across = aspect ? Math.round(width * aspect.num / aspect.den) : width;
   const displayed = frames && width && (rotation % 180 ? { width: height, height: across } : { width: across, height });
-  return { fps: rate && rate.num / rate.den, frames, duration: seconds, codec, bits, pixels: width && [width, height], ...displayed };
+  return { fps: rate && rate.num / rate.den, frames, duration: seconds, start, codec, bits, pixels: width && [width, height], ...displayed };
 }

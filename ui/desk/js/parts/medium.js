@@ -73,6 +73,8 @@ export class Medium {
 
   learn(said) {
     Object.assign(this.seen, said);
+    const restarted = this.take.proxy && this.take.file.type === "input"; // An upload's proxy begins with the first frame.
+    if (this.video) Object.assign(this.video, { firstFrameTime: restarted ? 0 : this.seen["start"] });
     this.told();
     return this.seen;
   }
