@@ -125,6 +125,30 @@ func TestCutShowsTheRightFramesAtEveryCut(t *testing.T) {
 	}
 }
 
+// The take plays as it is, and the upload through a proxy.
+func TestCutCountsFromAPictureThatStartsAfterItsSound(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	late := mediatest.Clip{Frames: 10, First: 100, AudioSeconds: 1, Filter: "setpts=PTS+6,fps=24", Args: []string{"-fps_mode", "passthrough"}}
+	render(t, ann, "late.mp4", late.Bytes(t))
+	ann.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": []string{waitForTakes(t, ann, 1)[0].ID}}, nil)
+	p := deskPage(t, a, "cut")
+	awaitCutFrame(t, p, 0, 100)
+	p.Type(strings.Repeat(kb.ArrowRight, 3))
+	awaitCutFrame(t, p, 3, 103)
+	p.Type(" ")
+	awaitCutFrame(t, p, 9, 109)
+
+	p.ClickOn(".bin [value=Uploads]", 1)
+	p.ClickOn(`[title="Add late.mp4"]`, 1)
+	p.When(`document.querySelectorAll("[data-clip]").length === 2`)
+	p.Type(kb.End)
+	awaitCutFrame(t, p, 19, 109)
+	p.Type(strings.Repeat(kb.ArrowLeft, 7))
+	awaitCutFrame(t, p, 12, 102)
+}
+
 func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
