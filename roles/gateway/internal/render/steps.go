@@ -12,6 +12,7 @@ const (
 	startCost  = 20   // of starting ffmpeg
 	decodeCost = 0.25 // of a megapixel
 	audioCost  = 1    // of a second
+	photoCost  = 45   // of decoding a megapixel of HEIC or AVIF
 	turnCost   = 400  // about six seconds of 1080p
 )
 
@@ -21,6 +22,14 @@ const keyFrameInterval = 24
 type part struct {
 	*cut.Clip
 	offset, length int64
+}
+
+// startCostOf is the cost of a part before its first frame.
+func startCostOf(clip *cut.Clip) float64 {
+	if d := &clip.Description; d.Format == "heif" || d.Format == "avif" {
+		return startCost + photoCost*float64(d.Width)*float64(d.Height)/1e6
+	}
+	return startCost
 }
 
 // frameCost is the cost of one timeline frame of a clip.
@@ -50,7 +59,7 @@ func (e *encoder) steps(deliver func(context.Context) error) (steps []step) {
 		clip := &e.Clips[i]
 		for _, p := range e.partsOf(clip) {
 			steps = append(steps, step{
-				cost: startCost + float64(p.length)*e.frameCost(clip), frames: clip.Start + p.offset + p.length,
+				cost: startCostOf(clip) + float64(p.length)*e.frameCost(clip), frames: clip.Start + p.offset + p.length,
 				run: func(ctx context.Context) error {
 					if err := e.open(); err != nil {
 						return err
