@@ -55,7 +55,7 @@ func TestRealTwoCourses(t *testing.T) {
 
 	link := strings.Fields(command("user", "link", "amelia"))
 	p := browser.Open(t, browser.Options{URL: link[len(link)-1], FrontendLabel: "restored", ReducedMotion: true})
-	p.Click("^Open ComfyUI instead$")
+	p.Click("^Open my ComfyUI$") // The archive remembers where its author worked.
 	p.WaitAppReady()
 	p.CloseDialogs()
 	p.Text(`app.extensionManager.command.execute("Workspace.ToggleSidebarTab.assets").then(() => "")`)
