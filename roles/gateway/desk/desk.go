@@ -29,7 +29,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 var pages = map[string]page{
 	"access":  {title: "Workspace access", styles: []string{"help"}},
 	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film", "takes", "queue", "failures", "new/templates"}},
-	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut"}},
+	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut?cache=1"}},
 	"dailies": {title: "Overnight renders", styles: []string{"still", "new-take"}, data: []string{"dailies", "takes"}},
 	"files":   {title: "My files"},
 	"help":    {title: "Help"},
