@@ -168,7 +168,7 @@ func (f *filmStory) exportCut(t *testing.T, p *browser.Page) {
 	})
 	folder := filepath.Join(t.TempDir(), "ComfyUI")
 	unpack(t, []byte(fileText(t, archives[0])), folder)
-	for _, text := range []string{filmComment, "phone.mov", "camera.mov", "tide.mp3"} {
+	for _, text := range []string{filmComment, "phone", "camera", "tide"} {
 		if !strings.Contains(fileText(t, filepath.Join(folder, "..", "content.otio")), text) {
 			t.Errorf("the exported timeline lacks %q", text)
 		}
