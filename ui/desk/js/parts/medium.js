@@ -4,6 +4,7 @@ import { codecOf, format, isConverted, posterOf, shown, way } from "./file.js";
 import { isWebKit } from "./film.js";
 import { head } from "./head.js";
 import { isUnavailable } from "./outage.js";
+import { resumeIfStalled } from "./stall.js";
 import { release } from "./still.js";
 import { isPending, progressOf, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.js";
 
@@ -102,6 +103,7 @@ export class Medium {
       else if (!sound) requireSize();
       this.learn({ seconds: element.duration });
     });
+    if (navigator.userAgent.includes("Firefox")) element.onwaiting = () => resumeIfStalled(element);
     this.video.onerror = () => this.unplayed();
     this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");
   }
