@@ -112,7 +112,7 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 		s.Rate = mediafile.Fraction{Num: int64(math.Round(d.Rate.Float() * 1000)), Den: 1000}
 	}
 	if !s.valid() {
-		return refuse("A cut can use images, and MP4, MOV, WebM, MKV, MXF, AVI, MTS, M2TS or TS videos. Convert this file to H.264 MP4, for example with HandBrake.")
+		return refuse("It may be incomplete or corrupt. A cut can use images, and MP4, MOV, WebM, MKV, MXF, AVI, MTS, M2TS or TS videos. Convert other formats to H.264 MP4, for example with HandBrake.")
 	}
 	c := clipOf(s)
 	c.File, c.Description = src.file, d

@@ -58,7 +58,7 @@ func (s *Service) ServeProxy(c *web.Call, f files.File) {
 		}
 		now.MaxMinutes = maxProxyMinutes
 		c.Answer(now)
-	case err == nil && now.State == "":
+	case !errors.Is(err, errNoProxy) && (now.State == "" || now.State == failed):
 		c.Empty(fasthttp.StatusNotFound)
 	case now.State != done:
 		c.Fail(errNoProxy)
@@ -98,7 +98,9 @@ func (s *Service) proxyOf(c *web.Call, f files.File) (status, proxy, error) {
 		s.proxies[key] = p
 	}
 	p = s.proxies[key]
-	p.used = s.cfg.Now()
+	if p.job.status.State != failed { // Otherwise asking would postpone the next attempt.
+		p.used = s.cfg.Now()
+	}
 	return s.statusOf(p.job), *p, nil
 }
 
@@ -138,7 +140,13 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 		s.evictProxies(p)
 		return nil
 	})
+	p.job.wanted = func() bool { return s.uploadExists(proxyKey{p.job.user, f.Ref}, f.Place) }
 	return p, nil
+}
+
+func (s *Service) uploadExists(key proxyKey, place files.Place) bool {
+	f, ok := s.cfg.Frames.Media.UserFile(key.user, place.Path()+" [input]")
+	return ok && f.Ref == key.content
 }
 
 // evictProxies drops the least recently used proxies that are over the limits. It requires the lock.
@@ -179,7 +187,7 @@ func (s *Service) sweepProxies() {
 	}
 	s.mu.Unlock()
 	for key, place := range places {
-		if f, ok := s.cfg.Frames.Media.UserFile(key.user, place.Path()+" [input]"); ok && f.Ref == key.content {
+		if s.uploadExists(key, place) {
 			continue
 		}
 		s.mu.Lock()

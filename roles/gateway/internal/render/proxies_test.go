@@ -101,7 +101,13 @@ func TestProxiesAreLimitedAndCanBeStopped(t *testing.T) {
 	if got := f.proxyStatus("ann", uploads[0]); got.State != failed || !strings.Contains(got.Error, "instructor") {
 		t.Errorf("a stopped proxy has the status %+v", got)
 	}
+	f.proxy("ann", uploads[0], "1", 404)
+	f.uploadFor("ann", "1.mov", []byte("replaced"))
+	if f.service.runStep(t.Context()); len(f.service.List()) != maxQueuedProxies-2 {
+		t.Error("the proxy of a replaced upload is still queued")
+	}
 	f.service.cfg.Now = func() time.Time { return time.Now().Add(2 * sweepInterval) }
+	f.proxyStatus("ann", uploads[0])
 	f.service.sweepProxies()
 	if got := f.proxyStatus("ann", uploads[0]); got.State != waiting {
 		t.Errorf("a stopped proxy is never tried again: %+v", got)

@@ -12,18 +12,20 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 )
 
-// job is a render or a proxy. The Service's lock guards steps, status, spent and cancel.
+// job is a render or a proxy. The Service's lock guards steps, status, spent, began and cancel.
 type job struct {
 	id      string
 	user    cluster.User
 	account string
 	proxy   bool
+	wanted  func() bool // nil if it always is
 	encoder *encoder
 	result  string // the new take's ID, which the last step sets
 
 	steps  []step // those that are left, including a running one
 	status status
 	spent  time.Duration
+	began  time.Time          // of the running step
 	cancel context.CancelFunc // set while a step runs
 }
 
@@ -48,12 +50,21 @@ func (s *Service) enqueue(j *job) error {
 func (s *Service) statusOf(j *job) status {
 	out := j.status
 	if s.queue.contains(j) {
-		out.Seconds, out.Others = int(math.Ceil(s.queue.secondsLeft(j))), len(s.queue.users)-1
+		out.Seconds, out.Others = int(math.Ceil(s.queue.secondsLeft(j)-s.secondsIntoTurn())), len(s.queue.users)-1
 		if out.State == waiting {
 			out.Ahead = slices.Index(s.queue.users, j.user)
 		}
 	}
 	return out
+}
+
+// secondsIntoTurn is how much of the running step's expected time has passed. It requires the lock.
+func (s *Service) secondsIntoTurn() float64 {
+	j := s.queue.next()
+	if j.cancel == nil {
+		return 0
+	}
+	return min(time.Since(j.began).Seconds(), 0.9*j.steps[0].cost*s.queue.speed)
 }
 
 // fail ends a job that is queued. It requires the lock.
@@ -118,15 +129,15 @@ func (s *Service) runStep(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeLimit-j.spent, errTooSlow)
 	defer cancel()
-	j.cancel, j.status.State = cancel, rendering
+	j.cancel, j.began, j.status.State = cancel, time.Now(), rendering
 	step := j.steps[0]
 	s.mu.Unlock()
 
-	began, err := time.Now(), context.Canceled
-	if s.cfg.Account(j.user) == j.account {
+	err := context.Canceled
+	if s.cfg.Account(j.user) == j.account && (j.wanted == nil || j.wanted()) {
 		err = step.run(ctx)
 	}
-	took := time.Since(began)
+	took := time.Since(j.began)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
