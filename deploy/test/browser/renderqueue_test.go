@@ -45,20 +45,29 @@ func TestCameraFootagePlaysThroughAProxy(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann := a.Client("user001")
-	upload(t, ann, nil, "a.mov", mediatest.Clip{Frames: 10, First: 100, BT709: true, AudioSeconds: 1, Ext: ".mov", Args: proRes}.Bytes(t))
-	upload(t, ann, nil, "b.mts", mediatest.Clip{Frames: 10, First: 200, BT709: true, AudioSeconds: 1, Ext: ".mts"}.Bytes(t))
-	upload(t, ann, nil, "c.mp4", mediatest.Clip{Frames: 10, First: 300, AudioSeconds: 1, Filter: "setpts=PTS+2/24/TB", Args: []string{"-fps_mode", "passthrough"}}.Bytes(t))
+	words := strings.Fields
+	clips := []mediatest.Clip{
+		{Ext: ".mov", Args: proRes},
+		{Ext: ".mts"},
+		{Ext: ".mp4", Filter: "setpts=PTS+2/24/TB", Args: words("-fps_mode passthrough")},
+		{Ext: ".mp4", Filter: "setfield=tff", Args: words("-flags +ildct+ilme")},
+		{Ext: ".mxf", Args: words("-c:v mpeg2video -q:v 2 -c:a pcm_s16le")},
+		{Ext: ".mov", Args: words("-map 0:v -map 1:a -map 1:a")},
+	}
+	var want []string
+	for i, clip := range clips {
+		clip.Frames, clip.First, clip.BT709, clip.AudioSeconds = 10, 100*i, true, 1
+		upload(t, ann, nil, fmt.Sprint(i, clip.Ext), clip.Bytes(t))
+		want = append(want, fmt.Sprintf("%d%s 0-10 %d+10", i, clip.Ext, 10*i))
+	}
 	addUploadsToCut(t, ann)
 	p := deskPage(t, a, "cut")
-	awaitCut(t, p, ann, "a.mov 0-10 0+10", "b.mts 0-10 10+10", "c.mp4 0-10 20+10")
-	awaitCutFrame(t, p, 0, 100)
-	p.Type(kb.ArrowDown + kb.ArrowLeft)
-	for _, want := range []struct {
-		frame, number int
-		then          string
-	}{{9, 109, kb.ArrowRight}, {10, 200, kb.ArrowDown + kb.ArrowLeft}, {19, 209, kb.ArrowRight}, {20, 300, kb.End}, {29, 309, ""}} {
-		awaitCutFrame(t, p, want.frame, want.number)
-		p.Type(want.then)
+	awaitCut(t, p, ann, want...)
+	for i := range clips {
+		awaitCutFrame(t, p, 10*i, 100*i)
+		p.Type(strings.Repeat(kb.ArrowRight, 9))
+		awaitCutFrame(t, p, 10*i+9, 100*i+9)
+		p.Type(kb.ArrowRight)
 	}
 	look(t, p, "cut-proxies")
 

@@ -1,0 +1,67 @@
+//go:build compat
+
+package compat
+
+import (
+	"bytes"
+	"mime/multipart"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/mediatest"
+)
+
+// TestSavedCutRendersTheSameFrames renders a cut of mixed rates and shapes before and after an upgrade.
+func TestSavedCutRendersTheSameFrames(t *testing.T) {
+	t.Parallel()
+	r := releases[3] // the first with cuts
+	w := newWorkshop(t, r, need(t, r.binary))
+	w.start("state", "")
+	w.addUser("kim")
+	for i, clip := range []mediatest.Clip{{Rate: "16"}, {Rate: "24000/1001", BT709: true, AudioSeconds: 1}, {Rate: "30", Width: 160, Height: 160}} {
+		clip.First = 100 * i
+		var body bytes.Buffer
+		form := multipart.NewWriter(&body)
+		file, err := form.CreateFormFile("image", "clip.mp4")
+		must(t, err)
+		_, err = file.Write(clip.Bytes(t))
+		must(t, err)
+		must(t, form.Close())
+		w.call("kim", "POST /upload/image", body.String(), "Content-Type", form.FormDataContentType())
+	}
+	var clips []any
+	for _, source := range list(field(w.call("kim", "GET /workshop/cut", ""), "sources")) {
+		clip := object(w.call("kim", "GET /workshop/cut/clips/"+text(source, "id"), ""))
+		clip["in"], clip["out"] = 5, 19
+		clips = append(clips, clip)
+	}
+	w.call("kim", "POST /workshop/cut", w.encode(map[string]any{"title": "Harbour", "clips": clips}))
+	before := w.renderedFrames("kim")
+	w.agent.Stop(t)
+
+	w.binary = e2e.Binary(t)
+	w.start("state", "")
+	if after := w.renderedFrames("kim"); len(before) < 40 || slices.Contains(before, -1) || !slices.Equal(after, before) {
+		t.Errorf("the release rendered the frames\n%v, and this build\n%v", before, after)
+	}
+}
+
+// renderedFrames renders a user's cut, and returns the number that each frame shows.
+func (w *workshop) renderedFrames(user string) []int {
+	w.t.Helper()
+	status := w.call(user, "POST /workshop/cut/render", "{}")
+	w.until("the render has ended", func() bool {
+		status = w.call(user, "GET /workshop/cut/render", "")
+		return text(status, "state") == "done" || text(status, "state") == "failed"
+	})
+	for _, take := range list(field(w.call(user, "GET /workshop/takes", ""), "takes")) {
+		if text(take, "id") == text(status, "take") {
+			w.write("cut.mp4", string(w.send(user, "GET "+viewPath(field(take, "file")), "").body))
+			return mediatest.Numbers(w.t, filepath.Join(w.dir, "cut.mp4"))
+		}
+	}
+	w.t.Fatalf("the render ended as %v", status)
+	return nil
+}
