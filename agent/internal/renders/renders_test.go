@@ -19,7 +19,7 @@ func TestAnotherServersRendersAreListedAndStopped(t *testing.T) {
 		server := c.StartServer("a")
 		Serve(server.Server, func() *gateway.Gateway { return nil })
 		queue := []status.Render{{ID: "r1", User: "ann"}}
-		c.Start("b", "queue,gateway", func(n *node.Node) {
+		other := c.Start("b", "queue,gateway", func(n *node.Node) {
 			peer.Handle(n.Server, verbList, peer.CoreOnly, func(context.Context, peer.Who, struct{}) ([]status.Render, error) { return queue, nil })
 			peer.Handle(n.Server, verbStop, peer.CoreOnly, func(_ context.Context, _ peer.Who, in stopRequest) (cluster.User, error) {
 				if len(queue) == 0 || in.ID != queue[0].ID {
@@ -29,7 +29,9 @@ func TestAnotherServersRendersAreListedAndStopped(t *testing.T) {
 				return "ann", nil
 			})
 		})
-		c.Until("the gateway is known", func() bool { return len(server.Gateways()) == 1 })
+		c.Until("the gateway has joined", func() bool {
+			return len(server.Gateways()) == 1 && other.Core.Raft.Leader() != "" && other.Lineage() == server.Lineage()
+		})
 		for _, step := range []struct {
 			route, body string
 			code        int
@@ -41,7 +43,7 @@ func TestAnotherServersRendersAreListedAndStopped(t *testing.T) {
 			{"GET /api/renders", "", 200, `"renders":[]`},
 		} {
 			method, path, _ := strings.Cut(step.route, " ")
-			request, response := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(step.body)), httptest.NewRecorder()
+			request, response := httptest.NewRequestWithContext(cluster.ActedBy(t.Context(), "admin"), method, path, strings.NewReader(step.body)), httptest.NewRecorder()
 			request.Header.Set("Content-Type", "application/json")
 			Routes(server)[step.route].ServeHTTP(response, request)
 			if response.Code != step.code || !strings.Contains(response.Body.String(), step.want) {

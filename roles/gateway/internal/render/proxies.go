@@ -23,9 +23,9 @@ const (
 	maxProxyMinutes               = 30
 	proxyLongSide, proxyShortSide = 1280, 720
 	proxyBitRate                  = 2_500_000
-	maxQueuedProxies              = 8             // of one participant; others wait outside the queue
-	maxProxyBytes                 = 2_000_000_000 // of all that are kept
-	maxProxies                    = 500           // each is an open file
+	maxQueuedProxies              = 8       // of one participant; others wait outside the queue
+	maxProxyBytes                 = 2 << 30 // of all that are kept
+	maxProxies                    = 500     // each is an open file
 	sweepInterval                 = time.Minute
 )
 
