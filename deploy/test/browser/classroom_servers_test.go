@@ -132,7 +132,11 @@ func (s *site) client(user string) *e2e.Client {
 // signIn returns the cookies of a new session, and the path at which it starts.
 func (s *site) signIn(b *testing.B, user string) (cookies []*http.Cookie, path string) {
 	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	response, err := client.PostForm(s.origin+"/login", url.Values{"name": {user}, "password": {password(user)}})
+	form := url.Values{"name": {user}, "password": {password(user)}}
+	if user != adminUser {
+		form.Set("open", "comfyui") // The measured pages are relative to it, and a first visit would open Film.
+	}
+	response, err := client.PostForm(s.origin+"/login", form)
 	check(b, err)
 	check(b, response.Body.Close())
 	if response.StatusCode != http.StatusSeeOther {
