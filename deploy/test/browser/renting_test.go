@@ -30,6 +30,7 @@ func setField(p *browser.Page, label, value string) {
 // confirm presses the open dialog's main button and waits for the dialog to close.
 func confirm(t *testing.T, p *browser.Page) {
 	t.Helper()
+	p.When(`!document.querySelector("dialog[open] .estimate[aria-busy]")`) // The estimate moves the buttons.
 	p.ClickOn("dialog[open] [data-yes]", 1)
 	waitForNoDialog(t, p)
 }

@@ -192,7 +192,7 @@ func idle(v *status.View) {
 func show(t *testing.T, src ui.Source, rooms ...ui.Room) string {
 	t.Helper()
 	rooms = append(rooms, ui.Room{"GET /api/plan": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"environments":[]}`) }})
-	rooms = append(rooms, ui.Room{"GET /api/settings": answers(`{"settings":[]}`)})
+	rooms = append(rooms, ui.Room{"GET /api/settings": answers(`{"settings":[]}`), "GET /api/renders": answers(`{"renders":[]}`)})
 	h := ui.Handler(src, append(rooms, ui.Room{"GET /api/models": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"models":[],"terms":{}}`) }})...)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r.WithContext(cluster.ActedBy(r.Context(), "admin")))

@@ -146,11 +146,11 @@ const filmComment = "Hold the ferry longer"
 
 // readComment finds the instructor's comment on the screened film at its shot in the cut.
 func (f *filmStory) readComment(t *testing.T, p *browser.Page) {
+	closePlayer(p) // The comment's notice would move its Close button.
 	var shared struct{ Shares []struct{ ID string } }
 	f.admin(t, "/api/shares", &shared)
 	instructor := &e2e.Client{Base: f.agent.URL + "/admin", User: "admin", Pass: "secret-admin"}
 	instructor.JSON(t, "POST", "/api/shares/comments", map[string]any{"share": shared.Shares[0].ID, "text": filmComment, "at_ms": 3250}, nil)
-	closePlayer(p)
 	goTo(p, "cut")
 	p.WaitText(filmComment)
 	p.WaitText("Shot 2 · 00:00:03:06")
