@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
-// photo is a decoded image with its metadata. Its Orientation is what remains to be applied.
+// photo is a decoded image with its metadata. Orientation is 0 if the decoder has already applied it.
 type photo struct {
 	mediafile.Photo
 	pixels image.Image

@@ -23,7 +23,7 @@ const (
 	reportBytes    = 4 << 10
 )
 
-// Report is what ffprobe knows about a file. Zero fields are unknown.
+// Report holds ffprobe's results for a file. Zero fields are unknown.
 type Report struct {
 	Video      Stream   // the first video stream
 	Audio      []Stream // the audio streams that ffmpeg can decode
