@@ -237,23 +237,30 @@ func TestTakesInTheCutDoNotExpire(t *testing.T) {
 	}
 }
 
+// archiveAndRestore restores a participant under a new name, and gives the old one to someone else.
+func (w *world) archiveAndRestore(user, as cluster.User) {
+	w.t.Helper()
+	w.asInstructor(&course.End{})
+	records, _ := w.machine.CourseRecords()
+	w.asInstructor(&course.Resume{})
+	w.archiveCourse()
+	w.asInstructor(&course.Restore{Course: 1, User: user, As: as})
+	current := w.machine.Course()
+	restoration, _ := current.Restoration(as)
+	work := records[slices.IndexFunc(records, func(r course.Record) bool { return r.User == user })].Work
+	w.do(&course.RestorePart{As: as, At: restoration.At, Work: work, Last: true})
+	for _, u := range []cluster.User{as, user} {
+		w.do(&people.Put{Name: u, Hash: hashOf(right + " of " + string(u))})
+	}
+}
+
 func TestCutSurvivesArchivingAndRestoringUnderAnotherName(t *testing.T) {
 	w, c := withCut(t, options{})
 	w.asInstructor(&course.End{})
 	w.saveCut(ann, c).want(t, 403)
-	records, _ := w.machine.CourseRecords()
 	w.asInstructor(&course.Resume{})
-	w.archiveCourse()
-
 	const alumna cluster.User = "alumna"
-	w.asInstructor(&course.Restore{Course: 1, User: ann, As: alumna})
-	current := w.machine.Course()
-	restoration, _ := current.Restoration(alumna)
-	work := records[slices.IndexFunc(records, func(r course.Record) bool { return r.User == ann })].Work
-	w.do(&course.RestorePart{As: alumna, At: restoration.At, Work: work, Last: true})
-	for _, u := range []cluster.User{alumna, ann} {
-		w.do(&people.Put{Name: u, Hash: hashOf(right + " of " + string(u))})
-	}
+	w.archiveAndRestore(ann, alumna)
 	w.wantCutTiming(alumna, trimmedCut)
 	w.wantCutTiming(ann, "")
 }

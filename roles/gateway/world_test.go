@@ -96,7 +96,8 @@ type options struct {
 	keepOutputs    time.Duration
 	room           func(w *world, u cluster.User, n int64) error
 	bound          func(cluster.User) int64
-	frontend       map[string]string // files that replace or add to staticFiles
+	store          func(blob.Store) blob.Store // what the gateway reads blobs through
+	frontend       map[string]string           // files that replace or add to staticFiles
 }
 
 // space is the disk of a world.
@@ -247,10 +248,14 @@ func open(t testing.TB, o options) *world {
 	if o.room != nil {
 		room = func(u cluster.User, n int64) error { return o.room(w, u, n) }
 	}
+	var blobs blob.Store = w.blobs
+	if o.store != nil {
+		blobs = o.store(blobs)
+	}
 	w.gw = gateway.New(gateway.Config{
 		UploadDir: cmp.Or(o.uploads, t.TempDir()),
 		Node:      "mello", Listener: l, Tables: w.machine, Course: w.machine.Course, Propose: w.propose, Watch: watch,
-		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t, o.frontend), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
+		Blobs: blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t, o.frontend), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
 		Admin:  func(string) http.Handler { return admin },
 		Health: health, AdminFile: o.adminFile, Packs: o.packs,
 		Replica: o.replica,

@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"fmt"
+	"image"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,15 +43,21 @@ func awaitCut(t *testing.T, p *browser.Page, c *e2e.Client, want ...string) {
 }
 
 // awaitCutFrame waits until the paused cut is at a timeline frame and the screen shows a numbered frame.
-func awaitCutFrame(t *testing.T, p *browser.Page, frame, number int) {
+// It returns that screenshot.
+func awaitCutFrame(t *testing.T, p *browser.Page, frame, number int) (screen image.Image) {
 	t.Helper()
 	p.When(fmt.Sprintf(`document.querySelector(".stage").dataset.frame === "%d"`, frame))
 	path := filepath.Join(t.TempDir(), "screen.png")
 	e2e.Until(t, 2*time.Minute, fmt.Sprintf("frame %d of the cut shows %d", frame, number), func() bool {
 		p.Screenshot(path)
 		raw, err := os.ReadFile(path)
-		return err == nil && mediatest.Number(mediatest.PNG(t, raw)) == number
+		if err != nil {
+			t.Fatal(err)
+		}
+		screen = mediatest.PNG(t, raw)
+		return mediatest.Number(screen) == number
 	})
+	return screen
 }
 
 // recordCuts notes each clip's state at the moment when it is raised.

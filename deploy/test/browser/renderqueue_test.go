@@ -4,11 +4,15 @@ package browser_test
 
 import (
 	"fmt"
+	"image/color"
+	"maps"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -41,30 +45,69 @@ func addUploadsToCut(t *testing.T, c *e2e.Client) {
 
 var proRes = []string{"-c:v", "prores_ks", "-profile:v", "0", "-pix_fmt", "yuv422p10le"}
 
+// rose replaces mediatest.Orange, whose blue is 4 too high when browsers convert BT.709 without a GPU:
+// libyuv caps the weight of Cb. Rose has almost no Cb, and the wrong matrix still changes its red by 10.
+var rose = color.RGBA{R: 200, G: 80, B: 100, A: 255}
+
+// awaitCutPicture is awaitCutFrame for a rose clip, and also checks the colour on the screen.
+func awaitCutPicture(t *testing.T, p *browser.Page, frame, number int) {
+	t.Helper()
+	if got := mediatest.Colour(awaitCutFrame(t, p, frame, number)); mediatest.Distance(got, rose) > 3 {
+		t.Errorf("frame %d of the cut is shown in %v, want %v", frame, got, rose)
+	}
+}
+
+// recordBlobs keeps the files that the page plays from memory, whose addresses its policy forbids fetching.
+const recordBlobs = `{
+	const create = URL.createObjectURL;
+	window.blobs = new Map();
+	URL.createObjectURL = (blob) => { const url = create(blob); blobs.set(url, blob); return url; };
+	"";
+}`
+
+// framesUntilBeep is the time from the start of the frame on screen to its clip's first sound, in frames.
+// Playback is too uneven to time on a busy machine, so the browser decodes the audio of the file that it plays.
+const framesUntilBeep = `(async () => {
+	const { currentSrc, currentTime } = document.querySelector("[data-front] video");
+	const file = blobs.get(currentSrc) ?? await fetch(currentSrc);
+	const sound = await new OfflineAudioContext(1, 1, 48000).decodeAudioData(await file.arrayBuffer());
+	return String(24 * (sound.getChannelData(0).findIndex((sample) => sample > 0.1) / sound.sampleRate - currentTime) + 0.5);
+})()`
+
 func TestCameraFootagePlaysThroughAProxy(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann := a.Client("user001")
-	words := strings.Fields
-	clips := []mediatest.Clip{
-		{Ext: ".mov", Args: proRes},
-		{Ext: ".mts"},
-		{Ext: ".mp4", Filter: "setpts=PTS+2/24/TB", Args: words("-fps_mode passthrough")},
-		{Ext: ".mp4", Filter: "setfield=tff", Args: words("-flags +ildct+ilme")},
-		{Ext: ".mxf", Args: words("-c:v mpeg2video -q:v 2 -c:a pcm_s16le")},
-		{Ext: ".mov", Args: words("-map 0:v -map 1:a -map 1:a")},
+	const beepFrame = 5
+	clips := []struct {
+		name, ext, filter, args string
+		late                    int // frames of sound before the first picture
+	}{
+		{name: "plain.mp4", ext: ".mp4"}, // which needs no proxy
+		{name: "prores.mov", ext: ".mov", args: strings.Join(proRes, " ")},
+		{name: "camcorder.mts", ext: ".mts"},
+		{name: "late.mp4", ext: ".mp4", filter: "setpts=PTS+2/24/TB", args: "-fps_mode passthrough", late: 2},
+		{name: "interlaced.mp4", ext: ".mp4", filter: "setfield=tff", args: "-flags +ildct+ilme"},
+		{name: "camera.mxf", ext: ".mxf", args: "-c:v mpeg2video -q:v 2 -c:a pcm_s16le"},
+		{name: "second track.mov", ext: ".mov", args: "-filter_complex anullsrc=r=48000:d=1[silent] -map [silent]"},
 	}
 	var want []string
-	for i, clip := range clips {
-		clip.Frames, clip.First, clip.BT709, clip.AudioSeconds = 10, 100*i, true, 1
-		upload(t, ann, nil, fmt.Sprint(i, clip.Ext), clip.Bytes(t))
-		want = append(want, fmt.Sprintf("%d%s 0-10 %d+10", i, clip.Ext, 10*i))
+	for i, c := range clips {
+		beep := fmt.Sprintf(" -filter_complex aevalsrc='gte(t*24,%d)*sin(6000*t)/2':s=48000:d=1[beep] -map [beep]", beepFrame+c.late)
+		clip := mediatest.Clip{Frames: 10, First: 100 * i, Colour: rose, BT709: true, Ext: c.ext, Filter: c.filter, Args: strings.Fields("-map 0:v " + c.args + beep)}
+		upload(t, ann, nil, c.name, clip.Bytes(t))
+		want = append(want, fmt.Sprintf("%s 0-10 %d+10", c.name, 10*i))
 	}
 	addUploadsToCut(t, ann)
 	p := deskPage(t, a, "cut")
+	p.Text(recordBlobs)
 	awaitCut(t, p, ann, want...)
-	for i := range clips {
-		awaitCutFrame(t, p, 10*i, 100*i)
+	for i, c := range clips {
+		awaitCutPicture(t, p, 10*i, 100*i)
+		got, err := strconv.ParseFloat(p.Text(framesUntilBeep), 64)
+		if err != nil || math.Abs(got-beepFrame) > 1 {
+			t.Errorf("%s: the beep is at frame %.2f, want %d (%v)", c.name, got, beepFrame, err)
+		}
 		p.Type(strings.Repeat(kb.ArrowRight, 9))
 		awaitCutFrame(t, p, 10*i+9, 100*i+9)
 		p.Type(kb.ArrowRight)
@@ -79,6 +122,85 @@ func TestCameraFootagePlaysThroughAProxy(t *testing.T) {
 	if errors := p.ConsoleErrors(); len(errors) > 0 {
 		t.Errorf("console errors: %q", errors)
 	}
+}
+
+func TestPhoneAndSonyFootageShowsTheRightFrames(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	// A phone counts in 1/600 s, and now and then a frame takes 21 ticks instead of 20: 29.98 fps.
+	phone := mediatest.Clip{
+		Rate: "30", Frames: 600, Colour: rose, BT709: true, Ext: ".mov", Filter: "settb=1/600,setpts=N*20+floor(N/75)",
+		Args: strings.Fields("-fps_mode passthrough -enc_time_base 1/600 -video_track_timescale 600"),
+	}
+	upload(t, ann, nil, "phone.mov", phone.Bytes(t))
+	// A rose clip of frames 1000 to 1009 at 25 fps, with the rtmd track of moveTimecodeToDataTrack in roles/gateway.
+	upload(t, ann, nil, "sony.mp4", []byte(fileText(t, "testdata/sony.mp4")))
+	addUploadsToCut(t, ann)
+	var cut map[string]any
+	ann.JSON(t, "GET", "/workshop/cut", nil, &cut)
+	whole := cut["clips"].([]any)
+	trim := func(clip, in, out int) any {
+		shot := maps.Clone(whole[clip].(map[string]any))
+		shot["in"], shot["out"] = in, out
+		return shot
+	}
+	cut["clips"] = []any{trim(0, 74, 81), trim(0, 593, 600), trim(1, 0, 1), trim(1, 9, 10)}
+	ann.JSON(t, "POST", "/workshop/cut", cut, nil)
+	p := deskPage(t, a, "cut")
+	awaitCut(t, p, ann, "phone.mov 74-81 0+6", "phone.mov 593-600 6+6", "sony.mp4 0-1 12+1", "sony.mp4 9-10 13+1")
+	at := 0
+	for _, want := range []struct{ frame, number int }{{0, 74}, {5, 80}, {6, 593}, {11, 599}, {12, 1000}, {13, 1009}} {
+		p.Type(strings.Repeat(kb.ArrowRight, want.frame-at))
+		awaitCutPicture(t, p, want.frame, want.number)
+		at = want.frame
+	}
+}
+
+func TestUploadWithTheWrongExtensionPlaysInTheCut(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann, photos := a.Client("user001"), mediatest.Photos(t)
+	videos := []struct {
+		name string
+		clip mediatest.Clip
+	}{
+		{"prores.mp4", mediatest.Clip{Ext: ".mov", Args: proRes}},
+		{"camcorder.mp4", mediatest.Clip{Ext: ".mts"}},
+		{"matroska.mp4", mediatest.Clip{Ext: ".mkv"}},
+		{"video.jpg", mediatest.Clip{Ext: ".mov"}},
+	}
+	for i, v := range videos {
+		v.clip.Frames, v.clip.First, v.clip.BT709 = 2, 100*(i+1), true
+		upload(t, ann, nil, v.name, v.clip.Bytes(t))
+	}
+	upload(t, ann, nil, "heic.jpg", photos["p3-rotated-tiles.heic"])
+	upload(t, ann, nil, "image.mp4", mediatest.Clip{Frames: 1, First: 9, Ext: ".png", Args: []string{"-c:v", "png"}}.Bytes(t))
+	addUploadsToCut(t, ann)
+	p := deskPage(t, a, "cut")
+	awaitCut(t, p, ann, "prores.mp4 0-2 0+2", "camcorder.mp4 0-2 2+2", "matroska.mp4 0-2 4+2", "video.jpg 0-2 6+2", "heic.jpg 0-72 8+72", "image.mp4 0-72 80+72")
+	for i := range videos {
+		p.Type(kb.ArrowRight)
+		awaitCutFrame(t, p, 2*i+1, 100*(i+1)+1)
+		p.Type(kb.ArrowRight)
+	}
+	mediatest.CheckPhoto(t, "heic.jpg", awaitCutFrame(t, p, 8, mediatest.PhotoNumber))
+	p.Type(kb.ArrowDown)
+	awaitCutFrame(t, p, 80, 9)
+	p.When(`document.querySelector('.clip[title="image.mp4"] img')?.naturalWidth > 0`)
+	keep(p, "cut-misnamed")
+}
+
+func TestCutSaysThatAnUploadIsTruncated(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	whole := mediatest.Clip{Ext: ".mov", Args: append([]string{"-movflags", "+faststart"}, proRes...)}.Bytes(t)
+	upload(t, ann, nil, "camera.mov", whole[:len(whole)/2])
+	addUploadsToCut(t, ann)
+	p := deskPage(t, a, "cut")
+	p.WaitText("camera.mov can't be played. The file is incomplete")
+	keep(p, "cut-truncated")
 }
 
 func TestLaterVisitToTheCutDownloadsNoClip(t *testing.T) {

@@ -4,6 +4,7 @@ package e2e_test
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -69,6 +70,27 @@ func TestCutSurvivesFailover(t *testing.T) {
 	})
 }
 
+// awaitCameraProxy asks for the proxy of camera.mov without its status, as a page that was open before a restart does.
+func awaitCameraProxy(t *testing.T, a *e2e.Agent) {
+	t.Helper()
+	var proxy []byte
+	e2e.Until(t, 2*time.Minute, "the proxy is made", func() bool {
+		code, _, body, err := a.Client("user001").Do("GET", "/view?type=input&filename=camera.mov&proxy=1", nil)
+		if err != nil || code != 200 && code != 503 { // A page only retries after 503.
+			t.Fatalf("the proxy answered %d, %v", code, err)
+		}
+		proxy = body
+		return code == 200
+	})
+	path := filepath.Join(t.TempDir(), "proxy.mp4")
+	if err := os.WriteFile(path, proxy, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := mediatest.Numbers(t, path); !slices.Equal(got, []int{0, 1, 2}) {
+		t.Errorf("the proxy has the frames %v", got)
+	}
+}
+
 func TestCutIsRestoredFromABackup(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir()
@@ -76,6 +98,8 @@ func TestCutIsRestoredFromABackup(t *testing.T) {
 	a := k.start(t)
 	kit := k.kit(t, a)
 	saveTrimmedCut(t, a)
+	upload(t, a.Client("user001"), "camera.mov", mediatest.Clip{Frames: 3, Ext: ".mov", Args: []string{"-c:v", "prores"}}.Bytes(t))
+	awaitCameraProxy(t, a)
 	does(t, a, "backup", "run")
 	a.Kill()
 	dir := filepath.Join(t.TempDir(), "state")
@@ -84,4 +108,5 @@ func TestCutIsRestoredFromABackup(t *testing.T) {
 	}
 	b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: true, Args: []string{"--backup-to=" + k.spec}}) // the files come from there
 	e2e.Until(t, 2*time.Minute, "the cut is back", func() bool { return hasTrimmedCut(b) })
+	awaitCameraProxy(t, b)
 }

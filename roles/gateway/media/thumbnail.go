@@ -54,6 +54,10 @@ func (m *Store) small(c *web.Call, f files.File, most int) {
 
 func (m *Store) smallCopy(c *web.Call, f files.File, most int) ([]byte, error) {
 	from := m.source(c, f)
+	if !from.Slow && f.Place.Area == files.Input { // A HEIC photo is often named .jpg.
+		d, _ := m.clips.Describe(c.Life, f) // Reading the image reports any failure.
+		from.Slow = d.IsHEIF()
+	}
 	if from.Slow {
 		return m.shelf.SmallFromLarge(c, string(c.User), string(f.Ref), most, widest, from)
 	}

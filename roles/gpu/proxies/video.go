@@ -1,6 +1,7 @@
 package proxies
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -23,6 +24,7 @@ type videoInfo struct {
 		Primaries string `json:"color_primaries"`
 		TimeBase  string `json:"time_base"`
 		Aspect    string `json:"sample_aspect_ratio"`
+		Fields    string `json:"field_order"`
 
 		Width, Height int
 	}
@@ -56,7 +58,7 @@ var proxyEncoding = []string{
 }
 
 func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Description) (made files.Proxies, err error) {
-	const entries = "stream=color_space,color_transfer,color_primaries,time_base,width,height,sample_aspect_ratio:format=duration:library_version=name,major"
+	const entries = "stream=color_space,color_transfer,color_primaries,time_base,width,height,sample_aspect_ratio,field_order:format=duration:library_version=name,major"
 	var info videoInfo
 	var said beginning
 	err = b.run(ctx, &said, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-show_entries", entries, "-of", "json")
@@ -65,7 +67,9 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 	}
 	s := info.Streams[0]
 	toSDR := mediafile.ToneMap(s.Transfer, s.Primaries)
-	needsProxy := !d.WebCodec || of.Size > heavy
+	interlaced := mediafile.IsInterlaced(s.Fields) || (s.Fields == "" || b.format == "avi") && b.startsInterlaced(ctx)
+	needsProxy := !d.WebCodec || of.Size > heavy || interlaced // Browsers don't deinterlace.
+
 	if d.Frames == 0 { // AVI and MXF
 		d.Width, d.Height, d.Seconds = s.Width, s.Height, info.Format.Seconds
 		_, _ = fmt.Sscanf(s.Aspect, "%d:%d", &d.PixelAspect.Num, &d.PixelAspect.Den) // if unknown, pixels are square
@@ -73,14 +77,17 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 	if s.Matrix == "" && d.Height >= 720 { // as players assume
 		d.Colour.Matrix = cmp.Or(d.Colour.Matrix, 1)
 	}
-	colour := d.ColourFilter() + ","
+	source := d.ColourFilter() + ","
+	if interlaced {
+		source = mediafile.Deinterlace + "," + source
+	}
 	if decoder := alphaDecoders[d.Codec]; d.Alpha && decoder != "" && !needsProxy { // a proxy plays without alpha
 		withAlpha := *b
 		withAlpha.options = []string{"-c:v", decoder}
-		made.Poster, _ = withAlpha.poster(ctx, d, colour+onBlack+","+posterScale(d)+",format=rgb24") // ffmpeg may lack libvpx
+		made.Poster, _ = withAlpha.poster(ctx, d, source+onBlack+","+posterScale(d)+",format=rgb24") // ffmpeg may lack libvpx
 	}
 	if made.Poster == "" {
-		if made.Poster, err = b.poster(ctx, d, colour+posterScale(d)+","+cmp.Or(toSDR, toPoster)); err != nil {
+		if made.Poster, err = b.poster(ctx, d, source+posterScale(d)+","+cmp.Or(toSDR, toPoster)); err != nil {
 			return made, err
 		}
 	}
@@ -88,12 +95,19 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 	if !needsProxy {
 		return made, nil
 	}
-	filters := colour + fit(proxySide) + "," + cmp.Or(toSDR, "null") + "," + toBT709
+	filters := source + fit(proxySide) + "," + cmp.Or(toSDR, "null") + "," + toBT709
 	if toSDR != "" || s.Transfer == "" {
 		filters += "," + bt709Tags
 	}
 	made.Proxy, err = b.write(ctx, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?", "-vf", filters}, info.keepFrames(b.format), proxyEncoding)...)
 	return made, err
+}
+
+// startsInterlaced decodes a frame, because some codecs flag interlacing only there. It is false if that fails.
+func (b *bench) startsInterlaced(ctx context.Context) bool {
+	var flags beginning
+	err := b.run(ctx, &flags, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-read_intervals", "%+#4", "-show_entries", "frame=interlaced_frame", "-of", "csv=p=0")
+	return err == nil && bytes.HasPrefix(flags, []byte("1"))
 }
 
 // poster shows the middle of a video, because variations of one start image all begin alike. If a

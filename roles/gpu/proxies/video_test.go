@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 func TestMain(m *testing.M) {
@@ -151,6 +152,34 @@ func TestPosterShowsTheMiddleFrame(t *testing.T) {
 	}
 	if frame != 24 {
 		t.Errorf("the poster shows frame %d, want 24", frame)
+	}
+}
+
+func TestPostersAndProxiesAreDeinterlaced(t *testing.T) {
+	for name, tc := range map[string]struct{ order, ext, args string }{
+		"H.264":  {"tff", ".mp4", "-flags +ildct"},
+		"ProRes": {"bff", ".mov", "-flags +ildct -c:v prores_ks -pix_fmt yuv422p10le"},
+		"AVI":    {"tff", ".avi", "-flags +ildct -c:v mpeg4 -q:v 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			// Each field is 20 levels brighter than the one before.
+			fields := fmt.Sprintf("geq=lum='40+40*N+20*mod(Y+%d,2)':cb=128:cr=128:i=n,setfield=%s", strings.Count(tc.order, "b"), tc.order)
+			clip := mediatest.Clip{Frames: 4, Width: 64, Height: 64, Filter: fields, Ext: tc.ext, Args: strings.Fields(tc.args)}
+			poster, proxy := convert(t, clip.File(t))
+			if proxy == "" {
+				t.Fatal("there is no proxy")
+			}
+			for path, want := range map[string][]byte{"-": {120}, proxy: {40, 80, 120, 160}} {
+				const side = 8
+				raw := mediatest.FFmpeg(t, poster, "-i", path, "-vf", fmt.Sprintf("scale=out_range=tv,format=yuv420p,crop=%d:%[1]d,extractplanes=y", side), "-f", "rawvideo", "-")
+				frames := slices.Collect(slices.Chunk(raw, side*side))
+				if !slices.EqualFunc(frames, want, func(frame []byte, level byte) bool {
+					return slices.Min(frame) >= level-4 && slices.Max(frame) <= level+4
+				}) {
+					t.Errorf("got the frames %v, want the levels %v", frames, want)
+				}
+			}
+		})
 	}
 }
 

@@ -56,6 +56,10 @@ type Description struct {
 	Variable bool     `json:"variable,omitempty"` // the frames differ in duration
 	Timecode Timecode `json:"timecode,omitzero"`  // of the first frame
 
+	// Truncated marks a file that ends before its header says, and so may lack some of its Frames.
+	// Matroska and MPEG-TS are measured by their content instead.
+	Truncated bool `json:"-"`
+
 	Audio       Audio `json:"audio,omitzero"`
 	AudioTracks int   `json:"-"`
 
@@ -131,8 +135,8 @@ var formats = []struct {
 	{"v/1\x01", "exr", KindImage, nil},
 	{"SDPX", "dpx", KindImage, nil},
 	{"XPDS", "dpx", KindImage, nil},
-	{"RIFF????AVI ", "avi", KindVideo, nil},
-	{"\x06\x0e\x2b\x34\x02\x05\x01\x01", "mxf", KindVideo, nil},
+	{"RIFF????AVI ", "avi", "", readAVI},
+	{"\x06\x0e\x2b\x34\x02\x05\x01\x01", "mxf", "", readMXF},
 	{"RIFF????WAVE", "wav", KindAudio, nil},
 	{"fLaC", "flac", KindAudio, nil},
 	{"ID3", "mp3", KindAudio, nil},
@@ -141,6 +145,23 @@ var formats = []struct {
 	{strings.Repeat("G"+strings.Repeat("?", 187), 4), "ts", KindVideo, nil},
 	{strings.Repeat("????G"+strings.Repeat("?", 187), 4), "ts", KindVideo, nil}, // camcorders add a time to each packet
 	{"", "mp4", "", readMP4},                                                    // older QuickTime files start with any box
+}
+
+func readAVI(s *source) Description {
+	d := Description{Kind: KindVideo}
+	for chunk, err := range RIFFChunks(s, s.size) {
+		if d.Truncated = err != nil; chunk.Size == 0 { // Cameras pad a file with zeros.
+			break
+		}
+	}
+	return d
+}
+
+// readMXF finds the footer's offset in the header partition pack (SMPTE 377-1), after a length in BER.
+func readMXF(s *source) Description {
+	pack := s.read(16, 48)
+	length := max(0, pack.number(0, 1)-0x80)
+	return Description{Kind: KindVideo, Truncated: pack.number(1+int(length)+24, 8) >= s.size}
 }
 
 // Describe inspects a file of the given size. Errors other than ErrUnreadable come from ctx or from

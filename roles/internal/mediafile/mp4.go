@@ -35,6 +35,7 @@ type mp4Reader struct {
 	tracks    []*mp4Track
 	track     *mp4Track // the one whose boxes are being read
 	generated bool      // by ComfyUI, from images
+	truncated bool      // within its samples
 	duration  int64     // default for the samples of the current fragment
 }
 
@@ -58,6 +59,7 @@ func readMP4(s *source) (d Description) {
 		return d
 	}
 	d.Kind, d.Rotation, d.Start = KindVideo, t.rotation, t.delay/r.timescale
+	d.Truncated = r.truncated
 	d.videoEntry(t.entry)
 	d.UntaggedBT601 = r.generated && d.IsH264() && d.Colour == Colour{}
 	t.timing.describe(&d)
@@ -92,6 +94,7 @@ func (r *mp4Reader) editedSeconds(t *mp4Track) float64 {
 func (r *mp4Reader) children(start, end int64, depth int) {
 	for box, err := range Boxes(r.source, start, end) {
 		r.boxes++
+		r.truncated = r.truncated || err != nil && box.Type == "mdat"
 		if err != nil || !r.require(r.boxes <= maxBoxes && depth <= maxDepth && len(r.tracks) <= maxTracks) {
 			return
 		}

@@ -43,7 +43,7 @@ type memoryFile struct {
 func open(_ context.Context, ref cluster.Ref) (blob.File, error) {
 	raw, err := os.ReadFile(filepath.Join("testdata", string(ref)))
 	if ref == "camera.avi" {
-		raw, err = []byte("RIFF....AVI LIST"), nil
+		raw, err = []byte("RIFF....AVI "), nil
 	}
 	return memoryFile{bytes.NewReader(raw), io.NopCloser(nil)}, err
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -131,6 +130,24 @@ func (p *Prober) Probe(ctx context.Context, user cluster.User, in ffmpeg.Input, 
 	return r, err
 }
 
+// LastPicture returns the seconds from start to a video's last picture. It reads the whole file, once.
+func (p *Prober) LastPicture(ctx context.Context, user cluster.User, in ffmpeg.Input, start float64) (float64, error) {
+	r, err := p.known.Load(fmt.Sprint(in.Files, in.Ext, " last"), func() (last Report, _ int, err error) {
+		var out struct {
+			Packets []struct {
+				Shown   float64 `json:"pts_time,string"`
+				Decoded float64 `json:"dts_time,string"` // all that AVI has
+			}
+		}
+		err = p.run(ctx, user, in, &out, "-select_streams", "v:0", "-show_entries", "packet=pts_time,dts_time")
+		for _, packet := range out.Packets {
+			last.Seconds = max(last.Seconds, packet.Shown-start, packet.Decoded-start)
+		}
+		return last, reportBytes, err
+	})
+	return r.Seconds, err
+}
+
 func (p *Prober) run(ctx context.Context, user cluster.User, in ffmpeg.Input, result any, options ...string) error {
 	raw, err := p.runner.Inspect(ctx, user, in, options...)
 	if ffmpeg.Rejected(err) || err == nil && json.Unmarshal(raw, result) != nil {
@@ -168,7 +185,7 @@ func (p *Prober) readStreams(ctx context.Context, user cluster.User, in ffmpeg.I
 		return r, mediafile.ErrUnreadable
 	}
 	r.Start, r.AudioStart, r.Seconds = r.Video.Start, r.Video.Start, cmp.Or(r.Video.Seconds, out.Format.Seconds)
-	r.Interlaced = slices.Contains([]string{"tt", "bb", "tb", "bt"}, r.Video.Fields)
+	r.Interlaced = mediafile.IsInterlaced(r.Video.Fields)
 	return r, nil
 }
 

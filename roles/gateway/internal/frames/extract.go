@@ -124,8 +124,8 @@ func (c *clip) frameFilters() (filters []string) {
 	if c.Format == "mxf" && c.stream.Codec == "h264" && c.Frames > 1 { // Its index may time frames in decoding order.
 		filters = append(filters, "settb=AVTB", fmt.Sprintf("setpts=STARTPTS+N*%d/%d/TB", c.Rate.Den, c.Rate.Num))
 	}
-	if c.probed.Interlaced { // Each frame shows the moment of its first field.
-		filters = append(filters, "bwdif=mode=send_frame:deint=interlaced")
+	if c.probed.Interlaced {
+		filters = append(filters, mediafile.Deinterlace)
 	}
 	return filters
 }

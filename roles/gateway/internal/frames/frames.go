@@ -83,7 +83,9 @@ func (s *Service) handle(c *web.Call, r request) (response, error) {
 		return response{}, quota.ErrTooMany
 	}
 	image, record, err := s.frameOf(c, source.Files, *r.Frame)
-	if err != nil {
+	if errors.Is(err, ErrTruncated) {
+		return response{}, cluster.Errorf(cluster.Invalid, "Couldn't extract this frame of %s. %v", source.Label, err)
+	} else if err != nil {
 		return response{}, s.explain(err)
 	}
 	record.Take, record.Label = source.ID, source.Label
@@ -134,6 +136,9 @@ func (s *Service) frameOf(c *web.Call, all []files.File, frame int64) (image []b
 	}
 	if at.Frame = frame; frame == Last {
 		at.Frame = count - 1
+	}
+	if err := s.CheckComplete(c.Life, c.User, file, at.Frame+1); err != nil {
+		return nil, at, err
 	}
 	if clip.Frames > 1 {
 		at.Millis = int64(math.Ceil(float64(at.Frame) * 1000 / clip.Rate.Float()))

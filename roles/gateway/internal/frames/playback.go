@@ -17,9 +17,13 @@ const maxStartOffset = 0.45
 
 // NeedsProxy reports whether browsers would show a video's original differently from From, or not at all. It is
 // false for other files. It runs ffprobe once for each video that its description doesn't already rule out.
+// A video that lacks frames can have no proxy, and gives ErrTruncated.
 func (s *Service) NeedsProxy(ctx context.Context, user cluster.User, f files.File) (bool, error) {
 	d, err := s.Media.Describe(ctx, f)
 	if err != nil || d.Kind != mediafile.KindVideo || d.Frames == 0 {
+		return false, err
+	}
+	if err := s.CheckComplete(ctx, user, f, d.Frames); err != nil {
 		return false, err
 	}
 	webM := d.Format == "matroska" && !d.IsH264() && d.Rotation == 0 // browsers ignore Matroska's rotation

@@ -26,6 +26,9 @@ func (e *encoder) encodeVideo(ctx context.Context, clip *cut.Clip, first, count 
 		black := []string{"-f", "lavfi", "-i", fmt.Sprintf("color=black:size=%dx%d:rate=%s", e.width, e.height, e.rate())}
 		return e.workspace.Run(ctx, nil, append(black, e.videoOptions(e.fitFilters(clip, false), count)...), out)
 	}
+	if err := e.frames.CheckComplete(ctx, e.user, clip.File, clip.Out); err != nil {
+		return err
+	}
 	from := e.SourceFrame(*clip, first)
 	source, err := e.frames.From(ctx, e.user, clip.File, from, clip.Rate, e.width, e.height)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
@@ -43,6 +44,28 @@ func TestPartsOfAClipJoinUp(t *testing.T) {
 		if max(got-want, want-got) > 2 {
 			t.Fatalf("sample %d is %d, want %d", i, got, want)
 		}
+	}
+}
+
+func TestRenderNamesATruncatedClip(t *testing.T) {
+	t.Parallel()
+	whole := mediatest.Clip{Frames: 30, BT709: true, Ext: ".mov", Args: []string{"-c:v", "prores", "-movflags", "+faststart"}}.Bytes(t)
+	const frameHeader = "icpf"
+	twenty := bytes.Join(bytes.SplitN(whole, []byte(frameHeader), 22)[:21], []byte(frameHeader))
+	twenty = twenty[:len(twenty)-4] // without the next frame's size
+
+	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
+	f.add("camera.mov", twenty, 18, 23)
+	f.call("ann", f.service.Start, 200)
+	f.drain()
+	if got := f.status("ann"); got.State != failed || !strings.HasPrefix(got.Error, "Couldn't render shot 1 (camera.mov). The file is incomplete") {
+		t.Errorf("with three frames missing, the status is %+v", got)
+	}
+
+	f.timeline.Clips = nil
+	f.add("camera.mov", twenty, 18, 22)
+	if _, path := f.render(); !slices.Equal(mediatest.Numbers(t, path), []int{18, 19, 19, 19}) {
+		t.Errorf("with two frames missing, the render has %v", mediatest.Numbers(t, path))
 	}
 }
 

@@ -112,6 +112,9 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 	if needed, err := s.cfg.Frames.NeedsProxy(c, c.User, f); err != nil || !needed {
 		return nil, err
 	}
+	if _, err := s.cfg.Runner.CheckInputs(c, []cluster.Ref{f.Ref}); err != nil { // A page retries this, but not a failed job.
+		return nil, err
+	}
 	clip, err := s.cfg.Upload(c, f)
 	if err != nil {
 		return nil, err
