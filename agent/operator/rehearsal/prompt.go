@@ -37,7 +37,7 @@ func (s *Stage) templatePrompt(name string, t *templates.Template, info *workflo
 	for _, n := range nodes {
 		class, _ := info.Class(n.Class)
 		for input, raw := range n.Inputs {
-			if spec, _ := class.Input(input); spec.Type == "INT" && strings.HasSuffix(input, "seed") && workflow.ParseLink(raw) == nil {
+			if spec, _ := class.Input(input); spec.Type == "INT" && workflow.IsSeed(input) && workflow.ParseLink(raw) == nil {
 				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(id)) >> 2)
 			}
 		}

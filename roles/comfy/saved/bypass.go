@@ -38,7 +38,7 @@ func (m *maker) bypass(n *node, out int, kind id) slot {
 func (m *maker) pageInputs(n *node) []slot {
 	var sockets, widgets []slot
 	defined := func(name string, kind id) slot {
-		in := n.input(name)
+		in := n.Input(name)
 		return slot{Name: name, Type: cmp.Or(in.Type, kind), Link: in.Link}
 	}
 	if g := m.subgraphs[n.Type]; g != nil {

@@ -23,7 +23,7 @@ type Control struct {
 	Sockets      []string // the labels or names of the top-level inputs that its node feeds
 	Targets      []Target // never empty
 
-	node int // its index in document.all
+	node int // its index in Document.All
 }
 
 // Target is an input in the result of Prompt.
@@ -47,25 +47,25 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 	// Subgraph fields and primitive nodes pass their values along links. Each value is replaced
 	// with a marker, and the conversion shows where it arrives.
 	var all []Control
-	sockets, owners := doc.sockets(), doc.owners()
+	socketsOf, owners := sockets(&doc.Graph), doc.owners()
 	promoted := map[*node][]int{} // the controls of inner nodes, which all uses of their subgraph share
 	add := func(n *node, widget string, targets ...Target) json.RawMessage {
-		c := Control{Node: string(n.ID), Widget: widget, Title: string(n.Title), NodeName: cmp.Or(string(n.Title), n.Type), Sockets: sockets[n.ID], Targets: targets, node: n.index}
-		c.Label = string(n.input(widget).Label)
+		c := Control{Node: string(n.ID), Widget: widget, Title: string(n.Title), NodeName: cmp.Or(string(n.Title), n.Type), Sockets: socketsOf[n.ID], Targets: targets, node: n.Index}
+		c.Label = string(n.Input(widget).Label)
 		all = append(all, c)
 		return rawjson.Quote(controlMarker + strconv.Itoa(len(all)-1))
 	}
 	m := newMaker(doc, info)
 	for i := range doc.Nodes {
 		n := &doc.Nodes[i]
-		switch g := doc.subgraphs[n.Type]; {
-		case n.disabled() || m.fuel <= 0:
+		switch g := doc.Subgraphs[n.Type]; {
+		case n.Disabled() || m.fuel <= 0:
 		case n.Type == "PrimitiveNode":
 			n.Values = rawjson.List([]json.RawMessage{add(n, "value")})
 		case g != nil:
-			m.fuel -= len(g.fields()) + len(n.Properties.ProxyWidgets)
+			m.fuel -= len(g.Fields()) + len(n.Properties.ProxyWidgets)
 			var markers []json.RawMessage
-			for _, f := range g.fields() {
+			for _, f := range g.Fields() {
 				markers = append(markers, add(n, f.Name))
 				c := &all[len(all)-1]
 				c.Label, c.NodeName = cmp.Or(c.Label, string(f.Label)), string(cmp.Or(n.Title, g.Name))
@@ -74,8 +74,8 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 				if len(entry) < 2 {
 					continue
 				}
-				inner, widget := g.node(entry[0]), string(entry[1])
-				if inner == nil || inner.input(widget).Link != "" || slices.ContainsFunc(promoted[inner], func(i int) bool { return all[i].Widget == widget }) {
+				inner, widget := g.Node(entry[0]), string(entry[1])
+				if inner == nil || inner.Input(widget).Link != "" || slices.ContainsFunc(promoted[inner], func(i int) bool { return all[i].Widget == widget }) {
 					continue
 				}
 				promoted[inner] = append(promoted[inner], len(all))
@@ -87,13 +87,13 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 			n.Values, n.Properties.ProxyWidgets, n.Properties.Quarantine = rawjson.List(markers), nil, nil
 		default:
 			for _, widget := range slices.Sorted(maps.Keys(m.widgets(n))) {
-				if n.input(widget).Link == "" {
+				if n.Input(widget).Link == "" {
 					add(n, widget, Target{string(n.ID), widget})
 				}
 			}
 		}
 	}
-	if m.walk(&scope{graph: &doc.graph}); m.fuel <= 0 {
+	if m.walk(&scope{graph: &doc.Graph}); m.fuel <= 0 {
 		return nil, errLoop
 	}
 	for _, p := range m.placed {
@@ -117,36 +117,28 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 }
 
 // owners returns the first node with each id. A page gives the others new ids when it opens the workflow.
-func (d *document) owners() map[id]*node {
+func (d document) owners() map[id]*node {
 	out := map[id]*node{}
-	for _, n := range slices.Backward(d.all) {
+	for _, n := range slices.Backward(d.All) {
 		out[n.ID] = n
 	}
 	return out
 }
 
 // locate returns the node that Control.Node names, or nil.
-func (d *document) locate(address string) *node {
-	if at := slices.IndexFunc(d.all, func(n *node) bool { return string(n.ID) == address }); at >= 0 {
-		return d.all[at]
+func (d document) locate(address string) *node {
+	if at := slices.IndexFunc(d.All, func(n *node) bool { return string(n.ID) == address }); at >= 0 {
+		return d.All[at]
 	}
 	outer, inner, _ := strings.Cut(address, ":")
-	if n := d.node(id(outer)); n != nil && d.subgraphs[n.Type] != nil {
-		return d.subgraphs[n.Type].node(id(inner))
+	if n := d.Node(id(outer)); n != nil && d.Subgraphs[n.Type] != nil {
+		return d.Subgraphs[n.Type].Node(id(inner))
 	}
 	return nil
 }
 
-// input returns the saved input of this name, or the zero value.
-func (n *node) input(name string) slot {
-	if at := slices.IndexFunc(n.Inputs, func(in slot) bool { return in.Name == name }); at >= 0 {
-		return n.Inputs[at]
-	}
-	return slot{}
-}
-
 // sockets returns, for each node, the labels or names of the inputs that it feeds.
-func (g *graph) sockets() map[id][]string {
+func sockets(g *graph) map[id][]string {
 	origins := map[id]id{}
 	for _, l := range g.Links {
 		origins[l.ID] = l.From
@@ -173,8 +165,7 @@ type Label struct {
 // have one. raw must be a valid workflow.
 func Relabel(raw []byte, labels []Label) (relabelled []byte, unlabelled []Label) {
 	doc, err := parse(raw)
-	spans := nodeSpans(raw)
-	if err != nil || len(spans) != len(doc.all) {
+	if err != nil {
 		return raw, labels
 	}
 	byNode := map[*node][]Label{}
@@ -183,15 +174,14 @@ func Relabel(raw []byte, labels []Label) (relabelled []byte, unlabelled []Label)
 		byNode[n] = append(byNode[n], l)
 	}
 	var edits []rawjson.Edit
-	for i, at := range spans {
-		n := doc.all[i]
+	for _, n := range doc.All {
 		own := byNode[n]
 		if own == nil {
 			continue
 		}
 		var members rawjson.Object
 		var stored struct{ Inputs []rawjson.Object }
-		if PageOnly(n.Type) || json.Unmarshal(raw[at.Start:at.End], &members) != nil || json.Unmarshal(raw[at.Start:at.End], &stored) != nil {
+		if PageOnly(n.Type) || json.Unmarshal(raw[n.Start:n.End], &members) != nil || json.Unmarshal(raw[n.Start:n.End], &stored) != nil {
 			unlabelled = append(unlabelled, own...)
 			continue
 		}
@@ -209,7 +199,7 @@ func Relabel(raw []byte, labels []Label) (relabelled []byte, unlabelled []Label)
 			inputs[i].Set("label", rawjson.Quote(l.Text))
 		}
 		members.Set("inputs", rawjson.Encode(inputs))
-		edits = append(edits, rawjson.Edit{Start: at.Start, End: at.End, Value: members.Bytes()})
+		edits = append(edits, rawjson.Edit{Start: n.Start, End: n.End, Value: members.Bytes()})
 	}
 	return rawjson.Splice(raw, edits), unlabelled
 }

@@ -15,7 +15,7 @@ var fileLoader = regexp.MustCompile(`^Load(Image|Video|Audio)\w* (image|video|au
 // feedsFile reports whether an input of a subgraph feeds a file input, directly or in a nested subgraph.
 func (m *maker) feedsFile(g *graph, name string) bool {
 	m.fuel -= 10 + len(g.Nodes)/10 // also bounds the depth
-	return m.fuel > 0 && slices.ContainsFunc(g.fedBy(name), func(in nodeInput) bool {
+	return m.fuel > 0 && slices.ContainsFunc(fedBy(g, name), func(in nodeInput) bool {
 		if inner := m.subgraphs[in.node.Type]; inner != nil {
 			return m.feedsFile(inner, in.input.Name)
 		}
@@ -31,7 +31,7 @@ func (m *maker) isFile(n *node, input string) bool {
 
 // storesEmptyFile reports whether a subgraph node has null in a field for a file. g is its subgraph.
 func (m *maker) storesEmptyFile(n *node, g *graph, name string) bool {
-	values, at := n.list(), slices.Index(n.valueNames(g), name)
+	values, at := n.List(), slices.Index(n.ValueNames(g), name)
 	return at >= 0 && at < len(values) && !isSet(values[at]) && m.feedsFile(g, name)
 }
 
@@ -39,7 +39,7 @@ func (m *maker) storesEmptyFile(n *node, g *graph, name string) bool {
 // replaced. A page would otherwise give it the first of its user's files.
 func (e *editor) storeUnsavedFiles(r *widgetReader) {
 	for _, w := range r.widgets {
-		if w.spec.Upload != "" && len(r.node.list()) < len(r.consumed) {
+		if w.spec.Upload != "" && len(r.node.List()) < len(r.consumed) {
 			_ = e.set(r.node, w.name, r.out[w.name]) // It fails for values that are saved by name, which stay as they are.
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // ExactPrompt returns the prompt that ComfyUI's page sends for a workflow once it is repaired (see Repair). If
@@ -32,7 +33,7 @@ func ExactPrompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error)
 	if err != nil {
 		return nil, unreadable(err)
 	}
-	if err := m.checkGraph(&doc.graph, map[*graph]bool{}); err != nil {
+	if err := m.checkGraph(&doc.Graph, map[*graph]bool{}); err != nil {
 		return nil, err
 	}
 	if len(m.out) == 0 {
@@ -50,14 +51,14 @@ func ExactPrompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error)
 	return m.out, nil
 }
 
-// name identifies a node in a message.
-func (n *node) name() string {
+// nodeName identifies a node in a message.
+func nodeName(n *node) string {
 	return fmt.Sprintf("node %s (%s)", cluster.Plain(string(n.ID), 20), cluster.Plain(cmp.Or(string(n.Title), n.Type), 60))
 }
 
 // decline returns the error for a node that only a page can convert.
 func decline(n *node, reason string) error {
-	return cluster.Errorf(cluster.Invalid, "Only ComfyUI can queue this workflow, because %s %s.", n.name(), reason)
+	return cluster.Errorf(cluster.Invalid, "Only ComfyUI can queue this workflow, because %s %s.", nodeName(n), reason)
 }
 
 // pagePattern matches the parts of a file name that a page fills in: its local time, or another node's value.
@@ -126,12 +127,12 @@ type nodeWidget struct {
 }
 
 // promoted returns the inner widgets in all proxyWidgets. A page turns them into subgraph fields.
-func (d *document) promoted() map[nodeWidget]bool {
+func (d document) promoted() map[nodeWidget]bool {
 	out := map[nodeWidget]bool{}
-	for _, n := range d.all {
+	for _, n := range d.All {
 		for _, entry := range n.Properties.ProxyWidgets {
-			if g := d.subgraphs[n.Type]; g != nil && showsInnerWidget(entry) {
-				out[nodeWidget{g.node(entry[0]), string(entry[1])}] = true
+			if g := d.Subgraphs[n.Type]; g != nil && showsInnerWidget(entry) {
+				out[nodeWidget{g.Node(entry[0]), string(entry[1])}] = true
 			}
 		}
 	}
@@ -141,9 +142,9 @@ func (d *document) promoted() map[nodeWidget]bool {
 // holder returns the node that stores the value that a page finds in a widget: the widget's own node, or a
 // primitive node. It returns nil if the page takes the value from a link or a subgraph field instead.
 func (m *maker) holder(p placement, name string, promoted map[nodeWidget]bool) *node {
-	in, holder := p.node.input(name), p.node
+	in, holder := p.node.Input(name), p.node
 	if m.follow(p.scope, in.Link, in.Type) != nil {
-		holder, name = p.scope.node(p.scope.link(in.Link).From), "value"
+		holder, name = p.scope.Node(p.scope.Link(in.Link).From), "value"
 		if holder == nil || holder.Type != "PrimitiveNode" {
 			return nil
 		}
@@ -173,8 +174,8 @@ func (m *maker) checkGraph(g *graph, checked map[*graph]bool) error {
 		var reason string
 		switch {
 		case slices.Contains([]string{"Note", "MarkdownNote", "Reroute", "PrimitiveNode"}, n.Type):
-		case inner != nil && n.disabled():
-			if !top && slices.ContainsFunc(inner.Nodes, func(n node) bool { return !n.disabled() }) {
+		case inner != nil && n.Disabled():
+			if !top && slices.ContainsFunc(inner.Nodes, func(n node) bool { return !n.Disabled() }) {
 				reason = "is a disabled subgraph inside another one" // a page sends its nodes anyway
 			}
 		case inner != nil:
@@ -184,7 +185,7 @@ func (m *maker) checkGraph(g *graph, checked map[*graph]bool) error {
 				}
 			}
 			reason = m.subgraphDoubt(n, inner)
-		case !n.disabled() || PageOnly(n.Type):
+		case !n.Disabled() || PageOnly(n.Type):
 			reason = m.nodeDoubt(n)
 		}
 		if reason != "" {
@@ -208,30 +209,30 @@ func (m *maker) checkLinks(g *graph) error {
 		}
 		nodes[n.ID] = n
 		for _, in := range n.Inputs {
-			if l := g.link(in.Link); l != nil && l.To != n.ID {
+			if l := g.Link(in.Link); l != nil && l.To != n.ID {
 				return decline(n, "has a damaged link")
 			}
 		}
 	}
 	for _, l := range g.Links {
 		from, to := nodes[l.From], nodes[l.To]
-		if from != nil && from.Type == "PrimitiveNode" && l.To == outlet {
+		if from != nil && from.Type == "PrimitiveNode" && l.To == savedfile.Outlet {
 			return decline(from, "is a primitive node that isn't linked directly to a setting")
 		}
 		if to == nil || m.fuel <= 0 {
 			continue
 		}
 		at := slices.IndexFunc(to.Inputs, func(in slot) bool { return in.Link == l.ID })
-		switch slotAt := l.ToSlot.index(); {
-		case at < 0 && slotAt < len(to.Inputs) && g.link(to.Inputs[slotAt].Link) != nil: // a leftover of a replaced link
-		case at < 0 || from == nil && l.From != inlet:
+		switch slotAt := l.ToSlot.Index(); {
+		case at < 0 && slotAt < len(to.Inputs) && g.Link(to.Inputs[slotAt].Link) != nil: // a leftover of a replaced link
+		case at < 0 || from == nil && l.From != savedfile.Inlet:
 			return decline(to, "has a damaged link")
-		case from != nil && from.Type == "PrimitiveNode" && !to.disabled():
+		case from != nil && from.Type == "PrimitiveNode" && !to.Disabled():
 			if _, isWidget := m.read(to).widget(to.Inputs[at].Name); !isWidget {
 				return decline(from, "is a primitive node that isn't linked directly to a setting")
 			}
-			replaces := string(from.Properties.Replaces) == "true" && strings.Contains(from.variable(), "%")
-			if m.fuel -= from.weight(); from.disabled() || len(from.list()) == 0 || replaces {
+			replaces := string(from.Properties.Replaces) == "true" && strings.Contains(variable(from), "%")
+			if m.fuel -= weight(from); from.Disabled() || len(from.List()) == 0 || replaces {
 				return decline(from, "is a primitive node whose value the browser decides")
 			}
 		}
@@ -245,13 +246,13 @@ func (m *maker) subgraphDoubt(n *node, g *graph) string {
 		if m.fuel -= 1 + len(g.Nodes)/10; m.fuel <= 0 {
 			return ""
 		}
-		if g.hasField(in.Name) != slices.ContainsFunc(g.fedBy(in.Name), m.isWidgetInput) {
+		if hasField(g, in.Name) != slices.ContainsFunc(fedBy(g, in.Name), m.isWidgetInput) {
 			return otherVersion
 		}
 	}
-	values := n.list()
-	for i, name := range n.valueNames(g) {
-		if i < len(values) && name != "" && !isSet(values[i]) && n.input(name).Link == "" && !m.feedsFile(g, name) {
+	values := n.List()
+	for i, name := range n.ValueNames(g) {
+		if i < len(values) && name != "" && !isSet(values[i]) && n.Input(name).Link == "" && !m.feedsFile(g, name) {
 			return fmt.Sprintf("has no usable value for %.40q", name)
 		}
 	}
@@ -259,7 +260,7 @@ func (m *maker) subgraphDoubt(n *node, g *graph) string {
 		if !showsInnerWidget(entry) || strings.HasPrefix(string(entry[1]), "$$") { // a preview
 			continue
 		}
-		inner, name := g.node(entry[0]), string(entry[1])
+		inner, name := g.Node(entry[0]), string(entry[1])
 		if inner == nil {
 			continue
 		}
@@ -267,21 +268,21 @@ func (m *maker) subgraphDoubt(n *node, g *graph) string {
 		if i < len(values) && !isSet(values[i]) && m.isFile(inner, name) {
 			continue // The inner node's file applies.
 		}
-		if i < len(values) && !sameValue(values[i], m.widgets(inner)[name]) || nested != nil && !nested.hasField(name) {
+		if i < len(values) && !sameValue(values[i], m.widgets(inner)[name]) || nested != nil && !hasField(nested, name) {
 			return "stores its settings in a way that differs between versions of ComfyUI"
 		}
 	}
 	return ""
 }
 
-func (g *graph) hasField(name string) bool {
-	return slices.ContainsFunc(g.fields(), func(f field) bool { return f.Name == name })
+func hasField(g *graph, name string) bool {
+	return slices.ContainsFunc(g.Fields(), func(f field) bool { return f.Name == name })
 }
 
 // isWidgetInput reports whether a page has a widget for an input.
 func (m *maker) isWidgetInput(in nodeInput) bool {
 	if g := m.subgraphs[in.node.Type]; g != nil {
-		return g.hasField(in.input.Name)
+		return hasField(g, in.input.Name)
 	}
 	_, found := m.read(in.node).widget(in.input.Name)
 	return found
@@ -318,7 +319,7 @@ func (m *maker) nodeDoubt(n *node) string {
 			continue
 		}
 		if in.UnknownKind() || in.Remote || in.Multiselect || scriptedType.MatchString(o.WidgetType) ||
-			o.Socketless && !isWidget(o.WidgetType) || o.WidgetType == workflow.TypeCombo && o.hasControl(in.Name) {
+			o.Socketless && !savedfile.IsWidget(o.WidgetType) || o.WidgetType == workflow.TypeCombo && o.hasControl(in.Name) {
 			return ownControls
 		}
 	}

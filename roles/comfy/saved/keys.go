@@ -10,6 +10,7 @@ import (
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // Comfy's own API keys are never stored, but node packs have fields for other providers' keys. These
@@ -141,13 +142,13 @@ func (f *keyFinder) scanObject(raw json.RawMessage, members []rawjson.Span) {
 // scanNode names a saved node's values by its class and, in case that is unknown, by the inputs saved with it.
 func (f *keyFinder) scanNode(n *node) {
 	f.notePublicValues(n.Type)
-	for field, value := range newMaker(&document{}, f.info).widgets(n) {
+	for field, value := range newMaker(document{&savedfile.Document{}}, f.info).widgets(n) {
 		if text, ok := rawjson.Text(value); ok {
 			f.add(field, text)
 		}
 	}
 	fields := slices.DeleteFunc(slices.Clone(n.Inputs), func(in slot) bool { return in.Widget == nil })
-	values := slices.DeleteFunc(n.list(), isControl)
+	values := slices.DeleteFunc(n.List(), savedfile.IsControl)
 	if len(fields) != len(values) { // Some frontends save only the fields that have a wire.
 		return
 	}
@@ -184,17 +185,15 @@ func (f *keyFinder) traceWorkflow(raw json.RawMessage) {
 		return
 	}
 	wired := false
-	for _, g := range append(slices.Collect(maps.Values(doc.subgraphs)), &doc.graph) {
-		for i := range g.Nodes {
-			g.Nodes[i].Mode = 0
-			wired = wired || slices.ContainsFunc(g.Nodes[i].Inputs, func(in slot) bool { return in.Link != "" && mayHoldKey(in.Name) })
-		}
+	for _, n := range doc.All {
+		n.Mode = 0
+		wired = wired || slices.ContainsFunc(n.Inputs, func(in slot) bool { return in.Link != "" && mayHoldKey(in.Name) })
 	}
 	if !wired {
 		return
 	}
 	m := newMaker(doc, f.info)
-	m.walk(&scope{graph: &doc.graph})
+	m.walk(&scope{graph: &doc.Graph})
 	f.tracePrompt(rawjson.Encode(m.out))
 	f.traced++
 }

@@ -12,7 +12,7 @@ func ReadLayout(raw []byte) *Layout {
 	if err != nil {
 		return &Layout{}
 	}
-	return &Layout{doc.subgraphs}
+	return &Layout{doc.Subgraphs}
 }
 
 // ValueNames takes the JSON of one of the workflow's nodes, and returns the subgraph input for each position of its
@@ -22,5 +22,5 @@ func (l *Layout) ValueNames(rawNode []byte) []string {
 	if json.Unmarshal(rawNode, &n) != nil || l.subgraphs[n.Type] == nil {
 		return nil
 	}
-	return n.valueNames(l.subgraphs[n.Type])
+	return n.ValueNames(l.subgraphs[n.Type])
 }

@@ -14,14 +14,14 @@ func Notes(raw []byte) (texts []string) {
 		return nil
 	}
 	nodes := doc.Nodes
-	for _, id := range slices.Sorted(maps.Keys(doc.subgraphs)) {
-		nodes = append(nodes, doc.subgraphs[id].Nodes...)
+	for _, id := range slices.Sorted(maps.Keys(doc.Subgraphs)) {
+		nodes = append(nodes, doc.Subgraphs[id].Nodes...)
 	}
 	for _, n := range nodes {
 		if n.Type != "Note" && n.Type != "MarkdownNote" {
 			continue
 		}
-		for _, value := range n.list() {
+		for _, value := range n.List() {
 			if text, ok := rawjson.Text(value); ok {
 				texts = append(texts, text)
 			}

@@ -34,20 +34,20 @@ func Outline(raw []byte) ([]Instance, error) {
 	walk = func(s *scope, disabled bool) {
 		for i := range s.Nodes {
 			n := &s.Nodes[i]
-			if m.fuel -= 1 + n.weight(); m.fuel <= 0 {
+			if m.fuel -= 1 + weight(n); m.fuel <= 0 {
 				return
 			}
 			if inside := m.into(s, n); inside != nil {
-				walk(inside, disabled || n.disabled())
+				walk(inside, disabled || n.Disabled())
 			} else if !PageOnly(n.Type) {
 				out = append(out, Instance{
-					Type: n.Type, Disabled: disabled || n.disabled(), MayBePageOnly: s.mayBePageOnly(n),
-					Values: n.list(), Models: n.Properties.Models, ModelInputs: m.modelInputs(s, n),
+					Type: n.Type, Disabled: disabled || n.Disabled(), MayBePageOnly: mayBePageOnly(s.graph, n),
+					Values: n.List(), Models: n.Properties.Models, ModelInputs: m.modelInputs(s, n),
 				})
 			}
 		}
 	}
-	if walk(&scope{graph: &doc.graph}, false); m.fuel <= 0 {
+	if walk(&scope{graph: &doc.Graph}, false); m.fuel <= 0 {
 		return nil, errLoop
 	}
 	return out, nil

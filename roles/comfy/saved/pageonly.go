@@ -36,19 +36,19 @@ func setterOf(nodeType string) string {
 }
 
 // variable is the name in a Set or Get node.
-func (n *node) variable() string {
-	name, _ := rawjson.Text(append(n.list(), nil)[0])
+func variable(n *node) string {
+	name, _ := rawjson.Text(append(n.List(), nil)[0])
 	return name
 }
 
 // setter finds the Set node that a Get node reads, in the same graph or in one that encloses it.
 func (m *maker) setter(s *scope, get *node) (*scope, *node) {
-	m.fuel -= get.weight()
-	name, setterType := get.variable(), setterOf(get.Type)
+	m.fuel -= weight(get)
+	name, setterType := variable(get), setterOf(get.Type)
 	for ; s != nil && name != ""; s = s.outer {
 		m.fuel -= len(s.Nodes) / 100
 		for i := range s.Nodes {
-			if n := &s.Nodes[i]; n.Type == setterType && n.variable() == name {
+			if n := &s.Nodes[i]; n.Type == setterType && variable(n) == name {
 				return s, n
 			}
 		}
@@ -58,15 +58,6 @@ func (m *maker) setter(s *scope, get *node) (*scope, *node) {
 
 // mayBePageOnly reports whether a node of a type that ComfyUI does not list can be taken for a pack's page-only
 // node: it has no links, and lacks the property that the frontend gives every node of the server's.
-func (g *graph) mayBePageOnly(n *node) bool {
-	if g.Links == nil || isSet(n.Properties.ServerClass) { // without a list of links, nothing is known of them
-		return false
-	}
-	if g.linked == nil {
-		g.linked = map[id]bool{}
-		for _, l := range g.Links {
-			g.linked[l.From], g.linked[l.To] = true, true
-		}
-	}
-	return !g.linked[n.ID]
+func mayBePageOnly(g *graph, n *node) bool {
+	return g.Links != nil && !isSet(n.Properties.ServerClass) && !g.IsLinked(n) // without a list of links, nothing is known of them
 }

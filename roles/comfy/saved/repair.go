@@ -10,36 +10,36 @@ import (
 	"strconv"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // Repair rewrites the values of subgraph nodes into the form that every supported frontend reads correctly: in
-// the order of the subgraph's inputs, with no copy that overrides them (see promoted.go). In the other forms,
+// the order of the subgraph's inputs, with no copy that overrides them (see package savedfile). In the other forms,
 // frontend 1.58 and later show one value in a text box and send another, and discard edits on reopening.
 //
 // All other bytes stay as they are, and so does a node whose values cannot be placed with certainty. problems
 // has a phrase for each such node. Input that is not a workflow is returned unchanged.
 func Repair(raw []byte) (repaired []byte, problems []string) {
 	doc, err := parse(raw)
-	if err != nil || len(doc.subgraphs) == 0 {
+	if err != nil || len(doc.Subgraphs) == 0 {
 		return raw, nil
 	}
 	var edits []rawjson.Edit
 	budget := maxRepairFields
-	for _, at := range nodeSpans(raw) {
-		var n node
-		if json.Unmarshal(raw[at.Start:at.End], &n) != nil || doc.subgraphs[n.Type] == nil {
+	for _, n := range doc.All {
+		g := doc.Subgraphs[n.Type]
+		if g == nil {
 			continue
 		}
-		g := doc.subgraphs[n.Type]
-		if budget -= len(g.fields()); budget < 0 {
+		if budget -= len(g.Fields()); budget < 0 {
 			return raw, []string{"there are too many subgraph fields to check"}
 		}
-		fixed, problem := repairNode(raw[at.Start:at.End], &n, g)
+		fixed, problem := repairNode(raw[n.Start:n.End], n, g)
 		switch {
 		case problem != "":
 			problems = append(problems, fmt.Sprintf("in node %.20s (%.60q), %s", n.ID, string(cmp.Or(n.Title, g.Name)), problem))
 		case fixed != nil:
-			edits = append(edits, rawjson.Edit{Start: at.Start, End: at.End, Value: fixed})
+			edits = append(edits, rawjson.Edit{Start: n.Start, End: n.End, Value: fixed})
 		}
 	}
 	return rawjson.Splice(raw, edits), problems
@@ -48,39 +48,21 @@ func Repair(raw []byte) (repaired []byte, problems []string) {
 // maxRepairFields bounds the fields of all subgraph nodes in one workflow.
 const maxRepairFields = 100_000
 
-// nodeSpans locates the nodes of a valid workflow, including those in subgraph definitions.
-func nodeSpans(raw []byte) []rawjson.Span {
-	member := func(at int, key string) int {
-		members, _ := rawjson.ObjectSpans(raw, at)
-		if found, ok := rawjson.Find(members, key); ok {
-			return found.Start
-		}
-		return len(raw)
-	}
-	nodes, _ := rawjson.ArraySpans(raw, member(0, "nodes"))
-	subgraphs, _ := rawjson.ArraySpans(raw, member(member(0, "definitions"), "subgraphs"))
-	for _, g := range subgraphs {
-		inner, _ := rawjson.ArraySpans(raw, member(g.Start, "nodes"))
-		nodes = append(nodes, inner...)
-	}
-	return nodes
-}
-
 // repairNode returns the repaired JSON of a subgraph node, nil if it needs no repair, or why it cannot be repaired.
 func repairNode(raw []byte, n *node, g *graph) (fixed []byte, problem string) {
-	fields, values := g.fields(), n.storedValues(g)
+	fields, values := g.Fields(), n.StoredValues(g)
 	isField := map[string]bool{}
 	for _, f := range fields {
 		isField[f.Name] = true
 	}
-	quarantine := n.quarantine()
-	overrides := func(q quarantined) bool { return isField[q.field] && isSet(q.value) }
-	reorder := n.proxyOrder() && slices.ContainsFunc(fields, func(f field) bool { return values[f.Name] != nil })
+	quarantine := n.Quarantine()
+	overrides := func(q savedfile.Quarantined) bool { return isField[q.Field] && isSet(q.Value) }
+	reorder := n.ProxyOrder() && slices.ContainsFunc(fields, func(f field) bool { return values[f.Name] != nil })
 	overridden := slices.ContainsFunc(quarantine, overrides)
 	if overridden {
 		// Stored values are the author's latest edits, unless an earlier frontend saved them in the wrong fields.
-		scrambled := misfit(fields, values) != "" || n.inQuarantineOrder(quarantine)
-		for name, value := range n.sentValues(g) {
+		scrambled := misfit(fields, values) != "" || inQuarantineOrder(n, quarantine)
+		for name, value := range n.SentValues(g) {
 			if scrambled || values[name] == nil {
 				values[name] = value
 			}
@@ -101,7 +83,7 @@ func repairNode(raw []byte, n *node, g *graph) (fixed []byte, problem string) {
 
 // storeFields returns the JSON of a subgraph node with list, which is in the order of its fields, as its values.
 // It removes the quarantined entries that would override them. It returns nil if the node can't be read.
-func storeFields(raw []byte, n *node, list []json.RawMessage, overrides func(quarantined) bool) []byte {
+func storeFields(raw []byte, n *node, list []json.RawMessage, overrides func(savedfile.Quarantined) bool) []byte {
 	object, err := rawjson.ParseObject(raw)
 	if err != nil {
 		return nil
@@ -114,14 +96,14 @@ func storeFields(raw []byte, n *node, list []json.RawMessage, overrides func(qua
 	properties.Delete("proxyWidgets")
 	if proxies := n.Properties.ProxyWidgets; slices.ContainsFunc(proxies, showsInnerWidget) {
 		// Frontend 1.58 gives entry i the value i. Placeholders move the real entries past the last value.
-		proxies = slices.DeleteFunc(slices.Clone(proxies), func(entry []id) bool { return fieldOf(entry) == placeholder })
-		padding := slices.Repeat(proxyList{{ownField, placeholder}}, len(list))
+		proxies = slices.DeleteFunc(slices.Clone(proxies), func(entry []id) bool { return savedfile.FieldOf(entry) == savedfile.Placeholder })
+		padding := slices.Repeat(savedfile.ProxyList{{savedfile.OwnField, savedfile.Placeholder}}, len(list))
 		properties.Set("proxyWidgets", rawjson.Encode(slices.Concat(padding, proxies)))
 	}
-	if quarantine := n.quarantine(); slices.ContainsFunc(quarantine, overrides) {
+	if quarantine := n.Quarantine(); slices.ContainsFunc(quarantine, overrides) {
 		var kept []json.RawMessage
 		for _, q := range slices.DeleteFunc(quarantine, overrides) {
-			kept = append(kept, q.raw)
+			kept = append(kept, q.Raw)
 		}
 		properties.Set("proxyWidgetErrorQuarantine", rawjson.List(kept))
 	}
@@ -139,15 +121,15 @@ func storeValues(object rawjson.Object, list []json.RawMessage) []byte {
 // showsInnerWidget reports whether a proxyWidgets entry puts an inner node's widget on the subgraph node. The
 // control of a seed does not count: frontend 1.58 and later do not show it there.
 func showsInnerWidget(entry []id) bool {
-	return len(entry) > 1 && entry[0] != ownField && entry[1] != "control_after_generate"
+	return len(entry) > 1 && entry[0] != savedfile.OwnField && entry[1] != "control_after_generate"
 }
 
 // inQuarantineOrder reports whether the stored values are still in the order of the former proxyWidgets. Frontend
 // 1.47 saves them that way.
-func (n *node) inQuarantineOrder(quarantine []quarantined) bool {
-	stored := n.list()
+func inQuarantineOrder(n *node, quarantine []savedfile.Quarantined) bool {
+	stored := n.List()
 	for i, q := range quarantine {
-		if isSet(q.value) && i < len(stored) && !sameValue(q.value, stored[i]) {
+		if isSet(q.Value) && i < len(stored) && !sameValue(q.Value, stored[i]) {
 			return false
 		}
 	}
@@ -174,15 +156,15 @@ func inInputOrder(fields []field, values map[string]json.RawMessage) (list []jso
 	}
 	for _, f := range fields {
 		value := values[f.Name]
-		if value == nil && f.target != nil {
-			if inner := slices.DeleteFunc(f.target.list(), isControl); len(inner) == 1 && isSet(inner[0]) && f.accepts(inner[0]) {
+		if value == nil && f.Target != nil {
+			if inner := slices.DeleteFunc(f.Target.List(), savedfile.IsControl); len(inner) == 1 && isSet(inner[0]) && accepts(f, inner[0]) {
 				value = inner[0]
-			} else if fileLoader.MatchString(f.target.Type + " " + f.input) {
+			} else if fileLoader.MatchString(f.Target.Type + " " + f.TargetInput) {
 				value = json.RawMessage(emptyFile)
 			}
 		}
 		if value == nil {
-			return nil, fmt.Sprintf("the field %.40q has no stored value", f.label())
+			return nil, fmt.Sprintf("the field %.40q has no stored value", fieldLabel(f))
 		}
 		list = append(list, value)
 	}
@@ -193,16 +175,16 @@ func inInputOrder(fields []field, values map[string]json.RawMessage) (list []jso
 // which may be a prompt.
 func misfit(fields []field, values map[string]json.RawMessage) string {
 	for _, f := range fields {
-		if value := values[f.Name]; value != nil && !f.accepts(value) {
-			return fmt.Sprintf("the field %.40q holds a value that belongs to another field", f.label())
+		if value := values[f.Name]; value != nil && !accepts(f, value) {
+			return fmt.Sprintf("the field %.40q holds a value that belongs to another field", fieldLabel(f))
 		}
 	}
 	return ""
 }
 
-func (f field) label() string { return cmp.Or(string(f.Label), f.Name) }
+func fieldLabel(f field) string { return cmp.Or(string(f.Label), f.Name) }
 
-func (f field) accepts(value json.RawMessage) bool {
+func accepts(f field, value json.RawMessage) bool {
 	text, isText := rawjson.Text(value)
 	switch f.Type {
 	case "INT", "FLOAT":

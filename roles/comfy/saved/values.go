@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // Value is a new value for the Control with this Node and Widget. Numbers and booleans are text too.
@@ -78,7 +79,7 @@ func withoutChoices(raw []byte, info *workflow.ObjectInfo) ([]byte, error) {
 			}
 			settled, ok := expander.settle(text)
 			if !ok {
-				return nil, cluster.Errorf(cluster.Invalid, "The text in %s combines {a|b} choices with slashes in a way that can't be saved. Remove the slashes or the choices.", p.node.name())
+				return nil, cluster.Errorf(cluster.Invalid, "The text in %s combines {a|b} choices with slashes in a way that can't be saved. Remove the slashes or the choices.", nodeName(p.node))
 			}
 			if settled == text {
 				continue
@@ -95,7 +96,7 @@ func withoutChoices(raw []byte, info *workflow.ObjectInfo) ([]byte, error) {
 type editor struct {
 	*maker
 	raw     []byte
-	doc     *document
+	doc     document
 	changed map[*node][]json.RawMessage // the new widgets_values
 }
 
@@ -112,7 +113,7 @@ func newEditor(raw []byte, info *workflow.ObjectInfo) (*editor, error) {
 }
 
 func (e *editor) setControl(c Control, text string) error {
-	n, target := e.doc.all[c.node], e.out[c.Targets[0].Node]
+	n, target := e.doc.All[c.node], e.out[c.Targets[0].Node]
 	value := target.Inputs[c.Targets[0].Input]
 	if value == nil || text != rawjson.Scalar(value) {
 		stepped := c.node < len(e.doc.Nodes) && e.subgraphs[n.Type] == nil
@@ -195,13 +196,13 @@ func (e *editor) set(n *node, name string, value json.RawMessage) error {
 	var list []json.RawMessage
 	position := -1
 	if g := e.subgraphs[n.Type]; g != nil {
-		for i, f := range g.fields() {
+		for i, f := range g.Fields() {
 			if list = append(list, e.fieldValue(n, g, f.Name)); f.Name == name {
 				position = i
 			}
 		}
 	} else if n.Type == "PrimitiveNode" {
-		list, position = n.list(), 0
+		list, position = n.List(), 0
 	} else {
 		r := e.read(n)
 		if w, ok := r.widget(name); ok && len(r.named) == 0 {
@@ -220,14 +221,13 @@ func (e *editor) set(n *node, name string, value json.RawMessage) error {
 }
 
 func needsPage(n *node) error {
-	return cluster.Errorf(cluster.Invalid, "The settings of %s can only be changed in ComfyUI.", n.name())
+	return cluster.Errorf(cluster.Invalid, "The settings of %s can only be changed in ComfyUI.", nodeName(n))
 }
 
 // bytes returns the changed workflow. The bytes of all other nodes stay as they are.
 func (e *editor) bytes() ([]byte, error) {
-	spans := nodeSpans(e.raw)
 	var edits []rawjson.Edit
-	for _, n := range e.doc.all {
+	for _, n := range e.doc.All {
 		list := e.changed[n]
 		if list == nil {
 			continue
@@ -235,20 +235,19 @@ func (e *editor) bytes() ([]byte, error) {
 		for list[len(list)-1] == nil { // a page gives these their defaults
 			list = list[:len(list)-1]
 		}
-		if len(spans) != len(e.doc.all) || slices.ContainsFunc(list, func(v json.RawMessage) bool { return v == nil }) {
+		if slices.ContainsFunc(list, func(v json.RawMessage) bool { return v == nil }) {
 			return nil, needsPage(n)
 		}
-		at := spans[n.index]
 		var changed []byte
 		if e.subgraphs[n.Type] != nil {
-			changed = storeFields(e.raw[at.Start:at.End], n, list, func(q quarantined) bool { return q.field != "" && isSet(q.value) })
-		} else if object, err := rawjson.ParseObject(e.raw[at.Start:at.End]); err == nil {
+			changed = storeFields(e.raw[n.Start:n.End], n, list, func(q savedfile.Quarantined) bool { return q.Field != "" && isSet(q.Value) })
+		} else if object, err := rawjson.ParseObject(e.raw[n.Start:n.End]); err == nil {
 			changed = storeValues(object, list)
 		}
 		if changed == nil {
 			return nil, needsPage(n)
 		}
-		edits = append(edits, rawjson.Edit{Start: at.Start, End: at.End, Value: changed})
+		edits = append(edits, rawjson.Edit{Start: n.Start, End: n.End, Value: changed})
 	}
 	return rawjson.Splice(e.raw, edits), nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // maxVariants bounds the copies that Variants makes of one workflow.
@@ -18,17 +19,15 @@ const maxVariants = 24
 func Variants(raw []byte, isOutput func(nodeType string) bool) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		doc, err := parse(raw)
-		spans := nodeSpans(raw)
-		if err != nil || len(spans) != len(doc.all) {
+		if err != nil {
 			return
 		}
 		count := 0
 		emit := func(changed []*node, change func(*node, rawjson.Object) []byte) bool {
 			var edits []rawjson.Edit
 			for _, n := range changed {
-				at := spans[n.index]
-				if object, err := rawjson.ParseObject(raw[at.Start:at.End]); err == nil {
-					edits = append(edits, rawjson.Edit{Start: at.Start, End: at.End, Value: change(n, object)})
+				if object, err := rawjson.ParseObject(raw[n.Start:n.End]); err == nil {
+					edits = append(edits, rawjson.Edit{Start: n.Start, End: n.End, Value: change(n, object)})
 				}
 			}
 			count++
@@ -36,16 +35,16 @@ func Variants(raw []byte, isOutput func(nodeType string) bool) iter.Seq[[]byte] 
 		}
 		// An app's form names the enabled nodes, and Get nodes hide what feeds a branch.
 		canSwap := !bytes.Contains(raw, []byte(`"linearData"`)) && !slices.ContainsFunc(doc.Nodes, func(n node) bool { return setterOf(n.Type) != "" })
-		for _, n := range doc.all[:len(doc.Nodes)] {
-			if canSwap && n.disabled() && isOutput(n.Type) && !emit(doc.swapToBranch(n), toggleMode) {
+		for _, n := range doc.All[:len(doc.Nodes)] {
+			if canSwap && n.Disabled() && isOutput(n.Type) && !emit(doc.swapToBranch(n), toggleMode) {
 				return
 			}
 		}
-		for _, n := range doc.all {
-			if n.disabled() || n.Type != "PrimitiveBoolean" && n.Type != "ComfySwitchNode" && doc.subgraphs[n.Type] == nil {
+		for _, n := range doc.All {
+			if n.Disabled() || n.Type != "PrimitiveBoolean" && n.Type != "ComfySwitchNode" && doc.Subgraphs[n.Type] == nil {
 				continue
 			}
-			values := n.list()
+			values := n.List()
 			for i, value := range values {
 				turnOn := func(_ *node, object rawjson.Object) []byte {
 					return storeValues(object, slices.Concat(values[:i], []json.RawMessage{[]byte("true")}, values[i+1:]))
@@ -59,8 +58,8 @@ func Variants(raw []byte, isOutput func(nodeType string) bool) iter.Seq[[]byte] 
 }
 
 func toggleMode(n *node, object rawjson.Object) []byte {
-	mode := bypassed
-	if n.disabled() {
+	mode := savedfile.Bypassed
+	if n.Disabled() {
 		mode = 0
 	}
 	object.Set("mode", rawjson.Encode(mode))
@@ -68,14 +67,14 @@ func toggleMode(n *node, object rawjson.Object) []byte {
 }
 
 // swapToBranch lists, in the order of the file, the nodes to toggle so that only a top-level output and what feeds it run.
-func (d *document) swapToBranch(output *node) []*node {
+func (d document) swapToBranch(output *node) []*node {
 	branch, toggled := map[*node]bool{}, map[*node]bool{}
 	for queue := []*node{output}; len(queue) > 0; queue = queue[1:] {
 		if n := queue[0]; n != nil && !branch[n] {
 			branch[n] = true
 			for _, in := range n.Inputs {
-				if l := d.link(in.Link); l != nil {
-					queue = append(queue, d.node(l.From))
+				if l := d.Link(in.Link); l != nil {
+					queue = append(queue, d.Node(l.From))
 				}
 			}
 		}
@@ -85,23 +84,23 @@ func (d *document) swapToBranch(output *node) []*node {
 	var enable func(n *node)
 	enable = func(n *node) {
 		toggled[n] = true
-		g := d.subgraphs[n.Type]
+		g := d.Subgraphs[n.Type]
 		if g == nil || entered[g] {
 			return
 		}
 		entered[g] = true
-		if !slices.ContainsFunc(g.Nodes, func(inner node) bool { return !inner.disabled() }) {
+		if !slices.ContainsFunc(g.Nodes, func(inner node) bool { return !inner.Disabled() }) {
 			for i := range g.Nodes {
 				enable(&g.Nodes[i])
 			}
 		}
 	}
-	for _, n := range d.all[:len(d.Nodes)] {
-		if branch[n] && n.disabled() {
+	for _, n := range d.All[:len(d.Nodes)] {
+		if branch[n] && n.Disabled() {
 			enable(n)
-		} else if !branch[n] && !n.disabled() && !PageOnly(n.Type) {
+		} else if !branch[n] && !n.Disabled() && !PageOnly(n.Type) {
 			toggled[n] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(d.all), func(n *node) bool { return !toggled[n] })
+	return slices.DeleteFunc(slices.Clone(d.All), func(n *node) bool { return !toggled[n] })
 }

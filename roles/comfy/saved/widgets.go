@@ -11,20 +11,14 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
-func (n *node) list() (values []json.RawMessage) {
-	_ = json.Unmarshal(n.Values, &values) // an object, or none
-	return values
-}
+func isSet(value json.RawMessage) bool { return !rawjson.IsNull(value) }
 
 // weight is the fuel that reading a node's values costs. They are copied for each use of the
 // subgraph around the node, so a small file could otherwise take gigabytes.
-func (n *node) weight() int { return (len(n.Values) + len(n.Properties.Models)) / 1024 }
-
-func isWidget(kind string) bool {
-	return slices.Contains([]string{"INT", "FLOAT", "STRING", "BOOLEAN", workflow.TypeCombo, "COMFY_DYNAMICCOMBO_V3", "COLOR"}, kind)
-}
+func weight(n *node) int { return (len(n.Values) + len(n.Properties.Models)) / 1024 }
 
 // maxRows bounds the rows of a group. ComfyUI allows 20.
 const maxRows = 100
@@ -34,10 +28,10 @@ const maxRows = 100
 func (m *maker) widgets(n *node) map[string]json.RawMessage { return m.read(n).out }
 
 func (m *maker) read(n *node) *widgetReader {
-	if m.fuel -= n.weight(); m.fuel <= 0 {
+	if m.fuel -= weight(n); m.fuel <= 0 {
 		return &widgetReader{node: n, out: map[string]json.RawMessage{}}
 	}
-	r := &widgetReader{node: n, values: n.list(), out: map[string]json.RawMessage{}}
+	r := &widgetReader{node: n, values: n.List(), out: map[string]json.RawMessage{}}
 	_ = json.Unmarshal(n.Values, &r.named) // as some packs save them
 	if class, ok := m.info.Class(n.Type); ok {
 		r.read("", class.Inputs)
@@ -91,7 +85,7 @@ func optionsOf(in workflow.InputSpec) (o inputOptions) {
 }
 
 func (o inputOptions) hasWidget() bool {
-	return !o.ForceInput && (o.Socketless || isWidget(o.WidgetType))
+	return !o.ForceInput && (o.Socketless || savedfile.IsWidget(o.WidgetType))
 }
 
 // hasControl reports whether a page adds "control after generate" below the widget of this name.
@@ -137,7 +131,7 @@ func (r *widgetReader) next(name string, in workflow.InputSpec) json.RawMessage 
 		if expected {
 			r.consume(rawjson.Quote("fixed"))
 		}
-	case isControl(r.values[0]) && (expected || in.Type == "INT"):
+	case savedfile.IsControl(r.values[0]) && (expected || in.Type == "INT"):
 		r.consume(nil)
 		r.shifted = r.shifted || !expected
 	default:
@@ -196,9 +190,4 @@ func (r *widgetReader) readUnknown(name string) {
 			r.set(key, v)
 		}
 	}
-}
-
-// isControl reports whether a value says what becomes of the number before it after each run.
-func isControl(v json.RawMessage) bool {
-	return slices.Contains([]string{`"fixed"`, `"increment"`, `"decrement"`, `"randomize"`}, string(v))
 }

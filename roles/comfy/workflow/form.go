@@ -92,7 +92,7 @@ func (g *Graph) Form() string {
 		b.WriteString(n.ClassType)
 		for _, in := range n.Inputs {
 			v, isText := rawjson.Text(in.Raw)
-			if in.Link != nil || strings.HasSuffix(in.Name, "seed") || isText && !IsModel(v) {
+			if in.Link != nil || omittedFromDigests(in.Name) || isText && !IsModel(v) {
 				continue
 			}
 			b.WriteByte(0)
@@ -114,7 +114,7 @@ func (g *Graph) Content() string {
 	for _, n := range g.Nodes {
 		ins := make([]string, 0, len(n.Inputs))
 		for _, in := range n.Inputs {
-			if in.Link != nil || !strings.HasSuffix(in.Name, "seed") {
+			if in.Link != nil || !omittedFromDigests(in.Name) {
 				ins = append(ins, in.Name+"="+string(in.Raw))
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // isSampler reports whether n denoises a latent with a model that another node loads.
@@ -105,7 +104,7 @@ func (t *tracer) seeds(nodes []*Node, certain map[*Node]bool) []string {
 		}
 		for i := range holder.Inputs {
 			in := &holder.Inputs[i]
-			if !isSeedInput(in.Name) {
+			if !IsSeed(in.Name) {
 				continue
 			}
 			seed := t.constant(in).text
@@ -119,8 +118,4 @@ func (t *tracer) seeds(nodes []*Node, certain map[*Node]bool) []string {
 		}
 	}
 	return out
-}
-
-func isSeedInput(name string) bool {
-	return leafName(name) == "seed" || strings.HasSuffix(name, "_seed")
 }

@@ -26,7 +26,7 @@ func fingerprint(g *workflow.Graph, outputs []string, job *jobs.Submit) string {
 		lines = append(lines, fmt.Sprintf("node %q %q %t", n.ID, n.ClassType, slices.Contains(outputs, n.ID)))
 		for _, in := range n.Inputs {
 			value := canonicalValue(in.Raw)
-			if strings.HasSuffix(in.Name, "seed") && strings.HasPrefix(value, "-") {
+			if workflow.IsSeed(in.Name) && strings.HasPrefix(value, "-") {
 				return ""
 			}
 			if text, isText := rawjson.Text(in.Raw); isText && contents[text] != "" {

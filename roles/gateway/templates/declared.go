@@ -89,17 +89,6 @@ func declaredModels(raw json.RawMessage) (all []declaredModel) {
 	return slices.DeleteFunc(all, func(d declaredModel) bool { return d.Name == "" || d.Directory == "" })
 }
 
-// workflowModels is a workflow's top-level list of models.
-func workflowModels(raw []byte) []declaredModel {
-	var w struct {
-		Models json.RawMessage `json:"models"`
-	}
-	if json.Unmarshal(raw, &w) != nil {
-		return nil
-	}
-	return declaredModels(w.Models)
-}
-
 // findDeclared finds the entry for a widget's value. Of several, it prefers the one in the loader's folder.
 func findDeclared(all []declaredModel, folder, name string) (found declaredModel, ok bool) {
 	for _, d := range all {

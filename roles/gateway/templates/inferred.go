@@ -8,47 +8,19 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
-// savedNode is the part of a node in a saved workflow that shows its class.
-type savedNode struct {
-	Type    string          `json:"type"`
-	Values  json.RawMessage `json:"widgets_values"`
-	Inputs  []savedInput    `json:"inputs"`
-	Outputs []savedInput    `json:"outputs"`
-}
-
-type savedWorkflow struct {
-	Nodes       []savedNode `json:"nodes"`
-	Definitions struct {
-		Subgraphs []struct {
-			ID    string      `json:"id"`
-			Nodes []savedNode `json:"nodes"`
-		} `json:"subgraphs"`
-	} `json:"definitions"`
-}
-
-// savedInput is an input or an output of a node in a saved workflow.
-type savedInput struct {
-	Name   string          `json:"name"`
-	Type   json.RawMessage `json:"type"`
-	Shape  float64         `json:"shape"` // a script may write 7.0
-	Widget *struct {
-		Name string `json:"name"`
-	} `json:"widget"`
-}
-
 // optionalShape marks an input that may be left open.
-const optionalShape = 7
+const optionalShape = "7"
 
 // typeText is the type's name; of a list of choices, the newer word for one.
-func (in savedInput) typeText() string {
-	var s string
-	if json.Unmarshal(in.Type, &s) == nil && s != "" {
-		return s
-	}
-	if len(in.Type) > 0 && in.Type[0] == '[' {
+func typeText(in savedfile.Slot) string {
+	switch kind := string(in.Type); {
+	case strings.HasPrefix(kind, "["):
 		return workflow.TypeCombo
+	case strings.Trim(kind, "-0123456789") != "":
+		return kind
 	}
 	return "*"
 }
@@ -56,8 +28,8 @@ func (in savedInput) typeText() string {
 // inferred is a class of node as workflows show it: what a page needs to open
 // and edit them before any ComfyUI has said what it has.
 type inferred struct {
-	inputs  []savedInput
-	outputs []savedInput
+	inputs  []savedfile.Slot
+	outputs []savedfile.Slot
 	values  [][]json.RawMessage // of the widgets, one list for each node seen
 }
 
@@ -69,18 +41,9 @@ func inferClasses(workflows [][]byte) *workflow.ObjectInfo {
 	seen := map[string]*inferred{}
 	var order []string
 	for _, raw := range workflows {
-		var w savedWorkflow
-		if json.Unmarshal(raw, &w) != nil {
-			continue // loadTemplates has refused those; a inferred is never needed to serve
-		}
-		own := map[string]bool{}
-		all := w.Nodes
-		for _, s := range w.Definitions.Subgraphs {
-			own[s.ID] = true
-			all = slices.Concat(all, s.Nodes)
-		}
-		for _, n := range all {
-			if own[n.Type] || n.Type == "" || saved.PageOnly(n.Type) {
+		doc, _ := savedfile.Parse(raw) // loadTemplates has refused those with errors
+		for _, n := range doc.All {
+			if doc.Subgraphs[n.Type] != nil || n.Type == "" || saved.PageOnly(n.Type) {
 				continue
 			}
 			if seen[n.Type] == nil {
@@ -100,23 +63,20 @@ func inferClasses(workflows [][]byte) *workflow.ObjectInfo {
 	return workflow.NewObjectInfo(classes...)
 }
 
-func (d *inferred) add(n savedNode) {
+func (d *inferred) add(n *savedfile.Node) {
 	for _, in := range n.Inputs {
-		if !slices.ContainsFunc(d.inputs, func(have savedInput) bool { return have.Name == in.Name }) {
+		if !slices.ContainsFunc(d.inputs, func(have savedfile.Slot) bool { return have.Name == in.Name }) {
 			d.inputs = append(d.inputs, in)
 		}
 	}
 	if len(d.outputs) == 0 {
 		d.outputs = n.Outputs
 	}
-	var values []json.RawMessage
-	if json.Unmarshal(n.Values, &values) == nil {
-		d.values = append(d.values, values)
-	}
+	d.values = append(d.values, n.List())
 }
 
 func (d *inferred) describe(name string) (json.RawMessage, bool) {
-	widgets := slices.ContainsFunc(d.inputs, func(in savedInput) bool { return in.Widget != nil })
+	widgets := slices.ContainsFunc(d.inputs, func(in savedfile.Slot) bool { return !rawjson.IsNull(in.Widget) })
 	if !widgets && slices.ContainsFunc(d.values, func(v []json.RawMessage) bool { return len(v) > 0 }) {
 		return nil, false
 	}
@@ -127,8 +87,8 @@ func (d *inferred) describe(name string) (json.RawMessage, bool) {
 		if in.Shape == optionalShape {
 			section = &optional
 		}
-		if in.Widget == nil {
-			section.Set(in.Name, rawjson.Encode([]any{in.typeText()}))
+		if rawjson.IsNull(in.Widget) {
+			section.Set(in.Name, rawjson.Encode([]any{typeText(in)}))
 			continue
 		}
 		spec, took := d.widget(i, at)
@@ -139,7 +99,7 @@ func (d *inferred) describe(name string) (json.RawMessage, bool) {
 	}
 	types, names, lists := []string{}, []string{}, []bool{}
 	for _, out := range d.outputs {
-		types, names, lists = append(types, out.typeText()), append(names, out.Name), append(lists, false)
+		types, names, lists = append(types, typeText(out)), append(names, out.Name), append(lists, false)
 	}
 	return rawjson.Encode(rawjson.Object{
 		{Key: "input", Value: rawjson.Encode(rawjson.Object{{Key: "required", Value: rawjson.Encode(required)}, {Key: "optional", Value: rawjson.Encode(optional)}})},
@@ -166,16 +126,16 @@ func (d *inferred) widget(i, at int) (spec json.RawMessage, took int) {
 		if at < len(v) && !slices.ContainsFunc(seen, func(s json.RawMessage) bool { return string(s) == string(v[at]) }) {
 			seen = append(seen, v[at])
 		}
-		controlled = controlled || at+1 < len(v) && control(v[at+1])
+		controlled = controlled || at+1 < len(v) && savedfile.IsControl(v[at+1])
 	}
 	config := map[string]any{}
 	if len(seen) > 0 {
 		config["default"] = seen[0]
 	}
-	switch typ := in.typeText(); typ {
+	switch typ := typeText(in); typ {
 	case workflow.TypeCombo:
-		if i+1 < len(d.inputs) && strings.HasSuffix(d.inputs[i+1].typeText(), "UPLOAD") {
-			kind := strings.ToLower(strings.TrimSuffix(d.inputs[i+1].typeText(), "UPLOAD"))
+		if i+1 < len(d.inputs) && strings.HasSuffix(typeText(d.inputs[i+1]), "UPLOAD") {
+			kind := strings.ToLower(strings.TrimSuffix(typeText(d.inputs[i+1]), "UPLOAD"))
 			return rawjson.Encode([]any{[]string{}, map[string]any{kind + "_upload": true}}), 1
 		}
 		choices := slices.DeleteFunc(seen, func(s json.RawMessage) bool { return string(s) == "null" })
@@ -198,12 +158,6 @@ func (d *inferred) widget(i, at int) (spec json.RawMessage, took int) {
 	default:
 		return rawjson.Encode([]any{typ, config}), 1
 	}
-}
-
-// control reports whether a widget's value is what happens to the number
-// before it after each run.
-func control(raw json.RawMessage) bool {
-	return slices.Contains([]string{`"fixed"`, `"increment"`, `"decrement"`, `"randomize"`}, string(raw))
 }
 
 func keys(o rawjson.Object) []string {

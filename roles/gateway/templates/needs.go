@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // needs lists a workflow's requirements for a worker.
@@ -46,8 +47,7 @@ var (
 
 // needsOf finds the node classes and models that a workflow uses, including those in subgraphs.
 func needsOf(raw []byte) (needs, error) {
-	var w savedWorkflow
-	err := json.Unmarshal(raw, &w)
+	w, err := savedfile.Parse(raw)
 	switch {
 	case !json.Valid(raw):
 		return needs{}, fmt.Errorf("the file is incomplete or corrupt (%s)", cluster.MessageOf(written.CheckJSON(raw)))
@@ -56,7 +56,7 @@ func needsOf(raw []byte) (needs, error) {
 	case w.Nodes == nil:
 		return needs{}, errOther
 	case err != nil:
-		return needs{}, fmt.Errorf("could not read the workflow: %s", cluster.MessageOf(written.JSONError(raw, err)))
+		return needs{}, err
 	}
 	nodes, err := saved.Outline(raw)
 	if err != nil {
@@ -64,7 +64,7 @@ func needsOf(raw []byte) (needs, error) {
 	}
 	n := needs{required: map[string]bool{}, sources: map[Model][]Source{}, noted: notedLinks(saved.Notes(raw))}
 	isRequired := map[Model]bool{}
-	shared := workflowModels(raw)
+	shared := declaredModels(w.Models)
 	for _, node := range nodes {
 		models := modelsOf(node, shared)
 		for _, m := range models {

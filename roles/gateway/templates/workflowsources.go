@@ -1,6 +1,6 @@
 package templates
 
-import "encoding/json"
+import "github.com/ahelme/comfyume/roles/internal/savedfile"
 
 // SourcesIn lists the sources that a submitted workflow gives for a model. ComfyUI's page leaves out a
 // template's top-level list of models, so a workflow that gives none has those of the templates with its ID.
@@ -8,21 +8,11 @@ func (t *Set) SourcesIn(workflow []byte, m Model) (sources []Source) {
 	if n, err := needsOf(workflow); err == nil && len(n.sources[m]) > 0 {
 		return n.sources[m]
 	}
-	id := workflowID(workflow)
+	id := savedfile.WorkflowID(workflow)
 	for _, template := range t.ByName {
-		if id != "" && len(template.needs.sources[m]) > 0 && workflowID(template.Data) == id {
+		if id != "" && len(template.needs.sources[m]) > 0 && savedfile.WorkflowID(template.Data) == id {
 			sources = append(sources, template.needs.sources[m]...)
 		}
 	}
 	return sources
-}
-
-func workflowID(workflow []byte) string {
-	var w struct {
-		ID string `json:"id"`
-	}
-	if json.Unmarshal(workflow, &w) != nil {
-		return ""
-	}
-	return w.ID
 }

@@ -127,7 +127,7 @@ func (d *draft) differences(got *workflow.Graph, changes map[saved.Target]json.R
 			if !changed {
 				want = in.Raw
 			}
-			varies := !changed && in.Link == nil && (d.sent[at] != nil || strings.HasSuffix(strings.ToLower(in.Name), "seed"))
+			varies := !changed && in.Link == nil && (d.sent[at] != nil || workflow.IsSeed(in.Name))
 			if value, ok := other.Input(in.Name); !ok || !varies && !sameJSON(value.Raw, want) {
 				out = append(out, at)
 			}

@@ -18,7 +18,6 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
@@ -58,50 +57,6 @@ type Report struct {
 	Nodes     map[string]string `json:"nodes"`
 }
 
-// savedWorkflow is the part of a saved workflow or subgraph that says where its nodes come from.
-type savedWorkflow struct {
-	ID         any    `json:"id"`
-	MinVersion string `json:"minComfyUIVersion"`
-	Extra      struct {
-		MinVersion string `json:"minComfyUIVersion"`
-	} `json:"extra"`
-	Nodes []struct {
-		Type       string  `json:"type"`
-		Mode       float64 `json:"mode"` // 0 unless it is muted or bypassed
-		Properties struct {
-			Pack       string `json:"cnr_id"`
-			Repository string `json:"aux_id"`
-			Version    string `json:"ver"`
-		} `json:"properties"`
-	} `json:"nodes"`
-	Definitions struct {
-		Subgraphs []savedWorkflow `json:"subgraphs"`
-	} `json:"definitions"`
-}
-
-func parseWorkflow(raw []byte) (w savedWorkflow) {
-	_ = json.Unmarshal(raw, &w) // Fields of an unexpected type are skipped, and the rest is still read.
-	return w
-}
-
-// classes returns the classes of the enabled nodes that do not belong to a node pack, each with
-// whether it is marked as built in.
-func (w savedWorkflow) classes() map[string]bool {
-	out := map[string]bool{}
-	for _, graph := range append([]savedWorkflow{w}, w.Definitions.Subgraphs...) {
-		for _, n := range graph.Nodes {
-			builtIn := n.Properties.Pack == "comfy-core"
-			if n.Mode == 0 && !saved.PageOnly(n.Type) && (builtIn || n.Properties.Pack+n.Properties.Repository == "") {
-				out[n.Type] = out[n.Type] || builtIn
-			}
-		}
-	}
-	for _, subgraph := range w.Definitions.Subgraphs {
-		delete(out, fmt.Sprint(subgraph.ID))
-	}
-	return out
-}
-
 // release returns a valid release number, or "".
 func release(text string) string {
 	version, err := operations.ParseVersion(text)
@@ -132,7 +87,7 @@ func (c *Checker) catalogue() *catalogue {
 			if found.templates[t.Name] = version; version == "" || err != nil {
 				continue
 			}
-			for class := range parseWorkflow(raw).classes() {
+			for class := range Read(raw).BuiltIn {
 				if lowest, ok := found.classes[class]; !ok || operations.CompareVersions(version, lowest) < 0 {
 					found.classes[class] = version
 				}
@@ -178,11 +133,11 @@ func (c comparison) classNeeds(class string, builtIn bool) (version string, need
 }
 
 // workflowNeeds is classNeeds for a workshop template, which may be a copy of an official one.
-func (c comparison) workflowNeeds(name string, w savedWorkflow) (version string, needs bool) {
-	if declared := release(cmp.Or(w.MinVersion, w.Extra.MinVersion, c.templates[name])); c.newer(declared) {
+func (c comparison) workflowNeeds(name string, w Stated) (version string, needs bool) {
+	if declared := cmp.Or(w.Minimum, c.templates[name]); c.newer(declared) {
 		version, needs = declared, true
 	}
-	for class, builtIn := range w.classes() {
+	for class, builtIn := range w.BuiltIn {
 		if its, missing := c.classNeeds(class, builtIn); missing {
 			if needs = true; operations.CompareVersions(its, version) > 0 {
 				version = its
@@ -212,7 +167,7 @@ func (c *Checker) Report() Report {
 	}
 	for file, t := range c.Workshop().ByName {
 		name := strings.TrimSuffix(file, ".json")
-		if version, needs := now.workflowNeeds(name, parseWorkflow(t.Data)); needs {
+		if version, needs := now.workflowNeeds(name, Read(t.Data)); needs {
 			r.Templates[name] = version
 		}
 	}
@@ -262,7 +217,7 @@ func (c *Checker) Explain(refusal *comfy.PromptError, request *comfy.PromptReque
 		} `json:"extra_pnginfo"`
 	}
 	_ = json.Unmarshal(request.ExtraData, &extra) // Programs usually send no saved workflow.
-	version, needs := now.classNeeds(class, parseWorkflow(extra.PNGInfo.Workflow).classes()[class])
+	version, needs := now.classNeeds(class, Read(extra.PNGInfo.Workflow).BuiltIn[class])
 	if !needs {
 		return
 	}

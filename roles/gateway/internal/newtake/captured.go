@@ -159,7 +159,7 @@ func (s *Service) unreliableInputs(src *source) func(workflow.InputID) bool {
 	}
 	return func(id workflow.InputID) bool {
 		n, ok := src.graph.Node(id.Node)
-		if !ok || isSeedName(id.Input) || tried[[2]string{n.ClassType, id.Input}] || rawjson.Begins(literal(src.graph, id)) == '"' {
+		if !ok || workflow.IsSeed(id.Input) || tried[[2]string{n.ClassType, id.Input}] || rawjson.Begins(literal(src.graph, id)) == '"' {
 			return false
 		}
 		if _, known := scripted[n.ClassType]; !known {

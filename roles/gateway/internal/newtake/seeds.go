@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -23,8 +22,6 @@ type seedGroup struct {
 	value     json.RawMessage
 	low, high int64 // the range that all of them accept
 }
-
-func isSeedName(name string) bool { return strings.HasSuffix(strings.ToLower(name), "seed") }
 
 // seedGroups returns the seeds that affect any output of the job, including those in primitives and subgraphs.
 // All outputs run again, so a branch that kept its seed would only repeat itself. A seed that only leads to text,
@@ -94,7 +91,7 @@ func (src *source) seedGroupsOf(counts func(node string) bool) (groups []seedGro
 			if _, isNumber := number(in.Raw); !isNumber || !usage.Nodes[n.ID] || !counts(n.ID) {
 				continue
 			}
-			if !inForm[id] && !isSeedName(in.Name) && !slices.ContainsFunc(usage.Targets[id], isSeedName) {
+			if !inForm[id] && !workflow.IsSeed(in.Name) && !slices.ContainsFunc(usage.Targets[id], workflow.IsSeed) {
 				continue
 			}
 			if found == maxFields || !src.canChange(id) {
@@ -120,7 +117,7 @@ func (src *source) linkedSeeds() map[string][]workflow.InputID {
 	ids := map[string][]workflow.InputID{}
 	for _, n := range src.graph.Nodes {
 		for _, in := range n.Inputs {
-			if in.Link != nil && isSeedName(in.Name) {
+			if in.Link != nil && workflow.IsSeed(in.Name) {
 				ids[in.Link.Node] = append(ids[in.Link.Node], workflow.InputID{Node: n.ID, Input: in.Name})
 			}
 		}

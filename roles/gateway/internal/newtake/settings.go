@@ -59,7 +59,7 @@ func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) 
 			if s.Main {
 				s.Step = steps[sizeInput{s.id(), s.Name}]
 			}
-			if !strings.HasSuffix(s.Name, "seed") {
+			if !workflow.IsSeed(s.Name) {
 				out = append(out, s)
 			}
 		}
@@ -79,7 +79,7 @@ func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) 
 func nameOf(id workflow.InputID, usage workflow.Usage) string {
 	targets, operands := canonical(usage.Targets[id]), canonical(usage.Operands[id])
 	feeds := slices.Concat(targets, operands)
-	if i := slices.IndexFunc(feeds, func(name string) bool { return strings.HasSuffix(name, "seed") }); i >= 0 {
+	if i := slices.IndexFunc(feeds, workflow.IsSeed); i >= 0 {
 		return feeds[i]
 	}
 	if i := slices.IndexFunc(feeds, func(name string) bool { return name == "fps" || name == "frame_rate" }); i >= 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // maxFeatures bounds the memory of one outline.
@@ -23,15 +24,6 @@ type outline struct {
 	texts    []uint64 // sorted hashes of its text values
 }
 
-type savedGraph struct {
-	Nodes []struct {
-		ID     json.RawMessage `json:"id"`
-		Type   string          `json:"type"`
-		Mode   float64         `json:"mode"`
-		Values json.RawMessage `json:"widgets_values"`
-	} `json:"nodes"`
-}
-
 type feature struct {
 	node, kind, value string
 	position          int
@@ -39,37 +31,20 @@ type feature struct {
 
 // outlineOf returns an empty outline for anything that is not a workflow.
 func outlineOf(seed maphash.Seed, raw []byte) outline {
-	var head struct {
-		ID json.RawMessage `json:"id"`
-	}
-	if json.Unmarshal(raw, &head) != nil {
-		return outline{}
-	}
-	id, _ := rawjson.Text(head.ID)
-	o := outline{id: strings.Clone(cluster.Clip(id, maxKey))}
+	o := outline{id: strings.Clone(cluster.Clip(savedfile.WorkflowID(raw), maxKey))}
 	if widgets.TooComplex(raw) {
 		return o
 	}
-	var doc struct {
-		savedGraph
-		Definitions struct {
-			Subgraphs []savedGraph `json:"subgraphs"`
-		} `json:"definitions"`
-	}
-	if json.Unmarshal(raw, &doc) != nil {
-		return o
-	}
-	for _, graph := range append([]savedGraph{doc.savedGraph}, doc.Definitions.Subgraphs...) {
-		for _, n := range graph.Nodes {
-			o.add(seed, feature{node: string(n.ID), kind: n.Type, position: int(n.Mode)})
-			for i, value := range widgetValues(n.Values) {
-				text, isText := rawjson.Text(value)
-				if !isText {
-					text = string(bytes.TrimSpace(value))
-				}
-				if o.add(seed, feature{node: string(n.ID), value: text, position: i}) && isText {
-					o.texts = append(o.texts, maphash.String(seed, text))
-				}
+	doc, _ := savedfile.Parse(raw) // What can be read still tells workflows apart.
+	for _, n := range doc.All {
+		o.add(seed, feature{node: string(n.ID), kind: n.Type, position: int(n.Mode)})
+		for i, value := range widgetValues(n.Values) {
+			text, isText := rawjson.Text(value)
+			if !isText {
+				text = string(bytes.TrimSpace(value))
+			}
+			if o.add(seed, feature{node: string(n.ID), value: text, position: i}) && isText {
+				o.texts = append(o.texts, maphash.String(seed, text))
 			}
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 const (
@@ -66,7 +66,7 @@ func (w *Workflow) Locate(prompted *workflow.Node, input workflow.Input) (Widget
 	if !w.holds(owner, input.Raw) || outermost.empty && owner.shared {
 		return Widget{}, false
 	}
-	widget := Widget{ID: ID{outermost.node.span.Start, outermost.name}, copies: owner.copies}
+	widget := Widget{ID: ID{outermost.node.Start, outermost.name}, copies: owner.copies}
 	for _, inner := range chain[:len(chain)-1] { // the frontend displays these, but does not send them
 		if !inner.shared && w.holds(inner, input.Raw) {
 			widget.copies = append(widget.copies, inner.copies...)
@@ -88,15 +88,15 @@ func (w *Workflow) find(id string) (*scope, *node) {
 	s := &scope{graph: w.root}
 	for w.spend(0) {
 		first, rest, nested := strings.Cut(id, ":")
-		n := s.nodes[first]
+		n := s.nodes[savedfile.Scalar(first)]
 		if n == nil || !nested {
 			return s, n
 		}
-		definition := w.subgraphs[n.kind]
+		definition := w.subgraphs[n.Type]
 		if definition == nil {
 			break
 		}
-		s, id = &scope{definition, n, s, s.shared || w.instances[n.kind] > 1}, rest
+		s, id = &scope{definition, n, s, s.shared || w.instances[n.Type] > 1}, rest
 	}
 	return nil, nil
 }
@@ -105,32 +105,33 @@ func (w *Workflow) find(id string) (*scope, *node) {
 func (w *Workflow) follow(s *scope, own holder) ([]holder, bool) {
 	chain := []holder{own}
 	linkID := own.node.links[own.name]
-	if linkID == "" && s.host != nil && w.spend(len(s.host.proxies)) {
+	if linkID == "" && s.host != nil && w.spend(len(s.host.Properties.ProxyWidgets)) {
 		// Older frontends show an inner widget on the subgraph node without linking it.
-		if i := slices.Index(s.host.proxies, [2]string{own.node.id, own.name}); i >= 0 {
-			if proxy := w.holderAt(s, own.node.id+":"+own.name, i); !proxy.empty {
+		showsOwn := func(p []savedfile.Scalar) bool { return len(p) > 1 && p[0] == own.node.ID && string(p[1]) == own.name }
+		if i := slices.IndexFunc(s.host.Properties.ProxyWidgets, showsOwn); i >= 0 {
+			if proxy := w.holderAt(s, string(own.node.ID)+":"+own.name, i); !proxy.empty {
 				chain = append(chain, proxy)
 			}
 		}
 	}
 	for hops := 0; linkID != ""; hops++ {
-		l, ok := s.links[linkID]
-		if !ok || hops == maxHops || !w.spend(0) {
+		l := s.Link(linkID)
+		if l == nil || hops == maxHops || !w.spend(0) {
 			return nil, false
 		}
-		origin := s.nodes[l.origin]
+		origin := s.nodes[l.From]
 		switch {
-		case l.origin == subgraphInput && s.host != nil && l.slot < len(s.inputs):
-			name := s.inputs[l.slot]
+		case l.From == savedfile.Inlet && s.host != nil && l.FromSlot.Index() < len(s.Inputs):
+			name := s.Inputs[l.FromSlot.Index()].Name
 			chain = append(chain, w.promoted(s, name))
 			s, linkID = s.parent, s.host.links[name]
 		case origin == nil:
 			return nil, false
-		case origin.disabled && len(origin.links) == 0:
+		case origin.Disabled() && len(origin.links) == 0:
 			return chain[:1], true // nothing arrives, so the frontend sends the node's own value
-		case origin.kind == "PrimitiveNode":
+		case origin.Type == "PrimitiveNode":
 			return append(chain, holder{node: origin, shared: s.shared, copies: origin.copiesAt(0)}), true
-		case origin.kind == "Reroute" && len(origin.links) == 1:
+		case origin.Type == "Reroute" && len(origin.links) == 1:
 			for _, next := range origin.links {
 				linkID = next
 			}
@@ -146,31 +147,18 @@ func (w *Workflow) promoted(s *scope, name string) holder {
 	host := s.host
 	unknown := holder{node: host, name: name, shared: s.parent.shared}
 	switch {
-	case !w.spend(len(host.named) + len(host.proxies) + len(s.inputs)):
+	case !w.spend(len(host.named) + len(host.Properties.ProxyWidgets) + len(s.Inputs)):
 		return unknown
 	case len(host.values) == 0:
 		return w.holderAt(s, name, -1)
-	case len(host.proxies) == 0 && len(host.named) == len(host.values):
+	case len(host.Properties.ProxyWidgets) == 0 && len(host.named) == len(host.values):
 		return w.holderAt(s, name, indexOfKey(host.named, name))
 	}
-	names := w.valueNames(host)
-	if names == nil || len(host.proxies) == 0 && len(names) != len(host.values) {
+	names := host.ValueNames(s.Graph)
+	if names == nil || len(host.Properties.ProxyWidgets) == 0 && len(names) != len(host.values) {
 		return unknown
 	}
 	return w.holderAt(s, name, slices.Index(names, name))
-}
-
-// valueNames returns the subgraph input of each value of a subgraph node, or nil if they are unknown.
-func (w *Workflow) valueNames(host *node) []string {
-	if w.layout == nil {
-		w.layout, w.names = saved.ReadLayout(w.raw), map[*node][]string{}
-	}
-	names, cached := w.names[host]
-	if !cached {
-		names = w.layout.ValueNames(w.bytes(host.span))
-		w.names[host] = names
-	}
-	return names
 }
 
 // holderAt returns value i of the subgraph node of s. i may be out of range.
@@ -244,7 +232,7 @@ func (w *Workflow) match(literals []workflow.Input, values []rawjson.Span, input
 // draws one while queueing updates only widgets_values.
 func (w *Workflow) holds(h holder, value json.RawMessage) bool {
 	for i, span := range h.copies {
-		drawn := i > 0 && strings.HasSuffix(span.Key, "seed")
+		drawn := i > 0 && workflow.IsSeed(span.Key)
 		if !w.spend((span.End-span.Start)/256) || !drawn && !Equal(w.bytes(span), value) {
 			return false
 		}

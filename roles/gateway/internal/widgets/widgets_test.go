@@ -93,3 +93,12 @@ func TestDamagedWorkflows(t *testing.T) {
 		t.Errorf("only %d workflows were edited", located)
 	}
 }
+
+// A script may write every number with a fraction.
+func TestIDsWithAFractionAreFound(t *testing.T) {
+	withFractions := regexp.MustCompile(`(id|link|slot)":-?\d+`)
+	got, ok := setWidth(t, withFractions.ReplaceAllString(nestedWith("64", ""), "$0.0"))
+	if want := withFractions.ReplaceAllString(nestedWith("128", ""), "$0.0"); !ok || got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+}
