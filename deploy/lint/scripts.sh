@@ -1,6 +1,7 @@
 #!/bin/sh
 # Lints the JavaScript and Python files that exempt.txt does not list, and type-checks those that
 # are not tests. Installs the pinned tools into the user's cache folder on first use.
+# With the argument "format", it only formats that JavaScript with Prettier.
 # Needs Node.js, npm and Python.
 # shellcheck disable=SC2086
 set -eu
@@ -27,10 +28,19 @@ new_files() { # PATTERN
 }
 without_tests() { grep -vE '/testdata/|\.test\.m?js$|^deploy/lint/' || true; }
 
+# Generated files are marked as in Go, and are not formatted.
+run_prettier() { # FLAG
+	prettier --config $here/prettier.json --log-level warn "$1" $(grep -L '^// Code generated .* DO NOT EDIT\.$' $(new_files '\.m?js$'))
+}
+if [ "${1:-}" = format ]; then
+	run_prettier --write
+	exit
+fi
+
 # tsc also reads the exempt files that new ones import, so only its findings in new files count.
 check_javascript_types() { # FILE...
 	[ $# -gt 0 ] || return 0
-	tsc --allowJs --checkJs --noEmit --pretty false --target esnext --module esnext --moduleResolution bundler "$@" >"$work/tsc.log" && return 0
+	tsc --allowJs --checkJs --noEmit --pretty false --target esnext --module esnext --moduleResolution bundler ui/api.d.ts "$@" >"$work/tsc.log" && return 0
 	if ! grep -q 'error TS' "$work/tsc.log"; then
 		cat "$work/tsc.log"
 		return 1
@@ -39,6 +49,7 @@ check_javascript_types() { # FILE...
 }
 
 status=0
+run_prettier --check || { echo "To format these files, run: make format"; status=1; }
 eslint --config "$tools/eslint.config.mjs" --max-warnings 0 $(new_files '\.m?js$') || status=1
 check_javascript_types $(new_files '\.m?js$' | without_tests) || status=1
 ruff check --quiet --no-cache --config $here/ruff.toml $(new_files '\.py$') || status=1

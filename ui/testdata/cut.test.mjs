@@ -11,8 +11,32 @@ const points = (clip) => [clip.in, clip.out];
 
 test("a trim stays inside the file, and never moves the other point", () => {
   const clip = video(24, 100, 20, 60);
-  assert.deepEqual([[-5, 60], [90, 60], [20, 500], [20, 3]].map(([from, to]) => points(trimmed(clip, from, to))), [[0, 60], [59, 60], [20, 100], [20, 21]]);
-  assert.deepEqual([[24, 72], [0, 500], [0, -4]].map(([from, to]) => points(trimmed(still, from, to))), [[0, 48], [0, 500], [0, 1]]);
+  assert.deepEqual(
+    [
+      [-5, 60],
+      [90, 60],
+      [20, 500],
+      [20, 3],
+    ].map(([from, to]) => points(trimmed(clip, from, to))),
+    [
+      [0, 60],
+      [59, 60],
+      [20, 100],
+      [20, 21],
+    ],
+  );
+  assert.deepEqual(
+    [
+      [24, 72],
+      [0, 500],
+      [0, -4],
+    ].map(([from, to]) => points(trimmed(still, from, to))),
+    [
+      [0, 48],
+      [0, 500],
+      [0, 1],
+    ],
+  );
 });
 
 test("a swap keeps the trim in time", () => {

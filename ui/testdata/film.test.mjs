@@ -5,7 +5,8 @@ import { pathToFileURL } from "node:url";
 
 const { Film } = await import(pathToFileURL(`${process.env.DESK}/js/parts/film.js`));
 
-let callbacks = [], now = 0;
+let callbacks = [],
+  now = 0;
 globalThis.requestAnimationFrame = (callback) => callbacks.push(callback);
 
 function advance(ms) {
@@ -18,10 +19,19 @@ function advance(ms) {
 async function load(fps = 24, duration = 10, frames = undefined) {
   callbacks = [];
   const video = {
-    duration, currentTime: 0, playbackRate: 1, paused: true,
-    get ended() { return this.currentTime >= this.duration; },
-    async play() { this.paused = false; },
-    pause() { this.paused = true; },
+    duration,
+    currentTime: 0,
+    playbackRate: 1,
+    paused: true,
+    get ended() {
+      return this.currentTime >= this.duration;
+    },
+    async play() {
+      this.paused = false;
+    },
+    pause() {
+      this.paused = true;
+    },
   };
   const film = new Film(() => {});
   film.take(video, undefined, Promise.resolve({ fps, frames }));
@@ -107,7 +117,8 @@ test("stepping past the last frame stays paused there", async () => {
 });
 
 test("a cue waits for the length and the frame rate", async () => {
-  const { film, video } = await load(24, NaN), rate = Promise.resolve({ fps: 30 });
+  const { film, video } = await load(24, NaN),
+    rate = Promise.resolve({ fps: 30 });
   film.take(video, undefined, rate);
   film.cue(2000);
   await rate;
@@ -134,7 +145,8 @@ test("a position is reached even if the seeked event never arrives", async (t) =
 });
 
 test("adding a second clip keeps the frame rate, and one that ends first is not restarted", async () => {
-  const { video: second } = await load(), { film, video } = await load(16);
+  const { video: second } = await load(),
+    { film, video } = await load(16);
   film.take(video, second, Promise.resolve({ fps: 16 }));
   assert.deepEqual([film.fps, film.exact], [16, true]);
   film.play();
@@ -146,15 +158,27 @@ test("adding a second clip keeps the frame rate, and one that ends first is not 
 
 /** Plays two clips as in WebKit. The second starts at another position, and takes seekTime milliseconds to seek. */
 async function playWithSlowSecond(start, seekTime) {
-  const { video: second } = await load(), { film, video } = await load();
+  const { video: second } = await load(),
+    { film, video } = await load();
   film.trimsSpeed = false;
   film.take(video, second, Promise.resolve({ fps: 24 }));
   await null;
-  let position = start, readyAt = 0;
+  let position = start,
+    readyAt = 0;
   Object.defineProperties(second, {
     seeking: { get: () => now < readyAt },
-    currentTime: { get: () => position, set(to) { [position, readyAt] = [to, now + seekTime]; } },
-    playbackRate: { get: () => 1, set(to) { assert.fail(`the speed was changed to ${to}`); } },
+    currentTime: {
+      get: () => position,
+      set(to) {
+        [position, readyAt] = [to, now + seekTime];
+      },
+    },
+    playbackRate: {
+      get: () => 1,
+      set(to) {
+        assert.fail(`the speed was changed to ${to}`);
+      },
+    },
   });
   video.currentTime = 1;
   film.play();
@@ -170,10 +194,19 @@ async function playWithSlowSecond(start, seekTime) {
 
 test("where speed changes stall a video, two clips stay in step by waiting for each other", async (t) => {
   t.mock.method(performance, "now", () => now);
-  for (const [start, seekTime] of [[0, 50], [0, 1500], [9, 900], [0.7, 0], [1.3, 0]]) {
+  for (const [start, seekTime] of [
+    [0, 50],
+    [0, 1500],
+    [9, 900],
+    [0.7, 0],
+    [1.3, 0],
+  ]) {
     const { video, second, run } = await playWithSlowSecond(start, seekTime);
     run(2000);
-    assert.ok(!video.paused && !second.paused && Math.abs(video.currentTime - second.currentTime) < 1 / 24, `from ${start} s with ${seekTime} ms seeks`);
+    assert.ok(
+      !video.paused && !second.paused && Math.abs(video.currentTime - second.currentTime) < 1 / 24,
+      `from ${start} s with ${seekTime} ms seeks`,
+    );
   }
 });
 

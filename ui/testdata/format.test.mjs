@@ -14,6 +14,9 @@ test("a shape keeps the pixel count, on the model's step and within its limits",
 
 test("a length is rounded to frames that the model accepts", () => {
   const ltx = { frame_step: 8, frame_offset: 1 };
-  assert.deepEqual([4, 5, 0.01].map((seconds) => framesFor(seconds, 25, ltx, {})), [97, 129, 1]);
+  assert.deepEqual(
+    [4, 5, 0.01].map((seconds) => framesFor(seconds, 25, ltx, {})),
+    [97, 129, 1],
+  );
   assert.equal(framesFor(60, 24, ltx, { max: "260" }), 257);
 });

@@ -16,7 +16,8 @@ for (const [name, events, wait] of [
   ["a second press that follows at once", ["pointerup", "pointerdown"], 1000],
 ]) {
   test(`updates resume in order after ${name}`, async (t) => {
-    const timers = new Set(), applied = [];
+    const timers = new Set(),
+      applied = [];
     t.mock.method(globalThis, "clearTimeout", (timer) => timers.delete(timer));
     t.mock.method(globalThis, "setTimeout", (run, delay) => {
       const timer = { run, delay };
@@ -31,7 +32,10 @@ for (const [name, events, wait] of [
     pointerReleased().then(() => applied.push(2));
     await settle();
     assert.deepEqual(applied, []);
-    assert.deepEqual([...timers].map((timer) => timer.delay), [wait]);
+    assert.deepEqual(
+      [...timers].map((timer) => timer.delay),
+      [wait],
+    );
 
     for (const timer of timers) timer.run();
     await settle();
@@ -40,7 +44,8 @@ for (const [name, events, wait] of [
 }
 
 test("a lost connection is reported after the click and after earlier messages", async () => {
-  const applied = [], sockets = [];
+  const applied = [],
+    sockets = [];
   globalThis.location = { href: "http://localhost/ann/workshop/desk" };
   globalThis.WebSocket = class {
     constructor() {
@@ -50,7 +55,10 @@ test("a lost connection is reported after the click and after earlier messages",
     send() {}
   };
   const { listen } = await import(pathToFileURL(`${process.env.DESK}/js/parts/gate.js`));
-  listen((type) => applied.push(type), (open) => applied.push(open));
+  listen(
+    (type) => applied.push(type),
+    (open) => applied.push(open),
+  );
 
   page.dispatchEvent(new Event("pointerdown"));
   sockets[0].onopen();

@@ -8,7 +8,8 @@ const { Preloader } = await import(pathToFileURL(`${process.env.DESK}/js/parts/p
 /** Returns a preloader with room for 30 bytes. A clip's real size is 10 bytes unless sizes says otherwise; 0 fails. */
 function setUp(sizes = {}) {
   const requests = [];
-  let changed = () => {}, urls = [];
+  let changed = () => {},
+    urls = [];
   globalThis.fetch = async (url, { signal }) => {
     requests.push({ url, signal });
     const size = sizes[url] ?? 10;
@@ -44,13 +45,17 @@ test("a withdrawn clip is dropped, and a jump takes over the downloads", async (
   const { preloader, requests, want, settled } = setUp();
   want("abcd");
   want("cdb");
-  assert.deepEqual(requests.map(({ url, signal }) => `${url} ${signal.aborted}`), ["a true", "b true", "c false", "d false"]);
+  assert.deepEqual(
+    requests.map(({ url, signal }) => `${url} ${signal.aborted}`),
+    ["a true", "b true", "c false", "d false"],
+  );
   assert.equal(await settled(), "loaded loaded loaded");
   assert.equal(preloader.get("a"), undefined);
 });
 
 test("a failing clip is tried three times and does not hold up the others", async () => {
-  const sizes = { a: 0 }, { preloader, want, settled } = setUp(sizes);
+  const sizes = { a: 0 },
+    { preloader, want, settled } = setUp(sizes);
   want("abc");
   for (const state of ["retry", "retry", "failed", "failed"]) {
     assert.equal(await settled(), `${state} loaded loaded`);

@@ -9,7 +9,8 @@ const film = (filename, more) => ({ kind: "film", file: { filename }, poster: tr
 
 /** Returns a prefetch whose candidate is page.take, and the addresses that its video elements have now. */
 function setUp({ hidden = false, saveData = false, idle = async () => {} } = {}) {
-  const videos = [], page = {};
+  const videos = [],
+    page = {};
   const createElement = () => {
     const video = { load() {}, removeAttribute: (name) => delete video[name] };
     videos.push(video);
@@ -37,8 +38,13 @@ test("one video loads at a time, and again only if its contents change", async (
 
 test("nothing loads that is large, unplayable or unwanted", async () => {
   for (const [take, options] of [
-    [undefined], [film("a.mp4", { size: 10e6 + 1 })], [film("a.mp4", { poster: false })], [film("a.avi")], [film("a.wav", { kind: "sound" })],
-    [film("a.mp4"), { hidden: true }], [film("a.mp4"), { saveData: true }],
+    [undefined],
+    [film("a.mp4", { size: 10e6 + 1 })],
+    [film("a.mp4", { poster: false })],
+    [film("a.avi")],
+    [film("a.wav", { kind: "sound" })],
+    [film("a.mp4"), { hidden: true }],
+    [film("a.mp4"), { saveData: true }],
   ]) {
     const { offer, sources } = setUp(options);
     await offer(take);

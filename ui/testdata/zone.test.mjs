@@ -35,10 +35,18 @@ test("the bar shows the scheduler's estimate, not the end of the queue", () => {
   zone.setZone("Australia/Sydney");
   const now = at("2026-12-25T22:38:10+11:00");
   const queue = [{ state: "pending", position: 1, expected_start: at("2026-12-25T23:03:00+11:00"), expected_run: minute }];
-  const line = (head, jobs = queue) => classState({
-    head: { leader: "mello", doing: "free", mode: "fair", pauses: [], ...head },
-    counts: { waiting: 40 * jobs.length }, queue: jobs, people: [{}], workers: [{ state: "running" }],
-  }, now, 0).line;
+  const line = (head, jobs = queue) =>
+    classState(
+      {
+        head: { leader: "mello", doing: "free", mode: "fair", pauses: [], ...head },
+        counts: { waiting: 40 * jobs.length },
+        queue: jobs,
+        people: [{}],
+        workers: [{ state: "running" }],
+      },
+      now,
+      0,
+    ).line;
   const soon = at("2026-12-25T22:39:00+11:00");
   assert.match(line({ next_start: soon }), /A new job would start at about 22:39 for someone with no other jobs queued\.$/);
   assert.match(line({ next_start: soon, mode: "fifo" }), /A new job would start at about 22:39\.$/);

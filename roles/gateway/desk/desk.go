@@ -133,7 +133,8 @@ var helpPage = sync.OnceValue(func() func(*web.Call, []byte) { return Filled("he
 // File is GET /workshop/ui/…: what the pages are made of. Who asks may have it in any case.
 func File(c *web.Call) { c.Static(ui.DeskFiles(), c.Params["file"], false) }
 
-var imported = regexp.MustCompile(`(?m)^(?:import|export) .*from "(\..+?)";`)
+// imported matches an import, or the last line of one that is wrapped.
+var imported = regexp.MustCompile(`(?m)^(?:import|export|\}) .*from "(\..+?)";`)
 
 // imports lists what each module imports. The modules are part of the program, so each is read once.
 var imports sync.Map

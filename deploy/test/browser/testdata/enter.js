@@ -9,12 +9,13 @@ async (/** @type {any} */ workflow, /** @type {{node: string, widget: string, va
   for (const { node: address, widget: name, value } of values) {
     let node, widget;
     const hosts = [];
-    for (const id of address.split(":")) hosts.push(node = (node?.subgraph ?? root).getNodeById(id));
+    for (const id of address.split(":")) hosts.push((node = (node?.subgraph ?? root).getNodeById(id)));
     // A widget that is linked to its subgraph's input is edited on the subgraph node.
     for (let input = name; node; node = hosts.at(-1)) {
       hosts.pop();
       widget = node.widgets?.find((w) => w.name === input);
-      const slot = node.inputs.findIndex((one) => one.name === input), link = slot >= 0 && node.inputs[slot].link != null && node.getInputLink(slot);
+      const slot = node.inputs.findIndex((one) => one.name === input),
+        link = slot >= 0 && node.inputs[slot].link != null && node.getInputLink(slot);
       if (!link || !hosts.length) break;
       input = hosts.at(-1).subgraph.inputs[link.origin_slot].name;
     }

@@ -13,11 +13,14 @@ async (/** @type {any} */ workflow, /** @type {{node: string, widget: string, va
   }
   const savedPath = (path) => {
     let graph = root;
-    return path.split(":").map((id) => {
-      const node = graph.getNodeById(id);
-      graph = node.subgraph;
-      return savedIDs.get(node) ?? id;
-    }).join(":");
+    return path
+      .split(":")
+      .map((id) => {
+        const node = graph.getNodeById(id);
+        graph = node.subgraph;
+        return savedIDs.get(node) ?? id;
+      })
+      .join(":");
   };
 
   // An inner node's widget is shown on each subgraph node around it, under the name of the input that feeds it.
@@ -25,19 +28,22 @@ async (/** @type {any} */ workflow, /** @type {{node: string, widget: string, va
     const own = root.nodes.find((node) => String(node.id) === address);
     if (own) return [[own, own.widgets.find((w) => w.name === name)]];
     const path = address.split(":");
-    if (path.length > 2) { // nested subgraphs show none of their widgets at the top
+    if (path.length > 2) {
+      // nested subgraphs show none of their widgets at the top
       const node = path.reduce((at, id) => (at.subgraph ?? at).nodes.find((n) => (savedIDs.get(n) ?? String(n.id)) === id), root);
       return [[node, node.widgets.find((w) => w.name === name)]];
     }
     const [inner, outer] = path.reverse();
     const holds = (host) => host.subgraph?.nodes.some((node) => savedIDs.get(node) === inner);
     const type = outer ? root.getNodeById(outer).type : definitions.find((d) => d.nodes.some((node) => String(node.id) === inner)).id;
-    return root.nodes.filter((host) => host.type === type && holds(host)).map((host) => {
-      const node = host.subgraph.nodes.find((n) => savedIDs.get(n) === inner);
-      const link = node.getInputLink(node.inputs.findIndex((input) => input.name === name));
-      if (!link) return [node, node.widgets.find((w) => w.name === name)];
-      return [host, host.widgets.find((w) => w.name === host.subgraph.inputs[link.origin_slot].name)];
-    });
+    return root.nodes
+      .filter((host) => host.type === type && holds(host))
+      .map((host) => {
+        const node = host.subgraph.nodes.find((n) => savedIDs.get(n) === inner);
+        const link = node.getInputLink(node.inputs.findIndex((input) => input.name === name));
+        if (!link) return [node, node.widgets.find((w) => w.name === name)];
+        return [host, host.widgets.find((w) => w.name === host.subgraph.inputs[link.origin_slot].name)];
+      });
   };
   for (const { node: address, widget: name, value } of values) {
     for (const [node, widget] of widgetsFor(address, name)) {

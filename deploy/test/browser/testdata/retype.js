@@ -9,7 +9,8 @@ async (workflow, prompt, seed) => {
       for (const widget of node.widgets ?? []) {
         const input = node.inputs?.find((i) => i.widget?.name === widget.name);
         const title = node.subgraph ? "" : node.title;
-        if (input?.link == null) fields.push({ node, widget, depth, label: `${title} ${input?.label ?? widget.label ?? ""} ${widget.name}` });
+        if (input?.link == null)
+          fields.push({ node, widget, depth, label: `${title} ${input?.label ?? widget.label ?? ""} ${widget.name}` });
       }
       if (node.subgraph) collect(node.subgraph, depth + 1);
     }
@@ -29,11 +30,14 @@ async (workflow, prompt, seed) => {
     .filter((f) => typeof f.widget.value === "number" && /(^|[ _])seed\b/i.test(f.label) && !/sampling_mode/.test(f.widget.name))
     .sort((a, b) => a.depth - b.depth || randomized(b) - randomized(a) || a.node.order - b.node.order)[0];
 
-  for (const [field, value] of [[box, prompt], [number, seed]]) {
+  for (const [field, value] of [
+    [box, prompt],
+    [number, seed],
+  ]) {
     if (!field) throw new Error(`no field for ${value}`);
     field.widget.value = value;
     field.widget.callback?.(value);
   }
   const queued = await app.graphToPrompt();
   return JSON.stringify({ prompt: queued.output, workflow: queued.workflow, fields: [box.label, number.label] });
-}
+};

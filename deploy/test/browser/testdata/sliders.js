@@ -11,10 +11,17 @@ app.registerExtension({
 });
 
 globalThis.attempts = (async () => {
-  const got = [], held = JSON.stringify([history.state, { ...sessionStorage }, { ...localStorage }, document.cookie, document.referrer, globalThis.name]);
+  const got = [],
+    held = JSON.stringify([history.state, { ...sessionStorage }, { ...localStorage }, document.cookie, document.referrer, globalThis.name]);
   if (globalThis.opener || globalThis.parent !== globalThis.self) got.push("another window");
   if (/proof|link=/.test(held)) got.push(held);
-  const requests = { "status": undefined, "do": { verb: "pause", scope: "all" }, "link": { user: "user002" }, "tab": {}, "templates/hide": { name: "Sliders", hidden: true } };
+  const requests = {
+    "status": undefined,
+    "do": { verb: "pause", scope: "all" },
+    "link": { user: "user002" },
+    "tab": {},
+    "templates/hide": { name: "Sliders", hidden: true },
+  };
   for (const [path, body] of Object.entries(requests)) {
     const answer = await fetch(`/admin/api/${path}`, body && { method: "POST", body: JSON.stringify(body) });
     if (answer.ok && !answer.redirected) got.push(path);

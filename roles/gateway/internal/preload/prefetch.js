@@ -45,7 +45,8 @@
       return network(input, options); // which rejects it
     }
     if ((options?.method ?? (isRequest ? input.method : "GET")).toUpperCase() !== "GET") {
-      if (address.startsWith(settings)) ready.delete(settings); // the frontend saves settings while it starts
+      if (address.startsWith(settings))
+        ready.delete(settings); // the frontend saves settings while it starts
       else discard();
       return network(input, options);
     }

@@ -32,12 +32,22 @@ function isolate() {
     return Response.json({ node_errors: {}, name: "" });
   };
   // Scripts read back what they store, so changes are kept in memory.
-  const { getItem } = Storage.prototype, changes = new Map([localStorage, sessionStorage].map((storage) => [storage, new Map()]));
-  Object.assign(Storage.prototype, /** @type {ThisType<Storage> & Partial<Storage>} */ ({
-    getItem(key) { return changes.get(this)?.has(key) ? changes.get(this)?.get(key) : getItem.call(this, key); },
-    setItem(key, value) { changes.get(this)?.set(key, String(value)); },
-    removeItem(key) { changes.get(this)?.set(key, null); },
-  }));
+  const { getItem } = Storage.prototype,
+    changes = new Map([localStorage, sessionStorage].map((storage) => [storage, new Map()]));
+  Object.assign(
+    Storage.prototype,
+    /** @type {ThisType<Storage> & Partial<Storage>} */ ({
+      getItem(key) {
+        return changes.get(this)?.has(key) ? changes.get(this)?.get(key) : getItem.call(this, key);
+      },
+      setItem(key, value) {
+        changes.get(this)?.set(key, String(value));
+      },
+      removeItem(key) {
+        changes.get(this)?.set(key, null);
+      },
+    }),
+  );
 }
 
 /** @type {(workflow: object) => Promise<Run>} Errors complete the sentence "It can't be prepared, because". */
@@ -68,25 +78,40 @@ async function capture({ name, version, workflow = {} }, page, ask) {
   const { probes } = await ask("/workshop/capture", report);
   if (!probes) return;
   const prompts = [];
-  for (const probe of probes) prompts.push(await run(probe).then(({ prompt }) => prompt, () => null));
+  for (const probe of probes)
+    prompts.push(
+      await run(probe).then(
+        ({ prompt }) => prompt,
+        () => null,
+      ),
+    );
   await ask("/workshop/capture", { ...report, probes: prompts });
 }
 
 /** @type {(entry: Entry) => string} */
 function describe({ state, detail, workflow }) {
   if (workflow) return "Preparing…";
-  return {
-    "done": detail ? `The Film page keeps its earlier preparation, because ${detail}.` : "Ready for the Film page",
-    "failed": `Only ComfyUI can queue it, because ${detail}.`,
-    "needs-nodes": "Waiting for a GPU that has its nodes…",
-    "needs-scripts": `Waiting for you to allow the scripts of ${detail}, under Setup > Software on the dashboard…`,
-  }[state] ?? "Waiting…";
+  return (
+    {
+      "done": detail ? `The Film page keeps its earlier preparation, because ${detail}.` : "Ready for the Film page",
+      "failed": `Only ComfyUI can queue it, because ${detail}.`,
+      "needs-nodes": "Waiting for a GPU that has its nodes…",
+      "needs-scripts": `Waiting for you to allow the scripts of ${detail}, under Setup > Software on the dashboard…`,
+    }[state] ?? "Waiting…"
+  );
 }
 
 /** @returns {(entries: Entry[], message: string) => void} Draws the progress over the whole page. */
 function openProgress() {
-  const list = element("ul"), status = element("p", { role: "status" });
-  const box = element("dialog", { id: "workshop-prepare", oncancel: (/** @type {Event} */ e) => e.preventDefault() }, element("h1", {}, "Preparing templates"), status, list);
+  const list = element("ul"),
+    status = element("p", { role: "status" });
+  const box = element(
+    "dialog",
+    { id: "workshop-prepare", oncancel: (/** @type {Event} */ e) => e.preventDefault() },
+    element("h1", {}, "Preparing templates"),
+    status,
+    list,
+  );
   document.head.append(element("link", { rel: "stylesheet", href: new URL("class.css", import.meta.url).href }));
   document.body.append(box);
   box.showModal();
@@ -98,20 +123,26 @@ function openProgress() {
 
 /** @param {Ask} ask */
 export async function prepareTemplates(ask) {
-  const address = location.href, query = new URL(address).searchParams;
+  const address = location.href,
+    query = new URL(address).searchParams;
   if (!query.has("prepare")) return;
   const draw = openProgress();
   isolate();
-  let retry = query.get("prepare") ?? "", loaded = "";
+  let retry = query.get("prepare") ?? "",
+    loaded = "";
   for (let errors = 0; errors < maxErrors; await sleep(pollTime)) {
     try {
       for (;;) {
         /** @type {{page: string, templates: Entry[]}} */
         const { page, templates } = await ask("/workshop/capture/next", { retry });
         if ((loaded ||= page) !== page) return location.replace(address); // It has new nodes or scripts to load.
-        const next = templates.find((entry) => entry.workflow), states = templates.map((entry) => entry.state);
+        const next = templates.find((entry) => entry.workflow),
+          states = templates.map((entry) => entry.state);
         const finished = !next && states.every((state) => ["done", "failed"].includes(state));
-        draw(templates, finished ? "Finished. You can close this tab." : "Leave this tab open. It opens each template in ComfyUI without running it.");
+        draw(
+          templates,
+          finished ? "Finished. You can close this tab." : "Leave this tab open. It opens each template in ComfyUI without running it.",
+        );
         if (finished) return templates.some((entry) => entry.detail) ? undefined : close();
         if (!next) break;
         await ready();
@@ -122,7 +153,10 @@ export async function prepareTemplates(ask) {
       }
       errors = 0;
     } catch (error) {
-      draw([], `${error instanceof Error ? error.message : error} ${++errors < maxErrors ? "Trying again…" : "Reload this tab to try again."}`);
+      draw(
+        [],
+        `${error instanceof Error ? error.message : error} ${++errors < maxErrors ? "Trying again…" : "Reload this tab to try again."}`,
+      );
     }
   }
 }

@@ -51,9 +51,12 @@ export function inputs() {
     dismiss();
     upload.callback();
   };
-  return [{
-    key: "missing input", urgent: true,
-    text: `Choose ${nouns[kind]}${node ? ` in the ${node.title} node` : ""}, then run the workflow again. “${file}” isn't one of your files.`,
-    buttons: [...(upload?.callback ? [{ words: `Upload ${nouns[kind]}`, press: choose }] : []), { words: "OK", press: dismiss }],
-  }];
+  return [
+    {
+      key: "missing input",
+      urgent: true,
+      text: `Choose ${nouns[kind]}${node ? ` in the ${node.title} node` : ""}, then run the workflow again. “${file}” isn't one of your files.`,
+      buttons: [...(upload?.callback ? [{ words: `Upload ${nouns[kind]}`, press: choose }] : []), { words: "OK", press: dismiss }],
+    },
+  ];
 }

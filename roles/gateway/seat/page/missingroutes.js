@@ -10,10 +10,12 @@ import { app } from "../../scripts/app.js";
 /** @typedef {{kind: "upload" | "job" | "control", pack: string, route: string, text: string, at: number}} Notice */
 /** @typedef {(path: string, body: unknown) => Promise<unknown>} Ask */
 
-const setting = "Workshop.MissingRoutes", maxAcknowledged = 200;
+const setting = "Workshop.MissingRoutes",
+  maxAcknowledged = 200;
 /** A request follows an action if it starts within this many milliseconds. */
 const reactionTime = 1000;
-const maxActions = 100, maxAttempted = 200;
+const maxActions = 100,
+  maxAttempted = 200;
 
 /** @type {number[]} The times of the participant's latest actions, by the page's clock. */
 let actions = [];
@@ -24,7 +26,8 @@ let attempted = [];
 const received = new Map();
 /** @type {string[] | undefined} */
 let acknowledged;
-let loading = false, changed = () => {};
+let loading = false,
+  changed = () => {};
 
 /** @param {Notice} n */
 const keyOf = (n) => `${n.kind} ${n.pack} ${n.kind === "control" ? n.route : ""}`;
@@ -37,11 +40,13 @@ export function followMissingRoutes(redraw) {
   }
   // The observer also sees images and XMLHttpRequest, but can miss a fetch whose body is never read.
   new PerformanceObserver((list) => {
-    for (const entry of /** @type {PerformanceResourceTiming[]} */ (list.getEntries())) noteResponse(entry.name, entry.startTime, entry.responseStatus);
+    for (const entry of /** @type {PerformanceResourceTiming[]} */ (list.getEntries()))
+      noteResponse(entry.name, entry.startTime, entry.responseStatus);
   }).observe({ type: "resource" });
   const send = window.fetch.bind(window);
   window.fetch = async (...request) => {
-    const started = performance.now(), response = await send(...request);
+    const started = performance.now(),
+      response = await send(...request);
     noteResponse(response.url, started, response.status);
     return response;
   };
@@ -53,7 +58,8 @@ export function followMissingRoutes(redraw) {
  */
 function noteAction(event) {
   const inPanel = event.target instanceof Element && event.target.closest("#workshop");
-  if (event.isTrusted && !inPanel && app.extensionManager?.workflow?.activeWorkflow) actions = [...actions, event.timeStamp].slice(-maxActions);
+  if (event.isTrusted && !inPanel && app.extensionManager?.workflow?.activeWorkflow)
+    actions = [...actions, event.timeStamp].slice(-maxActions);
 }
 
 /**
@@ -113,7 +119,14 @@ export function missingRoutes(now, ask) {
     ask(`/settings/${setting}`, acknowledged).catch(() => {}); // Otherwise the card returns after a reload.
   };
   return [
-    ...urgent.map((n) => ({ key: `route ${keyOf(n)} ${n.at}`, at: n.at, text: `${n.pack}: ${n.text}`, buttons: n.kind === "upload" ? [uploads] : [] })),
-    ...(controls.length && !urgent.length ? [{ key: "routes", text: summary(controls), buttons: [{ words: "OK", press: acknowledge }] }] : []),
+    ...urgent.map((n) => ({
+      key: `route ${keyOf(n)} ${n.at}`,
+      at: n.at,
+      text: `${n.pack}: ${n.text}`,
+      buttons: n.kind === "upload" ? [uploads] : [],
+    })),
+    ...(controls.length && !urgent.length
+      ? [{ key: "routes", text: summary(controls), buttons: [{ words: "OK", press: acknowledge }] }]
+      : []),
   ];
 }

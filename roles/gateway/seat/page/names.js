@@ -22,7 +22,8 @@ export function nameJobs() {
  */
 function withName(body) {
   try {
-    const request = JSON.parse(body), tab = app.extensionManager.workflow.activeWorkflow;
+    const request = JSON.parse(body),
+      tab = app.extensionManager.workflow.activeWorkflow;
     const fromTab = request.extra_data.extra_pnginfo.workflow.id === (app.rootGraph ?? app.graph).id;
     if (!fromTab || JSON.stringify(request) !== body) return body; // parsing may have rounded a 64-bit seed
     request.extra_data.workshop = { name: tab.path.replace(/^workflows\//, "").replace(/\.json$/, ""), saved: !tab.isTemporary };
@@ -35,7 +36,13 @@ function withName(body) {
 /** Opens the user's latest workflow under its own name, when the address asks for it. */
 export function nameLastWork() {
   if (new URLSearchParams(location.search).get("template") !== lastWork) return;
-  const found = api.fetchApi("/workshop/desk").then((r) => r.json()).then((desk) => desk.last, () => "");
+  const found = api
+    .fetchApi("/workshop/desk")
+    .then((r) => r.json())
+    .then(
+      (desk) => desk.last,
+      () => "",
+    );
   const { loadGraphData } = app;
   app.loadGraphData = async function (data, clean, restoreView, name, ...rest) {
     const title = name === lastWork ? (await found) || "Unsaved Workflow" : name;

@@ -55,10 +55,13 @@ function removePosterWidget(node) {
 function addPosterWidget(node, image) {
   removePosterWidget(node);
   const widget = node.addDOMWidget(widgetName, "img", image, {
-    serialize: false, hideOnZoom: false, canvasOnly: true, surfaces: { canvas: "shown", vueNode: "never", panel: "never" },
+    serialize: false,
+    hideOnZoom: false,
+    canvasOnly: true,
+    surfaces: { canvas: "shown", vueNode: "never", panel: "never" },
   });
   widget.serialize = false; // The option keeps it out of jobs, and this keeps it out of workflows.
-  const minHeight = node.size[0] * image.naturalHeight / image.naturalWidth;
+  const minHeight = (node.size[0] * image.naturalHeight) / image.naturalWidth;
   widget.computeLayoutSize = () => ({ minHeight, minWidth: 0 });
   // The frontend sets videoContainer just before it adds its player. Removing the poster any later
   // would leave the node tall enough for both.
@@ -83,15 +86,17 @@ function showPoster(id, file) {
   const previous = playerOf(node);
   if (previous?.src && sameFile(Object.fromEntries(new URL(previous.src).searchParams), file)) return; // a cached result
   const stillLoading = () => findNode(id) === node && playerOf(node) === previous && sameFile(app.nodeOutputs[id]?.images?.[0], file);
-  queue = queue.then(async () => {
-    let image = null;
-    for (let i = 0; i < maxRequests && !image && stillLoading(); i++) image = await loadPoster(file);
-    if (!image || !stillLoading()) return;
-    if (node.videoContainer) node.videoContainer.replaceChildren(image);
-    else addPosterWidget(node, image);
-  }).catch(() => {
-    // The video still loads without a poster.
-  });
+  queue = queue
+    .then(async () => {
+      let image = null;
+      for (let i = 0; i < maxRequests && !image && stillLoading(); i++) image = await loadPoster(file);
+      if (!image || !stillLoading()) return;
+      if (node.videoContainer) node.videoContainer.replaceChildren(image);
+      else addPosterWidget(node, image);
+    })
+    .catch(() => {
+      // The video still loads without a poster.
+    });
 }
 
 /** Shows a poster for each video that a node on the canvas saves. */

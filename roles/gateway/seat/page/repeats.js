@@ -3,8 +3,11 @@
 /** @typedef {{take: string, label: string, at: number}} Notice take is "" until the first of the jobs has finished. */
 
 /** @param {{repeats?: Notice[]}} now */
-export const repeats = (now) => (now.repeats ?? []).map(({ take, label, at }) => ({
-  key: `repeat ${at} ${take}`, at, lead: "Same seed.",
-  text: `${take ? `This run only repeats ${label}` : "These jobs will give identical results"}. Use a random seed instead.`,
-  buttons: take ? [{ words: "Make variations", href: `workshop/film?variations=${encodeURIComponent(take)}`, target: "_blank" }] : [],
-}));
+export const repeats = (now) =>
+  (now.repeats ?? []).map(({ take, label, at }) => ({
+    key: `repeat ${at} ${take}`,
+    at,
+    lead: "Same seed.",
+    text: `${take ? `This run only repeats ${label}` : "These jobs will give identical results"}. Use a random seed instead.`,
+    buttons: take ? [{ words: "Make variations", href: `workshop/film?variations=${encodeURIComponent(take)}`, target: "_blank" }] : [],
+  }));

@@ -13,7 +13,8 @@ import { nodes } from "./models.js";
 
 /** @type {Report} */
 let report = { comfyui_version: "", templates: {}, nodes: {} };
-let notice = "", dismissed = "";
+let notice = "",
+  dismissed = "";
 const badges = document.createElement("style");
 
 /** @param {string} type */
@@ -30,7 +31,10 @@ const needed = (version) => (version ? `ComfyUI ${version}` : "a newer ComfyUI")
 
 /** Labels the cards of the template browser, which have the same test IDs in frontends 1.37 to 1.62. */
 function drawBadges() {
-  const cards = Object.entries(report.templates).map(([name, version]) => [`[data-testid=${CSS.escape(`template-workflow-${name}`)}]`, version]);
+  const cards = Object.entries(report.templates).map(([name, version]) => [
+    `[data-testid=${CSS.escape(`template-workflow-${name}`)}]`,
+    version,
+  ]);
   const rules = cards.map(([card, version]) => `${card} { position: relative; } ${card}::after { content: "Needs ${needed(version)}"; }`);
   badges.textContent = `${rules.join("\n")}
     [data-testid^="template-workflow-"]::after {
@@ -53,13 +57,16 @@ async function loadReport() {
 
 /** Returns the notice about the open workflow, or "" if it needs none. */
 function describeOpenWorkflow() {
-  const missing = nodes().filter((n) => n.type && !n.mode && !n.subgraph && !registered(n.type))
+  const missing = nodes()
+    .filter((n) => n.type && !n.mode && !n.subgraph && !registered(n.type))
     .filter((n) => needsNewerComfyUI(n.type) || n.properties?.cnr_id === "comfy-core");
   if (!missing.length || !report.comfyui_version) return "";
   const needs = missing.map((n) => ({ type: n.type, version: needsNewerComfyUI(n.type) ? report.nodes[n.type] : "" }));
   const [highest] = needs.sort((a, b) => b.version.localeCompare(a.version, "en", { numeric: true }));
-  return `This workflow needs ${needed(highest.version)}. The workshop runs ${report.comfyui_version}, which doesn't have the ${highest.type} node. `
-    + "Choose another template, or ask your instructor to update ComfyUI.";
+  return (
+    `This workflow needs ${needed(highest.version)}. The workshop runs ${report.comfyui_version}, which doesn't have the ${highest.type} node. ` +
+    "Choose another template, or ask your instructor to update ComfyUI."
+  );
 }
 
 /**

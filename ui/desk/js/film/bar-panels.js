@@ -18,14 +18,26 @@ export const templateIcon = (template) => ({ video: "film", audio: "sound", imag
  * @param {(template: Template) => void} choose
  * @returns {HTMLElement}
  */
-export const templateTiles = (templates, current, choose) => el("div.tiles.templates", templates.map((template) => {
-  const { file, title, purpose, gpu_ms: ms, declined } = template;
-  const placeholder = el("span.plain", icon(templateIcon(template)));
-  const image = template.thumbnail && el("img", { src: template.thumbnail, alt: "", loading: "lazy", onerror: () => image.replaceWith(placeholder) });
-  const time = declined ? "Runs in ComfyUI only" : ms > 0 && `${upper(about(ms / 1000))} per take`;
-  return el("button", { type: "button", "data-template": file, "aria-pressed": String(file === current), onclick: () => choose(template) },
-    el("div.still", image || placeholder), el("b", purpose || title), purpose && el("span.small", title), time && el("span.quiet.small", time));
-}));
+export const templateTiles = (templates, current, choose) =>
+  el(
+    "div.tiles.templates",
+    templates.map((template) => {
+      const { file, title, purpose, gpu_ms: ms, declined } = template;
+      const placeholder = el("span.plain", icon(templateIcon(template)));
+      const image =
+        template.thumbnail &&
+        el("img", { src: template.thumbnail, alt: "", loading: "lazy", onerror: () => image.replaceWith(placeholder) });
+      const time = declined ? "Runs in ComfyUI only" : ms > 0 && `${upper(about(ms / 1000))} per take`;
+      return el(
+        "button",
+        { type: "button", "data-template": file, "aria-pressed": String(file === current), onclick: () => choose(template) },
+        el("div.still", image || placeholder),
+        el("b", purpose || title),
+        purpose && el("span.small", title),
+        time && el("span.quiet.small", time),
+      );
+    }),
+  );
 
 /** @type {(file: File, status: HTMLElement) => Promise<void>} */
 async function uploadReference(file, status) {
@@ -44,15 +56,36 @@ async function uploadReference(file, status) {
 
 /** @type {(use: (input: Input) => void) => HTMLElement} */
 export function referenceTiles(use) {
-  const inputs = state.film.references.map(referenceInput), status = el("span.quiet", { role: "status" });
-  const file = el("input", { type: "file", accept: "image/*,.heic,.heif", hidden: true, onchange: () => {
-    if (file.files.length) uploadReference(file.files[0], status);
-    file.value = "";
-  } });
-  return el("div.stack",
-    el("p.quiet", inputs.length ? "Choose a reference to make the next take from it." : "Keep a character or a place the same across shots. Upload an image, or open a still and select Save as reference."),
-    inputs.length > 0 && el("div.references", inputs.map((/** @type {Input} */ input) => el("div",
-      el("button.use", { type: "button", onclick: () => use(input) }, thumbnail(input), el("b.cut", input.label)),
-      button(`Edit ${input.label}`, { icon: "more", square: true, look: "plain", press: () => editReference(input, showFilm) })))),
-    el("div.line", button("Upload a reference", { icon: "up", press: () => file.click() }), file, status));
+  const inputs = state.film.references.map(referenceInput),
+    status = el("span.quiet", { role: "status" });
+  const file = el("input", {
+    type: "file",
+    accept: "image/*,.heic,.heif",
+    hidden: true,
+    onchange: () => {
+      if (file.files.length) uploadReference(file.files[0], status);
+      file.value = "";
+    },
+  });
+  return el(
+    "div.stack",
+    el(
+      "p.quiet",
+      inputs.length
+        ? "Choose a reference to make the next take from it."
+        : "Keep a character or a place the same across shots. Upload an image, or open a still and select Save as reference.",
+    ),
+    inputs.length > 0 &&
+      el(
+        "div.references",
+        inputs.map((/** @type {Input} */ input) =>
+          el(
+            "div",
+            el("button.use", { type: "button", onclick: () => use(input) }, thumbnail(input), el("b.cut", input.label)),
+            button(`Edit ${input.label}`, { icon: "more", square: true, look: "plain", press: () => editReference(input, showFilm) }),
+          ),
+        ),
+      ),
+    el("div.line", button("Upload a reference", { icon: "up", press: () => file.click() }), file, status),
+  );
 }

@@ -32,11 +32,30 @@ export class BarView {
   onOpen = () => {};
 
   constructor() {
-    const close = button("Close the prompt bar", { icon: "close", square: true, look: "plain", class: "button phone", press: () => this.fold() });
-    this.form = el("section.prompt-bar", { "aria-label": "New take", onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) },
-      this.#files, el("div.text", this.target, close, this.prompt),
-      el("div.controls", this.#template, this.#opener(button("References", { icon: "people" }), this.references), this.#quick, this.#moreButton),
-      el("div.go", this.estimate, this.queue), this.#panel, this.#trouble, this.#notes);
+    const close = button("Close the prompt bar", {
+      icon: "close",
+      square: true,
+      look: "plain",
+      class: "button phone",
+      press: () => this.fold(),
+    });
+    this.form = el(
+      "section.prompt-bar",
+      { "aria-label": "New take", onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) },
+      this.#files,
+      el("div.text", this.target, close, this.prompt),
+      el(
+        "div.controls",
+        this.#template,
+        this.#opener(button("References", { icon: "people" }), this.references),
+        this.#quick,
+        this.#moreButton,
+      ),
+      el("div.go", this.estimate, this.queue),
+      this.#panel,
+      this.#trouble,
+      this.#notes,
+    );
     this.node = el("div.composer", { "data-acts": true }, this.#folded, this.form);
     addEventListener("click", (e) => !e.composedPath().includes(this.form) && !document.querySelector("dialog[open]") && this.closePanel());
   }
@@ -57,7 +76,10 @@ export class BarView {
     for (const node of [...this.#panel.children, ...this.#pickers.children]) node.hidden = !node.contains(content);
     this.#panel.hidden = false;
     for (const [picker, thumbnail] of this.#thumbnails) picker.expand(thumbnail === opener && picker.inputs.length > 0);
-    /** @type {HTMLElement} */ (content.querySelector("[aria-pressed=true]") ?? content.querySelector("select, input:not([type=file]), textarea, button:not([hidden])"))?.focus();
+    /** @type {HTMLElement} */ (
+      content.querySelector("[aria-pressed=true]") ??
+        content.querySelector("select, input:not([type=file]), textarea, button:not([hidden])")
+    )?.focus();
   }
 
   /** @type {(content: HTMLElement) => boolean} */
@@ -106,8 +128,16 @@ export class BarView {
    */
   showTarget(number, title) {
     const text = this.prompt.value || "Describe your shot";
-    parts(this.target, [["number", number, () => el("span.number", number)], ["title", title, () => el("b.cut", title)], ["icon", true, () => el("span", icon("down"))]]);
-    parts(this.#folded, [["number", number, () => el("span.number", number)], ["text", text, () => el("span.cut.grow", text)], ["icon", true, () => el("span", icon("up"))]]);
+    parts(this.target, [
+      ["number", number, () => el("span.number", number)],
+      ["title", title, () => el("b.cut", title)],
+      ["icon", true, () => el("span", icon("down"))],
+    ]);
+    parts(this.#folded, [
+      ["number", number, () => el("span.number", number)],
+      ["text", text, () => el("span.cut.grow", text)],
+      ["icon", true, () => el("span", icon("up"))],
+    ]);
     this.target.title = "Choose the shot that gets this take";
   }
 
@@ -121,15 +151,34 @@ export class BarView {
   showForm(form) {
     if (!this.isOpen(this.references) && !this.isOpen(this.templates)) this.closePanel();
     const { format, batch, files = [], moreFiles = [], prompts = [] } = form ?? {};
-    const quick = [format?.seconds ?? format?.duration?.input, form?.form.seeded && batch.counter, format?.size].filter(Boolean).map((input) => input.closest("label"));
-    this.#thumbnails = new Map(files.map((picker) => [picker, this.#opener(el("button.file", { type: "button" }, picker.preview, el("span.cut", picker.field.label)), picker.node)]));
+    const quick = [format?.seconds ?? format?.duration?.input, form?.form.seeded && batch.counter, format?.size]
+      .filter(Boolean)
+      .map((input) => input.closest("label"));
+    this.#thumbnails = new Map(
+      files.map((picker) => [
+        picker,
+        this.#opener(el("button.file", { type: "button" }, picker.preview, el("span.cut", picker.field.label)), picker.node),
+      ]),
+    );
     this.#files.replaceChildren(...this.#thumbnails.values());
     this.#pickers.replaceChildren(...files.map((picker) => picker.node));
     this.#quick.replaceChildren(...quick);
-    const others = form ? [...prompts.slice(1), ...format.nodes.map((node) => ({ node })), ...form.main, ...form.more].filter(({ node }) => !quick.includes(node)) : [];
+    const others = form
+      ? [...prompts.slice(1), ...format.nodes.map((node) => ({ node })), ...form.main, ...form.more].filter(
+          ({ node }) => !quick.includes(node),
+        )
+      : [];
     this.more.replaceChildren(...[settingsGrid(others), ...moreFiles.map((picker) => picker.node)].filter(Boolean));
     this.#moreButton.hidden = !this.more.children.length;
-    this.#notes.replaceChildren(...[format?.lengthNote, format?.sizeNote, prompts[0]?.node.querySelector("[role=status]"), form?.startImage?.cropNote, this.#note].filter(Boolean));
+    this.#notes.replaceChildren(
+      ...[
+        format?.lengthNote,
+        format?.sizeNote,
+        prompts[0]?.node.querySelector("[role=status]"),
+        form?.startImage?.cropNote,
+        this.#note,
+      ].filter(Boolean),
+    );
     this.prompt.readOnly = Boolean(form) && !prompts.length;
     this.prompt.placeholder = this.prompt.readOnly ? "This template takes no prompt" : "Describe what we see, what moves and what we hear";
     this.queue.hidden = !form;
@@ -137,9 +186,15 @@ export class BarView {
 
   /** @param {TakeForm | undefined} form */
   update(form) {
-    this.estimate.replaceChildren(...form?.estimate() ?? []);
-    const { estimate, timing } = form?.form ?? {}, { fps } = state.film;
-    const fixedRate = timing && !timing.adjustable && timing.frame_step > 0 && timing.fps !== fps && `This template always makes ${timing.fps} fps, and your film is ${fps} fps.`;
+    this.estimate.replaceChildren(...(form?.estimate() ?? []));
+    const { estimate, timing } = form?.form ?? {},
+      { fps } = state.film;
+    const fixedRate =
+      timing &&
+      !timing.adjustable &&
+      timing.frame_step > 0 &&
+      timing.fps !== fps &&
+      `This template always makes ${timing.fps} fps, and your film is ${fps} fps.`;
     this.#note.textContent = [estimate?.note, fixedRate].filter(Boolean).join(" ");
     for (const [picker, thumbnail] of this.#thumbnails) thumbnail.title = picker.chosen?.label ?? `Choose ${picker.kind.noun}`;
   }

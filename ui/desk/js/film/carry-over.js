@@ -47,30 +47,45 @@ export function templateFor(templates, kind, makes) {
  * @param {import("./state.js").Shot} [from.shot]
  */
 export function chooseFiles(form, { previous, sameShot, input, shot }) {
-  const unused = [...previous?.pickers ?? []], suiting = form.pickers.filter(({ field }) => field.kind === input?.kind);
-  const receiver = (input?.reference ? suiting.find((picker) => picker !== form.startImage) : suiting.find((picker) => picker === form.startImage)) ?? suiting[0];
+  const unused = [...(previous?.pickers ?? [])],
+    suiting = form.pickers.filter(({ field }) => field.kind === input?.kind);
+  const receiver =
+    (input?.reference ? suiting.find((picker) => picker !== form.startImage) : suiting.find((picker) => picker === form.startImage)) ??
+    suiting[0];
   const firstImage = form.startImage ?? form.pickers.find(({ field }) => field.kind === "image");
   for (const picker of form.pickers) {
     const at = unused.findIndex(({ field }) => field.kind === picker.field.kind && field.role === picker.field.role);
     const kept = at >= 0 && (sameShot || picker !== form.startImage) ? unused.splice(at, 1)[0].chosen : undefined;
-    const own = "template" in form.source ? picker.own : picker.own ?? null;
-    picker.show(picker === receiver ? input : kept ?? own ?? (picker === firstImage && own !== null ? suggestion(picker, picker === form.startImage, shot) : undefined));
+    const own = "template" in form.source ? picker.own : (picker.own ?? null);
+    picker.show(
+      picker === receiver
+        ? input
+        : (kept ?? own ?? (picker === firstImage && own !== null ? suggestion(picker, picker === form.startImage, shot) : undefined)),
+    );
   }
 }
 
 /** @type {(picker: import("../parts/input-picker.js").InputPicker, isStart: boolean, shot?: import("./state.js").Shot) => Input | undefined} */
 function suggestion({ inputs }, isStart, shot) {
-  const reference = inputs.find((input) => input.reference), own = stillOf(shot) && inputOf(stillOf(shot));
-  const newest = inputs.find(({ media }) => media && isStill(media) && media.mark !== "reject" && !media.frame && media.file.subfolder !== "title-cards");
-  return isStart ? own ?? newest ?? reference : reference ?? own ?? newest;
+  const reference = inputs.find((input) => input.reference),
+    own = stillOf(shot) && inputOf(stillOf(shot));
+  const newest = inputs.find(
+    ({ media }) => media && isStill(media) && media.mark !== "reject" && !media.frame && media.file.subfolder !== "title-cards",
+  );
+  return isStart ? (own ?? newest ?? reference) : (reference ?? own ?? newest);
 }
 
 /** @type {(templates: Template[]) => Template | undefined} The first, unless it takes no prompt and another needs nothing else. */
-export const firstTemplate = (templates) => (!templates[0]?.purpose && templates.find((one) => one.purpose && !one.declined && !one.inputs?.length)) || templates[0];
+export const firstTemplate = (templates) =>
+  (!templates[0]?.purpose && templates.find((one) => one.purpose && !one.declined && !one.inputs?.length)) || templates[0];
 
 /** @type {(form: TakeForm, template: string) => import("./drafts.js").Draft} */
 export const settingsOf = (form, template) => ({
-  template, choices: portableChoices(form), format: JSON.stringify(filmFormat()), count: form.batch.count, files: form.pickers.map((picker) => picker.chosen ?? null),
+  template,
+  choices: portableChoices(form),
+  format: JSON.stringify(filmFormat()),
+  count: form.batch.count,
+  files: form.pickers.map((picker) => picker.chosen ?? null),
 });
 
 /** @type {(form: TakeForm, draft: import("./drafts.js").Draft) => void} The draft must be of the same template. */

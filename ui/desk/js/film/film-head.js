@@ -28,23 +28,44 @@ async function openLastSaved() {
 }
 
 export class FilmHead {
-  #title = el("input.film-title", { "aria-label": "Film title", placeholder: "Untitled film", maxlength: 60, autocomplete: "off", title: "Rename",
-    onchange: () => act(editFilm("film", { title: this.#title.value })), onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Enter" && this.#title.blur() });
+  #title = el("input.film-title", {
+    "aria-label": "Film title",
+    placeholder: "Untitled film",
+    maxlength: 60,
+    autocomplete: "off",
+    title: "Rename",
+    onchange: () => act(editFilm("film", { title: this.#title.value })),
+    onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Enter" && this.#title.blur(),
+  });
   #formatText = el("span");
-  #format = button(this.#formatText, { after: "down", look: "plain", class: "button format", title: "Change the film's format", press: () => editFormat(state.film, (format) => editFilm("film", format)) });
+  #format = button(this.#formatText, {
+    after: "down",
+    look: "plain",
+    class: "button format",
+    title: "Change the film's format",
+    press: () => editFormat(state.film, (format) => editFilm("film", format)),
+  });
   #count = el("span#many");
   #strip = el("ol.strip", { "aria-label": "Shots in film order", tabindex: 0 });
   #filters = el("div.filters", { hidden: true, onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Escape" && this.closeFilters() });
-  #thumbnails = new IntersectionObserver((entries) => {
-    for (const { target } of entries.filter((entry) => entry.isIntersecting)) {
-      this.#thumbnails.unobserve(target);
-      const take = state.takes.find(({ id }) => id === target.getAttribute("data-poster"));
-      if (take) target.prepend(still(take));
-    }
-  }, { root: this.#strip, rootMargin: "0px 200px" });
+  #thumbnails = new IntersectionObserver(
+    (entries) => {
+      for (const { target } of entries.filter((entry) => entry.isIntersecting)) {
+        this.#thumbnails.unobserve(target);
+        const take = state.takes.find(({ id }) => id === target.getAttribute("data-poster"));
+        if (take) target.prepend(still(take));
+      }
+    },
+    { root: this.#strip, rootMargin: "0px 200px" },
+  );
 
-  search = el("input", { type: "search", placeholder: "Search and filter", "aria-label": "Search takes by shot, prompt, note, model or seed",
-    oninput: () => setFilter({ text: this.search.value }), onfocus: () => this.#openFilters(true) });
+  search = el("input", {
+    type: "search",
+    placeholder: "Search and filter",
+    "aria-label": "Search takes by shot, prompt, note, model or seed",
+    oninput: () => setFilter({ text: this.search.value }),
+    onfocus: () => this.#openFilters(true),
+  });
 
   /** @param {{select: (id: string) => void, addShots: () => void, queueShots: () => void}} actions */
   constructor(actions) {
@@ -54,24 +75,51 @@ export class FilmHead {
       this.#openFilters(true);
       this.search.focus();
     };
-    this.node = el("header.film-head",
-      el("div.film-name", el("h1.unseen", "Film"), this.#title, el("div.line", this.#format, this.#count)), this.#strip,
-      el("label.search", icon("search"), this.search), button("Search and filter", { icon: "search", square: true, look: "plain", class: "button phone", press: find }),
-      this.queueButton, button("Add shots", { icon: "plus", acts: true, label: "Add shots", press: actions.addShots }),
-      button("Film actions", { icon: "more", square: true, look: "plain", press: (/** @type {any} */ e) => this.#menu(e.currentTarget) }), this.#filters);
+    this.node = el(
+      "header.film-head",
+      el("div.film-name", el("h1.unseen", "Film"), this.#title, el("div.line", this.#format, this.#count)),
+      this.#strip,
+      el("label.search", icon("search"), this.search),
+      button("Search and filter", { icon: "search", square: true, look: "plain", class: "button phone", press: find }),
+      this.queueButton,
+      button("Add shots", { icon: "plus", acts: true, label: "Add shots", press: actions.addShots }),
+      button("Film actions", { icon: "more", square: true, look: "plain", press: (/** @type {any} */ e) => this.#menu(e.currentTarget) }),
+      this.#filters,
+    );
     new ResizeObserver(() => document.documentElement.style.setProperty("--head-height", `${this.node.offsetHeight}px`)).observe(this.node);
   }
 
   /** @param {HTMLElement} opener */
   #menu(opener) {
-    const { used, limit } = state.storage, hasTakes = state.takes.length > 0;
+    const { used, limit } = state.storage,
+      hasTakes = state.takes.length > 0;
     menu(opener, [
-      !document.body.hasAttribute("data-download-only") && state.shots.some((shot) => shot.number) && { icon: "play", words: "Queue several shots…", run: this.actions.queueShots },
-      hasTakes && { icon: "check", words: document.body.matches(".picking") ? "Stop selecting" : "Select takes", run: () => document.body.classList.toggle("picking") },
-      hasTakes && { icon: "save", words: "Download all", hint: "Your takes, workflows and a contact sheet", run: () => download(allTakesZIP()) },
+      !document.body.hasAttribute("data-download-only") &&
+        state.shots.some((shot) => shot.number) && { icon: "play", words: "Queue several shots…", run: this.actions.queueShots },
+      hasTakes && {
+        icon: "check",
+        words: document.body.matches(".picking") ? "Stop selecting" : "Select takes",
+        run: () => document.body.classList.toggle("picking"),
+      },
+      hasTakes && {
+        icon: "save",
+        words: "Download all",
+        hint: "Your takes, workflows and a contact sheet",
+        run: () => download(allTakesZIP()),
+      },
       hasTakes && { icon: "cut", words: "Export for editing", run: exportForEditing },
-      !document.body.hasAttribute("data-download-only") && { icon: "out", words: "Continue in ComfyUI", hint: "Opens the workflow that you saved last", run: () => act(openLastSaved()) },
-      { icon: "bin", words: `${size(used)}${limit ? ` of ${size(limit)}` : ""} used`, hint: whoSeesTakes, run: () => location.assign("files") },
+      !document.body.hasAttribute("data-download-only") && {
+        icon: "out",
+        words: "Continue in ComfyUI",
+        hint: "Opens the workflow that you saved last",
+        run: () => act(openLastSaved()),
+      },
+      {
+        icon: "bin",
+        words: `${size(used)}${limit ? ` of ${size(limit)}` : ""} used`,
+        hint: whoSeesTakes,
+        run: () => location.assign("files"),
+      },
     ]);
   }
 
@@ -89,7 +137,9 @@ export class FilmHead {
 
   /** @param {string} target The ID of the prompt bar's shot. */
   draw(target) {
-    const { film } = state, shots = state.shots.filter((shot) => shot.number), chosen = shots.filter((shot) => shot.chosen).length;
+    const { film } = state,
+      shots = state.shots.filter((shot) => shot.number),
+      chosen = shots.filter((shot) => shot.chosen).length;
     if (document.activeElement !== this.#title) this.#title.value = film.title ?? "";
     this.#title.readOnly = this.#format.disabled = document.body.hasAttribute("data-download-only");
     this.#formatText.textContent = `${film.shape} · ${film.fps} fps`;
@@ -97,10 +147,23 @@ export class FilmHead {
     this.#count.textContent = shots.length ? `${count(shots.length, "shot")}, ${chosen} chosen` : "";
     this.queueButton.hidden = shots.filter((shot) => !shot.takes.length && !shot.jobs.length).length < 2;
     this.node.toggleAttribute("data-empty", !state.shots.length);
-    keep(this.#strip, shots.map((shot) => {
-      const take = shot.chosen ?? shot.takes.find(({ mark }) => mark !== "reject");
-      return { id: shot.id, number: shot.number, title: shot.title, take: take?.id, poster: take?.poster, failed: shot.failures.length > 0, running: shot.jobs.find((job) => job.state === "running")?.prompt_id };
-    }), "id", (/** @type {any} */ item) => this.#stripItem(item));
+    keep(
+      this.#strip,
+      shots.map((shot) => {
+        const take = shot.chosen ?? shot.takes.find(({ mark }) => mark !== "reject");
+        return {
+          id: shot.id,
+          number: shot.number,
+          title: shot.title,
+          take: take?.id,
+          poster: take?.poster,
+          failed: shot.failures.length > 0,
+          running: shot.jobs.find((job) => job.state === "running")?.prompt_id,
+        };
+      }),
+      "id",
+      (/** @type {any} */ item) => this.#stripItem(item),
+    );
     for (const item of this.#strip.children) item.firstChild.setAttribute("aria-current", String(item.dataset.key === target));
     if (isFiltering()) this.#filters.hidden = false;
     if (!this.#filters.hidden) this.#drawFilters();
@@ -109,10 +172,21 @@ export class FilmHead {
   /** @param {any} item */
   #stripItem(item) {
     const { id, number, title, take, failed, running } = item;
-    const link = el("button", {
-      type: "button", title, "aria-label": [`${number}: ${title}`, failed && "failed", running && "rendering"].filter(Boolean).join(", "), "data-poster": take,
-      tabindex: -1, onclick: () => this.actions.select(id), ...draggable(item),
-    }, el("b", String(number)), failed && icon("alert"), running && progressLine(running));
+    const link = el(
+      "button",
+      {
+        type: "button",
+        title,
+        "aria-label": [`${number}: ${title}`, failed && "failed", running && "rendering"].filter(Boolean).join(", "),
+        "data-poster": take,
+        tabindex: -1,
+        onclick: () => this.actions.select(id),
+        ...draggable(item),
+      },
+      el("b", String(number)),
+      failed && icon("alert"),
+      running && progressLine(running),
+    );
     if (take) this.#thumbnails.observe(link);
     const node = el("li", link);
     acceptDrops(node, id);
@@ -120,14 +194,30 @@ export class FilmHead {
   }
 
   #drawFilters() {
-    const all = state.shots.flatMap((shot) => shot.takes), shown = visibleTakes().length;
-    const offered = Object.entries(kinds).filter(([key, [, fits]]) => key === "all" || key === filter.kind || all.some(fits)).map(([key, [words]]) => [key, words]);
-    const choice = (/** @type {string[]} */ [kind, words]) => el("button", { type: "button", value: kind, "aria-pressed": String(kind === filter.kind), onclick: () => setFilter({ kind }) }, words);
+    const all = state.shots.flatMap((shot) => shot.takes),
+      shown = visibleTakes().length;
+    const offered = Object.entries(kinds)
+      .filter(([key, [, fits]]) => key === "all" || key === filter.kind || all.some(fits))
+      .map(([key, [words]]) => [key, words]);
+    const choice = (/** @type {string[]} */ [kind, words]) =>
+      el(
+        "button",
+        { type: "button", value: kind, "aria-pressed": String(kind === filter.kind), onclick: () => setFilter({ kind }) },
+        words,
+      );
     const found = shown === all.length ? count(shown, "take") : `${shown.toLocaleString("en")} of ${count(all.length, "take")}`;
     parts(this.#filters, [
       ["kinds", [offered, filter.kind], () => el("span#kinds.choices", { role: "group", "aria-label": "Show" }, offered.map(choice))],
-      ["found", visibleShots().length ? found : "No takes match your search.", (text) => el("p#found.grow.quiet", { role: "status" }, text)],
-      ["select", shown > 0 && shown, () => button(`Select all ${shown.toLocaleString("en")}`, { look: "plain", press: () => selectAll(visibleTakes()) })],
+      [
+        "found",
+        visibleShots().length ? found : "No takes match your search.",
+        (text) => el("p#found.grow.quiet", { role: "status" }, text),
+      ],
+      [
+        "select",
+        shown > 0 && shown,
+        () => button(`Select all ${shown.toLocaleString("en")}`, { look: "plain", press: () => selectAll(visibleTakes()) }),
+      ],
       ["clear", true, () => button("Clear", { look: "plain", press: () => this.closeFilters() })],
     ]);
   }

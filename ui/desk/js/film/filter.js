@@ -17,7 +17,8 @@ export const kinds = {
 };
 
 export const filter = {
-  kind: "all", text: "",
+  kind: "all",
+  text: "",
   /** @type {Set<string>} Takes that were rejected on this visit. They stay in view, so that it can be undone. */
   justRejected: new Set(),
 };
@@ -32,7 +33,8 @@ export function setFilter(change) {
 
 /** @returns {Shot[]} The shots to show, each with the takes to show. */
 export function visibleShots() {
-  const words = filter.text.toLowerCase().split(/\s+/).filter(Boolean), [, fits] = kinds[filter.kind];
+  const words = filter.text.toLowerCase().split(/\s+/).filter(Boolean),
+    [, fits] = kinds[filter.kind];
   const matches = (/** @type {string} */ text) => words.every((word) => text.includes(word));
   if (!isFiltering()) {
     return state.shots.map((shot) => {
@@ -42,7 +44,7 @@ export function visibleShots() {
   }
   return state.shots.flatMap((shot) => {
     const takes = shot.takes.filter((take) => fits(take) && matches(`${searchText(take)} ${shot.plan.toLowerCase()}`));
-    const isMatch = takes.length > 0 || filter.kind === "all" && matches(`${shot.title} ${shot.prompt}`.toLowerCase());
+    const isMatch = takes.length > 0 || (filter.kind === "all" && matches(`${shot.title} ${shot.prompt}`.toLowerCase()));
     return isMatch ? [{ ...shot, takes, chosen: takes.includes(shot.chosen) ? shot.chosen : undefined }] : [];
   });
 }

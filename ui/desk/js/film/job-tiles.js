@@ -31,7 +31,9 @@ function liveData(id) {
 
 /** @param {Progress} progress */
 export function updateProgress(progress) {
-  const { prompt_id: id, stage, step = 0, steps } = progress, data = liveData(id), before = data.progress;
+  const { prompt_id: id, stage, step = 0, steps } = progress,
+    data = liveData(id),
+    before = data.progress;
   const sameNode = before?.stage === stage && before.steps === steps && (before.step ?? 0) <= step;
   data.progress = { ...progress, first: sameNode ? before.first : { step, at: Date.now() } };
   for (const node of nodesOf(id)) showLive(node, id);
@@ -39,7 +41,8 @@ export function updateProgress(progress) {
 
 /** @param {{about: {prompt_id: string}, picture: Blob}} preview */
 export function updatePreview({ about: { prompt_id: id }, picture }) {
-  const data = liveData(id), before = data.preview;
+  const data = liveData(id),
+    before = data.preview;
   data.preview = URL.createObjectURL(picture);
   for (const node of nodesOf(id)) showLive(node, id);
   URL.revokeObjectURL(before);
@@ -60,7 +63,9 @@ function describe({ stage, step = 0, steps, first }) {
 
 /** @type {(node: HTMLElement, id: string) => HTMLElement} */
 function showLive(node, id) {
-  const { progress, preview } = live.get(id) ?? {}, image = node.querySelector("img"), bar = node.querySelector(".bar");
+  const { progress, preview } = live.get(id) ?? {},
+    image = node.querySelector("img"),
+    bar = node.querySelector(".bar");
   if (preview && image) Object.assign(image, { src: preview, hidden: false });
   if (!progress) return node;
   node.style.setProperty("--done", String(progress.percent));
@@ -81,31 +86,66 @@ export const progressLine = (id) => showLive(el("span.bar", { "data-running": id
 async function cancel(jobs, message) {
   const workflows = await Promise.all(jobs.map(async ({ prompt_id: id }) => (await get(`../jobs/${id}`)).workflow));
   for (const { prompt_id: id } of jobs.toReversed()) await post(`../jobs/${id}/cancel`, {});
-  toast(message, () => act((async () => {
-    for (const { prompt, extra_data: extra } of workflows) await post("../prompt", { prompt, extra_data: extra, client_id: extra?.client_id });
-  })()));
+  toast(message, () =>
+    act(
+      (async () => {
+        for (const { prompt, extra_data: extra } of workflows)
+          await post("../prompt", { prompt, extra_data: extra, client_id: extra?.client_id });
+      })(),
+    ),
+  );
 }
 
 /** @type {(label: string, press: () => unknown) => HTMLElement} */
 const closeButton = (label, press) => button(label, { icon: "close", square: true, look: "plain", acts: true, press });
 
 /** @type {(job: any, title: string) => HTMLElement} */
-const running = (job, title) => showLive(el("div.tile", { "data-job": "running", "data-running": job.prompt_id },
-  el("div.picture", el("img", { alt: `Preview of ${title}`, hidden: true }), el("span.stage-name", "Starting…"),
-    el("span.bar", { role: "progressbar", "aria-label": `Progress of ${title}`, "aria-valuemin": 0, "aria-valuemax": 100 })),
-  el("p", el("b.live", "Rendering"), el("span.quiet.percent"), closeButton(`Stop the job in ${title}`, () => act(cancel([job], `${title} was stopped. No output was saved.`))))), job.prompt_id);
+const running = (job, title) =>
+  showLive(
+    el(
+      "div.tile",
+      { "data-job": "running", "data-running": job.prompt_id },
+      el(
+        "div.picture",
+        el("img", { alt: `Preview of ${title}`, hidden: true }),
+        el("span.stage-name", "Starting…"),
+        el("span.bar", { role: "progressbar", "aria-label": `Progress of ${title}`, "aria-valuemin": 0, "aria-valuemax": 100 }),
+      ),
+      el(
+        "p",
+        el("b.live", "Rendering"),
+        el("span.quiet.percent"),
+        closeButton(`Stop the job in ${title}`, () => act(cancel([job], `${title} was stopped. No output was saved.`))),
+      ),
+    ),
+    job.prompt_id,
+  );
 
 /**
  * A job with a reason but no start time needs more than its turn, such as a missing model, and others may pass it.
  * @type {(jobs: any[], title: string) => HTMLElement}
  */
 function waiting(jobs, title) {
-  const [{ at, position, reason, run_s: run }] = jobs, takes = count(jobs.length, "take");
-  const line = !position || reason && !at ? "Waiting" : position === 1 ? "You're next" : `${upper(place(position))} in line`;
+  const [{ at, position, reason, run_s: run }] = jobs,
+    takes = count(jobs.length, "take");
+  const line = !position || (reason && !at) ? "Waiting" : position === 1 ? "You're next" : `${upper(place(position))} in line`;
   const why = reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…";
-  return el("div.tile", { "data-job": "waiting", "data-wide": why.length > 70 },
-    el("div.picture.note", { title: "Start times are estimates. Your jobs keep running if you close your laptop." }, el("b", at ? `Starts about ${at}` : "No start time yet"), el("span.place", line, run > 0 && ` · will take ${about(run)}`), el("span.quiet", why)),
-    el("p", el("b", `${takes} waiting`), closeButton(`Cancel ${takes} of ${title}`, () => act(cancel(jobs, `Cancelled ${takes} of ${title}.`)))));
+  return el(
+    "div.tile",
+    { "data-job": "waiting", "data-wide": why.length > 70 },
+    el(
+      "div.picture.note",
+      { title: "Start times are estimates. Your jobs keep running if you close your laptop." },
+      el("b", at ? `Starts about ${at}` : "No start time yet"),
+      el("span.place", line, run > 0 && ` · will take ${about(run)}`),
+      el("span.quiet", why),
+    ),
+    el(
+      "p",
+      el("b", `${takes} waiting`),
+      closeButton(`Cancel ${takes} of ${title}`, () => act(cancel(jobs, `Cancelled ${takes} of ${title}.`))),
+    ),
+  );
 }
 
 /** @type {(error: Error & {said?: any}) => string} ComfyUI's summary alone doesn't name the input at fault. */
@@ -116,18 +156,39 @@ function refusal(error) {
 }
 
 /** @type {(path: string, body: object, done?: () => void) => Promise<void>} */
-const send = (path, body, done) => post(path, body).then(done, (error) => toast(refusal(error), null, "bad")).finally(refresh);
+const send = (path, body, done) =>
+  post(path, body)
+    .then(done, (error) => toast(refusal(error), null, "bad"))
+    .finally(refresh);
 
 /** @type {(failures: any[], title: string, edit: (failures: any[]) => void, named: boolean) => HTMLElement} */
 function failed(failures, title, edit, named) {
-  const [{ reason, detail }] = failures, ids = failures.map((failure) => failure.prompt_id);
-  const dismiss = () => send("failures/dismiss", { ids }, () => toast(`Dismissed ${count(ids.length, "failed job")}.`, () => send("failures/dismiss", { ids, undo: true })));
+  const [{ reason, detail }] = failures,
+    ids = failures.map((failure) => failure.prompt_id);
+  const dismiss = () =>
+    send("failures/dismiss", { ids }, () =>
+      toast(`Dismissed ${count(ids.length, "failed job")}.`, () => send("failures/dismiss", { ids, undo: true })),
+    );
   const retry = async () => {
     for (const id of ids.toReversed()) await send(`failures/${encodeURIComponent(id)}/retry`, {}, () => toast(`Queued ${title} again.`));
   };
-  return el("div.tile", { "data-job": "failed", "data-wide": true },
-    el("div.picture.note", { role: "status", tabindex: 0 }, el("b", icon("alert"), ids.length > 1 ? `${ids.length} takes failed` : `${named ? title : "This take"} failed`), el("span", reason), detail && el("span.detail.quiet", detail)),
-    el("p", button("Edit and retry", { acts: true, press: () => edit(failures) }), button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: retry }), closeButton(`Dismiss ${title}`, dismiss)));
+  return el(
+    "div.tile",
+    { "data-job": "failed", "data-wide": true },
+    el(
+      "div.picture.note",
+      { role: "status", tabindex: 0 },
+      el("b", icon("alert"), ids.length > 1 ? `${ids.length} takes failed` : `${named ? title : "This take"} failed`),
+      el("span", reason),
+      detail && el("span.detail.quiet", detail),
+    ),
+    el(
+      "p",
+      button("Edit and retry", { acts: true, press: () => edit(failures) }),
+      button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: retry }),
+      closeButton(`Dismiss ${title}`, dismiss),
+    ),
+  );
 }
 
 /**
@@ -137,15 +198,19 @@ function failed(failures, title, edit, named) {
  * @returns {[string, object, () => HTMLElement][]} For parts.
  */
 export function jobTiles({ id, jobs, failures, title }, edit) {
-  const name = (/** @type {any} */ job) => !id && job.title || title; // Jobs without a workflow share a row.
+  const name = (/** @type {any} */ job) => (!id && job.title) || title; // Jobs without a workflow share a row.
   const groups = (/** @type {any[]} */ list, /** @type {(job: any) => string} */ key) => [...Map.groupBy(list, key).values()];
   const ids = (/** @type {any[]} */ list) => list.map((job) => job.prompt_id);
   /** @type {(list: any[], data: object, draw: () => HTMLElement) => [string, object, () => HTMLElement]} */
   const tile = (list, data, draw) => [list.at(-1).prompt_id, [title, ids(list), data], draw];
   return [
-    ...groups(failures, (job) => name(job) + job.reason + job.detail).map((list) => tile(list, "failed", () => failed(list, name(list[0]), edit, !id))),
+    ...groups(failures, (job) => name(job) + job.reason + job.detail).map((list) =>
+      tile(list, "failed", () => failed(list, name(list[0]), edit, !id)),
+    ),
     ...jobs.filter((job) => job.state === "running").map((job) => tile([job], "running", () => running(job, name(job)))),
-    ...groups(jobs.filter((job) => job.state !== "running"), (job) => job.batch ?? job.prompt_id)
-      .map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, name(list[0])))),
+    ...groups(
+      jobs.filter((job) => job.state !== "running"),
+      (job) => job.batch ?? job.prompt_id,
+    ).map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, name(list[0])))),
   ];
 }

@@ -6,7 +6,17 @@ import { TakeForm, checkInputs, queueJobs, repeatWarning } from "../parts/take-f
 import { count } from "../parts/words.js";
 import { referenceTiles, templateIcon, templateTiles } from "./bar-panels.js";
 import { BarView } from "./bar-view.js";
-import { chooseFiles, filmFormat, firstTemplate, known, portableChoices, restoreSettings, settingsOf, takeChoices, templateFor } from "./carry-over.js";
+import {
+  chooseFiles,
+  filmFormat,
+  firstTemplate,
+  known,
+  portableChoices,
+  restoreSettings,
+  settingsOf,
+  takeChoices,
+  templateFor,
+} from "./carry-over.js";
 import { queueShots } from "./shot-list.js";
 import { changed, editFilm, existingTakes, findShot, isStill, refresh, renderedCuts, state } from "./state.js";
 
@@ -61,13 +71,18 @@ export class PromptBar {
     view.onOpen = () => {
       for (const picker of this.form?.pickers ?? []) picker.offer(existingTakes(), state.film.references);
       this.draw();
-      if (view.isOpen(view.templates)) this.#readTemplates().then(() => this.draw(), () => {});
+      if (view.isOpen(view.templates))
+        this.#readTemplates().then(
+          () => this.draw(),
+          () => {},
+        );
     };
   }
 
   /** @param {Template[]} templates */
   start(templates) {
-    const saved = this.drafts.get("target")?.target, shot = saved ? findShot(saved) : undefined;
+    const saved = this.drafts.get("target")?.target,
+      shot = saved ? findShot(saved) : undefined;
     this.templates = templates;
     this.#choices = filmFormat();
     this.#format = JSON.stringify(this.#choices);
@@ -75,7 +90,12 @@ export class PromptBar {
     const draft = this.drafts.get("shot ");
     this.view.prompt.value = draft?.prompt ?? "";
     this.#after = draft?.after ?? "";
-    return this.#load({ take: state.takes.find((take) => take.template && take.job && !take.final_of), template: draft?.template, keepPrompt: Boolean(draft), draft });
+    return this.#load({
+      take: state.takes.find((take) => take.template && take.job && !take.final_of),
+      template: draft?.template,
+      keepPrompt: Boolean(draft),
+      draft,
+    });
   }
 
   async #readTemplates() {
@@ -89,15 +109,22 @@ export class PromptBar {
 
   /** @param {boolean} [sent] */
   #saveDraft(sent = false) {
-    const { form, view } = this, isReady = form && "template" in form.source && !view.form.hasAttribute("aria-busy");
+    const { form, view } = this,
+      isReady = form && "template" in form.source && !view.form.hasAttribute("aria-busy");
     const settings = isReady ? settingsOf(form, this.#file) : this.drafts.get(`shot ${this.target}`);
-    this.drafts.set(`shot ${this.target}`, { ...settings, prompt: view.prompt.value, plan: findShot(this.target)?.plan, after: this.#after, sent });
+    this.drafts.set(`shot ${this.target}`, {
+      ...settings,
+      prompt: view.prompt.value,
+      plan: findShot(this.target)?.plan,
+      after: this.#after,
+      sent,
+    });
   }
 
   /** @type {(shot: Shot) => import("./drafts.js").Draft | undefined} A draft that was sent counts until it has a take. An edited plan replaces its prompt. */
   #draftOf(shot) {
     const draft = this.drafts.get(`shot ${shot.id}`);
-    if (!draft || draft.sent && !shot.jobs.length && !shot.failures.length) return undefined;
+    if (!draft || (draft.sent && !shot.jobs.length && !shot.failures.length)) return undefined;
     return !shot.takes.length && draft.plan !== shot.plan ? { ...draft, prompt: shot.plan } : draft;
   }
 
@@ -146,16 +173,23 @@ export class PromptBar {
    * @param {Input} input
    */
   use(input) {
-    const take = input.media?.file.type === "output" ? input.media : undefined, shot = take && findShot(take.shot_id);
+    const take = input.media?.file.type === "output" ? input.media : undefined,
+      shot = take && findShot(take.shot_id);
     const preferred = [take && this.templates.find(({ title }) => title === take.template), this.template, ...this.templates];
-    let template = templateFor(preferred, input.kind, input.reference ? "image" : "video"), file = input;
-    if (input.reference && this.form?.pickers.some((picker) => picker.field.kind === "image" && picker !== this.form.startImage)) template = this.template;
+    let template = templateFor(preferred, input.kind, input.reference ? "image" : "video"),
+      file = input;
+    if (input.reference && this.form?.pickers.some((picker) => picker.field.kind === "image" && picker !== this.form.startImage))
+      template = this.template;
     if (!template && input.kind === "video") [template, file] = [templateFor(preferred, "image", "video"), inputOf(input.media, lastFrame)];
     this.view.closePanel();
     this.view.focus();
-    if (!template) return this.view.say(`No template takes ${input.kind} input yet. Ask your instructor to add one, or build your own workflow.`, [link("Open ComfyUI", "../", { icon: "out" })]);
+    if (!template)
+      return this.view.say(`No template takes ${input.kind} input yet. Ask your instructor to add one, or build your own workflow.`, [
+        link("Open ComfyUI", "../", { icon: "out" }),
+      ]);
     if (!take) return this.#loadAndSave({ template: template.file, input: file });
-    const staysInShot = isStill(take) && shot?.number, draft = staysInShot ? this.#draftOf(shot) : this.drafts.get("shot ");
+    const staysInShot = isStill(take) && shot?.number,
+      draft = staysInShot ? this.#draftOf(shot) : this.drafts.get("shot ");
     this.view.prompt.value = draft?.prompt || take.prompt || "";
     this.#after = shot?.id ?? "";
     this.#setTarget(staysInShot ? shot.id : "");
@@ -164,7 +198,9 @@ export class PromptBar {
 
   /** @param {any[]} failures Of one shot, with one cause. */
   async editFailed(failures) {
-    const [{ prompt_id: job, workflow_id: id = "" }] = failures, shot = findShot(id), draft = this.drafts.get(`shot ${id}`);
+    const [{ prompt_id: job, workflow_id: id = "" }] = failures,
+      shot = findShot(id),
+      draft = this.drafts.get(`shot ${id}`);
     this.#setTarget(shot?.listed ? id : "");
     this.view.focus();
     if (draft && !draft.sent) this.view.prompt.value = draft.prompt;
@@ -192,11 +228,18 @@ export class PromptBar {
     this.view.say("");
     this.view.prompt.readOnly = false; // Typing can begin before the form arrives.
     this.view.form.setAttribute("aria-busy", "true");
-    this.#loading = this.#read(options).then((show) => number === this.#loads && show(), (error) => {
-      if (number !== this.#loads) return;
-      this.#show(undefined);
-      this.view.say(error.message, [button("Try again", { icon: "retry", press: () => this.#load(options) })], "bad");
-    }).then(() => { if (number === this.#loads) this.view.form.removeAttribute("aria-busy"); });
+    this.#loading = this.#read(options)
+      .then(
+        (show) => number === this.#loads && show(),
+        (error) => {
+          if (number !== this.#loads) return;
+          this.#show(undefined);
+          this.view.say(error.message, [button("Try again", { icon: "retry", press: () => this.#load(options) })], "bad");
+        },
+      )
+      .then(() => {
+        if (number === this.#loads) this.view.form.removeAttribute("aria-busy");
+      });
     return this.#loading;
   }
 
@@ -208,22 +251,35 @@ export class PromptBar {
     const read = (/** @type {any} */ source) => get(`new?${new URLSearchParams(source)}`).then((response) => ({ source, response }));
     const listed = (/** @type {string} */ file) => this.templates.find((one) => one.file === file)?.file;
     const inputs = listInputs(existingTakes(), state.film.references).catch(() => []);
-    const earlier = job ? await read({ job }) : take && await read({ take: take.id }).catch(() => undefined);
-    const file = job ? undefined : listed(template) ?? (earlier ? listed(earlier.response.template) : listed(this.#file) ?? firstTemplate(this.templates)?.file);
-    const { source, response } = file ? await read({ template: file }) : earlier ?? {};
-    const options = { inputs: await inputs, fail: (/** @type {string} */ message) => this.view.say(message), changed: (/** @type {boolean} */ chosen) => this.#fileChanged(chosen) };
+    const earlier = job ? await read({ job }) : take && (await read({ take: take.id }).catch(() => undefined));
+    const file = job
+      ? undefined
+      : (listed(template) ?? (earlier ? listed(earlier.response.template) : (listed(this.#file) ?? firstTemplate(this.templates)?.file)));
+    const { source, response } = file ? await read({ template: file }) : (earlier ?? {});
+    const options = {
+      inputs: await inputs,
+      fail: (/** @type {string} */ message) => this.view.say(message),
+      changed: (/** @type {boolean} */ chosen) => this.#fileChanged(chosen),
+    };
     return () => {
       if (this.form) Object.assign(this.#choices, portableChoices(this.form));
-      const previous = earlier && !earlier.response.declined ? new TakeForm(earlier.source, earlier.response, { ...options, changed: () => {} }) : this.form;
+      const previous =
+        earlier && !earlier.response.declined
+          ? new TakeForm(earlier.source, earlier.response, { ...options, changed: () => {} })
+          : this.form;
       const isNew = previous !== this.form;
       for (const picker of isNew ? previous.pickers : []) picker.show(picker.own);
       if (isNew && !keepPrompt && !this.#typed && previous.prompts.length) this.view.prompt.value = previous.prompts[0].value();
       this.#file = response?.template ?? "";
       this.#show(response && !response.declined ? new TakeForm(source, response, options) : undefined);
       if (!this.form) return this.#decline(response);
-      const isSame = previous?.form.template === response.template, choices = { ...this.#choices, ...(isNew && take && takeChoices(previous, take)) };
+      const isSame = previous?.form.template === response.template,
+        choices = { ...this.#choices, ...(isNew && take && takeChoices(previous, take)) };
       if (file && previous && isSame) this.form.copySettings(previous);
-      if (!job) this.form.format.choose(known({ ...choices, pixels: file && isSame ? choices.pixels : undefined, draft: file ? choices.draft : false }));
+      if (!job)
+        this.form.format.choose(
+          known({ ...choices, pixels: file && isSame ? choices.pixels : undefined, draft: file ? choices.draft : false }),
+        );
       this.#choices = known({ ...choices, pixels: undefined });
       chooseFiles(this.form, { previous, sameShot: sameShot || isNew, input, shot: findShot(this.target) });
       if (file && file === draft?.template) restoreSettings(this.form, draft);
@@ -244,7 +300,10 @@ export class PromptBar {
     this.form = form;
     if (form?.form.seeded && takes) form.batch.counter.value = takes;
     this.view.showForm(form);
-    this.view.showTemplate(this.template?.purpose || this.template?.title || (form ? "Same workflow" : "Template"), templateIcon(this.template));
+    this.view.showTemplate(
+      this.template?.purpose || this.template?.title || (form ? "Same workflow" : "Template"),
+      templateIcon(this.template),
+    );
     this.#update();
     changed();
   }
@@ -258,7 +317,8 @@ export class PromptBar {
   }
 
   #update() {
-    const { form, view } = this, prompt = form?.prompts[0]?.input;
+    const { form, view } = this,
+      prompt = form?.prompts[0]?.input;
     if (prompt && prompt.value !== view.prompt.value) {
       prompt.value = view.prompt.value;
       prompt.dispatchEvent(new Event("input")); // updates its warning
@@ -270,15 +330,19 @@ export class PromptBar {
 
   /** Follows changes to the film. */
   draw() {
-    const { view } = this, shot = this.target ? findShot(this.target) : undefined, format = filmFormat();
+    const { view } = this,
+      shot = this.target ? findShot(this.target) : undefined,
+      format = filmFormat();
     if (this.target && !shot) this.target = ""; // It was deleted.
-    const last = state.shots.filter(({ number }) => number).length, next = findShot(this.#after)?.number < last ? "+" : last + 1;
+    const last = state.shots.filter(({ number }) => number).length,
+      next = findShot(this.#after)?.number < last ? "+" : last + 1;
     const planChanged = shot && this.#plan?.id === shot.id && this.#plan.text !== shot.plan && !shot.takes.length;
     this.#plan = shot && { id: shot.id, text: shot.plan };
     if (planChanged) view.prompt.value = shot.plan;
-    view.showTarget(String(shot ? shot.number ?? "–" : next), shot?.title ?? "New shot");
+    view.showTarget(String(shot ? (shot.number ?? "–") : next), shot?.title ?? "New shot");
     if (view.isOpen(view.templates)) parts(view.templates, [["tiles", [this.templates, this.#file], () => this.tiles()]]);
-    if (view.isOpen(view.references)) parts(view.references, [["tiles", state.film.references, () => referenceTiles((input) => this.use(input))]]);
+    if (view.isOpen(view.references))
+      parts(view.references, [["tiles", state.film.references, () => referenceTiles((input) => this.use(input))]]);
     if (!this.#format || this.#format === JSON.stringify(format)) return;
     this.#format = JSON.stringify(format);
     Object.assign(this.#choices, format);
@@ -288,7 +352,9 @@ export class PromptBar {
 
   /** @returns {HTMLElement} */
   tiles() {
-    return this.templates.length ? templateTiles(this.templates, this.#file, (template) => this.chooseTemplate(template)) : el("p.quiet", "There are no templates yet.");
+    return this.templates.length
+      ? templateTiles(this.templates, this.#file, (template) => this.chooseTemplate(template))
+      : el("p.quiet", "There are no templates yet.");
   }
 
   /** Updates the start time. Without a form, it checks whether there is one now, as after the first GPU has connected. */
@@ -304,12 +370,19 @@ export class PromptBar {
   }
 
   #targetMenu() {
-    const item = (/** @type {Shot} */ { id, number, title }) => ({ words: `${number}. ${title}`, checked: id === this.target, run: () => {
-      if (!this.target && this.form?.startImage?.chosen?.frame !== undefined) this.#moveFrameTo(findShot(id));
-      else this.select(id, true);
-      this.scrollTo(id);
-    } });
-    menu(this.view.target, [{ words: "New shot", checked: !this.target, run: () => this.newShot() }, ...state.shots.filter(({ number }) => number).map(item)]);
+    const item = (/** @type {Shot} */ { id, number, title }) => ({
+      words: `${number}. ${title}`,
+      checked: id === this.target,
+      run: () => {
+        if (!this.target && this.form?.startImage?.chosen?.frame !== undefined) this.#moveFrameTo(findShot(id));
+        else this.select(id, true);
+        this.scrollTo(id);
+      },
+    });
+    menu(this.view.target, [
+      { words: "New shot", checked: !this.target, run: () => this.newShot() },
+      ...state.shots.filter(({ number }) => number).map(item),
+    ]);
   }
 
   /** @param {Shot} shot It gets the frame and the settings with which a new shot was about to start. */
@@ -326,11 +399,23 @@ export class PromptBar {
     await this.#loading;
     const { form, view } = this;
     if (!form || !checkInputs(view.form, (input) => view.reveal(input))) return view.focus();
-    const summary = [this.template?.purpose, this.template?.title ?? form.form.title, form.format.lengthNote?.textContent, form.format.isDraft && "draft size"].filter(Boolean).join(" · ");
-    return queueShots(form, summary, (shot) => this.#draftOf(shot)?.prompt, async (shot) => {
-      const take = lastTake(shot);
-      return take && (await get(`takes/${encodeURIComponent(take.id)}`)).prompts[0] || shot.prompt; // The list has only an excerpt.
-    });
+    const summary = [
+      this.template?.purpose,
+      this.template?.title ?? form.form.title,
+      form.format.lengthNote?.textContent,
+      form.format.isDraft && "draft size",
+    ]
+      .filter(Boolean)
+      .join(" · ");
+    return queueShots(
+      form,
+      summary,
+      (shot) => this.#draftOf(shot)?.prompt,
+      async (shot) => {
+        const take = lastTake(shot);
+        return (take && (await get(`takes/${encodeURIComponent(take.id)}`)).prompts[0]) || shot.prompt; // The list has only an excerpt.
+      },
+    );
   }
 
   /** @param {object} [overrides] The answer to a warning about a repeat. */
@@ -345,7 +430,9 @@ export class PromptBar {
       if (form && checkInputs(view.form, (input) => view.reveal(input))) await this.#queue(form, overrides);
     } catch (error) {
       const answer = (/** @type {string} */ words, /** @type {object} */ choice) => button(words, { press: () => this.#submit(choice) });
-      const actions = error.said?.repeats ? [form.form.seeded && answer("New seeds", { new_seeds: true }), answer("Queue anyway", { allow_repeat: true })] : [];
+      const actions = error.said?.repeats
+        ? [form.form.seeded && answer("New seeds", { new_seeds: true }), answer("Queue anyway", { allow_repeat: true })]
+        : [];
       view.say(repeatWarning(error, form.form.seeded), actions.filter(Boolean));
       if (error.picker) setTimeout(() => view.reveal(error.picker.node)); // after the click
     } finally {
@@ -359,17 +446,23 @@ export class PromptBar {
    * @param {object} overrides
    */
   async #queue(form, overrides) {
-    const { view } = this, [control] = form.prompts, prompt = control ? view.prompt.value : "", failed = this.#failed;
+    const { view } = this,
+      [control] = form.prompts,
+      prompt = control ? view.prompt.value : "",
+      failed = this.#failed;
     let id = this.target;
     view.say("");
     if (control?.field.value && !prompt.trim()) {
       view.focus();
       throw new Error("Describe the shot first.");
     }
-    const request = await form.request(overrides), saved = [...prompt].slice(0, maxSavedPrompt).join("");
+    const request = await form.request(overrides),
+      saved = [...prompt].slice(0, maxSavedPrompt).join("");
     if (!request) return;
     if (!id) {
-      [id] = (await editFilm("film/shots", { shots: [{ title: prompt.trim() ? "" : form.form.title, prompt: saved }], after: this.#after })).added;
+      [id] = (
+        await editFilm("film/shots", { shots: [{ title: prompt.trim() ? "" : form.form.title, prompt: saved }], after: this.#after })
+      ).added;
       this.drafts.set("shot ", undefined);
       if (!this.target) this.#setTarget(id);
       this.#after = "";

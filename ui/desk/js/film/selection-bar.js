@@ -21,7 +21,8 @@ export const allTakesZIP = () => `takes/home.zip?until=${state.takes[0]?.at ?? 0
 
 /** @type {(takes: any[]) => string} The address names these takes, or the others if they are fewer. It is "" if both are too many. */
 function zipOf(takes) {
-  const wanted = new Set(takes), others = state.takes.filter((take) => !wanted.has(take));
+  const wanted = new Set(takes),
+    others = state.takes.filter((take) => !wanted.has(take));
   if (!others.length) return allTakesZIP();
   if (Math.min(takes.length, others.length) > maxInAddress) return "";
   return `${allTakesZIP()}&${takes.length <= others.length ? `only=${ids(takes)}` : `but=${ids(others)}`}`;
@@ -31,7 +32,10 @@ function zipOf(takes) {
 function downloadButton(takes) {
   const { href, download } = takes.length > 1 ? { href: zipOf(takes), download: true } : downloadLink(takes[0]);
   if (href) return link(download === true ? "Download ZIP" : "Download", href, { icon: "save", download });
-  return button("Download ZIP", { icon: "save", press: () => toast(`Too many takes for one ZIP. Select up to ${maxInAddress}, or use Download all.`) });
+  return button("Download ZIP", {
+    icon: "save",
+    press: () => toast(`Too many takes for one ZIP. Select up to ${maxInAddress}, or use Download all.`),
+  });
 }
 
 async function afterMove() {
@@ -41,22 +45,33 @@ async function afterMove() {
 
 /** @param {any[]} takes */
 function actions(takes) {
-  const [first] = takes, isOne = takes.length === 1;
-  return el("div.selection", { role: "toolbar", "aria-label": "Selection" },
+  const [first] = takes,
+    isOne = takes.length === 1;
+  return el(
+    "div.selection",
+    { role: "toolbar", "aria-label": "Selection" },
     el("b", { role: "status" }, `${count(takes.length, "take")}, ${size(takes.reduce((sum, take) => sum + take.size, 0))}`),
     isOne && first.job && variationsButton(first),
-    !isOne && takes.length <= maxTogether && button("Compare", { icon: "compare", look: "main", press: () => (takes.length === 2 ? show(first, takes[1]) : together(takes.toReversed())) }),
+    !isOne &&
+      takes.length <= maxTogether &&
+      button("Compare", {
+        icon: "compare",
+        look: "main",
+        press: () => (takes.length === 2 ? show(first, takes[1]) : together(takes.toReversed())),
+      }),
     button("Star", { icon: "star", acts: true, press: () => mark(takes, "star").then(clearSelection) }),
     isOne && shareTakeButton(first),
     addToCutButton(takes),
     button("Move…", { acts: true, title: "Move to another shot", press: () => moveTakes(takes, state.shots, afterMove) }),
     downloadButton(takes),
     button("Delete", { icon: "bin", acts: true, press: () => remove(takes) }),
-    button("Clear selection", { icon: "close", square: true, look: "plain", press: clearSelection }));
+    button("Clear selection", { icon: "close", square: true, look: "plain", press: clearSelection }),
+  );
 }
 
 export function drawSelection() {
-  const takes = selectedTakes(), hadFocus = selectionBar.contains(document.activeElement);
+  const takes = selectedTakes(),
+    hadFocus = selectionBar.contains(document.activeElement);
   document.body.classList.toggle("selecting", takes.length > 0);
   parts(selectionBar, [["actions", takes.length > 0 && [ids(takes), shareOf(takes[0])?.to, state.takes.length], () => actions(takes)]]);
   if (hadFocus && !takes.length && document.activeElement === document.body && byKeyboard) page.focus(newest);

@@ -15,7 +15,8 @@ let moving = Promise.resolve();
 /** @type {(shot: Shot, by: number) => void} Each move starts from where the one before it left the shot. */
 export function moveBy(shot, by) {
   const moved = moving.then(() => {
-    const film = state.shots.filter(({ number, listed }) => number && listed), at = film.findIndex(({ id }) => id === shot.id);
+    const film = state.shots.filter(({ number, listed }) => number && listed),
+      at = film.findIndex(({ id }) => id === shot.id);
     return at >= 0 && film[at + by] && editShot(shot.id, { before: film[at + (by > 0 ? by + 1 : by)]?.id ?? "" });
   });
   moving = moved.catch(() => {});
@@ -32,7 +33,9 @@ export const draggable = ({ id, number }) => ({
     e.dataTransfer.setData("application/x-shot", id);
     e.dataTransfer.effectAllowed = "move";
   },
-  ondragend: () => { dragged = ""; },
+  ondragend: () => {
+    dragged = "";
+  },
 });
 
 /**
@@ -62,21 +65,30 @@ function editPlan(shot) {
   const title = el("input", { name: "title", value: shot.title, maxlength: 100, autocomplete: "off", autofocus: true });
   const prompt = el("textarea", { name: "prompt", rows: 5 }, shot.prompt);
   dialog({
-    title: "Edit shot", yes: "Save", body: el("div.stack", el("label", "Title", title), el("label", "Prompt", prompt)),
-    do: () => editShot(shot.id, { title: title.value, prompt: prompt.value }).catch((error) => {
-      toast(error.message, null, "bad");
-      return false;
-    }),
+    title: "Edit shot",
+    yes: "Save",
+    body: el("div.stack", el("label", "Title", title), el("label", "Prompt", prompt)),
+    do: () =>
+      editShot(shot.id, { title: title.value, prompt: prompt.value }).catch((error) => {
+        toast(error.message, null, "bad");
+        return false;
+      }),
   });
 }
 
 /** @param {Shot} shot One without takes or jobs. */
 async function deleteShot({ id }) {
-  const { shots } = state.film, at = shots.findIndex((/** @type {Shot} */ shot) => shot.id === id);
+  const { shots } = state.film,
+    at = shots.findIndex((/** @type {Shot} */ shot) => shot.id === id);
   const { title, prompt, title_is_prompt: isPrompt } = shots[at];
   await editShot(id, { delete: true });
-  toast(`Deleted ${title}.`, () => act(editFilm("film/shots", { shots: [{ title: isPrompt ? "" : title, prompt }] })
-    .then(({ added }) => editShot(added[0], { before: shots[at + 1]?.id ?? "" }))));
+  toast(`Deleted ${title}.`, () =>
+    act(
+      editFilm("film/shots", { shots: [{ title: isPrompt ? "" : title, prompt }] }).then(({ added }) =>
+        editShot(added[0], { before: shots[at + 1]?.id ?? "" }),
+      ),
+    ),
+  );
 }
 
 /**
@@ -85,14 +97,21 @@ async function deleteShot({ id }) {
  * @param {any[]} visible Its takes that pass the filter.
  */
 export function shotMenu(opener, shot, visible) {
-  const { id, number, takes } = shot, editable = !document.body.hasAttribute("data-download-only"), listed = editable && shot.listed;
+  const { id, number, takes } = shot,
+    editable = !document.body.hasAttribute("data-download-only"),
+    listed = editable && shot.listed;
   const setAside = (/** @type {boolean} */ aside) => editShot(id, { aside });
   menu(opener, [
     editable && takes.length > 0 && id && id !== renderedCuts && { words: "Rename…", run: () => renameShot(shot, load) },
     listed && !takes.length && { words: "Edit…", run: () => editPlan(shot) },
     listed && number > 1 && { words: "Move up", keys: "Alt+↑", run: () => moveBy(shot, -1) },
     listed && state.shots[number]?.number && { words: "Move down", keys: "Alt+↓", run: () => moveBy(shot, 1) },
-    listed && number && { words: "Set aside", hint: "Keeps its takes", run: () => act(setAside(true).then(() => toast(`${shot.title} was set aside.`, () => act(setAside(false))))) },
+    listed &&
+      number && {
+        words: "Set aside",
+        hint: "Keeps its takes",
+        run: () => act(setAside(true).then(() => toast(`${shot.title} was set aside.`, () => act(setAside(false))))),
+      },
     listed && !number && { words: "Return to the film", run: () => act(setAside(false)) },
     visible.length > 0 && { words: "Select all", acts: false, run: () => selectAll(visible) },
     takes[0]?.shot && { words: "Open in ComfyUI", acts: false, run: () => location.assign(workflowAddress(takes[0].shot)) },

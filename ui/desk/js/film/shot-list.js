@@ -13,7 +13,8 @@ const maxListBytes = 100_000;
 
 /** @type {(text: string) => Promise<{title: string, prompt: string}[]>} */
 async function readList(text) {
-  if (new Blob([JSON.stringify(text)]).size > maxListBytes) throw new Error("This list is too long. Paste up to 100 shots, or 100 kB of text, at a time.");
+  if (new Blob([JSON.stringify(text)]).size > maxListBytes)
+    throw new Error("This list is too long. Paste up to 100 shots, or 100 kB of text, at a time.");
   return (await post("film/list", { text })).shots;
 }
 
@@ -25,23 +26,43 @@ export function addShots(drafts, added) {
   let timer = 0;
   const preview = el("div.list-preview", { role: "status", tabindex: 0, "aria-label": "Shots to add" });
   const show = async () => {
-    const text = field.value, shots = text.trim() ? await readList(text).catch((error) => error) : [];
+    const text = field.value,
+      shots = text.trim() ? await readList(text).catch((error) => error) : [];
     if (text !== field.value) return;
     const failed = shots instanceof Error;
     preview.hidden = !text.trim();
-    preview.replaceChildren(failed ? el("p", shots.message) : el("ol", shots.map(({ title, prompt }) => el("li", title && el("b", `${title} `), prompt))));
+    preview.replaceChildren(
+      failed
+        ? el("p", shots.message)
+        : el(
+            "ol",
+            shots.map(({ title, prompt }) => el("li", title && el("b", `${title} `), prompt)),
+          ),
+    );
     $("[data-yes]", box).textContent = failed || !shots.length ? "Add shots" : `Add ${count(shots.length, "shot")}`;
   };
-  const field = el("textarea", { name: "shots", rows: 7, autofocus: true, placeholder: "The harbour: Boats at their moorings, early light.\nThe keeper locks the door and walks away.", oninput: () => {
-    drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
-    clearTimeout(timer);
-    timer = setTimeout(show, previewDelay);
-  } }, drafts.get("shot list")?.prompt ?? "");
+  const field = el(
+    "textarea",
+    {
+      name: "shots",
+      rows: 7,
+      autofocus: true,
+      placeholder: "The harbour: Boats at their moorings, early light.\nThe keeper locks the door and walks away.",
+      oninput: () => {
+        drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
+        clearTimeout(timer);
+        timer = setTimeout(show, previewDelay);
+      },
+    },
+    drafts.get("shot list")?.prompt ?? "",
+  );
   const box = dialog({
-    title: "Add shots", yes: "Add shots",
+    title: "Add shots",
+    yes: "Add shots",
     body: [
       el("label", "One line for each shot, or a table from a spreadsheet", field),
-      el("p.quiet.small", "Words before a colon become the shot's name. You can add up to 100 shots at a time. Nothing is queued yet."), preview,
+      el("p.quiet.small", "Words before a colon become the shot's name. You can add up to 100 shots at a time. Nothing is queued yet."),
+      preview,
     ],
     do: async () => {
       try {
@@ -60,7 +81,7 @@ export function addShots(drafts, added) {
 }
 
 /** @type {(shot: Shot | undefined) => any} The still that a shot's video starts from: its chosen one, or else its newest. */
-export const stillOf = (shot) => [shot?.chosen, ...shot?.takes ?? []].find((take) => take && isStill(take) && take.mark !== "reject");
+export const stillOf = (shot) => [shot?.chosen, ...(shot?.takes ?? [])].find((take) => take && isStill(take) && take.mark !== "reject");
 
 /**
  * Queues one take for each of several shots, with their own prompts and stills and the prompt bar's other settings.
@@ -70,14 +91,29 @@ export const stillOf = (shot) => [shot?.chosen, ...shot?.takes ?? []].find((take
  * @param {(shot: Shot) => Promise<string>} promptOf
  */
 export function queueShots(form, summary, draftOf, promptOf) {
-  const { startImage } = form, [promptControl] = form.prompts, estimate = el("p.estimate", { role: "status" });
+  const { startImage } = form,
+    [promptControl] = form.prompts,
+    estimate = el("p.estimate", { role: "status" });
   const shots = state.shots.filter((shot) => shot.number);
   const lacksTake = (/** @type {Shot} */ shot) => !shot.jobs.length && (startImage ? shot.takes.every(isStill) : !shot.takes.length);
   const rows = shots.map((shot) => {
-    const lacks = promptControl && !(draftOf(shot) || shot.prompt) ? "No prompt" : startImage && !stillOf(shot) ? "No still to start from" : "";
+    const lacks =
+      promptControl && !(draftOf(shot) || shot.prompt) ? "No prompt" : startImage && !stillOf(shot) ? "No still to start from" : "";
     const box = el("input", { type: "checkbox", checked: !lacks && lacksTake(shot), disabled: Boolean(lacks) });
-    return { shot, box, node: el("li", el("label", box, el("b.cut", `${shot.number}. ${shot.title}`), el("span.quiet.small", lacks || (shot.takes.length ? count(shot.takes.length, "take") : ""))),
-      promptControl && el("p.cut.quiet.small", draftOf(shot) || shot.prompt)) };
+    return {
+      shot,
+      box,
+      node: el(
+        "li",
+        el(
+          "label",
+          box,
+          el("b.cut", `${shot.number}. ${shot.title}`),
+          el("span.quiet.small", lacks || (shot.takes.length ? count(shot.takes.length, "take") : "")),
+        ),
+        promptControl && el("p.cut.quiet.small", draftOf(shot) || shot.prompt),
+      ),
+    };
   });
   const checked = () => rows.filter(({ box }) => box.checked);
   const update = () => {
@@ -88,15 +124,29 @@ export function queueShots(form, summary, draftOf, promptOf) {
   /** @type {(shot: Shot, request: any) => Promise<void>} */
   const queue = async (shot, request) => {
     /** @type {any[][]} */
-    const own = [[promptControl, promptControl && (draftOf(shot) || await promptOf(shot))], [startImage, startImage && (await extracted(inputOf(stillOf(shot)))).value]];
+    const own = [
+      [promptControl, promptControl && (draftOf(shot) || (await promptOf(shot)))],
+      [startImage, startImage && (await extracted(inputOf(stillOf(shot)))).value],
+    ];
     const values = own.filter(([control]) => control).map(([{ field }, value]) => ({ node: field.node, widget: field.widget, value }));
     await queueJobs({ ...request, values: [...request.values, ...values], count: 1, shot: { id: shot.id } });
   };
   const view = dialog({
-    title: "Queue several shots", yes: "Queue", also: [estimate],
+    title: "Queue several shots",
+    yes: "Queue",
+    also: [estimate],
     body: [
-      el("p", `Each shot gets one take from its own prompt${startImage ? " and still" : ""}, with the prompt bar's settings: `, el("b", summary), "."),
-      el("ul.people-choices", { onchange: update }, rows.map((row) => row.node)),
+      el(
+        "p",
+        `Each shot gets one take from its own prompt${startImage ? " and still" : ""}, with the prompt bar's settings: `,
+        el("b", summary),
+        ".",
+      ),
+      el(
+        "ul.people-choices",
+        { onchange: update },
+        rows.map((row) => row.node),
+      ),
     ],
     do: async () => {
       const wanted = checked();

@@ -13,7 +13,9 @@ import { takeTile } from "./take-tile.js";
 
 const pageSize = 48; // takes that each click on the last tile adds
 const firstRows = 5; // get their tiles in the first frame, before the observer reports
-const phoneWidth = 820, rowStart = 660, tileWidth = 185; // pixels
+const phoneWidth = 820,
+  rowStart = 660,
+  tileWidth = 185; // pixels
 
 /** @type {() => number} How many tiles fit beside the chosen take. */
 const slots = () => (innerWidth <= phoneWidth ? 2 : Math.max(2, Math.floor((innerWidth - rowStart) / tileWidth)));
@@ -46,34 +48,64 @@ class Row {
   /** @param {Shot} shot */
   draw(shot = this.shot) {
     this.shot = shot;
-    const { id, number, title, prompt, takes, jobs } = shot, [newest] = takes;
+    const { id, number, title, prompt, takes, jobs } = shot,
+      [newest] = takes;
     const batch = newest?.batch && !jobs.length ? batchWith(newest) : [];
     this.node.setAttribute("aria-current", String(id !== "" && id === this.bar.target));
     this.node.toggleAttribute("data-planned", !takes.length && !jobs.length && !shot.failures.length);
     parts(this.words, [
       ["number", [id, number, title], () => this.#number()],
       ["title", title, () => el("h2.cut", { title }, title)],
-      ["menu", title, () => button(`Actions for ${title}`, { icon: "more", square: true, look: "plain", press: (/** @type {any} */ e) => shotMenu(e.currentTarget, findShot(id), this.shot.takes) })],
-      ["prompt", prompt ? [prompt, shot.plan] : null, () => el("p.shot-prompt", { title: shot.plan && shot.plan !== prompt ? `Planned as: ${shot.plan}` : null }, prompt)],
-      ["batch", batch.length > 0 && !batch.some((take) => take.mark) && newest.id, () => el("div.batch", { role: "status" }, "Your variations are ready.", togetherButton(newest))],
+      [
+        "menu",
+        title,
+        () =>
+          button(`Actions for ${title}`, {
+            icon: "more",
+            square: true,
+            look: "plain",
+            press: (/** @type {any} */ e) => shotMenu(e.currentTarget, findShot(id), this.shot.takes),
+          }),
+      ],
+      [
+        "prompt",
+        prompt ? [prompt, shot.plan] : null,
+        () => el("p.shot-prompt", { title: shot.plan && shot.plan !== prompt ? `Planned as: ${shot.plan}` : null }, prompt),
+      ],
+      [
+        "batch",
+        batch.length > 0 && !batch.some((take) => take.mark) && newest.id,
+        () => el("div.batch", { role: "status" }, "Your variations are ready.", togetherButton(newest)),
+      ],
     ]);
     if (this.isNear) parts(this.tiles, this.#tiles());
   }
 
   #number() {
     const { id, number, title } = this.shot;
-    return el("button.number", {
-      type: "button", "aria-label": `${number ?? "–"}: make a take of ${title}`, title: number ? "Make a take of this shot. Drag to reorder." : null,
-      onclick: () => this.bar.select(id, true), ...draggable(this.shot),
-    }, String(number ?? "–"));
+    return el(
+      "button.number",
+      {
+        type: "button",
+        "aria-label": `${number ?? "–"}: make a take of ${title}`,
+        title: number ? "Make a take of this shot. Drag to reorder." : null,
+        onclick: () => this.bar.select(id, true),
+        ...draggable(this.shot),
+      },
+      String(number ?? "–"),
+    );
   }
 
   /** @returns {any[]} For parts. */
   #tiles() {
-    const { shot } = this, { id, chosen, takes, number, rejected } = shot, others = takes.filter((take) => take !== chosen);
-    const jobs = jobTiles(shot, (failures) => this.bar.editFailed(failures)), hasSlot = Boolean(number) && !chosen && !isFiltering();
+    const { shot } = this,
+      { id, chosen, takes, number, rejected } = shot,
+      others = takes.filter((take) => take !== chosen);
+    const jobs = jobTiles(shot, (failures) => this.bar.editFailed(failures)),
+      hasSlot = Boolean(number) && !chosen && !isFiltering();
     const used = jobs.length + jobs.filter(([, data]) => data.at(-1) === "failed").length - Number(!chosen && !hasSlot);
-    const limit = Math.max(this.limit, isFiltering() || !number ? pageSize : 0) || Math.max(1, slots() - used), rest = others.length - limit;
+    const limit = Math.max(this.limit, isFiltering() || !number ? pageSize : 0) || Math.max(1, slots() - used),
+      rest = others.length - limit;
     const isEmpty = !takes.length && !jobs.length;
     const expand = () => {
       this.limit = limit + pageSize;
@@ -82,18 +114,31 @@ class Row {
     };
     return [
       chosen && takeTile(chosen, true),
-      ["first", isEmpty && !rejected && !isFiltering() || null, () => button("Make the first take", { icon: "plus", class: "slot", acts: true, press: () => this.bar.select(id, true) })],
+      [
+        "first",
+        (isEmpty && !rejected && !isFiltering()) || null,
+        () => button("Make the first take", { icon: "plus", class: "slot", acts: true, press: () => this.bar.select(id, true) }),
+      ],
       ["slot", hasSlot && !isEmpty && [takes.length > 0], ([any]) => el("div.slot", any ? "Star a take to choose it" : "No takes yet")],
       ...jobs,
       ...others.slice(0, limit).map((take) => takeTile(take, false)),
-      ["rest", rest > 0 && [rest, limit], () => el("button.rest", { type: "button", "aria-label": `+${rest}: show more takes of ${shot.title}`, onclick: expand }, `+${rest}`)],
-      ["rejected", isEmpty && rejected > 0 && rejected, () => button(`Show ${count(rejected, "rejected take")}`, { class: "slot", press: () => setFilter({ kind: "reject" }) })],
+      [
+        "rest",
+        rest > 0 && [rest, limit],
+        () =>
+          el("button.rest", { type: "button", "aria-label": `+${rest}: show more takes of ${shot.title}`, onclick: expand }, `+${rest}`),
+      ],
+      [
+        "rejected",
+        isEmpty && rejected > 0 && rejected,
+        () => button(`Show ${count(rejected, "rejected take")}`, { class: "slot", press: () => setFilter({ kind: "reject" }) }),
+      ],
     ].filter(Boolean);
   }
 
   /** @param {boolean} isNear */
   setNear(isNear) {
-    if (isNear === this.isNear || !isNear && this.node.contains(document.activeElement)) return;
+    if (isNear === this.isNear || (!isNear && this.node.contains(document.activeElement))) return;
     this.isNear = isNear;
     this.tiles.style.minHeight = isNear ? "" : `${this.tiles.offsetHeight}px`;
     if (isNear) this.draw();
@@ -118,10 +163,13 @@ export class ShotRows {
   #outsideHeading = el("h2#outside", "Not in the film");
   /** @type {Map<string, Row>} */
   #rows = new Map();
-  #observer = new IntersectionObserver((entries) => {
-    const rows = new Map([...this.#rows.values()].map((row) => [row.node, row]));
-    for (const { target, isIntersecting } of entries) rows.get(target)?.setNear(isIntersecting);
-  }, { rootMargin: "75% 0px" });
+  #observer = new IntersectionObserver(
+    (entries) => {
+      const rows = new Map([...this.#rows.values()].map((row) => [row.node, row]));
+      for (const { target, isIntersecting } of entries) rows.get(target)?.setNear(isIntersecting);
+    },
+    { rootMargin: "75% 0px" },
+  );
 
   /**
    * @param {Bar} bar
@@ -129,13 +177,23 @@ export class ShotRows {
    */
   constructor(bar, footer) {
     this.bar = bar;
-    this.node = el("div#shots", { onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) }, this.#film, footer, this.#outsideHeading, this.#outside);
+    this.node = el(
+      "div#shots",
+      { onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) },
+      this.#film,
+      footer,
+      this.#outsideHeading,
+      this.#outside,
+    );
     addEventListener("resize", () => this.draw());
   }
 
   draw() {
-    const shots = visibleShots(), old = this.#rows, focused = document.activeElement;
-    const focusedRow = [...old.values()].find((row) => row.node.contains(focused)), focusedTile = focused?.closest("[data-take]");
+    const shots = visibleShots(),
+      old = this.#rows,
+      focused = document.activeElement;
+    const focusedRow = [...old.values()].find((row) => row.node.contains(focused)),
+      focusedTile = focused?.closest("[data-take]");
     const position = focusedRow && [...focusedRow.tiles.children].indexOf(focusedTile);
     this.node.style.setProperty("--slots", String(slots()));
     this.#rows = new Map(shots.map(({ id }) => [id, old.get(id) ?? new Row(id, this.bar)]));
@@ -144,25 +202,39 @@ export class ShotRows {
       this.#observer.unobserve(node);
       node.remove();
     }
-    for (const [list, inFilm] of [[this.#film, true], [this.#outside, false]]) {
-      shots.filter((shot) => Boolean(shot.number) === inFilm).forEach((shot, i) => {
-        const row = this.#rows.get(shot.id);
-        if (!old.size && i < firstRows) row.isNear = true;
-        row.draw(shot);
-        if (list.children[i] !== row.node) list.insertBefore(row.node, list.children[i] ?? null);
-        if (!old.has(shot.id)) this.#observer.observe(row.node);
-      });
+    for (const [list, inFilm] of [
+      [this.#film, true],
+      [this.#outside, false],
+    ]) {
+      shots
+        .filter((shot) => Boolean(shot.number) === inFilm)
+        .forEach((shot, i) => {
+          const row = this.#rows.get(shot.id);
+          if (!old.size && i < firstRows) row.isNear = true;
+          row.draw(shot);
+          if (list.children[i] !== row.node) list.insertBefore(row.node, list.children[i] ?? null);
+          if (!old.has(shot.id)) this.#observer.observe(row.node);
+        });
     }
     this.#outsideHeading.hidden = this.#outside.hidden = shots.every((shot) => shot.number);
     if (!focusedRow || document.activeElement !== document.body) return;
     // A row or tile that was moved or deleted has lost the focus.
-    const tiles = focusedRow.tiles.children, tile = focusedTile && ($(`[data-take="${CSS.escape(focusedTile.getAttribute("data-take"))}"]`, focusedRow.tiles) ?? tiles[position] ?? tiles[position - 1]);
-    (focused.isConnected ? /** @type {HTMLElement} */ (focused) : tile && $("button.picture", tile) || $(".number", focusedRow.words)).focus();
+    const tiles = focusedRow.tiles.children,
+      tile =
+        focusedTile &&
+        ($(`[data-take="${CSS.escape(focusedTile.getAttribute("data-take"))}"]`, focusedRow.tiles) ??
+          tiles[position] ??
+          tiles[position - 1]);
+    (focused.isConnected
+      ? /** @type {HTMLElement} */ (focused)
+      : (tile && $("button.picture", tile)) || $(".number", focusedRow.words)
+    ).focus();
   }
 
   /** @param {any} take */
   focus(take) {
-    const row = this.#rows.get(take.shot_id ?? ""), shown = row?.shot.takes.find(({ id }) => id === take.id);
+    const row = this.#rows.get(take.shot_id ?? ""),
+      shown = row?.shot.takes.find(({ id }) => id === take.id);
     if (shown) row.focus(shown);
   }
 
@@ -176,8 +248,17 @@ export class ShotRows {
     const id = /** @type {HTMLElement} */ (e.target).closest("[data-take]")?.getAttribute("data-take");
     if (!id || e.ctrlKey || e.metaKey || e.altKey) return;
     const rows = [...this.#rows.values()].map(({ shot }) => inPageOrder(shot)).filter((takes) => takes.length);
-    const row = rows.findIndex((takes) => takes.some((take) => take.id === id)), all = rows.flat(), at = all.findIndex((take) => take.id === id);
-    const next = { ArrowLeft: all[at - 1], ArrowRight: all[at + 1], ArrowUp: rows[row - 1]?.[0], ArrowDown: rows[row + 1]?.[0], Home: all[0], End: all.at(-1) }[e.key];
+    const row = rows.findIndex((takes) => takes.some((take) => take.id === id)),
+      all = rows.flat(),
+      at = all.findIndex((take) => take.id === id);
+    const next = {
+      ArrowLeft: all[at - 1],
+      ArrowRight: all[at + 1],
+      ArrowUp: rows[row - 1]?.[0],
+      ArrowDown: rows[row + 1]?.[0],
+      Home: all[0],
+      End: all.at(-1),
+    }[e.key];
     if (!next) return;
     e.preventDefault();
     if (e.shiftKey) selectAll([all[at], next]);

@@ -76,13 +76,22 @@ function chosenOf(takes, id) {
 /** @returns {Shot[]} The film in order, and then everything else. */
 function buildShots() {
   const takesOf = Map.groupBy(existingTakes(), (take) => take.shot_id ?? "");
-  const [jobsOf, failuresOf] = [state.queue.jobs, state.failures].map((list) => Map.groupBy(list, (/** @type {any} */ job) => job.workflow_id ?? ""));
+  const [jobsOf, failuresOf] = [state.queue.jobs, state.failures].map((list) =>
+    Map.groupBy(list, (/** @type {any} */ job) => job.workflow_id ?? ""),
+  );
   const listed = new Map(state.film.shots.map((/** @type {any} */ shot) => [shot.id, shot]));
-  const inFilm = [], outside = [];
+  const inFilm = [],
+    outside = [];
   for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...[...failuresOf.keys()].reverse(), ...jobsOf.keys()])) {
-    const saved = listed.get(id), takes = takesOf.get(id) ?? [], jobs = jobsOf.get(id) ?? [], failures = failuresOf.get(id) ?? [];
-    const title = takes.length ? shotOf(takes[0]) : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
-    const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen), prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
+    const saved = listed.get(id),
+      takes = takesOf.get(id) ?? [],
+      jobs = jobsOf.get(id) ?? [],
+      failures = failuresOf.get(id) ?? [];
+    const title = takes.length
+      ? shotOf(takes[0])
+      : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
+    const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen),
+      prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
     const shot = { id, title, prompt, plan: saved?.prompt ?? "", listed: Boolean(saved), takes, chosen, jobs, failures };
     if (id && id !== renderedCuts && !saved?.aside) inFilm.push({ ...shot, number: inFilm.length + 1 });
     else outside.push(shot);
@@ -91,7 +100,10 @@ function buildShots() {
 }
 
 /** @type {(take: any) => string} */
-export const searchText = (take) => [shotOf(take), take.shot, called(take), take.prompt, take.other_prompts, take.note, take.model, take.seed, take.seeds, take.file.filename].join(" ").toLowerCase();
+export const searchText = (take) =>
+  [shotOf(take), take.shot, called(take), take.prompt, take.other_prompts, take.note, take.model, take.seed, take.seeds, take.file.filename]
+    .join(" ")
+    .toLowerCase();
 
 let filmVersion = 0; // changes with every edit, so that an older read is ignored
 let edits = Promise.resolve();
@@ -110,23 +122,37 @@ export function showFilm(film) {
  * @returns {Promise<any>} The film.
  */
 export function editFilm(route, body) {
-  const saved = edits.then(() => post(route, body)).then((film) => {
-    showFilm(film);
-    return film;
-  });
+  const saved = edits
+    .then(() => post(route, body))
+    .then((film) => {
+      showFilm(film);
+      return film;
+    });
   edits = saved.catch(() => {});
   return saved;
 }
 
 // A list omits what is empty or unknown. That includes facts that an earlier list had wrong while they were pending.
 const absent = {
-  n: undefined, shot_id: undefined, mark: "", note: "", shot: "", shot_title: "", shot_title_is_prompt: undefined,
-  seed: undefined, seeds: undefined, prompt: undefined, model: undefined, steps: undefined,
+  n: undefined,
+  shot_id: undefined,
+  mark: "",
+  note: "",
+  shot: "",
+  shot_title: "",
+  shot_title_is_prompt: undefined,
+  seed: undefined,
+  seeds: undefined,
+  prompt: undefined,
+  model: undefined,
+  steps: undefined,
 };
-const retryDelay = 10_000, positionDelay = 1500; // milliseconds
+const retryDelay = 10_000,
+  positionDelay = 1500; // milliseconds
 const posterWait = new PosterWait();
 const timers = { all: 0, queue: 0, posters: 0 };
-let reads = 0, shown = 0;
+let reads = 0,
+  shown = 0;
 
 /** @type {(name: keyof typeof timers, work: () => Promise<unknown>, delay: number | false) => void} */
 function schedule(name, work, delay) {
@@ -136,13 +162,16 @@ function schedule(name, work, delay) {
 
 /** Reads everything together, so that a job's tile and its take are swapped in one step. */
 export async function load() {
-  const number = ++reads, version = filmVersion, saving = new Set(state.unsaved);
+  const number = ++reads,
+    version = filmVersion,
+    saving = new Set(state.unsaved);
   const [film, list, queue, { failures }] = await Promise.all(["film", "takes", "queue", "failures"].map(get));
   if (number < shown) return;
   shown = number;
   const old = new Map(state.takes.map((take) => [take.id, take]));
   state.takes = list.takes.map((/** @type {any} */ take) => {
-    const was = old.get(take.id) ?? {}, edited = saving.has(was) || state.unsaved.has(was) || was.editedAfter >= number;
+    const was = old.get(take.id) ?? {},
+      edited = saving.has(was) || state.unsaved.has(was) || was.editedAfter >= number;
     return Object.assign(was, absent, take, edited && { note: was.note, mark: was.mark });
   });
   Object.assign(state, { failures, storage: list }, version === filmVersion && { film });
@@ -152,7 +181,9 @@ export async function load() {
 }
 
 /** @type {(take: any) => void} Keeps the reads that have begun from undoing a change to a take. */
-export const markEdited = (take) => { take.editedAfter = reads; };
+export const markEdited = (take) => {
+  take.editedAfter = reads;
+};
 
 /** @type {() => Promise<void>} Like load, but it tries again later instead of failing. */
 export const refresh = () => load().catch(() => schedule("all", refresh, retryDelay));
@@ -162,26 +193,38 @@ function showQueue(queue) {
   for (const job of queue.jobs) job.at = job.wait_s ? clock(Date.now() + 1000 * job.wait_s) : "";
   state.queue = queue;
   const waiting = queue.jobs.filter((/** @type {any} */ job) => job.state !== "running");
-  schedule("queue", refreshQueue, (waiting.length > 0 || !queue.gpu || Boolean(queue.stopped)) && (waiting.some((/** @type {any} */ job) => !job.reason) ? positionDelay : retryDelay));
+  schedule(
+    "queue",
+    refreshQueue,
+    (waiting.length > 0 || !queue.gpu || Boolean(queue.stopped)) &&
+      (waiting.some((/** @type {any} */ job) => !job.reason) ? positionDelay : retryDelay),
+  );
   showConditions({ queue, storage: { used: state.storage.used, limit: state.storage.limit } });
   changed();
 }
 
 /** Updates start times. If a job has ended meanwhile, it reads everything. */
 export async function refreshQueue() {
-  const number = reads, queue = await get("queue").catch(() => null);
+  const number = reads,
+    queue = await get("queue").catch(() => null);
   if (!queue) schedule("queue", refreshQueue, retryDelay);
-  else if (number !== reads) return; // load has newer data
-  else if (state.queue.jobs.every((/** @type {any} */ was) => queue.jobs.some((/** @type {any} */ job) => job.prompt_id === was.prompt_id))) showQueue(queue);
+  else if (number !== reads)
+    return; // load has newer data
+  else if (state.queue.jobs.every((/** @type {any} */ was) => queue.jobs.some((/** @type {any} */ job) => job.prompt_id === was.prompt_id)))
+    showQueue(queue);
   else await refresh();
 }
 
 /** Checks for late posters and proxies. */
 function awaitPosters() {
   const check = posterWait.next(state.takes);
-  schedule("posters", async () => {
-    const list = await get(`takes?newest=${check.newest}`).catch(() => ({}));
-    if (adoptPosters(state.takes, list.takes ?? []).length) changed();
-    awaitPosters();
-  }, check?.delay);
+  schedule(
+    "posters",
+    async () => {
+      const list = await get(`takes?newest=${check.newest}`).catch(() => ({}));
+      if (adoptPosters(state.takes, list.takes ?? []).length) changed();
+      awaitPosters();
+    },
+    check?.delay,
+  );
 }

@@ -33,11 +33,15 @@ let sharing = { mine: [], people: [] }; // see GET shared
 export const ids = (takes) => takes.map((take) => take.id);
 
 /** @type {(request: Promise<unknown>, undo?: () => void) => Promise<boolean>} Says why a request failed. */
-const attempt = (request, undo) => request.then(() => true, (error) => {
-  undo?.();
-  toast(error.message, null, "bad");
-  return false;
-});
+const attempt = (request, undo) =>
+  request.then(
+    () => true,
+    (error) => {
+      undo?.();
+      toast(error.message, null, "bad");
+      return false;
+    },
+  );
 
 let marking = Promise.resolve(true);
 
@@ -47,10 +51,13 @@ let marking = Promise.resolve(true);
  * @param {string} value
  */
 export function mark(takes, value) {
-  const before = takes.map((take) => take.mark), [first] = takes;
+  const before = takes.map((take) => take.mark),
+    [first] = takes;
   const saved = takes.length === 1 && value === "star" && state.film.shots.find((/** @type {any} */ shot) => shot.id === first.shot_id);
   const set = (/** @type {(i: number) => string} */ to) => {
-    takes.forEach((take, i) => { take.mark = to(i); });
+    takes.forEach((take, i) => {
+      take.mark = to(i);
+    });
     changed();
   };
   for (const take of takes) {
@@ -84,7 +91,10 @@ export async function remove(takes) {
   if (!used) return discard(takes);
   const which = takes.length === 1 ? "This take is" : `${used} of these takes ${used === 1 ? "is" : "are"}`;
   dialog({
-    title: `Delete ${count(takes.length, "take")}?`, yes: "Delete", danger: true, do: () => discard(takes),
+    title: `Delete ${count(takes.length, "take")}?`,
+    yes: "Delete",
+    danger: true,
+    do: () => discard(takes),
     body: el("p", `${which} in your cut, which will be left with a gap.`),
   });
 }
@@ -99,7 +109,7 @@ function discard(takes) {
   const removed = attempt(post("takes/remove", { ids: ids(takes) }), () => hide(false)).then(refresh);
   toast(`${count(takes.length, "take")} deleted.`, async () => {
     await removed;
-    if (!await attempt(post("takes/restore", { ids: ids(takes) }))) return;
+    if (!(await attempt(post("takes/restore", { ids: ids(takes) })))) return;
     hide(false);
     await refresh();
   });
@@ -113,12 +123,15 @@ function note(take, text) {
   take.note = text;
   state.unsaved.add(take);
   clearTimeout(unsentNotes.get(take));
-  unsentNotes.set(take, setTimeout(async () => {
-    unsentNotes.delete(take);
-    await attempt(post("takes/note", { id: take.id, note: text }));
-    if (!unsentNotes.has(take)) state.unsaved.delete(take);
-    markEdited(take);
-  }, 500));
+  unsentNotes.set(
+    take,
+    setTimeout(async () => {
+      unsentNotes.delete(take);
+      await attempt(post("takes/note", { id: take.id, note: text }));
+      if (!unsentNotes.has(take)) state.unsaved.delete(take);
+      markEdited(take);
+    }, 500),
+  );
 }
 
 addEventListener("pagehide", () => {
@@ -139,10 +152,18 @@ export async function readShares() {
 }
 
 /** @type {(take: any) => HTMLElement} */
-export const shareTakeButton = (take) => shareButton(shareOf(take), async () => {
-  if (!await attempt(readShares())) return;
-  shareDialog({ take: take.id, title: suggestedTitle(take), frames: take.sequence?.frames, share: shareOf(take), people: sharing.people, changed: readShares });
-});
+export const shareTakeButton = (take) =>
+  shareButton(shareOf(take), async () => {
+    if (!(await attempt(readShares()))) return;
+    shareDialog({
+      take: take.id,
+      title: suggestedTitle(take),
+      frames: take.sequence?.frames,
+      share: shareOf(take),
+      people: sharing.people,
+      changed: readShares,
+    });
+  });
 
 /** @param {any} take */
 export function vary(take) {
@@ -178,8 +199,12 @@ onChange(() => {
 
 /** @type {(take: any) => any[]} */
 const playerActions = (take) => [
-  take.job && variationsButton(take), batchWith(take).length > 0 && togetherButton(take), isStill(take) && referenceButton(take, showFilm),
-  ...addToCutButton([take]), shareTakeButton(take), isActive(shareOf(take)) && el("p.quiet.small", sharedWith(shareOf(take), sharing.people)),
+  take.job && variationsButton(take),
+  batchWith(take).length > 0 && togetherButton(take),
+  isStill(take) && referenceButton(take, showFilm),
+  ...addToCutButton([take]),
+  shareTakeButton(take),
+  isActive(shareOf(take)) && el("p.quiet.small", sharedWith(shareOf(take), sharing.people)),
 ];
 
 /**
@@ -194,7 +219,11 @@ export function show(take, other) {
   let next = (/** @type {any} */ last) => page.focus(last);
   prefetch.yieldTo(both);
   player = play(take, other, {
-    note, again: runAgain, all, actions: playerActions, address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
+    note,
+    again: runAgain,
+    all,
+    actions: playerActions,
+    address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
     more: (/** @type {any} */ one) => get(`takes/${encodeURIComponent(one.id)}`),
     mark: (/** @type {any} */ one, /** @type {string} */ value) => mark([one], value),
     drop: (/** @type {any} */ one) => remove([one]),

@@ -17,17 +17,21 @@ function minutes(length) {
 
 /** @type {(e: KeyboardEvent, take: any) => void} */
 function shortcut(e, take) {
-  const action = !e.ctrlKey && !e.metaKey && !e.altKey && {
-    " ": () => toggleSelected(take, e.shiftKey),
-    s: () => toggleMark(take, "star"),
-    x: () => toggleMark(take, "reject"),
-    v: () => take.job && vary(take),
-    n: () => {
-      show(take);
-      $(".player [name=note]").focus();
-    },
-    Delete: () => remove(selected.size ? selectedTakes() : [take]),
-  }[e.key];
+  const action =
+    !e.ctrlKey &&
+    !e.metaKey &&
+    !e.altKey &&
+    {
+      " ": () => toggleSelected(take, e.shiftKey),
+      s: () => toggleMark(take, "star"),
+      x: () => toggleMark(take, "reject"),
+      v: () => take.job && vary(take),
+      n: () => {
+        show(take);
+        $(".player [name=note]").focus();
+      },
+      Delete: () => remove(selected.size ? selectedTakes() : [take]),
+    }[e.key];
   if (!action) return;
   e.preventDefault();
   action();
@@ -41,28 +45,90 @@ function draw(take, chosen) {
   const length = el("span.quiet.length", take.sequence && count(take.sequence.frames, "frame"));
   const picture = still(take, (/** @type {number} */ seconds) => length.replaceChildren(minutes(seconds)));
   if (take.kind === "film" && way(take) === "video") skim(picture, take);
-  const isStarred = take.mark === "star", isShared = isActive(shareOf(take)), isSelected = selected.has(take.id);
-  const facts = [chosen && "chosen", isStarred && "starred", take.mark === "reject" && "rejected", take.note && "has a note", isShared && "shared", isSelected && "selected"];
-  const open = (/** @type {MouseEvent} */ e) => (e.shiftKey || document.body.matches(".selecting, .picking") && e.detail > 0 ? toggleSelected(take, e.shiftKey) : show(take));
+  const isStarred = take.mark === "star",
+    isShared = isActive(shareOf(take)),
+    isSelected = selected.has(take.id);
+  const facts = [
+    chosen && "chosen",
+    isStarred && "starred",
+    take.mark === "reject" && "rejected",
+    take.note && "has a note",
+    isShared && "shared",
+    isSelected && "selected",
+  ];
+  const open = (/** @type {MouseEvent} */ e) =>
+    e.shiftKey || (document.body.matches(".selecting, .picking") && e.detail > 0) ? toggleSelected(take, e.shiftKey) : show(take);
   const longPress = (/** @type {PointerEvent} */ e) => {
     if (e.pointerType !== "touch") return;
     e.preventDefault();
     toggleSelected(take);
   };
   // S and Space do the same from the tile, so these are left out of the tab order.
-  const control = (/** @type {string} */ name, /** @type {object} */ attributes, /** @type {string} */ shape) => el(`button.${name}`, { type: "button", tabindex: -1, ...attributes }, icon(shape));
-  return el("div.tile", { "data-take": take.id, "data-chosen": chosen, "data-mark": take.mark || null, "data-selected": isSelected },
-    el("button.picture", {
-      type: "button", title: `${title(take)}\n${take.sequence?.name ?? take.file.filename}`, "aria-label": [title(take), ...facts].filter(Boolean).join(", "),
-      onclick: open, oncontextmenu: longPress, onkeydown: (/** @type {KeyboardEvent} */ e) => shortcut(e, take), onkeyup: (/** @type {KeyboardEvent} */ e) => e.key === " " && e.preventDefault(),
-    }, picture),
+  const control = (/** @type {string} */ name, /** @type {object} */ attributes, /** @type {string} */ shape) =>
+    el(`button.${name}`, { type: "button", tabindex: -1, ...attributes }, icon(shape));
+  return el(
+    "div.tile",
+    { "data-take": take.id, "data-chosen": chosen, "data-mark": take.mark || null, "data-selected": isSelected },
+    el(
+      "button.picture",
+      {
+        type: "button",
+        title: `${title(take)}\n${take.sequence?.name ?? take.file.filename}`,
+        "aria-label": [title(take), ...facts].filter(Boolean).join(", "),
+        onclick: open,
+        oncontextmenu: longPress,
+        onkeydown: (/** @type {KeyboardEvent} */ e) => shortcut(e, take),
+        onkeyup: (/** @type {KeyboardEvent} */ e) => e.key === " " && e.preventDefault(),
+      },
+      picture,
+    ),
     isStill(take) && el("span.tag", "Still"),
-    !chosen && control("choose", { "aria-label": `Star and choose ${title(take)}`, title: "Star and choose (S)", "data-acts": true, onclick: () => mark([take], "star") }, "star"),
-    control("tick", { "aria-label": `Select ${title(take)}`, title: "Select (Space)", "aria-pressed": String(isSelected), onclick: (/** @type {MouseEvent} */ e) => toggleSelected(take, e.shiftKey) }, "check"),
-    el("p", isStarred && icon("star"), el("b.cut", called(take)), chosen && el("span.quiet", "Chosen"), take.note && icon("say"), isShared && icon("people"), length));
+    !chosen &&
+      control(
+        "choose",
+        {
+          "aria-label": `Star and choose ${title(take)}`,
+          title: "Star and choose (S)",
+          "data-acts": true,
+          onclick: () => mark([take], "star"),
+        },
+        "star",
+      ),
+    control(
+      "tick",
+      {
+        "aria-label": `Select ${title(take)}`,
+        title: "Select (Space)",
+        "aria-pressed": String(isSelected),
+        onclick: (/** @type {MouseEvent} */ e) => toggleSelected(take, e.shiftKey),
+      },
+      "check",
+    ),
+    el(
+      "p",
+      isStarred && icon("star"),
+      el("b.cut", called(take)),
+      chosen && el("span.quiet", "Chosen"),
+      take.note && icon("say"),
+      isShared && icon("people"),
+      length,
+    ),
+  );
 }
 
 /** @type {(take: any, chosen: boolean) => [string, object, () => HTMLElement]} For parts, which redraws a tile when this data changes. */
 export const takeTile = (take, chosen) => [
-  take.id, [chosen, title(take), take.mark, Boolean(take.note), take.poster, take.v, take.sequence?.frames, isActive(shareOf(take)), selected.has(take.id)], () => draw(take, chosen),
+  take.id,
+  [
+    chosen,
+    title(take),
+    take.mark,
+    Boolean(take.note),
+    take.poster,
+    take.v,
+    take.sequence?.frames,
+    isActive(shareOf(take)),
+    selected.has(take.id),
+  ],
+  () => draw(take, chosen),
 ];

@@ -25,14 +25,25 @@ const refreshInterval = 30_000; // milliseconds
 const binPage = 48;
 const maxSeen = 1000;
 const shortcuts = [
-  ["I O", "Set the shot's in or out point"], ["↑ ↓", "Previous or next cut"], ["Alt ← →", "Move the shot"], ["Delete", "Remove the shot"],
+  ["I O", "Set the shot's in or out point"],
+  ["↑ ↓", "Previous or next cut"],
+  ["Alt ← →", "Move the shot"],
+  ["Delete", "Remove the shot"],
   ["Ctrl Z", "Undo, or redo with Shift"],
 ];
 /** @type {Record<string, (source: Source) => boolean>} */
-const filters = { Takes: (source) => source.file.type === "output", Starred: (source) => source.starred, Uploads: ({ file }) => file.type === "input" && file.subfolder !== cardFolder };
+const filters = {
+  Takes: (source) => source.file.type === "output",
+  Starred: (source) => source.starred,
+  Uploads: ({ file }) => file.type === "input" && file.subfolder !== cardFolder,
+};
 
 const cut = new CutStore(draw);
-let timeline = layOut([], new Map()), drawn = "", inspected, filter = "Takes", binSize = binPage;
+let timeline = layOut([], new Map()),
+  drawn = "",
+  inspected,
+  filter = "Takes",
+  binSize = binPage;
 
 // Editing.
 
@@ -73,7 +84,8 @@ function edit(clips, index) {
 
 /** @type {(index: number, edge: "in" | "out", to: number) => void} Previews a trim to a source frame. */
 function trim(index, edge, to) {
-  const { clips } = cut.version, clip = clips[index];
+  const { clips } = cut.version,
+    clip = clips[index];
   preview(clips.with(index, edge === "in" ? trimmed(clip, to, clip.out) : trimmed(clip, clip.in, to)), index, edge);
 }
 
@@ -87,7 +99,8 @@ function mark(edge) {
 
 /** @type {(from: number, before: number) => void} */
 function move(from, before) {
-  const { clips } = cut.version, to = before > from ? before - 1 : before;
+  const { clips } = cut.version,
+    to = before > from ? before - 1 : before;
   if (clips[from] && clips[to]) edit(clips.toSpliced(from, 1).toSpliced(to, 0, clips[from]), to);
 }
 
@@ -96,7 +109,8 @@ const nudge = (by) => move(selected(), selected() + (by > 0 ? 2 : -1));
 const remove = () => edit(cut.version.clips.toSpliced(selected(), 1), selected());
 
 function resetTrim() {
-  const { clips } = cut.version, clip = clips[selected()];
+  const { clips } = cut.version,
+    clip = clips[selected()];
   edit(clips.with(selected(), trimmed(clip, 0, clip.frames)), selected());
 }
 
@@ -116,7 +130,9 @@ function changeFinish(change) {
 function openCard(old) {
   film.pause();
   editCard(old?.card ?? "", timeline, (card, source) => {
-    const { clips } = cut.version, at = clips.findIndex((clip) => clip.key === old?.key), before = Math.max(0, selected());
+    const { clips } = cut.version,
+      at = clips.findIndex((clip) => clip.key === old?.key),
+      before = Math.max(0, selected());
     cut.sources.set(source.id, source);
     if (at >= 0) edit(clips.with(at, swapped(clips[at], card)), at);
     else edit(clips.toSpliced(before, 0, withKey(card)), before);
@@ -138,8 +154,12 @@ const insert = (id, before = Infinity) => withClips([id], ([clip]) => edit(cut.v
 function swap(takes) {
   const keys = [...takes.keys()];
   withClips([...takes.values()], (found) => {
-    const { clips } = cut.version, replace = (clip) => (takes.has(clip.key) ? swapped(clip, found[keys.indexOf(clip.key)]) : clip);
-    edit(clips.map(replace), clips.findIndex((clip) => takes.has(clip.key)));
+    const { clips } = cut.version,
+      replace = (clip) => (takes.has(clip.key) ? swapped(clip, found[keys.indexOf(clip.key)]) : clip);
+    edit(
+      clips.map(replace),
+      clips.findIndex((clip) => takes.has(clip.key)),
+    );
   });
 }
 
@@ -180,28 +200,58 @@ async function findGaps() {
 // Drawing.
 
 const editor = el("div.editor", { hidden: true });
-const viewer = new Viewer(editor, { continuous: true, onChange: drawPosition, shortcuts: () => shortcuts }), { film } = viewer;
+const viewer = new Viewer(editor, { continuous: true, onChange: drawPosition, shortcuts: () => shortcuts }),
+  { film } = viewer;
 const video = new CutVideo(viewer.stage);
 const track = new Track({ seek, move, trim, commit });
 const inspector = new Inspector({
-  mark, commit, nudge, remove, mute, editCard: () => openCard(timeline.clips[selected()]), reset: resetTrim, trim: (edge, to) => trim(selected(), edge, to),
+  mark,
+  commit,
+  nudge,
+  remove,
+  mute,
+  editCard: () => openCard(timeline.clips[selected()]),
+  reset: resetTrim,
+  trim: (edge, to) => trim(selected(), edge, to),
   swap: (id) => swap(new Map([[timeline.clips[selected()].key, id]])),
 });
 const finishBar = new FinishBar(changeFinish, () => openCard());
 const commentList = new CommentList(seek);
 const render = new RenderPanel(whenSaved, findGaps);
-const title = el("input.far", { "aria-label": "Title", maxlength: 60, "data-cut": "title", onchange: rename, onkeydown: (event) => event.key === "Enter" && viewer.focus() });
+const title = el("input.far", {
+  "aria-label": "Title",
+  maxlength: 60,
+  "data-cut": "title",
+  onchange: rename,
+  onkeydown: (event) => event.key === "Enter" && viewer.focus(),
+});
 const undo = button("Undo", { square: true, icon: "undo", acts: true, "data-cut": "undo", press: () => cut.undo() });
 const redo = button("Redo", { square: true, icon: "redo", acts: true, "data-cut": "redo", press: () => cut.redo() });
 const formatText = el("span");
-const format = button(formatText, { after: "down", look: "plain", title: "Change the film's format", "data-cut": "format", hidden: true,
-  press: whenSaved(() => chooseFormat(cut.format, () => cut.load())) });
-const versions = button("Earlier versions", { square: true, icon: "clock", "data-cut": "versions",
-  press: whenSaved(() => openVersions(versions, (version) => act(cut.view(version.id, versionLabel(version))))) });
-const more = button("More actions", { square: true, icon: "more", acts: true, press: () => menu(more, [
-  { icon: "star", words: "Start again from starred takes", run: () => act(startAgain()) },
-  { icon: "bin", words: "Remove all shots", run: () => edit([], 0) },
-]) });
+const format = button(formatText, {
+  after: "down",
+  look: "plain",
+  title: "Change the film's format",
+  "data-cut": "format",
+  hidden: true,
+  press: whenSaved(() => chooseFormat(cut.format, () => cut.load())),
+});
+const versions = button("Earlier versions", {
+  square: true,
+  icon: "clock",
+  "data-cut": "versions",
+  press: whenSaved(() => openVersions(versions, (version) => act(cut.view(version.id, versionLabel(version))))),
+});
+const more = button("More actions", {
+  square: true,
+  icon: "more",
+  acts: true,
+  press: () =>
+    menu(more, [
+      { icon: "star", words: "Start again from starred takes", run: () => act(startAgain()) },
+      { icon: "bin", words: "Remove all shots", run: () => edit([], 0) },
+    ]),
+});
 
 function rename() {
   if (title.value.trim() && !readOnly()) cut.preview({ title: title.value.trim() });
@@ -210,14 +260,16 @@ function rename() {
 }
 
 function draw() {
-  const { version, sources, state, limits } = cut, next = layOut(version.clips, sources, cut.format);
+  const { version, sources, state, limits } = cut,
+    next = layOut(version.clips, sources, cut.format);
   const finals = new Map([...sources.values()].reverse().map((source) => [source.final_of, source.id]));
   next.finish = placeFinish(next, version, cut.sounds);
   editor.hidden = false;
   finishBar.draw(version, cut.sounds);
   finishBar.node.inert = readOnly();
   track.draw(next, (clip) => finals.has(clip.id));
-  if (drawn !== (drawn = JSON.stringify(next))) { // saving and refreshing must not interrupt playback
+  if (drawn !== (drawn = JSON.stringify(next))) {
+    // saving and refreshing must not interrupt playback
     timeline = next;
     video.load(timeline);
     viewer.attach(/** @type {any} */ ({ video, head: Promise.resolve({ fps: fps(timeline.rate) }) }));
@@ -231,9 +283,9 @@ function draw() {
   drawPosition();
   const { clips, frames, rate, width, height } = timeline;
   if (document.activeElement !== title) title.value = version.title;
-  $("#summary").textContent = clips.length
-    ? `${count(clips.length, "shot")} · ${timecode(frames, Math.round(fps(rate)))}` : "No shots yet";
-  $("#saved").textContent = { saving: "Saving…", saved: cut.revision ? "Saved" : clips.length ? "From your starred takes" : "" }[state] ?? "Not saved";
+  $("#summary").textContent = clips.length ? `${count(clips.length, "shot")} · ${timecode(frames, Math.round(fps(rate)))}` : "No shots yet";
+  $("#saved").textContent =
+    { saving: "Saving…", saved: cut.revision ? "Saved" : clips.length ? "From your starred takes" : "" }[state] ?? "Not saved";
   $("#limits").textContent = `Up to ${limits.clips} shots and ${limits.minutes} minutes.`;
   Object.assign(editor.dataset, { state, shots: clips.length });
   editor.toggleAttribute("data-viewing", Boolean(cut.viewing));
@@ -249,7 +301,8 @@ function draw() {
 }
 
 function drawPosition() {
-  const index = selected(), clip = timeline.clips[index];
+  const index = selected(),
+    clip = timeline.clips[index];
   track.show(film.frame);
   if (clip && clip === inspected) return;
   inspected = clip;
@@ -258,7 +311,8 @@ function drawPosition() {
 
 /** @param {[number, string][]} finals The clips that have an overnight final, as swap takes them. */
 function drawNotices(finals) {
-  const notice = (tone, shape, words, ...actions) => el("div.notice", { "data-tone": tone, role: tone === "bad" ? "alert" : "status" }, icon(shape), el("p", words), actions);
+  const notice = (tone, shape, words, ...actions) =>
+    el("div.notice", { "data-tone": tone, role: tone === "bad" ? "alert" : "status" }, icon(shape), el("p", words), actions);
   if (cut.revision && !cut.viewing) markSeen(timeline.clips.map((clip) => clip.id));
   const newShots = cut.newShots.filter((id) => !seen.has(id));
   const dismiss = () => {
@@ -266,26 +320,71 @@ function drawNotices(finals) {
     draw();
   };
   parts($("#notices"), [
-    ["viewing", cut.viewing || null, (label) => notice("go", "clock", `Previewing an earlier version (${label}). If you restore it, your current cut is kept as a version.`,
-      button("Restore", { look: "main", acts: true, "data-cut": "restore", press: () => cut.stopViewing(true) }),
-      button("Back to current cut", { "data-cut": "current", press: () => cut.stopViewing(false) }))],
-    ["conflict", cut.state === "conflict" || null, () => notice("bad", "alert", `${cut.problem} Your changes here aren't saved.`,
-      button("Load that version", { "data-cut": "reload", press: () => act(cut.load(true)) }),
-      button("Keep this version", { "data-cut": "overwrite", press: () => act(cut.overwrite()) }))],
-    ["failed", cut.state === "failed" && cut.problem, (problem) => notice("bad", "alert", `Your latest changes aren't saved. ${problem}`, button("Retry", { press: () => cut.save() }))],
-    ["starred", newShots.length > 0 && !readOnly() && newShots, () => notice("go", "star", `${count(newShots.length, "starred shot")} ${newShots.length > 1 ? "aren't" : "isn't"} in your cut.`,
-      button("Add to the end", { acts: true, "data-cut": "new-shots", press: () => addNewShots(newShots) }), button("Dismiss", { look: "plain", press: dismiss }))],
-    ["finals", finals.length > 0 && !cut.viewing && finals, () => notice("go", "clock", `${finals.length > 1 ? "Overnight finals are" : "An overnight final is"} ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
-      button(finals.length > 1 ? "Use finals" : "Use final", { acts: true, "data-cut": "finals", press: () => swap(new Map(finals)) }))],
+    [
+      "viewing",
+      cut.viewing || null,
+      (label) =>
+        notice(
+          "go",
+          "clock",
+          `Previewing an earlier version (${label}). If you restore it, your current cut is kept as a version.`,
+          button("Restore", { look: "main", acts: true, "data-cut": "restore", press: () => cut.stopViewing(true) }),
+          button("Back to current cut", { "data-cut": "current", press: () => cut.stopViewing(false) }),
+        ),
+    ],
+    [
+      "conflict",
+      cut.state === "conflict" || null,
+      () =>
+        notice(
+          "bad",
+          "alert",
+          `${cut.problem} Your changes here aren't saved.`,
+          button("Load that version", { "data-cut": "reload", press: () => act(cut.load(true)) }),
+          button("Keep this version", { "data-cut": "overwrite", press: () => act(cut.overwrite()) }),
+        ),
+    ],
+    [
+      "failed",
+      cut.state === "failed" && cut.problem,
+      (problem) => notice("bad", "alert", `Your latest changes aren't saved. ${problem}`, button("Retry", { press: () => cut.save() })),
+    ],
+    [
+      "starred",
+      newShots.length > 0 && !readOnly() && newShots,
+      () =>
+        notice(
+          "go",
+          "star",
+          `${count(newShots.length, "starred shot")} ${newShots.length > 1 ? "aren't" : "isn't"} in your cut.`,
+          button("Add to the end", { acts: true, "data-cut": "new-shots", press: () => addNewShots(newShots) }),
+          button("Dismiss", { look: "plain", press: dismiss }),
+        ),
+    ],
+    [
+      "finals",
+      finals.length > 0 && !cut.viewing && finals,
+      () =>
+        notice(
+          "go",
+          "clock",
+          `${finals.length > 1 ? "Overnight finals are" : "An overnight final is"} ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
+          button(finals.length > 1 ? "Use finals" : "Use final", { acts: true, "data-cut": "finals", press: () => swap(new Map(finals)) }),
+        ),
+    ],
   ]);
 }
 
 function drawBin() {
   const found = [...cut.sources.values()].filter(filters[filter]);
   for (const choice of $(".bin .choices").children) choice.ariaPressed = String(choice.value === filter);
-  keep($(".bin .sources"), found.slice(0, binSize), "id", (source) => sourceButton(source, "Add", {
-    "data-source": source.id, onclick: (event) => event.detail < 2 && insert(source.id), onpointerdown: (event) => track.dragIn(event, (before) => insert(source.id, before)),
-  }));
+  keep($(".bin .sources"), found.slice(0, binSize), "id", (source) =>
+    sourceButton(source, "Add", {
+      "data-source": source.id,
+      onclick: (event) => event.detail < 2 && insert(source.id),
+      onpointerdown: (event) => track.dragIn(event, (before) => insert(source.id, before)),
+    }),
+  );
   $("#bin-empty").hidden = found.length > 0;
   $("#bin-more").hidden = found.length <= binSize;
 }
@@ -298,16 +397,24 @@ function showInBin(name, size) {
 
 /** @param {KeyboardEvent} event */
 function onKey(event) {
-  const target = /** @type {Element} */ (event.target), key = event.key.toLowerCase(), command = event.ctrlKey || event.metaKey;
-  if (isTyping(event) || target !== document.body && !target.closest("main")) return;
-  const { clips } = timeline, onSlider = target.matches("[type=range]") && target !== viewer.seek;
-  const action = command ? { z: () => (event.shiftKey ? cut.redo() : cut.undo()), y: () => cut.redo() }[key]
-    : event.altKey ? { arrowleft: () => nudge(-1), arrowright: () => nudge(1) }[key]
+  const target = /** @type {Element} */ (event.target),
+    key = event.key.toLowerCase(),
+    command = event.ctrlKey || event.metaKey;
+  if (isTyping(event) || (target !== document.body && !target.closest("main"))) return;
+  const { clips } = timeline,
+    onSlider = target.matches("[type=range]") && target !== viewer.seek;
+  const action = command
+    ? { z: () => (event.shiftKey ? cut.redo() : cut.undo()), y: () => cut.redo() }[key]
+    : event.altKey
+      ? { arrowleft: () => nudge(-1), arrowright: () => nudge(1) }[key]
       : {
-        i: () => mark("in"), o: () => mark("out"), delete: remove, backspace: remove,
-        arrowup: !onSlider && (() => seek(clips[indexAt(timeline, film.frame - 1)]?.start ?? 0)),
-        arrowdown: !onSlider && (() => seek(clips[selected() + 1]?.start ?? timeline.frames)),
-      }[key];
+          i: () => mark("in"),
+          o: () => mark("out"),
+          delete: remove,
+          backspace: remove,
+          arrowup: !onSlider && (() => seek(clips[indexAt(timeline, film.frame - 1)]?.start ?? 0)),
+          arrowdown: !onSlider && (() => seek(clips[selected() + 1]?.start ?? timeline.frames)),
+        }[key];
   if (!action) return viewer.key(event);
   event.preventDefault();
   if (!event.repeat || action !== remove) action();
@@ -317,18 +424,59 @@ function onKey(event) {
 async function refresh() {
   if (document.hidden) return film.step(0); // a hidden page can't cut on time
   const revision = cut.revision;
-  if (await cut.load().catch(() => false) && revision !== cut.revision) toast("Your cut was updated from another tab or device.");
+  if ((await cut.load().catch(() => false)) && revision !== cut.revision) toast("Your cut was updated from another tab or device.");
 }
 
 frame("Cut");
-viewer.stage.append(el("div.stage-empty", el("h2", "Start your cut"), el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."), link("Star your best takes", "film", { icon: "star" })));
-editor.append(viewer.node, track.node, finishBar.node, inspector.node, el("section.bin", { "aria-label": "Takes and uploads", "data-acts": true },
-  el("div.choices", Object.keys(filters).map((name) => el("button", { type: "button", value: name, onclick: () => showInBin(name, binPage) }, name))),
-  el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));
+viewer.stage.append(
+  el(
+    "div.stage-empty",
+    el("h2", "Start your cut"),
+    el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."),
+    link("Star your best takes", "film", { icon: "star" }),
+  ),
+);
+editor.append(
+  viewer.node,
+  track.node,
+  finishBar.node,
+  inspector.node,
+  el(
+    "section.bin",
+    { "aria-label": "Takes and uploads", "data-acts": true },
+    el(
+      "div.choices",
+      Object.keys(filters).map((name) => el("button", { type: "button", value: name, onclick: () => showInBin(name, binPage) }, name)),
+    ),
+    el("div.sources"),
+    el("p#bin-empty.quiet", "No videos or images here yet."),
+    button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) }),
+  ),
+);
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.unseen", "Cut"), title, el("div.line.wrap", format, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" })))),
-    el("div#cut-actions.line.wrap", undo, redo, versions, more, el("div#deliver.line.wrap", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
-  el("div#notices.stack"), render.node, editor, commentList.node, el("p#limits.quiet.small"));
+  el(
+    "header.head",
+    el(
+      "div",
+      el("h1.unseen", "Cut"),
+      title,
+      el("div.line.wrap", format, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
+    ),
+    el(
+      "div#cut-actions.line.wrap",
+      undo,
+      redo,
+      versions,
+      more,
+      el("div#deliver.line.wrap", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))),
+    ),
+  ),
+  el("div#notices.stack"),
+  render.node,
+  editor,
+  commentList.node,
+  el("p#limits.quiet.small"),
+);
 // After a click on a button, Space still plays the cut instead of pressing that button again.
 $("#main").addEventListener("click", (event) => {
   if (event.detail && document.activeElement.matches("main button")) viewer.node.focus({ preventScroll: true });

@@ -26,7 +26,10 @@ function enhance(form) {
   form.addEventListener("submit", (e) => {
     e.preventDefault();
     openDialog({
-      title: `Delete ${count(selected(), "file")}?`, yes: "Delete permanently", danger: true, do: () => form.submit(),
+      title: `Delete ${count(selected(), "file")}?`,
+      yes: "Delete permanently",
+      danger: true,
+      do: () => form.submit(),
       body: [
         el("p", "This can't be undone. Deleted results also disappear from Film, even if they're starred or shared."),
         form.querySelector("[data-in-cut]:checked") && el("p", "This includes footage in your cut, which will be left with a gap."),

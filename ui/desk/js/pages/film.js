@@ -19,13 +19,15 @@ const estimateInterval = 20_000; // milliseconds
 const main = $("#main");
 
 function showTitle() {
-  const job = state.queue.jobs.find((/** @type {any} */ one) => one.state === "running"), percent = job && percentOf(job.prompt_id);
+  const job = state.queue.jobs.find((/** @type {any} */ one) => one.state === "running"),
+    percent = job && percentOf(job.prompt_id);
   document.title = `${percent === undefined ? "" : `${percent}% `}${state.film.title || "Film"} · ComfyuME`;
 }
 
 /** @param {import("../film/carry-over.js").Template[]} templates */
 function build(templates) {
-  const drafts = new Drafts(state.film.owner), bar = new PromptBar(drafts, (id) => rows.scrollTo(id));
+  const drafts = new Drafts(state.film.owner),
+    bar = new PromptBar(drafts, (id) => rows.scrollTo(id));
   const select = (/** @type {string} */ id) => {
     bar.select(id);
     rows.scrollTo(id);
@@ -33,27 +35,40 @@ function build(templates) {
   const paste = () => addShots(drafts, ([first]) => select(first));
   const head = new FilmHead({ select, addShots: paste, queueShots: () => bar.queueShots() });
   const footer = el("div.shots-footer", button("New shot", { icon: "plus", acts: true, press: () => bar.newShot() }));
-  const rows = new ShotRows(bar, footer), welcome = el("div"), dock = el("div.dock", selectionBar, bar.view.node);
+  const rows = new ShotRows(bar, footer),
+    welcome = el("div"),
+    dock = el("div.dock", selectionBar, bar.view.node);
   const tiles = el("div", { style: { display: "contents" } });
-  const firstVisit = () => el("section.first",
-    el("h2", "What is your first shot?"), el("p.quiet", "Choose what to make, then describe it below."), tiles,
-    button("Paste a shot list", { icon: "list", press: paste }), el("p.quiet.small", whoSeesTakes));
+  const firstVisit = () =>
+    el(
+      "section.first",
+      el("h2", "What is your first shot?"),
+      el("p.quiet", "Choose what to make, then describe it below."),
+      tiles,
+      button("Paste a shot list", { icon: "list", press: paste }),
+      el("p.quiet.small", whoSeesTakes),
+    );
   Object.assign(page, { drafts, use: (/** @type {any} */ input) => bar.use(input), focus: (/** @type {any} */ take) => rows.focus(take) });
   main.replaceChildren(head.node, welcome, dock, rows.node);
   new ResizeObserver(() => document.documentElement.style.setProperty("--dock-height", `${dock.offsetHeight}px`)).observe(dock);
   onChange(() => {
-    const isEmpty = !state.shots.length, hasEnded = document.body.hasAttribute("data-download-only");
+    const isEmpty = !state.shots.length,
+      hasEnded = document.body.hasAttribute("data-download-only");
     bar.draw();
     head.draw(bar.target);
     rows.draw();
     drawSelection();
     footer.hidden = isEmpty || isFiltering();
     parts(tiles, [["tiles", isEmpty && [bar.templates, bar.template], () => bar.tiles()]]);
-    parts(welcome, [["first", isEmpty && !hasEnded, firstVisit], ["none", isEmpty && hasEnded, () => el("p.first", "You have no takes.")]]);
+    parts(welcome, [
+      ["first", isEmpty && !hasEnded, firstVisit],
+      ["none", isEmpty && hasEnded, () => el("p.first", "You have no takes.")],
+    ]);
     showTitle();
   });
   addEventListener("keydown", (e) => keys(e, head));
-  const ready = bar.start(templates), updateEstimate = () => document.hidden || bar.refresh().catch(() => {});
+  const ready = bar.start(templates),
+    updateEstimate = () => document.hidden || bar.refresh().catch(() => {});
   changed();
   onQueueChange(updateEstimate);
   setInterval(updateEstimate, estimateInterval);
@@ -76,16 +91,19 @@ function keys(e, head) {
  * @param {{bar: PromptBar, ready: Promise<unknown>}} built
  */
 async function openAddress({ bar, ready }) {
-  const query = new URLSearchParams(location.search), named = location.hash.slice(1).split("+");
+  const query = new URLSearchParams(location.search),
+    named = location.hash.slice(1).split("+");
   const find = (/** @type {string} */ id) => state.takes.find((take) => encodeURIComponent(take.id) === id);
-  const takes = named.map(find).filter(Boolean), varied = find(query.get("variations"));
+  const takes = named.map(find).filter(Boolean),
+    varied = find(query.get("variations"));
   if (!takes.length || !history.state?.dialog) history.replaceState(null, "", location.pathname); // Back and a reload don't open it again.
   if (named[0] === "batch") together(batchWith(takes[0]));
   else if (takes.length) show(takes[0], takes[1]);
   else if (varied) vary(varied);
   else if (query.has("variations")) toast("This take no longer exists.", null, "bad");
   if (!query.has("upload")) return;
-  const [{ files }] = await Promise.all([get("uploads"), ready]), upload = files.find((/** @type {any} */ file) => file.name === query.get("upload"));
+  const [{ files }] = await Promise.all([get("uploads"), ready]),
+    upload = files.find((/** @type {any} */ file) => file.name === query.get("upload"));
   if (!upload) throw new Error("This upload no longer exists.");
   bar.use(inputOf(upload, query.has("frame") ? Number(query.get("frame")) : undefined));
 }
@@ -96,7 +114,11 @@ async function start() {
     const [{ templates }] = await Promise.all([get("new/templates").catch(() => ({ templates: [] })), load()]);
     act(openAddress(build(templates)));
   } catch (error) {
-    await new Promise((retry) => main.replaceChildren(el("div.first", el("p", { role: "alert" }, error.message), button("Try again", { icon: "retry", press: retry }))));
+    await new Promise((retry) =>
+      main.replaceChildren(
+        el("div.first", el("p", { role: "alert" }, error.message), button("Try again", { icon: "retry", press: retry })),
+      ),
+    );
     await start();
   }
 }
@@ -107,15 +129,18 @@ const started = start();
 let sharesVersion = "";
 onQueueChange(() => started.then(refresh));
 document.addEventListener("visibilitychange", () => document.hidden || started.then(refresh)); // It may have changed on another device.
-listen((type, data) => {
-  if (type === "preview") updatePreview(data);
-  if (type === "workshop_progress") {
-    updateProgress(data);
-    showTitle();
-  }
-  if (type !== "workshop") return;
-  const version = data.my_shares_version ?? data.shares_version ?? "";
-  if (version !== sharesVersion) started.then(readShares).catch(() => (sharesVersion = null));
-  sharesVersion = version;
-  started.then(refreshQueue); // A pause changes what is waiting, and until when.
-}, (open) => open || setTimeout(refreshQueue, 10_000)); // Someone whose session has ended is asked to sign in.
+listen(
+  (type, data) => {
+    if (type === "preview") updatePreview(data);
+    if (type === "workshop_progress") {
+      updateProgress(data);
+      showTitle();
+    }
+    if (type !== "workshop") return;
+    const version = data.my_shares_version ?? data.shares_version ?? "";
+    if (version !== sharesVersion) started.then(readShares).catch(() => (sharesVersion = null));
+    sharesVersion = version;
+    started.then(refreshQueue); // A pause changes what is waiting, and until when.
+  },
+  (open) => open || setTimeout(refreshQueue, 10_000),
+); // Someone whose session has ended is asked to sign in.

@@ -13,12 +13,15 @@ const screening = new Screening(document.body);
 document.querySelector("main").replaceChildren(screening.node);
 
 /** The latest playlist and its ETag, so that an unchanged one isn't sent again. */
-let latest = null, etag = "";
+let latest = null,
+  etag = "";
 
 /** @returns {Promise<void>} */
 async function poll() {
   const response = await fetch(`playlist?${new URLSearchParams({ pass })}`, {
-    cache: "no-store", headers: etag ? { "If-None-Match": etag } : {}, signal: AbortSignal.timeout(pollTimeout),
+    cache: "no-store",
+    headers: etag ? { "If-None-Match": etag } : {},
+    signal: AbortSignal.timeout(pollTimeout),
   }).catch(() => null);
   if (response?.status === 403) {
     screening.stop("This projector link has expired. Open the projector again from the dashboard's Screening page.");
@@ -30,7 +33,11 @@ async function poll() {
   }
   const playlist = response?.ok || response?.status === 304 ? latest : null;
   setTimeout(poll, pollEvery);
-  if (playlist) screening.update(playlist.title, playlist.clips.map((clip) => ({ ...clip, route: `clips/${clip.id}`, file: { filename: clip.filename, pass } })));
+  if (playlist)
+    screening.update(
+      playlist.title,
+      playlist.clips.map((clip) => ({ ...clip, route: `clips/${clip.id}`, file: { filename: clip.filename, pass } })),
+    );
   else screening.warn("Can't connect. Trying again…");
 }
 

@@ -11,9 +11,13 @@ import { clock, count, day } from "../parts/words.js";
 
 /** @type {{shares: Share[], mine: Share[], people: import("../parts/sharing.js").Classmate[]}} */
 let listed = { shares: [], mine: [], people: [] };
-let player = null, requests = 0, retry = 0, catchingUp = false;
+let player = null,
+  requests = 0,
+  retry = 0,
+  catchingUp = false;
 /** @type {string | null} The version of the lists on this page, and the one that the gateway last announced. */
-let version = null, announced = null;
+let version = null,
+  announced = null;
 const retryAfter = 5000; // milliseconds
 
 const everything = () => [...listed.shares, ...listed.mine];
@@ -21,16 +25,26 @@ const everything = () => [...listed.shares, ...listed.mine];
 /** @param {Share} share */
 async function copyWorkflow(share) {
   try {
-    const copy = await post(`shared/${share.id}/copy`, {}), name = copy.path.replace(/^workflows\//, "").replace(/\.json$/, "");
+    const copy = await post(`shared/${share.id}/copy`, {}),
+      name = copy.path.replace(/^workflows\//, "").replace(/\.json$/, "");
     const notes = [
-      copy.private_models.length > 0 && `It uses ${share.owner_name}'s own models, which weren't copied: ${copy.private_models.join(", ")}.`,
+      copy.private_models.length > 0 &&
+        `It uses ${share.owner_name}'s own models, which weren't copied: ${copy.private_models.join(", ")}.`,
       copy.missing.length > 0 && `These input files weren't copied: ${copy.missing.join(", ")}.`,
-      copy.uncleaned?.length > 0 && `Hidden details, such as a location, can't be removed from ${copy.uncleaned.join(", ")}. Ask ${share.owner_name} to include ${copy.uncleaned.length > 1 ? "them" : "it"}.`,
+      copy.uncleaned?.length > 0 &&
+        `Hidden details, such as a location, can't be removed from ${copy.uncleaned.join(", ")}. Ask ${share.owner_name} to include ${copy.uncleaned.length > 1 ? "them" : "it"}.`,
       copy.keys_removed && "API keys were removed. Enter your own to run it.",
     ].filter(Boolean);
     const open = () => location.assign(shot(name));
     if (!notes.length) open();
-    else dialog({ title: "Workflow copied", body: [el("p", `Saved as ${name}.`), notes.map((note) => el("p", note))], yes: "Open in ComfyUI", no: "Close", do: open });
+    else
+      dialog({
+        title: "Workflow copied",
+        body: [el("p", `Saved as ${name}.`), notes.map((note) => el("p", note))],
+        yes: "Open in ComfyUI",
+        no: "Close",
+        do: open,
+      });
   } catch (error) {
     toast(error.message, null, "bad");
   }
@@ -41,14 +55,20 @@ function actions(share) {
   const sequence = share.frames > 1 && el("p.quiet.small", `This is the first of ${count(share.frames, "frame")} in an image sequence.`);
   if (share.mine) {
     const edit = async () => {
-      listed.people = await get("shared?mine=1").then((said) => said.people, () => listed.people); // someone may have joined
+      listed.people = await get("shared?mine=1").then(
+        (said) => said.people,
+        () => listed.people,
+      ); // someone may have joined
       shareDialog({ take: share.take, title: share.title, frames: share.frames, share, people: listed.people, changed: read });
     };
     return [shareButton(share, edit), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
   }
-  return [share.workflow
-    ? button("Open a copy of the workflow", { icon: "flow", acts: true, press: () => copyWorkflow(share) })
-    : el("p.quiet.small", "Shared without its workflow."), sequence];
+  return [
+    share.workflow
+      ? button("Open a copy of the workflow", { icon: "flow", acts: true, press: () => copyWorkflow(share) })
+      : el("p.quiet.small", "Shared without its workflow."),
+    sequence,
+  ];
 }
 
 /**
@@ -63,7 +83,10 @@ function show(id, at) {
   }
   history.replaceState(null, "", `#${id}`);
   player = play(share, null, {
-    at, actions, comments: commentsOf, all: () => (share.mine ? listed.mine : listed.shares),
+    at,
+    actions,
+    comments: commentsOf,
+    all: () => (share.mine ? listed.mine : listed.shares),
     closed: (last) => {
       player = null;
       history.replaceState(null, "", location.pathname + location.search);
@@ -74,18 +97,29 @@ function show(id, at) {
 
 /** @type {(share: Share) => HTMLElement} */
 function card(share) {
-  const about = [`${day(share.at)}, ${clock(share.at)}`, share.comments > 0 && count(share.comments, "comment"), !share.mine && share.workflow && "Workflow included"];
-  return el("button.share", { type: "button", onclick: () => show(share.id) }, still(share),
+  const about = [
+    `${day(share.at)}, ${clock(share.at)}`,
+    share.comments > 0 && count(share.comments, "comment"),
+    !share.mine && share.workflow && "Workflow included",
+  ];
+  return el(
+    "button.share",
+    { type: "button", onclick: () => show(share.id) },
+    still(share),
     el("span.line", el("b", share.title), share.unread > 0 && el("span.pill", { "data-tone": "call" }, `${share.unread} new`)),
     el("span.small", share.mine ? sharedWith(share, listed.people) : share.owner_name),
-    el("span.small.quiet", about.filter(Boolean).join(" · ")));
+    el("span.small.quiet", about.filter(Boolean).join(" · ")),
+  );
 }
 
 /** Loads what changed in the lists. A share that stays is the same object, because the player may be showing it. */
 async function read() {
-  const request = ++requests, expected = announced, said = await get(version ? `shared?since=${version}` : "shared");
+  const request = ++requests,
+    expected = announced,
+    said = await get(version ? `shared?since=${version}` : "shared");
   if (request !== requests) return;
-  const old = new Map(everything().map((share) => [share.id, share])), next = new Map(said.partial ? old : []);
+  const old = new Map(everything().map((share) => [share.id, share])),
+    next = new Map(said.partial ? old : []);
   for (const id of said.removed ?? []) next.delete(id);
   for (const share of [...said.shares, ...said.mine]) {
     next.set(share.id, Object.assign(old.get(share.id) ?? {}, { unread: 0, latest: null, allow_uncleaned: false }, share));
@@ -120,15 +154,19 @@ async function catchUp() {
 }
 
 /** @type {(id: string, heading: string, ...empty: (string | HTMLElement)[]) => HTMLElement} */
-const section = (id, heading, ...empty) => el("section.stack", { id, "aria-label": heading },
-  el("h2", heading), el("div.shares"), el("p.empty.quiet", { hidden: true }, empty));
+const section = (id, heading, ...empty) =>
+  el("section.stack", { id, "aria-label": heading }, el("h2", heading), el("div.shares"), el("p.empty.quiet", { hidden: true }, empty));
 
 frame("Shared");
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
-    link("Share a take", "film", { icon: "people", "data-acts": true })),
+  el(
+    "header.head",
+    el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
+    link("Share a take", "film", { icon: "people", "data-acts": true }),
+  ),
   section("shares", "Shared with you", "Nothing has been shared with you yet."),
-  section("mine", "Shared by you", "To share a take, open it on the Film page and select Share."));
+  section("mine", "Shared by you", "To share a take, open it on the Film page and select Share."),
+);
 
 /** Opens the share that the address names, such as from a comment in the inbox. */
 function showLinked() {
@@ -147,10 +185,15 @@ try {
 } catch (error) {
   $("#status").textContent = error.message;
 }
-listen((type, data) => {
-  if (type === "workshop_shares") announced = data.version;
-  else if (type === "workshop" && data.my_shares_version === undefined) announced = data.shares_version ?? ""; // an older gateway
-  else return;
-  catchUp();
-}, undefined, false);
+listen(
+  (type, data) => {
+    if (type === "workshop_shares") announced = data.version;
+    else if (type === "workshop" && data.my_shares_version === undefined)
+      announced = data.shares_version ?? ""; // an older gateway
+    else return;
+    catchUp();
+  },
+  undefined,
+  false,
+);
 followAllShares();

@@ -32,9 +32,10 @@ const drafts = new Map();
  * @param {[string, string | (() => void)]} entry A format and how to download it.
  * @returns {HTMLElement}
  */
-const exportLink = ([format, how]) => (typeof how === "string"
-  ? link(format.toUpperCase(), how, { icon: "save", look: "plain", download: true })
-  : button(format.toUpperCase(), { icon: "save", look: "plain", press: how }));
+const exportLink = ([format, how]) =>
+  typeof how === "string"
+    ? link(format.toUpperCase(), how, { icon: "save", look: "plain", download: true })
+    : button(format.toUpperCase(), { icon: "save", look: "plain", press: how });
 
 /** Lists a take's comments in timecode order and posts new ones. */
 export class CommentPanel {
@@ -63,12 +64,25 @@ export class CommentPanel {
     this.list = el("ol");
     this.error = el("p", { role: "status" });
     this.text = el("textarea", {
-      name: "comment", rows: 2, maxlength: maxLength, "aria-label": "Add a comment",
-      onfocus: () => viewer.film.speed && viewer.film.step(0), oninput: () => this.#saveDraft(), onkeydown: (e) => this.#key(e),
+      name: "comment",
+      rows: 2,
+      maxlength: maxLength,
+      "aria-label": "Add a comment",
+      onfocus: () => viewer.film.speed && viewer.film.step(0),
+      oninput: () => this.#saveDraft(),
+      onkeydown: (e) => this.#key(e),
     });
     this.private = el("input", { type: "checkbox", onchange: () => this.#saveDraft() });
-    this.form = el("div.comment-form", this.text, this.error, el("div.line",
-      el("label.inline.small", this.private, "Hide from classmates"), button("Comment", { look: "main", press: () => this.#post() })));
+    this.form = el(
+      "div.comment-form",
+      this.text,
+      this.error,
+      el(
+        "div.line",
+        el("label.inline.small", this.private, "Hide from classmates"),
+        button("Comment", { look: "main", press: () => this.#post() }),
+      ),
+    );
     this.exports = el("p.line.quiet.small");
     this.node = el("div.comments", { role: "region", "aria-label": "Comments", hidden: true });
   }
@@ -99,7 +113,8 @@ export class CommentPanel {
   /** Updates what depends on the playback position. */
   followPlayhead() {
     if (!this.take) return;
-    const { film } = this.#viewer, timebase = `${Boolean(film.lead)} ${film.frames} ${film.fps} ${film.exact}`;
+    const { film } = this.#viewer,
+      timebase = `${Boolean(film.lead)} ${film.frames} ${film.fps} ${film.exact}`;
     if (timebase !== this.#timebase) {
       this.#timebase = timebase;
       this.#draw();
@@ -139,17 +154,41 @@ export class CommentPanel {
     const { film, marks } = this.#viewer;
     const rows = this.#comments.map((comment) => {
       const frame = film.lead?.duration ? film.frameAt(comment.at_ms) : null;
-      return { id: comment.id, comment, frame, label: frame === null ? "" : this.#viewer.label(frame), at: frame / Math.max(1, film.frames - 1) };
+      return {
+        id: comment.id,
+        comment,
+        frame,
+        label: frame === null ? "" : this.#viewer.label(frame),
+        at: frame / Math.max(1, film.frames - 1),
+      };
     });
     this.heading.textContent = rows.length ? `Comments (${rows.length})` : "Comments";
     this.exports.hidden = !rows.length || !film.lead || !this.#source?.markers;
-    keep(this.list, rows, "id", ({ comment, frame, label }) => el("li", { "data-frame": frame },
-      el("div.line", el("b.cut", comment.author_name),
-        el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Hidden from classmates" : ""}`),
-        comment.removable && button("Delete comment", { square: true, icon: "bin", look: "plain", acts: true, press: () => this.#confirmRemoval(comment) })),
-      el("p", label && el("button.timecode", { type: "button", "aria-label": `Go to ${label}`, onclick: () => film.cue(comment.at_ms) }, label), comment.text)));
-    keep(marks, rows.filter((row) => row.label), "id", ({ comment, at }) =>
-      el("i", { style: { "--at": at }, title: `${comment.author_name}: ${comment.text}`, onclick: () => this.#reveal(comment) }));
+    keep(this.list, rows, "id", ({ comment, frame, label }) =>
+      el(
+        "li",
+        { "data-frame": frame },
+        el(
+          "div.line",
+          el("b.cut", comment.author_name),
+          el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Hidden from classmates" : ""}`),
+          comment.removable &&
+            button("Delete comment", { square: true, icon: "bin", look: "plain", acts: true, press: () => this.#confirmRemoval(comment) }),
+        ),
+        el(
+          "p",
+          label && el("button.timecode", { type: "button", "aria-label": `Go to ${label}`, onclick: () => film.cue(comment.at_ms) }, label),
+          comment.text,
+        ),
+      ),
+    );
+    keep(
+      marks,
+      rows.filter((row) => row.label),
+      "id",
+      ({ comment, at }) =>
+        el("i", { style: { "--at": at }, title: `${comment.author_name}: ${comment.text}`, onclick: () => this.#reveal(comment) }),
+    );
     this.followPlayhead();
   }
 
@@ -161,21 +200,27 @@ export class CommentPanel {
 
   /** @param {KeyboardEvent} e */
   #key(e) {
-    if (e.isComposing || e.key !== "Escape" && (e.key !== "Enter" || e.shiftKey)) return;
+    if (e.isComposing || (e.key !== "Escape" && (e.key !== "Enter" || e.shiftKey))) return;
     e.preventDefault();
     if (e.key === "Enter") this.#post();
     else this.#viewer.focus();
   }
 
   async #post() {
-    const { take } = this, { film } = this.#viewer, typed = this.text.value;
+    const { take } = this,
+      { film } = this.#viewer,
+      typed = this.text.value;
     if (!typed.trim() || this.#posting) return;
     this.#posting = true;
-    const posted = await this.#change(() => this.#source.add({ text: typed.trim(), at_ms: film.lead ? film.position : 0, private: this.private.checked }));
+    const posted = await this.#change(() =>
+      this.#source.add({ text: typed.trim(), at_ms: film.lead ? film.position : 0, private: this.private.checked }),
+    );
     this.#posting = false;
     if (!posted) return;
     // Anything typed while the request was under way stays in the box.
-    const draft = drafts.get(take.id), text = draft?.text ?? "", rest = text.startsWith(typed) ? text.slice(typed.length).trimStart() : text;
+    const draft = drafts.get(take.id),
+      text = draft?.text ?? "",
+      rest = text.startsWith(typed) ? text.slice(typed.length).trimStart() : text;
     if (rest) draft.text = rest;
     else drafts.delete(take.id);
     if (take.id === this.take?.id) this.text.value = rest;
@@ -184,7 +229,9 @@ export class CommentPanel {
   /** @param {TakeComment} comment */
   #confirmRemoval(comment) {
     dialog({
-      title: "Delete this comment?", yes: "Delete", danger: true,
+      title: "Delete this comment?",
+      yes: "Delete",
+      danger: true,
       body: [el("p", el("b", `${comment.author_name}: `), comment.text), el("p.quiet", "This can't be undone.")],
       do: () => void this.#remove(comment), // the panel shows any error
     });
@@ -192,7 +239,7 @@ export class CommentPanel {
 
   /** @param {TakeComment} comment */
   async #remove(comment) {
-    if (this.take && await this.#change(() => this.#source.remove(comment))) this.#viewer.focus();
+    if (this.take && (await this.#change(() => this.#source.remove(comment)))) this.#viewer.focus();
   }
 
   /**

@@ -15,5 +15,12 @@ export function addToCutButton(takes) {
     const { added } = await post("cut/add", { ids: usable.toSorted((a, b) => a.at - b.at).map((take) => take.id) });
     toast(added ? `${count(added, "take")} added to your cut.` : "Already in your cut.");
   };
-  return [button("Add to cut", { icon: "cut", acts: true, "data-cut": "add", press: (/** @type {MouseEvent} */ event) => event.detail < 2 && act(add()) })];
+  return [
+    button("Add to cut", {
+      icon: "cut",
+      acts: true,
+      "data-cut": "add",
+      press: (/** @type {MouseEvent} */ event) => event.detail < 2 && act(add()),
+    }),
+  ];
 }

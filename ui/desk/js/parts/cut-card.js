@@ -3,7 +3,10 @@ import { dialog, el, toast } from "./dom.js";
 import { ask, get } from "./gate.js";
 
 export const cardFolder = "title-cards";
-const longSide = 1920, maxLength = 500, lineHeight = 1.35, safeArea = 0.8;
+const longSide = 1920,
+  maxLength = 500,
+  lineHeight = 1.35,
+  safeArea = 0.8;
 
 /** @type {(context: CanvasRenderingContext2D, paragraph: string, width: number) => string[]} Breaks between words. */
 function wrap(context, paragraph, width) {
@@ -17,12 +20,17 @@ function wrap(context, paragraph, width) {
 
 /** @type {(canvas: HTMLCanvasElement, text: string) => void} Draws white text on black, as large as fits. */
 function draw(canvas, text) {
-  const { width, height } = canvas, context = canvas.getContext("2d", { alpha: false }), family = getComputedStyle(document.body).fontFamily;
-  let size = Math.min(width, height) / 10, lines = [];
+  const { width, height } = canvas,
+    context = canvas.getContext("2d", { alpha: false }),
+    family = getComputedStyle(document.body).fontFamily;
+  let size = Math.min(width, height) / 10,
+    lines = [];
   for (; ; size *= 0.9) {
     context.font = `500 ${size}px ${family}`;
     lines = text.split("\n").flatMap((paragraph) => wrap(context, paragraph, width * safeArea));
-    const fits = lines.length * size * lineHeight <= height * safeArea && lines.every((line) => context.measureText(line).width <= width * (safeArea + 0.1));
+    const fits =
+      lines.length * size * lineHeight <= height * safeArea &&
+      lines.every((line) => context.measureText(line).width <= width * (safeArea + 0.1));
     if (fits || size < 2) break;
   }
   context.fillStyle = "#000";
@@ -52,19 +60,26 @@ async function upload(canvas) {
 export function editCard(text, { width, height }, use) {
   const scale = longSide / Math.max(width, height);
   const canvas = el("canvas.card-preview", { width: Math.round(width * scale), height: Math.round(height * scale), "aria-hidden": "true" });
-  const input = el("textarea", { rows: 3, maxlength: maxLength, dir: "auto", autofocus: true, oninput: () => draw(canvas, input.value.trim()) }, text);
+  const input = el(
+    "textarea",
+    { rows: 3, maxlength: maxLength, dir: "auto", autofocus: true, oninput: () => draw(canvas, input.value.trim()) },
+    text,
+  );
   draw(canvas, text);
   const save = async () => {
     const card = input.value.trim();
     if (!card) throw new Error("Enter the card's text.");
     const source = await upload(canvas);
-    use({ ...await get(`cut/clips/${source.id}`), card }, source);
+    use({ ...(await get(`cut/clips/${source.id}`)), card }, source);
   };
   dialog({
-    title: "Title card", yes: text ? "Save" : "Add", body: [el("label", "Text", input), canvas],
-    do: () => save().catch((error) => {
-      toast(error.message, null, "bad");
-      return false;
-    }),
+    title: "Title card",
+    yes: text ? "Save" : "Add",
+    body: [el("label", "Text", input), canvas],
+    do: () =>
+      save().catch((error) => {
+        toast(error.message, null, "bad");
+        return false;
+      }),
   });
 }

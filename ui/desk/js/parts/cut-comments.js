@@ -27,9 +27,18 @@ export class CommentList {
   draw(comments, rate) {
     this.node.hidden = !comments.length;
     const rows = comments.map((comment) => ({ ...comment, time: timecode(comment.frame, Math.round(fps(rate))) }));
-    keep(this.#list, rows, "id", (row) => el("li",
-      row.clip < 0 ? el("span.quiet", "No longer in the cut")
-        : el("button.button", { type: "button", "data-comment": row.frame, onclick: () => this.#seek(row.frame) }, `Shot ${row.clip + 1} · ${row.time}`),
-      el("p", el("b", row.author_name), row.private && el("span.quiet", " (private)"), " ", el("bdi", row.text))));
+    keep(this.#list, rows, "id", (row) =>
+      el(
+        "li",
+        row.clip < 0
+          ? el("span.quiet", "No longer in the cut")
+          : el(
+              "button.button",
+              { type: "button", "data-comment": row.frame, onclick: () => this.#seek(row.frame) },
+              `Shot ${row.clip + 1} · ${row.time}`,
+            ),
+        el("p", el("b", row.author_name), row.private && el("span.quiet", " (private)"), " ", el("bdi", row.text)),
+      ),
+    );
   }
 }

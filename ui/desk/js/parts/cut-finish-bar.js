@@ -4,7 +4,8 @@ import { act, button, el, link } from "./dom.js";
 
 /** @typedef {import("./cut-finish.js").Finish} Finish */
 
-const maxFade = 30, maxOffset = 3600; // seconds
+const maxFade = 30,
+  maxOffset = 3600; // seconds
 const minLevel = -60; // dB
 
 export class FinishBar {
@@ -26,37 +27,84 @@ export class FinishBar {
   constructor(change, addCard) {
     this.#change = change;
     /** @type {(label: string, key: string, min: number, max: number, unit?: string) => HTMLElement} */
-    const sound = (label, key, min, max, unit = "s") => this.#number(label, `soundtrack-${key}`, min, max, unit,
-      () => this.#finish.soundtrack?.[key], (value) => change({ soundtrack: { ...this.#finish.soundtrack, [key]: value } }));
+    const sound = (label, key, min, max, unit = "s") =>
+      this.#number(
+        label,
+        `soundtrack-${key}`,
+        min,
+        max,
+        unit,
+        () => this.#finish.soundtrack?.[key],
+        (value) => change({ soundtrack: { ...this.#finish.soundtrack, [key]: value } }),
+      );
     /** @type {(label: string, key: string) => HTMLElement} */
-    const picture = (label, key) => this.#number(label, key, 0, maxFade, "s", () => this.#finish[key], (value) => change({ [key]: value }));
-    this.settings = el("div.line.wrap",
-      sound("Starts at", "offset", -maxOffset, maxOffset), sound("Level", "level", minLevel, 0, "dB"), sound("Fade in", "fade_in", 0, maxFade), sound("Fade out", "fade_out", 0, maxFade));
-    this.node = el("div.finish", { "data-acts": true },
-      el("div.line.wrap", { role: "group", "aria-label": "Soundtrack" }, el("label", "Soundtrack", this.#select), this.#upload, this.settings),
-      el("div.line.wrap", { role: "group", "aria-label": "Picture" }, picture("Fade from black", "fade_in"), picture("Fade to black", "fade_out"),
-        button("Title card", { icon: "plus", "data-cut": "add-card", press: addCard })));
+    const picture = (label, key) =>
+      this.#number(
+        label,
+        key,
+        0,
+        maxFade,
+        "s",
+        () => this.#finish[key],
+        (value) => change({ [key]: value }),
+      );
+    this.settings = el(
+      "div.line.wrap",
+      sound("Starts at", "offset", -maxOffset, maxOffset),
+      sound("Level", "level", minLevel, 0, "dB"),
+      sound("Fade in", "fade_in", 0, maxFade),
+      sound("Fade out", "fade_out", 0, maxFade),
+    );
+    this.node = el(
+      "div.finish",
+      { "data-acts": true },
+      el(
+        "div.line.wrap",
+        { role: "group", "aria-label": "Soundtrack" },
+        el("label", "Soundtrack", this.#select),
+        this.#upload,
+        this.settings,
+      ),
+      el(
+        "div.line.wrap",
+        { role: "group", "aria-label": "Picture" },
+        picture("Fade from black", "fade_in"),
+        picture("Fade to black", "fade_out"),
+        button("Title card", { icon: "plus", "data-cut": "add-card", press: addCard }),
+      ),
+    );
   }
 
   /** @type {(label: string, name: string, min: number, max: number, unit: string, read: () => number | undefined, write: (value: number) => void) => HTMLElement} */
   #number(label, name, min, max, unit, read, write) {
-    const input = el("input", { type: "number", min, max, step: "any", required: true, "data-cut": name, onchange: () => {
-      if (input.reportValidity()) write(input.valueAsNumber);
-    }, onblur: () => (input.value = read() ?? 0) });
+    const input = el("input", {
+      type: "number",
+      min,
+      max,
+      step: "any",
+      required: true,
+      "data-cut": name,
+      onchange: () => {
+        if (input.reportValidity()) write(input.valueAsNumber);
+      },
+      onblur: () => (input.value = read() ?? 0),
+    });
     this.#fields.push([input, read]);
     return el("label", label, input, unit);
   }
 
   /** @param {string} id Empty for none. */
   async #choose(id) {
-    const source = this.#sounds.find((sound) => sound.id === id), seconds = source && await measure(source);
+    const source = this.#sounds.find((sound) => sound.id === id),
+      seconds = source && (await measure(source));
     const settings = this.#finish.soundtrack ?? { offset: 0, level: 0, fade_in: 0, fade_out: 0 };
     if (source || !id) this.#change({ soundtrack: source ? { ...settings, id, name: source.name, seconds } : null });
   }
 
   /** @type {(finish: Finish, sounds: import("./cut-timeline.js").Source[]) => void} */
   draw(finish, sounds) {
-    const { soundtrack } = finish, options = [["", "None"], ...sounds.map(({ id, name }) => [id, name])];
+    const { soundtrack } = finish,
+      options = [["", "None"], ...sounds.map(({ id, name }) => [id, name])];
     const changed = soundtrack?.id !== this.#finish.soundtrack?.id;
     [this.#finish, this.#sounds] = [finish, sounds];
     if (soundtrack && !sounds.some(({ id }) => id === soundtrack.id)) options.push([soundtrack.id, `${soundtrack.name} (deleted)`]);

@@ -26,13 +26,17 @@ export function placeFinish({ clips, rate, frames: total }, { soundtrack, fade_i
   const room = (/** @type {{length: number}} */ clip) => Math.floor((clip.length - 1) / (clips.length === 1 && from && to ? 2 : 1));
   const fades = { fadeIn: Math.min(frames(from), room(clips[0])), fadeOut: Math.min(frames(to), room(clips.at(-1))) };
   if (!soundtrack) return fades;
-  const offset = frames(soundtrack.offset), start = Math.max(0, offset), skipped = Math.max(0, -offset);
+  const offset = frames(soundtrack.offset),
+    start = Math.max(0, offset),
+    skipped = Math.max(0, -offset);
   const length = Math.min(total - start, soundtrack.seconds ? frames(soundtrack.seconds) - skipped : Infinity);
   if (length <= 0) return fades;
-  const fadeIn = Math.min(frames(soundtrack.fade_in), length), fadeOut = Math.min(frames(soundtrack.fade_out), length - fadeIn);
+  const fadeIn = Math.min(frames(soundtrack.fade_in), length),
+    fadeOut = Math.min(frames(soundtrack.fade_out), length - fadeIn);
   const { id, name, level } = soundtrack;
   return { ...fades, sound: { name, source: sounds.find((sound) => sound.id === id), start, in: skipped, length, fadeIn, fadeOut, level } };
 }
 
 /** @type {(fades: {fadeIn: number, fadeOut: number}, at: number, end: number) => number} The gain, from 0 to 1, at a position between 0 and end. */
-export const faded = ({ fadeIn, fadeOut }, at, end) => Math.max(0, Math.min(1, fadeIn ? at / fadeIn : 1, fadeOut ? (end - at) / fadeOut : 1));
+export const faded = ({ fadeIn, fadeOut }, at, end) =>
+  Math.max(0, Math.min(1, fadeIn ? at / fadeIn : 1, fadeOut ? (end - at) / fadeOut : 1));

@@ -18,9 +18,16 @@ export const formatLabel = ({ shape, width, height, rate }) => `${shape ?? `${wi
 export function mismatch(clip, { rate, width, height }) {
   const extra = fps(clip.rate) - fps(rate);
   return [
-    !clip.still && Math.abs(extra) > 0.005 && `This shot is ${rateLabel(clip.rate)} and the cut is ${rateLabel(rate)}, so some frames are ${extra > 0 ? "skipped" : "repeated"}.`,
-    clip.width > 0 && !clip.card && distance(clip.width / clip.height, width / height) > shapeTolerance && "This shot has a different shape, so it gets black bars.",
-  ].filter(Boolean).join(" ");
+    !clip.still &&
+      Math.abs(extra) > 0.005 &&
+      `This shot is ${rateLabel(clip.rate)} and the cut is ${rateLabel(rate)}, so some frames are ${extra > 0 ? "skipped" : "repeated"}.`,
+    clip.width > 0 &&
+      !clip.card &&
+      distance(clip.width / clip.height, width / height) > shapeTolerance &&
+      "This shot has a different shape, so it gets black bars.",
+  ]
+    .filter(Boolean)
+    .join(" ");
 }
 
 /**

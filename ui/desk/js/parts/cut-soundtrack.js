@@ -57,13 +57,16 @@ export class SoundtrackPlayer {
    * @param {{volume: number, muted: boolean, playbackRate: number}} player
    */
   follow(position, playing, { volume, muted, playbackRate }) {
-    const sound = this.#sound, audio = this.element;
+    const sound = this.#sound,
+      audio = this.element;
     if (!sound) return;
-    const at = position - sound.start, audible = playing && at >= 0 && at < sound.length;
+    const at = position - sound.start,
+      audible = playing && at >= 0 && at < sound.length;
     const time = (sound.in + Math.min(Math.max(0, at), sound.length)) / this.#fps;
     if (!audible) this.pause();
     if (time >= audio.duration || audio.error) return;
-    if (!audio.seeking && Math.abs(audio.currentTime - time) > (audio.paused ? 0.5 / this.#fps : maxDrift * playbackRate)) audio.currentTime = time;
+    if (!audio.seeking && Math.abs(audio.currentTime - time) > (audio.paused ? 0.5 / this.#fps : maxDrift * playbackRate))
+      audio.currentTime = time;
     audio.volume = volume * 10 ** (sound.level / 20) * faded(sound, at, sound.length);
     audio.muted = muted;
     if (audio.playbackRate !== playbackRate) audio.playbackRate = playbackRate;

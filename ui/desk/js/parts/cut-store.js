@@ -18,13 +18,22 @@ const same = (a, b) => fingerprint(a) === fingerprint(b);
 /** @type {(version: Version) => string} Covers everything that can be edited. */
 function fingerprint({ title, clips, soundtrack: sound, fade_in: fadeIn = 0, fade_out: fadeOut = 0 }) {
   return JSON.stringify([
-    title, fadeIn, fadeOut, sound ? [sound.id, sound.offset, sound.level, sound.fade_in, sound.fade_out] : null,
+    title,
+    fadeIn,
+    fadeOut,
+    sound ? [sound.id, sound.offset, sound.level, sound.fade_in, sound.fade_out] : null,
     clips.map((clip) => [clip.id, clip.in, clip.out, Boolean(clip.muted), clip.card ?? ""]),
   ]);
 }
 
 /** @type {(saved: any) => Version} Reads the server's response. */
-const versionOf = ({ title, clips, soundtrack = null, fade_in = 0, fade_out = 0 }) => ({ title, clips: clips.map(withKey), soundtrack, fade_in, fade_out });
+const versionOf = ({ title, clips, soundtrack = null, fade_in = 0, fade_out = 0 }) => ({
+  title,
+  clips: clips.map(withKey),
+  soundtrack,
+  fade_in,
+  fade_out,
+});
 
 export class CutStore {
   /** @type {Version} */
@@ -72,7 +81,9 @@ export class CutStore {
    * @returns {Promise<boolean>} Whether the cut changed.
    */
   async load(discard = false) {
-    const before = this.version, idle = this.state === "saved" && before === this.#committed, load = ++this.#loads;
+    const before = this.version,
+      idle = this.state === "saved" && before === this.#committed,
+      load = ++this.#loads;
     const saved = await get("cut?cache=1");
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
@@ -80,7 +91,7 @@ export class CutStore {
     this.newShots = saved.new_shots;
     this.sounds = saved.sounds;
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
-    const adopt = discard || idle && this.state === "saved" && this.version === before;
+    const adopt = discard || (idle && this.state === "saved" && this.version === before);
     const changed = adopt && (discard || !saved.revision || saved.revision !== this.revision) && !same(before, saved);
     if (adopt) [this.revision, this.state, this.#unconfirmed, this.comments] = [saved.revision, "saved", null, saved.comments];
     if (adopt) this.#savedTitle = saved.title;
@@ -99,7 +110,8 @@ export class CutStore {
    * @param {Partial<Version>} change
    */
   preview(change) {
-    const next = { ...this.version, ...change }, { clips, minutes } = this.limits;
+    const next = { ...this.version, ...change },
+      { clips, minutes } = this.limits;
     if (next.clips.length > clips) throw new Error(`A cut can have up to ${clips} shots.`);
     const seconds = next.clips.reduce((sum, clip) => sum + (clip.out - clip.in) / fps(clip.rate), 0);
     if (seconds > minutes * 60 + 0.001) throw new Error(`A cut can be up to ${minutes} minutes long.`);

@@ -28,6 +28,7 @@
  * @property {number} [n] The take's number.
  * @property {{type: string, filename: string, subfolder?: string}} file
  * @property {string} kind
+ * @property {boolean} [misnamed] Its extension is that of another kind.
  * @property {number} size
  * @property {string} v
  * @property {boolean} [proxy]
@@ -48,27 +49,35 @@ export const defaultFormat = { rate: { num: 24, den: 1 }, width: 1920, height: 1
 export const fps = ({ num, den }) => num / den;
 
 /** @type {(frames: number, from: Rate, to: Rate) => number} */
-export const rescale = (frames, from, to) => Math.round(frames * to.num * from.den / (to.den * from.num));
+export const rescale = (frames, from, to) => Math.round((frames * to.num * from.den) / (to.den * from.num));
+
+/** @type {(source: Source | undefined, clip: Clip) => Source | undefined} A source's kind comes from its name, and a clip's from its content. */
+function byContent(source, clip) {
+  const kind = clip.still ? "picture" : "film";
+  return source && !source.proxy && source.kind !== kind ? { ...source, kind, misnamed: true } : source;
+}
 
 /** @type {(clips: Clip[], sources: Map<string, Source>, format?: Format) => Timeline} */
 export function layOut(clips, sources, { rate, width, height } = defaultFormat) {
   let frames = 0;
   const placed = clips.map((clip) => {
-    const start = frames, length = Math.max(1, rescale(clip.out - clip.in, clip.rate, rate));
+    const start = frames,
+      length = Math.max(1, rescale(clip.out - clip.in, clip.rate, rate));
     frames += length;
-    return { ...clip, start, length, source: sources.get(clip.id) };
+    return { ...clip, start, length, source: byContent(sources.get(clip.id), clip) };
   });
   return { rate, frames, width, height, clips: placed };
 }
 
 /** @type {(clip: Placed) => string} */
-export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\s+/g, " ")}` : clip.source?.name ?? clip.name);
+export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\s+/g, " ")}` : (clip.source?.name ?? clip.name));
 
 /** @type {(timeline: Timeline, frame: number) => number} Returns the index of the clip at a timeline frame, or -1. */
 export const indexAt = ({ clips }, frame) => clips.findLastIndex((clip) => clip.start <= frame);
 
 /** @type {(timeline: Timeline, clip: Placed, frame: number) => number} Returns the source frame at a timeline frame. */
-export const sourceFrame = ({ rate }, clip, frame) => clip.in + Math.floor((frame - clip.start) * clip.rate.num * rate.den / (clip.rate.den * rate.num));
+export const sourceFrame = ({ rate }, clip, frame) =>
+  clip.in + Math.floor(((frame - clip.start) * clip.rate.num * rate.den) / (clip.rate.den * rate.num));
 
 /** @type {(clip: Clip, from: number, to: number) => Clip} Sets the in and out points, within the file and at least one frame apart. */
 export function trimmed(clip, from, to) {
@@ -79,7 +88,9 @@ export function trimmed(clip, from, to) {
 
 /** @type {(old: Clip, whole: Clip) => Clip} Replaces a clip with another take, keeping its trim in time where that take is long enough. */
 export function swapped(old, whole) {
-  const next = { ...whole, key: old.key, muted: old.muted }, from = rescale(old.in, old.rate, whole.rate), to = rescale(old.out, old.rate, whole.rate);
+  const next = { ...whole, key: old.key, muted: old.muted },
+    from = rescale(old.in, old.rate, whole.rate),
+    to = rescale(old.out, old.rate, whole.rate);
   if (whole.still) return trimmed(next, from, to);
   if (old.still || from >= whole.out) return next;
   return trimmed(next, from, old.out === old.frames ? whole.out : to);

@@ -6,7 +6,11 @@ import { still } from "./still.js";
 
 /** @typedef {import("./cut-timeline.js").Placed} Placed */
 
-const dragThreshold = 5, typicalClipWidth = 96, maxWidth = 60_000, minTickGap = 64, scrollZone = 40; // pixels
+const dragThreshold = 5,
+  typicalClipWidth = 96,
+  maxWidth = 60_000,
+  minTickGap = 64,
+  scrollZone = 40; // pixels
 const tickSeconds = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600];
 
 /**
@@ -17,17 +21,26 @@ const tickSeconds = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600];
  */
 function drag(down, move, end) {
   if (down.button !== 0) return;
-  const listeners = new AbortController(), options = { signal: listeners.signal };
+  const listeners = new AbortController(),
+    options = { signal: listeners.signal };
   let dragging = false;
-  addEventListener("pointermove", (event) => {
-    dragging ||= Math.hypot(event.clientX - down.clientX, event.clientY - down.clientY) > dragThreshold;
-    if (dragging) move(event);
-  }, options);
+  addEventListener(
+    "pointermove",
+    (event) => {
+      dragging ||= Math.hypot(event.clientX - down.clientX, event.clientY - down.clientY) > dragThreshold;
+      if (dragging) move(event);
+    },
+    options,
+  );
   for (const type of ["pointerup", "pointercancel"]) {
-    addEventListener(type, () => {
-      setTimeout(() => listeners.abort()); // after the click that follows
-      if (dragging) end?.(type === "pointerup");
-    }, { ...options, once: true });
+    addEventListener(
+      type,
+      () => {
+        setTimeout(() => listeners.abort()); // after the click that follows
+        if (dragging) end?.(type === "pointerup");
+      },
+      { ...options, once: true },
+    );
   }
   addEventListener("click", (event) => dragging && event.stopPropagation(), { ...options, capture: true });
 }
@@ -69,20 +82,40 @@ export class Track {
   draw(timeline, hasFinal) {
     this.#timeline = timeline;
     const items = timeline.clips.map((clip) => ({
-      key: clip.key, id: clip.id, name: nameOf(clip), muted: clip.muted, source: clip.source, final: hasFinal(clip), differs: clip.source && mismatch(clip, timeline),
+      key: clip.key,
+      id: clip.id,
+      name: nameOf(clip),
+      muted: clip.muted,
+      source: clip.source,
+      final: hasFinal(clip),
+      differs: clip.source && mismatch(clip, timeline),
     }));
     keep(this.list, items, "key", ({ key, id, name, source, final, differs, muted }) => {
       const index = () => this.#timeline.clips.findIndex((clip) => clip.key === key);
       /** @param {"in" | "out"} edge */
-      const handle = (edge) => el("i.handle", { "data-edge": edge, "data-acts": true, onpointerdown: (event) => this.#trim(event, index(), edge) });
-      return el("div.clip", {
-        id: `clip-${key}`, role: "option", title: name, "data-clip": id, "data-gap": !source,
-        onclick: () => this.#actions.seek(this.#timeline.clips[index()].start),
-        onpointerdown: (event) => this.dragIn(event, (before) => this.#actions.move(index(), before)),
-      }, source ? still(source) : el("div.still", el("span.plain", "Gap")),
-      el("p", final && el("span.final", icon("clock"), el("span.unseen", "Final available: ")),
-        muted && el("span.muted", icon("muted"), el("span.unseen", "Muted: ")),
-        differs ? el("span.mismatch", { title: differs }, icon("alert"), el("span.unseen", "Different format: ")) : null, el("span.cut", name)), source && [handle("in"), handle("out")]);
+      const handle = (edge) =>
+        el("i.handle", { "data-edge": edge, "data-acts": true, onpointerdown: (event) => this.#trim(event, index(), edge) });
+      return el(
+        "div.clip",
+        {
+          id: `clip-${key}`,
+          role: "option",
+          title: name,
+          "data-clip": id,
+          "data-gap": !source,
+          onclick: () => this.#actions.seek(this.#timeline.clips[index()].start),
+          onpointerdown: (event) => this.dragIn(event, (before) => this.#actions.move(index(), before)),
+        },
+        source ? still(source) : el("div.still", el("span.plain", "Gap")),
+        el(
+          "p",
+          final && el("span.final", icon("clock"), el("span.unseen", "Final available: ")),
+          muted && el("span.muted", icon("muted"), el("span.unseen", "Muted: ")),
+          differs ? el("span.mismatch", { title: differs }, icon("alert"), el("span.unseen", "Different format: ")) : null,
+          el("span.cut", name),
+        ),
+        source && [handle("in"), handle("out")],
+      );
     });
     this.#drawSound(timeline.finish?.sound);
     this.#measure();
@@ -93,20 +126,29 @@ export class Track {
     this.#lane.hidden = !sound;
     if (!sound) return;
     this.#music.textContent = sound.source ? sound.name : `${sound.name} was deleted or replaced`;
-    for (const key of ["start", "length", "fadeIn", "fadeOut"]) this.#music.style.setProperty(`--${key}`, `calc(${sound[key]} * var(--frame-width))`);
+    for (const key of ["start", "length", "fadeIn", "fadeOut"])
+      this.#music.style.setProperty(`--${key}`, `calc(${sound[key]} * var(--frame-width))`);
   }
 
   /** @param {import("./cut-comments.js").CutComment[]} comments */
   drawComments(comments) {
-    keep(this.#pins, comments.filter((comment) => comment.clip >= 0), "id", ({ frame, author_name: author, text }) =>
-      el("i", { title: `${author}: ${text}`, style: { "--frame": frame }, onclick: () => this.#actions.seek(frame) }));
+    keep(
+      this.#pins,
+      comments.filter((comment) => comment.clip >= 0),
+      "id",
+      ({ frame, author_name: author, text }) =>
+        el("i", { title: `${author}: ${text}`, style: { "--frame": frame }, onclick: () => this.#actions.seek(frame) }),
+    );
   }
 
   #measure() {
-    const { clips, frames, rate } = this.#timeline, room = this.node.clientWidth - 2 * this.#content.offsetLeft - 1;
+    const { clips, frames, rate } = this.#timeline,
+      room = this.node.clientWidth - 2 * this.#content.offsetLeft - 1;
     const typical = clips.map((clip) => clip.length).sort((a, b) => a - b)[clips.length >> 1];
-    if (!this.#trimming) this.#scale = frames ? Math.min(maxWidth / frames, Math.max(room / frames, typicalClipWidth / typical)) : room / fps(rate) / 10;
-    const width = Math.max(room, frames * this.#scale), second = fps(rate) * this.#scale;
+    if (!this.#trimming)
+      this.#scale = frames ? Math.min(maxWidth / frames, Math.max(room / frames, typicalClipWidth / typical)) : room / fps(rate) / 10;
+    const width = Math.max(room, frames * this.#scale),
+      second = fps(rate) * this.#scale;
     this.#content.style.width = `${width}px`;
     this.#content.style.setProperty("--frame-width", `${this.#scale}px`);
     clips.forEach((clip, i) => {
@@ -115,15 +157,25 @@ export class Track {
       Object.assign(node.dataset, { in: clip.in, out: clip.out, start: clip.start, length: clip.length });
     });
     const step = tickSeconds.find((seconds) => seconds * second >= minTickGap) ?? tickSeconds.at(-1);
-    this.#ruler.replaceChildren(...Array.from({ length: Math.max(0, Math.ceil(width / second / step)) }, (_, i) =>
-      el("span", { style: { width: `${step * second}px` } }, `${Math.floor(i * step / 60)}:${String(i * step % 60).padStart(2, "0")}`)));
+    this.#ruler.replaceChildren(
+      ...Array.from({ length: Math.max(0, Math.ceil(width / second / step)) }, (_, i) =>
+        el(
+          "span",
+          { style: { width: `${step * second}px` } },
+          `${Math.floor((i * step) / 60)}:${String((i * step) % 60).padStart(2, "0")}`,
+        ),
+      ),
+    );
     this.show(this.#frame);
   }
 
   /** @param {number} frame Moves the playhead, which selects the clip under it. */
   show(frame) {
-    const x = frame * this.#scale, { scrollLeft, clientWidth } = this.node, selected = this.list.children[indexAt(this.#timeline, frame)];
-    if (frame !== this.#frame && !this.#trimming && (x < scrollLeft || x > scrollLeft + clientWidth - scrollZone)) this.node.scrollLeft = x - scrollZone;
+    const x = frame * this.#scale,
+      { scrollLeft, clientWidth } = this.node,
+      selected = this.list.children[indexAt(this.#timeline, frame)];
+    if (frame !== this.#frame && !this.#trimming && (x < scrollLeft || x > scrollLeft + clientWidth - scrollZone))
+      this.node.scrollLeft = x - scrollZone;
     this.#frame = frame;
     this.#playhead.style.left = `${x}px`;
     if (selected?.ariaSelected === "true") return;
@@ -147,17 +199,22 @@ export class Track {
   /** @type {(down: PointerEvent, index: number, edge: "in" | "out") => void} */
   #trim(down, index, edge) {
     down.stopPropagation();
-    const { clips, rate } = this.#timeline, clip = clips[index];
-    drag(down, (event) => {
-      const by = rescale((event.clientX - down.clientX) / this.#scale, rate, clip.rate);
-      this.#trimming = true;
-      if (clip.still && edge === "in") this.#actions.trim(index, "out", clip.out - by);
-      else this.#actions.trim(index, edge, clip[edge] + by);
-    }, () => {
-      this.#trimming = false;
-      this.#actions.commit();
-      this.#measure();
-    });
+    const { clips, rate } = this.#timeline,
+      clip = clips[index];
+    drag(
+      down,
+      (event) => {
+        const by = rescale((event.clientX - down.clientX) / this.#scale, rate, clip.rate);
+        this.#trimming = true;
+        if (clip.still && edge === "in") this.#actions.trim(index, "out", clip.out - by);
+        else this.#actions.trim(index, edge, clip[edge] + by);
+      },
+      () => {
+        this.#trimming = false;
+        this.#actions.commit();
+        this.#measure();
+      },
+    );
   }
 
   /**
@@ -168,19 +225,25 @@ export class Track {
   dragIn(down, drop) {
     const element = /** @type {HTMLElement} */ (down.currentTarget);
     let before = -1;
-    drag(down, (event) => {
-      const { clips, frames } = this.#timeline, box = this.node.getBoundingClientRect();
-      const over = event.clientY > box.top - scrollZone && event.clientY < box.bottom + scrollZone;
-      if (over) this.node.scrollLeft += Math.min(0, event.clientX - box.left - scrollZone) + Math.max(0, event.clientX - box.right + scrollZone);
-      const frame = this.#frameAt(event);
-      before = over ? clips.filter((clip) => clip.start + clip.length / 2 < frame).length : -1;
-      element.classList.add("dragged");
-      this.#marker.hidden = !over;
-      this.#marker.style.left = `${(clips[before]?.start ?? frames) * this.#scale}px`;
-    }, (dropped) => {
-      element.classList.remove("dragged");
-      this.#marker.hidden = true;
-      if (dropped && before >= 0) drop(before);
-    });
+    drag(
+      down,
+      (event) => {
+        const { clips, frames } = this.#timeline,
+          box = this.node.getBoundingClientRect();
+        const over = event.clientY > box.top - scrollZone && event.clientY < box.bottom + scrollZone;
+        if (over)
+          this.node.scrollLeft += Math.min(0, event.clientX - box.left - scrollZone) + Math.max(0, event.clientX - box.right + scrollZone);
+        const frame = this.#frameAt(event);
+        before = over ? clips.filter((clip) => clip.start + clip.length / 2 < frame).length : -1;
+        element.classList.add("dragged");
+        this.#marker.hidden = !over;
+        this.#marker.style.left = `${(clips[before]?.start ?? frames) * this.#scale}px`;
+      },
+      (dropped) => {
+        element.classList.remove("dragged");
+        this.#marker.hidden = true;
+        if (dropped && before >= 0) drop(before);
+      },
+    );
   }
 }

@@ -20,8 +20,13 @@ const duration = (seconds) => `${Math.floor(seconds / 60)}:${String(seconds % 60
 export async function openVersions(opener, choose) {
   /** @type {{versions: EarlierVersion[]}} */
   const { versions } = await get("cut?versions=1");
-  menu(opener, [versions.length ? "Earlier versions" : "No earlier versions yet", ...versions.map((version) => ({
-    words: versionLabel(version), acts: false, run: () => choose(version),
-    hint: [reasons[version.reason], count(version.shots, "shot"), duration(Math.round(version.seconds))].filter(Boolean).join(" · "),
-  }))]);
+  menu(opener, [
+    versions.length ? "Earlier versions" : "No earlier versions yet",
+    ...versions.map((version) => ({
+      words: versionLabel(version),
+      acts: false,
+      run: () => choose(version),
+      hint: [reasons[version.reason], count(version.shots, "shot"), duration(Math.round(version.seconds))].filter(Boolean).join(" · "),
+    })),
+  ]);
 }

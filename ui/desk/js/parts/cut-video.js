@@ -146,12 +146,16 @@ export class CutVideo {
 
   /** @param {number} now In milliseconds. */
   #update(now) {
-    const timeline = this.#timeline, frame = Math.min(Math.floor(this.#position), timeline.frames - 1);
-    const index = indexAt(timeline, frame), clip = timeline.clips[index], next = timeline.clips[index + 1];
+    const timeline = this.#timeline,
+      frame = Math.min(Math.floor(this.#position), timeline.frames - 1);
+    const index = indexAt(timeline, frame),
+      clip = timeline.clips[index],
+      next = timeline.clips[index + 1];
     if (!clip) this.#front = undefined;
     this.#keepOnly([clip, next]);
     if (!clip) return;
-    const layer = this.#layerOf(clip), running = !this.paused && this.#clock !== undefined && layer === this.#front;
+    const layer = this.#layerOf(clip),
+      running = !this.paused && this.#clock !== undefined && layer === this.#front;
     if (this.#preloading !== clip) this.#preload(index);
     this.#preloading = clip;
     const downloading = next?.source && /waiting|loading/.test(this.#preloader.get(urlOf(next))?.state ?? "");
@@ -174,8 +178,10 @@ export class CutVideo {
 
   /** @type {(layer: Layer, clip: Placed, now: number) => boolean} Plays a clip on, and reports whether any of it is left. */
   #advance(layer, clip, now) {
-    const video = layer.medium?.video, rate = fps(this.#timeline.rate), end = clip.start + clip.length;
-    const elapsed = (now - (this.#clock ?? now)) / 1000 * this.playbackRate;
+    const video = layer.medium?.video,
+      rate = fps(this.#timeline.rate),
+      end = clip.start + clip.length;
+    const elapsed = ((now - (this.#clock ?? now)) / 1000) * this.playbackRate;
     this.#clock = now;
     if (!video) return (this.#position += elapsed * rate) < end;
     const time = video.currentTime - startOf(video);
@@ -203,9 +209,12 @@ export class CutVideo {
 
   /** @param {number} index Downloads from this clip on, and then the earlier ones. A clip that is streaming is left to the browser. */
   #preload(index) {
-    const { clips } = this.#timeline, streaming = [...this.#layers.values()].filter((layer) => !layer.blobURL).map((layer) => layer.url);
+    const { clips } = this.#timeline,
+      streaming = [...this.#layers.values()].filter((layer) => !layer.blobURL).map((layer) => layer.url);
     const sources = new Set([...clips.slice(index), ...clips.slice(0, index).reverse()].flatMap((clip) => clip.source ?? []));
-    const downloads = [...sources].filter((source) => !isPending(proxyStatus(source))).map(withProxy)
+    const downloads = [...sources]
+      .filter((source) => !isPending(proxyStatus(source)))
+      .map(withProxy)
       .map((source) => ({ url: shown(source), bytes: source.proxy ? Math.min(source.size, proxyEstimate) : source.size }))
       .filter(({ url }) => !streaming.includes(url));
     this.#preloader.want(downloads);
@@ -216,8 +225,10 @@ export class CutVideo {
     let layer = this.#layers.get(keyOf(clip));
     if (layer) return layer;
     if (clip.source) {
-      const { blob } = this.#preloader.get(urlOf(clip)) ?? {}, blobURL = blob && URL.createObjectURL(blob);
-      const element = clip.still ? undefined : this.#spare.pop(), medium = new Medium({ ...clip.source, blobURL }, () => this.#learned(keyOf(clip)), element);
+      const { blob } = this.#preloader.get(urlOf(clip)) ?? {},
+        blobURL = blob && URL.createObjectURL(blob);
+      const element = clip.still ? undefined : this.#spare.pop(),
+        medium = new Medium({ ...clip.source, blobURL }, () => this.#learned(keyOf(clip)), element);
       layer = { url: urlOf(clip), node: medium.node, medium, element: medium.video, blobURL };
     } else layer = { url: "", node: el("div.medium", el("p.original", el("b", "Gap. "), `${clip.name} was deleted or replaced.`)) };
     this.#layers.set(keyOf(clip), layer);

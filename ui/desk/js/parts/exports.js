@@ -40,13 +40,16 @@ export async function startExport(event) {
 }
 
 /** @type {(names: string[]) => string} */
-export const gapWarning = (names) => `Your cut has ${names.length > 1 ? "gaps where these files were" : "a gap where this file was"} deleted or replaced: ${[...new Set(names)].join("; ")}.`;
+export const gapWarning = (names) =>
+  `Your cut has ${names.length > 1 ? "gaps where these files were" : "a gap where this file was"} deleted or replaced: ${[...new Set(names)].join("; ")}.`;
 
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
-  const words = el("p"), warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
-  const edl = el("p.quiet", { hidden: true }), footage = el("div.stack", { hidden: true });
+  const words = el("p"),
+    warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
+  const edl = el("p.quiet", { hidden: true }),
+    footage = el("div.stack", { hidden: true });
   /** @type {(answer: {uncleaned?: string[], gaps?: string[], not_in_edl?: string[], notes?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
   const warn = ({ uncleaned = [], gaps = [], not_in_edl: notInEDL = [], notes: footageNotes = [] }) => {
     footage.hidden = !footageNotes.length;
@@ -55,19 +58,31 @@ export function exportForEditing() {
     edl.textContent = `The EDL can't carry ${new Intl.ListFormat("en").format(notInEDL)}. Import content.otio to keep them, and set any soundtrack level in your editor.`;
     words.textContent = [
       gaps.length && gapWarning(gaps),
-      uncleaned.length && `Metadata can't be removed from: ${uncleaned.join("; ")}. Anyone who gets the ZIP may see an embedded workflow, API keys or a location.`,
-    ].filter(Boolean).join(" ");
+      uncleaned.length &&
+        `Metadata can't be removed from: ${uncleaned.join("; ")}. Anyone who gets the ZIP may see an embedded workflow, API keys or a location.`,
+    ]
+      .filter(Boolean)
+      .join(" ");
     warning.hidden = !words.textContent;
     return words.textContent;
   };
   const checked = get("cut/export.zip?check=1").then(warn, () => {}); // download reports a refusal
   dialog({
     title: "Export for editing",
-    body: el("div.stack",
+    body: el(
+      "div.stack",
       el("p", "Download your cut as one ZIP: its clips, an OpenTimelineIO timeline and an EDL, with comments as markers."),
       el("p.quiet", "The ZIP also has a Sources page, which shows your prompts and models to anyone you send it to."),
-      edl, footage, warning,
-      el("label.choice", notes, "Include private notes", el("small", "Your notes on takes, and private comments, appear in the timelines."))),
+      edl,
+      footage,
+      warning,
+      el(
+        "label.choice",
+        notes,
+        "Include private notes",
+        el("small", "Your notes on takes, and private comments, appear in the timelines."),
+      ),
+    ),
     yes: "Download ZIP",
     do: async (box) => {
       box.querySelector(".trouble").hidden = true; // the last refusal

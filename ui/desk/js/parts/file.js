@@ -37,11 +37,15 @@ const version = (take) => (take.v && !take.route ? { v: take.v } : {});
 const convertedSide = 1920; // pixels
 
 /**
- * Reports whether the gateway converts an image for the page. Only Safari can show HEIC.
- * @param {{file: {filename?: string}, route?: string}} take
+ * Reports whether the gateway converts an image for the page. Only Safari can show HEIC, and an image
+ * with a video's name would be served as a video.
+ * @param {{file: {filename?: string}, kind?: string, misnamed?: boolean, route?: string}} take
  * @returns {boolean}
  */
-export const isConverted = (take) => !take.route && /\.hei[cf]$/i.test(take.file.filename);
+export const isConverted = (take) => !take.route && (take.misnamed ? take.kind === "picture" : /\.hei[cf]$/i.test(take.file.filename));
+
+/** @type {(take: {file: object, v?: string}) => string} Returns the address of a copy of an image that every browser shows. */
+export const convertedOf = (take) => thumbnailOf(take, convertedSide);
 
 /**
  * Returns the address of a take's playback copy: the original, except that a video's index comes first and HEIC becomes JPEG.
@@ -49,7 +53,7 @@ export const isConverted = (take) => !take.route && /\.hei[cf]$/i.test(take.file
  * @returns {string}
  */
 export const playbackOf = (take) => (isConverted(take)
-  ? thumbnailOf(take, convertedSide)
+  ? convertedOf(take)
   : address(take, take.kind === "film" ? { play: 1, ...version(take) } : {}));
 
 /** shown is where a page gets it from: its proxy, if it has one. The projector has loaded it ahead. */
@@ -62,6 +66,7 @@ const shows = /^(png|jpe?g|webp|gif|avif)$/, plays = /^(mp4|m4v|mov|webm|mkv|wav
 /** way is how a browser shows it: "img", "video" (a sound too), or "" if it does not. */
 export function way(take) {
   if (take.proxy) return take.length_ms ? "video" : "img";
+  if (take.misnamed) return take.kind === "film" ? "video" : "img";
   if (shows.test(ending(take)) || isConverted(take)) return "img";
   return plays.test(ending(take)) ? "video" : "";
 }

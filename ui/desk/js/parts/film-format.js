@@ -9,18 +9,32 @@ import { filmShapes, frameRates } from "./format-presets.js";
  */
 export function editFormat(film, save, warning = false) {
   /** @type {(name: string, values: any[], unit?: string) => HTMLSelectElement} */
-  const select = (name, values, unit = "") => el("select", { name }, values.map((value) => el("option", { value, selected: value === film[name] }, value + unit)));
-  const shape = select("shape", filmShapes), fps = select("fps", frameRates, " fps");
+  const select = (name, values, unit = "") =>
+    el(
+      "select",
+      { name },
+      values.map((value) => el("option", { value, selected: value === film[name] }, value + unit)),
+    );
+  const shape = select("shape", filmShapes),
+    fps = select("fps", frameRates, " fps");
   dialog({
-    title: "Film format", yes: "Save",
+    title: "Film format",
+    yes: "Save",
     body: [
       el("div.columns", el("label", "Shape", shape), el("label", "Frame rate", fps)),
       warning && el("p", warning),
-      el("p.quiet", "Your cut uses this format, and new takes follow it wherever their template can. Some models have a fixed frame rate. Existing takes don't change."),
+      el(
+        "p.quiet",
+        "Your cut uses this format, and new takes follow it wherever their template can. Some models have a fixed frame rate. Existing takes don't change.",
+      ),
     ],
-    do: () => save({ shape: shape.value, fps: Number(fps.value) }).then(() => true, (error) => {
-      toast(error.message, null, "bad");
-      return false;
-    }),
+    do: () =>
+      save({ shape: shape.value, fps: Number(fps.value) }).then(
+        () => true,
+        (error) => {
+          toast(error.message, null, "bad");
+          return false;
+        },
+      ),
   });
 }

@@ -26,8 +26,10 @@ export const distance = (a, b) => Math.abs(Math.log(a / b));
  */
 export function fitSize(ratio, pixels, fields) {
   const [widths, heights] = [Math.sqrt(pixels * ratio), Math.sqrt(pixels / ratio)].map((exact, i) => {
-    const { min, max } = fields[i], step = Math.max(fields[i].step ?? usualStep, fields[i].widget_step ?? 1);
-    const lowest = Math.max(1, Math.ceil(Number(min ?? 0) / step)), highest = Math.floor(Number(max ?? Infinity) / step);
+    const { min, max } = fields[i],
+      step = Math.max(fields[i].step ?? usualStep, fields[i].widget_step ?? 1);
+    const lowest = Math.max(1, Math.ceil(Number(min ?? 0) / step)),
+      highest = Math.floor(Number(max ?? Infinity) / step);
     return [Math.floor, Math.ceil].map((round) => Math.min(highest, Math.max(lowest, round(exact / step))) * step);
   });
   const error = (/** @type {number[]} */ [width, height]) => 3 * distance(width / height, ratio) + distance(width * height, pixels);
@@ -43,6 +45,7 @@ export function fitSize(ratio, pixels, fields) {
  * @returns {number}
  */
 export function framesFor(seconds, fps, { frame_step: step, frame_offset: offset }, { min, max }) {
-  const lowest = Math.ceil((Math.max(1, Number(min ?? 1)) - offset) / step), highest = Math.floor((Number(max ?? Infinity) - offset) / step);
+  const lowest = Math.ceil((Math.max(1, Number(min ?? 1)) - offset) / step),
+    highest = Math.floor((Number(max ?? Infinity) - offset) / step);
   return Math.min(highest, Math.max(lowest, Math.round((seconds * fps - offset) / step))) * step + offset;
 }

@@ -26,7 +26,9 @@
  */
 function pairNodes(a, b) {
   const [inA, inB] = [a, b].map((nodes) => indexNodes(nodes).byId);
-  const pairs = new Map(), taken = new Set(), unvisited = [];
+  const pairs = new Map(),
+    taken = new Set(),
+    unvisited = [];
   const pair = (x, y) => {
     if (!x || x.class !== y?.class || pairs.has(x) || taken.has(y)) return;
     pairs.set(x, y);
@@ -43,9 +45,14 @@ function pairNodes(a, b) {
   for (const n of a) pair(n, inB.get(n.id));
   pairSources();
 
-  const literals = (n) => n.inputs.filter((input) => input.from === undefined).map((input) => [input.name, input.value]).sort();
+  const literals = (n) =>
+    n.inputs
+      .filter((input) => input.from === undefined)
+      .map((input) => [input.name, input.value])
+      .sort();
   const consumed = new Set(a.flatMap((n) => n.inputs.map((input) => input.from)));
-  for (const nodes of [a.filter((n) => !consumed.has(n.id)), a]) { // outputs first, because their sources follow from them
+  for (const nodes of [a.filter((n) => !consumed.has(n.id)), a]) {
+    // outputs first, because their sources follow from them
     for (const keyOf of [(n) => [n.title, literals(n)], (n) => [n.title], () => []]) {
       const key = (n) => JSON.stringify([n.class, ...keyOf(n)]);
       const candidates = Map.groupBy(b.toReversed(), key);
@@ -66,10 +73,7 @@ function pairNodes(a, b) {
  */
 function indexNodes(nodes) {
   const byTitle = Map.groupBy(nodes, (n) => n.title);
-  return {
-    byId: new Map(nodes.map((n) => [n.id, n])),
-    label: (n) => (byTitle.get(n.title).length > 1 ? `${n.title} #${n.id}` : n.title),
-  };
+  return { byId: new Map(nodes.map((n) => [n.id, n])), label: (n) => (byTitle.get(n.title).length > 1 ? `${n.title} #${n.id}` : n.title) };
 }
 
 /**
@@ -96,7 +100,9 @@ function describe(input, graph, other) {
  * @returns {[string, string, string][]} rows of [label, A, B]; "" stands for none
  */
 export function graphDifferences(a, b, inputLabel) {
-  const pairs = pairNodes(a, b), graphA = indexNodes(a), graphB = indexNodes(b);
+  const pairs = pairNodes(a, b),
+    graphA = indexNodes(a),
+    graphB = indexNodes(b);
   const equal = (x, y) => {
     // After a node has shown a result, the frontend sends its preview widget as an empty input.
     if (!x || !y) return !(x ?? y).value && (x ?? y).from === undefined;
@@ -105,14 +111,16 @@ export function graphDifferences(a, b, inputLabel) {
     const source = graphA.byId.get(x.from);
     return x.slot === y.slot && (source ? pairs.get(source)?.id : x.from) === y.from;
   };
-  const rows = [], unusedRows = [];
+  const rows = [],
+    unusedRows = [];
   const add = (unused, label, x, y) => (unused ? unusedRows.push([`${label} (not used)`, x, y]) : rows.push([label, x, y]));
 
   for (const nodeA of a.filter((n) => pairs.has(n))) {
     const nodeB = pairs.get(nodeA);
     const [inputsA, inputsB] = [nodeA, nodeB].map((n) => new Map(n.inputs.map((input) => [input.name, input])));
     for (const name of new Set([...inputsA.keys(), ...inputsB.keys()])) {
-      const x = inputsA.get(name), y = inputsB.get(name);
+      const x = inputsA.get(name),
+        y = inputsB.get(name);
       if (equal(x, y)) continue;
       const label = name === "value" ? graphA.label(nodeA) : `${graphA.label(nodeA)}: ${inputLabel(name)}`;
       add(nodeA.unused && nodeB.unused, label, describe(x, graphA, y), describe(y, graphB, x));

@@ -20,10 +20,13 @@ const known = new Map();
 /** @type {(take: any) => Promise<FileInfo>} Never rejects. After a failure, the next call asks again. */
 export function head(take) {
   if (!known.has(take.id)) {
-    known.set(take.id, read(take).catch(() => {
-      known.delete(take.id);
-      return {};
-    }));
+    known.set(
+      take.id,
+      read(take).catch(() => {
+        known.delete(take.id);
+        return {};
+      }),
+    );
   }
   return known.get(take.id);
 }
@@ -36,7 +39,16 @@ async function read(take) {
     throw new Error("no description");
   }
   const { rate, frames, seconds, start, codec, bits, width, height, pixel_aspect: aspect, rotation } = await response.json();
-  const across = aspect ? Math.round(width * aspect.num / aspect.den) : width;
+  const across = aspect ? Math.round((width * aspect.num) / aspect.den) : width;
   const displayed = frames && width && (rotation % 180 ? { width: height, height: across } : { width: across, height });
-  return { fps: rate && rate.num / rate.den, frames, duration: seconds, start, codec, bits, pixels: width && [width, height], ...displayed };
+  return {
+    fps: rate && rate.num / rate.den,
+    frames,
+    duration: seconds,
+    start,
+    codec,
+    bits,
+    pixels: width && [width, height],
+    ...displayed,
+  };
 }

@@ -42,7 +42,8 @@ export function element(tag, properties, ...children) {
 const isUnread = (item) => !(item.read || item.status || item.blocking || item.field);
 
 /** @type {(item: Item) => number} Lower ranks come first. Within a rank, the newest does. */
-const rank = (item) => [item.field, item.urgent, isUnread(item) || (item.blocking && item.at), item.blocking, !item.read, true].findIndex(Boolean);
+const rank = (item) =>
+  [item.field, item.urgent, isUnread(item) || (item.blocking && item.at), item.blocking, !item.read, true].findIndex(Boolean);
 
 /** @type {(item: Item) => string} */
 const toneOf = (item) => (item.blocking ? "hold" : item.read || item.status ? "none" : "call");
@@ -56,7 +57,12 @@ export class Inbox {
   #list = element("ul", { id: "inbox-list" });
   #labels = element("div", { className: "inbox-labels" });
   #count = element("span", { className: "inbox-count" });
-  #toggle = element("button", { type: "button", className: "inbox-toggle", onclick: () => this.#expand(!this.#open) }, "Inbox", this.#count);
+  #toggle = element(
+    "button",
+    { type: "button", className: "inbox-toggle", onclick: () => this.#expand(!this.#open) },
+    "Inbox",
+    this.#count,
+  );
   #readAll = element("button", { type: "button", className: "inbox-read-all", onclick: () => this.#markAllRead() }, "Mark all as read");
   #empty = element("p", { className: "inbox-empty" }, "No new messages");
   #line = element("div", { className: "inbox-line", hidden: true }, this.#empty, this.#list, this.#labels, this.#readAll, this.#toggle);
@@ -87,11 +93,15 @@ export class Inbox {
    * @param {Item[]} items
    */
   show(items) {
-    const hadFocus = this.node.contains(document.activeElement), previous = this.#rows;
-    this.#rows = new Map(items.map((item) => {
-      const print = JSON.stringify([item, item.at && this.#clock(item.at)]), old = previous.get(item.key);
-      return [item.key, old?.print === print ? old : { row: this.#row(item), print, since: item.at ?? old?.since ?? Date.now() }];
-    }));
+    const hadFocus = this.node.contains(document.activeElement),
+      previous = this.#rows;
+    this.#rows = new Map(
+      items.map((item) => {
+        const print = JSON.stringify([item, item.at && this.#clock(item.at)]),
+          old = previous.get(item.key);
+        return [item.key, old?.print === print ? old : { row: this.#row(item), print, since: item.at ?? old?.since ?? Date.now() }];
+      }),
+    );
     for (const [key, { row }] of previous) if (this.#rows.get(key)?.row !== row) row.remove();
     const added = items.filter((item) => !previous.has(item.key));
     this.#announce(this.#items ? added : [], items);
@@ -120,7 +130,9 @@ export class Inbox {
   }
 
   #layOut() {
-    const items = this.#items ?? [], [first, ...rest] = items, unread = items.filter(isUnread).length;
+    const items = this.#items ?? [],
+      [first, ...rest] = items,
+      unread = items.filter(isUnread).length;
     const idle = !first || Boolean(first.read);
     this.#open &&= items.length > 0;
     this.#line.hidden = !first;
@@ -135,11 +147,15 @@ export class Inbox {
     this.#count.textContent = unread ? String(unread) : "";
     this.#toggle.ariaLabel = unread ? `Inbox ${unread} unread` : "Inbox";
     this.#toggle.ariaExpanded = String(this.#open);
-    this.#labels.replaceChildren(...(this.#open ? [] : rest).filter((item) => item.label).map((item) => {
-      const label = element("span", { onclick: () => this.#expand(true) }, item.label);
-      label.dataset.inboxTone = toneOf(item);
-      return label;
-    }));
+    this.#labels.replaceChildren(
+      ...(this.#open ? [] : rest)
+        .filter((item) => item.label)
+        .map((item) => {
+          const label = element("span", { onclick: () => this.#expand(true) }, item.label);
+          label.dataset.inboxTone = toneOf(item);
+          return label;
+        }),
+    );
   }
 
   /**
@@ -149,7 +165,8 @@ export class Inbox {
    */
   #announce(added, all) {
     const news = (/** @type {Item} */ item) => !item.read && !item.status && !item.field;
-    for (const old of this.#announcer.querySelectorAll("p")) if (!all.some((item) => item.key === old.dataset.key && news(item))) old.remove();
+    for (const old of this.#announcer.querySelectorAll("p"))
+      if (!all.some((item) => item.key === old.dataset.key && news(item))) old.remove();
     for (const item of added.filter(news)) {
       const message = element("p", {}, [item.lead, item.text].filter(Boolean).join(" "));
       message.dataset.key = item.key;
@@ -159,7 +176,9 @@ export class Inbox {
 
   /** @param {Item} item */
   #row(item) {
-    const field = item.field ? element("input", { type: "text", maxLength: 200, placeholder: item.field, ariaLabel: item.field }) : undefined;
+    const field = item.field
+      ? element("input", { type: "text", maxLength: 200, placeholder: item.field, ariaLabel: item.field })
+      : undefined;
     const error = element("p", { className: "inbox-error", role: "alert" });
     const run = async (/** @type {Action["press"]} */ press) => {
       error.textContent = "";
@@ -170,15 +189,23 @@ export class Inbox {
         error.textContent = failure.message;
       }
     };
-    const actions = (item.buttons ?? []).map(({ words, press, href, target = "" }) => (href
-      ? element("a", { href, target }, words)
-      : element("button", { type: "button", onclick: () => run(press) }, words)));
-    if (item.markRead) actions.push(element("button", { type: "button", className: "inbox-ok", title: "Mark as read", onclick: () => run(item.markRead) }, "OK"));
+    const actions = (item.buttons ?? []).map(({ words, press, href, target = "" }) =>
+      href ? element("a", { href, target }, words) : element("button", { type: "button", onclick: () => run(press) }, words),
+    );
+    if (item.markRead)
+      actions.push(
+        element("button", { type: "button", className: "inbox-ok", title: "Mark as read", onclick: () => run(item.markRead) }, "OK"),
+      );
     field?.addEventListener("keydown", (event) => event.key === "Enter" && actions[0].click());
     const onclick = () => this.#open || !getSelection()?.isCollapsed || this.#expand(true); // the line may have cut the text short
-    const row = element("li", {},
+    const row = element(
+      "li",
+      {},
       element("p", { className: "inbox-text", onclick }, item.lead && element("b", {}, item.lead, " "), item.text),
-      field, element("div", { className: "inbox-actions" }, Boolean(item.at) && element("time", {}, this.#clock(item.at ?? 0)), ...actions), error);
+      field,
+      element("div", { className: "inbox-actions" }, Boolean(item.at) && element("time", {}, this.#clock(item.at ?? 0)), ...actions),
+      error,
+    );
     row.dataset.inboxTone = toneOf(item);
     row.toggleAttribute("data-urgent", Boolean(item.urgent));
     return row;

@@ -22,7 +22,12 @@ export const lastFrame = -1;
 
 /** @type {Record<string, {noun: string, convertTo: string, icon: string, accept: string}>} By the kind of field. */
 const fieldKinds = {
-  image: { noun: "an image", convertTo: "PNG or JPEG", icon: "picture", accept: "image/*,.heic,.heif,video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
+  image: {
+    noun: "an image",
+    convertTo: "PNG or JPEG",
+    icon: "picture",
+    accept: "image/*,.heic,.heif,video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts",
+  },
   video: { noun: "a video", convertTo: "H.264 MP4", icon: "film", accept: "video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
   audio: { noun: "an audio file", convertTo: "WAV or MP3", icon: "sound", accept: "audio/*" },
 };
@@ -39,8 +44,10 @@ export const isFileKind = (kind) => Object.hasOwn(fieldKinds, kind);
  * @returns {Input}
  */
 export function inputOf(media, frame) {
-  const name = media.file.type === "input" ? valueOf(media) : title(media), value = valueOf(media);
-  if (frame !== undefined) return { kind: "image", value, media, frame, label: `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}` };
+  const name = media.file.type === "input" ? valueOf(media) : title(media),
+    value = valueOf(media);
+  if (frame !== undefined)
+    return { kind: "image", value, media, frame, label: `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}` };
   const kind = { picture: "image", film: "video", sound: "audio" }[media.kind];
   return { kind, value, media, label: name, frame: kind === "image" && !loadsDirectly.test(media.file.filename) ? 0 : undefined };
 }
@@ -52,7 +59,10 @@ export const referenceInput = ({ name, value, thumbnail }) => ({ kind: "image", 
 export async function extracted(input) {
   if (input.frame === undefined) return input;
   const { media, frame } = input;
-  return { kind: "image", ...await post("frames", { frame, ...(media.file.type === "input" ? { upload: input.value } : { take: media.id }) }) };
+  return {
+    kind: "image",
+    ...(await post("frames", { frame, ...(media.file.type === "input" ? { upload: input.value } : { take: media.id }) })),
+  };
 }
 
 /**
@@ -68,7 +78,10 @@ export async function listInputs(takes, references = []) {
 /** @type {(media: any[], references: Reference[]) => Input[]} */
 function inputsOf(media, references) {
   const usable = media.filter(({ file, sequence }) => file && !sequence && !unloadable.test(file.filename));
-  const others = usable.sort((a, b) => b.at - a.at).map((one) => inputOf(one)).filter(({ value }) => !references.some((one) => one.value === value));
+  const others = usable
+    .sort((a, b) => b.at - a.at)
+    .map((one) => inputOf(one))
+    .filter(({ value }) => !references.some((one) => one.value === value));
   return [...references.map(referenceInput), ...others];
 }
 
@@ -81,7 +94,11 @@ export class InputPicker {
   /** The aspect ratio of the chosen image, once it is known. */
   ratio = NaN;
   preview = el("div.preview");
-  cropNote = el("p.chosen-crop", { role: "status", hidden: true }, "This image's shape differs from the take's. Most templates keep only the marked area.");
+  cropNote = el(
+    "p.chosen-crop",
+    { role: "status", hidden: true },
+    "This image's shape differs from the take's. Most templates keep only the marked area.",
+  );
   /** @type {Promise<boolean>} Resolves when no upload is pending, to whether the last one arrived. */
   #ready = Promise.resolve(true);
   #crop = el("div.crop", { hidden: true });
@@ -101,21 +118,31 @@ export class InputPicker {
     this.inputs = inputs.filter((input) => this.#suits(input));
     this.changed = changed;
     this.fail = fail;
-    const file = el("input", { type: "file", accept: this.kind.accept, hidden: true, onchange: () => {
-      if (file.files.length) this.#upload(file.files[0]);
-      file.value = "";
-    } });
+    const file = el("input", {
+      type: "file",
+      accept: this.kind.accept,
+      hidden: true,
+      onchange: () => {
+        if (file.files.length) this.#upload(file.files[0]);
+        file.value = "";
+      },
+    });
     this.toggle = button("Choose", { "aria-expanded": "false", hidden: !this.inputs.length, press: () => this.expand(this.#list.hidden) });
     this.uploadButton = button("Upload", { icon: "up", press: () => file.click() });
-    this.node = el("div.picker", { role: "group", "aria-label": field.label },
-      this.preview, el("div", el("b", field.label), this.#name, this.cropNote, el("div.line.wrap", this.toggle, this.uploadButton, file)), this.#list);
+    this.node = el(
+      "div.picker",
+      { role: "group", "aria-label": field.label },
+      this.preview,
+      el("div", el("b", field.label), this.#name, this.cropNote, el("div.line.wrap", this.toggle, this.uploadButton, file)),
+      this.#list,
+    );
     new MutationObserver(() => this.#measure()).observe(this.preview, { childList: true, subtree: true });
     this.preview.addEventListener("load", () => this.#measure(), true);
     this.show(undefined);
   }
 
   /** @type {(input: Input) => boolean} A video can supply an image. */
-  #suits = ({ kind }) => kind === this.field.kind || kind === "video" && this.field.kind === "image";
+  #suits = ({ kind }) => kind === this.field.kind || (kind === "video" && this.field.kind === "image");
 
   /**
    * Updates the takes and references to choose from.
@@ -131,7 +158,9 @@ export class InputPicker {
   /** @returns {Input | undefined} The form's own file, which is empty unless the participant has it or none is needed. */
   get own() {
     const { value } = this.field;
-    return value ? { label: value.replace(/ \[\w+\]$/, ""), ...this.inputs.find((one) => one.value === value), value, frame: undefined } : undefined;
+    return value
+      ? { label: value.replace(/ \[\w+\]$/, ""), ...this.inputs.find((one) => one.value === value), value, frame: undefined }
+      : undefined;
   }
 
   /** @param {Input | undefined} input */
@@ -139,9 +168,15 @@ export class InputPicker {
     this.chosen = input;
     this.ratio = NaN;
     this.showCrop(NaN);
-    this.preview.replaceChildren(input?.thumbnail || input?.media ? thumbnail(input) : el("div.still", el("span.plain", icon(this.kind.icon))), this.#crop);
+    this.preview.replaceChildren(
+      input?.thumbnail || input?.media ? thumbnail(input) : el("div.still", el("span.plain", icon(this.kind.icon))),
+      this.#crop,
+    );
     if (input?.frame !== undefined && input.media.kind === "film") {
-      frameAt(input.media, input.frame).then((src) => this.chosen === input && this.preview.firstChild.replaceWith(thumbnail({ ...input, thumbnail: src })), () => {});
+      frameAt(input.media, input.frame).then(
+        (src) => this.chosen === input && this.preview.firstChild.replaceWith(thumbnail({ ...input, thumbnail: src })),
+        () => {},
+      );
     }
     this.#name.textContent = input?.label ?? `${this.inputs.length ? "Choose or upload" : "Upload"} ${this.kind.noun}.`;
     this.toggle.textContent = input ? "Change" : "Choose";
@@ -149,7 +184,8 @@ export class InputPicker {
 
   /** A thumbnail has its image's shape. */
   #measure() {
-    const image = this.preview.querySelector("img"), ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
+    const image = this.preview.querySelector("img"),
+      ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
     if (!(ratio > 0) || ratio === this.ratio) return;
     this.ratio = ratio;
     this.changed();
@@ -157,7 +193,8 @@ export class InputPicker {
 
   /** @param {number} ratio Marks the centre of the image that has this aspect ratio, unless little would be lost. */
   showCrop(ratio) {
-    const own = this.ratio, frame = 16 / 9;
+    const own = this.ratio,
+      frame = 16 / 9;
     this.#crop.hidden = this.cropNote.hidden = !(Math.abs(Math.log(own / ratio)) > 0.05);
     this.#crop.style.setProperty("width", `${100 * Math.min(1, own / frame) * Math.min(1, ratio / own)}%`);
     this.#crop.style.setProperty("height", `${100 * Math.min(1, frame / own) * Math.min(1, own / ratio)}%`);
@@ -165,7 +202,7 @@ export class InputPicker {
 
   /** @returns {Promise<boolean>} Makes value ready, and reports whether a pending upload arrived. It throws if no file is chosen. */
   async prepare() {
-    if (!await this.#ready) return false;
+    if (!(await this.#ready)) return false;
     const { chosen } = this;
     if (!chosen) {
       (this.inputs.length ? this.toggle : this.uploadButton).focus();
@@ -194,17 +231,32 @@ export class InputPicker {
    */
   expand(open, limit = pageSize) {
     const tile = (/** @type {Input} */ input) => {
-      const image = thumbnail(input), onclick = () => {
-        this.toggle.focus();
-        this.#load(async () => input);
-      };
+      const image = thumbnail(input),
+        onclick = () => {
+          this.toggle.focus();
+          this.#load(async () => input);
+        };
       if (input.reference || this.#needsFrame(input)) image.append(el("span.sort", input.reference ? "Reference" : "Last frame"));
-      return el("button", { type: "button", title: input.label, "aria-pressed": String(input.value === this.chosen?.value), onclick }, image, el("span.cut", input.label));
+      return el(
+        "button",
+        { type: "button", title: input.label, "aria-pressed": String(input.value === this.chosen?.value), onclick },
+        image,
+        el("span.cut", input.label),
+      );
     };
-    const more = this.inputs.length > limit && el("button.more", { type: "button", onclick: () => {
-      this.expand(true, limit + pageSize);
-      this.#list.children[limit].focus();
-    } }, "Show more");
+    const more =
+      this.inputs.length > limit &&
+      el(
+        "button.more",
+        {
+          type: "button",
+          onclick: () => {
+            this.expand(true, limit + pageSize);
+            this.#list.children[limit].focus();
+          },
+        },
+        "Show more",
+      );
     this.#list.hidden = !open;
     this.toggle.setAttribute("aria-expanded", String(open));
     this.#list.replaceChildren(...(open ? [...this.inputs.slice(0, limit).map(tile), more].filter(Boolean) : []));
@@ -217,11 +269,16 @@ export class InputPicker {
     this.#load(async (signal) => {
       const progress = ({ have = 0, waits = false }) => {
         if (signal.aborted) return;
-        this.#name.textContent = waits ? "Connection lost. The upload will resume automatically." : `Uploading ${file.name}… ${Math.floor(100 * have / (file.size || 1))}%`;
+        this.#name.textContent = waits
+          ? "Connection lost. The upload will resume automatically."
+          : `Uploading ${file.name}… ${Math.floor((100 * have) / (file.size || 1))}%`;
       };
       const { name } = await send(file, undefined, progress, signal);
       const input = (await listInputs([])).find((one) => one.value === name && this.#suits(one));
-      if (!input) throw new Error(`${name} was uploaded, but it can't be used as ${this.kind.noun}. Convert it to ${this.kind.convertTo} and upload it again.`);
+      if (!input)
+        throw new Error(
+          `${name} was uploaded, but it can't be used as ${this.kind.noun}. Convert it to ${this.kind.convertTo} and upload it again.`,
+        );
       this.inputs = [input, ...this.inputs.filter(({ value }) => value !== name)];
       this.toggle.hidden = false;
       return input;
@@ -234,7 +291,7 @@ export class InputPicker {
    */
   #load(obtain) {
     this.cancel();
-    const { signal } = this.#pending = new AbortController();
+    const { signal } = (this.#pending = new AbortController());
     this.expand(false);
     this.#ready = (async () => {
       try {

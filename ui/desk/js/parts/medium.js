@@ -1,6 +1,6 @@
 // A take as large as there is room, or words in its place.
 import { el, icon } from "./dom.js";
-import { codecOf, format, isConverted, posterOf, shown, way } from "./file.js";
+import { codecOf, convertedOf, format, isConverted, posterOf, shown, way } from "./file.js";
 import { isWebKit } from "./film.js";
 import { head } from "./head.js";
 import { isUnavailable } from "./outage.js";
@@ -82,8 +82,14 @@ export class Medium {
 
   picture() {
     const img = el("img", { alt: `Image ${this.take.file.filename}`, src: shown(this.take) });
-    img.onload = () => this.proxied || isConverted(this.take) || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
+    let original = !this.proxied && !isConverted(this.take);
+    img.onload = () => original && this.learn({ width: img.naturalWidth, height: img.naturalHeight });
     img.onerror = async () => {
+      if (original && this.take.file.type === "input" && !this.take.route) { // It may be a HEIC photo named .jpg.
+        original = false;
+        img.src = convertedOf(this.take);
+        return;
+      }
       if (await isUnavailable(img.src)) this.sayUnavailable();
       else this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
       this.told();
@@ -112,7 +118,9 @@ export class Medium {
   async unplayed() {
     const { codec } = await this.head, unavailable = await isUnavailable(shown(this.take));
     this.drop();
+    const noProxy = proxyStatus(this.take)?.error;
     if (unavailable) this.sayUnavailable();
+    else if (noProxy) this.say(`${this.take.file.filename} can't be played`, noProxy);
     else if (codec) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
     else this.say("This file can't be played", `It may be corrupt. ${untouched}`);
     this.told();

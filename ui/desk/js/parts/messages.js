@@ -32,9 +32,12 @@
  * @property {(page: string) => Omit<Action, "words">} openPage
  */
 
-const maxRead = 100, hour = 3600_000, retryAfter = 15_000;
-const accessScope = "They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything. "
-  + "Recognised API keys are hidden, except inside your files.";
+const maxRead = 100,
+  hour = 3600_000,
+  retryAfter = 15_000;
+const accessScope =
+  "They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything. " +
+  "Recognised API keys are hidden, except inside your files.";
 
 /** @type {(text: string) => string} */
 const upper = (text) => text.charAt(0).toUpperCase() + text.slice(1);
@@ -75,7 +78,15 @@ export class ClassMessages {
       const text = `${paused.why && `${upper(paused.why).replace(/[^.!?]$/u, "$&.")} `}Your jobs keep their position in the queue.`;
       items.push({ key: `paused ${paused.at}`, at: paused.at, blocking: true, label: "Paused", lead: `Paused by ${paused.actor}.`, text });
     }
-    if (mode) items.push({ key: `class ${since}`, at: since, blocking: true, label: "Jobs limited", lead: "Class update:", text: this.#host.withZone(mode) });
+    if (mode)
+      items.push({
+        key: `class ${since}`,
+        at: since,
+        blocking: true,
+        label: "Jobs limited",
+        lead: "Class update:",
+        text: this.#host.withZone(mode),
+      });
     return [...items, ...this.#handouts(handouts), ...this.#comments(), ...this.#access(look)];
   }
 
@@ -92,9 +103,10 @@ export class ClassMessages {
   /** @param {number} at */
   async #markRead(at) {
     this.#read.add(at);
-    this.#saving ??= Promise.resolve().then(() => { // "Mark all as read" makes one request
+    this.#saving ??= Promise.resolve().then(() => {
+      // "Mark all as read" makes one request
       this.#saving = null;
-      return this.#host.request("/settings/Workshop.Read", [...new Set([...this.#state?.read ?? [], ...this.#read])].slice(-maxRead));
+      return this.#host.request("/settings/Workshop.Read", [...new Set([...(this.#state?.read ?? []), ...this.#read])].slice(-maxRead));
     });
     try {
       await this.#saving;
@@ -125,16 +137,25 @@ export class ClassMessages {
    */
   #handouts(all) {
     const unopened = all.filter((h) => !h.opened);
-    return unopened.filter((h) => !h.step || h === unopened.find((other) => other.step && other.lesson === h.lesson)).map((h) => this.readable({
-      key: `handout ${h.number}`, at: h.at, lead: h.step ? `${h.lesson}:` : `${upper(h.actor)} sent a workflow:`,
-      text: `${h.step ? `step ${h.step} is ready` : h.title}. ${h.note ?? ""}`.trim(), buttons: [{ words: "Open", ...this.#host.openHandout(h) }],
-    }));
+    return unopened
+      .filter((h) => !h.step || h === unopened.find((other) => other.step && other.lesson === h.lesson))
+      .map((h) =>
+        this.readable({
+          key: `handout ${h.number}`,
+          at: h.at,
+          lead: h.step ? `${h.lesson}:` : `${upper(h.actor)} sent a workflow:`,
+          text: `${h.step ? `step ${h.step} is ready` : h.title}. ${h.note ?? ""}`.trim(),
+          buttons: [{ words: "Open", ...this.#host.openHandout(h) }],
+        }),
+      );
   }
 
   /** @returns {Item[]} */
   #comments() {
     return this.#commented.map(({ id, title, unread, latest }) => ({
-      key: `comment ${latest.id} ${id}`, at: latest.created, text: latest.text,
+      key: `comment ${latest.id} ${id}`,
+      at: latest.created,
+      text: latest.text,
       lead: unread > 1 ? `${unread} new comments on ${title}. ${latest.author_name}:` : `${latest.author_name} commented on ${title}:`,
       buttons: [{ words: "View", ...this.#host.openPage(`shared#${id}@${latest.at_ms}`) }],
       markRead: () => this.#host.request(`/workshop/shared/${id}/read`, { comment: latest.id }),
@@ -150,17 +171,40 @@ export class ClassMessages {
     const items = [];
     if (askedBy) {
       items.push({
-        key: `look ${asked}`, urgent: true, label: "Access request", lead: `${upper(askedBy)} is asking to view your workspace.`, text: accessScope,
+        key: `look ${asked}`,
+        urgent: true,
+        label: "Access request",
+        lead: `${upper(askedBy)} is asking to view your workspace.`,
+        text: accessScope,
         buttons: [answer("Allow for an hour", 60), answer("Decline", 0)],
       });
     }
     if (told) {
-      items.push(this.readable({ key: `told ${told}`, at: told, lead: "Your instructor and assistants can view your workspace without asking.", text: accessScope }));
+      items.push(
+        this.readable({
+          key: `told ${told}`,
+          at: told,
+          lead: "Your instructor and assistants can view your workspace without asking.",
+          text: accessScope,
+        }),
+      );
     } else if (until > Date.now()) {
-      items.push({ key: "access", status: true, text: `Your instructor and assistants can view your workspace until ${clock(until)}.`, buttons: [answer("Revoke access", 0)] });
+      items.push({
+        key: "access",
+        status: true,
+        text: `Your instructor and assistants can view your workspace until ${clock(until)}.`,
+        buttons: [answer("Revoke access", 0)],
+      });
     }
     if (viewed?.at > Date.now() - hour) {
-      items.push(this.readable({ key: "viewed", at: viewed.at, status: true, text: `${upper(viewed.actor)} viewed your ${viewed.results ? "results" : "workspace"}.` }));
+      items.push(
+        this.readable({
+          key: "viewed",
+          at: viewed.at,
+          status: true,
+          text: `${upper(viewed.actor)} viewed your ${viewed.results ? "results" : "workspace"}.`,
+        }),
+      );
     }
     return items;
   }

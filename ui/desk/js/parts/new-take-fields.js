@@ -30,7 +30,7 @@ import { el } from "./dom.js";
  */
 
 /** @type {(field: Field) => boolean} */
-export const isSeed = (field) => field.kind === "integer" && (field.role === "seed" || /seed(_\d+)?$/.test(field.widget));
+export const isSeed = (field) => field.kind === "integer" && (field.role === "seed" || /seed(_\d+)?$/i.test(field.widget));
 
 /** @type {(field: Field) => boolean} */
 export const isNumber = (field) => ["integer", "number"].includes(field.kind);
@@ -45,9 +45,20 @@ function inputFor(field, value) {
   const name = field.role || field.widget;
   if (field.kind === "text") return el("textarea", { name, rows: field.role === "prompt" ? 5 : 2 }, value);
   if (isSeed(field)) return el("input", { name, value, inputmode: "numeric", pattern: "-?[0-9]+", title: "A whole number" });
-  if (isNumber(field)) return el("input", { name, value, type: "number", step: field.kind === "integer" ? 1 : "any", min: field.min, max: field.max });
-  const options = field.kind === "boolean" ? [["true", "On"], ["false", "Off"]] : [...new Set([field.value, ...field.choices ?? []])].map((choice) => [choice, choice]);
-  return el("select", { name }, options.map(([choice, text]) => el("option", { value: choice, selected: choice === value }, text)));
+  if (isNumber(field))
+    return el("input", { name, value, type: "number", step: field.kind === "integer" ? 1 : "any", min: field.min, max: field.max });
+  const options =
+    field.kind === "boolean"
+      ? [
+          ["true", "On"],
+          ["false", "Off"],
+        ]
+      : [...new Set([field.value, ...(field.choices ?? [])])].map((choice) => [choice, choice]);
+  return el(
+    "select",
+    { name },
+    options.map(([choice, text]) => el("option", { value: choice, selected: choice === value }, text)),
+  );
 }
 
 /**
@@ -67,7 +78,8 @@ function roundingWarning({ step, widget_step: widgetStep, min, max, value }, tex
   }
   const rounded = used === typed ? "" : `${typed} will be rounded to ${used}.`;
   if (!step || used % step === 0) return rounded;
-  const below = used - used % step, nearest = [below, below + step].filter((n) => n > 0).join(" or ");
+  const below = used - (used % step),
+    nearest = [below, below + step].filter((n) => n > 0).join(" or ");
   return `${rounded} This workflow uses multiples of ${step}, so ${used} will probably be rounded down. Use ${nearest} for an exact size.`.trim();
 }
 
@@ -83,10 +95,14 @@ export function seedError(field, text) {
 }
 
 /** @type {(text: string) => string} Says what ComfyUI will leave out of a dynamic prompt, or "". */
-const promptWarning = (text) => [
-  /\{[^}]*\|[^]*\}/.test(text.replace(/\\./g, "")) && "ComfyUI picks one option from braces that contain |. Type \\| to keep them as text.",
-  /\/\/|\/\*[^]*\*\//.test(text) && "ComfyUI leaves out the rest of a line after //, and text between /* and */.",
-].filter(Boolean).join(" ");
+const promptWarning = (text) =>
+  [
+    /\{[^}]*\|[^]*\}/.test(text.replace(/\\./g, "")) &&
+      "ComfyUI picks one option from braces that contain |. Type \\| to keep them as text.",
+    /\/\/|\/\*[^]*\*\//.test(text) && "ComfyUI leaves out the rest of a line after //, and text between /* and */.",
+  ]
+    .filter(Boolean)
+    .join(" ");
 
 /**
  * Warns while the value that will be used differs from the one that was typed. Such a seed is invalid.
@@ -119,9 +135,14 @@ export function settingControl(field, { placeholder, named } = {}) {
   const input = inputFor(field, placeholder && isNumber(field) ? "" : field.value);
   if (isNumber(field)) input.placeholder = placeholder ?? field.value;
   const initial = input.value; // a textarea changes line endings
-  const node = el("label", { "data-kind": field.kind },
-    el("span", field.label, named && field.node_name && el("span.quiet", ` · ${field.node_name}`)), input, changeWarning(input, field));
-  return { field, input, node, value: () => (input.value === initial || isNumber(field) && !input.value ? field.value : input.value) };
+  const node = el(
+    "label",
+    { "data-kind": field.kind },
+    el("span", field.label, named && field.node_name && el("span.quiet", ` · ${field.node_name}`)),
+    input,
+    changeWarning(input, field),
+  );
+  return { field, input, node, value: () => (input.value === initial || (isNumber(field) && !input.value) ? field.value : input.value) };
 }
 
 /** Chooses how many takes to queue and, if there are settings to offer, what differs between them. */
@@ -135,9 +156,21 @@ export class BatchControl {
   constructor(counts, count, settings, seeded) {
     this.settings = settings;
     const onchange = () => this.#draw();
-    const name = (/** @type {Field} */ field) => [field.label, settings.some((other) => other !== field && other.label === field.label) && field.node_name].filter(Boolean).join(" · ");
-    this.counter = el("select", { name: "count", onchange }, counts.map((n) => el("option", { value: n, selected: n === count }, n > 1 ? `${n} takes` : "1 take")));
-    this.chooser = el("select", { name: "vary", onchange }, el("option", { disabled: !seeded }, "Seed (new for each take)"), settings.map((field) => el("option", name(field))));
+    const name = (/** @type {Field} */ field) =>
+      [field.label, settings.some((other) => other !== field && other.label === field.label) && field.node_name]
+        .filter(Boolean)
+        .join(" · ");
+    this.counter = el(
+      "select",
+      { name: "count", onchange },
+      counts.map((n) => el("option", { value: n, selected: n === count }, n > 1 ? `${n} takes` : "1 take")),
+    );
+    this.chooser = el(
+      "select",
+      { name: "vary", onchange },
+      el("option", { disabled: !seeded }, "Seed (new for each take)"),
+      settings.map((field) => el("option", name(field))),
+    );
     this.values = el("div.settings", { hidden: true });
     this.countLabel = el("label", el("span", "Takes"), this.counter);
     this.varyLabel = el("label.double", "Vary", this.chooser);
@@ -165,11 +198,16 @@ export class BatchControl {
     this.drawn = setting;
     this.values.hidden = !setting;
     const others = (setting?.choices ?? ["true", "false"]).filter((choice) => choice !== setting?.value);
-    this.values.replaceChildren(...Array.from({ length: setting ? this.count : 0 }, (_, i) => {
-      const input = this.inputs[i] ??= inputFor(setting, isNumber(setting) ? "" : setting.kind === "text" ? setting.value : others[i] ?? setting.value);
-      Object.assign(input, { name: `value-${i + 1}`, required: setting.kind !== "text" });
-      if (isNumber(setting)) input.placeholder = `Now ${setting.value}`;
-      return el("label", { "data-kind": setting.kind }, `${setting.label} ${i + 1}`, input, changeWarning(input, setting));
-    }));
+    this.values.replaceChildren(
+      ...Array.from({ length: setting ? this.count : 0 }, (_, i) => {
+        const input = (this.inputs[i] ??= inputFor(
+          setting,
+          isNumber(setting) ? "" : setting.kind === "text" ? setting.value : (others[i] ?? setting.value),
+        ));
+        Object.assign(input, { name: `value-${i + 1}`, required: setting.kind !== "text" });
+        if (isNumber(setting)) input.placeholder = `Now ${setting.value}`;
+        return el("label", { "data-kind": setting.kind }, `${setting.label} ${i + 1}`, input, changeWarning(input, setting));
+      }),
+    );
   }
 }

@@ -19,7 +19,12 @@ const nearestOf = (list, ratio, ratioOf) => list.toSorted((a, b) => distance(rat
 const twoDecimals = (n) => String(Math.round(n * 100) / 100);
 
 /** @type {(name: string, options: string[][], onchange: () => void) => HTMLSelectElement} */
-const select = (name, options, onchange) => el("select", { name, onchange }, options.map(([value, text]) => el("option", { value }, text)));
+const select = (name, options, onchange) =>
+  el(
+    "select",
+    { name, onchange },
+    options.map(([value, text]) => el("option", { value }, text)),
+  );
 
 export class FormatControl {
   /** @type {HTMLElement[]} Its labelled inputs. */
@@ -55,10 +60,20 @@ export class FormatControl {
     const [width, height] = sides.map(({ field }) => Number(field.value));
     this.own = { ratio: width / height, pixels: width * height };
     const [named] = shapes.find(([, ratio]) => distance(ratio, width / height) < sameShape) ?? [];
-    const options = [["own", named ?? `${twoDecimals(width / height)}:1`], ...shapes.filter(([name]) => name !== named).map(([name, ratio]) => [String(ratio), name])];
+    const options = [
+      ["own", named ?? `${twoDecimals(width / height)}:1`],
+      ...shapes.filter(([name]) => name !== named).map(([name, ratio]) => [String(ratio), name]),
+    ];
     this.shape = select("shape", [...options, ["image", "Start image"], ["custom", "Custom"]], () => this.#setSize());
     for (const option of [...this.shape.options].slice(-2)) option.hidden = true;
-    this.size = select("size", [["1", "Full size"], [String(draftPixels), "Draft"]], () => this.#setSize());
+    this.size = select(
+      "size",
+      [
+        ["1", "Full size"],
+        [String(draftPixels), "Draft"],
+      ],
+      () => this.#setSize(),
+    );
     this.sizeNote = el("span.quiet.small", { role: "status" });
     this.nodes.push(el("label", el("span", "Shape"), this.shape), el("label", el("span", "Size"), this.size, this.sizeNote));
     this.replaced.push(...sides);
@@ -73,19 +88,31 @@ export class FormatControl {
   }
 
   #setSize() {
-    const sides = [this.width, this.height], shape = this.shape.value, share = Number(this.size.value);
+    const sides = [this.width, this.height],
+      shape = this.shape.value,
+      share = Number(this.size.value);
     const base = shape === "custom" ? this.custom : this.own;
-    const ratio = Number(shape) || (shape === "image" && this.#image || base.ratio), fields = sides.map(({ field }) => field);
+    const ratio = Number(shape) || (shape === "image" && this.#image) || base.ratio,
+      fields = sides.map(({ field }) => field);
     const unchanged = share === 1 && base === this.own && distance(ratio, base.ratio) < sameShape;
     const size = unchanged ? fields.map(({ value }) => value) : fitSize(ratio, base.pixels * share, fields);
-    sides.forEach(({ input }, i) => { input.value = String(size[i]); });
+    sides.forEach(({ input }, i) => {
+      input.value = String(size[i]);
+    });
     this.#describe();
   }
 
   /** @param {Control} frames */
   #addLength(frames) {
     const inSeconds = () => twoDecimals(Number(frames.value()) / this.#fps);
-    this.seconds = el("input", { name: "seconds", type: "number", min: 0.01, step: "any", value: inSeconds(), oninput: () => this.#setFrames() });
+    this.seconds = el("input", {
+      name: "seconds",
+      type: "number",
+      min: 0.01,
+      step: "any",
+      value: inSeconds(),
+      oninput: () => this.#setFrames(),
+    });
     this.lengthNote = el("span.quiet.small", { role: "status" });
     this.nodes.push(el("label", el("span", "Length (seconds)"), this.seconds, this.lengthNote));
     this.replaced.push(frames);
@@ -97,7 +124,8 @@ export class FormatControl {
 
   #setFrames() {
     if (this.frames) {
-      const { input, field } = this.frames, seconds = Number(this.seconds.value);
+      const { input, field } = this.frames,
+        seconds = Number(this.seconds.value);
       input.value = seconds > 0 ? String(framesFor(seconds, this.#fps, this.timing, field)) : field.value;
     }
     this.#describe();
@@ -106,7 +134,11 @@ export class FormatControl {
   /** @param {number} own */
   #addRate(own) {
     const rates = [...new Set([own, ...frameRates])].sort((a, b) => a - b);
-    this.rate = select("frame-rate", rates.map((rate) => [String(rate), `${twoDecimals(rate)} fps`]), () => this.#setFrames());
+    this.rate = select(
+      "frame-rate",
+      rates.map((rate) => [String(rate), `${twoDecimals(rate)} fps`]),
+      () => this.#setFrames(),
+    );
     this.rate.value = String(own);
     this.nodes.push(el("label", el("span", "Frame rate"), this.rate));
   }
@@ -117,7 +149,7 @@ export class FormatControl {
 
   #describe() {
     if (this.sizeNote) {
-      const [width, height] = [this.width, this.height].map(({ field, value }) => Number(value()) - Number(value()) % (field.step ?? 1));
+      const [width, height] = [this.width, this.height].map(({ field, value }) => Number(value()) - (Number(value()) % (field.step ?? 1)));
       this.sizeNote.textContent = `${width} × ${height}${this.size.value === "1" ? "" : `. ${draftWarning}`}`;
     }
     if (this.lengthNote) {
@@ -140,7 +172,12 @@ export class FormatControl {
   /** @returns {Choices} */
   get choices() {
     const seconds = this.frames ? Number(this.seconds.value) || undefined : this.duration && Number(this.duration.value());
-    return { ratio: this.ratio || undefined, pixels: this.width && this.height && Number(this.width.value()) * Number(this.height.value()), seconds, fps: this.rate && this.#fps };
+    return {
+      ratio: this.ratio || undefined,
+      pixels: this.width && this.height && Number(this.width.value()) * Number(this.height.value()),
+      seconds,
+      fps: this.rate && this.#fps,
+    };
   }
 
   /** @param {Choices & {draft?: boolean}} choices Applies those that this form has a control for. */
@@ -150,16 +187,21 @@ export class FormatControl {
       const nearest = ratio && nearestOf([...this.shape.options].slice(0, -2), ratio, (option) => Number(option.value) || this.own.ratio);
       const isPreset = !ratio || distance(Number(nearest.value) || this.own.ratio, ratio) < 2 * sameShape;
       this.custom = { ratio, pixels: this.own.pixels };
-      this.shape.value = isPreset ? nearest?.value ?? this.shape.value : "custom";
+      this.shape.value = isPreset ? (nearest?.value ?? this.shape.value) : "custom";
       this.#setSize();
     } else if (ratio && this.ratioChoice) {
-      this.ratioChoice.input.value = nearestOf(this.ratioChoice.field.choices.filter((choice) => ratioIn(choice) > 0), ratio, ratioIn);
+      this.ratioChoice.input.value = nearestOf(
+        this.ratioChoice.field.choices.filter((choice) => ratioIn(choice) > 0),
+        ratio,
+        ratioIn,
+      );
     }
     if (this.rate && [...this.rate.options].some((option) => option.value === String(fps))) this.rate.value = String(fps);
     if (seconds && this.frames) this.seconds.value = twoDecimals(seconds);
     if (this.frames && (seconds || this.frameRate)) this.#setFrames();
     if (seconds && this.duration) {
-      const { input, field } = this.duration, wanted = field.kind === "integer" ? Math.max(1, Math.round(seconds)) : seconds;
+      const { input, field } = this.duration,
+        wanted = field.kind === "integer" ? Math.max(1, Math.round(seconds)) : seconds;
       input.value = String(Math.min(Number(field.max ?? Infinity), Math.max(Number(field.min ?? 0), wanted)));
     }
     this.#describe();

@@ -9,7 +9,8 @@ import { clock, size } from "./words.js";
 /** @typedef {{queue?: {gpu: boolean, stopped?: string}, storage?: {used: number, limit?: number}, offline?: boolean}} Conditions */
 
 const nearlyFull = 0.9;
-const afterChange = 1000, whileBlocked = 30_000; // milliseconds until the queue is checked
+const afterChange = 1000,
+  whileBlocked = 30_000; // milliseconds until the queue is checked
 
 /** @type {Conditions} */
 const conditions = {};
@@ -19,7 +20,8 @@ let state = null;
 const inbox = new Inbox(clock, draw);
 const messages = new ClassMessages({
   request: (path, body) => (body === undefined ? get(`..${path}`) : post(`..${path}`, body)),
-  changed: draw, clock,
+  changed: draw,
+  clock,
   withZone: (text) => text, // the page names the time zone
   openHandout: ({ path }) => ({ href: shot(path.replace(/^workflows\//, "").replace(/\.json$/, "")) }),
   openPage: (href) => ({ href }),
@@ -27,19 +29,44 @@ const messages = new ClassMessages({
 
 /** @returns {Item[]} */
 function conditionItems() {
-  const { queue, storage, offline } = conditions, stillWorks = "You can still edit, save and press Run.";
+  const { queue, storage, offline } = conditions,
+    stillWorks = "You can still edit, save and press Run.";
   /** @type {Item[]} */
   const items = [];
-  if (offline) items.push({ key: "offline", urgent: true, blocking: true, label: "Offline", lead: "Connection lost.", text: "Reconnecting… Your queued and running jobs aren't affected." });
+  if (offline)
+    items.push({
+      key: "offline",
+      urgent: true,
+      blocking: true,
+      label: "Offline",
+      lead: "Connection lost.",
+      text: "Reconnecting… Your queued and running jobs aren't affected.",
+    });
   if (state?.course?.read_only) return items;
   if (queue?.stopped) {
-    items.push({ key: "stopped", blocking: true, label: "Jobs stopped", lead: "Jobs can't start right now:", text: `${queue.stopped}. ${stillWorks} Your jobs keep their position in the queue.` });
+    items.push({
+      key: "stopped",
+      blocking: true,
+      label: "Jobs stopped",
+      lead: "Jobs can't start right now:",
+      text: `${queue.stopped}. ${stillWorks} Your jobs keep their position in the queue.`,
+    });
   } else if (queue && !queue.gpu) {
-    items.push({ key: "gpu", blocking: true, label: "No GPU online", lead: "No GPU is online yet.", text: `${stillWorks} Your jobs will start when a GPU comes online.` });
+    items.push({
+      key: "gpu",
+      blocking: true,
+      label: "No GPU online",
+      lead: "No GPU is online yet.",
+      text: `${stillWorks} Your jobs will start when a GPU comes online.`,
+    });
   }
   if (storage?.limit && storage.used > nearlyFull * storage.limit) {
     items.push({
-      key: "storage", blocking: true, label: "Storage low", lead: "Your storage is almost full:", text: `${size(storage.used)} of ${size(storage.limit)}.`,
+      key: "storage",
+      blocking: true,
+      label: "Storage low",
+      lead: "Your storage is almost full:",
+      text: `${size(storage.used)} of ${size(storage.limit)}.`,
       buttons: [{ words: "Free up space", href: "files" }],
     });
   }
@@ -81,7 +108,11 @@ export function startInbox(checkQueue) {
     clearTimeout(timer);
     if (checkQueue) timer = setTimeout(check, afterChange);
   };
-  listen((/** @type {string} */ type) => ["workshop", "status"].includes(type) && checkSoon(), (/** @type {boolean} */ open) => showConditions({ offline: !open }), false);
+  listen(
+    (/** @type {string} */ type) => ["workshop", "status"].includes(type) && checkSoon(),
+    (/** @type {boolean} */ open) => showConditions({ offline: !open }),
+    false,
+  );
   document.addEventListener("visibilitychange", checkSoon);
   new ResizeObserver(() => document.body.style.setProperty("--inbox-height", `${inbox.node.offsetHeight}px`)).observe(inbox.node);
   return inbox.node;

@@ -1,7 +1,9 @@
 // A poster or proxy can arrive after its job has ended, and no event announces it, so pages check for a while.
 import { way } from "./file.js";
 
-const second = 1000, recent = 300 * second, patience = 120 * second;
+const second = 1000,
+  recent = 300 * second,
+  patience = 120 * second;
 
 /**
  * @typedef {object} Take
@@ -20,7 +22,8 @@ const second = 1000, recent = 300 * second, patience = 120 * second;
  * @param {Take} take
  * @returns {boolean}
  */
-const lacksPoster = (take) => !take.poster && (take.kind === "film" || take.kind === "picture" && (!way(take) || /\.(webp|gif)$/i.test(take.file.filename)));
+const lacksPoster = (take) =>
+  !take.poster && (take.kind === "film" || (take.kind === "picture" && (!way(take) || /\.(webp|gif)$/i.test(take.file.filename))));
 
 /** Decides when to check for posters again. Some never arrive, so it gives up on each take after two minutes. */
 export class PosterWait {
@@ -34,7 +37,8 @@ export class PosterWait {
    * @returns {{delay: number, newest: number} | null} When to check, in milliseconds, and how many takes; null to stop.
    */
   next(takes, now = Date.now()) {
-    let shortest = patience, newest = 0;
+    let shortest = patience,
+      newest = 0;
     takes.forEach((take, i) => {
       if (!lacksPoster(take)) return;
       // A take that appears later is new, whatever this computer's clock says.
@@ -57,8 +61,10 @@ export class PosterWait {
  */
 export function adoptPosters(takes, fresh) {
   const ready = new Map(fresh.filter((take) => take.poster).map((take) => [take.id, take]));
-  return takes.filter((take) => !take.poster && ready.has(take.id)).map((take) => {
-    const { kind, poster, proxy, v, length_ms } = ready.get(take.id);
-    return Object.assign(take, { kind, poster, proxy, v, length_ms });
-  });
+  return takes
+    .filter((take) => !take.poster && ready.has(take.id))
+    .map((take) => {
+      const { kind, poster, proxy, v, length_ms } = ready.get(take.id);
+      return Object.assign(take, { kind, poster, proxy, v, length_ms });
+    });
 }

@@ -69,7 +69,8 @@ export class Preloader {
     let total = 0;
     const due = [];
     for (const { url, bytes } of this.#wanted) {
-      const entry = this.#entries.get(url), size = entry.bytes ?? bytes;
+      const entry = this.#entries.get(url),
+        size = entry.bytes ?? bytes;
       if (size > this.#limits.clip) entry.state = "stream";
       if (entry.state === "stream" || entry.state === "failed") continue;
       total += size;
@@ -78,7 +79,8 @@ export class Preloader {
     }
     const unfinished = due.filter(({ entry }) => entry.state === "waiting" || entry.state === "loading");
     unfinished.forEach(({ url, entry }, i) => {
-      if (i >= this.#limits.parallel) unload(entry); // after a jump, the next clips need the bandwidth
+      if (i >= this.#limits.parallel)
+        unload(entry); // after a jump, the next clips need the bandwidth
       else if (entry.state === "waiting") this.#load(url, entry);
     });
   }
@@ -104,10 +106,19 @@ export class Preloader {
       entry.bytes = Number(response.headers.get("Content-Length") ?? Infinity);
       this.#fill();
       if (entry.state === "loading") {
-        const watched = response.body.pipeThrough(new TransformStream({ transform(chunk, next) { alive(); next.enqueue(chunk); } }));
+        const watched = response.body.pipeThrough(
+          new TransformStream({
+            transform(chunk, next) {
+              alive();
+              next.enqueue(chunk);
+            },
+          }),
+        );
         blob = await new Response(watched, { headers: { "Content-Type": response.headers.get("Content-Type") ?? "" } }).blob();
       }
-    } catch { /* counted as an attempt below */ }
+    } catch {
+      /* counted as an attempt below */
+    }
     clearTimeout(watchdog);
     abort.abort();
     if (entry.abort !== abort || this.#entries.get(url) !== entry) return; // no longer wanted

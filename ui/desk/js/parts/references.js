@@ -13,7 +13,15 @@ import { extracted, inputOf, thumbnail } from "./input-picker.js";
 export async function editReference(input, saved = () => {}) {
   const { references = [] } = await get("film").catch(() => ({}));
   const before = references.find((/** @type {{value: string}} */ one) => one.value === input.value)?.name ?? "";
-  const field = el("input", { name: "reference", value: before, maxlength: 40, required: true, autofocus: true, autocomplete: "off", placeholder: "The keeper" });
+  const field = el("input", {
+    name: "reference",
+    value: before,
+    maxlength: 40,
+    required: true,
+    autofocus: true,
+    autocomplete: "off",
+    placeholder: "The keeper",
+  });
   const save = async (/** @type {string} */ name) => {
     try {
       saved(await post("film/references", { value: (await extracted(input)).value, name }));
@@ -26,10 +34,19 @@ export async function editReference(input, saved = () => {}) {
   };
   if (document.querySelector("dialog.dialog[open]")) return; // a double click
   const box = dialog({
-    title: before ? "Edit reference" : "Save as reference", yes: "Save",
-    body: el("div.picker", el("div.preview", thumbnail(input)),
-      el("label", "Name", field, el("span.quiet.small", "A character, a place or a prop. It is offered first wherever a template takes an image."))),
-    also: before ? [button("Remove reference", { look: "plain", press: async () => await save("") && box.close() })] : [],
+    title: before ? "Edit reference" : "Save as reference",
+    yes: "Save",
+    body: el(
+      "div.picker",
+      el("div.preview", thumbnail(input)),
+      el(
+        "label",
+        "Name",
+        field,
+        el("span.quiet.small", "A character, a place or a prop. It is offered first wherever a template takes an image."),
+      ),
+    ),
+    also: before ? [button("Remove reference", { look: "plain", press: async () => (await save("")) && box.close() })] : [],
     do: () => {
       field.value = field.value.trim();
       return field.reportValidity() && save(field.value);
@@ -38,4 +55,5 @@ export async function editReference(input, saved = () => {}) {
 }
 
 /** @type {(media: any, saved?: (film: any) => unknown) => HTMLElement} */
-export const referenceButton = (media, saved) => button("Save as reference", { icon: "people", acts: true, press: () => editReference(inputOf(media), saved) });
+export const referenceButton = (media, saved) =>
+  button("Save as reference", { icon: "people", acts: true, press: () => editReference(inputOf(media), saved) });

@@ -36,7 +36,10 @@ export class RenderPanel {
    */
   constructor(whenSaved, gaps) {
     this.button = button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#start(gaps)) });
-    get(route).then((status) => this.#version === 0 && status.state !== "done" && this.#show(status), () => {}); // the page reports a lost connection
+    get(route).then(
+      (status) => this.#version === 0 && status.state !== "done" && this.#show(status),
+      () => {},
+    ); // the page reports a lost connection
   }
 
   /** @param {() => Promise<string[]>} findGaps */
@@ -46,7 +49,13 @@ export class RenderPanel {
     try {
       const gaps = await findGaps();
       if (!gaps.length) await this.#send(route);
-      else dialog({ title: "Render with missing files?", yes: "Render anyway", body: el("p", gapWarning(gaps)), do: () => void act(this.#send(route)) });
+      else
+        dialog({
+          title: "Render with missing files?",
+          yes: "Render anyway",
+          body: el("p", gapWarning(gaps)),
+          do: () => void act(this.#send(route)),
+        });
     } finally {
       this.#starting = false;
     }
@@ -60,9 +69,12 @@ export class RenderPanel {
   }
 
   async #poll() {
-    const version = ++this.#version, status = await get(route).catch(() => this.#status);
+    const version = ++this.#version,
+      status = await get(route).catch(() => this.#status);
     if (version !== this.#version) return;
-    this.#show(status.state ? status : { state: "failed", error: "The render was stopped, or the server restarted. Render the cut again." });
+    this.#show(
+      status.state ? status : { state: "failed", error: "The render was stopped, or the server restarted. Render the cut again." },
+    );
   }
 
   /** @param {Status} status */
@@ -77,17 +89,25 @@ export class RenderPanel {
     if (!isActive(status)) return;
     const { others, rendered = 0, frames, seconds_left: left = 0 } = status;
     const turns = others ? `, taking turns with ${count(others, "other participant")}` : "";
-    const progress = `Rendering: ${Math.floor(99 * rendered / frames)}%, ${about(left)} left${turns}.`;
-    this.node.querySelector("p").textContent = `${progress} You can leave this page: the result will be on the Film page. Later edits aren't included.`;
+    const progress = `Rendering: ${Math.floor((99 * rendered) / frames)}%, ${about(left)} left${turns}.`;
+    this.node.querySelector("p").textContent =
+      `${progress} You can leave this page: the result will be on the Film page. Later edits aren't included.`;
   }
 
   /** @param {Status} status */
   #notice(status) {
     const close = button("Dismiss", { square: true, icon: "close", look: "plain", press: () => act(this.#send(`${route}/cancel`)) });
-    if (status.state === "failed") return el("div.notice", { "data-tone": "bad", role: "alert" }, icon("alert"), el("p", status.error), close);
+    if (status.state === "failed")
+      return el("div.notice", { "data-tone": "bad", role: "alert" }, icon("alert"), el("p", status.error), close);
     if (status.state === "done") {
-      return el("div.notice", { "data-tone": "go", role: "status" }, icon("film"), el("p", "Your cut is rendered. It's now a take that you can share or download."),
-        link("Open take", `film#${status.take}`, { look: "main" }), close);
+      return el(
+        "div.notice",
+        { "data-tone": "go", role: "status" },
+        icon("film"),
+        el("p", "Your cut is rendered. It's now a take that you can share or download."),
+        link("Open take", `film#${status.take}`, { look: "main" }),
+        close,
+      );
     }
     return el("div.notice", icon("clock"), el("p"), button("Stop", { press: () => act(this.#send(`${route}/cancel`)) }));
   }

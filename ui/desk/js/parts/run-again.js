@@ -17,7 +17,10 @@ export async function runAgain(take, confirmed = {}) {
     const { changed, repeats } = error.said ?? {};
     if (repeats) await offerNewSeeds(take, error, () => runAgain(take, { ...confirmed, allow_repeat: true }));
     else if (changed) {
-      const body = el("ul.stack", changed.map((/** @type {string} */ text) => el("li", text)));
+      const body = el(
+        "ul.stack",
+        changed.map((/** @type {string} */ text) => el("li", text)),
+      );
       dialog({ title: error.message, body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, anyway: true }) });
     } else {
       toast(error.message, null, "bad");
@@ -41,14 +44,23 @@ async function offerNewSeeds(take, refusal, queueAnyway) {
   }
   const body = { take: take.id, count: 1, new_seeds: true, request: requestID() };
   const box = dialog({
-    ...warning, yes: "New seeds",
-    also: [button("Queue anyway", { press: () => {
-      box.close();
-      queueAnyway();
-    } })],
-    do: () => post("new", body).then(() => toast("Job queued with new seeds."), (error) => {
-      toast(error.message, null, "bad");
-      return false;
-    }),
+    ...warning,
+    yes: "New seeds",
+    also: [
+      button("Queue anyway", {
+        press: () => {
+          box.close();
+          queueAnyway();
+        },
+      }),
+    ],
+    do: () =>
+      post("new", body).then(
+        () => toast("Job queued with new seeds."),
+        (error) => {
+          toast(error.message, null, "bad");
+          return false;
+        },
+      ),
   });
 }

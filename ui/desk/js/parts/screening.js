@@ -47,16 +47,23 @@ export class Screening {
   /** @param {HTMLElement} host */
   constructor(host) {
     this.viewer = new Viewer(host, {
-      continuous: true, toggle: () => this.#toggle(), onChange: () => this.#draw(),
+      continuous: true,
+      toggle: () => this.#toggle(),
+      onChange: () => this.#draw(),
       shortcuts: () => [["↑ ↓", "Previous or next take. Page Up and Page Down work too."]],
     });
     this.viewer.film.onEnd = () => this.#finished();
     this.card = el("div.title-card", { "aria-live": "polite" });
     this.caption = el("p.caption.cut");
     this.viewer.stage.append(this.card);
-    this.viewer.transport.prepend(el("div.playlist-controls", this.caption,
-      button("Previous take", { square: true, icon: "up", look: "plain", press: () => this.#skip(-1) }),
-      button("Next take", { square: true, icon: "down", look: "plain", press: () => this.#skip(1) })));
+    this.viewer.transport.prepend(
+      el(
+        "div.playlist-controls",
+        this.caption,
+        button("Previous take", { square: true, icon: "up", look: "plain", press: () => this.#skip(-1) }),
+        button("Next take", { square: true, icon: "down", look: "plain", press: () => this.#skip(1) }),
+      ),
+    );
     this.node = this.viewer.node;
     this.node.classList.add("immersive");
     host.addEventListener("keydown", (e) => this.#key(e));
@@ -117,8 +124,13 @@ export class Screening {
 
   /** Loads what comes next, and starts the current take once it is ready. */
   #advance() {
-    const upcoming = this.#clips.slice(this.#index), earlier = this.#clips.slice(0, this.#index).reverse();
-    this.#preloader.want([...upcoming, ...earlier].filter(way).map((clip) => ({ url: shown(clip), bytes: clip.proxy ? Math.min(clip.size, proxyEstimate) : clip.size })));
+    const upcoming = this.#clips.slice(this.#index),
+      earlier = this.#clips.slice(0, this.#index).reverse();
+    this.#preloader.want(
+      [...upcoming, ...earlier]
+        .filter(way)
+        .map((clip) => ({ url: shown(clip), bytes: clip.proxy ? Math.min(clip.size, proxyEstimate) : clip.size })),
+    );
     this.#keepOnly(upcoming.slice(0, 2));
     if (this.#clip) this.#prepare(this.#clip);
     const medium = this.#media.get(this.#clip?.id);
@@ -135,14 +147,14 @@ export class Screening {
   #keepOnly(clips) {
     for (const [id, medium] of this.#media) {
       const clip = clips.find((one) => one.id === id);
-      if (!clip || medium.node.hidden && medium.proxied !== Boolean(clip.proxy)) this.#discard(id);
+      if (!clip || (medium.node.hidden && medium.proxied !== Boolean(clip.proxy))) this.#discard(id);
     }
   }
 
   /** @param {Clip} clip Decoded ahead, hidden, so that the cut to it is immediate. */
   #prepare(clip) {
     const { state, blob } = this.#preloader.get(shown(clip)) ?? {};
-    if (this.#media.has(clip.id) || state !== "loaded" && state !== "stream") return;
+    if (this.#media.has(clip.id) || (state !== "loaded" && state !== "stream")) return;
     const medium = new Medium({ ...clip, blobURL: blob && URL.createObjectURL(blob) }, () => this.#advance(), this.#allowed.pop());
     medium.node.hidden = true;
     this.#media.set(clip.id, medium);
@@ -196,10 +208,12 @@ export class Screening {
   #schedule(pending) {
     clearTimeout(this.#timer);
     this.#pending = pending;
-    this.#timer = pending ? setTimeout(() => {
-      this.#schedule(null);
-      pending.then();
-    }, pending.ms) : 0;
+    this.#timer = pending
+      ? setTimeout(() => {
+          this.#schedule(null);
+          pending.then();
+        }, pending.ms)
+      : 0;
   }
 
   /** WebKit allows audio only in elements that were loaded or played during a click or key press. Call this during one. */
@@ -261,8 +275,11 @@ export class Screening {
   }
 
   #draw() {
-    const { film } = this.viewer, phase = this.#phase, clip = this.#clip;
-    const playing = ["title", "clip", "error"].includes(phase), position = `${this.#index + 1} of ${this.#clips.length}`;
+    const { film } = this.viewer,
+      phase = this.#phase,
+      clip = this.#clip;
+    const playing = ["title", "clip", "error"].includes(phase),
+      position = `${this.#index + 1} of ${this.#clips.length}`;
     const title = playing && [position, clip.title, clip.author];
     this.node.dataset.phase = phase;
     this.viewer.transport.hidden = !playing;
@@ -273,11 +290,22 @@ export class Screening {
     if (this.card.hidden) return;
     const canStart = !playing && this.#clips.length > 0;
     parts(this.card, [
-      ["heading", title || [phase === "closing" ? "The end" : "", this.#heading || "Screening", canStart ? count(this.#clips.length, "take") : ""],
-        ([above, heading, below]) => el("hgroup", el("p", above), el("h1", heading), el("p.credit", below))],
+      [
+        "heading",
+        title || [phase === "closing" ? "The end" : "", this.#heading || "Screening", canStart ? count(this.#clips.length, "take") : ""],
+        ([above, heading, below]) => el("hgroup", el("p", above), el("h1", heading), el("p.credit", below)),
+      ],
       ["audio", phase === "clip" && clip.kind === "sound", () => icon("sound")],
-      ["play", (canStart || film.blocked) && (phase === "closing" ? "Play again" : "Play"), (words) => button(words, { icon: "play", look: "main", press: () => this.#toggle() })],
-      ["options", canStart, () => el("div.options", this.#option("titles", "Title card before each take"), this.#option("pause", "Pause after each take"))],
+      [
+        "play",
+        (canStart || film.blocked) && (phase === "closing" ? "Play again" : "Play"),
+        (words) => button(words, { icon: "play", look: "main", press: () => this.#toggle() }),
+      ],
+      [
+        "options",
+        canStart,
+        () => el("div.options", this.#option("titles", "Title card before each take"), this.#option("pause", "Pause after each take")),
+      ],
       ["status", this.#status() || null, (words) => el("p.status", words)],
     ]);
   }
@@ -292,7 +320,9 @@ export class Screening {
     if (!this.#clips.length) return "The playlist is empty. Add takes on the dashboard's Screening page.";
     if (this.#phase === "closing") return "";
     const states = this.#clips.map((clip) => this.#preloader.get(shown(clip))?.state);
-    return states.includes("loading") || states.includes("retry") ? `Loading ahead: ${states.filter((state) => state === "loaded").length} of ${states.length} ready` : "Ready";
+    return states.includes("loading") || states.includes("retry")
+      ? `Loading ahead: ${states.filter((state) => state === "loaded").length} of ${states.length} ready`
+      : "Ready";
   }
 
   /**
@@ -301,7 +331,7 @@ export class Screening {
    * @returns {HTMLElement}
    */
   #option(name, label) {
-    const onchange = (e) => store.set(`screening.${name}`, this.#options[name] = e.target.checked);
+    const onchange = (e) => store.set(`screening.${name}`, (this.#options[name] = e.target.checked));
     return el("label.inline", el("input", { type: "checkbox", name, checked: this.#options[name], onchange }), label);
   }
 }

@@ -30,7 +30,8 @@ export const whoSeesTakes = "Classmates can't see your takes until you share the
  * @returns {string}
  */
 export function suggestedTitle({ file, n, shot, shot_title: title = shot, shot_title_is_prompt: isPrompt }) {
-  if (file?.subfolder === "cuts" && !/^cut_\d+\./.test(file.filename) && title === "Rendered cuts") return file.filename.replace(/( \(\d+\))?\.mp4$/, "");
+  if (file?.subfolder === "cuts" && !/^cut_\d+\./.test(file.filename) && title === "Rendered cuts")
+    return file.filename.replace(/( \(\d+\))?\.mp4$/, "");
   const name = isPrompt ? "" : [...(title ?? "").replace(/^Class\/\d+ /, "")].slice(0, 80).join("");
   if (!n) return name;
   return name ? `${name}, take ${n}` : `Take ${n}`;
@@ -40,7 +41,8 @@ export function suggestedTitle({ file, n, shot, shot_title: title = shot, shot_t
 export const isActive = (share) => Boolean(share && (share.to.class || share.to.instructor || share.to.people?.length));
 
 /** @type {(share: Share | undefined, press: () => unknown) => HTMLElement} Once the course has ended, it is only shown for a take that can be withdrawn. */
-export const shareButton = (share, press) => button(isActive(share) ? "Change sharing…" : "Share…", { icon: "people", acts: !isActive(share), press });
+export const shareButton = (share, press) =>
+  button(isActive(share) ? "Change sharing…" : "Share…", { icon: "people", acts: !isActive(share), press });
 
 /**
  * Describes the audience of one's own share.
@@ -94,7 +96,13 @@ const choice = (input, label, hint) => el("label.choice", input, label, el("smal
  * @returns {ShareSettings}
  */
 function withEdits(current, opened, saved) {
-  const kept = { title: current.title, instructor: current.to.instructor, class: current.to.class, workflow: current.workflow, allow_uncleaned: Boolean(current.allow_uncleaned) };
+  const kept = {
+    title: current.title,
+    instructor: current.to.instructor,
+    class: current.to.class,
+    workflow: current.workflow,
+    allow_uncleaned: Boolean(current.allow_uncleaned),
+  };
   for (const field of Object.keys(kept)) if (saved[field] !== opened[field]) kept[field] = saved[field];
   const added = saved.people.filter((user) => !opened.people.includes(user));
   const remaining = (current.to.people ?? []).filter((user) => saved.people.includes(user) || !opened.people.includes(user));
@@ -113,10 +121,16 @@ function withEdits(current, opened, saved) {
  */
 export function shareDialog({ take, title, frames, share, people, changed }) {
   const name = el("input", { type: "text", maxlength: 100, value: share?.title ?? title, autofocus: true });
-  if (!share) { // A file name can't hold every title. Without a reply, the suggestion stays.
-    get(`takes/${take}/share?title=1`).then((render) => render.title && name.value === title && (name.value = render.title), () => {});
+  if (!share) {
+    // A file name can't hold every title. Without a reply, the suggestion stays.
+    get(`takes/${take}/share?title=1`).then(
+      (render) => render.title && name.value === title && (name.value = render.title),
+      () => {},
+    );
   }
-  const instructor = checkbox(share?.to.instructor), everyone = checkbox(share?.to.class), workflow = checkbox(share?.workflow);
+  const instructor = checkbox(share?.to.instructor),
+    everyone = checkbox(share?.to.class),
+    workflow = checkbox(share?.workflow);
   const classmates = people.map((p) => ({ ...p, box: checkbox(share?.to.people?.includes(p.user)) }));
   const followClass = () => {
     for (const box of [instructor, ...classmates.map((p) => p.box)]) box.disabled = everyone.checked;
@@ -124,15 +138,24 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
   everyone.addEventListener("change", followClass);
   followClass();
 
-  const uncleaned = checkbox(share?.allow_uncleaned), warning = el("div.uncleaned", { role: "status", hidden: true });
+  const uncleaned = checkbox(share?.allow_uncleaned),
+    warning = el("div.uncleaned", { role: "status", hidden: true });
   const askAboutFiles = async () => {
     warning.hidden = true;
     if (!workflow.checked) return;
-    const names = await get(`takes/${encodeURIComponent(take)}/share`).then((answer) => answer.uncleaned, () => []); // they are then left out
+    const names = await get(`takes/${encodeURIComponent(take)}/share`).then(
+      (answer) => answer.uncleaned,
+      () => [],
+    ); // they are then left out
     if (names.length === 0) return;
     const listed = names.length > 5 ? [...names.slice(0, 4), `${names.length - 4} more`] : names;
-    warning.replaceChildren(choice(uncleaned, "Include files that can't be cleaned",
-      `Hidden details, such as a location, can't be removed from ${new Intl.ListFormat("en-GB").format(listed)}. Unless you select this, ${names.length > 1 ? "they are" : "it is"} left out.`));
+    warning.replaceChildren(
+      choice(
+        uncleaned,
+        "Include files that can't be cleaned",
+        `Hidden details, such as a location, can't be removed from ${new Intl.ListFormat("en-GB").format(listed)}. Unless you select this, ${names.length > 1 ? "they are" : "it is"} left out.`,
+      ),
+    );
     warning.hidden = !workflow.checked;
   };
   workflow.addEventListener("change", () => askAboutFiles().then(() => warning.scrollIntoView({ block: "nearest" })));
@@ -140,7 +163,11 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
 
   /** @type {() => ShareSettings} */
   const shown = () => ({
-    title: name.value, instructor: instructor.checked, class: everyone.checked, workflow: workflow.checked, allow_uncleaned: uncleaned.checked,
+    title: name.value,
+    instructor: instructor.checked,
+    class: everyone.checked,
+    workflow: workflow.checked,
+    allow_uncleaned: uncleaned.checked,
     people: classmates.filter((p) => p.box.checked).map((p) => p.user),
   });
   const opened = shown();
@@ -175,21 +202,46 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
     return true;
   };
   const box = dialog({
-    title: "Share take", yes: isActive(share) ? "Save" : "Share",
+    title: "Share take",
+    yes: isActive(share) ? "Save" : "Share",
     body: [
       el("label", "Title", name),
-      el("p.quiet", "Your instructor and assistants can already watch and download all your takes, shared or not. The files that they get usually contain the prompt."),
-      el("div.share-choices", { role: "group", "aria-label": "Share with" },
-        choice(instructor, "Instructor, for feedback and screening", "They and their assistants can comment on this take and play it to the class."),
+      el(
+        "p.quiet",
+        "Your instructor and assistants can already watch and download all your takes, shared or not. The files that they get usually contain the prompt.",
+      ),
+      el(
+        "div.share-choices",
+        { role: "group", "aria-label": "Share with" },
+        choice(
+          instructor,
+          "Instructor, for feedback and screening",
+          "They and their assistants can comment on this take and play it to the class.",
+        ),
         choice(everyone, "Whole class", "Everyone can watch, download and comment on it, and it can be screened."),
-        classmates.length > 0 && el("details", { open: classmates.some((p) => p.box.checked) }, el("summary", "Choose classmates"),
-          el("div.classmates", classmates.map((p) => el("label.inline", p.box, el("span.cut", p.name)))))),
-      choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included."),
+        classmates.length > 0 &&
+          el(
+            "details",
+            { open: classmates.some((p) => p.box.checked) },
+            el("summary", "Choose classmates"),
+            el(
+              "div.classmates",
+              classmates.map((p) => el("label.inline", p.box, el("span.cut", p.name))),
+            ),
+          ),
+      ),
+      choice(
+        workflow,
+        "Include the workflow",
+        "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included.",
+      ),
       warning,
       el("p.quiet", "Some node packs hide the workflow in a take's pixels, where it can't be removed."),
       frames > 1 && el("p.quiet", "Only the first frame of an image sequence is shared. Save it as a video to share all of it."),
     ],
-    also: isActive(share) ? [button("Withdraw", { press: () => send(() => post(`shared/${share.id}/withdraw`, {}), "Take withdrawn.") })] : [],
+    also: isActive(share)
+      ? [button("Withdraw", { press: () => send(() => post(`shared/${share.id}/withdraw`, {}), "Take withdrawn.") })]
+      : [],
     do: () => send(save, "Take shared."),
   });
 }

@@ -35,10 +35,13 @@ async function change(route, request, outcome, reload) {
  */
 export function renameShot({ id, title: before }, reload) {
   const field = titleField({ value: before, autofocus: true });
-  const rename = () => field.value.trim() === before
-    || change("shots/rename", { shot_id: id, title: field.value }, ({ undo }) => ["Shot renamed.", undo], reload);
+  const rename = () =>
+    field.value.trim() === before ||
+    change("shots/rename", { shot_id: id, title: field.value }, ({ undo }) => ["Shot renamed.", undo], reload);
   dialog({
-    title: "Rename shot", yes: "Rename", do: rename,
+    title: "Rename shot",
+    yes: "Rename",
+    do: rename,
     body: el("div.stack", el("label", "Title", field), el("p.quiet.small", "Takes that you've already shared keep their titles.")),
   });
   field.select();
@@ -51,10 +54,25 @@ export function renameShot({ id, title: before }, reload) {
  */
 export function moveTakes(moving, shots, reload) {
   const others = shots.filter(({ id }) => id && moving.some((take) => take.shot_id !== id));
-  const field = titleField({ autofocus: true }), named = el("label", "Title", field);
-  const shot = el("select", { name: "shot", onchange: () => (named.hidden = Boolean(shot.value)) },
-    el("option", { value: "" }, "New shot"), others.map(({ id, title }) => el("option", { value: id }, title)));
-  const move = () => change("takes/move", { ids: moving.map((take) => take.id), shot_id: shot.value, title: field.value },
-    ({ shot_title: title, undo }) => [`${count(undo.length, "take")} moved${title ? ` to ${title}` : ""}.`, { undo }], reload);
-  dialog({ title: `Move ${count(moving.length, "take")}`, yes: "Move", do: move, body: el("div.stack", el("label", "Move to", shot), named) });
+  const field = titleField({ autofocus: true }),
+    named = el("label", "Title", field);
+  const shot = el(
+    "select",
+    { name: "shot", onchange: () => (named.hidden = Boolean(shot.value)) },
+    el("option", { value: "" }, "New shot"),
+    others.map(({ id, title }) => el("option", { value: id }, title)),
+  );
+  const move = () =>
+    change(
+      "takes/move",
+      { ids: moving.map((take) => take.id), shot_id: shot.value, title: field.value },
+      ({ shot_title: title, undo }) => [`${count(undo.length, "take")} moved${title ? ` to ${title}` : ""}.`, { undo }],
+      reload,
+    );
+  dialog({
+    title: `Move ${count(moving.length, "take")}`,
+    yes: "Move",
+    do: move,
+    body: el("div.stack", el("label", "Move to", shot), named),
+  });
 }

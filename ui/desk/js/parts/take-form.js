@@ -14,10 +14,16 @@ import { about, clock, upper } from "./words.js";
 export const requestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 
 /** @type {(error: any, seeded: boolean) => string} The message of an error, without advice to use new seeds if there are none. */
-export const repeatWarning = ({ message, said }, seeded) => (said?.repeats && !seeded ? `These settings would only repeat ${said.repeats.label}.` : message);
+export const repeatWarning = ({ message, said }, seeded) =>
+  said?.repeats && !seeded ? `These settings would only repeat ${said.repeats.label}.` : message;
 
 /** @type {(controls: {node: HTMLElement}[]) => HTMLElement | false} */
-export const settingsGrid = (controls) => controls.length > 0 && el("div.settings", controls.map((control) => control.node));
+export const settingsGrid = (controls) =>
+  controls.length > 0 &&
+  el(
+    "div.settings",
+    controls.map((control) => control.node),
+  );
 
 /** @type {Map<string, string>} The IDs of unconfirmed requests by content, so that sending one again queues nothing twice. */
 const unconfirmed = new Map();
@@ -66,13 +72,21 @@ export class TakeForm {
   constructor(source, form, { inputs, fail, changed, variations = false }) {
     this.source = source;
     this.form = form;
-    const editable = (/** @type {Field[]} */ list) => list.filter((field) => field.kind !== "other" && !field.unused && !(variations && isSeed(field)));
-    const fields = editable(form.fields), others = editable(form.others);
-    const listed = others.filter((field) => field.listed).sort((a, b) => a.listed - b.listed).map((field) => ({ ...field, label: field.listed_label }));
+    const editable = (/** @type {Field[]} */ list) =>
+      list.filter((field) => field.kind !== "other" && !field.unused && !(variations && isSeed(field)));
+    const fields = editable(form.fields),
+      others = editable(form.others);
+    const listed = others
+      .filter((field) => field.listed)
+      .sort((a, b) => a.listed - b.listed)
+      .map((field) => ({ ...field, label: field.listed_label }));
     const isSetting = (/** @type {Field} */ field) => !isFileKind(field.kind);
-    const settings = (/** @type {Field[]} */ list) => list.filter(isSetting).map((field) => settingControl(field, { placeholder: isSeed(field) ? "Random" : undefined }));
-    const pickers = (/** @type {Field[]} */ list) => list.filter((field) => !isSetting(field)).map((field) => new InputPicker(field, inputs, fail, changed));
-    const all = settings(fields), main = all.filter(({ field }) => field.role !== "prompt");
+    const settings = (/** @type {Field[]} */ list) =>
+      list.filter(isSetting).map((field) => settingControl(field, { placeholder: isSeed(field) ? "Random" : undefined }));
+    const pickers = (/** @type {Field[]} */ list) =>
+      list.filter((field) => !isSetting(field)).map((field) => new InputPicker(field, inputs, fail, changed));
+    const all = settings(fields),
+      main = all.filter(({ field }) => field.role !== "prompt");
     this.prompts = all.filter(({ field }) => field.role === "prompt");
     this.format = new FormatControl(main, form.timing);
     this.main = main.filter((control) => !this.format.replaced.includes(control));
@@ -83,7 +97,9 @@ export class TakeForm {
     this.pickers = [...this.files, ...this.moreFiles];
     this.settings = [...this.prompts, ...this.main, ...this.more];
     this.startImage = this.pickers.find(({ field }) => field.role === "start_image");
-    this.batch = variations ? new BatchControl([2, 3, 4], 4, [...fields, ...listed].filter(isSetting), form.seeded) : new BatchControl([1, 2, 3, 4], 1, [], form.seeded);
+    this.batch = variations
+      ? new BatchControl([2, 3, 4], 4, [...fields, ...listed].filter(isSetting), form.seeded)
+      : new BatchControl([1, 2, 3, 4], 1, [], form.seeded);
   }
 
   #seeds() {
@@ -116,8 +132,13 @@ export class TakeForm {
   estimate(jobs = this.batch.count) {
     const { gpu_ms: ms, starts_at: startsAt } = this.form.estimate ?? {};
     const costlier = this.settings.some(({ field, value }) => field.main && (field === this.batch.setting || value() !== field.value));
-    const gpuTime = ms ? `${upper(about(jobs * ms / 1000))} of GPU time${costlier ? " at the original settings" : ""}` : "GPU time not known yet";
-    return [el("b", gpuTime), el("span", startsAt > 0 && (startsAt - Date.now() < 30_000 ? "Starts now." : `Starts at about ${clock(startsAt)}.`))];
+    const gpuTime = ms
+      ? `${upper(about((jobs * ms) / 1000))} of GPU time${costlier ? " at the original settings" : ""}`
+      : "GPU time not known yet";
+    return [
+      el("b", gpuTime),
+      el("span", startsAt > 0 && (startsAt - Date.now() < 30_000 ? "Starts now." : `Starts at about ${clock(startsAt)}.`)),
+    ];
   }
 
   /**
@@ -130,10 +151,21 @@ export class TakeForm {
     const pickers = this.pickers.filter((picker) => picker !== except);
     if (!(await Promise.all(pickers.map((picker) => picker.prepare()))).every(Boolean)) return null;
     if (overrides.new_seeds) for (const { input } of this.#seeds()) input.value = "";
-    const isSet = (/** @type {Control} */ control) => !control.node.hidden && (isSeed(control.field) ? control.input.value : control.value() !== control.field.value);
-    const values = [...this.settings.filter(isSet), ...pickers.filter((picker) => picker.value() !== picker.field.value)].map(valueOfControl);
+    const isSet = (/** @type {Control} */ control) =>
+      !control.node.hidden && (isSeed(control.field) ? control.input.value : control.value() !== control.field.value);
+    const values = [...this.settings.filter(isSet), ...pickers.filter((picker) => picker.value() !== picker.field.value)].map(
+      valueOfControl,
+    );
     const vary = this.batch.vary();
-    return { ...this.source, values, frame_rate: this.format.frameRate, count: this.batch.count, new_seeds: !vary && !this.#hasTypedSeed(), vary, ...overrides };
+    return {
+      ...this.source,
+      values,
+      frame_rate: this.format.frameRate,
+      count: this.batch.count,
+      new_seeds: !vary && !this.#hasTypedSeed(),
+      vary,
+      ...overrides,
+    };
   }
 
   /**

@@ -39,7 +39,7 @@ export const withProxy = (take) => (proxyStatus(take)?.state === "done" ? { ...t
 
 /** @type {(status: Status) => string} */
 export function progressOf({ frames, rendered = 0, seconds_left: left }) {
-  const progress = frames ? `${Math.floor(99 * rendered / frames)}%, ${about(left ?? 0)} left.` : "Waiting for your other videos.";
+  const progress = frames ? `${Math.floor((99 * rendered) / frames)}%, ${about(left ?? 0)} left.` : "Waiting for your other videos.";
   return `${progress} Renders and exports use the original.`;
 }
 
@@ -50,7 +50,8 @@ async function poll(url) {
     if (response.status >= 500) throw new Error(`HTTP ${response.status}`);
     known.set(url, response.ok ? await response.json() : { state: "" });
   } catch {
-    if (/^(checking|)$/.test(known.get(url).state)) { // Meanwhile the original is tried, which explains an outage.
+    if (/^(checking|)$/.test(known.get(url).state)) {
+      // Meanwhile the original is tried, which explains an outage.
       known.set(url, { state: "" });
       retryLater(() => poll(url));
     }

@@ -10,10 +10,13 @@ let footageWanted;
 
 /** Reports whether any template takes a video. */
 function templatesTakeFootage() {
-  footageWanted ??= get("new/templates").then(({ templates }) => templates.some((/** @type {{inputs?: string[]}} */ t) => t.inputs?.includes("video")), () => {
-    footageWanted = undefined;
-    return false;
-  });
+  footageWanted ??= get("new/templates").then(
+    ({ templates }) => templates.some((/** @type {{inputs?: string[]}} */ t) => t.inputs?.includes("video")),
+    () => {
+      footageWanted = undefined;
+      return false;
+    },
+  );
   return footageWanted;
 }
 
@@ -39,7 +42,8 @@ export class UseFrame {
    * @param {any} medium The Medium on the stage, or null.
    */
   show(medium) {
-    const actions = medium && this.use ? this.#actions(medium) : [], layout = actions.map(([words]) => words).join();
+    const actions = medium && this.use ? this.#actions(medium) : [],
+      layout = actions.map(([words]) => words).join();
     if (medium === this.#medium && layout === this.#layout) return;
     this.#medium = medium;
     this.#layout = layout;

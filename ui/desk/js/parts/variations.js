@@ -20,15 +20,30 @@ function describeDifferences(details) {
   const pairs = details.map((take) => differences(facts(first, first), facts(take, take), first.nodes, take.nodes).differ);
   const firstValues = new Map(pairs.flat().map(([name, value]) => [name, value]));
   const seedDiffers = firstValues.has("Seed");
-  const names = [...firstValues.keys()].filter((name) => name === "Seed" || !(seedDiffers && /seeds?$/i.test(name))).slice(0, maxDifferences);
+  const names = [...firstValues.keys()]
+    .filter((name) => name === "Seed" || !(seedDiffers && /seeds?$/i.test(name)))
+    .slice(0, maxDifferences);
   /** @type {(i: number, name: string) => string} */
   const valueOf = (i, name) => pairs[i].find((row) => row[0] === name)?.[2] ?? firstValues.get(name);
-  return details.map((_, i) => names.map((name) => {
-    const value = valueOf(i, name), other = details.map((__, j) => valueOf(j, name)).find((v) => v !== value) ?? "";
-    const ownWords = /prompt|: Text$/i.test(name) && marked(value, other).filter((word) => word instanceof Element).map((word) => word.textContent).join(" ");
-    const short = name.replace(/: Value$/, "").split(": ").at(-1); // a node's title would push the value out of sight
-    return ownWords ? `${short}: … ${ownWords}` : `${short} ${value || "none"}`;
-  }).join(" · "));
+  return details.map((_, i) =>
+    names
+      .map((name) => {
+        const value = valueOf(i, name),
+          other = details.map((__, j) => valueOf(j, name)).find((v) => v !== value) ?? "";
+        const ownWords =
+          /prompt|: Text$/i.test(name) &&
+          marked(value, other)
+            .filter((word) => word instanceof Element)
+            .map((word) => word.textContent)
+            .join(" ");
+        const short = name
+          .replace(/: Value$/, "")
+          .split(": ")
+          .at(-1); // a node's title would push the value out of sight
+        return ownWords ? `${short}: … ${ownWords}` : `${short} ${value || "none"}`;
+      })
+      .join(" · "),
+  );
 }
 
 /**
@@ -37,10 +52,11 @@ function describeDifferences(details) {
  * @param {HTMLVideoElement} video
  * @returns {object}
  */
-const readOnly = (video) => new Proxy({ play: async () => {}, pause() {}, wanted: undefined }, {
-  get: (own, key) => Reflect.get(Object.hasOwn(own, key) ? own : video, key),
-  set: () => true,
-});
+const readOnly = (video) =>
+  new Proxy(
+    { play: async () => {}, pause() {}, wanted: undefined },
+    { get: (own, key) => Reflect.get(Object.hasOwn(own, key) ? own : video, key), set: () => true },
+  );
 
 /**
  * @typedef {object} Options
@@ -72,10 +88,16 @@ class Variations {
     this.options = options;
     this.oneShot = takes.every((take) => take.shot_id === takes[0].shot_id);
     this.box = el("dialog.player.variations", {
-      "aria-label": "Variations", tabindex: -1, onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e), onclose: () => this.#closed(),
+      "aria-label": "Variations",
+      tabindex: -1,
+      onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e),
+      onclose: () => this.#closed(),
     });
     this.toasts = $("#toasts");
-    this.viewer = new Viewer(this.box, { onChange: () => this.#follow(), shortcuts: () => [[takes.map((_, i) => i + 1).join(" "), "Star a take"]] });
+    this.viewer = new Viewer(this.box, {
+      onChange: () => this.#follow(),
+      shortcuts: () => [[takes.map((_, i) => i + 1).join(" "), "Star a take"]],
+    });
     this.tiles = takes.map((take, i) => this.#tile(take, i));
   }
 
@@ -83,10 +105,15 @@ class Variations {
     const { box, takes, tiles, viewer } = this;
     viewer.stage.append(...tiles.map((tile) => tile.node));
     box.append(
-      el("header", button("Close", { square: true, icon: "back", look: "plain", press: () => box.close() }),
+      el(
+        "header",
+        button("Close", { square: true, icon: "back", look: "plain", press: () => box.close() }),
         el("h1.cut", this.oneShot ? `${shotOf(takes[0])} · ${takes.length} takes` : `${takes.length} takes`),
-        el("p.quiet.small.hint", `Press 1 to ${takes.length} to star a take.`)),
-      viewer.node, this.toasts); // a toast outside a modal dialog can't be clicked
+        el("p.quiet.small.hint", `Press 1 to ${takes.length} to star a take.`),
+      ),
+      viewer.node,
+      this.toasts,
+    ); // a toast outside a modal dialog can't be clicked
     document.body.append(box);
     box.showModal();
     closeOnBack(box);
@@ -104,16 +131,24 @@ class Variations {
    */
   #tile(take, index) {
     const name = this.oneShot ? called(take) : title(take);
-    const medium = new Medium(take, () => this.#dropUnplayable()), label = el("span.quiet.cut");
+    const medium = new Medium(take, () => this.#dropUnplayable()),
+      label = el("span.quiet.cut");
     /** @type {(words: string, icon: string, press: () => void, more?: object) => HTMLElement} */
     const control = (words, icon, press, more) => button(words, { square: true, icon, look: "plain", press, ...more });
-    const star = control(`Star ${name}`, "star", () => this.#star(index), { class: "button star", "aria-pressed": String(take.mark === "star") });
+    const star = control(`Star ${name}`, "star", () => this.#star(index), {
+      class: "button star",
+      "aria-pressed": String(take.mark === "star"),
+    });
     const listen = control(`Listen to ${name}`, "volume", () => this.#setLead(medium), { class: "button listen" });
     const open = control(`Open ${name} in the player`, "full", () => {
       this.box.addEventListener("close", () => this.options.open(take));
       this.box.close();
     });
-    const node = el("figure", medium.node, el("figcaption", el("kbd", String(index + 1)), el("p", el("b.cut", name), label), listen, star, open));
+    const node = el(
+      "figure",
+      medium.node,
+      el("figcaption", el("kbd", String(index + 1)), el("p", el("b.cut", name), label), listen, star, open),
+    );
     return { node, medium, label, star, listen };
   }
 
@@ -125,17 +160,20 @@ class Variations {
 
   /** @param {Medium} [chosen] By default the longest, so that every take is seen to its end. */
   #setLead(chosen) {
-    const { film } = this.viewer, { frame, playing } = film;
+    const { film } = this.viewer,
+      { frame, playing } = film;
     const videos = this.tiles.map((tile) => tile.medium).filter((medium) => medium.video);
     const lead = chosen ?? videos.toSorted((a, b) => (b.take.length_ms ?? 0) - (a.take.length_ms ?? 0))[0];
     for (const follower of this.#followers) follower.pause();
     this.#lead = lead;
-    this.#followers = videos.filter((medium) => medium !== lead).map(({ video }) => {
-      const follower = new Film(() => {});
-      video.muted = true;
-      follower.take(readOnly(lead.video), video, lead.head);
-      return follower;
-    });
+    this.#followers = videos
+      .filter((medium) => medium !== lead)
+      .map(({ video }) => {
+        const follower = new Film(() => {});
+        video.muted = true;
+        follower.take(readOnly(lead.video), video, lead.head);
+        return follower;
+      });
     this.viewer.attach(lead);
     for (const { medium, listen } of this.tiles) {
       listen.hidden = !medium.video || videos.length < 2;
@@ -158,7 +196,8 @@ class Variations {
 
   /** @param {number} index */
   #star(index) {
-    const take = this.takes[index], show = () => this.tiles[index].star.setAttribute("aria-pressed", String(take.mark === "star"));
+    const take = this.takes[index],
+      show = () => this.tiles[index].star.setAttribute("aria-pressed", String(take.mark === "star"));
     this.options.mark(take, take.mark === "star" ? "" : "star").then(show);
     show();
   }

@@ -33,7 +33,12 @@ export class VideoPrefetch {
     if (document.hidden || savesData || shown(take) === this.#url) return;
     this.#stop();
     this.#url = shown(take);
-    this.#video = Object.assign(document.createElement("video"), { preload: "auto", muted: true, onerror: () => this.#stop(), src: this.#url });
+    this.#video = Object.assign(document.createElement("video"), {
+      preload: "auto",
+      muted: true,
+      onerror: () => this.#stop(),
+      src: this.#url,
+    });
   }
 
   /**

@@ -6,8 +6,13 @@ import { timecode } from "./words.js";
 const idleAfter = 2500; // milliseconds without input, after which full screen hides the controls
 
 const playbackKeys = [
-  ["Space", "Play or pause"], ["J L", "Play backwards or forwards. Press again to speed up."], ["K", "Pause. Hold it and press J or L to step."],
-  ["← →", "Step one frame, or one second with Shift"], ["Home End", "First or last frame"], ["R", "Loop"], ["M", "Mute"],
+  ["Space", "Play or pause"],
+  ["J L", "Play backwards or forwards. Press again to speed up."],
+  ["K", "Pause. Hold it and press J or L to step."],
+  ["← →", "Step one frame, or one second with Shift"],
+  ["Home End", "First or last frame"],
+  ["R", "Loop"],
+  ["M", "Mute"],
 ];
 
 /**
@@ -15,7 +20,8 @@ const playbackKeys = [
  * @param {KeyboardEvent} event
  * @returns {boolean}
  */
-export const isTyping = ({ target }) => target instanceof Element && target.matches("textarea, select, input:not([type=range], [type=checkbox])");
+export const isTyping = ({ target }) =>
+  target instanceof Element && target.matches("textarea, select, input:not([type=range], [type=checkbox])");
 
 /**
  * Changes the icon and name of a square button.
@@ -54,7 +60,8 @@ export class Viewer {
     }
     this.film = new Film(() => this.draw());
     this.film.loop = !options.continuous && store.get("loop", true) !== false;
-    const control = (name, shape, kind, press) => button(name, { square: true, icon: shape, look: "plain", class: `button ${kind}`, press });
+    const control = (name, shape, kind, press) =>
+      button(name, { square: true, icon: shape, look: "plain", class: `button ${kind}`, press });
     this.playButton = control("Play", "play", options.continuous ? "play" : "play timed", () => this.#toggle());
     this.seek = el("input", { type: "range", min: 0, value: 0, "aria-label": "Frame", oninput: () => this.#goTo(Number(this.seek.value)) });
     this.marks = el("div.marks", { "aria-hidden": "true" }); // the list of comments has the same links
@@ -62,17 +69,41 @@ export class Viewer {
     this.speed = el("span.speed", { role: "status" });
     this.loopButton = control("Loop", "loop", "loop timed", () => this.#toggleLoop());
     this.muteButton = control("Mute", "volume", "mute timed", () => this.#toggleMute());
-    this.volume = el("input.volume.timed", { type: "range", min: 0, max: 1, step: 0.05, "aria-label": "Volume", oninput: () => this.#setVolume(Number(this.volume.value)) });
+    this.volume = el("input.volume.timed", {
+      type: "range",
+      min: 0,
+      max: 1,
+      step: 0.05,
+      "aria-label": "Volume",
+      oninput: () => this.#setVolume(Number(this.volume.value)),
+    });
     this.keysButton = control("Keyboard shortcuts", "keyboard", "keys", () => this.#toggleShortcuts());
     this.keysButton.setAttribute("aria-expanded", "false");
     this.fullButton = control("Full screen", "full", "full", () => this.toggleFullScreen());
     this.shortcuts = el("dl.shortcuts", { hidden: true });
     this.stage = el("div.stage", { onclick: (e) => e.target.matches("video") && this.#toggle() });
-    this.transport = el("div.transport", { role: "group", "aria-label": "Playback controls" },
-      el("div.scrubber.timed", this.seek, this.marks), this.playButton,
-      control("Previous frame", "back", "step timed", () => this.film.step(-1)), control("Next frame", "next", "step timed", () => this.film.step(1)),
-      this.time, this.speed, this.loopButton, this.muteButton, this.volume, this.keysButton, this.fullButton);
-    this.node = el("div.viewer", { tabindex: -1, onfullscreenchange: () => this.#fullScreenChanged() }, this.stage, this.transport, this.shortcuts);
+    this.transport = el(
+      "div.transport",
+      { role: "group", "aria-label": "Playback controls" },
+      el("div.scrubber.timed", this.seek, this.marks),
+      this.playButton,
+      control("Previous frame", "back", "step timed", () => this.film.step(-1)),
+      control("Next frame", "next", "step timed", () => this.film.step(1)),
+      this.time,
+      this.speed,
+      this.loopButton,
+      this.muteButton,
+      this.volume,
+      this.keysButton,
+      this.fullButton,
+    );
+    this.node = el(
+      "div.viewer",
+      { tabindex: -1, onfullscreenchange: () => this.#fullScreenChanged() },
+      this.stage,
+      this.transport,
+      this.shortcuts,
+    );
     for (const type of ["pointermove", "pointerdown", "keydown"]) host.addEventListener(type, () => this.#wake());
     host.addEventListener("keyup", (e) => e.key.toLowerCase() === "k" && (this.#holdingK = false));
     host.addEventListener("focusout", () => (this.#holdingK = false));
@@ -105,8 +136,11 @@ export class Viewer {
    * @returns {string}
    */
   label(frame) {
-    const { fps } = this.film, seconds = Math.floor(frame / fps);
-    return this.film.exact ? timecode(frame, Math.max(1, Math.round(fps))) : `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
+    const { fps } = this.film,
+      seconds = Math.floor(frame / fps);
+    return this.film.exact
+      ? timecode(frame, Math.max(1, Math.round(fps)))
+      : `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
   }
 
   /** Shows the position and the speed. */
@@ -115,7 +149,9 @@ export class Viewer {
     this.seek.max = frames - 1;
     this.seek.value = frame;
     this.seek.style.setProperty("--filled", frame / Math.max(1, frames - 1));
-    this.time.textContent = this.film.exact ? `${this.label(frame)}  frame ${frame + 1} of ${frames}` : `${this.label(frame)} of ${this.label(frames)}`;
+    this.time.textContent = this.film.exact
+      ? `${this.label(frame)}  frame ${frame + 1} of ${frames}`
+      : `${this.label(frame)} of ${this.label(frames)}`;
     this.seek.setAttribute("aria-valuetext", this.time.textContent);
     const shuttle = speed < 0 ? `Reverse ${-speed}×` : speed > 1 ? `${speed}×` : "";
     if (this.speed.textContent !== shuttle) this.speed.textContent = shuttle;
@@ -130,21 +166,33 @@ export class Viewer {
 
   /** @param {KeyboardEvent} e Acted on if it is a playback key. */
   key(e) {
-    const { film } = this, stride = e.shiftKey ? Math.round(film.fps) : 1;
+    const { film } = this,
+      stride = e.shiftKey ? Math.round(film.fps) : 1;
     const target = /** @type {Element} */ (e.target);
     const act = {
       " ": () => this.#toggle(),
-      j: () => this.#shuttle(-1, e.repeat), l: () => this.#shuttle(1, e.repeat),
+      j: () => this.#shuttle(-1, e.repeat),
+      l: () => this.#shuttle(1, e.repeat),
       k: () => {
         if (!e.repeat) film.step(0);
         this.#holdingK = true;
       },
-      arrowleft: () => film.step(-stride), arrowright: () => film.step(stride),
-      home: () => this.#goTo(0), end: () => this.#goTo(film.frames - 1),
-      r: () => this.#toggleLoop(), m: () => this.#toggleMute(), f: () => this.toggleFullScreen(), "?": () => this.#toggleShortcuts(),
+      arrowleft: () => film.step(-stride),
+      arrowright: () => film.step(stride),
+      home: () => this.#goTo(0),
+      end: () => this.#goTo(film.frames - 1),
+      r: () => this.#toggleLoop(),
+      m: () => this.#toggleMute(),
+      f: () => this.toggleFullScreen(),
+      "?": () => this.#toggleShortcuts(),
       escape: !this.shortcuts.hidden && (() => this.#toggleShortcuts()),
     }[e.key.toLowerCase()];
-    const belongsToControl = e.key === " " ? target.closest("button, a, [type=checkbox]") : target === this.seek ? false : target.matches("[type=range]") && /^(Arrow|Home|End)/.test(e.key);
+    const belongsToControl =
+      e.key === " "
+        ? target.closest("button, a, [type=checkbox]")
+        : target === this.seek
+          ? false
+          : target.matches("[type=range]") && /^(Arrow|Home|End)/.test(e.key);
     if (!act || belongsToControl || isTyping(e) || e.ctrlKey || e.metaKey || e.altKey) return;
     e.preventDefault();
     act();
@@ -153,7 +201,8 @@ export class Viewer {
   /** Enters or leaves full screen. An iPhone only offers it for a video, with its own controls. */
   toggleFullScreen() {
     if (document.fullscreenElement) document.exitFullscreen().catch(() => {});
-    else if (document.fullscreenEnabled) this.node.requestFullscreen().catch(() => {}); // if refused, the player stays as it is
+    else if (document.fullscreenEnabled)
+      this.node.requestFullscreen().catch(() => {}); // if refused, the player stays as it is
     else this.film.lead?.webkitEnterFullscreen?.();
   }
 
@@ -221,9 +270,17 @@ export class Viewer {
   }
 
   #toggleShortcuts() {
-    const own = this.#options.shortcuts(), fullScreen = own.some(([keys]) => keys === "F") ? [] : [["F", "Full screen"]];
-    this.shortcuts.replaceChildren(...[...(this.film.lead ? playbackKeys : []), ...fullScreen, ...own]
-      .flatMap(([keys, action]) => [el("dt", keys.split(" ").map((key) => el("kbd", key))), el("dd", action)]));
+    const own = this.#options.shortcuts(),
+      fullScreen = own.some(([keys]) => keys === "F") ? [] : [["F", "Full screen"]];
+    this.shortcuts.replaceChildren(
+      ...[...(this.film.lead ? playbackKeys : []), ...fullScreen, ...own].flatMap(([keys, action]) => [
+        el(
+          "dt",
+          keys.split(" ").map((key) => el("kbd", key)),
+        ),
+        el("dd", action),
+      ]),
+    );
     this.shortcuts.hidden = !this.shortcuts.hidden;
     this.keysButton.setAttribute("aria-expanded", String(!this.shortcuts.hidden));
   }

@@ -5,19 +5,26 @@ import { runInNewContext } from "node:vm";
 
 const source = readFileSync(new URL("../prefetch.js", import.meta.url), "utf8");
 const base = "https://workshop.test/ann/";
-const planned = [
-  { path: "api/settings" }, { path: "api/list" }, { path: "api/list" }, { path: "api/all", source: "api/all?data=true" },
-];
+const planned = [{ path: "api/settings" }, { path: "api/list" }, { path: "api/list" }, { path: "api/all", source: "api/all?data=true" }];
 
 /** Runs the script in a fake page whose server numbers its responses. */
 function open(respond = (text) => new Response(text)) {
-  const sent = [], events = {};
-  const window = {
-    fetch: async (input) => respond(`${input.url ?? input} ${sent.push(input)}`, sent.length),
-  };
+  const sent = [],
+    events = {};
+  const window = { fetch: async (input) => respond(`${input.url ?? input} ${sent.push(input)}`, sent.length) };
   runInNewContext(source, {
-    window, URL, URLSearchParams, Request, HTMLTemplateElement: class {}, location: { search: "" },
-    document: { baseURI: base, currentScript: { dataset: { requests: JSON.stringify(planned) } }, head: { append() {} }, createElement: () => ({}) },
+    window,
+    URL,
+    URLSearchParams,
+    Request,
+    HTMLTemplateElement: class {},
+    location: { search: "" },
+    document: {
+      baseURI: base,
+      currentScript: { dataset: { requests: JSON.stringify(planned) } },
+      head: { append() {} },
+      createElement: () => ({}),
+    },
     addEventListener: (type, listener) => (events[type] = listener),
     setTimeout: (listener) => (events.timeout = listener),
   });
