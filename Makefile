@@ -106,12 +106,17 @@ $(TEST_PYTHON)/installed: deploy/test/requirements.txt
 lint:
 	@$(BATCH) $(CHECK) lint
 
-# make lint-scripts: Run ESLint, tsc, ruff and mypy (needs Node.js and npm)
+# make lint-scripts: Run Prettier, ESLint, tsc, ruff and mypy (needs Node.js and npm)
 .PHONY: lint-scripts
 lint-scripts:
 	@PYTHON='$(PYTHON)' $(BATCH) $(CHECK) lint-scripts
 
-## make docs: Regenerate the command, settings and metrics references
+## make format: Format new JavaScript with Prettier
+.PHONY: format
+format:
+	@PYTHON='$(PYTHON)' sh deploy/lint/scripts.sh format
+
+## make docs: Regenerate the references, the OpenAPI file and the dashboard's types
 .PHONY: docs
 docs:
 	@CGO_ENABLED=0 $(GO) test $(COMPILE) -tags nodynamic -run '^TestReference' ./agent ./agent/comfyume-agent -update

@@ -26,18 +26,16 @@ import (
 	"github.com/ahelme/comfyume/agent/doctor"
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
-	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/autocert"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
-	"github.com/ahelme/comfyume/agent/internal/forms"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/agent/life"
-	"github.com/ahelme/comfyume/agent/looks"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/notify"
@@ -66,28 +64,29 @@ type Agent struct {
 	log   *slog.Logger
 	stack *life.Stack
 
-	self     cluster.Member
-	options  *options.Options
-	names    sitename.Names // under which its sites are answered
-	network  tailnet.Network
-	node     *node.Node
-	accounts *accounts.Accounts // nil without the role gateway
-	health   *life.Health
-	site     *site.Site
-	service  *life.Service
-	sign     *signin.SignIn // nil on a node that holds no table
-	door     net.Listener   // nil without the role gateway
-	roles    *roles
-	models   *models.Models
-	operator *operator.Operator
-	invites  *invite.Desk
-	notifier *notify.Notifier
-	admin    *admin.API                      // what people may ask
-	review   *review.Service                 // shared takes
-	pictures *pictures.Pictures              // what people make
-	backups  atomic.Pointer[backups.Backups] // nil: this node keeps none
-	leave    chan struct{}                   // closed when the node has left the workshop for good
-	disk     *gauge
+	self       cluster.Member
+	options    *options.Options
+	names      sitename.Names // under which its sites are answered
+	network    tailnet.Network
+	node       *node.Node
+	accounts   *accounts.Accounts // nil without the role gateway
+	health     *life.Health
+	site       *site.Site
+	service    *life.Service
+	sign       *signin.SignIn // nil on a node that holds no table
+	door       net.Listener   // nil without the role gateway
+	roles      *roles
+	models     *models.Models
+	operator   *operator.Operator
+	invites    *invite.Desk
+	notifier   *notify.Notifier
+	admin      *admin.API // what people may ask
+	operations api.Table
+	review     *review.Service                 // shared takes
+	pictures   *pictures.Pictures              // what people make
+	backups    atomic.Pointer[backups.Backups] // nil: this node keeps none
+	leave      chan struct{}                   // closed when the node has permanently left the workshop
+	disk       *gauge
 
 	diagnostics   *diagnostics.Service
 	connections   *connections.Service
@@ -203,16 +202,8 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.operator.ConnectVerda(&a.cfg, a.connections)
 	a.notifier.Connect(a.connections, a.node.Reports.List)
 	a.admin.Shown = a.options.Shown
-	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
-	if a.node.Core != nil {
-		dialogs.Settings, dialogs.Operations = a.node.Core.Machine.Settings, a.node.Core.Machine.Operations
-		dialogs.Commit = func(ctx context.Context, c cluster.Command) error {
-			return cluster.Commit(ctx, a.node.Core.Propose.As(cluster.Actor(ctx)), c)
-		}
-	}
-	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
-	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
-		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), renders.Routes(a.node), a.newTemplateAdmin().Room(), a.catalogueRoutes(), a.connections.Room(), a.certificateRoutes(), a.backupManager.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
+	a.operations = a.declareOperations(source)
+	board := ui.Handler(source, a.operations.Room())
 	if a.node.Core != nil {
 		dashboard.ServeViewWithArchives(a.node.Server, source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
@@ -262,7 +253,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err := a.gatewayMetrics(registry); err != nil {
 		return nil, fmt.Errorf("could not register the gateway metrics: %w", err)
 	}
-	a.roles.open(a.guarded(board), a.health)
+	a.roles.open(board, a.health)
 	a.site.Open(admin.Routes(a.admin, board, registry), a.health)
 	a.stack.Run("start-up", a.finishStartup)
 	return a, nil

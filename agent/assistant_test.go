@@ -14,9 +14,6 @@ import (
 func TestAssistantRunsTheClassAndNothingElse(t *testing.T) {
 	r := start(t, dev(t, t.TempDir()))
 	r.ready()
-	if missing := r.agent.UnclassifiedForAssistants(); len(missing) > 0 {
-		t.Errorf("decide in agent/internal/access/rules.go whether assistants may use %q", missing)
-	}
 	post := func(who, route, body string, want int) []byte {
 		t.Helper()
 		got, answer, _ := r.ask(http.MethodPost, r.door+"/admin/api/"+route, who, body)
@@ -37,10 +34,22 @@ func TestAssistantRunsTheClassAndNothingElse(t *testing.T) {
 
 	post(sam, "do", `{"verb":"say","text":"Lunch"}`, 200)
 	post(sam, "form", `{"form":"job-limit","fields":{"jobs":"2"}}`, 200)
-	post(sam, "remove", `{"user":"user001","files":true}`, 403)
-	post(sam, "plan", `{"verb":"renting/rent"}`, 403)
-	post(sam, "cards", `{"users":["admin"]}`, 403)
-	post(sam, "cards", `{"users":["user001"]}`, 403)
+	post(sam, "do", `{"verb":"pause","scope":"user/user001"}`, 200)
+	post(sam, "do", `{"verb":"undrain","verb":"resume","user":"user001"} {"verb":"forget"}`, 200)
+	post(sam, "do", `{"verb":"pause","username":"user001"}`, 400)
+	// Whatever the table says, assistants can't spend, delete or gain rights.
+	for _, request := range []string{
+		`do {"verb":"new"}`, `form {"form":"new"}`, `plan {"verb":"renting/rent"}`, "invite {}", `form {"form":"budget"}`, `form {"form":"rent"}`,
+		`do {"verb":"undrain"}`, `do {"verb":"dailies"}`, `do {"verb":"resume","scope":"worker/mello/0"}`, `do {"verb":"say","VERB":"undrain"}`,
+		`remove {"user":"user001","files":true}`, "models {}", "settings {}", "course/end {}", "takeover {}", `shares/comments/remove {"share":"1","comment":"2"}`,
+		"link {}", "token {}", "node/invite {}", "assistants/reset {}", "password {}", `do {"verb":"allow-pack"}`, `do {"verb":"looks","mode":"told"}`,
+		`cards {"users":["admin"]}`, `cards {"users":["user001"],"keep":true}`,
+	} {
+		route, body, _ := strings.Cut(request, " ")
+		if answer := post(sam, route, body, 403); !strings.Contains(string(answer), "Ask the instructor.") {
+			t.Errorf("%s: %s", request, answer)
+		}
+	}
 	if got, _, _ := r.ask(http.MethodGet, r.site+"/api/users", sam, ""); got != 401 {
 		t.Errorf("the node site answers an assistant with %d", got)
 	}

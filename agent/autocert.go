@@ -5,13 +5,12 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/autocert"
 	"github.com/ahelme/comfyume/agent/life"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/roles/gateway/certificate"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // sharedKeyWait is how long a gateway waits for the key to the shared certificate before ordering its own.
@@ -73,21 +72,22 @@ func (a *Agent) autoCertificateChecks(m *autocert.Manager) []life.Check {
 	return []life.Check{validity, renewal}
 }
 
-// certificateRoutes lets the installer follow an order, and repeat one that failed.
-func (a *Agent) certificateRoutes() ui.Room {
+// certificateOperations lets the installer follow an order, and repeat one that failed.
+func (a *Agent) certificateOperations() api.Table {
 	status := func(context.Context, struct{}) (autocert.Status, error) {
 		if m := a.autocert.Load(); m != nil {
 			return m.Status(), nil
 		}
 		return autocert.Status{}, cluster.Errorf(cluster.Conflict, "This machine doesn't use automatic certificates.")
 	}
-	return ui.Room{
-		"GET /api/certificate": site.Asked(status),
-		"POST /api/certificate/retry": site.Asked(func(ctx context.Context, in struct{}) (autocert.Status, error) {
-			if m := a.autocert.Load(); m != nil {
-				m.Retry()
-			}
-			return status(ctx, in)
-		}),
+	retry := func(ctx context.Context, in struct{}) (autocert.Status, error) {
+		if m := a.autocert.Load(); m != nil {
+			m.Retry()
+		}
+		return status(ctx, in)
+	}
+	return api.Table{
+		api.Op("certificate.get", "GET /api/certificate", api.Services, api.JSON(status), "Get the state of this gateway's automatic certificate."),
+		api.Op("certificate.retry", "POST /api/certificate/retry", api.Services, api.JSON(retry), "Order the certificate again, as soon as the rate limits allow."),
 	}
 }

@@ -153,7 +153,7 @@ func (w *hubWorkshop) save(name, token string) string {
 	body, reply := fmt.Sprintf(`{"name":%q,"values":{"token":%q}}`, name, token), httptest.NewRecorder()
 	request := httptest.NewRequestWithContext(cluster.ActedBy(w.t.Context(), "admin"), http.MethodPost, "/", strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
-	w.connections[w.leader().name].Room()["POST /api/connections/save"](reply, request)
+	w.connections[w.leader().name].Operations().Room()["POST /api/connections/save"](reply, request)
 	if _, _ = w.shown.Write(reply.Body.Bytes()); reply.Code != http.StatusOK {
 		w.t.Fatalf("saving %s: %s", name, reply.Body)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ahelme/comfyume/agent/doctor"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -20,7 +21,7 @@ func (a *Agent) openDiagnostics(log *diagnostics.Log) {
 	})
 }
 
-func (a *Agent) diagnosticsRoutes(source ui.Source, checkup doctor.Checker) ui.Room {
+func (a *Agent) diagnosticsOperations(source ui.Source, checkup doctor.Checker) api.Table {
 	a.operator.SetVerdaTransport(&a.diagnostics.Verda)
 	return a.diagnostics.Attach(diagnostics.Sources{
 		Node: a.node, SiteToken: a.site.Token, View: source.View, Fleet: a.roles.fleet.Load, Report: a.operator.LastReport,

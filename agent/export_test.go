@@ -2,7 +2,7 @@ package agent
 
 import (
 	"github.com/ahelme/comfyume/agent/backups"
-	"github.com/ahelme/comfyume/agent/internal/access"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -24,11 +24,7 @@ func (a *Agent) Storage() (*node.Node, *backups.Backups) { return a.node, a.back
 func (a *Agent) Routes() []string { return a.roles.gateway.Load().Routes() }
 
 // DashboardRoutes are those of the gateway's dashboard.
-func (a *Agent) DashboardRoutes() []string {
-	return ui.Routes((*a.roles.dashboard.Load()).(*access.Guard).Dashboard)
-}
+func (a *Agent) DashboardRoutes() []string { return ui.Routes(*a.roles.dashboard.Load()) }
 
-// UnclassifiedForAssistants lists what the gateway's dashboard offers without a rule for assistants.
-func (a *Agent) UnclassifiedForAssistants() []string {
-	return (*a.roles.dashboard.Load()).(*access.Guard).Unclassified()
-}
+// Operations is the table of the admin API.
+func (a *Agent) Operations() api.Table { return a.operations }

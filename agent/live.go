@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/internal/access"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
@@ -18,15 +17,6 @@ import (
 func (r *roles) open(dashboard http.Handler, h *life.Health) {
 	r.dashboard.Store(&dashboard)
 	r.health.Store(h)
-}
-
-// guarded limits what assistants can do on the dashboard.
-func (a *Agent) guarded(dashboard http.Handler) http.Handler {
-	g := &access.Guard{Dashboard: dashboard}
-	if a.node.Core != nil {
-		g.Tables = a.node.Core.Machine
-	}
-	return g
 }
 
 // admin is the dashboard for the instructor and assistants at the gateway.

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/held"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/life"
@@ -186,17 +187,17 @@ func (p place) Await(ctx context.Context, index uint64) error { return p.Machine
 // Newest returns when everything that was committed before has been applied here.
 func (p place) Newest(ctx context.Context) error { return p.CaughtUp(ctx) }
 
-// courseRoutes lets the instructor describe, end and restore courses.
-func (a *Agent) courseRoutes(source ui.Source) ui.Room {
-	api := &courses.API{Backups: func() []status.Backup { return source.View().Backups }, Instructor: cluster.User(a.cfg.AdminUsername), Now: time.Now, OwnBackups: a.backups.Load}
-	api.Billed = func(ctx context.Context) ([]status.Billed, error) {
+// courseOperations lets the instructor describe, end and restore courses.
+func (a *Agent) courseOperations(source ui.Source) api.Table {
+	service := &courses.API{Backups: func() []status.Backup { return source.View().Backups }, Instructor: cluster.User(a.cfg.AdminUsername), Now: time.Now, OwnBackups: a.backups.Load}
+	service.Billed = func(ctx context.Context) ([]status.Billed, error) {
 		plan, err := a.operator.Do(ctx, status.Order{})
 		return plan.Costs.Billed, err
 	}
 	if c := a.node.Core; c != nil {
-		api.Machine, api.Propose = c.Machine, c.Propose
+		service.Machine, service.Propose = c.Machine, c.Propose
 	}
-	return api.Room()
+	return service.Operations()
 }
 
 // workshopOf is what a backup is made of; nil on a node that holds no table.

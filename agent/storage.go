@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/storage"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/ui"
 )
 
-// storageRoutes serves the Storage page, and lets other servers measure this one's disk.
-func (a *Agent) storageRoutes() ui.Room {
-	api, core := &storage.API{Instructor: cluster.User(a.cfg.AdminUsername)}, a.node.Core
+// storageOperations serves the Storage page, and lets other servers measure this one's disk.
+func (a *Agent) storageOperations() api.Table {
+	service, core := &storage.API{Instructor: cluster.User(a.cfg.AdminUsername)}, a.node.Core
 	if core == nil {
-		return api.Room()
+		return service.Operations()
 	}
 	meter := storage.Meter{Machine: core.Machine, Blobs: a.node.Blobs, StateDir: a.cfg.StateDir, Blocked: a.node.PurgeProblem}
 	if a.cfg.Has(cluster.GPU) {
@@ -24,16 +24,16 @@ func (a *Agent) storageRoutes() ui.Room {
 		meter.ModelDirs = slices.DeleteFunc(dirs, func(dir string) bool { return a.cfg.Share != "" && strings.HasPrefix(dir, a.cfg.Share) })
 	}
 	meter.Serve(a.node.Server)
-	api.Machine, api.Propose = core.Machine, core.Propose
+	service.Machine, service.Propose = core.Machine, core.Propose
 	if a.cfg.Keeps() {
-		api.Open = workshopOf(core).Open
+		service.Open = workshopOf(core).Open
 	}
-	api.Measure = func(ctx context.Context, id cluster.NodeID) (disk storage.Disk, err error) {
+	service.Measure = func(ctx context.Context, id cluster.NodeID) (disk storage.Disk, err error) {
 		if id == a.node.Self.ID {
 			return meter.Measure()
 		}
 		err = a.node.Client.Call(ctx, id, storage.VerbMeasure, struct{}{}, &disk)
 		return disk, err
 	}
-	return api.Room()
+	return service.Operations()
 }

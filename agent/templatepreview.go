@@ -2,18 +2,17 @@ package agent
 
 import (
 	"context"
-	"maps"
+	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/officialtemplates"
 	"github.com/ahelme/comfyume/agent/internal/preview"
 	"github.com/ahelme/comfyume/agent/internal/templatespeed"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
-	"github.com/ahelme/comfyume/ui"
 )
 
 const verbInstalled peer.Verb = "preview/installed"
@@ -29,8 +28,8 @@ func (a *Agent) templatePreviews() *preview.Service {
 	}}
 }
 
-// catalogueRoutes serves template previews, their speed and the official catalogue.
-func (a *Agent) catalogueRoutes() ui.Room {
+// catalogueOperations serves template previews, their speed and the official catalogue.
+func (a *Agent) catalogueOperations() api.Table {
 	if a.cfg.Has(cluster.Gateway) {
 		peer.Handle(a.node.Server, verbInstalled, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (gateway.Installed, error) {
 			if gw := a.roles.gateway.Load(); gw != nil {
@@ -44,15 +43,14 @@ func (a *Agent) catalogueRoutes() ui.Room {
 	type named struct {
 		Name string `json:"name"`
 	}
-	room := ui.Room{
-		"POST /api/templates/preview": official.Preview.ServeHTTP,
-		"GET /api/templates/official": site.Asked(func(ctx context.Context, _ struct{}) (officialtemplates.Listing, error) { return official.List(ctx) }),
-		"POST /api/templates/official/preview": site.Asked(func(ctx context.Context, in named) (officialtemplates.Choice, error) {
-			return official.Describe(ctx, in.Name)
-		}),
+	describe := func(ctx context.Context, in named) (officialtemplates.Choice, error) {
+		return official.Describe(ctx, in.Name)
 	}
-	maps.Copy(room, (&templatespeed.Service{Workshop: a.templatesWithTimings, Official: official.Loading}).Room())
-	return room
+	speeds := &templatespeed.Service{Workshop: a.templatesWithTimings, Official: official.Loading}
+	return slices.Concat(official.Preview.Operations(), speeds.Operations(), api.Table{
+		api.Op("catalogue.list", "GET /api/templates/official", api.Software, api.Get(official.List), "List ComfyUI's official templates, which are downloaded on first use."),
+		api.Op("catalogue.preview", "POST /api/templates/official/preview", api.Software, api.JSON(describe), "Get an official template's preview and file."),
+	})
 }
 
 // templatesWithTimings returns nothing on a machine without the gateway role.

@@ -25,6 +25,7 @@ package ui
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -56,7 +57,7 @@ type Room map[string]http.HandlerFunc
 
 // Handler serves the dashboard at the root of whatever prefix was stripped.
 // Who asks is in the request's context, see cluster.ActedBy; their name stands
-// in the audit.
+// in the audit. A room's route replaces a built-in one with the same pattern.
 func Handler(src Source, rooms ...Room) http.Handler {
 	h := &page{src: src, feed: newFeed(src)}
 	mux := &router{ServeMux: http.NewServeMux()}
@@ -64,11 +65,12 @@ func Handler(src Source, rooms ...Room) http.Handler {
 		"GET /api/status": h.status, "GET /api/events": h.feed.serve, "GET /api/troubles": h.troubles,
 		"POST /api/do": h.do, "POST /api/link": h.pass(status.PassLink), "POST /api/token": h.pass(status.PassToken), "POST /api/log": h.log,
 	}
-	for _, room := range append(rooms, own) {
-		for pattern, f := range room {
-			mux.Handle(pattern, http.NewCrossOriginProtection().Handler(f))
-			mux.patterns = append(mux.patterns, pattern)
-		}
+	for _, room := range rooms {
+		maps.Copy(own, room)
+	}
+	for pattern, f := range own {
+		mux.Handle(pattern, http.NewCrossOriginProtection().Handler(f))
+		mux.patterns = append(mux.patterns, pattern)
 	}
 	mux.HandleFunc("GET /", serveFile)
 	return mux

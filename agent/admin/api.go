@@ -2,10 +2,10 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/accounts"
@@ -13,7 +13,6 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -22,8 +21,6 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/ui"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // API is what a running agent is asked by the command line, and by pages for what is
@@ -55,46 +52,40 @@ func (a *API) core() (*node.Core, error) {
 	return nil, cluster.Errorf(cluster.Forbidden, "changes cannot be made from a GPU-only machine; run this on a server (%s)", cure.SeeNodes.Say())
 }
 
-func (a *API) submit(w http.ResponseWriter, r *http.Request) {
+type submitRequest struct {
+	User cluster.User `query:"user"`
+	Body io.Reader    `body:"application/json"` // as for ComfyUI's POST /prompt
+}
+
+// submit passes on the gateway's reply, which is in ComfyUI's format.
+func (a *API) submit(w http.ResponseWriter, r *http.Request) error {
 	if _, err := a.core(); err != nil {
-		site.Refuse(w, err)
-		return
+		return err
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, a.cfg.MaxBody))
 	if err != nil {
-		site.Refuse(w, cluster.Errorf(cluster.TooLarge, "the workflow exceeds the limit of %d bytes", a.cfg.MaxBody))
-		return
+		return cluster.Errorf(cluster.TooLarge, "the workflow exceeds the limit of %d bytes", a.cfg.MaxBody)
 	}
-	status, answer, err := a.queueFor(cluster.ActedBy(r.Context(), site.Actor(r)), cluster.User(r.URL.Query().Get("user")), body)
+	status, answer, err := a.queueFor(r.Context(), cluster.User(r.URL.Query().Get("user")), body)
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return err
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(answer) // a reader that went away is not our failure
+	return nil
 }
 
 // do is what buttons do, for the command line.
-func (a *API) do(w http.ResponseWriter, r *http.Request) {
-	var act status.Action
-	if err := site.Decode(w, r, &act); err != nil {
-		site.Refuse(w, err)
-		return
-	}
+func (a *API) do(ctx context.Context, act status.Action) error {
 	for i, id := range act.Jobs { // a job may be named by the beginning of its id
 		j, err := a.find(id.String())
 		if err != nil {
-			site.Refuse(w, err)
-			return
+			return err
 		}
 		act.Jobs[i] = j.ID
 	}
-	if err := a.source.Do(r.Context(), site.Actor(r), act); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct{}{})
+	return a.source.Do(ctx, cluster.Actor(ctx), act)
 }
 
 // JobList answers GET /api/jobs.
@@ -104,15 +95,19 @@ type JobList struct {
 	More   int          `json:"more"` // open jobs beyond the list
 }
 
+type listRequest struct {
+	State string       `query:"state"` // a job state, waiting or all; by default, the unfinished jobs
+	User  cluster.User `query:"user"`
+	Limit int          `query:"limit"`
+}
+
 // list is the open jobs, or with state= the ended ones too.
-func (a *API) list(w http.ResponseWriter, r *http.Request) {
-	q := r.URL.Query()
+func (a *API) list(_ context.Context, in listRequest) (JobList, error) {
 	v := a.source.View()
 	all := append(slices.Clone(v.Queue), v.Recent...)
-	state, user := q.Get("state"), cluster.User(q.Get("user"))
+	state, user, limit := in.State, in.User, in.Limit
 	out := JobList{Schema: status.SchemaVersion, Jobs: []status.Job{}, More: v.More}
-	limit, err := strconv.Atoi(q.Get("limit"))
-	if err != nil || limit <= 0 {
+	if limit <= 0 {
 		limit = len(all)
 	}
 	for _, j := range all {
@@ -121,7 +116,7 @@ func (a *API) list(w http.ResponseWriter, r *http.Request) {
 			out.Jobs = append(out.Jobs, j)
 		}
 	}
-	site.Answer(w, http.StatusOK, out)
+	return out, nil
 }
 
 // JobReport answers GET /api/job.
@@ -134,22 +129,20 @@ type JobReport struct {
 	Orphans []jobs.Orphan `json:"orphans,omitempty"` // results that came too late
 }
 
-func (a *API) job(w http.ResponseWriter, r *http.Request) {
+type jobRequest struct {
+	ID string `query:"id"` // USER/ID, an ID, or its start
+}
+
+func (a *API) job(_ context.Context, in jobRequest) (JobReport, error) {
 	v := a.source.View()
 	c := a.node.Core
 	if c == nil {
-		j, err := seen(v, r.URL.Query().Get("id"))
-		if err != nil {
-			site.Refuse(w, err)
-			return
-		}
-		site.Answer(w, http.StatusOK, JobReport{Schema: status.SchemaVersion, Job: j})
-		return
+		j, err := seen(v, in.ID)
+		return JobReport{Schema: status.SchemaVersion, Job: j}, err
 	}
-	j, err := a.find(r.URL.Query().Get("id"))
+	j, err := a.find(in.ID)
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return JobReport{}, err
 	}
 	out := JobReport{Schema: status.SchemaVersion, Job: dashboard.Row(&j), Epoch: j.Epoch, Client: j.ClientID}
 	if j.State == jobs.Running || j.State == jobs.Storing {
@@ -163,7 +156,7 @@ func (a *API) job(w http.ResponseWriter, r *http.Request) {
 		out.Job.Start, out.Job.Load, out.Job.Run = r.Start, r.Load, r.Run
 	}
 	c.Machine.Jobs(func(t *jobs.Table) { out.Orphans = t.Orphans(j.ID) })
-	site.Answer(w, http.StatusOK, out)
+	return out, nil
 }
 
 // seen finds a job in a view.
@@ -177,30 +170,20 @@ func seen(v status.View, id string) (status.Job, error) {
 }
 
 // retry queues an ended job again and answers the new one's id.
-func (a *API) retry(w http.ResponseWriter, r *http.Request) {
-	j, err := a.find(r.URL.Query().Get("id"))
+func (a *API) retry(ctx context.Context, in jobRequest) (jobs.ID, error) {
+	j, err := a.find(in.ID)
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return jobs.ID{}, err
 	}
-	id, err := a.QueueAgain(cluster.ActedBy(r.Context(), site.Actor(r)), j.ID)
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, id)
+	return a.QueueAgain(ctx, j.ID)
 }
 
-func (a *API) cancel(w http.ResponseWriter, r *http.Request) {
-	j, err := a.find(r.URL.Query().Get("id"))
+func (a *API) cancel(ctx context.Context, in jobRequest) (jobs.ID, error) {
+	j, err := a.find(in.ID)
 	if err == nil {
-		err = a.source.Do(r.Context(), site.Actor(r), status.Action{Verb: status.CancelJob, User: j.ID.User, Prompt: j.ID.Prompt})
+		err = a.do(ctx, status.Action{Verb: status.CancelJob, User: j.ID.User, Prompt: j.ID.Prompt})
 	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, j.ID)
+	return j.ID, err
 }
 
 // find takes "user/prompt", a whole prompt id, or a beginning of one that only
@@ -250,99 +233,53 @@ type UserList struct {
 	Users  []status.Person `json:"users"`
 }
 
-func (a *API) users(w http.ResponseWriter, _ *http.Request) {
-	v := a.source.View()
-	site.Answer(w, http.StatusOK, UserList{Schema: status.SchemaVersion, Users: append([]status.Person{}, v.People...)})
+func (a *API) users(context.Context) (UserList, error) {
+	return UserList{Schema: status.SchemaVersion, Users: append([]status.Person{}, a.source.View().People...)}, nil
 }
 
 // propose commits a command for the person at the keyboard.
-func (a *API) propose(r *http.Request, cmd cluster.Command) error {
+func (a *API) propose(ctx context.Context, cmd cluster.Command) error {
 	c, err := a.core()
 	if err != nil {
 		return err
 	}
-	return cluster.Commit(r.Context(), c.Propose.As(site.Actor(r)), cmd)
+	return cluster.Commit(ctx, c.Propose.As(cluster.Actor(ctx)), cmd)
 }
 
-// mode chooses the queue's mode, or says what it is.
-func (a *API) mode(w http.ResponseWriter, r *http.Request) {
+type queueOrder struct {
+	Mode policy.Mode `json:"mode"`
+}
+
+func (a *API) mode(context.Context) (queueOrder, error) {
 	c, err := a.core()
-	if err == nil && r.Method == http.MethodPost {
-		err = a.source.Do(r.Context(), site.Actor(r), status.Action{Verb: status.SetMode, Mode: r.URL.Query().Get("mode")})
-	}
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return queueOrder{}, err
 	}
-	site.Answer(w, http.StatusOK, struct {
-		Mode policy.Mode `json:"mode"`
-	}{cmp.Or(policy.Mode(c.Machine.Settings().Mode), policy.Default)})
+	return queueOrder{cmp.Or(policy.Mode(c.Machine.Settings().Mode), policy.Default)}, nil
 }
 
-// config is what this agent was started with.
-func (a *API) config(w http.ResponseWriter, _ *http.Request) {
-	site.Answer(w, http.StatusOK, config.ShownSettings{Schema: status.SchemaVersion, Node: a.node.Self.Name, StateDir: a.cfg.StateDir, Settings: a.Shown()})
+type modeRequest struct {
+	Mode string `query:"mode"`
 }
 
-// printed is what a worker's ComfyUI printed last.
-func (a *API) printed(w http.ResponseWriter, r *http.Request) {
-	lines, _ := strconv.Atoi(r.URL.Query().Get("lines")) // 0 is all
-	p, err := a.source.Printed(r.Context(), cluster.WorkerID(r.URL.Query().Get("worker")), lines)
-	if err != nil {
-		site.Refuse(w, err)
-		return
+func (a *API) setMode(ctx context.Context, in modeRequest) (queueOrder, error) {
+	if err := a.do(ctx, status.Action{Verb: status.SetMode, Mode: in.Mode}); err != nil {
+		return queueOrder{}, err
 	}
-	site.Answer(w, http.StatusOK, p)
+	return a.mode(ctx)
 }
 
-// Routes is everything the site serves once the node is open.
-func Routes(a *API, dashboard http.Handler, metrics prometheus.Gatherer) http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("/", dashboard)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
-	for pattern, h := range map[string]http.HandlerFunc{
-		"POST /api/act":                   a.do,
-		"POST /api/submit":                a.submit,
-		"GET /api/jobs":                   a.list,
-		"GET /api/job":                    a.job,
-		"POST /api/job/cancel":            a.cancel,
-		"POST /api/job/retry":             a.retry,
-		"GET /api/users":                  a.users,
-		"POST /api/users":                 a.addUser,
-		"POST /api/users/{name}/disable":  a.disableUser,
-		"POST /api/users/{name}/password": a.password,
-		"POST /api/users/{name}/link":     a.givePass(status.PassLink),
-		"GET /api/users/{name}/token":     a.tokens,
-		"POST /api/users/{name}/token":    a.givePass(status.PassToken),
-		"POST /api/users/{name}/signout":  a.signOut,
-		"GET /api/queue/mode":             a.mode,
-		"POST /api/queue/mode":            a.mode,
-		"GET /api/worker/log":             a.printed,
-		"GET /api/config":                 a.config,
-		"POST /api/node/forget":           a.forget,
-		"POST /api/node/leave":            a.leave,
-		"GET /api/raft/take":              a.forecast,
-		"POST /api/raft/take":             a.take,
-		"POST /api/raft/transfer":         a.transfer,
-		"GET /api/raft/salvage":           a.leftBehind,
-		"POST /api/raft/salvage":          a.salvage,
-		"GET /api/raft/snapshot":          a.saveSnapshot,
-		"POST /api/raft/snapshot":         a.restoreSnapshot,
-		"POST /api/import/v1":             a.v1Begin,
-		"GET /api/import/v1/file":         a.v1File,
-		"POST /api/import/v1/file":        a.v1File,
-		"POST /api/import/v1/settings":    a.v1Settings,
-		"POST /api/import/v1/done":        a.v1Done,
-		"GET /api/backup":                 a.backupVerb(backups.List),
-		"POST /api/backup/init":           a.backupVerb(backups.Prepare),
-		"POST /api/backup/run":            a.backupVerb(backups.Make),
-		"POST /api/backup/verify":         a.backupVerb(backups.Verify),
-		"POST /api/backup/restore":        a.backupVerb(a.restoreBackup),
-		"POST /api/backup/drill":          a.backupVerb(backups.Prove),
-		"POST /api/backup/files":          a.bringFiles,
-		"GET /api/backup/status":          a.backupVerb(backups.Status),
-	} {
-		mux.HandleFunc(pattern, a.anyCase(h))
-	}
-	return mux
+// config returns this agent's settings.
+func (a *API) config(context.Context) (config.ShownSettings, error) {
+	return config.ShownSettings{Schema: status.SchemaVersion, Node: a.node.Self.Name, StateDir: a.cfg.StateDir, Settings: a.Shown()}, nil
+}
+
+type logRequest struct {
+	Worker cluster.WorkerID `query:"worker"`
+	Lines  int              `query:"lines"` // 0 for all
+}
+
+// printed returns the end of a worker's ComfyUI log.
+func (a *API) printed(ctx context.Context, in logRequest) (status.Printed, error) {
+	return a.source.Printed(ctx, in.Worker, in.Lines)
 }

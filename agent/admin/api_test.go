@@ -97,3 +97,11 @@ func TestSubmitRefusesBadRequests(t *testing.T) {
 		call(t, c.Start("g", "gpu"), "POST /api/submit?user=ann", "{}", http.StatusForbidden)
 	})
 }
+
+func TestTheOnlyVoterRefusesToTransferLeadership(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
+		if got := call(t, c.StartServer("a"), "POST /api/raft/transfer", "", http.StatusConflict); !strings.Contains(got, "only voting server") {
+			t.Error(got)
+		}
+	})
+}

@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"github.com/ahelme/comfyume/agent/backups"
-	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
 )
 
@@ -22,36 +22,38 @@ func (a *API) ownBackups() (*backups.Backups, error) {
 	return nil, cluster.Errorf(cluster.NotFound, "this machine has no backup target; set up backups on the Connections page and download the recovery kit, or run this command on the server started with --backup-to")
 }
 
-// backupVerb answers what a backup command asks.
-func (a *API) backupVerb(do func(ctx context.Context, b *backups.Backups, in backups.Asked) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		var in struct {
-			backups.Asked
-			Users []cluster.User `json:"users"`
-		}
-		raw, err := io.ReadAll(io.LimitReader(r.Body, 1<<16))
-		if err == nil && len(bytes.TrimSpace(raw)) > 0 {
-			err = json.Unmarshal(raw, &in)
-		}
-		if err != nil {
-			site.Refuse(w, cluster.Errorf(cluster.Invalid, "the backup request is not valid JSON"))
-			return
-		}
-		if in.User != "" || len(in.Users) > 0 {
-			site.Refuse(w, cluster.Errorf(cluster.Invalid, "this request applies to the whole workshop; to restore one person's files, use POST /api/backup/files"))
-			return
-		}
+// backupVerb serves a backup command, whose reply is an Out.
+func backupVerb[Out any](a *API, do func(ctx context.Context, b *backups.Backups, in backups.Asked) (any, error)) api.Handler {
+	return api.Decoded(readBackupRequest, func(ctx context.Context, in backups.Asked) (out Out, _ error) {
 		b, err := a.ownBackups()
-		var out any
-		if err == nil {
-			out, err = do(r.Context(), b, in.Asked)
-		}
 		if err != nil {
-			site.Refuse(w, err)
-			return
+			return out, err
 		}
-		site.Answer(w, http.StatusOK, out)
+		reply, err := do(ctx, b, in)
+		if err != nil {
+			return out, err
+		}
+		return reply.(Out), nil
+	})
+}
+
+// readBackupRequest accepts an empty body and unknown fields.
+func readBackupRequest(_ http.ResponseWriter, r *http.Request) (backups.Asked, error) {
+	var in struct {
+		backups.Asked
+		Users []cluster.User `json:"users"`
 	}
+	raw, err := io.ReadAll(io.LimitReader(r.Body, 1<<16))
+	if err == nil && len(bytes.TrimSpace(raw)) > 0 {
+		err = json.Unmarshal(raw, &in)
+	}
+	if err != nil {
+		return in.Asked, cluster.Errorf(cluster.Invalid, "the backup request is not valid JSON")
+	}
+	if in.User != "" || len(in.Users) > 0 {
+		return in.Asked, cluster.Errorf(cluster.Invalid, "this request applies to the whole workshop; to restore one person's files, use POST /api/backup/files")
+	}
+	return in.Asked, nil
 }
 
 // restoreBackup puts the table back to a backup's.
@@ -66,29 +68,15 @@ func (a *API) restoreBackup(ctx context.Context, b *backups.Backups, in backups.
 
 // bringFiles puts one person's files of a backup back, or some of them, beside what
 // they have now: nothing is replaced.
-func (a *API) bringFiles(w http.ResponseWriter, r *http.Request) {
-	var in backups.Asked
-	err := site.Decode(w, r, &in)
-	var out backups.BackupFiles
-	if err == nil {
-		out, err = a.bring(r, in)
-	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, out)
-}
-
-func (a *API) bring(r *http.Request, in backups.Asked) (backups.BackupFiles, error) {
+func (a *API) bringFiles(ctx context.Context, in backups.Asked) (backups.BackupFiles, error) {
 	b, err := a.ownBackups()
 	if err != nil {
 		return backups.BackupFiles{}, err
 	}
-	im, err := a.v1(r)
+	im, err := a.v1(ctx)
 	if err != nil {
 		return backups.BackupFiles{}, err
 	}
 	in.User = a.Username(in.User)
-	return b.Bring(r.Context(), im, in)
+	return b.Bring(ctx, im, in)
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/backups"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster/consensus"
 
 	"github.com/dustin/go-humanize"
@@ -19,16 +18,14 @@ import (
 )
 
 // saveSnapshot sends the table as it is now.
-func (a *API) saveSnapshot(w http.ResponseWriter, _ *http.Request) {
+func (a *API) saveSnapshot(w http.ResponseWriter, _ *http.Request) error {
 	c, err := a.core()
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return err
 	}
 	im, body, err := c.Raft.Snapshot()
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return err
 	}
 	defer body.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
@@ -36,23 +33,22 @@ func (a *API) saveSnapshot(w http.ResponseWriter, _ *http.Request) {
 		a.cfg.Logger.Warn("snapshot transfer was interrupted", "err", err)
 		panic(http.ErrAbortHandler) // a tidy end would make half a snapshot look whole
 	}
+	return nil
 }
 
-// restoreSnapshot replaces the table everywhere. Only the leader's own site
-// takes it.
-func (a *API) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
-	text, err := a.restoreImage(r)
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct {
-		Text string `json:"text"`
-	}{text})
+type snapshotRequest struct {
+	Confirm bool      `query:"confirm"` // without it, the reply only says what would be lost
+	Body    io.Reader `body:"application/octet-stream"`
 }
 
-func (a *API) restoreImage(r *http.Request) (string, error) {
-	return a.restoreFrom(r.Context(), r.Body, r.URL.Query().Get("confirm") == "true")
+type restoreReply = struct {
+	Text string `json:"text"`
+}
+
+// restoreSnapshot replaces the workshop data on every server. Only the leader accepts it.
+func (a *API) restoreSnapshot(ctx context.Context, in snapshotRequest) (restoreReply, error) {
+	text, err := a.restoreFrom(ctx, in.Body, in.Confirm)
+	return restoreReply{text}, err
 }
 
 // restoreFrom says what is lost by going back to an image, and goes back when

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"slices"
 
@@ -15,7 +17,7 @@ import (
 
 // What the site answers while the predecessor's files come in.
 
-func (a *API) v1(r *http.Request) (*importv1.Import, error) {
+func (a *API) v1(ctx context.Context) (*importv1.Import, error) {
 	c, err := a.core()
 	if err != nil {
 		return nil, err
@@ -27,12 +29,23 @@ func (a *API) v1(r *http.Request) (*importv1.Import, error) {
 	if a.Accounts.Prepared() != nil {
 		return nil, cluster.Errorf(cluster.Unavailable, "accounts are still being set up; try again in a moment")
 	}
-	return &importv1.Import{Machine: c.Machine, Blobs: a.node.Store(), Propose: c.Propose.As(site.Actor(r)), Template: gw.Documents().Template, Mark: "v1", Instructor: cluster.User(a.cfg.AdminUsername)}, nil
+	return &importv1.Import{Machine: c.Machine, Blobs: a.node.Store(), Propose: c.Propose.As(cluster.Actor(ctx)), Template: gw.Documents().Template, Mark: "v1", Instructor: cluster.User(a.cfg.AdminUsername)}, nil
+}
+
+// v1FileRequest describes the parameters that importv1.ReadFile reads.
+type v1FileRequest struct {
+	User   cluster.User `query:"user"`
+	Area   string       `query:"area"`
+	Path   string       `query:"path"`
+	SHA256 string       `query:"sha256"`
+	Size   int64        `query:"size"`
+	Made   int64        `query:"made"`
+	Body   io.Reader    `body:"application/octet-stream"`
 }
 
 // v1File answers where a file would go (GET), or takes it (POST, with its bytes).
-func (a *API) v1File(w http.ResponseWriter, r *http.Request) {
-	im, err := a.v1(r)
+func (a *API) v1File(w http.ResponseWriter, r *http.Request) error {
+	im, err := a.v1(r.Context())
 	var f importv1.File
 	if err == nil {
 		f, err = importv1.ReadFile(r.URL.Query())
@@ -45,62 +58,56 @@ func (a *API) v1File(w http.ResponseWriter, r *http.Request) {
 	default:
 		out, err = im.Look(f)
 	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
+	if err == nil {
+		site.Answer(w, http.StatusOK, out)
 	}
-	site.Answer(w, http.StatusOK, out)
+	return err
+}
+
+type v1SettingsRequest struct {
+	User cluster.User  `query:"user"`
+	Dry  bool          `query:"dry"`
+	Body io.ReadCloser `body:"application/json"`
 }
 
 // v1Settings takes comfy.settings.json of a person: the keys that they have not
 // set here. With dry=true it only says which.
-func (a *API) v1Settings(w http.ResponseWriter, r *http.Request) {
-	im, err := a.v1(r)
-	var out importv1.Kept
-	if err == nil {
-		out, err = im.Settings(r.Context(), cluster.User(r.URL.Query().Get("user")), http.MaxBytesReader(w, r.Body, importv1.MaxSettings), r.URL.Query().Get("dry") == "true")
-	}
+func (a *API) v1Settings(ctx context.Context, in v1SettingsRequest) (importv1.Kept, error) {
+	im, err := a.v1(ctx)
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return importv1.Kept{}, err
 	}
-	site.Answer(w, http.StatusOK, out)
+	return im.Settings(ctx, in.User, http.MaxBytesReader(nil, in.Body, importv1.MaxSettings), in.Dry)
+}
+
+type v1DoneRequest struct {
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"`
 }
 
 // v1Done enters into the audit what an import brought.
-func (a *API) v1Done(w http.ResponseWriter, r *http.Request) {
-	var in struct {
-		Files int   `json:"files"`
-		Bytes int64 `json:"bytes"`
+func (a *API) v1Done(ctx context.Context, in v1DoneRequest) error {
+	return a.propose(ctx, state.Imported(in.Files, in.Bytes))
+}
+
+func readV1Accounts(w http.ResponseWriter, r *http.Request) (in importv1.Begin, _ error) {
+	if json.NewDecoder(http.MaxBytesReader(w, r.Body, importv1.MaxBegin)).Decode(&in) != nil {
+		return in, cluster.Errorf(cluster.Invalid, "the account list is invalid or larger than %d MB", importv1.MaxBegin>>20)
 	}
-	err := site.Decode(w, r, &in)
-	if err == nil {
-		err = a.propose(r, state.Imported(in.Files, in.Bytes))
-	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct{}{})
+	return in, nil
 }
 
 // v1Begin makes the predecessor's accounts and says who there is.
-func (a *API) v1Begin(w http.ResponseWriter, r *http.Request) {
-	im, err := a.v1(r)
-	var in importv1.Begin
-	if err == nil && json.NewDecoder(http.MaxBytesReader(w, r.Body, importv1.MaxBegin)).Decode(&in) != nil {
-		err = cluster.Errorf(cluster.Invalid, "the account list is invalid or larger than %d MB", importv1.MaxBegin>>20)
-	}
-	out := importv1.Ready{Accounts: []importv1.Account{}}
+func (a *API) v1Begin(ctx context.Context, in importv1.Begin) (out importv1.Ready, _ error) {
+	im, err := a.v1(ctx)
 	if err == nil {
-		out.Accounts, err = im.Accounts(r.Context(), in)
+		out.Accounts, err = im.Accounts(ctx, in)
 	}
 	if err == nil {
 		out.Room, err = a.node.Blobs.Left()
 	}
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return out, err
 	}
 	a.node.Core.Machine.People(func(t *people.Table) {
 		for _, p := range t.People() {
@@ -112,5 +119,5 @@ func (a *API) v1Begin(w http.ResponseWriter, r *http.Request) {
 			out.People = append(out.People, acc.Name)
 		}
 	}
-	site.Answer(w, http.StatusOK, out)
+	return out, nil
 }

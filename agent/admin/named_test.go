@@ -62,7 +62,7 @@ func newSite(t *testing.T, c *nodetest.Cluster) *site {
 	cfg := &config.Config{Roles: s.node.Self.Roles, AdminUsername: "admin", Logger: slog.New(slog.DiscardHandler)}
 	api := admin.New(cfg, s.node, source)
 	api.Backups = func() *backups.Backups { return nil }
-	board := ui.Handler(source, handouts.Room(handOut), new(operator.Operator).Room(), new(models.Models).Room())
+	board := ui.Handler(source, dashboard.Operations(source).Room(), handouts.Room(handOut), new(operator.Operator).Room(), new(models.Models).Room())
 	s.handler = admin.Routes(api, board, prometheus.NewRegistry())
 	return s
 }
@@ -210,6 +210,27 @@ func TestConflictingNamesAreRefused(t *testing.T) {
 		}
 		if got := s.node.Core.Machine.Settings(); len(got.Pauses)+len(got.Quotas) > 0 {
 			t.Errorf("refused actions changed the settings: %+v", got)
+		}
+	})
+}
+
+func TestActionsDoNotIgnoreAJobGPUOrMachine(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
+		s := newSite(t, c)
+		for _, route := range actionRoutes {
+			for _, body := range []string{
+				`{"verb":"pause","worker":"a/0"}`, `{"verb":"pause","node":"a"}`, `{"verb":"resume","scope":"all","worker":"a/0"}`,
+				`{"verb":"pause","user":"ann"` + annsJob + `}`, `{"verb":"boost","user":"ann","prompt_id":"aaaaaaaa12"}`,
+				`{"verb":"drain","node":"a","worker":"a/0"}`, `{"verb":"class","mode":"demo","scope":"worker/a/0"}`,
+				`{"verb":"pause","user":"ann","worker":"a/0"}`, `{"verb":"pause","scope":"worker/a/0"` + annsJob + `}`,
+				`{"verb":"pause","scope":"worker/a/0","worker":"a/1"}`, `{"verb":"drain","node":"a","prompt_id":"aaaaaaaa12"}`,
+			} {
+				if got := s.post(route, body, http.StatusBadRequest); !strings.Contains(got, "can't be limited") {
+					t.Errorf("%s %s: %s", route, body, got)
+				}
+			}
+			s.post(route, `{"verb":"pause","scope":"worker/a/0","worker":"a/0","node":"a"}`, http.StatusOK)
+			s.post(route, `{"verb":"disable","user":"bob","node":"a"}`, http.StatusOK)
 		}
 	})
 }

@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/typed"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -77,23 +76,21 @@ func (a *API) Own(ctx context.Context) (cluster.User, error) {
 	return own, err
 }
 
-// givePass answers POST /api/users/{name}/link and /token, with ?ttl=.
-func (a *API) givePass(kind status.PassKind) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		life, err := UsualLife(kind), error(nil)
-		if text := r.URL.Query().Get("ttl"); text != "" {
-			life, err = typed.Duration(text, 0)
+type passRequest struct {
+	userPath
+	Lifetime string `query:"ttl"` // such as 24h
+}
+
+func (a *API) givePass(kind status.PassKind) api.Handler {
+	return api.JSON(func(ctx context.Context, in passRequest) (_ Pass, err error) {
+		life := UsualLife(kind)
+		if in.Lifetime != "" {
+			if life, err = typed.Duration(in.Lifetime, 0); err != nil {
+				return Pass{}, err
+			}
 		}
-		var p Pass
-		if err == nil {
-			p, err = a.Pass(cluster.ActedBy(r.Context(), site.Actor(r)), cluster.User(r.PathValue("name")), kind, life)
-		}
-		if err != nil {
-			site.Refuse(w, err)
-			return
-		}
-		site.Answer(w, http.StatusOK, p)
-	}
+		return a.Pass(ctx, in.User, kind, life)
+	})
 }
 
 // TokenList answers GET /api/users/{name}/token.
@@ -102,34 +99,29 @@ type TokenList struct {
 	Tokens []people.Pass `json:"tokens"`
 }
 
-func (a *API) tokens(w http.ResponseWriter, r *http.Request) {
-	c, err := a.core()
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
+func (a *API) tokens(_ context.Context, in userPath) (TokenList, error) {
 	out := TokenList{Schema: status.SchemaVersion, Tokens: []people.Pass{}}
-	c.Machine.People(func(t *people.Table) { out.Tokens = append(out.Tokens, t.Tokens(cluster.User(r.PathValue("name")))...) })
-	site.Answer(w, http.StatusOK, out)
+	c, err := a.core()
+	if err == nil {
+		c.Machine.People(func(t *people.Table) { out.Tokens = append(out.Tokens, t.Tokens(in.User)...) })
+	}
+	return out, err
+}
+
+type signOutRequest struct {
+	userPath
+	Token string `query:"token"` // the ID of the one API token to revoke
 }
 
 // signOut ends one token of a participant, or everything they have.
-func (a *API) signOut(w http.ResponseWriter, r *http.Request) {
-	u, id := cluster.User(r.PathValue("name")), r.URL.Query().Get("token")
-	_, err := a.core()
-	if err == nil && u != cluster.User(a.cfg.AdminUsername) {
-		if _, known := a.Person(u); !known {
-			err = a.noUser(u)
-		}
+func (a *API) signOut(ctx context.Context, in signOutRequest) error {
+	if _, err := a.core(); err != nil {
+		return err
 	}
-	if err == nil {
-		err = a.propose(r, &people.EndPass{Name: u, Pass: people.Pass{ID: id, Kind: people.Token}, All: id == ""})
+	if _, known := a.Person(in.User); !known && in.User != cluster.User(a.cfg.AdminUsername) {
+		return a.noUser(in.User)
 	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct{}{})
+	return a.propose(ctx, &people.EndPass{Name: in.User, Pass: people.Pass{ID: in.Token, Kind: people.Token}, All: in.Token == ""})
 }
 
 // Person is somebody's account.

@@ -6,13 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/consensus"
@@ -54,48 +52,43 @@ func (a *API) asides() (*node.Core, []consensus.Aside, error) {
 }
 
 // leftBehind lists what the histories that this node left behind have.
-func (a *API) leftBehind(w http.ResponseWriter, r *http.Request) {
+func (a *API) leftBehind(ctx context.Context) (LeftBehind, error) {
+	out := LeftBehind{Schema: 1, Left: []Left{}}
 	c, asides, err := a.asides()
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return out, err
 	}
-	out := LeftBehind{Schema: 1, Left: []Left{}}
 	for _, aside := range asides {
-		s, err := NewSalvage(r.Context(), c, aside)
+		s, err := NewSalvage(ctx, c, aside)
 		if err != nil {
-			site.Refuse(w, err)
-			return
+			return out, err
 		}
 		out.Left = append(out.Left, s.List())
 	}
-	site.Answer(w, http.StatusOK, out)
+	return out, nil
+}
+
+type salvageRequest struct {
+	Name string `query:"name"`
 }
 
 // salvage brings back what a history that was left behind has.
-func (a *API) salvage(w http.ResponseWriter, r *http.Request) {
+func (a *API) salvage(ctx context.Context, in salvageRequest) (Left, error) {
 	c, asides, err := a.asides()
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return Left{}, err
 	}
-	name := r.URL.Query().Get("name")
-	i := slices.IndexFunc(asides, func(x consensus.Aside) bool { return x.Name == name })
+	i := slices.IndexFunc(asides, func(x consensus.Aside) bool { return x.Name == in.Name })
 	if i < 0 {
-		site.Refuse(w, cluster.Errorf(cluster.NotFound, "there is no archive %q on this server; %s", name, cure.SeeSalvage.Say()))
-		return
+		return Left{}, cluster.Errorf(cluster.NotFound, "there is no archive %q on this server; %s", in.Name, cure.SeeSalvage.Say())
 	}
-	s, err := NewSalvage(r.Context(), c, asides[i])
-	if err == nil {
-		s.Propose = c.Propose.As(site.Actor(r))
-		s.Blobs = a.node.Store()
-		err = s.Restore(r.Context())
-	}
+	s, err := NewSalvage(ctx, c, asides[i])
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return Left{}, err
 	}
-	site.Answer(w, http.StatusOK, s.List())
+	s.Propose, s.Blobs = c.Propose.As(cluster.Actor(ctx)), a.node.Store()
+	err = s.Restore(ctx)
+	return s.List(), err
 }
 
 // Salvage compares a history that was left behind with the table.

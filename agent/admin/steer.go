@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/ahelme/comfyume/agent/membership"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -20,31 +18,34 @@ import (
 	"github.com/ahelme/comfyume/cluster/tailnet"
 )
 
-// forget takes a node out of the workshop for good; before there is a table,
-// it lets forming go on without it.
-func (a *API) forget(w http.ResponseWriter, r *http.Request) {
-	word := r.URL.Query().Get("node")
-	err := a.forgetNode(r, word)
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct{}{})
+type leaveRequest struct {
+	AbandonFiles string `query:"abandon_files"` // confirms how many files may be lost with the machine
 }
 
-func (a *API) forgetNode(r *http.Request, word string) error {
+type nodeRequest struct {
+	Node string `query:"node"`
+}
+
+type forgetRequest struct {
+	nodeRequest
+	leaveRequest
+}
+
+// forget permanently removes a node. If the cluster has not formed yet, it forms without that node.
+func (a *API) forget(ctx context.Context, in forgetRequest) error {
+	word := in.Node
 	c, err := a.core()
 	if err != nil {
 		return err
 	}
 	if c.Raft.Lineage().Cluster != "" {
-		files, err := abandonedFiles(r)
+		files, err := in.abandonedFiles()
 		if err != nil {
 			return err
 		}
-		return a.source.Do(r.Context(), site.Actor(r), status.Action{Verb: status.ForgetNode, Node: word, N: files})
+		return a.do(ctx, status.Action{Verb: status.ForgetNode, Node: word, N: files})
 	}
-	peers, err := a.node.Reach.Peers(r.Context())
+	peers, err := a.node.Reach.Peers(ctx)
 	if err != nil {
 		return err
 	}
@@ -57,8 +58,8 @@ func (a *API) forgetNode(r *http.Request, word string) error {
 }
 
 // abandonedFiles reads how many files may be lost with a departing server.
-func abandonedFiles(r *http.Request) (int64, error) {
-	files, err := strconv.ParseInt(cmp.Or(r.URL.Query().Get("abandon_files"), "0"), 10, 64)
+func (in leaveRequest) abandonedFiles() (int64, error) {
+	files, err := strconv.ParseInt(cmp.Or(in.AbandonFiles, "0"), 10, 64)
 	if err != nil || files < 0 {
 		return 0, cluster.Errorf(cluster.Invalid, "the number of files to abandon must be a whole number, 0 or more")
 	}
@@ -66,52 +67,45 @@ func abandonedFiles(r *http.Request) (int64, error) {
 }
 
 // onlyCopies answers with the files that removing the machine with an ID would lose.
-func (a *API) onlyCopies(w http.ResponseWriter, r *http.Request) {
+func (a *API) onlyCopies(ctx context.Context, in nodeRequest) (node.OnlyCopies, error) {
 	c, err := a.core()
-	var only node.OnlyCopies
-	if err == nil {
-		server, _ := c.Machine.Node(cluster.NodeID(r.URL.Query().Get("node"))) // an unknown one has none
-		only, err = a.node.OnlyCopies(r.Context(), server)
-	}
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return node.OnlyCopies{}, err
 	}
-	site.Answer(w, http.StatusOK, only)
+	server, _ := c.Machine.Node(cluster.NodeID(in.Node)) // an unknown one has none
+	return a.node.OnlyCopies(ctx, server)
 }
 
 // leave takes this node out of the workshop for good and ends it: its workers
 // get nothing new, its vote is taken, the others are told.
-func (a *API) leave(w http.ResponseWriter, r *http.Request) {
-	files, err := abandonedFiles(r)
+func (a *API) leave(ctx context.Context, in leaveRequest) error {
+	files, err := in.abandonedFiles()
 	if err == nil {
-		err = a.node.LeaveAbandoning(r.Context(), site.Actor(r), files)
+		err = a.node.LeaveAbandoning(ctx, cluster.Actor(ctx), files)
 	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
+	if err == nil {
+		a.Left() // The site finishes its requests before it stops.
 	}
-	site.Answer(w, http.StatusOK, struct{}{})
-	a.Left()
+	return err
 }
 
-// transfer hands leadership to another voter.
-func (a *API) transfer(w http.ResponseWriter, r *http.Request) {
-	if err := a.handOver(r.Context(), r.URL.Query().Get("to")); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct{}{})
+type transferRequest struct {
+	To string `query:"to"` // a voting server; any by default
 }
 
 // handOver asks the leader to hand over; this node need not be it.
-func (a *API) handOver(ctx context.Context, to string) error {
+func (a *API) handOver(ctx context.Context, in transferRequest) error {
 	c := a.node.Core
 	if c == nil {
 		return cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine; run this command on a server")
 	}
+	s := c.Raft.Status()
+	otherVoter := func(v consensus.Server) bool { return v.Voter && v.Node != s.Leader }
+	if in.To == "" && s.Leader != "" && !slices.ContainsFunc(s.Servers, otherVoter) { // It would be retried forever.
+		return cluster.Errorf(cluster.Conflict, "%s is the only voting server, so leadership cannot be transferred; %s", a.nameOf(s.Leader), cure.SeeLog.Say())
+	}
 	return a.node.Lead.Do(ctx, func(ctx context.Context, leader cluster.NodeID, _ bool) error {
-		return a.node.Client.Call(ctx, leader, node.VerbTransfer, to, nil)
+		return a.node.Client.Call(ctx, leader, node.VerbTransfer, in.To, nil)
 	})
 }
 
@@ -122,18 +116,17 @@ type Forecast struct {
 	Text    string `json:"text"` // what may be lost, or why it is not allowed
 }
 
-func (a *API) forecast(w http.ResponseWriter, r *http.Request) {
-	c, err := a.core()
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, a.Foresee(askedFor(r), c, r.URL.Query().Get("verb")))
+type takeRequest struct {
+	Verb  string `query:"verb"`  // promote or recover
+	Force bool   `query:"force"` // even if another voting server can be reached
 }
 
-// askedFor carries --force to forecast.
-func askedFor(r *http.Request) context.Context {
-	return context.WithValue(r.Context(), forceKey{}, r.URL.Query().Get("force") == "true")
+func (a *API) forecast(ctx context.Context, in takeRequest) (Forecast, error) {
+	c, err := a.core()
+	if err != nil {
+		return Forecast{}, err
+	}
+	return a.Foresee(context.WithValue(ctx, forceKey{}, in.Force), c, in.Verb), nil
 }
 
 // Foresee works out what raft promote (on a stand-by) or raft recover (on a
@@ -229,29 +222,37 @@ func (a *API) answeringVoters(ctx context.Context, s consensus.Status) (names []
 }
 
 // take makes this node lead a new generation.
-func (a *API) take(w http.ResponseWriter, r *http.Request) {
-	c, err := a.core()
+func (a *API) take(ctx context.Context, in takeRequest) (Forecast, error) {
+	f, err := a.forecast(ctx, in)
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return f, err
 	}
-	f := a.Foresee(askedFor(r), c, r.URL.Query().Get("verb"))
 	if !f.Allowed {
-		site.Refuse(w, cluster.Errorf(cluster.Conflict, "%s", f.Text))
-		return
+		return f, cluster.Errorf(cluster.Conflict, "%s", f.Text)
 	}
+	c := a.node.Core
 	if err := c.Raft.Recover(); err != nil {
-		site.Refuse(w, err)
-		return
+		return f, err
 	}
 	limit := time.Now().Add(10 * time.Second)
-	for !c.Raft.Leads() && time.Now().Before(limit) && r.Context().Err() == nil {
+	for !c.Raft.Leads() && time.Now().Before(limit) && ctx.Err() == nil {
 		time.Sleep(20 * time.Millisecond)
 	}
 	if !c.Raft.Leads() {
-		site.Refuse(w, cluster.Errorf(cluster.Unavailable, "recovery has started, but this server is not the leader yet; %s", cure.SeeLogSoon.Say()))
-		return
+		return f, cluster.Errorf(cluster.Unavailable, "recovery has started, but this server is not the leader yet; %s", cure.SeeLogSoon.Say())
 	}
 	f.Text = fmt.Sprintf("%s is now the leader (generation %s).", a.node.Self.Name, c.Raft.Lineage().Generation)
-	site.Answer(w, http.StatusOK, f)
+	return f, nil
+}
+
+// takeover returns a promote request for a standby server, and a recover request for a voter.
+func (a *API) takeover() takeRequest {
+	if a.node.Core != nil {
+		for _, s := range a.node.Core.Raft.Status().Servers {
+			if s.Node == a.node.Self.ID && s.Voter {
+				return takeRequest{Verb: "recover"}
+			}
+		}
+	}
+	return takeRequest{Verb: "promote"}
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
@@ -17,7 +18,7 @@ func (a *API) Username(typed cluster.User) cluster.User {
 	return typed
 }
 
-// anyCase corrects the case of the username in a request's path or user parameter.
+// anyCase corrects the case of the username in a request's path or user parameter, and names its actor.
 func (a *API) anyCase(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if name := r.PathValue("name"); name != "" && strings.HasPrefix(r.URL.Path, "/api/users/") {
@@ -28,7 +29,7 @@ func (a *API) anyCase(next http.HandlerFunc) http.HandlerFunc {
 			r = r.Clone(r.Context())
 			r.URL.RawQuery = query.Encode()
 		}
-		next(w, r)
+		next(w, r.WithContext(cluster.ActedBy(r.Context(), site.Actor(r))))
 	}
 }
 

@@ -2,11 +2,10 @@ package admin
 
 import (
 	"cmp"
-	"net/http"
+	"context"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/roster"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -15,67 +14,52 @@ import (
 )
 
 // addUser creates one account without a sign-in card. The dashboard uses POST /api/people instead.
-func (a *API) addUser(w http.ResponseWriter, r *http.Request) {
-	var u status.NewUser
-	err := site.Decode(w, r, &u)
-	if err == nil {
-		u.Name = a.Username(u.Name) // so that a name that differs only in case counts as taken
-		err = config.CheckName(u.Name, cluster.User(a.cfg.AdminUsername))
-	}
+func (a *API) addUser(ctx context.Context, u status.NewUser) (status.NewUser, error) {
+	u.Name = a.Username(u.Name) // so that a name that differs only in case counts as taken
+	err := config.CheckName(u.Name, cluster.User(a.cfg.AdminUsername))
 	if c := a.node.Core; err == nil && c != nil {
 		err = roster.CheckCourse(c.Machine)
 	}
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return status.NewUser{}, err
 	}
-	a.putUser(w, r, &people.Put{Name: u.Name, IfAbsent: true}, u.Password)
+	return a.putUser(ctx, &people.Put{Name: u.Name, IfAbsent: true}, u.Password)
+}
+
+type userPath struct {
+	User cluster.User `path:"name" json:"-"`
+}
+
+type passwordRequest struct {
+	userPath
+	status.NewUser
 }
 
 // password changes an existing account's password.
-func (a *API) password(w http.ResponseWriter, r *http.Request) {
-	var u status.NewUser
-	if err := site.Decode(w, r, &u); err != nil {
-		site.Refuse(w, err)
-		return
+func (a *API) password(ctx context.Context, in passwordRequest) (status.NewUser, error) {
+	if in.User == cluster.User(a.cfg.AdminUsername) {
+		return a.setInstructorPassword(ctx, in.Password, in.Password == "")
 	}
-	if r.PathValue("name") == a.cfg.AdminUsername {
-		a.setInstructorPassword(w, r, u.Password, u.Password == "")
-		return
-	}
-	a.putUser(w, r, &people.Put{Name: cluster.User(r.PathValue("name")), IfPresent: true}, u.Password)
+	return a.putUser(ctx, &people.Put{Name: in.User, IfPresent: true}, in.Password)
 }
 
 // putUser commits put with the password's hash. An empty password is generated, and only then returned.
-func (a *API) putUser(w http.ResponseWriter, r *http.Request, put *people.Put, password string) {
+func (a *API) putUser(ctx context.Context, put *people.Put, password string) (_ status.NewUser, err error) {
 	generated := ""
 	if password == "" {
 		generated = passphrase.New()
 	}
-	hash, err := signin.HashPassword(cmp.Or(password, generated))
-	if err == nil {
-		put.Hash = hash
-		err = a.propose(r, put)
+	if put.Hash, err = signin.HashPassword(cmp.Or(password, generated)); err == nil {
+		err = a.propose(ctx, put)
 	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, status.NewUser{Name: put.Name, Password: generated})
+	return status.NewUser{Name: put.Name, Password: generated}, err
 }
 
-// disableUser blocks an account, or unblocks it if the body has "undo": true.
-func (a *API) disableUser(w http.ResponseWriter, r *http.Request) {
-	var body struct {
-		Undo bool `json:"undo"`
-	}
-	err := site.Decode(w, r, &body)
-	if err == nil {
-		err = a.propose(r, &people.Disable{Name: cluster.User(r.PathValue("name")), Undo: body.Undo})
-	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct{}{})
+type disableRequest struct {
+	userPath
+	Undo bool `json:"undo"` // unblocks the account
+}
+
+func (a *API) disableUser(ctx context.Context, in disableRequest) error {
+	return a.propose(ctx, &people.Disable{Name: in.User, Undo: in.Undo})
 }

@@ -6,22 +6,27 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/life"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/backup"
 	"github.com/ahelme/comfyume/ui"
 )
 
-// Room returns the routes of the dashboard's Backups card. The caller must refuse them to assistants.
-func (m *Manager) Room() ui.Room {
-	return ui.Room{
-		"GET /api/backups":        site.Asked(m.describe),
-		"POST /api/backups/kit":   site.Asked(m.createKit),
-		"POST /api/backups/run":   site.Asked(m.backUpNow),
-		"POST /api/backups/drill": site.Asked(m.startDrill),
+// Operations returns those of the dashboard's Backups card.
+func (m *Manager) Operations() api.Table {
+	return api.Table{
+		api.Op("backups.get", "GET /api/backups", api.Services, api.JSON(m.describe), "Get the recovery kit's state, and the progress of a backup or test restore."),
+		api.Op("backups.create-kit", "POST /api/backups/kit", api.Services, api.JSON(m.createKit),
+			"Create a recovery kit. A later one needs replace and secret.", &state.PutConnection{}),
+		api.Op("backups.start", "POST /api/backups/run", api.Services, api.JSON(m.backUpNow), "Start a backup."),
+		api.Op("backups.test-restore", "POST /api/backups/drill", api.Services, api.JSON(m.startDrill), "Start a test restore with a recovery kit."),
 	}
 }
+
+// Room returns the routes of the dashboard's Backups card.
+func (m *Manager) Room() ui.Room { return m.Operations().Room() }
 
 // pageState holds what the card needs beyond the dashboard's view.
 type pageState struct {

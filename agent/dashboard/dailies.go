@@ -29,7 +29,8 @@ func (v *Core) dailies() (out status.Dailies) {
 }
 
 // planNight refuses a budget in money that no GPU would take anything of.
-func (v *Core) planNight(ctx context.Context, p cluster.Proposer, n status.Night) error {
+func (v *Core) planNight(ctx context.Context, in nightRequest) error {
+	n := in.Night
 	priced := func(h reports.Heard) bool {
 		gpus := v.Node.GPUsOf(h)
 		return len(gpus) > 0 && v.Node.Price(gpus[0].ID).Currency == n.Currency
@@ -39,5 +40,5 @@ func (v *Core) planNight(ctx context.Context, p cluster.Proposer, n status.Night
 	if n.Currency != "" && !rentable && !slices.ContainsFunc(v.Node.Reports.List(), priced) {
 		return cluster.Errorf(cluster.Invalid, "No GPU machine has a price in %.3s, so this budget would never run out. Set the budget in GPU time instead, or start the machines with --gpu-price.", n.Currency)
 	}
-	return cluster.Commit(ctx, p, &dailies.SetNight{Plan: dailies.Plan(n)})
+	return v.commit(ctx, &dailies.SetNight{Plan: dailies.Plan(n)})
 }

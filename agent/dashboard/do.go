@@ -1,17 +1,18 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -21,98 +22,81 @@ import (
 
 // Do commits what a button or a command asks for, audited under actor.
 func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
-	a, err := v.resolvePeople(a)
+	op, known := v.actions().Find(string(a.Verb))
+	if !known {
+		return cluster.Errorf(cluster.Invalid, "unknown action %q", a.Verb)
+	}
+	a, err := v.resolvePeople(op, a)
+	if err == nil {
+		err = checkTargets(op, a)
+	}
+	if err == nil {
+		_, err = api.Call[struct{}](cluster.ActedBy(ctx, actor), op, a)
+	}
+	return err
+}
+
+func (v *Core) proposer(ctx context.Context) peer.Proposals {
+	return v.Node.Core.Propose.As(cluster.Actor(ctx))
+}
+
+func (v *Core) commit(ctx context.Context, c cluster.Command) error {
+	return cluster.Commit(ctx, v.proposer(ctx), c)
+}
+
+func (v *Core) pause(ctx context.Context, in pauseRequest) error {
+	scope := cmp.Or(state.Scope(in.Scope), state.PauseAll)
+	if _, person := userInScope(in.Scope); !person && scope != state.PauseAll {
+		if err := api.Machines.Check(ctx); err != nil {
+			return err
+		}
+	}
+	return v.commit(ctx, &state.SetPause{Scope: scope, Undo: in.Verb == status.ResumeQueue, Why: in.Why})
+}
+
+func (v *Core) setOrder(ctx context.Context, in modeRequest) error {
+	mode, err := policy.ParseMode(in.Mode)
 	if err != nil {
 		return err
 	}
-	p := v.Node.Core.Propose.As(actor)
-	switch a.Verb {
-	case status.CancelJob:
-		if len(a.Jobs) > 0 {
-			return v.cancelAll(ctx, p, a.Jobs, actor)
-		}
-		return v.cancel(ctx, p, jobs.ID{User: a.User, Prompt: a.Prompt}, actor)
-	case status.RetryJob:
-		_, err := v.Retry(cluster.ActedBy(ctx, actor), jobs.ID{User: a.User, Prompt: a.Prompt})
+	return v.commit(ctx, &state.SetMode{Mode: string(mode)})
+}
+
+func (v *Core) setClass(ctx context.Context, in classRequest) error {
+	mode, err := policy.ParseClassMode(in.Mode)
+	switch {
+	case err != nil:
 		return err
-	case status.FrontJobs:
-		return moved(p.Propose(ctx, &jobs.Front{IDs: a.Jobs}))
-	case status.NowJobs:
-		return moved(p.Propose(ctx, &jobs.Now{IDs: a.Jobs}))
-	case status.MoveJobs, status.UnmoveJobs:
-		return v.move(ctx, p, a)
-	case status.SayText:
-		return v.say(ctx, p, a)
-	case status.UnsayText:
-		return cluster.Commit(ctx, p, &classroom.Say{Undo: a.Until})
-	case status.LowerHand:
-		return cluster.Commit(ctx, p, &classroom.RaiseHand{User: a.User, Undo: true})
-	case status.RecallHandout:
-		return cluster.Commit(ctx, p, &classroom.Recall{Number: a.N})
-	case status.SetLesson:
-		return cluster.Commit(ctx, p, &classroom.SetLesson{Name: cluster.Visible(a.Text), Undo: a.Text == ""})
-	case status.PlanDailies:
-		return v.planNight(ctx, p, a.Night)
-	case status.SetLooks:
-		if a.Mode != "told" && a.Mode != "ask" {
-			return cluster.Errorf(cluster.Invalid, "Use \"told\" if the class knows you may view their workspaces, or \"ask\" to ask each person first.")
-		}
-		return cluster.Commit(ctx, p, &classroom.SetLooks{Undo: a.Mode == "ask"})
-	case status.SetClass:
-		mode, err := policy.ParseClassMode(a.Mode)
-		switch {
-		case err != nil:
-			return err
-		case mode == policy.Sprint && a.N <= 0:
-			return cluster.Errorf(cluster.Invalid, "Specify the number of jobs per person for Job limit mode, such as 3.")
-		case mode == policy.WindDown && a.Until <= v.Now().UnixMilli():
-			return cluster.Errorf(cluster.Invalid, "Specify a future end time for Wind down mode, such as 17:30.")
-		}
-		return cluster.Commit(ctx, p, &state.SetClass{Mode: string(mode), N: a.N, Until: a.Until})
-	case status.SetQuota:
-		return cluster.Commit(ctx, p, &state.SetQuota{Quota: state.Quota{User: a.User, Queued: a.Queued, Running: a.N, Minutes: a.Minutes}})
-	case status.SetDisk:
-		return cluster.Commit(ctx, p, &state.SetDisk{User: a.User, Bytes: a.Bytes})
-	case status.BoostPerson:
-		return cluster.Commit(ctx, p, &state.SetBoost{User: a.User, Until: a.Until})
-	case status.DisablePerson, status.EnablePerson:
-		return cluster.Commit(ctx, p, &people.Disable{Name: a.User, Undo: a.Verb == status.EnablePerson})
-	case status.SignOutPerson:
-		return v.signOut(ctx, p, a.User)
-	case status.PauseQueue, status.ResumeQueue:
-		scope := state.Scope(a.Scope)
-		if scope == "" {
-			scope = state.PauseAll
-		}
-		return cluster.Commit(ctx, p, &state.SetPause{Scope: scope, Undo: a.Verb == status.ResumeQueue, Why: a.Why})
-	case status.SetMode:
-		mode, err := policy.ParseMode(a.Mode)
-		if err != nil {
-			return err
-		}
-		return cluster.Commit(ctx, p, &state.SetMode{Mode: string(mode)})
-	case status.RestartWorker, status.StopWorker, status.StartWorker, status.FreeWorker, status.ReleaseWorker:
-		return v.commandWorker(ctx, p, actor, a)
-	case status.PaidWorker, status.GPUWorker:
-		return v.setPaidOnly(ctx, p, a.Worker, a.Verb == status.GPUWorker)
-	case status.AllowPack:
-		return v.allowPack(ctx, actor, a)
-	case status.ForbidPack:
-		return cluster.Commit(ctx, p, &models.SetPack{Name: a.Pack})
-	case status.DrainNode, status.UndrainNode, status.ForgetNode:
-		n, err := v.node(a.Node)
-		if err != nil {
-			return err
-		}
-		if a.Verb == status.ForgetNode {
-			return v.forget(ctx, p, n, a.N)
-		}
-		if err := cluster.Commit(ctx, p, &state.DrainNode{ID: n.ID, Undo: a.Verb == status.UndrainNode}); err != nil || a.Verb == status.DrainNode && a.Within <= 0 {
-			return err
-		}
-		return v.drainWithin(ctx, n, actor, a)
+	case mode == policy.Sprint && in.Jobs <= 0:
+		return cluster.Errorf(cluster.Invalid, "Specify the number of jobs per person for Job limit mode, such as 3.")
+	case mode == policy.WindDown && in.Until <= v.Now().UnixMilli():
+		return cluster.Errorf(cluster.Invalid, "Specify a future end time for Wind down mode, such as 17:30.")
 	}
-	return cluster.Errorf(cluster.Invalid, "unknown action %q", a.Verb)
+	return v.commit(ctx, &state.SetClass{Mode: string(mode), N: in.Jobs, Until: in.Until})
+}
+
+func (v *Core) setLooks(ctx context.Context, in modeRequest) error {
+	if in.Mode != "told" && in.Mode != "ask" {
+		return cluster.Errorf(cluster.Invalid, "Use \"told\" if the class knows you may view their workspaces, or \"ask\" to ask each person first.")
+	}
+	return v.commit(ctx, &classroom.SetLooks{Undo: in.Mode == "ask"})
+}
+
+func (v *Core) retry(ctx context.Context, id jobs.ID) error {
+	_, err := v.Retry(ctx, id)
+	return err
+}
+
+func (v *Core) drain(ctx context.Context, in drainRequest) error {
+	n, err := v.node(in.Node)
+	if err != nil {
+		return err
+	}
+	undo := in.Verb == status.UndrainNode
+	if err := v.commit(ctx, &state.DrainNode{ID: n.ID, Undo: undo}); err != nil || !undo && in.Within <= 0 {
+		return err
+	}
+	return v.drainWithin(ctx, n, in)
 }
 
 // Pass makes a sign-in link or a token with its usual life.
@@ -121,11 +105,11 @@ func (v *Core) Pass(ctx context.Context, actor string, u cluster.User, kind stat
 }
 
 // signOut ends all that stands for somebody's password: sessions, links, tokens.
-func (v *Core) signOut(ctx context.Context, p cluster.Proposer, u cluster.User) error {
-	if err := v.known(u); err != nil {
+func (v *Core) signOut(ctx context.Context, in userRequest) error {
+	if err := v.known(in.User); err != nil {
 		return err
 	}
-	return cluster.Commit(ctx, p, &people.EndPass{Name: u, All: true})
+	return v.commit(ctx, &people.EndPass{Name: in.User, All: true})
 }
 
 // known refuses names that nobody has.
@@ -141,14 +125,18 @@ func (v *Core) known(all ...cluster.User) (err error) {
 }
 
 // say says a sentence to people.
-func (v *Core) say(ctx context.Context, p cluster.Proposer, a status.Action) error {
+func (v *Core) say(ctx context.Context, a sayRequest) error {
 	if err := v.known(a.Users...); err != nil {
 		return err
 	}
-	return cluster.Commit(ctx, p, &classroom.Say{Text: cluster.Visible(a.Text), To: a.Users})
+	return v.commit(ctx, &classroom.Say{Text: cluster.Visible(a.Text), To: a.Users})
 }
 
-func (v *Core) cancel(ctx context.Context, p cluster.Proposer, id jobs.ID, actor string) error {
+func (v *Core) cancel(ctx context.Context, in cancelRequest) error {
+	if len(in.Jobs) > 0 {
+		return v.cancelAll(ctx, in.Jobs)
+	}
+	id := in.ID
 	var j jobs.Job
 	var ok bool
 	v.Node.Core.Machine.Jobs(func(t *jobs.Table) { j, ok = t.Job(id) })
@@ -158,11 +146,11 @@ func (v *Core) cancel(ctx context.Context, p cluster.Proposer, id jobs.ID, actor
 	case j.State.Ended():
 		return cluster.Errorf(cluster.Conflict, "job %s has already finished (%s)", id, j.State)
 	}
-	return cluster.Commit(ctx, p, &jobs.Cancel{IDs: []jobs.ID{id}, Reason: jobs.Because(jobs.WhyCancelled, actor)})
+	return v.commit(ctx, &jobs.Cancel{IDs: []jobs.ID{id}, Reason: jobs.Because(jobs.WhyCancelled, cluster.Actor(ctx))})
 }
 
 // cancelAll cancels those that have not ended, with one entry.
-func (v *Core) cancelAll(ctx context.Context, p cluster.Proposer, ids []jobs.ID, actor string) error {
+func (v *Core) cancelAll(ctx context.Context, ids []jobs.ID) error {
 	var open []jobs.ID
 	v.Node.Core.Machine.Jobs(func(t *jobs.Table) {
 		for _, id := range ids {
@@ -174,12 +162,12 @@ func (v *Core) cancelAll(ctx context.Context, p cluster.Proposer, ids []jobs.ID,
 	if len(open) == 0 {
 		return cluster.Errorf(cluster.Conflict, "These jobs have already finished.")
 	}
-	return cluster.Commit(ctx, p, &jobs.Cancel{IDs: open, Reason: jobs.Because(jobs.WhyCancelled, actor)})
+	return v.commit(ctx, &jobs.Cancel{IDs: open, Reason: jobs.Because(jobs.WhyCancelled, cluster.Actor(ctx))})
 }
 
 // move puts waiting jobs before another one, in the order in which the page shows them, or
 // back to their own places.
-func (v *Core) move(ctx context.Context, p peer.Proposals, a status.Action) (err error) {
+func (v *Core) move(ctx context.Context, a moveRequest) (err error) {
 	var m *jobs.Move
 	forecast := v.Node.Forecast()
 	v.Node.Core.Machine.Jobs(func(t *jobs.Table) {
@@ -192,7 +180,7 @@ func (v *Core) move(ctx context.Context, p peer.Proposals, a status.Action) (err
 	if err != nil {
 		return err
 	}
-	return moved(p.Propose(ctx, m))
+	return moved(v.proposer(ctx).Propose(ctx, m))
 }
 
 // moved reads an answer; that nothing was moved is a refusal.
@@ -217,18 +205,22 @@ func (v *Core) node(word string) (state.Node, error) {
 }
 
 // forget takes a node out of the workshop for good. One that is alive would
-// only come back. abandoned is how many files may be lost with it.
-func (v *Core) forget(ctx context.Context, p cluster.Proposer, n state.Node, abandoned int64) error {
+// only come back.
+func (v *Core) forget(ctx context.Context, in forgetRequest) error {
+	n, err := v.node(in.Node)
+	if err != nil {
+		return err
+	}
 	if n.ID == v.Node.Self.ID || v.Node.Gossip.Load() != nil && !v.Node.Gone(n.ID) && v.heard(n.ID) {
 		return cluster.Errorf(cluster.Conflict, "machine %s is still online: %s", n.Name, cure.LeaveThere.Say())
 	}
-	if err := v.Node.CheckOnlyCopies(ctx, n, abandoned); err != nil {
+	if err := v.Node.CheckOnlyCopies(ctx, n, in.AbandonFiles); err != nil {
 		return err
 	}
-	if err := cluster.Commit(ctx, p, &state.LeaveNode{ID: n.ID}); err != nil {
+	if err := v.commit(ctx, &state.LeaveNode{ID: n.ID}); err != nil {
 		return err
 	}
-	v.Node.Core.ForgetWorkers(ctx, p, node.WorkersOf(n.ID))
+	v.Node.Core.ForgetWorkers(ctx, v.proposer(ctx), node.WorkersOf(n.ID))
 	v.Node.Reports.Forget(n.ID)
 	v.Node.ForgetOnNetwork(n.ID)
 	return nil

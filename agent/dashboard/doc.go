@@ -9,5 +9,5 @@
 //	ledger.go     what people's jobs and files take  packs.go      custom nodes whose scripts pages get
 //	classroom.go  handouts, messages, hands
 //	do.go         what buttons do                    workers.go    GPUs, and what buttons do with one
-//	dailies.go    what is rendered by night
+//	dailies.go    what is rendered by night          operations.go the admin API's operations
 package dashboard

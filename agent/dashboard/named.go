@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -42,7 +43,7 @@ func userInScope(scope string) (cluster.User, bool) {
 
 // resolvePeople corrects the letter case of an action's usernames, and moves the people that it names
 // into the field that its verb reads. It refuses an action that cannot be limited to them.
-func (v *Core) resolvePeople(a status.Action) (status.Action, error) {
+func (v *Core) resolvePeople(op api.Operation, a status.Action) (status.Action, error) {
 	a.Jobs = slices.Clone(a.Jobs)
 	for i := range a.Jobs {
 		a.Jobs[i].User = v.username(a.Jobs[i].User)
@@ -58,17 +59,17 @@ func (v *Core) resolvePeople(a status.Action) (status.Action, error) {
 		return a, cluster.Errorf(cluster.Invalid, "A username can't be empty.")
 	}
 	a.User, a.Users = named[0], named
-	switch a.Verb {
-	case status.SayText:
+	switch {
+	case op.Reads("users"):
 		return a, nil
-	case status.CancelJob, status.FrontJobs, status.NowJobs, status.MoveJobs, status.UnmoveJobs:
+	case op.Reads("jobs"):
 		if i := slices.IndexFunc(a.Jobs, func(id jobs.ID) bool { return !slices.Contains(named, id.User) }); i >= 0 {
 			return a, cluster.Errorf(cluster.Invalid, "Job %s belongs to someone other than the user you specified.", a.Jobs[i])
 		}
 		if len(a.Jobs) > 0 {
 			return a, nil
 		}
-	case status.PauseQueue, status.ResumeQueue:
+	case op.Reads("scope"):
 		if _, forUser := userInScope(a.Scope); a.Scope != "" && !forUser {
 			return a, cluster.Errorf(cluster.Invalid, "Specify either a user or the scope %.80q, not both.", a.Scope)
 		} else if !forUser { // A scope can still resume an account that was removed.
@@ -77,15 +78,32 @@ func (v *Core) resolvePeople(a status.Action) (status.Action, error) {
 			}
 		}
 		a.Scope = string(state.PauseUser(a.User))
-	case status.RetryJob, status.DisablePerson, status.EnablePerson, status.SignOutPerson,
-		status.SetQuota, status.SetDisk, status.BoostPerson, status.LowerHand:
-	default:
-		if slices.Contains(status.Verbs(), a.Verb) {
-			return a, cluster.Errorf(cluster.Invalid, "The action %q can't be applied to individual participants. Leave out the username.", a.Verb)
-		}
+	case !op.Reads("user"):
+		return a, cluster.Errorf(cluster.Invalid, "The action %q can't be applied to individual participants. Leave out the username.", a.Verb)
 	}
 	if len(named) > 1 {
 		return a, cluster.Errorf(cluster.Invalid, "The action %.40q applies to one user at a time.", a.Verb)
 	}
 	return a, nil
+}
+
+// checkTargets refuses an action that names a job, GPU or machine, but would ignore it and affect more.
+func checkTargets(op api.Operation, a status.Action) error {
+	job := len(a.Jobs) > 0 || a.Prompt != ""
+	gpu := a.Worker != "" || strings.HasPrefix(a.Scope, "worker/")
+	var wider bool
+	switch {
+	case op.Reads("jobs") || op.Reads("prompt_id") || op.Reads("worker"):
+	case op.Reads("node"):
+		wider = job || gpu
+	case op.Reads("scope") && strings.HasPrefix(a.Scope, "worker/"):
+		wider = job || a.Worker != "" && a.Scope != "worker/"+string(a.Worker)
+	case a.User != "" && !op.Reads("scope") && a.Verb != status.BoostPerson: // It applies to an account, not to jobs.
+	default:
+		wider = job || gpu || a.Node != ""
+	}
+	if wider {
+		return cluster.Errorf(cluster.Invalid, "The action %q can't be limited to the job, GPU or machine that you specified. Nothing was changed.", a.Verb)
+	}
+	return nil
 }

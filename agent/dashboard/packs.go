@@ -79,13 +79,13 @@ func ServePacks(s *peer.Server, here func() *gateway.Gateway) {
 }
 
 // allowPack has a gateway do it: only they read the files.
-func (v *Core) allowPack(ctx context.Context, actor string, a status.Action) error {
+func (v *Core) allowPack(ctx context.Context, a allowRequest) error {
 	var err error = cluster.Errorf(cluster.Unavailable, "cannot allow the scripts because no gateway is responding")
 	for _, h := range v.Node.Reports.List() {
 		if h.Described == nil || v.Now().Sub(h.At) > reports.Fresh {
 			continue
 		}
-		if err = v.Node.Client.Call(ctx, h.Member.ID, verbPack, packAsk{a.Pack, a.Form, actor}, nil); cluster.CodeOf(err) != cluster.Unavailable {
+		if err = v.Node.Client.Call(ctx, h.Member.ID, verbPack, packAsk{a.Pack, a.Form, cluster.Actor(ctx)}, nil); cluster.CodeOf(err) != cluster.Unavailable {
 			return err
 		}
 	}

@@ -32,10 +32,11 @@ func (l *Ledger) paidOnGPUs() status.PaidUse {
 	return l.paid
 }
 
-// setPaidOnly reserves a worker for paid services, or with undo makes it a GPU again.
-func (v *Core) setPaidOnly(ctx context.Context, p cluster.Proposer, id cluster.WorkerID, undo bool) error {
+// setPaidOnly reserves a worker for paid services, or makes it a GPU again.
+func (v *Core) setPaidOnly(ctx context.Context, in workerRequest) error {
+	id, undo := in.Worker, in.Verb == status.GPUWorker
 	if node := v.Node.Core.Machine.PaidOnly()[id]; undo && node != "" { // It may be offline.
-		return cluster.Commit(ctx, p, &state.SetPaidOnly{Node: node, Worker: id, Undo: true})
+		return v.commit(ctx, &state.SetPaidOnly{Node: node, Worker: id, Undo: true})
 	}
 	node, err := v.nodeOf(id)
 	if err != nil || undo {
@@ -44,7 +45,7 @@ func (v *Core) setPaidOnly(ctx context.Context, p cluster.Proposer, id cluster.W
 	if v.isRented(node) {
 		return cluster.Errorf(cluster.Conflict, "%s is on a rented machine, which is deleted when no job needs a GPU. Choose a machine that stays on.", id)
 	}
-	return cluster.Commit(ctx, p, &state.SetPaidOnly{Node: node, Worker: id})
+	return v.commit(ctx, &state.SetPaidOnly{Node: node, Worker: id})
 }
 
 // isRented reports whether a machine is a serverless replica or one that the workshop will delete.

@@ -47,7 +47,7 @@ func TestNightBudgetFindsThePriceBesideAReservedWorker(t *testing.T) {
 			Bill: &reports.Bill{Price: jobs.Price{Hour: 1_000_000, Currency: "EUR"}},
 		}, time.Now())
 		night := status.Night{From: time.Now().UnixMilli(), Until: time.Now().Add(time.Hour).UnixMilli(), Budget: 5_000_000, Currency: "EUR"}
-		if err := (&Core{Node: server}).planNight(admin, server.Core.Propose, night); err != nil {
+		if err := (&Core{Node: server}).planNight(admin, nightRequest{night}); err != nil {
 			t.Error(err)
 		}
 	})

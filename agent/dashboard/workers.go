@@ -14,7 +14,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
-	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -118,15 +117,15 @@ func SetProgress(row *status.Job, workers []status.Worker, j *jobs.Job) {
 }
 
 // commandWorker asks the node of a worker to do something with it, and enters who asked.
-func (v *Core) commandWorker(ctx context.Context, p peer.Proposals, actor string, a status.Action) error {
+func (v *Core) commandWorker(ctx context.Context, a workerRequest) error {
 	node, err := v.nodeOf(a.Worker)
 	if err != nil {
 		return err
 	}
-	if err := gpus.Command(ctx, v.Node.Client, node, a.Worker, a.Verb, actor); err != nil {
+	if err := gpus.Command(ctx, v.Node.Client, node, a.Worker, a.Verb, cluster.Actor(ctx)); err != nil {
 		return err
 	}
-	return cluster.Commit(ctx, p, state.Asked(a.Worker, strings.TrimSuffix(string(a.Verb), "-worker")))
+	return v.commit(ctx, state.Asked(a.Worker, strings.TrimSuffix(string(a.Verb), "-worker")))
 }
 
 // nodeOf finds the node that a worker is of, by what the nodes report.
@@ -151,11 +150,11 @@ func (v *Core) Printed(ctx context.Context, id cluster.WorkerID, lines int) (out
 }
 
 // drainWithin tells a node to give its jobs back after a while, or not to.
-func (v *Core) drainWithin(ctx context.Context, n state.Node, actor string, a status.Action) error {
+func (v *Core) drainWithin(ctx context.Context, n state.Node, a drainRequest) error {
 	if !n.HasRole(cluster.GPU) {
 		return nil
 	}
-	err := gpus.Drain(ctx, v.Node.Client, n.ID, a.Within, a.Verb == status.UndrainNode, actor)
+	err := gpus.Drain(ctx, v.Node.Client, n.ID, a.Within, a.Verb == status.UndrainNode, cluster.Actor(ctx))
 	if a.Verb == status.UndrainNode && cluster.CodeOf(err) == cluster.Unavailable {
 		return nil // it is not there: it starts without
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/agent/reports"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -41,8 +41,12 @@ func RoomWithGateway(cfg *config.Config, n *node.Node, view func() status.View, 
 type Checker func(context.Context) status.Checkup
 
 // Room returns the route that runs the checks.
-func (check Checker) Room() ui.Room {
-	return ui.Room{"GET /api/doctor": site.Asked(func(ctx context.Context, _ struct{}) (status.Checkup, error) { return check(ctx), nil })}
+func (check Checker) Room() ui.Room { return check.Operations().Room() }
+
+// Operations returns the readiness check.
+func (check Checker) Operations() api.Table {
+	run := func(ctx context.Context) (status.Checkup, error) { return check(ctx), nil }
+	return api.Table{api.Op("doctor.run", "GET /api/doctor", api.Machines, api.Get(run), "Run the readiness check.")}
 }
 
 // NewChecker returns a running agent's Checker, and lets servers examine this machine.

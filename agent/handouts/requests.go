@@ -8,8 +8,9 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -35,33 +36,27 @@ func serve(s *peer.Server, d *Desk) {
 // AtGateway asks the nearest gateway.
 type AtGateway func(ctx context.Context, v peer.Verb, in, out any) error
 
-// Room is what the dashboard asks, and the command line:
-//
-//	GET  api/workflows  those of the instructor's ComfyUI, the newest first
-//	POST api/handout    one of them, or one that comes along, to people
-func Room(at AtGateway) ui.Room {
-	return ui.Room{
-		"GET /api/workflows": func(w http.ResponseWriter, r *http.Request) {
-			all := []userdata.Workflow{}
-			answer(w, &all, at(r.Context(), verbList, struct{}{}, &all))
-		},
-		"POST /api/handout": func(w http.ResponseWriter, r *http.Request) {
-			var out Given
-			in, err := readAsk(w, r)
-			if err == nil {
-				err = at(r.Context(), verbGive, in, &out)
-			}
-			answer(w, &out, err)
-		},
-	}
-}
+// Room returns the dashboard's routes from Operations.
+func Room(at AtGateway) ui.Room { return Operations(at).Room() }
 
-func answer(w http.ResponseWriter, out any, err error) {
-	if err != nil {
-		site.Refuse(w, err)
-		return
+// Operations returns those for sending workflows to the class.
+func Operations(at AtGateway) api.Table {
+	list := func(ctx context.Context) ([]userdata.Workflow, error) {
+		all := []userdata.Workflow{}
+		err := at(ctx, verbList, struct{}{}, &all)
+		return all, err
 	}
-	site.Answer(w, http.StatusOK, out)
+	send := func(ctx context.Context, r Request) (out Given, _ error) {
+		in, err := askOf(ctx, r)
+		if err == nil {
+			err = at(ctx, verbGive, in, &out)
+		}
+		return out, err
+	}
+	return api.Table{
+		api.Op("handouts.workflows", "GET /api/workflows", api.Staff, api.Get(list), "List the instructor's saved workflows, newest first."),
+		api.Op("handouts.send", "POST /api/handout", api.Staff, api.Decoded(readRequest, send), "Send a workflow to participants.", &classroom.HandOut{}),
+	}
 }
 
 // Request is the body of POST api/handout. The workflow is From, Workflow, File or in Picture.
@@ -115,12 +110,8 @@ func readRequest(w http.ResponseWriter, r *http.Request) (in Request, err error)
 	return in, nil
 }
 
-func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
-	in, err := readRequest(w, r)
-	if err != nil {
-		return ask{}, err
-	}
-	actor := cluster.Actor(r.Context())
+func askOf(ctx context.Context, in Request) (ask, error) {
+	actor := cluster.Actor(ctx)
 	if actor == "" {
 		return ask{}, cluster.Errorf(cluster.Unauthorized, "sign in first")
 	}

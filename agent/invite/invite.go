@@ -10,7 +10,6 @@ import (
 	"context"
 	_ "embed"
 	"maps"
-	"net/http"
 	"path"
 	"regexp"
 	"slices"
@@ -19,11 +18,12 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -69,7 +69,10 @@ type offer struct {
 }
 
 // Room adds the desk to its node, and is what the page and the command line ask.
-func (d *Desk) Room() ui.Room {
+func (d *Desk) Room() ui.Room { return d.Operations().Room() }
+
+// Operations registers the peer handler, and returns the operations for adding machines.
+func (d *Desk) Operations() api.Table {
 	d.Binaries.archive = archiveDir(d.Config.StateDir)
 	peer.Handle(d.Node.Server, verbOffer, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (offer, error) {
 		door, err := d.Door()
@@ -82,22 +85,23 @@ func (d *Desk) Room() ui.Room {
 		}
 		return offer{door, digests}, nil
 	})
-	return ui.Room{"POST /api/invite": site.Asked(d.invite), "POST /api/node/invite": d.serveKey}
+	return api.Table{
+		api.Op("machines.add", "POST /api/invite", api.Machines, api.JSON(d.invite), "Create a setup script for a machine.", &catalogue.Put{}),
+		api.Op("machines.create-key", "POST /api/node/invite", api.Machines, api.JSON(d.createKey), "Create only a key and a join command."),
+	}
 }
 
-// serveKey answers with a key and a join command only. Unlike invite it needs no gateway and
-// requests no models. The key's lifetime is the query parameter ttl.
-func (d *Desk) serveKey(w http.ResponseWriter, r *http.Request) {
-	var out Invitation
-	ttl, err := d.check(r.URL.Query().Get("ttl"))
-	if err == nil {
-		out, err = d.mint(r.Context(), ttl)
-	}
+type keyRequest struct {
+	Lifetime string `query:"ttl"` // 24h by default
+}
+
+// createKey needs no gateway and requests no models, unlike invite.
+func (d *Desk) createKey(ctx context.Context, in keyRequest) (Invitation, error) {
+	ttl, err := d.check(in.Lifetime)
 	if err != nil {
-		site.Refuse(w, err)
-		return
+		return Invitation{}, err
 	}
-	site.Answer(w, http.StatusOK, out)
+	return d.mint(ctx, ttl)
 }
 
 // check reports why no machine can be invited now, or returns the parsed lifetime of its key.

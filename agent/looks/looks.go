@@ -7,11 +7,10 @@ package looks
 import (
 	"context"
 	"fmt"
-	"net/http"
 
 	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -28,21 +27,17 @@ type Look struct {
 }
 
 // Room is what the dashboard's page asks.
-func Room(a *admin.API, n *node.Node) ui.Room {
-	look := func(w http.ResponseWriter, r *http.Request) {
-		var l Look
-		err := site.Decode(w, r, &l)
-		if err == nil {
-			l, err = at(r.Context(), a, n.Core, a.Username(l.User))
-		}
-		if err != nil {
-			site.Refuse(w, err)
-			return
-		}
-		site.Answer(w, http.StatusOK, l)
+func Room(a *admin.API, n *node.Node) ui.Room { return Operations(a, n).Room() }
+
+// Operations returns those that issue read-only links.
+func Operations(a *admin.API, n *node.Node) api.Table {
+	look := func(ctx context.Context, in Look) (Look, error) { return at(ctx, a, n.Core, a.Username(in.User)) }
+	projector := func(ctx context.Context, _ struct{}) (projectorLink, error) { return newProjectorLink(ctx, a) }
+	return api.Table{
+		api.Op("class.view-workspace", "POST /api/look", api.Staff, api.JSON(look), "Get a link to a user's workspace, or ask for their consent.", &classroom.LookAt{}),
+		api.Op("shares.projector", "POST /api/projector", api.Staff, api.JSON(projector),
+			"Create a projector link. Its fragment is the pass parameter of the gateway's GET /workshop/projector/playlist and /workshop/projector/clips/{id}."),
 	}
-	projector := site.Asked(func(ctx context.Context, _ struct{}) (projectorLink, error) { return newProjectorLink(ctx, a) })
-	return ui.Room{"POST /api/look": look, "POST /api/projector": projector}
 }
 
 // at notes a look at a user's ComfyUI and opens it, or asks them.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -22,22 +23,35 @@ import (
 
 // do runs at the leader. It answers with the models that the action was about, as they are after it.
 func (m *Models) do(ctx context.Context, a status.ModelAction) (status.Models, error) {
-	if a.Verb == "terms" {
-		a.Terms.Country = strings.ToUpper(a.Terms.Country)
-		err := m.commit(ctx, &catalogue.SetTerms{Terms: a.Terms})
-		return m.view(), err
+	op, known := m.actions().Find(a.Verb)
+	if !known {
+		return status.Models{}, cluster.Errorf(cluster.Invalid, "unknown model action %.40q", a.Verb)
 	}
+	return api.Call[status.Models](ctx, op, a)
+}
+
+func (m *Models) setTerms(ctx context.Context, in termsRequest) (status.Models, error) {
+	in.Terms.Country = strings.ToUpper(in.Terms.Country)
+	err := m.commit(ctx, &catalogue.SetTerms{Terms: in.Terms})
+	return m.view(), err
+}
+
+// modelFunc applies an action to one model.
+type modelFunc func(context.Context, status.ModelAction, status.Model) error
+
+// forEach applies a function to the models that an action names. A nil function only lists them.
+func (m *Models) forEach(ctx context.Context, a status.ModelAction, apply modelFunc) (status.Models, error) {
 	out := m.view()
 	a, err := m.resolve(ctx, a, out.Models)
 	if err != nil {
 		return status.Models{}, err
 	}
 	chosen, err := choose(out.Models, a)
-	if err != nil || a.Verb == "show" {
+	if err != nil || apply == nil {
 		return status.Models{Models: chosen, Terms: out.Terms}, err
 	}
 	for _, one := range chosen {
-		if err := m.doWith(ctx, a, one); err != nil {
+		if err := apply(ctx, a, one); err != nil {
 			return out, err
 		}
 	}
@@ -182,55 +196,42 @@ func placeable(id catalogue.ID) error {
 	return id.Check()
 }
 
-func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Model) error {
-	edit := func(deed catalogue.Deed, change func(*catalogue.Model)) error {
-		return m.edit(ctx, one.ID, deed, change)
+func (m *Models) keepOne(ctx context.Context, _ status.ModelAction, one status.Model) error {
+	if one.SHA256 == "" && !one.Inert() {
+		return errPickle(one.ID)
 	}
-	switch a.Verb {
-	case "fetch":
-		return m.fetch(ctx, a, one.ID)
-	case "prefetch":
-		return m.prefetch(ctx, one, a.First)
-	case "cancel":
-		return edit(catalogue.Cancelled, func(row *catalogue.Model) { row.Wanted = 0 })
-	case "verify":
-		return edit(catalogue.Verified, func(row *catalogue.Model) { row.Verify = time.Now().UnixMicro() })
-	case "keep":
-		if one.SHA256 == "" && !one.Inert() {
-			return errPickle(one.ID)
-		}
-		return edit(catalogue.Stored, func(row *catalogue.Model) { row.Keep = true })
-	case "accept":
-		c, err := agreed(one)
-		if err != nil {
-			return err
-		}
-		return edit(catalogue.Accepted, func(row *catalogue.Model) {
-			if row.SHA256 != "" && row.SHA256 != c.SHA256 || row.Size > 0 && row.Size != c.Size { // its link has other bytes
-				row.Link, row.Pinned, row.Kept = "", "", false
-			}
-			row.Size, row.SHA256, row.Witness = c.Size, c.SHA256, catalogue.ByInstructor
-			row.Overrule()
-		})
-	case "share":
-		return m.share(ctx, one)
-	case "rm":
-		if one.Breaks != "" && !a.Force {
-			return cluster.Errorf(cluster.Conflict, "%s was not removed. %s To remove it anyway, add --force.", one.Name, one.Breaks)
-		}
-		if one.Owner != "" {
-			return m.commit(ctx, &catalogue.Put{Model: one.Model, Drop: true, Deed: catalogue.Removed})
-		}
-		m.dispatcher.Removing(one.ID)
-		return edit(catalogue.Removed, func(row *catalogue.Model) {
-			row.Wanted, row.Keep, row.Kept, row.Remove = 0, false, false, nil
-			forgetFile(row)
-			for _, c := range one.Copies {
-				row.Remove = append(row.Remove, c.Node)
-			}
-		})
+	return m.edit(ctx, one.ID, catalogue.Stored, func(row *catalogue.Model) { row.Keep = true })
+}
+
+func (m *Models) acceptOne(ctx context.Context, _ status.ModelAction, one status.Model) error {
+	c, err := agreed(one)
+	if err != nil {
+		return err
 	}
-	return cluster.Errorf(cluster.Invalid, "unknown model action %.40q", a.Verb)
+	return m.edit(ctx, one.ID, catalogue.Accepted, func(row *catalogue.Model) {
+		if row.SHA256 != "" && row.SHA256 != c.SHA256 || row.Size > 0 && row.Size != c.Size { // its link has other bytes
+			row.Link, row.Pinned, row.Kept = "", "", false
+		}
+		row.Size, row.SHA256, row.Witness = c.Size, c.SHA256, catalogue.ByInstructor
+		row.Overrule()
+	})
+}
+
+func (m *Models) removeOne(ctx context.Context, a status.ModelAction, one status.Model) error {
+	if one.Breaks != "" && !a.Force {
+		return cluster.Errorf(cluster.Conflict, "%s was not removed. %s To remove it anyway, add --force.", one.Name, one.Breaks)
+	}
+	if one.Owner != "" {
+		return m.commit(ctx, &catalogue.Put{Model: one.Model, Drop: true, Deed: catalogue.Removed})
+	}
+	m.dispatcher.Removing(one.ID)
+	return m.edit(ctx, one.ID, catalogue.Removed, func(row *catalogue.Model) {
+		row.Wanted, row.Keep, row.Kept, row.Remove = 0, false, false, nil
+		forgetFile(row)
+		for _, c := range one.Copies {
+			row.Remove = append(row.Remove, c.Node)
+		}
+	})
 }
 
 func errPickle(id catalogue.ID) error {

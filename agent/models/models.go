@@ -28,7 +28,6 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -37,7 +36,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/library"
 	"github.com/ahelme/comfyume/roles/library/dispatch"
-	"github.com/ahelme/comfyume/ui"
 )
 
 const (
@@ -114,25 +112,6 @@ func (m *Models) atLeader(ctx context.Context, v peer.Verb, in, out any) error {
 	return m.node.Lead.Do(ctx, func(ctx context.Context, leader cluster.NodeID, _ bool) error {
 		return m.node.Client.Call(ctx, leader, v, in, out)
 	})
-}
-
-// Room is what the dashboard's page and the command line ask.
-func (m *Models) Room() ui.Room {
-	answer := func(w http.ResponseWriter, r *http.Request) {
-		a, out, err := status.ModelAction{Verb: "show"}, status.Models{}, error(nil)
-		if r.Method == http.MethodPost {
-			err = site.Decode(w, r, &a)
-		}
-		if err == nil {
-			out, err = m.Do(r.Context(), a)
-		}
-		if err != nil {
-			site.Refuse(w, err)
-			return
-		}
-		site.Answer(w, http.StatusOK, out)
-	}
-	return ui.Room{"GET /api/models": answer, "POST /api/models": answer}
 }
 
 // Library makes this machine's, with the ways to other nodes filled in.

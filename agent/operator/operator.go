@@ -6,6 +6,7 @@
 //	setup/       first jobs, ComfyUI's version     rehearsal/   every template on every machine
 //	packs/       custom nodes                      day/         the timetable and money
 //	capacity.go  the capacity controller's inputs  failures.go  tasks that keep failing
+//	operations.go  the admin API's operations
 package operator
 
 import (
@@ -14,16 +15,14 @@ import (
 	"encoding/json"
 	"log/slog"
 	"maps"
-	"net/http"
-	"path"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
@@ -34,7 +33,6 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/setup"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -42,7 +40,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu/install"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // desk is one duty of the leader. Its methods may be called at the same time.
@@ -123,16 +120,6 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	return o
 }
 
-// Room is what the dashboard's page and the command line ask.
-func (o *Operator) Room() ui.Room {
-	return ui.Room{"POST /api/plan": site.Asked(o.Do), "GET /api/plan": func(w http.ResponseWriter, r *http.Request) {
-		site.Asked(func(ctx context.Context, a status.Order) (status.Plan, error) {
-			a.Zone, _ = strconv.Atoi(r.URL.Query().Get("zone")) // else UTC
-			return o.Do(ctx, a)
-		})(w, r)
-	}}
-}
-
 // Do has the leader carry out an order, audited under the actor of ctx.
 func (o *Operator) Do(ctx context.Context, a status.Order) (out status.Plan, err error) {
 	if o.node.Core == nil {
@@ -156,21 +143,22 @@ func (o *Operator) atLeader(ctx context.Context, v peer.Verb, in, out any) error
 
 var errFollows = cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 
-func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) (_ []byte, err error) {
+func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) ([]byte, error) {
 	if !o.node.Core.Raft.Leads() {
 		return nil, errFollows
 	}
-	plan := status.Plan{Machines: []status.SetUp{}, Packs: []status.AskedPack{}, Environments: []status.Environment{}, Steps: []status.Step{}}
-	switch ctx = cluster.ActedBy(ctx, in.Actor); in.Verb {
-	case "":
-	case "pack/ask": // harmless when repeated, and it may wait for the registry
-		plan.RequestedPack, plan.Words, err = o.packs.Ask(ctx, in.Order)
-	default:
-		plan.Words, err = o.once(ctx, in)
+	op, known := o.orders(in.ID).Find(in.Verb)
+	if !known {
+		return nil, world.Unknown(in.Order)
 	}
+	if err := checkIgnored(op, in.Order); err != nil {
+		return nil, err
+	}
+	plan, err := api.Call[status.Plan](cluster.ActedBy(ctx, in.Actor), op, in.Order)
 	if err != nil {
 		return nil, err
 	}
+	plan.Machines, plan.Packs, plan.Environments, plan.Steps = []status.SetUp{}, []status.AskedPack{}, []status.Environment{}, []status.Step{}
 	for name, d := range o.desks {
 		if in.User == "" || name == "pack" {
 			d.Show(&plan, in.Order)
@@ -179,18 +167,8 @@ func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) (_ []byte, er
 	return json.Marshal(plan)
 }
 
-func (o *Operator) once(ctx context.Context, in order) (_ string, err error) {
-	d := o.desks[path.Dir(in.Verb)]
-	switch {
-	case d == nil:
-		return "", world.Unknown(in.Order)
-	case path.Dir(in.Verb) == "renting": // harmless when repeated, and it may wait for Verda
-		return d.Do(capacity.WithOrderID(ctx, in.ID), in.Order)
-	case in.Verb == status.VerbStartCheck: // likewise
-		return o.rentCheck.Start(ctx, in.ID, in.Order)
-	case path.Dir(in.Verb) == "rent-check":
-		return d.Do(ctx, in.Order)
-	}
+// once gives an order to a desk, unless it is the last order again.
+func (o *Operator) once(ctx context.Context, d desk, in order) (_ string, err error) {
 	o.doing.Lock()
 	defer o.doing.Unlock()
 	if o.last.ID != in.ID {

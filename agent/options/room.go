@@ -1,13 +1,14 @@
 package options
 
 import (
-	"net/http"
+	"context"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
-	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/ui"
 )
 
@@ -16,40 +17,29 @@ type Listed struct {
 	Settings []Setting `json:"settings"`
 }
 
-// Room answers the page and the command line:
-//
-//	GET  /api/settings                 the list
-//	POST /api/settings {"key","value"} changes one and answers the list; "" = back to what nodes were started with
-func (o *Options) Room() ui.Room {
-	return ui.Room{
-		"GET /api/settings": func(w http.ResponseWriter, _ *http.Request) { o.answer(w, o.here()) },
-		"POST /api/settings": func(w http.ResponseWriter, r *http.Request) {
-			var in struct {
-				Key   string `json:"key"`
-				Value string `json:"value"`
-			}
-			err := o.here()
-			if err == nil {
-				err = site.Decode(w, r, &in)
-			}
-			if err == nil {
-				err = o.Set(r.Context(), in.Key, strings.TrimSpace(in.Value))
-			}
-			o.answer(w, err)
-		},
-	}
+type change struct {
+	Key   string `json:"key"`
+	Value string `json:"value"` // empty restores the value that the machines were started with
 }
 
-func (o *Options) answer(w http.ResponseWriter, err error) {
-	if err != nil {
-		site.Refuse(w, err)
-		return
+// Operations returns those for the workshop settings.
+func (o *Options) Operations() api.Table {
+	list := func(context.Context) (Listed, error) { return Listed{o.List()}, nil }
+	set := func(ctx context.Context, in change) (Listed, error) {
+		err := o.Set(ctx, in.Key, strings.TrimSpace(in.Value))
+		return Listed{o.List()}, err
 	}
-	site.Answer(w, http.StatusOK, Listed{o.List()})
+	return api.Table{
+		api.Op("settings.list", "GET /api/settings", api.Settings, api.Get(list), "List the workshop settings."),
+		api.Op("settings.set", "POST /api/settings", api.Settings, api.JSON(set), "Change one setting.", &state.SetOption{}),
+	}.Requiring(o.here)
 }
+
+// Room returns the dashboard's routes from Operations.
+func (o *Options) Room() ui.Room { return o.Operations().Room() }
 
 // here refuses on a node without the table.
-func (o *Options) here() error {
+func (o *Options) here(context.Context) error {
 	if n := o.node.Load(); n == nil || n.Core == nil {
 		return cluster.Errorf(cluster.Forbidden, "Workshop settings aren't available on a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	}

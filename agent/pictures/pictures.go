@@ -14,21 +14,6 @@
 //
 // Gateways hear what all jobs say and keep the files, so they answer; other nodes that
 // hold the table ask one of them.
-//
-//	GET api/pictures              frames: a length, {"user","kind","prompt_id","at"}, a length, a picture
-//	GET api/results?of=USER       [{"prompt_id","title","ended","files":[File]}]
-//	GET api/result?id=ID[&w=640]  the file, or a picture of it at most so many pixels wide and high
-//	GET api/result?id=ID&proxy=1  its proxy, for formats that browsers cannot show
-//	GET api/result?id=ID&play=1   a video with its index at the front
-//	GET api/result?facts=1&id=ID  its prompt and seed, if staff may see them (facts.go); share=ID instead for a shared take
-//	GET api/template/thumbnail?id=SUM  a template's thumbnail (thumbnail.go)
-//	POST api/playback             {"user"[,"ticket"]} issues or renews a {"ticket"}
-//	POST api/playback             {"shared":true[,"ticket"]} does so for takes shared with staff: playback?ticket=T&share=ID
-//	POST api/playback/end         {"ticket"} revokes it
-//	GET playback?ticket=T&id=ID   like api/result, with the ticket in place of a sign-in
-//
-// Lengths are 4 bytes, big-endian. A picture of no bytes takes the last one of that user
-// away; with no user it says that the line is there.
 package pictures
 
 import (
@@ -38,11 +23,9 @@ import (
 
 	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/roles/picture"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // Pictures answers for one node.
@@ -72,37 +55,10 @@ func New(n *node.Node) *Pictures {
 	return p
 }
 
-// Room is what the dashboard's page asks for.
-func (p *Pictures) Room() ui.Room {
-	return ui.Room{
-		"GET /api/pictures":           p.room(p.show),
-		"GET /api/results":            p.room(p.results),
-		"GET /api/result":             p.room(p.result),
-		"GET /api/shares/media":       p.room(p.sharedMedia),
-		"GET /api/shares/markers":     p.room(p.sharedMarkers),
-		"GET /api/template/thumbnail": p.room(p.templateThumbnail),
-		"POST /api/playback":          p.room(p.issueTicket),
-		"POST /api/playback/end":      site.Asked(p.revokeTicket),
-		"GET /" + ui.PlaybackPath:     p.room(p.playback),
-	}
-}
-
 var (
 	errGuest     = cluster.Errorf(cluster.Forbidden, "Previews and results aren't available on a GPU-only machine. Open the dashboard on a server.")
 	errNoGateway = cluster.Errorf(cluster.Unavailable, "Previews and results are unavailable until the workshop's web server is back online.")
 )
-
-func (p *Pictures) room(f func(w http.ResponseWriter, r *http.Request) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		err := error(errGuest)
-		if p.node.Core != nil {
-			err = f(w, r)
-		}
-		if err != nil {
-			site.Refuse(w, err)
-		}
-	}
-}
 
 // show answers here if this node has a gateway, else with what another says.
 func (p *Pictures) show(w http.ResponseWriter, r *http.Request) error {

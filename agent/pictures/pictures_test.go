@@ -71,7 +71,7 @@ func (s *shop) start(c *nodetest.Cluster, name, roles string) {
 		p = pictures.New(n)
 		p.Shared = review.New(n, "admin")
 		s.nodes[name], s.rooms[name] = n, p.Room()
-		maps.Copy(s.rooms[name], p.Shared.Room())
+		maps.Copy(s.rooms[name], p.Shared.Operations().Room())
 	})
 	if strings.Contains(roles, "gateway") {
 		n.Hear(p.Hear)

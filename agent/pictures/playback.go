@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 )
@@ -81,28 +80,20 @@ func (s *ticketStore) revoke(ticket string) {
 
 // issueTicket issues a ticket or renews the given one. A renewal also restores a ticket that this node
 // does not know, so a page's URLs work again after a laptop wakes or another gateway takes over.
-func (p *Pictures) issueTicket(w http.ResponseWriter, r *http.Request) error {
-	var in ticketMessage
-	if err := site.Decode(w, r, &in); err != nil {
-		return err
-	}
+func (p *Pictures) issueTicket(ctx context.Context, in ticketMessage) (ticketMessage, error) {
 	if in.Ticket == "" {
 		in.Ticket = rand.Text()
 	}
 	if !ticketFormat.MatchString(in.Ticket) {
-		return cluster.Errorf(cluster.Invalid, "This playback link is invalid.")
+		return in, cluster.Errorf(cluster.Invalid, "This playback link is invalid.")
 	}
 	in.User = p.username(in.User)
 	if in.Shared {
 		in.User = ""
-	} else if err := p.authorize(r.Context(), in.User); err != nil {
-		return err
+	} else if err := p.authorize(ctx, in.User); err != nil {
+		return in, err
 	}
-	if err := p.tickets.put(in.Ticket, cluster.Actor(r.Context()), in.User); err != nil {
-		return err
-	}
-	site.Answer(w, http.StatusOK, in)
-	return nil
+	return in, p.tickets.put(in.Ticket, cluster.Actor(ctx), in.User)
 }
 
 func (p *Pictures) revokeTicket(_ context.Context, in ticketMessage) (struct{}, error) {

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -55,13 +54,16 @@ type File struct {
 }
 
 // results answers what somebody's jobs have made, newest first.
-func (p *Pictures) results(w http.ResponseWriter, r *http.Request) error {
-	u := p.username(cluster.User(r.URL.Query().Get("of")))
-	if err := p.authorize(r.Context(), u); err != nil {
-		return err
+func (p *Pictures) results(ctx context.Context, in resultsRequest) ([]Result, error) {
+	u := p.username(in.Of)
+	if err := p.authorize(ctx, u); err != nil {
+		return nil, err
 	}
-	site.Answer(w, http.StatusOK, p.of(u))
-	return nil
+	return p.of(u), nil
+}
+
+type resultsRequest struct {
+	Of cluster.User `query:"of"`
 }
 
 // username returns the existing username that typed means, ignoring letter case.

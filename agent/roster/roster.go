@@ -6,12 +6,6 @@
 //
 //	roster.go  the requests    list.go  who gets which account    accounts.go  which accounts exist
 //	assistants.go  the instructor's assistants
-//
-//	POST api/people/preview {"text":"Name\nMara Lindqvist"}              Preview of a List
-//	POST api/people {"people":[{"title":"Mara Lindqvist","name":""}]}    Cards of the new ones
-//	POST api/cards  {"users":["user021"],"keep":true}                    Cards; with keep the password stays
-//	POST api/rename {"user":"user021","title":"Mara"}
-//	POST api/remove {"user":"user021","files":true}
 package roster
 
 import (
@@ -23,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/classlist"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -55,14 +50,28 @@ type Roster struct {
 }
 
 // New is what the page and the command line ask.
-func New(cfg Config) ui.Room {
-	r := &Roster{cfg: cfg}
-	return ui.Room{
-		"POST /api/people": answer(r, r.add), "POST /api/people/preview": answer(r, r.preview),
-		"POST /api/cards": answer(r, r.cards), "POST /api/rename": answer(r, r.rename), "POST /api/remove": answer(r, r.remove),
-		"GET /api/assistants": answer(r, r.assistants), "POST /api/assistants": answer(r, r.addAssistant),
-		"POST /api/assistants/reset": answer(r, r.resetAssistant), "POST /api/assistants/remove": answer(r, r.removeAssistant),
-	}
+func New(cfg Config) ui.Room { return Operations(cfg).Room() }
+
+// Operations returns those for participants' and assistants' accounts.
+func Operations(cfg Config) api.Table {
+	r, staff := &Roster{cfg: cfg}, api.Instructor("manage assistants")
+	return api.Table{
+		api.Op("people.add", "POST /api/people", api.Accounts, api.Decoded(readList, r.add),
+			"Add participants, and return their sign-in cards.", &people.GiveCard{}, &people.Call{}, &people.Remove{}),
+		api.Op("people.preview", "POST /api/people/preview", api.Accounts, api.Decoded(readList, r.preview), "Say what adding a class list would do."),
+		api.Op("people.cards", "POST /api/cards", api.Passes, api.JSON(r.cards), "Create new sign-in cards, with new passwords unless keep is set.", &people.GiveCard{}),
+		api.Op("people.rename", "POST /api/rename", api.Accounts, api.JSON(r.rename), "Change a display name.", &people.Call{}),
+		api.Op("people.remove", "POST /api/remove", api.Accounts, api.JSON(r.remove), "Remove a participant, and optionally their files.", &people.Remove{}, &state.SetPause{}),
+		api.Op("assistants.list", "GET /api/assistants", staff, api.JSON(r.assistants), "List the assistants."),
+		api.Op("assistants.add", "POST /api/assistants", staff, api.JSON(r.addAssistant), "Add an assistant. The title, which is their display name, is required.", &people.PutAssistant{}),
+		api.Op("assistants.reset", "POST /api/assistants/reset", staff, api.JSON(r.resetAssistant), "Give an assistant a new password and card.", &people.PutAssistant{}),
+		api.Op("assistants.remove", "POST /api/assistants/remove", staff, api.JSON(r.removeAssistant), "Remove an assistant.", &people.RemoveAssistant{}),
+	}.Requiring(func(context.Context) error {
+		if cfg.Tables == nil {
+			return cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine, so it cannot change the workshop; use a server instead (%s)", cure.SeeNodes.Say())
+		}
+		return nil
+	})
 }
 
 // most is how many people one request may be about: their passwords take a slow machine half
@@ -90,9 +99,9 @@ type List struct {
 	Text    string `json:"text,omitempty"`
 	File    []byte `json:"file,omitempty"`
 	Columns []int  `json:"columns,omitempty"`
-	// Returning is ChoiceRestore or ChoiceNew for everyone who has a removed account's name.
-	// Choices overrides it by display name, and also takes ChoiceSkip, ChoiceAdd and
-	// "restore:USERNAME". For a name that is listed more than once, the key is Planned.Key.
+	// Returning is "restore" or "new" for everyone who has a removed account's name.
+	// Choices overrides it by display name, and also takes "skip", "add" and
+	// "restore:USERNAME". For a name that is listed more than once, use its key from the preview.
 	Returning string            `json:"returning,omitempty"`
 	Choices   map[string]string `json:"choices,omitempty"`
 	// Named people take over unused default accounts, unless KeepUnused is set.
@@ -124,42 +133,17 @@ type Cards struct {
 	Removed []cluster.User `json:"removed,omitempty"` // unused default accounts
 }
 
-// answer reads a request, has it done and writes what came of it.
-func answer[In, Out any](r *Roster, do func(context.Context, In) (Out, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, req *http.Request) {
-		var in In
-		var out Out
-		err := decode(w, req, &in)
-		if err == nil && r.cfg.Tables == nil {
-			err = cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine, so it cannot change the workshop; use a server instead (%s)", cure.SeeNodes.Say())
-		}
-		if err == nil {
-			out, err = do(req.Context(), in)
-		}
-		if err != nil {
-			site.Refuse(w, err)
-			return
-		}
-		site.Answer(w, http.StatusOK, out)
-	}
-}
-
-// decode reads a request. A List can be larger than other requests, because it can hold a file.
-func decode(w http.ResponseWriter, req *http.Request, into any) error {
-	if req.Method != http.MethodPost {
-		return nil
-	}
-	if _, isList := into.(*List); !isList {
-		return site.Decode(w, req, into)
-	}
+// readList has a higher limit than other requests, because a List can hold a file.
+func readList(w http.ResponseWriter, req *http.Request) (in List, _ error) {
 	raw, err := io.ReadAll(http.MaxBytesReader(w, req.Body, 2*MaxFile))
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return classlist.ErrTooLarge
+		return in, classlist.ErrTooLarge
 	}
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "invalid request: it is incomplete")
+		return in, cluster.Errorf(cluster.Invalid, "invalid request: it is incomplete")
 	}
-	return site.Unmarshal(raw, into)
+	err = site.Unmarshal(raw, &in)
+	return in, err
 }
 
 func (r *Roster) add(ctx context.Context, in List) (Cards, error) {

@@ -8,14 +8,14 @@ import (
 
 // The kinds of the commands that decide how a template works on the Film page, since level 14.
 const (
-	KindSetTemplateCapture  cluster.Kind = 519
-	KindSetTemplatePurpose  cluster.Kind = 520
-	KindSetTemplateSettings cluster.Kind = 521
+	kindSetTemplateCapture  cluster.Kind = 519
+	kindSetTemplatePurpose  cluster.Kind = 520
+	kindSetTemplateSettings cluster.Kind = 521
 )
 
 // Limits on these commands, in characters.
 const (
-	MaxTemplatePurpose = 40
+	maxTemplatePurpose = 40
 	MaxCaptureFailure  = 300
 )
 
@@ -48,13 +48,13 @@ type SetTemplateSettings struct {
 }
 
 // Kind of SetTemplateCapture.
-func (SetTemplateCapture) Kind() cluster.Kind { return KindSetTemplateCapture }
+func (SetTemplateCapture) Kind() cluster.Kind { return kindSetTemplateCapture }
 
 // Kind of SetTemplatePurpose.
-func (SetTemplatePurpose) Kind() cluster.Kind { return KindSetTemplatePurpose }
+func (SetTemplatePurpose) Kind() cluster.Kind { return kindSetTemplatePurpose }
 
 // Kind of SetTemplateSettings.
-func (SetTemplateSettings) Kind() cluster.Kind { return KindSetTemplateSettings }
+func (SetTemplateSettings) Kind() cluster.Kind { return kindSetTemplateSettings }
 
 func (c *SetTemplateCapture) plan(t *Table, now int64, _ string) (func() any, error) {
 	next := c.Capture
@@ -77,8 +77,8 @@ func (c *SetTemplateCapture) plan(t *Table, now int64, _ string) (func() any, er
 }
 
 func (c *SetTemplatePurpose) plan(t *Table, _ int64, _ string) (func() any, error) {
-	if utf8.RuneCountInString(c.Purpose) > MaxTemplatePurpose {
-		return nil, cluster.Errorf(cluster.Invalid, "A template's purpose can be up to %d characters long.", MaxTemplatePurpose)
+	if utf8.RuneCountInString(c.Purpose) > maxTemplatePurpose {
+		return nil, cluster.Errorf(cluster.Invalid, "A template's purpose can be up to %d characters long.", maxTemplatePurpose)
 	}
 	return t.planListing(c.Name, func(l *Listing) { l.Purpose = c.Purpose })
 }

@@ -11,7 +11,7 @@ var (
 		Code: "course-overdue", Level: status.Warn, Notify: "course-end", Title: "Course end date has passed",
 		Summary: "The course was due to end on {value}, and participants can still run jobs.",
 		Advice:  "End the course or change its end date. Nothing changes until you do.",
-		Admin:   cure.EndCourse, Button: action("edit-course", "Change dates"), Alternative: action("end-course", "End course"),
+		Admin:   cure.EndCourse, Button: action("edit-course", "course.edit", "Change dates"), Alternative: action("end-course", "course.end", "End course"),
 	})
 	ArchiveNeedsBackups = declare(Kind{
 		Code: "archive-needs-backups", Level: status.Warn, Notify: "course-archive", Title: "Course can't be archived",

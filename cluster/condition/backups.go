@@ -58,6 +58,6 @@ func restoreTestDue(code, summary string) *Kind {
 	return declare(Kind{
 		Code: code, Level: status.Warn, Steps: []string{"drill"}, Check: "backups",
 		Title: "Restore test due", Summary: summary, Advice: "Test a restore with your latest recovery kit.",
-		Admin: cure.TestRestore, Button: action("test-restore", "Test restore"),
+		Admin: cure.TestRestore, Button: action("test-restore", "backups.test-restore", "Test restore"),
 	})
 }

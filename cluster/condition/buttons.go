@@ -2,8 +2,11 @@ package condition
 
 import "github.com/ahelme/comfyume/cluster/status"
 
-// action returns a button that runs one of the actions in ui/assets/js/views/fixes.js on the subject.
-func action(name, label string) status.Button { return status.Button{Action: name, Label: label} }
+// action returns a button that leads to an operation of the admin API, or to none if that is "". name is
+// the function in ui/assets/js/views/fixes.js that asks for any details and calls it on the subject.
+func action(name, operation, label string) status.Button {
+	return status.Button{Action: name, Operation: operation, Label: label}
+}
 
 // open returns a button that shows a page, scrolled to the card with a heading unless that is "".
 func open(label, page, card string) status.Button {
@@ -12,15 +15,15 @@ func open(label, page, card string) status.Button {
 
 // Buttons that several kinds share.
 var (
-	viewMachine       = action("view-machine", "View machine")
-	viewLog           = action("view-log", "View log")
-	addMachine        = action("add-machine", "Add a GPU machine")
+	viewMachine       = action("view-machine", "", "View machine")
+	viewLog           = action("view-log", "gpus.log", "View log")
+	addMachine        = action("add-machine", "machines.add", "Add a GPU machine")
 	freeSpace         = open("Free up space", "storage", "")
-	setBudget         = action("set-budget", "Set budget")
-	rehearse          = action("rehearse", "Rehearse")
-	openSettings      = action("settings", "Open settings")
-	restartWorker     = action("restart-worker", "Restart")
-	changeLimits      = action("settings", "Change limits")
+	setBudget         = action("set-budget", "costs.set-budget", "Set budget")
+	rehearse          = action("rehearse", "rehearsal.start", "Rehearse")
+	openSettings      = action("settings", "settings.set", "Open settings")
+	restartWorker     = action("restart-worker", "gpus.restart", "Restart")
+	changeLimits      = action("settings", "settings.set", "Change limits")
 	viewPeople        = open("View people", "people", "")
 	reviewScripts     = open("Review scripts", "software", "Node pack scripts")
 	viewMachines      = open("View machines", "machines", "All machines")

@@ -9,7 +9,7 @@ var (
 		Title:   "Name the course",
 		Summary: "The course has no title yet.",
 		Advice:  "Enter a title for the sign-in page, cards and desks.",
-		Button:  action("edit-course", "Name the course"),
+		Button:  action("edit-course", "course.edit", "Name the course"),
 	})
 	TimeZoneToDo = declare(Kind{
 		Code: "time-zone-todo", Level: status.ToDo, Steps: []string{"zone"},
@@ -23,7 +23,7 @@ var (
 		Title:   "Add people",
 		Summary: "No participants have been added.",
 		Advice:  "Paste their names to create a sign-in card for each person.",
-		Button:  action("add-people", "Add people"),
+		Button:  action("add-people", "people.add", "Add people"),
 	})
 	TemplatesToDo = declare(Kind{
 		Code: "templates-todo", Level: status.ToDo, Steps: []string{"templates", "models", "rehearsal"},
@@ -58,6 +58,6 @@ var (
 		Title:   "Get notifications",
 		Summary: "Notifications aren't set up.",
 		Advice:  "Connect them to hear about problems while the dashboard is closed.",
-		Button:  action("edit-connection", "Get notifications"),
+		Button:  action("edit-connection", "connections.save", "Get notifications"),
 	})
 )

@@ -12,28 +12,28 @@ var (
 		Title:   "Queue paused",
 		Summary: "{Detail}",
 		Advice:  "Jobs keep their positions until you resume the queue.",
-		Admin:   cure.Resume, Button: action("resume-queue", "Resume"),
+		Admin:   cure.Resume, Button: action("resume-queue", "queue.resume", "Resume"),
 	})
 	PersonPaused = declare(Kind{
 		Code: "person-paused", Level: status.Warn, Blocks: status.BlocksSomeJobs,
 		Title:   "{label} paused",
 		Summary: "Jobs from {label} were paused by {value}.",
 		Advice:  "They keep their positions until you resume them.",
-		Admin:   cure.ResumeScope, AdminArg: "user/{user}", Button: action("resume-person", "Resume jobs"),
+		Admin:   cure.ResumeScope, AdminArg: "user/{user}", Button: action("resume-person", "queue.resume", "Resume jobs"),
 	})
 	GPUPaused = declare(Kind{
 		Code: "gpu-paused", Level: status.Warn, Blocks: status.BlocksGPU,
 		Title:   "{label} paused",
 		Summary: "New jobs on {label} were paused by {value}.",
 		Advice:  "Resume jobs to use that GPU again.",
-		Admin:   cure.ResumeScope, AdminArg: "worker/{worker}", Button: action("resume-worker", "Resume jobs"),
+		Admin:   cure.ResumeScope, AdminArg: "worker/{worker}", Button: action("resume-worker", "queue.resume", "Resume jobs"),
 	})
 	MachinePaused = declare(Kind{
 		Code: "machine-paused", Level: status.Warn, Blocks: status.BlocksGPU,
 		Title:   "New jobs paused on {node}",
 		Summary: "New jobs on {node} were paused by {value}.",
 		Advice:  "Resume jobs to use that machine again.",
-		Admin:   cure.Undrain, AdminArg: "{node}", Button: action("resume-machine", "Resume jobs"),
+		Admin:   cure.Undrain, AdminArg: "{node}", Button: action("resume-machine", "machines.resume", "Resume jobs"),
 	})
 	ClassEnded = declare(Kind{
 		Code: "class-ended", Level: status.Fail, Blocks: status.BlocksJobs, Check: "GPUs",
@@ -47,7 +47,7 @@ var (
 		Title:   "Class ended",
 		Summary: "The class has ended, so new jobs won't start a paid GPU.",
 		Advice:  "To run jobs now, rent a GPU or add a class to the timetable.",
-		Admin:   cure.RentForNow, Button: action("rent-machine", "Rent a GPU"),
+		Admin:   cure.RentForNow, Button: action("rent-machine", "renting.rent", "Rent a GPU"),
 	})
 	CourseEnded = declare(Kind{
 		Code: "course-ended", Level: status.Fail, Blocks: status.BlocksJobs, Check: "course",
@@ -61,7 +61,7 @@ var (
 		Title:   "No participants",
 		Summary: "The workshop has no participants.",
 		Advice:  "Paste their names to create a sign-in card for each person.",
-		Button:  action("add-people", "Add people"), Steps: []string{"people"}, CausedBy: []*Kind{CourseEnded},
+		Button:  action("add-people", "people.add", "Add people"), Steps: []string{"people"}, CausedBy: []*Kind{CourseEnded},
 	})
 	StorageQuotaReached = declare(Kind{
 		Code: "storage-quota-reached", Level: status.Fail, Blocks: status.BlocksSomeJobs, Check: "quotas",

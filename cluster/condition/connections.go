@@ -13,7 +13,7 @@ var (
 		Title:   "{label} token rejected",
 		Summary: "{label} no longer accepts your token, so models that need it can't be downloaded.",
 		Advice:  "Create a new token and enter it. If you no longer need one, disconnect {label} on the Connections page.",
-		Button:  action("edit-connection", "Replace token"),
+		Button:  action("edit-connection", "connections.save", "Replace token"),
 	})
 	ConnectionFailed = failedTest("connection-failed")
 	// The workshop also notices these two failures when it uses the service.
@@ -26,7 +26,7 @@ var (
 		Summary: "The {label} connection isn't working, because this server can't decrypt its saved details.",
 		Advice:  "Enter the connection's details again.",
 		Admin:   cure.EnterConnection,
-		Button:  action("edit-connection", "Edit connection"),
+		Button:  action("edit-connection", "connections.save", "Edit connection"),
 	})
 )
 

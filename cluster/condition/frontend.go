@@ -13,7 +13,7 @@ var (
 		Code: "frontend-behind", Level: status.Warn, Title: "ComfyUI asks for a newer frontend",
 		Summary: frontendGap,
 		Advice:  "Jobs still run, but the newest nodes may not display correctly. You can switch now and roll back later.",
-		Admin:   cure.SwitchFrontend, AdminArg: "{name}", Button: action("switch-frontend", "Switch frontend"),
+		Admin:   cure.SwitchFrontend, AdminArg: "{name}", Button: action("switch-frontend", "settings.set", "Switch frontend"),
 	})
 	FixedFrontendBehind = declare(Kind{
 		Code: "fixed-frontend-behind", Level: status.Warn, Title: "ComfyUI asks for a newer frontend",

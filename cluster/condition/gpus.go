@@ -19,7 +19,7 @@ var (
 		Title:   "No GPU yet",
 		Summary: "The workshop doesn't have a GPU yet.",
 		Advice:  "Rent GPUs from Verda, or connect a machine of your own.",
-		Admin:   cure.AddGPU, Button: action("set-up-renting", "Set up renting"), Alternative: addMachine,
+		Admin:   cure.AddGPU, Button: action("set-up-renting", "renting.turn-on", "Set up renting"), Alternative: addMachine,
 	})
 	GPUOnDemand = declare(Kind{
 		Code: "gpu-on-demand", Level: status.Warn, Check: "GPUs",
@@ -82,7 +82,7 @@ var (
 		Title:   "{label} is out of service",
 		Summary: "{label} is out of service.",
 		Advice:  "Check that no other program is using it, then return it to service.",
-		Admin:   cure.WorkerRelease, AdminArg: "{worker}", Button: action("release-worker", "Return to service"), CausedBy: []*Kind{IsolationFailed, GPUDiskFull, VolumeStalled},
+		Admin:   cure.WorkerRelease, AdminArg: "{worker}", Button: action("release-worker", "gpus.release", "Return to service"), CausedBy: []*Kind{IsolationFailed, GPUDiskFull, VolumeStalled},
 	})
 	GPUUnmeasured = declare(Kind{
 		Code: "gpu-unmeasured", Level: status.Warn,
@@ -138,7 +138,7 @@ var (
 		Title:   "ComfyUI is stopped on {label}",
 		Summary: "ComfyUI on {label} is stopped.",
 		Advice:  "Start it to run jobs on that GPU again.",
-		Admin:   cure.RestartWorker, AdminArg: "{worker}", Button: action("start-worker", "Start ComfyUI"),
+		Admin:   cure.RestartWorker, AdminArg: "{worker}", Button: action("start-worker", "gpus.start", "Start ComfyUI"),
 	})
 	ComfyUIUnresponsive = declare(Kind{
 		Code: "comfyui-unresponsive", Level: status.Fail, Blocks: status.BlocksGPU, Check: "ComfyUI",
@@ -208,14 +208,14 @@ var (
 		Title:   "Dynamic VRAM keeps failing on {node}",
 		Summary: "ComfyUI's dynamic VRAM has failed repeatedly on {node} in the last hour.",
 		Advice:  "Turning off dynamic VRAM should stop this, but large models may run more slowly.",
-		Admin:   cure.DynamicVRAMOff, Button: action("dynamic-vram-off", "Turn off dynamic VRAM"),
+		Admin:   cure.DynamicVRAMOff, Button: action("dynamic-vram-off", "settings.set", "Turn off dynamic VRAM"),
 	})
 	CompilerFailing = declare(Kind{
 		Code: "compiler-failing", Level: status.Warn,
 		Title:   "Dynamic VRAM keeps failing on {node}",
 		Summary: "ComfyUI's dynamic VRAM has failed repeatedly on {node} in the last hour.",
 		Advice:  "Turning off ComfyUI's compiler should stop this, but some models may run more slowly.",
-		Admin:   cure.CompilerOff, Button: action("compiler-off", "Turn off the compiler"),
+		Admin:   cure.CompilerOff, Button: action("compiler-off", "settings.set", "Turn off the compiler"),
 	})
 	DynamicVRAMAttached = declare(Kind{
 		Code: "dynamic-vram-attached", Level: status.Warn,

@@ -20,9 +20,9 @@ func declareModelCause(k Kind) ModelCause {
 }
 
 var (
-	chooseLink    = action("model-link", "Choose a link")
-	downloadAgain = action("download-model", "Download again")
-	openLicence   = action("open-link", "Open licence page") // the producer sets its Link
+	chooseLink    = action("model-link", "models.download", "Choose a link")
+	downloadAgain = action("download-model", "models.download", "Download again")
+	openLicence   = action("open-link", "", "Open licence page") // the producer sets its Link
 )
 
 // Problems with access to a gated model. Name is the connection, and Value is the site's name.
@@ -31,14 +31,14 @@ var (
 		Code: "model-token-missing", Check: "templates", Title: "A model needs a token", Steps: []string{"{name}"},
 		Summary: "A {value} token is needed to download {label}.",
 		Advice:  "Accept the model's licence, then add a token from the same {value} account.",
-		Button:  action("edit-connection", "Add token"), Alternative: openLicence,
+		Button:  action("edit-connection", "connections.save", "Add token"), Alternative: openLicence,
 	})
 	ModelTokenRejected = declareModelCause(Kind{
 		Code: "model-token-rejected", Check: "templates", Title: "{value} token rejected", Steps: []string{"{name}"},
 		CausedBy: []*Kind{TokenRejected},
 		Summary:  "{value} no longer accepts your token, so {label} can't be downloaded.",
 		Advice:   "Create a new token on {value} and save it on the Connections page. The download then resumes automatically.",
-		Button:   action("edit-connection", "Replace token"),
+		Button:   action("edit-connection", "connections.save", "Replace token"),
 	})
 	ModelLicenceNeeded = declareModelCause(Kind{
 		Code: "model-licence-needed", Check: "templates", Title: "Model licence not accepted",
@@ -55,7 +55,7 @@ var (
 		Code: "model-link-missing", Check: "templates", Title: status.NoModelLink,
 		Summary: "There is no download link for {label}.",
 		Advice:  "Find the model on Hugging Face or Civitai, and add the address of its page.",
-		Admin:   cure.GiveLink, AdminArg: "{model}", Button: action("add-model-link", "Add link"),
+		Admin:   cure.GiveLink, AdminArg: "{model}", Button: action("add-model-link", "models.download", "Add link"),
 	})
 	ModelDownloadFailed = declareModelCause(Kind{
 		Code: "model-download-failed", Check: "models", Title: "A model can't be downloaded",

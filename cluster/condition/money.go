@@ -19,7 +19,7 @@ var (
 		Title:   "100% of budget spent",
 		Summary: "{Detail}",
 		Advice:  "Raise the budget to run more jobs on paid GPUs.",
-		Admin:   cure.RaiseBudget, Button: action("set-budget", "Raise budget"),
+		Admin:   cure.RaiseBudget, Button: action("set-budget", "costs.set-budget", "Raise budget"),
 	})
 	BudgetBelowTimetable = declare(Kind{
 		Code: "budget-below-timetable", Level: status.Warn, Notify: "budget-forecast",
@@ -40,7 +40,7 @@ var (
 		Title:   "{node} isn't counted in the budget",
 		Summary: "{Detail}",
 		Advice:  "Enter its price in the budget's currency, or set the budget in the currency that you're billed in.",
-		Button:  action("set-price", "Set price"), Alternative: setBudget,
+		Button:  action("set-price", "costs.set-price", "Set price"), Alternative: setBudget,
 	})
 	ContainersUnpriced = declare(Kind{
 		Code: "containers-unpriced", Level: status.Warn, Notify: "unpriced replicas",
@@ -79,6 +79,6 @@ var (
 		Title:   "Still paying {value} a day",
 		Summary: "{Detail}",
 		Advice:  "Delete what you no longer need in your provider's console. A machine that is only shut down may still be billed.",
-		Admin:   cure.StopBilling, Button: action("review-costs", "Review costs"),
+		Admin:   cure.StopBilling, Button: action("review-costs", "plan.get", "Review costs"),
 	})
 )

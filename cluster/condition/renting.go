@@ -8,7 +8,7 @@ import (
 // CheckRenting is the name of doctor's check for the results of a renting dry run.
 const CheckRenting = "renting"
 
-var editRenting = action("renting-settings", "Renting settings")
+var editRenting = action("renting-settings", "renting.turn-on", "Renting settings")
 
 const needsVerdaConsole = "it can only be fixed in the Verda console"
 

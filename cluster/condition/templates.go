@@ -5,7 +5,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-var downloadModels = action("download-models", "Download models")
+var downloadModels = action("download-models", "models.download-for-templates", "Download models")
 
 // Reasons why templates can't run, apart from a problem with one model. Label lists their titles.
 var (
@@ -14,7 +14,7 @@ var (
 		Title:   "Template nodes missing",
 		Summary: "No GPU has all the nodes needed for {label}.",
 		Advice:  "Add a node pack that provides {value}, or replace the template.",
-		Admin:   cure.AddPack, Button: action("add-pack", "Add a node pack"),
+		Admin:   cure.AddPack, Button: action("add-pack", "packs.request", "Add a node pack"),
 	})
 	TemplateModelsMissing = declare(Kind{
 		Code: "template-models-missing", Level: status.Fail, Blocks: status.BlocksSomeJobs, Steps: []string{"models"}, Check: "templates",
@@ -40,7 +40,7 @@ var (
 		Code: "template-not-prepared", Level: status.Warn, Steps: []string{"rehearsal"}, Check: "templates",
 		Title:   "Not prepared",
 		Summary: "Participants can't queue {label} from the Film page until your browser has prepared it.",
-		Advice:  "Select Prepare, and leave the new tab open until it has finished. Then rehearse.", Button: action("prepare-templates", "Prepare"),
+		Advice:  "Select Prepare, and leave the new tab open until it has finished. Then rehearse.", Button: action("prepare-templates", "people.link", "Prepare"),
 	})
 	TemplateScriptsBlocked = declare(Kind{
 		Code: "template-scripts-blocked", Level: status.Warn, Steps: []string{"rehearsal"}, Check: "templates",

@@ -8,8 +8,8 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// KindSetDefaults is the kind of SetDefaults, since data format 14.
-const KindSetDefaults cluster.Kind = 1210
+// kindSetDefaults is the kind of SetDefaults, since data format 14.
+const kindSetDefaults cluster.Kind = 1210
 
 // The pages that a sign-in can open.
 const (
@@ -47,7 +47,7 @@ type SetDefaults struct {
 }
 
 // Kind of SetDefaults.
-func (SetDefaults) Kind() cluster.Kind { return KindSetDefaults }
+func (SetDefaults) Kind() cluster.Kind { return kindSetDefaults }
 
 func (c *SetDefaults) apply(t *Table, now int64) error {
 	if !slices.Contains([]string{"", PageFilm, PageComfyUI}, c.Defaults.FirstPage) {

@@ -22,11 +22,11 @@ type BlockedJob struct {
 // BlockedJobsLevel is the first level at which blocked jobs are stored.
 const BlockedJobsLevel = 14
 
-// KindSetBlockedJobs belongs to BlockedJobsLevel.
-const KindSetBlockedJobs cluster.Kind = 911
+// kindSetBlockedJobs belongs to BlockedJobsLevel.
+const kindSetBlockedJobs cluster.Kind = 911
 
 // SetBlockedJobs replaces Renting.Blocked.
 type SetBlockedJobs struct{ BlockedJobs }
 
 // Kind of SetBlockedJobs.
-func (SetBlockedJobs) Kind() cluster.Kind { return KindSetBlockedJobs }
+func (SetBlockedJobs) Kind() cluster.Kind { return kindSetBlockedJobs }

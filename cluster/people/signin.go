@@ -11,11 +11,11 @@ type SignIn struct {
 	Name cluster.User `cbor:"1,keyasint"`
 }
 
-// KindSignIn is its kind.
-const KindSignIn cluster.Kind = 312
+// kindSignIn is its kind.
+const kindSignIn cluster.Kind = 312
 
 // Kind of SignIn.
-func (SignIn) Kind() cluster.Kind { return KindSignIn }
+func (SignIn) Kind() cluster.Kind { return kindSignIn }
 
 func (c *SignIn) plan(t *Table, now int64) (func() any, error) {
 	p, ok := t.rows[c.Name]

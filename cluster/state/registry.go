@@ -323,6 +323,14 @@ func Since(k cluster.Kind) uint32 {
 	return 0
 }
 
+// AuditWords returns the formats of a kind's entries in the activity log, or nil if it leaves none.
+func AuditWords(k cluster.Kind) []string {
+	if r := known()[k]; r != nil {
+		return slices.Clone(r.words)
+	}
+	return nil
+}
+
 // Allows refuses a command that is not for whoever asks. worker: a machine that only
 // runs jobs asks; actor is the person who does, "" = nobody.
 func Allows(k cluster.Kind, worker bool, actor string) error {

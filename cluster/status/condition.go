@@ -47,6 +47,8 @@ type Button struct {
 	Page   string `json:"page,omitempty"`
 	Card   string `json:"card,omitempty"` // the heading to scroll to
 	Link   string `json:"link,omitempty"` // the outside page that "open-link" opens
+	// Operation names what it leads to in the admin API. It is empty if the button only shows something.
+	Operation string `json:"operation,omitempty"`
 }
 
 // ToDo is the level of an unfinished checklist step that doesn't affect readiness. It only occurs in View.Readiness.

@@ -8,13 +8,13 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/ui"
 )
 
 const (
@@ -61,13 +61,14 @@ type change struct {
 	stored, next Values
 }
 
-// Room returns the dashboard's routes. The caller must refuse them to assistants.
-func (s *Service) Room() ui.Room {
-	return ui.Room{
-		"GET /api/connections":             site.Asked(s.list),
-		"POST /api/connections/test":       s.handle(s.test),
-		"POST /api/connections/save":       s.handle(s.save),
-		"POST /api/connections/disconnect": s.handle(s.disconnect),
+// Operations returns those of the Connections page.
+func (s *Service) Operations() api.Table {
+	return api.Table{
+		api.Op("connections.list", "GET /api/connections", api.Services, api.JSON(s.list), "List the connections and their fields. Secrets are never returned."),
+		api.Op("connections.test", "POST /api/connections/test", api.Services, s.handle(s.test), "Test a connection. The status is 400 if the test fails."),
+		api.Op("connections.save", "POST /api/connections/save", api.Services, s.handle(s.save),
+			"Test and save a connection, with values of up to 2,048 bytes.", &state.PutConnection{}),
+		api.Op("connections.disconnect", "POST /api/connections/disconnect", api.Services, s.handle(s.disconnect), "Remove a connection.", &state.RemoveConnection{}),
 	}
 }
 
@@ -96,12 +97,11 @@ func (s *Service) list(context.Context, struct{}) (listing, error) {
 }
 
 // handle serves one action. Every reply passes through here, so that no secret is returned.
-func (s *Service) handle(action func(context.Context, *change) (Result, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+func (s *Service) handle(action func(context.Context, *change) (Result, error)) api.Handler {
+	return api.Raw[request, reply]("", func(w http.ResponseWriter, r *http.Request) error {
 		c, err := s.decode(w, r)
 		if err != nil {
-			site.Refuse(w, err)
-			return
+			return err
 		}
 		result, err := action(r.Context(), c)
 		if err != nil {
@@ -112,7 +112,8 @@ func (s *Service) handle(action func(context.Context, *change) (Result, error)) 
 		}
 		code := cluster.CodeOf(err)
 		site.Answer(w, code.Status(), reply{Code: code, Message: scrub(result.Message), Command: scrub(result.Command), Detail: scrub(result.Detail)})
-	}
+		return nil
+	})
 }
 
 func (s *Service) decode(w http.ResponseWriter, r *http.Request) (*change, error) {

@@ -70,7 +70,7 @@ func (s *server) request(route string, body any) (int, string) {
 	}
 	method, path, _ := strings.Cut(route, " ")
 	w := httptest.NewRecorder()
-	s.Room()[route](w, httptest.NewRequestWithContext(cluster.ActedBy(s.t.Context(), "admin"), method, path, bytes.NewReader(raw)))
+	s.Operations().Room()[route](w, httptest.NewRequestWithContext(cluster.ActedBy(s.t.Context(), "admin"), method, path, bytes.NewReader(raw)))
 	if strings.Contains(w.Body.String(), planted) {
 		s.t.Errorf("%s returned a secret: %s", route, w.Body)
 	}

@@ -10,15 +10,14 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/typed"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // API answers the dashboard and the command line.
@@ -63,7 +62,7 @@ type Ending struct {
 	LastDay string `json:"last_day,omitempty"` // of download access, as typed
 	Now     bool   `json:"now,omitempty"`      // archive as soon as possible instead
 	IfEnded bool   `json:"if_ended,omitempty"` // refuse if the course is running
-	DryRun  bool   `json:"dry_run,omitempty"`  // only check LastDay
+	DryRun  bool   `json:"dry_run,omitempty"`  // only checks last_day
 	// SkipMissing leaves out the files that this server's last attempt to archive reported as missing.
 	SkipMissing bool `json:"skip_missing,omitempty"`
 }
@@ -75,15 +74,16 @@ type Restoring struct {
 	As     cluster.User `json:"as,omitempty"` // "" = USER-courseN
 }
 
-// Room returns the routes.
-func (a *API) Room() ui.Room {
-	return ui.Room{
-		"GET /api/course":           site.Asked(a.Edit),
-		"POST /api/course":          site.Asked(a.Edit),
-		"POST /api/course/defaults": site.Asked(a.SetDefaults),
-		"POST /api/course/end":      site.Asked(a.End),
-		"POST /api/course/reopen":   site.Asked(a.Reopen),
-		"POST /api/course/restore":  site.Asked(a.Restore),
+// Operations returns those for the course and its archives.
+func (a *API) Operations() api.Table {
+	who := api.Instructor("manage the course")
+	return api.Table{
+		api.Op("course.get", "GET /api/course", who, api.JSON(a.Edit), "Get the course and its archives."),
+		api.Op("course.edit", "POST /api/course", who, api.JSON(a.Edit), "Change the course details.", &course.Edit{}),
+		api.Op("course.set-defaults", "POST /api/course/defaults", who, api.JSON(a.SetDefaults), "Change the class defaults.", &course.SetDefaults{}),
+		api.Op("course.end", "POST /api/course/end", who, api.JSON(a.End), "End the course, change when download access ends, or archive it now.", &course.End{}),
+		api.Op("course.reopen", "POST /api/course/reopen", who, api.JSON(a.Reopen), "Reopen a course that has ended.", &course.Resume{}),
+		api.Op("course.restore", "POST /api/course/restore", who, api.JSON(a.Restore), "Restore a participant from an archived course.", &course.Restore{}),
 	}
 }
 

@@ -11,13 +11,12 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/ui"
 )
 
 const verbReport peer.Verb = "diagnostics"
@@ -65,8 +64,8 @@ func New(cfg *config.Config, log *Log) *Service {
 	return &Service{cfg: cfg, log: log, refresh: make(chan string, 16)}
 }
 
-// Attach lets servers ask for this machine's report, and returns the dashboard's route.
-func (s *Service) Attach(from Sources) ui.Room {
+// Attach lets servers ask for this machine's report, and returns the dashboard's operation.
+func (s *Service) Attach(from Sources) api.Table {
 	s.node, s.from = from.Node, from
 	peer.Handle(s.node.Server, verbReport, peer.CoreOnly, func(context.Context, peer.Who, struct{}) ([]byte, error) {
 		r, err := s.ownReport(s.localScrubber())
@@ -75,7 +74,7 @@ func (s *Service) Attach(from Sources) ui.Room {
 		}
 		return json.Marshal(r)
 	})
-	return ui.Room{"GET /api/diagnostics": site.Asked(func(ctx context.Context, _ struct{}) (File, error) { return s.build(ctx) })}
+	return api.Table{api.Op("diagnostics.get", "GET /api/diagnostics", api.Machines, api.Get(s.build), "Get the diagnostic file.")}
 }
 
 // report is one machine's contribution. Only the machine itself knows all of its secrets, so it

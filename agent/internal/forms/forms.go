@@ -6,19 +6,20 @@ package forms
 import (
 	"context"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/typed"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // Service opens and saves forms.
@@ -30,7 +31,7 @@ type Service struct {
 	Models   func(context.Context, status.ModelAction) (status.Models, error)
 	Commit   func(context.Context, cluster.Command) error // under the context's actor
 
-	Operations func() operations.Table // set whenever Settings is
+	Planning func() operations.Table // set whenever Settings is
 
 	saving sync.Mutex // keeps two saves from overwriting each other's fields
 }
@@ -74,29 +75,67 @@ type session struct {
 	now    time.Time
 }
 
-var registry = map[string]func(*session, context.Context) (form, error){
-	"limits": (*session).limits, "job-limit": (*session).jobLimit, "wind-down": (*session).windDown, "overnight": (*session).overnight,
-	"class-day": (*session).classDay, "new-step": (*session).newStep, "step": (*session).step,
-	"class-days": (*session).classDays, "move-day": (*session).moveDay,
-	"budget": (*session).budget, "rate": (*session).rate, "price": (*session).price,
-	"renting": (*session).renting, "rent": (*session).rent, "adopt": (*session).adopt, "downloads": (*session).downloads,
-	"template-title": (*session).templateTitle,
+// declaration describes a form. target says what Request.Target is, or is empty if the form applies
+// to the whole workshop.
+type declaration struct {
+	name, about, target string
+	who                 api.Access
+	open                func(*session, context.Context) (form, error)
+	log                 []cluster.Command
 }
 
-// targeted lists the forms that read a request's Target. The others apply to the whole workshop.
-var targeted = []string{"limits", "step", "move-day", "price", "adopt", "template-title"}
+func logs(commands ...cluster.Command) []cluster.Command { return commands }
 
-// Names lists the forms.
-func Names() []string { return slices.Sorted(maps.Keys(registry)) }
+var (
+	timetableLog = logs(&operations.SetTimetable{})
+	budgetLog    = logs(&operations.SetBudget{}, &operations.SetZeroBudget{}, &operations.SetDisplayRate{})
+)
 
-// Room returns the dashboard's routes.
-func (s *Service) Room() ui.Room {
-	return ui.Room{"POST /api/form": site.Asked(s.Save), "POST /api/renting/preview": site.Asked(s.PreviewRenting), "GET /api/form": func(w http.ResponseWriter, r *http.Request) {
-		site.Asked(func(ctx context.Context, _ struct{}) (Values, error) {
-			q := r.URL.Query()
-			return s.Open(ctx, Request{Form: q.Get("form"), Target: q.Get("target"), Zone: q.Get("zone")})
-		})(w, r)
-	}}
+var declarations = []declaration{
+	{"job-limit", "Job limit mode", "", api.Staff, (*session).jobLimit, logs(&state.SetClass{})},
+	{"wind-down", "Wind down mode", "", api.Staff, (*session).windDown, logs(&state.SetClass{})},
+	{"limits", "limits", "a username, or empty for everyone", api.Limits, (*session).limits, logs(&state.SetQuota{}, &state.SetDisk{})},
+	{"overnight", "overnight renders", "", api.Overnight, (*session).overnight, logs(&dailies.SetNight{})},
+	{"class-day", "one class day", "", api.Spending, (*session).classDay, timetableLog},
+	{"class-days", "new class days", "", api.Spending, (*session).classDays, timetableLog},
+	{"move-day", "rescheduling a class day", "the day's key", api.Spending, (*session).moveDay, timetableLog},
+	{"new-step", "a new timetable step", "", api.Spending, (*session).newStep, timetableLog},
+	{"step", "moving a timetable step", "the step's ID", api.Spending, (*session).step, timetableLog},
+	{"budget", "the budget", "", api.Spending, (*session).budget, budgetLog},
+	{"rate", "the exchange rate", "", api.Spending, (*session).rate, logs(&operations.SetDisplayRate{})},
+	{"price", "a machine's price", "the machine", api.Spending, (*session).price, logs(&operations.Meter{})},
+	{"renting", "the renting settings", "", api.Spending, (*session).renting, append(logs(&operations.SetRenting{}), budgetLog...)},
+	{"rent", "renting one machine", "", api.Spending, (*session).rent, logs(&operations.PutRented{})},
+	{"adopt", "adopting an instance", "its hostname", api.Spending, (*session).adopt, logs(&operations.PutRented{})},
+	{"downloads", "the model download settings", "", api.Software, (*session).downloads, logs(&catalogue.SetTerms{})},
+	{"template-title", "a template's title", "the template", api.Instructor("rename templates"), (*session).templateTitle, logs(&classroom.SetTemplateTitle{})},
+}
+
+type openRequest struct {
+	Form   string `query:"form" json:"form"`
+	Target string `query:"target"`
+	Zone   string `query:"zone"` // the browser's time zone, used until the workshop has one
+}
+
+// Operations returns two for each form.
+func (s *Service) Operations() api.Table {
+	var opens, saves api.Table
+	open := func(ctx context.Context, in openRequest) (Values, error) {
+		return s.Open(ctx, Request{Form: in.Form, Target: in.Target, Zone: in.Zone})
+	}
+	for _, d := range declarations {
+		about := d.about + "."
+		if d.target != "" {
+			about += " The target is " + d.target + "."
+		}
+		opens = append(opens, api.Op("forms."+d.name+".open", d.name, d.who, api.Verb(open), "Get the form for "+about))
+		saves = append(saves, api.Op("forms."+d.name+".save", d.name, d.who, api.Verb(s.Save), "Save the edited fields of the form for "+about, d.log...))
+	}
+	return slices.Concat(
+		api.Verbs("GET /api/form", "form", api.Read[openRequest], open, opens),
+		api.Verbs("POST /api/form", "form", api.Read[Request], s.Save, saves),
+		api.Table{api.Op("renting.preview", "POST /api/renting/preview", api.Spending, api.JSON(s.PreviewRenting), "Check the renting form's fields, and get offers and costs.")},
+	)
 }
 
 // Open returns the current values of a form.
@@ -106,18 +145,18 @@ func (s *Service) Open(ctx context.Context, r Request) (Values, error) {
 }
 
 func (s *Service) open(ctx context.Context, r Request) (form, error) {
-	open, known := registry[r.Form]
+	i := slices.IndexFunc(declarations, func(d declaration) bool { return d.name == r.Form })
 	switch {
-	case !known:
+	case i < 0:
 		return form{}, cluster.Errorf(cluster.NotFound, "Unknown form %.40q. Reload the page and try again.", r.Form)
-	case r.Target != "" && !slices.Contains(targeted, r.Form):
+	case r.Target != "" && declarations[i].target == "":
 		return form{}, cluster.Errorf(cluster.Invalid, "The form %q applies to the whole workshop, so it can't have a target.", r.Form)
 	}
 	current, err := s.session(r)
 	if err != nil {
 		return form{}, err
 	}
-	return open(current, ctx)
+	return declarations[i].open(current, ctx)
 }
 
 func (s *Service) session(r Request) (*session, error) {

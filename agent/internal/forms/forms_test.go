@@ -41,8 +41,8 @@ func workshop() (*Service, *[]any) {
 	plan.Costs.Display = operations.DisplayRate{From: "EUR", Currency: "AUD", Rate: 1_652_000}
 	plan.Renting.RentingSettings = rented
 	return &Service{
-		View:       func() status.View { return view },
-		Operations: func() operations.Table { return operations.Table{} },
+		View:     func() status.View { return view },
+		Planning: func() operations.Table { return operations.Table{} },
 		Settings: func() state.Settings {
 			return state.Settings{Class: &state.Class{Mode: "sprint", N: 5}, Quotas: []state.Quota{{Queued: 4, Minutes: 30}, {User: "ann", Bytes: 1_234_567_891}}}
 		},
@@ -117,7 +117,8 @@ func TestTimesAreInTheBrowsersZoneUntilTheWorkshopHasOne(t *testing.T) {
 func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
 	advice := regexp.MustCompile(`^".*" .*: use \S`)
 	checkedLater := regexp.MustCompile(`^(type\d*|volume|image|kind|country|title)$`) // by the operator or a table
-	for name := range registry {
+	for _, d := range declarations {
+		name := d.name
 		s, sent := workshop()
 		values, err := s.Open(t.Context(), request(name, nil))
 		if err != nil {
@@ -160,7 +161,7 @@ func TestMalformedRequestsAreExplained(t *testing.T) {
 		`{"form":"limits","fields":{"x":""}}`: "Unknown field", `{"form":"limits","target":"nobody"}`: "no user",
 	} {
 		w := httptest.NewRecorder()
-		s.Room()["POST /api/form"](w, httptest.NewRequestWithContext(cluster.ActedBy(t.Context(), "admin"), http.MethodPost, "/api/form", strings.NewReader(body)))
+		s.Operations().Room()["POST /api/form"](w, httptest.NewRequestWithContext(cluster.ActedBy(t.Context(), "admin"), http.MethodPost, "/api/form", strings.NewReader(body)))
 		if got := w.Body.String(); !slices.Contains([]int{400, 404}, w.Code) || !strings.Contains(got, want) || strings.Contains(got, "json:") {
 			t.Errorf("%s: HTTP %d, %s", body, w.Code, got)
 		}
@@ -168,7 +169,8 @@ func TestMalformedRequestsAreExplained(t *testing.T) {
 }
 
 func TestFormThatCannotApplyToAPersonRefusesTheirName(t *testing.T) {
-	for _, name := range Names() {
+	for _, d := range declarations {
+		name := d.name
 		service, sent := workshop()
 		_, err := service.Save(t.Context(), Request{Form: name, Target: "ANN", Zone: "UTC"})
 		switch name {

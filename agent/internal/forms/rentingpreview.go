@@ -92,7 +92,7 @@ func (s *session) advise(ctx context.Context, plan status.Plan, edits fields) (R
 	}
 	p.Notes["type1"] = workload.TypeNotes(offers, spot, first)
 
-	sizing := workload.Sizing(first, templatecheck.TimedRuns(&s.view, s.Operations(), plan.Rehearsal, first.Type))
+	sizing := workload.Sizing(first, templatecheck.TimedRuns(&s.view, s.Planning(), plan.Rehearsal, first.Type))
 	if _, edited := edits["max"]; !edited && was.MaxMachines == 0 {
 		text["max"] = strconv.FormatInt(sizing.Machines(), 10)
 	}

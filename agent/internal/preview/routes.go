@@ -1,33 +1,26 @@
 package preview
 
 import (
-	"io"
-	"net/http"
+	"context"
 
-	"github.com/ahelme/comfyume/agent/site"
-	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster/written"
 )
 
-// ServeHTTP answers POST /api/templates/preview, whose body is a saved workflow.
-func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	p, err := s.describeBody(w, r)
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, p)
+// Operations returns the preview of a workflow.
+func (s *Service) Operations() api.Table {
+	return api.Table{api.Op("templates.preview", "POST /api/templates/preview", api.Software, api.JSON(s.describeBody),
+		"Get a workflow's results, inputs, models, download size, licences and ComfyUI version.")}
 }
 
-func (s *Service) describeBody(w http.ResponseWriter, r *http.Request) (Preview, error) {
-	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, classroom.MaxTemplate))
+func (s *Service) describeBody(ctx context.Context, in api.Workflow) (Preview, error) {
+	raw, err := in.Bytes()
 	if err != nil {
-		return Preview{}, cluster.Errorf(cluster.TooLarge, "The workflow is incomplete or larger than %d MB.", classroom.MaxTemplate>>20)
+		return Preview{}, err
 	}
 	text, err := written.Text(raw)
 	if err != nil {
 		return Preview{}, err
 	}
-	return s.Describe(r.Context(), []byte(text), Listed{})
+	return s.Describe(ctx, []byte(text), Listed{})
 }

@@ -1,5 +1,6 @@
-// Package reference formats the manual's generated pages and checks that the committed copies are
-// up to date. Only tests import it; running them with -update rewrites the pages.
+// Package reference formats the manual's generated pages and the admin API's description, and checks
+// that the committed copies are up to date. Only tests import it; running them with -update
+// rewrites the files.
 package reference
 
 import (
@@ -28,6 +29,17 @@ const notice = "<!-- Generated from the code by `make docs`. Do not edit. -->\n\
 // Check returns an error unless the page at path has this body. With -update it rewrites the page
 // instead. The header is not compared, so its date changes only when the body does.
 func Check(path, body string) error { return check(path, body, *update) }
+
+// CheckFile is Check for a file that is generated whole.
+func CheckFile(path, content string) error {
+	if *update {
+		return os.WriteFile(path, []byte(content), 0o644)
+	}
+	if current, err := os.ReadFile(path); err != nil || string(current) != content {
+		return errors.Join(err, fmt.Errorf("%s is out of date: regenerate it with `make docs`", path))
+	}
+	return nil
+}
 
 func check(path, body string, rewrite bool) error {
 	raw, err := os.ReadFile(path)

@@ -7,14 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // Each gateway has its own render queue, in memory.
@@ -47,13 +46,15 @@ func Serve(s *peer.Server, local func() *gateway.Gateway) {
 	})
 }
 
-// Routes returns the dashboard's routes.
-func Routes(n *node.Node) ui.Room {
-	return ui.Room{
-		"GET /api/renders": site.Asked(func(ctx context.Context, in struct{}) (renderList, error) {
-			return renderList{append([]status.Render{}, slices.Concat(askGateways[[]status.Render](ctx, n, verbList, in)...)...)}, nil
-		}),
-		"POST /api/renders/stop": site.Asked(func(ctx context.Context, in stopRequest) (struct{}, error) { return struct{}{}, stop(ctx, n, in) }),
+// Operations returns those of the dashboard's list of renders.
+func Operations(n *node.Node) api.Table {
+	list := func(ctx context.Context) (renderList, error) {
+		return renderList{append([]status.Render{}, slices.Concat(askGateways[[]status.Render](ctx, n, verbList, struct{}{})...)...)}, nil
+	}
+	stopOne := func(ctx context.Context, in stopRequest) error { return stop(ctx, n, in) }
+	return api.Table{
+		api.Op("renders.list", "GET /api/renders", api.Staff, api.Get(list), "List the cuts and proxies that are being rendered."),
+		api.Op("renders.stop", "POST /api/renders/stop", api.Staff, api.Do(stopOne), "Stop a render.", state.StoppedRender("")),
 	}
 }
 

@@ -45,7 +45,7 @@ func TestAnotherServersRendersAreListedAndStopped(t *testing.T) {
 			method, path, _ := strings.Cut(step.route, " ")
 			request, response := httptest.NewRequestWithContext(cluster.ActedBy(t.Context(), "admin"), method, path, strings.NewReader(step.body)), httptest.NewRecorder()
 			request.Header.Set("Content-Type", "application/json")
-			Routes(server)[step.route].ServeHTTP(response, request)
+			Operations(server).Room()[step.route].ServeHTTP(response, request)
 			if response.Code != step.code || !strings.Contains(response.Body.String(), step.want) {
 				t.Errorf("%s %s: %d %s", step.route, step.body, response.Code, response.Body)
 			}

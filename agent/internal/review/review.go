@@ -7,9 +7,11 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/held"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -18,7 +20,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/web"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // Service answers for one machine.
@@ -47,29 +48,25 @@ func (m mirror) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
 
 var errGPUOnly = cluster.Errorf(cluster.Forbidden, "Shared takes aren't available on a GPU-only machine. Open the dashboard on a server.")
 
-// Room returns the routes that any server can answer. Those of ServeFile are in package pictures.
-func (s *Service) Room() ui.Room {
-	room := ui.Room{
-		"GET /api/shares":                  s.serveList,
-		"POST /api/shares/playlist":        site.Asked(s.setPlaylist),
-		"POST /api/shares/withdraw":        site.Asked(s.withdraw),
-		"GET /api/shares/comments":         s.comments,
-		"POST /api/shares/comments":        site.Asked(s.addComment),
-		"POST /api/shares/comments/remove": site.Asked(s.removeComment),
-	}
-	for pattern, handle := range room {
-		room[pattern] = func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case s.store == nil:
-				site.Refuse(w, errGPUOnly)
-			case cluster.Actor(r.Context()) == "":
-				site.Refuse(w, cluster.Errorf(cluster.Unauthorized, "Sign in first."))
-			default:
-				handle(w, r)
-			}
+// Operations returns those that any server can answer. Those of ServeFile are in package pictures.
+func (s *Service) Operations() api.Table {
+	return api.Table{
+		api.Op("shares.list", "GET /api/shares", api.Staff, api.Raw[listRequest, listing]("", s.serveList), "List the takes shared with the instructor or the class."),
+		api.Op("shares.set-playlist", "POST /api/shares/playlist", api.Staff, api.JSON(s.setPlaylist), "Set the screening playlist."),
+		api.Op("shares.withdraw", "POST /api/shares/withdraw", api.Staff, api.JSON(s.withdraw), "Withdraw a shared take. Its owner keeps it.", &sharing.Withdraw{}),
+		api.Op("comments.list", "GET /api/shares/comments", api.Staff, api.JSON(s.comments), "List a shared take's comments."),
+		api.Op("comments.add", "POST /api/shares/comments", api.Staff, api.JSON(s.addComment), "Add a comment."),
+		api.Op("comments.remove", "POST /api/shares/comments/remove", api.Staff, api.JSON(s.removeComment),
+			"Delete a comment. Assistants can only delete their own.", &sharing.RemoveComment{}),
+	}.Requiring(func(ctx context.Context) error {
+		switch {
+		case s.store == nil:
+			return errGPUOnly
+		case cluster.Actor(ctx) == "":
+			return cluster.Errorf(cluster.Unauthorized, "Sign in first.")
 		}
-	}
-	return room
+		return nil
+	})
 }
 
 func viewer(ctx context.Context) sharing.Person { return sharing.Staff(cluster.Actor(ctx)) }
@@ -141,17 +138,22 @@ func (s *Service) list(ctx context.Context, since string) listing {
 	return out
 }
 
+type listRequest struct {
+	Since string `query:"since"` // an earlier reply's version, to get only the changes
+}
+
 // serveList answers with the shares, or with those that changed after the version in the query.
-func (s *Service) serveList(w http.ResponseWriter, r *http.Request) {
+func (s *Service) serveList(w http.ResponseWriter, r *http.Request) error {
 	out := s.list(r.Context(), r.URL.Query().Get("since"))
 	if !web.Accepts(r.Header.Get("Accept-Encoding"), "gzip") {
 		site.Answer(w, http.StatusOK, out)
-		return
+		return nil
 	}
 	setHeader(w, map[string]string{"Content-Type": "application/json", "Content-Encoding": "gzip", "Cache-Control": "no-store"})
 	z := gzip.NewWriter(w)
 	_ = json.NewEncoder(z).Encode(out) // both fail only if the client has disconnected
 	_ = z.Close()
+	return nil
 }
 
 type playlistRequest struct {
@@ -180,13 +182,12 @@ func (s *Service) withdraw(ctx context.Context, in shareRequest) (listing, error
 	return s.list(ctx, ""), nil
 }
 
-func (s *Service) comments(w http.ResponseWriter, r *http.Request) {
-	out, err := s.store.Comments(viewer(r.Context()), shared.ParseID(r.URL.Query().Get("share")))
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, out)
+type commentsRequest struct {
+	Share string `query:"share"`
+}
+
+func (s *Service) comments(ctx context.Context, in commentsRequest) (shared.Comments, error) {
+	return s.store.Comments(viewer(ctx), shared.ParseID(in.Share))
 }
 
 type addRequest struct {
@@ -204,5 +205,11 @@ type removeRequest struct {
 }
 
 func (s *Service) removeComment(ctx context.Context, in removeRequest) (shared.Comments, error) {
+	if refusal := api.Instructor("delete other people's comments").Check(ctx); refusal != nil {
+		all, err := s.comments(ctx, commentsRequest{in.Share})
+		if err != nil || !slices.ContainsFunc(all.Comments, func(c shared.Comment) bool { return c.Mine && c.ID == in.Comment }) {
+			return shared.Comments{}, refusal
+		}
+	}
 	return s.store.RemoveComment(ctx, s.propose(cluster.Actor(ctx)), viewer(ctx), shared.ParseID(in.Share), shared.ParseID(in.Comment))
 }

@@ -16,7 +16,7 @@ import (
 
 func TestEveryRouteNeedsAServerAndASignIn(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
-		server, gpu := review.New(c.StartServer("a"), "admin").Room(), review.New(c.Start("g", "gpu"), "admin").Room()
+		server, gpu := review.New(c.StartServer("a"), "admin").Operations().Room(), review.New(c.Start("g", "gpu"), "admin").Operations().Room()
 		wantStatus := func(routes ui.Room, pattern, actor string, want int) {
 			t.Helper()
 			method, path, _ := strings.Cut(pattern, " ")

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -16,7 +16,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // API answers the dashboard and the command line.
@@ -64,12 +63,13 @@ type Deleted struct {
 	Files int `json:"files"`
 }
 
-// Room returns the routes.
-func (a *API) Room() ui.Room {
-	return ui.Room{
-		"GET /api/storage":         site.Asked(func(ctx context.Context, _ struct{}) (Report, error) { return a.Report(ctx) }),
-		"POST /api/storage/free":   site.Asked(a.Free),
-		"POST /api/storage/delete": site.Asked(a.Delete),
+// Operations returns those of the Storage page.
+func (a *API) Operations() api.Table {
+	who := api.Instructor("manage storage")
+	return api.Table{
+		api.Op("storage.get", "GET /api/storage", who, api.Get(a.Report), "Get disk usage by server and by person."),
+		api.Op("storage.free", "POST /api/storage/free", who, api.JSON(a.Free), "Free disk space, which ends Undo for deleted takes.", &state.FreeSpace{}),
+		api.Op("storage.delete", "POST /api/storage/delete", who, api.JSON(a.Delete), "Permanently delete some of a user's files.", &state.FreeSpace{}),
 	}
 }
 

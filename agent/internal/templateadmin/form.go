@@ -2,10 +2,8 @@ package templateadmin
 
 import (
 	"context"
-	"net/http"
 	"slices"
 
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -25,9 +23,9 @@ type formAnswer struct {
 // formRequest is the body of POST api/templates/form.
 type formRequest struct {
 	Name    string                  `json:"name"`
-	Version cluster.Ref             `json:"version"` // from formAnswer; needed with Fields
+	Version cluster.Ref             `json:"version"` // from the form that was read; needed with fields
 	Fields  []templates.FieldChoice `json:"fields"`  // none = the template's own or derived fields
-	Opens   string                  `json:"opens"`   // see classroom.TemplateForm
+	Opens   string                  `json:"opens"`   // form or graph
 
 	// Each of these stays as it is if it is omitted.
 	Purpose       *string                  `json:"purpose"` // "" = the default
@@ -50,15 +48,6 @@ func (s *Service) form(name string) (formAnswer, error) {
 	out := formAnswer{Form: form, Version: set.ByName[name+".json"].Version(), Purpose: listing.Purpose, SettingsEdited: listing.Settings != nil}
 	out.Settings, out.OtherSettings = g.TemplateSettings(name)
 	return out, nil
-}
-
-func (s *Service) serveForm(w http.ResponseWriter, r *http.Request) {
-	answer, err := s.form(r.URL.Query().Get("name"))
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, answer)
 }
 
 func (s *Service) setForm(ctx context.Context, in formRequest) error {

@@ -6,9 +6,10 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/ui"
+	"github.com/ahelme/comfyume/cluster/classroom"
 )
 
 // maxFile is the size of the largest upload, in bytes. The page sends only the two ends of a longer video.
@@ -18,6 +19,9 @@ const maxFile = 10 << 20
 const maxBody = maxFile*4/3 + 1<<20
 
 type (
+	formQuery struct {
+		Name string `query:"name"`
+	}
 	hideRequest struct {
 		Name   string `json:"name"`
 		Hidden bool   `json:"hidden"`
@@ -30,41 +34,28 @@ type (
 	}
 )
 
-// Room returns the dashboard's routes.
-func (s *Service) Room() ui.Room {
-	return ui.Room{
-		"POST /api/templates/read": upload(s.Read),
-		"POST /api/templates/add":  upload(s.Add),
-		"GET /api/templates/form":  s.serveForm,
-		"POST /api/templates/form": site.Asked(func(ctx context.Context, in formRequest) (struct{}, error) {
-			return struct{}{}, s.setForm(ctx, in)
-		}),
-		"POST /api/templates/hide": site.Asked(func(ctx context.Context, in hideRequest) (struct{}, error) {
-			return struct{}{}, s.hide(ctx, in.Name, in.Hidden)
-		}),
-		"POST /api/templates/order": site.Asked(func(ctx context.Context, in orderRequest) (struct{}, error) {
-			return struct{}{}, s.order(ctx, in.Names)
-		}),
-		"POST /api/templates/remove": site.Asked(func(ctx context.Context, in removeRequest) (struct{}, error) {
-			return struct{}{}, s.remove(ctx, in.Name)
-		}),
+// Operations returns those for managing templates.
+func (s *Service) Operations() api.Table {
+	form := func(_ context.Context, in formQuery) (formAnswer, error) { return s.form(in.Name) }
+	hide := func(ctx context.Context, in hideRequest) error { return s.hide(ctx, in.Name, in.Hidden) }
+	order := func(ctx context.Context, in orderRequest) error { return s.order(ctx, in.Names) }
+	remove := func(ctx context.Context, in removeRequest) error { return s.remove(ctx, in.Name) }
+	who := api.Templates
+	table := api.Table{
+		api.Op("templates.check", "POST /api/templates/read", who, api.Decoded(readAddition, s.Read), "Check a template without adding it."),
+		api.Op("templates.add", "POST /api/templates/add", who, api.Decoded(readAddition, s.Add),
+			"Add or replace a template, from a file of up to 10 MB or a path from GET /api/workflows.", &classroom.PutTemplate{}, &classroom.SetTemplateTitle{}),
+		api.Op("templates.get-form", "GET /api/templates/form", who, api.JSON(form), "Get a template's form, and the fields that can be added."),
+		api.Op("templates.set-form", "POST /api/templates/form", who, api.Do(s.setForm), "Save a template's form. Omit fields for the defaults.",
+			&classroom.SetTemplateForm{}, &classroom.SetTemplatePurpose{}, &classroom.SetTemplateSettings{}),
+		api.Op("templates.hide", "POST /api/templates/hide", who, api.Do(hide), "Hide or show a template.", &classroom.HideTemplate{}),
+		api.Op("templates.order", "POST /api/templates/order", who, api.Do(order), "Set the order of the templates.", &classroom.OrderTemplates{}),
+		api.Op("templates.remove", "POST /api/templates/remove", who, api.Do(remove), "Remove a template.", &classroom.RemoveTemplate{}),
 	}
-}
-
-// upload is site.Asked for a body that contains a file.
-func upload(do func(context.Context, Addition) (Added, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		var out Added
-		in, err := readAddition(w, r)
-		if err == nil {
-			out, err = do(r.Context(), in)
-		}
-		if err != nil {
-			site.Refuse(w, err)
-			return
-		}
-		site.Answer(w, http.StatusOK, out)
+	for i := range table {
+		table[i].Summary += " This needs the gateway role."
 	}
+	return table
 }
 
 func readAddition(w http.ResponseWriter, r *http.Request) (in Addition, err error) {

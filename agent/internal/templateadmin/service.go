@@ -42,7 +42,7 @@ type Service struct {
 type Addition struct {
 	Name      string                   `json:"name"`                // the file's name, from which the template's is derived
 	Title     string                   `json:"title,omitempty"`     // "" = derived from Name
-	Workflow  []byte                   `json:"file,omitempty"`      // any file that templates.ReadUpload accepts
+	Workflow  []byte                   `json:"file,omitempty"`      // a workflow, or an image or video that has one
 	From      string                   `json:"from,omitempty"`      // instead of Workflow, a path from api/workflows
 	Replace   string                   `json:"replace,omitempty"`   // the template to replace; it keeps its name and title
 	Thumbnail []byte                   `json:"thumbnail,omitempty"` // an image to show until a rehearsal renders one

@@ -74,7 +74,7 @@ func TestOversizedUploadsAreRefused(t *testing.T) {
 	announced.ContentLength = maxBody + 1
 	for _, r := range []*http.Request{announced, httptest.NewRequest(http.MethodPost, "/", strings.NewReader(string(body)))} {
 		w := httptest.NewRecorder()
-		(&Service{}).Room()["POST /api/templates/add"](w, r)
+		(&Service{}).Operations().Room()["POST /api/templates/add"](w, r)
 		if w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "10 MB") {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
@@ -82,7 +82,7 @@ func TestOversizedUploadsAreRefused(t *testing.T) {
 }
 
 func TestAMachineWithoutAGatewaySaysWhereToGo(t *testing.T) {
-	for route, handle := range (&Service{Gateway: func() *gateway.Gateway { return nil }}).Room() {
+	for route, handle := range (&Service{Gateway: func() *gateway.Gateway { return nil }}).Operations().Room() {
 		w := httptest.NewRecorder()
 		handle(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader("{}")))
 		if w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "web address") {

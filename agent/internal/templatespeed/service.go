@@ -4,19 +4,15 @@ package templatespeed
 
 import (
 	"context"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/officialtemplates"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // catalogueTimeout bounds the first download of the catalogue, which a preview waits for.
@@ -76,18 +72,19 @@ type Listing struct {
 	Templates []Speed `json:"templates"`
 }
 
-// Room returns the dashboard's routes.
-func (s *Service) Room() ui.Room {
-	return ui.Room{
-		"GET /api/templates/speed": site.Asked(func(ctx context.Context, _ struct{}) (Listing, error) { return s.List(ctx), nil }),
-		"POST /api/templates/speed": func(w http.ResponseWriter, r *http.Request) {
-			raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, classroom.MaxTemplate))
-			if err != nil {
-				site.Refuse(w, cluster.Errorf(cluster.TooLarge, "The workflow is incomplete or larger than %d MB.", classroom.MaxTemplate>>20))
-				return
-			}
-			site.Answer(w, http.StatusOK, s.Describe(r.Context(), raw))
-		},
+// Operations returns those that describe how fast templates are.
+func (s *Service) Operations() api.Table {
+	list := func(ctx context.Context) (Listing, error) { return s.List(ctx), nil }
+	describe := func(ctx context.Context, in api.Workflow) (Speed, error) {
+		raw, err := in.Bytes()
+		if err != nil {
+			return Speed{}, err
+		}
+		return s.Describe(ctx, raw), nil
+	}
+	return api.Table{
+		api.Op("templates.list-speeds", "GET /api/templates/speed", api.Templates, api.Get(list), "Get each template's steps, passes and faster version."),
+		api.Op("templates.preview-speed", "POST /api/templates/speed", api.Templates, api.JSON(describe), "Get the same for a workflow."),
 	}
 }
 

@@ -157,13 +157,14 @@ func TestFilmDialogsShowAndKeepCurrentValues(t *testing.T) {
 
 func TestEveryEditDialogIsListed(t *testing.T) {
 	declared := regexp.MustCompile(`\bform: "([a-z-]+)"|title: (?:\w+ \? )?["` + "`" + `]([^"$` + "`" + `]+).*yes: .*"Save\b`)
+	wrappedButton := regexp.MustCompile(`,\n\s*yes: `)
 	sources := os.DirFS("../../../ui")
 	err := fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".js") || name == "assets/js/verbs/form.js" || name == "assets/js/verbs/connections.js" { // generic forms
 			return err
 		}
 		source, err := fs.ReadFile(sources, name)
-		for line := range strings.Lines(string(source)) {
+		for line := range strings.Lines(wrappedButton.ReplaceAllString(string(source), ", yes: ")) {
 			id := ""
 			if m := declared.FindStringSubmatch(line); m != nil {
 				id = m[1] + m[2]

@@ -94,7 +94,7 @@ type recordedFacts struct {
 func typeIntoTemplates(t *testing.T, a *e2e.Agent, files []string) (runs []typedRun) {
 	p := visit(t, a, "user001", "prefix", usual, browser.NewBrowser(t))
 	p.Text(`(app.canvas.stopRendering(), document.body.style.display = "none")`) // drawing would take a whole core
-	script := fileText(t, "testdata/retype.js")
+	script := strings.TrimSuffix(strings.TrimSpace(fileText(t, "testdata/retype.js")), ";")
 	for i, file := range files {
 		run := typedRun{
 			name: strings.TrimSuffix(filepath.Base(file), ".json"),

@@ -39,6 +39,10 @@ var exceptions = []struct {
 		"a23c8c2", regexp.MustCompile(`^invalid prompt: field \.error\.type was "invalid_prompt" and is now \["missing_node_type" `),
 		"an unknown node type is rejected with the error type that current ComfyUI uses",
 	},
+	{
+		"a23c8c2", regexp.MustCompile(`^verb POST /api/(do|act) \{"verb":"(front|now)"\}: returned 409 application/json, was 400 `),
+		"since 43d700e, moving no jobs is refused like moving jobs that aren't waiting",
+	},
 	{"43d700e", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
 	{"33311a8", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
 	{"43d700e", defaultFrontend, defaultFrontendReason},

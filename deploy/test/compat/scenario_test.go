@@ -54,6 +54,7 @@ func (w *workshop) runScenario() {
 	if w.has("course show") {
 		w.useCoursesAndRenting()
 	}
+	w.probeVerbs()
 	w.run("raft snapshot restore state.snapshot --yes")
 }
 

@@ -1,7 +1,7 @@
 // Amounts of money, with the admin's display currency in brackets.
 import { money, sums } from "./words.js";
 
-/** @typedef {{ from: string, currency: string, rate: number }} DisplayRate One unit of from is rate millionths of currency. */
+/** @typedef {API.OperationsDisplayRate} DisplayRate */
 /** @typedef {Record<string, number>} Sums Millionths, by currency. */
 
 /**
@@ -39,11 +39,12 @@ export function machineCost(node, costs) {
  * @returns {{ total: string, used: string, uncounted: string }} uncounted is the billing currency if the budget counts nothing, else "".
  */
 export function showBudget({ budget: b, used, currencies = [], display }) {
-  const uncounted = b.amount && !currencies.includes(b.currency) ? currencies[0] ?? "" : "";
+  const uncounted = b.amount && !currencies.includes(b.currency) ? (currencies[0] ?? "") : "";
   /** @type {(micro: number) => string} */
-  const show = (micro) => (b.entered_amount
-    ? `${money((micro * b.entered_amount) / b.amount, b.entered_currency)} (${money(micro, b.currency)})`
-    : showMoney(micro, b.currency, display));
+  const show = (micro) =>
+    b.entered_amount
+      ? `${money((micro * b.entered_amount) / b.amount, b.entered_currency)} (${money(micro, b.currency)})`
+      : showMoney(micro, b.currency, display);
   if (!b.currency) return { total: "", used: "", uncounted };
   return { total: show(b.amount), used: show(used), uncounted };
 }

@@ -2,7 +2,13 @@
 import { pointerReleased } from "./pointer.js";
 import { arrived, at, headers, sentence } from "./tab.js";
 
-/** post sends an action and returns the sentence of a refusal, or "", and what was answered. */
+/**
+ * post sends an action and returns the sentence of a refusal, or "", and what was answered.
+ * @template {keyof API.Post} [Route="api/do"]
+ * @param {API.Post[Route]["request"]} action
+ * @param {Route} [to]
+ * @returns {Promise<[string, API.Post[Route]["reply"]]>}
+ */
 export async function post(action, to = "api/do") {
   try {
     const r = await fetch(at(to), { method: "POST", headers: headers({ "Content-Type": "application/json" }), body: JSON.stringify(action) });
@@ -14,7 +20,12 @@ export async function post(action, to = "api/do") {
   }
 }
 
-/** get asks for something once: the sentence of a refusal, or "", and what was answered. */
+/**
+ * get asks for something once: the sentence of a refusal, or "", and what was answered.
+ * @template {keyof API.Get} Route
+ * @param {Route | `${Route}?${string}`} path
+ * @returns {Promise<[string, API.Get[Route]]>}
+ */
 export async function get(path) {
   try {
     const r = await fetch(at(path), { headers: headers(), cache: "no-store" });

@@ -11,7 +11,7 @@ const emptyView = () => ({
   connections: [], readiness: [], checklist: [],
 });
 
-/** view is the node's (status.View in cluster/status), without head until the first word. */
+/** @type {API.View} view is the node's, without head until the first word. */
 export const view = emptyView();
 
 let heard = 0; // when the node last spoke, by this page's clock

@@ -60,10 +60,12 @@ export const isoDate = (ms) => wallClock(ms).toISOString().slice(0, 10);
 export const day = (ms, more) => wallClock(ms).toLocaleDateString("en-GB", { day: "numeric", month: "long", ...more, timeZone: "UTC" });
 
 /** @type {(date: string) => string} A date such as 2027-01-18, in words: 18 January 2027. */
-export const calendarDay = (date) => new Date(date).toLocaleDateString("en-GB", { day: "numeric", month: "long", year: "numeric", timeZone: "UTC" });
+export const calendarDay = (date) =>
+  new Date(date).toLocaleDateString("en-GB", { day: "numeric", month: "long", year: "numeric", timeZone: "UTC" });
 
 /** @type {(from: number, to: number) => number} The number of calendar days between two moments. */
-export const daysBetween = (from, to) => Math.floor(wallClock(to).getTime() / dayLength) - Math.floor(wallClock(from).getTime() / dayLength);
+export const daysBetween = (from, to) =>
+  Math.floor(wallClock(to).getTime() / dayLength) - Math.floor(wallClock(from).getTime() / dayLength);
 
 /** @type {(date: string, days: number) => string} A date such as 2027-01-18, some days later. */
 export const addDays = (date, days) => new Date(Date.parse(date) + days * dayLength).toISOString().slice(0, 10);

@@ -3,7 +3,7 @@ import { showHourly, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { row } from "./card.js";
 
-/** @typedef {{ name: string, kind: string, price: { hour: number, currency: string }, automatic: boolean, console?: string, advice: string }} Billed status.Billed in cluster/status. */
+/** @typedef {API.Billed} Billed */
 
 const hour = 3_600_000;
 
@@ -21,13 +21,27 @@ function costOf(items, millis) {
  * @returns {HTMLElement}
  */
 export function billedList({ billed = [], display }, millis) {
-  if (!billed.length) return el("p.quiet", "ComfyuME knows of nothing that is being billed. It can't see machines without a price, so check your provider's console too.");
+  if (!billed.length)
+    return el(
+      "p.quiet",
+      "ComfyuME knows of nothing that is being billed. It can't see machines without a price, so check your provider's console too.",
+    );
   const staying = billed.filter((item) => !item.automatic);
   const href = staying.find((item) => item.console)?.console;
   const until = millis > 0 ? `, or about ${showSums(costOf(staying, millis), display)} by the last day of download access` : "";
-  return el("div.stack",
-    staying.length > 0 && el("div.trouble", { "data-tone": "hold" }, el("b", `You'll keep paying ${showSums(costOf(staying, 24 * hour), display)} a day${until}`),
-      "Participants don't need a GPU machine to download their work."),
-    el("ul.list", billed.map((item) => row(`${item.name} (${item.kind}): ${showHourly(item.price, display)}`, item.advice))),
-    href && el("p", el("a.button", { href, target: "_blank", rel: "noreferrer" }, "Open the Verda console")));
+  return el(
+    "div.stack",
+    staying.length > 0 &&
+      el(
+        "div.trouble",
+        { "data-tone": "hold" },
+        el("b", `You'll keep paying ${showSums(costOf(staying, 24 * hour), display)} a day${until}`),
+        "Participants don't need a GPU machine to download their work.",
+      ),
+    el(
+      "ul.list",
+      billed.map((item) => row(`${item.name} (${item.kind}): ${showHourly(item.price, display)}`, item.advice)),
+    ),
+    href && el("p", el("a.button", { href, target: "_blank", rel: "noreferrer" }, "Open the Verda console")),
+  );
 }

@@ -12,9 +12,16 @@ export const summary = (condition) => condition.summary || upper(condition.what 
  * @returns {HTMLElement | null}
  */
 export function guidance({ summary: shown = "", advice = "", what = "", cure = "" }) {
-  const text = advice || upper(cure), visible = `${shown} ${text}`.toLowerCase();
+  const text = advice || upper(cure),
+    visible = `${shown} ${text}`.toLowerCase();
   const details = [shown && what, cure].filter((detail) => detail && !visible.includes(detail.toLowerCase()));
   if (!text && !details.length) return null;
-  const toggle = details.length > 0 && el("details", el("summary", "For an administrator"), details.map((detail) => el("p", upper(detail))));
+  const toggle =
+    details.length > 0 &&
+    el(
+      "details",
+      el("summary", "For an administrator"),
+      details.map((detail) => el("p", upper(detail))),
+    );
   return el("div.sub.advice", text, toggle);
 }

@@ -6,14 +6,14 @@ import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { bytes, count, day } from "../words.js";
 import { showCards } from "./cards.js";
-import { instructorOnly } from "./do.js";
+import { operation } from "./do.js";
 
 /**
- * @typedef {{user: string, at: number, bytes: number}} Removed
- * @typedef {{title: string, key?: string, same_name?: boolean, user: string, reused?: boolean, restored?: boolean, skipped?: boolean, removed?: Removed[], error?: string}} Planned
- * @typedef {{number: number, heading: string, example: string}} Column
- * @typedef {{people: Planned[], unused?: string[], skipped?: {line: number, text: string, reason: string}[], notes?: string[], columns?: Column[], chosen?: number[], question?: string}} Preview
- * @typedef {{text?: string, file?: string, columns?: number[], choices: Record<string, string>, keep_unused?: boolean, remove_unused?: boolean}} List
+ * @typedef {API.RosterRemoved} Removed
+ * @typedef {API.RosterPlanned} Planned
+ * @typedef {API.ClasslistColumn} Column
+ * @typedef {API.RosterPreview} Preview
+ * @typedef {API.Post["api/people"]["request"]} List
  */
 
 const MAX_FILE = 1 << 20;
@@ -42,7 +42,11 @@ async function encode(file) {
  * @param {(value: string) => void} changed
  */
 function select(name, options, value, changed) {
-  const box = el("select", { "aria-label": name }, options.map(([is, text]) => el("option", { value: is, selected: is === value }, text)));
+  const box = el(
+    "select",
+    { "aria-label": name },
+    options.map(([is, text]) => el("option", { value: is, selected: is === value }, text)),
+  );
   box.addEventListener("change", () => changed(box.value));
   return box;
 }
@@ -66,9 +70,19 @@ function columnPicker(preview, chosen) {
   const options = preview.columns.map((c) => [String(c.number), `${c.heading || `Column ${c.number}`} (${c.example})`]);
   const [first = "", second = ""] = (preview.chosen ?? []).map(String);
   const pick = (/** @type {string[]} */ ...values) => chosen(values.filter(Boolean).map(Number));
-  return el("div.columns",
-    el("label", "Name or first name", select("Name or first name", [["", "Choose a column"], ...options], first, (value) => pick(value, second))),
-    el("label", "Last name (optional)", select("Last name (optional)", [["", "None"], ...options], second, (value) => pick(first, value))));
+  return el(
+    "div.columns",
+    el(
+      "label",
+      "Name or first name",
+      select("Name or first name", [["", "Choose a column"], ...options], first, (value) => pick(value, second)),
+    ),
+    el(
+      "label",
+      "Last name (optional)",
+      select("Last name (optional)", [["", "None"], ...options], second, (value) => pick(first, value)),
+    ),
+  );
 }
 
 /**
@@ -77,20 +91,40 @@ function columnPicker(preview, chosen) {
  * @param {(choice: string) => void} choose
  */
 function personRow(p, choice, choose) {
-  const restore = (p.removed ?? []).map((old) => [`restore:${old.user}`, `Restore ${old.user} (${bytes(old.bytes)}, removed ${day(old.at)})`]);
-  const tick = checkbox(`Add ${p.title}`, !p.skipped && (!p.error || isUndecided(p)), (on) => choose(p.same_name ? (on ? "add" : "") : (on ? "" : "skip")));
+  const restore = (p.removed ?? []).map((old) => [
+    `restore:${old.user}`,
+    `Restore ${old.user} (${bytes(old.bytes)}, removed ${day(old.at)})`,
+  ]);
+  const tick = checkbox(`Add ${p.title}`, !p.skipped && (!p.error || isUndecided(p)), (on) =>
+    choose(p.same_name ? (on ? "add" : "") : on ? "" : "skip"),
+  );
   tick.disabled = Boolean(p.error) && !isUndecided(p) && !p.same_name;
-  return el("li",
+  return el(
+    "li",
     el("label", tick, el("b", p.title), el("span.quiet.small", p.user)),
     p.removed && el("p.small", "Someone with this name was removed, and their files were kept."),
-    p.removed && select(`Account for ${p.title}`, [["", "Is this the same person?"], ...restore, ["new", "Create a new, empty account"]], choice, choose),
-    p.error && !p.removed && el("p.quiet.small", p.error));
+    p.removed &&
+      select(
+        `Account for ${p.title}`,
+        [["", "Is this the same person?"], ...restore, ["new", "Create a new, empty account"]],
+        choice,
+        choose,
+      ),
+    p.error && !p.removed && el("p.quiet.small", p.error),
+  );
 }
 
 /** @param {Preview} preview */
 function skippedLines({ skipped }) {
-  return el("details", { open: skipped.length <= 5 }, el("summary", `${count(skipped.length, "line")} skipped`),
-    el("ul.quiet.small", skipped.map((s) => el("li", `Line ${s.line} (${s.reason}): ${s.text}`))));
+  return el(
+    "details",
+    { open: skipped.length <= 5 },
+    el("summary", `${count(skipped.length, "line")} skipped`),
+    el(
+      "ul.quiet.small",
+      skipped.map((s) => el("li", `Line ${s.line} (${s.reason}): ${s.text}`)),
+    ),
+  );
 }
 
 /**
@@ -102,22 +136,56 @@ function skippedLines({ skipped }) {
 function parts(preview, list, change) {
   const { people, unused = [], notes = [], columns, chosen, skipped, question } = preview;
   const reused = people.filter((p) => p.reused).length;
-  const choose = (/** @type {Planned} */ p) => (/** @type {string} */ choice) => change({ choices: { ...list.choices, [p.key ?? p.title]: choice } });
+  const choose = (/** @type {Planned} */ p) => (/** @type {string} */ choice) =>
+    change({ choices: { ...list.choices, [p.key ?? p.title]: choice } });
   const option = (/** @type {"keep_unused" | "remove_unused"} */ key, /** @type {string} */ words, /** @type {string} */ hint) =>
-    el("label.choice", checkbox(words, Boolean(list[key]), (on) => change({ [key]: on })), words, el("small", hint));
+    el(
+      "label.choice",
+      checkbox(words, Boolean(list[key]), (on) => change({ [key]: on })),
+      words,
+      el("small", hint),
+    );
   return [
     question && { key: "question", question, draw: () => el("p.trouble", { "data-tone": "hold" }, question) },
     columns && { key: "columns", columns, chosen, draw: () => columnPicker(preview, (numbers) => change({ columns: numbers })) },
-    notes.length > 0 && { key: "notes", notes, draw: () => el("ul.trouble.small", { "data-tone": "hold" }, notes.map((note) => el("li", note))) },
-    people.length > 0 && { key: "people", people, draw: () => el("ul.people-choices", people.map((p) => personRow(p, list.choices[p.key ?? p.title] ?? "", choose(p)))) },
+    notes.length > 0 && {
+      key: "notes",
+      notes,
+      draw: () =>
+        el(
+          "ul.trouble.small",
+          { "data-tone": "hold" },
+          notes.map((note) => el("li", note)),
+        ),
+    },
+    people.length > 0 && {
+      key: "people",
+      people,
+      draw: () =>
+        el(
+          "ul.people-choices",
+          people.map((p) => personRow(p, list.choices[p.key ?? p.title] ?? "", choose(p))),
+        ),
+    },
     skipped && { key: "skipped", skipped, draw: () => skippedLines(preview) },
-    people.length > 0 && (reused > 0 || list.keep_unused) && {
-      key: "keep", draw: () => option("keep_unused", "Don't reuse the default accounts", "New people normally take over default accounts that have never been used. Select this if you've already handed out those passwords."),
-    },
-    people.length > 0 && unused.length > 0 && !list.keep_unused && {
-      key: "remove", left: unused.length,
-      draw: () => option("remove_unused", `Remove ${count(unused.length, "unused default account")}`, "You can still add more people later."),
-    },
+    people.length > 0 &&
+      (reused > 0 || list.keep_unused) && {
+        key: "keep",
+        draw: () =>
+          option(
+            "keep_unused",
+            "Don't reuse the default accounts",
+            "New people normally take over default accounts that have never been used. Select this if you've already handed out those passwords.",
+          ),
+      },
+    people.length > 0 &&
+      unused.length > 0 &&
+      !list.keep_unused && {
+        key: "remove",
+        left: unused.length,
+        draw: () =>
+          option("remove_unused", `Remove ${count(unused.length, "unused default account")}`, "You can still add more people later."),
+      },
   ].filter(Boolean);
 }
 
@@ -130,7 +198,7 @@ function summary({ people, question, columns }) {
 }
 
 /** addPeople takes a pasted list or a file, previews it, and ends with the sign-in cards. */
-export const addPeople = instructorOnly(() => {
+export const addPeople = operation("people.add", () => {
   /** @type {List} */
   const list = { choices: {} };
   /** @type {Preview | null} null while the preview on screen is out of date */
@@ -185,7 +253,10 @@ export const addPeople = instructorOnly(() => {
     }
     if (shown.people.some(isUndecided) || !shown.people.some(willBeAdded)) {
       const open = shown.people.find(isUndecided);
-      (open ? found.querySelector(`[aria-label="${CSS.escape(`Account for ${open.title}`)}"]`) : (found.querySelector("select") ?? area)).focus();
+      (open
+        ? found.querySelector(`[aria-label="${CSS.escape(`Account for ${open.title}`)}"]`)
+        : (found.querySelector("select") ?? area)
+      ).focus();
       return false;
     }
     status.textContent = `Adding ${count(shown.people.filter(willBeAdded).length, "person", "people")}…`;

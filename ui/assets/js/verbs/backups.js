@@ -2,7 +2,7 @@
 import { el } from "../dom.js";
 import { toast } from "../parts/toast.js";
 import { isoDate } from "../zone.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { field, openDialog } from "./form.js";
 
 const maxKitSize = 32 << 10; // bytes; a kit has less than 1 KB
@@ -17,43 +17,61 @@ function saveKit(kit) {
 }
 
 /** Creates a recovery kit and downloads its only copy. */
-export const downloadKit = instructorOnly((/** @type {{ replace: boolean, needsSecret: boolean }} */ { replace, needsSecret }, /** @type {() => void} */ done) => {
-  const secret = needsSecret && field("To confirm, enter the bucket's secret access key", "secret", { type: "password", autocomplete: "new-password", required: true });
-  const input = secret ? secret.querySelector("input") : null;
-  const box = openDialog({
-    title: replace ? "Create a new recovery kit?" : "Download your recovery kit", yes: replace ? "Create and download" : "Download",
-    body: [
-      el("p", "You need this file to restore the workshop if the server is lost. ", el("b", "It can only be downloaded once.")),
-      el("p", "Keep it somewhere safe, such as your password manager. Anyone who has it can read all your backups."),
-      el(replace ? "p.trouble" : "p.quiet", { "data-tone": replace && "hold" }, "Backups that were made with an earlier kit still need that kit, so keep it if you have one."),
-      secret,
-    ],
-    do: async () => {
-      if (input && !input.reportValidity()) return false;
-      const answer = await ask({ replace, secret: input?.value }, "api/backups/kit");
-      done();
-      if (!answer) return false;
-      saveKit(answer.kit);
-      box.close(); // first, or the warning would appear inside the dialog and close with it
-      if (answer.warning) toast(answer.warning, { bad: true });
-      return true;
-    },
-  });
-  input?.focus();
-  return box;
-});
+export const downloadKit = operation(
+  "backups.create-kit",
+  (/** @type {{ replace: boolean, needsSecret: boolean }} */ { replace, needsSecret }, /** @type {() => void} */ done) => {
+    const secret =
+      needsSecret &&
+      field("To confirm, enter the bucket's secret access key", "secret", {
+        type: "password",
+        autocomplete: "new-password",
+        required: true,
+      });
+    const input = secret ? secret.querySelector("input") : null;
+    const box = openDialog({
+      title: replace ? "Create a new recovery kit?" : "Download your recovery kit",
+      yes: replace ? "Create and download" : "Download",
+      body: [
+        el("p", "You need this file to restore the workshop if the server is lost. ", el("b", "It can only be downloaded once.")),
+        el("p", "Keep it somewhere safe, such as your password manager. Anyone who has it can read all your backups."),
+        el(
+          replace ? "p.trouble" : "p.quiet",
+          { "data-tone": replace && "hold" },
+          "Backups that were made with an earlier kit still need that kit, so keep it if you have one.",
+        ),
+        secret,
+      ],
+      do: async () => {
+        if (input && !input.reportValidity()) return false;
+        const answer = await ask({ replace, secret: input?.value }, "api/backups/kit");
+        done();
+        if (!answer) return false;
+        saveKit(answer.kit);
+        box.close(); // first, or the warning would appear inside the dialog and close with it
+        if (answer.warning) toast(answer.warning, { bad: true });
+        return true;
+      },
+    });
+    input?.focus();
+    return box;
+  },
+);
 
-export const backUpNow = instructorOnly(async (/** @type {() => void} */ done) => {
+export const backUpNow = operation("backups.start", async (/** @type {() => void} */ done) => {
   if (await ask({}, "api/backups/run")) done();
 });
 
 /** Asks for the recovery kit, and starts a restore drill with it. */
-export const testRestore = instructorOnly((/** @type {() => void} */ done) => {
+export const testRestore = operation("backups.test-restore", (/** @type {() => void} */ done) => {
   const picker = el("input", { type: "file", name: "kit", required: true });
   return openDialog({
-    title: "Test a restore", yes: "Start test",
+    title: "Test a restore",
+    yes: "Start test",
     body: [
-      el("p", "The server makes a backup, then reads all of it back with your recovery kit. Nothing in the workshop changes, and the kit isn't stored."),
+      el(
+        "p",
+        "The server makes a backup, then reads all of it back with your recovery kit. Nothing in the workshop changes, and the kit isn't stored.",
+      ),
       el("label", "Recovery kit", picker, el("span.quiet.small", "Its name starts with comfyume-recovery-kit.")),
     ],
     do: async () => {
@@ -62,7 +80,7 @@ export const testRestore = instructorOnly((/** @type {() => void} */ done) => {
       if (file.size > maxKitSize) return (toast("This file is too large to be a recovery kit.", { bad: true }), false);
       const content = await file.arrayBuffer().catch(() => null);
       if (!content) return (toast("This file couldn't be read. Choose it again.", { bad: true }), false);
-      if (!await ask({ kit: btoa(String.fromCharCode(...new Uint8Array(content))) }, "api/backups/drill")) return false;
+      if (!(await ask({ kit: btoa(String.fromCharCode(...new Uint8Array(content))) }, "api/backups/drill"))) return false;
       done();
       return true;
     },

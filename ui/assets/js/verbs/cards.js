@@ -6,7 +6,7 @@ import { toast } from "../parts/toast.js";
 import { qrPicture } from "../qr.js";
 import { view } from "../store.js";
 import { count, day, clock } from "../words.js";
-import { ask, call, instructorOnly } from "./do.js";
+import { ask, call, operation } from "./do.js";
 
 const bare = (url) => url.replace(/^https?:\/\//, "");
 const site = (url) => `${new URL(url).host}/`;
@@ -42,7 +42,7 @@ export function showCards(all) {
 }
 
 /** cards makes new passwords for some, or for everybody, after a question: the old ones end. */
-export const cards = instructorOnly((names) => {
+export const cards = operation("people.cards", (names) => {
   const users = names ?? view.people.filter((p) => !p.disabled).map((p) => p.name);
   const whose = users.length === 1 ? call(users[0]) : count(users.length, "person", "people");
   dialog({
@@ -55,8 +55,8 @@ export const cards = instructorOnly((names) => {
   });
 });
 
-export const allCards = instructorOnly(() => cards());
-export const cardFor = instructorOnly((name) => cards([name]));
+export const allCards = operation("people.cards", () => cards());
+export const cardFor = operation("people.cards", (name) => cards([name]));
 
 async function make(users, keep) {
   const answer = await ask({ users, keep }, "api/cards");
@@ -70,7 +70,7 @@ const passes = {
 
 /** pass makes a link or a token; somebody's password stays. */
 const pass = (kind) =>
-  instructorOnly(async (name) => {
+  operation(`people.${kind}`, async (name) => {
     const made = await ask({ user: name }, `api/${kind}`);
     if (!made) return;
     const [title, words] = passes[kind];

@@ -6,23 +6,12 @@ import { button } from "../parts/button.js";
 import { order } from "../plan.js";
 import { count, upper } from "../words.js";
 import { browserZone, day, labelWithZone } from "../zone.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { field, formDialog, openDialog, readFields, reportSaved } from "./form.js";
 
-/** @typedef {{ key: string, at: number, until: number, machines: number, maximum?: number, started: boolean, finished: boolean }} ClassDay status.ClassDay in cluster/status. */
+/** @typedef {API.ClassDay} ClassDay */
 /** @typedef {import("../costs.js").Sums} Sums */
-/**
- * @typedef {object} Estimate status.TimetableEstimate in cluster/status.
- * @property {string} summary
- * @property {string[]} [notes]
- * @property {number} [maximum]
- * @property {Sums} [forecast]
- * @property {Sums} [max_forecast]
- * @property {Sums} [added]
- * @property {import("../costs.js").DisplayRate} display
- * @property {{ amount: number, currency: string }} budget
- * @property {number} [budget_left]
- */
+/** @typedef {API.TimetableEstimate} Estimate */
 
 /** @type {(classDay: ClassDay) => string} Such as "Monday 18 January". */
 export const dateOf = ({ at }) => day(at, { weekday: "long" }).replace(",", "");
@@ -33,19 +22,29 @@ const warning = (...content) => el("div.trouble", { "data-tone": "hold" }, conte
 /** @type {(estimate: Estimate) => unknown[]} */
 function costLines({ forecast, max_forecast: highest, added, display, budget, budget_left: left }) {
   if (!forecast) return [el("p", "There is no cost estimate, because no machine price is known yet.")];
-  const total = showSums(forecast, display), extra = showSums(added, display);
+  const total = showSums(forecast, display),
+    extra = showSums(added, display);
   const amounts = showBudget({ budget, used: Math.abs(left ?? 0), display });
   return [
-    el("p", "Total for the timetable: ", el("b", `about ${total}`), extra && extra !== total && `, of which this change adds ${extra}`, "."),
+    el(
+      "p",
+      "Total for the timetable: ",
+      el("b", `about ${total}`),
+      extra && extra !== total && `, of which this change adds ${extra}`,
+      ".",
+    ),
     highest && el("p", `Up to ${showSums(highest, display)} if the target wait rents extra machines.`),
     left >= 0 && el("p", `That leaves ${amounts.used} of your budget of ${amounts.total}.`),
-    left < 0 && warning(`That is ${amounts.used} over your budget of ${amounts.total}. GPUs stop when the budget is spent, so raise it or plan less.`),
+    left < 0 &&
+      warning(
+        `That is ${amounts.used} over your budget of ${amounts.total}. GPUs stop when the budget is spent, so raise it or plan less.`,
+      ),
   ];
 }
 
 /**
  * Opens a form for class days, with an estimate that follows its fields.
- * @param {{ form: string, target?: string, title: string, create?: string, hint: string, body: (values: import("./form.js").Values) => unknown }} options
+ * @param {{ form: import("./form.js").Form, target?: string, title: string, create?: string, hint: string, body: (values: import("./form.js").Values) => unknown }} options
  */
 async function estimateDialog({ form, target = "", body, hint, ...options }) {
   const outcome = el("div.estimate", { role: "status" });
@@ -55,32 +54,56 @@ async function estimateDialog({ form, target = "", body, hint, ...options }) {
   let latest = 0;
 
   /** @type {(maximum: number, machines: string) => HTMLElement} */
-  const aboveMaximum = (maximum, machines) => warning(
-    `Your renting maximum is ${count(maximum, "machine")}, so only ${maximum} of the ${machines} will be rented and counted in the cost.`,
-    el("div.line", button(`Raise the maximum to ${machines}`, /** @type {object} */ ({
-      press: async () => reportSaved(await ask({ form: "renting", zone: browserZone, fields: { max: machines } }, "api/form")) && update(),
-    }))));
+  const aboveMaximum = (maximum, machines) =>
+    warning(
+      `Your renting maximum is ${count(maximum, "machine")}, so only ${maximum} of the ${machines} will be rented and counted in the cost.`,
+      el(
+        "div.line",
+        button(
+          `Raise the maximum to ${machines}`,
+          /** @type {object} */ ({
+            press: async () =>
+              reportSaved(await ask({ form: "renting", zone: browserZone, fields: { max: machines } }, "api/form")) && update(),
+          }),
+        ),
+      ),
+    );
 
   async function update() {
-    const request = ++latest, fields = readFields(box);
+    const request = ++latest,
+      fields = readFields(box);
     outcome.setAttribute("aria-busy", "true");
     const incomplete = box.querySelector("input:invalid");
-    const [why, answer] = incomplete ? ["Complete the fields to see the cost."]
+    const [why, answer] = incomplete
+      ? ["Complete the fields to see the cost."]
       : await post({ form, target, zone: browserZone, fields: { ...fields, dry_run: "true" } }, "api/form");
     if (request !== latest) return;
     /** @type {Estimate | undefined} */
     const estimate = answer?.estimate;
     outcome.removeAttribute("aria-busy");
-    outcome.replaceChildren(...el("div", !estimate ? warning(why || "No estimate is available.") : [
-      el("b", upper(estimate.summary)), estimate.maximum > 0 && aboveMaximum(estimate.maximum, fields.machines), costLines(estimate),
-      estimate.notes?.map((note) => el("p.quiet", note)),
-    ]).childNodes);
+    outcome.replaceChildren(
+      ...el(
+        "div",
+        !estimate
+          ? warning(why || "No estimate is available.")
+          : [
+              el("b", upper(estimate.summary)),
+              estimate.maximum > 0 && aboveMaximum(estimate.maximum, fields.machines),
+              costLines(estimate),
+              estimate.notes?.map((note) => el("p.quiet", note)),
+            ],
+      ).childNodes,
+    );
   }
 
-  box.addEventListener("input", () => {
-    /** @type {HTMLElement} */ (box.querySelector("[role=alert]")).hidden = true; // it was about the previous values
-    update();
-  }, { capture: true });
+  box.addEventListener(
+    "input",
+    () => {
+      /** @type {HTMLElement} */ (box.querySelector("[role=alert]")).hidden = true; // it was about the previous values
+      update();
+    },
+    { capture: true },
+  );
   update();
 }
 
@@ -94,37 +117,67 @@ const machinesField = () => field("GPU machines", "machines", { type: "number", 
 const weekdayNames = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 function planFields() {
-  const first = el("input", { name: "date", type: "date", autofocus: true, ...required }), last = el("input", { name: "last", type: "date" });
-  const weekdays = el("div.weekdays", { role: "group", "aria-label": "Weekdays" }, weekdayNames.map((name) =>
-    el("label.inline", el("input", { type: "checkbox", name: name.toLowerCase(), "aria-label": name }), name.slice(0, 3))));
-  first.oninput = last.oninput = last.onchange = () => {
-    weekdays.hidden = !last.value || last.value === first.value;
-  };
+  const first = el("input", { name: "date", type: "date", autofocus: true, ...required }),
+    last = el("input", { name: "last", type: "date" });
+  const weekdays = el(
+    "div.weekdays",
+    { role: "group", "aria-label": "Weekdays" },
+    weekdayNames.map((name) =>
+      el("label.inline", el("input", { type: "checkbox", name: name.toLowerCase(), "aria-label": name }), name.slice(0, 3)),
+    ),
+  );
+  first.oninput =
+    last.oninput =
+    last.onchange =
+      () => {
+        weekdays.hidden = !last.value || last.value === first.value;
+      };
   return [
-    el("div.field-pair", el("label", "First day", first), el("label", "Last day (optional)", last)), weekdays,
+    el("div.field-pair", el("label", "First day", first), el("label", "Last day (optional)", last)),
+    weekdays,
     el("div.field-pair", timeField("Start time", "from"), timeField("End time", "until"), machinesField()),
   ];
 }
 
-export const planDay = instructorOnly(() => estimateDialog({
-  form: "class-days", title: "Plan class days", create: "Add to timetable", body: planFields,
-  hint: "Machines warm up 30 minutes before each class, and rented ones are deleted afterwards. The total includes storage and what you have already spent.",
-}));
+export const planDay = operation("forms.class-days.save", () =>
+  estimateDialog({
+    form: "class-days",
+    title: "Plan class days",
+    create: "Add to timetable",
+    body: planFields,
+    hint: "Machines warm up 30 minutes before each class, and rented ones are deleted afterwards. The total includes storage and what you have already spent.",
+  }),
+);
 
-export const moveDay = instructorOnly((/** @type {ClassDay} */ classDay) => estimateDialog({
-  form: "move-day", target: classDay.key, title: `${classDay.started ? "Change" : "Move"} the class on ${dateOf(classDay)}`,
-  body: ({ fields }) => [
-    "date" in fields && field("Date", "date", { type: "date", autofocus: true, ...required }),
-    el("div.field-pair", "from" in fields && timeField("Start time", "from"), timeField("End time", "until"), "machines" in fields && machinesField()),
-  ],
-  hint: classDay.started ? "This class has started, so its date and start time can't change." : "The day's steps move with it.",
-}));
+export const moveDay = operation("forms.move-day.save", (/** @type {ClassDay} */ classDay) =>
+  estimateDialog({
+    form: "move-day",
+    target: classDay.key,
+    title: `${classDay.started ? "Change" : "Move"} the class on ${dateOf(classDay)}`,
+    body: ({ fields }) => [
+      "date" in fields && field("Date", "date", { type: "date", autofocus: true, ...required }),
+      el(
+        "div.field-pair",
+        "from" in fields && timeField("Start time", "from"),
+        timeField("End time", "until"),
+        "machines" in fields && machinesField(),
+      ),
+    ],
+    hint: classDay.started ? "This class has started, so its date and start time can't change." : "The day's steps move with it.",
+  }),
+);
 
-export const removeDay = instructorOnly((/** @type {ClassDay} */ classDay) => openDialog({
-  danger: true, do: () => order("timetable/remove-day", { name: classDay.key }),
-  title: classDay.started ? "End this class now?" : `Remove the class on ${dateOf(classDay)}?`,
-  yes: classDay.started ? "End class" : "Remove",
-  body: el("p", classDay.started
-    ? "Its remaining steps will be removed. Rented machines will finish their running jobs and then be deleted, unless overnight renders need them."
-    : "All of its steps will be removed, and no machines will be rented for it."),
-}));
+export const removeDay = operation("timetable.remove-day", (/** @type {ClassDay} */ classDay) =>
+  openDialog({
+    danger: true,
+    do: () => order("timetable/remove-day", { name: classDay.key }),
+    title: classDay.started ? "End this class now?" : `Remove the class on ${dateOf(classDay)}?`,
+    yes: classDay.started ? "End class" : "Remove",
+    body: el(
+      "p",
+      classDay.started
+        ? "Its remaining steps will be removed. Rented machines will finish their running jobs and then be deleted, unless overnight renders need them."
+        : "All of its steps will be removed, and no machines will be rented for it.",
+    ),
+  }),
+);

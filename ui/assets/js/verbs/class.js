@@ -7,7 +7,7 @@ import { pauseOf } from "../status.js";
 import { view } from "../store.js";
 import { clock, count } from "../words.js";
 import { labelWithZone } from "../zone.js";
-import { act, ask, can, everybody, instructorOnly } from "./do.js";
+import { act, ask, can, everybody, operation } from "./do.js";
 import { field, formDialog } from "./form.js";
 
 const hold = (why) => ({ verb: "pause", scope: "all", why });
@@ -59,13 +59,13 @@ async function set(mode) {
 export const setClass = can((mode) => (choose[mode] ?? set)(mode));
 
 /** myComfyUI opens the instructor's own in another tab. */
-export const myComfyUI = instructorOnly(async () => {
+export const myComfyUI = operation("people.link", async () => {
   const pass = await ask({ user: "" }, "api/link");
   if (pass && !open(`${pass.text}&${new URLSearchParams({ next: `/${pass.user}/` })}`, "_blank", "noopener")) toast("Opening your ComfyUI in a new tab…");
 });
 
 /** demoNow lets the instructor's next job start at once, and goes where that is queued. */
-export const demoNow = instructorOnly(async () => {
+export const demoNow = operation("people.link", async () => {
   const back = { verb: "class", mode: view.head.doing === "hands-off" ? "hands-off" : "free" };
   if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your jobs start first. If they interrupt someone's job, that person will see why.", back))) myComfyUI();
 });

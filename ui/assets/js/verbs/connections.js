@@ -6,19 +6,12 @@ import { copyable } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { pointerReleased } from "../pointer.js";
 import { at, headers, sentence } from "../tab.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { openDialog } from "./form.js";
 
 /** @typedef {Record<string, string>} Values */
-/**
- * @typedef {{ name: string, label: string, hint?: string, placeholder?: string, secret?: boolean, optional?: boolean,
- *   address?: boolean, choices?: { value: string, label: string }[], when?: Values }} Field
- */
-/**
- * @typedef {{ name: string, title: string, help: string, connected: boolean, override?: string, problem?: string,
- *   tested?: number, failure?: string, detail?: string, command?: string,
- *   fields: Field[], values: Values, secrets: string[] }} Connection `secrets` names the secret fields that are set.
- */
+/** @typedef {API.ConnectionsField} Field */
+/** @typedef {API.ConnectionsForm} Connection */
 /** @typedef {{ message: string, detail?: string, command?: string, tone?: "go" | "bad" }} Outcome Without a tone, it is still running. */
 
 /** Dispatches "change", with the connection's name and the server's reply, after a save or disconnect in this tab. */
@@ -39,7 +32,11 @@ export const testing = { message: "Testing…" };
  */
 export async function send(action, name, values) {
   try {
-    const r = await fetch(at(`api/connections/${action}`), { method: "POST", headers: headers({ "Content-Type": "application/json" }), body: JSON.stringify({ name, values }) });
+    const r = await fetch(at(`api/connections/${action}`), {
+      method: "POST",
+      headers: headers({ "Content-Type": "application/json" }),
+      body: JSON.stringify({ name, values }),
+    });
     const body = await r.json().catch(() => ({}));
     await pointerReleased();
     return { message: sentence(r, body), detail: body.detail, command: body.command, tone: r.ok ? "go" : "bad" };
@@ -52,20 +49,29 @@ export async function send(action, name, values) {
 export const detailsToggle = (detail) => el("div.advice", el("details", el("summary", "Details"), el("p", detail)));
 
 /** @type {(outcome: Outcome) => HTMLElement} */
-export const outcomeNote = ({ message, detail, command, tone }) => el("div.trouble", { "data-tone": tone ?? "none", "data-outcome": tone ?? "running" },
-  el("p", { style: { "overflow-wrap": "anywhere" } }, message),
-  detail && !message.includes(detail) && detailsToggle(detail),
-  command && copyable(command, "Command to run on the server", toast));
+export const outcomeNote = ({ message, detail, command, tone }) =>
+  el(
+    "div.trouble",
+    { "data-tone": tone ?? "none", "data-outcome": tone ?? "running" },
+    el("p", { style: { "overflow-wrap": "anywhere" } }, message),
+    detail && !message.includes(detail) && detailsToggle(detail),
+    command && copyable(command, "Command to run on the server", toast),
+  );
 
 /** @type {(override: string) => HTMLElement} */
-export const overrideNote = (override) => el("p.trouble", { "data-tone": "hold" },
-  `This server was started with ${override}, which takes precedence over anything saved here.`);
+export const overrideNote = (override) =>
+  el("p.trouble", { "data-tone": "hold" }, `This server was started with ${override}, which takes precedence over anything saved here.`);
 
 /** @type {(field: Field, value?: string) => HTMLInputElement} */
 function control({ name, choices, secret }, value = choices?.[0].value ?? "") {
   const options = choices?.map((choice) => el("option", { value: choice.value }, choice.label));
   // Browsers ignore "off" on a password field, and would fill in the dashboard's own password.
-  const text = { type: secret ? "password" : "text", autocomplete: secret ? "new-password" : "off", autocapitalize: "off", spellcheck: "false" };
+  const text = {
+    type: secret ? "password" : "text",
+    autocomplete: secret ? "new-password" : "off",
+    autocapitalize: "off",
+    spellcheck: "false",
+  };
   return Object.assign(options ? el("select", { name }, options) : el("input", { name, ...text }), { value });
 }
 
@@ -73,13 +79,19 @@ function control({ name, choices, secret }, value = choices?.[0].value ?? "") {
 function openForm({ name, title, help, fields, values, secrets, connected, override, problem }) {
   const rows = fields.map((field) => {
     const input = control(field, values[field.name]);
-    const label = el("label", field.optional ? `${field.label} (optional)` : field.label, input, field.hint && el("span.quiet.small", field.hint));
+    const label = el(
+      "label",
+      field.optional ? `${field.label} (optional)` : field.label,
+      input,
+      field.hint && el("span.quiet.small", field.hint),
+    );
     return { field, input, label };
   });
   const shown = () => rows.filter((row) => !row.label.hidden);
   const entered = () => Object.fromEntries(shown().map(({ field, input }) => [field.name, input.value]));
   const update = () => {
-    for (const { field, label } of rows) label.hidden = Object.entries(field.when ?? {}).some(([other, value]) => entered()[other] !== value);
+    for (const { field, label } of rows)
+      label.hidden = Object.entries(field.when ?? {}).some(([other, value]) => entered()[other] !== value);
     const moved = shown().some(({ field, input }) => field.address && input.value.trim() !== (values[field.name] ?? ""));
     for (const { field, input } of rows) {
       const saved = secrets.includes(field.name);
@@ -113,7 +125,9 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
   };
 
   const box = openDialog({
-    title, yes: connected || problem ? "Save" : "Connect", do: () => run("save"),
+    title,
+    yes: connected || problem ? "Save" : "Connect",
+    do: () => run("save"),
     also: button("Test", { press: () => run("test"), "data-test": true }),
     body: [help && el("p", help), override && overrideNote(override), rows.map((row) => row.label), result],
   });
@@ -125,7 +139,7 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
 }
 
 /** Opens the form of the connection with this name, from any page. */
-export const editConnection = instructorOnly(async (/** @type {string} */ name) => {
+export const editConnection = operation("connections.save", async (/** @type {string} */ name) => {
   const [why, { connections }] = await get("api/connections");
   const connection = connections?.find((/** @type {Connection} */ c) => c.name === name);
   if (!connection) return toast(why || "This server doesn't offer that connection.", { bad: true });
@@ -133,13 +147,17 @@ export const editConnection = instructorOnly(async (/** @type {string} */ name) 
   return openForm(connection);
 });
 
-export const disconnect = instructorOnly((/** @type {Connection} */ { name, title }) => openDialog({
-  title: `Disconnect ${title}?`, yes: "Disconnect", danger: true,
-  body: el("p", "The workshop will stop using these details. To connect again, you'll need to re-enter them."),
-  do: async () => {
-    if (!await ask({ name }, "api/connections/disconnect")) return false;
-    announce(name);
-    toast(`${title} disconnected.`);
-    return true;
-  },
-}));
+export const disconnect = operation("connections.disconnect", (/** @type {Connection} */ { name, title }) =>
+  openDialog({
+    title: `Disconnect ${title}?`,
+    yes: "Disconnect",
+    danger: true,
+    body: el("p", "The workshop will stop using these details. To connect again, you'll need to re-enter them."),
+    do: async () => {
+      if (!(await ask({ name }, "api/connections/disconnect"))) return false;
+      announce(name);
+      toast(`${title} disconnected.`);
+      return true;
+    },
+  }),
+);

@@ -8,32 +8,17 @@ import { participants } from "../status.js";
 import { now, view } from "../store.js";
 import { count } from "../words.js";
 import { addDays, calendarDay, isoDate } from "../zone.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { openDialog } from "./form.js";
 
-/**
- * @typedef {object} Course status.Course in cluster/status. Dates are written as 2027-01-18.
- * @property {string} title
- * @property {string} start
- * @property {string} end
- * @property {string} [shape]
- * @property {number} [fps]
- * @property {string} [first_page]
- * @property {number} [ended]
- * @property {string} [last_day]
- * @property {boolean} [due]
- * @property {string} [problem]
- * @property {number} [archives]
- * @property {boolean} [scheduled]
- * @property {boolean} [rehearsed]
- */
+/** @typedef {Partial<API.Course> & Pick<API.Course, "title" | "start" | "end">} Course */
 
 /** @type {() => Course} */
 export const course = () => view.head?.course ?? { title: "", start: "", end: "" };
 
 const defaultAccessDays = 14;
 
-export const editCourse = instructorOnly(() => {
+export const editCourse = operation("course.edit", () => {
   const was = course();
   const inputs = [
     el("input", { name: "title", type: "text", value: was.title, maxlength: 80, autofocus: true, autocomplete: "off" }),
@@ -42,11 +27,17 @@ export const editCourse = instructorOnly(() => {
   ];
   const [title, start, end] = inputs;
   dialog({
-    title: "Course details", yes: "Save",
+    title: "Course details",
+    yes: "Save",
     body: [
       el("label", "Title", title, el("span.quiet.small", "Shown on the sign-in page, sign-in cards and participants' pages.")),
       el("label", "Start date (optional)", start),
-      el("label", "End date (optional)", end, el("span.quiet.small", "You'll be reminded to end the course after this date. Nothing happens automatically.")),
+      el(
+        "label",
+        "End date (optional)",
+        end,
+        el("span.quiet.small", "You'll be reminded to end the course after this date. Nothing happens automatically."),
+      ),
     ],
     do: async () => {
       if (!inputs.every((input) => input.reportValidity())) return false; // a half-typed date would look cleared
@@ -60,34 +51,56 @@ export const editCourse = instructorOnly(() => {
 
 export const firstPages = { film: "Film", comfyui: "ComfyUI" };
 
-export const editDefaults = instructorOnly(() => {
+export const editDefaults = operation("course.set-defaults", () => {
   const was = course();
-  const select = (/** @type {string} */ name, /** @type {any[][]} */ options) => el("select", { name }, options.map(([value, text]) => el("option", { value, selected: value === was[name] }, text)));
-  const shape = select("shape", ["16:9", "2.39:1", "4:3", "1:1", "9:16"].map((name) => [name, name]));
-  const fps = select("fps", [24, 25, 30].map((rate) => [rate, `${rate} fps`])), page = select("first_page", Object.entries(firstPages));
+  const select = (/** @type {string} */ name, /** @type {any[][]} */ options) =>
+    el(
+      "select",
+      { name },
+      options.map(([value, text]) => el("option", { value, selected: value === was[name] }, text)),
+    );
+  const shape = select(
+    "shape",
+    ["16:9", "2.39:1", "4:3", "1:1", "9:16"].map((name) => [name, name]),
+  );
+  const fps = select(
+      "fps",
+      [24, 25, 30].map((rate) => [rate, `${rate} fps`]),
+    ),
+    page = select("first_page", Object.entries(firstPages));
   dialog({
-    title: "Class defaults", yes: "Save",
+    title: "Class defaults",
+    yes: "Save",
     body: [
       el("div.columns", el("label", "Film shape", shape), el("label", "Frame rate", fps)),
       el("p.quiet.small", "New takes follow this format wherever their template can. Participants can change it for their own film."),
       el("label", "First page", page, el("span.quiet.small", "After their first visit, signing in opens whichever they used last.")),
     ],
     do: async () => {
-      const edits = Object.entries({ shape: shape.value, fps: Number(fps.value), first_page: page.value }).filter(([key, value]) => value !== was[key]);
-      return !edits.length || Boolean(await ask(Object.fromEntries(edits), "api/course/defaults")) && toast("Saved.");
+      const edits = Object.entries({ shape: shape.value, fps: Number(fps.value), first_page: page.value }).filter(
+        ([key, value]) => value !== was[key],
+      );
+      return !edits.length || (Boolean(await ask(Object.fromEntries(edits), "api/course/defaults")) && toast("Saved."));
     },
   });
 });
 
-export const reopenCourse = instructorOnly(async () => {
+export const reopenCourse = operation("course.reopen", async () => {
   if (await ask({}, "api/course/reopen")) toast("Course reopened. Participants can work again.");
 });
 
 /** @type {(value: string) => HTMLInputElement} */
-const lastDayField = (value) => el("input", { name: "last_day", type: "date", value, min: isoDate(now()), required: true, autofocus: true });
+const lastDayField = (value) =>
+  el("input", { name: "last_day", type: "date", value, min: isoDate(now()), required: true, autofocus: true });
 
-const noBackupWarning = () => !view.backups.length && el("div.trouble", { "data-tone": "hold" },
-  el("b", "No backup target is set up"), "Until there is one, the course won't be archived, and participants will keep download access.");
+const noBackupWarning = () =>
+  !view.backups.length &&
+  el(
+    "div.trouble",
+    { "data-tone": "hold" },
+    el("b", "No backup target is set up"),
+    "Until there is one, the course won't be archived, and participants will keep download access.",
+  );
 
 /**
  * Returns a list of what is being billed, which is filled in when the leader answers.
@@ -97,30 +110,46 @@ const noBackupWarning = () => !view.backups.length && el("div.trouble", { "data-
 function billedSection(until) {
   const box = el("div.billed", el("p.quiet", "Checking what you're still paying for…"));
   get("api/plan").then(([why, plan]) => {
-    box.redraw = () => box.replaceChildren(why
-      ? el("div.trouble", { "data-tone": "hold" }, el("b", "Couldn't check what you're still paying for"), `${why} Check your provider's console.`)
-      : billedList(plan.costs, until && until() - now()));
+    box.redraw = () =>
+      box.replaceChildren(
+        why
+          ? el(
+              "div.trouble",
+              { "data-tone": "hold" },
+              el("b", "Couldn't check what you're still paying for"),
+              `${why} Check your provider's console.`,
+            )
+          : billedList(plan.costs, until && until() - now()),
+      );
     box.redraw();
   });
   return box;
 }
 
 /** Shows what is still being billed, and how to stop each bill. */
-export const showBilled = instructorOnly(() => openDialog({ title: "What you're still paying for", body: billedSection() }));
+export const showBilled = operation("plan.get", () => openDialog({ title: "What you're still paying for", body: billedSection() }));
 
-export const endCourse = instructorOnly(() => {
+export const endCourse = operation("course.end", () => {
   const lastDay = lastDayField(addDays(isoDate(now()), defaultAccessDays));
   const billed = billedSection(() => now() + Date.parse(lastDay.value) - Date.parse(isoDate(now())));
   lastDay.addEventListener("change", () => billed.redraw?.());
   const jobs = participants(view).reduce((sum, p) => sum + p.waiting + p.running, 0);
   dialog({
-    title: "End the course?", yes: "End course", danger: true,
+    title: "End the course?",
+    yes: "End course",
+    danger: true,
     body: [
-      el("p", "Participants will be able to view and download their work, but not run jobs, upload, edit or share. Overnight renders and the timetable will stop."),
+      el(
+        "p",
+        "Participants will be able to view and download their work, but not run jobs, upload, edit or share. Overnight renders and the timetable will stop.",
+      ),
       jobs > 0 && el("p", el("b", `${count(jobs, "queued or running job")} will be cancelled.`)),
       el("label", "Last day of download access", lastDay),
-      el("p.quiet", "Until then, you can reopen the course or change the date. Afterwards, participants and their work are archived to a verified backup. "
-        + "Machines, models, templates, settings and your own workspace stay."),
+      el(
+        "p.quiet",
+        "Until then, you can reopen the course or change the date. Afterwards, participants and their work are archived to a verified backup. " +
+          "Machines, models, templates, settings and your own workspace stay.",
+      ),
       billed,
       noBackupWarning(),
     ],
@@ -131,10 +160,13 @@ export const endCourse = instructorOnly(() => {
   });
 });
 
-export const changeLastDay = instructorOnly(() => {
-  const was = course().last_day, lastDay = lastDayField(was);
+export const changeLastDay = operation("course.end", () => {
+  const was = course().last_day,
+    lastDay = lastDayField(was);
   dialog({
-    title: "Change download access", yes: "Save", body: el("label", "Last day of download access", lastDay),
+    title: "Change download access",
+    yes: "Save",
+    body: el("label", "Last day of download access", lastDay),
     do: async () => {
       if (lastDay.value === was && !course().due) return true;
       if (!lastDay.reportValidity() || !(await ask({ last_day: lastDay.value, if_ended: true }, "api/course/end"))) return false;
@@ -143,17 +175,27 @@ export const changeLastDay = instructorOnly(() => {
   });
 });
 
-export const retryArchive = instructorOnly(async () => Boolean(await ask({ now: true, if_ended: true }, "api/course/end")));
+export const retryArchive = operation("course.end", async () => Boolean(await ask({ now: true, if_ended: true }, "api/course/end")));
 
-export const archiveNow = instructorOnly(() => dialog({
-  title: "Archive the course now?", yes: "Archive now", danger: true,
-  body: [
-    el("p", "Once a new backup has been verified, participants will be signed out and their work will be removed from the workshop. They won't be able to download it."),
-    el("p.quiet", "You can restore any participant from the archive later. After this verification, it isn't checked again automatically."),
-    noBackupWarning(),
-  ],
-  do: retryArchive,
-}));
+export const archiveNow = operation("course.end", () =>
+  dialog({
+    title: "Archive the course now?",
+    yes: "Archive now",
+    danger: true,
+    body: [
+      el(
+        "p",
+        "Once a new backup has been verified, participants will be signed out and their work will be removed from the workshop. They won't be able to download it.",
+      ),
+      el(
+        "p.quiet",
+        "You can restore any participant from the archive later. After this verification, it isn't checked again automatically.",
+      ),
+      noBackupWarning(),
+    ],
+    do: retryArchive,
+  }),
+);
 
 /**
  * Asks for the new username of an archived participant, and starts the restore.
@@ -161,12 +203,23 @@ export const archiveNow = instructorOnly(() => dialog({
  * @param {{user: string, title: string}} person
  * @param {() => void} started
  */
-export const restorePerson = instructorOnly((number, person, started) => {
-  const name = el("input", { name: "as", type: "text", placeholder: `${person.user}-course${number}`, autofocus: true, autocomplete: "off", autocapitalize: "none" });
+export const restorePerson = operation("course.restore", (number, person, started) => {
+  const name = el("input", {
+    name: "as",
+    type: "text",
+    placeholder: `${person.user}-course${number}`,
+    autofocus: true,
+    autocomplete: "off",
+    autocapitalize: "none",
+  });
   dialog({
-    title: `Restore ${person.title || person.user}`, yes: "Restore",
+    title: `Restore ${person.title || person.user}`,
+    yes: "Restore",
     body: [
-      el("p", "Their workflows, settings, uploads, models, takes and job history will be copied to a new account. They'll need a new sign-in card."),
+      el(
+        "p",
+        "Their workflows, settings, uploads, models, takes and job history will be copied to a new account. They'll need a new sign-in card.",
+      ),
       el("label", "Username (optional)", name),
     ],
     do: async () => {

@@ -3,7 +3,7 @@ import { el } from "../dom.js";
 import { now, view } from "../store.js";
 import { clock, count, money, span, upper } from "../words.js";
 import { labelWithZone } from "../zone.js";
-import { act, instructorOnly } from "./do.js";
+import { act, operation } from "./do.js";
 import { field, formDialog } from "./form.js";
 
 const amount = (n, currency) => (currency ? money(n, currency) : `${span(n)} of GPU time`);
@@ -21,7 +21,7 @@ export function dailiesWords(d) {
   ].filter(Boolean).join(" ");
 }
 
-export const stopDailies = instructorOnly(() => act({ verb: "dailies" }, "Overnight renders stopped. The remaining renders will wait until you schedule them again."));
+export const stopDailies = operation("queue.set-overnight", () => act({ verb: "dailies" }, "Overnight renders stopped. The remaining renders will wait until you schedule them again."));
 
 /** unitSelect offers the current unit, the machines' currencies and GPU time. */
 function unitSelect(current) {
@@ -29,7 +29,7 @@ function unitSelect(current) {
   return el("select", { name: "unit" }, [...units].map((value) => el("option", { value }, value || "Minutes of GPU time")));
 }
 
-export const planDailies = instructorOnly(() => formDialog({
+export const planDailies = operation("forms.overnight.save", () => formDialog({
   form: "overnight", title: "Schedule overnight renders", create: "Schedule",
   body: ({ fields }) => [
     el("p", dailiesWords(view.classroom.dailies)),

@@ -3,6 +3,7 @@ import { el } from "../dom.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { at, headers, sentence } from "../tab.js";
+import { markFor } from "./do.js";
 
 /**
  * A link cannot send this tab's sign-in, so the file is fetched first.
@@ -25,11 +26,20 @@ async function download() {
 export const downloadDiagnostics = Object.assign(() => {
   const progress = el("p.quiet", { role: "status" }, "It's a text file of up to 16 MB. Nothing is sent automatically.");
   dialog({
-    title: "Download a diagnostic file", yes: "Download",
+    title: "Download a diagnostic file",
+    yes: "Download",
     body: [
       el("p", "Attach this file to your bug report."),
-      el("p", el("b", "It includes "), "versions, machine names and addresses, check results, recent errors and logs, node definitions, the workshop's own test jobs, GPU time totals, and Verda's recent replies, including prices and your balance."),
-      el("p", el("b", "It doesn't include "), "passwords, keys, setup scripts, prompts, participants' names, the names or contents of their files, or ComfyUI's output during their jobs."),
+      el(
+        "p",
+        el("b", "It includes "),
+        "versions, machine names and addresses, check results, recent errors and logs, node definitions, the workshop's own test jobs, GPU time totals, and Verda's recent replies, including prices and your balance.",
+      ),
+      el(
+        "p",
+        el("b", "It doesn't include "),
+        "passwords, keys, setup scripts, prompts, participants' names, the names or contents of their files, or ComfyUI's output during their jobs.",
+      ),
       progress,
     ],
     do: async () => {
@@ -40,4 +50,4 @@ export const downloadDiagnostics = Object.assign(() => {
       return !why;
     },
   });
-}, { instructorOnly: true });
+}, markFor("diagnostics.get"));

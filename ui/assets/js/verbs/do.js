@@ -2,6 +2,7 @@
 // back asks first. The page shows the change when the node does, not before.
 import { post } from "../feed.js";
 import { toast } from "../parts/toast.js";
+import { forAssistants } from "../permissions.js";
 import { shortName } from "../status.js";
 import { view } from "../store.js";
 import { assistant } from "../tab.js";
@@ -15,21 +16,41 @@ export const can =
     return why ? toast(why, { bad: true }) : verb(...args);
   };
 
-/** instructorOnly is can for a verb that assistants can't use. Buttons, menus and the palette leave it out for them. */
-export const instructorOnly = (verb) =>
-  Object.assign(can((...args) => (assistant ? toast("Assistants can't do this. Ask the instructor.", { bad: true }) : verb(...args))), { instructorOnly: true });
+/** @type {(name: API.Operation) => { instructorOnly: boolean }} Buttons, menus and the palette hide a verb with this mark from assistants. */
+export const markFor = (name) => ({ instructorOnly: !forAssistants.has(name) });
+
+/**
+ * operation is can for a verb that leads to an operation of the admin API, which decides whether assistants get it.
+ * @template {(...args: any[]) => any} F
+ * @param {API.Operation} name
+ * @param {F} verb
+ * @returns {F}
+ */
+export const operation = (name, verb) =>
+  Object.assign(/** @type {F} */ (can((...args) => (assistant && !forAssistants.has(name) ? toast("Assistants can't do this. Ask the instructor.", { bad: true }) : verb(...args)))), markFor(name));
 
 /** forPerson binds a verb to a person and keeps its instructorOnly mark. */
 export const forPerson = (verb, name) => Object.assign(() => verb(name), verb);
 
-/** ask sends something and returns what was answered, null if it was refused: then the reason has been shown. */
-export async function ask(body, to = "api/do") {
+/**
+ * ask sends something and returns what was answered, null if it was refused: then the reason has been shown.
+ * @template {keyof API.Post} [Route="api/do"]
+ * @param {API.Post[Route]["request"]} body
+ * @param {Route} [to]
+ * @returns {Promise<API.Post[Route]["reply"] | null>}
+ */
+export async function ask(body, to) {
   const [why, answer] = await post(body, to);
   if (why) toast(why, { bad: true });
   return why ? null : answer;
 }
 
-/** act does one action, says so in words, and takes it back with the actions of undo. */
+/**
+ * act does one action, says so in words, and takes it back with the actions of undo.
+ * @param {API.Post["api/do"]["request"]} action
+ * @param {string} [words]
+ * @param {API.Post["api/do"]["request"]} [undo]
+ */
 export async function act(action, words, undo) {
   const answer = await ask(action);
   if (answer && words) toast(words, { undo: undo && (() => act(undo, "Undone.")) });

@@ -8,33 +8,37 @@ import { browserZone } from "../zone.js";
 import { ask } from "./do.js";
 
 /** @typedef {Record<string, string>} Fields */
-/** @typedef {{ fields: Fields, stored: boolean }} Values `stored` is false if the fields are only suggestions. */
+/** @typedef {API.FormsValues} Values */
+/** @typedef {API.Post["api/form"]["request"]["form"]} Form */
 
 /** The dialog helper has no types, and most of its options may be left out. */
 export const openDialog = /** @type {(options: object) => HTMLDialogElement} */ (dialog);
 
 /** @type {(label: string, name: string, attributes?: object) => HTMLElement} A labelled text field, unless the attributes give another type. */
-export const field = (label, name, attributes) => el("label", label, el("input", { name, type: "text", autocomplete: "off", ...attributes }));
+export const field = (label, name, attributes) =>
+  el("label", label, el("input", { name, type: "text", autocomplete: "off", ...attributes }));
 
 /** @type {(parent: HTMLElement) => HTMLInputElement[]} */
 const controls = (parent) => /** @type {HTMLInputElement[]} */ ([...parent.querySelectorAll("[name]")]);
 
 /** @type {(parent: HTMLElement) => Fields} */
-export const readFields = (parent) => Object.fromEntries(controls(parent).map((c) => [c.name, c.type === "checkbox" ? String(c.checked) : c.value]));
+export const readFields = (parent) =>
+  Object.fromEntries(controls(parent).map((c) => [c.name, c.type === "checkbox" ? String(c.checked) : c.value]));
 
 /** @type {(parent: HTMLElement) => boolean} Points out the first field that is missing or incomplete. */
 const complete = (parent) => controls(parent).every((control) => control.reportValidity());
 
-/** @type {(form: string, target: string, fields: Fields) => Promise<{ words: string } | null>} Null after showing why it was refused. */
+/** @type {(form: Form, target: string, fields: Fields) => Promise<{ words: string } | null>} Null after showing why it was refused. */
 const send = (form, target, fields) => ask({ form, target, zone: browserZone, fields }, "api/form");
 
 /**
  * Sends all fields of a dialog that has no current values.
  * @param {HTMLElement} box
- * @param {{ form: string, target?: string, more?: Fields }} options
+ * @param {{ form: Form, target?: string, more?: Fields }} options
  * @returns {Promise<{ words: string } | null>}
  */
-export const submit = async (box, { form, target = "", more }) => (complete(box) ? send(form, target, { ...readFields(box), ...more }) : null);
+export const submit = async (box, { form, target = "", more }) =>
+  complete(box) ? send(form, target, { ...readFields(box), ...more }) : null;
 
 /** @type {(answer: { words: string } | null, announce?: (words: string) => void) => boolean} Reports a save, and returns whether there was one. */
 export function reportSaved(answer, announce = toast) {
@@ -47,7 +51,7 @@ export function reportSaved(answer, announce = toast) {
 /**
  * Opens a dialog with the current values of a form on the server.
  * @param {object} options
- * @param {string} options.form
+ * @param {Form} options.form
  * @param {string} [options.target] The user, machine or step that the form is about.
  * @param {string} options.title
  * @param {string} [options.create] The main button's text while nothing is stored.
@@ -59,7 +63,9 @@ export async function formDialog({ form, target = "", title, create, body, saved
   if (why) return toast(why, { bad: true });
   if (document.querySelector(`dialog[open][data-form="${form}"]`)) return undefined; // a double click
   const box = openDialog({
-    title, yes: (!values.stored && create) || "Save", body: body(values),
+    title,
+    yes: (!values.stored && create) || "Save",
+    body: body(values),
     do: async () => {
       const edited = Object.entries(readFields(box)).filter(([name, text]) => !values.stored || text !== shown[name]);
       if (!edited.length) return true;

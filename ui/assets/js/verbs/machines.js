@@ -5,7 +5,7 @@ import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
 import { clock, day, list } from "../words.js";
-import { act, ask, can, instructorOnly } from "./do.js";
+import { act, ask, can, operation } from "./do.js";
 
 const step = (...children) => el("li", el("div.stack", ...children));
 
@@ -16,7 +16,7 @@ const invitations = {
 };
 
 /** addMachine ends in one text: no address, no port, no order of commands to keep in mind. */
-export const addMachine = instructorOnly(() => {
+export const addMachine = operation("machines.add", () => {
   const kind = el("select", Object.entries(invitations).map(([value, [words]]) => el("option", { value }, words)));
   const share = el("input", { placeholder: "HOST:/PATH or /workspace" }), price = el("input", { placeholder: "0.70 EUR" });
   const models = el("input", { type: "checkbox", checked: true });

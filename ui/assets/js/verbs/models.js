@@ -16,14 +16,7 @@ async function send(verb, action, words) {
 
 const one = (verb, words, more) => can((m) => send(verb, { names: [m.id], ...more }, words(m.name)));
 
-/**
- * @typedef {object} Model A row of GET api/models.
- * @property {string} id
- * @property {string} name
- * @property {string} state
- * @property {number} wanted 0 unless the machines are to download it.
- * @property {boolean} [needs_link]
- */
+/** @typedef {API.Model} Model */
 
 /**
  * outcome says truthfully what a request to download some models has led to so far.

@@ -1,7 +1,7 @@
 // Changing the instructor's password.
 import { el } from "../dom.js";
 import { toast } from "../parts/toast.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { field, openDialog } from "./form.js";
 
 /** @type {(box: HTMLElement) => Promise<boolean>} */
@@ -13,19 +13,23 @@ async function save(box) {
     toast("The new passwords don't match.", { bad: true });
     return false;
   }
-  if (!await ask({ current, password }, "api/password")) return false;
+  if (!(await ask({ current, password }, "api/password"))) return false;
   toast("Password changed.");
   return true;
 }
 
 const secret = { type: "password", required: true, autocomplete: "new-password" };
 
-export const changePassword = instructorOnly(() => openDialog({
-  title: "Change your password", yes: "Save password", do: save,
-  body: [
-    field("Current password", "current", { ...secret, autocomplete: "current-password", autofocus: true }),
-    field("New password (at least 12 characters)", "password", secret),
-    field("Confirm new password", "again", secret),
-    el("p.quiet", "You'll need to sign in to the dashboard again, here and on your other devices. Participants aren't affected."),
-  ],
-}));
+export const changePassword = operation("instructor.change-password", () =>
+  openDialog({
+    title: "Change your password",
+    yes: "Save password",
+    do: save,
+    body: [
+      field("Current password", "current", { ...secret, autocomplete: "current-password", autofocus: true }),
+      field("New password (at least 12 characters)", "password", secret),
+      field("Confirm new password", "again", secret),
+      el("p.quiet", "You'll need to sign in to the dashboard again, here and on your other devices. Participants aren't affected."),
+    ],
+  }),
+);

@@ -6,7 +6,7 @@ import { toast } from "../parts/toast.js";
 import { jobsOf, pauseOf, personOf } from "../status.js";
 import { now, view } from "../store.js";
 import { count } from "../words.js";
-import { act, ask, call, can, instructorOnly } from "./do.js";
+import { act, ask, call, can, operation } from "./do.js";
 import { field, formDialog } from "./form.js";
 
 export const pausePerson = can((name) => {
@@ -20,7 +20,7 @@ export const boost = can((name) =>
   act({ verb: "boost", user: name, until: Math.round(now()) + 600_000 }, `${call(name)}'s jobs have priority for the next 10 minutes.`, { verb: "boost", user: name, until: 0 }));
 
 /** limits edits the limits of one person, or with "" the defaults. */
-export const limits = instructorOnly((name) => {
+export const limits = operation("forms.limits.save", (name) => {
   const whose = name ? call(name) : "everyone", blank = { placeholder: name ? "Not set" : "No limit" };
   return formDialog({
     form: "limits", target: name, title: `Limits for ${whose}`, saved: () => toast(`Saved limits for ${whose}.`),
@@ -32,7 +32,7 @@ export const limits = instructorOnly((name) => {
   });
 });
 
-export const block = instructorOnly((name) => {
+export const block = operation("people.block", (name) => {
   if (personOf(view, name).disabled) return act({ verb: "enable", user: name }, `${call(name)} can sign in again.`, { verb: "disable", user: name });
   return dialog({
     title: `Block ${call(name)}?`, yes: "Block", danger: true,
@@ -41,7 +41,7 @@ export const block = instructorOnly((name) => {
   });
 });
 
-export const signOut = instructorOnly((name) =>
+export const signOut = operation("people.sign-out", (name) =>
   dialog({
     title: `Sign ${call(name)} out everywhere?`, yes: "Sign out", danger: true,
     do: () => act({ verb: "signout", user: name }, `${call(name)} is signed out everywhere.`),
@@ -59,13 +59,13 @@ export const workspace = can(async (name) => {
 });
 
 /** toldOfLooks notes that the class was told that it may be looked at, or takes that back. */
-export const toldOfLooks = instructorOnly(() => {
+export const toldOfLooks = operation("class.set-view-consent", () => {
   const [told, ask_] = ["told", "ask"].map((mode) => ({ verb: "looks", mode }));
   if (view.classroom.told) return act(ask_, "You now need a participant's permission to view their workspace.", told);
   return act(told, "You can now view any workspace without asking. Participants can see that this setting is on, and can check when you viewed their workspace.", ask_);
 });
 
-export const rename = instructorOnly((name) => {
+export const rename = operation("people.rename", (name) => {
   const was = personOf(view, name).title, input = el("input", { value: was, maxlength: 80, autofocus: true });
   return dialog({
     title: `Rename ${name}`, yes: "Save", body: el("label", "Display name", input),
@@ -77,7 +77,7 @@ export const rename = instructorOnly((name) => {
   });
 });
 
-export const remove = instructorOnly((name) => {
+export const remove = operation("people.remove", (name) => {
   const files = el("input", { type: "checkbox" });
   const open = jobsOf(view, name).length;
   dialog({
@@ -94,7 +94,7 @@ export const remove = instructorOnly((name) => {
 });
 
 /** removeSeveral removes the people who are ticked, and keeps their files. */
-export const removeSeveral = instructorOnly(() => {
+export const removeSeveral = operation("people.remove", () => {
   const rows = view.people.map((p) => ({ ...p, tick: el("input", { type: "checkbox" }) }));
   const select = (wanted) => () => rows.forEach((p) => (p.tick.checked = wanted(p)));
   dialog({

@@ -1,10 +1,10 @@
 // Preparing templates for the Film page. That runs node packs' scripts, so it happens in a tab of My ComfyUI that has no opener.
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 
 /** prepareTemplates takes the name of a template whose preparation has failed, to try it again. */
-export const prepareTemplates = instructorOnly(async (retry = "") => {
+export const prepareTemplates = operation("people.link", async (retry = "") => {
   const pass = await ask({ user: "" }, "api/link");
   if (!pass) return;
   open(`${pass.text}&${new URLSearchParams({ next: `/?${new URLSearchParams({ prepare: retry })}` })}`, "_blank", "noopener");
@@ -13,7 +13,9 @@ export const prepareTemplates = instructorOnly(async (retry = "") => {
 
 /** Opens that tab if a rehearsal is about to need it. */
 export function prepareForRehearsal() {
-  const waits = (/** @type {any} */ t) => !t.hidden && ["due", "needs-nodes", "needs-scripts"].includes(t.capture?.state)
-    && (t.capture.packs || t.source === "added" && t.capture.state === "due");
+  const waits = (/** @type {API.Template} */ t) =>
+    !t.hidden &&
+    ["due", "needs-nodes", "needs-scripts"].includes(t.capture?.state) &&
+    (t.capture.packs || (t.source === "added" && t.capture.state === "due"));
   if (view.templates.some(waits)) prepareTemplates();
 }

@@ -3,24 +3,25 @@ import { opener } from "../pages.js";
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
 import { editConnection } from "./connections.js";
-import { instructorOnly } from "./do.js";
+import { operation } from "./do.js";
 import { enquire, rentingSettings } from "./renting.js";
 import { settings } from "./settings.js";
 
-/** @typedef {{ key: string, stage: string, done: boolean, reason?: any, needs?: string, offer?: string }} Step status.ChecklistStep in cluster/status. */
+/** @typedef {API.ChecklistStep} Step */
 
 /** @type {(key: string) => Step | undefined} */
 export const stepOf = (key) => view.checklist.find((step) => step.key === key);
 
 /** Opens Verda's connection form or, once that works, the renting settings. */
-export const setUpRenting = instructorOnly(async () => {
+export const setUpRenting = operation("forms.renting.save", async () => {
   const plan = await enquire("");
   const broken = view.connections.some((c) => c.name === "verda" && !c.override && (c.failure || c.problem));
   return plan && (plan.renting.connected && !broken ? rentingSettings() : editConnection("verda"));
 });
 
 /** Once backups are connected, what remains to be done is on their card. */
-export const setUpBackups = () => (view.connections.some((c) => c.name === "backups" && c.connected) ? opener("connections")() : editConnection("backups"));
+export const setUpBackups = () =>
+  view.connections.some((c) => c.name === "backups" && c.connected) ? opener("connections")() : editConnection("backups");
 
 /** @type {Record<string, { words: string, open: () => unknown }>} */
 export const prerequisites = {

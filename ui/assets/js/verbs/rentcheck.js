@@ -3,7 +3,7 @@ import { showHourly, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { order } from "../plan.js";
 import { view } from "../store.js";
-import { can, instructorOnly } from "./do.js";
+import { can, operation } from "./do.js";
 import { openDialog } from "./form.js";
 import { enquire } from "./renting.js";
 
@@ -11,29 +11,38 @@ import { enquire } from "./renting.js";
 /** @typedef {import("../costs.js").Sums} Sums */
 
 /** @type {(estimate: { gpu: string, spot: boolean, price: import("./renting.js").Price }, display: DisplayRate) => HTMLElement} */
-export const machinePrice = ({ gpu, spot, price }, display) => el("p", el("b", gpu.replace(" x ", " × ")), `${spot ? " (spot)" : ""} at ${showHourly(price, display)}`);
+export const machinePrice = ({ gpu, spot, price }, display) =>
+  el("p", el("b", gpu.replace(" x ", " × ")), `${spot ? " (spot)" : ""} at ${showHourly(price, display)}`);
 
 /** @type {(figures: { minutes: number, cost: Sums, limit_minutes: number, limit_cost: Sums }, display: DisplayRate) => HTMLElement[]} */
 export const expectedCost = ({ minutes, cost, limit_minutes: limit, limit_cost: limitCost }, display) => [
   el("b", `Expected cost: about ${showSums(cost, display)} for ${minutes} minutes.`),
-  el("span.sub", `If it hasn't finished after ${limit} minutes, the check stops, having cost about ${showSums(limitCost, display)}. Disk charges are extra.`),
+  el(
+    "span.sub",
+    `If it hasn't finished after ${limit} minutes, the check stops, having cost about ${showSums(limitCost, display)}. Disk charges are extra.`,
+  ),
 ];
 
 /** Shows what the check would rent and cost, and then starts it. */
-export const startCheck = instructorOnly(async () => {
+export const startCheck = operation("rental-check.start", async () => {
   const answer = await enquire("rent-check/estimate");
   const estimate = answer?.check_estimate;
   if (!estimate || document.querySelector("dialog[open]")) return;
   const { display } = answer.costs;
   const template = view.templates.find((/** @type {{ default?: boolean }} */ t) => t.default);
-  const render = el("input", { type: "checkbox", name: "render" }), expected = el("p", { role: "status" });
+  const render = el("input", { type: "checkbox", name: "render" }),
+    expected = el("p", { role: "status" });
   const showCost = () => expected.replaceChildren(...expectedCost(render.checked ? estimate.with_render : estimate.basic, display));
   render.addEventListener("change", showCost);
   showCost();
   openDialog({
-    title: "Run a rental check", yes: "Rent and check",
+    title: "Run a rental check",
+    yes: "Rent and check",
     body: [
-      el("p", "This rents the machine that your class would get now, tests its GPU, runs a small job and deletes the machine. The check continues if you close this page."),
+      el(
+        "p",
+        "This rents the machine that your class would get now, tests its GPU, runs a small job and deletes the machine. The check continues if you close this page.",
+      ),
       machinePrice(estimate, display),
       template && el("label.inline", render, `Also render ${template.title || template.name} (downloads its models first)`),
       expected,
@@ -43,8 +52,13 @@ export const startCheck = instructorOnly(async () => {
 });
 
 /** Cancels the running check, after asking. */
-export const cancelCheck = can((/** @type {string} */ machine) => openDialog({
-  title: "Cancel the rental check?", yes: "Cancel check", no: "Keep running", danger: true,
-  body: el("p", `${machine} will be deleted. You still pay for the time it has run.`),
-  do: () => order("rent-check/cancel", { name: machine }),
-}));
+export const cancelCheck = can((/** @type {string} */ machine) =>
+  openDialog({
+    title: "Cancel the rental check?",
+    yes: "Cancel check",
+    no: "Keep running",
+    danger: true,
+    body: el("p", `${machine} will be deleted. You still pay for the time it has run.`),
+    do: () => order("rent-check/cancel", { name: machine }),
+  }),
+);

@@ -40,7 +40,7 @@ export function playWithFacts(play, take, identify, how) {
   const hidden = new Set();
   let player = null;
   const load = async (one) => {
-    const [error, answer] = await get(`api/result?facts=1&${new URLSearchParams(identify(one))}`);
+    const [error, answer] = await get(`api/result?${new URLSearchParams({ facts: "1", ...identify(one) })}`);
     if (answer.private) hidden.add(one);
     player.update();
     return error || answer.private ? {} : answer;
@@ -74,15 +74,22 @@ async function downloadMarkers(take, format) {
 }
 
 /** @type {(take: {id: string, title: string, owner_name: string}, withdrawn: () => void) => void} Stops sharing a take, after asking. */
-export const withdraw = can((take, withdrawn) => dialog({
-  title: `Withdraw “${take.title}”?`, yes: "Withdraw", danger: true,
-  body: el("p", `It will no longer be shared with anyone, and will be removed from the playlist. ${take.owner_name} keeps the take and its comments, and can share it again.`),
-  do: async () => {
-    if (!(await ask({ share: take.id }, "api/shares/withdraw"))) return false;
-    withdrawn();
-    return toast("Take withdrawn.");
-  },
-}));
+export const withdraw = can((take, withdrawn) =>
+  dialog({
+    title: `Withdraw “${take.title}”?`,
+    yes: "Withdraw",
+    danger: true,
+    body: el(
+      "p",
+      `It will no longer be shared with anyone, and will be removed from the playlist. ${take.owner_name} keeps the take and its comments, and can share it again.`,
+    ),
+    do: async () => {
+      if (!(await ask({ share: take.id }, "api/shares/withdraw"))) return false;
+      withdrawn();
+      return toast("Take withdrawn.");
+    },
+  }),
+);
 
 /** Creates a projector link. The window opens from the dialog's button, because pop-up blockers require a fresh click. */
 export async function openProjector() {
@@ -97,7 +104,8 @@ export async function openProjector() {
     }
   };
   dialog({
-    title: "Open projector", yes: "Open window",
+    title: "Open projector",
+    yes: "Open window",
     body: [
       el("p", "Drag the new window to the projector and select Play. It shows only the playlist, with each take's title and author."),
       el("p.quiet", `To use another computer, copy the link. Anyone with the link can watch the playlist until ${clock(link.until)}.`),

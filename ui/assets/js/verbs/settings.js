@@ -6,7 +6,7 @@ import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { titleOf } from "../views/templates.js";
 import { browserZone } from "../zone.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 
 /** @type {(s: {key: string, title: string, help: string, value: string}) => HTMLElement} A field that suggests zone names. */
 function timeZoneField(s) {
@@ -49,7 +49,7 @@ function field(s) {
 }
 
 /** settings shows all of them and sends what was changed. Given a key, it focuses that setting. */
-export const settings = instructorOnly(async (key) => {
+export const settings = operation("settings.set", async (key) => {
   const [why, answer] = await get("api/settings");
   if (why) return toast(why, { bad: true });
   const was = new Map(answer.settings.map((s) => [s.key, String(s.value)]));
@@ -71,6 +71,6 @@ export const settings = instructorOnly(async (key) => {
 });
 
 /** setDynamicVram applies the value that Needs attention suggests. */
-export const setDynamicVram = instructorOnly(async (/** @type {string} */ value) => {
+export const setDynamicVram = operation("settings.set", async (/** @type {string} */ value) => {
   if (await ask({ key: "dynamic-vram", value }, "api/settings")) toast("Saved. Each GPU will restart ComfyUI after its current job.");
 });

@@ -3,21 +3,21 @@ import { el } from "../dom.js";
 import { dialog } from "../parts/dialog.js";
 import { order } from "../plan.js";
 import { bytes, list, upper } from "../words.js";
-import { call, can, instructorOnly } from "./do.js";
+import { call, can, operation } from "./do.js";
 
 /** named asks for one name, and gives an order with it. */
-const named = (title, yes, label, verb, hint) => instructorOnly(() => {
+const named = (title, yes, label, verb, hint) => () => {
   const name = el("input", { required: true, autofocus: true });
   dialog({
     title, yes, body: [el("label", label, name), el("p.quiet", hint)],
     do: () => name.reportValidity() && order(verb, { name: name.value.trim() }),
   });
-});
+};
 
-export const update = named("Update ComfyUI", "Install and test", "Version (a number such as 0.29.0, or “latest”)", "comfyui/update",
-  "The new version is installed alongside the current one and tested with a rehearsal. Machines switch to it only if the rehearsal passes.");
-export const addPack = named("Add a node pack", "Check node pack", "Node pack name, repository link or node name", "pack/ask",
-  "The node pack won't be installed until you review and approve it.");
+export const update = operation("comfyui.update", named("Update ComfyUI", "Install and test", "Version (a number such as 0.29.0, or “latest”)", "comfyui/update",
+  "The new version is installed alongside the current one and tested with a rehearsal. Machines switch to it only if the rehearsal passes."));
+export const addPack = operation("packs.request", named("Add a node pack", "Check node pack", "Node pack name, repository link or node name", "pack/ask",
+  "The node pack won't be installed until you review and approve it."));
 
 export const rollBack = can(() => order("comfyui/rollback"));
 export const readAgain = can((p) => order("pack/ask", { name: p.name }));

@@ -7,22 +7,11 @@ import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
 import { previewWithSpeed } from "../views/template-speed.js";
 import { bytes, count } from "../words.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { openDialog } from "./form.js";
 import { addFaster, originOf } from "./templates.js";
 
-/**
- * @typedef {object} Entry A row of GET api/templates/official.
- * @property {string} name
- * @property {string} title
- * @property {string} description
- * @property {string} kind
- * @property {string[]} tags
- * @property {string[]} families
- * @property {boolean} paid
- * @property {boolean} suggested
- * @property {number} size
- */
+/** @typedef {API.OfficialtemplatesEntry} Entry */
 
 const PAGE = 24; // templates shown in a section until Show all is pressed
 
@@ -46,10 +35,14 @@ async function load(place, waiting, request, show) {
 
 /** @type {(entry: Entry, added?: () => void) => void} `added` is given if the catalogue is open behind it. */
 function choose(entry, added) {
-  const place = el("div"), { name, title } = entry;
+  const place = el("div"),
+    { name, title } = entry;
   let addition; // the body of POST api/templates/add, once the preview has loaded
   const box = openDialog({
-    title, yes: isAdded(entry) ? undefined : "Add template", no: added ? "Back" : "Cancel", body: [el("p", entry.description), place],
+    title,
+    yes: isAdded(entry) ? undefined : "Add template",
+    no: added ? "Back" : "Cancel",
+    body: [el("p", entry.description), place],
     do: async () => {
       const answer = await ask(addition, "api/templates/add");
       if (!answer) return false;
@@ -60,23 +53,42 @@ function choose(entry, added) {
   });
   const add = box.querySelector("[data-yes]");
   add?.toggleAttribute("disabled", true);
-  load(place, "Checking its models and licences…", () => post({ name }, "api/templates/official/preview"), async ({ preview, file }) => {
-    addition = { name, title, file, origin: originOf(preview, name) };
-    place.replaceChildren(await previewWithSpeed(preview, file, (faster) => {
-      box.addEventListener("close", () => addFaster(faster, { name, title }));
-      box.close();
-      added?.();
-    }));
-    add?.toggleAttribute("disabled", false);
-  });
+  load(
+    place,
+    "Checking its models and licences…",
+    () => post({ name }, "api/templates/official/preview"),
+    async ({ preview, file }) => {
+      addition = { name, title, file, origin: originOf(preview, name) };
+      place.replaceChildren(
+        await previewWithSpeed(preview, file, (faster) => {
+          box.addEventListener("close", () => addFaster(faster, { name, title }));
+          box.close();
+          added?.();
+        }),
+      );
+      add?.toggleAttribute("disabled", false);
+    },
+  );
 }
 
 /** @type {(entry: Entry, press: () => void) => HTMLElement} */
-const card = (entry, press) => el("li", el("button", { type: "button", "data-official": entry.name, onclick: press },
-  el("b", entry.title), el("span.sub", entry.description),
-  el("span.line.wrap",
-    entry.paid ? pill("Paid service", "hold") : pill("Uses your GPUs"),
-    isAdded(entry) ? pill("Added", "go") : !entry.suggested && entry.size > 0 && el("span.quiet.small", `${bytes(entry.size)} of models`))));
+const card = (entry, press) =>
+  el(
+    "li",
+    el(
+      "button",
+      { type: "button", "data-official": entry.name, onclick: press },
+      el("b", entry.title),
+      el("span.sub", entry.description),
+      el(
+        "span.line.wrap",
+        entry.paid ? pill("Paid service", "hold") : pill("Uses your GPUs"),
+        isAdded(entry)
+          ? pill("Added", "go")
+          : !entry.suggested && entry.size > 0 && el("span.quiet.small", `${bytes(entry.size)} of models`),
+      ),
+    ),
+  );
 
 /** @type {(text: string) => string} So that "ltx 2" finds LTX-2, and "image-to-video" finds Image to Video. */
 const searchable = (text) => text.toLowerCase().replace(/[-_:\s]+/g, " ");
@@ -89,41 +101,73 @@ function sections(entries, query, open) {
     return words.every((word) => text.includes(word));
   });
   if (!found.length) return [el("p.quiet", "No templates match your search.")];
-  const sectionOf = (/** @type {Entry} */ e) => (e.suggested && !isAdded(e) ? "Suggested" : { video: "Video", image: "Image", audio: "Audio" }[e.kind] ?? "Other");
+  const sectionOf = (/** @type {Entry} */ e) =>
+    e.suggested && !isAdded(e) ? "Suggested" : ({ video: "Video", image: "Image", audio: "Audio" }[e.kind] ?? "Other");
   return ["Suggested", "Video", "Image", "Audio", "Other"].flatMap((name) => {
-    const all = found.filter((e) => sectionOf(e) === name), cards = (/** @type {Entry[]} */ some) => some.map((e) => card(e, () => open(e)));
+    const all = found.filter((e) => sectionOf(e) === name),
+      cards = (/** @type {Entry[]} */ some) => some.map((e) => card(e, () => open(e)));
     const shown = el("ul", cards(all.slice(0, PAGE)));
-    const more = all.length > PAGE && el("div.line", button(`Show all ${all.length}`, { press: () => {
-      shown.append(...cards(all.slice(PAGE)));
-      shown.children[PAGE].firstChild.focus();
-      more.remove();
-    } }));
+    const more =
+      all.length > PAGE &&
+      el(
+        "div.line",
+        button(`Show all ${all.length}`, {
+          press: () => {
+            shown.append(...cards(all.slice(PAGE)));
+            shown.children[PAGE].firstChild.focus();
+            more.remove();
+          },
+        }),
+      );
     const hint = name === "Suggested" && el("p.quiet", "These need only the models that your workshop already uses.");
     return all.length ? [el("section.stack", { "aria-label": name }, el("div", el("h2", name), hint), shown, more)] : [];
   });
 }
 
 /** browseCatalogue opens the official catalogue, which the server downloads on first use. */
-export const browseCatalogue = instructorOnly(() => {
+export const browseCatalogue = operation("catalogue.list", () => {
   const place = el("div.catalogue.stack");
   const box = openDialog({ title: "Official templates", wide: true, body: place });
-  load(place, "Loading the catalogue… The first time can take a minute.", () => get("api/templates/official"), ({ templates, skipped }) => {
-    const results = el("div.stack");
-    const draw = () => results.replaceChildren(...sections(templates, search.value, (entry) => choose(entry, () => box.close())));
-    const search = el("input", { type: "search", "aria-label": "Search templates", placeholder: `Search ${count(templates.length, "template")}`, oninput: draw });
-    place.replaceChildren(search, results, skipped ? el("p.quiet.small", `${count(skipped, "entry", "entries")} in the catalogue couldn't be read.`) : "");
-    draw();
-    search.focus();
-  });
+  load(
+    place,
+    "Loading the catalogue… The first time can take a minute.",
+    () => get("api/templates/official"),
+    ({ templates, skipped }) => {
+      const results = el("div.stack");
+      const draw = () => results.replaceChildren(...sections(templates, search.value, (entry) => choose(entry, () => box.close())));
+      const search = el("input", {
+        type: "search",
+        "aria-label": "Search templates",
+        placeholder: `Search ${count(templates.length, "template")}`,
+        oninput: draw,
+      });
+      place.replaceChildren(
+        search,
+        results,
+        skipped ? el("p.quiet.small", `${count(skipped, "entry", "entries")} in the catalogue couldn't be read.`) : "",
+      );
+      draw();
+      search.focus();
+    },
+  );
 });
 
 /** Previews one official template by its name, and offers to add it. Without a name, it is the one suggested for references. */
-export const offerOfficial = instructorOnly((/** @type {string | undefined} */ name) => {
-  const place = el("div"), box = openDialog({ title: "Official template", body: place });
-  load(place, "Loading the catalogue… The first time can take a minute.", () => get("api/templates/official"), ({ templates, for_references: suggested }) => {
-    const entry = templates.find((/** @type {Entry} */ e) => e.name === (name ?? suggested));
-    if (!entry) return place.replaceChildren(el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."));
-    box.addEventListener("close", () => choose(entry));
-    return box.close();
-  });
+export const offerOfficial = operation("catalogue.preview", (/** @type {string | undefined} */ name) => {
+  const place = el("div"),
+    box = openDialog({ title: "Official template", body: place });
+  load(
+    place,
+    "Loading the catalogue… The first time can take a minute.",
+    () => get("api/templates/official"),
+    ({ templates, for_references: suggested }) => {
+      const entry = templates.find((/** @type {Entry} */ e) => e.name === (name ?? suggested));
+      if (!entry)
+        return place.replaceChildren(
+          el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."),
+        );
+      box.addEventListener("close", () => choose(entry));
+      return box.close();
+    },
+  );
 });

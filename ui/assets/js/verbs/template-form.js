@@ -4,10 +4,10 @@ import { get } from "../feed.js";
 import { button } from "../parts/button.js";
 import { toast } from "../parts/toast.js";
 import { upper } from "../words.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { openDialog } from "./form.js";
 
-/** @typedef {{ node: string, widget: string, label: string, node_name?: string, value: string }} Field */
+/** @typedef {API.TemplatesField} Field */
 
 /** @type {(f: Field) => string} Where a field is in the graph, and its value. */
 const describe = (f) => [f.node_name, f.value.length > 40 ? `${f.value.slice(0, 40)}…` : f.value].filter(Boolean).join(": ");
@@ -44,18 +44,41 @@ function fieldList(fields, others, noun) {
 
   /** @type {(f: Field, at: number) => HTMLElement} */
   function row(f, at) {
-    const arrow = (/** @type {string} */ way, /** @type {number} */ by) => button("", {
-      icon: "down", look: "plain", label: `Move ${f.label} ${way}`, "data-move": String(by), "aria-disabled": String(!fields[at + by]), press: () => move(at, by),
+    const arrow = (/** @type {string} */ way, /** @type {number} */ by) =>
+      button("", {
+        icon: "down",
+        look: "plain",
+        label: `Move ${f.label} ${way}`,
+        "data-move": String(by),
+        "aria-disabled": String(!fields[at + by]),
+        press: () => move(at, by),
+      });
+    const label = el("input", {
+      type: "text",
+      value: f.label,
+      maxlength: 60,
+      autocomplete: "off",
+      "aria-label": `Label of ${noun} ${at + 1}`,
+      oninput: () => {
+        f.label = label.value;
+      },
     });
-    const label = el("input", { type: "text", value: f.label, maxlength: 60, autocomplete: "off", "aria-label": `Label of ${noun} ${at + 1}`, oninput: () => { f.label = label.value; } });
-    return el("li", label, arrow("up", -1), arrow("down", 1),
-      button("", { icon: "close", look: "plain", label: `Remove ${f.label}`, press: () => transfer(fields, at, others) }), el("span.quiet.small", describe(f)));
+    return el(
+      "li",
+      label,
+      arrow("up", -1),
+      arrow("down", 1),
+      button("", { icon: "close", look: "plain", label: `Remove ${f.label}`, press: () => transfer(fields, at, others) }),
+      el("span.quiet.small", describe(f)),
+    );
   }
 
   function draw() {
     list.replaceChildren(...fields.map(row));
-    adder.replaceChildren(el("option", { value: "", disabled: true, selected: true }, others.length ? "Choose a setting" : "No other settings"),
-      ...others.map((f, at) => el("option", { value: String(at) }, `${f.label} (${describe(f)})`)));
+    adder.replaceChildren(
+      el("option", { value: "", disabled: true, selected: true }, others.length ? "Choose a setting" : "No other settings"),
+      ...others.map((f, at) => el("option", { value: String(at) }, `${f.label} (${describe(f)})`)),
+    );
   }
 
   draw();
@@ -63,43 +86,91 @@ function fieldList(fields, others, noun) {
 }
 
 /** editForm takes a template. */
-export const editForm = instructorOnly(async (/** @type {import("../views/templates.js").Template} */ { name, title, purpose: shown }) => {
-  const [why, form] = await get(`api/templates/form?${new URLSearchParams({ name })}`);
-  if (why) return toast(why, { bad: true });
-  const /** @type {Field[]} */ fields = form.fields ?? [], /** @type {Field[]} */ settings = form.settings ?? [];
-  const main = fieldList(fields, form.others ?? [], "field"), more = fieldList(settings, form.other_settings ?? [], "setting");
-  const purpose = el("input", { name: "purpose", value: form.purpose ?? "", placeholder: form.purpose ? "" : shown, maxlength: 40, autocomplete: "off" });
-  const opening = (/** @type {string} */ value, /** @type {string} */ words, /** @type {string} */ hint) =>
-    el("label.choice", el("input", { type: "radio", name: "opens", value, checked: form.opens_as_form === (value === "form") }), words, el("small", hint));
-  const opens = el("div.stack", { role: "radiogroup", "aria-label": "Opens as" },
-    opening("graph", "Open as a graph", "Participants see the nodes, and can switch to the form."),
-    opening("form", "Open as a form", "Participants see the fields in ComfyUI's App Mode, and can switch to the graph."));
+export const editForm = operation(
+  "templates.set-form",
+  async (/** @type {import("../views/templates.js").Template} */ { name, title, purpose: shown }) => {
+    const [why, form] = await get(`api/templates/form?${new URLSearchParams({ name })}`);
+    if (why) return toast(why, { bad: true });
+    const /** @type {Field[]} */ fields = form.fields ?? [],
+      /** @type {Field[]} */ settings = form.settings ?? [];
+    const main = fieldList(fields, form.others ?? [], "field"),
+      more = fieldList(settings, form.other_settings ?? [], "setting");
+    const purpose = el("input", {
+      name: "purpose",
+      value: form.purpose ?? "",
+      placeholder: form.purpose ? "" : shown,
+      maxlength: 40,
+      autocomplete: "off",
+    });
+    const opening = (/** @type {string} */ value, /** @type {string} */ words, /** @type {string} */ hint) =>
+      el(
+        "label.choice",
+        el("input", { type: "radio", name: "opens", value, checked: form.opens_as_form === (value === "form") }),
+        words,
+        el("small", hint),
+      );
+    const opens = el(
+      "div.stack",
+      { role: "radiogroup", "aria-label": "Opens as" },
+      opening("graph", "Open as a graph", "Participants see the nodes, and can switch to the form."),
+      opening("form", "Open as a form", "Participants see the fields in ComfyUI's App Mode, and can switch to the graph."),
+    );
 
-  /** @type {(chosen: Field[], rest: object) => Promise<boolean>} */
-  async function save(chosen, rest) {
-    const saved = await ask({ name, version: form.version, fields: choices(chosen), opens: opens.querySelector(":checked").value, purpose: purpose.value, ...rest }, "api/templates/form");
-    if (saved) toast(`Saved the form for ${title}.`);
-    return Boolean(saved);
-  }
+    /** @type {(chosen: Field[], rest: object) => Promise<boolean>} */
+    async function save(chosen, rest) {
+      const saved = await ask(
+        {
+          name,
+          version: form.version,
+          fields: choices(chosen),
+          opens: opens.querySelector(":checked").value,
+          purpose: purpose.value,
+          ...rest,
+        },
+        "api/templates/form",
+      );
+      if (saved) toast(`Saved the form for ${title}.`);
+      return Boolean(saved);
+    }
 
-  const box = openDialog({
-    title: `Edit the form for ${title}`, yes: "Save",
-    also: [(form.source === "edited" || form.settings_edited) && button("Reset fields", { press: async () => (await save([], { reset_settings: true })) && box.close() })],
-    body: [
-      el("label", "Purpose", purpose),
-      form.outdated && el("p.trouble", { "data-tone": "hold" }, "The template was replaced and no longer has all the fields you chose, so its default fields are shown."),
-      el("h2", "Fields"),
-      !fields.length && el("p.quiet", "No fields were found. Add them below. Some settings are listed only after a GPU that can run this template has connected."),
-      main.nodes, (form.settings || form.other_settings) && [el("h2", "More settings on the Film page"), more.nodes], opens,
-      el("p.quiet.small", "Only settings that are visible without opening a subgraph can be fields. Participants' saved copies don't change."),
-    ].flat(2),
-    do: () => {
-      const sameOpening = opens.querySelector(":checked").value === (form.opens_as_form ? "form" : "graph");
-      if (!main.changed() && !more.changed() && !form.outdated && sameOpening && purpose.value === purpose.defaultValue) return true;
-      if (!main.changed() || fields.length) return save(main.changed() || form.source === "edited" ? fields : [], more.changed() ? { settings: choices(settings) } : {});
-      toast("Add at least one field.", { bad: true });
-      return false;
-    },
-  });
-  return box;
-});
+    const box = openDialog({
+      title: `Edit the form for ${title}`,
+      yes: "Save",
+      also: [
+        (form.source === "edited" || form.settings_edited) &&
+          button("Reset fields", { press: async () => (await save([], { reset_settings: true })) && box.close() }),
+      ],
+      body: [
+        el("label", "Purpose", purpose),
+        form.outdated &&
+          el(
+            "p.trouble",
+            { "data-tone": "hold" },
+            "The template was replaced and no longer has all the fields you chose, so its default fields are shown.",
+          ),
+        el("h2", "Fields"),
+        !fields.length &&
+          el(
+            "p.quiet",
+            "No fields were found. Add them below. Some settings are listed only after a GPU that can run this template has connected.",
+          ),
+        main.nodes,
+        (form.settings || form.other_settings) && [el("h2", "More settings on the Film page"), more.nodes],
+        opens,
+        el(
+          "p.quiet.small",
+          "Only settings that are visible without opening a subgraph can be fields. Participants' saved copies don't change.",
+        ),
+      ].flat(2),
+      do: () => {
+        const sameOpening = opens.querySelector(":checked").value === (form.opens_as_form ? "form" : "graph");
+        if (!main.changed() && !more.changed() && !form.outdated && sameOpening && purpose.value === purpose.defaultValue) return true;
+        if (!main.changed() || fields.length)
+          return save(main.changed() || form.source === "edited" ? fields : [], more.changed() ? { settings: choices(settings) } : {});
+        toast("Add at least one field.", { bad: true });
+        return false;
+      },
+    });
+    return box;
+  },
+);

@@ -5,12 +5,12 @@ import { toast } from "../parts/toast.js";
 import { now } from "../store.js";
 import { parseWorkflow, previewWithSpeed } from "../views/template-speed.js";
 import { since } from "../words.js";
-import { ask, instructorOnly } from "./do.js";
+import { ask, operation } from "./do.js";
 import { openDialog } from "./form.js";
 import { prepareTemplates } from "./prepare.js";
 
 /** @typedef {import("../views/templates.js").Template} Template */
-/** @typedef {{ name: string, title?: string, file?: string, from?: string, replace?: string }} Addition The body of POST api/templates/read. */
+/** @typedef {API.Post["api/templates/read"]["request"]} Addition */
 
 export const limits = "Up to 100 templates. Each workflow can be up to 4 MB (256 kB compressed).";
 
@@ -18,16 +18,18 @@ const maxFile = 10 << 20; // what the server accepts
 const maxJSON = 4 << 20;
 
 /** @type {(blob: Blob) => Promise<string | null>} Null if it can't be read. The server decodes it, because Blob.text() only reads UTF-8. */
-const toBase64 = (blob) => new Promise((resolve) => {
-  const reader = new FileReader();
-  reader.addEventListener("loadend", () => resolve(reader.error ? null : String(reader.result).split(";base64,")[1] ?? ""));
-  reader.readAsDataURL(blob);
-});
+const toBase64 = (blob) =>
+  new Promise((resolve) => {
+    const reader = new FileReader();
+    reader.addEventListener("loadend", () => resolve(reader.error ? null : (String(reader.result).split(";base64,")[1] ?? "")));
+    reader.readAsDataURL(blob);
+  });
 
 /** @type {(file: File) => Promise<[string, string]>} Why a file can't be sent, or else its content. */
 async function readFile(file) {
   const large = file.size > maxFile;
-  if (large && !/\.(png|webp|mp4|mov|webm|mkv|flac)$/i.test(file.name)) return [`This file is too large. A workflow can be up to ${maxJSON >> 20} MB.`, ""];
+  if (large && !/\.(png|webp|mp4|mov|webm|mkv|flac)$/i.test(file.name))
+    return [`This file is too large. A workflow can be up to ${maxJSON >> 20} MB.`, ""];
   // A video's workflow is at one of its ends.
   const content = await toBase64(large ? new Blob([file.slice(0, maxFile / 2), file.slice(-maxFile / 2)]) : file);
   return content === null ? ["This file couldn't be read. If it is a folder, add the files inside it.", ""] : ["", content];
@@ -40,8 +42,11 @@ const closed = (box) => new Promise((resolve) => box.addEventListener("close", r
 const notice = (words, tone = "hold") => el("p.trouble", { "data-tone": tone }, words);
 
 /** @type {(preview: import("../views/template-preview.js").Preview, name: string) => object} What is recorded about an official template. */
-export const originOf = (preview, name) =>
-  ({ catalogue: name, licences: [...new Set(preview.licences.map((l) => l.name).filter(Boolean))], min_comfyui: preview.comfyui.needed });
+export const originOf = (preview, name) => ({
+  catalogue: name,
+  licences: [...new Set(preview.licences.map((l) => l.name).filter(Boolean))],
+  min_comfyui: preview.comfyui.needed,
+});
 
 /**
  * Previews a slow workflow's counterpart, and adds it once the instructor confirms.
@@ -75,17 +80,31 @@ function prepareAdded() {
 async function review(addition, { position = "", unreadable = "", official = "" } = {}) {
   const [why, read] = unreadable ? [unreadable, {}] : await post(addition, "api/templates/read");
   if (why) return closed(openDialog({ title: `Can't add ${addition.name}${position}`, body: notice(why, "bad") }));
-  if (read.duplicate) return closed(openDialog({ title: `Already added${position}`, body: el("p", `${addition.name} is the same workflow as the template “${read.title}”.`) }));
+  if (read.duplicate)
+    return closed(
+      openDialog({
+        title: `Already added${position}`,
+        body: el("p", `${addition.name} is the same workflow as the template “${read.title}”.`),
+      }),
+    );
   const { name, replace } = addition;
   let origin, instead;
   const title = el("input", { name: "title", value: read.title, maxlength: 80, autocomplete: "off" });
   const preview = el("div", el("p.quiet", { role: "status" }, "Checking its models and licences…"));
   const box = openDialog({
-    title: replace ? `Replace ${read.title}?` : `Add ${addition.title ?? name}${position}`, yes: replace ? "Replace" : "Add template", no: position ? "Skip" : "Cancel",
+    title: replace ? `Replace ${read.title}?` : `Add ${addition.title ?? name}${position}`,
+    yes: replace ? "Replace" : "Add template",
+    no: position ? "Skip" : "Cancel",
     body: [
-      replace ? el("p", `${name} will take its place, with the same title. It will need a new rehearsal. Participants keep any copies they saved.`) : el("label", "Title", title),
+      replace
+        ? el(
+            "p",
+            `${name} will take its place, with the same title. It will need a new rehearsal. Participants keep any copies they saved.`,
+          )
+        : el("label", "Title", title),
       read.keys_removed && notice("This workflow contains an API key, which will be removed. Participants need their own key to run it."),
-      read.problems && notice(`This workflow opens with values in the wrong fields: ${read.problems[0]}. Correct that node in ComfyUI first.`),
+      read.problems &&
+        notice(`This workflow opens with values in the wrong fields: ${read.problems[0]}. Correct that node in ComfyUI first.`),
       preview,
     ],
     do: async () => {
@@ -96,15 +115,22 @@ async function review(addition, { position = "", unreadable = "", official = "" 
       return Boolean(added);
     },
   });
-  const confirm = box.querySelector("[data-yes]"), done = closed(box);
+  const confirm = box.querySelector("[data-yes]"),
+    done = closed(box);
   confirm?.toggleAttribute("disabled", true);
-  const request = official ? post({ name: official }, "api/templates/official/preview") : post(parseWorkflow(read.file), "api/templates/preview");
+  const request = official
+    ? post({ name: official }, "api/templates/official/preview")
+    : post(parseWorkflow(read.file), "api/templates/preview");
   request.then(async ([failure, answer]) => {
     if (official && !failure) origin = originOf(answer.preview, official);
-    preview.replaceChildren(failure ? notice(`Couldn't check its models and licences. ${failure}`) : await previewWithSpeed(answer.preview ?? answer, read.file, (faster) => {
-      instead = faster;
-      box.close();
-    }));
+    preview.replaceChildren(
+      failure
+        ? notice(`Couldn't check its models and licences. ${failure}`)
+        : await previewWithSpeed(answer.preview ?? answer, read.file, (faster) => {
+            instead = faster;
+            box.close();
+          }),
+    );
     confirm?.toggleAttribute("disabled", false);
   });
   await done;
@@ -112,27 +138,34 @@ async function review(addition, { position = "", unreadable = "", official = "" 
 }
 
 /** addTemplateFile previews a file and adds it. It takes the file, and optionally a template to replace and a position. */
-export const addTemplateFile = instructorOnly(async (/** @type {File} */ file, { replace = "", position = "" } = {}) => {
+export const addTemplateFile = operation("templates.add", async (/** @type {File} */ file, { replace = "", position = "" } = {}) => {
   const [why, content] = await readFile(file);
   return review({ name: file.name, file: content, replace }, { position, unreadable: why });
 });
 
 /** @type {(files: File[], replace?: string) => Promise<void>} */
 export async function addTemplateFiles(files, replace) {
-  for (const [i, file] of files.entries()) await addTemplateFile(file, { replace, position: files.length > 1 ? ` (${i + 1} of ${files.length})` : "" });
+  for (const [i, file] of files.entries())
+    await addTemplateFile(file, { replace, position: files.length > 1 ? ` (${i + 1} of ${files.length})` : "" });
   prepareAdded();
 }
 
 /** addFromComfyUI lists the instructor's saved workflows. It takes a template to replace, if any. */
-export const addFromComfyUI = instructorOnly(async (replace = "") => {
+export const addFromComfyUI = operation("templates.add", async (replace = "") => {
   const [why, all] = await get("api/workflows");
   if (why) return toast(why, { bad: true });
   const own = all.filter((/** @type {{ template?: boolean }} */ w) => !w.template);
   const choice = (/** @type {{ name: string, modified: number }} */ w, /** @type {number} */ i) =>
-    el("label.choice", el("input", { type: "radio", name: "workflow", value: String(i), checked: i === 0 }), w.name, el("small", `Saved ${since(now() - w.modified)}`));
+    el(
+      "label.choice",
+      el("input", { type: "radio", name: "workflow", value: String(i), checked: i === 0 }),
+      w.name,
+      el("small", `Saved ${since(now() - w.modified)}`),
+    );
   const list = el("div.stack", { role: "radiogroup", "aria-label": "Workflow" }, own.map(choice));
   return openDialog({
-    title: "Choose a workflow from My ComfyUI", yes: own.length > 0 && "Continue",
+    title: "Choose a workflow from My ComfyUI",
+    yes: own.length > 0 && "Continue",
     body: own.length ? list : el("p", "You haven't saved any workflows yet. Open My ComfyUI, build or open a workflow, and choose Save."),
     do: () => {
       const { name, path } = own[list.querySelector(":checked").value];
@@ -143,7 +176,8 @@ export const addFromComfyUI = instructorOnly(async (replace = "") => {
 
 /** @type {(t: Template, hidden: boolean, note?: string) => Promise<void>} */
 export async function setHidden(t, hidden, note = "") {
-  if (await ask({ name: t.name, hidden }, "api/templates/hide")) toast(`${t.title} is now ${hidden ? "hidden from" : "visible to"} participants.${note}`, { undo: () => setHidden(t, !hidden) });
+  if (await ask({ name: t.name, hidden }, "api/templates/hide"))
+    toast(`${t.title} is now ${hidden ? "hidden from" : "visible to"} participants.${note}`, { undo: () => setHidden(t, !hidden) });
 }
 
 /** @type {(names: string[]) => Promise<boolean>} */
@@ -156,16 +190,24 @@ export async function setDefault(t) {
 }
 
 /** @type {(t: Template) => unknown} */
-export const removeTemplate = (t) => openDialog({
-  title: `Remove ${t.title}?`, yes: "Remove", danger: true,
-  body: [
-    el("p", t.source === "replaced" ? "The version in the templates folder will be used again." : "Participants will no longer be able to open this template.",
-      " They keep their takes and any copies they saved."),
-    el("p.quiet", "Its models stay, and new GPU machines will still download them. To stop that, remove them under Models."),
-  ],
-  do: async () => {
-    const removed = await ask({ name: t.name }, "api/templates/remove");
-    if (removed) toast(`Removed ${t.title}.`);
-    return Boolean(removed);
-  },
-});
+export const removeTemplate = (t) =>
+  openDialog({
+    title: `Remove ${t.title}?`,
+    yes: "Remove",
+    danger: true,
+    body: [
+      el(
+        "p",
+        t.source === "replaced"
+          ? "The version in the templates folder will be used again."
+          : "Participants will no longer be able to open this template.",
+        " They keep their takes and any copies they saved.",
+      ),
+      el("p.quiet", "Its models stay, and new GPU machines will still download them. To stop that, remove them under Models."),
+    ],
+    do: async () => {
+      const removed = await ask({ name: t.name }, "api/templates/remove");
+      if (removed) toast(`Removed ${t.title}.`);
+      return Boolean(removed);
+    },
+  });

@@ -7,7 +7,7 @@ import { toast } from "../parts/toast.js";
 import { order } from "../plan.js";
 import { isThere } from "../status.js";
 import { view } from "../store.js";
-import { instructorOnly } from "./do.js";
+import { operation } from "./do.js";
 import { openDialog } from "./form.js";
 import { prepareForRehearsal } from "./prepare.js";
 import { afterPrerequisites, stepOf } from "./prerequisites.js";
@@ -30,15 +30,26 @@ async function offerRental() {
   const advice = await previewRenting({ type1: estimate.type });
   if (document.querySelector("dialog[open]")) return;
   const tooSmall = advice?.offers.find((offer) => offer.type === estimate.type)?.too_small;
-  const { display } = answer.costs, obstacle = stepOf("models")?.reason;
+  const { display } = answer.costs,
+    obstacle = stepOf("models")?.reason;
   const box = openDialog({
-    title: "Try it on a GPU", yes: "Rent and try",
+    title: "Try it on a GPU",
+    yes: "Rent and try",
     also: view.workers.some(isThere) && button("Try without renting", { press: async () => (await begin()) && box.close() }),
     body: [
-      el("p", "This rents the machine that your class would get now, downloads the models, rehearses each template and deletes the machine. It continues if you close this page."),
+      el(
+        "p",
+        "This rents the machine that your class would get now, downloads the models, rehearses each template and deletes the machine. It continues if you close this page.",
+      ),
       obstacle && el("p.trouble", { "data-tone": "hold" }, `${summary(obstacle)} Unless you've fixed this, a template may fail.`),
-      tooSmall && el("p.trouble", { "data-tone": "hold" }, `${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in the renting settings.`),
-      machinePrice(estimate, display), el("p", expectedCost(estimate.with_rehearsal, display)),
+      tooSmall &&
+        el(
+          "p.trouble",
+          { "data-tone": "hold" },
+          `${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in the renting settings.`,
+        ),
+      machinePrice(estimate, display),
+      el("p", expectedCost(estimate.with_rehearsal, display)),
     ],
     do: async () => {
       const started = await order("rent-check/start", { name: estimate.type, spot: estimate.spot, rehearse: true });
@@ -51,15 +62,19 @@ async function offerRental() {
 }
 
 /** Rehearses on the kind of GPU that a class would use, and only rents one if none is online. */
-export const tryOnGPU = instructorOnly(afterPrerequisites("rehearsal", async () => {
-  const plan = await enquire("");
-  if (!plan) return undefined;
-  if (plan.rent_check?.result === "running") return toast("A rental check is already running. Wait for it to finish, or cancel it.");
-  const { on, deployment, machines, types } = plan.renting, online = view.workers.filter(isThere);
-  const alreadyRented = machines?.some((m) => !m.released && types?.includes(m.type) && online.some((w) => w.node === m.node));
-  if (on && !deployment && !alreadyRented) return offerRental();
-  return online.length ? begin() : toast("No GPU is online. Run a job in My ComfyUI to start one, then try again.");
-}));
+export const tryOnGPU = operation(
+  "rental-check.start",
+  afterPrerequisites("rehearsal", async () => {
+    const plan = await enquire("");
+    if (!plan) return undefined;
+    if (plan.rent_check?.result === "running") return toast("A rental check is already running. Wait for it to finish, or cancel it.");
+    const { on, deployment, machines, types } = plan.renting,
+      online = view.workers.filter(isThere);
+    const alreadyRented = machines?.some((m) => !m.released && types?.includes(m.type) && online.some((w) => w.node === m.node));
+    if (on && !deployment && !alreadyRented) return offerRental();
+    return online.length ? begin() : toast("No GPU is online. Run a job in My ComfyUI to start one, then try again.");
+  }),
+);
 
 /** Rehearses on the GPUs that are online, or offers to get one. */
-export const rehearse = instructorOnly(() => (view.workers.some(isThere) ? begin() : tryOnGPU()));
+export const rehearse = operation("rehearsal.start", () => (view.workers.some(isThere) ? begin() : tryOnGPU()));

@@ -9,15 +9,17 @@ import { backUpNow, downloadKit, testRestore } from "../verbs/backups.js";
 import { changes, detailsToggle } from "../verbs/connections.js";
 import { bytes, count, since, upper } from "../words.js";
 
-/** @typedef {{ running: boolean, done: number, total: number, message: string, failed: boolean }} Task */
-/** @typedef {{ active: boolean, needs_kit: boolean, needs_secret: boolean, kit_made: number, kit_outdated: boolean, backup: Task, drill: Task }} State */
-/** @typedef {{ place: string, made: number, files: number, bytes: number, proven: number, problem?: string }} Target */
+/** @typedef {API.BackupsTaskState} Task */
+/** @typedef {API.BackupsPageState} State */
+/** @typedef {API.Backup} Target */
 
 const list = el("ul.list");
 
 /** @type {State | null} */
 let state = null;
-let timer = 0, latest = 0, loadedFor = "";
+let timer = 0,
+  latest = 0,
+  loadedFor = "";
 
 async function load() {
   const request = ++latest;
@@ -51,22 +53,45 @@ const action = (words, next, press) => button(words, { acts: true, look: next ? 
 
 /** @type {(k: { first: boolean, made: string, outdated: boolean, unused: boolean, needsSecret: boolean }) => HTMLElement} */
 function kitRow({ first, made, outdated, unused, needsSecret }) {
-  const text = first ? notice("Backups will start once you've downloaded the recovery kit.", "hold")
-    : [`Downloaded ${made || "earlier"}. If you can't find it, create a new one.`,
-      outdated && notice(!made ? "Your kit may not have the current access keys. Create a new one." : "Your kit doesn't have the current address and access keys. Create a new one.", "hold"),
-      unused && notice("No server is backing up to this location. To start again from this one, create a new kit.", "hold")];
-  return row("Recovery kit", text, action(first ? "Download recovery kit" : "Create a new kit", first || outdated, () => downloadKit({ replace: !first, needsSecret }, load)));
+  const text = first
+    ? notice("Backups will start once you've downloaded the recovery kit.", "hold")
+    : [
+        `Downloaded ${made || "earlier"}. If you can't find it, create a new one.`,
+        outdated &&
+          notice(
+            !made
+              ? "Your kit may not have the current access keys. Create a new one."
+              : "Your kit doesn't have the current address and access keys. Create a new one.",
+            "hold",
+          ),
+        unused && notice("No server is backing up to this location. To start again from this one, create a new kit.", "hold"),
+      ];
+  return row(
+    "Recovery kit",
+    text,
+    action(first ? "Download recovery kit" : "Create a new kit", first || outdated, () =>
+      downloadKit({ replace: !first, needsSecret }, load),
+    ),
+  );
 }
 
 /** @type {(b: { targets: (Target & { last: string })[], task?: Task | false }) => HTMLElement} */
 function backupRow({ targets, task }) {
   const lines = targets.map((t) => [
-    el("span.sub", targets.length > 1 && `${t.place}: `, t.last ? `${upper(t.last)}: ${count(t.files, "file")}, ${bytes(t.bytes)}.` : "No backup has finished yet."),
+    el(
+      "span.sub",
+      targets.length > 1 && `${t.place}: `,
+      t.last ? `${upper(t.last)}: ${count(t.files, "file")}, ${bytes(t.bytes)}.` : "No backup has finished yet.",
+    ),
     t.problem && [notice("These backups have a problem. Test the connection, then choose Back up now."), detailsToggle(upper(t.problem))],
   ]);
-  const result = task && task.message && targets.every((t) => !t.problem && (t.last || task.failed)) && notice(task.message, task.failed ? "bad" : "go");
-  return row("Last backup", [lines.flat(2), task && task.running ? ["Backing up…", progress(-1, "Backup progress", "go")] : result],
-    task && !task.running && action("Back up now", false, () => backUpNow(load)));
+  const result =
+    task && task.message && targets.every((t) => !t.problem && (t.last || task.failed)) && notice(task.message, task.failed ? "bad" : "go");
+  return row(
+    "Last backup",
+    [lines.flat(2), task && task.running ? ["Backing up…", progress(-1, "Backup progress", "go")] : result],
+    task && !task.running && action("Back up now", false, () => backUpNow(load)),
+  );
 }
 
 /** @type {(d: { passed: string, reason?: string, task?: Task | false, next: boolean }) => HTMLElement} */
@@ -76,20 +101,52 @@ function drillRow({ passed, reason, task, next }) {
     return row("Restore test", [words, progress(task.total ? (100 * task.done) / task.total : -1, "Restore test progress", "go")]);
   }
   const failed = task && task.failed;
-  const summary = passed ? `Last passed ${passed}.` : !failed && `${reason ?? "Not tested yet."} Check that your recovery kit works before you need it.`;
-  return row("Restore test", [summary, task && (failed || passed) && task.message && notice(failed ? `The test failed: ${task.message}` : task.message, failed ? "bad" : "go")],
-    task && action("Test restore", next && !passed, () => testRestore(load)));
+  const summary = passed
+    ? `Last passed ${passed}.`
+    : !failed && `${reason ?? "Not tested yet."} Check that your recovery kit works before you need it.`;
+  return row(
+    "Restore test",
+    [
+      summary,
+      task &&
+        (failed || passed) &&
+        task.message &&
+        notice(failed ? `The test failed: ${task.message}` : task.message, failed ? "bad" : "go"),
+    ],
+    task && action("Test restore", next && !passed, () => testRestore(load)),
+  );
 }
 
 function draw() {
   /** @type {Target[]} */
   const targets = view.backups ?? [];
-  const here = state?.active && state, inUse = Boolean(here) || targets.length > 0;
+  const here = state?.active && state,
+    inUse = Boolean(here) || targets.length > 0;
   const proven = targets.length ? Math.min(...targets.map((t) => t.proven)) : 0;
   parts(list, [
-    ["kit", state && (state.needs_kit || state.kit_made > 0 || state.kit_outdated) && { first: state.needs_kit, made: state.kit_made ? ago(state.kit_made) : "", outdated: state.kit_outdated, unused: !inUse, needsSecret: state.needs_secret }, kitRow],
+    [
+      "kit",
+      state &&
+        (state.needs_kit || state.kit_made > 0 || state.kit_outdated) && {
+          first: state.needs_kit,
+          made: state.kit_made ? ago(state.kit_made) : "",
+          outdated: state.kit_outdated,
+          unused: !inUse,
+          needsSecret: state.needs_secret,
+        },
+      kitRow,
+    ],
     ["backup", inUse && { targets: targets.map((t) => ({ ...t, last: ago(t.made) })), task: here && here.backup }, backupRow],
-    ["drill", inUse && { passed: ago(proven), reason: view.checklist.find((step) => step.key === "drill")?.reason?.summary, task: here && here.drill, next: !state?.kit_outdated && targets.some((t) => t.made) }, drillRow],
+    [
+      "drill",
+      inUse && {
+        passed: ago(proven),
+        reason: view.checklist.find((step) => step.key === "drill")?.reason?.summary,
+        task: here && here.drill,
+        next: !state?.kit_outdated && targets.some((t) => t.made),
+      },
+      drillRow,
+    ],
   ]);
 }
 

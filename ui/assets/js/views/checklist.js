@@ -35,18 +35,29 @@ export const title = "Checklist";
 const step = (label, press, hint) => ({ actions: [[label, press]], hint });
 
 /** @type {(name: string, site: string) => Controls} */
-const tokenStep = (name, site) => step("Add a token", () => editConnection(name), `Gated models can only be downloaded with a ${site} token.`);
+const tokenStep = (name, site) =>
+  step("Add a token", () => editConnection(name), `Gated models can only be downloaded with a ${site} token.`);
 
-const picker = el("input", { type: "file", multiple: true, hidden: true, onchange: () => {
-  addTemplateFiles([...picker.files]);
-  picker.value = "";
-} });
+const picker = el("input", {
+  type: "file",
+  multiple: true,
+  hidden: true,
+  onchange: () => {
+    addTemplateFiles([...picker.files]);
+    picker.value = "";
+  },
+});
 
 /** @returns {Controls} */
 function gpuStep() {
   /** @type {Action} */
-  const rent = plan?.renting?.connected ? [view.head.renting ? "Renting settings" : "Turn on renting", setUpRenting] : ["Connect Verda", () => editConnection("verda")];
-  return { actions: [rent, ["Add a GPU machine", addMachine]], hint: "Rent GPUs from Verda automatically, or connect a machine of your own. Check your GPU quota in the Verda console early, because an increase takes about one business day." };
+  const rent = plan?.renting?.connected
+    ? [view.head.renting ? "Renting settings" : "Turn on renting", setUpRenting]
+    : ["Connect Verda", () => editConnection("verda")];
+  return {
+    actions: [rent, ["Add a GPU machine", addMachine]],
+    hint: "Rent GPUs from Verda automatically, or connect a machine of your own. Check your GPU quota in the Verda console early, because an increase takes about one business day.",
+  };
 }
 
 /** @returns {Record<string, Controls>} */
@@ -54,23 +65,47 @@ function controls() {
   const zone = view.head.time_zone;
   return {
     course: step("Name the course", editCourse, course().title || "The title appears on the sign-in page, cards and desks."),
-    zone: step("Set the time zone", () => (zone || !browserZone ? settings("time-zone") : useBrowserZone()),
-      zone ? `Times are in ${zoneLabel(zone)}.` : `Uses your browser's time zone (${browserZone}).`),
+    zone: step(
+      "Set the time zone",
+      () => (zone || !browserZone ? settings("time-zone") : useBrowserZone()),
+      zone ? `Times are in ${zoneLabel(zone)}.` : `Uses your browser's time zone (${browserZone}).`,
+    ),
     people: step("Add people", addPeople, "Paste their names to create a sign-in card for each person."),
     templates: {
-      actions: [["Upload a workflow", () => picker.click()], ["Browse templates", browseCatalogue]],
+      actions: [
+        ["Upload a workflow", () => picker.click()],
+        ["Browse templates", browseCatalogue],
+      ],
       hint: "Add your own workflows, or choose from ComfyUI's catalogue.",
     },
     huggingface: tokenStep("huggingface", "Hugging Face"),
     civitai: tokenStep("civitai", "Civitai"),
     gpu: gpuStep(),
     models: step("View models", () => revealCard("templates", "Models"), "Every template needs its models on the GPU machines."),
-    rehearsal: step("Try it on a GPU", tryOnGPU,
-      `Downloads the models, rehearses each template and plays the result.${view.head.renting ? " You'll see the price before anything is rented." : ""}`),
-    timetable: step("Plan class days", afterPrerequisites("timetable", planDay), "Warms up the GPUs before class, and releases them afterwards."),
+    rehearsal: step(
+      "Try it on a GPU",
+      tryOnGPU,
+      `Downloads the models, rehearses each template and plays the result.${view.head.renting ? " You'll see the price before anything is rented." : ""}`,
+    ),
+    timetable: step(
+      "Plan class days",
+      afterPrerequisites("timetable", planDay),
+      "Warms up the GPUs before class, and releases them afterwards.",
+    ),
     backups: step("Set up backups", setUpBackups, "Keeps a copy of everyone's work outside the server."),
-    drill: step("Test a restore", afterPrerequisites("drill", () => testRestore(opener("connections"))), "Checks that your recovery kit can restore a backup."),
-    notifications: { ...step("Get notifications", () => editConnection("notifications"), "Optional. Sends problems and budget warnings to your phone or email."), optional: true },
+    drill: step(
+      "Test a restore",
+      afterPrerequisites("drill", () => testRestore(opener("connections"))),
+      "Checks that your recovery kit can restore a backup.",
+    ),
+    notifications: {
+      ...step(
+        "Get notifications",
+        () => editConnection("notifications"),
+        "Optional. Sends problems and budget warnings to your phone or email.",
+      ),
+      optional: true,
+    },
   };
 }
 
@@ -81,35 +116,70 @@ function steps() {
 }
 
 /** @type {(name: string) => HTMLElement} */
-const offerNote = (name) => el("div.offer",
-  el("p.quiet", "No template makes a video from an image yet. LTX-2 has one that needs no download beyond its distilled text-to-video models."),
-  el("div.line", button("Add image to video", { icon: "plus", acts: true, press: () => offerOfficial(name) })));
+const offerNote = (name) =>
+  el(
+    "div.offer",
+    el(
+      "p.quiet",
+      "No template makes a video from an image yet. LTX-2 has one that needs no download beyond its distilled text-to-video models.",
+    ),
+    el("div.line", button("Add image to video", { icon: "plus", acts: true, press: () => offerOfficial(name) })),
+  );
 
 /** @type {(step: Step & Controls & {failing: boolean}) => HTMLElement} Says why a step is open. */
 function explanation({ reason, hint, needs, offer, failing }) {
   const first = reason && prerequisites[needs]?.words;
-  return el("div.explanation",
+  return el(
+    "div.explanation",
     reason && el("p", { "data-reason": reason.code }, first && !failing ? first : summary(reason)),
-    failing ? [guidance(reason), el("div.line.wrap", fixButtons(reason))] : el("p.quiet", reason?.level === "warn" && reason.code !== "rehearsal-missing" ? reason.advice : hint),
-    offer && offerNote(offer));
+    failing
+      ? [guidance(reason), el("div.line.wrap", fixButtons(reason))]
+      : el("p.quiet", reason?.level === "warn" && reason.code !== "rehearsal-missing" ? reason.advice : hint),
+    offer && offerNote(offer),
+  );
 }
 
 /** @type {(step: Step & Controls & {next: boolean, failing: boolean}) => HTMLElement} */
-const row = (s) => el("li", { "data-step": s.key, "data-done": s.done },
-  el("div.actions", s.actions.map(([label, press], i) => button(label, { look: s.next && !i ? "main" : null, acts: true, press: () => press() }))),
-  explanation(s), s.done ? pill("Done", "go", { icon: "check" }) : s.failing && pill("Needs attention", "bad", { icon: "alert" }));
+const row = (s) =>
+  el(
+    "li",
+    { "data-step": s.key, "data-done": s.done },
+    el(
+      "div.actions",
+      s.actions.map(([label, press], i) => button(label, { look: s.next && !i ? "main" : null, acts: true, press: () => press() })),
+    ),
+    explanation(s),
+    s.done ? pill("Done", "go", { icon: "check" }) : s.failing && pill("Needs attention", "bad", { icon: "alert" }),
+  );
 
-const stages = Object.entries({ video: "Make your first video", class: "Prepare your class", safety: "Protect everyone's work" }).map(([key, name]) => {
-  const state = el("span"), list = el("ol.checklist");
-  return { key, state, list, fold: el("details.checklist-stage", { "data-stage": key, open: true }, el("summary", icon("down"), el("b.grow", name), state), list) };
-});
+const stages = Object.entries({ video: "Make your first video", class: "Prepare your class", safety: "Protect everyone's work" }).map(
+  ([key, name]) => {
+    const state = el("span"),
+      list = el("ol.checklist");
+    return {
+      key,
+      state,
+      list,
+      fold: el("details.checklist-stage", { "data-stage": key, open: true }, el("summary", icon("down"), el("b.grow", name), state), list),
+    };
+  },
+);
 
 const progress = el("span.quiet", { role: "status" });
-const page = el("div.page.welcome", section("Set up your course", stages.map(({ key, fold }) => [fold, key === "video" && attemptPanel]), progress), picker);
+const page = el(
+  "div.page.welcome",
+  section(
+    "Set up your course",
+    stages.map(({ key, fold }) => [fold, key === "video" && attemptPanel]),
+    progress,
+  ),
+  picker,
+);
 
 /** @type {(some: (Step & Controls)[]) => string} Counts the required steps, or returns "" if all are done. */
 function tally(some) {
-  const required = some.filter((s) => !s.optional), done = required.filter((s) => s.done).length;
+  const required = some.filter((s) => !s.optional),
+    done = required.filter((s) => s.done).length;
   return done < required.length ? `${done} of ${required.length} done` : "";
 }
 
@@ -125,18 +195,27 @@ export function mount(main) {
 }
 
 export function draw() {
-  const all = steps(), next = all.find((s) => !s.done && !s.optional && !(s.key === "rehearsal" && isTrying()));
+  const all = steps(),
+    next = all.find((s) => !s.done && !s.optional && !(s.key === "rehearsal" && isTrying()));
   const words = all.length ? tally(all) || "All done" : "Open the dashboard at the workshop's web address to see the checklist.";
   if (progress.textContent !== words) progress.textContent = words;
   /** @type {(s: Step) => boolean} A failure's fix is shown once, at the first step that it keeps open. */
-  const failing = (s) => s.reason?.level === "fail" && s === all.find((other) => other.reason?.code === s.reason.code && other.reason.subject?.name === s.reason.subject?.name);
+  const failing = (s) =>
+    s.reason?.level === "fail" &&
+    s === all.find((other) => other.reason?.code === s.reason.code && other.reason.subject?.name === s.reason.subject?.name);
   for (const { key, fold, state, list } of stages) {
-    const own = all.filter((s) => s.stage === key), done = own.every((s) => s.done);
+    const own = all.filter((s) => s.stage === key),
+      done = own.every((s) => s.done);
     fold.hidden = !own.length;
     // Only a change opens or collapses a stage, so the instructor can do either herself.
     if (done !== fold.hasAttribute("data-done")) fold.open = !fold.toggleAttribute("data-done", done);
     parts(state, [["tally", tally(own), (count) => (count ? el("span.quiet", count) : pill("Done", "go", { icon: "check" }))]]);
-    keep(list, own.map((s) => ({ ...s, next: s === next, failing: failing(s) })), "key", row);
+    keep(
+      list,
+      own.map((s) => ({ ...s, next: s === next, failing: failing(s) })),
+      "key",
+      row,
+    );
   }
   drawAttempt();
 }

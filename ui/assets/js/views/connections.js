@@ -19,13 +19,22 @@ const extras = { backups: backupCard };
 
 const failure = el("p.note", { role: "alert", "data-tone": "bad", hidden: true });
 const cards = el("div.stack");
-const page = el("div.page", failure, cards, el("p.quiet.small", "Keys and tokens are stored encrypted and are never shown again. Assistants and GPU machines can't read them, but anyone with administrator access to a server can."));
+const page = el(
+  "div.page",
+  failure,
+  cards,
+  el(
+    "p.quiet.small",
+    "Keys and tokens are stored encrypted and are never shown again. Assistants and GPU machines can't read them, but anyone with administrator access to a server can.",
+  ),
+);
 
 /** @type {Connection[]} */
 let connections = [];
 /** @type {Map<string, Outcome | undefined>} The reply to each connection's last test in this tab. */
 const outcomes = new Map();
-let loadedFor = "", latest = 0;
+let loadedFor = "",
+  latest = 0;
 
 /** @param {Connection} c A reply is dropped once the server has a newer result that contradicts it. */
 function dropOutdatedReply({ name, tested, failure: failed }) {
@@ -34,7 +43,8 @@ function dropOutdatedReply({ name, tested, failure: failed }) {
 }
 
 /** @type {(c: Connection) => Outcome | undefined} */
-const lastOutcome = ({ name, failure: message, detail, command }) => outcomes.get(name) ?? (message ? { message, detail, command, tone: "bad" } : undefined);
+const lastOutcome = ({ name, failure: message, detail, command }) =>
+  outcomes.get(name) ?? (message ? { message, detail, command, tone: "bad" } : undefined);
 
 async function load() {
   const request = ++latest;
@@ -69,9 +79,17 @@ export function draw() {
     loadedFor = state;
     load();
   }
-  keep(cards, connections.map((c) => ({
-    ...c, outcome: lastOutcome(c), age: c.tested && since(now() - c.tested), warning: c.name === "backups" && backupWarning(),
-  })), "name", card);
+  keep(
+    cards,
+    connections.map((c) => ({
+      ...c,
+      outcome: lastOutcome(c),
+      age: c.tested && since(now() - c.tested),
+      warning: c.name === "backups" && backupWarning(),
+    })),
+    "name",
+    card,
+  );
   for (const shown of cards.children) {
     const extra = extras[shown.dataset.connection]?.();
     if (extra && extra.parentElement !== shown) shown.append(extra);
@@ -97,24 +115,43 @@ function statusPill({ override, problem, connected, failure: failed, outcome, wa
 }
 
 /** @type {(c: Connection) => HTMLElement[]} */
-const savedValues = ({ fields, values, secrets }) => fields.flatMap(({ name, label, choices }) => {
-  const text = secrets.includes(name) ? "Saved" : choices?.find((choice) => choice.value === values[name])?.label ?? values[name];
-  return text ? el("div", { style: { "align-content": "start" } }, el("dt.quiet.small", label), el("dd", { style: { "overflow-wrap": "anywhere" } }, text)) : [];
-});
+const savedValues = ({ fields, values, secrets }) =>
+  fields.flatMap(({ name, label, choices }) => {
+    const text = secrets.includes(name) ? "Saved" : (choices?.find((choice) => choice.value === values[name])?.label ?? values[name]);
+    return text
+      ? el(
+          "div",
+          { style: { "align-content": "start" } },
+          el("dt.quiet.small", label),
+          el("dd", { style: { "overflow-wrap": "anywhere" } }, text),
+        )
+      : [];
+  });
 
 /** @type {(c: Connection & { outcome?: Outcome, age?: string }) => HTMLElement} */
 function card(c) {
   const stored = c.connected || Boolean(c.problem);
-  const shown = section(c.title, el("div.pad.stack",
-    c.connected ? el("dl.usage", savedValues(c)) : el("p", c.problem || c.help),
-    c.override && overrideNote(c.override),
-    c.outcome && el("div", { role: "status" }, outcomeNote(c.outcome)),
-    el("div.line.wrap",
-      button(stored ? "Edit" : "Connect", { look: c.connected || c.override ? null : "main", acts: true, press: () => editConnection(c.name) }),
-      c.connected && button("Test", { acts: true, press: () => test(c.name) }),
-      stored && button("Disconnect", { look: "plain", acts: true, press: () => disconnect(c) }),
-      c.age && el("span.quiet.small", `Last tested ${c.age}`))),
-  statusPill(c));
+  const shown = section(
+    c.title,
+    el(
+      "div.pad.stack",
+      c.connected ? el("dl.usage", savedValues(c)) : el("p", c.problem || c.help),
+      c.override && overrideNote(c.override),
+      c.outcome && el("div", { role: "status" }, outcomeNote(c.outcome)),
+      el(
+        "div.line.wrap",
+        button(stored ? "Edit" : "Connect", {
+          look: c.connected || c.override ? null : "main",
+          acts: true,
+          press: () => editConnection(c.name),
+        }),
+        c.connected && button("Test", { acts: true, press: () => test(c.name) }),
+        stored && button("Disconnect", { look: "plain", acts: true, press: () => disconnect(c) }),
+        c.age && el("span.quiet.small", `Last tested ${c.age}`),
+      ),
+    ),
+    statusPill(c),
+  );
   shown.dataset.connection = c.name;
   return shown;
 }

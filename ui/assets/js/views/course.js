@@ -10,10 +10,12 @@ import * as verbs from "../verbs/course.js";
 import { bytes, count, day, upper } from "../words.js";
 import { calendarDay } from "../zone.js";
 
-/** @typedef {{number: number, title: string, start: string, end: string, at: number, people: object[]}} Archived */
-/** @typedef {{course: number, user: string, as: string, done: boolean, problem?: string, lost?: number}} Restoration */
+/** @typedef {API.CoursesArchived} Archived */
+/** @typedef {API.CourseRestoration} Restoration */
 
-const details = el("ul.list"), controls = el("div.line.wrap"), archives = el("div.stack.archives");
+const details = el("ul.list"),
+  controls = el("div.line.wrap"),
+  archives = el("div.stack.archives");
 
 export const courseCards = section("Course", details, controls);
 export const archiveCards = archives;
@@ -30,27 +32,41 @@ function dates({ start, end }) {
 /** @type {(c: import("../verbs/course.js").Course) => HTMLElement} */
 function describe(c) {
   const name = c.title || "Untitled course";
-  if (!c.ended) return row(name, [dates(c) || "No dates set", c.shape && el("span.sub", `Films are ${c.shape} at ${c.fps} fps by default. A first visit opens ${verbs.firstPages[c.first_page]}.`)]);
-  const access = c.due ? "Participants keep download access until a new backup has been verified."
+  if (!c.ended)
+    return row(name, [
+      dates(c) || "No dates set",
+      c.shape && el("span.sub", `Films are ${c.shape} at ${c.fps} fps by default. A first visit opens ${verbs.firstPages[c.first_page]}.`),
+    ]);
+  const access = c.due
+    ? "Participants keep download access until a new backup has been verified."
     : `Participants can download their work until the end of ${calendarDay(c.last_day)}. The course will then be archived.`;
   const state = !c.due ? pill("Download only", "hold") : c.problem ? pill("Not archived", "bad") : pill("Archiving…", "hold");
   return row(name, [access, c.problem && el("span.sub.tone", { "data-tone": "bad" }, `Can't archive the course: ${c.problem}`)], state);
 }
 
 /** @type {(warning: {short: string}) => HTMLElement} */
-const billingWarning = (warning) => row(warning.short, "Ending a course doesn't delete machines or volumes that you set up yourself.", act("Review costs", verbs.showBilled));
+const billingWarning = (warning) =>
+  row(warning.short, "Ending a course doesn't delete machines or volumes that you set up yourself.", act("Review costs", verbs.showBilled));
 
 /** @type {(c: import("../verbs/course.js").Course) => HTMLElement} */
-const buttons = (c) => el("span.line.wrap", act("Edit details", verbs.editCourse, "plain"), act("Class defaults", verbs.editDefaults, "plain"), c.ended
-  ? [
-    act("Reopen course", verbs.reopenCourse), act("Change date", verbs.changeLastDay),
-    c.due ? c.problem && act("Try again", verbs.retryArchive) : act("Archive now", verbs.archiveNow),
-  ]
-  : act("End course", verbs.endCourse));
+const buttons = (c) =>
+  el(
+    "span.line.wrap",
+    act("Edit details", verbs.editCourse, "plain"),
+    act("Class defaults", verbs.editDefaults, "plain"),
+    c.ended
+      ? [
+          act("Reopen course", verbs.reopenCourse),
+          act("Change date", verbs.changeLastDay),
+          c.due ? c.problem && act("Try again", verbs.retryArchive) : act("Archive now", verbs.archiveNow),
+        ]
+      : act("End course", verbs.endCourse),
+  );
 
 /** @type {{archived: Archived[], restores: Restoration[]}} */
 let info = { archived: [], restores: [] };
-let loadedFor = "", timer = 0;
+let loadedFor = "",
+  timer = 0;
 
 /** Loads the archives, and keeps checking while a restore is in progress. */
 async function load() {
@@ -65,12 +81,27 @@ async function load() {
 
 /** @type {(p: {user: string, title: string, takes: number, bytes: number, number: number, restore?: Restoration}) => HTMLElement} */
 function person(p) {
-  const r = p.restore, facts = [p.title && p.user, upper(count(p.takes, "take")), p.bytes > 0 && bytes(p.bytes)].filter(Boolean).join(" · ");
+  const r = p.restore,
+    facts = [p.title && p.user, upper(count(p.takes, "take")), p.bytes > 0 && bytes(p.bytes)].filter(Boolean).join(" · ");
   const name = p.title || p.user;
-  if (!r) return row(name, facts, button("Restore", { acts: true, label: `Restore ${name}`, press: () => verbs.restorePerson(p.number, p, load) }));
-  if (!r.done) return row(name, r.problem ? `Couldn't restore as ${r.as} yet: ${r.problem}` : facts, r.problem ? pill("Retrying", "bad") : pill("Restoring…", "hold"));
+  if (!r)
+    return row(
+      name,
+      facts,
+      button("Restore", { acts: true, label: `Restore ${name}`, press: () => verbs.restorePerson(p.number, p, load) }),
+    );
+  if (!r.done)
+    return row(
+      name,
+      r.problem ? `Couldn't restore as ${r.as} yet: ${r.problem}` : facts,
+      r.problem ? pill("Retrying", "bad") : pill("Restoring…", "hold"),
+    );
   const lost = r.lost ? ` ${count(r.lost, "file")} couldn't be read from the archive.` : "";
-  return row(name, `Restored as ${r.as}.${lost}`, act("Create sign-in card", () => cards([r.as])));
+  return row(
+    name,
+    `Restored as ${r.as}.${lost}`,
+    act("Create sign-in card", () => cards([r.as])),
+  );
 }
 
 /** @type {Map<number, HTMLElement>} The list of each course. It is kept, so that its card stays open. */
@@ -80,10 +111,21 @@ function drawArchives() {
   for (const c of info.archived) {
     if (!lists.has(c.number)) {
       lists.set(c.number, el("ul.list"));
-      const hint = [`Course ${c.number}`, dates(c), count(c.people.length, "person", "people"), `archived on ${day(c.at, { year: "numeric" })}`].filter(Boolean).join(" · ");
+      const hint = [
+        `Course ${c.number}`,
+        dates(c),
+        count(c.people.length, "person", "people"),
+        `archived on ${day(c.at, { year: "numeric" })}`,
+      ]
+        .filter(Boolean)
+        .join(" · ");
       archives.prepend(folded(`Archive: ${c.title || "Untitled course"}`, hint, lists.get(c.number)));
     }
-    const people = c.people.map((p) => ({ ...p, number: c.number, restore: info.restores.find((r) => r.course === c.number && r.user === p.user) }));
+    const people = c.people.map((p) => ({
+      ...p,
+      number: c.number,
+      restore: info.restores.find((r) => r.course === c.number && r.user === p.user),
+    }));
     fill(lists.get(c.number), people, "user", person, "This course had no participants.");
   }
 }

@@ -11,7 +11,9 @@ export function extraGPU(className) {
   element.classList.add(className);
   const draw = () => {
     const extra = plan?.renting?.extra;
-    const words = extra && `Add a GPU: waits fall from ${extra.wait_without_minutes} to ${extra.wait_with_minutes} min, ${showHourly(extra.price, plan.costs.display)}`;
+    const words =
+      extra &&
+      `Add a GPU: waits fall from ${extra.wait_without_minutes} to ${extra.wait_with_minutes} min, ${showHourly(extra.price, plan.costs.display)}`;
     element.hidden = !extra;
     parts(element, [["add", words ?? null, () => button(words, { icon: "plus", acts: true, press: addGPU })]]);
   };

@@ -1,8 +1,10 @@
 // The buttons of a condition. The server chooses them (cluster/condition), and this module runs them.
 import { el } from "../dom.js";
 import { button } from "../parts/button.js";
+import { forAssistants } from "../permissions.js";
 import { pauseOf } from "../status.js";
 import { view } from "../store.js";
+import { assistant } from "../tab.js";
 import { addPeople } from "../verbs/add-people.js";
 import { testRestore } from "../verbs/backups.js";
 import { resume } from "../verbs/class.js";
@@ -21,26 +23,33 @@ import { addPack } from "../verbs/software.js";
 import { rehearse } from "../verbs/try-gpu.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
-/** @typedef {{ node?: string, worker?: string, user?: string, template?: string, model?: string, name?: string }} Subject */
-/** @typedef {{ action: string, label: string, page?: string, card?: string, link?: string }} Button */
+/** @typedef {API.Subject} Subject */
+/** @typedef {API.Button} Button */
 /** @typedef {{ subject?: Subject, button?: Button, alternative?: Button }} Condition status.Condition in cluster/status. */
 /** @typedef {(subject: Subject, button: Button) => unknown} Action */
 
 const isWebLink = (link = "") => /^https?:\/\//.test(link);
 
+/** @type {(button: Button) => boolean} */
+const mayUse = ({ operation }) => !assistant || !operation || forAssistants.has(/** @type {API.Operation} */ (operation));
+
 const showMachines = () => revealCard("machines", "All machines");
 
-/** @type {(run: (machine: any) => unknown) => Action} A finding can outlive its machine. */
-const onMachine = (run) => ({ node }) => {
-  const machine = view.nodes.find((n) => n.name === node);
-  return machine ? run(machine) : showMachines();
-};
+/** @type {(run: (machine: API.Node) => unknown) => Action} A finding can outlive its machine. */
+const onMachine =
+  (run) =>
+  ({ node }) => {
+    const machine = view.nodes.find((n) => n.name === node);
+    return machine ? run(machine) : showMachines();
+  };
 
-/** @type {(run: (worker: any) => unknown) => Action} */
-const onWorker = (run) => ({ worker }) => {
-  const found = [...view.workers, ...view.paid_workers].find((w) => w.id === worker);
-  return found ? run(found) : showMachines();
-};
+/** @type {(run: (worker: API.Worker) => unknown) => Action} */
+const onWorker =
+  (run) =>
+  ({ worker }) => {
+    const found = [...view.workers, ...view.paid_workers].find((w) => w.id === worker);
+    return found ? run(found) : showMachines();
+  };
 
 /** @type {Record<string, Action>} These also work while the workshop is read-only. */
 const readers = {
@@ -87,18 +96,19 @@ const actions = {
 };
 
 /**
- * Returns a condition's fixes, without any that only a newer server knows.
+ * Returns a condition's fixes, without any that only a newer server knows or that this user may not use.
  * @param {Condition} condition
  * @returns {{ label: string, link?: string, acts: boolean, press: () => unknown }[]}
  */
 export const fixes = ({ subject = {}, button: first, alternative }) =>
   [first, alternative]
-    .filter((b) => b && Object.hasOwn(actions, b.action))
+    .filter((b) => b && Object.hasOwn(actions, b.action) && mayUse(b))
     .map((b) => ({ label: b.label, link: b.link, acts: !(b.action in readers), press: () => actions[b.action](subject, b) }));
 
 /** @type {(condition: Condition) => HTMLElement[]} */
-export const fixButtons = (condition) => fixes(condition).map(({ label, link, acts, press }) => {
-  if (isWebLink(link)) return el("a.button", { href: link, title: link, target: "_blank", rel: "noreferrer" }, label);
-  const model = acts && condition.subject?.model;
-  return button(label, { acts, press, label: model ? `${label} for ${modelOf(model).name}` : undefined });
-});
+export const fixButtons = (condition) =>
+  fixes(condition).map(({ label, link, acts, press }) => {
+    if (isWebLink(link)) return el("a.button", { href: link, title: link, target: "_blank", rel: "noreferrer" }, label);
+    const model = acts && condition.subject?.model;
+    return button(label, { acts, press, label: model ? `${label} for ${modelOf(model).name}` : undefined });
+  });

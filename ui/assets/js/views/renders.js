@@ -9,7 +9,7 @@ import { view } from "../store.js";
 import { ask } from "../verbs/do.js";
 import { span } from "../words.js";
 
-/** @typedef {{id: string, user: string, proxy?: boolean, length: number, percent: number, seconds_left: number}} Render */
+/** @typedef {API.Render} Render */
 
 const refreshEvery = 3000; // milliseconds
 
@@ -34,10 +34,15 @@ export async function followRenders() {
 /** @param {Render[]} renders */
 function draw(renders) {
   // Progress is written into the rows, because replacing one would take the focus from its button.
-  keep(list, renders.map(({ id, user, proxy }) => ({ id, name: `${personOf(view, user).title}'s ${proxy ? "upload proxy" : "cut"}` })), "id",
-    ({ id, name }) => row(name, " ", button("Stop", { acts: true, label: `Stop rendering ${name}`, press: () => stop(id, name) })));
+  keep(
+    list,
+    renders.map(({ id, user, proxy }) => ({ id, name: `${personOf(view, user).title}'s ${proxy ? "upload proxy" : "cut"}` })),
+    "id",
+    ({ id, name }) => row(name, " ", button("Stop", { acts: true, label: `Stop rendering ${name}`, press: () => stop(id, name) })),
+  );
   renders.forEach((render, i) => {
-    list.children[i].querySelector(".sub").textContent = `${span(1000 * render.length)} long · ${render.percent}% · about ${span(1000 * render.seconds_left)} left`;
+    list.children[i].querySelector(".sub").textContent =
+      `${span(1000 * render.length)} long · ${render.percent}% · about ${span(1000 * render.seconds_left)} left`;
   });
   rendersCard.hidden = !renders.length;
 }

@@ -10,27 +10,23 @@ import { cancelCheck } from "../verbs/rentcheck.js";
 import { clock, day, span, upper } from "../words.js";
 import { thumbnail } from "./templates.js";
 
-/** @typedef {{ step: string, title: string, running: boolean, result: string, millis: number, detail?: string, warning?: string }} Step */
-/**
- * @typedef {object} Report
- * @property {string} result
- * @property {string} words
- * @property {string} machine
- * @property {number} began
- * @property {number} millis
- * @property {import("../costs.js").Sums} cost
- * @property {Step[]} steps
- * @property {string} [template]
- * @property {string} [log]
- */
+/** @typedef {API.CheckStep} Step */
+/** @typedef {API.RentCheck} Report */
 
 /** @type {Record<string, [string, string]>} */
 const results = {
-  running: ["Running", "hold"], passed: ["Passed", "go"], failed: ["Failed", "bad"], cancelled: ["Cancelled", "none"],
-  stopped: ["Cancelled", "none"], incomplete: ["Incomplete", "hold"], skipped: ["Not checked", "hold"],
+  running: ["Running", "hold"],
+  passed: ["Passed", "go"],
+  failed: ["Failed", "bad"],
+  cancelled: ["Cancelled", "none"],
+  stopped: ["Cancelled", "none"],
+  incomplete: ["Incomplete", "hold"],
+  skipped: ["Not checked", "hold"],
 };
 
-const heading = el("summary"), verdict = el("div.line.wrap.pad"), steps = el("ul.list");
+const heading = el("summary"),
+  verdict = el("div.line.wrap.pad"),
+  steps = el("ul.list");
 
 export const checkReport = el("details.rent-check", { hidden: true }, heading, verdict, steps);
 
@@ -45,11 +41,17 @@ export const logLines = (log) => (log ? el("details", el("summary", "Last log li
 /** @type {(step: Step & { time: string, log?: string, template?: import("./templates.js").Template, over: boolean }) => HTMLElement} */
 function drawStep(step) {
   const state = step.running ? results.running : (results[step.result] ?? [step.over ? "Not run" : "Upcoming", "none"]);
-  const line = row(step.title, [
-    [step.time, upper(step.detail ?? "")].filter(Boolean).join(" · "),
-    step.warning && el("span.sub.tone", { "data-tone": "hold" }, step.warning),
-    step.template && el("span.sub", "The result is in My ComfyUI."), logLines(step.log),
-  ], step.template?.thumbnail && thumbnail(step.template), pill(...state));
+  const line = row(
+    step.title,
+    [
+      [step.time, upper(step.detail ?? "")].filter(Boolean).join(" · "),
+      step.warning && el("span.sub.tone", { "data-tone": "hold" }, step.warning),
+      step.template && el("span.sub", "The result is in My ComfyUI."),
+      logLines(step.log),
+    ],
+    step.template?.thumbnail && thumbnail(step.template),
+    pill(...state),
+  );
   line.classList.toggle("template", Boolean(step.template));
   return line;
 }
@@ -60,8 +62,11 @@ export function drawCheck(report, display) {
   if (!report) return;
   if (report.machine !== shownMachine) checkReport.open = now() - report.began < unfoldedFor;
   shownMachine = report.machine;
-  const cost = showSums(report.cost, display), running = report.result === "running";
-  const figures = [`${day(report.began)}, ${clock(report.began)}`, span(Math.max(1000, report.millis)), cost && `about ${cost}`].filter(Boolean).join(" · ");
+  const cost = showSums(report.cost, display),
+    running = report.result === "running";
+  const figures = [`${day(report.began)}, ${clock(report.began)}`, span(Math.max(1000, report.millis)), cost && `about ${cost}`]
+    .filter(Boolean)
+    .join(" · ");
   parts(heading, [
     ["icon", true, () => icon("down")],
     ["title", figures, () => el("div.grow", el("b", "Rental check"), el("span.sub", figures))],
@@ -70,12 +75,26 @@ export function drawCheck(report, display) {
   const deleting = report.steps.some((step) => step.running && step.step === "delete");
   parts(verdict, [
     ["words", report.words, () => el("span.grow", report.words)],
-    ["cancel", running && !deleting ? report.machine : null, () => button("Cancel check", { acts: true, press: () => cancelCheck(report.machine) })],
+    [
+      "cancel",
+      running && !deleting ? report.machine : null,
+      () => button("Cancel check", { acts: true, press: () => cancelCheck(report.machine) }),
+    ],
   ]);
   const failed = report.steps.find((step) => step.result === "failed");
   const template = view.templates.find((/** @type {{ name: string }} */ t) => t.name === report.template);
-  fill(steps, report.steps.map((step) => ({
-    ...step, millis: 0, time: step.running || step.result ? span(Math.max(1000, step.millis)) : "", over: deleting || !running,
-    log: step === failed ? report.log : undefined, template: step.step === "render" ? template : undefined,
-  })), "step", drawStep, "");
+  fill(
+    steps,
+    report.steps.map((step) => ({
+      ...step,
+      millis: 0,
+      time: step.running || step.result ? span(Math.max(1000, step.millis)) : "",
+      over: deleting || !running,
+      log: step === failed ? report.log : undefined,
+      template: step.step === "render" ? template : undefined,
+    })),
+    "step",
+    drawStep,
+    "",
+  );
 }

@@ -15,9 +15,12 @@ import { extraGPU } from "./extra-gpu.js";
 import { fixButtons } from "./fixes.js";
 import { checkReport, drawCheck, logLines } from "./rentcheck.js";
 
-/** @typedef {{ key: string, name: string, line: string, problem?: any, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
+/** @typedef {{ key: string, name: string, line: string, problem?: API.Problem, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
 
-const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
+const summary = el("p.verdict"),
+  machines = el("ul.list"),
+  others = el("ul.list"),
+  actions = el("div.line.wrap");
 const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
 
 const extra = extraGPU("pad");
@@ -29,8 +32,12 @@ const deletedShownFor = 3_600_000;
 
 /** @type {Record<string, [string, string]>} */
 const stages = {
-  requested: ["Requested", "hold"], running: ["Starting", "hold"], draining: ["Finishing", "hold"],
-  deleting: ["Deleting", "hold"], cleaning: ["Deleting", "hold"], deleted: ["Deleted", "none"],
+  requested: ["Requested", "hold"],
+  running: ["Starting", "hold"],
+  draining: ["Finishing", "hold"],
+  deleting: ["Deleting", "hold"],
+  cleaning: ["Deleting", "hold"],
+  deleted: ["Deleted", "none"],
 };
 
 /** @type {Record<string, string>} */
@@ -39,67 +46,109 @@ const kinds = { instance: "Instance", volume: "Volume", "shared-volume": "Shared
 /** @type {(pieces: unknown[]) => string} */
 const joined = (pieces) => pieces.filter(Boolean).join(" · ");
 
-/** @type {(problem: any) => string} An older server sends a cause, but no code. */
+/** @type {(problem: API.Problem) => string} An older server sends a cause, but no code. */
 const identity = ({ code, subject, cause }) => JSON.stringify([code ?? cause, subject]);
 
-/** @type {(renting: any, costs: any) => string} */
+/** @type {(renting: API.Renting, costs: API.Costs) => string} */
 function summarise(renting, costs) {
   const { total, used } = showBudget(costs);
   if (!renting.connected) return "Connect your Verda account to rent GPUs automatically.";
   const balance = showSums(renting.balance, costs.display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
   if (!renting.on) return `Renting is off.${prepaid}`;
-  const limit = renting.deployment ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})` : `up to ${count(renting.max_machines, "machine")}`;
+  const limit = renting.deployment
+    ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})`
+    : `up to ${count(renting.max_machines, "machine")}`;
   const spent = costs.budget.currency ? ` ${used} of ${total} spent.` : "";
   const target = renting.target_wait_seconds ? `, with a target wait of ${Number((renting.target_wait_seconds / 60).toFixed(1))} min` : "";
   return `Renting is on: ${limit}${target}.${spent}${prepaid} ${renting.target_note ?? ""}`.trim();
 }
 
-/** @type {(renting: any, costs: any) => Row[]} */
+/** @type {(renting: API.Renting, costs: API.Costs) => Row[]} */
 function machineRows(renting, { display }) {
   /** @type {any[]} */
   const wanted = renting.wanted ?? [];
-  const recent = (renting.machines ?? []).filter((/** @type {any} */ m) => m.stage !== "deleted" || m.failure || now() - m.released < deletedShownFor);
-  const rented = recent.reverse().map((/** @type {any} */ m) => {
+  const recent = (renting.machines ?? []).filter((m) => m.stage !== "deleted" || m.failure || now() - m.released < deletedShownFor);
+  /** @type {Row[]} */
+  const rented = recent.reverse().map((m) => {
     const active = m.stage === "requested" || m.stage === "running";
     const checking = plan?.rent_check?.result === "running" && plan.rent_check.machine === m.name;
-    const reason = checking ? "Will be deleted after the rental check" : wanted.find((w) => w.name && [m.name, m.node].includes(w.name))?.words;
-    const offer = renting.offers?.find((/** @type {any} */ o) => o.type === m.type);
+    const reason = checking
+      ? "Will be deleted after the rental check"
+      : wanted.find((w) => w.name && [m.name, m.node].includes(w.name))?.words;
+    const offer = renting.offers?.find((o) => o.type === m.type);
     const line = joined([
-      offer ? `${offer.gpus} × ${offer.gpu}` : m.type, m.spot && "Spot", m.stage !== "deleted" && showHourly(m.price, display),
-      m.words !== "Ready" && m.words, active && reason,
+      offer ? `${offer.gpus} × ${offer.gpu}` : m.type,
+      m.spot && "Spot",
+      m.stage !== "deleted" && showHourly(m.price, display),
+      m.words !== "Ready" && m.words,
+      active && reason,
       active && !checking && m.keep_until > now() && `Kept until at least ${clock(m.keep_until)}`,
     ]);
-    return { key: m.name, name: m.name, line, failure: m.failure, log: m.log, state: m.stage === "running" && m.ready ? ["Ready", "go"] : stages[m.stage], act: active ? "release" : undefined };
+    return {
+      key: m.name,
+      name: m.name,
+      line,
+      failure: m.failure,
+      log: m.log,
+      state: m.stage === "running" && m.ready ? ["Ready", "go"] : stages[m.stage],
+      act: active ? "release" : undefined,
+    };
   });
-  const missing = wanted.filter((w) => !w.name).map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "hold"] }));
+  /** @type {Row[]} */
+  const missing = wanted
+    .filter((w) => !w.name)
+    .map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "hold"] }));
   // Most problems are already under Needs attention, above this card.
-  const problems = (renting.problems ?? []).filter((/** @type {any} */ p) => !view.attention.some((a) => identity(a) === identity(p)))
-    .map((/** @type {any} */ p) => ({ key: identity(p), name: problemSummary(p), line: "", problem: p, state: ["Problem", p.level === "fail" ? "bad" : "hold"] }));
+  /** @type {Row[]} */
+  const problems = (renting.problems ?? [])
+    .filter((p) => !view.attention.some((a) => identity(a) === identity(p)))
+    .map((p) => ({
+      key: identity(p),
+      name: problemSummary(p),
+      line: "",
+      problem: p,
+      state: ["Problem", p.level === "fail" ? "bad" : "hold"],
+    }));
   return [...problems, ...missing, ...rented];
 }
 
-/** @type {(renting: any, costs: any) => Row[]} */
-const otherRows = (renting, { display }) => (renting.account ?? []).filter((/** @type {any} */ item) => !item.machine && item.kind in kinds)
-  .map((/** @type {any} */ item) => ({
-    key: item.id, name: item.name, act: renting.on && item.kind === "instance" ? "adopt" : undefined,
-    line: joined([kinds[item.kind], item.location, item.kind !== "shared-volume" && upper(item.status), showHourly(item.price, display)]),
-  }));
+/** @type {(renting: API.Renting, costs: API.Costs) => Row[]} */
+const otherRows = (renting, { display }) =>
+  (renting.account ?? [])
+    .filter((item) => !item.machine && item.kind in kinds)
+    .map((item) => ({
+      key: item.id,
+      name: item.name,
+      act: renting.on && item.kind === "instance" ? "adopt" : undefined,
+      line: joined([kinds[item.kind], item.location, item.kind !== "shared-volume" && upper(item.status), showHourly(item.price, display)]),
+    }));
 
 /** @type {(item: Row) => HTMLElement} */
-const drawRow = (item) => row(item.name, [item.line, item.problem && guidance(item.problem), item.failure && el("span.sub.tone", { "data-tone": "bad" }, item.failure), logLines(item.log)],
-  item.state && pill(...item.state),
-  ...(item.problem ? fixButtons(item.problem) : []),
-  item.act === "release" && button("Release", { label: `Release ${item.name}`, acts: true, press: () => verbs.releaseMachine(item) }),
-  item.act === "adopt" && button("Adopt", { label: `Adopt ${item.name}`, acts: true, press: () => verbs.adoptMachine(item) }));
+const drawRow = (item) =>
+  row(
+    item.name,
+    [
+      item.line,
+      item.problem && guidance(item.problem),
+      item.failure && el("span.sub.tone", { "data-tone": "bad" }, item.failure),
+      logLines(item.log),
+    ],
+    item.state && pill(...item.state),
+    ...(item.problem ? fixButtons(item.problem) : []),
+    item.act === "release" && button("Release", { label: `Release ${item.name}`, acts: true, press: () => verbs.releaseMachine(item) }),
+    item.act === "adopt" && button("Adopt", { label: `Adopt ${item.name}`, acts: true, press: () => verbs.adoptMachine(item) }),
+  );
 
 /** @type {(words: string, press: () => unknown, icon?: string) => HTMLElement} */
 const action = (words, press, icon) => button(words, { acts: true, icon, press: () => press() });
 
 /** Draws the card from the latest plan. */
 export function drawRenting() {
-  const renting = plan?.renting, costs = plan?.costs;
-  const off = renting?.connected && !renting.on, on = renting?.connected && renting.on;
+  const renting = plan?.renting,
+    costs = plan?.costs;
+  const off = renting?.connected && !renting.on,
+    on = renting?.connected && renting.on;
   summary.textContent = renting ? summarise(renting, costs) : unknown;
   parts(actions, [
     ["connect", (renting && !renting.connected) || null, () => action("Connect Verda", () => editConnection("verda"))],
@@ -107,10 +156,16 @@ export function drawRenting() {
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
     ["check", (on && !renting.deployment && plan.rent_check?.result !== "running") || null, () => action("Run a rental check", startCheck)],
     ["rent", (on && !renting.deployment) || null, () => action("Rent a GPU", verbs.rentMachine, "plus")],
-    ["more", on || null, () => more("renting", [
-      { words: "Renting settings", run: () => verbs.rentingSettings() },
-      "-", { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
-    ])],
+    [
+      "more",
+      on || null,
+      () =>
+        more("renting", [
+          { words: "Renting settings", run: () => verbs.rentingSettings() },
+          "-",
+          { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
+        ]),
+    ],
   ]);
   fill(machines, renting ? machineRows(renting, costs) : [], "key", drawRow, "");
   extra.draw();

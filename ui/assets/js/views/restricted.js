@@ -5,7 +5,9 @@ export const title = "Instructor only";
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page", el("div.card", el("p.nothing", "Assistants can't change the setup, costs or the timetable. Ask the instructor."))));
+  main.replaceChildren(
+    el("div.page", el("div.card", el("p.nothing", "Assistants can't change the setup, costs or the timetable. Ask the instructor."))),
+  );
 }
 
 /** The page never changes. */

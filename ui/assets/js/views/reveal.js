@@ -7,7 +7,8 @@
  */
 export function reveal(page, find) {
   const show = () => {
-    const target = find(), main = document.getElementById("main");
+    const target = find(),
+      main = document.getElementById("main");
     if (!target?.offsetParent) return;
     main.scrollBy(0, target.getBoundingClientRect().top - main.getBoundingClientRect().top - main.clientHeight / 4);
     target.focus({ preventScroll: true });
@@ -18,11 +19,12 @@ export function reveal(page, find) {
 }
 
 /** @type {(page: string, heading: string) => void} */
-export const revealCard = (page, heading) => reveal(page, () => {
-  const found = [...document.querySelectorAll("h2")].find((h) => h.matches(".head > *") && h.textContent === heading);
-  found?.setAttribute("tabindex", "-1");
-  return found;
-});
+export const revealCard = (page, heading) =>
+  reveal(page, () => {
+    const found = [...document.querySelectorAll("h2")].find((h) => h.matches(".head > *") && h.textContent === heading);
+    found?.setAttribute("tabindex", "-1");
+    return found;
+  });
 
 /** @type {(id: string) => void} */
 export const revealMachine = (id) => reveal("machines", () => document.querySelector(`tr[data-machine="${CSS.escape(id)}"] button`));

@@ -26,30 +26,66 @@ let playlist = [];
 /** @type {Ticket | null} */
 let ticket = null;
 let version = ""; // of takes
-let problem = "", loaded = false, timer = 0, player = null;
+let problem = "",
+  loaded = false,
+  timer = 0,
+  player = null;
 /** The desk's functions, imported when the page is first shown. */
 let play, still;
 /** Playlist changes are saved one at a time. A list that was requested before the last one was saved is out of date. */
-let saving = Promise.resolve(), unsaved = 0, edits = 0;
+let saving = Promise.resolve(),
+  unsaved = 0,
+  edits = 0;
 
-const filter = el("input#filter", { type: "search", placeholder: "Filter by name or title", "aria-label": "Filter by name or title", oninput: () => draw() });
+const filter = el("input#filter", {
+  type: "search",
+  placeholder: "Filter by name or title",
+  "aria-label": "Filter by name or title",
+  oninput: () => draw(),
+});
 const grid = el("ul.shared-takes");
 const noTakes = el("p.nothing");
 const noPlaylist = el("p.nothing", "Add takes to play them for the class.");
 const summary = el("span.quiet");
 const warning = el("p.note", { role: "status", "data-tone": "bad" });
-const addAll = button("Add all", { icon: "plus", acts: true, press: () => save([...new Set([...playlist, ...matching().reverse().map((take) => take.id)])]) });
+const addAll = button("Add all", {
+  icon: "plus",
+  acts: true,
+  press: () =>
+    save([
+      ...new Set([
+        ...playlist,
+        ...matching()
+          .reverse()
+          .map((take) => take.id),
+      ]),
+    ]),
+});
 const clear = button("Clear", { look: "plain", acts: true, press: () => save([], "Playlist cleared.") });
-const rows = table("Playlist", [
-  { head: "Position", class: "tight", cell: (row) => el("span.line.quiet", icon("grip"), String(row.position)) },
-  { head: "Take", class: "wraps", cell: (row) => [el("button.name", { type: "button", onclick: () => watch(row.id, inPlaylist) }, row.title), el("span.sub", row.author)] },
-  { head: "Actions", class: "tight", cell: rowActions },
-], { key: "id", row: (row) => ({ draggable: "true", "data-id": row.id }) });
+const rows = table(
+  "Playlist",
+  [
+    { head: "Position", class: "tight", cell: (row) => el("span.line.quiet", icon("grip"), String(row.position)) },
+    {
+      head: "Take",
+      class: "wraps",
+      cell: (row) => [
+        el("button.name", { type: "button", onclick: () => watch(row.id, inPlaylist) }, row.title),
+        el("span.sub", row.author),
+      ],
+    },
+    { head: "Actions", class: "tight", cell: rowActions },
+  ],
+  { key: "id", row: (row) => ({ draggable: "true", "data-id": row.id }) },
+);
 dragRows(rows, { ids: (id) => [id], drop: ([id], before) => moveTo(id, playlist.filter((one) => one !== id).indexOf(before)), step });
 
-const root = el("div.page.screening",
-  el("div.tools", filter, el("span.grow"), button("Open projector", { icon: "full", look: "main", press: openProjector })), warning,
-  el("div.screening-columns", section("Shared takes", [grid, noTakes], addAll), section("Playlist", [rows, noPlaylist], summary, clear)));
+const root = el(
+  "div.page.screening",
+  el("div.tools", filter, el("span.grow"), button("Open projector", { icon: "full", look: "main", press: openProjector })),
+  warning,
+  el("div.screening-columns", section("Shared takes", [grid, noTakes], addAll), section("Playlist", [rows, noPlaylist], summary, clear)),
+);
 
 /** @param {HTMLElement} main */
 export function mount(main) {
@@ -77,9 +113,13 @@ async function poll() {
 
 /** @returns {Promise<void>} */
 async function load() {
-  const access = ticket ??= new Ticket({ shared: true }), before = unsaved ? -1 : edits, known = takes;
+  const access = (ticket ??= new Ticket({ shared: true })),
+    before = unsaved ? -1 : edits,
+    known = takes;
   const [[listError, answer], ticketError, importError] = await Promise.all([
-    get(version ? `api/shares?since=${version}` : "api/shares"), access.value ? "" : access.renew(), importDesk().catch(() => "Couldn't load the player. Reload the page."),
+    get(version ? `api/shares?since=${version}` : "api/shares"),
+    access.value ? "" : access.renew(),
+    importDesk().catch(() => "Couldn't load the player. Reload the page."),
   ]);
   if (access !== ticket) return;
   if (known !== takes) return load(); // another load finished first, so these changes don't apply
@@ -88,9 +128,17 @@ async function load() {
     const next = new Map(answer.partial ? known : []);
     for (const id of answer.removed ?? []) next.delete(id);
     for (const share of answer.shares) next.set(share.id, share);
-    takes = new Map([...next.values()].sort((a, b) => b.at - a.at || Number(b.id) - Number(a.id)).map((share) => [share.id, Object.assign(takes.get(share.id) ?? {}, share, {
-      route: at("playback").href, file: { filename: share.file.filename, ticket: access.value, share: share.id },
-    })]));
+    takes = new Map(
+      [...next.values()]
+        .sort((a, b) => b.at - a.at || Number(b.id) - Number(a.id))
+        .map((share) => [
+          share.id,
+          Object.assign(takes.get(share.id) ?? {}, share, {
+            route: at("playback").href,
+            file: { filename: share.file.filename, ticket: access.value, share: share.id },
+          }),
+        ]),
+    );
     version = answer.version ?? "";
     if (before === edits) playlist = answer.playlist;
     loaded = true;
@@ -109,14 +157,22 @@ async function importDesk() {
 }
 
 /** @returns {any[]} The takes that match the filter, newest first. */
-const matching = () => [...takes.values()].filter((take) => `${take.title} ${take.owner_name}`.toLowerCase().includes(filter.value.trim().toLowerCase()));
+const matching = () =>
+  [...takes.values()].filter((take) => `${take.title} ${take.owner_name}`.toLowerCase().includes(filter.value.trim().toLowerCase()));
 
 /** @returns {any[]} */
 const inPlaylist = () => playlist.map((id) => takes.get(id)).filter(Boolean);
 
 export function draw() {
-  const shown = matching(), listed = inPlaylist(), length = listed.reduce((sum, take) => sum + (take.length_ms ?? 0), 0);
-  keep(grid, shown.map((take) => ({ ...take, listed: playlist.includes(take.id) })), "id", tile);
+  const shown = matching(),
+    listed = inPlaylist(),
+    length = listed.reduce((sum, take) => sum + (take.length_ms ?? 0), 0);
+  keep(
+    grid,
+    shown.map((take) => ({ ...take, listed: playlist.includes(take.id) })),
+    "id",
+    tile,
+  );
   rows.fill(listed.map(({ id, title, owner_name }, i) => ({ id, title, author: owner_name, position: i + 1 })));
   rows.hidden = clear.hidden = !listed.length;
   noPlaylist.hidden = listed.length > 0;
@@ -124,7 +180,11 @@ export function draw() {
   addAll.hidden = shown.every((take) => playlist.includes(take.id));
   grid.hidden = !shown.length;
   noTakes.hidden = shown.length > 0;
-  noTakes.textContent = !loaded ? "Loading…" : takes.size ? "No takes match your search." : "No shared takes yet. Ask participants to open a take, select Share and choose you or the class.";
+  noTakes.textContent = !loaded
+    ? "Loading…"
+    : takes.size
+      ? "No takes match your search."
+      : "No shared takes yet. Ask participants to open a take, select Share and choose you or the class.";
   warning.hidden = !problem;
   warning.textContent = problem;
 }
@@ -136,10 +196,12 @@ export function draw() {
 function tile(take) {
   const thumbnail = still(take);
   if (take.length_ms) thumbnail.append(el("span.sort", span(Math.max(1000, take.length_ms))));
-  return el("li",
+  return el(
+    "li",
     el("button.shared-take", { type: "button", onclick: () => watch(take.id, matching) }, thumbnail, el("b.cut", take.title)),
     el("span.sub.cut", take.owner_name, take.comments > 0 && ` · ${count(take.comments, "comment")}`),
-    el("div.line", pill(take.to.class ? "Class" : "Instructor"), el("span.grow"), playlistButton(take.id)));
+    el("div.line", pill(take.to.class ? "Class" : "Instructor"), el("span.grow"), playlistButton(take.id)),
+  );
 }
 
 /**
@@ -149,8 +211,12 @@ function tile(take) {
 function playlistButton(id) {
   const listed = playlist.includes(id);
   return button("Playlist", {
-    icon: listed ? "check" : "plus", acts: true, class: "button in-playlist", "aria-pressed": String(listed),
-    label: `In playlist: ${takes.get(id)?.title}`, press: () => save(listed ? playlist.filter((one) => one !== id) : [...playlist, id]),
+    icon: listed ? "check" : "plus",
+    acts: true,
+    class: "button in-playlist",
+    "aria-pressed": String(listed),
+    label: `In playlist: ${takes.get(id)?.title}`,
+    press: () => save(listed ? playlist.filter((one) => one !== id) : [...playlist, id]),
   });
 }
 
@@ -160,8 +226,12 @@ function playlistButton(id) {
  */
 function rowActions({ id, title }) {
   const action = (shape, label, press) => button("", { icon: shape, look: "plain", acts: true, label, press });
-  return el("span.line.order", action("up", `Move ${title} up`, () => step(id, -1)), action("down", `Move ${title} down`, () => step(id, 1)),
-    action("close", `Remove ${title} from the playlist`, () => save(playlist.filter((one) => one !== id))));
+  return el(
+    "span.line.order",
+    action("up", `Move ${title} up`, () => step(id, -1)),
+    action("down", `Move ${title} down`, () => step(id, 1)),
+    action("close", `Remove ${title} from the playlist`, () => save(playlist.filter((one) => one !== id))),
+  );
 }
 
 /** @type {(id: string, by: number) => void} */
@@ -214,5 +284,10 @@ async function watch(id, all) {
   const error = await ticket?.renew(); // it has expired if the computer was asleep
   if (error) toast(error, { bad: true });
   if (error || player || !takes.has(id)) return;
-  player = playWithFacts(play, takes.get(id), (take) => ({ share: take.id }), { all, comments: commentsOn, actions: playerActions, closed: () => (player = null) });
+  player = playWithFacts(play, takes.get(id), (take) => ({ share: take.id }), {
+    all,
+    comments: commentsOn,
+    actions: playerActions,
+    closed: () => (player = null),
+  });
 }

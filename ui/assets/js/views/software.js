@@ -54,7 +54,7 @@ function pinned(r) {
     r.fallback && pill("Not the latest version", "hold"));
 }
 
-/** @type {(frontend: any) => HTMLElement} Draws status.Frontend in cluster/status. */
+/** @type {(frontend: API.Frontend) => HTMLElement} */
 function frontend({ current, wanted, previous, fixed }) {
   const notes = ["The interface that participants use.", fixed && "Only your administrator can change it.", wanted && `ComfyUI asks for ${wanted.version}.`, current.caution];
   const offer = (verb, target) => !fixed && target && button(`${verb} to ${target.version}`, { acts: true, press: () => switchFrontend(target) });

@@ -13,20 +13,23 @@ import * as verbs from "../verbs/storage.js";
 import { bytes, count, upper } from "../words.js";
 import { revealCard } from "./reveal.js";
 
-/** @typedef {{name: string, error?: string, blocked?: string, used: number, free: number, total: number} & Record<string, any>} Disk */
+/** @typedef {API.StorageDisk} Disk */
 
 export const title = "Storage";
 
 const refreshEvery = 5000; // milliseconds
 
 const failure = el("p.note", { role: "alert", "data-tone": "bad", hidden: true });
-const disks = el("div.stack"), ways = el("ul.list"), people = el("ul.list");
+const disks = el("div.stack"),
+  ways = el("ul.list"),
+  people = el("ul.list");
 const peopleCard = section("Usage by person", people);
 const page = el("div.page.storage", failure, disks, section("Free up space", ways), peopleCard);
 
 /** @type {{servers: Disk[], people: verbs.Person[], undoable: {takes: number, bytes: number}} | null} */
 let report = null;
-let offloading = false, timer = 0;
+let offloading = false,
+  timer = 0;
 
 async function load() {
   clearTimeout(timer);
@@ -36,7 +39,8 @@ async function load() {
     failure.textContent = why;
     failure.hidden = !why;
     if (!why) report = answer;
-    if (options.settings) offloading = options.settings.some((/** @type {{key: string, value: string}} */ s) => s.key === "offload-files" && s.value === "on");
+    if (options.settings)
+      offloading = options.settings.some((/** @type {{key: string, value: string}} */ s) => s.key === "offload-files" && s.value === "on");
     draw();
   }
   clearTimeout(timer);
@@ -51,74 +55,143 @@ export function mount(main) {
 }
 
 const categories = [
-  ["uploads", "Uploads"], ["results", "Results"], ["undoable", "Deleted takes"], ["deleted", "Deleted files"], ["own_models", "Own models"],
-  ["model_cache", "Model cache"], ["data", "Workshop data and logs"], ["other", "System and other files"],
+  ["uploads", "Uploads"],
+  ["results", "Results"],
+  ["undoable", "Deleted takes"],
+  ["deleted", "Deleted files"],
+  ["own_models", "Own models"],
+  ["model_cache", "Model cache"],
+  ["data", "Workshop data and logs"],
+  ["other", "System and other files"],
 ];
 
 /** @type {(d: Disk) => HTMLElement} */
 function disk(d) {
   if (d.error) return section(`Disk on ${d.name}`, el("p.pad.quiet", `Couldn't measure this disk: ${d.error}`));
   const tone = d.used >= 85 ? "bad" : d.used >= 70 && "hold";
-  return section(`Disk on ${d.name}`, el("div.pad.stack",
-    el("p", `${bytes(d.free)} free of ${bytes(d.total)}.`, d.excess > 0 && el("b", ` Free at least ${bytes(d.excess)} to resume jobs.`)),
-    progress(d.used, `Disk usage on ${d.name}`, tone),
-    el("dl.usage", categories.map(([key, label]) => el("div", el("dt.quiet.small", label), el("dd", bytes(d[key]))))),
-    d.blocked && el("p.tone", { "data-tone": "bad" }, `Deleted files can't be removed yet: ${d.blocked}`)),
-  pill(`${d.used}% full`, tone || "go"));
+  return section(
+    `Disk on ${d.name}`,
+    el(
+      "div.pad.stack",
+      el("p", `${bytes(d.free)} free of ${bytes(d.total)}.`, d.excess > 0 && el("b", ` Free at least ${bytes(d.excess)} to resume jobs.`)),
+      progress(d.used, `Disk usage on ${d.name}`, tone),
+      el(
+        "dl.usage",
+        categories.map(([key, label]) => el("div", el("dt.quiet.small", label), el("dd", bytes(d[key])))),
+      ),
+      d.blocked && el("p.tone", { "data-tone": "bad" }, `Deleted files can't be removed yet: ${d.blocked}`),
+    ),
+    pill(`${d.used}% full`, tone || "go"),
+  );
 }
 
 /** @type {(...buttons: unknown[]) => HTMLElement} */
 const actions = (...buttons) => el("span.fixes.line.wrap", buttons);
 
 /** @type {(u: {takes: number, bytes: number}) => HTMLElement} */
-const deletedRow = (u) => row("Deleted files",
-  `When a disk is 75% full, permanently deleted files are removed within a minute. Any that an unfinished job may need are kept until it ends.${
-    u.takes ? ` ${count(u.takes, "deleted take")} (${bytes(u.bytes)}) can still be restored with Undo.` : ""}`,
-  actions(button("Free space now", { acts: true, look: "main", press: () => verbs.freeSpace(load) })));
+const deletedRow = (u) =>
+  row(
+    "Deleted files",
+    `When a disk is 75% full, permanently deleted files are removed within a minute. Any that an unfinished job may need are kept until it ends.${
+      u.takes ? ` ${count(u.takes, "deleted take")} (${bytes(u.bytes)}) can still be restored with Undo.` : ""
+    }`,
+    actions(button("Free space now", { acts: true, look: "main", press: () => verbs.freeSpace(load) })),
+  );
 
 /** @type {(o: {on: boolean, files: number, bytes: number, problem?: string, backups: boolean}) => HTMLElement} */
 function offloadRow(o) {
-  const stored = (o.on || o.files > 0) && `${upper(count(o.files, "file"))}${o.files ? ` (${bytes(o.bytes)})` : ""} stored only in the bucket. `;
-  const explanation = o.on ? "Large files are moved when the disk is 75% full." : "Files that are moved have only one copy, in the bucket. Requires a backup bucket, such as Cloudflare R2.";
-  const change = o.on || o.backups
-    ? button(o.on ? "Turn off" : "Turn on", { acts: true, press: () => verbs.setOffload(!o.on, load) })
-    : button("View backups", { press: opener("connections") });
-  return row("Move older files to the backup bucket", [stored, explanation, o.problem && el("span.sub.tone", { "data-tone": "bad" }, upper(o.problem))],
-    actions(pill(o.on ? "On" : "Off", o.on ? "go" : "none"), change));
+  const stored =
+    (o.on || o.files > 0) && `${upper(count(o.files, "file"))}${o.files ? ` (${bytes(o.bytes)})` : ""} stored only in the bucket. `;
+  const explanation = o.on
+    ? "Large files are moved when the disk is 75% full."
+    : "Files that are moved have only one copy, in the bucket. Requires a backup bucket, such as Cloudflare R2.";
+  const change =
+    o.on || o.backups
+      ? button(o.on ? "Turn off" : "Turn on", { acts: true, press: () => verbs.setOffload(!o.on, load) })
+      : button("View backups", { press: opener("connections") });
+  return row(
+    "Move older files to the backup bucket",
+    [stored, explanation, o.problem && el("span.sub.tone", { "data-tone": "bad" }, upper(o.problem))],
+    actions(pill(o.on ? "On" : "Off", o.on ? "go" : "none"), change),
+  );
 }
 
 /** @type {(c: {name: string, total: number, archives: number}) => HTMLElement} */
-const courseRow = (c) => row(`Course: ${c.name}`,
-  `Using ${bytes(c.total)}. Ending and archiving the course moves participants' files to the backups.${c.archives ? " Archived courses are stored in the backups." : ""}`,
-  actions(button("View course", { press: () => revealCard("plan", "Course") })));
+const courseRow = (c) =>
+  row(
+    `Course: ${c.name}`,
+    `Using ${bytes(c.total)}. Ending and archiving the course moves participants' files to the backups.${c.archives ? " Archived courses are stored in the backups." : ""}`,
+    actions(button("View course", { press: () => revealCard("plan", "Course") })),
+  );
 
-const limitsRow = () => row("Quotas and retention", "Limit how much each person can store, or delete old results automatically.",
-  actions(button("Set quota", { acts: true, press: () => limits("") }), button("Open settings", { press: () => settings() })));
+const limitsRow = () =>
+  row(
+    "Quotas and retention",
+    "Limit how much each person can store, or delete old results automatically.",
+    actions(button("Set quota", { acts: true, press: () => limits("") }), button("Open settings", { press: () => settings() })),
+  );
 
 /** @type {(p: verbs.Person) => HTMLElement} */
 function person(p) {
-  const sizes = [[p.uploads, "uploads"], [p.results, "results"], [p.models, "own models"]].filter(([n]) => n).map(([n, what]) => `${bytes(n)} of ${what}`);
+  const sizes = [
+    [p.uploads, "uploads"],
+    [p.results, "results"],
+    [p.models, "own models"],
+  ]
+    .filter(([n]) => n)
+    .map(([n, what]) => `${bytes(n)} of ${what}`);
   /** @type {object[]} */
-  const menu = p.removed ? [{ icon: "bin", words: "Delete all their files", danger: true, run: () => verbs.deleteKeptFiles(p, load) }] : [
-    { icon: "gauge", words: "Set quota", run: () => limits(p.user) },
-    view.people.some((known) => known.name === p.user) && { icon: "close", words: "Remove from the course", danger: true, run: () => remove(p.user) },
-  ];
+  const menu = p.removed
+    ? [{ icon: "bin", words: "Delete all their files", danger: true, run: () => verbs.deleteKeptFiles(p, load) }]
+    : [
+        { icon: "gauge", words: "Set quota", run: () => limits(p.user) },
+        view.people.some((known) => known.name === p.user) && {
+          icon: "close",
+          words: "Remove from the course",
+          danger: true,
+          run: () => remove(p.user),
+        },
+      ];
   if (p.models) menu.unshift({ icon: "list", words: "View models", acts: false, run: () => revealCard("templates", "Models") });
-  return row(`${p.title}${p.removed ? " (removed)" : ""}: ${bytes(p.total)}`, sizes.join(" · "),
-    actions(p.largest.length > 0 && button("Largest files", { acts: true, label: `Largest files of ${p.title}`, press: () => verbs.chooseFiles(p, load) }), more(p.title, menu)));
+  return row(
+    `${p.title}${p.removed ? " (removed)" : ""}: ${bytes(p.total)}`,
+    sizes.join(" · "),
+    actions(
+      p.largest.length > 0 &&
+        button("Largest files", { acts: true, label: `Largest files of ${p.title}`, press: () => verbs.chooseFiles(p, load) }),
+      more(p.title, menu),
+    ),
+  );
 }
 
 export function draw() {
   if (!report) return fill(people, [], "user", person, "Loading…");
   keep(disks, report.servers, "name", disk);
-  const spaces = view.nodes.map((n) => n.space ?? {}), most = (/** @type {string} */ key) => Math.max(0, ...spaces.map((s) => s[key] ?? 0));
+  const spaces = view.nodes.map((n) => n.space).filter(Boolean),
+    most = (/** @type {string} */ key) => Math.max(0, ...spaces.map((s) => s[key] ?? 0));
   parts(ways, [
     ["deleted", report.undoable, deletedRow],
-    ["offload", {
-      on: offloading, files: most("offloaded"), bytes: most("offloaded_bytes"), problem: spaces.find((s) => s.offload_problem)?.offload_problem, backups: view.backups?.length > 0,
-    }, offloadRow],
+    [
+      "offload",
+      {
+        on: offloading,
+        files: most("offloaded"),
+        bytes: most("offloaded_bytes"),
+        problem: spaces.find((s) => s.offload_problem)?.offload_problem,
+        backups: view.backups?.length > 0,
+      },
+      offloadRow,
+    ],
     ["limits", true, limitsRow],
-    ["course", { name: view.head.course?.title || "Untitled", total: report.people.reduce((n, p) => n + p.total, 0), archives: view.head.course?.archives ?? 0 }, courseRow],
+    [
+      "course",
+      {
+        name: view.head.course?.title || "Untitled",
+        total: report.people.reduce((n, p) => n + p.total, 0),
+        archives: view.head.course?.archives ?? 0,
+      },
+      courseRow,
+    ],
   ]);
   return fill(people, report.people, "user", person, "No one has stored any files yet.");
 }

@@ -7,36 +7,62 @@ import { bytes, day, money } from "../words.js";
 import { fasterWords, refreshSpeeds, speedOf, takeTime } from "./template-speed.js";
 
 /**
- * @typedef {{ template: string, version?: string, first_millis: number, warm_millis?: number, first_cost?: number, warm_cost?: number, currency?: string }} Take
+ * @typedef {API.TakeTime} Take
  * @typedef {Take & { title: string, slow: string }} Row
- * @typedef {{ device: string, type?: string, rehearsed: number, fast_kernels?: string, volume_speed?: number, takes: Take[] }} GPUType
+ * @typedef {API.GPUTypeTimes} GPUType
  * @typedef {import("../costs.js").DisplayRate} DisplayRate
  */
 
 const body = el("div");
 
-export const takeTimesCard = section("Time and cost per take", [body, el("p.quiet.pad.small",
-  "The first take was measured, and includes loading the models. Later takes of the same prompt are estimated by leaving out loading and text encoding. Costs exclude idle time.")]);
+export const takeTimesCard = section("Time and cost per take", [
+  body,
+  el(
+    "p.quiet.pad.small",
+    "The first take was measured, and includes loading the models. Later takes of the same prompt are estimated by leaving out loading and text encoding. Costs exclude idle time.",
+  ),
+]);
 
 /** @type {Record<string, string>} */
-const kernels = { on: "on", off: "off, so fp8 and other quantised models run more slowly. They need PyTorch for CUDA 13, and a driver that supports it" };
+const kernels = {
+  on: "on",
+  off: "off, so fp8 and other quantised models run more slowly. They need PyTorch for CUDA 13, and a driver that supports it",
+};
 
 /** @type {(gpu: GPUType & { takes: Row[] }, display?: DisplayRate) => HTMLElement} */
 function gpuType(gpu, display) {
   /** @type {(millis?: number, cost?: number, currency?: string) => unknown} A take can cost less than a cent. */
-  const figures = (millis, cost, currency) => (!millis ? "Unknown" : [takeTime(millis), cost > 0 && [
-    el("span.sub", money(cost, currency, 4)),
-    display?.rate > 0 && display.from === currency && el("span.sub", money((cost * display.rate) / 1e6, display.currency, 4)),
-  ]]);
+  const figures = (millis, cost, currency) =>
+    !millis
+      ? "Unknown"
+      : [
+          takeTime(millis),
+          cost > 0 && [
+            el("span.sub", money(cost, currency, 4)),
+            display?.rate > 0 && display.from === currency && el("span.sub", money((cost * display.rate) / 1e6, display.currency, 4)),
+          ],
+        ];
   const name = `${gpu.device || "Unknown GPU"}${gpu.type ? ` (${gpu.type})` : ""}`;
-  const rows = table(`Time and cost per take on ${name}`, [
-    { head: "Template", class: "wraps", cell: (/** @type {Row} */ r) => [r.title, r.slow && el("span.sub", `Slow version. ${r.slow} `, el("a", { href: "#templates" }, "Open Templates"))] },
-    { head: "First take", class: "tight", cell: (/** @type {Row} */ r) => figures(r.first_millis, r.first_cost, r.currency) },
-    { head: "Later takes", class: "tight", cell: (/** @type {Row} */ r) => figures(r.warm_millis, r.warm_cost, r.currency) },
-  ], { key: "template" });
+  const rows = table(
+    `Time and cost per take on ${name}`,
+    [
+      {
+        head: "Template",
+        class: "wraps",
+        cell: (/** @type {Row} */ r) => [
+          r.title,
+          r.slow && el("span.sub", `Slow version. ${r.slow} `, el("a", { href: "#templates" }, "Open Templates")),
+        ],
+      },
+      { head: "First take", class: "tight", cell: (/** @type {Row} */ r) => figures(r.first_millis, r.first_cost, r.currency) },
+      { head: "Later takes", class: "tight", cell: (/** @type {Row} */ r) => figures(r.warm_millis, r.warm_cost, r.currency) },
+    ],
+    { key: "template" },
+  );
   rows.fill(gpu.takes);
   const facts = [
-    `Rehearsed on ${day(gpu.rehearsed)}`, `Model read speed: ${gpu.volume_speed ? `${bytes(gpu.volume_speed)}/s` : "not measured"}`,
+    `Rehearsed on ${day(gpu.rehearsed)}`,
+    `Model read speed: ${gpu.volume_speed ? `${bytes(gpu.volume_speed)}/s` : "not measured"}`,
     `Fast kernels: ${kernels[gpu.fast_kernels] ?? "unknown"}`,
   ];
   return el("div.take-times", el("p.pad", el("b", name), el("span.sub", facts.join(" · "))), rows);
@@ -44,7 +70,8 @@ function gpuType(gpu, display) {
 
 /** @type {(take: Take) => Row[]} Nothing if its template has been removed or edited since. */
 function rowOf(take) {
-  const t = view.templates.find((/** @type {{ name: string }} */ one) => one.name === take.template), speed = speedOf(take.template);
+  const t = view.templates.find((/** @type {{ name: string }} */ one) => one.name === take.template),
+    speed = speedOf(take.template);
   return t && t.version === take.version ? [{ ...take, title: t.title, slow: speed?.faster ? fasterWords(speed) : "" }] : [];
 }
 
@@ -53,5 +80,8 @@ export function drawTakeTimes(all, display, redraw) {
   const shown = (all ?? []).map((gpu) => ({ ...gpu, takes: gpu.takes.flatMap(rowOf) })).filter((gpu) => gpu.takes.length);
   takeTimesCard.hidden = !shown.length;
   if (shown.length) refreshSpeeds(redraw);
-  parts(body, shown.map((gpu) => [`${gpu.device} ${gpu.type}`, [gpu, display], () => gpuType(gpu, display)]));
+  parts(
+    body,
+    shown.map((gpu) => [`${gpu.device} ${gpu.type}`, [gpu, display], () => gpuType(gpu, display)]),
+  );
 }

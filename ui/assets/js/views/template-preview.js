@@ -4,21 +4,9 @@ import { pill } from "../parts/pill.js";
 import { bytes, count, list, upper } from "../words.js";
 
 /**
- * @typedef {{ name: string, optional: boolean, state: string, size: number, gated: boolean, conflict: boolean, problem: string }} Model
- * @typedef {{ name: string, link: string, not_in_eu: boolean, models: string[] }} Licence
- * @typedef {object} Preview The answer of POST api/templates/preview.
- * @property {string[]} makes
- * @property {boolean} prompt
- * @property {Record<string, number>} files
- * @property {Model[]} models
- * @property {number} download
- * @property {number} unknown_sizes
- * @property {number} [listed_size]
- * @property {Licence[]} licences
- * @property {{ needed: string, saved_with: string, running: string, too_old: boolean }} comfyui
- * @property {boolean} nodes_checked
- * @property {string[]} missing_nodes
- * @property {boolean} paid
+ * @typedef {API.PreviewModel} Model
+ * @typedef {API.PreviewLicence} Licence
+ * @typedef {API.PreviewPreview} Preview
  */
 
 /** @type {Record<string, string>} */
@@ -26,7 +14,9 @@ const fileNouns = { image: "image", video: "video clip", audio: "audio file", "3
 
 /** @type {(p: Preview) => string} */
 function inputs(p) {
-  const files = Object.entries(fileNouns).filter(([kind]) => p.files[kind]).map(([kind, noun]) => count(p.files[kind], noun));
+  const files = Object.entries(fileNouns)
+    .filter(([kind]) => p.files[kind])
+    .map(([kind, noun]) => count(p.files[kind], noun));
   return upper(list([...(p.prompt ? ["a text prompt"] : []), ...files])) || "No prompt or file";
 }
 
@@ -46,18 +36,29 @@ export function download(p) {
 /** @type {(m: Model) => HTMLElement} */
 function modelRow(m) {
   const size = m.size ? bytes(m.size) : "Size unknown";
-  const [words, tone] = m.conflict ? ["Name conflict", "bad"]
-    : m.state === "present" ? ["Already downloaded", "go"]
-      : m.state === "listed" ? ["Already on the model list", "none"]
-        : m.optional ? ["Optional, not downloaded", "none"]
-          : m.state === "no_link" ? ["No download link", "bad"] : [size, "none"];
-  return el("li", el("span.grow", m.name, !m.optional && m.problem && el("span.sub", `${upper(m.problem)}.`)),
-    el("span.line", m.gated && pill("Gated", "hold"), pill(words, tone)));
+  const [words, tone] = m.conflict
+    ? ["Name conflict", "bad"]
+    : m.state === "present"
+      ? ["Already downloaded", "go"]
+      : m.state === "listed"
+        ? ["Already on the model list", "none"]
+        : m.optional
+          ? ["Optional, not downloaded", "none"]
+          : m.state === "no_link"
+            ? ["No download link", "bad"]
+            : [size, "none"];
+  return el(
+    "li",
+    el("span.grow", m.name, !m.optional && m.problem && el("span.sub", `${upper(m.problem)}.`)),
+    el("span.line", m.gated && pill("Gated", "hold"), pill(words, tone)),
+  );
 }
 
 /** @type {(l: Licence) => HTMLElement} */
 function licenceRow(l) {
-  const name = l.link.startsWith("https://") ? el("a", { href: l.link, target: "_blank", rel: "noreferrer" }, l.name || "See the model's page") : l.name || "Unknown";
+  const name = l.link.startsWith("https://")
+    ? el("a", { href: l.link, target: "_blank", rel: "noreferrer" }, l.name || "See the model's page")
+    : l.name || "Unknown";
   return el("li", el("span.grow", name, el("span.sub", l.models.join(", "))), l.not_in_eu && pill("Not licensed in the EU", "bad"));
 }
 
@@ -71,29 +72,55 @@ function version({ comfyui: v }) {
 function warnings(p) {
   const required = p.models.filter((m) => !m.optional);
   const missing = p.missing_nodes.length > 6 ? [...p.missing_nodes.slice(0, 5), `${p.missing_nodes.length - 5} more`] : p.missing_nodes;
-  return /** @type {[string, string][]} */ ([
-    p.comfyui.too_old && ["This template needs a newer ComfyUI than your GPUs run. Update ComfyUI before participants use it.", "bad"],
-    missing.length > 0 && [`Your GPUs don't have these node types: ${list(missing)}.`, "bad"],
-    p.models.some((m) => m.conflict) && ["The workshop already has a different model with the same name. You'll need to choose which file to use.", "bad"],
-    required.some((m) => m.state === "no_link") && ["A model has no download link. You'll need to add one before this template can run.", "hold"],
-    required.some((m) => m.gated) && ["A model is gated. Accept its licence on the model's page, and check that Hugging Face or Civitai is connected under Connections.", "hold"],
-    p.paid && ["This template calls a paid service. Each participant needs Comfy credits, and their prompts and files are sent to that service.", "hold"],
-  ].filter(Boolean));
+  return /** @type {[string, string][]} */ (
+    [
+      p.comfyui.too_old && ["This template needs a newer ComfyUI than your GPUs run. Update ComfyUI before participants use it.", "bad"],
+      missing.length > 0 && [`Your GPUs don't have these node types: ${list(missing)}.`, "bad"],
+      p.models.some((m) => m.conflict) && [
+        "The workshop already has a different model with the same name. You'll need to choose which file to use.",
+        "bad",
+      ],
+      required.some((m) => m.state === "no_link") && [
+        "A model has no download link. You'll need to add one before this template can run.",
+        "hold",
+      ],
+      required.some((m) => m.gated) && [
+        "A model is gated. Accept its licence on the model's page, and check that Hugging Face or Civitai is connected under Connections.",
+        "hold",
+      ],
+      p.paid && [
+        "This template calls a paid service. Each participant needs Comfy credits, and their prompts and files are sent to that service.",
+        "hold",
+      ],
+    ].filter(Boolean)
+  );
 }
 
 /** @type {(p: Preview, notice?: HTMLElement, speed?: unknown[]) => HTMLElement} */
 export function templatePreview(p, notice, speed) {
   const row = (/** @type {string} */ name, /** @type {unknown[]} */ ...content) => el("div", el("dt", name), el("dd", content));
-  return el("div.template-preview.stack",
-    warnings(p).map(([words, tone]) => el("p.trouble", { "data-tone": tone }, words)), notice,
-    el("dl",
+  return el(
+    "div.template-preview.stack",
+    warnings(p).map(([words, tone]) => el("p.trouble", { "data-tone": tone }, words)),
+    notice,
+    el(
+      "dl",
       row("Makes", upper(list(p.makes.map((kind) => ({ image: "images", "3d": "3D models" })[kind] ?? kind))) || "Unknown"),
       row("Input", inputs(p)),
       speed && row("Speed", speed),
       row("Download", download(p)),
       p.models.length > 0 && row("Models", el("ul", p.models.map(modelRow))),
-      p.licences.length > 0 && row("Licences", el("ul", p.licences.map(licenceRow)),
-        el("p.quiet.small", "Read each licence before class. Some exclude regions, such as the EU, or forbid commercial use.")),
-      row("ComfyUI", version(p),
-        !p.nodes_checked && el("p.quiet.small", "Missing node types and paid services can't be detected until a GPU has connected."))));
+      p.licences.length > 0 &&
+        row(
+          "Licences",
+          el("ul", p.licences.map(licenceRow)),
+          el("p.quiet.small", "Read each licence before class. Some exclude regions, such as the EU, or forbid commercial use."),
+        ),
+      row(
+        "ComfyUI",
+        version(p),
+        !p.nodes_checked && el("p.quiet.small", "Missing node types and paid services can't be detected until a GPU has connected."),
+      ),
+    ),
+  );
 }

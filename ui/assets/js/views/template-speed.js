@@ -9,29 +9,28 @@ import { duration } from "./gpu-time.js";
 import { download, templatePreview } from "./template-preview.js";
 
 /**
- * @typedef {object} Counterpart
- * @property {"workshop" | "workflow" | "catalogue" | "catalogue-copy"} source
- * @property {string} [name]
- * @property {string} [title]
- * @property {number} passes
- * @property {string} [file] In base64.
- * @property {string} [download] What adding it would download, once that has been looked up.
- * @typedef {{ name?: string, steps?: number, passes?: number, warm_millis?: number, gpu?: string, faster?: Counterpart }} Speed
+ * @typedef {API.TemplatespeedCounterpart & { download?: string }} Counterpart download is looked up separately.
+ * @typedef {API.TemplatespeedSpeed & { faster?: Counterpart }} Speed
  */
 
-/** @type {(base64: string) => unknown} */
+/** @type {(base64: string) => Record<string, unknown>} */
 export const parseWorkflow = (base64) => JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))));
 
 /** @type {(ms: number) => string} Keeps the tenths of a fast take. */
 export const takeTime = (ms) => (ms < 9950 ? `${Math.max(0.1, ms / 1000).toFixed(1)} s` : duration(ms));
 
 /** @type {(s?: Speed) => string} "" if nothing is known. */
-export const speedWords = (s = {}) => [
-  s.steps && `${count(s.steps, "sampling step")}${s.passes > s.steps ? ` (${s.passes} passes)` : ""}`,
-  s.warm_millis && `about ${takeTime(s.warm_millis)} per take${s.gpu ? ` on ${s.gpu}` : ""}`,
-].filter(Boolean).join(", ").replace(/^a/, "A");
+export const speedWords = (s = {}) =>
+  [
+    s.steps && `${count(s.steps, "sampling step")}${s.passes > s.steps ? ` (${s.passes} passes)` : ""}`,
+    s.warm_millis && `about ${takeTime(s.warm_millis)} per take${s.gpu ? ` on ${s.gpu}` : ""}`,
+  ]
+    .filter(Boolean)
+    .join(", ")
+    .replace(/^a/, "A");
 
-export const passesHint = "With CFG above 1, each step takes two passes of the model. Compare passes only between templates that use the same model.";
+export const passesHint =
+  "With CFG above 1, each step takes two passes of the model. Compare passes only between templates that use the same model.";
 
 /** @type {(s: Speed) => string} */
 export function fasterWords({ passes, faster: f }) {
@@ -42,10 +41,14 @@ export function fasterWords({ passes, faster: f }) {
 }
 
 /** @type {(s: Speed, action?: HTMLElement) => HTMLElement} */
-export const fasterNotice = (s, action) => el("div.trouble.faster", { "data-tone": "hold" },
-  el("p", `This is the slow version. ${fasterWords(s)} The results will look different, so compare them.`),
-  s.faster.download && el("p", `Further download: ${s.faster.download}`),
-  action && el("div.line.wrap", action));
+export const fasterNotice = (s, action) =>
+  el(
+    "div.trouble.faster",
+    { "data-tone": "hold" },
+    el("p", `This is the slow version. ${fasterWords(s)} The results will look different, so compare them.`),
+    s.faster.download && el("p", `Further download: ${s.faster.download}`),
+    action && el("div.line.wrap", action),
+  );
 
 /** @type {(s: Speed) => Promise<void>} */
 async function lookUpDownload({ faster }) {
@@ -67,7 +70,9 @@ export const speedOf = (name) => speeds.find((s) => s.name === name);
  * @param {boolean} [force] Reload anyway, when a page opens.
  */
 export async function refreshSpeeds(redraw, force = false) {
-  const key = JSON.stringify(view.templates.map((/** @type {Record<string, unknown>} */ t) => [t.name, t.version, t.title, t.hidden, t.proven]).toSorted());
+  const key = JSON.stringify(
+    view.templates.map((/** @type {Record<string, unknown>} */ t) => [t.name, t.version, t.title, t.hidden, t.proven]).toSorted(),
+  );
   if (assistant || (key === loadedFor && !force)) return;
   loadedFor = key;
   const [, { templates = [] }] = await get("api/templates/speed");
@@ -89,12 +94,14 @@ export async function previewWithSpeed(preview, file, addInstead) {
   const [, speed] = await post(parseWorkflow(file), "api/templates/speed");
   if (!speed.steps) return templatePreview(preview);
   const [[, { templates = [] }]] = await Promise.all([get("api/templates/speed"), lookUpDownload(speed)]);
-  const others = view.templates.filter((/** @type {{ hidden?: boolean, makes?: string }} */ t) => !t.hidden && preview.makes.includes(t.makes))
-    .map((/** @type {{ name: string, title: string }} */ t) => [t.title, speedWords(templates.find((/** @type {Speed} */ s) => s.name === t.name))])
+  const others = view.templates
+    .filter((t) => !t.hidden && preview.makes.includes(t.makes))
+    .map((t) => [t.title, speedWords(templates.find((/** @type {Speed} */ s) => s.name === t.name))])
     .filter((/** @type {string[]} */ [, words]) => words);
   const instead = speed.faster?.file && button("Use the faster version", { press: () => addInstead(speed.faster) });
   return templatePreview(preview, speed.faster && fasterNotice(speed, instead), [
-    speedWords(speed), others.map((/** @type {string[]} */ [title, words]) => el("span.sub", `${title}: ${words}`)),
+    speedWords(speed),
+    others.map((/** @type {string[]} */ [title, words]) => el("span.sub", `${title}: ${words}`)),
     speed.passes > speed.steps && el("p.quiet.small", passesHint),
   ]);
 }

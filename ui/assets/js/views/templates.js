@@ -20,7 +20,7 @@ import { fixButtons } from "./fixes.js";
 import { followModels, gapOf, modelsCard } from "./models.js";
 import { fasterNotice, passesHint, refreshSpeeds, speedOf, speedWords } from "./template-speed.js";
 
-/** @typedef {{ name: string, runs?: string[], title?: string, purpose?: string, thumbnail?: string, source?: string, makes?: string, loads_image?: boolean, hidden?: boolean, default?: boolean }} Template */
+/** @typedef {API.Template} Template */
 
 /** @type {(name: string) => string} */
 export const titleOf = (name) => view.templates.find((/** @type {Template} */ t) => t.name === name)?.title || name;
@@ -40,31 +40,45 @@ export function thumbnail({ thumbnail: id }) {
   const frame = el("span.thumbnail", { title: id ? null : "Run a rehearsal to create a thumbnail" });
   if (!id) return frame;
   if (!loaded.has(id)) loaded.set(id, download(id));
-  loaded.get(id)?.then((src) => frame.append(el("img", { src, alt: "" })), () => loaded.delete(id));
+  loaded.get(id)?.then(
+    (src) => frame.append(el("img", { src, alt: "" })),
+    () => loaded.delete(id),
+  );
   return frame;
 }
 
 /** @type {(template: Template) => unknown} */
-export const editTitle = ({ name }) => formDialog({
-  form: "template-title", target: name, title: "Edit template title",
-  body: () => [
-    field("Title", "title", { maxlength: 80, autofocus: true }),
-    el("p.quiet.small", `Participants see this title in ComfyUI and on the Film page. Leave it blank to use one based on the file name, ${name}.json.`),
-  ],
-});
+export const editTitle = ({ name }) =>
+  formDialog({
+    form: "template-title",
+    target: name,
+    title: "Edit template title",
+    body: () => [
+      field("Title", "title", { maxlength: 80, autofocus: true }),
+      el(
+        "p.quiet.small",
+        `Participants see this title in ComfyUI and on the Film page. Leave it blank to use one based on the file name, ${name}.json.`,
+      ),
+    ],
+  });
 
 export const title = "Templates";
 
 const list = el("ul.list", { "aria-label": "Templates" });
 const footnote = el("p.quiet.pad");
 
-const referencesHint = el("div.line.wrap.pad", { "data-instructor": true },
+const referencesHint = el(
+  "div.line.wrap.pad",
+  { "data-instructor": true },
   el("p.grow", "To keep a character the same across shots, participants need a template that makes a new image from references."),
-  button("Suggest a template", { acts: true, press: () => offerOfficial(undefined) }));
+  button("Suggest a template", { acts: true, press: () => offerOfficial(undefined) }),
+);
 
 let replacing = ""; // the template that the chosen file replaces
 const picker = el("input#template-files", {
-  type: "file", hidden: true, accept: ".json,.txt,.png,.webp,.mp4,.mov,.webm,.mkv,.flac",
+  type: "file",
+  hidden: true,
+  accept: ".json,.txt,.png,.webp,.mp4,.mov,.webm,.mkv,.flac",
   onchange: () => {
     verbs.addTemplateFiles([...picker.files], replacing);
     picker.value = replacing = "";
@@ -77,14 +91,19 @@ const chooseFiles = can((replace = "") => {
   picker.click();
 });
 
-const dropZone = el("div.drop-zone",
+const dropZone = el(
+  "div.drop-zone",
   el("b", "Drop workflow files here"),
   el("span.quiet", "A workflow exported from ComfyUI, or an image or video that ComfyUI saved."),
-  el("div.line.wrap",
+  el(
+    "div.line.wrap",
     button("Choose files", { icon: "plus", look: "main", acts: true, press: () => chooseFiles() }),
     button("From My ComfyUI", { icon: "flow", acts: true, press: () => verbs.addFromComfyUI() }),
-    button("Browse official templates", { icon: "search", acts: true, press: browseCatalogue })),
-  el("span.quiet.small", verbs.limits), picker);
+    button("Browse official templates", { icon: "search", acts: true, press: browseCatalogue }),
+  ),
+  el("span.quiet.small", verbs.limits),
+  picker,
+);
 
 /** @type {(e: DragEvent) => void} The whole page accepts files, so that a near miss doesn't open one in the browser. */
 function drag(e) {
@@ -96,7 +115,14 @@ function drag(e) {
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page", { ondragover: drag, ondragleave: drag, ondrop: drag }, section("Templates", [dropZone, list, referencesHint, footnote]), modelsCard));
+  main.replaceChildren(
+    el(
+      "div.page",
+      { ondragover: drag, ondragleave: drag, ondrop: drag },
+      section("Templates", [dropZone, list, referencesHint, footnote]),
+      modelsCard,
+    ),
+  );
   refreshSpeeds(draw, true);
   draw();
   followModels(draw);
@@ -108,14 +134,17 @@ let sending = Promise.resolve();
 
 /** @returns {Template[]} */
 function ordered() {
-  const names = view.templates.map((/** @type {Template} */ t) => t.name), sent = sentOrder;
+  const names = view.templates.map((/** @type {Template} */ t) => t.name),
+    sent = sentOrder;
   if (!sent) return view.templates;
   if (String(names) === String(sent) || String(names.toSorted()) !== String(sent.toSorted())) sentOrder = null;
   return view.templates.toSorted((/** @type {Template} */ a, /** @type {Template} */ b) => sent.indexOf(a.name) - sent.indexOf(b.name));
 }
 
 const move = can((/** @type {string} */ name, /** @type {number} */ by) => {
-  const names = ordered().map((t) => t.name), from = names.indexOf(name), focused = document.activeElement;
+  const names = ordered().map((t) => t.name),
+    from = names.indexOf(name),
+    focused = document.activeElement;
   if (!names[from + by]) return;
   names.splice(from + by, 0, ...names.splice(from, 1));
   sentOrder = names;
@@ -131,29 +160,44 @@ const move = can((/** @type {string} */ name, /** @type {number} */ by) => {
 export function draw() {
   const all = ordered();
   refreshSpeeds(draw);
-  fill(list, all.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs), ...speedFields(t) })), "name", template, "No templates.");
+  fill(
+    list,
+    all.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs), ...speedFields(t) })),
+    "name",
+    template,
+    "No templates.",
+  );
   for (const arrow of list.querySelectorAll("[data-move]")) {
     const at = all.findIndex((t) => t.name === arrow.closest("li").dataset.key);
     arrow.setAttribute("aria-disabled", String(!all[at + Number(arrow.dataset.move)]));
   }
   referencesHint.hidden = all.some((t) => t.makes === "image" && t.loads_image && !t.hidden);
-  footnote.textContent = all.some((t) => t.source === "example") ? "These built-in examples disappear when you add your first template."
+  footnote.textContent = all.some((t) => t.source === "example")
+    ? "These built-in examples disappear when you add your first template."
     : "Participants see templates in this order. The default opens on their first visit.";
   if (all.some((t) => speedOf(t.name)?.passes > speedOf(t.name)?.steps)) footnote.append(` ${passesHint}`);
 }
 
 /** @type {(t: Template) => object} Omits the counterpart's file, because rows are compared as JSON at every update. */
 function speedFields({ name }) {
-  const speed = speedOf(name), faster = speed?.faster && { ...speed.faster, file: undefined };
-  return { speed: { ...speed, faster }, rival: faster?.source === "workshop" && view.templates.find((/** @type {Template} */ t) => t.name === faster.name) };
+  const speed = speedOf(name),
+    faster = speed?.faster && { ...speed.faster, file: undefined };
+  return {
+    speed: { ...speed, faster },
+    rival: faster?.source === "workshop" && view.templates.find((/** @type {Template} */ t) => t.name === faster.name),
+  };
 }
 
 /** @type {(t: Template & { rival?: Template }) => HTMLElement} The next step towards the faster version. rival is that version, if it has been added. */
 function fasterButton(t) {
-  const { rival } = t, offer = (/** @type {string} */ words, /** @type {() => unknown} */ press) => button(words, { label: `${words}: ${t.title}`, acts: true, press: can(press) });
+  const { rival } = t,
+    offer = (/** @type {string} */ words, /** @type {() => unknown} */ press) =>
+      button(words, { label: `${words}: ${t.title}`, acts: true, press: can(press) });
   if (!rival) return offer("Add the faster version", () => speedOf(t.name)?.faster?.file && verbs.addFaster(speedOf(t.name).faster, t));
   if (rival.hidden) return offer("Show the faster version", () => verbs.setHidden(rival, false));
-  return t.default ? offer("Make the faster version the default", () => verbs.setDefault(rival)) : offer("Hide the slow version", () => verbs.setHidden(t, true, downloadsContinue));
+  return t.default
+    ? offer("Make the faster version the default", () => verbs.setDefault(rival))
+    : offer("Hide the slow version", () => verbs.setHidden(t, true, downloadsContinue));
 }
 
 const downloadsContinue = " Any queued downloads for it continue, unless you cancel them under Models.";
@@ -163,15 +207,20 @@ const isFaulty = ({ problem }) => Boolean(problem?.blocks || ["rehearsal-failed"
 
 /** @type {(t: any) => [string, HTMLElement]} A sentence and a pill. t is a Template with its gapOf. */
 function statusOf(t) {
-  const { problem } = t, tone = problem?.level === "fail" ? "bad" : "hold";
+  const { problem } = t,
+    tone = problem?.level === "fail" ? "bad" : "hold";
   if (t.hidden) return ["Participants can't see this template.", pill("Hidden")];
   if (problem?.blocks) return [summary(problem), pill(t.runs.length ? "Needs attention" : "Can't run", tone)];
-  if (t.percent !== undefined) return [t.percent < 0 ? "Downloading its models…" : `Downloading its models: ${t.percent}%`, pill("Downloading", "hold")];
+  if (t.percent !== undefined)
+    return [t.percent < 0 ? "Downloading its models…" : `Downloading its models: ${t.percent}%`, pill("Downloading", "hold")];
   if (problem) return [summary(problem), pill(problem.short, isFaulty(t) ? tone : "hold")];
   if (!t.runs.length) return [t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet.", pill("Can't run", "hold")]; // from an older server
   const where = t.names ? `Runs on ${t.names}.` : "A previous GPU had everything it needs.";
   if (t.proven === "skipped") return [`${where} The rehearsal skipped this template, so try it in My ComfyUI.`, pill("Skipped")];
-  return [`${where}${t.proven ? " Passed its rehearsal." : ""}`, t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" })];
+  return [
+    `${where}${t.proven ? " Passed its rehearsal." : ""}`,
+    t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" }),
+  ];
 }
 
 /** @type {(t: any) => HTMLElement[]} The page's own download button also shows the size. */
@@ -186,47 +235,83 @@ function nextSteps(t) {
 function preparation({ hidden, capture, problem }) {
   const explained = problem?.button?.action === "prepare-templates";
   if (hidden || !capture) return ["", ""];
-  return {
-    "needs-nodes": ["Once a GPU has its nodes, your browser has to prepare it for the Film page.", ""],
-    "due": [explained ? "" : "Participants can't queue it from the Film page until your browser has prepared it.", "Prepare"],
-    "outdated": ["ComfyUI's frontend or a node pack has changed. The Film page still uses the earlier preparation.", "Prepare again"],
-    "done": capture.detail && [`The Film page keeps its earlier preparation, because ${capture.detail}.`, "Prepare again"],
-    "failed": [`Participants can only queue it from ComfyUI, because ${capture.detail}.`, "Prepare again"],
-  }[capture.state] || ["", ""];
+  return (
+    {
+      "needs-nodes": ["Once a GPU has its nodes, your browser has to prepare it for the Film page.", ""],
+      "due": [explained ? "" : "Participants can't queue it from the Film page until your browser has prepared it.", "Prepare"],
+      "outdated": ["ComfyUI's frontend or a node pack has changed. The Film page still uses the earlier preparation.", "Prepare again"],
+      "done": capture.detail && [`The Film page keeps its earlier preparation, because ${capture.detail}.`, "Prepare again"],
+      "failed": [`Participants can only queue it from ComfyUI, because ${capture.detail}.`, "Prepare again"],
+    }[capture.state] || ["", ""]
+  );
 }
 
 /** @type {Record<string, string>} */
-const sources = { added: "Added here", replaced: "Replaces a file in the templates folder", folder: "From the templates folder", example: "Built-in example" };
+const sources = {
+  added: "Added here",
+  replaced: "Replaces a file in the templates folder",
+  folder: "From the templates folder",
+  example: "Built-in example",
+};
 
 /** @type {(t: Template) => unknown[]} */
-const actions = (t) => [
-  { words: "Edit title", run: () => editTitle(t) },
-  { words: "Edit form", run: () => editForm(t) },
-  !t.hidden && { words: "Make default", run: () => verbs.setDefault(t) },
-  t.default && { words: "Choose default automatically", run: () => verbs.setDefault() },
-  { words: t.hidden ? "Show to participants" : "Hide from participants", run: () => verbs.setHidden(t, !t.hidden) },
-  { words: "Rehearse", run: () => order("rehearsal/begin", { names: [t.name] }) },
-  "-",
-  { words: "Replace with a file", run: () => chooseFiles(t.name) },
-  { words: "Replace from My ComfyUI", run: () => verbs.addFromComfyUI(t.name) },
-  ["added", "replaced"].includes(t.source ?? "") && { words: "Remove", danger: true, run: () => verbs.removeTemplate(t) },
-].filter(Boolean);
+const actions = (t) =>
+  [
+    { words: "Edit title", run: () => editTitle(t) },
+    { words: "Edit form", run: () => editForm(t) },
+    !t.hidden && { words: "Make default", run: () => verbs.setDefault(t) },
+    t.default && { words: "Choose default automatically", run: () => verbs.setDefault() },
+    { words: t.hidden ? "Show to participants" : "Hide from participants", run: () => verbs.setHidden(t, !t.hidden) },
+    { words: "Rehearse", run: () => order("rehearsal/begin", { names: [t.name] }) },
+    "-",
+    { words: "Replace with a file", run: () => chooseFiles(t.name) },
+    { words: "Replace from My ComfyUI", run: () => verbs.addFromComfyUI(t.name) },
+    ["added", "replaced"].includes(t.source ?? "") && { words: "Remove", danger: true, run: () => verbs.removeTemplate(t) },
+  ].filter(Boolean);
 
 /** @type {(t: any) => HTMLElement} t is a Template with its gapOf. */
 function template(t) {
   const [words, state] = statusOf(t);
   const optional = !t.hidden && t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
   const [unprepared, prepare] = preparation(t);
-  const facts = [t.purpose || t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`, sources[t.source], t.name, ...(t.licences ?? [])];
+  const facts = [
+    t.purpose || (t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`),
+    sources[t.source],
+    t.name,
+    ...(t.licences ?? []),
+  ];
   const arrow = (/** @type {string} */ way, /** @type {number} */ by) =>
-    button("", { icon: "down", look: "plain", label: `Move ${t.title} ${way}`, acts: true, "data-move": String(by), press: () => move(t.name, by) });
-  return el("li.template", { "data-hidden": t.hidden }, thumbnail(t),
-    el("div.grow", el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
-      el("span.sub", facts.filter(Boolean).join(" · ")), speedWords(t.speed) && el("span.sub", speedWords(t.speed)),
-      el("span.sub", words), isFaulty(t) && guidance(t.problem),
-      unprepared && el("span.sub", unprepared), t.warning && el("span.sub", t.warning), optional,
-      t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go")),
-    el("div.line.wrap", nextSteps(t), prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) }), state,
-      el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t)))),
-    !t.hidden && t.speed.faster && fasterNotice(t.speed, fasterButton(t)));
+    button("", {
+      icon: "down",
+      look: "plain",
+      label: `Move ${t.title} ${way}`,
+      acts: true,
+      "data-move": String(by),
+      press: () => move(t.name, by),
+    });
+  return el(
+    "li.template",
+    { "data-hidden": t.hidden },
+    thumbnail(t),
+    el(
+      "div.grow",
+      el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
+      el("span.sub", facts.filter(Boolean).join(" · ")),
+      speedWords(t.speed) && el("span.sub", speedWords(t.speed)),
+      el("span.sub", words),
+      isFaulty(t) && guidance(t.problem),
+      unprepared && el("span.sub", unprepared),
+      t.warning && el("span.sub", t.warning),
+      optional,
+      t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go"),
+    ),
+    el(
+      "div.line.wrap",
+      nextSteps(t),
+      prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) }),
+      state,
+      el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t))),
+    ),
+    !t.hidden && t.speed.faster && fasterNotice(t.speed, fasterButton(t)),
+  );
 }

@@ -23,14 +23,18 @@ import { revealCard } from "./reveal.js";
 
 export const attemptPanel = el("div.attempt.line.wrap", { hidden: true });
 
-/** @type {(check: import("./rentcheck.js").Report, rehearsal: any) => Attempt} */
+/** @type {(check: import("./rentcheck.js").Report, rehearsal: API.Rehearsal) => Attempt} */
 function rentedAttempt(check, rehearsal) {
-  const position = check.steps.findIndex((step) => step.running), current = check.steps[position];
-  const failure = check.steps.findLast((step) => step.result === "failed"), cost = showSums(check.cost, plan.costs.display);
+  const position = check.steps.findIndex((step) => step.running),
+    current = check.steps[position];
+  const failure = check.steps.findLast((step) => step.result === "failed"),
+    cost = showSums(check.cost, plan.costs.display);
   return {
     heading: current ? `Step ${position + 1} of ${check.steps.length}: ${current.title}` : check.words,
     detail: [upper(current?.detail ?? ""), cost && `${current ? "Cost so far" : "Cost"}: about ${cost}`].filter(Boolean).join(" · "),
-    running: Boolean(current), failed: Boolean(failure), rehearsed: rehearsal.began > check.began,
+    running: Boolean(current),
+    failed: Boolean(failure),
+    rehearsed: rehearsal.began > check.began,
     report: failure?.step === "rehearse" && rehearsal.runs.some((run) => run.cure) ? ["plan", "Rehearsal"] : ["machines", "Rented GPUs"],
     cancel: Boolean(current) && current.step !== "delete" && (() => cancelCheck(check.machine)),
   };
@@ -39,12 +43,18 @@ function rentedAttempt(check, rehearsal) {
 /** @returns {Attempt | null} The latest rental check with a rehearsal, or a later rehearsal. */
 function latestAttempt() {
   const { rent_check: check, rehearsal } = plan ?? {};
-  if (check?.steps.some((step) => step.step === "rehearse") && rehearsal.began <= check.began + check.millis) return rentedAttempt(check, rehearsal);
+  if (check?.steps.some((step) => step.step === "rehearse") && rehearsal.began <= check.began + check.millis)
+    return rentedAttempt(check, rehearsal);
   if (!rehearsal?.began || rehearsal.trial) return null;
   const running = !rehearsal.ended;
   return {
-    heading: `${running ? "Rehearsing" : "Last rehearsal"}: ${rehearsal.words}`, detail: upper(rehearsal.runs.find((run) => !run.result)?.words ?? ""),
-    running, failed: rehearsal.runs.some((run) => run.cure), rehearsed: true, report: ["plan", "Rehearsal"], cancel: running && (() => stopRehearsal()),
+    heading: `${running ? "Rehearsing" : "Last rehearsal"}: ${rehearsal.words}`,
+    detail: upper(rehearsal.runs.find((run) => !run.result)?.words ?? ""),
+    running,
+    failed: rehearsal.runs.some((run) => run.cure),
+    rehearsed: true,
+    report: ["plan", "Rehearsal"],
+    cancel: running && (() => stopRehearsal()),
   };
 }
 
@@ -57,7 +67,8 @@ let watching = false;
 export const stopWatching = () => (watching = false);
 
 /** @type {(attempt: Attempt) => { template: string, job: any }[]} */
-const playableRuns = ({ rehearsed, running }) => (rehearsed && !running ? plan.rehearsal.runs.filter((run) => run.result === "passed" && run.files) : []);
+const playableRuns = ({ rehearsed, running }) =>
+  rehearsed && !running ? plan.rehearsal.runs.filter((run) => run.result === "passed" && run.files) : [];
 
 /** Plays the result of an attempt that has just passed. Call it whenever the plan has been read. */
 export function playWhenFinished() {
@@ -73,12 +84,27 @@ export function drawAttempt() {
   const attempt = latestAttempt();
   attemptPanel.hidden = !attempt;
   if (!attempt) return;
-  const { heading, detail, running, failed, report, cancel } = attempt, runs = playableRuns(attempt);
-  const jobs = runs.map((run) => run.job), video = runs.some((run) => view.templates.some((t) => t.name === run.template && t.makes === "video"));
+  const { heading, detail, running, failed, report, cancel } = attempt,
+    runs = playableRuns(attempt);
+  const jobs = runs.map((run) => run.job),
+    video = runs.some((run) => view.templates.some((t) => t.name === run.template && t.makes === "video"));
   attemptPanel.toggleAttribute("data-failed", failed);
   parts(attemptPanel, [
-    ["words", [heading, detail, failed], () => el("div.grow", el(failed && !running ? "b.tone" : "b", { "data-tone": failed && "bad" }, heading), detail && el("span.sub", detail))],
-    ["play", jobs.length > 0 && [jobs, video], () => button(video ? "Play the video" : "View the result", { icon: "play", press: () => playJobs(jobs) })],
+    [
+      "words",
+      [heading, detail, failed],
+      () =>
+        el(
+          "div.grow",
+          el(failed && !running ? "b.tone" : "b", { "data-tone": failed && "bad" }, heading),
+          detail && el("span.sub", detail),
+        ),
+    ],
+    [
+      "play",
+      jobs.length > 0 && [jobs, video],
+      () => button(video ? "Play the video" : "View the result", { icon: "play", press: () => playJobs(jobs) }),
+    ],
     ["report", report, () => button("View report", { look: "plain", press: () => revealCard(...report) })],
     ["cancel", cancel && [report, plan.rent_check?.machine], () => button("Stop", { acts: true, press: cancel })],
   ]);

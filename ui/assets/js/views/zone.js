@@ -4,7 +4,7 @@ import { button } from "../parts/button.js";
 import { toast } from "../parts/toast.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
-import { ask, instructorOnly } from "../verbs/do.js";
+import { ask, operation } from "../verbs/do.js";
 import { browserZone, zoneLabel, zoneNote } from "../zone.js";
 
 const slot = el("span#zone");
@@ -13,7 +13,7 @@ document.getElementById("clock").after(slot);
 /** @type {(name: string) => Promise<object | null>} An empty name unsets the zone. */
 const saveZone = (name) => ask({ key: "time-zone", value: name }, "api/settings");
 
-export const useBrowserZone = instructorOnly(async () => {
+export const useBrowserZone = operation("settings.set", async () => {
   if (await saveZone(browserZone)) toast(`The workshop's time zone is now ${browserZone}.`, { undo: () => saveZone("") });
 });
 
@@ -23,10 +23,14 @@ function proposal() {
 }
 
 /** @type {(note: string) => HTMLElement} */
-const reminder = (note) => el("span.quiet", { title: `All times are in the workshop's time zone, not your browser's (${browserZone}).` }, note);
+const reminder = (note) =>
+  el("span.quiet", { title: `All times are in the workshop's time zone, not your browser's (${browserZone}).` }, note);
 
 /** Draws the proposal or the reminder, if either applies. */
 export function drawZone() {
   const unset = Boolean(view.head && !assistant && !view.head.time_zone && !view.head.readonly && browserZone);
-  parts(slot, [["proposal", unset, proposal], ["reminder", zoneNote(now()) || null, reminder]]);
+  parts(slot, [
+    ["proposal", unset, proposal],
+    ["reminder", zoneNote(now()) || null, reminder],
+  ]);
 }

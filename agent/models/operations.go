@@ -1,0 +1,90 @@
+package models
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/internal/api"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// The requests of POST /api/models. Each has the fields of status.ModelAction that its verbs read.
+type (
+	namesRequest struct {
+		Verb  string   `json:"verb"`
+		Names []string `json:"names"` // models' IDs or file names
+	}
+	fetchRequest struct {
+		namesRequest
+		Link   string `json:"link"`
+		SHA256 string `json:"sha256"`
+		First  bool   `json:"first"` // before all other downloads
+	}
+	prefetchRequest struct {
+		Verb      string   `json:"verb"`
+		Templates []string `json:"names"`    // empty for all templates
+		Optional  bool     `json:"optional"` // includes the models of bypassed and muted nodes
+		First     bool     `json:"first"`
+	}
+	removeRequest struct {
+		namesRequest
+		Force bool `json:"force"` // even if it is in use
+	}
+	termsRequest struct {
+		Terms catalogue.Terms `json:"terms"`
+	}
+)
+
+func each[In any](m *Models, apply modelFunc) api.Handler {
+	return api.Narrow[In](func(ctx context.Context, a status.ModelAction) (status.Models, error) {
+		return m.forEach(ctx, a, apply)
+	})
+}
+
+// actions are the verbs of POST /api/models. They run on the leader.
+func (m *Models) actions() api.Table {
+	fetch := func(ctx context.Context, a status.ModelAction, one status.Model) error {
+		return m.fetch(ctx, a, one.ID)
+	}
+	prefetch := func(ctx context.Context, a status.ModelAction, one status.Model) error {
+		return m.prefetch(ctx, one, a.First)
+	}
+	share := func(ctx context.Context, _ status.ModelAction, one status.Model) error { return m.share(ctx, one) }
+	cancel := func(ctx context.Context, _ status.ModelAction, one status.Model) error {
+		return m.edit(ctx, one.ID, catalogue.Cancelled, func(row *catalogue.Model) { row.Wanted = 0 })
+	}
+	verify := func(ctx context.Context, _ status.ModelAction, one status.Model) error {
+		return m.edit(ctx, one.ID, catalogue.Verified, func(row *catalogue.Model) { row.Verify = time.Now().UnixMicro() })
+	}
+	who, log := api.Software, &catalogue.Put{}
+	return api.Table{
+		api.Op("models.show", "show", who, each[namesRequest](m, nil), "Get some models, or all."),
+		api.Op("models.download", "fetch", who, each[fetchRequest](m, fetch), "Download models, or add one by its link.", log),
+		api.Op("models.download-for-templates", "prefetch", who, each[prefetchRequest](m, prefetch), "Download template models.", log),
+		api.Op("models.cancel", "cancel", who, each[namesRequest](m, cancel), "Cancel downloads.", log),
+		api.Op("models.verify", "verify", who, each[namesRequest](m, verify), "Check the checksums of some models, or all.", log),
+		api.Op("models.accept", "accept", who, each[namesRequest](m, m.acceptOne), "Accept the file that the machines have as the right one.", log),
+		api.Op("models.back-up", "keep", who, each[namesRequest](m, m.keepOne), "Keep models on the servers and in backups.", log),
+		api.Op("models.share", "share", who, each[namesRequest](m, share), "Share a participant's model with the class.", log),
+		api.Op("models.remove", "rm", who, each[removeRequest](m, m.removeOne), "Remove models from every machine.", log),
+		api.Op("models.set-terms", "terms", who, api.Verb(m.setTerms), "Change the model download settings.", &catalogue.SetTerms{}),
+	}
+}
+
+// Operations returns the model library's.
+func (m *Models) Operations() api.Table {
+	read := func(w http.ResponseWriter, r *http.Request) (status.ModelAction, error) {
+		a := status.ModelAction{Verb: "show"}
+		err := site.Decode(w, r, &a)
+		return a, err
+	}
+	return append(api.Verbs("POST /api/models", "verb", read, m.Do, m.actions()),
+		api.Op("models.list", "GET /api/models", api.Software, api.Get(m.All), "List the models."))
+}
+
+// Room returns the dashboard's routes from Operations.
+func (m *Models) Room() ui.Room { return m.Operations().Room() }
