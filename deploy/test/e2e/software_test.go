@@ -337,8 +337,8 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 	s.says(t, "No module named", "pack", "show", "good")
 	does(t, s.Agent, "pack", "add", "good", "--commit=v1")
 	ready("good", "Good", 0x111111)
-	if realComfyUI() != "" {
-		s.says(t, "1 of 1 run passed", "rehearse", "--json")
+	if realComfyUI() != "" { // Preparing it takes a browser, as in TestRealPackTemplate.
+		s.says(t, "hasn't been prepared on the Templates page", "rehearse", "--json")
 	}
 	does(t, s.Agent, "pack", "rollback", "old")
 	e2e.Until(t, time.Minute, "its node is gone", func() bool {
