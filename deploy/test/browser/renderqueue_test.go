@@ -65,51 +65,46 @@ const recordBlobs = `{
 	"";
 }`
 
-// framesUntilBeep is the time from the start of the frame on screen to its clip's first sound, in frames.
+// framesUntilBeep is the time from the start of the frame on screen to its clip's first sound, in frames at 25 fps.
 // Playback is too uneven to time on a busy machine, so the browser decodes the audio of the file that it plays.
 const framesUntilBeep = `(async () => {
 	const { currentSrc, currentTime } = document.querySelector("[data-front] video");
 	const file = blobs.get(currentSrc) ?? await fetch(currentSrc);
 	const sound = await new OfflineAudioContext(1, 1, 48000).decodeAudioData(await file.arrayBuffer());
-	return String(24 * (sound.getChannelData(0).findIndex((sample) => sample > 0.1) / sound.sampleRate - currentTime) + 0.5);
+	const [left, right] = [0, Math.min(1, sound.numberOfChannels - 1)].map((channel) => sound.getChannelData(channel));
+	return String(25 * (left.findIndex((sample, i) => Math.max(sample, right[i]) > 0.1) / sound.sampleRate - currentTime) + 0.5);
 })()`
 
 func TestCameraFootagePlaysThroughAProxy(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann := a.Client("user001")
-	const beepFrame = 5
-	clips := []struct {
-		name, ext, filter, args string
-		late                    int // frames of sound before the first picture
-	}{
-		{name: "plain.mp4", ext: ".mp4"}, // which needs no proxy
-		{name: "prores.mov", ext: ".mov", args: strings.Join(proRes, " ")},
-		{name: "camcorder.mts", ext: ".mts"},
-		{name: "late.mp4", ext: ".mp4", filter: "setpts=PTS+2/24/TB", args: "-fps_mode passthrough", late: 2},
-		{name: "interlaced.mp4", ext: ".mp4", filter: "setfield=tff", args: "-flags +ildct+ilme"},
-		{name: "camera.mxf", ext: ".mxf", args: "-c:v mpeg2video -q:v 2 -c:a pcm_s16le"},
-		{name: "second track.mov", ext: ".mov", args: "-filter_complex anullsrc=r=48000:d=1[silent] -map [silent]"},
-	}
+	ann.JSON(t, "POST", "/workshop/film", map[string]any{"fps": 25}, nil)
+	const length = mediatest.FootageFrames - mediatest.FootageIn
+	files := mediatest.CameraFiles()
 	var want []string
-	for i, c := range clips {
-		beep := fmt.Sprintf(" -filter_complex aevalsrc='gte(t*24,%d)*sin(6000*t)/2':s=48000:d=1[beep] -map [beep]", beepFrame+c.late)
-		clip := mediatest.Clip{Frames: 10, First: 100 * i, Colour: rose, BT709: true, Ext: c.ext, Filter: c.filter, Args: strings.Fields("-map 0:v " + c.args + beep)}
-		upload(t, ann, nil, c.name, clip.Bytes(t))
-		want = append(want, fmt.Sprintf("%s 0-10 %d+10", c.name, 10*i))
+	for i, f := range files {
+		upload(t, ann, nil, f.Name, f.Encode(t, 1000*i, rose))
+		want = append(want, fmt.Sprintf("%s %d-%d %d+%d", f.Name, mediatest.FootageIn-f.Lost, mediatest.FootageFrames-f.Lost, length*i, length))
 	}
 	addUploadsToCut(t, ann)
+	var cut map[string]any
+	ann.JSON(t, "GET", "/workshop/cut", nil, &cut)
+	for i, clip := range cut["clips"].([]any) {
+		clip.(map[string]any)["in"] = mediatest.FootageIn - files[i].Lost
+	}
+	ann.JSON(t, "POST", "/workshop/cut", cut, nil)
 	p := deskPage(t, a, "cut")
 	p.Text(recordBlobs)
 	awaitCut(t, p, ann, want...)
-	for i, c := range clips {
-		awaitCutPicture(t, p, 10*i, 100*i)
+	for i, f := range files {
+		awaitCutPicture(t, p, length*i, 1000*i+f.Shown(0))
 		got, err := strconv.ParseFloat(p.Text(framesUntilBeep), 64)
-		if err != nil || math.Abs(got-beepFrame) > 1 {
-			t.Errorf("%s: the beep is at frame %.2f, want %d (%v)", c.name, got, beepFrame, err)
+		if off := got - (mediatest.FootageBeep - mediatest.FootageIn); err != nil || math.Abs(off) > 1 {
+			t.Errorf("%s: the beep is %.2f frames late (%v)", f.Name, off, err)
 		}
-		p.Type(strings.Repeat(kb.ArrowRight, 9))
-		awaitCutFrame(t, p, 10*i+9, 100*i+9)
+		p.Type(strings.Repeat(kb.ArrowRight, length-1))
+		awaitCutFrame(t, p, length*(i+1)-1, 1000*i+f.Shown(length-1))
 		p.Type(kb.ArrowRight)
 	}
 	look(t, p, "cut-proxies")
@@ -124,7 +119,7 @@ func TestCameraFootagePlaysThroughAProxy(t *testing.T) {
 	}
 }
 
-func TestPhoneAndSonyFootageShowsTheRightFrames(t *testing.T) {
+func TestPhoneFootageAtAnotherRateShowsTheRightFrames(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann := a.Client("user001")
@@ -134,23 +129,21 @@ func TestPhoneAndSonyFootageShowsTheRightFrames(t *testing.T) {
 		Args: strings.Fields("-fps_mode passthrough -enc_time_base 1/600 -video_track_timescale 600"),
 	}
 	upload(t, ann, nil, "phone.mov", phone.Bytes(t))
-	// A rose clip of frames 1000 to 1009 at 25 fps, with the rtmd track of moveTimecodeToDataTrack in roles/gateway.
-	upload(t, ann, nil, "sony.mp4", []byte(fileText(t, "testdata/sony.mp4")))
 	addUploadsToCut(t, ann)
 	var cut map[string]any
 	ann.JSON(t, "GET", "/workshop/cut", nil, &cut)
 	whole := cut["clips"].([]any)
-	trim := func(clip, in, out int) any {
-		shot := maps.Clone(whole[clip].(map[string]any))
+	trim := func(in, out int) any {
+		shot := maps.Clone(whole[0].(map[string]any))
 		shot["in"], shot["out"] = in, out
 		return shot
 	}
-	cut["clips"] = []any{trim(0, 74, 81), trim(0, 593, 600), trim(1, 0, 1), trim(1, 9, 10)}
+	cut["clips"] = []any{trim(74, 81), trim(593, 600)}
 	ann.JSON(t, "POST", "/workshop/cut", cut, nil)
 	p := deskPage(t, a, "cut")
-	awaitCut(t, p, ann, "phone.mov 74-81 0+6", "phone.mov 593-600 6+6", "sony.mp4 0-1 12+1", "sony.mp4 9-10 13+1")
+	awaitCut(t, p, ann, "phone.mov 74-81 0+6", "phone.mov 593-600 6+6")
 	at := 0
-	for _, want := range []struct{ frame, number int }{{0, 74}, {5, 80}, {6, 593}, {11, 599}, {12, 1000}, {13, 1009}} {
+	for _, want := range []struct{ frame, number int }{{0, 74}, {5, 80}, {6, 593}, {11, 599}} {
 		p.Type(strings.Repeat(kb.ArrowRight, want.frame-at))
 		awaitCutPicture(t, p, want.frame, want.number)
 		at = want.frame

@@ -47,7 +47,11 @@ func footageNotes(clip *cut.Clip, removedTimecode string) (notes []string) {
 	if removedTimecode != "" {
 		notes = append(notes, fmt.Sprintf("The camera's timecode was removed with the file's metadata. The original starts at %s.", removedTimecode))
 	}
-	switch d := &clip.Description; {
+	d := &clip.Description
+	if d.Kind == mediafile.KindVideo && (d.Variable || !isUsualRate(d.Rate)) {
+		notes = append(notes, fmt.Sprintf("The file's frame rate is variable or unusual, at %.3f fps on average. Compare your editor's cuts with Render cut.", d.Rate.Float()))
+	}
+	switch {
 	case clip.Muted:
 	case d.AudioTracks > 1:
 		notes = append(notes, fmt.Sprintf("The file has %d audio tracks. Render cut mixes them, but your editor may play only the first.", d.AudioTracks))
@@ -55,4 +59,9 @@ func footageNotes(clip *cut.Clip, removedTimecode string) (notes []string) {
 		notes = append(notes, fmt.Sprintf("The file has %d audio channels. Render cut mixes them, but your editor may play only two.", d.Audio.Channels))
 	}
 	return notes
+}
+
+// isUsualRate reports whether a rate is a whole or half number, or an NTSC one. Editors replace other rates with a nominal one.
+func isUsualRate(rate mediafile.Fraction) bool {
+	return rate.Den <= 2 || rate.Den == 1001 && rate.Num%3000 == 0
 }
