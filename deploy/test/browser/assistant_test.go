@@ -3,10 +3,12 @@
 package browser_test
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
 func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
@@ -55,6 +57,18 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 	sam.Text(`document.querySelector(".menu")?.hidePopover(), location.hash = "class"`)
 	sam.WaitText("attention")
 	keep(sam, "assistant-phone")
+	var status struct{ Workers []struct{ ID string } }
+	(&e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}).JSON(t, "GET", "/api/status", nil, &status)
+	for _, command := range [][]string{{"queue", "resume"}, {"queue", "pause", "--worker", status.Workers[0].ID}} {
+		if out, err := exec.CommandContext(t.Context(), e2e.Binary(t), append(command, "--state-dir", a.StateDir)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", command, err, out)
+		}
+	}
+	waitForBanner(t, sam, "Stopped: GPUs paused")
+	keep(sam, "assistant-gpu-paused")
+	if strings.Contains(sam.Text(`[...document.querySelectorAll("button")].map((b) => b.textContent).join()`), "Resume jobs") {
+		t.Error("an assistant is offered to resume a GPU")
+	}
 	if failures := sam.Failures(); len(failures) > 0 {
 		t.Errorf("the assistant's dashboard made requests that failed: %v", failures)
 	}

@@ -30,8 +30,9 @@ import { revealCard, revealMachine } from "./reveal.js";
 
 const isWebLink = (link = "") => /^https?:\/\//.test(link);
 
-/** @type {(button: Button) => boolean} */
-const mayUse = ({ operation }) => !assistant || !operation || forAssistants.has(/** @type {API.Operation} */ (operation));
+/** @type {(button: Button) => boolean} queue.resume is open to assistants, except for a GPU. */
+const mayUse = ({ action, operation }) =>
+  !assistant || !operation || (action !== "resume-worker" && forAssistants.has(/** @type {API.Operation} */ (operation)));
 
 const showMachines = () => revealCard("machines", "All machines");
 
