@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -106,7 +107,9 @@ func fillUVCache(t testing.TB, work string) string {
 		t.Log("downloading ComfyUI's libraries into the uv cache")
 		output(t, exec.Command(uv, install...))
 	}
-	return output(t, exec.Command(uv, "cache", "dir"))
+	dir, err := exec.Command(uv, "cache", "dir").Output() // without its warnings
+	must(t, err)
+	return strings.TrimSpace(string(dir))
 }
 
 func realComfyUI(t testing.TB) string {
