@@ -43,6 +43,10 @@ func TestModelsInARealComfyUI(t *testing.T) {
 		}
 	}
 	ann, bob := s.Client("user001"), s.Client("user002")
+	e2e.Until(t, time.Minute, "the gateway knows the GPUs' nodes", func() bool { // Until then, it leaves validation to them.
+		_, _, info, _ := ann.Do("GET", "/object_info", nil)
+		return bytes.Contains(info, []byte("UpscaleModelLoader"))
+	})
 	refused(ann, "tint.safetensors")
 	o.shut.Store(true)
 	does(t, s.Agent, "model", "fetch", "tint", "--no-wait")
