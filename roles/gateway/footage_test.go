@@ -30,7 +30,7 @@ func TestCameraFilesHaveTheSameFramesEverywhere(t *testing.T) {
 			t.Fatalf("%s has %d frames", f.Name, whole.Frames)
 		}
 		for i := range mediatest.FootageFrames - mediatest.FootageIn {
-			want = append(want, 1000*n+f.Shown(i))
+			want = append(want, 1000*n+mediatest.FootageIn+i)
 		}
 	}
 	w.saveTrims("Footage", trims...)
@@ -47,7 +47,7 @@ func TestCameraFilesHaveTheSameFramesEverywhere(t *testing.T) {
 		}
 	}
 
-	movie := w.renderCut()
+	movie := w.renderCut("Footage")
 	if got := mediatest.Numbers(t, movie); !slices.Equal(got, want) {
 		t.Errorf("the render has the frames\n%v, want\n%v", got, want)
 	}
@@ -86,11 +86,6 @@ func TestCameraFilesHaveTheSameFramesEverywhere(t *testing.T) {
 	for i := range got {
 		if n := i / length; all[n].Interlaced() { // An interlaced frame shows two numbers.
 			got[i] = 1000*n + read.Frames[i].Frame
-		} else if strings.Contains(all[n].Comment, "variable") { // ffprobe measures another rate than the timeline declares.
-			if off := got[i] - want[i]; off < -1 || off > 1 {
-				t.Errorf("%s is %d frames off at ffprobe's rate", all[n].Name, off)
-			}
-			got[i] += read.Frames[i].Declared - read.Frames[i].Frame
 		}
 	}
 	if !slices.Equal(got, want) {
@@ -102,7 +97,7 @@ func TestCameraFilesHaveTheSameFramesEverywhere(t *testing.T) {
 }
 
 // renderCut returns the path of ann's rendered cut.
-func (w *world) renderCut() string {
+func (w *world) renderCut(title string) string {
 	w.t.Helper()
 	var status struct{ State, Error string }
 	w.post(ann, "/workshop/cut/render", "{}").want(w.t, 200).json(w.t, &status)
@@ -112,7 +107,7 @@ func (w *world) renderCut() string {
 		}
 	}
 	path := filepath.Join(w.t.TempDir(), "cut.mp4")
-	movie := w.get(ann, "/view?filename=Footage.mp4&subfolder="+url.QueryEscape(cut.RenderFolder)).want(w.t, 200).body
+	movie := w.get(ann, "/view?filename="+title+".mp4&subfolder="+url.QueryEscape(cut.RenderFolder)).want(w.t, 200).body
 	if err := os.WriteFile(path, []byte(movie), 0o600); err != nil {
 		w.t.Fatal(err)
 	}

@@ -28,7 +28,6 @@ type Footage struct {
 	tracks  []string                 // of audio, in which "b" is a channel with the beep and "0" a silent one; default one "b"
 	late    int                      // frames of sound before the first picture
 	Lost    int                      // frames at the start that can't be decoded
-	slow    bool                     // its average rate is just under 25 fps
 	patch   func(file []byte) []byte // makes what ffmpeg can't write
 	Comment string                   // what the export says about it
 }
@@ -41,7 +40,7 @@ func CameraFiles() []Footage {
 	}
 	return []Footage{
 		// Some frames are one tick longer or shorter, so the measured rate isn't a standard one.
-		{Name: "phone.mov", Comment: "variable or unusual", slow: true, filter: "settb=1/600,setpts=N*24+floor(N/35)", args: words("-fps_mode passthrough -enc_time_base 1/600 -video_track_timescale 600")},
+		{Name: "phone.mov", Comment: "variable or unusual", filter: "settb=1/600,setpts=N*24+floor(N/35)", args: words("-fps_mode passthrough -enc_time_base 1/600 -video_track_timescale 600")},
 		{Name: "screen.mkv", Comment: "variable or unusual", filter: "settb=1/1000,setpts=N*40-floor(N/20)", args: words("-fps_mode passthrough -enc_time_base 1/1000 -c:a flac")},
 		{Name: "late.mp4", late: 2},
 		{Name: "late.mkv", late: 13, args: words("-c:a flac")},
@@ -61,14 +60,6 @@ func CameraFiles() []Footage {
 		{Name: "camera.avi", args: words("-c:v mpeg4 -q:v 2 -bf 2 -c:a pcm_s16le")},
 		{Name: "prores.mov", args: words("-c:v prores -c:a pcm_s24le")},
 	}
-}
-
-// Shown returns the number that frame i of the shot shows in a 25 fps cut, which rounds source times down.
-func (f Footage) Shown(i int) int {
-	if f.slow {
-		return FootageIn + max(0, i-1)
-	}
-	return FootageIn + i
 }
 
 // Interlaced reports whether each frame has two fields, of which the second shows the next number.

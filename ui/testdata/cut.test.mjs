@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-timeline.js`));
+const { layOut, sourceFrame, swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-timeline.js`));
 
 const video = (num, frames, from = 0, out = frames) => ({ rate: { num, den: 1 }, frames, in: from, out });
 const still = { rate: { num: 24, den: 1 }, still: true, in: 0, out: 72 };
@@ -46,4 +46,16 @@ test("a swap keeps the trim in time", () => {
   assert.deepEqual(points(swapped(video(16, 80, 16), video(24, 200))), [24, 200]);
   assert.deepEqual(points(swapped(video(16, 80, 16, 48), still)), [0, 48]);
   assert.deepEqual(points(swapped(still, video(24, 120))), [0, 120]);
+});
+
+test("a clip ends on its last frame, unless it is much faster than the film", () => {
+  const shown = ([num, den], frames, rate) => {
+    const timeline = layOut([{ rate: { num, den }, in: 0, out: frames }], new Map(), { rate });
+    return Array.from({ length: timeline.frames }, (_, i) => sourceFrame(timeline, timeline.clips[0], i));
+  };
+  assert.deepEqual(shown([24000, 1001], 5, { num: 24, den: 1 }), [0, 1, 2, 3, 4]);
+  assert.deepEqual(shown([24, 1], 5, { num: 25, den: 1 }), [0, 1, 2, 3, 4]);
+  assert.deepEqual(shown([16, 1], 4, { num: 24, den: 1 }), [0, 0, 1, 2, 2, 3]);
+  assert.deepEqual(shown([30, 1], 5, { num: 24, den: 1 }), [0, 1, 2, 3]);
+  assert.equal(shown([30, 1], 600, { num: 30000, den: 1001 }).at(-1), 599);
 });

@@ -98,13 +98,13 @@ func TestCameraFootagePlaysThroughAProxy(t *testing.T) {
 	p.Text(recordBlobs)
 	awaitCut(t, p, ann, want...)
 	for i, f := range files {
-		awaitCutPicture(t, p, length*i, 1000*i+f.Shown(0))
+		awaitCutPicture(t, p, length*i, 1000*i+mediatest.FootageIn)
 		got, err := strconv.ParseFloat(p.Text(framesUntilBeep), 64)
 		if off := got - (mediatest.FootageBeep - mediatest.FootageIn); err != nil || math.Abs(off) > 1 {
 			t.Errorf("%s: the beep is %.2f frames late (%v)", f.Name, off, err)
 		}
 		p.Type(strings.Repeat(kb.ArrowRight, length-1))
-		awaitCutFrame(t, p, length*(i+1)-1, 1000*i+f.Shown(length-1))
+		awaitCutFrame(t, p, length*(i+1)-1, 1000*i+mediatest.FootageFrames-1)
 		p.Type(kb.ArrowRight)
 	}
 	look(t, p, "cut-proxies")

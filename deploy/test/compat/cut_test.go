@@ -4,6 +4,7 @@ package compat
 
 import (
 	"bytes"
+	"maps"
 	"mime/multipart"
 	"path/filepath"
 	"slices"
@@ -37,13 +38,23 @@ func TestSavedCutRendersTheSameFrames(t *testing.T) {
 		clip["in"], clip["out"] = 5, 19
 		clips = append(clips, clip)
 	}
+	// The release ends this shot one frame early.
+	short := maps.Clone(object(clips[slices.IndexFunc(clips, func(clip any) bool { return text(clip, "rate.den") == "1001" })]))
+	short["out"] = 18
+	clips = append(clips, short)
 	w.call("kim", "POST /workshop/cut", w.encode(map[string]any{"title": "Harbour", "clips": clips}))
 	before := w.renderedFrames("kim")
 	w.agent.Stop(t)
 
 	w.binary = e2e.Binary(t)
 	w.start("state", "")
-	if after := w.renderedFrames("kim"); len(before) < 40 || slices.Contains(before, -1) || !slices.Equal(after, before) {
+	after := w.renderedFrames("kim")
+	if len(before) < 60 || slices.Contains(before, -1) || len(after) != len(before) {
+		t.Fatalf("the release rendered the frames\n%v, and this build\n%v", before, after)
+	}
+	const shortLength = 16
+	lastShot := len(before) - shortLength
+	if !slices.Equal(after[:lastShot+1], before[:lastShot+1]) || before[len(before)-1] != 116 || after[len(after)-1] != 117 {
 		t.Errorf("the release rendered the frames\n%v, and this build\n%v", before, after)
 	}
 }

@@ -26,10 +26,9 @@ type Timeline struct {
 
 // TimelineFrame is one frame of a Timeline.
 type TimelineFrame struct {
-	File     string // the path of the linked media; "" in a gap
-	Frame    int    // of that file, from 0
-	Declared int    // like Frame, but at the rate that an .otio file declares for the media instead of ffprobe's
-	Audio    bool   // an audio track has a clip here
+	File  string // the path of the linked media; "" in a gap
+	Frame int    // of that file, from 0
+	Audio bool   // an audio track has a clip here
 }
 
 // TimelineMarker is a marker at a frame of a Timeline.

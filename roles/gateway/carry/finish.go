@@ -52,7 +52,7 @@ func (t *timeline) otioSoundtrack() otioObject {
 	if s.level != 0 {
 		text := fmt.Sprintf("Set this clip's level to %g dB", s.level)
 		clip["markers"] = []otioObject{otioNamed("Marker.2", text, otioObject{
-			"color": "YELLOW", "comment": text, "marked_range": otioRange(s.otioFrame(s.In), otioTime(1, t.rate)),
+			"color": "YELLOW", "comment": text, "marked_range": otioRange(s.otioFrame(float64(s.In)), otioTime(1, t.rate)),
 		})}
 	}
 	var children []otioObject

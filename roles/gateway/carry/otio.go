@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
@@ -24,7 +25,7 @@ func (t *timeline) otio() []byte {
 		picture, sound := t.otioGap(e.Name, e.Length), t.otioGap("", e.Length)
 		if !e.Gap {
 			picture = t.otioClip(e)
-			picture["markers"] = e.otioMarkers()
+			picture["markers"] = e.otioMarkers(t.sourceStart(e))
 		}
 		if !e.Gap && !e.Muted && e.Description.Audio.Channels > 0 {
 			sound, hasAudio = t.otioClip(e), true
@@ -52,20 +53,32 @@ func (t *timeline) otioGap(name string, frames int64) otioObject {
 	return otioItem("Gap.1", name, otioObject{"source_range": otioRange(otioTime(0, t.rate), otioTime(frames, t.rate))})
 }
 
-// otioClip counts the start in source frames and the duration in timeline frames, so that both the
-// in point and every cut fall on whole frames. Editors relink a clip by its name.
+// otioClip counts the start in source frames and the duration in timeline frames, so that every cut
+// falls on a whole frame. Editors relink a clip by its name.
 func (t *timeline) otioClip(e *event) otioObject {
 	return otioItem("Clip.2", e.at.Clip, otioObject{
-		"source_range":               otioRange(e.otioFrame(e.In), otioTime(e.Length, t.rate)),
+		"source_range":               otioRange(e.otioFrame(t.sourceStart(e)), otioTime(e.Length, t.rate)),
 		"media_references":           otioObject{"DEFAULT_MEDIA": e.otioMedia()},
 		"active_media_reference_key": "DEFAULT_MEDIA",
 	})
 }
 
+// sourceStart returns an event's in point plus its phase, in source frames.
+func (t *timeline) sourceStart(e *event) float64 {
+	phase := float64(cut.Timeline{Rate: t.rate}.Phase(e.Clip)) / cut.PhaseUnits
+	if hasIrregularRate(&e.Description) {
+		// Readers measure such a rate differently, so a time on a frame's boundary can select the frame before.
+		// The margin keeps the start in the first half of its frame, and the end on the same frame.
+		_, intoLast := math.Modf(phase + float64(e.Length-1)*e.Rate.Float()/t.rate.Float() + 1e-6)
+		phase += max(0, min(0.5-phase, 1-intoLast)/2)
+	}
+	return float64(e.In) + phase
+}
+
 // otioFrame returns the time of a source frame, which counts from the media's own timecode.
-func (e *event) otioFrame(frame int64) otioObject {
+func (e *event) otioFrame(frame float64) otioObject {
 	if first := e.firstTimecode(); first.Base > 0 {
-		frame += int64(math.Round(float64(first.Frame) * labelRate(e.Rate) / float64(first.Base)))
+		frame += math.Round(float64(first.Frame) * labelRate(e.Rate) / float64(first.Base))
 	}
 	return otioTime(frame, e.Rate)
 }
@@ -85,8 +98,8 @@ func (e *event) otioMedia() otioObject {
 	return otioNamed("ExternalReference.1", e.at.Clip, otioObject{"available_range": available, "target_url": otioURL.Replace(e.at.Path)})
 }
 
-// otioMarkers joins the markers of one frame, because editors keep only one.
-func (e *event) otioMarkers() []otioObject {
+// otioMarkers joins the markers of one frame, because editors keep only one. None precedes start.
+func (e *event) otioMarkers(start float64) []otioObject {
 	out := []otioObject{}
 	byFrame := map[int64]otioObject{}
 	add := func(frame int64, colour, text string) {
@@ -96,7 +109,7 @@ func (e *event) otioMarkers() []otioObject {
 			return
 		}
 		byFrame[frame] = otioNamed("Marker.2", text, otioObject{
-			"color": colour, "comment": text, "marked_range": otioRange(e.otioFrame(frame), otioTime(1, e.Rate)),
+			"color": colour, "comment": text, "marked_range": otioRange(e.otioFrame(max(start, float64(frame))), otioTime(1, e.Rate)),
 		})
 		out = append(out, byFrame[frame])
 	}
@@ -125,7 +138,7 @@ func otioItem(schema, name string, o otioObject) otioObject {
 	return otioNamed(schema, name, o)
 }
 
-func otioTime(frames int64, rate mediafile.Fraction) otioObject {
+func otioTime[N int | int64 | float64](frames N, rate mediafile.Fraction) otioObject {
 	return otioObject{"OTIO_SCHEMA": "RationalTime.1", "value": frames, "rate": rate.Float()}
 }
 

@@ -80,9 +80,6 @@ def main(path: Path) -> None:
         for i, n in enumerate(span(item)):
             time = item.trimmed_range().start_time + RationalTime(i, rate)
             frames.append({"file": str(file), "frame": source_frame(file, time, is_edl), "audio": n in with_audio})
-            if not is_edl:
-                first = item.available_range().start_time
-                frames[-1]["declared"] = math.floor(time.value_rescaled_to(first.rate) - first.value + EPSILON)
         for marker in item.markers:
             time = marker.marked_range.start_time
             at = time.value - hour if is_edl else item.transformed_time(time, video).value_rescaled_to(rate)

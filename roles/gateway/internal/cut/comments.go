@@ -55,7 +55,7 @@ func (r *renderRecord) shotAt(millis int64) (index int, offset int64) {
 func (r *renderRecord) place(comment shared.Comment, t *Timeline, drafts map[string]string) Comment {
 	index, offset := r.shotAt(comment.Millis)
 	was := &r.Shots[index]
-	frame := Timeline{Rate: r.Rate}.SourceFrame(Clip{In: was.In, Rate: was.Rate}, offset)
+	frame := Timeline{Rate: r.Rate}.SourceFrame(Clip{In: was.In, Out: was.Out, Rate: was.Rate, Length: r.Lengths[index]}, offset)
 	earlierUses := 0
 	for i := range index {
 		if r.Shots[i].ID == was.ID {
@@ -77,7 +77,7 @@ func (r *renderRecord) place(comment shared.Comment, t *Timeline, drafts map[str
 			at = min(max(at, clip.In), clip.Out-1)
 		}
 		if clip.In <= at && at < clip.Out && (placed.Clip < 0 || earlierUses == 0) {
-			moving := Clip{In: clip.In, Rate: clip.Rate}
+			moving := Clip{In: clip.In, Out: clip.Out, Rate: clip.Rate, Length: clip.Length}
 			offset := sort.Search(int(clip.Length-1), func(n int) bool { return t.SourceFrame(moving, int64(n)) >= at })
 			placed.Clip, placed.Frame, placed.SourceFrame = i, clip.Start+int64(offset), at
 		}

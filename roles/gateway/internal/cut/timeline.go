@@ -86,12 +86,28 @@ func (t Timeline) Frames() int64 {
 }
 
 // SourceFrame returns the frame of a clip's file that is shown at timeline frame clip.Start+i, for i
-// from 0 to clip.Length-1. Like OpenTimelineIO, it rescales the time and rounds down. It is 0 for a still.
+// from 0 to clip.Length-1. Like OpenTimelineIO, it rescales the time, adds the clip's Phase and rounds down.
+// It is 0 for a still.
 func (t Timeline) SourceFrame(clip Clip, i int64) int64 {
 	if clip.Still {
 		return 0
 	}
-	return clip.In + i*clip.Rate.Num*t.Rate.Den/(clip.Rate.Den*t.Rate.Num)
+	num, den := clip.Rate.Num*t.Rate.Den, clip.Rate.Den*t.Rate.Num
+	return clip.In + (i*num+t.Phase(clip)*den/PhaseUnits)/den
+}
+
+// PhaseUnits is the number of units of Phase in one source frame.
+const PhaseUnits = 1000
+
+// Phase returns how far into its first frame a clip starts: just enough to end on its last frame, which
+// takes up to about half a frame. It is 0 for a clip over 1% faster than the timeline, which skips frames throughout.
+func (t Timeline) Phase(clip Clip) int64 {
+	num, den := clip.Rate.Num*t.Rate.Den, clip.Rate.Den*t.Rate.Num
+	shortfall := (clip.Out-clip.In-1)*den - (clip.Length-1)*num
+	if clip.Still || 100*num > 101*den || shortfall <= 0 {
+		return 0
+	}
+	return shortfall*PhaseUnits/den + 1
 }
 
 // layOut places clips in the format that they imply.

@@ -67,14 +67,15 @@ func TestTheFilmSetsRateAndShape(t *testing.T) {
 }
 
 // Each clip keeps its duration to half a frame, and shows the frame that covers each moment, inside its trim.
+// It starts on its first frame and, unless it is much faster than the timeline, ends on its last.
 func TestSourceFrames(t *testing.T) {
 	random := rand.New(rand.NewPCG(54, 3))
-	rates := []mediafile.Fraction{rate(8, 1), rate(16, 1), rate(24000, 1001), rate(24, 1), rate(25, 1), rate(30000, 1001), rate(120, 1), rate(maxRateTerm, 9973)}
+	rates := []mediafile.Fraction{rate(8, 1), rate(16, 1), rate(24000, 1001), rate(24, 1), rate(25, 1), rate(30000, 1001), rate(30, 1), rate(120, 1), rate(maxRateTerm, 9973)}
 	for range 300 {
 		var shots []shot
 		for range 1 + random.IntN(4) {
 			in := random.Int64N(1000)
-			shots = append(shots, shot{In: in, Out: in + 1 + random.Int64N(60), Rate: rates[random.IntN(len(rates))]})
+			shots = append(shots, shot{In: in, Out: in + 1 + random.Int64N(1<<(2+random.IntN(9))), Rate: rates[random.IntN(len(rates))]})
 		}
 		line := timelineOf(shots...)
 		for _, c := range line.Clips {
@@ -83,8 +84,17 @@ func TestSourceFrames(t *testing.T) {
 			if off := float64(c.Length) - exact; off < -0.5 || off > 0.5 && c.Length > 1 {
 				t.Fatalf("%+v at %v is %d frames long, want about %f", c.saved, line.Rate, c.Length, exact)
 			}
+			speed, _ := step.Float64()
+			phase, first, last := line.Phase(c), line.SourceFrame(c, 0), line.SourceFrame(c, c.Length-1)
+			if phase > 520 || first != c.In || speed <= 1.01 && last != c.Out-1 {
+				t.Fatalf("%+v at %v shows %d to %d with phase %d", c.saved, line.Rate, first, last, phase)
+			}
+			if unshifted := c.In + int64(float64(c.Length-1)*speed+1e-9); phase != 0 && (unshifted == c.Out-1 || speed > 1.01) {
+				t.Fatalf("%+v at %v has the needless phase %d", c.saved, line.Rate, phase)
+			}
 			for i := range c.Length {
 				at, got := new(big.Rat).Mul(big.NewRat(i, 1), step), line.SourceFrame(c, i)
+				at.Add(at, big.NewRat(phase, PhaseUnits))
 				if want := c.In + new(big.Int).Quo(at.Num(), at.Denom()).Int64(); got != want || got >= c.Out {
 					t.Fatalf("frame %d of %+v at %v is %d, want %d", i, c.saved, line.Rate, got, want)
 				}

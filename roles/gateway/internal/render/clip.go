@@ -16,7 +16,7 @@ func (e *encoder) encodePart(ctx context.Context, p part) error {
 	if err := e.encodeVideo(ctx, p.Clip, p.offset, p.length, e.pictures); err != nil || p.offset+p.length < p.Length {
 		return err
 	}
-	return e.encodeAudio(ctx, p.Clip, 0, p.Length, e.audio)
+	return e.encodeAudio(ctx, p.Clip, e.audio)
 }
 
 // encodeVideo writes count frames of a clip as H.264, from timeline frame clip.Start+first.
@@ -38,23 +38,19 @@ func (e *encoder) encodeVideo(ctx context.Context, clip *cut.Clip, first, count 
 	return e.workspace.Run(ctx, &source.Input, e.videoOptions(filters, count), out)
 }
 
-// encodeAudio writes the PCM that goes with the same frames as in encodeVideo.
-func (e *encoder) encodeAudio(ctx context.Context, clip *cut.Clip, first, count int64, out io.Writer) error {
-	start := e.sampleAt(clip.Start + first)
-	samples := e.sampleAt(clip.Start+first+count) - start
+// encodeAudio writes a whole clip's PCM.
+func (e *encoder) encodeAudio(ctx context.Context, clip *cut.Clip, out io.Writer) error {
+	samples := e.sampleAt(clip.Start+clip.Length) - e.sampleAt(clip.Start)
 	sound := &boundedWriter{to: out, left: samples * bytesPerSample}
 	if d := &clip.Description; clip.Gap || clip.Muted || d.Audio.Codec == "" && d.Audio.Channels == 0 {
 		return sound.fill()
 	}
-	from := e.SourceFrame(*clip, first)
-	source, err := e.frames.From(ctx, e.user, clip.File, from, clip.Rate, e.width, e.height)
+	source, err := e.frames.From(ctx, e.user, clip.File, clip.In, clip.Rate, e.width, e.height)
 	if err != nil {
 		return err
 	}
 	if graph := source.Audio(sampleRate); graph != "" {
-		// At another rate than the clip's, a part can begin within a source frame.
-		skip := max(0, start-e.sampleAt(clip.Start)-(from-clip.In)*sampleRate*clip.Rate.Den/clip.Rate.Num)
-		graph += fmt.Sprintf(",atrim=start_sample=%d:end_sample=%d", skip, skip+samples)
+		graph += fmt.Sprintf(",atrim=end_sample=%d", samples)
 		options := []string{"-nostdin", "-filter_complex", graph, "-filter_complex_threads", "1", "-f", "s16le", "pipe:1"}
 		if clip.Description.AudioTracks > 1 { // A corrupt track must not silence the others.
 			options = slices.Insert(options, 0, "-max_error_rate", "1")
@@ -80,7 +76,13 @@ func (e *encoder) fitFilters(clip *cut.Clip, yuv bool) []string {
 func (e *encoder) timingFilters(clip *cut.Clip, skipped, first int64) []string {
 	// Rounding each frame's start up selects the same frames as Timeline.SourceFrame.
 	fps := "fps=fps=" + e.rate() + ":round=up"
-	filters := []string{"tpad=stop=-1:stop_mode=clone", fmt.Sprintf("setpts=PTS+%d", skipped), fps, fmt.Sprintf("trim=start_pts=%d", first)}
+	filters := []string{
+		"tpad=stop=-1:stop_mode=clone",
+		fmt.Sprintf("settb=%d/%d", clip.Rate.Den, clip.Rate.Num*cut.PhaseUnits),
+		fmt.Sprintf("setpts=PTS%+d", skipped*cut.PhaseUnits-e.Phase(*clip)),
+		fps,
+		fmt.Sprintf("trim=start_pts=%d", first),
+	}
 	fade := func(direction string, start, frames int64) string {
 		return fmt.Sprintf("fade=t=%s:st=%.6f:d=%.6f", direction, float64(start)/e.Rate.Float(), float64(frames)/e.Rate.Float())
 	}

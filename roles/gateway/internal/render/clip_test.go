@@ -28,8 +28,8 @@ func TestPartsOfAClipJoinUp(t *testing.T) {
 	var video, audio bytes.Buffer
 	for _, part := range [][2]int64{{0, 4}, {4, 7}, {11, 7}} { // The last two begin within a source frame.
 		handlertest.Check(t, e.encodeVideo(t.Context(), clip, part[0], part[1], &video))
-		handlertest.Check(t, e.encodeAudio(t.Context(), clip, part[0], part[1], &audio))
 	}
+	handlertest.Check(t, e.encodeAudio(t.Context(), clip, &audio))
 	var want []int
 	for i := range clip.Length {
 		want = append(want, int(e.SourceFrame(*clip, i)))

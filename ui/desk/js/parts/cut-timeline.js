@@ -45,6 +45,8 @@
 /** @type {Format} */
 export const defaultFormat = { rate: { num: 24, den: 1 }, width: 1920, height: 1080 };
 
+const phaseUnits = 1000; // in one source frame
+
 /** @type {(rate: Rate) => number} */
 export const fps = ({ num, den }) => num / den;
 
@@ -76,8 +78,14 @@ export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\
 export const indexAt = ({ clips }, frame) => clips.findLastIndex((clip) => clip.start <= frame);
 
 /** @type {(timeline: Timeline, clip: Placed, frame: number) => number} Returns the source frame at a timeline frame. */
-export const sourceFrame = ({ rate }, clip, frame) =>
-  clip.in + Math.floor(((frame - clip.start) * clip.rate.num * rate.den) / (clip.rate.den * rate.num));
+export function sourceFrame({ rate }, clip, frame) {
+  const num = clip.rate.num * rate.den,
+    den = clip.rate.den * rate.num;
+  // Unless it is over 1% faster than the timeline, a clip starts far enough into its first frame to end on its last.
+  const shortfall = (clip.out - clip.in - 1) * den - (clip.length - 1) * num;
+  const phase = 100 * num > 101 * den || shortfall <= 0 ? 0 : Math.floor((shortfall * phaseUnits) / den) + 1;
+  return clip.in + Math.floor(((frame - clip.start) * num + Math.floor((phase * den) / phaseUnits)) / den);
+}
 
 /** @type {(clip: Clip, from: number, to: number) => Clip} Sets the in and out points, within the file and at least one frame apart. */
 export function trimmed(clip, from, to) {
