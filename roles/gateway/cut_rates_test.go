@@ -13,7 +13,7 @@ import (
 	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
-func TestShotsNearTheFilmsRateEndOnTheirLastFrame(t *testing.T) {
+func TestShotsAtOtherRatesEndOnTheirLastFrame(t *testing.T) {
 	w := openClass(t)
 	// A phone counts in 1/600 s, and every 75th frame takes an extra tick.
 	phone := mediatest.Clip{
@@ -24,8 +24,8 @@ func TestShotsNearTheFilmsRateEndOnTheirLastFrame(t *testing.T) {
 		film  string
 		shots []exportedShot
 	}{
-		{"24", []exportedShot{{clip: mediatest.Clip{Rate: "24000/1001", Frames: 30}, in: 7, out: 30}}},
-		{"25", []exportedShot{{clip: mediatest.Clip{Rate: "24", Frames: 40}, in: 5, out: 40}, {clip: mediatest.Clip{Rate: "126/5", Frames: 70}, out: 70}}},
+		{"24", []exportedShot{{clip: mediatest.Clip{Rate: "24000/1001", Frames: 30}, in: 7, out: 30}, {clip: mediatest.Clip{Rate: "25", Frames: 50}, out: 50}, {clip: phone, in: 84, out: 90}}},
+		{"25", []exportedShot{{clip: mediatest.Clip{Rate: "24", Frames: 40}, in: 5, out: 40}, {clip: mediatest.Clip{Rate: "126/5", Frames: 70}, out: 70}, {clip: phone, in: 449, out: 600}}},
 		{"30", []exportedShot{{clip: phone, in: 75, out: 160}, {clip: phone, in: 590, out: 600}}},
 		{"29.97", []exportedShot{{clip: phone, out: 600}, {clip: mediatest.Clip{Rate: "24"}, out: 9}}},
 	} {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { layOut, sourceFrame, swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-timeline.js`));
+const { layOut, outPointAt, sourceFrame, swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-timeline.js`));
 
 const video = (num, frames, from = 0, out = frames) => ({ rate: { num, den: 1 }, frames, in: from, out });
 const still = { rate: { num: 24, den: 1 }, still: true, in: 0, out: 72 };
@@ -56,6 +56,28 @@ test("a clip ends on its last frame, unless it is much faster than the film", ()
   assert.deepEqual(shown([24000, 1001], 5, { num: 24, den: 1 }), [0, 1, 2, 3, 4]);
   assert.deepEqual(shown([24, 1], 5, { num: 25, den: 1 }), [0, 1, 2, 3, 4]);
   assert.deepEqual(shown([16, 1], 4, { num: 24, den: 1 }), [0, 0, 1, 2, 2, 3]);
-  assert.deepEqual(shown([30, 1], 5, { num: 24, den: 1 }), [0, 1, 2, 3]);
+  assert.deepEqual(shown([30, 1], 5, { num: 24, den: 1 }), [0, 1, 2, 4]);
+  assert.deepEqual(shown([60, 1], 10, { num: 24, den: 1 }), [0, 2, 5, 7]);
+  assert.deepEqual(shown([14991, 500], 9, { num: 24, den: 1 }), [0, 2, 3, 4, 5, 6, 8]);
   assert.equal(shown([30, 1], 600, { num: 30000, den: 1001 }).at(-1), 599);
+});
+
+test("an out point at the playhead keeps the frame on screen", () => {
+  for (const [num, den] of [
+    [16, 1],
+    [24000, 1001],
+    [25, 1],
+    [14991, 500],
+    [30, 1],
+    [50, 1],
+    [60, 1],
+    [120, 1],
+  ]) {
+    const clip = { rate: { num, den }, in: 7, out: 400 },
+      whole = layOut([clip], new Map());
+    for (let frame = 0; frame < whole.frames; frame++) {
+      const cut = layOut([{ ...clip, out: outPointAt(whole, whole.clips[0], frame) }], new Map());
+      assert.equal(sourceFrame(cut, cut.clips[0], cut.frames - 1), sourceFrame(whole, whole.clips[0], frame), `${num}/${den} at ${frame}`);
+    }
+  }
 });

@@ -48,7 +48,7 @@ func footageNotes(clip *cut.Clip, removedTimecode string) (notes []string) {
 		notes = append(notes, fmt.Sprintf("The camera's timecode was removed with the file's metadata. The original starts at %s.", removedTimecode))
 	}
 	d := &clip.Description
-	if hasIrregularRate(d) {
+	if d.Kind == mediafile.KindVideo && (d.Variable || !isUsualRate(d.Rate)) {
 		notes = append(notes, fmt.Sprintf("The file's frame rate is variable or unusual, at %.3f fps on average. Compare your editor's cuts with Render cut.", d.Rate.Float()))
 	}
 	switch {
@@ -59,10 +59,6 @@ func footageNotes(clip *cut.Clip, removedTimecode string) (notes []string) {
 		notes = append(notes, fmt.Sprintf("The file has %d audio channels. Render cut mixes them, but your editor may play only two.", d.Audio.Channels))
 	}
 	return notes
-}
-
-func hasIrregularRate(d *mediafile.Description) bool {
-	return d.Kind == mediafile.KindVideo && (d.Variable || !isUsualRate(d.Rate))
 }
 
 // isUsualRate reports whether a rate is a whole or half number, or an NTSC one. Editors replace other rates with a nominal one.

@@ -65,14 +65,7 @@ func (t *timeline) otioClip(e *event) otioObject {
 
 // sourceStart returns an event's in point plus its phase, in source frames.
 func (t *timeline) sourceStart(e *event) float64 {
-	phase := float64(cut.Timeline{Rate: t.rate}.Phase(e.Clip)) / cut.PhaseUnits
-	if hasIrregularRate(&e.Description) {
-		// Readers measure such a rate differently, so a time on a frame's boundary can select the frame before.
-		// The margin keeps the start in the first half of its frame, and the end on the same frame.
-		_, intoLast := math.Modf(phase + float64(e.Length-1)*e.Rate.Float()/t.rate.Float() + 1e-6)
-		phase += max(0, min(0.5-phase, 1-intoLast)/2)
-	}
-	return float64(e.In) + phase
+	return float64(e.In) + float64(cut.Timeline{Rate: t.rate}.Phase(e.Clip))/cut.PhaseUnits
 }
 
 // otioFrame returns the time of a source frame, which counts from the media's own timecode.

@@ -99,15 +99,34 @@ func (t Timeline) SourceFrame(clip Clip, i int64) int64 {
 // PhaseUnits is the number of units of Phase in one source frame.
 const PhaseUnits = 1000
 
-// Phase returns how far into its first frame a clip starts: just enough to end on its last frame, which
-// takes up to about half a frame. It is 0 for a clip over 1% faster than the timeline, which skips frames throughout.
+// Phase returns how far into its first frame a clip starts: just enough to end on its last frame. A clip over
+// 30% faster than the timeline can't always show both, so it ends wherever its length takes it.
 func (t Timeline) Phase(clip Clip) int64 {
 	num, den := clip.Rate.Num*t.Rate.Den, clip.Rate.Den*t.Rate.Num
-	shortfall := (clip.Out-clip.In-1)*den - (clip.Length-1)*num
-	if clip.Still || 100*num > 101*den || shortfall <= 0 {
+	tooFast, measured := 10*num > 13*den, isMeasuredRate(clip.Rate)
+	if clip.Still || tooFast && !measured {
 		return 0
 	}
-	return shortfall*PhaseUnits/den + 1
+	reach, last := (clip.Length-1)*num, clip.Out-clip.In-1
+	if tooFast {
+		last = rescale(clip.Length-1, t.Rate, clip.Rate)
+	}
+	var phase int64
+	shortfall := last*den - reach
+	units := max(shortfall, -shortfall) * PhaseUnits / den
+	if shortfall > 0 {
+		phase = units + 1
+	}
+	if measured { // Editors measure a slightly different rate, so both ends stay clear of a frame's boundary.
+		phase += min(PhaseUnits/4, (PhaseUnits-units)/2)
+	}
+	return phase
+}
+
+// isMeasuredRate reports whether a rate is an average of uneven frames: not an NTSC rate, and not a simple
+// ratio such as that of an animation's whole milliseconds.
+func isMeasuredRate(rate mediafile.Fraction) bool {
+	return rate.Num > 1000 && (rate.Den != 1001 || rate.Num%3000 != 0)
 }
 
 // layOut places clips in the format that they imply.

@@ -3,6 +3,7 @@ package cut
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"math/big"
 	"math/rand/v2"
 	"testing"
@@ -70,14 +71,14 @@ func TestTheFilmSetsRateAndShape(t *testing.T) {
 // It starts on its first frame and, unless it is much faster than the timeline, ends on its last.
 func TestSourceFrames(t *testing.T) {
 	random := rand.New(rand.NewPCG(54, 3))
-	rates := []mediafile.Fraction{rate(8, 1), rate(16, 1), rate(24000, 1001), rate(24, 1), rate(25, 1), rate(30000, 1001), rate(30, 1), rate(120, 1), rate(maxRateTerm, 9973)}
-	for range 300 {
+	rates := []mediafile.Fraction{rate(8, 1), rate(16, 1), rate(24000, 1001), rate(24, 1), rate(25, 1), rate(30000, 1001), rate(30, 1), rate(120, 1), rate(maxRateTerm, 9973), rate(14991, 500), rate(500, 31), rate(59953, 1000)}
+	for range 600 {
 		var shots []shot
 		for range 1 + random.IntN(4) {
 			in := random.Int64N(1000)
 			shots = append(shots, shot{In: in, Out: in + 1 + random.Int64N(1<<(2+random.IntN(9))), Rate: rates[random.IntN(len(rates))]})
 		}
-		line := timelineOf(shots...)
+		line := layOutIn(format{Rate: StandardRates()[random.IntN(len(StandardRates()))]}, "", timelineOf(shots...).Clips)
 		for _, c := range line.Clips {
 			step := big.NewRat(c.Rate.Num*line.Rate.Den, c.Rate.Den*line.Rate.Num) // source frames per timeline frame
 			exact, _ := new(big.Rat).Quo(big.NewRat(c.Out-c.In, 1), step).Float64()
@@ -86,10 +87,16 @@ func TestSourceFrames(t *testing.T) {
 			}
 			speed, _ := step.Float64()
 			phase, first, last := line.Phase(c), line.SourceFrame(c, 0), line.SourceFrame(c, c.Length-1)
-			if phase > 520 || first != c.In || speed <= 1.01 && last != c.Out-1 {
+			if first != c.In || speed <= 1.3 && last != c.Out-1 {
 				t.Fatalf("%+v at %v shows %d to %d with phase %d", c.saved, line.Rate, first, last, phase)
 			}
-			if unshifted := c.In + int64(float64(c.Length-1)*speed+1e-9); phase != 0 && (unshifted == c.Out-1 || speed > 1.01) {
+			if isMeasuredRate(c.Rate) {
+				for _, at := range []float64{0, float64(c.Length-1) * speed} {
+					if _, into := math.Modf(at + float64(phase)/PhaseUnits); into < 0.02 || into > 0.98 {
+						t.Fatalf("%+v at %v has an end %f into its frame", c.saved, line.Rate, into)
+					}
+				}
+			} else if unshifted := c.In + int64(float64(c.Length-1)*speed+1e-9); phase != 0 && (unshifted == c.Out-1 || speed > 1.3) {
 				t.Fatalf("%+v at %v has the needless phase %d", c.saved, line.Rate, phase)
 			}
 			for i := range c.Length {

@@ -6,7 +6,7 @@ import { placeFinish } from "../parts/cut-finish.js";
 import { chooseFormat, formatLabel } from "../parts/cut-format.js";
 import { Inspector, sourceButton } from "../parts/cut-inspector.js";
 import { CutStore, withKey } from "../parts/cut-store.js";
-import { fps, indexAt, layOut, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
+import { fps, indexAt, layOut, outPointAt, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
 import { Track } from "../parts/cut-track.js";
 import { openVersions, versionLabel } from "../parts/cut-versions.js";
 import { CutVideo } from "../parts/cut-video.js";
@@ -93,7 +93,7 @@ function trim(index, edge, to) {
 function mark(edge) {
   const clip = timeline.clips[selected()];
   if (!clip?.source) return;
-  trim(selected(), edge, sourceFrame(timeline, clip, film.frame) + (edge === "out" ? 1 : 0));
+  trim(selected(), edge, (edge === "out" ? outPointAt : sourceFrame)(timeline, clip, film.frame));
   commit();
 }
 

@@ -77,15 +77,33 @@ export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\
 /** @type {(timeline: Timeline, frame: number) => number} Returns the index of the clip at a timeline frame, or -1. */
 export const indexAt = ({ clips }, frame) => clips.findLastIndex((clip) => clip.start <= frame);
 
+/** @type {(clip: Clip, rate: Rate) => boolean} Such a clip can't always show both its first and its last frame. */
+const isTooFast = (clip, rate) => 10 * clip.rate.num * rate.den > 13 * clip.rate.den * rate.num;
+
+/** @type {(clip: Placed, rate: Rate) => number} Returns how far into its first frame a clip starts, as Timeline.Phase does. */
+function phaseOf(clip, rate) {
+  const tooFast = isTooFast(clip, rate),
+    measured = clip.rate.num > 1000 && (clip.rate.den !== 1001 || clip.rate.num % 3000 !== 0);
+  if (tooFast && !measured) return 0;
+  const den = clip.rate.den * rate.num,
+    last = tooFast ? rescale(clip.length - 1, rate, clip.rate) : clip.out - clip.in - 1;
+  const shortfall = last * den - (clip.length - 1) * clip.rate.num * rate.den,
+    units = Math.floor((Math.abs(shortfall) * phaseUnits) / den);
+  return (shortfall > 0 ? units + 1 : 0) + (measured ? Math.min(phaseUnits / 4, Math.floor((phaseUnits - units) / 2)) : 0);
+}
+
 /** @type {(timeline: Timeline, clip: Placed, frame: number) => number} Returns the source frame at a timeline frame. */
 export function sourceFrame({ rate }, clip, frame) {
   const num = clip.rate.num * rate.den,
     den = clip.rate.den * rate.num;
-  // Unless it is over 1% faster than the timeline, a clip starts far enough into its first frame to end on its last.
-  const shortfall = (clip.out - clip.in - 1) * den - (clip.length - 1) * num;
-  const phase = 100 * num > 101 * den || shortfall <= 0 ? 0 : Math.floor((shortfall * phaseUnits) / den) + 1;
-  return clip.in + Math.floor(((frame - clip.start) * num + Math.floor((phase * den) / phaseUnits)) / den);
+  return clip.in + Math.floor(((frame - clip.start) * num + Math.floor((phaseOf(clip, rate) * den) / phaseUnits)) / den);
 }
+
+/** @type {(timeline: Timeline, clip: Placed, frame: number) => number} Returns the out point that ends a clip with a timeline frame. */
+export const outPointAt = (timeline, clip, frame) =>
+  isTooFast(clip, timeline.rate)
+    ? clip.in + rescale(frame - clip.start + 1, timeline.rate, clip.rate)
+    : sourceFrame(timeline, clip, frame) + 1;
 
 /** @type {(clip: Clip, from: number, to: number) => Clip} Sets the in and out points, within the file and at least one frame apart. */
 export function trimmed(clip, from, to) {
