@@ -93,7 +93,7 @@ func TestCutShowsTheRightFramesAtEveryCut(t *testing.T) {
 
 	right := func(n int) string { return strings.Repeat(kb.ArrowRight, n) }
 	p.Type(kb.Home + right(5) + "i" + right(15) + "o")
-	p.Type(kb.ArrowDown + right(3) + "i" + right(9) + "o")
+	p.Type(kb.ArrowDown + right(2) + "i" + right(8) + "o")
 	p.Type(kb.ArrowDown + right(7) + "i")
 	p.Drag(`.clip[title="c.mp4"] [data-edge=out]`, `.clip[title="c.mp4"]`, 9.0/13, false)
 	trimmed := []string{"a.mp4 3-14 0+17", "b.mp4 2-11 17+9", "c.mp4 7-16 26+9"}
@@ -102,13 +102,13 @@ func TestCutShowsTheRightFramesAtEveryCut(t *testing.T) {
 	p.Reload()
 	awaitCut(t, p, ann, trimmed...)
 	at := 0
-	for _, want := range [][2]int{{0, 103}, {1, 103}, {2, 104}, {16, 113}, {17, 202}, {19, 203}, {25, 209}, {26, 307}, {34, 315}} {
+	for _, want := range [][2]int{{0, 103}, {1, 103}, {2, 104}, {16, 113}, {17, 202}, {19, 204}, {25, 210}, {26, 307}, {34, 315}} {
 		p.Type(right(want[0] - at))
 		at = want[0]
 		awaitCutFrame(t, p, at, want[1])
 	}
 	p.Type(kb.ArrowUp + kb.ArrowLeft)
-	awaitCutFrame(t, p, 25, 209)
+	awaitCutFrame(t, p, 25, 210)
 
 	for range 3 { // each jump reloads the clip, and must not show its first frame
 		p.Type(kb.End)
@@ -130,6 +130,17 @@ func TestCutShowsTheRightFramesAtEveryCut(t *testing.T) {
 	if errors := p.ConsoleErrors(); len(errors) > 0 {
 		t.Errorf("console errors: %q", errors)
 	}
+}
+
+// A browser draws video up to two refreshes ahead of its time, so a later cut would flash a trimmed frame.
+func TestPlaybackCutsTwoRefreshesBeforeTheOutPoint(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{Frames: 24}, mediatest.Clip{First: 100})
+	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "b.mp4 0-24 24+24")
+	awaitCutFrame(t, p, 0, 0)
+	p.Text(`Object.defineProperty(Object.assign(document.querySelector("[data-front] video"), {loop: true}), "currentTime", {get: () => 1 - 2 / 60, set() {}}).tagName`)
+	p.Type(" ")
+	awaitCutFrame(t, p, 47, 123)
 }
 
 // The take plays as it is, and the upload through a proxy.

@@ -23,7 +23,8 @@ import { isPending, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.
  * @property {number} [time] The position that it was last sent to, unless it has played since.
  */
 
-const cutEarly = 0.012; // seconds before an out point, so that the frame after it is never drawn
+// Seconds before an out point. A browser draws video up to two 60 Hz refreshes ahead of its currentTime.
+const cutEarly = 0.035;
 const proxyEstimate = 20e6; // bytes
 
 /** @type {(clip: Placed) => string} It is empty for a gap, and while an upload's proxy is pending. */
