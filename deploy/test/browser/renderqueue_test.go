@@ -209,35 +209,37 @@ func TestLaterVisitToTheCutDownloadsNoClip(t *testing.T) {
 		t.Fatal(err)
 	}
 	var mu sync.Mutex
-	var downloads []string
+	downloads, revalidated := map[bool][]string{}, 0 // by whether the request is from the second visit
 	forward := httputil.NewSingleHostReverseProxy(server)
 	forward.ModifyResponse = func(r *http.Response) error {
 		mu.Lock()
 		defer mu.Unlock()
+		// The response to a request that the first visit abandoned can arrive during the second.
+		second := len(r.Request.CookiesNamed("second")) > 0
 		if query := r.Request.URL.Query(); query.Has("play") && r.StatusCode != http.StatusNotModified {
-			downloads = append(downloads, query.Get("filename"))
+			downloads[second] = append(downloads[second], query.Get("filename"))
+		} else if query.Has("play") && second {
+			revalidated++
 		}
 		return nil
 	}
 	proxy := httptest.NewServer(forward)
 	t.Cleanup(proxy.Close)
 	p := browser.Open(t, browser.Options{URL: proxy.URL + "/user001/workshop/cut", User: "user001", Password: ann.Pass, FrontendLabel: "cut"})
-	playThrough := func() (downloaded []string) {
+	playThrough := func() {
 		awaitCutFrame(t, p, 0, 0)
 		p.Type(" ")
 		awaitCutFrame(t, p, 23, 305)
-		mu.Lock()
-		defer mu.Unlock()
-		downloaded, downloads = downloads, nil
-		return downloaded
 	}
-	if got := playThrough(); len(got) < 4 {
-		t.Fatalf("the first visit downloaded %q", got)
-	}
+	playThrough()
 	p.Goto(proxy.URL + "/user001/workshop/files")
+	p.Text(`document.cookie = "second=1; path=/"`)
 	p.Goto(proxy.URL + "/user001/workshop/cut")
-	if got := playThrough(); len(got) > 0 {
-		t.Errorf("the second visit downloaded %q", got)
+	playThrough()
+	mu.Lock()
+	defer mu.Unlock()
+	if len(downloads[false]) < 4 || len(downloads[true]) > 0 || revalidated < 4 {
+		t.Errorf("the first visit downloaded %q; the second downloaded %q and revalidated %d", downloads[false], downloads[true], revalidated)
 	}
 }
 
