@@ -137,10 +137,16 @@ func TestPlaybackCutsTwoRefreshesBeforeTheOutPoint(t *testing.T) {
 	t.Parallel()
 	p, ann := openCutOf(t, mediatest.Clip{Frames: 24}, mediatest.Clip{First: 100})
 	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "b.mp4 0-24 24+24")
-	awaitCutFrame(t, p, 0, 0)
-	p.Text(`Object.defineProperty(Object.assign(document.querySelector("[data-front] video"), {loop: true}), "currentTime", {get: () => 1 - 2 / 60, set() {}}).tagName`)
-	p.Type(" ")
-	awaitCutFrame(t, p, 47, 123)
+	for _, reported := range []string{
+		"1 - 2 / 60 + performance.now() * 1e-10", // changes at every refresh, as in Chromium
+		"1 - 4 / 60",                             // is up to 40 ms old, as in Firefox
+	} {
+		p.Reload()
+		awaitCutFrame(t, p, 0, 0)
+		p.Text(`Object.defineProperty(Object.assign(document.querySelector("[data-front] video"), {loop: true}), "currentTime", {get: () => ` + reported + `, set() {}}).tagName`)
+		p.Type(" ")
+		awaitCutFrame(t, p, 47, 123)
+	}
 }
 
 // The take plays as it is, and the upload through a proxy.

@@ -25,6 +25,7 @@ import { isPending, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.
 
 // Seconds before an out point. A browser draws video up to two 60 Hz refreshes ahead of its currentTime.
 const cutEarly = 0.035;
+const maxTimeAge = 0.04; // seconds for which Firefox can report the same currentTime while it plays
 const proxyEstimate = 20e6; // bytes
 
 /** @type {(clip: Placed) => string} It is empty for a gap, and while an upload's proxy is pending. */
@@ -62,6 +63,8 @@ export class CutVideo {
   #request = 0;
   /** @type {number | undefined} When the position last advanced, in milliseconds. */
   #clock;
+  /** The playing video's time, and when it was first seen, in milliseconds. */
+  #reported = { time: 0, at: 0 };
 
   /** @param {HTMLElement} stage Its data-frame is the timeline frame, while that is paused and on screen. */
   constructor(stage) {
@@ -186,7 +189,9 @@ export class CutVideo {
     this.#clock = now;
     if (!video) return (this.#position += elapsed * rate) < end;
     const time = video.currentTime - startOf(video);
-    if (video.ended || clip.out / fps(clip.rate) - time < cutEarly * this.playbackRate) return false;
+    if (video.paused || time !== this.#reported.time) this.#reported = { time, at: now };
+    const age = Math.min(maxTimeAge, (now - this.#reported.at) / 1000);
+    if (video.ended || clip.out / fps(clip.rate) - time < (cutEarly + age) * this.playbackRate) return false;
     layer.time = undefined;
     Object.assign(video, { volume: this.#audio.volume, muted: this.#audio.muted || Boolean(clip.muted) });
     if (video.playbackRate !== this.playbackRate) video.playbackRate = this.playbackRate;
