@@ -10,7 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/hub"
 )
 
-// connectHubs registers the Hugging Face and Civitai connections, and makes model downloads use them.
+// connectHubs registers the Hugging Face, Civitai and model bucket connections, and makes downloads use them.
 func connectHubs(cfg *config.Config, service *connections.Service, m *models.Models) {
 	names := map[hub.Service]string{hub.HuggingFace: "huggingface", hub.Civitai: "civitai"}
 	register := func(s hub.Service, key string, override config.Secret, help string, field connections.Field) {
@@ -34,6 +34,7 @@ func connectHubs(cfg *config.Config, service *connections.Service, m *models.Mod
 		connections.Field{Label: "Access token", Placeholder: "hf_…", Hint: "Create a token of the type Read at huggingface.co/settings/tokens."})
 	register(hub.Civitai, "CIVITAI_TOKEN", cfg.CivitaiToken, "Add an API key to download models that require a Civitai account.",
 		connections.Field{Label: "API key", Hint: "Create one under API Keys at civitai.com/user/account."})
+	m.ConnectBucket(service)
 	m.UseTokens(func(s hub.Service) string {
 		saved, _ := service.Values(names[s]) // empty until it is connected
 		return saved["token"]

@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -150,10 +151,19 @@ func (w *hubWorkshop) add(row catalogue.Model) {
 
 func (w *hubWorkshop) save(name, token string) string {
 	w.t.Helper()
-	body, reply := fmt.Sprintf(`{"name":%q,"values":{"token":%q}}`, name, token), httptest.NewRecorder()
-	request := httptest.NewRequestWithContext(cluster.ActedBy(w.t.Context(), "admin"), http.MethodPost, "/", strings.NewReader(body))
+	return w.post("save", name, map[string]string{"token": token})
+}
+
+func (w *hubWorkshop) post(verb, name string, values map[string]string) string {
+	w.t.Helper()
+	body, err := json.Marshal(map[string]any{"name": name, "values": values})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	reply := httptest.NewRecorder()
+	request := httptest.NewRequestWithContext(cluster.ActedBy(w.t.Context(), "admin"), http.MethodPost, "/", bytes.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
-	w.connections[w.leader().name].Operations().Room()["POST /api/connections/save"](reply, request)
+	w.connections[w.leader().name].Operations().Room()["POST /api/connections/"+verb](reply, request)
 	if _, _ = w.shown.Write(reply.Body.Bytes()); reply.Code != http.StatusOK {
 		w.t.Fatalf("saving %s: %s", name, reply.Body)
 	}
@@ -185,7 +195,7 @@ func (w *hubWorkshop) has(id catalogue.ID, want []byte) {
 }
 
 // checkSecrets searches for tokens everywhere, and for signed addresses everywhere but on the way to the GPU machine.
-func (w *hubWorkshop) checkSecrets() {
+func (w *hubWorkshop) checkSecrets(others ...string) {
 	var stored byteRecorder
 	err := filepath.WalkDir(w.root, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
@@ -198,7 +208,7 @@ func (w *hubWorkshop) checkSecrets() {
 		w.t.Fatalf("the search misses what must be there: %v", err)
 	}
 	for place, r := range map[string]*byteRecorder{"what the GPU machine received": &w.received, "the logs": &w.logs, "the replies": &w.shown, "the disks": &stored} {
-		for _, secret := range []string{plantedHFToken, plantedCivitaiKey, signatureMark} {
+		for _, secret := range append(others, plantedHFToken, plantedCivitaiKey, signatureMark) {
 			if r.contains(secret) && (r != &w.received || secret != signatureMark) {
 				w.t.Errorf("%s is in %s", secret, place)
 			}

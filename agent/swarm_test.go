@@ -494,7 +494,7 @@ var peerLaw = map[peer.Verb]whose{
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,
 	"work/requeue": itsJobs, "work/noroom": itsJobs, "work/hold": itsJobs, "work/secrets": itsJobs, "work/next": itsJobs,
-	"models/do": coreNodes, "models/report": itsOwn, "models/bytes": itsFiles, "models/sign": itsOwn, "models/relay": itsFiles,
+	"models/do": coreNodes, "models/report": itsOwn, "models/bytes": itsFiles, "models/sign": itsOwn, "models/sign-bucket": itsOwn, "models/relay": itsFiles,
 	"operator/order": coreNodes, "gpu/release": coreNodes, "operator/report": itsOwn, "operator/needed": itsOwn,
 	"blob": itsFiles, "hello": anyNodes, "view": anyNodes,
 }

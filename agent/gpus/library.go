@@ -22,6 +22,9 @@ func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
 	if f.cfg.LocalModels != "" { // It takes downloads only if it exists. ComfyUI may then not know the share's folder.
 		cfg.Into = []string{f.cfg.LocalModels, f.cfg.UsualModels()}
 	}
+	if f.cfg.Share != "" && slices.Contains(cfg.Dirs, f.cfg.UsualModels()) {
+		cfg.Volume = f.cfg.UsualModels()
+	}
 	if f.cfg.ComfyUIDir != "" {
 		cfg.Dirs = slices.Concat([]string{filepath.Join(f.cfg.ComfyUIDir, "models")}, cfg.Dirs) // ComfyUI looks there first
 	}

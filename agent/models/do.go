@@ -64,7 +64,7 @@ func (m *Models) forEach(ctx context.Context, a status.ModelAction, apply modelF
 
 // view adds what jobs say of the models.
 func (m *Models) view() status.Models {
-	w, used, since := World(m.node), map[string]int{}, time.Now().AddDate(0, 0, -7).UnixMilli()
+	w, used, since := m.world(), map[string]int{}, time.Now().AddDate(0, 0, -7).UnixMilli()
 	m.node.Core.Machine.Jobs(func(t *jobs.Table) {
 		t.Rows(func(j *jobs.Job) bool {
 			for _, name := range j.Models {
@@ -99,7 +99,7 @@ func breaks(m status.Model) string {
 	if m.Owner != "" {
 		out = append(out, fmt.Sprintf("It belongs to %s.", m.Owner))
 	}
-	if m.Link == "" {
+	if m.Link == "" && !m.InBucket {
 		out = append(out, "There is no link to download it again.")
 	}
 	return strings.Join(out, " ")

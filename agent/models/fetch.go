@@ -15,7 +15,7 @@ import (
 // prefetch passes over what the instructor should decide by name: a participant's link, a pickle that
 // nobody vouches for, and a name that two files claim.
 func (m *Models) prefetch(ctx context.Context, one status.Model, first bool) error {
-	copies := m.dispatcher.Sound(World(m.node), one.ID)
+	copies := m.dispatcher.Sound(m.world(), one.ID)
 	m.dispatcher.Confirm(one.ID)
 	return m.edit(ctx, one.ID, catalogue.Fetched, func(row *catalogue.Model) {
 		// While other links are being compared, the model's own link is still the one to download.
@@ -38,7 +38,7 @@ func (m *Models) fetch(ctx context.Context, a status.ModelAction, id catalogue.I
 	if err := placeable(id); err != nil {
 		return err
 	}
-	w, sum := World(m.node), cluster.Ref(strings.ToLower(a.SHA256))
+	w, sum := m.world(), cluster.Ref(strings.ToLower(a.SHA256))
 	next, copies := w.Model(id), m.dispatcher.Sound(w, id)
 	if sum != "" && sum != next.SHA256 {
 		next.Size, next.SHA256, next.Witness, next.Pinned = 0, sum, catalogue.ByInstructor, ""
@@ -65,6 +65,8 @@ func (m *Models) fetch(ctx context.Context, a status.ModelAction, id catalogue.I
 		row.Kept = row.Kept && row.SHA256 == next.SHA256
 		row.Link, row.AskedBy, row.Facts = next.Link, next.AskedBy, next.Facts
 		want(row, a.First)
+		// Asking for a model by name is consent to replace a file that is known to be unusable.
+		row.Replace, row.Bucket.Trouble = m.dispatcher.HasUnusableOriginal(w, *row), ""
 	})
 }
 

@@ -73,7 +73,7 @@ func (m *Models) keepAll(ctx context.Context, tried map[cluster.Ref]time.Time) {
 			return // that one does it
 		}
 		for _, h := range t.Holdings() {
-			if c, _ := h.Copy(row.ID); c.SHA256 != row.SHA256 || c.Size != row.Size || c.Trouble != "" || m.node.Gone(h.Node) {
+			if c, _ := h.Copy(row.ID); c.SHA256 != row.SHA256 || c.Size != row.Size || c.Trouble != "" || h.Node == catalogue.SharedVolume || m.node.Gone(h.Node) {
 				continue
 			}
 			err := m.keep(ctx, h.Node, row)

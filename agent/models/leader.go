@@ -27,11 +27,13 @@ func World(n *node.Node) dispatch.World {
 	if site := n.Core.HubSite.Load(); site != nil {
 		w.Site = *site
 	}
+	renting := m.Operations().Renting
+	w.VolumeID, w.Rented, w.OldFormat = renting.Settings.Volume, map[cluster.NodeID]bool{}, m.Level() < catalogue.VolumeLevel
 	for _, row := range m.Nodes() {
 		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0 || n.NoGPU(row); row.Left > 0 {
 			continue
 		}
-		w.Offline[row.ID] = n.Gone(row.ID)
+		w.Offline[row.ID], w.Rented[row.ID] = n.Gone(row.ID), renting.TypeOf(row.Name) != ""
 		if w.Names[row.ID] = row.Name; (slices.Contains(row.Roles, cluster.Gateway) || slices.Contains(row.Roles, cluster.Backup)) && !w.Offline[row.ID] {
 			w.Keepers = append(w.Keepers, row.ID)
 		}
@@ -60,7 +62,7 @@ func (m *Models) hear(_ context.Context, who peer.Who, r library.Report) (librar
 	if m.called.Store(true); m.current.Load() != m.node.Core.Raft.Status().Term {
 		return library.Orders{Again: true}, nil
 	}
-	w := World(m.node)
+	w := m.world()
 	if w.Names[who.Node] == "" {
 		return library.Orders{}, cluster.Errorf(cluster.Forbidden, "this machine is not part of the workshop")
 	}
@@ -85,13 +87,13 @@ func (m *Models) Run(ctx context.Context) error {
 				m.current.Store(term)
 			}
 		}
-		for _, cmd := range m.dispatcher.Tidy(World(m.node)) {
+		for _, cmd := range m.dispatcher.Tidy(m.world()) {
 			if err := m.commit(ctx, cmd); err != nil {
 				m.log.Debug("could not update the model catalogue; will retry", "err", err)
 			}
 		}
 	}, func() { m.lookUp(ctx, &looked) }, func() { m.compareLinks(ctx, &compared) }, func() { m.retryGated(ctx, &retried, denied) },
-		func() { m.checkTokens(ctx, m.node.Core.Machine.Catalogue(), &checked) })
+		func() { m.checkTokens(ctx, m.node.Core.Machine.Catalogue(), &checked) }, func() { m.listBucket(ctx) })
 	return nil
 }
 

@@ -12,6 +12,7 @@
 //	compare.go settling whether two links give the same file
 //	signing.go signed addresses for machines without a token
 //	tokens.go  the hubs' tokens: where they come from, testing them, and retrying when they change
+//	bucket.go  signed addresses for the model bucket
 package models
 
 import (
@@ -27,6 +28,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/modelbucket"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
@@ -50,6 +52,7 @@ type Models struct {
 	hub        *hub.Client
 	settings   hub.Accounts // its tokens take precedence over saved ones
 	saved      atomic.Pointer[func(hub.Service) string]
+	bucket     atomic.Pointer[modelbucket.Source]
 	rejected   sync.Map // by hub.Service, the token that it last refused
 	log        *slog.Logger
 	dispatcher dispatch.Dispatcher
@@ -78,6 +81,7 @@ func New(cfg *config.Config, n *node.Node) *Models {
 	n.Core.HubSite.Store(new(m.site))
 	peer.Handle(n.Server, verbReport, peer.Workers, m.hear)
 	peer.Handle(n.Server, verbSign, peer.Workers, m.serveAddress)
+	peer.Handle(n.Server, verbSignBucket, peer.Workers, m.serveBucketAddress)
 	peer.HandleStream(n.Server, verbRelay, peer.Workers, m.serveRelay)
 	peer.Handle(n.Server, verbDo, peer.CoreOnly, func(ctx context.Context, _ peer.Who, in deed) (status.Models, error) {
 		if err := m.leads(); err != nil {
@@ -117,7 +121,7 @@ func (m *Models) atLeader(ctx context.Context, v peer.Verb, in, out any) error {
 // Library makes this machine's, with the ways to other nodes filled in.
 func (m *Models) Library(cfg library.Config) *library.Library {
 	cfg.Node, cfg.Hub, cfg.Peer, cfg.Logger = m.node.Self.ID, m.hub, m.bytesOf, m.log
-	cfg.Sign, cfg.Relay = m.requestAddress, m.requestRelay
+	cfg.Sign, cfg.Relay, cfg.SignBucket = m.requestAddress, m.requestRelay, m.requestBucketAddress
 	cfg.Leader = func(ctx context.Context, r library.Report) (o library.Orders, err error) {
 		err = m.atLeader(ctx, verbReport, r, &o)
 		return o, err

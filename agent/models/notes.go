@@ -33,6 +33,7 @@ func (m *Models) linkFromNotes(ctx context.Context, set *templates.Set, asked ma
 		if row.AskedBy == "" && row.Size == 0 && hub.IsPage(row.Link) { // stored by an earlier version
 			row.Link = ""
 		}
+		row.Bucket = catalogue.BucketFile{} // A link still provides the checksum, and a fallback.
 		return len(row.Templates) > 0 && row.NeedsLink(m.node.Core.Machine.Catalogue().Holdings())
 	}
 	try := func(model templates.Model, page string, find func(context.Context, hub.Link, catalogue.ID) string) {

@@ -23,7 +23,7 @@ func updateSources(row *catalogue.Model, sources []catalogue.Source, holdings []
 	dropped := slices.ContainsFunc(row.Sources, func(s catalogue.Source) bool { return s.Link == row.Link && !s.Overruled }) &&
 		!slices.ContainsFunc(sources, func(s catalogue.Source) bool { return s.Link == row.Link })
 	next := *row
-	next.Link, next.Wanted, next.Keep = "", 0, false
+	next.Link, next.Wanted, next.Keep, next.Bucket = "", 0, false, catalogue.BucketFile{}
 	if row.Link != "" && !dropped || row.Size > 0 || row.AskedBy != "" || row.Witness == catalogue.ByInstructor || !next.NeedsLink(holdings) {
 		setSources(row, sources)
 		return
@@ -32,7 +32,7 @@ func updateSources(row *catalogue.Model, sources []catalogue.Source, holdings []
 		next.Facts = catalogue.Facts{}
 	}
 	setSources(&next, sources)
-	next.Wanted, next.Keep = row.Wanted, row.Keep
+	next.Wanted, next.Keep, next.Bucket = row.Wanted, row.Keep, row.Bucket
 	if next.Link != row.Link && row.Wanted != 0 {
 		if next.Wanted = 0; next.Inert() || next.SHA256 != "" { // a file that can run code needs a checksum first
 			want(&next, row.Wanted < 0)

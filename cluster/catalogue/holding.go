@@ -13,6 +13,10 @@ type Copy struct {
 	SHA256   cluster.Ref `cbor:"11,keyasint,omitempty"` // "" = it was not read yet
 	Trouble  Trouble     `cbor:"12,keyasint,omitempty"`
 	Verified int64       `cbor:"13,keyasint,omitempty"` // the Model.Verify for which it was read
+
+	// Protected is set for a file on a shared volume or in v1's layout, which may be the owner's original.
+	Protected bool  `cbor:"14,keyasint,omitempty"`
+	Modified  int64 `cbor:"15,keyasint,omitempty"` // of a protected file, in Unix nanoseconds
 }
 
 // Holding is what one machine has, and what it could not fetch.
@@ -20,6 +24,7 @@ type Holding struct {
 	Node   cluster.NodeID `cbor:"1,keyasint"`
 	Copies []Copy         `cbor:"2,keyasint,omitempty"`
 	Failed []Copy         `cbor:"3,keyasint,omitempty"` // ID and Trouble alone
+	Volume Volume         `cbor:"4,keyasint,omitzero"`
 }
 
 // Bounds of a Holding: it is one entry of the log.
@@ -45,7 +50,7 @@ func find(list []Copy, id ID) (Copy, bool) {
 	return Copy{}, false
 }
 
-// Equal reports whether two say the same.
+// Equal reports whether two say the same about files.
 func (h Holding) Equal(o Holding) bool {
 	return h.Node == o.Node && slices.Equal(h.Copies, o.Copies) && slices.Equal(h.Failed, o.Failed)
 }

@@ -9,6 +9,7 @@
 //	templates.go  which templates use a model, and whether it needs a link
 //	conflict.go   two files that claim one name
 //	jobnames.go   one name in several folders, as jobs tell them apart
+//	volume.go     the shared volume between rentals      bucket.go  the model bucket
 package catalogue
 
 import (
@@ -96,6 +97,8 @@ type Model struct {
 	Verify    int64            `cbor:"27,keyasint,omitempty" json:"-"`                   // another number: all copies are read again
 	Version   int64            `cbor:"28,keyasint,omitempty" json:"-"`                   // rises with each change
 	Sources   []Source         `cbor:"29,keyasint,omitempty" json:"-"`                   // since level 11
+	Replace   bool             `cbor:"30,keyasint,omitempty" json:"-"`                   // the instructor has agreed to replace a protected copy
+	Bucket    BucketFile       `cbor:"31,keyasint,omitzero" json:"-"`
 }
 
 // Judge says what is wrong with a copy, "" if jobs may load it. A sound file of another size is

@@ -26,7 +26,7 @@ func (t *Table) Space() (s Space) {
 		if m.Wanted == 0 && len(m.RequiredBy()) == 0 {
 			continue
 		}
-		size := m.Size
+		size := m.ExpectedSize()
 		for _, h := range t.holdings {
 			c, _ := h.Copy(m.ID)
 			size = cmp.Or(size, c.Size)

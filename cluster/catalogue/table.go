@@ -210,7 +210,7 @@ func (t *Table) put(c *Put) {
 
 func (t *Table) hold(h Holding) {
 	t.holdings = without(t.holdings, func(o Holding) bool { return o.Node == h.Node })
-	if len(h.Copies)+len(h.Failed) > 0 {
+	if len(h.Copies)+len(h.Failed) > 0 || h.Node == SharedVolume && h.Volume.Capacity > 0 {
 		t.holdings = append(t.holdings, h)
 	}
 	for _, m := range t.models {

@@ -32,12 +32,13 @@ func (m *Model) OptionalFor() (names []string) {
 	return names
 }
 
-// NeedsLink reports whether a model has no source: no link, no stored file, and no valid copy among the holdings.
+// NeedsLink reports whether a model has no source: no link, no file on a server or in the model bucket,
+// and no valid copy among the holdings.
 func (m *Model) NeedsLink(holdings []Holding) bool {
 	valid := func(c Copy) bool {
 		return (c.ID == m.ID || c.Owner == "" && c.SHA256 != "" && c.SHA256 == m.SHA256) && m.Judge(c) == ""
 	}
-	return m.Owner == "" && m.Link == "" && !m.Kept &&
+	return m.Owner == "" && m.Link == "" && !m.Kept && !m.UsesBucket() &&
 		!slices.ContainsFunc(holdings, func(h Holding) bool { return slices.ContainsFunc(h.Copies, valid) })
 }
 

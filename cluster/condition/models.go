@@ -73,6 +73,11 @@ var (
 		Summary: "There isn't enough disk space on {node} for {label}.",
 		Advice:  "Remove models that you don't use. The download then resumes automatically.", Button: viewModels,
 	})
+	ModelVolumeFull = declareModelCause(Kind{
+		Code: "model-volume-full", Check: "models", Title: "The shared volume is too full",
+		Summary: "There isn't enough space on the shared volume for {label}.",
+		Advice:  "The missing models need {value} more. Enlarge the volume, or remove models that you no longer need. The download then starts automatically.", Button: viewModels,
+	})
 	ModelFolderUnwritable = declareModelCause(Kind{
 		Code: "model-folder-unwritable", Check: "models", Title: "{node} cannot download a model",
 		CausedBy: []*Kind{ModelsFolderMissing, VolumeReadOnly},
@@ -94,6 +99,12 @@ var (
 		CausedBy: []*Kind{ModelFileInvalid, ModelPlaceholder},
 		Summary:  "The copy of {label} on {node} is corrupt or incomplete.",
 		Advice:   "Download the model again, or remove it if you don't need it.", Button: downloadAgain,
+	})
+	ModelOriginalUnusable = declareModelCause(Kind{
+		Code: "model-original-unusable", Check: "models", Title: "One of your model files can't be used",
+		Summary: "Your copy of {label} can't be used: {value}.",
+		Advice:  "The file hasn't been changed. Replace it with a new download. If it is another version that you want to use, choose Accept file as is from the model's menu.",
+		Admin:   cure.ReplaceOriginal, AdminArg: "{model}", Button: action("replace-model", "models.download", "Replace file"),
 	})
 	ModelCopyDiffers = declare(Kind{
 		Code: "model-copy-differs", Level: status.Fail, Blocks: status.BlocksSomeJobs, Check: "models", Title: "{node} has a corrupt model",

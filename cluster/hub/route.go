@@ -19,8 +19,9 @@ const renewals = 2
 // for the link, so all ranges share that address until it is refused. The address may be signed: it
 // is never stored or logged. A Route is safe for concurrent use.
 type Route struct {
-	sign Signer        // may be nil
-	turn chan struct{} // holds a token while one request reads or renews the fields below
+	sign      Signer        // may be nil
+	presigned bool          // only an address from sign works
+	turn      chan struct{} // holds a token while one request reads or renews the fields below
 
 	link    string
 	address *url.URL // nil: the link has to be followed
@@ -90,6 +91,9 @@ func (c *Client) open(ctx context.Context, req request, check func(*http.Respons
 // renew follows the link, again if the storage refuses. The caller holds the turn.
 func (route *Route) renew(ctx context.Context, send func(*url.URL) (*http.Response, *url.URL, error)) (*http.Response, error) {
 	route.address = nil
+	if route.presigned {
+		return route.renewPresigned(ctx, send)
+	}
 	for {
 		if wait := time.Until(route.resume); wait > 0 {
 			return nil, Later(wait)

@@ -29,6 +29,28 @@ func NewSignedRoute(sign Signer) *Route {
 	return route
 }
 
+// NewPresignedRoute returns a Route that only uses addresses from sign. Its link just names their host.
+func NewPresignedRoute(sign Signer) *Route {
+	route := NewSignedRoute(sign)
+	route.presigned = true
+	return route
+}
+
+func (route *Route) renewPresigned(ctx context.Context, send func(*url.URL) (*http.Response, *url.URL, error)) (*http.Response, error) {
+	address, err := route.signedAddress(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, _, err := send(address)
+	if _, refused := errors.AsType[storageRefusal](err); refused { // The keys are at fault, not the file.
+		return nil, catalogue.NoAnswer
+	}
+	if err == nil {
+		route.address = address
+	}
+	return r, err
+}
+
 // MayNeedToken reports whether a token could overcome a failure. Hubs answer a stranger's request for a
 // private file with "not found" or with their sign-in page.
 func MayNeedToken(t catalogue.Trouble) bool {

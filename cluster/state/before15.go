@@ -2,11 +2,22 @@ package state
 
 import (
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
 // These functions remove the fields that servers below level 15 would not store.
+
+func withoutBucket(c *catalogue.Put) cluster.Command {
+	older := *c
+	older.Model.Bucket, older.Model.Replace = catalogue.BucketFile{}, false
+	return &older
+}
+
+func withoutVolume(c *catalogue.Hold) cluster.Command {
+	return &catalogue.Hold{Holding: c.WithoutVolume()}
+}
 
 func withoutMaxPrice(c *operations.SetRenting) cluster.Command {
 	older := *c

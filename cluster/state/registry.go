@@ -201,8 +201,8 @@ func rows() []command {
 		row[dailies.Yield](6, planDailies, Core),
 		row[dailies.SetNight](6, planDailies, Instructor, audited(func(_ *Machine, c *dailies.SetNight) note { return note{}.or(c.Until == 0) }, "scheduled overnight renders", "stopped overnight renders")),
 
-		row[catalogue.Put](6, planCatalogue, Core, below(ModelSourcesLevel, (*catalogue.Put).WithoutSources), below(RentalDetailsLevel, withoutNeedsProof), audited(noteModel, catalogue.Deeds()...)),
-		row[catalogue.Hold](6, planCatalogue, Core, harmless),
+		row[catalogue.Put](6, planCatalogue, Core, below(ModelSourcesLevel, (*catalogue.Put).WithoutSources), below(RentalDetailsLevel, withoutNeedsProof), below(catalogue.VolumeLevel, withoutBucket), audited(noteModel, catalogue.Deeds()...)),
+		row[catalogue.Hold](6, planCatalogue, Core, below(catalogue.VolumeLevel, withoutVolume), harmless),
 		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the model download settings")),
 
 		row[operations.SetSoftware](7, planOperations, Core, below(PackBuildsLevel, withoutPackBuilds), audited(noteSoftware, operations.Deeds()...)),

@@ -28,6 +28,12 @@ type Model struct {
 	NeedsLink  bool     `json:"needs_link,omitempty"`  // it has no link, and no machine has a copy
 	NeedsToken bool     `json:"needs_token,omitempty"` // its link is gated, and no machine has a copy
 	NoAccess   bool     `json:"no_access,omitempty"`   // its link is gated and the server can't open it, even if a machine has a copy
+	OnVolume   bool     `json:"on_volume,omitempty"`   // a file of this name is on the shared volume
+	InBucket   bool     `json:"in_bucket,omitempty"`   // it can be downloaded from the model bucket
+	// NeedsConsent is set while an unusable file stays in place. Downloading the model by name replaces it.
+	NeedsConsent bool `json:"needs_consent,omitempty"`
+	// BucketNote says whether the model bucket has the right file, if a bucket is connected.
+	BucketNote string `json:"bucket_note,omitempty"`
 	// Conflict says which two files claim this name, if any do.
 	Conflict string `json:"conflict,omitempty"`
 	// Summary is a sentence for the instructor. Words and Cure are for an administrator.

@@ -24,7 +24,10 @@ func (l *Library) digests(ctx context.Context) {
 			pause(ctx, Beat, nil)
 			continue
 		}
-		sum, err := l.digest(ctx, at)
+		sum, err := l.digest(ctx, at, f)
+		if errors.Is(err, errPostponed) {
+			continue
+		}
 		if info, gone := os.Stat(at); gone != nil || stampOf(info) != f.Stamp || ctx.Err() != nil {
 			pause(ctx, lookEvery, nil) // it grows, or is another: the next scan says so
 			continue
@@ -34,10 +37,10 @@ func (l *Library) digests(ctx context.Context) {
 		switch {
 		case err != nil:
 			f.Trouble, f.broke = catalogue.Unreadable, time.Now()
-		case f.SHA256 != "" && f.SHA256 != sum:
+		case f.SHA256 != "" && f.SHA256 != sum && !f.Inherited:
 			f.Trouble = catalogue.Rotten
 		default:
-			f.SHA256, f.Trouble = sum, ""
+			f.SHA256, f.Trouble, f.Inherited = sum, "", false
 		}
 		f.Verified, l.dirty, l.changed = verify, true, l.changed || was != f.Trouble
 		l.mu.Unlock()
@@ -50,14 +53,16 @@ func (l *Library) unread() (at string, next *file, verify int64) {
 	defer l.mu.Unlock()
 	for path, f := range l.files {
 		due := f.SHA256 == "" || f.verify != 0 && f.verify != f.Verified
-		if due && (f.Trouble == "" || f.Trouble == catalogue.Rotten) && (next == nil || f.Size < next.Size) {
+		if due && (f.ordered || !f.Protected) && (f.Trouble == "" || f.Trouble == catalogue.Rotten) && (next == nil || f.Size < next.Size) {
 			at, next, verify = path, f, f.verify
 		}
 	}
 	return at, next, verify
 }
 
-func (l *Library) digest(ctx context.Context, at string) (cluster.Ref, error) {
+var errPostponed = errors.New("the leader no longer wants the file read now")
+
+func (l *Library) digest(ctx context.Context, at string, entry *file) (cluster.Ref, error) {
 	f, err := os.Open(at)
 	if err != nil {
 		return "", err
@@ -65,6 +70,12 @@ func (l *Library) digest(ctx context.Context, at string) (cluster.Ref, error) {
 	defer f.Close()
 	sum, buf := sha256.New(), make([]byte, 1<<20)
 	for err == nil && ctx.Err() == nil {
+		l.mu.Lock()
+		postponed, awaited := entry.Protected && !entry.ordered, entry.Protected && !entry.released
+		l.mu.Unlock()
+		if postponed {
+			return "", errPostponed
+		}
 		if l.cfg.VolumeBusy != nil && l.cfg.VolumeBusy() {
 			pause(ctx, Beat, nil)
 			continue
@@ -72,7 +83,7 @@ func (l *Library) digest(ctx context.Context, at string) (cluster.Ref, error) {
 		var n int
 		n, err = f.Read(buf)
 		sum.Write(buf[:n])
-		if l.cfg.Rendering() {
+		if l.cfg.Rendering() && !awaited {
 			pause(ctx, time.Duration(n)*time.Second/whileRendering, nil)
 		}
 	}

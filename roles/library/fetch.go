@@ -35,6 +35,8 @@ type fetch struct {
 	anew    bool                         // it was thrown away once
 	refuses map[cluster.NodeID]time.Time // until when
 
+	bucketTrouble catalogue.Trouble
+
 	counted     time.Time
 	have, speed int64
 }
@@ -43,7 +45,7 @@ type fetch struct {
 const restAfter = 20 * time.Second
 
 func (f *fetch) progress() Progress {
-	p := Progress{ID: f.ID, Try: f.Try}
+	p := Progress{ID: f.ID, Try: f.Try, BucketTrouble: f.bucketTrouble}
 	for source, until := range f.refuses {
 		if time.Now().Before(until) {
 			p.Refuses = append(p.Refuses, source)
@@ -60,6 +62,9 @@ func (f *fetch) progress() Progress {
 		f.counted, f.have, f.speed = time.Now(), have, (3*cmp.Or(f.speed, speed)+speed)/4
 		if speed > 0 {
 			f.trouble = ""
+		}
+		if speed > 0 && f.From == Bucket {
+			f.bucketTrouble = ""
 		}
 	}
 	p.Have, p.Size, p.Speed = f.have, f.file.Size(), f.speed
@@ -79,7 +84,7 @@ func (l *Library) follow(ctx context.Context, running *sync.WaitGroup, o Orders)
 			delete(l.fetches, id)
 			running.Go(func() { download.Abandon(f.at, 0) })
 		case o.Fetch[i].Try != f.Try:
-			f.Try, f.trouble, f.route = o.Fetch[i].Try, "", l.newRoute(id)
+			f.Try, f.trouble, f.bucketTrouble, f.route = o.Fetch[i].Try, "", "", l.newRoute(id)
 			clear(f.refuses)
 		}
 	}
@@ -90,7 +95,11 @@ func (l *Library) follow(ctx context.Context, running *sync.WaitGroup, o Orders)
 		}
 		ctx, stop := context.WithCancel(ctx)
 		f.Fetch, f.stop, l.fetches[order.ID] = order, stop, f
-		order.Link = order.Link.Via(f.route)
+		route := f.route
+		if order.From == Bucket {
+			route = hub.NewPresignedRoute(func(ctx context.Context) (string, error) { return l.cfg.SignBucket(ctx, order.ID) })
+		}
+		order.Link = order.Link.Via(route)
 		running.Go(func() {
 			defer stop()
 			l.ended(ctx, f, l.attempt(ctx, f, order))
@@ -148,6 +157,15 @@ func (l *Library) ended(ctx context.Context, f *fetch, err error) {
 		if f.trouble, f.refuses[f.From] = trouble, time.Now().Add(max(restAfter, time.Duration(later))); !trouble.Passes() {
 			f.refuses[f.From] = time.Now().AddDate(1, 0, 0) // until somebody asks again
 		}
+		switch {
+		case f.From != Bucket:
+		case trouble == catalogue.DiskFull || trouble == catalogue.Unwritable: // The link would fail too, and must not overtake the bucket.
+			f.refuses[Outside] = f.refuses[Bucket]
+		case trouble.Passes():
+			f.bucketTrouble = trouble
+		default: // The link is tried next, so the download hasn't failed yet.
+			f.bucketTrouble, f.trouble = trouble, ""
+		}
 	}
 }
 
@@ -161,7 +179,14 @@ func (l *Library) attempt(ctx context.Context, f *fetch, o Fetch) error {
 			o.Link.URL = cmp.Or(facts.Pinned, o.Link.URL)
 		}
 	}
-	part, at, err := l.begin(ctx, o)
+	places, err := l.places(o)
+	if err != nil {
+		return err
+	}
+	if linked, err := l.linkOriginal(o, places); linked || err != nil {
+		return err
+	}
+	part, at, err := begin(ctx, o, places)
 	if err != nil {
 		return err
 	}
@@ -182,7 +207,8 @@ func (l *Library) attempt(ctx context.Context, f *fetch, o Fetch) error {
 		trouble = catalogue.WrongDigest
 	}
 	if trouble == "" {
-		return l.name(part, at, catalogue.Copy{ID: o.ID, Size: o.Size, SHA256: sum, Verified: o.Verify})
+		o.SHA256 = sum
+		return l.install(o, at, part.Name)
 	}
 	part.Discard()
 	if had > 0 && !f.anew { // the wrong bytes may be another source's
@@ -192,8 +218,8 @@ func (l *Library) attempt(ctx context.Context, f *fetch, o Fetch) error {
 	return trouble
 }
 
-// begin opens the file in the place of the one that it replaces, else in the first folder that takes it.
-func (l *Library) begin(ctx context.Context, o Fetch) (*download.File, string, error) {
+// places returns where a download may go: over the file that it replaces, or else into any download folder.
+func (l *Library) places(o Fetch) (places []string, err error) {
 	into, below := l.cfg.Into, path.Join(o.ID.Folder, o.ID.Name)
 	if o.ID.Owner != "" {
 		saved := l.cfg.Rooms.Saved(o.ID.Owner)
@@ -208,17 +234,27 @@ func (l *Library) begin(ctx context.Context, o Fetch) (*download.File, string, e
 		}
 	}
 	l.mu.Unlock()
-	if here { // another machine has put it onto the share
-		return nil, "", errAgain
+	switch {
+	case here || !l.mayReplace(o, replaces): // The leader hadn't heard of this file yet.
+		return nil, errAgain
+	case replaces != "":
+		return []string{replaces}, nil
 	}
-	var failed error
 	for _, dir := range into {
-		at := replaces
-		if at == "" {
-			at = filepath.Join(dir, below)
-			makeFolders(dir, path.Dir(below))
+		makeFolders(dir, path.Dir(below))
+		places = append(places, filepath.Join(dir, below))
+	}
+	return places, nil
+}
+
+// begin opens the download in the first place that takes it.
+func begin(ctx context.Context, o Fetch, places []string) (_ *download.File, _ string, failed error) {
+	identity := cmp.Or(string(o.SHA256), o.Link.URL)
+	for _, at := range places {
+		part, err := download.Open(ctx, at, o.Size, identity)
+		if errors.Is(err, catalogue.DiskFull) && makeRoom(o, at) {
+			part, err = download.Open(ctx, at, o.Size, identity)
 		}
-		part, err := download.Open(ctx, at, o.Size, cmp.Or(string(o.SHA256), o.Link.URL))
 		if errors.Is(err, download.ErrBusy) {
 			return nil, "", errAgain
 		}
@@ -242,7 +278,7 @@ func makeFolders(dir, below string) {
 
 func (l *Library) source(o Fetch) download.Source {
 	return func(ctx context.Context, from, to int64) (io.ReadCloser, bool, error) {
-		if o.From == Outside {
+		if o.From == Outside || o.From == Bucket {
 			body, whole, err := l.cfg.Hub.Range(ctx, o.Link, o.Size, from, to)
 			if errors.Is(err, hub.ErrNeedsRelay) {
 				return l.cfg.Relay(ctx, o.ID, from, to)
@@ -254,19 +290,23 @@ func (l *Library) source(o Fetch) download.Source {
 	}
 }
 
-// name puts a verified file in its place. One that stood there and looks sound is set aside: it may be
+// install puts a verified file in its place. One that stood there and looks sound is set aside: it may be
 // somebody's only copy of another model.
-func (l *Library) name(part *download.File, at string, c catalogue.Copy) error {
+func (l *Library) install(o Fetch, at string, moveTo func(at string) error) error {
 	l.looking.Lock()
 	defer l.looking.Unlock()
-	if old, err := os.Stat(at); err == nil && c.Owner == "" && look(at, old.Size()) == "" {
+	old, err := os.Stat(at)
+	if err == nil && !l.mayReplace(o, at) { // It appeared during the download.
+		return errAgain
+	}
+	if err == nil && o.ID.Owner == "" && look(at, old.Size()) == "" {
 		aside := fmt.Sprintf("%s.replaced-%d", at, time.Now().Unix())
 		if os.Rename(at, aside) != nil {
 			return catalogue.Unwritable
 		}
 		l.cfg.Logger.Warn("renamed an existing file that had the same name as the downloaded model; delete the renamed file if it is not needed", "path", aside)
 	}
-	if err := part.Name(at); err != nil {
+	if err := moveTo(at); err != nil {
 		return err
 	}
 	info, err := os.Stat(at)
@@ -275,7 +315,7 @@ func (l *Library) name(part *download.File, at string, c catalogue.Copy) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.enter(at, &file{Copy: c, Stamp: stampOf(info)})
+	l.enter(at, &file{Copy: catalogue.Copy{ID: o.ID, Size: o.Size, SHA256: o.SHA256, Verified: o.Verify}, Stamp: stampOf(info), released: true})
 	l.dirty = true
 	return nil
 }

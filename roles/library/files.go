@@ -30,6 +30,11 @@ type file struct {
 
 	denied    bool      // ComfyUI's user may not read it
 	permitted time.Time // when that was last checked
+
+	// These apply to a protected file.
+	Inherited bool // its checksum came from the leader
+	ordered   bool // the leader wants it read now
+	released  bool // jobs need not wait for its checksum
 }
 
 // stamp is the same as long as nobody has written to a file, or put another in its place.
@@ -48,7 +53,8 @@ func byName(a, b catalogue.Copy) int {
 }
 
 // walk calls found for each model file, in the order of the folders. It follows links, as ComfyUI does.
-func (l *Library) walk(found func(id catalogue.ID, at string, s stamp)) {
+// It returns the bytes that unfinished downloads have reserved in protected folders.
+func (l *Library) walk(found func(id catalogue.ID, at string, s stamp)) (reserved int64) {
 	var into func(root, below string, above []os.FileInfo)
 	into = func(root, below string, above []os.FileInfo) {
 		entries, _ := os.ReadDir(filepath.Join(root, below)) // a share may come later
@@ -56,11 +62,14 @@ func (l *Library) walk(found func(id catalogue.ID, at string, s stamp)) {
 			name := path.Join(below, e.Name())
 			at := filepath.Join(root, name)
 			switch info, err := os.Stat(at); {
-			case err != nil || e.Name()[0] == '.' || slices.ContainsFunc(above, func(o os.FileInfo) bool { return os.SameFile(o, info) }):
+			case err != nil || e.Name()[0] == '.' || workflow.IsV1Folder(name) || slices.ContainsFunc(above, func(o os.FileInfo) bool { return os.SameFile(o, info) }):
 			case info.IsDir():
 				into(root, name, append(above, info))
 			case strings.HasSuffix(at, download.Ending):
 				download.Abandon(strings.TrimSuffix(at, download.Ending), 7*24*time.Hour)
+				if _, err := os.Stat(at + ".map"); err == nil && l.protects(at) { // Other programs' .part files have none.
+					reserved += info.Size()
+				}
 			case ownerArchived(l.cfg.Rooms, name): // It is no longer reported, so the leader cannot have it removed.
 				_ = os.Remove(at) // The next scan tries again.
 			case info.Mode().IsRegular() && info.Size() <= catalogue.MaxSize:
@@ -70,9 +79,10 @@ func (l *Library) walk(found func(id catalogue.ID, at string, s stamp)) {
 			}
 		}
 	}
-	for _, dir := range l.cfg.Dirs {
+	for _, dir := range workflow.ModelRoots(l.cfg.Dirs) {
 		into(dir, "", nil)
 	}
+	return reserved
 }
 
 // migrateEmbedding renames a user's embedding that an earlier release stored under its plain name,
@@ -103,13 +113,14 @@ func (l *Library) scan() {
 	l.looking.Lock()
 	defer l.looking.Unlock()
 	now, seen := map[string]*file{}, map[catalogue.ID]bool{}
-	l.walk(func(id catalogue.ID, at string, s stamp) {
+	volume := l.measureVolume()
+	volume.Spare += l.walk(func(id catalogue.ID, at string, s stamp) {
 		if seen[id] {
 			return // ComfyUI takes the first
 		}
 		l.mu.Lock()
 		f := cmp.Or(l.files[at], l.away[at])
-		known := f != nil && f.Stamp == s && (f.Trouble != catalogue.Unreadable || time.Since(f.broke) < 10*time.Minute)
+		known := f != nil && f.ID == id && f.Stamp == s && (f.Trouble != catalogue.Unreadable || time.Since(f.broke) < 10*time.Minute)
 		l.mu.Unlock()
 		if !known {
 			f = &file{Copy: catalogue.Copy{ID: id, Size: s.Size, Trouble: look(at, s.Size)}, Stamp: s}
@@ -128,11 +139,14 @@ func (l *Library) scan() {
 	for at, f := range now {
 		l.enter(at, f)
 	}
-	l.files = now
+	l.files, l.volume = now, volume
 }
 
 // enter notes a file. The lock is held.
 func (l *Library) enter(at string, f *file) {
+	if f.Protected = f.Owner == "" && l.protects(at); f.Protected {
+		f.Modified = f.Stamp.Modified
+	}
 	was := cmp.Or(l.files[at], l.away[at])
 	// ComfyUI goes on using weights that it has loaded, whatever becomes of their file.
 	stale := was != nil && was.Stamp != f.Stamp && (was.Trouble == "" || was.Trouble == catalogue.Rotten)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/ahelme/comfyume/cluster/catalogue"
 )
 
 func TestFullDiskBeforeAndInTheMiddle(t *testing.T) {
@@ -30,5 +32,25 @@ func TestFullDiskBeforeAndInTheMiddle(t *testing.T) {
 		}
 		s.reads("a: verified") // its space was its own
 		s.have(a)
+	})
+}
+
+func TestTruncatedOriginalMakesRoomForItsReplacement(t *testing.T) {
+	disk := t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
+		t.Skipf("a small disk cannot be mounted (%v): replacing a model on a full one was not tested", err)
+	}
+	defer func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) }()
+	inShop(t, func(s *shop) {
+		original, other := filepath.Join(disk, "shared", lora.String()), filepath.Join(disk, "other")
+		s.write(original, s.file[:2<<20])
+		s.write(other, make([]byte, 1<<20))
+		s.rent("a", disk)
+		s.edit(lora, func(m *catalogue.Model) { s.wanted(m); m.Replace = true })
+		s.reads("there is not enough disk space (the shared volume needs 4")
+		s.expectFile(original, s.file[:2<<20])
+		s.write(other, nil)
+		s.reads("a: verified")
+		s.expectFile(original, s.file)
 	})
 }

@@ -6,6 +6,7 @@
 //	library.go  report, and do as ordered       wire.go   what the two say to each other
 //	files.go    what lies in the folders        digest.go reading it, beside the renders
 //	fetch.go    one model on its way, and handing it on
+//	protected.go  files that may be the owner's originals
 package library
 
 import (
@@ -27,7 +28,7 @@ import (
 	"github.com/ahelme/comfyume/roles/library/download"
 )
 
-// Config of a Library. All but CheckRead, Unavailable, VolumeBusy, Sign and Relay is required.
+// Config of a Library. The fields after Logger are optional.
 type Config struct {
 	Node   cluster.NodeID
 	Dirs   []string // as ComfyUI reads them; they may come and go
@@ -45,6 +46,10 @@ type Config struct {
 	Changed func(ctx context.Context, stale bool)
 	Logger  *slog.Logger
 
+	// Volume is the one of Dirs that is on the shared volume.
+	Volume string
+	// SignBucket asks the leader for a temporary address of an ordered model in the model bucket.
+	SignBucket func(context.Context, catalogue.ID) (string, error)
 	// CheckRead reads from a file as ComfyUI's user. With nil, permissions are not checked.
 	CheckRead func(path string) error
 	// Unavailable reports, without blocking, that the folders are not mounted yet or not responding.
@@ -93,6 +98,7 @@ type Library struct {
 	files   map[string]*file // by path
 	away    map[string]*file // remembered, and in a folder that is not there now
 	fetches map[catalogue.ID]*fetch
+	volume  catalogue.Volume
 	dirty   bool // files has what Memory has not
 	changed bool // Changed is due, and
 	stale   bool // with what
@@ -150,7 +156,7 @@ func (l *Library) Run(ctx context.Context) error {
 	for more := true; more; more = pause(ctx, Beat, l.news) {
 		scanned := l.scanned.Load() // first, so that the holding is at least as new
 		now, fetches, reported := l.report()
-		r := Report{Fetches: fetches, Paused: l.cfg.Unavailable(), Scanned: scanned}
+		r := Report{Fetches: fetches, Paused: l.cfg.Unavailable(), Scanned: scanned, Volume: now.Volume, ReadsBucket: l.cfg.SignBucket != nil}
 		if !now.Equal(told) {
 			r.Holding = &now
 		}
@@ -169,7 +175,7 @@ func (l *Library) Run(ctx context.Context) error {
 					orders.Fetch[i].From = ""
 				}
 			}
-			l.judge(orders)
+			l.judge(orders, now)
 			if orders.Rescan != 0 && l.rescan.Swap(orders.Rescan) != orders.Rescan {
 				signal(l.scanNow)
 			}
@@ -201,7 +207,7 @@ func signal(c chan<- struct{}) {
 func (l *Library) report() (h catalogue.Holding, all []Progress, files map[string]*file) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h.Node = l.cfg.Node
+	h.Node, h.Volume = l.cfg.Node, l.volume
 	for _, f := range l.files {
 		c := f.Copy
 		if f.denied && c.Trouble == "" {
@@ -221,7 +227,7 @@ func (l *Library) report() (h catalogue.Holding, all []Progress, files map[strin
 }
 
 // judge takes in what the catalogue says of the files.
-func (l *Library) judge(o Orders) {
+func (l *Library) judge(o Orders, reported catalogue.Holding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.files {
@@ -233,6 +239,10 @@ func (l *Library) judge(o Orders) {
 				f.verify = v.Verified
 			}
 		}
+		// The leader can't judge a file that didn't fit in the report.
+		if c, listed := reported.Copy(f.ID); c.SameFile(f.Copy) || f.Protected && !listed && len(reported.Copies) == catalogue.MaxCopies {
+			l.followChecks(f, o)
+		}
 	}
 }
 
@@ -242,11 +252,11 @@ func (l *Library) Unfit() (out []string) {
 	defer l.mu.Unlock()
 	sound := map[string]bool{}
 	for _, f := range l.files {
-		sound[f.InJobs()] = sound[f.InJobs()] || f.Trouble == "" && !f.Wrong && !f.denied
+		sound[f.InJobs()] = sound[f.InJobs()] || f.usable()
 	}
 	for _, f := range l.files {
 		// Jobs name no folder: half a download in downloads/ must not count for the checkpoint.
-		if (f.Trouble != "" || f.Wrong || f.denied) && (!sound[f.InJobs()] || slices.Contains(workflow.ModelKinds(), f.Folder)) {
+		if !f.usable() && (!sound[f.InJobs()] || slices.Contains(workflow.ModelKinds(), f.Folder)) {
 			out = append(out, f.InJobs())
 		}
 	}

@@ -30,5 +30,5 @@ func (l *Library) HasRead(at Location) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.files[at.Path]
-	return f != nil && f.SHA256 != ""
+	return f != nil && f.SHA256 != "" && !f.Inherited
 }

@@ -18,6 +18,9 @@ const (
 // Outside stands for a model's link where a machine could stand.
 const Outside cluster.NodeID = "(link)"
 
+// Bucket is the source that stands for the model bucket.
+const Bucket cluster.NodeID = "(bucket)"
+
 // Report is what a machine tells the leader.
 type Report struct {
 	Holding *catalogue.Holding `cbor:"1,keyasint,omitempty"` // nil: as before
@@ -25,6 +28,9 @@ type Report struct {
 	Paused  bool               `cbor:"3,keyasint,omitempty"` // its models folder is not mounted yet, or not responding
 	// Scanned is the last Orders.Rescan that Holding answers, -1 if there was none. Earlier releases leave it 0.
 	Scanned int64 `cbor:"4,keyasint,omitempty"`
+	// Volume is measured by the scan that found the holding's files.
+	Volume      catalogue.Volume `cbor:"5,keyasint,omitzero"`
+	ReadsBucket bool             `cbor:"6,keyasint,omitempty"` // it understands the source Bucket
 }
 
 // Progress is of a model that a machine fetches, or has tried to.
@@ -36,6 +42,8 @@ type Progress struct {
 	Speed   int64            `cbor:"5,keyasint,omitempty"` // bytes a second
 	Refuses []cluster.NodeID `cbor:"6,keyasint,omitempty"` // sources that have failed it
 	Try     int64            `cbor:"7,keyasint,omitempty"` // the Fetch's
+
+	BucketTrouble catalogue.Trouble `cbor:"8,keyasint,omitempty"` // why the model bucket last failed
 }
 
 // Orders are the leader's answer: all that the machine is to do, each time.
@@ -47,6 +55,9 @@ type Orders struct {
 	Wrong  []catalogue.Copy `cbor:"5,keyasint,omitempty"` // sound to look at, and not what the catalogue says
 	Rate   int64            `cbor:"6,keyasint,omitempty"`
 	Rescan int64            `cbor:"7,keyasint,omitempty"` // with another number, the folders are read again immediately
+
+	Known    []catalogue.Copy `cbor:"8,keyasint,omitempty"` // protected files that another machine has read
+	Withhold []catalogue.ID   `cbor:"9,keyasint,omitempty"` // protected files that jobs must not load yet
 }
 
 // Fetch is a wanted model that the machine lacks.
@@ -55,7 +66,9 @@ type Fetch struct {
 	Size   int64          `cbor:"2,keyasint,omitempty"` // 0 = ask the link
 	SHA256 cluster.Ref    `cbor:"3,keyasint,omitempty"`
 	From   cluster.NodeID `cbor:"4,keyasint,omitempty"` // "" = not now
-	Link   hub.Link       `cbor:"5,keyasint,omitzero"`  // with Outside
+	Link   hub.Link       `cbor:"5,keyasint,omitzero"`  // with Outside; with Bucket, only its host
 	Try    int64          `cbor:"6,keyasint,omitempty"` // with another number, failures are forgotten
 	Verify int64          `cbor:"7,keyasint,omitempty"` // the copy's Verified
+
+	Replace bool `cbor:"8,keyasint,omitempty"` // a protected file of this name may be replaced
 }

@@ -56,7 +56,9 @@ func (l *list) Run(ctx context.Context, a Agent) error {
 	if err != nil {
 		return err
 	}
-	all.Models = slices.DeleteFunc(all.Models, func(m status.Model) bool { return l.Unused && len(m.Templates)+len(m.Optional)+m.Jobs > 0 })
+	all.Models = slices.DeleteFunc(all.Models, func(m status.Model) bool {
+		return l.Unused && (len(m.Templates)+len(m.Optional)+m.Jobs > 0 || m.InBucket && len(m.Copies) == 0)
+	})
 	return table(a, all)
 }
 
@@ -138,6 +140,7 @@ func (s *show) Run(ctx context.Context, a Agent) error {
 			line("licence", strings.TrimSpace(cmp.Or(m.Licence.Name, "unknown")+" "+m.Licence.Link))
 			line("note", m.Warning)
 			line("templates", usedBy(m))
+			line("model bucket", m.BucketNote)
 			line("backup", m.Backup)
 			for _, c := range m.Copies {
 				if c.SHA256 != "" && c.SHA256 != m.SHA256 {

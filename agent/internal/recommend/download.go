@@ -39,9 +39,10 @@ func (w Workload) NeedsVolume() bool {
 	return len(w.templates) > 0 && len(w.WithoutVolume().Unavailable) == len(w.templates)
 }
 
-// hasSource reports whether a model can come from its link, the server, or an online machine that isn't rented.
+// hasSource reports whether a model can come from its link, the model bucket, the server, or
+// an online machine that isn't rented.
 func hasSource(m status.Model, renting operations.Renting) bool {
-	return m.Kept || m.Link != "" && !m.NoAccess && !m.NeedsToken || slices.ContainsFunc(m.Copies, func(c status.ModelCopy) bool {
+	return m.Kept || m.InBucket || m.Link != "" && !m.NoAccess && !m.NeedsToken || slices.ContainsFunc(m.Copies, func(c status.ModelCopy) bool {
 		return (c.State == status.ModelVerified || c.State == status.ModelUnverified) && renting.TypeOf(c.Name) == ""
 	})
 }

@@ -94,7 +94,7 @@ func needsByTemplate(table *catalogue.Table, problems []status.Problem) map[stri
 func GroupModels(all []status.Problem) (out []status.Problem) {
 	shared := []condition.ModelCause{
 		condition.ModelTokenMissing, condition.ModelTokenRejected, condition.ModelLicenceNeeded, condition.ModelDownloadDelayed,
-		condition.ModelDiskFull, condition.ModelFolderUnwritable, condition.ModelCopyUnreadable, condition.ModelCopyCorrupt,
+		condition.ModelDiskFull, condition.ModelVolumeFull, condition.ModelFolderUnwritable, condition.ModelCopyUnreadable, condition.ModelCopyCorrupt,
 	}
 	type cause struct {
 		kind             int

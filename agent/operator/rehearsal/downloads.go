@@ -37,8 +37,10 @@ func (w *downloadWatch) observe(all []status.Model, needed []string, node cluste
 			continue
 		}
 		switch c := m.Copies[i]; {
-		case c.State == status.ModelComing || c.State == status.ModelWaiting:
+		case c.State == status.ModelComing || c.State == status.ModelWaiting || c.State == status.ModelChecking && m.Wanted != 0:
 			pending = m.Name
+		case c.State == status.ModelDamaged && m.NeedsConsent:
+			failure, limit = fmt.Sprintf("%s can't be used: %s. Choose Replace file in its row on the Templates page.", m.Name, c.Words), failureGrace
 		case c.State != status.ModelFailed:
 		case m.NeedsLink:
 			failure, limit = noLink(m.Key), failureGrace

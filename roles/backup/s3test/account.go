@@ -66,7 +66,13 @@ func (a *Account) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // cloudflare/sandbox-sdk#731). The clock's error and its 15 minutes are Amazon S3's.
 func (a *Account) refusal(r *http.Request) (status int, code, message string) {
 	auth := authorization.FindStringSubmatch(r.Header.Get("Authorization"))
-	signed, _ := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date")) // A missing date is too far off.
+	date, payload, query := r.Header.Get("X-Amz-Date"), r.Header.Get("X-Amz-Content-Sha256"), r.URL.Query()
+	if query.Has("X-Amz-Signature") { // S3's query string authentication
+		key, scope, _ := strings.Cut(query.Get("X-Amz-Credential"), "/")
+		auth = []string{"", key, scope, query.Get("X-Amz-SignedHeaders"), query.Get("X-Amz-Signature")}
+		date, payload = query.Get("X-Amz-Date"), "UNSIGNED-PAYLOAD"
+	}
+	signed, _ := time.Parse("20060102T150405Z", date) // A missing date is too far off.
 	bucket, _, _ := strings.Cut(r.URL.Path[1:], "/")
 	found := bucket == a.Bucket && strings.Contains(r.Host, ".eu.") == a.EU
 	switch {
@@ -76,7 +82,7 @@ func (a *Account) refusal(r *http.Request) (status int, code, message string) {
 		return http.StatusUnauthorized, "Unauthorized", "Unauthorized"
 	case (time.Since(signed) + a.Skew).Abs() > 15*time.Minute:
 		return http.StatusForbidden, "RequestTimeTooSkewed", "The request time is too far from the server's."
-	case auth[4] != signature(r, a.Secret, auth[2], auth[3]):
+	case auth[4] != signature(r, a.Secret, auth[2], auth[3], date, payload):
 		return http.StatusForbidden, "SignatureDoesNotMatch", "The signature does not match."
 	case !found && !a.Scoped:
 		return http.StatusNotFound, "NoSuchBucket", "The specified bucket does not exist."
@@ -87,8 +93,10 @@ func (a *Account) refusal(r *http.Request) (status int, code, message string) {
 }
 
 // signature computes a request's AWS Signature Version 4.
-func signature(r *http.Request, secret, scope, headers string) string {
-	lines := []string{r.Method, r.URL.EscapedPath(), strings.ReplaceAll(r.URL.Query().Encode(), "+", "%20")}
+func signature(r *http.Request, secret, scope, headers, date, payload string) string {
+	query := r.URL.Query()
+	query.Del("X-Amz-Signature")
+	lines := []string{r.Method, r.URL.EscapedPath(), strings.ReplaceAll(query.Encode(), "+", "%20")}
 	for name := range strings.SplitSeq(headers, ";") {
 		value := r.Header.Get(name)
 		if name == "host" {
@@ -96,9 +104,9 @@ func signature(r *http.Request, secret, scope, headers string) string {
 		}
 		lines = append(lines, name+":"+value)
 	}
-	canonical := sha256.Sum256([]byte(strings.Join(append(lines, "", headers, r.Header.Get("X-Amz-Content-Sha256")), "\n")))
+	canonical := sha256.Sum256([]byte(strings.Join(append(lines, "", headers, payload), "\n")))
 	key := []byte("AWS4" + secret)
-	for _, text := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", r.Header.Get("X-Amz-Date"), scope, canonical)) {
+	for _, text := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", date, scope, canonical)) {
 		mac := hmac.New(sha256.New, key)
 		mac.Write([]byte(text))
 		key = mac.Sum(nil)

@@ -80,6 +80,16 @@ func (b *R2) Corrupt(key string) {
 	b.objects[key] = data
 }
 
+// Put stores an object.
+func (b *R2) Put(key string, data []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.objects == nil {
+		b.objects, b.uploads = map[string][]byte{}, map[string]map[int][]byte{}
+	}
+	b.objects[key] = data
+}
+
 // Remove deletes an object, as its owner could in Cloudflare's dashboard.
 func (b *R2) Remove(key string) {
 	b.mu.Lock()

@@ -1,6 +1,7 @@
 package comfyui
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -15,22 +16,38 @@ import (
 // modelEndings are those of files that ComfyUI lists as models.
 var modelEndings = []string{".ckpt", ".pt", ".pt2", ".bin", ".pth", ".safetensors", ".pkl", ".sft"}
 
-// ModelFolders lists what lies in dir: ComfyUI's folder name -> the folders.
+// ModelFolders lists what lies in dir: ComfyUI's folder name -> the folders. Those in v1's layout come last.
 func ModelFolders(dir string) (map[string][]string, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, fmt.Errorf("could not read the models folder: %w", err)
-	}
 	out := map[string][]string{}
-	for _, e := range entries {
-		info, err := os.Stat(filepath.Join(dir, e.Name())) // links count as what they lead to
-		if err != nil || !info.IsDir() || strings.HasPrefix(e.Name(), ".") {
-			continue
+	for _, below := range workflow.ModelRoots([]string{""}) {
+		entries, err := os.ReadDir(filepath.Join(dir, below))
+		if err != nil && below == "" {
+			return nil, fmt.Errorf("could not read the models folder: %w", err)
 		}
-		key := workflow.ModelKind(e.Name())
-		out[key] = append(out[key], e.Name())
+		for _, e := range entries {
+			name := filepath.Join(below, e.Name())
+			info, err := os.Stat(filepath.Join(dir, name)) // links count as what they lead to
+			if err != nil || !info.IsDir() || strings.HasPrefix(e.Name(), ".") || workflow.IsV1Folder(e.Name()) {
+				continue
+			}
+			key := workflow.ModelKind(e.Name())
+			out[key] = append(out[key], name)
+		}
 	}
 	return out, nil
+}
+
+// searchOrder adds the folders of a kind that may be created later, by a download or by hand, and
+// sorts them as the model library does.
+func searchOrder(kind string, existing []string, hasV1Layout bool) []string {
+	all := append(existing, kind)
+	if hasV1Layout {
+		all = append(all, filepath.Join(workflow.V1SharedModels, kind))
+	}
+	slices.SortFunc(all, func(a, b string) int {
+		return cmp.Or(cmp.Compare(strings.Count(a, "/"), strings.Count(b, "/")), cmp.Compare(a, b))
+	})
+	return slices.Compact(all)
 }
 
 // modelPaths writes extra_model_paths.yaml for the folders. Texts are written
@@ -53,8 +70,9 @@ func modelPaths(datasetDir string, dirs []string) ([]byte, error) {
 				folders[key] = []string{key}
 			}
 		}
+		_, err = os.Stat(filepath.Join(dir, workflow.V1SharedModels))
 		for _, key := range sorted(folders) {
-			fmt.Fprintf(&b, "  %s: %s\n", quote(key), quote(strings.Join(folders[key], "\n")))
+			fmt.Fprintf(&b, "  %s: %s\n", quote(key), quote(strings.Join(searchOrder(key, folders[key], err == nil), "\n")))
 		}
 	}
 	return []byte(b.String()), nil

@@ -148,6 +148,10 @@ func (p *Process) workspacePaths() []byte {
 		}
 		folders[kind] = append(folders[kind], folder)
 	}
+	present, _ := ModelFolders(filepath.Join(p.cfg.Dir, "models")) // The folder is optional.
+	for kind := range folders {
+		folders[kind] = append(folders[kind], slices.DeleteFunc(present[kind], func(name string) bool { return filepath.Dir(name) != workflow.V1SharedModels })...)
+	}
 	text := fmt.Appendf(nil, "comfyume_installed:\n  base_path: %s\n", quote(filepath.Join(p.cfg.Dir, "models")))
 	for _, kind := range sorted(folders) {
 		text = fmt.Appendf(text, "  %s: %s\n", quote(kind), quote(strings.Join(folders[kind], "\n")))
@@ -216,7 +220,7 @@ func (p *Process) access() *sandbox.Access {
 			a.Read = append(a.Read, program, filepath.Dir(filepath.Dir(program))) // its environment, and the installation behind it
 		}
 	}
-	for _, dir := range slices.Concat(c.ModelDirs, []string{filepath.Join(c.Dir, "models"), filepath.Join(c.Dir, "custom_nodes")}) {
+	for _, dir := range slices.Concat(workflow.ModelRoots(c.ModelDirs), []string{filepath.Join(c.Dir, "models"), filepath.Join(c.Dir, "custom_nodes")}) {
 		a.Read = append(a.Read, linksIn(dir)...)
 	}
 	a.Read = append(a.Read, filepath.Join(c.Dir, "models"), filepath.Join(c.Dir, "custom_nodes"))

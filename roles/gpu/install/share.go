@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/klauspost/compress/zstd"
 )
@@ -76,6 +77,9 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 	for _, p := range parts {
 		_ = os.Remove(p) // of a machine that was killed; one that still writes it gives up at the end
 	}
+	if !folder.HasRoom(in.Share, treeSize(dir)) {
+		return errors.New("the shared volume is nearly full")
+	}
 	_ = os.Mkdir(filepath.Dir(to), 0o755) // else the file is refused
 	f, err := os.CreateTemp(filepath.Dir(to), filepath.Base(to)+".*.part")
 	if err != nil {
@@ -93,6 +97,17 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 		return fmt.Errorf("could not archive %s: %w", dir, err)
 	}
 	return os.Rename(f.Name(), to)
+}
+
+// treeSize adds up the readable files below dir.
+func treeSize(dir string) (size int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error { // The function never fails.
+		if err == nil {
+			size += info.Size()
+		}
+		return nil
+	})
+	return size
 }
 
 // ignoreChangedFiles drops GNU tar's exit status 1, which means that the archive is complete but a

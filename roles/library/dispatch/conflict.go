@@ -36,7 +36,7 @@ func (w World) conflict(row catalogue.Model, holdings []catalogue.Holding) (word
 	case catalogue.Unproven:
 		return fmt.Sprintf("the template %s has a different link for this name, and no checksum shows yet that it is the same file", c.Templates[0]), links + cure.AwaitComparison.Say()
 	case catalogue.WithCopy:
-		if row.Link == "" && !row.Kept {
+		if row.Link == "" && !row.Kept && !row.UsesBucket() {
 			return "the copy on " + machines + " is not the expected file", cure.LinkOrAccept.Say(id, id)
 		}
 		return "the copy on " + machines + " is not the expected file", cure.FetchOrAccept.Say(id, id)

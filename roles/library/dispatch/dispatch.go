@@ -8,6 +8,7 @@
 //	confirm.go   checking that a requested file is still on disk
 //	problems.go  each model's conditions    access.go    tokens and licences
 //	summary.go   a model's row on the dashboard
+//	volume.go    the shared volume          bucket.go    the model bucket
 package dispatch
 
 import (
@@ -47,6 +48,11 @@ type World struct {
 	Site     func(link string) hub.Site // may be nil
 
 	Templates []status.Template // if known, they decide how serious a model's problem is
+
+	VolumeID  string // of the shared volume in the renting settings, if any
+	Rented    map[cluster.NodeID]bool
+	Bucket    Bucket
+	OldFormat bool // the data format is below catalogue.VolumeLevel
 }
 
 // NeedsToken reports whether a model's only source is gated, and the server's token has not opened it.
@@ -62,6 +68,7 @@ func (w World) hasToken(row catalogue.Model) bool {
 type Dispatcher struct {
 	mu       sync.Mutex
 	since    time.Time // of the first report
+	recorded time.Time // when the volume last went into the table
 	machines map[cluster.NodeID]*machine
 }
 
@@ -73,6 +80,10 @@ type machine struct {
 	heard   time.Time
 	changed time.Time // its holding
 	noted   time.Time // its holding last went into the table
+
+	readsBucket bool             // see library.Report
+	failed      []catalogue.Copy // as reported; the holding adds tooLarge
+	tooLarge    []catalogue.ID
 
 	removing    map[catalogue.ID]catalogue.Copy // see Removing
 	unconfirmed map[catalogue.ID]bool           // see Confirm
@@ -109,31 +120,36 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 		if !slices.Equal(m.Copies, r.Holding.Copies) {
 			m.changed = time.Now()
 		}
-		m.Holding, d.machines[node] = *r.Holding, m
+		m.Holding, m.failed, d.machines[node] = *r.Holding, r.Holding.Failed, m
 	}
 	if m == nil {
 		return library.Orders{Again: true}, nil
 	}
 	m.Node, m.heard, m.fetches = node, time.Now(), map[catalogue.ID]library.Progress{}
-	m.paused = r.Paused
+	m.paused, m.readsBucket = r.Paused, r.ReadsBucket
+	m.Volume = catalogue.Volume{Capacity: max(r.Volume.Capacity, 0), Spare: max(r.Volume.Spare, -catalogue.MaxSize)}
 	m.noteScan(r)
 	for _, p := range r.Fetches {
 		p.Size = min(max(p.Size, 0), catalogue.MaxSize)
 		p.Have, p.Speed = min(max(p.Have, 0), p.Size), min(max(p.Speed, 0), catalogue.MaxSize)
+		p.BucketTrouble = catalogue.Trouble(cluster.Plain(string(p.BucketTrouble), 20))
 		m.fetches[p.ID] = p
 	}
-	o := library.Orders{Rate: w.Terms().Rate, Fetch: d.fetches(w, m), Rescan: m.rescan}
+	lacking := w.lacks(m)
+	for i, row := range lacking {
+		lacking[i] = d.withBucket(w, row)
+	}
+	m.checkSpace(lacking)
+	o := library.Orders{Rate: w.Terms().Rate, Fetch: d.fetches(w, m, lacking), Rescan: m.rescan}
+	d.orderChecks(w, m, lacking, &o)
 	for _, c := range m.Copies {
 		row := w.Model(c.ID)
 		shared := c.SHA256 != "" && slices.ContainsFunc(o.Fetch, func(f library.Fetch) bool { return f.SHA256 == c.SHA256 }) // it is copied first
-		if m.removal(w, row, c) == removeNow || c.Owner != "" && row.Version == 0 && !shared {
+		if m.removal(w, row, c) == removeNow || w.mountsVolume(m) && w.isRemovedFromVolume(row, c) || c.Owner != "" && row.Version == 0 && !shared {
 			o.Remove = append(o.Remove, c.ID)
 		}
 		if row.Judge(c) != c.Trouble {
 			o.Wrong = append(o.Wrong, c)
-		}
-		if unread(row, c) {
-			o.Verify = append(o.Verify, catalogue.Copy{ID: c.ID, Verified: row.Verify})
 		}
 	}
 	return o, nil
@@ -141,23 +157,27 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 
 // OrderedFromLink reports whether a machine's current orders are to download a model from its link.
 func (d *Dispatcher) OrderedFromLink(node cluster.NodeID, id catalogue.ID) bool {
+	return d.OrderedFrom(node, id) == library.Outside
+}
+
+// OrderedFrom returns the source from which a machine is now to download a model, or "".
+func (d *Dispatcher) OrderedFrom(node cluster.NodeID, id catalogue.ID) cluster.NodeID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	m := d.machines[node]
-	return m != nil && time.Since(m.heard) <= goneAfter && m.ordered[id] == library.Outside
+	if m := d.machines[node]; m != nil && time.Since(m.heard) <= goneAfter {
+		return m.ordered[id]
+	}
+	return ""
 }
 
 func unread(row catalogue.Model, c catalogue.Copy) bool {
 	return c.SHA256 == "" && c.Trouble == "" || c.SHA256 != "" && row.Verify != 0 && c.Verified != row.Verify
 }
 
-// needsDownload reports whether another copy of the file would fix a problem.
-func needsDownload(t catalogue.Trouble) bool { return t != "" && t != catalogue.NoPermission }
-
 // lacks are the wanted models of which a machine has no good copy, the most urgent first.
 func (w World) lacks(m *machine) (out []catalogue.Model) {
 	for _, row := range w.Models() {
-		if c, has := m.Copy(row.ID); row.Wanted != 0 && (!has || needsDownload(row.Judge(c))) {
+		if c, has := m.Copy(row.ID); row.Wanted != 0 && (!has || row.Judge(c).NeedsDownload()) && !row.AwaitsConsent(c) {
 			out = append(out, row)
 		}
 	}
@@ -176,11 +196,11 @@ func (w World) lacks(m *machine) (out []catalogue.Model) {
 	return out
 }
 
-func (d *Dispatcher) fetches(w World, m *machine) (out []library.Fetch) {
+func (d *Dispatcher) fetches(w World, m *machine, lacking []catalogue.Model) (out []library.Fetch) {
 	ordered, theirs := map[catalogue.ID]cluster.NodeID{}, false
-	for _, row := range w.lacks(m) {
-		f := library.Fetch{ID: row.ID, Try: row.Wanted}
-		if len(ordered) < atOnce && !w.Drained[m.Node] && !m.paused {
+	for _, row := range lacking {
+		f := library.Fetch{ID: row.ID, Try: row.Wanted, Replace: row.Replace}
+		if len(ordered) < atOnce && !w.Drained[m.Node] && !m.paused && !slices.Contains(m.tooLarge, row.ID) {
 			f.From = d.source(w, m, row)
 		}
 		if f.From == library.Outside && row.Owner != "" { // a participant's link may send a byte a minute
@@ -192,8 +212,11 @@ func (d *Dispatcher) fetches(w World, m *machine) (out []library.Fetch) {
 		if f.From != "" {
 			f.Size, f.SHA256, f.Verify, ordered[row.ID] = row.Size, row.SHA256, row.Verify, f.From
 		}
-		if f.From == library.Outside {
+		switch f.From {
+		case library.Outside:
 			f.Link = hub.LinkOf(row)
+		case library.Bucket:
+			f.Size, f.Link = row.Bucket.Size, hub.Link{URL: w.Bucket.Endpoint, Near: true}
 		}
 		out = append(out, f)
 	}
@@ -204,7 +227,14 @@ func (d *Dispatcher) fetches(w World, m *machine) (out []library.Fetch) {
 // source is from where a machine gets a model now, "" if it has to wait.
 func (d *Dispatcher) source(w World, m *machine, row catalogue.Model) cluster.NodeID {
 	mine := m.fetches[row.ID]
+	if mine.From == "" && slices.ContainsFunc(m.Copies, func(c catalogue.Copy) bool { return mayBeOriginal(row, c) }) {
+		return ""
+	}
 	inside := d.holders(w, m, row)
+	useBucket := m.readsBucket && row.UsesBucket() && w.Bucket.Files != nil
+	if useBucket { // after its own disk, but before other machines, which may be far away
+		inside = slices.Insert(inside, slices.Index(inside, m.Node)+1, library.Bucket)
+	}
 	if row.Kept {
 		inside = append(inside, w.Keepers...)
 	}
@@ -224,7 +254,8 @@ func (d *Dispatcher) source(w World, m *machine, row catalogue.Model) cluster.No
 	}
 	all := inside
 	taken = taken && m.ordered[row.ID] != library.Outside
-	if !taken && row.Link != "" && (mine.From == library.Outside || time.Since(d.since) >= gather) {
+	linkWaits := time.Since(d.since) < gather || w.Bucket.isLoading() || useBucket && row.Licence.Gated && row.Size == 0
+	if !taken && row.Link != "" && (mine.From == library.Outside || !linkWaits) {
 		all = append(all, library.Outside)
 	}
 	if mine.Try == row.Wanted {

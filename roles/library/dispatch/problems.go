@@ -6,8 +6,10 @@ import (
 	"path"
 	"slices"
 
+	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -44,7 +46,7 @@ func Conflicts(w World) []status.Problem {
 func (w World) byModel(holdings []catalogue.Holding) map[catalogue.ID][]catalogue.Holding {
 	held := map[catalogue.ID][]catalogue.Holding{}
 	for _, h := range holdings {
-		if w.Offline[h.Node] || w.Names[h.Node] == "" {
+		if w.Offline[h.Node] || w.Names[h.Node] == "" && h.Node != catalogue.SharedVolume {
 			continue
 		}
 		for i, c := range h.Copies {
@@ -119,12 +121,15 @@ func (w World) problems(row catalogue.Model, held []catalogue.Holding, u usage) 
 	for _, h := range held {
 		// A participant sees the problems with their own file or link.
 		if t := h.Failure(row.ID); t != "" && row.Wanted != 0 && (row.Owner == "" || t.Passes()) {
-			add(w.downloadProblem(row, w.Names[h.Node], t, blocks))
+			add(w.downloadProblem(row, h.Node, t, blocks))
 		}
-		if c, has := h.Copy(row.ID); has && row.Owner == "" {
-			if t := row.Judge(c); t == catalogue.NoPermission || t != "" && row.Wanted == 0 {
-				add(w.copyProblem(row, w.Names[h.Node], t, blocks))
-			}
+		c, has := h.Copy(row.ID)
+		switch t, recorded := row.Judge(c), h.Node == catalogue.SharedVolume; {
+		case !has || row.Owner != "" || recorded && (row.Version == 0 || slices.Contains(row.Remove, h.Node)):
+		case row.AwaitsConsent(c) && t != catalogue.Unreadable:
+			add(originalProblem(row, c, blocks))
+		case !recorded && (t == catalogue.NoPermission || t != "" && row.Wanted == 0 || row.AwaitsConsent(c)):
+			add(w.copyProblem(row, w.Names[h.Node], t, blocks))
 		}
 	}
 	switch {
@@ -145,12 +150,14 @@ func (w World) problems(row catalogue.Model, held []catalogue.Holding, u usage) 
 	return out
 }
 
-func (w World) downloadProblem(row catalogue.Model, machine string, t catalogue.Trouble, blocks bool) status.Problem {
-	cause := condition.ModelDownloadFailed
+func (w World) downloadProblem(row catalogue.Model, node cluster.NodeID, t catalogue.Trouble, blocks bool) status.Problem {
+	cause, machine, holding := condition.ModelDownloadFailed, w.Names[node], w.Holding(node)
 	a := condition.Args{Detail: fmt.Sprintf("machine %s cannot download %q: %s", machine, row.Name, t.Error()), Cure: w.cureOf(row, t)}
 	switch {
 	case t == catalogue.Gated && w.siteOf(row).Service != "":
 		return w.accessProblem(row, blocks)
+	case t == catalogue.DiskFull && row.Owner == "" && holding.Volume.Capacity > 0 && w.Shortfall(holding) > 0:
+		cause, a.Value = condition.ModelVolumeFull, humanize.Bytes(uint64(w.Shortfall(holding)))
 	case t == catalogue.DiskFull:
 		cause, a.Node = condition.ModelDiskFull, machine
 	case t == catalogue.Unwritable:
@@ -172,4 +179,13 @@ func (w World) copyProblem(row catalogue.Model, machine string, t catalogue.Trou
 	}
 	detail := fmt.Sprintf("jobs cannot use %q on %s: %s", row.Name, machine, t.Error())
 	return kindOf(cause, blocks).New(about(row, condition.Args{Node: machine, Detail: detail, Cure: w.cureOf(row, t)}))
+}
+
+func originalProblem(row catalogue.Model, c catalogue.Copy, blocks bool) status.Problem {
+	why := row.Judge(c).Error()
+	if have, want := humanize.Bytes(uint64(c.Size)), humanize.Bytes(uint64(row.Size)); row.Size > 0 && have != want {
+		why += fmt.Sprintf(" (%s instead of %s)", have, want)
+	}
+	detail := fmt.Sprintf("jobs cannot use the existing file %q: %s", row.Name, why)
+	return kindOf(condition.ModelOriginalUnusable, blocks).New(about(row, condition.Args{Value: why, Detail: detail}))
 }

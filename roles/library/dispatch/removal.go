@@ -39,15 +39,8 @@ func (m *machine) meant(w World, id catalogue.ID) (c catalogue.Copy, live, ok bo
 	if c, ok := m.removing[id]; ok {
 		return c, true, true
 	}
-	c, ok = w.holding(m.Node).Copy(id)
+	c, ok = w.Holding(m.Node).Copy(id)
 	return c, false, ok
-}
-
-func (w World) holding(n cluster.NodeID) catalogue.Holding {
-	if i := slices.IndexFunc(w.Holdings(), func(h catalogue.Holding) bool { return h.Node == n }); i >= 0 {
-		return w.Holdings()[i]
-	}
-	return catalogue.Holding{Node: n}
 }
 
 // removal compares a machine's copy with the one that was meant. The lock is held.
@@ -59,7 +52,7 @@ func (m *machine) removal(w World, row catalogue.Model, now catalogue.Copy) remo
 	switch {
 	case !ok || now.Size != was.Size:
 		return otherFile
-	case was.SHA256 != "" && now.SHA256 == "" && !needsDownload(now.Trouble):
+	case was.SHA256 != "" && now.SHA256 == "" && !now.Trouble.NeedsDownload():
 		return awaitChecksum
 	case was.SHA256 != "" && now.SHA256 == was.SHA256:
 		return removeNow
@@ -68,7 +61,7 @@ func (m *machine) removal(w World, row catalogue.Model, now catalogue.Copy) remo
 	case live: // It had no checksum yet. From now on it may have one.
 		m.removing[row.ID] = now
 		return removeNow
-	case needsDownload(was.Trouble) && was.Trouble != catalogue.Unreadable && now.Trouble == was.Trouble: // never gets a checksum
+	case was.Trouble.NeedsDownload() && was.Trouble != catalogue.Unreadable && now.Trouble == was.Trouble: // never gets a checksum
 		return removeNow
 	}
 	return otherFile
@@ -92,6 +85,9 @@ func (m *machine) forTable(w World) catalogue.Holding {
 		case ok && m.paused && len(h.Copies) < catalogue.MaxCopies: // its folder is not mounted yet
 			h.Copies = append(h.Copies, was)
 		}
+	}
+	if w.OldFormat {
+		return h.WithoutVolume()
 	}
 	return h
 }

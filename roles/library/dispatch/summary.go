@@ -35,6 +35,12 @@ func (w World) summarise(m *status.Model, row catalogue.Model, held []catalogue.
 	switch problems := w.problems(row, held, u); {
 	case len(problems) > 0:
 		m.Summary, m.Problem = problems[0].Summary, &problems[0]
+	case m.State == status.ModelMissing && m.OnVolume && row.Replace:
+		m.Summary = "Will be replaced when a GPU machine next mounts the shared volume."
+	case m.State == status.ModelMissing && m.OnVolume:
+		m.Summary = "Stored on the shared volume."
+	case m.State == status.ModelRemoving && m.Copies[0].Node == catalogue.SharedVolume:
+		m.Summary = "Will be deleted when a GPU machine next mounts the shared volume."
 	case len(machines) > 0 && summaries[m.State] != "":
 		m.Summary = fmt.Sprintf(summaries[m.State], english.WordSeries(machines, "and"))
 	case m.Wanted != 0:

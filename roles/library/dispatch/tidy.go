@@ -21,13 +21,25 @@ func (d *Dispatcher) Tidy(w World) (out []cluster.Command) {
 		removed := slices.ContainsFunc(w.Models(), func(row catalogue.Model) bool {
 			return slices.Contains(row.Remove, m.Node) && !has(now, row.ID)
 		})
-		if (removed || !now.Equal(w.holding(m.Node))) && w.Names[m.Node] != "" && time.Since(m.noted) > time.Duration(len(m.Copies))*eachCopy {
+		if (removed || !now.Equal(w.Holding(m.Node))) && w.Names[m.Node] != "" && time.Since(m.noted) > time.Duration(len(m.Copies))*eachCopy {
 			m.noted = time.Now()
 			out = append(out, &catalogue.Hold{Holding: now})
 		}
 	}
+	if time.Since(d.recorded) > time.Duration(len(w.Holding(catalogue.SharedVolume).Copies))*eachCopy {
+		if cmd := d.recordVolume(w); cmd != nil {
+			d.recorded, out = time.Now(), append(out, cmd)
+		}
+	}
 	for _, row := range w.Models() {
-		if standing := d.standing(w, row); len(standing) < len(row.Remove) {
+		next := d.withBucket(w, row)
+		if row.Replace { // Consent is for one replacement.
+			valid, unusable := d.countOriginals(w, row)
+			next.Replace = row.Wanted != 0 && (valid == 0 || unusable > 0)
+		}
+		if (next.Bucket != row.Bucket || next.Replace != row.Replace) && !w.OldFormat {
+			out = append(out, &catalogue.Put{Model: next})
+		} else if standing := d.standing(w, row); len(standing) < len(row.Remove) {
 			row.Remove = standing
 			out = append(out, &catalogue.Put{Model: row})
 		} else if c, ok := d.agreed(w, row); ok && (row.SHA256 == "" && row.Inert() || row.SHA256 == c.SHA256) {
@@ -74,7 +86,7 @@ func (d *Dispatcher) holdings(w World) (out []catalogue.Holding) {
 		}
 	}
 	for _, h := range w.Holdings() {
-		if d.machines[h.Node] == nil {
+		if d.machines[h.Node] == nil && (h.Node != catalogue.SharedVolume || d.volumeReporter(w) == nil) {
 			out = append(out, h)
 		}
 	}

@@ -34,9 +34,12 @@ func (d *Dispatcher) View(w World) []status.Model {
 			ids[c.ID] = true
 		}
 	}
+	for id := range w.Bucket.Files {
+		ids[id] = true
+	}
 	out, held := []status.Model{}, w.byModel(holdings)
 	for id := range ids {
-		row := w.Model(id)
+		row := d.withBucket(w, w.Model(id))
 		m := d.shown(w, row, holdings)
 		w.summarise(&m, row, held[id])
 		out = append(out, m)
@@ -51,7 +54,11 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 		if c, advice := d.copyAt(w, row, h); c.State != "" {
 			m.Copies, m.Cure, m.Size = append(m.Copies, c), cmp.Or(m.Cure, advice), cmp.Or(m.Size, c.Size)
 		}
+		c, _ := h.Copy(row.ID)
+		m.OnVolume = m.OnVolume || c.Protected && h.Volume.Capacity > 0
+		m.NeedsConsent = m.NeedsConsent || row.AwaitsConsent(c) && !w.Offline[h.Node]
 	}
+	m.Size, m.InBucket, m.BucketNote = cmp.Or(m.Size, row.Bucket.Size), row.UsesBucket(), w.bucketNote(row)
 	slices.SortStableFunc(m.Copies, func(a, b status.ModelCopy) int {
 		return cmp.Or(slices.Index(byWeight, a.State)-slices.Index(byWeight, b.State), cmp.Compare(a.Name, b.Name))
 	})
@@ -67,7 +74,7 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	}
 	if m.State == status.ModelMissing && m.NeedsLink {
 		m.Words, m.Cure = "not on any machine (no download link)", cure.GiveLink.Say(m.Key)
-	} else if m.State == status.ModelMissing && row.Wanted != 0 {
+	} else if m.State == status.ModelMissing && row.Wanted != 0 && !m.OnVolume {
 		m.Words = "will be downloaded when a GPU machine that stores models connects"
 		for _, o := range d.here() {
 			if w.Drained[o.Node] {
@@ -104,7 +111,9 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 	m, wrong := d.machines[h.Node], row.Judge(c)
 	out = status.ModelCopy{Node: h.Node, Name: w.Names[h.Node], SHA256: c.SHA256, Size: c.Size}
 	switch {
-	case m != nil && row.Wanted != 0 && !w.Drained[h.Node] && (!there || needsDownload(wrong)):
+	case there && h.Node == catalogue.SharedVolume:
+		return recordedCopy(row, c)
+	case m != nil && row.Wanted != 0 && !w.Drained[h.Node] && (!there || wrong.NeedsDownload()) && !row.AwaitsConsent(c):
 		return d.coming(w, row, m, out)
 	case !there:
 	case m == nil && slices.Contains(row.Remove, h.Node):
@@ -115,6 +124,10 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 		out.State, out.Words = status.ModelRemoving, "will be deleted if its checksum shows that it is still the same file"
 	case m.removal(w, row, c) == removeNow:
 		out.State, out.Words = status.ModelRemoving, "being removed; if this takes too long, check that the agent can write to the models folder"
+	case row.AwaitsConsent(c) && wrong != catalogue.Unreadable:
+		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cure.ReplaceOriginal.Say(row.String())
+	case isWithheld(row, c):
+		out.State, out.Words = status.ModelChecking, "verifying checksum before its first use"
 	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable || wrong == catalogue.NoPermission):
 		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), w.cureOf(row, wrong)
 	case unread(row, c):
@@ -146,8 +159,11 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 		out.State, out.Words = status.ModelWaiting, "waiting for the models folder to become available"
 	case p.Size > 0 && failure == "":
 		from := w.Names[p.From]
-		if p.From == library.Outside {
+		switch p.From {
+		case library.Outside:
 			from = "the download link"
+		case library.Bucket:
+			from = "the model bucket"
 		}
 		out.State, out.Size, out.Have, out.Speed = status.ModelComing, p.Size, p.Have, p.Speed
 		out.Words = fmt.Sprintf("%d%% downloaded from %s", 100*p.Have/p.Size, from)
@@ -155,12 +171,15 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 			out.Left = min((p.Size-p.Have)/p.Speed+1, 1e7)
 			out.Words += fmt.Sprintf(", %s/s, %s left", humanize.Bytes(uint64(p.Speed)), time.Duration(out.Left)*time.Second)
 		}
+	case slices.Contains(m.tooLarge, row.ID):
+		out.Words = fmt.Sprintf("%s (%s needs %s more)", failure.Error(), volumeName, humanize.Bytes(uint64(w.Shortfall(m.Holding))))
+		advice = w.cureOf(row, catalogue.DiskFull)
 	case failure != "" && p.Try == row.Wanted && (m.ordered[row.ID] == "" || failure.Passes()):
 		out.Words, advice = failure.Error(), w.cureOf(row, failure)
 		out.Retrying = failure.Passes() && failure != catalogue.DiskFull && failure != catalogue.Unwritable
 	case len(sums) > 1 && !sums[""]:
 		out.Words, advice = "other machines have conflicting files with this name", cure.GiveDigest.Say(row.String())
-	case len(sums) == 0 && row.Link == "" && !row.Kept && len(d.holders(w, m, row)) == 0:
+	case len(sums) == 0 && row.Link == "" && !row.Kept && (!row.UsesBucket() || !m.readsBucket) && len(d.holders(w, m, row)) == 0:
 		out.Words, advice = "no download link for this model, and no online machine has a copy", w.cureOf(row, catalogue.NoFile)
 	default:
 		out.State, out.Words = status.ModelWaiting, "queued for download"
@@ -181,7 +200,7 @@ func (w World) cureOf(row catalogue.Model, t catalogue.Trouble) string {
 		return cure.MountModels.Say()
 	case t.Passes():
 		return cure.ModelRetried.Say()
-	case row.Link == "" || row.Wanted != 0:
+	case row.Link == "" && !row.UsesBucket() || row.Wanted != 0:
 		return cure.GiveLink.Say(id)
 	case t == catalogue.WrongDigest:
 		return cure.FetchOrAccept.Say(id, id)

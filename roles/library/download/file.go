@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/folder"
 )
 
 // Ending is that of a file which is still coming. ComfyUI does not list it.
@@ -93,13 +94,9 @@ func lock(f *os.File) bool {
 	return err == nil && gone == nil && os.SameFile(ours, named)
 }
 
-// reserve leaves a tenth of the disk, or 20 GB of a large one: results and the agent may lie there too.
 func (f *File) reserve() error {
-	var s syscall.Statfs_t
-	if err := syscall.Fstatfs(int(f.data.Fd()), &s); err == nil && s.Blocks > 0 {
-		if block := uint64(s.Bsize); s.Bavail*block < uint64(f.size)+min(s.Blocks*block/10, 20e9) {
-			return catalogue.DiskFull
-		}
+	if !folder.HasRoom(f.data.Name(), f.size) {
+		return catalogue.DiskFull
 	}
 	return allocate(f.data, f.size)
 }

@@ -34,7 +34,7 @@ const group = (name, list) =>
 const onRequest = (name, list) => group(name, list).map((c) => ({ ...c, later: true }));
 
 const pageTerms = { checklist: "setup checklist", storage: "free space now full delete files" };
-const connectionTerms = { backups: "R2 bucket recovery kit restore", verda: "rent GPU keys", huggingface: "token gated", civitai: "token gated", notifications: "email ntfy alerts" };
+const connectionTerms = { backups: "R2 bucket recovery kit restore", verda: "rent GPU keys", huggingface: "token gated", civitai: "token gated", "model-bucket": "R2 S3 vault", notifications: "email ntfy alerts" };
 
 export const commands = () => [
   ...group("Needs attention", needs(view, now()).filter((n) => n.user).map((n) => [n.icon, `${n.who} ${n.short}`, () => openPerson(n.user)])),

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -216,6 +217,9 @@ func (c *Controller) spaceProblems(s operations.RentingSettings, a *account) []s
 	place, have, need, kind := "each machine's disk", c.diskGB(s), space.DiskGB(), condition.DryRunSmallDisk
 	if s.Volume != "" {
 		share, _ := a.volume(s.Volume)
+		if recorded := c.Catalogue().Holding(catalogue.SharedVolume); recorded.Volume.ID == s.Volume {
+			return c.freeSpaceProblems(recorded, share.Name, int64(share.GB))
+		}
 		place, have, need, kind = "the shared volume "+share.Name, int64(share.GB), space.VolumeGB(), condition.DryRunSmallVolume
 	}
 	if have == 0 || have >= need {
@@ -223,6 +227,18 @@ func (c *Controller) spaceProblems(s operations.RentingSettings, a *account) []s
 	}
 	return []status.Problem{kind.New(condition.Args{
 		Detail: fmt.Sprintf("%s has %d GB, but %s need %d GB, including software and free space", place, have, space, need),
+	})}
+}
+
+// freeSpaceProblems uses the files and free space that the last machine found on the shared volume.
+func (c *Controller) freeSpaceProblems(recorded catalogue.Holding, name string, sizeGB int64) []status.Problem {
+	recorded.Volume.Spare += max(sizeGB*1e9-recorded.Volume.Capacity, 0) // It may have been enlarged since.
+	missing := c.Catalogue().Shortfall(recorded)
+	if missing == 0 {
+		return nil
+	}
+	return []status.Problem{condition.DryRunSmallVolume.New(condition.Args{
+		Detail: fmt.Sprintf("the shared volume %s needs %d GB more free space for the missing models, going by when it was last mounted", name, (missing+1e9-1)/1e9),
 	})}
 }
 

@@ -83,11 +83,7 @@ func (c *Controller) diagnose(o *observation, f *policy.Forecast) []policy.Told 
 		if len(m.Ready()) == 0 {
 			continue
 		}
-		var holding catalogue.Holding
-		if i := slices.IndexFunc(table.Holdings(), func(h catalogue.Holding) bool { return h.Node == m.ID }); i >= 0 {
-			holding = table.Holdings()[i]
-		}
-		ready = append(ready, holding)
+		ready = append(ready, table.Holding(m.ID))
 	}
 	known := map[string]policy.ObstacleKind{}
 	for i, models := range f.Awaited {
@@ -112,7 +108,9 @@ func (c *Controller) diagnose(o *observation, f *policy.Forecast) []policy.Told 
 func diagnoseModel(table *catalogue.Table, ready []catalogue.Holding, inJobs string) policy.ObstacleKind {
 	for _, row := range table.Models() {
 		if row.Wanted != 0 && row.Matches(inJobs) {
-			return diagnoseDownload(row, ready, row.NeedsLink(table.Holdings()))
+			// A machine that lacks the model can't download it from a volume that nothing has mounted.
+			machines := slices.DeleteFunc(slices.Clone(table.Holdings()), func(h catalogue.Holding) bool { return h.Node == catalogue.SharedVolume })
+			return diagnoseDownload(row, ready, row.NeedsLink(machines))
 		}
 	}
 	for _, h := range ready {
@@ -134,7 +132,7 @@ func diagnoseDownload(row catalogue.Model, ready []catalogue.Holding, needsLink 
 	for _, h := range ready {
 		file, _ := h.Copy(row.ID)
 		switch failure := h.Failure(row.ID); {
-		case file.Trouble == catalogue.NoPermission:
+		case file.Trouble == catalogue.NoPermission || row.AwaitsConsent(file):
 			kind = policy.ModelUnusable
 		case needsLink:
 			kind = policy.ModelUnlinked

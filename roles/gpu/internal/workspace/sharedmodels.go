@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/private"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
 const (
@@ -33,7 +34,7 @@ func (r *run) listSharedModels() sharedModels {
 	if !r.hasPacks() {
 		skipped = ModelFolders() // ComfyUI finds these through its list of model folders.
 	}
-	for _, dir := range slices.Compact(append([]string{filepath.Join(r.Dir, "models")}, r.ModelDirs...)) {
+	for _, dir := range workflow.ModelRoots(slices.Compact(append([]string{filepath.Join(r.Dir, "models")}, r.ModelDirs...))) {
 		found.add(dir, ".", skipped, nil)
 	}
 	return found
@@ -56,7 +57,7 @@ func (s sharedModels) add(dir, folder string, skipped []string, parents []fs.Fil
 	entries, _ := os.ReadDir(dir) // ComfyUI could not read it either.
 	for _, entry := range entries {
 		name, from, kind := path.Join(folder, entry.Name()), filepath.Join(dir, entry.Name()), entry.Type()
-		if len(s) >= maxSharedModels || slices.Contains(skipped, name) || !isSharedName(entry.Name()) {
+		if len(s) >= maxSharedModels || slices.Contains(skipped, name) || workflow.IsV1Folder(name) || !isSharedName(entry.Name()) {
 			continue
 		}
 		if kind == fs.ModeSymlink {

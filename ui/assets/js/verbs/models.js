@@ -73,9 +73,23 @@ export const share = one("share", (name) => `Shared ${name} with everyone.`);
 export const prefetch = can((name) => downloadOrAsk({ verb: "prefetch", names: [name] }, `the models for ${workflowTitle(view, name)}`));
 export const prefetchAll = can(() => downloadOrAsk({ verb: "prefetch" }, "the template models"));
 
+const replacing = "A corrupt or incomplete file is overwritten. A valid file is kept beside the new one, with .replaced added to its name.";
+
+export const replaceModel = can((m) => dialog({
+  title: `Replace ${m.name}?`, yes: "Replace file", danger: true,
+  body: [el("p", "A new download will take the place of your file, also for other programs that use it."), el("p", replacing)],
+  do: async () => {
+    await fetchModel(m);
+    return true;
+  },
+}));
+
 export const remove = can((m) => dialog({
   title: `Remove ${m.name}?`, yes: "Remove", danger: true,
-  body: [el("p", "The file will be deleted from every GPU machine."), el("p", m.breaks || "No template or recent job uses it.")],
+  body: [
+    el("p", `The file will be deleted from every GPU machine${m.on_volume ? " and from your shared volume, where other programs may use it" : ""}.`),
+    el("p", m.breaks || "No template or recent job uses it."), m.in_bucket && el("p", "The copy in your model bucket stays."),
+  ],
   do: () => send("rm", { names: [m.id], force: true }, `Removing ${m.name}…`),
 }));
 
@@ -90,6 +104,7 @@ export const byLink = can((m) => {
     title: m?.needs_link ? `Add a link for ${m.name}` : m ? `Download ${m.name}` : "Download a model", yes: "Download",
     body: [
       el("p", "Paste the address of the model's page on Hugging Face or Civitai, or a direct link to the file."),
+      m?.on_volume && el("p", `If the download differs, it replaces the file on your shared volume. ${replacing}`),
       el("label", "Link", link),
       !m && [el("label", "Folder (optional)", folder), el("label", "File name (optional)", name)],
       el("label", "SHA-256 checksum (optional)", sum),

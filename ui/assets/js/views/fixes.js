@@ -15,7 +15,7 @@ import { editCourse, endCourse, showBilled } from "../verbs/course.js";
 import { followCourse, keepTimes, removeOutsideDays } from "../verbs/follow-course.js";
 import { switchFrontend } from "../verbs/frontend.js";
 import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog } from "../verbs/machines.js";
-import { byLink, fetchModel, modelOf, prefetch, prefetchAll } from "../verbs/models.js";
+import { byLink, fetchModel, modelOf, prefetch, prefetchAll, replaceModel } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
@@ -82,6 +82,7 @@ const actions = {
   "end-course": () => endCourse(),
   "follow-course": () => followCourse(),
   "keep-times": () => keepTimes(),
+  "replace-model": ({ model }) => replaceModel(modelOf(model)),
   "model-link": ({ model }) => byLink(modelOf(model)),
   "prepare-templates": () => prepareTemplates(),
   "remove-outside-days": () => removeOutsideDays(),

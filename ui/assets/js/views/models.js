@@ -21,7 +21,7 @@ const tones = {
   unverified: "none", verified: "go",
 };
 const stateLabels = { coming: "Downloading", waiting: "Queued", damaged: "Corrupt", checking: "Verifying" };
-const unused = (m) => !m.templates && !m.optional_for && !m.jobs && m.state !== "missing";
+const unused = (m) => !m.templates && !m.optional_for && !m.jobs && (m.state !== "missing" || m.on_volume);
 
 /** @type {Record<string, string>} What the models in ComfyUI's folders are. */
 const kinds = {
@@ -46,6 +46,7 @@ function about(m) {
   if (m.warning && m.licence.link) buttons.push(...fixButtons({ button: { action: "open-link", label: "Read licence", link: m.licence.link } }));
   return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
     coming.map((c) => downloadProgress(m, c)), (m.problem || !coming.length) && el("span.small", m.summary ?? upper(m.words)),
+    m.bucket_note && el("span.sub", m.bucket_note),
     isRequest(m) && el("span.sub", m.link), guidance(m.problem ?? (m.summary ? {} : { cure: m.cure })),
     m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning), buttons.length > 0 && el("div.line.wrap", buttons));
 }
@@ -54,11 +55,11 @@ function about(m) {
 const isRequest = (m) => Boolean(m.asked_by) && !m.owner && !m.wanted;
 
 /**
- * isSpare reports whether a model is only optional and nobody has requested it.
- * @param {{templates?: string[], optional_for?: string[], state: string, wanted: number}} m
+ * isSpare reports whether a model is only optional, or only in the model bucket, and nobody has requested it.
+ * @param {API.Model} m
  * @returns {boolean}
  */
-const isSpare = (m) => !m.templates && Boolean(m.optional_for) && m.state === "missing" && !m.wanted;
+const isSpare = (m) => !m.templates && Boolean(m.optional_for || m.in_bucket) && m.state === "missing" && !m.wanted && !m.on_volume;
 
 /** @type {(m: any) => HTMLElement[]} The buttons that a model's row offers without its menu. */
 function nextSteps(m) {
@@ -69,6 +70,7 @@ function nextSteps(m) {
 /** @type {(m: any) => HTMLElement} */
 function statePill(m) {
   if (isSpare(m)) return pill("Optional", "none");
+  if (m.state === "missing" && m.on_volume && !m.problem) return pill("On volume", "none");
   if (m.state === "missing" && m.wanted && !m.problem) return pill("Queued", "none");
   return pill(stateLabels[m.state] ?? upper(m.state), tones[m.state]);
 }
@@ -76,9 +78,11 @@ function statePill(m) {
 function choices(m) {
   const item = (when, words, verb, more) => when && { words, run: () => verb(m), ...more };
   const read = m.copies.some((c) => c.sha256), under = ["coming", "waiting"].includes(m.state);
+  const removable = !m.in_bucket || m.copies.length > 0 || m.wanted !== 0 || isRequest(m);
   return [
     item(true, "Details", verbs.details, { acts: false }),
-    item(!under && (m.link || read), m.state === "failed" ? "Retry download" : "Download to all GPU machines", verbs.fetchModel),
+    item(m.needs_consent, "Replace file", verbs.replaceModel),
+    item(!under && !m.needs_consent && (m.link || m.in_bucket || read), m.state === "failed" ? "Retry download" : "Download to all GPU machines", verbs.fetchModel),
     item(under, "Download first", verbs.first),
     item(!m.owner, "Download from a link", verbs.byLink),
     item(m.wanted !== 0 && !m.owner, "Cancel download", verbs.cancel),
@@ -86,7 +90,7 @@ function choices(m) {
     item(read && ["damaged", "conflict", "unverified"].includes(m.state), "Accept file as is", verbs.accept),
     item(read && !m.keep, "Include in backups", verbs.keep),
     item(m.owner, "Share with everyone", verbs.share),
-    "-", item(true, "Remove", verbs.remove, { danger: true }),
+    removable && "-", item(removable, "Remove", verbs.remove, { danger: true }),
   ].filter(Boolean);
 }
 
@@ -125,11 +129,11 @@ function percentOf(models) {
 /** gapOf is what the catalogue says of a template: how much is yet to be asked for, and of its licences. */
 export function gapOf(template) {
   const its = known.models.filter((m) => m.templates?.includes(template));
-  const gap = its.filter((m) => !m.wanted && !m.needs_link), absent = gap.filter((m) => ["missing", "damaged"].includes(m.state));
+  const gap = its.filter((m) => !m.wanted && !m.needs_link), absent = gap.filter((m) => !m.on_volume && ["missing", "damaged"].includes(m.state));
   return {
     fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Download ${total(absent)}` : "Download"),
     warning: its.find((m) => m.warning)?.warning, percent: percentOf(its),
-    optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing").map((m) => m.name),
+    optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing" && !m.on_volume).map((m) => m.name),
   };
 }
 

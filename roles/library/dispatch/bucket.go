@@ -1,0 +1,67 @@
+package dispatch
+
+import (
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/roles/library"
+)
+
+// Bucket is the leader's listing of the model bucket. The zero value means that none is connected.
+type Bucket struct {
+	Endpoint string                 // scheme and host
+	Files    map[catalogue.ID]int64 // sizes; nil until a listing has succeeded
+	Failed   bool                   // the last listing failed
+}
+
+// isLoading reports whether the first listing is still running. Links wait for it.
+func (b Bucket) isLoading() bool { return b.Endpoint != "" && b.Files == nil && !b.Failed }
+
+// withBucket returns a row with what the listing and the machines now say about its file in the
+// bucket. The lock is held.
+func (d *Dispatcher) withBucket(w World, row catalogue.Model) catalogue.Model {
+	if size := w.Bucket.Files[row.ID]; size != row.Bucket.Size && !w.Bucket.isLoading() {
+		row.Bucket = catalogue.BucketFile{Size: size}
+		return row
+	}
+	var failure catalogue.Trouble
+	for _, m := range d.machines {
+		switch p := m.fetches[row.ID]; {
+		case p.Try != row.Wanted || !row.UsesBucket():
+		case p.BucketTrouble.Passes():
+			failure = catalogue.NoAnswer
+		case p.BucketTrouble != "":
+			row.Bucket.Trouble = p.BucketTrouble
+		case p.From == library.Bucket && p.Have > 0:
+			row.Bucket.Trouble = ""
+		}
+	}
+	if row.Bucket.Trouble == "" {
+		row.Bucket.Trouble = failure
+	}
+	return row
+}
+
+// bucketNote says whether a model can come from the bucket, and otherwise what happens instead.
+func (w World) bucketNote(row catalogue.Model) string {
+	if w.Bucket.Endpoint == "" || w.Bucket.isLoading() || row.Owner != "" {
+		return ""
+	}
+	var note string
+	switch t := row.BucketTrouble(); {
+	case w.Bucket.Failed:
+		note = "Your model bucket can't be read"
+	case t == "":
+		return "In your model bucket."
+	case t == catalogue.NoFile:
+		note = "Not in your model bucket"
+	case t == catalogue.WrongSize:
+		note = "The file in your model bucket has the wrong size"
+	case t.Passes():
+		note = "The last download from your model bucket failed"
+	default:
+		note = "The file in your model bucket can't be used (" + t.Error() + ")"
+	}
+	if row.Link != "" {
+		note += ", so downloads fall back to the model's link"
+	}
+	return note + "."
+}
