@@ -64,6 +64,8 @@ type Backups struct {
 
 	drilling sync.Mutex // one drill at a time
 
+	retry chan struct{} // starts Run's next turn early
+
 	mu      sync.Mutex
 	changed time.Time // when the workshop last did
 }
@@ -95,7 +97,7 @@ const lockFile = "backup-lock"
 // New keeps backups of a workshop in the places of the settings. Nothing is made
 // until it runs.
 func New(cfg *config.Config, node string, owner cluster.NodeID, w Workshop) (*Backups, error) {
-	b := &Backups{cfg: cfg, core: w, node: node, log: logger(cfg).With("component", "agent")}
+	b := &Backups{cfg: cfg, core: w, node: node, log: logger(cfg).With("component", "agent"), retry: make(chan struct{}, 1)}
 	lock, err := readOwn(cfg.StateDir, lockFile)
 	if err != nil {
 		return nil, err
@@ -162,8 +164,17 @@ func (b *Backups) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-next.C:
+		case <-b.retry:
 		}
 		next.Reset(b.turn(ctx))
+	}
+}
+
+// retryNow makes any backup that is due without waiting, because its target may have been repaired.
+func (b *Backups) retryNow() {
+	select {
+	case b.retry <- struct{}{}:
+	default:
 	}
 }
 
@@ -259,6 +270,9 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 		}
 	}
 	p.mu.Lock()
+	if p.err != nil && err == nil { // An outage has ended. If verification still fails, its next retry says so.
+		p.verifyErr = nil
+	}
 	p.err = err
 	if m != nil {
 		h := m.Head()
@@ -274,6 +288,9 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	if err == nil {
 		b.covered(p, begin)
 		b.log.Info("backup created", "place", p.vault.Place(), "name", m.Name, "files", len(m.Blobs), "bytes", m.Bytes(), "took", time.Since(begin).Round(time.Millisecond))
+	}
+	if err == nil && b.manager != nil {
+		b.manager.retestIfFailed(ctx)
 	}
 	// An incomplete backup is repeated at every turn, so those need pruning too.
 	if err := p.vault.Thin(ctx, time.Now()); err != nil {
@@ -312,6 +329,12 @@ func (b *Backups) verifyInBackground(ctx context.Context, p *backupPlace) {
 			p.verifyErr = err
 		},
 	})
+}
+
+func (p *backupPlace) lastTryFailed() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err != nil
 }
 
 func (p *backupPlace) hasBackup() bool {

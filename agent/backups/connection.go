@@ -102,6 +102,9 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 	if err != nil {
 		return explainTarget(found, err)
 	}
+	if used && found.Spec == s.setup.spec && s.places[0].lastTryFailed() {
+		s.retryNow()
+	}
 	notes := []string{"A test file was written, read back and deleted."}
 	result.Values = connections.Values{"folder": found.Folder()}
 	if found.Bucket() {
@@ -153,8 +156,16 @@ func (m *Manager) inspect(ctx context.Context) (result connections.Result, _ err
 		return explainTarget(p.vault.Target(), err)
 	case !hadBackup && len(all) > 0: // Its disk is connected again.
 		p.look(ctx)
+		s.retryNow()
 	}
 	return result, nil
+}
+
+// retestIfFailed repeats the connection's test if it last failed. An automatic retest can be an hour away.
+func (m *Manager) retestIfFailed(ctx context.Context) {
+	if row, _ := m.host.Workshop.Machine.Connection(connectionName); row.Test.Failure != "" {
+		m.connections.Retest(ctx, connectionName)
+	}
 }
 
 // checkFolder makes sure that the service can write to dir, and returns the risks of using it.

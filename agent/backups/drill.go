@@ -146,6 +146,9 @@ func (b *Backups) drillWithProgress(ctx context.Context, p *backupPlace, key bac
 	}
 	p.mu.Lock()
 	p.drill = &d.Drill
+	if d.Proven() { // It read everything that verification reads.
+		p.verifyErr = nil
+	}
 	p.mu.Unlock()
 	b.log.Info("drill", "place", p.vault.Place(), "result", d.String())
 	return &d.Drill, nil

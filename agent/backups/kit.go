@@ -115,9 +115,7 @@ func (m *Manager) createKit(ctx context.Context, in kitRequest) (kitReply, error
 	}
 	m.drilling.forget()
 	m.applied(ctx)
-	if row, _ := s.core.Machine.Connection(connectionName); row.Test.Failure != "" { // A new kit is the fix for an emptied target.
-		m.connections.Retest(ctx, connectionName)
-	}
+	m.retestIfFailed(ctx) // A new kit is the fix for an emptied target.
 	return reply, nil
 }
 

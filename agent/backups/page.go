@@ -2,7 +2,10 @@ package backups
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -45,7 +48,7 @@ func (m *Manager) describe(context.Context, struct{}) (pageState, error) {
 	if err != nil {
 		return pageState{}, err
 	}
-	out := pageState{Active: len(s.places) > 0, Backup: m.backingUp.get(), Drill: m.drilling.get()}
+	out := pageState{Active: len(s.places) > 0, Backup: m.backingUp.get(s.Backups), Drill: m.drilling.get(s.Backups)}
 	if target, keys, ok := m.storedTarget(); ok {
 		kit := m.storedKit()
 		out.NeedsSecret, out.NeedsKit = kit.needsSecret(keys), kit.spec != target.Spec && s.setup.spec != target.Spec
@@ -69,8 +72,10 @@ func (m *Manager) backUpNow(ctx context.Context, _ struct{}) (pageState, error) 
 	s, err := m.activeSession()
 	if err == nil {
 		err = m.backingUp.start(s, func(ctx context.Context) (string, error) {
-			_, err := Make(ctx, s.Backups, Asked{})
-			return "Backup complete.", err
+			if _, err := Make(ctx, s.Backups, Asked{}); err != nil {
+				return "", backupError{err}
+			}
+			return "Backup complete.", nil
 		})
 	}
 	if err != nil {
@@ -103,7 +108,7 @@ func (b *Backups) backUpAndDrill(ctx context.Context, key backup.Key, progress f
 	files := 0
 	for _, p := range b.places {
 		if made, err := b.make(ctx, p); made == nil {
-			return "", err
+			return "", backupError{err}
 		}
 		d, err := b.drillWithProgress(ctx, p, key, progress)
 		switch {
@@ -134,7 +139,16 @@ func drillProblem(d *backup.Drill) string {
 type task struct {
 	mu    sync.Mutex
 	state taskState
+
+	ended        time.Time
+	backupFailed bool      // it failed while backing up, not while restoring
+	latest       time.Time // of the newest backup when it ended
 }
+
+// backupError marks a task's failure as one that a later backup resolves. Any other needs a later drill.
+type backupError struct{ error }
+
+func (e backupError) Unwrap() error { return e.error }
 
 type taskState struct {
 	Running bool   `json:"running"`
@@ -154,6 +168,8 @@ func (t *task) start(s *session, work func(context.Context) (string, error)) err
 	}
 	run := func(ctx context.Context) {
 		message, err := work(ctx)
+		_, backupFailed := errors.AsType[backupError](err)
+		latest, _ := s.latestBackup()
 		if err != nil && ctx.Err() != nil {
 			err = errSettingsChanged
 		}
@@ -163,6 +179,7 @@ func (t *task) start(s *session, work func(context.Context) (string, error)) err
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.state = taskState{Message: message, Failed: err != nil}
+		t.ended, t.backupFailed, t.latest = time.Now(), backupFailed, latest
 	}
 	select {
 	case s.tasks <- run:
@@ -179,10 +196,39 @@ func (t *task) progress(done, total int) {
 	t.state.Done, t.state.Total = done, total
 }
 
-func (t *task) get() taskState {
+// get returns the task's state, without a failure that later work has resolved. That work may have
+// come from the schedule, the command line, the other task or another server.
+func (t *task) get(b *Backups) taskState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	latest, complete := b.latestBackup()
+	if t.state.Failed && (t.backupFailed && complete && latest.After(t.latest) || !t.backupFailed && b.provenSince(t.ended)) {
+		t.state = taskState{}
+	}
 	return t.state
+}
+
+// latestBackup returns the newest backup's time, and whether the last one succeeded in every target.
+func (b *Backups) latestBackup() (made time.Time, complete bool) {
+	complete = true
+	for _, p := range b.places {
+		p.mu.Lock()
+		if p.last != nil && p.last.Made.After(made) {
+			made = p.last.Made
+		}
+		complete = complete && p.err == nil && p.last != nil && p.last.Missing == 0
+		p.mu.Unlock()
+	}
+	return made, complete
+}
+
+// provenSince reports whether every target has passed a drill since then.
+func (b *Backups) provenSince(then time.Time) bool {
+	return len(b.places) > 0 && !slices.ContainsFunc(b.places, func(p *backupPlace) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.drill == nil || !p.drill.Proven() || !p.drill.Made.After(then)
+	})
 }
 
 // forget clears the last result.

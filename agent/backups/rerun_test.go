@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -36,5 +37,22 @@ func TestBackupIsRepeatedWhenAFileIsPurgedBeforeItIsCopied(t *testing.T) {
 	opened.Store(0)
 	if m, err := s.make(t.Context(), s.places[0]); err == nil || m == nil || len(m.Missing) != 1 || opened.Load() != 1 {
 		t.Errorf("backup %+v opened %d files: %v", m, opened.Load(), err)
+	}
+}
+
+func TestVerificationErrorClearsOnceTheTargetWorksAgain(t *testing.T) {
+	s := newServer(t)
+	p, unreadable := s.places[0], errors.New("unreadable")
+	p.verifyErr = unreadable
+	if _, err := s.make(t.Context(), p); err != nil || p.verifyErr == nil {
+		t.Errorf("a routine backup failed, or cleared an error in reading: %v", err)
+	}
+	p.err = errors.New("unreachable")
+	if _, err := s.make(t.Context(), p); err != nil || p.verifyErr != nil {
+		t.Errorf("after an outage: %v, %v", err, p.verifyErr)
+	}
+	p.verifyErr = unreadable
+	if _, err := s.drill(t.Context(), p, s.key); err != nil || p.verifyErr != nil {
+		t.Errorf("after a drill: %v, %v", err, p.verifyErr)
 	}
 }

@@ -177,6 +177,9 @@ func (b *Backups) initialise(ctx context.Context, newKit bool) (BackupInit, erro
 	for i, p := range b.places {
 		if failed[i] == nil {
 			out.Places = append(out.Places, p.vault.Place())
+			if p.hasBackup() && p.lastTryFailed() {
+				b.retryNow()
+			}
 		}
 	}
 	if !key.IsZero() {

@@ -22,6 +22,12 @@ const workshop = (more = {}, head = {}) => ({
   counts: { waiting: 0 }, people: [person()], queue: [], recent: [], workers: [{ id: "g", name: "GPU 1", state: "idle" }], machines: withGpu({ state: "idle" }), nodes: [], attention: [], more: 0, log: { servers: [] }, ...more,
 });
 
+test("a sentence's capital letter never changes an address", () => {
+  const kept = ["https://r2.example.net/films is empty", "dir:/mnt/backup is full", "kit.env is missing", "comfyume-agent doctor"];
+  assert.deepEqual(kept.map(words.upper), kept);
+  assert.equal(words.upper("failed. See https://example.net"), "Failed. See https://example.net");
+});
+
 test("numbers are short", () => {
   assert.deepEqual([400, 41_000, 240_000, 7_500_000, 300_000_000, -5].map(words.span), ["0 s", "41 s", "4 min", "2 h", "3 days", "0 s"]);
   assert.deepEqual([512, 31_200_000_000, 3_120_000].map(words.bytes), ["512 B", "31 GB", "3.1 MB"]);

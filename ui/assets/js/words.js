@@ -51,5 +51,5 @@ export const first = (title) => title.replace(/^[^,]+, (?![JS]r\b|I[IV])/, "").s
 /** list is some names in a sentence: Mara, Jonas and Priya. */
 export const list = (names) => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`);
 
-/** upper capitalises a sentence, unless it starts with a command. */
-export const upper = (text) => (text.startsWith("comfyume-agent") ? text : text.charAt(0).toUpperCase() + text.slice(1));
+/** upper capitalises a sentence, unless it starts with a command, an address or a file name. */
+export const upper = (text) => (/^(comfyume-agent|\S*[./]\w)/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1));

@@ -83,7 +83,10 @@ function backupRow({ targets, task }) {
       targets.length > 1 && `${t.place}: `,
       t.last ? `${upper(t.last)}: ${count(t.files, "file")}, ${bytes(t.bytes)}.` : "No backup has finished yet.",
     ),
-    t.problem && [notice("These backups have a problem. Test the connection, then choose Back up now."), detailsToggle(upper(t.problem))],
+    t.problem && [
+      notice("These backups have a problem. Test the connection, then choose Back up now. If the problem remains, test a restore."),
+      detailsToggle(upper(t.problem)),
+    ],
   ]);
   const result =
     task && task.message && targets.every((t) => !t.problem && (t.last || task.failed)) && notice(task.message, task.failed ? "bad" : "go");
