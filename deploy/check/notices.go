@@ -13,6 +13,26 @@ import (
 
 var noticeName = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying|copyright|notice|patents)([._-].*)?$`)
 
+const noticesPreamble = `ComfyuME's binaries include the Go modules below, unmodified. Each is available with:
+go mod download MODULE@VERSION
+
+The module github.com/gen2brain/heic@v0.4.5 contains two libraries under the GNU Lesser General
+Public License, version 3, as compiled WebAssembly (lib/heif.wasm.gz). Their source is not in the
+module, but at these Git tags:
+
+    https://github.com/strukturag/libheif v1.18.2
+    https://github.com/strukturag/libde265 v1.0.15
+
+Both libraries are modified. The module's lib/Makefile clones those tags, applies its changes with
+sed, and links them with lib/heif.c. It needs CMake, and the WASI SDK in /opt/wasi-sdk, whose version
+it does not record.
+
+To use your own build of the libraries, copy the module to DIR, and run this in DIR/lib:
+    make && gzip -f heif.wasm
+Then run this in ComfyuME's source:
+    go mod edit -replace github.com/gen2brain/heic=DIR && make
+`
+
 // thirdPartyNotices returns the licences of Go and of every module in the binaries of `make dist`.
 func thirdPartyNotices(root string) (string, error) {
 	const format = "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}\t{{.Dir}}{{end}}{{end}}"
@@ -35,7 +55,7 @@ func thirdPartyNotices(root string) (string, error) {
 		return "", err
 	}
 	modules["Go"] = strings.TrimSpace(goRoot)
-	parts := []string{"ComfyuME's binaries include the following software, unmodified. The source code of each module\nis available with: go mod download MODULE@VERSION\n"}
+	parts := []string{noticesPreamble}
 	for _, name := range slices.Sorted(maps.Keys(modules)) {
 		text, err := moduleNotices(name, os.DirFS(modules[name]))
 		if err != nil {
