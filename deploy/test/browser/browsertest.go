@@ -237,6 +237,7 @@ func (p *Page) In(t testing.TB) *Page {
 func allocatorOptions(path string) []chromedp.ExecAllocatorOption {
 	return append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
 		chromedp.ExecPath(path),
+		chromedp.StartTimeout(5*time.Minute), // A busy machine can need more than the default of 30 seconds.
 		chromedp.NoSandbox,
 		chromedp.DisableGPU,
 		chromedp.Flag("headless", "new"),
