@@ -21,7 +21,7 @@ func examplesFor(path string) (out []example) {
 func examples() []example {
 	return []example{
 		{"Try a complete workshop on this machine", "run --dev"},
-		{"Start a server", "run --roles=gateway,queue --domain=comfy.example.net"},
+		{"Start a server, accepting Let's Encrypt's terms", "run --roles=gateway,queue --domain=comfy.example.net --acme-accept-terms"},
 		{"Start a GPU machine, installing ComfyUI first", "run --roles=gpu"},
 		{"Show a continuously updating overview", "status --watch"},
 		{"Run a workflow as user001 and wait for the result", "submit workflow.json --user=user001 --wait"},
@@ -86,7 +86,7 @@ func examples() []example {
 		{"Set the workshop's time zone", "config set time-zone Australia/Sydney"},
 		{"Upgrade the installed service to this binary", "upgrade"},
 		{"Check a new binary without stopping the service", "upgrade ./comfyume-agent-linux-amd64 --check"},
-		{"Set up a server", "install --roles=gateway,queue --domain=comfy.example.net"},
+		{"Set up a server, accepting Let's Encrypt's terms", "install --roles=gateway,queue --domain=comfy.example.net --acme-accept-terms"},
 		{"Change one setting of the installed service", "install --backup-to=dir:/mnt/backup"},
 		{"Generate the systemd unit for a server", "unit --roles=gateway,queue"},
 		{"Show how to enable completion in bash", "completion bash"},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"os"
 	"reflect"
@@ -112,6 +113,31 @@ func TestExamplesParse(t *testing.T) {
 		if path := commandPath(ctx.Selected()); !slices.Contains(examplesFor(path), e) {
 			t.Errorf("%q is missing from %s --help: start it with the command's full name", e.args, path)
 		}
+	}
+}
+
+func TestExamplesWithADomainServeHTTPS(t *testing.T) {
+	checked := 0
+	for _, e := range examples() {
+		if !strings.Contains(e.args, "--domain=") || strings.Contains(e.args, "--gateway-listen=") { // A proxy may hold the certificate.
+			continue
+		}
+		flags := map[string]string{"state-dir": t.TempDir()}
+		for _, arg := range shellWords(e.args)[1:] {
+			name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
+			flags[name] = cmp.Or(value, "true")
+		}
+		values, err := config.Load(flags, nil)
+		if err != nil {
+			t.Fatalf("%s: %v", e.args, err)
+		}
+		if cfg, err := values.Config(); err != nil || !cfg.ServesTLS() {
+			t.Errorf("%s doesn't serve HTTPS: %v", e.args, err)
+		}
+		checked++
+	}
+	if checked == 0 {
+		t.Error("no example sets a domain")
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/systemd"
 )
 
-// A server is lost twice, and replaced with the commands of backup.md: first as the page has them,
-// and then as it says to when certbot fails. The GPU machine survives.
+// A server is lost twice, and replaced with the commands of backup.md: first with an automatic
+// certificate, and then with certbot's. The GPU machine survives.
 func TestSystemdReplaceLostServer(t *testing.T) {
 	systemd.Run(t, systemd.Options{LetsEncrypt: true}, func(n *systemd.Network) {
 		n.PublishRelease(t)
@@ -21,13 +21,13 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 		server, p := w.server, w.participant
 		password := server.Run(t, "comfyume-agent user card user001 --json | jq -r '.cards[0].password'")
 		p.client = &e2e.Client{Base: systemd.URL + "/user001", User: "user001", Pass: password}
+		server.Run(t, "comfyume-agent install --reset --roles=gateway,queue --node-docs=false --acme-accept-terms --domain="+systemd.Domain)
 		kit := connectBackupFolder(t, server)
 		commands := slices.DeleteFunc(readGuide(t, "backup.md"), func(c guideCommand) bool { return c.section != "Replace a lost server" })
-		if len(commands) != 3 {
-			t.Fatalf("the section's commands are %v, want cp, restore and install", commands)
+		if len(commands) != 7 {
+			t.Fatalf("the section's commands are %v, want cp, restore, install and four for certbot", commands)
 		}
-		const certbot = "certbot certonly -a standalone -d " + systemd.Domain
-		plainInstall, tlsFlags, _ := strings.Cut(commands[2].text, "--tls-cert")
+		install := commands[2].text
 		workAndBackUp := func() {
 			p.save()
 			if p.lastError != nil {
@@ -38,7 +38,7 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 		}
 
 		workAndBackUp()
-		for _, certbotWorks := range []bool{true, false} {
+		for _, automatic := range []bool{true, false} {
 			disk := server.Run(t, "tar -cz /mnt/backup | base64")
 			server.Lose(t)
 			server = n.NewMachine(t, "replacement", systemd.MachineOptions{Public: true})
@@ -46,13 +46,8 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 			server.WriteFile(t, "kit.env", kit, 0o600)
 			server.WriteFile(t, "disk", disk, 0o600)
 			server.Run(t, "base64 -d disk | tar -xz --no-same-owner -C /")
-			install := plainInstall
-			if certbotWorks {
-				server.Run(t, certbot)
-				install = commands[2].text
-			}
 			server.Run(t, commands[0].text)
-			if said := server.Run(t, commands[1].text); !strings.Contains(said, strings.TrimSpace(plainInstall)) || !strings.Contains(said, "won't be renewed") {
+			if said := server.Run(t, commands[1].text); !strings.Contains(said, install) || strings.Contains(said, "won't be renewed") == automatic {
 				t.Errorf("the restore said:\n%s", said)
 			}
 			refusal := server.Try(install).Output
@@ -63,8 +58,11 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 			t.Log(refusal, server.Run(t, `sudo() { "$@"; }; `+advice[1]+"; "+install+" 2>&1; rm kit.env"))
 			p.audit(t)
 
-			if !certbotWorks {
-				server.Run(t, "systemctl stop comfyume; "+certbot+"; comfyume-agent install --tls-cert"+tlsFlags)
+			if automatic {
+				server.Run(t, "grep -e --acme-accept-terms /etc/systemd/system/comfyume.service && ! grep -e --tls-cert /etc/systemd/system/comfyume.service")
+			}
+			for _, c := range commands[3:] {
+				server.Run(t, c.text)
 			}
 			checkRenewal(t, server)
 			server.PowerOff(t)
