@@ -2,7 +2,9 @@
 #   docker build -t comfyume-agent .              gateway, queue, backup
 #   docker build -t comfyume-gpu --target gpu .   GPU machines and serverless containers, with ComfyUI
 # Try:  docker run -p 8800:8800 -v comfyume:/var/lib/comfyume comfyume-agent --dev --gateway-listen 0.0.0.0:8800
-FROM docker.io/library/golang:1.26.8-bookworm AS build
+
+# deploy/install.sh and the hosted workflows also take their version of Go from this line.
+FROM docker.io/library/golang:1.26.12-bookworm AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -2,8 +2,8 @@
 # Installs, repairs or upgrades a ComfyuME server on Ubuntu or Debian.
 set -eu
 
-GO_VERSION=1.26.8
-RELEASE_URL=${RELEASE_URL:-https://github.com/ahelme/comfyume/releases/latest/download}
+published_at='' # The release workflow fills this in.
+RELEASE_URL=${RELEASE_URL:-$published_at}
 cache=/var/cache/comfyume-install
 work=$cache/work
 
@@ -12,8 +12,8 @@ usage() {
 Usage: install.sh [FLAG...]   Install, repair or upgrade. Takes the flags of comfyume-agent install.
        install.sh binaries    Only put the binaries in /usr/local/bin, e.g. to restore a backup.
 
-In a clone, this script builds the source. In a release folder, it uses that folder's binaries.
-Anywhere else, it downloads the latest release, or the one at RELEASE_URL.
+In a copy of the source, this script builds it. In a release folder, it uses that folder's binaries.
+Anywhere else, it downloads the release at RELEASE_URL. A published script defaults to the latest.
 END
 }
 
@@ -56,8 +56,9 @@ get_release() {
 		if [ -f "$here/sha256sums" ] && [ -f "$here/comfyume-agent-linux-$arch" ]; then
 			cp "$here/$name" "$work/" || fail "the release in $here is incomplete."
 		else
-			download "$RELEASE_URL" "$name" ||
-				fail "could not download $RELEASE_URL/$name. If no release has been published, run deploy/install.sh in a clone."
+			[ -n "$RELEASE_URL" ] ||
+				fail "there is nothing to install here. Run deploy/install.sh in a complete copy of the source, or set RELEASE_URL."
+			download "$RELEASE_URL" "$name" || fail "could not download $RELEASE_URL/$name."
 		fi
 		if [ "$name" != sha256sums ]; then
 			verify "$name" "$(awk -v name="$name" '$2 == name { print $1 }' "$work/sha256sums")"
@@ -67,27 +68,47 @@ get_release() {
 }
 
 get_go() {
-	say "Downloading Go $GO_VERSION..."
-	archive=go$GO_VERSION.linux-$arch.tar.gz
+	say "Downloading Go $go_version..."
+	archive=go$go_version.linux-$arch.tar.gz
 	for name in "$archive.sha256" "$archive"; do
 		download https://dl.google.com/go "$name" || fail "could not download Go. Check the internet connection and try again."
 	done
 	verify "$archive" "$(cat "$work/$archive.sha256")"
 	tar -xzf "$work/$archive" -C "$work"
 	sync -f "$work" # A power cut must not leave a partial Go under its final name.
+	rm -rf "$cache"/go1.*
 	mv "$work/go" "$GOROOT"
 }
 
+# The build uses its own copy, because Go would embed the ._ files that a Mac adds.
+stage_source() {
+	tar -cf "$work/source.tar" -C "$here/.." --exclude='._*' --exclude=.DS_Store agent cluster roles ui go.mod go.sum Dockerfile ||
+		fail "could not read the source. Check the free disk space, and copy the source to this server again."
+	mkdir "$work/source"
+	tar -xof "$work/source.tar" -C "$work/source"
+}
+
+# Prints the commit, or a checksum of the source if git can't identify it.
+source_version() {
+	if [ -e "$here/../.git" ] && git -C "$here/.." describe --always --dirty 2>/dev/null; then
+		return
+	fi
+	echo "source-$(find . -type f -exec sha256sum {} + | LC_ALL=C sort | sha256sum | cut -c1-8)"
+}
+
 build() (
-	export GOROOT="$cache/go$GO_VERSION" GOPATH="$cache/gopath" GOCACHE="$cache/build" GOMODCACHE="$cache/modules" \
+	stage_source
+	cd "$work/source"
+	go_version=$(sed -n 's/^FROM .*golang:\([0-9.]*\).*/\1/p' Dockerfile)
+	[ -n "$go_version" ] || fail "the Dockerfile names no version of Go. Copy the source to this server again."
+	export GOROOT="$cache/go$go_version" GOPATH="$cache/gopath" GOCACHE="$cache/build" GOMODCACHE="$cache/modules" \
 		GOTMPDIR="$work" GOFLAGS='' GOWORK=off GOOS=linux CGO_ENABLED=0
 	[ -d "$GOROOT" ] || get_go
 	# Collecting garbage less often is faster, but needs 1 GiB for each compiler and for go itself.
 	if awk -v cores="$(nproc)" '$1 == "MemAvailable:" { free = $2 } END { exit free < (cores + 1) * 1048576 }' /proc/meminfo; then
 		export GOGC=400 GOMEMLIMIT=1GiB
 	fi
-	cd "$here/.."
-	version=$(git describe --always --dirty 2>/dev/null || echo unknown)
+	version=$(source_version)
 	for target in amd64 arm64; do
 		say "Building ComfyuME $version for $target. The first build takes several minutes..."
 		GOARCH=$target "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \

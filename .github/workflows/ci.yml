@@ -16,14 +16,17 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false}
-      - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true}
+      - uses: ./.github/actions/setup-go
+        with: {cache: true}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ffmpeg nftables prometheus rclone
       - run: sudo --preserve-env env "PATH=$PATH" make test # The isolation tests need root.
 
+  vulnerabilities:
+    uses: ./.github/workflows/vulnerabilities.yml
+
   release:
     if: github.ref_type == 'tag'
-    needs: test
+    needs: [test, vulnerabilities]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -31,8 +34,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
-      - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true, cache: false}
+      - uses: ./.github/actions/setup-go
       - run: make dist VERSION="$GITHUB_REF_NAME"
       - run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --generate-notes
         env:

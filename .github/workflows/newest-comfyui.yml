@@ -22,8 +22,8 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
-      - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true, cache: false} # Unpinned code must not write to other jobs' cache.
+      - uses: ./.github/actions/setup-go
+        with: {cache: false} # Unpinned code must not write to other jobs' cache.
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ffmpeg g++ nftables python3-dev python3-venv
       - name: Clone the newest stable release
         run: |

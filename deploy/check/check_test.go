@@ -238,3 +238,11 @@ func TestParallelWorkFollowsTheCores(t *testing.T) {
 		}
 	}
 }
+
+func TestReleaseScriptDownloadsFromItsPublisher(t *testing.T) {
+	for repository, want := range map[string]string{"": "", "ann/films": "https://github.com/ann/films/releases/latest/download"} {
+		if script, err := releaseScript("../..", repository); err != nil || !strings.Contains(script, "\npublished_at='"+want+"'") {
+			t.Errorf("the script for %q lacks the address %q: %v", repository, want, err)
+		}
+	}
+}

@@ -308,5 +308,21 @@ func dist(j *job) error {
 	if err := os.WriteFile("dist/third-party-notices.txt", []byte(notices), 0o644); err != nil { //nolint:gosec // It is published.
 		return err
 	}
-	return j.in("dist").command("sh", "-c", "cp ../deploy/install.sh . && sha256sum comfyume-* install.sh *.txt >sha256sums && sha256sum -c sha256sums")
+	script, err := releaseScript(".", os.Getenv("GITHUB_REPOSITORY"))
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile("dist/install.sh", []byte(script), 0o755); err != nil { //nolint:gosec // It is published.
+		return err
+	}
+	return j.in("dist").command("sh", "-c", "sha256sum comfyume-* install.sh *.txt >sha256sums && sha256sum -c sha256sums")
+}
+
+// releaseScript returns install.sh, set to download from the GitHub repository that publishes it, if any.
+func releaseScript(root, repository string) (string, error) {
+	script, err := os.ReadFile(root + "/deploy/install.sh")
+	if err != nil || repository == "" {
+		return string(script), err
+	}
+	return strings.Replace(string(script), "published_at=''", "published_at='https://github.com/"+repository+"/releases/latest/download'", 1), nil
 }

@@ -3,19 +3,22 @@
 package systemd
 
 import (
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
 const (
-	installScript = "../../install.sh"
-	releasePath   = "/ahelme/comfyume/releases/latest/download/"
+	sourceRoot    = "../../.."
+	installScript = sourceRoot + "/deploy/install.sh"
+	releasePath   = "/OWNER/REPOSITORY/releases/latest/download/"
 )
 
 // PublishRelease makes the agent under test the latest release on GitHub, and returns its folder.
@@ -23,23 +26,32 @@ const (
 func (n *Network) PublishRelease(t testing.TB) string {
 	t.Helper()
 	dir := n.path("files", releasePath)
-	writeFile(t, dir+"/install.sh", readFile(t, installScript), 0o644)
+	address := "https://" + gitHost + strings.TrimSuffix(releasePath, "/")
+	writeFile(t, dir+"/install.sh", strings.Replace(readFile(t, installScript), "published_at=''", "published_at="+address, 1), 0o644)
 	writeFile(t, dir+"/comfyume-agent-linux-amd64", readFile(t, e2e.Binary(t)), 0o644)
 	writeFile(t, dir+"/comfyume-agent-linux-arm64", "placeholder", 0o644)
 	output(t, exec.Command("sh", "-ec", `cd "$0"; sha256sum comfyume-* install.sh >sha256sums`, dir))
 	return dir
 }
 
-// PublishSource puts the working tree on GitHub, and offers this machine's Go as the one that install.sh downloads.
-func (n *Network) PublishSource(t testing.TB) {
+// PipeFromSource runs a command of the form LOCAL | ssh root@DOMAIN REMOTE in the working tree.
+func (m *Machine) PipeFromSource(t testing.TB, command string) {
 	t.Helper()
-	output(t, exec.Command("sh", "-ec", `git init --bare "$0"
-		cd ../../..
-		export GIT_DIR="$0" GIT_WORK_TREE=.
-		git add --all
-		git -c user.name=test -c user.email=test@example.net commit --message=Source`, n.path("git/ahelme/comfyume")))
+	local, remote, ok := strings.Cut(command, "| ssh root@"+Domain)
+	if !ok {
+		t.Fatalf("%q pipes nothing to the server", command)
+	}
+	cmd := exec.Command("sh", "-ec", local)
+	cmd.Dir, cmd.Stderr = sourceRoot, os.Stderr
+	sent, err := cmd.Output()
+	must(t, err)
+	must(t, m.try("eval "+remote, bytes.NewReader(sent), commandTimeout).Err())
+}
 
-	version := regexp.MustCompile(`GO_VERSION=(\S+)`).FindStringSubmatch(readFile(t, installScript))[1]
+// PublishGo offers this machine's Go as the one that install.sh downloads.
+func (n *Network) PublishGo(t testing.TB) {
+	t.Helper()
+	version := regexp.MustCompile(`golang:([\d.]+)`).FindStringSubmatch(readFile(t, sourceRoot+"/Dockerfile"))[1]
 	must(t, os.MkdirAll(n.path("files/go"), 0o755))
 	file, err := os.Create(n.path("files/go/go" + version + ".linux-amd64.tar.gz"))
 	must(t, err)
