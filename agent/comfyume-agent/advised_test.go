@@ -316,6 +316,8 @@ func TestAdvisedStarts(t *testing.T) {
 	if n < 12 {
 		t.Fatalf("only %d lines were found", n)
 	}
+	authority := httptest.NewTLSServer(http.NotFoundHandler()) // No example may order a real certificate.
+	defer authority.Close()
 	for where, lines := range guides {
 		t.Run(filepath.Base(where), func(t *testing.T) {
 			p := newTypist(t, "starts")
@@ -325,6 +327,7 @@ func TestAdvisedStarts(t *testing.T) {
 			}
 			p.must("mkdir restored && echo COMFYUME_DEV=true | tee kit.env >restored/settings.env")
 			for i, line := range lines {
+				line = strings.Replace(line, "--acme-accept-terms", "--acme-accept-terms --acme-directory="+authority.URL, 1)
 				switch {
 				case strings.Contains(line, "~/hall"):
 					p.begin(line)
