@@ -192,7 +192,7 @@ func TestDocumentCheckFindsMistakes(t *testing.T) {
 
 // foreignFlags matches text whose flags are not ours: another program's command, up to the next
 // shell operator, and the value of --comfyui-args.
-var foreignFlags = regexp.MustCompile(`(?:^|[\s/(])(?:apt-get|curl|docker|dpkg|git|go|journalctl|pip|python3?|rsync|ssh|systemctl|tailscale|tsc|useradd)\s[^|;&]*` +
+var foreignFlags = regexp.MustCompile(`(?:^|[\s/(])(?:apt-get|curl|docker|dpkg|git|go|journalctl|pip|python3?|rsync|ssh|systemctl|tailscale|tar|tsc|useradd)\s[^|;&]*` +
 	`|comfyui-args[= ](?:"[^"]*"|'[^']*'|\S+)`)
 
 // TestDocumentsNameRealFlags checks every --flag in the documents, including those in prose.

@@ -171,7 +171,11 @@ func groupHelp(group *kong.Node) string {
 func exampleHelp(node *kong.Node) string {
 	var b strings.Builder
 	for _, e := range examplesFor(commandPath(node)) {
-		fmt.Fprintf(&b, "  # %s\n  %s %s\n", e.purpose, program, e.args)
+		line := "  " + program + " " + e.args
+		if lastFlag := strings.LastIndex(line, " --"); len(line) > helpWidth && lastFlag > 0 {
+			line = line[:lastFlag] + " \\\n   " + line[lastFlag:]
+		}
+		fmt.Fprintf(&b, "  # %s\n%s\n", e.purpose, line)
 	}
 	if b.Len() == 0 {
 		return ""
