@@ -1,6 +1,9 @@
 package dispatch
 
 import (
+	"cmp"
+
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/library"
 )
@@ -24,20 +27,28 @@ func (d *Dispatcher) withBucket(w World, row catalogue.Model) catalogue.Model {
 	}
 	var failure catalogue.Trouble
 	for _, m := range d.machines {
-		switch p := m.fetches[row.ID]; {
-		case p.Try != row.Wanted || !row.UsesBucket():
-		case p.BucketTrouble.Passes():
-			failure = catalogue.NoAnswer
-		case p.BucketTrouble != "":
-			row.Bucket.Trouble = p.BucketTrouble
-		case p.From == library.Bucket && p.Have > 0:
+		if f := m.bucketFailures[row.ID]; f.Try == row.Wanted && f.Size == row.Bucket.Size && (failure == "" || failure.Passes()) {
+			failure = cmp.Or(f.BucketTrouble, failure)
+		}
+		if p := m.fetches[row.ID]; p.From == library.Bucket && p.Speed > 0 && row.Bucket.Trouble.Passes() {
 			row.Bucket.Trouble = ""
 		}
 	}
-	if row.Bucket.Trouble == "" {
-		row.Bucket.Trouble = failure
+	if row.UsesBucket() {
+		row.Bucket.Trouble = cmp.Or(failure, row.Bucket.Trouble)
 	}
 	return row
+}
+
+// noteBucketFailure keeps a reported failure, because the download from the link may end before the
+// table is next updated.
+func (m *machine) noteBucketFailure(w World, row catalogue.Model) {
+	p := m.fetches[row.ID]
+	trouble := catalogue.Trouble(cluster.Plain(string(p.BucketTrouble), 20))
+	if trouble.Passes() {
+		trouble = catalogue.NoAnswer
+	}
+	m.bucketFailures[row.ID] = library.Progress{Try: p.Try, Size: w.Bucket.Files[row.ID], BucketTrouble: trouble}
 }
 
 // bucketNote says whether a model can come from the bucket, and otherwise what happens instead.

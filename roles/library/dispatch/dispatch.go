@@ -81,9 +81,10 @@ type machine struct {
 	changed time.Time // its holding
 	noted   time.Time // its holding last went into the table
 
-	readsBucket bool             // see library.Report
-	failed      []catalogue.Copy // as reported; the holding adds tooLarge
-	tooLarge    []catalogue.ID
+	readsBucket    bool                              // see library.Report
+	failed         []catalogue.Copy                  // as reported; the holding adds tooLarge
+	bucketFailures map[catalogue.ID]library.Progress // see noteBucketFailure
+	tooLarge       []catalogue.ID
 
 	removing    map[catalogue.ID]catalogue.Copy // see Removing
 	unconfirmed map[catalogue.ID]bool           // see Confirm
@@ -116,7 +117,7 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 		if err := r.Holding.Check(); err != nil {
 			return library.Orders{}, err
 		}
-		m = cmp.Or(m, &machine{removing: map[catalogue.ID]catalogue.Copy{}, unconfirmed: map[catalogue.ID]bool{}})
+		m = cmp.Or(m, &machine{removing: map[catalogue.ID]catalogue.Copy{}, unconfirmed: map[catalogue.ID]bool{}, bucketFailures: map[catalogue.ID]library.Progress{}})
 		if !slices.Equal(m.Copies, r.Holding.Copies) {
 			m.changed = time.Now()
 		}
@@ -132,11 +133,11 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 	for _, p := range r.Fetches {
 		p.Size = min(max(p.Size, 0), catalogue.MaxSize)
 		p.Have, p.Speed = min(max(p.Have, 0), p.Size), min(max(p.Speed, 0), catalogue.MaxSize)
-		p.BucketTrouble = catalogue.Trouble(cluster.Plain(string(p.BucketTrouble), 20))
 		m.fetches[p.ID] = p
 	}
 	lacking := w.lacks(m)
 	for i, row := range lacking {
+		m.noteBucketFailure(w, row)
 		lacking[i] = d.withBucket(w, row)
 	}
 	m.checkSpace(lacking)

@@ -62,6 +62,9 @@ func rows() map[string]row {
 		"models/sign": func(*Liar) map[string]any {
 			return map[string]any{"a model that it was not sent for": map[int]any{2: "loras", 3: text + ".safetensors"}}
 		},
+		"models/sign-bucket": func(*Liar) map[string]any {
+			return map[string]any{"a model that it was not sent for": map[int]any{2: "loras", 3: text + ".safetensors"}}
+		},
 		"models/do": func(*Liar) map[string]any {
 			return map[string]any{"as the instructor": map[string]any{"verb": "terms", "Actor": "admin"}}
 		},
