@@ -1907,6 +1907,10 @@ declare namespace API {
     people: Array<string> | null;
     accounts: Array<Importv1Account> | null;
     room: number;
+    instructor?: string;
+    queue_mode?: string;
+    imported?: Array<string>;
+    can_record?: boolean;
   };
   type InviteInvitation = {
     key: string;
@@ -2235,6 +2239,7 @@ declare namespace API {
     disk: number;
     disk_bound?: number;
     used: Used;
+    enrolled?: boolean;
     instructor?: boolean;
     advice?: string;
   };

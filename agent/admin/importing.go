@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/importv1"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -50,6 +51,9 @@ func (a *API) v1File(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		f, err = importv1.ReadFile(r.URL.Query())
 	}
+	if err == nil && r.Method == http.MethodPost && f.User == config.OwnName(im.Instructor) {
+		_, err = a.Own(r.Context())
+	}
 	var out importv1.Place
 	switch {
 	case err != nil:
@@ -90,6 +94,14 @@ func (a *API) v1Done(ctx context.Context, in v1DoneRequest) error {
 	return a.propose(ctx, state.Imported(in.Files, in.Bytes))
 }
 
+type v1RecordRequest struct {
+	Items []string `json:"items"` // each is KIND/NAME, such as account/user001
+}
+
+func (a *API) v1Record(ctx context.Context, in v1RecordRequest) error {
+	return a.propose(ctx, &state.RecordImport{Items: in.Items})
+}
+
 func readV1Accounts(w http.ResponseWriter, r *http.Request) (in importv1.Begin, _ error) {
 	if json.NewDecoder(http.MaxBytesReader(w, r.Body, importv1.MaxBegin)).Decode(&in) != nil {
 		return in, cluster.Errorf(cluster.Invalid, "the account list is invalid or larger than %d MB", importv1.MaxBegin>>20)
@@ -109,6 +121,9 @@ func (a *API) v1Begin(ctx context.Context, in importv1.Begin) (out importv1.Read
 	if err != nil {
 		return out, err
 	}
+	out.CanRecord = im.Machine.Agreed(ctx, state.RecordImport{}.Kind()) == nil
+	settings := im.Machine.Settings()
+	out.Instructor, out.QueueMode, out.Imported = config.OwnName(im.Instructor), settings.Mode, settings.Imported
 	a.node.Core.Machine.People(func(t *people.Table) {
 		for _, p := range t.People() {
 			out.People = append(out.People, p.Name)

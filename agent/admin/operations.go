@@ -77,6 +77,7 @@ func (a *API) siteOperations() api.Table {
 		api.Op("import.preview-file", "GET /api/import/v1/file", who, v1File, "Say where a file would be stored."),
 		api.Op("import.file", "POST /api/import/v1/file", who, v1File, "Import a file."),
 		api.Op("import.settings", "POST /api/import/v1/settings", who, api.JSON(a.v1Settings), "Import a user's comfy.settings.json."),
+		api.Op("import.record", "POST /api/import/v1/record", who, api.Do(a.v1Record), "Record imported items, which later imports leave alone."),
 		api.Op("import.finish", "POST /api/import/v1/done", who, api.Do(a.v1Done), "Record the import in the activity log.", state.Imported(0, 0)),
 
 		api.Op("backup.list", "GET /api/backup", who, backupVerb[backups.BackupList](a, backups.List), "List the backups."),

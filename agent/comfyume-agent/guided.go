@@ -25,13 +25,17 @@ func (c *installCommand) runGuided(ctx context.Context, t *terminal, g *grammar,
 		return &other
 	}
 	guide := &installer.Guide{
-		Installer: in, V1: c.ImportV1, LookupHost: net.DefaultResolver.LookupHost, Addresses: net.InterfaceAddrs,
+		Installer: in, V1: c.ImportV1, ApplyV1: c.ApplyV1, LookupHost: net.DefaultResolver.LookupHost, Addresses: net.InterfaceAddrs,
 		Upgrade: func(ctx context.Context) error {
 			return (&upgradeCommand{Wait: 10 * time.Minute, Settle: 15 * time.Second}).Run(ctx, writingTo(t.err))
 		},
 		Import: func(ctx context.Context, stateDir string, sources importv1.Sources, report io.Writer) error {
 			g.StateDir, g.Addr = &stateDir, ""
-			return (*importV1)(&sources).Run(ctx, writingTo(report), g)
+			run, err := (*importV1)(&sources).perform(ctx, t, g, io.Discard)
+			if run.report != nil && report != nil {
+				run.summarise(report, "--import-v1=DIR --apply-v1-settings")
+			}
+			return err
 		},
 	}
 	if in.AskSecret != nil {

@@ -29,6 +29,7 @@ type installCommand struct {
 	AbandonFiles int    `placeholder:"COUNT" help:"Give up the files whose only copy is in a backup bucket that the new settings disconnect. COUNT must be their number."`
 	Guided       bool   `help:"Ask for a new server's settings and check each answer, or upgrade and repair the installed service (Linux only). install.sh uses this."`
 	ImportV1     string `name:"import-v1" placeholder:"DIR" help:"With --guided, import the accounts and files of the v1 installation in this folder."`
+	ApplyV1      bool   `name:"apply-v1-settings" help:"With --import-v1, also apply its templates, queue settings and connections, without asking."`
 }
 
 // Run succeeds once the service is healthy and has its certificate, whatever else doctor finds: a new workshop has no GPU yet.
@@ -47,6 +48,8 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	var result installer.Result
 	fix := cure.FixService
 	switch isRoot := os.Geteuid() == 0; {
+	case c.ApplyV1 && c.ImportV1 == "":
+		return &exit{exitUsage, "--apply-v1-settings requires --import-v1"}
 	case c.ImportV1 != "" && !c.Guided:
 		return &exit{exitUsage, "--import-v1 requires --guided"}
 	case runtime.GOOS == "darwin" && c.Guided:

@@ -101,11 +101,11 @@ func (v *Core) View() status.View {
 	used := v.ledger.People(func(f func(*jobs.Job) bool) { m.Jobs(func(t *jobs.Table) { t.Rows(f) }) }, now)
 	out.PaidOnGPUs = v.ledger.paidOnGPUs()
 	disks := v.ledger.disks(m.Files, out.People, now)
-	set := m.Settings()
+	set, enrolled := m.Settings(), m.Enrolled()
 	for i := range out.People {
 		p := &out.People[i]
 		p.Used, p.Disk, p.Bound = used[p.Name], disks[p.Name], set.Quota(p.Name).Bytes
-		p.Instructor = p.Name == v.Instructor
+		p.Instructor, p.Enrolled = p.Name == v.Instructor, enrolled[p.Name]
 	}
 	out.Classroom = v.classroom(out.People)
 	out.Counts.People = len(out.People)

@@ -2,6 +2,7 @@ package importv1
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/status"
@@ -9,7 +10,9 @@ import (
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
@@ -36,7 +39,7 @@ const (
 	Made    AccountState = "made"
 	Already AccountState = "already" // with the same password
 	Stays   AccountState = "kept"    // with another password, which stays
-	Left    AccountState = "left"    // by rule: the instructor's
+	Left    AccountState = "left"    // by rule: the instructor's, or one that was removed
 	Refused AccountState = "refused" // it cannot be one here
 )
 
@@ -45,6 +48,11 @@ type Ready struct {
 	People   []cluster.User `json:"people"` // who has an account now, or would have
 	Accounts []Account      `json:"accounts"`
 	Room     int64          `json:"room"` // bytes that may be stored here before the disk counts as full
+
+	Instructor cluster.User `json:"instructor,omitempty"` // the owner of My ComfyUI
+	QueueMode  string       `json:"queue_mode,omitempty"` // empty until someone chooses one
+	Imported   []string     `json:"imported,omitempty"`   // the items that earlier imports recorded
+	CanRecord  bool         `json:"can_record,omitempty"` // false until every server has been upgraded
 }
 
 // MaxBegin bounds a Begin, in bytes: an htpasswd file and a .env.
@@ -75,6 +83,10 @@ func (im *Import) Accounts(ctx context.Context, in Begin) ([]Account, error) {
 	return out, nil
 }
 
+func removedSince(u cluster.User) string {
+	return "removed or archived since an earlier import; to bring them back, " + cure.AddUserAndAgain.Say(u)
+}
+
 // account makes one account unless there is one. The file of hashes is what the
 // old door asked, so it counts before the .env.
 func (im *Import) account(ctx context.Context, u cluster.User, acc accounts.Account, dry bool) (Account, error) {
@@ -94,6 +106,10 @@ func (im *Import) account(ctx context.Context, u cluster.User, acc accounts.Acco
 		if acc.Hash == have.Hash || acc.Password != "" && signin.Verify(have.Hash, string(acc.Password)) {
 			out.State = Already
 		}
+		return out, nil
+	}
+	if slices.Contains(im.Machine.Settings().Imported, state.ImportedAccount(u)) {
+		out.State, out.Why = Left, removedSince(u)
 		return out, nil
 	}
 	if acc.Hash != "" && acc.Password != "" && !signin.Verify(acc.Hash, string(acc.Password)) {

@@ -10,10 +10,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/written"
 )
 
@@ -26,6 +28,9 @@ type Sources struct {
 	Htpasswd string // its htpasswd file
 	WriteEnv string // new file for the settings of Env
 	DryRun   bool   // change nothing
+
+	Workflows     string // its templates folder; "" looks for it from Env and UserData
+	ApplySettings bool   // also apply its templates, settings and connections
 }
 
 // Ask asks the running agent and reads its JSON answer into out, unless that is nil. A
@@ -40,12 +45,20 @@ type Bringer struct {
 	begin  Begin
 	env    *Env
 	made   map[cluster.User]bool // in a dry run: whose accounts are not there yet
+
+	sources  Sources
+	ready    Ready
+	view     status.View // the workshop before setup was applied
+	setup    []*setupItem
+	warnings []string
+
+	templateCopies int // how many were left out
 }
 
 // Open reads what was named, before anything is changed, and writes the new env file. Its
 // errors are about the sources. Close it.
 func Open(s Sources) (*Bringer, error) {
-	b := &Bringer{begin: Begin{DryRun: s.DryRun}, report: &reporter{dry: s.DryRun}, made: map[cluster.User]bool{}}
+	b := &Bringer{sources: s, env: &Env{}, begin: Begin{DryRun: s.DryRun}, report: &reporter{dry: s.DryRun}, made: map[cluster.User]bool{}}
 	b.tree = &tree{people: map[cluster.User]bool{}, report: b.report}
 	if s.Env != "" {
 		var err error
@@ -63,6 +76,11 @@ func Open(s Sources) (*Bringer, error) {
 			return nil, fmt.Errorf("cannot read the htpasswd file: %w", err)
 		}
 	}
+	if err := b.findSetup(); err != nil {
+		return nil, err
+	}
+	b.warnOfBrokenLink("outputs", s.Outputs)
+	b.warnOfBrokenLink("inputs", s.Inputs)
 	for _, f := range []folder{
 		{dir: s.UserData, place: userdata},
 		{dir: s.Inputs, loose: true, whole: true, place: media(Input)},
@@ -114,27 +132,45 @@ func (b *Bringer) writeEnv(path string) error {
 // did not begin; the error says why the import stopped, or that something was missed.
 func (b *Bringer) Run(ctx context.Context, ask Ask, lines io.Writer) (*Report, error) {
 	b.ask, b.report.lines = ask, lines
-	var ready Ready
-	if err := b.post(ctx, "/api/import/v1", b.begin, &ready); err != nil {
+	if err := b.post(ctx, "/api/import/v1", b.begin, &b.ready); err != nil {
 		return nil, err
 	}
+	if b.sources.ApplySettings && !b.ready.CanRecord {
+		return nil, errOlderServers
+	}
+	stopped := b.applySetup(ctx)
+	b.settleKeys()
 	b.report.keys(b.env)
-	b.report.accounts(ready.Accounts)
-	for _, u := range ready.People {
+	b.report.accounts(b.ready.Accounts)
+	if stopped == nil {
+		stopped = b.importFiles(ctx)
+	}
+	report := b.report.end(b.env, b.ready.Accounts)
+	report.Setup, report.Warnings = b.setup, b.warnings
+	if stopped == nil && b.report.missed > 0 {
+		stopped = fmt.Errorf("%s not imported; fix the problems marked \"missed\", then import again", things(b.report.missed))
+	}
+	return report, stopped
+}
+
+func (b *Bringer) importFiles(ctx context.Context) error {
+	b.tree.earlier = b.ready.Imported
+	for _, u := range b.ready.People {
 		b.tree.people[u] = true
 	}
-	for _, a := range ready.Accounts {
+	for _, a := range b.ready.Accounts {
 		b.made[a.Name] = b.begin.DryRun && a.State == Made
 	}
 	for _, f := range b.tree.folders {
 		b.tree.walk(f)
 	}
-	stopped := b.bring(ctx, b.tree.found, ready.Room)
-	report := b.report.end(b.env, ready.Accounts)
-	if stopped == nil && b.report.missed > 0 {
-		stopped = fmt.Errorf("%s not imported; fix the problems marked \"missed\", then import again", things(b.report.missed))
+	if err := b.recordClass(ctx); err != nil {
+		return fmt.Errorf("the import stopped: %w; import again to continue", err)
 	}
-	return report, stopped
+	if b.ready.Instructor != "" { // An older agent can't keep the instructor's copies.
+		b.tree.found = b.withoutTemplateCopies(b.tree.found)
+	}
+	return b.bring(ctx, b.tree.found, b.ready.Room)
 }
 
 func things(n int) string {
@@ -239,16 +275,18 @@ func (b *Bringer) one(ctx context.Context, f found) error {
 	return nil
 }
 
+// stopsImport reports whether the requests that follow would fail too.
+func stopsImport(err error) bool {
+	e, refused := errors.AsType[*cluster.Error](err)
+	return !refused || slices.Contains([]cluster.Code{cluster.NoLeader, cluster.Unavailable, cluster.NoSpace, cluster.Unauthorized, cluster.Forbidden}, e.Code)
+}
+
 // failed notes what the agent refused of one file. Where the files that follow would fare
 // no better, it returns why the import stops.
 func (b *Bringer) failed(f found, err error) error {
-	if e, refused := errors.AsType[*cluster.Error](err); refused {
-		switch e.Code {
-		case cluster.NoLeader, cluster.Unavailable, cluster.NoSpace, cluster.Unauthorized, cluster.Forbidden:
-		default:
-			b.report.miss(f.source, err.Error())
-			return nil
-		}
+	if !stopsImport(err) {
+		b.report.miss(f.source, err.Error())
+		return nil
 	}
 	return fmt.Errorf("the import stopped at %s: %w. Files imported so far have been kept; import again to continue", plain(f.source), err)
 }

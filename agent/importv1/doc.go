@@ -1,9 +1,7 @@
-// Package importv1 brings what people had in the predecessor into this workshop. It promises
-// that nothing is replaced which somebody has here, that importing again does no harm, and that
-// every file and key of the predecessor is told of. It goes when nobody has a workshop of the
-// predecessor any more.
+// Package importv1 imports the accounts, files, templates, settings and connections of a ComfyuME v1
+// installation. It replaces nothing that the workshop has, can be repeated, and reports every file
+// and key. It never turns on renting or writes to a bucket.
 //
-// Where the old files are: bring.go reads them and asks the agent to take them, tree.go finds
-// them, report.go tells what became of each, env.go reads the old .env. Where the workshop is:
-// accounts.go takes accounts, files.go takes files and settings.
+// A Bringer runs in the command that can read v1's folder, and calls the admin API. An Import runs in
+// the agent, and stores the accounts and files.
 package importv1

@@ -14,7 +14,6 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
-	"github.com/ahelme/comfyume/cluster/policy"
 )
 
 // Key says what becomes of one key of the predecessor's .env. It never holds a
@@ -27,6 +26,7 @@ type Key struct {
 	Command string `json:"command,omitempty"` // what sets it, if no env file does
 	Account string `json:"account,omitempty"` // whose password it is
 	Ignored string `json:"ignored,omitempty"` // why nothing becomes of it
+	Applied string `json:"applied,omitempty"` // what the import set up with it
 
 	text string // of Setting, to be written
 }
@@ -35,6 +35,16 @@ type Key struct {
 type Env struct {
 	Keys     []Key
 	Accounts []status.NewUser
+
+	values map[string]string // as in the file, with secrets
+}
+
+// converted returns a key's value as a setting of this version, or "" if it is missing or invalid.
+func (e *Env) converted(key string) string {
+	if i := slices.IndexFunc(e.Keys, func(k Key) bool { return k.Key == key }); i >= 0 {
+		return e.Keys[i].text
+	}
+	return ""
 }
 
 // ReadEnv reads a .env of the predecessor. A key that is of no use is no error:
@@ -48,7 +58,7 @@ func ReadEnv(path string) (*Env, error) {
 }
 
 func mapEnv(file map[string]string, dir string) *Env {
-	m := mapper{file: file, dir: dir, settings: map[string]config.Setting{}, names: map[cluster.User]string{}, out: &Env{}}
+	m := mapper{file: file, dir: dir, settings: map[string]config.Setting{}, names: map[cluster.User]string{}, out: &Env{values: file}}
 	for _, s := range config.Settings() {
 		m.settings[s.Name], m.settings["="+s.Env] = s, s
 	}
@@ -102,7 +112,7 @@ func (m *mapper) row(key string) Key {
 		return m.setting(m.settings[r.setting], key, text)
 	}
 	if key == "QUEUE_MODE" {
-		mode, err := policy.ParseMode(strings.ReplaceAll(strings.ToLower(text), "_", "-"))
+		mode, err := parseQueueMode(text)
 		if err != nil {
 			return Key{Ignored: cluster.MessageOf(err)}
 		}
@@ -236,7 +246,7 @@ func v1Dropped() []v1Reason {
 		{[]string{"JOB_TIMEOUT", "COMFYUI_TIMEOUT", "HTTP_CLIENT_TIMEOUT"}, "jobs no longer have a time limit; a job is only stopped if it stalls (see --no-progress)"},
 		{[]string{"ENABLE_PRIORITY"}, "no longer needed; priorities are available in every queue mode"},
 		{[]string{"SERVER_MODE", "INFERENCE_MODE", "INFERENCE_PROVIDER", "COMFYUI_MODE"}, "use --roles to set what a machine does"},
-		{[]string{"USE_HOST_NGINX"}, "nginx is no longer used; browsers connect directly to the gateway"},
+		{[]string{"USE_HOST_NGINX"}, "the installer detects nginx, and offers to run behind it"},
 		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "no longer needed; uploads can be up to 10 GB"},
 		{[]string{"ADMIN_PORT"}, "the dashboard no longer has its own port; add /admin/ to the workshop's web address to open it"},
 		{[]string{"DEBUG", "VERBOSE_LOGS", "QM_LOG_LEVEL"}, "use COMFYUME_LOG_LEVEL to control logging"},

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -129,7 +130,7 @@ func (im *Import) Look(f File) (Place, error) {
 
 func (im *Import) known(u cluster.User) (err error) {
 	im.Machine.People(func(t *people.Table) {
-		if _, ok := t.Person(u); !ok {
+		if _, ok := t.Person(u); !ok && u != config.OwnName(im.Instructor) { // That account is created with its first file.
 			err = cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.AddUser.Say(u))
 		}
 	})

@@ -130,14 +130,13 @@ func (r *reporter) accounts(all []Account) {
 }
 
 func (r *reporter) keys(e *Env) {
-	if e == nil {
-		return
-	}
 	for _, k := range e.Keys {
 		text := ""
 		switch {
 		case k.Ignored != "":
 			text = "ignored: " + k.Ignored
+		case k.Applied != "":
+			text = "-> " + k.Applied
 		case k.Account != "":
 			text = "-> account " + k.Account
 		case k.Command != "":
@@ -170,17 +169,16 @@ type Report struct {
 	Rows     []Row     `json:"rows"`
 	Accounts []Account `json:"accounts"`
 	Keys     []Key     `json:"keys"`
+
+	Setup    []*setupItem `json:"setup,omitempty"` // templates, settings and connections
+	Warnings []string     `json:"warnings,omitempty"`
 }
 
 // end writes the last line and returns the whole report.
 func (r *reporter) end(e *Env, accounts []Account) *Report {
 	s := Sum{Files: r.taken, Bytes: r.bytes, Already: r.already, Ignored: r.ignored, Renamed: r.renamed, Missed: r.missed, DryRun: r.dry}
-	keys := []Key{}
-	if e != nil {
-		keys = append(keys, e.Keys...)
-		s.KeysUsed = e.Used()
-		s.KeysIgnored = len(keys) - s.KeysUsed
-	}
+	keys := append([]Key{}, e.Keys...)
+	s.KeysUsed, s.KeysIgnored = e.Used(), len(keys)-e.Used()
 	dry := ""
 	if r.dry {
 		dry = " (dry run: nothing was changed)"

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/written"
 )
 
@@ -34,6 +35,7 @@ type found struct {
 // either found or told to report.
 type tree struct {
 	people  map[cluster.User]bool
+	earlier []string // see Ready.Imported
 	report  *reporter
 	folders []folder
 	found   []found
@@ -58,6 +60,9 @@ type folder struct {
 // open looks whether a folder can be read.
 func (w *tree) open(a folder) (err error) {
 	if a.root, err = os.OpenRoot(a.dir); err != nil {
+		if target, notLink := os.Readlink(filepath.Clean(a.dir)); notLink == nil {
+			return fmt.Errorf("cannot read %s, which links to %s: %w", a.dir, plain(target), errors.Unwrap(err))
+		}
 		return fmt.Errorf("cannot read %s: %w", a.dir, errors.Unwrap(err))
 	}
 	w.roots = append(w.roots, a.root)
@@ -86,6 +91,9 @@ func (w *tree) walk(a folder) {
 		case !info.IsDir():
 			strays++
 			w.report.ignore(source, 1, "not in a user's folder, so its owner is unknown; move it into "+filepath.Base(dir)+"/USER/ and import again")
+		case !w.people[cluster.User(name)] && slices.Contains(w.earlier, state.ImportedAccount(cluster.User(name))):
+			persons++
+			w.leave(root, name, source, removedSince(cluster.User(name)))
 		case mine:
 			persons++
 			w.person(root, name, source, a)

@@ -40,7 +40,7 @@ func everything() snapshot {
 		Seen:     []memory{{ID: "id", At: 1, Answer: []byte("a")}},
 		Audit:    []Audit{{At: 1, Actor: "a", What: "w", Kind: 301, Names: []string{"ann"}, Numbers: []int64{1}}},
 		Nodes:    []Node{{Member: cluster.Member{ID: "n", Roles: []cluster.Role{"gpu"}}, Drain: &Drain{At: 1}, Key: []byte("k")}},
-		Settings: Settings{Mode: "m", Pauses: []Pause{{Scope: "all"}}, Instructor: "h", Class: &Class{Mode: "sprint"}, Quotas: []Quota{{User: "ann", Queued: 1, Bytes: 1}}, Boosts: []Boost{{User: "ann"}}, Options: []Option{{Key: "k"}}, FreedAt: 1},
+		Settings: Settings{Mode: "m", Pauses: []Pause{{Scope: "all"}}, Instructor: "h", Class: &Class{Mode: "sprint"}, Quotas: []Quota{{User: "ann", Queued: 1, Bytes: 1}}, Boosts: []Boost{{User: "ann"}}, Options: []Option{{Key: "k"}}, FreedAt: 1, Imported: []string{"i"}},
 		Classroom: classroom.Snapshot{
 			Handouts: []classroom.Handout{{Number: 1, Name: "n", To: []cluster.User{"ann"}, Inputs: []classroom.Input{{Name: "a"}}, Opened: []classroom.Opening{{User: "ann"}}}},
 			Number:   1, Lesson: &classroom.Lesson{Name: "l"}, Said: []classroom.Said{{At: 1, To: []cluster.User{"ann"}}}, Hands: []classroom.Hand{{User: "ann"}},

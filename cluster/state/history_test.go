@@ -384,6 +384,9 @@ func history(level uint32) (all []cluster.Command) {
 
 	// The highest price is stored with the renting settings.
 	do(&operations.SetRenting{RentingSettings: operations.RentingSettings{On: true, MaxMachines: 1, MaxPrice: jobs.Price{Hour: 2, Currency: "EUR"}}})
+
+	// An imported item is recorded once, and needs a name.
+	do(&state.RecordImport{Items: []string{"template/a", "account/bob", "template/a"}}, &state.RecordImport{Items: []string{""}})
 	return all
 }
 

@@ -55,6 +55,7 @@ func samples() []cluster.Command {
 		&people.Disable{Name: "user001", Undo: true},
 		&people.Visit{Name: "user001"},
 		&people.SignIn{Name: "user001"},
+		&state.RecordImport{Items: []string{"account/user001"}},
 		&operations.SetBlockedJobs{BlockedJobs: operations.BlockedJobs{Equipment: "e", Jobs: []operations.BlockedJob{{Seq: 1, Obstacle: "needs-node", Need: 2, Downloads: 3, Stalled: true}}}},
 		&people.Give{Name: "user001", Pass: people.Pass{ID: "l1", Kind: people.Link, Until: 1 << 50}},
 		&people.Redeem{Name: "user001", ID: "l1"},

@@ -36,7 +36,7 @@ import (
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 //	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs; class defaults
-//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals
+//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports
 const baseLevel = 15
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -80,6 +80,7 @@ func rows() []command {
 		row[SetBoost](2, planSettings, Instructor, audited(func(m *Machine, c *SetBoost) note { return names(string(c.User)).or(c.Until <= m.now) }, "prioritised %s's jobs", "stopped prioritising %s's jobs")),
 		row[SetDisk](3, planSettings, Instructor, audited(func(_ *Machine, c *SetDisk) note { return person(c.User).with(c.Bytes / 1e6) }, "set the storage quota for %s to %d MB", "set the storage quota for everyone to %d MB")),
 		row[SetOption](6, planSetOption, Instructor, audited(noteOption, "set %s to %s", "reset the setting %s")),
+		row[RecordImport](15, planSettings, Core, harmless),
 		row[FreeSpace](13, planSettings, Instructor, audited(noteFreeSpace, "permanently deleted some of %s's files (%d in total)", "freed disk space, ending Undo for deleted takes (%d in total)")),
 
 		row[PutOffloaded](13, planOffloaded, Core, harmless),

@@ -95,12 +95,16 @@ type Settings struct {
 	// have been given up. A restore writes it into a snapshot of any level. Older builds drop it, so it
 	// is not in the digest, and no command may depend on it.
 	RestoredAt int64 `cbor:"9,keyasint,omitempty" json:"-"`
+
+	Imported []string `cbor:"10,keyasint,omitempty" json:"-"` // sorted; see RecordImport
 }
 
 func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() any, error) {
 	switch c := cmd.(type) {
 	case *SetOption:
 		return s.planOption(c, now, actor)
+	case *RecordImport:
+		return s.planImport(c)
 	case *FreeSpace:
 		return func() any {
 			if s.FreedAt = now; c.User == "" {
@@ -156,6 +160,9 @@ func (s *Settings) digest(d *cluster.Digest) {
 	s.digestClass(d)
 	if s.FreedAt != 0 {
 		d.Row("freed").Int(s.FreedAt)
+	}
+	for _, item := range s.Imported {
+		d.Row("imported").Text(item)
 	}
 	for _, o := range s.Options {
 		d.Row("option").Text(o.Key).Text(o.Value).Int(o.At).Text(o.Actor)

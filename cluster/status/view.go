@@ -411,6 +411,8 @@ type Person struct {
 	Bound    int64        `json:"disk_bound,omitempty"`
 	Used     Used         `json:"used"` // by their jobs, as far as the table still has them
 
+	// Enrolled is set if the account was imported or added by a command, rather than generated.
+	Enrolled bool `json:"enrolled,omitempty"`
 	// Instructor is set for the instructor's own workspace, which is not a member of the class.
 	Instructor bool `json:"instructor,omitempty"`
 	// Advice is Cure for the instructor, if Cure needs a terminal.

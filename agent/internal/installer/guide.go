@@ -22,10 +22,12 @@ type Guide struct {
 	Ask func(prompt string) (string, error)
 	// Upgrade switches the service to Binary, or finishes an interrupted upgrade.
 	Upgrade func(context.Context) error
-	// Import imports into the running service, and writes a report.
+	// Import imports into the running service, and writes a summary unless report is nil.
 	Import func(ctx context.Context, stateDir string, sources importv1.Sources, report io.Writer) error
 	// V1 is the folder of a v1 installation to import.
 	V1 string
+	// ApplyV1 applies its templates, settings and connections without asking.
+	ApplyV1 bool
 
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	Addresses  func() ([]net.Addr, error) // this machine's
@@ -47,6 +49,9 @@ func (g *Guide) Run(ctx context.Context) (Result, error) {
 	}
 	if g.V1 != "" {
 		if err := g.planImport(""); err != nil {
+			return Result{}, err
+		}
+		if err := g.confirmV1Settings(); err != nil {
 			return Result{}, err
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/importv1"
@@ -32,7 +32,7 @@ func (g *Guide) offerImport(_ context.Context, _ *config.Values) error {
 	if err != nil || g.V1 == "" {
 		return err
 	}
-	return g.resolve(question{
+	err = g.resolve(question{
 		prompt: "Its htpasswd file (or press Enter to use the passwords in .env)",
 		accept: func(htpasswd string) error {
 			if htpasswd != "" {
@@ -47,6 +47,34 @@ func (g *Guide) offerImport(_ context.Context, _ *config.Values) error {
 			return g.planImport(htpasswd)
 		},
 	})
+	if err != nil {
+		return err
+	}
+	return g.confirmV1Settings()
+}
+
+// confirmV1Settings shows what the planned import can apply, and adds the answer to the plan.
+func (g *Guide) confirmV1Settings() error {
+	sources, err := g.plannedImport()
+	if err != nil {
+		return err
+	}
+	opened, err := importv1.Open(sources)
+	if err != nil {
+		return err
+	}
+	defer opened.Close()
+	if opened.Offer() == "" {
+		return nil
+	}
+	g.say("\nBesides accounts and files, v1 has:\n%s", opened.Offer())
+	sources.ApplySettings = g.ApplyV1
+	if !g.ApplyV1 {
+		if sources.ApplySettings, err = g.confirm("Apply these too?"); err != nil {
+			return err
+		}
+	}
+	return g.savePlannedImport(sources)
 }
 
 func checkHtpasswd(path string) error {
@@ -64,7 +92,7 @@ func checkHtpasswd(path string) error {
 // planImport checks that V1 can be read, and records it for FinishImport.
 func (g *Guide) planImport(htpasswd string) error {
 	find := func(name string) string {
-		if path := config.Absolute(filepath.Join(g.V1, name)); exists(path) {
+		if path := config.Absolute(filepath.Join(g.V1, name)); exists(path) && !isEmptyFolder(path) {
 			return path
 		}
 		return ""
@@ -80,6 +108,16 @@ func (g *Guide) planImport(htpasswd string) error {
 		return refuse("%v", err)
 	}
 	opened.Close()
+	return g.savePlannedImport(sources)
+}
+
+// isEmptyFolder ignores hidden files, such as .gitkeep.
+func isEmptyFolder(path string) bool {
+	entries, err := os.ReadDir(path)
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name()[0] != '.' })
+}
+
+func (g *Guide) savePlannedImport(sources importv1.Sources) error {
 	raw, err := json.Marshal(sources)
 	if err == nil {
 		_, err = g.writeFiles([]file{{pendingImport, raw, 0o600}})
@@ -100,7 +138,7 @@ func (g *Guide) plannedImport() (sources importv1.Sources, err error) {
 func (g *Guide) importAccounts(ctx context.Context, stateDir string) {
 	if sources, err := g.plannedImport(); err == nil {
 		accounts := importv1.Sources{Env: sources.Env, Htpasswd: sources.Htpasswd}
-		_ = poll(ctx, func() bool { return g.Import(ctx, stateDir, accounts, io.Discard) == nil })
+		_ = poll(ctx, func() bool { return g.Import(ctx, stateDir, accounts, nil) == nil })
 	}
 }
 
@@ -111,6 +149,7 @@ func (g *Guide) FinishImport(ctx context.Context, stateDir string) error {
 		return nil
 	}
 	if err == nil {
+		g.say("Importing from v1...")
 		err = g.Import(ctx, stateDir, sources, g.Progress)
 	}
 	if err != nil {
