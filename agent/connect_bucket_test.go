@@ -75,6 +75,7 @@ func TestModelsComeFromTheBucketBeforeTheirLinks(t *testing.T) {
 				t.Errorf("an address for %s, which the machine already has: %v", id, err)
 			}
 		}
+		time.Sleep(5 * time.Second)
 		w.leader().kill()
 		time.Sleep(time.Minute)
 		for _, c := range cases {

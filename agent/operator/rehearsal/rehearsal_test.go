@@ -164,6 +164,8 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 	}
 	unlinked := modelIn(status.ModelFailed, 0, "", "")
 	unlinked.NeedsLink = true
+	verifying, truncated := modelIn(status.ModelChecking, 0, "", ""), modelIn(status.ModelDamaged, 0, "the file is incomplete", "")
+	verifying.Wanted, truncated.NeedsConsent = 1, true
 	silent := modelIn(status.ModelFailed, 0, "the source does not answer", cure.ModelRetried.Say())
 	silent.Copies[0].Retrying = true
 	for _, c := range []struct {
@@ -182,6 +184,13 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 			}
 			return downloadFor(5 * time.Minute)(elapsed)
 		}},
+		{name: "a checksum that takes 15 minutes", within: 16 * time.Minute, model: func(elapsed time.Duration) status.Model {
+			if elapsed < 15*time.Minute {
+				return verifying
+			}
+			return modelIn(status.ModelVerified, 0, "", "")
+		}},
+		{name: "a truncated original", model: always(truncated), failure: "the file is incomplete. Choose Replace file", within: 20 * time.Second},
 		{name: "no link", model: always(unlinked), failure: "model download checkpoints/ltx.safetensors --link LINK", within: 20 * time.Second},
 		{name: "a wrong link", model: always(modelIn(status.ModelFailed, 0, "the source has no such file", "")), failure: "ltx.safetensors could not be downloaded: the source has no such file", within: 20 * time.Second},
 		{name: "a source that stays silent", model: always(silent), failure: "the source does not answer", within: 3 * time.Minute},

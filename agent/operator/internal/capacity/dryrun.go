@@ -200,7 +200,7 @@ func (c *Controller) dryRunProblems(s operations.RentingSettings, a *account) []
 	if !rentsMachines(s) {
 		return nil
 	}
-	out := slices.Concat(a.dryRun.problems, c.spaceProblems(s, a))
+	out := slices.Concat(a.dryRun.problems, c.spaceProblems(s, a), c.freeSpaceProblems(s, a))
 	only := a.onlyLocation(s)
 	if _, known := a.location(only); only != "" && len(a.stock) > 0 && !known {
 		out = append(out, condition.DryRunNoLocation.New(condition.Args{
@@ -216,10 +216,10 @@ func (c *Controller) spaceProblems(s operations.RentingSettings, a *account) []s
 	space := c.Catalogue().Space()
 	place, have, need, kind := "each machine's disk", c.diskGB(s), space.DiskGB(), condition.DryRunSmallDisk
 	if s.Volume != "" {
-		share, _ := a.volume(s.Volume)
-		if recorded := c.Catalogue().Holding(catalogue.SharedVolume); recorded.Volume.ID == s.Volume {
-			return c.freeSpaceProblems(recorded, share.Name, int64(share.GB))
+		if c.Catalogue().Holding(catalogue.SharedVolume).Volume.ID == s.Volume {
+			return nil // freeSpaceProblems knows what is on it.
 		}
+		share, _ := a.volume(s.Volume)
 		place, have, need, kind = "the shared volume "+share.Name, int64(share.GB), space.VolumeGB(), condition.DryRunSmallVolume
 	}
 	if have == 0 || have >= need {
@@ -231,14 +231,20 @@ func (c *Controller) spaceProblems(s operations.RentingSettings, a *account) []s
 }
 
 // freeSpaceProblems uses the files and free space that the last machine found on the shared volume.
-func (c *Controller) freeSpaceProblems(recorded catalogue.Holding, name string, sizeGB int64) []status.Problem {
-	recorded.Volume.Spare += max(sizeGB*1e9-recorded.Volume.Capacity, 0) // It may have been enlarged since.
+// It never refuses settings: only another machine can see that space has been freed.
+func (c *Controller) freeSpaceProblems(s operations.RentingSettings, a *account) []status.Problem {
+	recorded := c.Catalogue().Holding(catalogue.SharedVolume)
+	share, _ := a.volume(s.Volume)
+	if share.GB == 0 || recorded.Volume.ID != s.Volume {
+		return nil
+	}
+	recorded.Volume.Spare += max(int64(share.GB)*1e9-recorded.Volume.Capacity, 0) // It may have been enlarged since.
 	missing := c.Catalogue().Shortfall(recorded)
 	if missing == 0 {
 		return nil
 	}
 	return []status.Problem{condition.DryRunSmallVolume.New(condition.Args{
-		Detail: fmt.Sprintf("the shared volume %s needs %d GB more free space for the missing models, going by when it was last mounted", name, (missing+1e9-1)/1e9),
+		Detail: fmt.Sprintf("when it was last mounted, the shared volume %s had %d GB too little free space for the missing models", share.Name, (missing+1e9-1)/1e9),
 	})}
 }
 

@@ -168,3 +168,22 @@ func TestDiskFollowsTheTemplates(t *testing.T) {
 		}
 	})
 }
+
+func TestRecordedFreeSpaceWarnsButNeverRefusesSettings(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.addTemplateModel("ltx", 123)
+		id := w.mock.AddSharedVolume("models", "FIN-02", 220)
+		record := func(capacity int64) {
+			w.commit(&catalogue.Hold{Holding: catalogue.Holding{
+				Node: catalogue.SharedVolume, Volume: catalogue.Volume{ID: id, Capacity: capacity, Spare: 8e9},
+				Copies: []catalogue.Copy{{ID: catalogue.ID{Folder: "checkpoints", Name: "ltx.safetensors"}, Size: 123e9, Protected: true}},
+			}})
+		}
+		record(220e9)
+		w.addTemplateModel("wan", 30)
+		w.turnOn(operations.RentingSettings{Volume: "models"})
+		w.wantProblem("dry run", "models had 22 GB too little free space")
+		record(190e9) // before it was enlarged
+		w.wantNoProblems()
+	})
+}

@@ -94,3 +94,12 @@ func TestComfyUIWithoutPacksReadsItsOwnKindsOfModelInPlace(t *testing.T) {
 		t.Errorf("a pack in ComfyUI's own folder finds %s", got)
 	}
 }
+
+func TestPacksFindV1SharedModelsButNotPersonalOnes(t *testing.T) {
+	m := newMachine(t, "")
+	m.launch.ModelDirs = []string{m.path("volume")}
+	write(t, m.path("volume/shared/depth/a.pt"), "a")
+	write(t, m.path("volume/user/user001/depth/b.pt"), "b")
+	must(t, m.restart())
+	m.wantModels("on v1's volume", installedModel, "depth/a.pt=a")
+}
