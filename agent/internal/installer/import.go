@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/importv1"
+	"github.com/ahelme/comfyume/agent/internal/systemd"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
@@ -118,9 +119,13 @@ func isEmptyFolder(path string) bool {
 }
 
 func (g *Guide) savePlannedImport(sources importv1.Sources) error {
+	path := g.System.Path(pendingImport)
 	raw, err := json.Marshal(sources)
 	if err == nil {
-		_, err = g.writeFiles([]file{{pendingImport, raw, 0o600}})
+		err = makeFolder(filepath.Dir(path))
+	}
+	if err == nil {
+		_, err = systemd.WriteFile(path, raw, 0o600)
 	}
 	return err
 }
