@@ -196,6 +196,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	connectHubs(&a.cfg, a.connections, a.models)
 	a.operator = operator.New(&a.cfg, a.node, a.models.Do)
 	a.operator.SetViewer(source)
+	a.operator.SetAddressProber(addressProber{a})
 	a.invites = &invite.Desk{Config: &a.cfg, Node: a.node, Door: a.anyWebAddress, Models: a.models.Do}
 	if a.notifier, err = notify.New(&a.cfg, source.View); err != nil {
 		return nil, err

@@ -18,5 +18,5 @@ func (a *Agent) gatewayForDoctor() doctor.Gateway {
 		s := m.Status()
 		return s.Problem, s.Valid
 	}
-	return doctor.Gateway{Address: address, OrderProblem: orderProblem, Domain: a.options.Domain}
+	return doctor.Gateway{Address: address, OrderProblem: orderProblem, Domain: a.options.Domain, Prober: addressProber{a}}
 }

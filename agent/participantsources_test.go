@@ -26,7 +26,7 @@ func notParticipantData() map[string][]string {
 	}
 	return map[string][]string{
 		"refused":              refused,
-		"accepted and ignored": {"POST /free", "PATCH /internal/logs/subscribe", "POST /api/etn/workflow/{act}"},
+		"accepted and ignored": {"POST /free", "POST /workshop/probe/", "PATCH /internal/logs/subscribe", "POST /api/etn/workflow/{act}"},
 		"not stored":           {"cluster.Change.Users"},
 		"the staff's": {
 			"POST /admin/{rest...}", "POST /workshop/capture", "POST /workshop/capture/next",

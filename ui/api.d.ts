@@ -936,6 +936,7 @@ declare namespace API {
         until?: number;
         render?: boolean;
         rehearse?: boolean;
+        confirm?: boolean;
       } | {
         verb: "rent-check/start";
         zone?: number;
@@ -944,6 +945,7 @@ declare namespace API {
         until?: number;
         render?: boolean;
         rehearse?: boolean;
+        confirm?: boolean;
       } | {
         verb: "rent-check/cancel";
         zone?: number;
@@ -2285,6 +2287,8 @@ declare namespace API {
     gpu_time: GPUTime;
     rent_check?: RentCheck;
     check_estimate?: CheckEstimate;
+    address_failure?: string;
+    address_warning?: string;
     requested_pack?: string;
     timetable_estimate?: TimetableEstimate;
   };

@@ -13,7 +13,10 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/importv1"
 	"github.com/ahelme/comfyume/agent/internal/installer"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -60,13 +63,16 @@ func (c *installCommand) runGuided(ctx context.Context, t *terminal, g *grammar,
 }
 
 // printGuidedResult leaves out the findings that the dashboard's checklist covers, and ends with its address.
-func printGuidedResult(w io.Writer, cfg *config.Config, found status.Checkup) {
+func printGuidedResult(w io.Writer, cfg *config.Config, found status.Checkup, proxySteps string) {
 	for _, f := range found.Findings {
+		if f.Check == publicaddress.Check && proxySteps != "" && !f.Unchecked && f.Code != condition.DomainUnresolved.Code {
+			f.Cure = cure.FollowProxySteps.Say()
+		}
 		if f.Level != status.OK && !slices.Contains([]string{"GPUs", "backups", "rehearsal", "templates"}, f.Check) {
 			_, _ = fmt.Fprintf(w, "Warning: %s. %s\n", strings.TrimSuffix(f.What, "."), f.Cure)
 		}
 	}
-	_, _ = fmt.Fprintf(w, "\nComfyuME %s is running.\n", version)
+	_, _ = fmt.Fprintf(w, "\nComfyuME %s is running.\n%s", version, proxySteps)
 	if cfg.Has(cluster.Gateway) && cfg.Domain != "" {
 		_, _ = fmt.Fprintf(w, "If the dashboard doesn't open, allow TCP ports 80 and 443 in your provider's firewall.\nSign in as %s at https://%s/admin/\n", cfg.AdminUsername, publicAddress(cfg))
 	}

@@ -10,12 +10,15 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 
 	"golang.org/x/term"
 
 	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/installer"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
+	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -28,6 +31,7 @@ type installCommand struct {
 	Reset        bool   `help:"Discard the installed service's flags and use only the ones you pass now. Secrets and the state folder are kept."`
 	AbandonFiles int    `placeholder:"COUNT" help:"Give up the files whose only copy is in a backup bucket that the new settings disconnect. COUNT must be their number."`
 	Guided       bool   `help:"Ask for a new server's settings and check each answer, or upgrade and repair the installed service (Linux only). install.sh uses this."`
+	BehindProxy  bool   `help:"Run behind this server's reverse proxy, such as nginx, on a free loopback port, and print the steps to connect it (Linux only)."`
 	ImportV1     string `name:"import-v1" placeholder:"DIR" help:"With --guided, import the accounts and files of the v1 installation in this folder."`
 	ApplyV1      bool   `name:"apply-v1-settings" help:"With --import-v1, also apply its templates, queue settings and connections, without asking."`
 }
@@ -43,7 +47,7 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	}
 	in := &installer.Installer{
 		System: t.systemd, Binary: binary, Flags: c.given(g), Environ: t.env, User: c.OSUser, Memory: c.Memory, Reset: c.Reset, AbandonFiles: c.AbandonFiles,
-		AskSecret: t.secretPrompt(), Progress: t.err,
+		AskSecret: t.secretPrompt(), Progress: t.err, BehindProxy: c.BehindProxy,
 	}
 	var result installer.Result
 	fix := cure.FixService
@@ -54,6 +58,8 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 		return &exit{exitUsage, "--import-v1 requires --guided"}
 	case runtime.GOOS == "darwin" && c.Guided:
 		return &exit{exitUsage, "--guided is only available on Linux"}
+	case runtime.GOOS == "darwin" && c.BehindProxy:
+		return &exit{exitUsage, "--behind-proxy is only available on Linux"}
 	case runtime.GOOS == "darwin" && isRoot:
 		return &exit{exitUsage, "on macOS, run this command without sudo: the agent runs as your own user"}
 	case runtime.GOOS == "darwin" && c.OSUser+c.Memory != "":
@@ -94,16 +100,25 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	if err != nil {
 		return err
 	}
+	var proxySteps string
+	if in.BehindProxy || slices.ContainsFunc(found.Findings, func(f status.Finding) bool { return f.Check == publicaddress.Check && f.Level != status.OK }) {
+		if result.Config.Domain, err = currentDomain(ctx, t, g, &result.Config); err != nil {
+			return err
+		}
+		if proxySteps, err = in.ProxySteps(ctx, &result.Config); err != nil {
+			return err
+		}
+	}
 	steps := nextSteps(&result.Config, found)
-	reply := map[string]any{"changed": result.Changed, "binary": result.Binary, "state_dir": result.Config.StateDir, "doctor": found, "next_steps": steps}
+	reply := map[string]any{"changed": result.Changed, "binary": result.Binary, "state_dir": result.Config.StateDir, "doctor": found, "next_steps": steps, "proxy_steps": proxySteps}
 	return t.show(reply, func(w io.Writer) {
 		if c.Guided {
-			printGuidedResult(w, &result.Config, found)
+			printGuidedResult(w, &result.Config, found, proxySteps)
 			return
 		}
 		_, _ = fmt.Fprintln(w)
 		plan.Checkup(w, found, true)
-		_, _ = fmt.Fprintf(w, "\nComfyuME %s is installed at %s, and its service is running.\n", version, result.Binary)
+		_, _ = fmt.Fprintf(w, "\nComfyuME %s is installed at %s, and its service is running.\n%s", version, result.Binary, proxySteps)
 		if len(steps) > 0 {
 			_, _ = fmt.Fprintln(w, "Next steps:")
 		}
@@ -111,6 +126,21 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 			_, _ = fmt.Fprintf(w, "  %d. %s\n", i+1, step)
 		}
 	})
+}
+
+// currentDomain asks the running service, because the dashboard can override --domain.
+func currentDomain(ctx context.Context, t *terminal, g *grammar, cfg *config.Config) (string, error) {
+	var listed options.Listed
+	running, err := connectTo(t, g, cfg.StateDir)
+	if err == nil {
+		err = running.get(ctx, "/api/settings", nil, &listed)
+	}
+	for _, s := range listed.Settings {
+		if s.Key == "domain" {
+			return s.Value, nil
+		}
+	}
+	return cfg.Domain, err
 }
 
 // nextSteps says how to continue after an installation.

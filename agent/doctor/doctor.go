@@ -18,6 +18,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -60,6 +61,10 @@ func faultKinds() map[fault]*condition.Kind {
 		"oauth":               condition.TailscaleSecretRejected,
 		"port":                condition.PortInUse,
 		"dns":                 condition.DomainUnresolved,
+		"address-certificate": condition.AddressCertificate,
+		"address-misrouted":   condition.AddressMisrouted,
+		"proxy-broken":        condition.ProxyBroken,
+		"proxy-limited":       condition.ProxyLimited,
 		"invalid":             condition.CertificateInvalid,
 		"renew":               condition.CertificateExpiring,
 		"not-issued":          condition.CertificateNotIssued,
@@ -122,6 +127,7 @@ func checks() []check {
 		{"clock", nil}, // control compares it
 		{"ports", (*patient).ports},
 		{"certificate", (*patient).certificate},
+		{publicaddress.Check, (*patient).publicAddress},
 		{"DNS", (*patient).dns},
 		{"driver", (*patient).driver},
 		{"VRAM", nil}, // driver reads it

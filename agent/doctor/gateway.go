@@ -13,7 +13,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -21,8 +20,10 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/roles/gateway/certificate"
 )
 
@@ -33,6 +34,8 @@ type Gateway struct {
 
 	// OrderProblem explains why the automatic certificate is missing or, if it is still valid, wasn't renewed.
 	OrderProblem func() (problem string, valid bool)
+
+	Prober publicaddress.Prober // tests the public address
 }
 
 // faultUnreached marks a public address that could not be tested from this machine.
@@ -284,10 +287,10 @@ func verifyChain(chain []*x509.Certificate) error {
 	return err
 }
 
-// dns resolves the domain. If that leads to another address, a gateway must answer there.
+// dns resolves the domain while there is no agent to test the whole address.
 func (p *patient) dns(ctx context.Context) []sign {
 	domain := p.domain()
-	if domain == "" || !p.Has(cluster.Gateway) {
+	if domain == "" || !p.Has(cluster.Gateway) || p.gateway.Prober != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -299,25 +302,23 @@ func (p *patient) dns(ctx context.Context) []sign {
 	if err != nil {
 		return ill(faultUnreached, "could not look up %s: %v", domain, err)
 	}
-	resolves := fmt.Sprintf("%s resolves to %s", domain, strings.Join(found, ", "))
-	own, _ := net.InterfaceAddrs() // Without them, no address counts as this machine's.
-	local := true
-	for _, text := range found {
-		ip, _ := netip.ParseAddr(text) // The resolver returns valid addresses.
-		if ip.IsLoopback() && domain != "localhost" {
-			return ill(faultUnreached, "%s on this machine, so its public address could not be checked", resolves)
+	return well("%s resolves to %s", domain, strings.Join(found, ", "))
+}
+
+func (p *patient) publicAddress(ctx context.Context) (out []sign) {
+	if p.gateway.Prober == nil || !p.Has(cluster.Gateway) {
+		return nil
+	}
+	faults := map[*condition.Kind]fault{}
+	for f, kind := range faultKinds() {
+		faults[kind] = f
+	}
+	rejected := func(s sign) bool { return s.Fault == "invalid" || s.Fault == "untrusted" || s.Fault == "not-issued" }
+	for _, r := range p.gateway.Prober.Probe(ctx) {
+		if (r.Kind == condition.AddressCertificate || r.Kind == condition.CertificateUntrusted) && slices.ContainsFunc(p.certificate(ctx), rejected) {
+			continue // The certificate check reports it, with the cause.
 		}
-		local = local && slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), text+"/") })
+		out = append(out, sign{Fault: faults[r.Kind], What: r.Detail})
 	}
-	if local {
-		return well("%s (this machine)", resolves)
-	}
-	public := "443" // A gateway without a certificate is behind a proxy.
-	if p.ServesTLS() {
-		public = port(p.gatewayAddress())
-	}
-	if answer, err := p.request(ctx, net.JoinHostPort(domain, public), true); err == nil && answer.ready != nil {
-		return well("%s, and the workshop is responding there", resolves)
-	}
-	return ill(faultUnreached, "%s, which is not this machine, and no gateway could be reached there", resolves)
+	return out
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
@@ -32,6 +33,13 @@ func (o *Operator) SetInviter(invite Inviter) { o.inviter.Store(&invite) }
 // SetViewer names the source of the templates and participants that GPU types are chosen for. It must
 // be called before the node starts.
 func (o *Operator) SetViewer(v Viewer) { o.workloads.viewer = v }
+
+// SetAddressProber has rental checks test the public address first. It must be called before the node starts.
+func (o *Operator) SetAddressProber(p publicaddress.Prober) {
+	if o.rentCheck != nil {
+		o.rentCheck.Address = p
+	}
+}
 
 // Viewer returns the workshop's status.
 type Viewer interface{ View() status.View }

@@ -127,6 +127,7 @@ type (
 		offerRequest
 		Render   bool `json:"render"`   // also renders the default template
 		Rehearse bool `json:"rehearse"` // runs a rehearsal instead
+		Confirm  bool `json:"confirm"`  // rents despite address_warning
 	}
 )
 
@@ -153,6 +154,12 @@ func (o *Operator) orders(id string) api.Table {
 		return o.capacity.Do(capacity.WithOrderID(ctx, id), a)
 	}
 	startCheck := func(ctx context.Context, a status.Order) (string, error) { return o.rentCheck.Start(ctx, id, a) }
+	estimateCheck := api.Narrow[checkRequest](func(ctx context.Context, a status.Order) (plan status.Plan, err error) {
+		if plan.Words, err = o.rentCheck.Do(ctx, a); err == nil {
+			plan.AddressFailure, plan.AddressWarning = o.rentCheck.CheckAddress(ctx)
+		}
+		return plan, err
+	})
 	requestPack := api.Narrow[packRequest](func(ctx context.Context, a status.Order) (plan status.Plan, err error) {
 		plan.RequestedPack, plan.Words, err = o.packs.Ask(ctx, a)
 		return plan, err
@@ -210,7 +217,7 @@ func (o *Operator) orders(id string) api.Table {
 		api.Op("renting.replace", capacity.VerbReplace, who, orderOf[replaceRequest](renting), "Replace a rented machine that isn't responding.", rented),
 		api.Op("renting.release", "renting/release", who, orderOf[nameRequest](renting), "Delete a rented machine.", rented),
 
-		api.Op("rental-check.estimate", status.VerbEstimateCheck, who, orderOf[checkRequest](o.rentCheck.Do), "Get the rental check's cost, in check_estimate."),
+		api.Op("rental-check.estimate", status.VerbEstimateCheck, who, estimateCheck, "Get the rental check's cost, in check_estimate."),
 		api.Op("rental-check.start", status.VerbStartCheck, who, orderOf[checkRequest](startCheck),
 			"Start the rental check. Its report is in rent_check.", &operations.SetRentCheck{}, rented),
 		api.Op("rental-check.cancel", status.VerbCancelCheck, who, orderOf[nameRequest](o.rentCheck.Do),

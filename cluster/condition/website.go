@@ -63,6 +63,34 @@ var (
 		Advice:  "Open the address on another computer to confirm that it works.",
 		Admin:   cure.OpenAddress, Button: viewMachine,
 	})
+	AddressCertificate = declare(Kind{
+		Code: "address-certificate", Level: status.Fail, Blocks: status.BlocksAccess,
+		Title:   "Invalid certificate",
+		Summary: "The certificate at the workshop's address is expired or invalid, so browsers and rented machines will refuse it.",
+		Advice:  "Ask your administrator to renew it.",
+		Admin:   cure.ProxyCertificate, Button: viewMachine,
+	})
+	AddressMisrouted = declare(Kind{
+		Code: "address-misrouted", Level: status.Fail, Blocks: status.BlocksAccess,
+		Title:   "Address not working",
+		Summary: "The workshop's address doesn't lead to this workshop.",
+		Advice:  "Ask your administrator to check the domain and the web server.",
+		Admin:   cure.RouteAddress, Button: viewMachine,
+	})
+	ProxyBroken = declare(Kind{
+		Code: "proxy-broken", Level: status.Fail, Blocks: status.BlocksAccess,
+		Title:   "Web server blocks ComfyUI",
+		Summary: "The web server in front of the workshop blocks requests that ComfyUI needs.",
+		Advice:  "Ask your administrator to run the installer again and follow its steps.",
+		Admin:   cure.ConfigureProxy, Button: viewMachine,
+	})
+	ProxyLimited = declare(Kind{
+		Code: "proxy-limited", Level: status.Warn,
+		Title:   "Web server needs a change",
+		Summary: "The web server in front of the workshop limits uploads, live updates or sign-in protection.",
+		Advice:  "Ask your administrator to run the installer again and follow its steps.",
+		Admin:   cure.ConfigureProxy, Button: viewMachine,
+	})
 	PortInUse = declare(Kind{
 		Code: "port-in-use", Level: status.Fail, Blocks: status.BlocksAccess,
 		Title:   "Port in use on {node}",

@@ -29,6 +29,9 @@ type Plan struct {
 
 	RentCheck     *RentCheck     `json:"rent_check,omitempty"`     // nil if there has been none
 	CheckEstimate *CheckEstimate `json:"check_estimate,omitempty"` // only in the answer to VerbEstimateCheck
+	// With CheckEstimate, AddressFailure says why the check can't start, and AddressWarning why it needs Order.Confirm.
+	AddressFailure string `json:"address_failure,omitempty"`
+	AddressWarning string `json:"address_warning,omitempty"`
 
 	RequestedPack string `json:"requested_pack,omitempty"` // only in the answer to pack/ask: its name in Packs
 

@@ -151,6 +151,7 @@ var law = map[string]rule{
 	"GET /customnode/{rest...}": {refused, nil}, "POST /customnode/{rest...}": {refused, nil}, "GET /snapshot/{rest...}": {refused, nil}, "POST /snapshot/{rest...}": {refused, nil},
 	"GET /externalmodel/{rest...}": {refused, nil}, "POST /externalmodel/{rest...}": {refused, nil},
 
+	"GET /workshop/probe/": {free, nil}, "POST /workshop/probe/": {free, nil},
 	"GET /healthz": {free, nil}, "GET /health": {free, nil}, "GET /api/queue/status": {free, nil}, "GET /robots.txt": {free, nil},
 	"GET /login": {free, nil}, "POST /login": {free, nil}, "GET /logout": {free, nil}, "POST /logout": {free, nil}, "GET /s/": {free, nil}, "GET /workshop/help": {free, nil},
 	"GET /workshop/projector/": {free, nil}, // its playlist and clips are tried by TestIsolationOfTheProjector

@@ -38,6 +38,7 @@ func (g *Gateway) openTable() []openRoute {
 		{"/workshop/help", false, func(ctx *fasthttp.RequestCtx) { web.Page(ctx, "help", "/") }}, // also for who cannot sign in
 		{looks.ProjectorPrefix, false, g.projector},
 		{"/workshop/agent/", false, g.binary},
+		{probePrefix, true, func(ctx *fasthttp.RequestCtx) { ServeProbe(ctx, g.cfg.SignIn) }},
 		{"/robots.txt", false, func(ctx *fasthttp.RequestCtx) {
 			web.Plain(ctx, fasthttp.StatusOK, "User-agent: *\nDisallow: /\n")
 		}},

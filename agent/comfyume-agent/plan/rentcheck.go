@@ -23,6 +23,8 @@ type rentCheck struct {
 	DryRun bool          `xor:"what" help:"Print the expected cost and the API calls that would rent and delete the machine, without sending them."`
 	Last   bool          `xor:"what" help:"Show the report of the running or latest check without starting one."`
 	Cancel bool          `xor:"what" help:"Cancel the running check and delete its machine."`
+
+	IgnoreAddressWarning bool `help:"Rent even if the server can't reach its own public address. A definite failure there still stops the check."`
 }
 
 const (
@@ -58,6 +60,15 @@ func (c *rentCheck) Run(ctx context.Context, a Agent, t Talk, v status.View) err
 	printf(t, "%s (%s) costs %s per hour. Expect about %d minutes and %s. The check gives up after %d minutes and %s.\n",
 		e.Type, e.GPU, show.price(e.Price), expected.Minutes, show.sums(expected.Cost), expected.LimitMinutes, show.sums(expected.LimitCost))
 	o := status.Order{Verb: "renting/rent", Name: e.Type, Spot: e.Spot, Until: until}
+	switch problem := p.AddressFailure + p.AddressWarning; {
+	case problem == "":
+	case c.DryRun || c.IgnoreAddressWarning && p.AddressFailure == "":
+		printf(t, "%s\n", problem)
+	case p.AddressFailure != "":
+		return errors.New(problem)
+	default:
+		return fmt.Errorf("%s To rent anyway, add --ignore-address-warning", problem)
+	}
 	if c.DryRun {
 		return dryRun(ctx, a, t, o)
 	}
@@ -66,7 +77,7 @@ func (c *rentCheck) Run(ctx context.Context, a Agent, t Talk, v status.View) err
 	defer stop()
 	context.AfterFunc(interrupted, stop) // a second Ctrl-C exits
 	signal.Ignore(syscall.SIGPIPE)       // Ctrl-C also ends a program that the output is piped to
-	o.Verb, o.Render = status.VerbStartCheck, c.Render
+	o.Verb, o.Render, o.Confirm = status.VerbStartCheck, c.Render, c.IgnoreAddressWarning
 	report, err := startCheck(ctx, a, o)
 	if err != nil {
 		return err

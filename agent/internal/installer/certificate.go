@@ -129,13 +129,20 @@ func (in *Installer) certbotHooks(cfg *config.Config) []file {
 
 var webServerPlugin = regexp.MustCompile(`(?m)^authenticator *= *(nginx|apache|webroot)\b`)
 
+// renewalPlugin returns the web server plugin with which certbot renews a certificate, or "".
+func (in *Installer) renewalPlugin(cert string) string {
+	raw, _ := os.ReadFile(in.System.Path(certbotDir + "/renewal/" + filepath.Base(filepath.Dir(cert)) + ".conf")) // It may not be certbot's.
+	if plugin := webServerPlugin.FindSubmatch(raw); plugin != nil {
+		return string(plugin[1])
+	}
+	return ""
+}
+
 // renewalNote warns if certbot renews the certificate through a web server that ComfyuME replaces.
 func (in *Installer) renewalNote(cfg *config.Config) string {
-	name := filepath.Base(filepath.Dir(cfg.TLSCert))
-	raw, _ := os.ReadFile(in.System.Path(certbotDir + "/renewal/" + name + ".conf")) // It may not be certbot's.
-	plugin := webServerPlugin.FindSubmatch(raw)
-	if plugin == nil || !redirectsOnPort80(cfg) {
+	name, plugin := filepath.Base(filepath.Dir(cfg.TLSCert)), in.renewalPlugin(cfg.TLSCert)
+	if plugin == "" || !redirectsOnPort80(cfg) {
 		return ""
 	}
-	return fmt.Sprintf("certbot renews this certificate with its %s plugin, which needs another web server on port 80. To renew without one, run: certbot renew --cert-name %s -a standalone --force-renewal", plugin[1], name)
+	return fmt.Sprintf("certbot renews this certificate with its %s plugin, which needs another web server on port 80. To renew without one, run: certbot renew --cert-name %s -a standalone --force-renewal", plugin, name)
 }

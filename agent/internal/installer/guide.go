@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -105,7 +106,13 @@ func (g *Guide) repair(ctx context.Context, unit *systemd.Unit, given *config.Va
 	if err := g.recheckTailscale(ctx, given, &cfg); err != nil {
 		return Result{}, err
 	}
-	changes := len(g.Flags)+len(g.answers) > 0 || g.Reset || g.User+g.Memory != "" ||
+	if isBehindProxy(&cfg) && given.Given("gateway-listen") && servesWeb(given) { // Without the proxy, it needs a certificate.
+		g.Flags["domain"] = cmp.Or(given.Text("domain"), cfg.Domain)
+		if err := g.chooseCertificate(ctx, given); err != nil {
+			return Result{}, err
+		}
+	}
+	changes := len(g.Flags)+len(g.answers) > 0 || g.BehindProxy || g.Reset || g.User+g.Memory != "" ||
 		slices.ContainsFunc(config.Settings(), func(s config.Setting) bool { return given.Given(s.Name) }) ||
 		modifiedSince(systemd.StartedAt(cfg.StateDir), g.System.Path(service.SecretsFile))
 	if changes || g.replacesBuild(unit.Binary) || systemd.Health(ctx, cfg.StateDir) != nil {

@@ -28,6 +28,8 @@ type Installer struct {
 	User    string            // OS user of the service; "" keeps or chooses one
 	Memory  string            // memory limit; "" keeps or chooses one
 	Reset   bool              // discard the installed flags, except --state-dir
+	// BehindProxy moves the gateway to a loopback port, and leaves HTTPS to a reverse proxy.
+	BehindProxy bool
 	// AbandonFiles confirms the number of files that are given up with a backup bucket.
 	AbandonFiles int
 	// AskSecret prompts for a secret without showing it. Nil if there is no terminal.

@@ -91,6 +91,11 @@ func (in *Installer) plan(ctx context.Context) (*plan, error) {
 		}
 	}
 
+	if in.BehindProxy {
+		if err := in.setProxyFlags(installed.Flags); err != nil {
+			return nil, err
+		}
+	}
 	flags := maps.Clone(installed.Flags)
 	in.originalCertificate(flags)
 	// The setup script's unit has the agent read the secrets file, which only works for root.
@@ -125,6 +130,9 @@ func (in *Installer) plan(ctx context.Context) (*plan, error) {
 	}
 	if err := generate(); err != nil {
 		return nil, err
+	}
+	if in.BehindProxy && !isBehindProxy(&p.config) {
+		return nil, refuse("running behind a proxy needs the gateway role and --domain. The proxy provides HTTPS, so leave out --tls-cert, --tls-key, --acme-accept-terms and any public --gateway-listen")
 	}
 	if p.config.Network == config.NetLoopback && !p.config.Dev { // Its default depends on the user.
 		s.flags["loopback-dir"] = p.config.LoopbackDir

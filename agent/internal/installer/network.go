@@ -21,9 +21,18 @@ func servesWeb(given *config.Values) bool {
 
 var socketOwner = regexp.MustCompile(`\("([^"]+)",pid=(\d+)`)
 
-// checkWebPorts names the programs that hold the web ports, and warns if ufw blocks them. A
+// portOwner returns the program that is listening on a port, or "".
+func (in *Installer) portOwner(ctx context.Context, port string) (program, pid string) {
+	sockets, _ := in.System.Command(ctx, "ss", "-Hltnp", "sport = :"+port) // Without ss, checkPorts still finds a conflict.
+	if owner := socketOwner.FindStringSubmatch(sockets); owner != nil {
+		return owner[1], owner[2]
+	}
+	return "", ""
+}
+
+// checkWebPorts offers to run behind a program that holds the web ports, and warns if ufw blocks them. A
 // provider's firewall can't be seen from here; the certificate order reports that.
-func (g *Guide) checkWebPorts(ctx context.Context, given *config.Values) error {
+func (g *Guide) checkWebPorts(ctx context.Context, given *config.Values) (err error) {
 	if !servesWeb(given) {
 		return nil
 	}
@@ -33,24 +42,32 @@ func (g *Guide) checkWebPorts(ctx context.Context, given *config.Values) error {
 	}
 	firewall, _ := g.System.Command(ctx, "env", "LC_ALL=C", "ufw", "status", "verbose") // It may not be installed.
 	var held []string
+	var note string
 	for _, port := range ports {
 		allowed := regexp.MustCompile(`(?m)allow \(incoming\)|(^|[ ,])` + port + `[ ,/].*(ALLOW|LIMIT) IN`)
 		if strings.Contains(firewall, "Status: active") && !allowed.MatchString(firewall) {
 			g.say("Warning: this server's firewall has no rule that opens port %s. To add one, run: sudo ufw allow %[1]s/tcp", port)
 		}
-		sockets, _ := g.System.Command(ctx, "ss", "-Hltnp", "sport = :"+port) // Without ss, checkPorts still finds a conflict.
-		switch owner := socketOwner.FindStringSubmatch(sockets); {
-		case owner == nil:
-		case owner[1] == "docker-proxy":
+		switch program, pid := g.portOwner(ctx, port); program {
+		case "":
+		case "docker-proxy":
 			held = append(held, fmt.Sprintf("Port %s is in use by a Docker container (see: docker ps --filter publish=%[1]s).", port))
+			note = "\n" + dockerNote
 		default:
-			held = append(held, fmt.Sprintf("Port %s is in use by %s (see: systemctl status %s).", port, owner[1], owner[2]))
+			held = append(held, fmt.Sprintf("Port %s is in use by %s (see: systemctl status %s).", port, program, pid))
 		}
 	}
-	if held != nil {
-		return refuse("%s\nNothing was stopped. Stop and disable it if you no longer need it, or see \"Use a reverse proxy\" in the manual.", strings.Join(held, "\n"))
+	if held == nil || g.BehindProxy {
+		return nil
 	}
-	return nil
+	problem := strings.Join(held, "\n") + note
+	if g.Ask != nil {
+		g.say("%s\nComfyuME can use that program as its reverse proxy. Your other sites keep running, and the steps to connect it are shown at the end.", problem)
+	}
+	if g.BehindProxy, err = g.confirm("Run behind it?"); g.BehindProxy || err != nil {
+		return err
+	}
+	return refuse("%s\nNothing was stopped. Add --behind-proxy to run behind it, or stop and disable it if you no longer need it.", problem)
 }
 
 // dnsProblem names the records that don't lead to this machine, or returns "".

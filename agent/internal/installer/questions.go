@@ -91,7 +91,7 @@ func (g *Guide) askDomain(ctx context.Context, given *config.Values) error {
 }
 
 func (g *Guide) chooseCertificate(_ context.Context, given *config.Values) error {
-	if given.Given("tls-cert") || given.Given("acme-accept-terms") || !servesWeb(given) {
+	if given.Given("tls-cert") || given.Given("acme-accept-terms") || !servesWeb(given) || g.BehindProxy {
 		return nil
 	}
 	check := func(cert, key string) error {

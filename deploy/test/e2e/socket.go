@@ -51,6 +51,9 @@ func (c *Client) Socket(t testing.TB, clientID string) *Socket {
 	if c.User != "" {
 		h.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(c.User+":"+c.Pass)))
 	}
+	if c.Token != "" {
+		h.Set("Authorization", "Bearer "+c.Token)
+	}
 	conn, _, err := websocket.DefaultDialer.Dial("ws"+strings.TrimPrefix(c.Base, "http")+"/ws?clientId="+url.QueryEscape(clientID), h)
 	if err != nil {
 		t.Fatal(err)

@@ -41,7 +41,7 @@ var keepers = map[string][]string{
 	"github.com/hashicorp/memberlist": {"cluster/gossip"},
 	"tailscale.com":                   {"cluster/tailnet", "cluster/tailnet/controltest"},
 	"github.com/valyala/fasthttp":     {"roles/gateway", "roles/gateway/..."},
-	"github.com/fasthttp/websocket":   {"roles/gateway/live", "roles/comfy/client", "roles/sketch", "deploy/test/e2e", "deploy/test/chaos/oracle", "agent/comfyume-agent/local"},
+	"github.com/fasthttp/websocket":   {"roles/gateway", "roles/gateway/live", "agent/internal/publicaddress", "roles/comfy/client", "roles/sketch", "deploy/test/e2e", "deploy/test/chaos/oracle", "agent/comfyume-agent/local"},
 	"github.com/minio":                {"roles/backup"},
 	"filippo.io/age":                  {"roles/backup"},
 	"github.com/letsencrypt":          {"deploy/test/acmetest"},

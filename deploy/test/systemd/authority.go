@@ -31,7 +31,20 @@ func newAuthority(t testing.TB) *authority {
 // issue returns a server certificate and its key, both in PEM.
 func (a *authority) issue(t testing.TB, names ...string) (certificate, key string) {
 	t.Helper()
-	private, template := newKey(t), certificateTemplate(names[0])
+	return a.issueFrom(t, certificateTemplate(names[0]), names)
+}
+
+// ExpiredCertificate returns a server certificate that was trusted until yesterday, and its key.
+func (n *Network) ExpiredCertificate(t testing.TB, names ...string) (certificate, key string) {
+	t.Helper()
+	template := certificateTemplate(names[0])
+	template.NotBefore, template.NotAfter = time.Now().AddDate(-1, 0, 0), time.Now().AddDate(0, 0, -1)
+	return n.authority.issueFrom(t, template, names)
+}
+
+func (a *authority) issueFrom(t testing.TB, template *x509.Certificate, names []string) (certificate, key string) {
+	t.Helper()
+	private := newKey(t)
 	template.DNSNames, template.ExtKeyUsage = names, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	must(t, err)

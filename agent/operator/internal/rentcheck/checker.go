@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -49,11 +50,12 @@ type Rehearser interface {
 	Show(*status.Plan, status.Order)
 }
 
-// Checker runs rental checks. All fields are required.
+// Checker runs rental checks. All fields but Address are required.
 type Checker struct {
 	*world.World
 	Renting    Renter
 	Rehearsals Rehearser
+	Address    publicaddress.Prober
 	// TestJob carries out status.VerbTestJob.
 	TestJob func(context.Context, status.Order) (string, error)
 	// Setup adds each machine's installation progress to a plan.
@@ -109,6 +111,9 @@ func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (st
 		return "", cluster.Errorf(cluster.Conflict, "This needs every server to be upgraded. Until then, rent a GPU on the Machines page, and rehearse once it is ready.")
 	case o.Until != 0 && o.Until <= world.Now():
 		return "", cluster.Errorf(cluster.Invalid, "The check's time limit has already passed.")
+	}
+	if err := c.requireAddress(ctx, o); err != nil {
+		return "", err
 	}
 	offer, err := c.freshEstimate(ctx, o)
 	if err != nil {

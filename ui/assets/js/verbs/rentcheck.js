@@ -23,6 +23,17 @@ export const expectedCost = ({ minutes, cost, limit_minutes: limit, limit_cost: 
   ),
 ];
 
+/**
+ * Adapts a rental dialog to the test of the workshop's address: a failure removes the main button, and a warning renames it.
+ * @param {API.Plan} plan The reply to the estimate.
+ * @param {string} label The main button's usual label.
+ */
+export function addressCheck({ address_failure: failure, address_warning: warning }, label) {
+  if (failure) return { yes: undefined, confirm: false, notice: el("p.trouble", { "data-tone": "bad" }, failure) };
+  if (warning) return { yes: "Rent anyway", confirm: true, notice: el("p.trouble", { "data-tone": "hold" }, warning) };
+  return { yes: label, confirm: false, notice: null };
+}
+
 /** Shows what the check would rent and cost, and then starts it. */
 export const startCheck = operation("rental-check.start", async () => {
   const answer = await enquire("rent-check/estimate");
@@ -35,10 +46,12 @@ export const startCheck = operation("rental-check.start", async () => {
   const showCost = () => expected.replaceChildren(...expectedCost(render.checked ? estimate.with_render : estimate.basic, display));
   render.addEventListener("change", showCost);
   showCost();
+  const { yes, confirm, notice } = addressCheck(answer, "Rent and check");
   openDialog({
     title: "Run a rental check",
-    yes: "Rent and check",
+    yes,
     body: [
+      notice,
       el(
         "p",
         "This rents the machine that your class would get now, tests its GPU, runs a small job and deletes the machine. The check continues if you close this page.",
@@ -47,7 +60,7 @@ export const startCheck = operation("rental-check.start", async () => {
       template && el("label.inline", render, `Also render ${template.title || template.name} (downloads its models first)`),
       expected,
     ],
-    do: () => order("rent-check/start", { name: estimate.type, spot: estimate.spot, render: render.checked }),
+    do: () => order("rent-check/start", { name: estimate.type, spot: estimate.spot, render: render.checked, confirm }),
   });
 });
 

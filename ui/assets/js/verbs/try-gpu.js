@@ -11,7 +11,7 @@ import { operation } from "./do.js";
 import { openDialog } from "./form.js";
 import { prepareForRehearsal } from "./prepare.js";
 import { afterPrerequisites, stepOf } from "./prerequisites.js";
-import { expectedCost, machinePrice } from "./rentcheck.js";
+import { addressCheck, expectedCost, machinePrice } from "./rentcheck.js";
 import { enquire } from "./renting.js";
 import { previewRenting } from "./renting-form.js";
 
@@ -33,11 +33,13 @@ async function offerRental() {
   const tooSmall = advice?.offers.find((offer) => offer.type === estimate.type)?.too_small;
   const { display } = answer.costs,
     obstacle = stepOf("models")?.reason;
+  const { yes, confirm, notice } = addressCheck(answer, "Rent and try");
   const box = openDialog({
     title: "Try it on a GPU",
-    yes: "Rent and try",
+    yes,
     also: workingGpus(view).length > 0 && button("Try without renting", { press: async () => (await begin()) && box.close() }),
     body: [
+      notice,
       el(
         "p",
         "This rents the machine that your class would get now, downloads the models, rehearses each template and deletes the machine. It continues if you close this page.",
@@ -53,7 +55,7 @@ async function offerRental() {
       el("p", expectedCost(estimate.with_rehearsal, display)),
     ],
     do: async () => {
-      const started = await order("rent-check/start", { name: estimate.type, spot: estimate.spot, rehearse: true });
+      const started = await order("rent-check/start", { name: estimate.type, spot: estimate.spot, rehearse: true, confirm });
       if (!started) return false;
       showProgress();
       prepareForRehearsal();
