@@ -94,7 +94,7 @@ func (v *Vault) checkEmpty(ctx context.Context) error {
 func Summarize(err error, t Target) string {
 	access, isAccess := errors.AsType[*accessError](err)
 	if isAccess && !access.explained || cluster.CodeOf(err) == cluster.Internal {
-		return "The bucket or folder couldn't be accessed. Check that it is available, then try again."
+		return "The bucket or folder couldn't be accessed. Check that it is available and that any keys are correct, then try again."
 	}
 	text := cluster.MessageOf(err)
 	if t.Bucket() {

@@ -55,7 +55,7 @@ func (s *Source) test(ctx context.Context, v connections.Values) (result connect
 	defer s.outdated.Store(true)
 	l, err := list(ctx, v)
 	if err != nil {
-		result.Rejected = cluster.CodeOf(err) == cluster.Forbidden
+		result.Rejected, result.Detail = cluster.CodeOf(err) == cluster.Forbidden, cluster.MessageOf(err)
 		return result, cluster.Errorf(cluster.Unavailable, "%s", backup.Summarize(err, target))
 	}
 	address, location := l.client.Target.Address()
