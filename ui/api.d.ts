@@ -2048,6 +2048,10 @@ declare namespace API {
     needs_link?: boolean;
     needs_token?: boolean;
     no_access?: boolean;
+    on_volume?: boolean;
+    in_bucket?: boolean;
+    needs_consent?: boolean;
+    bucket_note?: string;
     conflict?: string;
     summary?: string;
     problem?: Problem;

@@ -9,7 +9,7 @@ import (
 
 // FirstVideo holds what an instructor needs to get from a new server to a video on a rented GPU.
 type FirstVideo struct {
-	Workflow             string // the path of a workflow that saves a video
+	Workflow             string // the path of a workflow that saves a video; "" if there are templates
 	VerdaID, VerdaSecret string
 	Budget               string
 	GPUType              string            // "" keeps the recommended type
@@ -28,13 +28,28 @@ func (e Effort) String() string {
 // the page at a new server's /admin/ with the instructor's password. That sign-in is included in the count.
 func (p *Page) MakeFirstVideo(v FirstVideo) Effort {
 	p.t.Helper()
-	if v.Seen == nil {
-		v.Seen = func(string) {}
+	effort := p.OrderFirstVideo(v)
+	v.see("trying")
+	p.WaitRehearsalVideo(v.Timeout)
+	v.see("video")
+	return effort
+}
+
+func (v FirstVideo) see(screen string) {
+	if v.Seen != nil {
+		v.Seen(screen)
 	}
+}
+
+// OrderFirstVideo is MakeFirstVideo up to the confirmation of Try it on a GPU.
+func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
+	p.t.Helper()
 	c := countedPage{p, Effort{Clicks: 1, Values: 2}}
-	c.awaitNextStep("Upload a workflow")
-	c.chooseFile(v.Workflow)
-	c.confirm()
+	if v.Workflow != "" {
+		c.awaitNextStep("Upload a workflow")
+		c.chooseFile(v.Workflow)
+		c.confirm()
+	}
 
 	c.takeNextStep("Connect Verda")
 	c.fill("Client ID", v.VerdaID)
@@ -51,11 +66,8 @@ func (p *Page) MakeFirstVideo(v FirstVideo) Effort {
 
 	c.takeNextStep("Try it on a GPU")
 	p.WaitText("Expected cost: about")
-	v.Seen("price")
+	v.see("price")
 	c.confirm()
-	v.Seen("trying")
-	p.WaitRehearsalVideo(v.Timeout)
-	v.Seen("video")
 	return c.Effort
 }
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/internal/downloads"
+	"github.com/ahelme/comfyume/roles/backup/s3test"
 )
 
 // Tests run in this package's folder.
@@ -37,6 +38,9 @@ func prepareCache(t testing.TB, o Options) {
 	t.Helper()
 	cache := cacheDir(t)
 	must(t, os.MkdirAll(cache, 0o700))
+	if o.R2 {
+		s3test.Start(t).Kill() // This builds it.
+	}
 	layers := []string{"base", "packages"}
 	if o.VMs {
 		layers = append(layers, "vm")

@@ -26,27 +26,14 @@ const plainVideoTemplate = `{"nodes": [
 func playFirstVideo(t *testing.T, n *systemd.Network, template string) {
 	t.Helper()
 	n.Verda.AddSharedVolume("models", "FIN-02", 200)
-	conn, err := tls.Dial("tcp", systemd.Domain+":443", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
 	workflow := filepath.Join(t.TempDir(), "first.json")
-	if err := errors.Join(conn.Close(), os.WriteFile(workflow, []byte(template), 0o600)); err != nil {
+	if err := os.WriteFile(workflow, []byte(template), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	board := browser.Open(t, browser.Options{
-		URL: systemd.URL + "/admin/", User: "admin", Password: systemd.AdminPassword,
-		Browser: browser.NewBrowserFor(t, conn.ConnectionState().PeerCertificates[0], conn.RemoteAddr().String()),
-	})
-	var gpu *systemd.Machine
-	effort := board.MakeFirstVideo(browser.FirstVideo{
-		Workflow: workflow, VerdaID: verdamock.ClientID, VerdaSecret: verdamock.ClientSecret, Budget: "50", GPUType: "1H100.80S.30V", Timeout: 45 * time.Minute,
-		Seen: func(screen string) {
-			if screen == "trying" {
-				gpu = bootRentedMachine(t, n)
-			}
-		},
-	})
+	board := openDashboard(t)
+	effort := board.OrderFirstVideo(firstVideo(workflow))
+	gpu := bootRentedMachine(t, n, systemd.MachineOptions{})
+	board.WaitRehearsalVideo(45 * time.Minute)
 	gpu.PowerCut(t)
 	if left, violations := n.Verda.Leftovers(), n.Verda.Violations(); len(left)+len(violations) > 0 || len(n.Verda.Instances()) != 1 {
 		t.Errorf("%d instances were rented; left at Verda: %q; violations: %q", len(n.Verda.Instances()), left, violations)
@@ -54,8 +41,25 @@ func playFirstVideo(t *testing.T, n *systemd.Network, template string) {
 	systemd.Report("first_video clicks=%d values=%d files=%d", effort.Clicks, effort.Values, effort.Files)
 }
 
+func firstVideo(workflow string) browser.FirstVideo {
+	return browser.FirstVideo{Workflow: workflow, VerdaID: verdamock.ClientID, VerdaSecret: verdamock.ClientSecret, Budget: "50", GPUType: "1H100.80S.30V"}
+}
+
+func openDashboard(t *testing.T) *browser.Page {
+	t.Helper()
+	conn, err := tls.Dial("tcp", systemd.Domain+":443", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	return browser.Open(t, browser.Options{
+		URL: systemd.URL + "/admin/", User: "admin", Password: systemd.AdminPassword,
+		Browser: browser.NewBrowserFor(t, conn.ConnectionState().PeerCertificates[0], conn.RemoteAddr().String()),
+	})
+}
+
 // bootRentedMachine does Verda's part. The machine has no GPU, so its ComfyUI uses the CPU.
-func bootRentedMachine(t *testing.T, n *systemd.Network) *systemd.Machine {
+func bootRentedMachine(t *testing.T, n *systemd.Network, o systemd.MachineOptions) *systemd.Machine {
 	t.Helper()
 	systemd.Until(t, patience, "Verda starts an instance", func() error {
 		if len(n.Verda.Live()) == 0 {
@@ -64,7 +68,7 @@ func bootRentedMachine(t *testing.T, n *systemd.Network) *systemd.Machine {
 		return nil
 	})
 	instance := n.Verda.Live()[0]
-	gpu := n.NewGPU(t, instance.Hostname, systemd.MachineOptions{})
+	gpu := n.NewGPU(t, instance.Hostname, o)
 	gpu.WriteFile(t, "/etc/systemd/system/comfyume.service.d/cpu.conf", "[Service]\nEnvironment=COMFYUME_COMFYUI_ARGS=--cpu\n", 0o644)
 	gpu.RunSetupScript(t, instance.Script)
 	return gpu

@@ -33,6 +33,8 @@ type Options struct {
 	RealComfyUI bool
 	// LetsEncrypt makes Pebble answer as Let's Encrypt.
 	LetsEncrypt bool
+	// R2 starts Network.R2.
+	R2 bool
 	// VMs allows Machine.BootVM.
 	VMs bool
 }

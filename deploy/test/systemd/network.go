@@ -19,6 +19,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/tailnet/controltest"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
+	"github.com/ahelme/comfyume/roles/backup/s3test"
 )
 
 // The workshop's address, as in the manual's examples.
@@ -40,6 +41,8 @@ type Network struct {
 	Control *controltest.Control
 	// Verda answers at Verda's address. Its instances start no machine.
 	Verda *verdamock.Mock
+	// R2 is a real S3 server, which machines may only read.
+	R2 *s3test.Server
 
 	options     Options
 	work, cache string

@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -21,7 +20,6 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/systemd"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
@@ -261,15 +259,7 @@ func checkRentingWaitsForTheAddress(t *testing.T, n *systemd.Network, m *systemd
 	m.WriteFile(t, "/srv/templates/first.json", plainVideoTemplate, 0o644)
 	steps := m.Run(t, "COMFYUME_VERDA_CLIENT_ID="+verdamock.ClientID+" COMFYUME_VERDA_CLIENT_SECRET="+verdamock.ClientSecret+" comfyume-agent install --templates=/srv/templates")
 	m.Run(t, "comfyume-agent rent on --budget='20 EUR' --max=1 --types=1H100.80S.30V")
-	conn, err := tls.Dial("tcp", systemd.Domain+":443", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	board := browser.Open(t, browser.Options{
-		URL: systemd.URL + "/admin/", User: "admin", Password: systemd.AdminPassword,
-		Browser: browser.NewBrowserFor(t, conn.ConnectionState().PeerCertificates[0], conn.RemoteAddr().String()),
-	})
+	board := openDashboard(t)
 	try := func(name, text, button string) {
 		board.Click("^Try it on a GPU$")
 		board.WaitText(text)

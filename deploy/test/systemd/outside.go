@@ -39,7 +39,7 @@ const (
 )
 
 func outsideHosts() []string {
-	return []string{controlHost, controlAPIHost, gitHost, indexHost, wheelHost, letsEncryptHost, fileHost, goHost, verdaHost}
+	return []string{controlHost, controlAPIHost, gitHost, indexHost, wheelHost, letsEncryptHost, fileHost, goHost, verdaHost, R2Host}
 }
 
 // startOutside starts the web server behind all of outsideHosts.
@@ -72,6 +72,9 @@ func (n *Network) startOutside(t *testing.T) {
 	n.Verda = verdamock.New(verdamock.Config{Balance: 100, BootTime: time.Second})
 	mux.Handle(verdaHost+"/", n.Verda)
 	n.publishComfyUI(t)
+	if n.options.R2 {
+		mux.Handle(R2Host+"/", n.startR2(t))
+	}
 	if n.options.LetsEncrypt {
 		mux.Handle(letsEncryptHost+"/", n.startPebble(t, certificate, key))
 	}

@@ -76,7 +76,7 @@ func Start(t testing.TB) *Server {
 	if os.Getenv("COMFYUME_TEST_QUICK") != "" {
 		t.Skip("needs an S3 server; the s3 stage of `make test-all` runs it")
 	}
-	s := &Server{ID: "workshop", Secret: rand.Text(), t: t, root: t.TempDir()}
+	s := &Server{ID: rand.Text(), Secret: rand.Text(), t: t, root: t.TempDir()}
 	s.Bucket = filepath.Join(s.root, "films")
 	if err := os.Mkdir(s.Bucket, 0o700); err != nil {
 		t.Fatal(err)
