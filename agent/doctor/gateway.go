@@ -287,15 +287,18 @@ func verifyChain(chain []*x509.Certificate) error {
 	return err
 }
 
-// dns resolves the domain while there is no agent to test the whole address.
+// dns resolves the domain.
 func (p *patient) dns(ctx context.Context) []sign {
 	domain := p.domain()
-	if domain == "" || !p.Has(cluster.Gateway) || p.gateway.Prober != nil {
+	if domain == "" || !p.Has(cluster.Gateway) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	found, err := net.DefaultResolver.LookupHost(ctx, domain)
+	if err != nil && p.gateway.Prober != nil {
+		return nil // publicAddress reports it.
+	}
 	if failed, ok := errors.AsType[*net.DNSError](err); ok && failed.IsNotFound {
 		return ill("dns", "%s does not resolve to an IP address", domain)
 	}

@@ -17,10 +17,10 @@ const licencePage = "https://huggingface.co/org/repo"
 
 // scene has one template, whose two models have been requested from the same repository.
 type scene struct {
-	template                      status.Template
-	model                         catalogue.Model
-	failure, damage               catalogue.Trouble
-	noToken, rejected, gpuOffline bool
+	template                                 status.Template
+	model                                    catalogue.Model
+	failure, damage                          catalogue.Trouble
+	noToken, rejected, gpuOffline, protected bool
 }
 
 func (s scene) view() status.View {
@@ -33,7 +33,7 @@ func (s scene) view() status.View {
 			h.Failed = append(h.Failed, catalogue.Copy{ID: row.ID, Trouble: s.failure})
 		}
 		if s.damage != "" {
-			h.Copies = append(h.Copies, catalogue.Copy{ID: row.ID, Trouble: s.damage})
+			h.Copies = append(h.Copies, catalogue.Copy{ID: row.ID, Trouble: s.damage, Protected: s.protected})
 		}
 	}
 	v := status.View{Templates: []status.Template{s.template, {Name: "other", Runs: []cluster.WorkerID{"gpu/0"}}}}
@@ -72,7 +72,11 @@ func TestEachCauseIsOneRow(t *testing.T) {
 		"one full disk":      {func(s *scene) { s.template.Runs, s.failure = elsewhere, catalogue.DiskFull }, "model-disk-full", true},
 		"on some GPUs":       {func(s *scene) { s.template.Runs = elsewhere }, "template-on-some-gpus", true},
 		"on a shared volume": {func(s *scene) { s.template.Runs, s.template.Lacks, s.noToken = elsewhere, "", true }, "", true},
-		"hidden":             {func(s *scene) { s.template.Hidden, s.failure = true, catalogue.Gated }, "", true},
+		"truncated originals": {
+			func(s *scene) { s.template.Runs, s.damage, s.protected = elsewhere, catalogue.CutOff, true },
+			"required-model-original-unusable required-model-original-unusable", false,
+		},
+		"hidden": {func(s *scene) { s.template.Hidden, s.failure = true, catalogue.Gated }, "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := scene{template: status.Template{Name: "film", Lacks: "a.safetensors"}, model: catalogue.Model{

@@ -127,7 +127,7 @@ func (w World) problems(row catalogue.Model, held []catalogue.Holding, u usage) 
 		switch t, recorded := row.Judge(c), h.Node == catalogue.SharedVolume; {
 		case !has || row.Owner != "" || recorded && (row.Version == 0 || slices.Contains(row.Remove, h.Node)):
 		case row.AwaitsConsent(c) && t != catalogue.Unreadable:
-			add(originalProblem(row, c, blocks))
+			add(originalProblem(row, c, u.required)) // ComfyUI lists the file, so its templates seem to run.
 		case !recorded && (t == catalogue.NoPermission || t != "" && row.Wanted == 0 || row.AwaitsConsent(c)):
 			add(w.copyProblem(row, w.Names[h.Node], t, blocks))
 		}
