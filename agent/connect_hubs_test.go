@@ -136,7 +136,7 @@ func startHubWorkshop(s *shop, huggingFace, civitai *hubtest.Server) *hubWorksho
 	}
 	dirs := []string{w.folder}
 	w.gpu.stack.Run("library", modelfiles.New(&w.gpu.cfg, w.gpu.Node).Library(library.Config{
-		Dirs: dirs, Into: dirs, Own: dirs, Memory: filepath.Join(w.gpu.cfg.StateDir, "models.json"), Rooms: names.NewRooms([]byte("g"), ""),
+		Dirs: dirs, Into: dirs, Own: dirs, Volume: w.folder, Memory: filepath.Join(w.gpu.cfg.StateDir, "models.json"), Rooms: names.NewRooms([]byte("g"), ""),
 		Rendering: func() bool { return false }, Changed: func(context.Context, bool) {},
 	}).Run)
 	return w

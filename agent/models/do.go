@@ -80,9 +80,32 @@ func (m *Models) view() status.Models {
 		if all[i].Jobs = used[all[i].InJobs()]; all[i].Owner == "" {
 			all[i].Jobs += used[all[i].Qualified()]
 		}
+	}
+	markPossibleLinks(all)
+	for i := range all {
 		all[i].Breaks = breaks(all[i])
 	}
 	return status.Models{Models: all, Terms: w.Terms()}
+}
+
+// markPossibleLinks finds the unused files on the volume that a model in use may be a link to.
+func markPossibleLinks(all []status.Model) {
+	inUse := map[cluster.Ref]string{}
+	isUsed := func(m status.Model) bool { return len(m.Templates)+len(m.Optional)+m.Jobs > 0 }
+	for _, m := range all {
+		for _, c := range m.Copies {
+			if m.OnVolume && isUsed(m) && c.SHA256 != "" {
+				inUse[c.SHA256] = m.Key
+			}
+		}
+	}
+	for i, m := range all {
+		for _, c := range m.Copies {
+			if m.OnVolume && !isUsed(m) {
+				all[i].SameAs = cmp.Or(all[i].SameAs, inUse[c.SHA256])
+			}
+		}
+	}
 }
 
 func breaks(m status.Model) string {
@@ -92,6 +115,9 @@ func breaks(m status.Model) string {
 	}
 	if len(m.Optional) > 0 {
 		out = append(out, fmt.Sprintf("It is an optional model for %s.", english.WordSeries(m.Optional, "and")))
+	}
+	if m.SameAs != "" {
+		out = append(out, fmt.Sprintf("%s is in use, and may be a link to this file.", m.SameAs))
 	}
 	if m.Jobs > 0 {
 		out = append(out, fmt.Sprintf("%s used it in the past week.", english.Plural(m.Jobs, "job", "")))
@@ -205,6 +231,9 @@ func (m *Models) keepOne(ctx context.Context, _ status.ModelAction, one status.M
 
 func (m *Models) acceptOne(ctx context.Context, _ status.ModelAction, one status.Model) error {
 	c, err := agreed(one)
+	if original := m.dispatcher.UnusableOriginal(m.world(), one.Model); c.SHA256 == "" && original.Protected && original.Trouble == "" && one.Inert() {
+		c.Size, err = original.Size, nil // The rental ended before the file had been read.
+	}
 	if err != nil {
 		return err
 	}
@@ -218,6 +247,9 @@ func (m *Models) acceptOne(ctx context.Context, _ status.ModelAction, one status
 }
 
 func (m *Models) removeOne(ctx context.Context, a status.ModelAction, one status.Model) error {
+	if isRequest(one.Model) && one.OnVolume { // Declining it must not delete the instructor's own file.
+		return m.edit(ctx, one.ID, catalogue.Cancelled, forgetFile)
+	}
 	if one.Breaks != "" && !a.Force {
 		return cluster.Errorf(cluster.Conflict, "%s was not removed. %s To remove it anyway, add --force.", one.Name, one.Breaks)
 	}
@@ -226,7 +258,7 @@ func (m *Models) removeOne(ctx context.Context, a status.ModelAction, one status
 	}
 	m.dispatcher.Removing(one.ID)
 	return m.edit(ctx, one.ID, catalogue.Removed, func(row *catalogue.Model) {
-		row.Wanted, row.Keep, row.Kept, row.Remove = 0, false, false, nil
+		row.Wanted, row.Replace, row.Keep, row.Kept, row.Remove = 0, 0, false, false, nil
 		forgetFile(row)
 		for _, c := range one.Copies {
 			row.Remove = append(row.Remove, c.Node)
@@ -241,7 +273,7 @@ func errPickle(id catalogue.ID) error {
 // agreed is what all machines that have read their copy have.
 func agreed(m status.Model) (one status.ModelCopy, err error) {
 	for _, c := range m.Copies {
-		if c.SHA256 == "" || c.State == status.ModelMissing || c.State == status.ModelRemoving {
+		if c.SHA256 == "" || c.State == status.ModelMissing && c.Node != catalogue.SharedVolume || c.State == status.ModelRemoving {
 			continue
 		}
 		if one.SHA256 != "" && one.SHA256 != c.SHA256 {

@@ -26,6 +26,11 @@ func (m *Models) prefetch(ctx context.Context, one status.Model, first bool) err
 	})
 }
 
+// isRequest reports whether a participant is waiting for the instructor to approve a link.
+func isRequest(row catalogue.Model) bool {
+	return row.AskedBy != "" && row.Owner == "" && row.Wanted == 0
+}
+
 func want(row *catalogue.Model, first bool) {
 	now := time.Now()
 	if row.Wanted, row.Remove = now.UnixMicro(), nil; first {
@@ -64,9 +69,15 @@ func (m *Models) fetch(ctx context.Context, a status.ModelAction, id catalogue.I
 		}
 		row.Kept = row.Kept && row.SHA256 == next.SHA256
 		row.Link, row.AskedBy, row.Facts = next.Link, next.AskedBy, next.Facts
-		want(row, a.First)
 		// Asking for a model by name is consent to replace a file that is known to be unusable.
-		row.Replace, row.Bucket.Trouble = m.dispatcher.HasUnusableOriginal(w, *row), ""
+		// Approving a participant's request is not.
+		if row.Replace = 0; !isRequest(*row) {
+			row.Replace = m.dispatcher.UnusableOriginal(w, *row).Modified
+		}
+		if row.Bucket.Trouble = ""; a.Link != "" && row.SHA256 == "" {
+			row.Bucket = catalogue.BucketFile{Size: w.Bucket.Files[id], Trouble: catalogue.NoChecksum}
+		}
+		want(row, a.First)
 	})
 }
 

@@ -55,7 +55,7 @@ func (m *Models) actions() api.Table {
 	}
 	share := func(ctx context.Context, _ status.ModelAction, one status.Model) error { return m.share(ctx, one) }
 	cancel := func(ctx context.Context, _ status.ModelAction, one status.Model) error {
-		return m.edit(ctx, one.ID, catalogue.Cancelled, func(row *catalogue.Model) { row.Wanted = 0 })
+		return m.edit(ctx, one.ID, catalogue.Cancelled, func(row *catalogue.Model) { row.Wanted, row.Replace, row.Remove = 0, 0, nil })
 	}
 	verify := func(ctx context.Context, _ status.ModelAction, one status.Model) error {
 		return m.edit(ctx, one.ID, catalogue.Verified, func(row *catalogue.Model) { row.Verify = time.Now().UnixMicro() })
@@ -65,7 +65,7 @@ func (m *Models) actions() api.Table {
 		api.Op("models.show", "show", who, each[namesRequest](m, nil), "Get some models, or all."),
 		api.Op("models.download", "fetch", who, each[fetchRequest](m, fetch), "Download models, or add one by its link.", log),
 		api.Op("models.download-for-templates", "prefetch", who, each[prefetchRequest](m, prefetch), "Download template models.", log),
-		api.Op("models.cancel", "cancel", who, each[namesRequest](m, cancel), "Cancel downloads.", log),
+		api.Op("models.cancel", "cancel", who, each[namesRequest](m, cancel), "Cancel downloads, or removals that are still pending.", log),
 		api.Op("models.verify", "verify", who, each[namesRequest](m, verify), "Check the checksums of some models, or all.", log),
 		api.Op("models.accept", "accept", who, each[namesRequest](m, m.acceptOne), "Accept the file that the machines have as the right one.", log),
 		api.Op("models.back-up", "keep", who, each[namesRequest](m, m.keepOne), "Keep models on the servers and in backups.", log),

@@ -97,15 +97,16 @@ type Model struct {
 	Verify    int64            `cbor:"27,keyasint,omitempty" json:"-"`                   // another number: all copies are read again
 	Version   int64            `cbor:"28,keyasint,omitempty" json:"-"`                   // rises with each change
 	Sources   []Source         `cbor:"29,keyasint,omitempty" json:"-"`                   // since level 11
-	Replace   bool             `cbor:"30,keyasint,omitempty" json:"-"`                   // the instructor has agreed to replace a protected copy
+	Replace   int64            `cbor:"30,keyasint,omitempty" json:"-"`                   // the Modified of the protected copy that may be replaced
 	Bucket    BucketFile       `cbor:"31,keyasint,omitzero" json:"-"`
 }
 
 // Judge says what is wrong with a copy, "" if jobs may load it. A sound file of another size is
 // another model of the same name, as hubs have many: it stays in use until this one is asked for. So does
-// any file as long as the digest comes from a participant's link that nobody has approved.
+// any file as long as the digest comes from a participant's link that nobody has approved. A protected
+// file of another size is not used, because not every format shows that it was cut short.
 func (m *Model) Judge(c Copy) Trouble {
-	if c.Trouble == "" && m.Differs(c) && (m.Wanted != 0 || c.Size == m.Size && m.AskedBy == "") {
+	if c.Trouble == "" && m.Differs(c) && (m.Wanted != 0 || (c.Size == m.Size || c.Protected) && m.AskedBy == "") {
 		return WrongDigest
 	}
 	return c.Trouble

@@ -39,6 +39,7 @@ const (
 	Inward     Trouble = "inward"
 	DiskFull   Trouble = "disk-full"
 	Unwritable Trouble = "unwritable"
+	NoChecksum Trouble = "no-checksum"
 )
 
 var sentences = map[Trouble]string{
@@ -63,6 +64,7 @@ var sentences = map[Trouble]string{
 	NoAnswer:   "the download source is not responding",
 	Inward:     "the link points to a private or local address, which is not allowed",
 	DiskFull:   "there is not enough disk space",
+	NoChecksum: "no checksum shows that it is the file at the link you chose",
 	Unwritable: "the models folder is missing or the agent cannot write to it",
 }
 

@@ -39,7 +39,7 @@ func (t Trouble) NeedsDownload() bool { return t != "" && t != NoPermission }
 
 // AwaitsConsent reports whether a copy is unusable, and stays until the instructor has it replaced.
 func (m *Model) AwaitsConsent(c Copy) bool {
-	return c.Protected && !m.Replace && m.Judge(c).NeedsDownload()
+	return c.Protected && (m.Replace == 0 || m.Replace != c.Modified) && m.Judge(c).NeedsDownload()
 }
 
 // SpaceNeeded returns the bytes that a model would add to a volume with these files.

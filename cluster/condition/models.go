@@ -103,7 +103,7 @@ var (
 	ModelOriginalUnusable = declareModelCause(Kind{
 		Code: "model-original-unusable", Check: "models", Title: "One of your model files can't be used",
 		Summary: "Your copy of {label} can't be used: {value}.",
-		Advice:  "The file hasn't been changed. Replace it with a new download. If it is another version that you want to use, choose Accept file as is from the model's menu.",
+		Advice:  "It stays until you replace it with a new download. If it is another version that you want to use, choose Accept file as is from the model's menu.",
 		Admin:   cure.ReplaceOriginal, AdminArg: "{model}", Button: action("replace-model", "models.download", "Replace file"),
 	})
 	ModelCopyDiffers = declare(Kind{

@@ -181,7 +181,7 @@ const (
 const (
 	SeeModels       Cure = "To list the models: `comfyume-agent model ls`"
 	FetchAnew       Cure = "To download it again: `comfyume-agent model download %s`"
-	ReplaceOriginal Cure = "Your file hasn't been changed. To replace it with a new download: `comfyume-agent model download %s`"
+	ReplaceOriginal Cure = "Your file stays until you replace it with a new download: `comfyume-agent model download %s`"
 	FetchOrAccept   Cure = "If this is the file you want, run `comfyume-agent model accept %s`. To download it again, run `comfyume-agent model download %s`"
 	GiveLink        Cure = "Add a download link for the file: `comfyume-agent model download %s --link LINK`"
 	GiveDigest      Cure = "Specify the checksum of the correct file: `comfyume-agent model download %s --sha256 SHA256`"

@@ -11,7 +11,7 @@ import (
 
 func withoutBucket(c *catalogue.Put) cluster.Command {
 	older := *c
-	older.Model.Bucket, older.Model.Replace = catalogue.BucketFile{}, false
+	older.Model.Bucket, older.Model.Replace = catalogue.BucketFile{}, 0
 	return &older
 }
 

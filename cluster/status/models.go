@@ -32,6 +32,8 @@ type Model struct {
 	InBucket   bool     `json:"in_bucket,omitempty"`   // it can be downloaded from the model bucket
 	// NeedsConsent is set while an unusable file stays in place. Downloading the model by name replaces it.
 	NeedsConsent bool `json:"needs_consent,omitempty"`
+	// SameAs names a model in use that has the same content on the volume, and may be a link to this file.
+	SameAs string `json:"same_as,omitempty"`
 	// BucketNote says whether the model bucket has the right file, if a bucket is connected.
 	BucketNote string `json:"bucket_note,omitempty"`
 	// Conflict says which two files claim this name, if any do.

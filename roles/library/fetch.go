@@ -82,7 +82,7 @@ func (l *Library) follow(ctx context.Context, running *sync.WaitGroup, o Orders)
 			f.stop()
 		case i < 0:
 			delete(l.fetches, id)
-			running.Go(func() { download.Abandon(f.at, 0) })
+			running.Go(func() { download.Abandon(partName(f.at), 0) })
 		case o.Fetch[i].Try != f.Try:
 			f.Try, f.trouble, f.bucketTrouble, f.route = o.Fetch[i].Try, "", "", l.newRoute(id)
 			clear(f.refuses)
@@ -186,7 +186,7 @@ func (l *Library) attempt(ctx context.Context, f *fetch, o Fetch) error {
 	if linked, err := l.linkOriginal(o, places); linked || err != nil {
 		return err
 	}
-	part, at, err := begin(ctx, o, places)
+	part, at, err := l.begin(ctx, o, places)
 	if err != nil {
 		return err
 	}
@@ -248,12 +248,14 @@ func (l *Library) places(o Fetch) (places []string, err error) {
 }
 
 // begin opens the download in the first place that takes it.
-func begin(ctx context.Context, o Fetch, places []string) (_ *download.File, _ string, failed error) {
+func (l *Library) begin(ctx context.Context, o Fetch, places []string) (_ *download.File, _ string, failed error) {
 	identity := cmp.Or(string(o.SHA256), o.Link.URL)
 	for _, at := range places {
-		part, err := download.Open(ctx, at, o.Size, identity)
-		if errors.Is(err, catalogue.DiskFull) && makeRoom(o, at) {
-			part, err = download.Open(ctx, at, o.Size, identity)
+		part, err := download.Open(ctx, partName(at), o.Size, identity)
+		if errors.Is(err, catalogue.DiskFull) {
+			if err = l.makeRoom(ctx, o, at); err == nil {
+				part, err = download.Open(ctx, partName(at), o.Size, identity)
+			}
 		}
 		if errors.Is(err, download.ErrBusy) {
 			return nil, "", errAgain
@@ -296,7 +298,7 @@ func (l *Library) install(o Fetch, at string, moveTo func(at string) error) erro
 	l.looking.Lock()
 	defer l.looking.Unlock()
 	old, err := os.Stat(at)
-	if err == nil && !l.mayReplace(o, at) { // It appeared during the download.
+	if !l.mayReplace(o, at) { // It appeared during the download.
 		return errAgain
 	}
 	if err == nil && o.ID.Owner == "" && look(at, old.Size()) == "" {

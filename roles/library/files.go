@@ -145,7 +145,7 @@ func (l *Library) scan() {
 // enter notes a file. The lock is held.
 func (l *Library) enter(at string, f *file) {
 	if f.Protected = f.Owner == "" && l.protects(at); f.Protected {
-		f.Modified = f.Stamp.Modified
+		f.Modified = modified(f.Stamp)
 	}
 	was := cmp.Or(l.files[at], l.away[at])
 	// ComfyUI goes on using weights that it has loaded, whatever becomes of their file.

@@ -45,11 +45,20 @@ func TestTruncatedOriginalMakesRoomForItsReplacement(t *testing.T) {
 		original, other := filepath.Join(disk, "shared", lora.String()), filepath.Join(disk, "other")
 		s.write(original, s.file[:2<<20])
 		s.write(other, make([]byte, 1<<20))
+		s.answer = func(nth int64) (bool, error) {
+			if nth == 1 {
+				return false, catalogue.NoFile
+			}
+			return false, nil
+		}
 		s.rent("a", disk)
-		s.edit(lora, func(m *catalogue.Model) { s.wanted(m); m.Replace = true })
+		s.reads("Your file stays")
+		s.edit(lora, s.replacing)
 		s.reads("there is not enough disk space (the shared volume needs 4")
-		s.expectFile(original, s.file[:2<<20])
 		s.write(other, nil)
+		s.reads("not found at the download source")
+		s.expectFile(original, s.file[:2<<20])
+		s.edit(lora, s.replacing)
 		s.reads("a: verified")
 		s.expectFile(original, s.file)
 	})

@@ -1,15 +1,20 @@
 package library
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/library/download"
 )
 
 // Files on the shared volume or in v1's layout are protected: they outlive this machine, and may be
@@ -22,8 +27,22 @@ func (l *Library) protects(at string) bool {
 	})
 }
 
+// modified is never 0, which means "no file" in Fetch.Replace.
+func modified(s stamp) int64 { return cmp.Or(s.Modified, 1) }
+
+// mayReplace reports whether a download may take the place of whatever is at a path now.
 func (l *Library) mayReplace(o Fetch, at string) bool {
-	return o.Replace || o.ID.Owner != "" || !l.protects(at)
+	info, err := os.Stat(at)
+	return err != nil || o.ID.Owner != "" || !l.protects(at) || modified(stampOf(info)) == o.Replace
+}
+
+// partName returns the name to download under, avoiding another program's unfinished file.
+func partName(at string) string {
+	part, err := os.Lstat(at + download.Ending)
+	if _, unmapped := os.Lstat(at + download.Ending + ".map"); err == nil && part.Size() > 0 && unmapped != nil {
+		return at + ".comfyume"
+	}
+	return at
 }
 
 // measureVolume returns the zero value unless the shared volume is mounted.
@@ -81,9 +100,19 @@ func (l *Library) linkOriginal(o Fetch, places []string) (bool, error) {
 }
 
 // makeRoom empties a truncated file that the instructor is replacing, if only that lets the new one
-// fit. Its name stays, so that an interrupted download resumes in the same folder.
-func makeRoom(o Fetch, at string) bool {
+// fit. Its name and time stay, so that an interrupted download resumes without asking again.
+func (l *Library) makeRoom(ctx context.Context, o Fetch, at string) error {
 	old, err := os.Lstat(at)
-	return o.Replace && err == nil && old.Mode().IsRegular() && look(at, old.Size()) == catalogue.CutOff &&
-		folder.HasRoom(at, o.Size-old.Size()) && os.Truncate(at, 0) == nil
+	if err != nil || modified(stampOf(old)) != o.Replace || !old.Mode().IsRegular() || old.Sys().(*syscall.Stat_t).Nlink > 1 ||
+		look(at, old.Size()) != catalogue.CutOff || !folder.HasRoom(at, o.Size-old.Size()) {
+		return catalogue.DiskFull
+	}
+	ctx, cancel := context.WithTimeout(ctx, restAfter)
+	defer cancel()
+	body, _, err := l.source(o)(ctx, 0, 1) // The file stays unless its source is answering.
+	if err != nil {
+		return err
+	}
+	_ = body.Close()
+	return errors.Join(os.Truncate(at, 0), os.Chtimes(at, old.ModTime(), old.ModTime()))
 }

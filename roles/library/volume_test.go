@@ -32,6 +32,19 @@ func (s *shop) release(name cluster.NodeID, m *machine) {
 	s.table.Left(name)
 }
 
+func (s *shop) replacing(m *catalogue.Model) {
+	s.wanted(m)
+	m.Replace = s.dispatcher.UnusableOriginal(s.world(), *m).Modified
+}
+
+// rewrite also changes the modification time, which a quick test otherwise might not.
+func (s *shop) rewrite(path string, content []byte) {
+	s.write(path, content)
+	if err := os.Chtimes(path, time.Time{}, time.Now()); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 func (s *shop) expectFile(path string, want []byte) {
 	s.t.Helper()
 	if got, err := os.ReadFile(path); !bytes.Equal(got, want) {
@@ -74,10 +87,7 @@ func TestV1ModelIsVerifiedOnceAndUsedInPlace(t *testing.T) {
 		}
 		s.release("b", b)
 
-		s.write(original, weightstest.Noise(2, 3<<20))
-		if err := os.Chtimes(original, time.Time{}, time.Unix(1, 0)); err != nil {
-			s.t.Fatal(err)
-		}
+		s.rewrite(original, weightstest.Noise(2, 3<<20))
 		s.volumeBusy.Store(false)
 		s.rent("c", volume)
 		s.reads("c: the file's SHA-256 checksum does not match")
@@ -112,7 +122,7 @@ func TestUnusableOriginalStaysUntilTheInstructorReplacesIt(t *testing.T) {
 							s.t.Fatal("jobs may load the file")
 						}
 					}
-					s.reads("Your file hasn't been changed")
+					s.reads("Your file stays")
 					s.release(name, m)
 				}
 				if p := dispatch.Attention(s.world()); len(p) != 1 || !condition.ModelOriginalUnusable.Is(p[0]) {
@@ -121,14 +131,14 @@ func TestUnusableOriginalStaysUntilTheInstructorReplacesIt(t *testing.T) {
 				s.expectFile(original, c.content)
 				s.expectNoDownload()
 
-				s.edit(lora, func(m *catalogue.Model) { m.Replace = s.dispatcher.HasUnusableOriginal(s.world(), *m) })
+				s.edit(lora, s.replacing)
 				s.reads("will be replaced when a machine next mounts it")
 				s.rent("c", volume)
 				s.reads("c: verified")
 				s.expectFile(original, s.file)
 				time.Sleep(5 * time.Second)
-				if entries, _ := os.ReadDir(filepath.Dir(original)); len(entries) != c.filesAfter || s.world().Model(lora).Replace {
-					s.t.Errorf("the folder has %v, and the row is %+v", entries, s.world().Model(lora))
+				if entries, _ := os.ReadDir(filepath.Dir(original)); len(entries) != c.filesAfter {
+					s.t.Errorf("the folder has %v", entries)
 				}
 			})
 		})
@@ -142,7 +152,7 @@ func TestFileThatAppearsOnTheVolumeDuringADownloadStays(t *testing.T) {
 		s.reads("kB/s")
 		s.write(a.path(), s.file[:5000])
 		time.Sleep(time.Minute)
-		s.reads("Your file hasn't been changed")
+		s.reads("Your file stays")
 		s.expectFile(a.path(), s.file[:5000])
 	})
 }
@@ -197,5 +207,44 @@ func TestMachinesOnOneVolumeShareADownloadAndItsChecksum(t *testing.T) {
 		s.edit(lora, s.wanted)
 		s.reads("a, b: verified")
 		s.have(a, b)
+	})
+}
+
+func TestConsentOnlyCoversTheFileThatWasShown(t *testing.T) {
+	inShop(t, func(s *shop) {
+		a := s.rent("a", s.t.TempDir())
+		s.write(a.path(), weightstest.Noise(2, 5001))
+		s.edit(lora, s.known)
+		s.reads("Your file stays")
+		s.edit(lora, s.replacing)
+		s.reads("kB/s")
+		s.rewrite(a.path(), s.file[:5000])
+		time.Sleep(time.Minute)
+		s.expectFile(a.path(), s.file[:5000])
+	})
+}
+
+func TestAnotherProgramsPartFileStays(t *testing.T) {
+	inShop(t, func(s *shop) {
+		a := s.rent("a", s.t.TempDir())
+		s.write(a.path()+".part", []byte("hers"))
+		s.edit(lora, s.wanted)
+		s.reads("a: verified")
+		s.expectFile(a.path()+".part", []byte("hers"))
+	})
+}
+
+func TestRemovingACopyLeavesTheOriginalBehindIt(t *testing.T) {
+	inShop(t, func(s *shop) {
+		volume := s.t.TempDir()
+		original := filepath.Join(volume, "shared", lora.String())
+		s.rewrite(original, s.file)
+		s.write(filepath.Join(volume, lora.String()), s.file)
+		a := s.rent("a", volume)
+		time.Sleep(time.Minute)
+		s.edit(lora, func(m *catalogue.Model) { m.Remove = []cluster.NodeID{"a"} })
+		time.Sleep(time.Minute)
+		s.expectFile(a.path(), nil)
+		s.expectFile(original, s.file)
 	})
 }

@@ -70,5 +70,5 @@ type Fetch struct {
 	Try    int64          `cbor:"6,keyasint,omitempty"` // with another number, failures are forgotten
 	Verify int64          `cbor:"7,keyasint,omitempty"` // the copy's Verified
 
-	Replace bool `cbor:"8,keyasint,omitempty"` // a protected file of this name may be replaced
+	Replace int64 `cbor:"8,keyasint,omitempty"` // see catalogue.Model
 }

@@ -57,7 +57,7 @@ func (l *list) Run(ctx context.Context, a Agent) error {
 		return err
 	}
 	all.Models = slices.DeleteFunc(all.Models, func(m status.Model) bool {
-		return l.Unused && (len(m.Templates)+len(m.Optional)+m.Jobs > 0 || m.InBucket && len(m.Copies) == 0)
+		return l.Unused && (len(m.Templates)+len(m.Optional)+m.Jobs > 0 || m.SameAs != "" || m.InBucket && len(m.Copies) == 0)
 	})
 	return table(a, all)
 }
@@ -66,6 +66,9 @@ func table(a Agent, all status.Models) error {
 	return a.Show(all, func(w io.Writer) {
 		fmt.Fprintln(w, "MODEL\tSIZE\tSTATE\tJOBS\tTEMPLATES\tDETAILS")
 		for _, m := range all.Models {
+			if m.State == status.ModelMissing && m.OnVolume {
+				m.State = "on-volume"
+			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", m.Key, size(m.Size), m.State, m.Jobs, cmp.Or(usedBy(m), "-"), m.Words)
 		}
 		for _, m := range all.Models {

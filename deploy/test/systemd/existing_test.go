@@ -168,7 +168,7 @@ func TestRealSystemdExistingServerVolumeAndBucket(t *testing.T) {
 			}
 		}
 
-		w.board.Goto(systemd.URL + "/admin/#templates")
+		w.board.Click("^View models$")
 		w.board.WaitText("so downloads fall back to the model's link")
 		w.board.WaitText("Stored on the shared volume")
 		w.board.Text(`document.querySelector("div.model").scrollIntoView({ block: "center" }), ""`)
@@ -179,7 +179,7 @@ func TestRealSystemdExistingServerVolumeAndBucket(t *testing.T) {
 		w.board.ClickOn("dialog[open] [data-yes]", 1)
 		w.board.WaitText("Will be replaced")
 
-		w.board.Goto(systemd.URL + "/admin/#checklist")
+		w.board.Text(`location.hash = "checklist"`)
 		w.board.Click("^Try it on a GPU$")
 		w.board.WaitText("Expected cost: about")
 		w.board.ClickOn("dialog[open] [data-yes]:enabled", 1)

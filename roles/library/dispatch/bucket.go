@@ -21,16 +21,19 @@ func (b Bucket) isLoading() bool { return b.Endpoint != "" && b.Files == nil && 
 // withBucket returns a row with what the listing and the machines now say about its file in the
 // bucket. The lock is held.
 func (d *Dispatcher) withBucket(w World, row catalogue.Model) catalogue.Model {
+	if w.Bucket.Failed && !row.UsesBucket() { // An outage doesn't correct a wrong file.
+		return row
+	}
 	if size := w.Bucket.Files[row.ID]; size != row.Bucket.Size && !w.Bucket.isLoading() {
 		row.Bucket = catalogue.BucketFile{Size: size}
 		return row
 	}
 	var failure catalogue.Trouble
 	for _, m := range d.machines {
-		if f := m.bucketFailures[row.ID]; f.Try == row.Wanted && f.Size == row.Bucket.Size && (failure == "" || failure.Passes()) {
+		if f := m.bucketResults[row.ID]; f.Try == row.Wanted && f.Size == row.Bucket.Size && (failure == "" || failure.Passes()) {
 			failure = cmp.Or(f.BucketTrouble, failure)
 		}
-		if p := m.fetches[row.ID]; p.From == library.Bucket && p.Speed > 0 && row.Bucket.Trouble.Passes() {
+		if p := m.fetches[row.ID]; (p.From == library.Bucket && p.Speed > 0 || m.bucketResults[row.ID].From == library.Bucket) && row.Bucket.Trouble.Passes() {
 			row.Bucket.Trouble = ""
 		}
 	}
@@ -38,6 +41,16 @@ func (d *Dispatcher) withBucket(w World, row catalogue.Model) catalogue.Model {
 		row.Bucket.Trouble = cmp.Or(failure, row.Bucket.Trouble)
 	}
 	return row
+}
+
+// noteBucketSuccesses replaces the failures of the models that have since arrived from the bucket.
+func (m *machine) noteBucketSuccesses(w World) {
+	for id, from := range m.ordered {
+		row := w.Model(id)
+		if c, has := m.Copy(id); from == library.Bucket && has && row.Judge(c) == "" {
+			m.bucketResults[id] = library.Progress{From: from}
+		}
+	}
 }
 
 // noteBucketFailure keeps a reported failure, because the download from the link may end before the
@@ -48,7 +61,7 @@ func (m *machine) noteBucketFailure(w World, row catalogue.Model) {
 	if trouble.Passes() {
 		trouble = catalogue.NoAnswer
 	}
-	m.bucketFailures[row.ID] = library.Progress{Try: p.Try, Size: w.Bucket.Files[row.ID], BucketTrouble: trouble}
+	m.bucketResults[row.ID] = library.Progress{Try: p.Try, Size: w.Bucket.Files[row.ID], BucketTrouble: trouble}
 }
 
 // bucketNote says whether a model can come from the bucket, and otherwise what happens instead.

@@ -81,10 +81,10 @@ type machine struct {
 	changed time.Time // its holding
 	noted   time.Time // its holding last went into the table
 
-	readsBucket    bool                              // see library.Report
-	failed         []catalogue.Copy                  // as reported; the holding adds tooLarge
-	bucketFailures map[catalogue.ID]library.Progress // see noteBucketFailure
-	tooLarge       []catalogue.ID
+	readsBucket   bool                              // see library.Report
+	failed        []catalogue.Copy                  // as reported; the holding adds tooLarge
+	bucketResults map[catalogue.ID]library.Progress // see noteBucketFailure
+	tooLarge      []catalogue.ID
 
 	removing    map[catalogue.ID]catalogue.Copy // see Removing
 	unconfirmed map[catalogue.ID]bool           // see Confirm
@@ -117,7 +117,7 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 		if err := r.Holding.Check(); err != nil {
 			return library.Orders{}, err
 		}
-		m = cmp.Or(m, &machine{removing: map[catalogue.ID]catalogue.Copy{}, unconfirmed: map[catalogue.ID]bool{}, bucketFailures: map[catalogue.ID]library.Progress{}})
+		m = cmp.Or(m, &machine{removing: map[catalogue.ID]catalogue.Copy{}, unconfirmed: map[catalogue.ID]bool{}, bucketResults: map[catalogue.ID]library.Progress{}})
 		if !slices.Equal(m.Copies, r.Holding.Copies) {
 			m.changed = time.Now()
 		}
@@ -135,6 +135,7 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 		p.Have, p.Speed = min(max(p.Have, 0), p.Size), min(max(p.Speed, 0), catalogue.MaxSize)
 		m.fetches[p.ID] = p
 	}
+	m.noteBucketSuccesses(w)
 	lacking := w.lacks(m)
 	for i, row := range lacking {
 		m.noteBucketFailure(w, row)

@@ -50,7 +50,7 @@ func (m *machine) removal(w World, row catalogue.Model, now catalogue.Copy) remo
 	}
 	was, live, ok := m.meant(w, row.ID)
 	switch {
-	case !ok || now.Size != was.Size:
+	case !ok || now.Size != was.Size || was.Protected && !was.SameFile(now):
 		return otherFile
 	case was.SHA256 != "" && now.SHA256 == "" && !now.Trouble.NeedsDownload():
 		return awaitChecksum

@@ -30,12 +30,13 @@ func (w World) summarise(m *status.Model, row catalogue.Model, held []catalogue.
 			machines = append(machines, c.Name)
 		}
 	}
+	recorded, _ := w.Holding(catalogue.SharedVolume).Copy(row.ID)
 	u := w.usageOf(row)
 	u.needed = slices.Contains([]status.ModelState{status.ModelMissing, status.ModelFailed}, m.State)
 	switch problems := w.problems(row, held, u); {
 	case len(problems) > 0:
 		m.Summary, m.Problem = problems[0].Summary, &problems[0]
-	case m.State == status.ModelMissing && m.OnVolume && row.Replace:
+	case m.State == status.ModelMissing && m.OnVolume && row.Judge(recorded).NeedsDownload():
 		m.Summary = "Will be replaced when a GPU machine next mounts the shared volume."
 	case m.State == status.ModelMissing && m.OnVolume:
 		m.Summary = "Stored on the shared volume."

@@ -32,12 +32,7 @@ func (d *Dispatcher) Tidy(w World) (out []cluster.Command) {
 		}
 	}
 	for _, row := range w.Models() {
-		next := d.withBucket(w, row)
-		if row.Replace { // Consent is for one replacement.
-			valid, unusable := d.countOriginals(w, row)
-			next.Replace = row.Wanted != 0 && (valid == 0 || unusable > 0)
-		}
-		if (next.Bucket != row.Bucket || next.Replace != row.Replace) && !w.OldFormat {
+		if next := d.withBucket(w, row); next.Bucket != row.Bucket && !w.OldFormat {
 			out = append(out, &catalogue.Put{Model: next})
 		} else if standing := d.standing(w, row); len(standing) < len(row.Remove) {
 			row.Remove = standing

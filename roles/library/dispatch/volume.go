@@ -175,26 +175,16 @@ func (d *Dispatcher) recordVolume(w World) cluster.Command {
 	return &catalogue.Hold{Holding: now}
 }
 
-// HasUnusableOriginal reports whether downloading a model would replace a protected file.
-func (d *Dispatcher) HasUnusableOriginal(w World, row catalogue.Model) bool {
+// UnusableOriginal returns the protected file that downloading a model would replace, or the zero value.
+func (d *Dispatcher) UnusableOriginal(w World, row catalogue.Model) catalogue.Copy {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, unusable := d.countOriginals(w, row)
-	return unusable > 0
-}
-
-// countOriginals counts a model's protected copies whose state is known. The lock is held.
-func (d *Dispatcher) countOriginals(w World, row catalogue.Model) (valid, unusable int) {
 	for _, h := range d.holdings(w) {
-		switch c, _ := h.Copy(row.ID); {
-		case !c.Protected || w.Offline[h.Node]:
-		case row.Judge(c).NeedsDownload():
-			unusable++
-		case c.SHA256 != "":
-			valid++
+		if c, _ := h.Copy(row.ID); c.Protected && !w.Offline[h.Node] && row.Judge(c).NeedsDownload() {
+			return c
 		}
 	}
-	return valid, unusable
+	return catalogue.Copy{}
 }
 
 // recordedCopy describes a file on the volume while no machine has mounted it.

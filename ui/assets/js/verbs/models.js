@@ -66,6 +66,8 @@ export const modelOf = (id) => ({ id, name: id.slice(id.indexOf("/") + 1) });
 export const fetchModel = can((m) => downloadOrAsk({ verb: "fetch", names: [m.id] }, `the model ${m.name}`));
 export const first = one("fetch", (name) => `Moved ${name} to the front of the download queue.`, { first: true });
 export const cancel = one("cancel", (name) => `Cancelled the download of ${name}.`);
+export const cancelRemoval = one("cancel", (name) => `Cancelled the removal of ${name}.`);
+export const decline = one("rm", (name) => `Declined the request. Your ${name} stays on the shared volume.`);
 export const verify = one("verify", (name) => `Verifying ${name}…`);
 export const accept = one("accept", (name) => `Accepted ${name} as is.`);
 export const keep = one("keep", (name) => `${name} will be included in backups.`);

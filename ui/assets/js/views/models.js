@@ -21,7 +21,7 @@ const tones = {
   unverified: "none", verified: "go",
 };
 const stateLabels = { coming: "Downloading", waiting: "Queued", damaged: "Corrupt", checking: "Verifying" };
-const unused = (m) => !m.templates && !m.optional_for && !m.jobs && (m.state !== "missing" || m.on_volume);
+const unused = (m) => !m.templates && !m.optional_for && !m.jobs && !m.same_as && (m.state !== "missing" || m.on_volume);
 
 /** @type {Record<string, string>} What the models in ComfyUI's folders are. */
 const kinds = {
@@ -40,7 +40,7 @@ function about(m) {
   const facts = [
     Object.hasOwn(kinds, m.folder) ? kinds[m.folder] : upper(m.folder.replaceAll("_", " ")), m.size && bytes(m.size), m.owner && `Added by ${m.owner}`,
     m.templates && `Used by ${titles(m.templates)}`, m.optional_for && `Optional for ${titles(m.optional_for)}`,
-    m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "Unused",
+    m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "Unused", m.same_as && `Same file as ${m.same_as}`,
   ];
   const coming = m.copies.filter((c) => c.state === "coming"), buttons = nextSteps(m);
   if (m.warning && m.licence.link) buttons.push(...fixButtons({ button: { action: "open-link", label: "Read licence", link: m.licence.link } }));
@@ -83,14 +83,15 @@ function choices(m) {
     item(true, "Details", verbs.details, { acts: false }),
     item(m.needs_consent, "Replace file", verbs.replaceModel),
     item(!under && !m.needs_consent && (m.link || m.in_bucket || read), m.state === "failed" ? "Retry download" : "Download to all GPU machines", verbs.fetchModel),
-    item(under, "Download first", verbs.first),
+    item(under && !m.needs_consent, "Download first", verbs.first),
     item(!m.owner, "Download from a link", verbs.byLink),
     item(m.wanted !== 0 && !m.owner, "Cancel download", verbs.cancel),
+    item(m.state === "removing", "Cancel removal", verbs.cancelRemoval),
     item(read, "Verify", verbs.verify),
-    item(read && ["damaged", "conflict", "unverified"].includes(m.state), "Accept file as is", verbs.accept),
+    item((read || m.needs_consent) && ["damaged", "conflict", "unverified"].includes(m.state), "Accept file as is", verbs.accept),
     item(read && !m.keep, "Include in backups", verbs.keep),
     item(m.owner, "Share with everyone", verbs.share),
-    removable && "-", item(removable, "Remove", verbs.remove, { danger: true }),
+    removable && "-", isRequest(m) && m.on_volume ? item(true, "Decline request", verbs.decline) : item(removable, "Remove", verbs.remove, { danger: true }),
   ].filter(Boolean);
 }
 
