@@ -113,12 +113,12 @@ func (w *ownersWorld) checkNoSecrets(t *testing.T, m *systemd.Machine, control s
 	t.Helper()
 	m.Run(t, "mkdir -p evidence; journalctl -a >evidence/journal")
 	search := func(text string) string {
-		return m.Try("grep -rlF --exclude='comfyume-agent*' " + systemd.Quote(text) + " evidence /var/lib/comfyume/ /etc/comfyume /var/log").Stdout
+		return m.Try("grep -rlE " + systemd.Quote(text) + " evidence /var/lib/comfyume/ /etc/comfyume /var/log").Stdout
 	}
 	if search(control) == "" {
 		t.Errorf("the search on %s misses %q", m.Name, control)
 	}
-	for _, secret := range []string{w.R2.Secret, w.R2.ID, "X-Amz-Signature="} {
+	for _, secret := range []string{w.R2.Secret, w.R2.ID, "X-Amz-Signature=[0-9a-f]{64}"} {
 		if found := search(secret); found != "" {
 			t.Errorf("%s has %s in %s", m.Name, secret, found)
 		}

@@ -45,8 +45,8 @@ function about(m) {
   const coming = m.copies.filter((c) => c.state === "coming"), buttons = nextSteps(m);
   if (m.warning && m.licence.link) buttons.push(...fixButtons({ button: { action: "open-link", label: "Read licence", link: m.licence.link } }));
   return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
-    coming.map((c) => downloadProgress(m, c)), (m.problem || !coming.length) && el("span.small", m.summary ?? upper(m.words)),
     m.bucket_note && el("span.sub", m.bucket_note),
+    coming.map((c) => downloadProgress(m, c)), (m.problem || !coming.length) && el("span.small", m.summary ?? upper(m.words)),
     isRequest(m) && el("span.sub", m.link), guidance(m.problem ?? (m.summary ? {} : { cure: m.cure })),
     m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning), buttons.length > 0 && el("div.line.wrap", buttons));
 }
