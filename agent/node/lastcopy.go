@@ -91,9 +91,10 @@ func (s *Node) isLeaving(ctx context.Context, id cluster.NodeID) (leaving bool) 
 	return s.Client.Call(ctx, id, verbLeaving, struct{}{}, &leaving) == nil && leaving
 }
 
-// irreplaceable returns the blobs in use, except those that GPU machines send again.
+// irreplaceable returns the blobs in use, except those that are already lost or that GPU machines send again.
 func (c *Core) irreplaceable() map[cluster.Ref]bool {
 	refs := c.named()
+	maps.DeleteFunc(refs, func(ref cluster.Ref, _ bool) bool { return c.Machine.IsLost(ref) })
 	for _, ref := range c.Machine.Refs(cluster.Change{Tables: map[string]uint64{"models": 1}}) {
 		delete(refs, ref)
 	}

@@ -19,6 +19,15 @@ import (
 // Ref names a blob: lower-case hex sha256.
 type Ref = cluster.Ref
 
+// ErrLost is the error of opening a blob that the workshop has marked as lost.
+var ErrLost = cluster.Errorf(cluster.NotFound, "This file is lost: no server or backup has a copy. Run its job again, or upload it again.")
+
+// IsLost reports whether a store knows that a blob is lost. It never blocks.
+func IsLost(s Store, ref Ref) bool {
+	tracker, ok := s.(interface{ IsLost(ref Ref) bool })
+	return ok && tracker.IsLost(ref)
+}
+
 // File is an open, verified blob. The reader must Close it.
 type File interface {
 	io.ReadSeekCloser

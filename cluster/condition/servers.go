@@ -28,6 +28,27 @@ var (
 		Advice:  "Check that every server is online. If they are, ask your administrator to check this one's disk.",
 		Admin:   cure.WhoVotes, Button: viewMachine, CausedBy: []*Kind{ReadOnly, ReadOnlyDiskFull},
 	})
+	NoGateway = declare(Kind{
+		Code: "no-gateway", Level: status.Fail, Blocks: status.BlocksJobs, Check: "servers", Notify: "no-gateway",
+		Title:   "Participants can't connect",
+		Summary: "{Detail}",
+		Advice:  "Start or replace the main server. If that will take a while, release any rented GPUs.",
+		Admin:   cure.StartGateway, Button: viewMachines,
+	})
+	NoStorage = declare(Kind{
+		Code: "no-storage", Level: status.Fail, Blocks: status.BlocksJobs, Check: "servers", Notify: "no-storage",
+		Title:   "Results can't be saved",
+		Summary: "{Detail}",
+		Advice:  "Start or replace the main server. Finished renders are waiting on their GPUs, and must run again if you release those.",
+		Admin:   cure.StartStorage, Button: viewMachines,
+	})
+	FilesLost = declare(Kind{
+		Code: "files-lost", Level: status.Warn, Notify: "files-lost",
+		Title:   "{value} lost",
+		Summary: "{Detail}",
+		Advice:  "Their owners have been told, and can run the jobs or upload the files again. Backups and exports continue without them.",
+		Admin:   cure.FindLost, Button: viewPeople,
+	})
 	NotSynced = declare(Kind{
 		Code: "not-synced", Level: status.Warn,
 		Title:   "{node} hasn't synced yet",

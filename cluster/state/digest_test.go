@@ -62,6 +62,7 @@ func everything() snapshot {
 			Archives: []course.Archived{{People: []course.Participant{{}}}}, Restores: []course.Restoration{{}},
 		},
 		Connections: []Connection{{Name: "c", Public: []ConnectionValue{{}}, Sealed: []byte{1}}},
+		Lost:        []LostFile{{Ref: "r"}},
 		Offloaded:   []OffloadedFile{{Ref: "r"}},
 		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Shares: []sharing.Share{{
 			ID: 1, To: sharing.Audience{People: []cluster.User{"bob"}}, Comments: []sharing.Comment{{ID: 2}},
@@ -79,6 +80,7 @@ func digestOf(s snapshot) uint64 {
 	m.operations, m.course = s.Operations, s.Course
 	m.sharing, m.offloaded = sharing.Restore(s.Sharing), restoreOffloaded(s.Offloaded)
 	m.connections = restoreConnections(s.Connections)
+	m.lost.restore(s.Lost)
 	return m.digest()
 }
 

@@ -387,6 +387,10 @@ func history(level uint32) (all []cluster.Command) {
 
 	// An imported item is recorded once, and needs a name.
 	do(&state.RecordImport{Items: []string{"template/a", "account/bob", "template/a"}}, &state.RecordImport{Items: []string{""}})
+
+	// Two files are lost. One is found again, and the other keeps its time.
+	do(&state.MarkLost{Lost: []cluster.Ref{ref, unused}}, &state.MarkLost{Lost: []cluster.Ref{"x"}})
+	do(&state.MarkLost{Lost: []cluster.Ref{ref}, Clear: []cluster.Ref{unused}})
 	return all
 }
 

@@ -42,6 +42,7 @@ type Machine struct {
 	operations operations.Table
 	course     course.Table
 	offloaded  offloadedTable
+	lost       lostTable
 	seen       remembered
 	audit      []Audit
 	halted     error // why nothing more is applied: reads go on, marked stale
@@ -77,6 +78,7 @@ func (m *Machine) clear() {
 	m.touched, m.catalogue, m.operations = map[jobs.ID]uint64{}, &catalogue.Table{}, operations.Table{}
 	m.sharing, m.course, m.offloaded = &sharing.Table{}, course.Table{}, offloadedTable{}
 	m.connections = connectionTable{}
+	m.lost.restore(nil)
 	m.jobs.Spelled(m.level < codes)
 }
 
@@ -364,6 +366,9 @@ func (m *Machine) digest() uint64 {
 	m.operations.Digest(&d)
 	m.course.Digest(&d)
 	m.offloaded.digest(&d)
+	for _, f := range m.LostFiles() {
+		d.Row("lost").Text(string(f.Ref)).Int(f.At)
+	}
 	m.connections.digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
@@ -399,6 +404,7 @@ type snapshot struct {
 	Sharing    sharing.Snapshot   `cbor:"19,keyasint,omitzero"`
 	Course     course.Table       `cbor:"25,keyasint,omitzero"`
 	Offloaded  []OffloadedFile    `cbor:"26,keyasint,omitempty"`
+	Lost       []LostFile         `cbor:"27,keyasint,omitempty"`
 
 	Connections []Connection `cbor:"30,keyasint,omitempty"`
 }
@@ -415,7 +421,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
 		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(), Operations: m.operations,
-		Sharing: m.sharing.Snapshot(), Course: m.course, Offloaded: m.offloaded.sorted(), Connections: m.connections.sorted(),
+		Sharing: m.sharing.Snapshot(), Course: m.course, Offloaded: m.offloaded.sorted(), Connections: m.connections.sorted(), Lost: m.LostFiles(),
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -437,6 +443,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.takes, m.dailies, m.seen, m.audit, m.halted = takes.Restore(s.Takes), dailies.Restore(s.Dailies), restoreRemembered(s.Seen), s.Audit, nil
 	m.sharing, m.course, m.offloaded = sharing.Restore(s.Sharing), s.Course, restoreOffloaded(s.Offloaded)
 	m.connections = restoreConnections(s.Connections)
+	m.lost.restore(s.Lost)
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

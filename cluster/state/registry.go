@@ -36,7 +36,7 @@ import (
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 //	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs; class defaults
-//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports
+//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files
 const baseLevel = 15
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -86,6 +86,7 @@ func rows() []command {
 		row[PutOffloaded](13, planOffloaded, Core, harmless),
 		row[ForgetOffloaded](13, planOffloaded, Core, harmless),
 		row[SweepOffloaded](13, planOffloaded, Core, harmless),
+		row[MarkLost](15, planLost, Core, harmless),
 
 		row[PutConnection](13, planConnections, Instructor, below(14, withoutConnectionTest), audited(noteConnection, "saved the %s connection", "created and downloaded a new recovery kit")),
 		row[RemoveConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *RemoveConnection) note { return names(c.Name) }, "removed the %s connection")),

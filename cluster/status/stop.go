@@ -20,6 +20,8 @@ type StopCause string
 const (
 	StopDiskFull     StopCause = "disk-full"
 	StopNoLeader     StopCause = "no-leader"
+	StopNoGateway    StopCause = "no-gateway"
+	StopNoStorage    StopCause = "no-storage"
 	StopCourseEnded  StopCause = "course-ended"
 	StopQueuePaused  StopCause = "queue-paused"
 	StopBudgetSpent  StopCause = "budget-spent"

@@ -298,7 +298,8 @@ type Backup struct {
 	Files   int    `json:"files"`
 	Bytes   int64  `json:"bytes"`
 	Missing int    `json:"missing"`
-	Proven  int64  `json:"proven"` // last restore that brought everything back, 0 = none yet
+	Lost    int    `json:"lost,omitempty"` // files that it leaves out because they are marked as lost
+	Proven  int64  `json:"proven"`         // last restore that brought everything back, 0 = none yet
 	Problem string `json:"problem,omitempty"`
 	Offline bool   `json:"offline,omitempty"` // the machine that writes them is not responding
 

@@ -1,0 +1,13 @@
+package node
+
+import "github.com/ahelme/comfyume/cluster"
+
+// LostFiles returns the blobs that no server, backup or bucket has, so that nothing should wait for
+// them. It must be called on a server.
+func (s *Node) LostFiles() map[cluster.Ref]bool {
+	lost := map[cluster.Ref]bool{}
+	for _, f := range s.Core.Machine.LostFiles() {
+		lost[f.Ref] = true
+	}
+	return lost
+}
