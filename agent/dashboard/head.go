@@ -32,6 +32,7 @@ func (v *Core) head(s consensus.Status, all []reports.Heard) status.Head {
 		}
 	}
 	h.Address, h.Certificate = address(all, v.Now())
+	h.SpareAddress, h.TakenOver = v.Node.SpareAddress(), v.Node.TakenOver()
 	zone := v.Node.TimeZone()
 	h.TimeZone = zone.Name()
 	vram, _ := set.Option(dynamicvram.Key)

@@ -56,7 +56,7 @@ func (v *Core) nodes(s consensus.Status, all []reports.Heard) []status.Node {
 	v.gossiped(rows)
 	out := make([]status.Node, 0, len(rows))
 	for id, n := range rows {
-		n.Part = v.part(s, id)
+		n.Part, n.Standby = v.part(s, id), v.Node.IsStandby(id)
 		n.Leader, n.Voter = n.Part == partLeader, n.Part == partLeader || n.Part == partVoter
 		out = append(out, *n)
 	}

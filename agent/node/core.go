@@ -175,6 +175,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	if s.Alone {
 		return nil
 	}
+	stack.Run("standby record", s.recordStandby)
 	c.receiver = &peer.Receiver{Replica: c.Machine, Event: s.showRemote, Report: s.Reports.Take, Logger: s.log}
 	ln, err := s.listen(cluster.PortLink, "links")
 	if err != nil {

@@ -61,6 +61,8 @@ type Node struct {
 	Core    *Core                         // nil on a node that only runs jobs
 	GPUOnly *GPUOnly                      // nil on a core node
 
+	spare atomic.Pointer[string] // see SetSpareAddress
+
 	Duplicates duplicates
 	Key        ed25519.PrivateKey                  // of this machine; on a core node it signs sessions and sign-in links too
 	Report     func() reports.Report               // what this node says of itself; set by the agent

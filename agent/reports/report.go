@@ -53,6 +53,15 @@ type Report struct {
 	NotifyFlag bool `json:"notify_flag,omitempty"`
 
 	AutoCertificate bool `json:"auto_certificate,omitempty"` // the gateway orders its own certificate
+
+	Standby *Standby `json:"standby,omitempty"` // nil unless the machine is one
+}
+
+// Standby is what only a standby knows of itself. See status.StandbyServer.
+type Standby struct {
+	Lacks        []string `json:"lacks,omitempty"`
+	SpareChecked int64    `json:"spare_checked,omitempty"`
+	SpareProblem string   `json:"spare_problem,omitempty"`
 }
 
 // Lack is what one worker has not of what a template names.

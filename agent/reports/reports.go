@@ -188,7 +188,7 @@ func AtRisk(all []Heard, now time.Time) (files, keepers int) {
 // TemplatesSaid is what gateways say of the templates, and what single workers lack for
 // them. They see the same catalogue, so the first that reports speaks for all.
 func TemplatesSaid(all []Heard, now time.Time) ([]status.Template, []Lack) {
-	for _, h := range all {
+	for _, h := range standbysLast(all) {
 		if len(h.Templates) > 0 && now.Sub(h.At) <= Fresh {
 			return h.Templates, h.Lacks
 		}
@@ -196,9 +196,22 @@ func TemplatesSaid(all []Heard, now time.Time) ([]status.Template, []Lack) {
 	return nil, nil
 }
 
+// standbysLast reorders reports, because a standby may still be catching up.
+func standbysLast(all []Heard) []*Heard {
+	var others, standbys []*Heard
+	for i := range all {
+		if all[i].Standby == nil {
+			others = append(others, &all[i])
+		} else {
+			standbys = append(standbys, &all[i])
+		}
+	}
+	return append(others, standbys...)
+}
+
 // DescribedSaid is what the first gateway says that reports.
 func DescribedSaid(all []Heard, now time.Time) Described {
-	for _, h := range all {
+	for _, h := range standbysLast(all) {
 		if h.Described != nil && now.Sub(h.At) <= Fresh {
 			return *h.Described
 		}

@@ -385,6 +385,11 @@ func history(level uint32) (all []cluster.Command) {
 	// The highest price is stored with the renting settings.
 	do(&operations.SetRenting{RentingSettings: operations.RentingSettings{On: true, MaxMachines: 1, MaxPrice: jobs.Price{Hour: 2, Currency: "EUR"}}})
 
+	// Only a server can be a standby, and it stays one when its row changes.
+	mac := &state.PutNode{Node: state.Node{Member: cluster.Member{ID: "mac", Name: "mac", Level: 99}, Incarnation: "i"}}
+	standby := &state.SetStandby{Node: "mac", Standby: state.Standby{On: true, Spare: "https://mac.example", Usual: "https://class.example"}}
+	do(standby, mac, standby, mac)
+
 	// An imported item is recorded once, and needs a name.
 	do(&state.RecordImport{Items: []string{"template/a", "account/bob", "template/a"}}, &state.RecordImport{Items: []string{""}})
 

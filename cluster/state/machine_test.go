@@ -53,6 +53,7 @@ func samples() []cluster.Command {
 		&state.SetInstructor{Hash: "$2a$10$y", IfAbsent: true},
 		&people.Put{Name: "user001", Hash: "$2a$10$x", IfAbsent: true},
 		&people.Disable{Name: "user001", Undo: true},
+		&state.SetStandby{Node: "n1", Standby: state.Standby{On: true, Spare: "https://mac.example", Usual: "https://class.example"}},
 		&people.Visit{Name: "user001"},
 		&people.SignIn{Name: "user001"},
 		&state.RecordImport{Items: []string{"account/user001"}},

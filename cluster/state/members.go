@@ -27,6 +27,8 @@ type Node struct {
 	Key []byte `cbor:"9,keyasint,omitempty" json:"key,omitempty"`
 	// PaidOnly lists the workers that SetPaidOnly has marked. The list is replaced, never changed.
 	PaidOnly []cluster.WorkerID `cbor:"10,keyasint,omitempty" json:"paid_only,omitempty"`
+	// Standby is set by SetStandby.
+	Standby Standby `cbor:"11,keyasint,omitzero" json:"standby,omitzero"`
 }
 
 // Core reports whether the node holds the table.
@@ -47,7 +49,7 @@ const (
 
 // PutNode enters a node, or what changed of it. A node that had left is back.
 type PutNode struct {
-	Node Node `cbor:"1,keyasint"` // its times, its drain and PaidOnly are the table's own
+	Node Node `cbor:"1,keyasint"` // its times, its drain, PaidOnly and Standby are the table's own
 }
 
 // LeaveNode marks a node as gone for good: it is taken out of the log's
@@ -90,6 +92,8 @@ func (t *nodes) plan(cmd cluster.Command, now int64, actor string, level uint32)
 		return t.put(c, now, level)
 	case *SetPaidOnly:
 		return t.setPaidOnly(c)
+	case *SetStandby:
+		return t.setStandby(c)
 	case *LeaveNode:
 		n, ok := t.rows[c.ID]
 		if !ok {
@@ -136,9 +140,9 @@ func (t *nodes) put(c *PutNode, now int64, level uint32) (func() any, error) {
 		if !known && len(t.rows) >= maxNodes {
 			t.forget()
 		}
-		n.Joined, n.Changed, n.Left, n.Drain, n.PaidOnly = now, now, 0, nil, nil
+		n.Joined, n.Changed, n.Left, n.Drain, n.PaidOnly, n.Standby = now, now, 0, nil, nil, Standby{}
 		if known {
-			n.Joined, n.Drain, n.PaidOnly = old.Joined, old.Drain, old.PaidOnly
+			n.Joined, n.Drain, n.PaidOnly, n.Standby = old.Joined, old.Drain, old.PaidOnly, old.Standby
 		}
 		t.rows[n.ID] = &n
 		return nil
@@ -184,6 +188,9 @@ func (t *nodes) digest(d *cluster.Digest) {
 		}
 		for _, w := range n.PaidOnly {
 			d.Text(string(w))
+		}
+		if n.Standby != (Standby{}) {
+			d.Value(n.Standby)
 		}
 	}
 }

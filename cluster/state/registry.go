@@ -68,6 +68,7 @@ func rows() []command {
 		row[LeaveNode](1, planNodes, Worker, audited(func(m *Machine, c *LeaveNode) note { return names(m.nodeName(c.ID)) }, "removed machine %s")),
 		row[DrainNode](1, planNodes, Instructor, audited(func(m *Machine, c *DrainNode) note { return names(m.nodeName(c.ID)).or(c.Undo) }, "paused new jobs on machine %s", "resumed jobs on machine %s")),
 		row[SetPaidOnly](13, planNodes, Instructor, audited(func(_ *Machine, c *SetPaidOnly) note { return names(string(c.Worker)).or(c.Undo) }, "reserved worker %s for paid services", "made worker %s a GPU again")),
+		row[SetStandby](15, planNodes, Core, harmless),
 		row[Acted](1, planActed, Instructor, below(codes, (*Acted).spelled), audited(func(_ *Machine, c *Acted) note { return c.note() }, actedWords...)),
 
 		row[SetMode](1, planSettings, Instructor, audited(func(_ *Machine, c *SetMode) note { return names(c.Mode) }, "set the queue order to %s")),

@@ -59,6 +59,8 @@ type ChecklistStep struct {
 	Key   string `json:"key"`
 	Stage string `json:"stage"`
 	Done  bool   `json:"done"`
+	// Optional marks a step that the checklist is complete without.
+	Optional bool `json:"optional,omitempty"`
 	// Reason is the worst condition that keeps the step open.
 	Reason *Problem `json:"reason,omitempty"`
 	// Needs is the key of an open step that must be done first.

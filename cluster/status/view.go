@@ -103,6 +103,8 @@ type View struct {
 	Checklist []ChecklistStep `json:"checklist,omitempty"`
 	// Machines joins Nodes, Workers, PaidWorkers and the rentals. A view from an older server has none.
 	Machines []Machine `json:"machines,omitempty"`
+	// Standbys are the servers that could continue the class.
+	Standbys []StandbyServer `json:"standbys,omitempty"`
 	// Unlisted holds the problems that a row of Attention replaces. Metrics count them, and their notifications stay open.
 	Unlisted []Problem `json:"-"`
 }
@@ -180,6 +182,10 @@ type Head struct {
 	Address     string  `json:"address,omitempty"`
 	Certificate int64   `json:"certificate,omitempty"`
 	Pauses      []Pause `json:"pauses"`
+	// SpareAddress is the public address of the standby that has taken over or could, or "".
+	SpareAddress string `json:"spare_address,omitempty"`
+	// TakenOver is set while a standby is serving the class.
+	TakenOver bool `json:"taken_over,omitempty"`
 	// Renting is set while the workshop rents GPUs by itself, so having none can be normal.
 	Renting bool `json:"renting,omitempty"`
 	// Course is the current course. It is nil in a view from an older server.
@@ -254,6 +260,7 @@ type Node struct {
 	Drained string         `json:"drained,omitempty"` // by whom it gets no new jobs
 	Waits   string         `json:"waits,omitempty"`   // what it waits for to be part of the workshop
 	Door    string         `json:"door,omitempty"`    // where people come in there now, "" = nowhere
+	Standby bool           `json:"standby,omitempty"` // see View.Standbys
 	// What it costs, if its price was given: an hour, and so far.
 	Price    int64  `json:"price,omitempty"` // micro-units of Currency
 	Spent    int64  `json:"spent,omitempty"`
