@@ -86,6 +86,9 @@ type Finish struct {
 	Previewable int64       `cbor:"6,keyasint"`
 	Preview     []byte      `cbor:"7,keyasint,omitempty"` // JSON, at most MaxPreview
 	Phases      Phases      `cbor:"8,keyasint,omitzero"`  // since level 13
+	// KeepBody leaves the request in the row, so that the job can run again if its history is lost
+	// together with its results. The leader sets it, since level 15.
+	KeepBody bool `cbor:"9,keyasint,omitempty"`
 }
 
 // Finished answers a Finish.

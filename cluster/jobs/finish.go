@@ -132,7 +132,19 @@ func (c *Finish) write(j *Job) {
 	j.Finished, j.History, j.Failure = c.Lease.Epoch, c.History, c.Failure.clip()
 	j.Outputs, j.Previewable, j.Preview = c.Outputs, c.Previewable, c.Preview
 	j.Phases = c.Phases.Bounded()
-	j.Body, j.Inputs = nil, nil
+	j.Inputs = nil
+	if !c.KeepBody {
+		j.Body = nil
+	}
+}
+
+// keptBodies is how many of a user's latest jobs Finish.KeepBody applies to.
+const keptBodies = 20
+
+func (j *Job) dropKeptBody() {
+	if j.History != "" {
+		j.Body = nil
+	}
 }
 
 // end closes a job and numbers it in its user's history.
@@ -149,5 +161,8 @@ func (t *Table) end(j *Job, s State, now int64, change func(*Job)) {
 			a.serve(now)
 		}
 	})
+	if ended := t.account(j.ID.User).ended; len(ended) > keptBodies {
+		ended[len(ended)-1-keptBodies].dropKeptBody()
+	}
 	t.ran(j)
 }

@@ -108,7 +108,7 @@ type Job struct {
 	ClientID string `cbor:"6,keyasint" json:"client_id"`
 	BodyHash string `cbor:"7,keyasint" json:"-"` // sha256 of the body: the same submit again gets the same answer
 	// Body is the zstd-compressed submit (see comfy.PromptRequest), secrets
-	// removed; nil once History holds it.
+	// removed; nil once History holds it, but see Finish.KeepBody.
 	Body       []byte           `cbor:"8,keyasint,omitempty" json:"-"`
 	Inputs     []Input          `cbor:"9,keyasint,omitempty" json:"inputs,omitempty"`
 	Classes    []string         `cbor:"10,keyasint,omitempty" json:"classes,omitempty"` // node classes a worker must have, sorted

@@ -253,6 +253,7 @@ func (c *Forget) plan(t *Table, _ int64) (func() any, []ID, error) {
 	return func() any {
 		for _, id := range ids {
 			t.rows[id].Hidden = true
+			t.rows[id].dropKeptBody()
 		}
 		return Touched{IDs: ids}
 	}, ids, nil

@@ -15,6 +15,12 @@ func withoutBucket(c *catalogue.Put) cluster.Command {
 	return &older
 }
 
+func withoutKeptBody(c *jobs.Finish) cluster.Command {
+	older := *c
+	older.KeepBody = false
+	return &older
+}
+
 func withoutVolume(c *catalogue.Hold) cluster.Command {
 	return &catalogue.Hold{Holding: c.WithoutVolume()}
 }

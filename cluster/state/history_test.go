@@ -396,6 +396,10 @@ func history(level uint32) (all []cluster.Command) {
 	// Two files are lost. One is found again, and the other keeps its time.
 	do(&state.MarkLost{Lost: []cluster.Ref{ref, unused}}, &state.MarkLost{Lost: []cluster.Ref{"x"}})
 	do(&state.MarkLost{Lost: []cluster.Ref{ref}, Clear: []cluster.Ref{unused}})
+
+	// A finished job keeps its request.
+	kept := lease(id("bob", "kept"), 1)
+	do(submit(kept.Job, false), &jobs.Assign{Lease: kept}, &jobs.Started{Lease: kept}, &jobs.Finish{Lease: kept, State: jobs.Done, History: ref, KeepBody: true})
 	return all
 }
 

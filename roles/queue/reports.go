@@ -62,6 +62,7 @@ func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
 	if s.failedForSpace(f) {
 		return s.Requeue(ctx, f.Lease, false, jobs.Because(jobs.WhyServerDiskFull))
 	}
+	f.KeepBody = f.State == jobs.Done
 	if _, err := s.report(ctx, f.Lease, &f); err != nil {
 		return fmt.Errorf("could not mark the job as finished: %w", err)
 	}
