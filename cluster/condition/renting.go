@@ -77,6 +77,13 @@ var (
 		Advice:  "Unless another workshop is using it, delete it and its disk in the Verda console, or adopt it under Renting.",
 		Admin:   cure.AdoptOrDelete, Button: viewRenting,
 	})
+	InstanceRecognised = declare(Kind{
+		Code: "instance-recognised", Level: status.Fail, Notify: "billed {name}",
+		Title:   "{label} won't be deleted automatically",
+		Summary: "You're paying for {label}, which this workshop rented after the restored data was saved.",
+		Advice:  "Choose Manage again to apply your renting settings. Machines that aren't needed are then deleted, with their disks.",
+		Admin:   cure.AdoptOrDelete, Button: action("manage-again", "renting.adopt", "Manage again"),
+	})
 	InstanceUnused = declare(Kind{
 		Code: "instance-unused", Level: status.Warn, Notify: "billed {name}",
 		Title:   "{label} is being billed but isn't in the workshop",

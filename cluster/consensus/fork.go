@@ -38,7 +38,7 @@ func (l *Log) Recover() error {
 		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 	before := who.Generation
-	who.Generation = cluster.Generation{Number: before.Number + 1, Mark: randomName(4)}
+	who.Generation = l.nextGeneration(before)
 	who.Pending = pendingRecover
 	// The generation first: a node alone in its configuration but still of the
 	// old generation would fork the log without anybody noticing.
@@ -99,6 +99,10 @@ func (l *Log) finishPending() error {
 		}
 		if err := l.recoverAlone(); err != nil {
 			return err
+		}
+	case pendingSeed:
+		if err := os.RemoveAll(l.logDir()); err != nil {
+			return fmt.Errorf("could not discard an interrupted restore: %w", err)
 		}
 	case pendingAside:
 		if err := os.MkdirAll(filepath.Join(l.cfg.Dir, asideFolder), 0o700); err != nil {

@@ -40,6 +40,7 @@ type identity struct {
 const (
 	pendingRecover = "recover" // the configuration has yet to become this node alone
 	pendingAside   = "aside"   // the log has yet to be moved aside
+	pendingSeed    = "seed"    // the log holds at most a copy of an image, and must be emptied
 )
 
 func (i identity) lineage() cluster.Lineage {

@@ -95,6 +95,11 @@ func HandleStream(s *Server, name Verb, access Access, do func(w http.ResponseWr
 	s.add(name, verb{access: access, serve: do})
 }
 
+// HandleStreamAnyLine is HandleStream for callers that may not have joined the workshop yet.
+func HandleStreamAnyLine(s *Server, name Verb, access Access, do func(w http.ResponseWriter, r *http.Request, who Who) error) {
+	s.add(name, verb{access: access, serve: do, anyLine: true})
+}
+
 func question[In, Out any](access Access, do func(ctx context.Context, who Who, in In) (Out, error)) verb {
 	reply := func(ctx context.Context, who Who, in In) ([]byte, error) {
 		out, err := do(ctx, who, in)

@@ -164,3 +164,6 @@ export const adoptMachine = can((/** @type {{ name: string }} */ instance) => {
     do: async (/** @type {HTMLElement} */ box) => reportSaved(await submit(box, { form: "adopt", target: instance.name })),
   });
 });
+
+/** Records this machine again, with all the others that the workshop rented after its restored data was saved. */
+export const manageAgain = operation("renting.adopt", (/** @type {string} */ name) => order("renting/adopt", { name }));

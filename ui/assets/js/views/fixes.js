@@ -20,7 +20,7 @@ import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
 import { setUpRenting } from "../verbs/prerequisites.js";
-import { rentMachine, rentingSettings, widenRenting } from "../verbs/renting.js";
+import { manageAgain, rentMachine, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
@@ -82,6 +82,7 @@ const actions = {
   "end-course": () => endCourse(),
   "follow-course": () => followCourse(),
   "keep-times": () => keepTimes(),
+  "manage-again": ({ name }) => manageAgain(name),
   "replace-model": ({ model }) => replaceModel(modelOf(model)),
   "model-link": ({ model }) => byLink(modelOf(model)),
   "prepare-templates": () => prepareTemplates(),
