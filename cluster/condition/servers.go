@@ -19,7 +19,7 @@ var (
 		Title:   "Workshop is read-only",
 		Summary: "The workshop can't save changes or start jobs.",
 		Advice:  "This usually clears within a few seconds. If it doesn't, check that every server is switched on and connected.",
-		Admin:   cure.LeaderSoon, Button: action("recover", "recovery.start", "Recovery steps"),
+		Admin:   cure.LeaderSoon, Button: action("recover", "recovery.start", "Take over"),
 	})
 	CannotSave = declare(Kind{
 		Code: "cannot-save", Level: status.Fail, Blocks: status.BlocksAccess, HealthCheck: "commit",

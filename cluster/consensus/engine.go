@@ -128,6 +128,9 @@ func (l *Log) start() error {
 		id: p.conf.LocalID, addr: raft.ServerAddress(p.conf.LocalID), store: p.store, snaps: p.snaps, trans: p.trans, heard: p.heard,
 		notify: make(chan bool), done: make(chan struct{}), read: make(chan struct{}),
 	}
+	if err := l.preload(p); err != nil {
+		l.log.Warn("could not load the workshop data before finding the leader", "err", err)
+	}
 	p.conf.NotifyCh = e.notify
 	// A machine that has applied more than the newest snapshot holds goes on from
 	// where it is: its readers never see the past again.

@@ -93,6 +93,8 @@ type Config struct {
 	// saves; 0 = 64 MiB. Ballast is the space it keeps for other entries; 0 = 16 MiB.
 	Reserve, Ballast int64
 	Free             func(dir string) (int64, error) // free bytes; nil asks the system
+	// Preload applies the stored entries at start-up, if they are known to be committed.
+	Preload bool
 }
 
 // Log is this node's copy of the replicated log.

@@ -24,6 +24,7 @@ type Candidate struct {
 	MayVote     bool   // queue role, and steady or always
 	Always      bool
 	Left        bool // it said goodbye, or was forgotten
+	Standby     bool // once it has taken over, it leads alone until the class is handed back
 }
 
 // Situation is everything that a plan depends on. Only a leader has one.
@@ -75,7 +76,11 @@ const (
 // answer or lags, and takes none away if the living voters would then not be a
 // majority.
 func Plan(s Situation) Step {
-	for _, rule := range []func(Situation) Step{removeOld, removeLeft, swapUnfit, replaceLost, grow, shrink} {
+	rules := []func(Situation) Step{removeOld, removeLeft, finishHandBack}
+	if self := s.Nodes[s.Self]; !self.Standby || self.Left || len(s.voters()) > 2 {
+		rules = append(rules, swapUnfit, replaceLost, grow, shrink)
+	}
+	for _, rule := range rules {
 		if step := rule(s); step.Verb != Nothing {
 			return step
 		}
@@ -162,6 +167,23 @@ func (s Situation) heir() (Server, bool) {
 		}
 	}
 	return Server{}, false
+}
+
+// finishHandBack follows from a standby giving the main server a vote. It needs no other record, so
+// it survives a restart of either.
+func finishHandBack(s Situation) Step {
+	voters := s.voters()
+	i := slices.IndexFunc(voters, func(v Server) bool { return s.Nodes[v.Node].Standby })
+	if len(voters) != 2 || i < 0 {
+		return Step{}
+	}
+	if voters[i].Node != s.Self {
+		return Step{DoDemote, voters[i], "the standby has handed the class back"}
+	}
+	if to, ok := s.heir(); ok {
+		return Step{DoTransfer, to, "the standby is handing the class back"}
+	}
+	return Step{}
 }
 
 // swapUnfit gives the votes of nodes that should have none to others.

@@ -11,6 +11,7 @@ const (
 	StartVoters   Cure = "start %s"
 	Promote       Cure = "if it is permanently lost, run this on a standby server: `comfyume-agent raft promote`"
 	PromoteHere   Cure = "Start %s. If it is permanently lost, run this here: `comfyume-agent raft promote`"
+	OpenDashboard Cure = "`comfyume-agent dashboard`"
 	RecoverHere   Cure = "Start %s. If it is permanently lost, run this here: `comfyume-agent raft recover`"
 	Recover       Cure = "If the other voting servers are permanently lost, run: `comfyume-agent raft recover`"
 	PromoteThis   Cure = "If the voting servers are permanently lost, run: `comfyume-agent raft promote`"

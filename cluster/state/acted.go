@@ -15,7 +15,7 @@ type Acted struct {
 	Numbers []int64  `cbor:"4,keyasint,omitempty"`
 }
 
-var actedWords = []string{"%s", "sent the %[2]s command to GPU %[1]s", "imported data from the previous workshop (files: %d, bytes: %d)", "stopped %s's render"}
+var actedWords = []string{"%s", "sent the %[2]s command to GPU %[1]s", "imported data from the previous workshop (files: %d, bytes: %d)", "stopped %s's render", "took over on %s", "handed the class back to %s"}
 
 // Asked says that a worker was asked for something: "restart".
 func Asked(w cluster.WorkerID, what string) *Acted {
@@ -29,6 +29,12 @@ func Imported(files int, bytes int64) *Acted {
 
 // StoppedRender says that a participant's render or proxy was stopped.
 func StoppedRender(owner cluster.User) *Acted { return &Acted{Way: 3, Names: []string{string(owner)}} }
+
+// TookOver says that a server was made the leader while there was none.
+func TookOver(server string) *Acted { return &Acted{Way: 4, Names: []string{server}} }
+
+// HandedBack says that a standby returned the class to a server.
+func HandedBack(server string) *Acted { return &Acted{Way: 5, Names: []string{server}} }
 
 // Kind of Acted.
 func (Acted) Kind() cluster.Kind { return KindActed }
