@@ -28,6 +28,17 @@ func IsLost(s Store, ref Ref) bool {
 	return ok && tracker.IsLost(ref)
 }
 
+// Unavailable returns those of the blobs that a store can't supply now, because they are lost or
+// only on machines that are offline. It may ask other machines.
+func Unavailable(ctx context.Context, s Store, refs ...Ref) map[Ref]bool {
+	if remote, ok := s.(interface {
+		Unavailable(ctx context.Context, refs []Ref) map[Ref]bool
+	}); ok {
+		return remote.Unavailable(ctx, refs)
+	}
+	return nil
+}
+
 // File is an open, verified blob. The reader must Close it.
 type File interface {
 	io.ReadSeekCloser

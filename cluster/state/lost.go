@@ -1,11 +1,13 @@
 package state
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync/atomic"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 )
 
 // LostFile records that no server, backup or bucket has a blob. The rows that refer to it stay, so
@@ -55,6 +57,42 @@ func (m *Machine) LostFiles() (rows []LostFile) {
 func (m *Machine) IsLost(ref cluster.Ref) bool {
 	_, lost := (*m.lost.since.Load())[ref]
 	return lost
+}
+
+// LostItem is a lost file as its owner knows it.
+type LostItem struct {
+	Kind string `json:"kind"` // take, upload, workflow or model
+	Name string `json:"name"`
+	At   int64  `json:"at"`
+}
+
+// LostItems returns a user's lost files, the latest first. The user "" owns the class's models.
+func (m *Machine) LostItems(u cluster.User) (items []LostItem) {
+	since := *m.lost.since.Load()
+	if len(since) == 0 {
+		return nil
+	}
+	add := func(kind, name string, ref cluster.Ref) {
+		if at, lost := since[ref]; lost {
+			items = append(items, LostItem{kind, name, at})
+		}
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	m.files.Results(u, func(f *files.File) { add("take", f.Place.Path(), f.Ref) })
+	for _, f := range m.files.Files(u, files.Input) {
+		add("upload", f.Place.Path(), f.Ref)
+	}
+	for _, d := range m.files.Docs(u, "") {
+		add("workflow", d.Path, d.Ref)
+	}
+	for _, model := range m.catalogue.Models() {
+		if model.Kept && model.Owner == u {
+			add("model", model.Name, model.SHA256)
+		}
+	}
+	slices.SortStableFunc(items, func(a, b LostItem) int { return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(a.Name, b.Name)) })
+	return items
 }
 
 func planLost(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
