@@ -30,6 +30,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/autocert"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
+	"github.com/ahelme/comfyume/agent/internal/handback"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/internal/startup"
@@ -90,6 +91,7 @@ type Agent struct {
 
 	diagnostics   *diagnostics.Service
 	connections   *connections.Service
+	handBack      *handback.Service
 	backupManager *backups.Manager
 
 	startup    *startup.Gate // open once the node can answer ordinary requests
@@ -203,7 +205,8 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	a.operator.ConnectVerda(&a.cfg, a.connections)
 	a.notifier.Connect(a.connections, a.node.Reports.List)
-	a.admin.Shown = a.options.Shown
+	a.admin.Shown, a.admin.Site = a.options.Shown, a.site
+	a.handBack = handback.New(&a.cfg, a.node, a.admin.Address)
 	a.operations = a.declareOperations(source)
 	board := ui.Handler(source, a.operations.Room())
 	if a.node.Core != nil {

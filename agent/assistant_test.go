@@ -41,7 +41,7 @@ func TestAssistantRunsTheClassAndNothingElse(t *testing.T) {
 	for _, request := range []string{
 		`do {"verb":"new"}`, `form {"form":"new"}`, `plan {"verb":"renting/rent"}`, "invite {}", `form {"form":"budget"}`, `form {"form":"rent"}`,
 		`do {"verb":"undrain"}`, `do {"verb":"dailies"}`, `do {"verb":"resume","scope":"worker/mello/0"}`, `do {"verb":"say","VERB":"undrain"}`,
-		`remove {"user":"user001","files":true}`, "models {}", "settings {}", "course/end {}", "takeover {}", `shares/comments/remove {"share":"1","comment":"2"}`,
+		`remove {"user":"user001","files":true}`, "models {}", "settings {}", "course/end {}", "takeover {}", "takeover/hand-back {}", `shares/comments/remove {"share":"1","comment":"2"}`,
 		"link {}", "token {}", "node/invite {}", "assistants/reset {}", "password {}", `do {"verb":"allow-pack"}`, `do {"verb":"looks","mode":"told"}`,
 		`cards {"users":["admin"]}`, `cards {"users":["user001"],"keep":true}`,
 	} {

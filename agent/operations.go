@@ -26,7 +26,7 @@ func (a *Agent) declareOperations(source ui.Source) api.Table {
 	}
 	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
 	return slices.Concat(
-		dashboard.Operations(source), dialogs.Operations(), a.admin.Operations(), a.options.Operations(),
+		dashboard.Operations(source), dialogs.Operations(), a.admin.Operations(), a.handBack.Operations(), a.options.Operations(),
 		a.pictures.Operations(), a.review.Operations(), handouts.Operations(a.node.AtGateway), looks.Operations(a.admin, a.node), renders.Operations(a.node),
 		a.models.Operations(), a.operator.Operations(), a.invites.Operations(), a.newTemplateAdmin().Operations(), a.catalogueOperations(),
 		a.courseOperations(source), a.storageOperations(), a.connections.Operations(), a.certificateOperations(), a.backupManager.Operations(),

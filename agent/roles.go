@@ -79,6 +79,9 @@ func (a *Agent) startRoles() (err error) {
 		a.operator.SetInviter(a.invites.RentedScript)
 		a.stack.Run("operator", a.operator.Run)
 	}
+	if a.cfg.Standby() {
+		a.stack.Run("hand-back", a.handBack.Run)
+	}
 	if a.cfg.Has(cluster.Gateway) {
 		if err := a.startGateway(); err != nil {
 			return err

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/internal/connections"
+	"github.com/ahelme/comfyume/agent/internal/handback"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/internal/storage"
 	modelfiles "github.com/ahelme/comfyume/agent/models"
@@ -491,6 +492,8 @@ var peerLaw = map[peer.Verb]whose{
 	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "leaving": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes, "connection-keys": coreNodes,
 	"offload-describe": coreNodes, "offload-file": coreNodes, "offload-store-id": coreNodes, "renders": coreNodes, "renders/stop": coreNodes,
+	"hand-back": coreNodes,
+
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,
 	"work/requeue": itsJobs, "work/noroom": itsJobs, "work/hold": itsJobs, "work/secrets": itsJobs, "work/next": itsJobs,
@@ -506,6 +509,7 @@ func TestVerbsAreRefusedToStrangers(t *testing.T) {
 		a := s.start("a", "queue,gateway")
 		s.settled(1, 1)
 		admin.ServeSubmits(a.Server, nil)
+		handback.New(&a.cfg, a.Node, nil)
 		storage.Meter{}.Serve(a.Server)
 		renders.Serve(a.Server, func() *gateway.Gateway { return nil })
 		connections.New(a.cfg.StateDir, a.cfg.Logger).Join(a.Node)

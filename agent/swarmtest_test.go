@@ -44,6 +44,7 @@ type shop struct {
 	nodes  map[string]*testNode
 
 	wrapNetwork func(tailnet.Network) tailnet.Network // of the nodes that start next; may be nil
+	address     string                                // if set, the nodes that start next report a ready gateway there
 }
 
 // testNode is one running node.
@@ -122,6 +123,11 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 	n.operator = operator.New(&n.cfg, n.Node, nil)
 	if bill := (reports.Bill{Price: n.cfg.Price, Since: time.Now().UnixMilli()}); bill.Price.Hour > 0 {
 		n.Report = func() reports.Report { return reports.Report{Member: n.Self, Bill: &bill} }
+	}
+	if address := s.address; address != "" {
+		n.Report = func() reports.Report {
+			return reports.Report{Member: n.Self, Door: address, Health: life.Report{Ready: true}}
+		}
 	}
 	if err := n.Node.Start(n.stack, site.NotFound()); err != nil {
 		s.t.Fatal(err)

@@ -91,6 +91,8 @@ declare namespace API {
     | "recovery.preview"
     | "recovery.start"
     | "instructor.change-password"
+    | "recovery.status"
+    | "recovery.hand-back"
     | "settings.list"
     | "settings.set"
     | "results.follow-previews"
@@ -222,6 +224,7 @@ declare namespace API {
     "api/status": View;
     "api/storage": StorageReport;
     "api/takeover": AdminForecast;
+    "api/takeover/status": HandbackStatus;
     "api/templates/form": TemplateadminFormAnswer;
     "api/templates/official": OfficialtemplatesListing;
     "api/templates/speed": TemplatespeedListing;
@@ -1055,6 +1058,13 @@ declare namespace API {
       request: unknown;
       reply: AdminForecast;
     };
+    "api/takeover/hand-back": {
+      request: {
+        cancel?: boolean;
+        skip_address?: boolean;
+      };
+      reply: HandbackStatus;
+    };
     "api/templates/add": {
       request: {
         name?: string;
@@ -1166,6 +1176,8 @@ declare namespace API {
     verb: string;
     allowed: boolean;
     text: string;
+    risks?: Array<string>;
+    unconfirmed?: string;
   };
   type AdminJobList = {
     schema_version: number;
@@ -1244,6 +1256,7 @@ declare namespace API {
     files: number;
     bytes: number;
     missing: number;
+    lost?: number;
     proven: number;
     problem?: string;
     offline?: boolean;
@@ -1383,6 +1396,7 @@ declare namespace API {
     key: string;
     stage: string;
     done: boolean;
+    optional?: boolean;
     reason?: Problem;
     needs?: string;
     offer?: string;
@@ -1840,6 +1854,16 @@ declare namespace API {
     volume_speed?: number;
     takes: Array<TakeTime> | null;
   };
+  type HandbackStatus = {
+    taken_over: boolean;
+    standby: string;
+    server: string;
+    address: string;
+    missing: number;
+    pending: boolean;
+    waiting: string;
+    address_failed: boolean;
+  };
   type Handout = {
     number: number;
     name: string;
@@ -1883,6 +1907,8 @@ declare namespace API {
     address?: string;
     certificate?: number;
     pauses: Array<Pause> | null;
+    spare_address?: string;
+    taken_over?: boolean;
     renting?: boolean;
     course?: Course;
     time_zone?: string;
@@ -2048,6 +2074,10 @@ declare namespace API {
     needs_link?: boolean;
     needs_token?: boolean;
     no_access?: boolean;
+    on_volume?: boolean;
+    in_bucket?: boolean;
+    needs_consent?: boolean;
+    bucket_note?: string;
     conflict?: string;
     summary?: string;
     problem?: Problem;
@@ -2089,6 +2119,7 @@ declare namespace API {
     drained?: string;
     waits?: string;
     door?: string;
+    standby?: boolean;
     price?: number;
     spent?: number;
     currency?: string;
@@ -2637,6 +2668,9 @@ declare namespace API {
     allow_uncleaned?: boolean;
     keys_removed?: boolean;
   };
+  type SiteLink = {
+    path: string;
+  };
   type Sizing = {
     device: string;
     gpus: number;
@@ -2663,6 +2697,22 @@ declare namespace API {
     offload_problem?: string;
     scrubbed: number;
     damage_found: number;
+  };
+  type StandbyServer = {
+    node: string;
+    name: string;
+    online: boolean;
+    seen?: number;
+    summary: string;
+    lacks?: Array<string>;
+    changes_behind: number;
+    files_behind: number;
+    disk_needed: number;
+    disk_free: number;
+    spare_on: boolean;
+    spare_address?: string;
+    spare_checked?: number;
+    spare_problem?: string;
   };
   type Step = {
     id: number;
@@ -2915,6 +2965,7 @@ declare namespace API {
     readiness?: Array<Problem>;
     checklist?: Array<ChecklistStep>;
     machines?: Array<Machine>;
+    standbys?: Array<StandbyServer>;
   };
   type WantedMachine = {
     name: string;

@@ -7,12 +7,15 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -29,6 +32,10 @@ type API struct {
 	cfg    *config.Config
 	node   *node.Node
 	source ui.Source
+	taking sync.Mutex // two requests must not start two generations
+
+	Site    *site.Site
+	Address publicaddress.Checker // asks the usual address before a takeover
 
 	Gateway  func() *gateway.Gateway      // this node's, nil without one
 	Backups  func() *backups.Backups      // that this node keeps, nil = none
@@ -41,7 +48,11 @@ type API struct {
 
 // New answers for a node, and for what its dashboard shows.
 func New(cfg *config.Config, n *node.Node, source ui.Source) *API {
-	return &API{cfg: cfg, node: n, source: source}
+	a := &API{cfg: cfg, node: n, source: source}
+	if n != nil {
+		a.Address = publicaddress.Member{Key: n.Key}
+	}
+	return a
 }
 
 // core is the table of this node, or the refusal of one that has none.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"net/http"
 	"slices"
 
@@ -27,12 +26,10 @@ func (a *API) Operations() api.Table {
 	if c := a.node.Core; c != nil {
 		accounts.Tables, accounts.Propose = c.Machine, c.Propose
 	}
-	preview := func(ctx context.Context) (Forecast, error) { return a.forecast(ctx, a.takeover()) }
-	takeOver := func(ctx context.Context) (Forecast, error) { return a.take(ctx, a.takeover()) }
 	return slices.Concat(roster.Operations(accounts), a.siteOperations(), api.Table{
 		api.Op("machines.only-copies", "GET /api/node/only-copies", api.Machines, api.JSON(a.onlyCopies), "Count the files that would be lost with the machine that has this ID."),
-		api.Op("recovery.preview", "GET /api/takeover", api.Machines, api.Get(preview), "Say what making this server the leader would do."),
-		api.Op("recovery.start", "POST /api/takeover", api.Machines, api.Get(takeOver), "Make this server the leader, when there is none."),
+		api.Op("recovery.preview", "GET /api/takeover", api.Machines, api.Get(a.previewTakeover), "Say what making this server the leader would do."),
+		api.Op("recovery.start", "POST /api/takeover", api.Machines, api.Get(a.takeOver), "Make this server the leader, when there is none.", state.TookOver("")),
 		api.Op("instructor.change-password", "POST /api/password", api.Instructor("change the instructor's password"), api.JSON(a.changeInstructorPassword),
 			"Change the instructor's password, and end their sessions.", &state.SetInstructor{}),
 	})
@@ -64,9 +61,10 @@ func (a *API) siteOperations() api.Table {
 		api.Op("user.sign-out", "POST /api/users/{name}/signout", who, api.Do(a.signOut), "End a user's sessions, links and API tokens, or one token.", &people.EndPass{}),
 
 		api.Op("node.remove", "POST /api/node/forget", who, api.Do(a.forget), "Remove an offline machine.", &state.LeaveNode{}),
+		api.Op("node.link", "POST /api/node/link", who, api.Get(a.Site.NewLink), "Create a link that signs one tab in at this node site."),
 		api.Op("node.leave", "POST /api/node/leave", who, api.Do(a.leave), "Remove this machine from the workshop, and stop its agent.", &state.LeaveNode{}),
 		api.Op("raft.preview-take", "GET /api/raft/take", who, api.JSON(a.forecast), "Say what making this server the leader would do."),
-		api.Op("raft.take", "POST /api/raft/take", who, api.JSON(a.take), "Make this server the leader."),
+		api.Op("raft.take", "POST /api/raft/take", who, api.JSON(a.take), "Make this server the leader.", state.TookOver("")),
 		api.Op("raft.transfer", "POST /api/raft/transfer", who, api.Do(a.handOver), "Transfer leadership."),
 		api.Op("raft.list-salvage", "GET /api/raft/salvage", who, api.Get(a.leftBehind), "List the data that a recovery left behind on this server."),
 		api.Op("raft.salvage", "POST /api/raft/salvage", who, api.JSON(a.salvage), "Restore that data.", &jobs.Adopt{}),

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 )
@@ -114,6 +115,10 @@ type Forecast struct {
 	Verb    string `json:"verb"` // promote or recover
 	Allowed bool   `json:"allowed"`
 	Text    string `json:"text"` // what may be lost, or why it is not allowed
+	// Risks says what may be lost, for the instructor.
+	Risks []string `json:"risks,omitempty"`
+	// Unconfirmed is why this server can't tell whether the usual address is still serving the workshop.
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 }
 
 type takeRequest struct {
@@ -204,7 +209,7 @@ func (a *API) nameOf(id cluster.NodeID) string {
 	return string(id)
 }
 
-// answeringVoters are the other voters that still answer.
+// answeringVoters are the other voters that still answer, unless they have lost their data.
 func (a *API) answeringVoters(ctx context.Context, s consensus.Status) (names []string) {
 	for _, v := range s.Servers {
 		if !v.Voter || v.Node == a.node.Self.ID {
@@ -214,18 +219,38 @@ func (a *API) answeringVoters(ctx context.Context, s consensus.Status) (names []
 		var g membership.Greeting
 		err := a.node.Client.Call(one, v.Node, membership.VerbHello, struct{}{}, &g)
 		cancel()
-		if err == nil {
+		if err == nil && g.Lineage.Cluster == s.Lineage.Cluster && (g.Leader != "" || !a.replaced(v)) {
 			names = append(names, a.nameOf(v.Node))
 		}
 	}
 	return names
 }
 
+// replaced reports whether a voter's machine now has a different log, which has no vote.
+func (a *API) replaced(v consensus.Server) bool {
+	members := a.node.Gossip.Load()
+	if members == nil {
+		return false
+	}
+	m, known := members.State(v.Node)
+	return known && m.State.Here() && m.Incarnation != v.Incarnation
+}
+
 // take makes this node lead a new generation.
 func (a *API) take(ctx context.Context, in takeRequest) (Forecast, error) {
+	a.taking.Lock()
+	defer a.taking.Unlock()
 	f, err := a.forecast(ctx, in)
 	if err != nil {
 		return f, err
+	}
+	return a.lead(ctx, f)
+}
+
+// lead starts a new generation, if the forecast allows it.
+func (a *API) lead(ctx context.Context, f Forecast) (Forecast, error) {
+	if ctx.Err() != nil { // The other servers only seemed silent.
+		return f, context.Cause(ctx)
 	}
 	if !f.Allowed {
 		return f, cluster.Errorf(cluster.Conflict, "%s", f.Text)
@@ -241,18 +266,9 @@ func (a *API) take(ctx context.Context, in takeRequest) (Forecast, error) {
 	if !c.Raft.Leads() {
 		return f, cluster.Errorf(cluster.Unavailable, "recovery has started, but this server is not the leader yet; %s", cure.SeeLogSoon.Say())
 	}
+	if err := a.propose(ctx, state.TookOver(a.node.Self.Name)); err != nil {
+		a.cfg.Logger.Warn("could not record the takeover in the activity log", "err", err)
+	}
 	f.Text = fmt.Sprintf("%s is now the leader (generation %s).", a.node.Self.Name, c.Raft.Lineage().Generation)
 	return f, nil
-}
-
-// takeover returns a promote request for a standby server, and a recover request for a voter.
-func (a *API) takeover() takeRequest {
-	if a.node.Core != nil {
-		for _, s := range a.node.Core.Raft.Status().Servers {
-			if s.Node == a.node.Self.ID && s.Voter {
-				return takeRequest{Verb: "recover"}
-			}
-		}
-	}
-	return takeRequest{Verb: "promote"}
 }

@@ -24,6 +24,7 @@ func examples() []example {
 		{"Start a server, accepting Let's Encrypt's terms", "run --roles=gateway,queue --domain=comfy.example.net --acme-accept-terms"},
 		{"Start a GPU machine, installing ComfyUI first", "run --roles=gpu"},
 		{"Show a continuously updating overview", "status --watch"},
+		{"Print a sign-in link for this machine's dashboard", "dashboard --no-browser"},
 		{"Run a workflow as user001 and wait for the result", "submit workflow.json --user=user001 --wait"},
 		{"Make your ComfyUI available locally at http://127.0.0.1:8188", "connect https://comfy.example.net"},
 		{"List one participant's jobs", "queue ls --user=user007"},

@@ -51,6 +51,7 @@ func tasks() []task {
 		}},
 		{"Monitor and troubleshoot", []summary{
 			{"status", "Workshop overview"},
+			{"dashboard", "Open the dashboard"},
 			{"doctor", "Diagnose problems"},
 			{"errors", "Look up a user's errors"},
 			{"disk", "Disk usage"},

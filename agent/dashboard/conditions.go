@@ -11,6 +11,7 @@ import (
 
 // resolveConditions derives the status bar and the checklist from a view's problems, and leaves one row for each cause.
 func (v *Core) resolveConditions(out *status.View, log consensus.Status) {
+	v.addTakeover(out)
 	v.addStop(out, log)
 	attention.AddBlockedJobs(out, v.Node.Forecast(), v.Node.Core.Machine.Catalogue())
 	out.Checklist = checklist(out)
@@ -22,4 +23,16 @@ func (v *Core) resolveConditions(out *status.View, log consensus.Status) {
 		}
 	}
 	out.Attention, out.Readiness = rows, condition.Merge(out.Readiness)
+}
+
+// addTakeover offers the next step while the class is running on a standby.
+func (v *Core) addTakeover(out *status.View) {
+	if !out.Head.TakenOver {
+		return
+	}
+	kind, args := condition.OnStandby, condition.Args{Node: out.Head.Leader}
+	if server, _, online := v.Node.MainServer(); online {
+		kind, args.Name = condition.ServerBack, server.Name
+	}
+	out.Attention = slices.Insert(out.Attention, 0, kind.New(args))
 }

@@ -37,6 +37,7 @@ type Member struct {
 	Cores   func() []cluster.NodeID      // other core nodes that may be there
 	Believe func(id cluster.NodeID) bool // what a node says of the table
 	Refetch func(ctx context.Context) error
+	Standby bool   // see config.Config.Standby
 	caught  uint64 // the term in which this table was known to be whole; for run alone
 
 	Mu      sync.Mutex
@@ -303,6 +304,7 @@ func (m *Member) candidates() map[cluster.NodeID]consensus.Candidate {
 		vote := consensus.Vote(n.Vote)
 		out[n.ID] = consensus.Candidate{
 			Incarnation: n.Incarnation, Left: n.Left > 0, Always: vote == consensus.VoteAlways,
+			Standby: n.Standby.On || m.Standby && n.ID == m.Node().ID,
 			MayVote: slices.Contains(n.Roles, cluster.Queue) && (vote == consensus.VoteAlways || vote == consensus.VoteAuto && n.Steady),
 		}
 	}

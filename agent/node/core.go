@@ -74,7 +74,7 @@ func openCore(s *Node) error {
 	conf := consensus.Config{
 		Dir: filepath.Join(s.cfg.StateDir, "raft"), Node: s.Self.ID, Level: state.Level, Machine: c.Machine,
 		Fresh: func() consensus.Machine { return state.New(s.cfg.Logger) }, Logger: s.cfg.Logger, Profile: s.cfg.Profile,
-		Holder: func(id cluster.NodeID) bool { return c.Membership.Holder(id) },
+		Holder: func(id cluster.NodeID) bool { return c.Membership.Holder(id) }, Preload: s.cfg.Standby(),
 	}
 	if !s.Alone {
 		conf.Stream = func(incarnation string) (consensus.Stream, error) {
@@ -87,7 +87,7 @@ func openCore(s *Node) error {
 	}
 	c.Membership = &membership.Member{
 		Node: func() state.Node { return s.row() }, Log: s.log, Machine: c.Machine, Client: s.Client, Cores: s.otherCores,
-		Believe: func(id cluster.NodeID) bool { return s.node(id).Believed(peer.OfTheTable) }, Wake: make(chan struct{}, 1),
+		Believe: func(id cluster.NodeID) bool { return s.node(id).Believed(peer.OfTheTable) }, Wake: make(chan struct{}, 1), Standby: s.cfg.Standby(),
 	}
 	s.Core = c // the log may open its way to the others at once, which asks the gate
 	var err error

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"net/http"
@@ -50,6 +51,14 @@ func (t *Tabs) give(list map[[32]byte]time.Time, life time.Duration) string {
 
 // Link is what signs one tab in, behind #once= of the page's address.
 func (t *Tabs) Link() string { return t.give(t.once, onceLife) }
+
+// Link signs one tab in at a node's site.
+type Link struct {
+	Path string `json:"path"`
+}
+
+// NewLink needs no leader, because the node keeps its links to itself.
+func (s *Site) NewLink(context.Context) (Link, error) { return Link{"/#once=" + s.Tabs.Link()}, nil }
 
 // Enter signs a tab in.
 func (t *Tabs) Enter() string { return t.give(t.in, tabLife) }

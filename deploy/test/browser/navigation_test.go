@@ -185,7 +185,7 @@ func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 
 	for _, state := range []string{"read-only", "lost"} {
 		p := browser.Open(t, browser.Options{FrontendLabel: state, URL: serveLesson(t, states()[state], pictures())})
-		p.WaitText("Recovery steps")
+		p.WaitText("Take over")
 		wantPlainWords(t, p, state)
 	}
 }

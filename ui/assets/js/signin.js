@@ -25,7 +25,7 @@ export function askForToken(answer) {
     const box = el("dialog.dialog", { "aria-labelledby": "signin-title", oncancel: (e) => e.preventDefault() },
       el("header", el("h1#signin-title", "Enter this machine's token")),
       el("form.body", { onsubmit: submit },
-        el("p", "Open the link that the agent printed in the terminal, or paste the contents of the ", el("code", "token"), " file in its state folder."),
+        el("p", "Run ", el("code", "comfyume-agent dashboard"), " on this machine, or paste the contents of the ", el("code", "token"), " file in its state folder."),
         el("label", "Token", token), el("div.line", button("Open the dashboard", { look: "main", type: "submit" }))));
     box.addEventListener("close", () => box.remove());
     document.body.append(box);

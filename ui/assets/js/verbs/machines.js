@@ -1,10 +1,10 @@
-// Machines: add one, take one away, look into one, and what to do when one is lost.
+// Machines: add one, take one away, look into one.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
-import { clock, day, list } from "../words.js";
+import { clock, day } from "../words.js";
 import { act, ask, can, operation } from "./do.js";
 
 const step = (...children) => el("li", el("div.stack", ...children));
@@ -49,29 +49,6 @@ function showInvitation(made, kind) {
         made.key && el("span.quiet.small", `This script works for one machine and expires on ${day(until)} at ${clock(until)}.`)),
       step(el("b", "Follow its progress under Setup > Software"),
         el("span.quiet", "If the machine hasn't appeared two minutes after booting, check its log in your provider's console.")))],
-  });
-}
-
-/** recover tells somebody under pressure what is safe, what goes on, and the next step. */
-export async function recover() {
-  const { lost = [], node } = view.head;
-  const [why, plan] = await get("api/takeover");
-  const problem = view.attention.find((a) => a.cause === "read-only");
-  const wait = `Check that ${list(lost) || "the coordinating server"} ${lost.length > 1 ? "are" : "is"} powered on and connected to the network. This page will reconnect automatically.`;
-  const steps = [wait, plan.allowed ? `If the connection can't be restored, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
-  dialog({
-    title: lost.length ? `No response from ${list(lost)}` : "No server is coordinating the workshop", no: "Not now",
-    yes: plan.allowed ? `Let ${node} take over` : null, danger: true,
-    body: [
-      el("p", el("b", "Your data: "), "all files and queued jobs that were replicated to this machine are safe."),
-      el("p", el("b", "Right now: "), "running jobs continue, but no one can queue jobs or make changes."),
-      el("ol.steps", steps.filter(Boolean).map((s) => step(s))),
-    ],
-    do: async () => {
-      const answer = await ask({}, "api/takeover");
-      if (answer) toast(`${node} is taking over. This takes a few seconds.`);
-      return Boolean(answer);
-    },
   });
 }
 

@@ -10,8 +10,9 @@ import { assistant } from "../tab.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "../verbs/class.js";
 import { handouts, lesson, push } from "../verbs/handouts.js";
 import { showBilled } from "../verbs/course.js";
-import { addMachine, recover } from "../verbs/machines.js";
+import { addMachine } from "../verbs/machines.js";
 import { addPeople } from "../verbs/add-people.js";
+import { takeOver } from "../verbs/takeover.js";
 import { fixes } from "./fixes.js";
 
 const bar = document.getElementById("bar");
@@ -56,8 +57,8 @@ const wayOut = {
   billing: () => (assistant ? [] : ["Review costs", "next", showBilled]),
   empty: () => ["Add people", "plus", addPeople],
   ended: () => (assistant ? [] : ["Manage course", "next", () => (location.hash = "plan")]),
-  lost: () => ["Recovery steps", "next", recover],
-  "read-only": () => ["Recovery steps", "next", recover],
+  lost: () => (assistant || view.head.leader ? [] : ["Take over", "next", takeOver]),
+  "read-only": () => (assistant || view.head.leader ? [] : ["Take over", "next", takeOver]),
   offline: () => ["Reload", "retry", () => location.reload()],
 };
 
@@ -75,6 +76,7 @@ export function drawBar() {
   const s = classState(view, now(), quietFor());
   const [words, name, press] = wayOut[s.kind]?.() ?? [];
   const acts = ["running", "paused", "class", "no-gpu", "setup", "stopped", "standby"].includes(s.kind);
+  const [takeover] = fixes(view.attention?.find((a) => a.code === "on-standby" || a.code === "server-back") ?? {});
   // On phones two buttons of the top line stand on the bar, so that line takes its colours too.
   for (const e of [bar, document.querySelector("header")]) {
     e.dataset.tone = s.tone;
@@ -84,7 +86,8 @@ export function drawBar() {
     ["state", s.words, () => el("h1", s.icon && icon(s.icon), s.words)],
     ["line", s.line, (line) => el("p", { role: "status" }, line)],
     ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(`Lesson: ${of}`, { icon: "list", look: "plain", label: `End the lesson ${of}`, press: lesson })],
-    ["deeds", acts && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
+    ["takeover", takeover?.label, (label) => button(label, { press: takeover.press })],
+    ["deeds", acts && !takeover && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
     ["mode", s.kind === "running" && (view.head.doing || "free"), classMode],
     ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
     ["out", words && [words, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look: s.kind === "setup" ? null : "main" })],

@@ -14,7 +14,7 @@ import { editConnection } from "../verbs/connections.js";
 import { editCourse, endCourse, showBilled } from "../verbs/course.js";
 import { followCourse, keepTimes, removeOutsideDays } from "../verbs/follow-course.js";
 import { switchFrontend } from "../verbs/frontend.js";
-import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog } from "../verbs/machines.js";
+import { addMachine, begin, drain, holdGpu, release, restart, showLog } from "../verbs/machines.js";
 import { byLink, fetchModel, modelOf, prefetch, prefetchAll, replaceModel } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
@@ -24,6 +24,7 @@ import { manageAgain, rentMachine, rentingSettings, widenRenting } from "../verb
 import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
+import { handBack, showTakeover, takeOver } from "../verbs/takeover.js";
 import { rehearse } from "../verbs/try-gpu.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
@@ -60,7 +61,8 @@ const onWorker =
 const readers = {
   "open": (_, { page, card }) => revealCard(page, card),
   "open-link": (_, { link }) => isWebLink(link) && open(link, "_blank", "noreferrer"),
-  "recover": () => recover(),
+  "recover": () => takeOver(),
+  "show-takeover": () => showTakeover(),
   "view-log": onWorker(showLog),
   "view-machine": ({ node }) => (view.machines.some((m) => m.name === node) ? revealMachine(node) : showMachines()),
 };
@@ -81,6 +83,7 @@ const actions = {
   "end-class": ({ name }) => removeDay(/** @type {API.ClassDay} */ ({ key: name, started: true })),
   "end-course": () => endCourse(),
   "follow-course": () => followCourse(),
+  "hand-back": () => handBack(),
   "keep-times": () => keepTimes(),
   "manage-again": ({ name }) => manageAgain(name),
   "replace-model": ({ model }) => replaceModel(modelOf(model)),
