@@ -33,6 +33,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/handback"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/internal/review"
+	"github.com/ahelme/comfyume/agent/internal/standby"
 	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/invite"
@@ -80,6 +81,7 @@ type Agent struct {
 	models     *models.Models
 	operator   *operator.Operator
 	invites    *invite.Desk
+	standby    *standby.Service
 	notifier   *notify.Notifier
 	admin      *admin.API // what people may ask
 	operations api.Table
@@ -200,6 +202,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.operator.SetViewer(source)
 	a.operator.SetAddressProber(addressProber{a})
 	a.invites = &invite.Desk{Config: &a.cfg, Node: a.node, Door: a.anyWebAddress, Models: a.models.Do}
+	a.standby = standby.New(&a.cfg, a.node, a.invites)
 	if a.notifier, err = notify.New(&a.cfg, source.View); err != nil {
 		return nil, err
 	}
@@ -374,6 +377,7 @@ func (a *Agent) isAdmin(login string) bool {
 func (a *Agent) report() reports.Report {
 	r := reports.Report{Member: a.self, Space: a.space(), Workers: a.roles.fleet.Load().Rows()}
 	r.Disk, r.Member.Level = r.Space.Used, trial.Limit(a.cfg.StateDir, r.Member.Level)
+	r.Standby = a.standby.Report()
 	r.NotifyFlag = len(a.cfg.NotifyTo) > 0
 	r.AutoCertificate = a.cfg.AutoCertificate()
 	if h := a.roles.health.Load(); h != nil {
@@ -399,7 +403,7 @@ func (a *Agent) report() reports.Report {
 		}
 	}
 	if g := a.roles.gateway.Load(); g != nil {
-		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.webAddress(), a.webUntil()
+		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.publicAddress(), a.webUntil()
 		r.Templates, r.Lacks = a.roles.templates(a.node.Core.Machine.PaidOnly())
 		r.Frontend, r.Described = a.roles.frontend.Files.Version(), dashboard.DescribedBy(g)
 		r.FrontendFixed, r.FrontendMissing = a.roles.frontend.Fixed, a.roles.frontend.Missing()

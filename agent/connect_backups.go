@@ -29,6 +29,7 @@ func (a *Agent) startBackups(source ui.Source) error {
 	workshop.Local, workshop.Propose, workshop.Targets = a.node.Blobs, core.Propose, targets
 	err := a.backupManager.Start(backups.Host{
 		Name: a.self.Name, ID: a.self.ID, Workshop: *workshop, Writers: a.backupWriters, Use: a.useBackups,
+		Passive: func() bool { return a.node.StandingBy(a.self.ID) },
 		Archive: func(ctx context.Context, b *backups.Backups) {
 			archiver := &courses.Archiver{
 				Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Targets: targets,

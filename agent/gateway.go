@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/life"
-	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/roles/gateway/certificate"
@@ -164,19 +164,35 @@ func (a *Agent) webUntil() int64 {
 	return a.certificate.Leaf().NotAfter.UnixMilli()
 }
 
-// anyWebAddress is how a gateway of the workshop is reached: this node's, or one of which
-// another node has told.
+// publicAddress is where participants reach this node's gateway now, or "".
+func (a *Agent) publicAddress() string {
+	switch {
+	case !a.cfg.Standby():
+		return a.webAddress()
+	case a.node.StandingBy(a.self.ID):
+		return ""
+	}
+	return a.node.SpareAddress()
+}
+
+// anyWebAddress is the address for new links and setup scripts.
 func (a *Agent) anyWebAddress() (string, error) {
-	if url := a.webAddress(); url != "" {
+	if a.node.TakenOver() {
+		if spare := a.node.SpareAddress(); spare != "" {
+			return spare, nil
+		}
+		if a.cfg.Standby() && !slices.ContainsFunc(a.node.Gateways(), a.node.Here) {
+			return "", cluster.Errorf(cluster.Conflict, "The standby has no public address. Turn on its spare address under Machines > Standby, or replace the server.")
+		}
+	}
+	if url := a.publicAddress(); url != "" {
 		return url, nil
 	}
-	if name := a.options.Domain(); name != "" {
+	if name := a.options.Domain(); name != "" && !a.cfg.Standby() {
 		return "https://" + name, nil
 	}
-	for _, h := range a.node.Reports.List() {
-		if h.Door != "" && time.Since(h.At) < reports.Fresh {
-			return h.Door, nil
-		}
+	if url := a.node.UsualAddress(); url != "" {
+		return url, nil
 	}
 	return "", cluster.Errorf(cluster.Unavailable, "cannot create the link because no gateway is online; start a server with the gateway role, or set the workshop's address with --domain")
 }

@@ -146,7 +146,7 @@ func (a *Agent) startGateway() error {
 		Called:   func(actor string) string { return held.By(actor, instructor) },
 		Room:     room(core, a.node.Blobs), Take: a.node.Blobs.Take, Admit: a.admitUpload,
 		Bound:    func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Bytes },
-		KeepTemp: a.options.KeepTemp, KeepOutputs: a.options.KeepOutputs,
+		KeepTemp: a.expiring(a.options.KeepTemp), KeepOutputs: a.expiring(a.options.KeepOutputs),
 		MaxWaiting: a.options.MaxWaiting, MaxBody: int(a.cfg.MaxBody), UploadDir: filepath.Join(a.cfg.StateDir, "uploads"), Logger: a.cfg.Logger,
 
 		QueueLimit: func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Queued },
@@ -160,11 +160,24 @@ func (a *Agent) startGateway() error {
 	admin.ServeSubmits(a.node.Server, gw)
 	(&rehearsal.Stage{Gateway: gw, Tables: core.Machine, Propose: core.Propose, Blobs: core.Mirror, Own: a.admin.Own, Logger: a.cfg.Logger}).Serve(a.node.Server)
 	a.stack.Run("gateway", gw.Run)
+	if a.cfg.Standby() {
+		a.stack.Run("standby", func(ctx context.Context) error { return a.standby.Run(ctx, a.door.Addr().String()) })
+	}
 	a.stack.Run("frontend version", func(ctx context.Context) error { return r.frontend.Run(ctx, a.options.Frontend, core.CaughtUp) })
 	a.stack.Run("template models", a.models.AtGateway(gw.TemplateSet))
 	a.stack.Run("templates", a.newTemplateAdmin().Run)
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)
 	return nil
+}
+
+// expiring suspends a retention period on a standby, whose settings may be outdated, until it takes over.
+func (a *Agent) expiring(keep func() time.Duration) func() time.Duration {
+	return func() time.Duration {
+		if a.node.StandingBy(a.self.ID) {
+			return 20 * 365 * 24 * time.Hour
+		}
+		return keep()
+	}
 }
 
 // nextStart is when a new job would start according to the leader's forecast, or 0.

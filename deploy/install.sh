@@ -50,8 +50,17 @@ verify() { # NAME SHA256
 		fail "$1 doesn't match its checksum, so it was not installed. Try again with a new download."
 }
 
+has_mac_binary() {
+	grep -q darwin-arm64 "$work/sha256sums" &&
+		{ [ -f "$here/comfyume-agent-darwin-arm64" ] || [ ! -f "$here/comfyume-agent-linux-$arch" ]; }
+}
+
 get_release() {
-	for name in sha256sums comfyume-agent-linux-amd64 comfyume-agent-linux-arm64; do
+	for name in sha256sums comfyume-agent-linux-amd64 comfyume-agent-linux-arm64 comfyume-agent-darwin-arm64; do
+		if [ "$name" = comfyume-agent-darwin-arm64 ] && ! has_mac_binary; then
+			say "Note: this release has no $name, so a Mac can't be added as a standby."
+			continue
+		fi
 		say "Getting $name..."
 		if [ -f "$here/sha256sums" ] && [ -f "$here/comfyume-agent-linux-$arch" ]; then
 			cp "$here/$name" "$work/" || fail "the release in $here is incomplete."
@@ -102,17 +111,17 @@ build() (
 	go_version=$(sed -n 's/^FROM .*golang:\([0-9.]*\).*/\1/p' Dockerfile)
 	[ -n "$go_version" ] || fail "the Dockerfile names no version of Go. Copy the source to this server again."
 	export GOROOT="$cache/go$go_version" GOPATH="$cache/gopath" GOCACHE="$cache/build" GOMODCACHE="$cache/modules" \
-		GOTMPDIR="$work" GOFLAGS='' GOWORK=off GOOS=linux CGO_ENABLED=0
+		GOTMPDIR="$work" GOFLAGS='' GOWORK=off CGO_ENABLED=0
 	[ -d "$GOROOT" ] || get_go
 	# Collecting garbage less often is faster, but needs 1 GiB for each compiler and for go itself.
 	if awk -v cores="$(nproc)" '$1 == "MemAvailable:" { free = $2 } END { exit free < (cores + 1) * 1048576 }' /proc/meminfo; then
 		export GOGC=400 GOMEMLIMIT=1GiB
 	fi
 	version=$(source_version)
-	for target in amd64 arm64; do
+	for target in linux-amd64 linux-arm64 darwin-arm64; do
 		say "Building ComfyuME $version for $target. The first build takes several minutes..."
-		GOARCH=$target "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \
-			-ldflags "-s -w -X main.version=$version" -o "$work/comfyume-agent-linux-$target" ./agent/comfyume-agent ||
+		GOOS=${target%-*} GOARCH=${target#*-} "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \
+			-ldflags "-s -w -X main.version=$version" -o "$work/comfyume-agent-$target" ./agent/comfyume-agent ||
 			fail "the build failed. Check the free memory and disk space, then run this command again to resume."
 	done
 )
@@ -148,7 +157,7 @@ main() {
 	fi
 
 	if [ "${1:-}" = binaries ]; then
-		install "$work"/comfyume-agent-linux-* /usr/local/bin/
+		install "$work"/comfyume-agent-* /usr/local/bin/
 		say "The binaries are in /usr/local/bin."
 	else
 		exec "$work/comfyume-agent-linux-$arch" install --guided "$@"

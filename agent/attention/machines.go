@@ -16,7 +16,9 @@ import (
 // machines is what the nodes report, and what they do not.
 func (f Facts) machines(seen status.View) (out []status.Problem) {
 	name := func(id cluster.WorkerID) string { return gpu(seen.Workers, id) }
-	for _, h := range f.Heard {
+	// A standby's problems are on its own card, because the class doesn't depend on it.
+	active := slices.DeleteFunc(slices.Clone(f.Heard), func(h reports.Heard) bool { return h.StandingBy() && h.Member.ID != f.Self })
+	for _, h := range active {
 		if f.Now.Sub(h.At) > reports.Fresh {
 			continue
 		}
@@ -40,7 +42,7 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 			out = append(out, condition.FilesMissing.New(condition.Args{Node: h.Member.Name, Value: english.Plural(h.Missing, "file", ""), Detail: detail}))
 		}
 	}
-	if files, keepers := reports.AtRisk(f.Heard, f.Now); files > 0 && keepers > 1 { // with one machine that is said of it as a whole
+	if files, keepers := reports.AtRisk(active, f.Now); files > 0 && keepers > 1 { // with one machine that is said of it as a whole
 		detail := english.Plural(files, "file is", "files are") + " at risk: only one online machine has a copy"
 		out = append(out, condition.FilesAtRisk.New(condition.Args{Value: english.Plural(files, "file", ""), Detail: detail}))
 	}
@@ -66,7 +68,7 @@ func (f Facts) isReleased(n status.Node) bool {
 func skew(nodes []status.Node) []status.Problem {
 	versions := map[string][]string{}
 	for _, n := range nodes {
-		if n.State == reports.StateAlive && n.Version != "" {
+		if n.State == reports.StateAlive && n.Version != "" && !n.Standby {
 			versions[n.Version] = append(versions[n.Version], n.Name)
 		}
 	}

@@ -38,6 +38,9 @@ func Machines(f Facts, seen status.View) []status.Machine {
 		m := status.Machine{Name: cmp.Or(h.node.Name, h.rental.Name), Node: h.node.ID}
 		m.Activity, m.GPUs = h.activity(seen)
 		m.Replica = slices.ContainsFunc(f.Heard, func(r reports.Heard) bool { return r.Member.ID == m.Node && r.Replica })
+		if m.State == status.MachineNotResponding && h.node.Standby && !h.node.Voter {
+			m.Activity = status.Activity{State: status.MachineOffline, Label: "Offline"}
+		}
 		if m.State == status.MachineNotResponding {
 			m.Since = cmp.Or(h.node.Since, h.node.Seen)
 		}

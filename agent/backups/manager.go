@@ -53,6 +53,8 @@ type Host struct {
 	Name     string
 	ID       cluster.NodeID
 	Workshop Workshop
+	// Passive reports that this server must leave backups to the others. It may be nil.
+	Passive func() bool
 	// Writers returns the other online servers that write backups to a target.
 	Writers func(place string) []cluster.NodeID
 	// Use receives the current backups, or nil if there is no target.
@@ -171,6 +173,7 @@ func (m *Manager) wanted(ctx context.Context) (setup, backup.Target) {
 			want.standby = want.standby || id == kit.server || id < m.host.ID
 		}
 	}
+	want.standby = want.standby || m.host.Passive != nil && m.host.Passive()
 	return want, target
 }
 

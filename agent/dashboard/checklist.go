@@ -15,7 +15,7 @@ var checklistStages = []struct {
 }{
 	{"video", []string{"templates", "huggingface", "civitai", "gpu", "models", "rehearsal"}},
 	{"class", []string{"course", "zone", "people", "timetable"}},
-	{"safety", []string{"backups", "drill", "notifications"}},
+	{"safety", []string{"backups", "drill", "notifications", "standby"}},
 }
 
 // prerequisites leaves out "models", because some of its problems only clear once a GPU is online.
@@ -35,6 +35,7 @@ func checklist(v *status.View) (steps []status.ChecklistStep) {
 	for _, stage := range checklistStages {
 		for _, step := range condition.Checklist(stage.steps, problems) {
 			step.Stage, step.Needs = stage.name, missingPrerequisite(step.Key, steps)
+			step.Optional = step.Key == "notifications" || step.Key == "standby"
 			if step.Key == "templates" && !slices.ContainsFunc(v.Templates, coversImageToVideo) {
 				step.Offer = imageToVideoTemplate
 			}
@@ -92,6 +93,7 @@ func unfinishedSteps(v *status.View) (out []status.Problem) {
 	}
 	require(course != nil && course.Scheduled, condition.TimetableToDo, condition.Args{})
 	require(isSetUp(connection(v, "notifications")), condition.NotificationsToDo, condition.Args{Name: "notifications"})
+	require(len(v.Standbys) > 0, condition.StandbyToDo, condition.Args{})
 	return out
 }
 

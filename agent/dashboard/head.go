@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/internal/dynamicvram"
 	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -33,6 +34,9 @@ func (v *Core) head(s consensus.Status, all []reports.Heard) status.Head {
 	}
 	h.Address, h.Certificate = address(all, v.Now())
 	h.SpareAddress, h.TakenOver = v.Node.SpareAddress(), v.Node.TakenOver()
+	if h.TakenOver && h.SpareAddress != "" {
+		h.Address, h.Certificate = h.SpareAddress, 0
+	}
 	zone := v.Node.TimeZone()
 	h.TimeZone = zone.Name()
 	vram, _ := set.Option(dynamicvram.Key)
@@ -82,6 +86,7 @@ func (v *Core) readOnly(s consensus.Status) (detail, summary string) {
 // survives says what the workshop would survive now, for an administrator and for the instructor.
 func (v *Core) survives(s consensus.Status) (detail, summary string) {
 	var voters, silent, standby []string
+	limit := " It can't serve participants: for that, add a standby under Machines."
 	for _, srv := range s.Servers {
 		away := !v.Node.Here(srv.Node)
 		switch {
@@ -91,6 +96,12 @@ func (v *Core) survives(s consensus.Status) (detail, summary string) {
 			voters = append(voters, v.name(srv.Node))
 		case v.Node.Core.Membership.Holder(srv.Node) && !away:
 			standby = append(standby, v.name(srv.Node))
+			if n, _ := v.Node.Core.Machine.Node(srv.Node); n.HasRole(cluster.Gateway) {
+				standby[0], limit = n.Name, ""
+			}
+			if v.Node.IsStandby(srv.Node) {
+				limit = " Machines > Standby shows what it could take over."
+			}
 		}
 	}
 	switch n := len(voters) + len(silent); {
@@ -101,7 +112,7 @@ func (v *Core) survives(s consensus.Status) (detail, summary string) {
 			fmt.Sprintf("The main server, %s, is not responding. Changes are blocked until it returns or another server takes over.", silent[0])
 	case n == 1 && len(standby) > 0:
 		return fmt.Sprintf("%s is the leader and %s is on standby. The workshop data would survive a crash or power cut. Replicated data would also survive the loss of %s (%s).", voters[0], standby[0], voters[0], cure.Promote.Say()),
-			fmt.Sprintf("The main server is %s. If it is lost, you can switch to %s, which keeps a copy of the workshop data.", voters[0], standby[0])
+			fmt.Sprintf("The workshop is running on %s, and %s keeps a copy of its data.%s", voters[0], standby[0], limit)
 	case n == 1:
 		detail = fmt.Sprintf("The workshop data is stored on one machine (%s). It would survive a crash or power cut, but not the loss of that machine or its disk.", voters[0])
 		return detail, detail

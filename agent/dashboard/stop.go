@@ -108,7 +108,7 @@ func fullDisk(view *status.View, log consensus.Status) (name string) {
 		limit = blob.RefuseAt
 	}
 	for _, n := range view.Nodes {
-		if n.State != reports.StateAlive || !slices.Contains(n.Roles, cluster.Gateway) {
+		if n.State != reports.StateAlive || n.Standby && !n.Leader || !slices.Contains(n.Roles, cluster.Gateway) {
 			continue
 		}
 		if n.Disk < limit {

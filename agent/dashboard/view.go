@@ -129,6 +129,7 @@ func (v *Core) View() status.View {
 	templatecheck.AddRehearsal(&out, m.Operations(), m.Course().Since)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
 	v.addConnections(&out)
+	v.addStandbys(&out, log, all)
 	v.resolveConditions(&out, log)
 	out.Attention = templatecheck.GroupModels(out.Attention)
 	out.Audit = v.audit()

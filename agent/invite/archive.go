@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
@@ -38,20 +39,38 @@ func ArchiveInstalled(stateDir, installed string) error {
 
 // offer archives the current binaries and returns their digests, also if archiving fails.
 func (b *Binaries) offer() (digests map[string]string, err error) {
-	digests = b.Digests()
+	digests = b.ForGPUs()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	for _, sum := range digests { // A standby can't restore one that expires below.
+		_ = os.Chtimes(filepath.Join(b.archive, sum), time.Time{}, time.Now()) // It may not be archived yet.
+	}
 	for machine, sum := range digests {
 		err = errors.Join(err, archiveBinary(b.archive, paths()[machine], sum, time.Now()))
 	}
 	return digests, err
 }
 
+// Store archives another server's binary.
+func (b *Binaries) Store(sum string, content io.Reader) error {
+	if !cluster.Ref(sum).Valid() {
+		return cluster.Errorf(cluster.Invalid, "%.80q is not a SHA-256 digest", sum)
+	}
+	if err := copyVerified(content, filepath.Join(b.archive, sum), sum); err != nil {
+		return err
+	}
+	return archiveBinary(b.archive, "", sum, time.Now())
+}
+
 // archiveBinary keeps a binary for archiveFor from now, and deletes those that have expired.
 func archiveBinary(dir, path, sum string, now time.Time) error {
 	target := filepath.Join(dir, sum)
 	if _, err := os.Stat(target); err != nil {
-		if err := copyVerified(path, target, sum); err != nil {
+		from, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(copyVerified(from, target, sum), from.Close()); err != nil {
 			return err
 		}
 	}
@@ -68,23 +87,19 @@ func archiveBinary(dir, path, sum string, now time.Time) error {
 }
 
 // copyVerified creates target only once all of its content is on disk and has the digest.
-func copyVerified(path, target, sum string) error {
+func copyVerified(from io.Reader, target, sum string) error {
 	if err := os.MkdirAll(filepath.Dir(target), 0o700); err != nil {
 		return err
 	}
-	from, err := os.Open(path)
+	temp := target + ".partial"
+	to, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	temp := filepath.Join(filepath.Dir(target), "partial")
-	to, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return errors.Join(err, from.Close())
-	}
 	hash := sha256.New()
 	_, err = io.Copy(io.MultiWriter(to, hash), from)
-	if err = errors.Join(err, to.Sync(), to.Close(), from.Close()); err == nil && hex.EncodeToString(hash.Sum(nil)) != sum {
-		err = errors.New(path + " changed while it was being copied")
+	if err = errors.Join(err, to.Sync(), to.Close()); err == nil && hex.EncodeToString(hash.Sum(nil)) != sum {
+		err = errors.New("the binary changed while it was being copied")
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(temp))

@@ -3,10 +3,12 @@ package invite
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
@@ -17,13 +19,23 @@ import (
 type Binaries struct {
 	archive string // folder of the binaries that earlier invitations name; "" = none
 
+	inherited atomic.Pointer[map[string]string] // on a standby, its server's digests
+
 	mu   sync.Mutex
 	sums map[string]string // by path, size and time
 }
 
+// macMachine is `uname -m` on Apple silicon. Linux calls that processor aarch64.
+const macMachine = "arm64"
+
 func paths() map[string]string {
 	self, _ := os.Executable() // else there are none
-	return pathsBeside(self)
+	out := pathsBeside(self)
+	out[macMachine] = filepath.Join(filepath.Dir(self), "comfyume-agent-darwin-arm64")
+	if runtime.GOOS == "darwin" && runtime.GOARCH == "arm64" {
+		out[macMachine] = self
+	}
+	return out
 }
 
 // pathsBeside returns the binaries that the agent at self serves, by `uname -m`.
@@ -72,4 +84,20 @@ func (b *Binaries) Open(sum string) (io.ReadCloser, error) {
 		}
 	}
 	return nil, cluster.Errorf(cluster.NotFound, "File not found.")
+}
+
+// ForGPUs returns the digests that GPU machines are given. A standby prefers its server's.
+func (b *Binaries) ForGPUs() map[string]string {
+	digests := b.Digests()
+	delete(digests, macMachine)
+	if inherited := b.inherited.Load(); inherited != nil {
+		maps.Copy(digests, *inherited)
+	}
+	return digests
+}
+
+// Has reports whether Open would succeed.
+func (b *Binaries) Has(sum string) bool {
+	file, err := b.Open(sum)
+	return err == nil && file.Close() == nil
 }

@@ -56,10 +56,10 @@ packages() {
 right() { echo "$sum  $1" | sha256sum --check --status 2>/dev/null; }
 fetch() {
   curl --version >/dev/null 2>&1 || packages curl ca-certificates
-  curl -fsS --speed-time 60 -o "$agent.new" {{word .Door}}"/workshop/agent/$sum" && right "$agent.new" &&
+  curl -fsS --connect-timeout 20 --speed-time 60 -o "$agent.new" "$1/workshop/agent/$sum" && right "$agent.new" &&
     chmod 755 "$agent.new" && mv "$agent.new" "$agent"
 }
-until right "$agent" || fetch; do
+until right "$agent" || fetch {{word .Door}}{{with .OtherDoor}} || fetch {{word .}}{{end}}; do
   echo "Could not download the agent. If this script is over 90 days old or the gateway was replaced, generate a new setup script. Retrying in 15 seconds." >&2
   sleep 15
 done

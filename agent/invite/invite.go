@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"text/template"
 	"time"
 
@@ -58,6 +59,8 @@ type Desk struct {
 	Door     func() (string, error)
 	Models   func(context.Context, status.ModelAction) (status.Models, error)
 	Binaries Binaries
+
+	inheritedSecret atomic.Pointer[config.Secret] // see Inherit
 }
 
 const verbOffer peer.Verb = "invite/binaries"
@@ -85,7 +88,11 @@ func (d *Desk) Operations() api.Table {
 		}
 		return offer{door, digests}, nil
 	})
+	if d.Config.Has(cluster.Gateway) {
+		peer.Handle(d.Node.Server, verbStandby, peer.CoreOnly, d.serveStandby)
+	}
 	return api.Table{
+		api.Op("standby.add", "POST /api/standby/invite", api.Machines, api.JSON(d.inviteStandby), "Create the command that installs a standby."),
 		api.Op("machines.add", "POST /api/invite", api.Machines, api.JSON(d.invite), "Create a setup script for a machine.", &catalogue.Put{}),
 		api.Op("machines.create-key", "POST /api/node/invite", api.Machines, api.JSON(d.createKey), "Create only a key and a join command."),
 	}
@@ -146,7 +153,10 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	if out, err = d.mint(ctx, ttl); err != nil {
 		return out, err
 	}
-	s.Key = out.Key
+	s.Key, s.OtherDoor = out.Key, d.Node.SpareAddress()
+	if s.OtherDoor == s.Door {
+		s.OtherDoor = d.Node.UsualAddress()
+	}
 	if out.Script, err = s.text(); err != nil {
 		return out, err
 	}
@@ -172,13 +182,13 @@ func (d *Desk) mint(ctx context.Context, ttl time.Duration) (out Invitation, err
 	switch {
 	case cfg.Network == config.NetLoopback:
 		return Invitation{Command: run + " --network=loopback --loopback-dir=" + cfg.LoopbackDir + " --state-dir=DIR", Expires: time.Now().Add(ttl)}, nil
-	case cfg.ClientSecret == "":
+	case d.clientSecret() == "":
 		return out, cluster.Errorf(cluster.Invalid, "creating a Tailscale auth key requires the tailnet's OAuth client; set COMFYUME_TS_CLIENT_SECRET on this server, or create a key manually (ephemeral, pre-approved, tag %s). %s", cluster.TagGPU, cure.OAuthClient.Say())
 	case cfg.ControlURL != "":
 		run += " --control-url=" + cfg.ControlURL
 	}
 	out.Key, out.Expires, err = tailnet.MintKey(ctx, tailnet.MintConfig{
-		ClientSecret: string(cfg.ClientSecret), BaseURL: cfg.TailnetAPI, Tags: []string{cluster.TagGPU}, TTL: ttl, Ephemeral: true, Description: "comfyume gpu node",
+		ClientSecret: d.clientSecret(), BaseURL: cfg.TailnetAPI, Tags: []string{cluster.TagGPU}, TTL: ttl, Ephemeral: true, Description: "comfyume gpu node",
 	})
 	out.Command = "COMFYUME_TS_AUTHKEY=" + out.Key + " " + run
 	return out, err
@@ -192,6 +202,7 @@ type script struct {
 	offer
 	Key, NFS, Share string
 	Flags           []string
+	OtherDoor       string // where the workshop would be after a takeover or hand-back, or ""
 }
 
 var (

@@ -35,7 +35,7 @@ func (d *Desk) RentedScript(ctx context.Context, hostname, nfs string, flags map
 		if s.Digests["x86_64"] == "" {
 			return "", cluster.Errorf(cluster.Conflict, "The gateway has no agent binary for x86 machines. %s", cure.OtherBinary.Say())
 		}
-		if d.Config.ClientSecret == "" {
+		if d.clientSecret() == "" {
 			_, err := d.mint(ctx, 0) // explains what is missing
 			return "", err
 		}

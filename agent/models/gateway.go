@@ -5,10 +5,12 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
@@ -19,11 +21,20 @@ func (m *Models) AtGateway(now func() *templates.Set) func(context.Context) erro
 		var entered *templates.Set
 		var enteredAt uint32 // the data format: a newer one may store more
 		tried, asked := map[cluster.Ref]time.Time{}, map[notedLink]time.Time{}
+		active := func(work func()) func() {
+			return func() {
+				if !m.node.StandingBy(m.node.Self.ID) {
+					work()
+				}
+			}
+		}
 		m.rounds(ctx, func() {
-			if set, level := now(), m.node.Core.Machine.Level(); (set != entered || level != enteredAt) && m.enter(ctx, set) == nil {
+			if m.node.StandingBy(m.node.Self.ID) {
+				entered = nil
+			} else if set, level := now(), m.node.Core.Machine.Level(); (set != entered || level != enteredAt) && m.enter(ctx, set) == nil {
 				entered, enteredAt = set, level
 			}
-		}, func() { m.keepAll(ctx, tried) }, func() { m.linkFromNotes(ctx, now(), asked) })
+		}, active(func() { m.keepAll(ctx, tried) }), active(func() { m.linkFromNotes(ctx, now(), asked) }))
 		return nil
 	}
 }
@@ -49,6 +60,12 @@ func (m *Models) enter(ctx context.Context, set *templates.Set) error {
 	set.OptionalModels(func(template string, model templates.Model, _ string) {
 		note(catalogue.OptionalIn(template), template, model)
 	})
+	unread := m.unreadTemplates(set)
+	for _, row := range m.node.Core.Machine.Catalogue().Models() {
+		if slices.ContainsFunc(row.Templates, func(name string) bool { return unread[name] }) {
+			delete(users, row.ID)
+		}
+	}
 	for id, names := range users {
 		err := m.edit(ctx, id, catalogue.Noted, func(row *catalogue.Model) {
 			updateSources(row, sources[id], m.node.Core.Machine.Catalogue().Holdings())
@@ -59,6 +76,21 @@ func (m *Models) enter(ctx context.Context, set *templates.Set) error {
 		}
 	}
 	return nil
+}
+
+// unreadTemplates returns the catalogue's names for other gateways' templates that this one hasn't loaded yet.
+func (m *Models) unreadTemplates(set *templates.Set) map[string]bool {
+	unread := map[string]bool{}
+	m.node.Core.Machine.Classroom(func(t *classroom.Table) {
+		for _, folder := range t.Folders() {
+			for _, file := range folder.Templates {
+				if name := strings.TrimSuffix(file.Name, ".json"); folder.Node != m.node.Self.ID && set.ByName[file.Name] == nil {
+					unread[name], unread[catalogue.OptionalIn(name)] = true, true
+				}
+			}
+		}
+	})
+	return unread
 }
 
 // keepAll brings models that are to be kept from a GPU machine to the workshop's files. From there they

@@ -3,11 +3,13 @@ package node
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
@@ -41,6 +43,16 @@ func (s *Node) StandingBy(id cluster.NodeID) bool {
 		return n.Standby && !n.Leader
 	}
 	return s.IsStandby(id) && s.leader() != id
+}
+
+// standbysLast moves standbys behind the machines that are online, however near they are.
+func (s *Node) standbysLast(ids []cluster.NodeID) []cluster.NodeID {
+	if !slices.ContainsFunc(ids, s.StandingBy) {
+		return ids
+	}
+	rank := func(id cluster.NodeID) int { return slices.Index([]bool{s.Gone(id), s.StandingBy(id), true}, true) }
+	slices.SortStableFunc(ids, func(a, b cluster.NodeID) int { return rank(b) - rank(a) })
+	return ids
 }
 
 // SpareAllowed reports whether the instructor has turned the spare address on.
@@ -109,6 +121,7 @@ func (s *Node) recordStandby(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
+		s.dropReplacedTemplates(ctx)
 		var want state.Standby
 		if s.cfg.Standby() {
 			want = state.Standby{On: true, Spare: s.SpareAddressOf(s.Self.ID), Usual: s.UsualAddress()}
@@ -122,5 +135,24 @@ func (s *Node) recordStandby(ctx context.Context) error {
 			s.log.Debug("could not record this standby; will retry", "err", err)
 		}
 		cancel()
+	}
+}
+
+// dropReplacedTemplates forgets the templates that were kept from a removed server, once this one's
+// folder has all of them. Deleting a file from this folder then removes the template again.
+func (s *Node) dropReplacedTemplates(ctx context.Context) {
+	var folders []classroom.Folder
+	s.Core.Machine.Classroom(func(t *classroom.Table) { folders = t.Folders() })
+	own := slices.IndexFunc(folders, func(f classroom.Folder) bool { return f.Node == s.Self.ID })
+	missing := func(t classroom.Template) bool {
+		return !slices.ContainsFunc(folders[own].Templates, func(mine classroom.Template) bool { return mine.Name == t.Name })
+	}
+	for i, f := range folders {
+		if n, _ := s.Core.Machine.Node(f.Node); own < 0 || i == own || n.Left == 0 || slices.ContainsFunc(f.Templates, missing) {
+			continue
+		}
+		if err := cluster.Commit(ctx, s.Core.Propose, &classroom.SetFolder{Folder: classroom.Folder{Node: f.Node}}); err != nil {
+			s.log.Debug("could not forget a removed server's templates; will retry", "err", err)
+		}
 	}
 }

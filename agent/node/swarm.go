@@ -190,9 +190,9 @@ func (s *Node) targets() []peer.Target {
 	return out
 }
 
-// Gateways are the other nodes with a gateway.
+// Gateways are the other nodes with a gateway, except standbys that have not taken over.
 func (s *Node) Gateways() []cluster.NodeID {
-	return slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool { return !s.hasRole(id, cluster.Gateway) })
+	return slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool { return !s.hasRole(id, cluster.Gateway) || s.StandingBy(id) })
 }
 
 // AtGateway asks this node's gateway, or another one's.
@@ -201,7 +201,9 @@ func (s *Node) AtGateway(ctx context.Context, v peer.Verb, in, out any) error {
 		return cluster.Errorf(cluster.Forbidden, "this action is not available on a GPU-only machine; use a server instead (%s)", cure.SeeNodes.Say())
 	}
 	all := s.Gateways()
-	if s.cfg.Has(cluster.Gateway) {
+	if s.StandingBy(s.Self.ID) {
+		all = append(slices.DeleteFunc(all, s.Gone), s.Self.ID)
+	} else if s.cfg.Has(cluster.Gateway) {
 		all = append([]cluster.NodeID{s.Self.ID}, all...)
 	}
 	err := error(cluster.Errorf(cluster.Unavailable, "no gateway is online; start a server with the gateway role"))
@@ -238,7 +240,7 @@ func (s *Node) FindHolders() ([]cluster.NodeID, error) {
 			backups = append(backups, id)
 		}
 	}
-	return s.Links.Nearest(append(gateways, backups...)), nil
+	return s.standbysLast(s.Links.Nearest(append(gateways, backups...))), nil
 }
 
 // HasHolders reports whether the workshop has at least n other nodes that keep blobs, online or

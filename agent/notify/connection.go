@@ -208,9 +208,11 @@ func (n *Notifier) isSender(v status.View) bool {
 		return false
 	}
 	heard := n.others()
+	standby := slices.ContainsFunc(v.Nodes, func(self status.Node) bool { return self.Name == v.Head.Node && self.Standby })
 	return !slices.ContainsFunc(v.Nodes, func(other status.Node) bool {
 		isServer := slices.ContainsFunc(other.Roles, func(r cluster.Role) bool { return r != cluster.GPU })
 		hasFlag := slices.ContainsFunc(heard, func(h reports.Heard) bool { return h.Member.Name == other.Name && h.NotifyFlag })
-		return isServer && !hasFlag && other.State == reports.StateAlive && other.Name < v.Head.Node
+		first := standby && !other.Standby || standby == other.Standby && other.Name < v.Head.Node
+		return isServer && !hasFlag && other.State == reports.StateAlive && first
 	})
 }

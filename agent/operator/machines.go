@@ -109,6 +109,6 @@ func (o *Operator) machines() (out []world.Machine) {
 // of earlier releases do not report what they have loaded, and are not waited for.
 func (o *Operator) loadedByGateways(ref cluster.Ref) bool {
 	return !slices.ContainsFunc(o.node.Reports.List(), func(h reports.Heard) bool {
-		return h.Loaded != nil && time.Since(h.At) <= reports.Fresh && !slices.Contains(h.Loaded, ref)
+		return h.Loaded != nil && !h.StandingBy() && time.Since(h.At) <= reports.Fresh && !slices.Contains(h.Loaded, ref)
 	})
 }

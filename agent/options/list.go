@@ -91,6 +91,7 @@ func (o *Options) rows() []row {
 			Help: "How ComfyUI loads models onto the GPU. Change this only if Needs attention suggests it. Each GPU restarts ComfyUI after its current job.",
 		}, option(dynamicvram.Key, parseDynamicVRAM), false},
 		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The workshop's domain name, such as comfy.example.net. Used in sign-in links and on cards."}, option(keyDomain, o.webName), false},
+		o.spareAddressRow(),
 
 		o.fixed("tls-cert", "Certificate", "The TLS certificate for HTTPS. Renewed certificates are loaded automatically."),
 		o.frontendRow(),

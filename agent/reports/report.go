@@ -57,6 +57,11 @@ type Report struct {
 	Standby *Standby `json:"standby,omitempty"` // nil unless the machine is one
 }
 
+// StandingBy reports whether the machine is a standby that has not taken over.
+func (r *Report) StandingBy() bool {
+	return r.Standby != nil && (r.Log == nil || r.Log.Leader != r.Member.ID)
+}
+
 // Standby is what only a standby knows of itself. See status.StandbyServer.
 type Standby struct {
 	Lacks        []string `json:"lacks,omitempty"`

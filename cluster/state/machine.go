@@ -242,7 +242,9 @@ func planNodes(m *Machine, cmd cluster.Command, actor string, ch *cluster.Change
 	if c, leaves := cmd.(*LeaveNode); leaves && err == nil {
 		leave := mutate
 		mutate = func() any {
-			m.class.Gone(c.ID)
+			if !m.standbyNeedsTemplates(c.ID) {
+				m.class.Gone(c.ID)
+			}
 			m.catalogue.Left(c.ID)
 			m.operations.Ledger.Left(c.ID, m.now)
 			return leave()

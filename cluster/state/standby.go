@@ -1,6 +1,10 @@
 package state
 
-import "github.com/ahelme/comfyume/cluster"
+import (
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+)
 
 // OptionSpareAddress is "on" if the instructor has agreed to a public address on each standby.
 const OptionSpareAddress = "spare-address"
@@ -35,4 +39,10 @@ func (t *nodes) setStandby(c *SetStandby) (func() any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "an address can be at most %d bytes long", maxOption)
 	}
 	return func() any { n.Standby = c.Standby; return nil }, nil
+}
+
+// standbyNeedsTemplates reports whether a departing server's templates must stay, because a standby
+// has no folder of its own.
+func (m *Machine) standbyNeedsTemplates(leaving cluster.NodeID) bool {
+	return slices.ContainsFunc(m.nodes.all(), func(n Node) bool { return n.Standby.On && n.Left == 0 && n.ID != leaving })
 }

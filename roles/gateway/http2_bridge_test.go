@@ -22,7 +22,7 @@ import (
 // overHTTP2 reports whether a test's requests reach the gateway over HTTP/2. That holds for
 // tests with HTTP2 in their name. COMFYUME_TEST_HTTP2=1 tries any other test that way.
 func overHTTP2(t testing.TB) bool {
-	return strings.Contains(t.Name(), "HTTP2") || os.Getenv("COMFYUME_TEST_HTTP2") != ""
+	return strings.Contains(t.Name(), "HTTP2") || overSpareAddress(t) || os.Getenv("COMFYUME_TEST_HTTP2") != ""
 }
 
 // testTLS returns httptest's certificate, and a client configuration that trusts it.
@@ -53,12 +53,18 @@ func (w *world) openPort(t testing.TB) net.Listener {
 		return l
 	}
 	w.tlsAddr = w.addr
+	if overSpareAddress(t) {
+		w.tlsAddr = startSpareProxy(t, w.addr, takenOver{})
+	}
 	bridge := httptest.NewServer(newBridge(w.tlsAddr, newHTTP2Transport(t)))
 	t.Cleanup(func() {
 		bridge.CloseClientConnections()
 		bridge.Close()
 	})
 	w.addr = bridge.Listener.Addr().String()
+	if overSpareAddress(t) {
+		return l
+	}
 	server, _ := testTLS()
 	return tls.NewListener(listener.New(l, listener.ForGateway()), server)
 }

@@ -21,8 +21,24 @@ func TestOverHTTP2(t *testing.T) {
 	if race.Enabled || os.Getenv("COMFYUME_TEST_QUICK") != "" {
 		t.Skip("repeats other tests over HTTP/2; the http2 stage of `make test-all` runs it")
 	}
-	for _, test := range []func(*testing.T){
-		// Isolation.
+	runEach(t, isolationTests()...)
+	runEach(t,
+		// Limits.
+		TestParticipantsLinksReachNothingInsideAndAreBounded, TestLargeDocument, TestBadPrompts, TestPromptsThatCannotBeTakenNow,
+		TestTooManySockets, TestLargeWorkflowIsRewrittenAndResumes, TestDownloadDoesNotHoldWorkflowsInMemory,
+		TestEndlessBody, TestSaveThatBreaksOffChangesNothing, TestTheLimitThatHoldsIsNamed, TestUploadSizes,
+		TestRefusedUploadsLeaveNothing, TestSettingsAreBounded, TestBodiesInMemoryAreBounded, TestReplacingWithoutEndIsBounded,
+		TestChangingWithoutEndIsBounded, TestUnfinishedUploadsAreBoundedAndGo, TestUploadGoesOnAfterTheGatewayDiedInAPart,
+		TestDiskIsFullAndNobodyNotices, TestDiskQuotaSaysWhatToRemove, TestPictureThatPromisesTooMuch,
+		TestExportsThatSendNothingHoldNoSlot, TestGuessesAreCountedByWhereTheyComeFrom,
+		// Responses.
+		TestStaticFiles, TestViewRanges, TestWorkGoesHome, TestComfysOwnSDK, TestPanicIsAnAnswer, TestDashboardPanics,
+		TestDashboardFeed, TestDashboardFeedOfTheSignedOut, TestDashboardFeedAtTheEnd, TestGatewayThatIsBehindDoesNotRefuse,
+	)
+}
+
+func isolationTests() []func(*testing.T) {
+	return []func(*testing.T){
 		TestNobodyReachesAnothersThings, TestWhoIsRefused, TestPathsThatClimb, TestShutOut, TestHeaders,
 		TestWhatPeopleSavedIsTheirs, TestForeignNamesAreFoundAnywhere, TestOtherSitesPages, TestNoServiceWorkers,
 		TestSignedInLastIsWhoSits, TestBearerToken, TestOnlyTheTabSteers, TestDashboardIsTheInstructors,
@@ -38,18 +54,12 @@ func TestOverHTTP2(t *testing.T) {
 		TestSecondPersonOpensTheirAddress, TestSignOut, TestTokensAreNotEchoed, TestTokensStayInMemory,
 		TestFramesStayWithTheirUser, TestSocketsOfStrangers, TestPagesOfTheShutOut, TestPagesOfTheSignedOut, TestWhoLooksHearsWhatTheyHear,
 		TestOnlyItsAudienceReachesAShare, TestShareWithoutWorkflowRevealsNothingOfIt,
-		// Limits.
-		TestParticipantsLinksReachNothingInsideAndAreBounded, TestLargeDocument, TestBadPrompts, TestPromptsThatCannotBeTakenNow,
-		TestTooManySockets, TestLargeWorkflowIsRewrittenAndResumes, TestDownloadDoesNotHoldWorkflowsInMemory,
-		TestEndlessBody, TestSaveThatBreaksOffChangesNothing, TestTheLimitThatHoldsIsNamed, TestUploadSizes,
-		TestRefusedUploadsLeaveNothing, TestSettingsAreBounded, TestBodiesInMemoryAreBounded, TestReplacingWithoutEndIsBounded,
-		TestChangingWithoutEndIsBounded, TestUnfinishedUploadsAreBoundedAndGo, TestUploadGoesOnAfterTheGatewayDiedInAPart,
-		TestDiskIsFullAndNobodyNotices, TestDiskQuotaSaysWhatToRemove, TestPictureThatPromisesTooMuch,
-		TestExportsThatSendNothingHoldNoSlot, TestGuessesAreCountedByWhereTheyComeFrom,
-		// Responses.
-		TestStaticFiles, TestViewRanges, TestWorkGoesHome, TestComfysOwnSDK, TestPanicIsAnAnswer, TestDashboardPanics,
-		TestDashboardFeed, TestDashboardFeedOfTheSignedOut, TestDashboardFeedAtTheEnd, TestGatewayThatIsBehindDoesNotRefuse,
-	} {
+	}
+}
+
+func runEach(t *testing.T, tests ...func(*testing.T)) {
+	t.Helper()
+	for _, test := range tests {
 		name := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()
 		t.Run(name[strings.LastIndexByte(name, '.')+1:], test)
 	}

@@ -11,7 +11,7 @@ import (
 // Gateways returns the reports of the servers that are serving a frontend now.
 func Gateways(all []reports.Heard, now time.Time) (out []reports.Heard) {
 	for _, h := range all {
-		if h.Frontend != "" && now.Sub(h.At) <= reports.Fresh && h.Ended.IsZero() {
+		if h.Frontend != "" && !h.StandingBy() && now.Sub(h.At) <= reports.Fresh && h.Ended.IsZero() {
 			out = append(out, h)
 		}
 	}

@@ -21,7 +21,7 @@ func (in *Installer) replacesBuild(target string) bool {
 }
 
 // copyBinary installs the agent, and the files that it looks for beside itself: the binaries for
-// GPU machines of other architectures, and Python wheels.
+// GPU machines and standbys, and Python wheels.
 func (in *Installer) copyBinary(target string) (changed bool, err error) {
 	from, to := filepath.Dir(in.Binary), filepath.Dir(in.System.Path(target))
 	if err := makeFolder(to); err != nil {
@@ -33,7 +33,7 @@ func (in *Installer) copyBinary(target string) (changed bool, err error) {
 	if changed {
 		in.say("Installed %s", target)
 	}
-	names := []string{"comfyume-agent-linux-amd64", "comfyume-agent-linux-arm64"}
+	names := []string{"comfyume-agent-linux-amd64", "comfyume-agent-linux-arm64", "comfyume-agent-darwin-arm64"}
 	entries, _ := os.ReadDir(filepath.Join(from, "wheels")) // The folder is optional.
 	for _, entry := range entries {
 		if filepath.Ext(entry.Name()) == ".whl" {

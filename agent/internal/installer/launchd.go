@@ -63,7 +63,7 @@ func (in *Installer) Launchd(ctx context.Context, home string, uid int) (Result,
 		delete(flags, "env-file")
 	}
 	s, cfg, healthy, err := in.planLaunchd(ctx, flags, secretsPath, installed)
-	if err == nil && hasWorkshopData(cfg.StateDir) && in.replacesBuild(binary) { // upgrade needs systemd.
+	if err == nil && hasWorkshopData(cfg.StateDir) && in.replacesBuild(binary) && !cfg.Standby() { // upgrade needs systemd. A standby's data is a copy.
 		err = refuse("a different build is already installed at %s, and this machine has workshop data. Back up %s, delete that binary, and run this command again", binary, cfg.StateDir)
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ const tailscaleSteps = `
 ComfyuME's machines connect through Tailscale. At https://login.tailscale.com/admin:
 
 1. Open Access controls. On a new account, replace the whole policy with this one.
-   If you have rules of your own, add these entries to your tagOwners and grants,
+   If you have rules of your own, add these entries to the matching sections,
    and remove any rule that allows everything, or rented machines can reach your devices.
 
 {
@@ -23,9 +23,10 @@ ComfyuME's machines connect through Tailscale. At https://login.tailscale.com/ad
     "tag:comfyume": ["autogroup:admin", "tag:comfyume"],
     "tag:comfyume-gpu": ["autogroup:admin", "tag:comfyume"]
   },
+  "nodeAttrs": [{"target": ["tag:comfyume"], "attr": ["funnel"]}],
   "grants": [
     {"src": ["tag:comfyume", "tag:comfyume-gpu"], "dst": ["tag:comfyume", "tag:comfyume-gpu"], "ip": ["*"]},
-    {"src": ["autogroup:admin"], "dst": ["tag:comfyume"], "ip": ["tcp:80"]},
+    {"src": ["autogroup:admin"], "dst": ["tag:comfyume"], "ip": ["tcp:80", "tcp:443"]},
     {"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]}
   ]
 }

@@ -45,8 +45,6 @@ const measureWithin = 10 * time.Second
 
 // disks measures every server that stores files.
 func (a *API) disks(ctx context.Context) []Disk {
-	ctx, cancel := context.WithTimeout(ctx, measureWithin)
-	defer cancel()
 	nodes := slices.DeleteFunc(slices.Clone(a.Machine.Nodes()), func(n state.Node) bool {
 		return n.Left != 0 || !n.HasRole(cluster.Gateway) && !n.HasRole(cluster.Backup)
 	})
@@ -54,6 +52,12 @@ func (a *API) disks(ctx context.Context) []Disk {
 	var wg sync.WaitGroup
 	for i := range nodes {
 		wg.Go(func() {
+			limit := measureWithin
+			if nodes[i].Standby.On { // It may be asleep.
+				limit = 2 * time.Second
+			}
+			ctx, cancel := context.WithTimeout(ctx, limit)
+			defer cancel()
 			var err error
 			if out[i], err = a.Measure(ctx, nodes[i].ID); err != nil {
 				out[i] = Disk{Error: err.Error()}

@@ -67,21 +67,23 @@ func (u *upgrader) versionOf(ctx context.Context, binary string) string {
 	return answer.Version
 }
 
-// installOtherPlatform updates the binary that the gateway serves to GPU machines with the other
-// kind of processor. A failure is only a note, because machines on different versions work together.
+// installOtherPlatform updates the binaries that the gateway serves to other kinds of computer. A
+// failure is only a note, because machines on different versions work together.
 func (u *upgrader) installOtherPlatform() {
 	arch := "amd64"
 	if runtime.GOARCH == arch {
 		arch = "arm64"
 	}
-	name := binaryName + "-linux-" + arch
-	from, to := filepath.Join(filepath.Dir(u.Binary), name), filepath.Join(filepath.Dir(u.unit.Binary), name)
-	err := checkPlatform(from, "linux/"+arch)
-	if err == nil {
-		_, err = systemd.CopyFile(from, to, 0o755)
-	}
-	if _, missing := os.Stat(to); err != nil && missing == nil {
-		u.notes = append(u.notes, fmt.Sprintf("%s was not updated, so new %s GPU machines will get the older version (%v)", to, arch, err))
+	for _, p := range []struct{ os, arch, users string }{{"linux", arch, arch + " GPU machines"}, {"darwin", "arm64", "Mac standbys"}} {
+		name := binaryName + "-" + p.os + "-" + p.arch
+		from, to := filepath.Join(filepath.Dir(u.Binary), name), filepath.Join(filepath.Dir(u.unit.Binary), name)
+		err := checkPlatform(from, p.os+"/"+p.arch)
+		if err == nil {
+			_, err = systemd.CopyFile(from, to, 0o755)
+		}
+		if _, missing := os.Stat(to); err != nil && missing == nil {
+			u.notes = append(u.notes, fmt.Sprintf("%s was not updated, so new %s will get the older version (%v)", to, p.users, err))
+		}
 	}
 }
 

@@ -42,7 +42,7 @@ func (d *Money) unattendedClass(t operations.Table, b bills) []status.Problem {
 // lastVisit returns the latest time at which a participant may have used any gateway.
 func (d *Money) lastVisit() (at int64) {
 	for _, h := range d.Reports.List() {
-		if n, known := d.Node(h.Member.ID); !known || !n.HasRole(cluster.Gateway) {
+		if n, known := d.Node(h.Member.ID); !known || !n.HasRole(cluster.Gateway) || h.StandingBy() {
 			continue
 		}
 		at = max(at, lastActivity(&h))

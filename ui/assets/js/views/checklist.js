@@ -16,6 +16,7 @@ import { addMachine } from "../verbs/machines.js";
 import { planDay } from "../verbs/plan.js";
 import { afterPrerequisites, prerequisites, setUpBackups, setUpRenting } from "../verbs/prerequisites.js";
 import { settings } from "../verbs/settings.js";
+import { addStandby } from "../verbs/standby.js";
 import { browseCatalogue, offerOfficial } from "../verbs/template-catalogue.js";
 import { addTemplateFiles } from "../verbs/templates.js";
 import { tryOnGPU } from "../verbs/try-gpu.js";
@@ -106,6 +107,9 @@ function controls() {
       ),
       optional: true,
     },
+    standby: view.standbys.length
+      ? step("View standby", () => revealCard("machines", "Standby"), view.standbys.map((s) => `${s.name}: ${s.summary}`).join(" "))
+      : step("Add a standby", addStandby, "Optional. Run one command on your Mac or a Linux computer."),
   };
 }
 
@@ -205,7 +209,7 @@ export function draw() {
     s === all.find((other) => other.reason?.code === s.reason.code && other.reason.subject?.name === s.reason.subject?.name);
   for (const { key, fold, state, list } of stages) {
     const own = all.filter((s) => s.stage === key),
-      done = own.every((s) => s.done);
+      done = own.every((s) => s.done || s.key === "standby");
     fold.hidden = !own.length;
     // Only a change opens or collapses a stage, so the instructor can do either herself.
     if (done !== fold.hasAttribute("data-done")) fold.open = !fold.toggleAttribute("data-done", done);

@@ -25,6 +25,7 @@ import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
 import { handBack, showTakeover, takeOver } from "../verbs/takeover.js";
+import { addStandby } from "../verbs/standby.js";
 import { rehearse } from "../verbs/try-gpu.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
@@ -70,6 +71,7 @@ const readers = {
 /** @type {Record<string, Action>} A finding stays until the next check, so a second press must not undo the first. */
 const actions = {
   ...readers,
+  "add-standby": () => addStandby(),
   "add-machine": () => addMachine(),
   "add-model-link": ({ model }) => byLink({ ...modelOf(model), needs_link: true }),
   "add-pack": () => addPack(),

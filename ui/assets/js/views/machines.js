@@ -15,6 +15,7 @@ import { count, span } from "../words.js";
 import { fixButtons } from "./fixes.js";
 import { drawMachines, machineList } from "./machine-list.js";
 import { drawRenting, rentingCard } from "./renting.js";
+import { drawStandbys, standbyCard } from "./standby.js";
 
 export const title = "Machines";
 
@@ -43,6 +44,7 @@ export function mount(main) {
     lists.facts, problems,
     section("All machines", [noGpus, machineList], diagnosticsButton(), add),
     rentingCard,
+    standbyCard,
     paidServices));
   draw();
   followPlan(rentingCard, draw);
@@ -57,6 +59,7 @@ export function draw() {
   fill("problems", wrong, "key", problem, "");
   problems.hidden = !wrong.length;
   drawMachines();
+  drawStandbys();
   noGpus.hidden = view.workers.length > 0 || view.machines.some((m) => m.rental?.active);
   paidNote.textContent = describePaid();
   paidServices.hidden = !view.paid_workers.length && !view.paid_on_gpus?.jobs;
