@@ -221,16 +221,15 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if cfg.Has(cluster.GPU) {
 		gpus.Serve(a.node.Server, a.roles.fleet.Load)
 	}
+	replacing, err := loadReplacement(&a.cfg, a.node)
+	if err != nil {
+		return nil, fmt.Errorf("could not read the restored backup: %w", err)
+	}
 	if err := a.node.Start(a.stack, a.people(board)); err != nil {
 		return nil, err
 	}
 	a.logStarted.Store(a.node.Core != nil)
 	a.stack.Run("connections", a.connections.Run)
-
-	// What a restore left, before anybody can queue into an empty workshop.
-	if err := backups.FinishRestore(ctx, &a.cfg, workshopOf(a.node.Core)); err != nil {
-		return nil, err
-	}
 
 	// The roles, gateway before gpu: who is asked before who asks.
 	if err := a.startRoles(); err != nil {
@@ -242,6 +241,12 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	if err := a.startBackups(source); err != nil {
 		return nil, err
+	}
+	if replacing != nil {
+		if cfg.Keeps() {
+			replacing.backups = a.backupManager
+		}
+		a.stack.Run("restore", replacing.run)
 	}
 	if err := serverless.StartReporting(&a.cfg, a.stack, func() bool { f := a.roles.fleet.Load(); return f != nil && f.HasJob() }, a.operator.Wanted, a.operator.Woke); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 )
 
-// A server that is restored from a backup keeps its identity, but its workshop gets a new ID.
+// A server that an earlier release restores keeps its identity, but its workshop gets a new ID.
 func TestGPUMachineFollowsOnlyItsOwnServerToANewWorkshop(t *testing.T) {
 	form := func(c *config.Config) { c.Form = true } // instead of waiting for the dead server
 	inVirtualTime(t, func(s *shop) {

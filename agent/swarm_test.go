@@ -489,7 +489,7 @@ const (
 // peerLaw is what every verb must be. A verb that stands not in it fails the
 // test: who adds one says here whose it is.
 var peerLaw = map[peer.Verb]whose{
-	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "leaving": coreNodes,
+	"join": coreNodes, "image": coreNodes, "export": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "leaving": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes, "connection-keys": coreNodes,
 	"offload-describe": coreNodes, "offload-file": coreNodes, "offload-store-id": coreNodes, "renders": coreNodes, "renders/stop": coreNodes,
 	"hand-back": coreNodes,

@@ -129,11 +129,18 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 			return reports.Report{Member: n.Self, Door: address, Health: life.Report{Ready: true}}
 		}
 	}
+	replacing, err := loadReplacement(&n.cfg, n.Node)
+	if err != nil {
+		s.t.Fatal(err)
+	}
 	if err := n.Node.Start(n.stack, site.NotFound()); err != nil {
 		s.t.Fatal(err)
 	}
 	if n.Core != nil {
 		n.stack.Run("operator", n.operator.Run)
+	}
+	if replacing != nil {
+		n.stack.Run("restore", replacing.run)
 	}
 	s.nodes[name] = n
 	return n

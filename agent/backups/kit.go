@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,6 +55,17 @@ func (m *Manager) recordKit(ctx context.Context, b *Backups, lock string) error 
 		"lock": lock, "spec": b.cfg.BackupTo[0].Spec, "server": string(m.host.ID),
 		"made": strconv.FormatInt(time.Now().UnixMilli(), 10), "secret": secret, "disclosed": disclosed,
 	})
+}
+
+// InheritKit makes this server the one that writes the backups, if that was the server it replaces.
+func (m *Manager) InheritKit(ctx context.Context, lost cluster.NodeID) error {
+	values, readable := m.connections.Values(state.RecoveryKitRow)
+	if !readable || values["server"] != string(lost) {
+		return nil
+	}
+	values = maps.Clone(values)
+	values["server"] = string(m.host.ID)
+	return m.connections.Store(ctx, state.RecoveryKitRow, values)
 }
 
 // needsSecret reports whether the stored secret has been in a kit already. Another kit then

@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,10 +17,8 @@ import (
 	"github.com/ahelme/comfyume/agent/config/envfile"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
-	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -37,7 +33,8 @@ type bringing struct {
 	Backup   string `json:"backup"`
 	Workshop string `json:"workshop"`
 	Place    string `json:"place"`
-	Entered  bool   `json:"entered"` // the table is in place; the backups go on when the place knows the workshop's new id
+	Node     string `json:"node,omitempty"` // the lost server
+	Entered  bool   `json:"entered"`        // the table is in place; the backups go on when the place knows the workshop's new id
 }
 
 // Prepared says what PrepareRestore did.
@@ -49,74 +46,33 @@ type Prepared struct {
 	Jobs   int       `json:"jobs"`
 	Env    string    `json:"settings,omitempty"` // file with the settings that the machine had
 
-	Offloaded   int  `json:"offloaded,omitempty"`   // files that stay in the backup bucket
-	Certificate bool `json:"certificate,omitempty"` // the settings use a copy of the TLS certificate, which nothing renews
+	Offloaded   int  `json:"offloaded,omitempty"`    // files that stay in the backup bucket
+	Certificate bool `json:"certificate,omitempty"`  // the settings use a copy of the TLS certificate, which nothing renews
+	NewIdentity bool `json:"new_identity,omitempty"` // it joins the tailnet as a new machine
 
 	Warning string `json:"warning,omitempty"` // about missing files, and archived courses that were left out
 }
 
 // PrepareRestore makes an empty state folder that of the machine that made a backup
 // (name "" = the newest of all places), before its first start:
-// its place in the network, its passwords, the table. All of it is read and checked
+// its keys, its passwords, the table. All of it is read and checked
 // before anything is written.
 func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, name string) (Prepared, error) {
 	if err := emptyFolder(cfg.StateDir); err != nil {
 		return Prepared{}, err
 	}
-	v, m, err := findBackup(ctx, cfg, name)
+	b, err := OpenServerBackup(ctx, cfg, key, name)
 	if err != nil {
 		return Prepared{}, err
 	}
-	own, err := v.OpenSecrets(ctx, m, key)
-	if err != nil {
-		return Prepared{}, err
+	if saved, err := b.Settings(); err == nil && saved["COMFYUME_TS_CLIENT_SECRET"] != "" { // It can join without anyone's help.
+		b.DropTailnetIdentity()
 	}
-	table, offloaded, warning, err := openForRestore(ctx, cfg, v, m, key, nil)
-	if err != nil {
-		return Prepared{}, err
-	}
-	image, err := consensus.ReadImage(bytes.NewReader(table))
-	if err != nil {
-		return Prepared{}, err
-	}
-	if image.Level > state.Level {
-		return Prepared{}, folder.NewerFormat("backup "+m.Name, uint64(image.Level), state.Level)
-	}
-	if err := folder.Open(cfg.StateDir); err != nil {
-		return Prepared{}, err
-	}
-	out := Prepared{Backup: m.Name, Made: m.Made, Node: m.Node, Jobs: m.Jobs, Offloaded: offloaded, Certificate: own[ownCert] != nil, Warning: warning}
-	own[lockFile] = []byte(key.Lock() + "\n")
-	for _, name := range slices.Sorted(maps.Keys(own)) {
-		rel, ok := ownTarget(name)
-		if !ok {
-			return out, cluster.Errorf(cluster.Invalid, "backup %s contains an unexpected file, %q; the restore was stopped", m.Name, name)
-		}
-		to := filepath.Join(cfg.StateDir, rel)
-		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-			return out, fmt.Errorf("could not restore %s: %w", name, err)
-		}
-		data := own[name]
-		if name == ownSettings {
-			data, out.Env = restoredSettings(data, own, cfg.StateDir), to
-			if offloaded > 0 && bytes.Contains(data, []byte("COMFYUME_BACKUP_TO=")) { // Otherwise, the target is in the workshop data.
-				data = withTargets(data, cfg, v.Target())
-			}
-		}
-		if err := folder.Write(to, data); err != nil {
-			return out, err
-		}
-		out.Files++
-	}
-	note, err := json.Marshal(bringing{Backup: m.Name, Workshop: m.Workshop, Place: v.Place()})
-	if err != nil {
-		return out, err
-	}
-	if err := folder.Write(filepath.Join(cfg.StateDir, bringTable), table); err != nil {
-		return out, err
-	}
-	return out, folder.Write(filepath.Join(cfg.StateDir, bringNote), note)
+	err = b.Write()
+	return b.Prepared, err
 }
+
+var errCorruptNote = cluster.Errorf(cluster.Invalid, "%s in the state folder is corrupt; empty the folder and restore again", bringNote)
 
 // RestorePending reports whether a state folder holds a restored backup that no agent has opened yet.
 func RestorePending(stateDir string) bool {
@@ -195,25 +151,23 @@ func restoredSettings(lines []byte, own map[string][]byte, dir string) []byte {
 	return fmt.Appendf(nil, "%sCOMFYUME_STATE_DIR=%s\n", &out, envfile.Quoted(dir))
 }
 
-// FinishRestore puts the table in place that a restore left for the first start. It
-// waits until this node knows whether others hold the workshop: then theirs counts. w is nil on a
+// FinishRestore waits for a leader, and records that the restore is complete. If this server has formed
+// an empty workshop instead, as earlier releases did, it loads the backup into that. w is nil on a
 // node that holds no table.
 func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
-	log := logger(cfg).With("component", "agent")
 	note, err := readOwn(cfg.StateDir, bringNote)
 	if err != nil || note == "" {
 		return err
 	}
 	var what bringing
 	if err := json.Unmarshal([]byte(note), &what); err != nil {
-		return cluster.Errorf(cluster.Invalid, "%s in the state folder is corrupt; empty the folder and restore again", bringNote)
+		return errCorruptNote
 	}
 	path := filepath.Join(cfg.StateDir, bringTable)
 	if w == nil || what.Entered {
 		_ = os.Remove(path) // of a start that ended between the two
 		return nil
 	}
-	log.Info("restoring from backup", "backup", what.Backup)
 	for w.Log.Lineage().Cluster == "" || !w.Log.Leads() && w.Log.Leader() == "" {
 		select {
 		case <-ctx.Done():
@@ -221,10 +175,10 @@ func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	if string(w.Log.Lineage().Cluster) == what.Workshop || !w.Log.Leads() {
-		log.Warn("other servers already have the workshop data; using their copy instead of the backup", "backup", what.Backup)
-	} else if err := putBack(ctx, w, path); err != nil {
-		return fmt.Errorf("could not restore backup %s: %w", what.Backup, err)
+	if string(w.Log.Lineage().Cluster) != what.Workshop && w.Log.Leads() {
+		if err := putBack(ctx, w, cfg.StateDir); err != nil {
+			return fmt.Errorf("could not restore backup %s: %w", what.Backup, err)
+		}
 	}
 	what.Entered = true
 	raw, err := json.Marshal(what)
@@ -234,7 +188,7 @@ func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
 	return errors.Join(folder.Write(filepath.Join(cfg.StateDir, bringNote), raw), os.Remove(path))
 }
 
-func putBack(ctx context.Context, w *Workshop, path string) error {
+func putBack(ctx context.Context, w *Workshop, stateDir string) error {
 	// A log takes no image before its first entries are applied: one of our own that
 	// went through says that they are.
 	for {
@@ -248,16 +202,7 @@ func putBack(ctx context.Context, w *Workshop, path string) error {
 		case <-time.After(life.Retry):
 		}
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	im, err := consensus.ReadImage(f)
-	if err != nil {
-		return err
-	}
-	body, err := ReadSnapshot(f, im)
+	im, body, _, err := ReadPending(stateDir)
 	if err != nil {
 		return err
 	}
@@ -271,8 +216,8 @@ func (b *Backups) unfinishedRestore() (what bringing, ok bool) {
 	return what, ok
 }
 
-// workshopIDs returns the IDs that a target may know this workshop by. A restored workshop has a new
-// one, which the target only learns once it can be written to.
+// workshopIDs returns the IDs that a target may know this workshop by. An earlier release restored it under a
+// new one, which the target only learns once it can be written to.
 func (b *Backups) workshopIDs() []string {
 	ids := []string{string(b.core.Log.Lineage().Cluster)}
 	if what, ok := b.unfinishedRestore(); ok {

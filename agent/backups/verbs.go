@@ -217,7 +217,8 @@ func recoveryKit(cfg *config.Config, key backup.Key, node string) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "# ComfyuME recovery kit, created on %s at %s.\n", node, time.Now().UTC().Format(time.RFC3339))
 	s.WriteString("# Do not store this file on a workshop machine. Anyone who has it can read all the backups.\n")
-	s.WriteString("# To restore on a new machine: comfyume-agent backup restore --env-file=THIS-FILE\n")
+	s.WriteString("# To replace a lost server, add --restore=THIS-FILE when you run install.sh on the new one.\n")
+	s.WriteString("# To restore without the installer: comfyume-agent backup restore --env-file=THIS-FILE\n")
 	if cfg.KeepKeys.ID == "" && slices.ContainsFunc(cfg.BackupTo, backup.Target.Bucket) {
 		s.WriteString("# Before restoring, add lines for the bucket's R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY.\n")
 	}

@@ -133,7 +133,11 @@ func restoredMessage(out backups.Prepared, asService bool) string {
 	if out.Certificate {
 		lines = append(lines, cure.RenewRestored.Say())
 	}
-	return strings.Join(append(lines, "If you recover the old machine, empty its state folder before starting its agent."), "\n")
+	lines = append(lines, "If another server has newer data, the agent uses that instead. It waits for any that are offline; "+cure.SeeStatus.Say()+".")
+	if !out.NewIdentity {
+		lines = append(lines, "If you recover the old machine, move the tailnet folder out of its state folder before starting its agent.")
+	}
+	return strings.Join(lines, "\n")
 }
 
 func (r *backupRestore) plain(ctx context.Context, t *terminal, v *config.Values) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +32,9 @@ type Greeting struct {
 	Lineage cluster.Lineage `cbor:"3,keyasint"`
 	Leader  cluster.NodeID  `cbor:"4,keyasint"`
 	CanForm bool            `cbor:"5,keyasint"` // it could hold the first vote
+
+	LastIndex uint64 `cbor:"10,keyasint,omitempty"` // of its log; 0 if that is empty
+	Proof     []byte `cbor:"11,keyasint,omitempty"` // of its signing key; earlier releases send neither field
 }
 
 // Forming finds the history that others hold, or begins one: join first, form
@@ -46,6 +50,9 @@ type Forming struct {
 	Raft   *consensus.Log
 	Client *peer.Client
 	Peers  func(ctx context.Context) ([]netapi.Peer, error)
+
+	Proof   []byte   // see Greeting
+	Restore *Restore // set before Run on a server that replaces a lost one
 
 	mu       sync.Mutex
 	began    bool // this node is forming
@@ -66,10 +73,13 @@ const (
 
 // Run returns when this node is part of a history.
 func (f *Forming) Run(ctx context.Context) error {
+	f.mu.Lock()
+	f.began = f.Restore != nil && f.CanRun // No other server may create an empty workshop meanwhile.
+	f.mu.Unlock()
 	for f.Raft.Lineage().Cluster == "" {
 		if err := f.look(ctx); err != nil && ctx.Err() == nil {
 			f.Log.Debug("looking for the workshop", "err", err)
-			f.wait(fmt.Sprintf("cannot list the machines on the network: %v", err))
+			f.wait(err.Error())
 		}
 		select {
 		case <-ctx.Done():
@@ -77,6 +87,7 @@ func (f *Forming) Run(ctx context.Context) error {
 		case <-time.After(LookAround + rand.N(LookAround/2)):
 		}
 	}
+	f.Restore = nil
 	f.wait("")
 	return nil
 }
@@ -156,7 +167,10 @@ func (f *Forming) greetAll(ctx context.Context) (met, error) {
 func (f *Forming) look(ctx context.Context) error {
 	m, err := f.greetAll(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot list the machines on the network: %w", err)
+	}
+	if f.Restore != nil && f.CanRun {
+		return f.restore(ctx, m)
 	}
 	lines := map[cluster.WorkshopID][]Greeting{}
 	for _, g := range m.greetings {
@@ -273,7 +287,11 @@ func (f *Forming) Serve(s *peer.Server) {
 	peer.HandleAnyLine(s, VerbHello, peer.Workers, func(context.Context, peer.Who, struct{}) (Greeting, error) {
 		return Greeting{
 			Node: f.Self.ID, Name: f.Self.Name, Lineage: f.Raft.Lineage(), Leader: f.Raft.Leader(), CanForm: f.CanRun,
+			LastIndex: f.Raft.Status().Last, Proof: f.Proof,
 		}, nil
+	})
+	peer.HandleStreamAnyLine(s, verbExport, peer.CoreOnly, func(w http.ResponseWriter, r *http.Request, _ peer.Who) error {
+		return f.Raft.Export(r.Context(), w)
 	})
 	peer.HandleAnyLine(s, verbForm, peer.CoreOnly, func(_ context.Context, who peer.Who, _ struct{}) (struct{}, error) {
 		f.mu.Lock()

@@ -58,6 +58,8 @@ type Core struct {
 	readable       atomic.Pointer[Bucket] // where they are read from
 	inputs         *offload.Gate
 
+	replacements sync.Map // the IDs that watchReplacements has verified
+
 	catchUp struct { // see catchUpWithLease
 		sync.Mutex
 		last time.Time
@@ -116,7 +118,7 @@ func (c *Core) wire(s *Node) {
 	c.Membership.Refetch = c.Membership.FetchImage
 	c.Forming = &membership.Forming{
 		Self: s.Network.Self(), CanRun: s.cfg.Has(cluster.Queue) && s.cfg.Vote != consensus.VoteNever, Force: s.cfg.Form || s.Alone,
-		Log: s.log, Raft: c.Raft, Client: s.Client, Peers: s.Reach.Peers,
+		Log: s.log, Raft: c.Raft, Client: s.Client, Peers: s.Reach.Peers, Proof: ed25519.Sign(s.Key, serverClaim(s.Self.ID)),
 	}
 }
 
@@ -176,6 +178,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 		return nil
 	}
 	stack.Run("standby record", s.recordStandby)
+	stack.Run("replacements", s.watchReplacements)
 	c.receiver = &peer.Receiver{Replica: c.Machine, Event: s.showRemote, Report: s.Reports.Take, Logger: s.log}
 	ln, err := s.listen(cluster.PortLink, "links")
 	if err != nil {

@@ -117,7 +117,7 @@ func (g *GPUOnly) lost() bool {
 
 // learn takes up the history that the core nodes have: the latest of this workshop
 // that somebody leads, be it an earlier one than this node was told of. If no server has
-// this workshop, it follows one of its servers that leads another: a restore gives it a new ID.
+// this workshop, it follows one of its servers that leads another: an earlier release's restore gave it a new ID.
 func (g *GPUOnly) learn(ctx context.Context, cores []cluster.NodeID) error {
 	var best, restored membership.Greeting
 	ours := g.lineage().Cluster

@@ -37,5 +37,6 @@ func (s *Node) member(id cluster.NodeID) bool {
 		return row.Core() && row.Left == 0 && !s.Duplicates.Disputed(id, time.Now())
 	}
 	applied, _ := s.Core.Machine.Applied()
-	return applied == 0
+	_, replacement := s.Core.replacements.Load(id)
+	return applied == 0 || replacement
 }

@@ -71,6 +71,7 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Con
 	return &capacity.Controller{
 		World:     w,
 		WakeLimit: wakeLimit,
+		Workshop:  n,
 		Workloads: &o.workloads,
 		Verda:     &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)},
 		Release:   func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },

@@ -67,6 +67,8 @@ type Controller struct {
 	WakeLimit int
 
 	Verda *verda.Client
+	// Workshop is recorded on each instance, so that a restored server recognises it.
+	Workshop Workshop
 	// Workloads ranks the GPU types. Without it, they are ranked for a class without templates.
 	Workloads WorkloadSource
 	// Invite returns a startup script that joins the workshop. It fails if no machine could join.

@@ -124,6 +124,9 @@ func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) 
 	if in.GPUs == 0 || c.hostsServer(in.Hostname) {
 		return "", invalid("%s can't be adopted because it has no GPU or is one of the workshop's servers.", in.Hostname)
 	}
+	if c.isUnrecorded(renting, in) {
+		return c.manageAgain(ctx, o.Until)
+	}
 	if err := checkRoom(renting); err != nil {
 		return "", err
 	}

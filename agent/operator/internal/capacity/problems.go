@@ -109,10 +109,17 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 		if ours {
 			continue
 		}
+		if c.isUnrecorded(o.table.Renting, in) {
+			out = append(out, condition.InstanceRecognised.New(condition.Args{
+				Name: in.Hostname, Label: in.Hostname,
+				Detail: fmt.Sprintf("this workshop rented %s after its restored data was saved. The machine is being billed, and won't be deleted until you choose Manage again on the dashboard", in.Hostname),
+			}))
+			continue
+		}
 		if in.Tags[tagKey] != "" {
 			out = append(out, condition.InstanceUnrecorded.New(condition.Args{
 				Name: strings.ToLower(in.Hostname), Label: in.Hostname,
-				Detail: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It either belongs to another workshop or is newer than the backup you restored", in.Hostname),
+				Detail: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It either belongs to another workshop or was rented by an earlier release after the backup you restored", in.Hostname),
 			}))
 			continue
 		}

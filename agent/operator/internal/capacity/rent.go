@@ -172,7 +172,7 @@ func (c *Controller) prepare(ctx context.Context, table operations.Table, r requ
 
 // baseOrder returns the parts of an order that don't depend on the type.
 func (c *Controller) baseOrder(ctx context.Context, s operations.RentingSettings, name string) (verda.Order, Invitation, error) {
-	order := verda.Order{Hostname: name, DiskGB: int(c.diskGB(s)), Description: "ComfyuME GPU machine", Tags: map[string]string{tagKey: name}}
+	order := verda.Order{Hostname: name, DiskGB: int(c.diskGB(s)), Description: "ComfyuME GPU machine", Tags: c.tags(name)}
 	in := Invitation{Hostname: name, Flags: parseFlags(s.Flags)}
 	if s.Volume != "" {
 		share, err := c.Verda.Volume(ctx, s.Volume)

@@ -98,22 +98,45 @@ func TestMachineThatRejoinsUnderANumberedNameFinishesItsJob(t *testing.T) {
 	})
 }
 
-func TestRentedMachineWithoutARecordIsReportedAndLeftAlone(t *testing.T) {
-	inWorkshop(t, func(w *workshop) {
-		w.neverJoins = func() bool { return true }
-		w.turnOn(operations.RentingSettings{})
-		var backup bytes.Buffer
-		if err := w.tables.Snapshot()(&backup); err != nil {
-			w.t.Fatal(err)
-		}
-		w.order(status.Order{Verb: "renting/rent"})
-		if err := w.tables.Restore(&backup); err != nil {
-			w.t.Fatal(err)
-		}
-		w.until("08:30")
-		w.wantMachines(1, 1)
-		w.wantProblem("billed", "has no record of it")
-	})
+type workshopID cluster.WorkshopID
+
+func (id workshopID) Lineage() cluster.Lineage {
+	return cluster.Lineage{Cluster: cluster.WorkshopID(id)}
+}
+
+func TestMachinesRentedAfterTheBackup(t *testing.T) {
+	for name, orderedBy := range map[string]capacity.Workshop{"this workshop": workshopID("ours"), "another workshop": workshopID("theirs"), "an earlier release": nil} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.neverJoins = func() bool { return true }
+				w.turnOn(operations.RentingSettings{MaxMachines: 2})
+				var backup bytes.Buffer
+				if err := w.tables.Snapshot()(&backup); err != nil {
+					w.t.Fatal(err)
+				}
+				w.leader.controller.Workshop = orderedBy
+				w.order(status.Order{Verb: "renting/rent"})
+				w.order(status.Order{Verb: "renting/rent"})
+				manage := status.Order{Verb: "renting/adopt", Name: w.tables.Operations().Renting.Newest()}
+				if err := w.tables.Restore(&backup); err != nil {
+					w.t.Fatal(err)
+				}
+				w.leader.controller.Workshop = workshopID("ours")
+				w.order(status.Order{Verb: "renting/off"})
+				w.until("08:30")
+				w.wantMachines(2, 2)
+				if name != "this workshop" {
+					w.wantProblem("billed", "has no record of it")
+					return
+				}
+				w.wantProblem("billed", "Manage again")
+				w.wantWords(w.order(manage), "will be deleted")
+				w.wantWords(w.order(manage), "already belongs")
+				w.until("08:40")
+				w.wantNothingLeft()
+			})
+		})
+	}
 }
 
 func TestInterruptedOrdersRentOnce(t *testing.T) {

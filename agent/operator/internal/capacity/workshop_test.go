@@ -185,7 +185,7 @@ func (w *workshop) newLeader() *leader {
 	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines, WakeDeployment: w.wakeDeployment}
 	view.FullDisks = func() string { return w.fullDisk }
 	l.controller = &capacity.Controller{
-		World: view, Runnable: w.runnable, Forecast: w.forecast, WakeLimit: w.wakeLimit,
+		World: view, Workshop: workshopID("ours"), Runnable: w.runnable, Forecast: w.forecast, WakeLimit: w.wakeLimit,
 		Verda: &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: l}},
 		Invite: func(_ context.Context, in capacity.Invitation) (string, error) {
 			return fmt.Sprintf("#!/bin/bash\njoin --hostname=%s --nfs=%s\n", in.Hostname, in.NFS), nil

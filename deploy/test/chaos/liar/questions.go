@@ -45,7 +45,7 @@ func rows() map[string]row {
 		return out
 	}
 	return map[string]row{
-		"hello": nothing, "view": nothing, "pictures": nothing, "leave": nothing, "stops": nothing, "form": nothing, "image": nothing, "options/frontend": nothing, "options/folder": func(*Liar) map[string]any { return map[string]any{"a secret one": "/etc"} }, "packs/allow": func(*Liar) map[string]any { return map[string]any{"its own": map[int]any{1: "spy", 2: "", 3: "admin"}} }, "blob": nothing, // blob's are in blobs
+		"hello": nothing, "view": nothing, "pictures": nothing, "leave": nothing, "stops": nothing, "form": nothing, "image": nothing, "export": nothing, "options/frontend": nothing, "options/folder": func(*Liar) map[string]any { return map[string]any{"a secret one": "/etc"} }, "packs/allow": func(*Liar) map[string]any { return map[string]any{"its own": map[int]any{1: "spy", 2: "", 3: "admin"}} }, "blob": nothing, // blob's are in blobs
 		"twin": func(*Liar) map[string]any {
 			return map[string]any{"many proofs": map[int]any{1: strings.Repeat("m", 5000), 2: -1, 3: map[string][]byte{text: make([]byte, 1000)}}}
 		},

@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/backups"
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/membership"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/state"
+)
+
+// replacement is the first start after a backup was restored into the state folder.
+type replacement struct {
+	cfg     *config.Config
+	node    *node.Node
+	backups *backups.Manager // nil on a server that stores no files
+	lost    cluster.NodeID   // the server that this one replaces, if that had another identity
+}
+
+// loadReplacement gives a restored backup to a node that hasn't started yet. It returns nil if there is none.
+func loadReplacement(cfg *config.Config, n *node.Node) (*replacement, error) {
+	if n.Core == nil || !backups.RestorePending(cfg.StateDir) {
+		return nil, nil
+	}
+	im, body, name, err := backups.ReadPending(cfg.StateDir)
+	if err != nil {
+		return nil, err
+	}
+	tables := state.New(cfg.Logger)
+	if err := tables.Restore(bytes.NewReader(body)); err != nil {
+		return nil, err
+	}
+	r := &replacement{cfg: cfg, node: n}
+	restore := &membership.Restore{StateDir: cfg.StateDir, Image: im, Body: body, Zone: tables.TimeZone()}
+	var joined int64
+	for _, row := range tables.Nodes() {
+		predecessor := row.Name == name && row.ID != n.Self.ID && ed25519.PublicKey(row.Key).Equal(n.Key.Public())
+		if predecessor && row.Joined >= joined {
+			r.lost, joined = row.ID, row.Joined
+		}
+		if predecessor || row.Left > 0 {
+			restore.Gone = append(restore.Gone, row.ID)
+		}
+	}
+	n.Core.Forming.Restore = restore
+	return r, nil
+}
+
+// run completes the restore once the workshop has a leader. Commands work in the meantime.
+func (r *replacement) run(ctx context.Context) error {
+	for r.retireLost(ctx) != nil {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(membership.LookAround):
+		}
+	}
+	if err := backups.FinishRestore(ctx, r.cfg, workshopOf(r.node.Core)); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// retireLost takes over the lost server's backups and removes it, unless it turns out to be running.
+func (r *replacement) retireLost(ctx context.Context) error {
+	core := r.node.Core
+	if r.lost == "" {
+		return nil
+	}
+	if _, joined := core.Machine.Node(r.node.Self.ID); !joined {
+		return cluster.Errorf(cluster.NoLeader, "this server has not joined the workshop yet")
+	}
+	if _, err := r.node.Greet(ctx, r.lost); err == nil {
+		return nil
+	}
+	if r.backups != nil {
+		if err := r.backups.InheritKit(ctx, r.lost); err != nil {
+			return err
+		}
+	}
+	if row, listed := core.Machine.Node(r.lost); !listed || row.Left > 0 {
+		return nil
+	}
+	return cluster.Commit(ctx, core.Propose, &state.LeaveNode{ID: r.lost})
+}
