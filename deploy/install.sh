@@ -9,8 +9,9 @@ work=$cache/work
 
 usage() {
 	cat <<'END'
-Usage: install.sh [FLAG...]   Install, repair or upgrade. Takes the flags of comfyume-agent install.
-       install.sh binaries    Only put the binaries in /usr/local/bin, e.g. to restore a backup.
+Usage: install.sh [FLAG...]       Install, repair or upgrade. Takes the flags of comfyume-agent install.
+       install.sh --restore=KIT   Replace a lost server, using its recovery kit.
+       install.sh binaries        Only put the binaries in /usr/local/bin.
 
 In a copy of the source, this script builds it. In a release folder, it uses that folder's binaries.
 Anywhere else, it downloads the release at RELEASE_URL. A published script defaults to the latest.
@@ -139,7 +140,7 @@ main() {
 	arch=$(dpkg --print-architecture)
 	[ "$arch" = amd64 ] || [ "$arch" = arm64 ] || fail "ComfyuME needs a 64-bit x86 or ARM server, not $arch."
 	if [ "${1:-}" = binaries ] && [ -e /etc/systemd/system/comfyume.service ]; then
-		fail "ComfyuME is already installed. To upgrade it, run this script without arguments."
+		fail "ComfyuME is already installed. To upgrade it, run this script without arguments. To replace a lost server, use --restore=KIT."
 	fi
 	here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 

@@ -28,7 +28,7 @@ func (c *installCommand) runGuided(ctx context.Context, t *terminal, g *grammar,
 		return &other
 	}
 	guide := &installer.Guide{
-		Installer: in, V1: c.ImportV1, ApplyV1: c.ApplyV1, LookupHost: net.DefaultResolver.LookupHost, Addresses: net.InterfaceAddrs,
+		Installer: in, V1: c.ImportV1, Kit: c.Restore, SkipOffline: c.SkipOffline, ApplyV1: c.ApplyV1, LookupHost: net.DefaultResolver.LookupHost, Addresses: net.InterfaceAddrs,
 		Upgrade: func(ctx context.Context) error {
 			return (&upgradeCommand{Wait: 10 * time.Minute, Settle: 15 * time.Second}).Run(ctx, writingTo(t.err))
 		},

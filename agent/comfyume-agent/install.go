@@ -33,6 +33,8 @@ type installCommand struct {
 	Guided       bool   `help:"Ask for a new server's settings and check each answer, or upgrade and repair the installed service (Linux only). install.sh uses this."`
 	BehindProxy  bool   `help:"Run behind this server's reverse proxy, such as nginx, on a free loopback port, and print the steps to connect it (Linux only)."`
 	ImportV1     string `name:"import-v1" placeholder:"DIR" help:"With --guided, import the accounts and files of the v1 installation in this folder."`
+	Restore      string `placeholder:"KIT" help:"Replace a lost server, using its recovery kit. Another workshop's data on this server is set aside. Implies --guided."`
+	SkipOffline  bool   `help:"With --restore, continue without offline servers that may have newer data than the backup."`
 	ApplyV1      bool   `name:"apply-v1-settings" help:"With --import-v1, also apply its templates, queue settings and connections, without asking."`
 }
 
@@ -51,9 +53,14 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	}
 	var result installer.Result
 	fix := cure.FixService
+	c.Guided = c.Guided || c.Restore != ""
 	switch isRoot := os.Geteuid() == 0; {
 	case c.ApplyV1 && c.ImportV1 == "":
 		return &exit{exitUsage, "--apply-v1-settings requires --import-v1"}
+	case c.Restore != "" && c.ImportV1 != "":
+		return &exit{exitUsage, "choose either --restore or --import-v1"}
+	case c.SkipOffline && !c.Guided:
+		return &exit{exitUsage, "--skip-offline requires --restore"}
 	case c.ImportV1 != "" && !c.Guided:
 		return &exit{exitUsage, "--import-v1 requires --guided"}
 	case runtime.GOOS == "darwin" && c.Guided:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -105,7 +106,7 @@ func existingParent(path string) string {
 }
 
 // checkFolders finds the writable folders of the unit that must be created or given to its user. A
-// folder that has content never changes its owner.
+// folder that has content only changes its owner in a restore.
 func (in *Installer) checkFolders(ctx context.Context, p *plan) (problems []error) {
 	for _, d := range systemd.Directives(p.unit) {
 		if d.Key != "ReadWritePaths" {
@@ -122,7 +123,8 @@ func (in *Installer) checkFolders(ctx context.Context, p *plan) (problems []erro
 			case !in.mayAccess(ctx, p.tester, "-x", existingParent(filepath.Dir(dir))):
 				problems = append(problems, refuse("the user %s can't access %s, so it can't use %s. Choose another folder", p.user, existingParent(filepath.Dir(dir)), dir))
 			case err == nil && in.mayAccess(ctx, p.tester, "-w", dir):
-			case len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "lost+found":
+			case len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "lost+found",
+				slices.ContainsFunc(in.restoredFolders, func(own string) bool { return strings.HasPrefix(own+"/", dir+"/") }):
 				p.ownFolders = append(p.ownFolders, dir)
 			default:
 				command := cure.OwnFolder.Say(p.user, dir)

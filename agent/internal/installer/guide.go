@@ -27,6 +27,12 @@ type Guide struct {
 	Import func(ctx context.Context, stateDir string, sources importv1.Sources, report io.Writer) error
 	// V1 is the folder of a v1 installation to import.
 	V1 string
+	// Kit is the recovery kit of a lost server to replace.
+	Kit string
+	// SkipOffline restores without waiting for servers that may have newer data.
+	SkipOffline bool
+
+	importing bool // the user chose to import, and must be asked for the folder
 	// ApplyV1 applies its templates, settings and connections without asking.
 	ApplyV1 bool
 
@@ -42,12 +48,49 @@ func (g *Guide) Run(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	unit, err := g.System.Installed()
-	if errors.Is(err, systemd.ErrNotInstalled) {
-		return g.installNew(ctx, given)
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, systemd.ErrNotInstalled) {
 		return Result{}, err
 	}
+	flags := map[string]string{}
+	maps.Copy(flags, g.Flags)
+	g.Flags = flags
+	stateDir := g.System.Path(linuxStateDir)
+	if given.Given("state-dir") {
+		stateDir = config.Absolute(given.Text("state-dir"))
+	} else if unit != nil {
+		stateDir = unit.StateDir()
+	}
+	replacing := g.Kit != "" || g.Ask != nil && backups.RestorePending(stateDir) && !given.Given("env-file")
+	if !replacing && unit == nil && g.V1 == "" && !hasWorkshopData(stateDir) && !backups.RestorePending(stateDir) {
+		if replacing, err = g.askPurpose(); err != nil {
+			return Result{}, refuse("%v\nComfyuME was not installed.", err)
+		}
+	}
+	switch {
+	case replacing:
+		return g.replaceServer(ctx, given, unit, stateDir)
+	case unit == nil:
+		return g.installNew(ctx, given, stateDir)
+	}
+	return g.update(ctx, given, unit)
+}
+
+func (g *Guide) askPurpose() (replacing bool, err error) {
+	err = g.resolve(question{
+		prompt: "1. Set up a new workshop\n2. Import a ComfyuME v1 installation\n3. Replace a lost server\nChoose 1, 2 or 3",
+		accept: func(answer string) error {
+			if g.Ask != nil && !slices.Contains([]string{"1", "2", "3"}, answer) {
+				return refuse("Enter one of the three numbers.")
+			}
+			g.importing, replacing = answer == "2", answer == "3"
+			return nil
+		},
+	})
+	return replacing, err
+}
+
+// update upgrades and repairs the installed service.
+func (g *Guide) update(ctx context.Context, given *config.Values, unit *systemd.Unit) (Result, error) {
 	if g.V1 != "" {
 		if err := g.planImport(""); err != nil {
 			return Result{}, err
@@ -72,14 +115,9 @@ func (g *Guide) Run(ctx context.Context) (Result, error) {
 	return result, err
 }
 
-func (g *Guide) installNew(ctx context.Context, given *config.Values) (Result, error) {
-	g.Flags = maps.Clone(g.Flags)
+func (g *Guide) installNew(ctx context.Context, given *config.Values, stateDir string) (Result, error) {
 	if !given.Given("roles") {
 		g.Flags["roles"] = "gateway,queue"
-	}
-	stateDir := g.System.Path(linuxStateDir)
-	if given.Given("state-dir") {
-		stateDir = given.Text("state-dir")
 	}
 	steps := []func(context.Context, *config.Values) error{g.checkWebPorts, g.askDomain, g.offerImport, g.chooseCertificate, g.askTailscale, g.askPassword}
 	if hasWorkshopData(stateDir) || backups.RestorePending(stateDir) { // It already has its accounts.

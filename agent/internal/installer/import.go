@@ -21,6 +21,9 @@ import (
 const pendingImport = "/etc/comfyume/pending-import.json"
 
 func (g *Guide) offerImport(_ context.Context, _ *config.Values) error {
+	if g.V1 == "" && !g.importing {
+		return os.RemoveAll(g.System.Path(pendingImport))
+	}
 	err := g.resolve(question{
 		given: g.V1, prompt: "\nFolder of a ComfyuME v1 installation to import (or press Enter to skip)",
 		accept: func(folder string) error {

@@ -38,6 +38,8 @@ type Installer struct {
 
 	answers       map[string]string                          // the secrets that a Guide asked for, by variable; nil without one
 	whileStarting func(ctx context.Context, stateDir string) // optional; runs beside the wait for the service
+
+	restoredFolders []string // hold only this workshop's files, and are given to the service's user with their content
 }
 
 // Result describes a service that is running and healthy.

@@ -273,6 +273,11 @@ func (in *Installer) createUserAndFolders(ctx context.Context, p *plan) error {
 		}
 		in.say("Created the folder %s", dir)
 	}
+	for _, dir := range in.restoredFolders { // The slash follows a linked folder, but no link inside it.
+		if _, err := in.System.Command(ctx, "chown", "-R", "--", p.user+":", dir+"/"); err != nil {
+			in.say("Warning: could not give %s to the user %s: %v", dir, p.user, err) // A network mount may not need it.
+		}
+	}
 	for _, dir := range p.ownFolders {
 		if _, err := in.System.Command(ctx, "chown", "--", p.user+":", dir); err != nil {
 			return err

@@ -21,10 +21,10 @@ func servesWeb(given *config.Values) bool {
 
 var socketOwner = regexp.MustCompile(`\("([^"]+)",pid=(\d+)`)
 
-// portOwner returns the program that is listening on a port, or "".
+// portOwner returns the other program that is listening on a port, or "".
 func (in *Installer) portOwner(ctx context.Context, port string) (program, pid string) {
 	sockets, _ := in.System.Command(ctx, "ss", "-Hltnp", "sport = :"+port) // Without ss, checkPorts still finds a conflict.
-	if owner := socketOwner.FindStringSubmatch(sockets); owner != nil {
+	if owner := socketOwner.FindStringSubmatch(sockets); owner != nil && owner[1] != "comfyume-agent" {
 		return owner[1], owner[2]
 	}
 	return "", ""

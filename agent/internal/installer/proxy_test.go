@@ -17,7 +17,7 @@ func TestGuideRunsBehindAnotherProgram(t *testing.T) {
 			}
 			return m.run(ctx, name, args...)
 		}
-		g := m.guide("n", "y", "comfy.example.net", "", goodSecret, goodPassword, goodPassword)
+		g := m.guide("1", "n", "1", "y", "comfy.example.net", goodSecret, goodPassword, goodPassword)
 		delete(g.Flags, "gateway-listen")
 		_, err := g.Run(t.Context())
 		expectTexts(t, err, "--behind-proxy", "not installed")

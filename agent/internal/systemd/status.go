@@ -142,7 +142,7 @@ var ErrSignIn = errors.New("this machine has not joined the tailnet yet")
 // Health asks the agent that uses a state folder whether it can take work. It returns nil if so,
 // and otherwise the agent's reason. It works with every released version.
 func Health(ctx context.Context, stateDir string) error {
-	address, err := readStateFile(stateDir, site.AddressFile)
+	address, err := ReadStateFile(stateDir, site.AddressFile)
 	if err != nil {
 		return ErrStarting
 	}
@@ -155,7 +155,7 @@ func Health(ctx context.Context, stateDir string) error {
 	if err != nil {
 		return err
 	}
-	if token, err := readStateFile(stateDir, site.TokenFile); err == nil {
+	if token, err := ReadStateFile(stateDir, site.TokenFile); err == nil {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	client := http.Client{
@@ -199,9 +199,9 @@ func olderReleaseIsStarting(check life.Checked) bool {
 	return strings.HasPrefix(check.Detail, "this machine is still starting") || check.Detail == "not checked yet"
 }
 
-// readStateFile reads a short file for root from a folder that the service's user controls, so it
+// ReadStateFile reads a short file for root from a folder that the service's user controls, so it
 // follows no link out of the folder and doesn't wait for a pipe.
-func readStateFile(stateDir, name string) (string, error) {
+func ReadStateFile(stateDir, name string) (string, error) {
 	root, err := os.OpenRoot(stateDir)
 	if err != nil {
 		return "", err

@@ -74,7 +74,7 @@ func installBehindNginx(t *testing.T, n *systemd.Network, m *systemd.Machine, in
 	t.Helper()
 	const state = "find /etc/nginx -xtype f | sort | xargs sha256sum; pgrep nginx"
 	before, usual := m.Run(t, state), newServerReplies(n)
-	replies := append([]systemd.Reply{{After: "Run behind it?", Line: "y"}, usual[0]}, v1...)
+	replies := append([]systemd.Reply{{After: usual[0].After, Line: "2"}, {After: "Run behind it?", Line: "y"}, usual[1]}, v1...)
 	got := m.Converse(t, install, append(replies, usual[3:]...)...)
 	expectUpgradeOutput(t, got, 0, dashboardLine)
 	if m.Run(t, state) != before {

@@ -49,8 +49,8 @@ func copySource(t *testing.T, m *systemd.Machine) string {
 
 func newServerReplies(n *systemd.Network) []systemd.Reply {
 	return []systemd.Reply{
+		{After: "Choose 1, 2 or 3", Line: "1"},
 		{After: "Domain name", Line: systemd.Domain},
-		{After: "Enter to skip"},
 		{After: "Accept their terms?", Line: "y"},
 		{After: "Tailscale client secret:", Line: n.Control.ClientSecret()},
 		{After: "Choose a password", Line: systemd.AdminPassword},
@@ -116,6 +116,7 @@ func TestSystemdScriptReplacesV1(t *testing.T) {
 		m.Run(t, "systemctl is-active old; systemctl stop old")
 
 		replies := append([]systemd.Reply{
+			{After: "Choose 1, 2 or 3", Line: "2"},
 			{After: "Domain name", Line: "models.example.net"},
 			{After: "Continue anyway?", Line: "n"},
 			{After: "Domain name", Line: systemd.Domain},
