@@ -49,7 +49,7 @@ func writeKit(t *testing.T, settings string) string {
 	check(err)
 	target, err := backup.ParseTarget("dir:"+t.TempDir(), nil)
 	check(err)
-	vault, err := backup.New(backup.Config{Target: target, Lock: key.Lock(), Owner: "mello"})
+	vault, err := backup.New(backup.Config{Target: target, Lock: key.Lock(), Owner: "mello", Logger: slog.New(slog.DiscardHandler)})
 	check(err)
 	_, err = vault.Prepare(t.Context(), "lost", key.Lock())
 	check(err)
