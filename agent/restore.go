@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
@@ -53,21 +52,20 @@ func loadReplacement(cfg *config.Config, n *node.Node) (*replacement, error) {
 
 // run completes the restore once the workshop has a leader. Commands work in the meantime.
 func (r *replacement) run(ctx context.Context) error {
-	for r.retireLost(ctx) != nil {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(membership.LookAround):
-		}
+	if !pollUntil(ctx, func() bool { return r.retireLost(ctx) == nil }) {
+		return nil
 	}
 	if err := backups.FinishRestore(ctx, r.cfg, workshopOf(r.node.Core)); err != nil {
 		return err
+	}
+	if r.lost != "" && r.backups != nil { // This waits for any server that the tailnet wrongly lists as online.
+		pollUntil(ctx, func() bool { return r.backups.InheritKit(ctx, r.lost) == nil })
 	}
 	<-ctx.Done()
 	return nil
 }
 
-// retireLost takes over the lost server's backups and removes it, unless it turns out to be running.
+// retireLost removes the lost server, unless it turns out to be running.
 func (r *replacement) retireLost(ctx context.Context) error {
 	core := r.node.Core
 	if r.lost == "" {
@@ -77,12 +75,8 @@ func (r *replacement) retireLost(ctx context.Context) error {
 		return cluster.Errorf(cluster.NoLeader, "this server has not joined the workshop yet")
 	}
 	if _, err := r.node.Greet(ctx, r.lost); err == nil {
+		r.lost = ""
 		return nil
-	}
-	if r.backups != nil {
-		if err := r.backups.InheritKit(ctx, r.lost); err != nil {
-			return err
-		}
 	}
 	if row, listed := core.Machine.Node(r.lost); !listed || row.Left > 0 {
 		return nil

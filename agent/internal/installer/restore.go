@@ -178,8 +178,11 @@ func (r *restore) start(ctx context.Context) (Result, error) {
 		})
 		r.provideFFmpeg(ctx, &result.Config, r.installWithApt)
 	}
-	if err == nil {
-		r.say("\n%s\nDelete the recovery kit from this server, and check Connections on the dashboard.", cluster.Plain(r.status().Outcome, 500))
+	if outcome := r.status().Outcome; err == nil && outcome != "" {
+		finishing, cancel := context.WithTimeout(ctx, 15*time.Second)
+		defer cancel()
+		_ = poll(finishing, func() bool { return !backups.RestorePending(r.stateDir) }) // Until then, doctor reports the lost server.
+		r.say("\n%s\nDelete the recovery kit from this server, and check Connections on the dashboard.", cluster.Plain(outcome, 500))
 	}
 	return result, err
 }
@@ -204,6 +207,7 @@ func (r *restore) resolveOffline(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		r.say("Continuing without %s.", names)
 		return f.Close()
 	}
 	r.say("Waiting for %s. To choose again, press Ctrl+C and run the same command.", names)

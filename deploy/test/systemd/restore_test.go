@@ -59,9 +59,7 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 		}
 		expect := func(command string, code int, text string) {
 			t.Helper()
-			got := server.Try(command)
-			t.Log(command, "\n", got.Output)
-			expectUpgradeOutput(t, got, code, text)
+			expectUpgradeOutput(t, server.Try(command), code, text)
 		}
 
 		workAndBackUp()
@@ -73,6 +71,7 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 			}
 		}
 		expect(replace[1], 0, "from the backup")
+		server.Run(t, "! comfyume-agent doctor | grep 'comfyume-server .*not responding'")
 		p.audit(t)
 		expect(replace[0]+" --acme-accept-terms --tls-cert= --tls-key=", 0, "already has the workshop's data")
 		standby.Run(t, "systemctl start --no-block comfyume")
