@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/internal/courses"
+	"github.com/ahelme/comfyume/agent/internal/lostfiles"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -44,6 +45,9 @@ func (a *Agent) startBackups(source ui.Source) error {
 	a.stack.Run("backups", a.backupManager.Run)
 	if core.Mirror != nil {
 		a.stack.Run("offloading", core.Offload.Run)
+		lost := &lostfiles.Tracker{Node: a.node, Backups: a.backupManager, Logger: a.log}
+		lost.Serve()
+		a.stack.Run("lost files", lost.Run)
 	}
 	return nil
 }

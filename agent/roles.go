@@ -151,6 +151,8 @@ func (a *Agent) startGateway() error {
 
 		QueueLimit: func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Queued },
 		NextStart:  a.nextStart,
+		Fallback:   a.node,
+		Losses:     core.Machine,
 		OnDemand:   a.operator.OnDemand,
 	})
 	// From here on pages get events, and workers the tokens that came with a job.

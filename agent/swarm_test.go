@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/handback"
+	"github.com/ahelme/comfyume/agent/internal/lostfiles"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/internal/storage"
 	modelfiles "github.com/ahelme/comfyume/agent/models"
@@ -489,7 +490,7 @@ const (
 // peerLaw is what every verb must be. A verb that stands not in it fails the
 // test: who adds one says here whose it is.
 var peerLaw = map[peer.Verb]whose{
-	"join": coreNodes, "image": coreNodes, "export": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "leaving": coreNodes,
+	"join": coreNodes, "image": coreNodes, "export": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "lacking": coreNodes, "leaving": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes, "connection-keys": coreNodes,
 	"offload-describe": coreNodes, "offload-file": coreNodes, "offload-store-id": coreNodes, "renders": coreNodes, "renders/stop": coreNodes,
 	"hand-back": coreNodes,
@@ -511,6 +512,7 @@ func TestVerbsAreRefusedToStrangers(t *testing.T) {
 		admin.ServeSubmits(a.Server, nil)
 		handback.New(&a.cfg, a.Node, nil)
 		storage.Meter{}.Serve(a.Server)
+		(&lostfiles.Tracker{Node: a.Node}).Serve()
 		renders.Serve(a.Server, func() *gateway.Gateway { return nil })
 		connections.New(a.cfg.StateDir, a.cfg.Logger).Join(a.Node)
 		modelfiles.New(&a.cfg, a.Node)

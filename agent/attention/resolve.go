@@ -31,6 +31,12 @@ func AddStop(v *status.View, s Supply, arriving func(node string) bool) {
 		v.Readiness = append(v.Readiness, condition.GPUOnDemand.New(condition.Args{Detail: noGPUs + ", so none could be checked"}))
 	}
 	v.Head.Stopped, v.Head.Standby = gpus.status(*v), standby
+	if s.NoGateway {
+		v.Attention = append(v.Attention, noGateway(v.Head, s))
+	}
+	if s.NoStorage {
+		v.Attention = append(v.Attention, noStorage(s))
+	}
 	if whole := workshopStop(*v, s); whole != nil {
 		v.Head.Stopped, v.Head.Standby = whole.status(*v), ""
 		v.Machines = explainIdle(v.Machines, whole.short)

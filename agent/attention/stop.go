@@ -20,6 +20,9 @@ type Supply struct {
 	Unplanned   bool   // the course has never had a class in its timetable
 	FullDisk    string // the server whose full disk blocks all jobs, if any
 	LostAt      int64  // when the last working rental was released, if it had failed or been reclaimed
+	NoGateway   bool   // no gateway that participants can reach
+	NoStorage   bool   // no online server stores files
+	HourlyCost  string // of the machines that are being billed, such as "€2.30"; "" if none are
 }
 
 // stop is a condition that keeps every job from starting.
@@ -98,12 +101,35 @@ func workshopStop(seen status.View, s Supply) *stop {
 		return &stop{status.StopDiskFull, "disk full", condition.StorageFull.New(condition.Args{Node: s.FullDisk, Detail: detail})}
 	case h.Leader == "":
 		return &stop{status.StopNoLeader, "servers offline", condition.ReadOnly.New(condition.Args{Detail: "the workshop has no leader"})}
+	case s.NoStorage:
+		return &stop{status.StopNoStorage, "participants can't connect", noStorage(s)}
+	case s.NoGateway:
+		return &stop{status.StopNoGateway, "participants can't connect", noGateway(h, s)}
 	case courseEnded(h):
 		return &stop{status.StopCourseEnded, "course ended", condition.CourseEnded.New(condition.Args{})}
 	case h.Paused:
 		return &stop{status.StopQueuePaused, "queue paused", condition.QueuePaused.New(condition.Args{Detail: "the queue is paused"})}
 	}
 	return nil
+}
+
+func noGateway(h status.Head, s Supply) status.Problem {
+	detail := "no online server is serving the workshop's web address"
+	if h.TakenOver {
+		detail = "the standby has taken over, but has no spare address for participants"
+	}
+	return condition.NoGateway.New(condition.Args{Detail: detail + s.costNote()})
+}
+
+func noStorage(s Supply) status.Problem {
+	return condition.NoStorage.New(condition.Args{Detail: "no online server can store results, so jobs can't finish" + s.costNote()})
+}
+
+func (s Supply) costNote() string {
+	if s.HourlyCost == "" {
+		return ""
+	}
+	return ". Paid GPUs are still costing " + s.HourlyCost + " an hour"
 }
 
 func courseEnded(h status.Head) bool { return h.Course != nil && h.Course.Ended != 0 }

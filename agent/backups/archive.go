@@ -21,7 +21,7 @@ type Archive struct {
 
 // Archive makes a new backup in every target, pins it, reads all of it back and stores the records
 // beside it. It fails, and leaves nothing pinned, unless every target has every needed file intact,
-// apart from those that SkipMissing has excused.
+// apart from those that are lost or that SkipMissing has excused.
 func (b *Backups) Archive(ctx context.Context, needed []cluster.Ref, records []backup.Record, key backup.Key) (Archive, error) {
 	a := Archive{pinned: map[*backupPlace]string{}}
 	for _, p := range b.places {
@@ -47,6 +47,10 @@ func (b *Backups) archiveIn(ctx context.Context, p *backupPlace, a Archive, need
 	included := map[cluster.Ref]bool{}
 	for _, ref := range m.Missing {
 		included[ref] = true
+	}
+	for _, file := range m.Lost {
+		included[file.Ref] = true
+		b.log.Warn("archiving the course without a lost file", "backup", m.Name, "path", file.Path)
 	}
 	for _, file := range m.Blobs {
 		included[file.Ref] = true

@@ -147,6 +147,9 @@ func (b *Backups) Run(ctx context.Context) error {
 			if len(ch.Jobs)+len(ch.Users)+len(ch.Tables) > 0 {
 				b.change()
 			}
+			if ch.Tables[state.TableLost] > 0 {
+				b.retryNow()
+			}
 		}
 	})
 	aside.Go(func() { b.drills(ctx) })
@@ -415,8 +418,8 @@ func (b *Backups) names() (list []backup.File, docs []backup.Doc) {
 	return list, docs
 }
 
-// Open returns a file of the workshop's. A lost file looks like one on an offline machine. Both count
-// as missing, so that everything else is still backed up.
+// Open returns a file of the workshop's. One on an offline machine counts as missing,
+// so that everything else is still backed up.
 func (b *Backups) Open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
 	f, err := b.core.Open(ctx, ref)
 	if cluster.CodeOf(err) == cluster.Unavailable {
@@ -524,6 +527,7 @@ func (b *Backups) States() (out []status.Backup) {
 		p.mu.Lock()
 		if p.last != nil {
 			s.Name, s.Made, s.Files, s.Bytes, s.Missing = p.last.Name, p.last.Made.UnixMilli(), p.last.Files, p.last.Bytes, p.last.Missing
+			s.Lost = len(p.last.Lost)
 		}
 		if p.drill != nil && p.drill.Proven() {
 			if s.ChangedSinceTest = b.changedSince(p.drill, p); s.ChangedSinceTest == "" {

@@ -198,7 +198,7 @@ func drillPlace(ctx context.Context, place backup.Config, key backup.Key) (*dril
 	}
 	d := &drilled{backup: m, Drill: backup.Drill{
 		Schema: 1, Made: time.Now().UTC(), Backup: m.Name, Files: tally.Files, Bytes: tally.Bytes, Restored: tally.Restored,
-		Mismatched: len(tally.Mismatched) + len(m.Missing), Identity: backup.SameIdentity,
+		Mismatched: len(tally.Mismatched) + len(m.Missing), Identity: backup.SameIdentity, Lost: backup.DescribeLost(m.Head().Lost, maxListedLost),
 	}}
 	table, err := v.OpenTable(ctx, m, key)
 	if backup.Unreachable(err) { // says nothing about the backup, so no result is recorded
@@ -258,6 +258,9 @@ func (d *drilled) table(m *backup.Manifest, raw []byte) error {
 	have := map[cluster.Ref]bool{}
 	for _, b := range m.Blobs {
 		have[b.Ref] = true
+	}
+	for _, f := range m.Lost {
+		have[f.Ref] = true
 	}
 	for _, ref := range fresh.Refs(cluster.Change{Tables: map[string]uint64{"all": 1}}) {
 		if ref.Valid() && !have[ref] {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -75,7 +76,7 @@ func (m *Manager) backUpNow(ctx context.Context, _ struct{}) (pageState, error) 
 			if _, err := Make(ctx, s.Backups, Asked{}); err != nil {
 				return "", backupError{err}
 			}
-			return "Backup complete.", nil
+			return strings.TrimSpace("Backup complete. " + s.places[0].describeLost()), nil
 		})
 	}
 	if err != nil {
@@ -105,7 +106,7 @@ func (m *Manager) startDrill(ctx context.Context, in drillRequest) (pageState, e
 
 // backUpAndDrill backs up first, because the latest backup may be one for the previous kit.
 func (b *Backups) backUpAndDrill(ctx context.Context, key backup.Key, progress func(done, total int)) (string, error) {
-	files := 0
+	files, lost := 0, ""
 	for _, p := range b.places {
 		if made, err := b.make(ctx, p); made == nil {
 			return "", backupError{err}
@@ -122,9 +123,9 @@ func (b *Backups) backUpAndDrill(ctx context.Context, key backup.Key, progress f
 		case !d.Proven():
 			return "", cluster.Errorf(cluster.Conflict, "%s", drillProblem(d))
 		}
-		files = d.Files
+		files, lost = d.Files, d.Lost
 	}
-	return "Your recovery kit works. The workshop's data and " + english.Plural(files, "file", "") + " were read back and verified.", nil
+	return strings.TrimSpace("Your recovery kit works. The workshop's data and " + english.Plural(files, "file", "") + " were read back and verified. " + lost), nil
 }
 
 // drillProblem describes a drill that failed.

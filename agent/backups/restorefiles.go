@@ -16,9 +16,10 @@ type BackupFiles struct {
 	Schema  int      `json:"schema_version"`
 	Backup  string   `json:"backup"`
 	Taken   int      `json:"taken"`
-	Already int      `json:"already"` // they are there, byte for byte
-	Renamed []string `json:"renamed"` // where another file has the name now, "old -> new"
-	Failed  []string `json:"failed"`  // with the reason
+	Already int      `json:"already"`        // they are there, byte for byte
+	Renamed []string `json:"renamed"`        // where another file has the name now, "old -> new"
+	Failed  []string `json:"failed"`         // with the reason
+	Lost    []string `json:"lost,omitempty"` // before the backup was made
 }
 
 // Bring puts one person's files of a backup back, or some of them, beside what they have
@@ -41,7 +42,7 @@ func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (Bac
 	if err != nil {
 		return out, err
 	}
-	out.Backup = m.Name
+	out.Backup, out.Lost = m.Name, m.LostPaths(in.User, in.Path)
 	size := map[cluster.Ref]int64{}
 	for _, one := range m.Blobs {
 		size[one.Ref] = one.Bytes

@@ -43,5 +43,6 @@ func RestorePlain(ctx context.Context, v *config.Values, name, user, path, to st
 		return "", backup.Tally{}, err
 	}
 	t, err := vault.Plain(ctx, m, list, config.Absolute(to))
+	t.Lost = m.LostPaths(cluster.User(user), path)
 	return m.Name, t, err
 }

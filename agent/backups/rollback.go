@@ -55,6 +55,7 @@ func openForRestore(ctx context.Context, cfg *config.Config, v *backup.Vault, m 
 	if n := len(m.Missing); n > 0 {
 		warning = strings.TrimSpace(fmt.Sprintf("%s missing from that backup. %s", english.Plural(n, "file is", "files are"), warning))
 	}
+	warning = strings.TrimSpace(warning + " " + backup.DescribeLost(m.Head().Lost, maxListedLost))
 	table, offloaded, absent, err := leaveOffloaded(ctx, cfg, v, m, table)
 	return table, offloaded, strings.TrimSpace(warning + " " + absent), err
 }

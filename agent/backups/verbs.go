@@ -28,7 +28,8 @@ type Backup struct {
 	Made    time.Time `json:"made"`
 	Files   int       `json:"files"`
 	Bytes   int64     `json:"bytes"`
-	Missing int       `json:"missing"` // files that were not to be had
+	Missing int       `json:"missing"`        // files that were not to be had
+	Lost    []string  `json:"lost,omitempty"` // paths of the files that were already lost
 }
 
 // BackupList answers GET /api/backup.
@@ -62,7 +63,7 @@ type BackupCheck struct {
 }
 
 func rowOf(h backup.Head, place string) Backup {
-	return Backup{Name: h.Name, Place: place, Node: h.Node, Made: h.Made, Files: h.Files, Bytes: h.Bytes, Missing: h.Missing}
+	return Backup{Name: h.Name, Place: place, Node: h.Node, Made: h.Made, Files: h.Files, Bytes: h.Bytes, Missing: h.Missing, Lost: h.Lost}
 }
 
 // Asked is what a backup command asks.

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/roles/backup"
 	"github.com/ahelme/comfyume/ui/screen"
 	"github.com/dustin/go-humanize/english"
 )
@@ -96,11 +97,18 @@ func (*backupRun) Run(ctx context.Context, c *client) error {
 		return err
 	}
 	for _, b := range out {
+		listLost(c.err, b.Lost)
 		if err := c.told(b, "created %s (%s, %s) in %s", b.Name, english.Plural(b.Files, "file", "files"), screen.Size(b.Bytes), b.Place); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func listLost(w io.Writer, paths []string) {
+	if len(paths) > 0 {
+		fmt.Fprintln(w, backup.DescribeLost(paths, len(paths)))
+	}
 }
 
 type backupList struct{}
@@ -163,6 +171,7 @@ func (v *backupVerify) Run(ctx context.Context, c *client, zone cluster.TimeZone
 	if err := c.patient().post(ctx, "/api/backup/verify", nil, backupAsked{Name: v.Name, Place: v.At}, &out); err != nil {
 		return err
 	}
+	listLost(c.err, out.Backup.Lost)
 	var faults []string
 	if n := len(out.Damaged); n > 0 {
 		faults = append(faults, english.Plural(n, "file is", "files are")+" corrupt or missing")
@@ -220,6 +229,9 @@ func (d *backupDrill) Run(ctx context.Context, t *terminal, g *grammar) error {
 	}
 	if err := t.told(out, "%s", out.String()); err != nil {
 		return err
+	}
+	if out.Lost != "" {
+		fmt.Fprintln(t.err, out.Lost)
 	}
 	if !out.Proven() {
 		return errors.New("the restored data does not match the backup: " + cure.BackupVerify.Say())

@@ -92,6 +92,7 @@ func (r *backupRestore) person(ctx context.Context, c *client) error {
 	for _, one := range out.Renamed {
 		fmt.Fprintln(c.err, "restored under a different name:", one)
 	}
+	listLost(c.err, out.Lost)
 	for _, one := range out.Failed {
 		fmt.Fprintln(c.err, "not restored:", one)
 	}
@@ -146,6 +147,7 @@ func (r *backupRestore) plain(ctx context.Context, t *terminal, v *config.Values
 	if err != nil {
 		return &exit{exitFailed, err.Error()}
 	}
+	listLost(t.err, tally.Lost)
 	if n := len(tally.Mismatched); n > 0 {
 		for _, p := range tally.Mismatched {
 			fmt.Fprintln(t.err, "not restored:", p)

@@ -12,6 +12,7 @@ import (
 // resolveConditions derives the status bar and the checklist from a view's problems, and leaves one row for each cause.
 func (v *Core) resolveConditions(out *status.View, log consensus.Status) {
 	v.addTakeover(out)
+	v.addLostFiles(out)
 	v.addStop(out, log)
 	attention.AddBlockedJobs(out, v.Node.Forecast(), v.Node.Core.Machine.Catalogue())
 	out.Checklist = checklist(out)

@@ -25,6 +25,8 @@ func (v *Core) addStop(out *status.View, log consensus.Status) {
 	supply.Unplanned = out.Head.Course == nil || !out.Head.Course.Scheduled
 	supply.Arriving, supply.AtLimit = rentedMachines(t.Renting)
 	supply.LostAt = lastRentalLost(t.Renting)
+	supply.NoGateway, supply.NoStorage = v.noServer(out, v.servesParticipants), v.noServer(out, storesFiles)
+	supply.HourlyCost = hourlyCost(out, t.Renting)
 	arriving := rentedNames(t.Renting, func(row operations.Rented) bool { return row.Stage.Active() && row.Ready == 0 && !row.Adopted })
 	attention.AddStop(out, supply, func(node string) bool { return slices.Contains(arriving, node) })
 	if stop := out.Head.Stopped; stop == nil || stop.Cause != status.StopBudgetSpent {

@@ -98,7 +98,8 @@ func (m *Models) unreadTemplates(set *templates.Set) map[string]bool {
 func (m *Models) keepAll(ctx context.Context, tried map[cluster.Ref]time.Time) {
 	t := m.node.Core.Machine.Catalogue()
 	for _, row := range t.Models() {
-		if !row.Keep || row.Kept || row.SHA256 == "" || time.Since(tried[row.SHA256]) < 5*time.Minute {
+		wanted := row.Keep && !row.Kept || row.Kept && m.node.Core.Machine.IsLost(row.SHA256)
+		if !wanted || row.SHA256 == "" || time.Since(tried[row.SHA256]) < 5*time.Minute {
 			continue
 		}
 		if slices.ContainsFunc(m.node.Gateways(), func(id cluster.NodeID) bool { return id < m.node.Self.ID && !m.node.Gone(id) }) {

@@ -166,7 +166,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	})
 	if s.cfg.Keeps() {
 		c.Mirror = copies.NewMirror(copies.MirrorConfig{
-			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Offloaded: offloaded, CatchUp: c.catchUpWithLease, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
+			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Offloaded: offloaded, Losses: c.Machine, CatchUp: c.catchUpWithLease, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
 		})
 		c.Mirror.Serve(s.Server, c.Machine)
 		stack.Run("mirror", c.Mirror.Run)

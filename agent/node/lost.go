@@ -11,3 +11,11 @@ func (s *Node) LostFiles() map[cluster.Ref]bool {
 	}
 	return lost
 }
+
+// FallbackAddress returns where this gateway's participants can continue if it stops answering, or "".
+func (s *Node) FallbackAddress() string {
+	if s.IsStandby(s.Self.ID) {
+		return s.UsualAddress()
+	}
+	return s.SpareAddress()
+}

@@ -74,6 +74,35 @@ func (s *Node) Gone(id cluster.NodeID) bool {
 	return state == reports.StateDead || state == reports.StateLeft
 }
 
+// firstContactWithin is how long two running servers may take to hear of each other.
+const firstContactWithin = 15 * time.Second
+
+// Started returns when this node started.
+func (s *Node) Started() time.Time { return s.began }
+
+// withoutGone leaves out the servers that aren't worth waiting for. A coordination server can list a
+// dead machine as online for many minutes.
+func (s *Node) withoutGone(ids []cluster.NodeID) []cluster.NodeID {
+	present := slices.DeleteFunc(slices.Clone(ids), s.knownGone)
+	if s.Core == nil && len(present) == 0 { // Its view may be out of date, and it has no other source.
+		return ids
+	}
+	return present
+}
+
+func (s *Node) knownGone(id cluster.NodeID) bool {
+	if s.Core == nil {
+		n, member := s.shown(id)
+		return !member || s.Gone(id) || n.State == reports.StateSilent
+	}
+	if state, _ := s.Reports.State(id, time.Now()); state == reports.StateAlive || s.Here(id) || id == s.leader() {
+		return false
+	}
+	row, member := s.Core.Machine.Node(id)
+	neverHeard := member && min(time.Since(s.began), time.Since(time.UnixMilli(row.Changed))) > firstContactWithin
+	return row.Left > 0 || s.Gone(id) || neverHeard
+}
+
 // goodbyeWithin bounds the farewell of a node that stops.
 const goodbyeWithin = time.Second
 

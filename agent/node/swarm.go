@@ -192,7 +192,7 @@ func (s *Node) targets() []peer.Target {
 
 // Gateways are the other nodes with a gateway, except standbys that have not taken over.
 func (s *Node) Gateways() []cluster.NodeID {
-	return slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool { return !s.hasRole(id, cluster.Gateway) || s.StandingBy(id) })
+	return s.withoutGone(slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool { return !s.hasRole(id, cluster.Gateway) || s.StandingBy(id) }))
 }
 
 // AtGateway asks this node's gateway, or another one's.
@@ -240,7 +240,7 @@ func (s *Node) FindHolders() ([]cluster.NodeID, error) {
 			backups = append(backups, id)
 		}
 	}
-	return s.standbysLast(s.Links.Nearest(append(gateways, backups...))), nil
+	return s.standbysLast(s.Links.Nearest(s.withoutGone(append(gateways, backups...)))), nil
 }
 
 // HasHolders reports whether the workshop has at least n other nodes that keep blobs, online or

@@ -18,8 +18,8 @@ import (
 // Holders are the nodes that keep blobs for this one, the preferred one first.
 type Holders func() []cluster.NodeID
 
-// errAway is not NotFound: the table names the blob, so some machine has it.
-var errAway = cluster.Errorf(cluster.Unavailable, "this file is stored on a machine that is offline; it will be available when that machine is back online")
+// errAway is not NotFound: the table names the blob, and it is not marked as lost.
+var errAway = cluster.Errorf(cluster.Unavailable, "no online server has this file; it may be on a machine that is offline")
 
 // Depot brings bytes between a node whose disk does not count and those that
 // keep them. It is the gpu role's Depot.

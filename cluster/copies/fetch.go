@@ -54,6 +54,9 @@ func (c carrier) fetch(ctx context.Context, to *blob.Dir, from []cluster.NodeID,
 					return ferr // no other source makes room here
 				case ctx.Err() != nil:
 					return context.Cause(ctx)
+				case errors.Is(ferr, blob.ErrLost):
+					err = blob.ErrLost
+					break sources
 				case code == cluster.NotFound:
 					break sources // not there: what another says of it counts
 				}

@@ -34,6 +34,8 @@ type MirrorConfig struct {
 	Last func(ctx context.Context, ref cluster.Ref) (io.ReadCloser, int64, error)
 	// Offloaded reads the blobs that may stay in the backup bucket. Nil: there are none.
 	Offloaded *Offloaded
+	// Losses knows which blobs are marked as lost. Nil: none are.
+	Losses Losses
 	// CatchUp runs before a lease is checked against the table, and fails if the table may be too old
 	// to contain it. Nil: the table is always current.
 	CatchUp func(context.Context, jobs.Lease) error
@@ -88,6 +90,9 @@ func (m *Mirror) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
 	f, err := m.openLocal(ctx, ref)
 	if !ref.Valid() || !absentOrCorrupt(err) {
 		return f, err
+	}
+	if m.IsLost(ref) {
+		return nil, blob.ErrLost
 	}
 	if _, offloaded := m.cfg.Offloaded.size(ref); offloaded {
 		return m.cfg.Offloaded.Open(ctx, ref)
@@ -161,12 +166,8 @@ func (m *Mirror) last(ctx context.Context, ref cluster.Ref) error {
 	return err
 }
 
-// Missing counts what the table refers to and is not here.
-func (m *Mirror) Missing() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.missing)
-}
+// Missing counts what the table refers to and is not here, apart from lost blobs.
+func (m *Mirror) Missing() int { return len(m.Wanted()) }
 
 // Lost notes that files which the table names are not here any more: they are had
 // from elsewhere, unless they are offloaded.
@@ -229,9 +230,7 @@ func (m *Mirror) Holds(ref cluster.Ref) bool {
 
 // MissingRefs are some of what Missing counts, at most n, each by its beginning.
 func (m *Mirror) MissingRefs(n int) (out []string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for ref := range m.missing {
+	for _, ref := range m.Wanted() {
 		out = append(out, string(ref[:refBegin]))
 	}
 	slices.Sort(out)
@@ -347,13 +346,12 @@ func (m *Mirror) copyOne(ctx context.Context, ref cluster.Ref) {
 func (m *Mirror) copy(ctx context.Context, wake <-chan struct{}) {
 	tick := time.NewTicker(lookAgain)
 	defer tick.Stop()
+	var searched time.Time // for lost blobs
 	for ctx.Err() == nil {
-		m.mu.Lock()
-		refs := make([]cluster.Ref, 0, len(m.missing))
-		for ref := range m.missing {
-			refs = append(refs, ref)
+		refs := m.Wanted()
+		if time.Since(searched) >= searchLostEvery {
+			refs, searched = m.absent(), time.Now()
 		}
-		m.mu.Unlock()
 		var group errgroup.Group
 		group.SetLimit(m.atOnce())
 		for _, ref := range refs {

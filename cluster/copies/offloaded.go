@@ -211,6 +211,9 @@ type direct struct{ *Mirror }
 
 func (d direct) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
 	f, err := d.openLocal(ctx, ref)
+	if absentOrCorrupt(err) && d.IsLost(ref) {
+		return nil, blob.ErrLost
+	}
 	if _, offloaded := d.cfg.Offloaded.size(ref); !offloaded || !absentOrCorrupt(err) {
 		return f, err
 	}

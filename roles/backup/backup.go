@@ -67,6 +67,8 @@ type Manifest struct {
 	// USER/documents/..., so that a backup can be read without this program.
 	Files   []File        `json:"files"`
 	Missing []cluster.Ref `json:"missing,omitempty"` // named by the table, and not to be had when it was made
+	// Lost are the files that the workshop had marked as lost. The backup is complete without them.
+	Lost []File `json:"lost,omitempty"`
 }
 
 // Object is an encrypted file, as it is stored.

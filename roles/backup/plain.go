@@ -19,8 +19,16 @@ import (
 // Pick are the files of a backup that are asked for: of a user, or one path of
 // theirs, or all.
 func (m *Manifest) Pick(user cluster.User, path string) ([]File, error) {
+	out := pick(m.Files, user, path)
+	if len(out)+len(m.LostPaths(user, path)) == 0 && (user != "" || path != "") {
+		return nil, cluster.Errorf(cluster.NotFound, "backup %s has no matching files (user %q, path %q). Backed-up files are under USER/output, USER/input and USER/documents", m.Name, user, path)
+	}
+	return out, nil
+}
+
+func pick(all []File, user cluster.User, path string) []File {
 	var out []File
-	for _, f := range m.Files {
+	for _, f := range all {
 		if user != "" && owner(f.Path) != user {
 			continue
 		}
@@ -29,10 +37,7 @@ func (m *Manifest) Pick(user cluster.User, path string) ([]File, error) {
 		}
 		out = append(out, f)
 	}
-	if len(out) == 0 && (user != "" || path != "") {
-		return nil, cluster.Errorf(cluster.NotFound, "backup %s has no matching files (user %q, path %q). Backed-up files are under USER/output, USER/input and USER/documents", m.Name, user, path)
-	}
-	return out, nil
+	return out
 }
 
 // owner returns the USER of USER/... or of _models/FOLDER/USER/NAME, and "" for other models.
@@ -51,7 +56,8 @@ type Tally struct {
 	Files      int      `json:"files"`
 	Bytes      int64    `json:"bytes"`
 	Restored   int      `json:"restored"`
-	Mismatched []string `json:"mismatched"` // paths that could not be had as they were
+	Mismatched []string `json:"mismatched"`     // paths that could not be had as they were
+	Lost       []string `json:"lost,omitempty"` // paths that were lost before the backup
 }
 
 // Plain writes files of a backup under their own names into a folder, each read
@@ -190,6 +196,7 @@ type Drill struct {
 	Identity   string    `json:"identity"` // SameIdentity, OtherIdentity with a name, or what is wrong
 	Jobs       int       `json:"jobs"`
 	Seconds    float64   `json:"seconds"`
+	Lost       string    `json:"lost,omitempty"` // see DescribeLost
 	// What was tested. Earlier releases recorded neither.
 	Lock   string `json:"lock,omitempty"`   // the recovery kit's public key
 	Target string `json:"target,omitempty"` // a digest that identifies the target

@@ -26,13 +26,14 @@ type Head struct {
 	Files      int
 	Bytes      int64
 	Missing    int
+	Lost       []string // paths
 
 	encrypted []string // objects that only its kind has
 }
 
 // Head of the backup.
 func (m *Manifest) Head() Head {
-	h := Head{Name: m.Name, Node: m.Node, Made: m.Made, Index: m.Index, Files: len(m.Blobs), Bytes: m.Bytes(), Missing: len(m.Missing), encrypted: []string{m.Table.File}}
+	h := Head{Name: m.Name, Node: m.Node, Made: m.Made, Index: m.Index, Files: len(m.Blobs), Bytes: m.Bytes(), Missing: len(m.Missing), Lost: m.LostPaths("", ""), encrypted: []string{m.Table.File}}
 	if m.Secrets != nil {
 		h.encrypted = append(h.encrypted, m.Secrets.File)
 	}

@@ -163,7 +163,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 	var mu sync.Mutex
 	group, all := errgroup.WithContext(ctx)
 	group.SetLimit(v.cfg.Target.atOnce())
-	seen := map[cluster.Ref]bool{}
+	seen, lost := map[cluster.Ref]bool{}, map[cluster.Ref]bool{}
 	add := func(ref cluster.Ref, copy func(context.Context) (int64, error)) {
 		if seen[ref] || !ref.Valid() {
 			return
@@ -185,6 +185,8 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 				v.found(blobName(ref), true)
 			case all.Err() != nil:
 				return context.Cause(all)
+			case errors.Is(err, blob.ErrLost):
+				lost[ref] = true
 			case code == cluster.NotFound, code == cluster.Internal:
 				v.log.Warn("could not back up a file; continuing without it", "ref", ref.Short(), "err", err)
 				m.Missing = append(m.Missing, ref)
@@ -213,6 +215,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	slices.SortFunc(m.Blobs, func(a, b Blob) int { return strings.Compare(string(a.Ref), string(b.Ref)) })
 	slices.Sort(m.Missing)
+	m.setLost(lost)
 	return nil
 }
 

@@ -145,6 +145,9 @@ type Config struct {
 	Held func(cluster.User) string
 	// Stopped is why no GPU may start a job, as a clause for participants; "" if one may. It may be nil.
 	Stopped func() string
+	// Fallback and Losses inform participants' pages. Either may be nil.
+	Fallback live.Fallback
+	Losses   seat.Losses
 	// Standing is the same for their page, taken apart, and what the class does. Nil: the
 	// queue is open for everybody.
 	Standing func(cluster.User) seat.Queue
@@ -292,7 +295,7 @@ func New(cfg Config) *Gateway {
 		keeps.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(keeps)
-	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Titles: g.workflowTitles, Shares: func(u cluster.User) string { return g.shared.Version(u) }, OwnShares: func(u cluster.User) string { return g.shared.OwnVersion(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Repeats: g.repeatNotices, Now: cfg.Now})
+	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Titles: g.workflowTitles, Shares: func(u cluster.User) string { return g.shared.Version(u) }, OwnShares: func(u cluster.User) string { return g.shared.OwnVersion(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Repeats: g.repeatNotices, Losses: cfg.Losses, Now: cfg.Now})
 	converter := ffmpeg.New(cfg.Blobs) // shared, so that its limits apply to the whole gateway
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
@@ -358,7 +361,7 @@ func New(cfg Config) *Gateway {
 		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: g.subscribeWithMonitor, Tell: cfg.Tell, Jobs: g.reader, Flags: g.caps.Flags(),
 		Holds: cfg.SignIn.Holds, Dismissed: func() { g.admin.Dismiss(cfg.SignIn.Holds) },
 		HeldUp: g.prompts.HoldsUp, Class: g.seats.Message, Ended: g.prompts.Ended, Catalogue: g.caps.Changed, Logger: g.log, Now: cfg.Now,
-		BriefClass: g.seats.BriefMessage, SharesVersion: g.shared.Version,
+		BriefClass: g.seats.BriefMessage, SharesVersion: g.shared.Version, Fallback: cfg.Fallback,
 	})
 	g.routes = newRouter(g)
 	g.server = &fasthttp.Server{

@@ -74,6 +74,9 @@ func BackupIn(zone cluster.TimeZone, b status.Backup) string {
 	if b.Made > 0 {
 		text = fmt.Sprintf("%s: %s, %s, %s", b.Place, humanize.Time(time.UnixMilli(b.Made)), english.Plural(b.Files, "file", "files"), humanize.Bytes(uint64(max(0, b.Bytes))))
 	}
+	if b.Lost > 0 {
+		text += ", without " + english.Plural(b.Lost, "lost file", "")
+	}
 	if b.Proven > 0 {
 		text += ", last restore drill passed " + MomentIn(zone, b.Proven)
 	} else {

@@ -75,6 +75,9 @@ func (w *workshop) restart() {
 	b, err := backups.New(w.config, "n1", "n1", backups.Workshop{
 		Machine: w.machine, Log: w.log, Newest: w.log.Barrier,
 		Open: func(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+			if w.machine.IsLost(ref) {
+				return nil, blob.ErrLost
+			}
 			if _, ok := w.blobs.Has(ctx, ref); !ok { // as a server's mirror answers
 				return nil, cluster.Errorf(cluster.Unavailable, "this file is stored on a machine that is offline")
 			}

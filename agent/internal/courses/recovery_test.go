@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -192,5 +193,19 @@ func TestNewKitCoversATargetThatWasJustAdded(t *testing.T) {
 		if next, _ := w.replacement(key, ""); !next.hasAccount("ann") {
 			t.Errorf("%s did not restore the participant", target.Spec)
 		}
+	}
+}
+
+func TestALostFileDoesNotHoldUpArchiving(t *testing.T) {
+	w := ended(t)
+	lost := cluster.Ref(strings.Repeat("1", 64))
+	w.do(&files.PutDoc{User: "ann", Path: "lost.json", Ref: lost, Size: 9})
+	w.do(&state.MarkLost{Lost: []cluster.Ref{lost}})
+	w.must(w.api.End(w.ctx, Ending{Now: true}))
+	w.check(w.work())
+	w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: "ann", As: "ann"}))
+	w.check(w.work())
+	if r := w.info().Restores[0]; r.Lost != 1 {
+		t.Errorf("the restore doesn't report the lost file: %+v", r)
 	}
 }

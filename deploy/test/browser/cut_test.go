@@ -253,7 +253,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 		return len(left.Takes) == 1
 	})
 	p.Text(`String(dispatchEvent(new Event("focus")))`)
-	p.WaitText("Rain, take 1 was deleted or replaced.")
+	p.WaitText("Rain, take 1 was deleted, replaced or lost.")
 	awaitCut(t, p, ann, two+"0+72", one+"72+72")
 	look(t, p, "cut-gap")
 	ann.JSON(t, "POST", "/workshop/takes/restore", older, nil)

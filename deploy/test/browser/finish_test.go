@@ -61,7 +61,7 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 	awaitCut(t, p, ann, both...)
 
 	upload(t, ann, map[string]string{"overwrite": "true"}, "b.mp4", mediatest.Clip{First: 200}.Bytes(t))
-	const warning = "Your cut has a gap where this file was deleted or replaced: b.mp4."
+	const warning = "Your cut has a gap where this file is missing: b.mp4."
 	for _, control := range []string{"[data-cut=render]", "#export-cut"} {
 		p.ClickOn(control, 1)
 		p.WaitText(warning)

@@ -68,7 +68,7 @@ func New(cfg Config) *Carrier {
 // Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.
 // With until=MILLISECONDS later takes are left out, so that a download can go on while jobs end.
 // With notes=1 the timelines include private notes and comments.
-// With check=1 it only answers whether the download would be accepted now.
+// With check=1 it only answers whether the download would be accepted now, and which files it would lack.
 func (k *Carrier) Home(c *web.Call) {
 	k.serve(c, func() (download, error) {
 		existing := k.cfg.Takes.All(c)
@@ -79,15 +79,18 @@ func (k *Carrier) Home(c *web.Call) {
 		if len(chosen) == 0 && !all {
 			return download{}, cluster.Errorf(cluster.NotFound, "The selected takes could not be found. Reload the page and try again.")
 		}
-		d := download{disposition: `attachment; filename="` + string(c.User) + ` takes.zip"`}
+		d := download{disposition: `attachment; filename="` + string(c.User) + ` takes.zip"`, named: map[string]cluster.Ref{}}
 		for _, t := range chosen {
 			for _, f := range slices.Concat([]files.File{t.File}, t.Frames(), t.Companions()) {
-				d.refs = append(d.refs, f.Ref)
+				d.refs, d.named[f.Place.Path()] = append(d.refs, f.Ref), f.Ref
 			}
 		}
 		if all {
 			for _, f := range k.cfg.Uploads(c.User) {
-				d.refs = append(d.refs, f.Ref)
+				d.refs, d.named["input/"+f.Place.Path()] = append(d.refs, f.Ref), f.Ref
+			}
+			for _, w := range k.cfg.Documents.Workflows(c.User) {
+				d.named[w.Path] = k.cfg.Documents.WorkflowBlob(c.User, w.Path)
 			}
 		}
 		d.files = func(ctx context.Context) ([]parcel.File, error) { return k.pack(ctx, c, chosen, layOut(existing), all) }
@@ -98,7 +101,8 @@ func (k *Carrier) Home(c *web.Call) {
 // download describes a ZIP before it is prepared.
 type download struct {
 	disposition string
-	refs        []cluster.Ref // its stored files
+	refs        []cluster.Ref          // its stored files
+	named       map[string]cluster.Ref // those to list if they are missing
 	files       func(context.Context) ([]parcel.File, error)
 	uncleaned   []string // the names of the clips that keep their metadata
 	gaps        []string // the names of the clips whose files are gone
@@ -135,7 +139,8 @@ func (k *Carrier) serve(c *web.Call, plan func() (download, error)) {
 			Gaps      []string `json:"gaps,omitempty"`
 			NotInEDL  []string `json:"not_in_edl,omitempty"`
 			Notes     []string `json:"notes,omitempty"`
-		}{d.uncleaned, d.gaps, d.notInEDL, d.notes})
+			Missing   []string `json:"missing,omitempty"`
+		}{d.uncleaned, d.gaps, d.notInEDL, d.notes, k.findMissing(c.Life, d.named).lines()})
 		return
 	}
 	p, err := k.prepare(c, d)

@@ -43,7 +43,10 @@ func (k *Carrier) Editing(c *web.Call) {
 		if s := e.Timeline.Soundtrack; s != nil {
 			clips = append(slices.Clone(clips), s.Clip)
 		}
-		d.notInEDL = notInEDL(&e.Timeline)
+		d.notInEDL, d.named = notInEDL(&e.Timeline), map[string]cluster.Ref{}
+		for _, f := range e.Missing {
+			d.named[f.Place.Path()] = f.Ref
+		}
 		for _, clip := range clips {
 			if clip.Gap {
 				d.gaps = append(d.gaps, clip.Name)
@@ -74,11 +77,15 @@ func (k *Carrier) Editing(c *web.Call) {
 				}
 			}
 		}
-		if d.refs == nil {
+		if d.refs == nil && e.Missing == nil {
 			return download{}, errEmptyCut
 		}
 		d.files = func(ctx context.Context) ([]parcel.File, error) {
-			return k.packCut(ctx, c, &e, media, removedTimecodes)
+			content, err := k.packCut(ctx, c, &e, media, removedTimecodes)
+			if err != nil || e.Missing == nil {
+				return content, err
+			}
+			return append(content, k.findMissing(ctx, d.named).report(e.Missing[0].Created)...), nil
 		}
 		return d, nil
 	})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	marks "github.com/ahelme/comfyume/cluster/takes"
@@ -30,6 +31,7 @@ type packed struct {
 	Facts    workflow.Facts        // of its own save node; they replace those in the row
 	Models   []string              // that it loads
 	Lost     bool                  // what made it cannot be read now
+	Absent   bool                  // its file is lost or unavailable
 	Missing  []string              // inputs that its job loaded and that have been deleted since
 	Replaced []string              // inputs whose names have been given to other contents since
 	video    mediafile.Description // zero if it is no video, or its length is not known
@@ -47,7 +49,7 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 			in.packed[f.Place] = f
 		}
 	}
-	documents, err := k.savedWorkflows(ctx, c, chosen, all, in)
+	documents, missing, err := k.savedWorkflows(ctx, c, chosen, all, in)
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +77,8 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 		}
 		if d, ok := k.takeWorkflow(life, p, in); ok {
 			documents = append(documents, d)
+		} else if p.Lost {
+			missing[workflowsDir+p.workflow] = blob.IsLost(k.cfg.Blobs, p.History)
 		}
 	}
 	in.assignPaths()
@@ -93,9 +97,13 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 		}
 		out = append(out, f)
 	}
-	out = append(out, media...)
 	for _, at := range in.order {
-		out = append(out, k.stored(life, comfyui+in.paths[at], in.packed[at]))
+		media = append(media, k.stored(life, comfyui+in.paths[at], in.packed[at]))
+	}
+	out = append(out, k.withoutMissing(ctx, media, missing)...)
+	out = append(out, missing.report(newest)...)
+	for i := range list {
+		_, list[i].Absent = missing[list[i].Path]
 	}
 	known := k.cfg.Catalogue()
 	model := func(name string) catalogue.Model { return known.Loaded(c.User, name) }
@@ -118,24 +126,29 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 }
 
 // savedWorkflows describes the saved workflows to export, and adds what they load to in.
-func (k *Carrier) savedWorkflows(ctx context.Context, c *web.Call, chosen []takes.Take, all bool, in *inputs) ([]document, error) {
+func (k *Carrier) savedWorkflows(ctx context.Context, c *web.Call, chosen []takes.Take, all bool, in *inputs) ([]document, missingFiles, error) {
 	var out []document
+	missing := missingFiles{}
 	for _, w := range slices.Backward(k.cfg.Documents.Workflows(c.User)) { // the oldest keeps a contested name
 		if !all && !usedBy(chosen, w.Name) {
 			continue
 		}
+		if ref := k.cfg.Documents.WorkflowBlob(c.User, w.Path); blob.Unavailable(ctx, k.cfg.Blobs, ref)[ref] {
+			missing[workflowsDir+w.Name+".json"] = blob.IsLost(k.cfg.Blobs, ref)
+			continue
+		}
 		d, body, err := k.openSaved(c.Life, c.User, w.Path)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		d.name, d.modified = w.Name+".json", w.Modified
 		d.inputs, err = distinctStrings(cancellable{ctx, body}, in.add)
 		if err = errors.Join(err, body.Close()); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		out = append(out, d)
 	}
-	return out, nil
+	return out, missing, nil
 }
 
 // openSaved opens a saved workflow, and describes how to open the same contents again. A large
@@ -171,7 +184,7 @@ func (k *Carrier) takeWorkflow(ctx context.Context, p *packed, in *inputs) (docu
 		return document{}, false
 	}
 	j, err := k.jobOf(ctx, history)
-	if err != nil { // the machine that keeps it is away: all else goes home
+	if err != nil || blob.IsLost(k.cfg.Blobs, history) { // Everything else is still exported.
 		p.Lost = true
 		return document{}, false
 	}

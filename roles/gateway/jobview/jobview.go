@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -81,6 +82,11 @@ func (r *Reader) stored(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, e
 		return e, nil
 	}
 	f, err := r.blobs.Open(ctx, j.History)
+	if errors.Is(err, blob.ErrLost) && j.State == jobs.Done && len(j.Body) > 0 {
+		e, err := unranEntry(j)
+		e.Status.StatusStr, e.Status.Completed = comfy.HistorySuccess, true
+		return e, err
+	}
 	if err != nil {
 		return comfy.HistoryEntry{}, err
 	}

@@ -21,8 +21,9 @@ const (
 // subscription is a page's request for the class state. It must ask, because the stock frontend logs
 // an error for a message type that nobody listens to.
 type subscription struct {
-	All    bool   `json:"all"` // also send the events of every job of the user, whoever queued it
-	Shares string `json:"shares"`
+	All       bool   `json:"all"` // also send the events of every job of the user, whoever queued it
+	Shares    string `json:"shares"`
+	Heartbeat bool   `json:"heartbeat"` // also send typeHeartbeat messages
 }
 
 // attend subscribes a socket, or changes its subscription.
@@ -40,6 +41,9 @@ func (h *Hub) attend(s *sock, wants subscription) {
 	h.mu.Unlock()
 	if changed {
 		h.sendClass(s.user, a, true)
+	}
+	if !s.wantsHeartbeat.Swap(wants.Heartbeat) {
+		s.sendHeartbeat()
 	}
 }
 

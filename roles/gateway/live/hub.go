@@ -53,6 +53,8 @@ type Config struct {
 
 	// BriefClass is Class without the version of other people's shares, for pages that ask for that. Nil: Class.
 	BriefClass func(cluster.User) []byte
+	// Fallback supplies the address in heartbeats. It may be nil.
+	Fallback Fallback
 	// SharesVersion returns the version of all the shares that a user may see. Nil: it is not sent.
 	SharesVersion func(cluster.User) string
 }
@@ -117,7 +119,7 @@ func (h *Hub) Run(ctx context.Context) error {
 		if all || ch.Tables["state"] > 0 {
 			h.retell()
 		}
-		if class := all || ch.Tables["state"]+ch.Tables["sharing"]+ch.Tables["classroom"] > 0; class || len(ch.Users) > 0 || ch.Tables["people"] > 0 {
+		if class := all || ch.Tables["state"]+ch.Tables["sharing"]+ch.Tables["classroom"]+ch.Tables["lost"] > 0; class || len(ch.Users) > 0 || ch.Tables["people"] > 0 {
 			h.broadcastClass(class, ch.Users)
 		}
 		moved := ch.Jobs

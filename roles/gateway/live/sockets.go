@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -77,6 +78,8 @@ type sock struct {
 	id     signin.Identity // who opened it, and by what
 	conn   *websocket.Conn
 	filter *redact.Filter
+
+	wantsHeartbeat atomic.Bool
 
 	// Under the hub's lock.
 	metadata bool   // wants previews that name their node
@@ -284,6 +287,8 @@ func (s *sock) write() {
 	defer s.conn.Close()
 	ping := time.NewTicker(pingEvery)
 	defer ping.Stop()
+	heartbeat := time.NewTicker(heartbeatEvery)
+	defer heartbeat.Stop()
 	for written := 0; ; {
 		f, more, last := s.next(written)
 		switch {
@@ -300,6 +305,8 @@ func (s *sock) write() {
 		written = 0
 		select {
 		case <-s.wake:
+		case <-heartbeat.C:
+			s.sendHeartbeat()
 		case <-ping.C:
 			s.enqueue(frame{kind: websocket.PingMessage})
 		}

@@ -102,6 +102,7 @@ func (m *Store) View(c *web.Call) {
 		c.Empty(fasthttp.StatusNotFound)
 		return
 	}
+	f = WithoutLostProxies(m.cfg.Blobs, f)
 	switch ch := string(a.Peek("channel")); {
 	case ch == "rgb" || ch == "a":
 		m.channel(c, f, ch)
@@ -115,6 +116,8 @@ func (m *Store) View(c *web.Call) {
 		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")
 	case len(a.Peek("proxy")) > 0:
 		m.standIn(c, f.Proxies.Proxy, "proxy.jpg")
+	case m.IsLost(f.Ref):
+		m.Whole(c, f) // It can't be scaled.
 	case len(a.Peek("small")) > 0:
 		m.small(c, f, a.GetUintOrZero("small"))
 	case len(a.Peek("preview")) > 0 && f.Size > smallPreview:
@@ -139,6 +142,10 @@ const smallPreview = 256 << 10
 // Whole serves a file as it is. Only a video player gets the playback copy instead.
 func (m *Store) Whole(c *web.Call, f files.File) {
 	b, err := m.cfg.Blobs.Open(c, f.Ref)
+	if errors.Is(err, blob.ErrLost) {
+		failLost(c)
+		return
+	}
 	if cluster.CodeOf(err) == cluster.Unavailable {
 		c.Fail(err)
 		return

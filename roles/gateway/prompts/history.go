@@ -3,9 +3,11 @@ package prompts
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
@@ -61,6 +63,9 @@ func (p *Queue) writeHistory(c *web.Call, rows []jobs.Job) {
 	for i := range rows {
 		j := &rows[i]
 		e, err := p.cfg.Jobs.Entry(c, j)
+		if errors.Is(err, blob.ErrLost) {
+			continue
+		}
 		if err != nil {
 			// One damaged entry must not empty the whole list.
 			p.cfg.Logger.Error("cannot read a history entry; leaving it out of the list", "job", j.ID, "err", err)

@@ -42,7 +42,9 @@ func (p *Queue) inputsOf(user cluster.User, w checked) ([]jobs.Input, error) {
 	}
 	named := len(list.inputs)
 	for _, f := range selected.Inferred {
-		list.addFile(f, "")
+		if !p.cfg.Media.IsLost(f.Ref) {
+			list.addFile(f, "")
+		}
 	}
 	if list.tooLong() {
 		return list.inputs[:named], nil

@@ -304,6 +304,11 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 	if err != nil {
 		return nil, err
 	}
+	for _, in := range inputs {
+		if p.cfg.Media.IsLost(in.Ref) {
+			return nil, cluster.Errorf(cluster.Invalid, "This workflow uses %s, which is lost. Upload it again, or choose another file.", in.Name)
+		}
+	}
 	needed, err := p.needs(user, graph)
 	if err != nil {
 		return nil, err

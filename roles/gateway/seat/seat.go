@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -37,6 +38,13 @@ type Config struct {
 	Repeats func(cluster.User) any
 	// Titles returns a function that gives the name to show for a workflow. Nil: names are shown unchanged.
 	Titles func() func(name string) string
+	// Losses may be nil.
+	Losses Losses
+}
+
+// Losses lists a user's lost files, the latest first. state.Machine implements it.
+type Losses interface {
+	LostItems(u cluster.User) []state.LostItem
 }
 
 // Queue is how the queue stands for one person.
@@ -99,6 +107,9 @@ type now struct {
 
 	MissingRoutes any `json:"missing_routes,omitempty"`
 	Repeats       any `json:"repeats,omitempty"`
+
+	Lost      []state.LostItem `json:"lost,omitempty"` // at most maxLost
+	LostCount int              `json:"lost_count,omitempty"`
 }
 
 // courseState is the course as one participant sees it.
@@ -133,6 +144,7 @@ const (
 	saidFor     = 12 * time.Hour
 	maxHandouts = 30
 	maxRead     = 100
+	maxLost     = 20
 )
 
 // readKey is the setting that holds what somebody has read: it follows them to other
@@ -152,6 +164,10 @@ func (s *Seats) of(u cluster.User) now {
 	}
 	if s.cfg.Repeats != nil {
 		n.Repeats = s.cfg.Repeats(u)
+	}
+	if s.cfg.Losses != nil {
+		lost := s.cfg.Losses.LostItems(u)
+		n.Lost, n.LostCount = lost[:min(len(lost), maxLost)], len(lost)
 	}
 	current := s.cfg.Course()
 	if n.Course.Title = current.Title; current.ReadOnly(u) {

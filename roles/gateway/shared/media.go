@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
+	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -101,6 +102,13 @@ func (s *Store) fileName(e *entry, ext string) string {
 	return parcel.Name(s.name(sharing.Participant(e.Owner)) + " - " + e.Title + ext)
 }
 
+func (s *Store) withoutLostProxies(f files.File) files.File {
+	if store, ok := s.blobs.(blob.Store); ok {
+		return media.WithoutLostProxies(store, f)
+	}
+	return f
+}
+
 var errNoVariant = cluster.Errorf(cluster.NotFound, "This take has no such preview.")
 
 // Open opens a file of a share that viewer may see.
@@ -115,6 +123,7 @@ func (s *Store) Open(ctx context.Context, viewer sharing.Person, id int64, v Var
 	if v == Info {
 		return s.OpenInfo(ctx, e.file)
 	}
+	e.file = s.withoutLostProxies(e.file)
 	ref, ext := e.content(v)
 	if ref == "" {
 		return nil, errNoVariant

@@ -167,6 +167,7 @@ func (s *Store) Playlist() []View {
 }
 
 func (s *Store) view(e *entry) View {
+	e.file = s.withoutLostProxies(e.file)
 	v := View{
 		ID: formatID(e.ID), Kind: takes.KindOfFile(&e.file), Size: e.file.Size, At: e.At, Frames: e.Frames,
 		Poster: e.file.Proxies.Poster != "", Proxy: e.file.Proxies.Proxy != "", Millis: e.file.Proxies.Millis,

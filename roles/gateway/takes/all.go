@@ -190,6 +190,7 @@ func (d *Desk) describeByID(c *web.Call, names *shots.List, id string, view *tak
 	for _, t := range all {
 		if t.ID == id {
 			t.describe(view)
+			d.describeLosses(&t, view)
 			view.links = d.linksOf(c, names, all, &t)
 		} else if t.In(wanted) {
 			view.Number = t.Number

@@ -2,6 +2,7 @@ package takes
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -10,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -29,7 +31,7 @@ type made struct {
 	row   takes.Take
 	entry comfy.HistoryEntry
 	graph *workflow.Graph // nil: what made it is not known, or cannot be read now
-	lost  bool            // it cannot
+	err   error           // why it cannot
 }
 
 // read finds the take that a request names. What is not known of its job may stand in the picture.
@@ -43,10 +45,9 @@ func (d *Desk) readByID(c *web.Call, id string) (m made, err error) {
 	m.file = all[0]
 	d.cfg.Tables.Takes(func(t *takes.Table, _ *files.Table) { m.row = visibleRow(c, t, m.file.Place.Path()) })
 	if m.row.History != "" {
-		m.entry, err = d.cfg.Jobs.Made(c, m.row.History)
-		m.lost = err != nil
+		m.entry, m.err = d.entryOf(c, c.User, &m.row)
 	}
-	if m.row.History == "" || m.lost {
+	if m.row.History == "" || m.err != nil {
 		m.entry.Prompt = redact.For(c).Item(d.inPicture(c, m.file))
 	}
 	m.graph, _ = workflow.ParseGraph(m.entry.Prompt.Prompt) // else there is none
@@ -71,7 +72,10 @@ func (m *made) outputs() []string {
 
 // without says why what made a take is not there.
 func (m *made) without() error {
-	if m.lost {
+	if errors.Is(m.err, blob.ErrLost) {
+		return errWorkflowLost
+	}
+	if m.err != nil {
 		return errAway
 	}
 	return errNoWorkflow
@@ -184,7 +188,7 @@ func (d *Desk) Again(c *web.Call) {
 		return
 	}
 	var repeat *Repeat
-	if len(draft.Changed) == 0 {
+	if len(draft.Changed) == 0 && !d.lostResult(c.User, draft.Take.Prompt) {
 		repeat = &Repeat{Take: c.Params["take"], Label: d.Label(c, c.User, &draft.Take)}
 	}
 	if repeat != nil && asked.AllowRepeat != nil && !*asked.AllowRepeat {

@@ -30,7 +30,7 @@ func (d *Desk) WithFingerprint(u cluster.User, fingerprint string) (id string, r
 	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
 		ft.Results(u, func(f *files.File) {
 			candidate, _ := t.Take(u, f.Place.Path())
-			if fingerprint == "" || candidate.Provenance.Fingerprint != fingerprint || f.Origin.Role == files.RoleCompanion {
+			if fingerprint == "" || candidate.Provenance.Fingerprint != fingerprint || f.Origin.Role == files.RoleCompanion || d.cfg.Media.IsLost(f.Ref) {
 				return
 			}
 			if row.Path == "" || cmp.Or(cmp.Compare(f.Created, oldest.Created), cmp.Compare(candidate.Path, row.Path)) < 0 {

@@ -97,6 +97,7 @@ type take struct {
 	Version  string      `json:"v,omitempty"`      // as v in /view, makes the poster and thumbnails cacheable
 	Millis   int64       `json:"length_ms,omitempty"`
 	Job      string      `json:"job,omitempty"`
+	Lost     bool        `json:"lost,omitempty"` // no server or backup has its file
 
 	ShotTitle string `json:"shot_title,omitempty"` // the name to show for Shot
 
@@ -144,6 +145,7 @@ func (d *Desk) List(c *web.Call) {
 	for _, t := range all {
 		view := shown(c.User, &t.File, &t.Take, names, gpus)
 		t.describe(&view)
+		d.describeLosses(&t, &view)
 		out.Takes = append(out.Takes, view)
 	}
 	d.cfg.Tables.Takes(func(_ *takes.Table, ft *files.Table) { out.Used = ft.Used(c.User).Total() })

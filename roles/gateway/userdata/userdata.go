@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -251,6 +252,9 @@ func (ud *Store) storedDocument(ctx context.Context, u cluster.User, path string
 	switch {
 	case own && !d.Gone && d.Ref != "":
 		f, err := ud.cfg.Blobs.Open(ctx, d.Ref)
+		if errors.Is(err, blob.ErrLost) {
+			return nil, 0, cluster.Errorf(cluster.Conflict, "This workflow is lost: no server or backup has a copy. Open it from one of its takes, and save it again.")
+		}
 		if err != nil {
 			// The row says that it exists: not found would invite a page to replace it.
 			return nil, 0, fmt.Errorf("the document's contents are missing from storage: %s", err.Error()) // its code, NotFound, must not get out

@@ -1,6 +1,7 @@
 // How the page speaks with the node. Streams are read with fetch, because EventSource cannot show who asks.
 import { pointerReleased } from "./pointer.js";
 import { arrived, at, headers, sentence } from "./tab.js";
+import { Watchdog } from "./watchdog.js";
 
 /**
  * post sends an action and returns the sentence of a refusal, or "", what was answered, and a refusal's code.
@@ -83,15 +84,13 @@ export const follow = (on) =>
     }
   });
 
-/** silence is how long a line may say nothing before it is taken for dead. */
-const silence = 10_000;
-
 async function read(body, on) {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  const watchdog = new Watchdog(() => reader.cancel());
   let text = "";
   for (;;) {
-    const watch = setTimeout(() => reader.cancel(), silence);
-    const { done, value } = await reader.read().finally(() => clearTimeout(watch));
+    watchdog.reset();
+    const { done, value } = await reader.read().finally(() => watchdog.stop());
     if (done) return;
     text += value;
     for (let end; (end = text.indexOf("\n\n")) >= 0; text = text.slice(end + 2)) {

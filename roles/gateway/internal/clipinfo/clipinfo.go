@@ -44,7 +44,9 @@ func (c *Cache) Describe(ctx context.Context, f files.File) (mediafile.Descripti
 	if timed && d.Start == 0 || f.Proxies.Proxy == "" || d.Kind == mediafile.KindImage {
 		return d, err
 	}
-	if proxy, proxyErr := c.whole.load(ctx, f.Proxies.Proxy); proxy.Frames == 0 {
+	if proxy, proxyErr := c.whole.load(ctx, f.Proxies.Proxy); errors.Is(proxyErr, blob.ErrLost) {
+		return d, err
+	} else if proxy.Frames == 0 {
 		err = errors.Join(err, proxyErr)
 	} else if timed {
 		d.Start = proxy.Start

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -17,9 +20,10 @@ type Export struct {
 	Drafts   map[string]string // the ID of each final's draft, which is always older
 	Comments []Comment         // on renders
 	Names    map[string]string // the name to show for each ID
+	Missing  []files.File      // lost or on an offline server; Timeline has gaps in their place
 }
 
-// Export returns the caller's cut. It fails if a shot's file can't be read, and then only Timeline, Saved and Comments are missing.
+// Export returns the caller's cut. It fails if an available file can't be read, and then only Timeline, Saved and Comments are missing.
 func (s *Service) Export(c *web.Call) (Export, error) {
 	lib := s.library(c)
 	e := Export{Drafts: lib.drafts, Finals: map[string]string{}, Names: map[string]string{}}
@@ -39,6 +43,9 @@ func (s *Service) Export(c *web.Call) (Export, error) {
 	}
 	slices.SortStableFunc(e.Starred, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
 	t, revision, err := s.current(c, lib)
+	e.Missing = lib.leaveGaps(&t, func(clip *Clip, ref cluster.Ref) bool {
+		return (clip.Gap || clip.unreadable) && blob.Unavailable(c.Life, s.Blobs, ref)[ref]
+	})
 	if err = cmp.Or(err, lib.filmErr, t.checkReadable()); err == nil {
 		e.Timeline, e.Saved, e.Comments = t, revision != "", s.comments(c, lib, &t)
 	}

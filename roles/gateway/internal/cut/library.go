@@ -8,9 +8,11 @@ import (
 	"math"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/film"
+	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
@@ -35,11 +37,12 @@ type library struct {
 	drafts   map[string]string  // the ID of every final's draft
 	film     film.Film          // empty, in the class's format, if it can't be read now
 	filmErr  error
+	blobs    blob.Store
 	describe func(context.Context, files.File) (mediafile.Description, error)
 }
 
 func (s *Service) library(c *web.Call) *library {
-	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, describe: s.Media.Describe}
+	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, blobs: s.Blobs, describe: s.Media.Describe}
 	names := s.Shots.Of(c, c.User)
 	lib.film, lib.filmErr = s.Film.Current(c, c.User)
 	for _, t := range s.Takes.All(c) {
@@ -48,7 +51,7 @@ func (s *Service) library(c *web.Call) *library {
 			title = cmp.Or(names.TitleOf(shot), "Untitled shot")
 			name = fmt.Sprintf("%s, take %d", title, t.Number)
 		}
-		lib.sources[t.ID] = &source{id: t.ID, name: name, shotTitle: title, file: t.File, take: &t, shot: shot.Key}
+		lib.sources[t.ID] = &source{id: t.ID, name: name, shotTitle: title, file: media.WithoutLostProxies(s.Blobs, t.File), take: &t, shot: shot.Key}
 	}
 	lib.pairFinals(s.draftPaths(c.User))
 	for _, f := range s.Media.Uploads(c.User) {
@@ -88,6 +91,9 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 	if src.take != nil && src.take.Sequence != nil {
 		return refuse("Save the image sequence as a video first.")
 	}
+	if blob.IsLost(l.blobs, src.file.Ref) {
+		return Clip{}, cluster.Errorf(cluster.Conflict, "%s is lost. Run its job again, or upload it again.", src.name)
+	}
 	d, err := l.describe(ctx, src.file)
 	if errors.Is(err, ffmpeg.ErrUnavailable) {
 		const advice = "Its format needs ffmpeg on the workshop's server. Ask your instructor to install it, or convert the clip to H.264 MP4."
@@ -122,6 +128,24 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 		c.Upload = src.file.Place.Path()
 	}
 	return c, nil
+}
+
+// leaveGaps turns the clips whose files are missing into gaps, and returns those files. The saved cut
+// still names them, so they return if a copy reappears.
+func (l *library) leaveGaps(t *Timeline, missing func(*Clip, cluster.Ref) bool) (gaps []files.File) {
+	check := func(c *Clip, id string) {
+		if src := l.sources[id]; src != nil && missing(c, src.file.Ref) {
+			c.Gap, c.unreadable, c.File, c.Take, c.Upload = true, false, files.File{}, "", ""
+			gaps = append(gaps, src.file)
+		}
+	}
+	for i := range t.Clips {
+		check(&t.Clips[i], t.Clips[i].saved.ID)
+	}
+	if t.Soundtrack != nil {
+		check(&t.Soundtrack.Clip, t.finish.Soundtrack.ID)
+	}
+	return gaps
 }
 
 func clipOf(s shot) Clip {

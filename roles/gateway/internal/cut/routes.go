@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -109,6 +110,9 @@ func (s *Service) Get(c *web.Call) {
 	}
 	for _, src := range slices.Backward(slices.SortedFunc(maps.Values(lib.sources), oldestFirst)) {
 		f := &src.file
+		if blob.IsLost(s.Blobs, f.Ref) {
+			continue
+		}
 		view := sourceView{
 			ID: src.id, Name: src.name, File: f.Place, Kind: takes.KindOf(f.Place.Name), Size: f.Size, Shot: src.shot,
 			Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Version: media.ThumbnailVersion(c.User, f),

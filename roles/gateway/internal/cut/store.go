@@ -196,6 +196,7 @@ func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision strin
 			t.Title = lib.title()
 		}
 	}
+	lib.leaveGaps(&t, func(_ *Clip, ref cluster.Ref) bool { return blob.IsLost(s.Blobs, ref) })
 	return t, revision, err
 }
 

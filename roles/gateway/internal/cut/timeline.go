@@ -57,7 +57,7 @@ type Clip struct {
 	Start, Length int64 // timeline frames
 	Still         bool  // one image, held for Length
 	Muted         bool
-	Gap           bool // the file was deleted or replaced; the clip keeps its length
+	Gap           bool // the file was deleted, replaced or lost; the clip keeps its length
 
 	saved      shot
 	unreadable bool // the file exists but can't be read now; the clip has only what was saved

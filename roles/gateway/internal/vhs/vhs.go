@@ -76,7 +76,7 @@ func (h *Handler) ViewVideo(c *web.Call) {
 		}
 		return
 	}
-	file := playable(src.files[0])
+	file := h.playable(src.files[0])
 	info, err := h.inspect(ctx, c.User, file)
 	if err == nil && (!info.playsAs(extension(file)) || file.Size > maxUnconverted || sel.changes(info)) {
 		in, options := sel.videoCommand(file, info)
@@ -92,8 +92,8 @@ const maxUnconverted = 20 << 20
 
 // playable returns a video's stored proxy if it has one. A proxy has the same frames, and
 // browsers can play it.
-func playable(f files.File) files.File {
-	if f.Proxies.Proxy == "" || f.Proxies.Millis == 0 {
+func (h *Handler) playable(f files.File) files.File {
+	if f.Proxies.Proxy == "" || f.Proxies.Millis == 0 || blob.IsLost(h.cfg.Blobs, f.Proxies.Proxy) {
 		return f
 	}
 	return files.File{Place: files.Place{Name: "proxy.mp4"}, Ref: f.Proxies.Proxy, Size: f.Size}
@@ -115,7 +115,7 @@ func (h *Handler) ViewAudio(c *web.Call) {
 			return
 		}
 	}
-	h.cfg.ServeFile(c, playable(file))
+	h.cfg.ServeFile(c, h.playable(file))
 }
 
 // serveEncoded responds with ffmpeg's output and reports whether there was any. The output is

@@ -6,6 +6,7 @@
 // to GET workshop/class and ask(path, body) posts to the gateway. A card is an Item of inbox.js, or
 // has quiet: true and is then only a button below the inbox.
 import { api } from "../../scripts/api.js";
+import { app } from "../../scripts/app.js";
 import { calendarDay, clockWithZone, setZone, textWithZone } from "../../workshop/ui/assets/js/zone.js";
 import { prepareTemplates } from "./capture.js";
 import { panel } from "./cards.js";
@@ -23,6 +24,7 @@ import { followPosters } from "./posters.js";
 import { followTitles } from "./titles.js";
 import { followVersions, versions } from "./versions.js";
 import { follow, waiting } from "./waiting.js";
+import { ServerMonitor } from "./watchdog.js";
 import { pages, signOut } from "./ways.js";
 
 /** ended explains download-only access. */
@@ -42,13 +44,18 @@ const messages = new ClassMessages({
   openPage: (page) => ({ href: `workshop/${page}`, target: "_blank" }),
 });
 
+const monitor = new ServerMonitor({ probeURL: api.apiURL("/workshop/class"), reconnect: () => api.socket?.close(), changed: show });
+
+/** @returns {File} The open workflow, with its unsaved changes. */
+const openWorkflow = () => new File([JSON.stringify((app.rootGraph ?? app.graph).serialize())], "Unsaved workflow.json", { type: "application/json" });
+
 function show() {
   if (!now) return; // the gateway has not said yet how things stand
   setZone(now.time_zone);
   messages.update(now);
   listHandouts(now.handouts);
   const cards = parts.flatMap((part) => part(now, ask)).map((card) => (card.at ? messages.readable(card) : card));
-  draw([...messages.items(), ...cards]);
+  draw([...monitor.items("Download workflow", openWorkflow), ...messages.items(), ...cards]);
 }
 
 /** ask posts body to the gateway, or without one reads from it. */
@@ -81,9 +88,12 @@ api.addEventListener("workshop", (e) => {
   now = e.detail;
   show();
 });
+api.addEventListener("workshop_heartbeat", (e) => monitor.learn(e.detail));
 api.addEventListener("status", () => {
   const socket = api.socket;
   if (!socket || socket === told || socket.readyState !== WebSocket.OPEN) return;
   told = socket;
-  socket.send(JSON.stringify({ type: "workshop", data: { shares: "mine" } }));
+  monitor.heard();
+  socket.addEventListener("message", () => monitor.heard());
+  socket.send(JSON.stringify({ type: "workshop", data: { shares: "mine", heartbeat: true } }));
 });

@@ -135,6 +135,7 @@ export function editFilm(route, body) {
 // A list omits what is empty or unknown. That includes facts that an earlier list had wrong while they were pending.
 const absent = {
   n: undefined,
+  lost: undefined,
   shot_id: undefined,
   mark: "",
   note: "",

@@ -1,6 +1,7 @@
 // A take's tile, and its keyboard shortcuts.
-import { $, el, icon } from "../parts/dom.js";
+import { $, button, el, icon } from "../parts/dom.js";
 import { way } from "../parts/file.js";
+import { runAgain } from "../parts/run-again.js";
 import { isActive } from "../parts/sharing.js";
 import { skim, still } from "../parts/still.js";
 import { called, title } from "../parts/take-names.js";
@@ -44,11 +45,12 @@ function shortcut(e, take) {
 function draw(take, chosen) {
   const length = el("span.quiet.length", take.sequence && count(take.sequence.frames, "frame"));
   const picture = still(take, (/** @type {number} */ seconds) => length.replaceChildren(minutes(seconds)));
-  if (take.kind === "film" && way(take) === "video") skim(picture, take);
+  if (take.kind === "film" && way(take) === "video" && !take.lost) skim(picture, take);
   const isStarred = take.mark === "star",
     isShared = isActive(shareOf(take)),
     isSelected = selected.has(take.id);
   const facts = [
+    take.lost && "lost",
     chosen && "chosen",
     isStarred && "starred",
     take.mark === "reject" && "rejected",
@@ -111,7 +113,7 @@ function draw(take, chosen) {
       chosen && el("span.quiet", "Chosen"),
       take.note && icon("say"),
       isShared && icon("people"),
-      length,
+      take.lost && take.job ? button("Run again", { class: "button again", acts: true, press: () => runAgain(take) }) : length,
     ),
   );
 }
@@ -125,6 +127,7 @@ export const takeTile = (take, chosen) => [
     take.mark,
     Boolean(take.note),
     take.poster,
+    take.lost,
     take.v,
     take.sequence?.frames,
     isActive(shareOf(take)),

@@ -126,7 +126,8 @@ async function start() {
 main.classList.add("film");
 frame("Film");
 const started = start();
-let sharesVersion = "";
+let sharesVersion = "",
+  lostCount = 0;
 onQueueChange(() => started.then(refresh));
 document.addEventListener("visibilitychange", () => document.hidden || started.then(refresh)); // It may have changed on another device.
 listen(
@@ -140,7 +141,8 @@ listen(
     const version = data.my_shares_version ?? data.shares_version ?? "";
     if (version !== sharesVersion) started.then(readShares).catch(() => (sharesVersion = null));
     sharesVersion = version;
-    started.then(refreshQueue); // A pause changes what is waiting, and until when.
+    started.then(lostCount === (data.lost_count ?? 0) ? refreshQueue : refresh); // A pause changes what is waiting, and until when.
+    lostCount = data.lost_count ?? 0;
   },
   (open) => open || setTimeout(refreshQueue, 10_000),
 ); // Someone whose session has ended is asked to sign in.

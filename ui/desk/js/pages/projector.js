@@ -1,8 +1,8 @@
 // The projector window. Its only credential is the pass in its link, which opens the playlist and nothing else.
+import { silence } from "../../../assets/js/watchdog.js";
 import { Screening } from "../parts/screening.js";
 
 const pollEvery = 2000; // milliseconds; a withdrawn take disappears at the next poll
-const pollTimeout = 15_000;
 
 // The room can see the address bar, so the pass moves into the history entry, where it survives a reload.
 const pass = location.hash.slice(1) || history.state?.pass || "";
@@ -21,7 +21,7 @@ async function poll() {
   const response = await fetch(`playlist?${new URLSearchParams({ pass })}`, {
     cache: "no-store",
     headers: etag ? { "If-None-Match": etag } : {},
-    signal: AbortSignal.timeout(pollTimeout),
+    signal: AbortSignal.timeout(silence),
   }).catch(() => null);
   if (response?.status === 403) {
     screening.stop("This projector link has expired. Open the projector again from the dashboard's Screening page.");

@@ -125,7 +125,7 @@ export class Track {
   #drawSound(sound) {
     this.#lane.hidden = !sound;
     if (!sound) return;
-    this.#music.textContent = sound.source ? sound.name : `${sound.name} was deleted or replaced`;
+    this.#music.textContent = sound.source ? sound.name : `${sound.name} was deleted, replaced or lost`;
     for (const key of ["start", "length", "fadeIn", "fadeOut"])
       this.#music.style.setProperty(`--${key}`, `calc(${sound[key]} * var(--frame-width))`);
   }

@@ -236,7 +236,7 @@ export class CutVideo {
       const element = clip.still ? undefined : this.#spare.pop(),
         medium = new Medium({ ...clip.source, blobURL }, () => this.#learned(keyOf(clip)), element);
       layer = { url: urlOf(clip), node: medium.node, medium, element: medium.video, blobURL };
-    } else layer = { url: "", node: el("div.medium", el("p.original", el("b", "Gap. "), `${clip.name} was deleted or replaced.`)) };
+    } else layer = { url: "", node: el("div.medium", el("p.original", el("b", "Gap. "), `${clip.name} was deleted, replaced or lost.`)) };
     this.#layers.set(keyOf(clip), layer);
     this.#stage.append(layer.node);
     return layer;

@@ -8,7 +8,7 @@ let refusal = null;
 /**
  * Starts a download, or shows why the server would refuse it.
  * @param {string} href
- * @param {(answer: {uncleaned?: string[]}) => boolean} [accept] Decides whether to go on, given the server's answer.
+ * @param {(answer: {uncleaned?: string[], missing?: string[]}) => boolean} [accept] Decides whether to go on, given the server's answer.
  * @returns {Promise<boolean>} Whether it started.
  */
 async function download(href, accept = () => true) {
@@ -36,12 +36,21 @@ export async function startExport(event) {
   const link = event.target instanceof Element && event.target.closest('a[download][href^="takes/home.zip"]');
   if (!(link instanceof HTMLAnchorElement)) return;
   event.preventDefault();
-  await download(link.href);
+  await download(link.href, ({ missing }) => {
+    if (missing) dialog({ title: "Some files are missing", body: el("p", missingWarning(missing)), yes: "Download the rest", do: () => download(link.href) });
+    return !missing;
+  });
 }
+
+const maxNamed = 10;
+
+/** @type {(names: string[]) => string} */
+const missingWarning = (names) =>
+  `Not included: ${names.slice(0, maxNamed).join("; ")}${names.length > maxNamed ? ` and ${names.length - maxNamed} more` : ""}. See Missing files.txt in the ZIP.`;
 
 /** @type {(names: string[]) => string} */
 export const gapWarning = (names) =>
-  `Your cut has ${names.length > 1 ? "gaps where these files were" : "a gap where this file was"} deleted or replaced: ${[...new Set(names)].join("; ")}.`;
+  `Your cut has ${names.length > 1 ? "gaps where these files are" : "a gap where this file is"} missing: ${[...new Set(names)].join("; ")}.`;
 
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {
@@ -50,14 +59,15 @@ export function exportForEditing() {
     warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
   const edl = el("p.quiet", { hidden: true }),
     footage = el("div.stack", { hidden: true });
-  /** @type {(answer: {uncleaned?: string[], gaps?: string[], not_in_edl?: string[], notes?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
-  const warn = ({ uncleaned = [], gaps = [], not_in_edl: notInEDL = [], notes: footageNotes = [] }) => {
+  /** @type {(answer: {uncleaned?: string[], gaps?: string[], missing?: string[], not_in_edl?: string[], notes?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
+  const warn = ({ uncleaned = [], gaps = [], missing = [], not_in_edl: notInEDL = [], notes: footageNotes = [] }) => {
     footage.hidden = !footageNotes.length;
     footage.replaceChildren(...footageNotes.map((note) => el("p.quiet", note)));
     edl.hidden = !notInEDL.length;
     edl.textContent = `The EDL can't carry ${new Intl.ListFormat("en").format(notInEDL)}. Import content.otio to keep them, and set any soundtrack level in your editor.`;
     words.textContent = [
       gaps.length && gapWarning(gaps),
+      missing.length && missingWarning(missing),
       uncleaned.length &&
         `Metadata can't be removed from: ${uncleaned.join("; ")}. Anyone who gets the ZIP may see an embedded workflow, API keys or a location.`,
     ]

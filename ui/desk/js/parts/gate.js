@@ -1,5 +1,18 @@
 // What a page asks the gateway, and what the gateway tells by itself. Addresses are relative to the page's own.
 import { pointerReleased } from "../../../assets/js/pointer.js";
+import { ServerMonitor } from "../../../assets/js/watchdog.js";
+
+/** @type {ServerMonitor | undefined} Set by monitorServer. */
+let monitor;
+
+/** @type {(changed: () => void) => ServerMonitor} Starts watching for an outage. Call it before listen. */
+export const monitorServer = (changed) => (monitor = new ServerMonitor({ probeURL: "class", reconnect: () => socket.close(), changed }));
+
+/** @returns {never} */
+function unreachable() {
+  const advice = monitor?.down ? monitor.advice() : "Try again shortly. Jobs you've already queued aren't affected.";
+  throw Object.assign(new Error(`Can't connect to the server. ${advice}`), { status: 0 });
+}
 
 /** get reads something; what the gateway refuses is thrown, in its own words. */
 export const get = (path) => ask(path);
@@ -9,10 +22,8 @@ export const post = (path, body) => ask(path, { method: "POST", headers: { "Cont
 
 /** ask is either. What it throws has the status, 0 if nothing was answered. */
 export async function ask(path, options) {
-  const answer = await fetch(path, options).catch(() => {
-    const words = "Can't connect. Check your internet connection, or try again shortly. Jobs you've already queued aren't affected.";
-    throw Object.assign(new Error(words), { status: 0 });
-  });
+  if (monitor?.down) unreachable(); // The request would hang for minutes.
+  const answer = await fetch(path, options).catch(unreachable);
   if (answer.status === 401) location.reload(); // it asks who this is
   const said = await answer.json().catch(() => ({}));
   await pointerReleased();
@@ -65,7 +76,7 @@ export function followAllShares() {
 }
 
 const say = (type, data) => socket.send(JSON.stringify({ type, data }));
-const subscribe = () => say("workshop", { all: listeners.some((l) => l.jobs), shares });
+const subscribe = () => say("workshop", { all: listeners.some((l) => l.jobs), shares, heartbeat: Boolean(monitor) });
 const tellLine = (open) => pointerReleased().then(() => listeners.forEach((l) => l.line(open)));
 
 async function deliver(type, data) {
@@ -84,9 +95,11 @@ function connect() {
     tellLine(true);
   };
   socket.onmessage = ({ data }) => {
+    monitor?.heard();
     if (typeof data !== "string") return preview(data, deliver);
     const said = JSON.parse(data);
-    deliver(said.type, said.data);
+    if (said.type === "workshop_heartbeat") monitor?.learn(said.data);
+    else deliver(said.type, said.data);
   };
   socket.onclose = () => {
     tellLine(false);

@@ -3,7 +3,7 @@ import { el, icon } from "./dom.js";
 import { codecOf, convertedOf, format, isConverted, posterOf, shown, way } from "./file.js";
 import { isWebKit } from "./film.js";
 import { head } from "./head.js";
-import { isUnavailable } from "./outage.js";
+import { absence } from "./outage.js";
 import { resumeIfStalled } from "./stall.js";
 import { release } from "./still.js";
 import { isPending, progressOf, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.js";
@@ -90,7 +90,8 @@ export class Medium {
         img.src = convertedOf(this.take);
         return;
       }
-      if (await isUnavailable(img.src)) this.sayUnavailable();
+      const why = await absence(img.src);
+      if (why) this.sayUnavailable(why);
       else this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
       this.told();
     };
@@ -116,19 +117,21 @@ export class Medium {
 
   /** unplayed says why: a codec that no browser plays is not a damaged file. */
   async unplayed() {
-    const { codec } = await this.head, unavailable = await isUnavailable(shown(this.take));
+    const { codec } = await this.head, unavailable = await absence(shown(this.take));
     this.drop();
     const noProxy = proxyStatus(this.take)?.error;
-    if (unavailable) this.sayUnavailable();
+    if (unavailable) this.sayUnavailable(unavailable);
     else if (noProxy) this.say(`${this.take.file.filename} can't be played`, noProxy);
     else if (codec) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
     else this.say("This file can't be played", `It may be corrupt. ${untouched}`);
     this.told();
   }
 
-  sayUnavailable() {
+  /** @param {"unavailable" | "lost"} why */
+  sayUnavailable(why) {
     this.unavailable = true;
-    this.say("This file is temporarily unavailable", "The server can't read it right now. Try again in a few minutes.");
+    if (why === "lost") this.say("This file is lost", "No server or backup has a copy. Run its job again, or upload it again.");
+    else this.say("This file is temporarily unavailable", "The server can't read it right now. Try again in a few minutes.");
   }
 
   say(what, then) {

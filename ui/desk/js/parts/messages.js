@@ -19,6 +19,9 @@
  * @property {string} [my_shares_version] Empty while the participant has no shares.
  * @property {string} [shares_version] Only used with an older gateway, which lacks my_shares_version.
  * @property {{read_only?: boolean}} [course]
+ * @property {string} user
+ * @property {{kind: string, name: string, at: number}[]} [lost] The latest of the lost files.
+ * @property {number} [lost_count]
  */
 
 /**
@@ -38,6 +41,14 @@ const maxRead = 100,
 const accessScope =
   "They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything. " +
   "Recognised API keys are hidden, except inside your files.";
+
+/** @type {Record<string, string>} */
+const lostAdvice = {
+  take: "Select Run again on a lost take.",
+  upload: "To restore an upload, upload the same file again.",
+  model: "To restore a model, upload it again.",
+  workflow: "To restore a workflow, open it from one of its takes and save it.",
+};
 
 /** @type {(text: string) => string} */
 const upper = (text) => text.charAt(0).toUpperCase() + text.slice(1);
@@ -87,7 +98,7 @@ export class ClassMessages {
         lead: "Class update:",
         text: this.#host.withZone(mode),
       });
-    return [...items, ...this.#handouts(handouts), ...this.#comments(), ...this.#access(look)];
+    return [...items, ...this.#lost(this.#state), ...this.#handouts(handouts), ...this.#comments(), ...this.#access(look)];
   }
 
   /**
@@ -148,6 +159,22 @@ export class ClassMessages {
           buttons: [{ words: "Open", ...this.#host.openHandout(h) }],
         }),
       );
+  }
+
+  /** @param {ClassState} state */
+  #lost({ lost, lost_count: total = 0 }) {
+    if (!lost) return [];
+    const advice = new Set(lost.map(({ kind }) => lostAdvice[kind])),
+      more = total > lost.length ? ` and ${total - lost.length} more` : "";
+    return [
+      this.readable({
+        key: "lost",
+        at: lost[0].at,
+        lead: `${total} of your files ${total > 1 ? "are" : "is"} lost.`,
+        text: `No server or backup has a copy of ${lost.map(({ name }) => name).join(", ")}${more}. ${[...advice].join(" ")}`,
+        buttons: advice.has(lostAdvice.take) ? [{ words: "View takes", ...this.#host.openPage("film") }] : [],
+      }),
+    ];
   }
 
   /** @returns {Item[]} */

@@ -3,15 +3,15 @@
 
 const retryDelay = 30_000; // milliseconds
 
-/** @type {(url: string) => Promise<boolean>} Never rejects. */
-export async function isUnavailable(url) {
-  if (url.startsWith("blob:")) return false;
+/** @type {(url: string) => Promise<"unavailable" | "lost" | undefined>} Never rejects. */
+export async function absence(url) {
+  if (url.startsWith("blob:")) return undefined;
   try {
     const response = await fetch(url, { cache: "no-store", headers: { Range: "bytes=0-0" } });
     await response.body?.cancel();
-    return response.status === 503;
+    return response.status === 410 ? "lost" : response.status === 503 ? "unavailable" : undefined;
   } catch {
-    return false;
+    return undefined;
   }
 }
 

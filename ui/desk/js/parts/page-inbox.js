@@ -1,14 +1,15 @@
 // Connects the inbox to the desk's pages, and adds what the queue and the storage limit say.
-import { get, listen, post } from "./gate.js";
+import { get, listen, monitorServer, post } from "./gate.js";
 import { Inbox } from "./inbox.js";
 import { ClassMessages } from "./messages.js";
-import { shot } from "./dom.js";
+import { shot, store } from "./dom.js";
 import { clock, size } from "./words.js";
 
 /** @typedef {import("./inbox.js").Item} Item */
 /** @typedef {{queue?: {gpu: boolean, stopped?: string}, storage?: {used: number, limit?: number}, offline?: boolean}} Conditions */
 
 const nearlyFull = 0.9;
+const briefDrop = 5000; // milliseconds; a socket that reconnects sooner, as after sleep, isn't reported
 const afterChange = 1000,
   whileBlocked = 30_000; // milliseconds until the queue is checked
 
@@ -16,6 +17,9 @@ const afterChange = 1000,
 const conditions = {};
 /** @type {import("./messages.js").ClassState | null} */
 let state = null;
+
+/** @type {import("../../../assets/js/watchdog.js").ServerMonitor | undefined} */
+let monitor;
 
 const inbox = new Inbox(clock, draw);
 const messages = new ClassMessages({
@@ -27,8 +31,19 @@ const messages = new ClassMessages({
   openPage: (href) => ({ href }),
 });
 
+/** @returns {File} The text in this page's fields, and the unsent prompts of other shots. */
+function unsentText() {
+  const fields = /** @type {NodeListOf<HTMLInputElement>} */ (document.querySelectorAll("textarea, input[type=text], input:not([type])"));
+  const { owner, entries = [] } = store.get("drafts", {});
+  const drafts = owner === state?.user ? entries.map((/** @type {any} */ [, draft]) => !draft.sent && draft.prompt) : [];
+  const texts = new Set([...[...fields].map((field) => field.value), ...drafts].filter(Boolean));
+  if (!texts.size) throw new Error("You have no unsent text.");
+  return new File([[...texts].join("\n\n")], "Unsent text.txt", { type: "text/plain" });
+}
+
 /** @returns {Item[]} */
 function conditionItems() {
+  if (monitor?.down) return monitor.items("Download my text", unsentText);
   const { queue, storage, offline } = conditions,
     stillWorks = "You can still edit, save and press Run.";
   /** @type {Item[]} */
@@ -74,7 +89,7 @@ function conditionItems() {
 }
 
 function draw() {
-  if (state) inbox.show([...messages.items(), ...conditionItems()]);
+  if (state || monitor?.down) inbox.show([...messages.items(), ...conditionItems()]);
 }
 
 /** @param {import("./messages.js").ClassState} next */
@@ -108,9 +123,20 @@ export function startInbox(checkQueue) {
     clearTimeout(timer);
     if (checkQueue) timer = setTimeout(check, afterChange);
   };
+  let dropped = 0;
+  monitor = monitorServer(() => {
+    document.body.toggleAttribute("data-outage", monitor?.down);
+    draw();
+  });
   listen(
     (/** @type {string} */ type) => ["workshop", "status"].includes(type) && checkSoon(),
-    (/** @type {boolean} */ open) => showConditions({ offline: !open }),
+    (/** @type {boolean} */ open) => {
+      if (open) {
+        clearTimeout(dropped);
+        dropped = 0;
+        showConditions({ offline: false });
+      } else dropped ||= setTimeout(() => showConditions({ offline: true }), briefDrop);
+    },
     false,
   );
   document.addEventListener("visibilitychange", checkSoon);

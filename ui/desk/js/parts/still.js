@@ -4,7 +4,7 @@
 import { el, icon } from "./dom.js";
 import { codecOf, format, posterOf, shown, thumbnailOf, way } from "./file.js";
 import { head } from "./head.js";
-import { isUnavailable, retryLater } from "./outage.js";
+import { absence, retryLater } from "./outage.js";
 
 const SMALL = 400; // pixels
 const KEPT = 600; // first frames of films
@@ -83,9 +83,9 @@ export const stillsLoaded = () => Promise.all([pictures.idle(), films.idle()]);
 const plain = (shape, words) => el("span.plain", icon(shape), words);
 const shapes = { film: "film", sound: "sound", picture: "picture" };
 
-/** @type {(host: HTMLElement, load: () => void) => void} Labels a file that the server can't read now, and loads it again later. */
-function showUnavailable(host, load) {
-  const label = plain("clock", "Unavailable");
+/** @type {(host: HTMLElement, why: string, load: () => void) => void} Labels a file that the server can't read now, and loads it again later. */
+function showUnavailable(host, why, load) {
+  const label = why === "lost" ? plain("alert", "Lost") : plain("clock", "Unavailable");
   host.prepend(label);
   retryLater(() => {
     label.remove();
@@ -97,7 +97,8 @@ function showUnavailable(host, load) {
 export function still(take, told = /** @type {(seconds: number) => void} */ (() => {})) {
   const host = el("div.still");
   if (take.length_ms) told(take.length_ms / 1000);
-  if (take.poster) picture(host, take);
+  if (take.lost) host.prepend(plain("alert", "Lost"));
+  else if (take.poster) picture(host, take);
   else if (way(take) === "img") picture(host, take);
   else if (take.file.type === "input" && !take.route && ["film", "picture"].includes(take.kind)) upload(host, take, told);
   else withoutServer(host, take, told);
@@ -134,7 +135,8 @@ function picture(host, take) {
       seen.add(url);
       host.prepend(img);
     } catch {
-      if (await isUnavailable(url)) showUnavailable(host, () => picture(host, take));
+      const why = await absence(url);
+      if (why) showUnavailable(host, why, () => picture(host, take));
       else host.prepend(plain("alert", "Corrupt"));
     }
   }, take.poster ? postersAtOnce : thumbnailsAtOnce);
@@ -148,7 +150,8 @@ function film(host, take, told) {
   const kept = frames.get(take.id);
   if (kept) show(kept);
   else films.want(host, () => firstFrame(take).then(show, async () => {
-    if (await isUnavailable(shown(take))) return showUnavailable(host, () => film(host, take, told));
+    const why = await absence(shown(take));
+    if (why) return showUnavailable(host, why, () => film(host, take, told));
     const { codec } = await head(take); // what no browser plays is not damaged
     host.prepend(codec ? plain("film", codecOf(codec)) : plain("alert", "Corrupt"));
   }));
