@@ -18,6 +18,9 @@ func RestoreMachine(ctx context.Context, v *config.Values, name string) (Prepare
 	if err != nil {
 		return Prepared{}, err
 	}
+	if c.RecoveryKey == "" && v.Given("env-file") {
+		return Prepared{}, cluster.Errorf(cluster.Invalid, "%s has no COMFYUME_RECOVERY_KEY; use the original recovery kit", v.Text("env-file"))
+	}
 	if c.RecoveryKey == "" {
 		return Prepared{}, cluster.Errorf(cluster.Forbidden, "no agent is running on this machine. %s", cure.RestoreMachine.Say("KIT"))
 	}

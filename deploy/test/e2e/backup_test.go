@@ -164,6 +164,9 @@ func TestHostWasTerminatedWithItsConfiguration(t *testing.T) {
 		if out, err := command(t, "backup", "restore", "--state-dir="+dir).CombinedOutput(); err == nil || !strings.Contains(string(out), "--env-file=KIT") {
 			t.Errorf("without the kit: %v\n%s", err, out)
 		}
+		if out, err := command(t, "backup", "restore", "--env-file="+os.DevNull, "--state-dir="+dir).CombinedOutput(); err == nil || !strings.Contains(string(out), "has no COMFYUME_RECOVERY_KEY") {
+			t.Errorf("an empty kit: %v\n%s", err, out)
+		}
 		out, err := command(t, "backup", "restore", "--env-file="+kit, "--state-dir="+dir).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), strings.Fields(made)[1]) {
 			t.Fatalf("%v\n%s", err, out)
