@@ -20,8 +20,11 @@ type addressProber struct{ agent *Agent }
 func (p addressProber) Probe(ctx context.Context) []publicaddress.Result {
 	a, address := p.agent, ""
 	switch {
-	case a.cfg.Standby():
-		return nil // It reports its own checks, which send no large upload over the classroom's connection.
+	case a.cfg.Standby(): // Its own checks send no large upload over the classroom's connection.
+		if problem := a.standby.Report().SpareProblem; problem != "" && a.node.TakenOver() {
+			return []publicaddress.Result{{Kind: condition.AddressUnconfirmed, Detail: "the spare address failed its last check"}}
+		}
+		return nil
 	case !a.cfg.Has(cluster.Gateway):
 		for _, report := range a.node.Reports.List() {
 			if isPublicAddress(report.Door) && time.Since(report.At) < reports.Fresh {

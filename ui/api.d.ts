@@ -166,6 +166,7 @@ declare namespace API {
     | "rental-check.start"
     | "rental-check.cancel"
     | "plan.get"
+    | "standby.add"
     | "machines.add"
     | "machines.create-key"
     | "templates.check"
@@ -1039,6 +1040,10 @@ declare namespace API {
         share?: string;
       };
       reply: ReviewListing;
+    };
+    "api/standby/invite": {
+      request: Record<string, never>;
+      reply: InviteStandbyInvitation;
     };
     "api/storage/delete": {
       request: {
@@ -1946,6 +1951,11 @@ declare namespace API {
     script: string;
     container: string;
     command: string;
+    notes: Array<string> | null;
+  };
+  type InviteStandbyInvitation = {
+    command: string;
+    expires: string;
     notes: Array<string> | null;
   };
   type Job = {

@@ -16,6 +16,7 @@ func completedSetup() status.View {
 		Head:      status.Head{Course: &status.Course{Title: "Film", Scheduled: true}, TimeZone: "UTC", Renting: true},
 		People:    []status.Person{{Name: "user001", Title: "Mara"}, {Name: "admin", Title: "admin", Instructor: true}},
 		Templates: []status.Template{{Name: "rain", Source: "added"}},
+		Standbys:  []status.StandbyServer{{Name: "mac"}},
 		Backups:   []status.Backup{{Node: "mello", Place: "/backup", Made: 1, Proven: 1}},
 		Connections: []status.Connection{
 			{Name: "backups", Connected: true}, {Name: "huggingface", Connected: true}, {Name: "verda", Connected: true}, {Name: "notifications", Connected: true},

@@ -106,7 +106,8 @@ func (d *Desk) serveStandby(ctx context.Context, _ peer.Who, _ struct{}) (out St
 var standbyScript string
 
 // standbyCommand writes one line for bash or zsh. It is a subshell, so the key is never an argument
-// that ps would show or sudo would log.
+// that ps would show or sudo would log. A new Mac standby avoids the default state folder, which may
+// hold a workshop from trying --dev.
 func standbyCommand(from offer, key string, settings map[string]string) (out StandbyInvitation, err error) {
 	digests := map[string]string{}
 	for _, p := range []struct{ system, machine, name string }{{"Darwin", macMachine, "Apple silicon Macs"}, {"Linux", "x86_64", "Linux on x86"}, {"Linux", "aarch64", "Linux on ARM"}} {

@@ -11,9 +11,15 @@ import { ask, call, operation } from "./do.js";
 const bare = (url) => url.replace(/^https?:\/\//, "");
 const site = (url) => `${new URL(url).host}/`;
 
+/** @type {(url: string) => HTMLElement | null} */
+function spareLine(url) {
+  const spare = view.head?.spare_address;
+  return spare && !url.startsWith(spare) ? el("span.small", `Spare address: ${bare(spare)}`) : null;
+}
+
 const card = (c) =>
   el("li.card", qrPicture(c.url, `Sign-in QR code for ${c.title}`),
-    el("div", view.head?.course?.title && el("span.small.cut", view.head.course.title), el("b", c.title), el("span.small", site(c.url)), el("span.small", "Username: ", el("code", c.user)), c.password && el("code", c.password)));
+    el("div", view.head?.course?.title && el("span.small.cut", view.head.course.title), el("b", c.title), el("span.small", site(c.url)), el("span.small", "Username: ", el("code", c.user)), c.password && el("code", c.password), spareLine(c.url)));
 
 const refused = (c) => el("li", el("b", c.title || c.user), `: ${c.error}`);
 

@@ -22,7 +22,10 @@ export const addStandby = operation("standby.add", () => {
     yes: "Create command",
     body: [
       el("p", "A standby is a Mac or Linux computer that can continue the class if the server is lost."),
-      el("p", `It stores everyone's work and the workshop's keys, so only use a computer that you control. It needs about ${bytes(stored + 2e9)} now, and more as people add takes.`),
+      el(
+        "p",
+        `It stores everyone's work and the workshop's keys, so only use a computer that you control. It needs about ${bytes(stored + 2e9)} now, and more as people add takes.`,
+      ),
       el("label.inline", spare, "Keep a spare address open for participants"),
       el("p.quiet", consent),
     ],
@@ -40,11 +43,15 @@ function showCommand(made) {
   dialog({
     title: "Run this command on the standby",
     wide: true,
+    yes: null,
     body: [
       (made.notes ?? []).map((note) => el("p.trouble", { "data-tone": "hold" }, note)),
       el("p", "Paste it into Terminal on that computer, then follow its progress under Machines > Standby."),
       copyable(made.command, "Command", toast),
-      el("p.quiet", `Don't share it: it gives full access to the workshop. It works for one computer, until ${clock(Date.parse(made.expires))}.`),
+      el(
+        "p.quiet",
+        `Don't share it: it gives full access to the workshop. It works for one computer, until ${clock(Date.parse(made.expires))}.`,
+      ),
     ],
   });
 }
@@ -76,7 +83,10 @@ export const removeStandby = operation("standby.add", (id) => {
     body: [
       el("p", "First run this command on it, so that it stops and doesn't rejoin."),
       copyable(uninstall, "Command", toast),
-      el("p.quiet", "Its copy of everyone's work and the keys stays in its state folder until you delete that. Also remove it in the Tailscale admin console."),
+      el(
+        "p.quiet",
+        "Its copy of everyone's work and the keys stays in its state folder (usually ~/.comfyume-standby or /var/lib/comfyume) until you delete that. Also remove it in the Tailscale admin console.",
+      ),
     ],
     do: (box) => {
       const running = machine()?.state === "alive";

@@ -24,8 +24,8 @@ import { manageAgain, rentMachine, rentingSettings, widenRenting } from "../verb
 import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
-import { handBack, showTakeover, takeOver } from "../verbs/takeover.js";
 import { addStandby } from "../verbs/standby.js";
+import { handBack, showTakeover, takeOver } from "../verbs/takeover.js";
 import { rehearse } from "../verbs/try-gpu.js";
 import { revealCard, revealMachine } from "./reveal.js";
 

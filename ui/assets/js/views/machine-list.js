@@ -40,6 +40,7 @@ function rentalReasons({ name, rental, state }, rented) {
 
 /** @type {(machine: API.Machine, node: API.Node | undefined) => string} */
 function kindOf({ rental, replica }, node) {
+  if (node?.standby) return "Standby";
   if (!rental) return replica ? "Serverless replica" : upper((node?.roles ?? ["gpu"]).map((role) => roles[role] ?? role).join(", "));
   const offer = plan?.renting?.offers?.find((o) => o.type === rental.type);
   return joined([offer ? `${offer.gpus} × ${offer.gpu}` : rental.type, rental.spot && "Spot", rental.location]);

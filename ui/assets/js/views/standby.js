@@ -32,7 +32,10 @@ const row = (s) =>
       "div.grow.stack",
       el("b", s.name),
       el("p", s.summary),
-      el("p.quiet", `${progress(s)}. Needs ${bytes(s.disk_needed)} of disk space in total${s.disk_free ? `, and has ${bytes(s.disk_free)} free` : ""}.`),
+      el(
+        "p.quiet",
+        `${progress(s)}. Needs ${bytes(s.disk_needed)} of disk space in total${s.disk_free ? `, and has ${bytes(s.disk_free)} free` : ""}.`,
+      ),
       s.spare_address && el("p.quiet", `Spare address: ${s.spare_address}${s.spare_checked ? ` (checked ${when(s.spare_checked)})` : ""}`),
       [s.spare_problem, ...(s.lacks ?? [])].filter(Boolean).map((text) => el("p.trouble", { "data-tone": "hold" }, text)),
       el(
