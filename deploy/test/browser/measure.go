@@ -29,6 +29,12 @@ func NewBrowserFor(t testing.TB, trusted *x509.Certificate, address string) *Bro
 	return newDiskBrowser(t, trusted, chromedp.Flag("host-resolver-rules", "MAP "+trusted.DNSNames[0]+" "+address+", MAP * ~NOTFOUND"))
 }
 
+// NewBrowserBehind reaches everything but loopback through a test's proxy, whose certificates it accepts.
+func NewBrowserBehind(t testing.TB, proxy string) *Browser {
+	t.Helper()
+	return newDiskBrowser(t, &x509.Certificate{}, chromedp.Flag("no-proxy-server", false), chromedp.Flag("proxy-server", proxy), chromedp.Flag("ignore-certificate-errors", true))
+}
+
 func newDiskBrowser(t testing.TB, trusted *x509.Certificate, extra ...chromedp.ExecAllocatorOption) *Browser {
 	t.Helper()
 	key := sha256.Sum256(trusted.RawSubjectPublicKeyInfo)

@@ -69,7 +69,10 @@ func readableTempDir(t testing.TB) string {
 	return dir
 }
 
-var flagsLine = regexp.MustCompile(`(?m)^flags=\(.*\)$`)
+var (
+	flagsLine = regexp.MustCompile(`(?m)^flags=\(.*\)$`)
+	keyLine   = regexp.MustCompile(`(?m)^COMFYUME_TS_AUTHKEY=.+$`)
+)
 
 // scriptFlags lets bash read the agent's flags from a startup script.
 func scriptFlags(script, stateDir string) ([]string, error) {
@@ -102,6 +105,7 @@ func (a *Account) boot(in verdamock.Instance) {
 	}
 	m := &machine{cmd: exec.Command(a.binary, slices.Concat(flags, a.comfyUI, []string{"--site-listen", e2e.FreeAddr(a.t)})...)}
 	m.cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "COMFYUME_") })
+	m.cmd.Env = append(m.cmd.Env, keyLine.FindAllString(in.Script, 1)...)
 	m.cmd.Stdout, m.cmd.Stderr, m.cmd.WaitDelay = &m.output, &m.output, time.Second
 	if err := m.cmd.Start(); err != nil {
 		a.t.Error(err)

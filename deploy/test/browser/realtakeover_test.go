@@ -1,0 +1,46 @@
+//go:build real
+
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/hub/hubtest"
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
+)
+
+// TestRealClassOnTheStandby makes videos on a real ComfyUI before, during and after a takeover.
+func TestRealClassOnTheStandby(t *testing.T) {
+	s := &pageSetup{classFixture: newClassFixture(t)}
+	account := rented.NewAccount(t, "--comfyui-dir", s.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t), "--models-dir", s.folder(t, "downloads"))
+	class := newLostServerClass(t, account, "COMFYUME_HUGGINGFACE_URL="+s.startHub(t), "COMFYUME_CIVITAI_URL="+hubtest.New(t).URL)
+	s.courseSetup = class.courseSetup
+	s.play(t, s.board, []storyStep{{"course and people", s.enterCourse}, {"templates", s.addTemplates}, {"token", s.addToken}}...)
+
+	canvases := map[string]*browser.Page{}
+	class.queue = func(step *testing.T, n int) {
+		address := class.server.URL
+		if class.agent == class.standby {
+			address = class.spare
+		}
+		canvas := canvases[address]
+		if canvas == nil {
+			canvas = browser.Open(t, browser.Options{URL: address + "/" + s.api.User + "/", User: s.api.User, Password: s.api.Pass, FrontendLabel: "participant", Browser: s.browser})
+			canvas.Screen(1440, 900, false)
+			canvas.WaitAppReady()
+			canvas.CloseDialogs()
+			canvas.WaitQuiet()
+			canvases[address] = canvas
+		}
+		canvas.In(step).Text(fmt.Sprintf(editScript, fmt.Sprintf("Ferry %d crosses the harbour", n), fmt.Sprint(n)))
+		canvas.In(step).QueueByButton()
+	}
+	s.play(t, s.board, class.steps()...)
+
+	clickTile(class.film, "Take 5")
+	waitFor(t, class.film, "the standby's video has loaded", `document.querySelector(".player video")?.readyState >= 2`)
+	s.show(t, class.film, "take-after-hand-back")
+}
