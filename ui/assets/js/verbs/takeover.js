@@ -14,7 +14,8 @@ import { turnOffRenting } from "./renting.js";
 const warning = (...children) => el("div.trouble", { "data-tone": "hold" }, ...children);
 
 /** @type {(address: string) => HTMLElement} */
-const link = (address) => (/^https?:\/\//.test(address) ? el("a", { href: address, target: "_blank", rel: "noreferrer" }, address) : el("span", address));
+const link = (address) =>
+  /^https?:\/\//.test(address) ? el("a", { href: address, target: "_blank", rel: "noreferrer" }, address) : el("span", address);
 
 /** @type {(address: string) => HTMLElement} */
 const addressCard = (address) => el("div.address-card", qrPicture(address, `QR code for ${address}`), link(address));
@@ -43,12 +44,24 @@ export const takeOver = Object.assign(async () => {
   checking.close();
   if (!plan.allowed) return void dialog({ title: `${node} can't take over`, body: el("p", why || plan.text) });
   dialog({
-    title: `Take over on ${node}?`, yes: plan.unconfirmed ? "Take over anyway" : "Take over", no: "Not now", danger: true,
+    title: `Take over on ${node}?`,
+    yes: plan.unconfirmed ? "Take over anyway" : "Take over",
+    no: "Not now",
+    danger: true,
     body: [
-      el("p", `There is no response from ${list(lost) || "the main server"}. Until a server takes over, no new jobs can start, and rented GPUs are still billed.`),
-      plan.unconfirmed && warning(el("b", "The main server may still be running"),
-        el("p", "Open the workshop on a phone with Wi-Fi turned off. If it works there, fix this machine's connection instead: two servers would each accept work and rent GPUs."),
-        el("p.small", `Details: ${plan.unconfirmed}.`)),
+      el(
+        "p",
+        `There is no response from ${list(lost) || "the main server"}. Until a server takes over, no new jobs can start, and rented GPUs are still billed.`,
+      ),
+      plan.unconfirmed &&
+        warning(
+          el("b", "The main server may still be running"),
+          el(
+            "p",
+            "Open the workshop on a phone with Wi-Fi turned off. If it works there, fix this machine's connection instead: two servers would each accept work and rent GPUs.",
+          ),
+          el("p.small", `Details: ${plan.unconfirmed}.`),
+        ),
       el("p", el("b", "What may be lost: "), plan.risks.join(" ")),
     ],
     do: async (box) => {
@@ -63,13 +76,26 @@ export const takeOver = Object.assign(async () => {
 function accessSteps({ taken_over, standby }) {
   const { spare_address, address } = view.head;
   if (taken_over && spare_address) {
-    return [addressCard(spare_address), el("p", `Participants sign in here with their usual passwords. Keep ${standby} awake, plugged in and online. Once the main server is back or replaced, choose Hand back.`)];
+    return [
+      addressCard(spare_address),
+      el(
+        "p",
+        `Participants sign in here with their usual passwords. Keep ${standby} awake, plugged in and online. Once the main server is back or replaced, choose Hand back.`,
+      ),
+    ];
   }
   if (!taken_over && address) return [addressCard(address)];
-  const steps = ["Restart the main server. If it is lost, run the installer on a new one with your recovery kit.", "If the server is new, point your domain's DNS record at it.", taken_over && "Choose Hand back on this page."];
+  const steps = [
+    "Restart the main server. If it is lost, run the installer on a new one with your recovery kit.",
+    "If the server is new, point your domain's DNS record at it.",
+    taken_over && "Choose Hand back on this page.",
+  ];
   return [
     warning(el("b", "There is no spare address"), "Participants can't connect until the main server is back."),
-    el("ol.steps", steps.filter(Boolean).map((step) => el("li", step))),
+    el(
+      "ol.steps",
+      steps.filter(Boolean).map((step) => el("li", step)),
+    ),
   ];
 }
 
@@ -82,8 +108,12 @@ function runningCost({ costs, renting }, close) {
   };
   return [
     el("p", el("b", "Running cost: "), hourly ? `${hourly} per hour.` : "no machine with a known price is running."),
-    (costs.billed ?? []).filter((item) => !item.automatic && item.kind === "machine").map((item) => el("p", `${item.name}: ${item.advice}`)),
-    renting.on && !renting.connected && warning("This server can't rent or delete GPU machines. Connect Verda on the Connections page, or delete them in Verda's console."),
+    (costs.billed ?? [])
+      .filter((item) => !item.automatic && item.kind === "machine")
+      .map((item) => el("p", `${item.name}: ${item.advice}`)),
+    renting.on &&
+      !renting.connected &&
+      warning("This server can't rent or delete GPU machines. Connect Verda on the Connections page, or delete them in Verda's console."),
     renting.on && renting.connected && el("div.line", button("Turn off renting", { press: stop })),
   ];
 }
@@ -92,7 +122,10 @@ function runningCost({ costs, renting }, close) {
 export const showTakeover = () =>
   liveDialog("Continue the class", async (close) => {
     const [[why, status], [noPlan, plan]] = await Promise.all([get("api/takeover/status"), get("api/plan")]);
-    return [...(why ? [warning(why)] : accessSteps(status)), ...(noPlan ? [warning(`The running cost is unavailable. ${upper(noPlan)}`)] : runningCost(plan, close))];
+    return [
+      ...(why ? [warning(why)] : accessSteps(status)),
+      ...(noPlan ? [warning(`The running cost is unavailable. ${upper(noPlan)}`)] : runningCost(plan, close)),
+    ];
   });
 
 /** @param {API.HandbackStatus} first */
@@ -102,18 +135,42 @@ function followHandBack(first) {
   return liveDialog("Hand back", async () => {
     const [why, status] = await get("api/takeover/status");
     if (why || !status.standby) {
-      return [el("p", `This page can't reach ${first.standby}. The spare address closes when the class switches, so check the usual dashboard: `, link(`${first.address}/admin/`))];
+      return [
+        el(
+          "p",
+          `This page can't reach ${first.standby}. The spare address closes when the class switches, so check the usual dashboard: `,
+          link(`${first.address}/admin/`),
+        ),
+      ];
     }
     if (status.pending) {
       return [
         el("p", el("b", status.waiting || "Checking the main server…")),
         el("p", `Keep ${status.standby} awake and online. The hand-back continues if you close this dialog.`),
-        status.address_failed && el("p", "Only skip this check if ", link(status.address), " opens in your browser. Otherwise participants will have no working address."),
-        status.taken_over && el("div.line", change("Cancel hand-back", { cancel: true }), status.address_failed && change("Skip the address check", { skip_address: true })),
+        status.address_failed &&
+          el(
+            "p",
+            "Only skip this check if ",
+            link(status.address),
+            " opens in your browser. Otherwise participants will have no working address.",
+          ),
+        status.taken_over &&
+          el(
+            "div.line",
+            change("Cancel hand-back", { cancel: true }),
+            status.address_failed && change("Skip the address check", { skip_address: true }),
+          ),
       ];
     }
     if (status.taken_over) return [el("p", `The hand-back was cancelled. ${status.standby} is still running the class.`)];
-    return [el("p", el("b", "The class is back on the main server."), ` It has every change and file from ${status.standby}, which is on standby again.`), addressCard(status.address)];
+    return [
+      el(
+        "p",
+        el("b", "The class is back on the main server."),
+        ` It has every change and file from ${status.standby}, which is on standby again.`,
+      ),
+      addressCard(status.address),
+    ];
   });
 }
 
@@ -121,11 +178,18 @@ function followHandBack(first) {
 export const handBack = operation("recovery.hand-back", async () => {
   const [why, status] = await get("api/takeover/status");
   if (status.pending) return followHandBack(status);
-  if (why || !status.server) return void dialog({ title: "Hand back", body: el("p", why || "The main server is offline. Restart or replace it first.") });
+  if (why || !status.server)
+    return void dialog({ title: "Hand back", body: el("p", why || "The main server is offline. Restart or replace it first.") });
   dialog({
-    title: `Hand the class back to ${status.server}?`, yes: "Hand back",
+    title: `Hand the class back to ${status.server}?`,
+    yes: "Hand back",
     body: [
-      el("p", `The class continues on ${status.standby} until ${status.server} has every change and file. Participants are then directed to `, link(status.address), ", where they may need to sign in again. Jobs keep running."),
+      el(
+        "p",
+        `The class continues on ${status.standby} until ${status.server} has every change and file. Participants are then directed to `,
+        link(status.address),
+        ", where they may need to sign in again. Jobs keep running.",
+      ),
       el("p", "Ask everyone to save their open workflows first. Unsaved edits don't move between addresses."),
       status.missing > 0 && warning(`${upper(count(status.missing, "file"))} never reached ${status.standby}, and can't be handed back.`),
     ],
