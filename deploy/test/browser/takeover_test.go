@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
+	"github.com/ahelme/comfyume/ui"
 )
 
 // lostServerClass loses its only server on the test tailnet, and continues on the standby. Its agent
@@ -231,7 +232,7 @@ func (c *lostServerClass) rentAnother(t *testing.T, _ *browser.Page) {
 func (c *lostServerClass) downloadAll(t *testing.T, _ *browser.Page) {
 	film := c.film.In(t)
 	downloads := film.SaveDownloads()
-	press(film, "MOREBUTTON")
+	press(film, "Film actions")
 	film.Click("^Download all")
 	var archives []string
 	e2e.Until(t, classTimeout, "the export has been downloaded", func() bool {
@@ -303,4 +304,23 @@ func TestClassContinuesOnTheStandby(t *testing.T) {
 	}
 	c.play(t, c.board, storyStep{"people", c.addPeople})
 	c.play(t, c.board, c.steps()...)
+}
+
+func TestTakeoverWithoutCertaintyOrASpareAddress(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	p := browser.Open(t, browser.Options{FrontendLabel: "takeover", URL: serveLesson(t, states()["lost"], pictures(), ui.Room{
+		"GET /api/takeover":        answers(`{"allowed":true,"unconfirmed":"<b>no answer</b>","risks":["2 files."]}`),
+		"POST /api/takeover":       answers(`{}`),
+		"GET /api/takeover/status": answers(`{"taken_over":true,"standby":"mac"}`),
+		"GET /api/plan":            answers(`{"costs":{"hour":{"EUR":2300000}},"renting":{"on":true,"connected":true}}`),
+	})})
+	press(p, "Take over")
+	p.WaitText("<b>no answer</b>")
+	keep(p, "takeover-unconfirmed")
+	press(p, "Take over anyway")
+	for _, text := range []string{"There is no spare address", "DNS record", "€2.30 per hour", "Turn off renting"} {
+		p.WaitText(text)
+	}
+	keep(p, "takeover-no-spare-address")
 }

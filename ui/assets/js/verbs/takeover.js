@@ -27,7 +27,7 @@ const addressCard = (address) => el("div.address-card", qrPicture(address, `QR c
  */
 async function liveDialog(title, load) {
   const body = el("div.stack", { "aria-live": "polite" }, "Loading…");
-  const box = dialog({ title, body });
+  const box = dialog({ yes: "", title, body });
   while (box.open) {
     const next = el("div", await load(() => box.close()));
     if (next.innerHTML !== body.innerHTML) body.replaceChildren(...next.childNodes);
@@ -38,11 +38,11 @@ async function liveDialog(title, load) {
 /** Checks the main server, says what may be lost, and makes this machine the leader. */
 export const takeOver = Object.assign(async () => {
   const { lost = [], node } = view.head;
-  const checking = dialog({ title: "Take over", body: el("p", "Checking whether the main server is still running…") });
+  const checking = dialog({ yes: "", title: "Take over", body: el("p", "Checking whether the main server is still running…") });
   const [why, plan] = await get("api/takeover");
   if (!checking.open) return;
   checking.close();
-  if (!plan.allowed) return void dialog({ title: `${node} can't take over`, body: el("p", why || plan.text) });
+  if (!plan.allowed) return void dialog({ yes: "", title: `${node} can't take over`, body: el("p", why || plan.text) });
   dialog({
     title: `Take over on ${node}?`,
     yes: plan.unconfirmed ? "Take over anyway" : "Take over",
@@ -130,7 +130,7 @@ export const showTakeover = () =>
 
 /** @param {API.HandbackStatus} first */
 function followHandBack(first) {
-  /** @type {(words: string, request: API.HandbackRequest) => HTMLElement} */
+  /** @type {(words: string, request: API.Post["api/takeover/hand-back"]["request"]) => HTMLElement} */
   const change = (words, request) => button(words, { press: () => ask(request, "api/takeover/hand-back") });
   return liveDialog("Hand back", async () => {
     const [why, status] = await get("api/takeover/status");
@@ -179,7 +179,7 @@ export const handBack = operation("recovery.hand-back", async () => {
   const [why, status] = await get("api/takeover/status");
   if (status.pending) return followHandBack(status);
   if (why || !status.server)
-    return void dialog({ title: "Hand back", body: el("p", why || "The main server is offline. Restart or replace it first.") });
+    return void dialog({ yes: "", title: "Hand back", body: el("p", why || "The main server is offline. Restart or replace it first.") });
   dialog({
     title: `Hand the class back to ${status.server}?`,
     yes: "Hand back",
