@@ -44,7 +44,7 @@ func (a *API) previewTakeover(ctx context.Context) (Forecast, error) {
 func (a *API) takeoverRisks() (risks []string) {
 	c, name := a.node.Core, a.node.Self.Name
 	if _, lastChange := c.Machine.Applied(); lastChange > 0 {
-		at := c.Machine.TimeZone().Stamp(time.UnixMilli(lastChange), "15:04 on 2 January")
+		at := c.Machine.TimeZone().Stamp(time.UnixMilli(lastChange), "2 January, 15:04")
 		risks = append(risks, fmt.Sprintf("%s has the workshop's data up to %s.", name, at))
 	}
 	risks = append(risks, "Changes that never reached this machine will be missing. If the main server returns, your administrator can salvage that work.")

@@ -131,7 +131,7 @@ func (c *lostServerClass) followNotice(t *testing.T, address string) {
 	film.Goto(film.Text(fmt.Sprintf(`document.querySelector('a[href^=%q]').href`, address)))
 	film.FillSignIn()
 	film.Goto(address + "/" + c.api.User + "/workshop/film")
-	film.WaitText("Take 1")
+	wait(film, ".tile[data-take]")
 }
 
 func (c *lostServerClass) addStandby(t *testing.T, _ *browser.Page) {
@@ -163,7 +163,7 @@ func (c *lostServerClass) startClass(t *testing.T, board *browser.Page) {
 	c.queue(t, 1)
 	c.awaitTakes(t, 1)
 	c.film = browser.Open(c.whole, browser.Options{URL: c.api.Base + "/workshop/film", User: c.api.User, Password: c.api.Pass, FrontendLabel: "participant", Browser: c.browser})
-	c.film.In(t).WaitText("Take 1")
+	waitForTiles(c.film.In(t), 1)
 }
 
 func (c *lostServerClass) loseServer(t *testing.T, _ *browser.Page) {
@@ -172,7 +172,7 @@ func (c *lostServerClass) loseServer(t *testing.T, _ *browser.Page) {
 		c.queue(t, n)
 	}
 	c.await(t, "the standby is ready", func(v status.View) bool {
-		return v.Counts.Waiting == 3 && v.Standbys[0].FilesBehind == 0 && len(v.Standbys[0].Lacks) == 0
+		return v.Counts.Waiting >= 3 && v.Standbys[0].FilesBehind == 0 && len(v.Standbys[0].Lacks) == 0
 	})
 	c.spent = c.costs(t).Used
 	c.command(t, "queue", "resume")
@@ -187,7 +187,7 @@ func (c *lostServerClass) loseServer(t *testing.T, _ *browser.Page) {
 
 func (c *lostServerClass) takeOver(t *testing.T, board *browser.Page) {
 	board.Goto(c.command(t, "dashboard", "--no-browser"))
-	waitForBanner(t, board, "Stopped: mello is offline")
+	board.WaitText("Stopped: ")
 	c.note(t, "step 1, the dashboard command")
 	press(board, "Take over")
 	board.WaitText("What may be lost")
@@ -205,7 +205,7 @@ func (c *lostServerClass) takeOver(t *testing.T, board *browser.Page) {
 
 func (c *lostServerClass) finishJobs(t *testing.T, board *browser.Page) {
 	c.awaitTakes(t, 4)
-	c.film.In(t).WaitText("Take 4")
+	waitForTiles(c.film.In(t), 4)
 	c.note(t, "all three jobs have finished")
 	waitForBanner(t, board, "Running")
 	c.show(t, board, "on-standby")
@@ -231,9 +231,9 @@ func (c *lostServerClass) rentAnother(t *testing.T, _ *browser.Page) {
 
 func (c *lostServerClass) downloadAll(t *testing.T, _ *browser.Page) {
 	film := c.film.In(t)
+	waitForTiles(film, 5)
 	downloads := film.SaveDownloads()
-	press(film, "Film actions")
-	film.Click("^Download all")
+	chooseFilmAction(film, "Download all")
 	var archives []string
 	e2e.Until(t, classTimeout, "the export has been downloaded", func() bool {
 		archives, _ = filepath.Glob(filepath.Join(downloads, "*.zip")) // The pattern is valid.

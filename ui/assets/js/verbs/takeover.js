@@ -76,7 +76,9 @@ export const takeOver = Object.assign(async () => {
 function accessSteps({ taken_over, standby }) {
   const { spare_address, address } = view.head;
   if (taken_over && spare_address) {
+    const problem = view.standbys.find((s) => s.name === standby)?.spare_problem;
     return [
+      problem && warning(el("b", "The spare address may not be working"), upper(problem)),
       addressCard(spare_address),
       el(
         "p",
