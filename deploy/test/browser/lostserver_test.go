@@ -132,7 +132,7 @@ func TestALostTakeIsListedAndRunAgain(t *testing.T) {
 	says(named, "backup", "run")
 	says(named, "backup", "drill", "--env-file="+kit)
 	says(named, "backup", "restore", "--env-file="+kit, "--plain="+t.TempDir())
-	p.Click("^Film actions")
+	press(p, "Film actions")
 	p.Click("^Download all")
 	p.WaitText("Download the rest")
 	keep(p, "lost-export")

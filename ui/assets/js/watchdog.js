@@ -63,7 +63,9 @@ export class ServerMonitor {
   /** @returns {string} What to do during an outage. */
   advice() {
     if (!navigator.onLine) return "Check your internet connection.";
-    return this.#fallback ? `If your instructor moves the class, continue at ${this.#fallback}` : "If this continues, tell your instructor.";
+    return this.#fallback
+      ? `If your instructor moves the class, continue at ${this.#fallback}`
+      : "If this continues, tell your instructor.";
   }
 
   /**

@@ -37,7 +37,13 @@ export async function startExport(event) {
   if (!(link instanceof HTMLAnchorElement)) return;
   event.preventDefault();
   await download(link.href, ({ missing }) => {
-    if (missing) dialog({ title: "Some files are missing", body: el("p", missingWarning(missing)), yes: "Download the rest", do: () => download(link.href) });
+    if (missing)
+      dialog({
+        title: "Some files are missing",
+        body: el("p", missingWarning(missing)),
+        yes: "Download the rest",
+        do: () => download(link.href),
+      });
     return !missing;
   });
 }
