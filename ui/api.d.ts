@@ -1279,6 +1279,7 @@ declare namespace API {
     identity: string;
     jobs: number;
     seconds: number;
+    lost?: string;
     lock?: string;
     target?: string;
   };
@@ -1290,6 +1291,7 @@ declare namespace API {
     files: number;
     bytes: number;
     missing: number;
+    lost?: Array<string>;
   };
   type BackupsBackupCheck = {
     backup: BackupsBackup;
@@ -1302,6 +1304,7 @@ declare namespace API {
     already: number;
     renamed: Array<string> | null;
     failed: Array<string> | null;
+    lost?: Array<string>;
   };
   type BackupsBackupInit = {
     schema_version: number;
