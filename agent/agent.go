@@ -30,8 +30,10 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/autocert"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
+	"github.com/ahelme/comfyume/agent/internal/handback"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/internal/review"
+	"github.com/ahelme/comfyume/agent/internal/standby"
 	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/invite"
@@ -79,6 +81,7 @@ type Agent struct {
 	models     *models.Models
 	operator   *operator.Operator
 	invites    *invite.Desk
+	standby    *standby.Service
 	notifier   *notify.Notifier
 	admin      *admin.API // what people may ask
 	operations api.Table
@@ -90,6 +93,7 @@ type Agent struct {
 
 	diagnostics   *diagnostics.Service
 	connections   *connections.Service
+	handBack      *handback.Service
 	backupManager *backups.Manager
 
 	startup    *startup.Gate // open once the node can answer ordinary requests
@@ -198,12 +202,14 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.operator.SetViewer(source)
 	a.operator.SetAddressProber(addressProber{a})
 	a.invites = &invite.Desk{Config: &a.cfg, Node: a.node, Door: a.anyWebAddress, Models: a.models.Do}
+	a.standby = standby.New(&a.cfg, a.node, a.invites)
 	if a.notifier, err = notify.New(&a.cfg, source.View); err != nil {
 		return nil, err
 	}
 	a.operator.ConnectVerda(&a.cfg, a.connections)
 	a.notifier.Connect(a.connections, a.node.Reports.List)
-	a.admin.Shown = a.options.Shown
+	a.admin.Shown, a.admin.Site = a.options.Shown, a.site
+	a.handBack = handback.New(&a.cfg, a.node, a.admin.Address)
 	a.operations = a.declareOperations(source)
 	board := ui.Handler(source, a.operations.Room())
 	if a.node.Core != nil {
@@ -215,16 +221,15 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if cfg.Has(cluster.GPU) {
 		gpus.Serve(a.node.Server, a.roles.fleet.Load)
 	}
+	replacing, err := loadReplacement(&a.cfg, a.node)
+	if err != nil {
+		return nil, fmt.Errorf("could not read the restored backup: %w", err)
+	}
 	if err := a.node.Start(a.stack, a.people(board)); err != nil {
 		return nil, err
 	}
 	a.logStarted.Store(a.node.Core != nil)
 	a.stack.Run("connections", a.connections.Run)
-
-	// What a restore left, before anybody can queue into an empty workshop.
-	if err := backups.FinishRestore(ctx, &a.cfg, workshopOf(a.node.Core)); err != nil {
-		return nil, err
-	}
 
 	// The roles, gateway before gpu: who is asked before who asks.
 	if err := a.startRoles(); err != nil {
@@ -236,6 +241,12 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	if err := a.startBackups(source); err != nil {
 		return nil, err
+	}
+	if replacing != nil {
+		if cfg.Keeps() {
+			replacing.backups = a.backupManager
+		}
+		a.stack.Run("restore", replacing.run)
 	}
 	if err := serverless.StartReporting(&a.cfg, a.stack, func() bool { f := a.roles.fleet.Load(); return f != nil && f.HasJob() }, a.operator.Wanted, a.operator.Woke); err != nil {
 		return nil, err
@@ -371,6 +382,7 @@ func (a *Agent) isAdmin(login string) bool {
 func (a *Agent) report() reports.Report {
 	r := reports.Report{Member: a.self, Space: a.space(), Workers: a.roles.fleet.Load().Rows()}
 	r.Disk, r.Member.Level = r.Space.Used, trial.Limit(a.cfg.StateDir, r.Member.Level)
+	r.Standby = a.standby.Report()
 	r.NotifyFlag = len(a.cfg.NotifyTo) > 0
 	r.AutoCertificate = a.cfg.AutoCertificate()
 	if h := a.roles.health.Load(); h != nil {
@@ -396,7 +408,7 @@ func (a *Agent) report() reports.Report {
 		}
 	}
 	if g := a.roles.gateway.Load(); g != nil {
-		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.webAddress(), a.webUntil()
+		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.publicAddress(), a.webUntil()
 		r.Templates, r.Lacks = a.roles.templates(a.node.Core.Machine.PaidOnly())
 		r.Frontend, r.Described = a.roles.frontend.Files.Version(), dashboard.DescribedBy(g)
 		r.FrontendFixed, r.FrontendMissing = a.roles.frontend.Fixed, a.roles.frontend.Missing()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/internal/courses"
+	"github.com/ahelme/comfyume/agent/internal/lostfiles"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -29,6 +30,7 @@ func (a *Agent) startBackups(source ui.Source) error {
 	workshop.Local, workshop.Propose, workshop.Targets = a.node.Blobs, core.Propose, targets
 	err := a.backupManager.Start(backups.Host{
 		Name: a.self.Name, ID: a.self.ID, Workshop: *workshop, Writers: a.backupWriters, Use: a.useBackups,
+		Passive: func() bool { return a.node.StandingBy(a.self.ID) },
 		Archive: func(ctx context.Context, b *backups.Backups) {
 			archiver := &courses.Archiver{
 				Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Targets: targets,
@@ -43,6 +45,9 @@ func (a *Agent) startBackups(source ui.Source) error {
 	a.stack.Run("backups", a.backupManager.Run)
 	if core.Mirror != nil {
 		a.stack.Run("offloading", core.Offload.Run)
+		lost := &lostfiles.Tracker{Node: a.node, Backups: a.backupManager, Logger: a.log}
+		lost.Serve()
+		a.stack.Run("lost files", lost.Run)
 	}
 	return nil
 }

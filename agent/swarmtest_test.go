@@ -44,6 +44,7 @@ type shop struct {
 	nodes  map[string]*testNode
 
 	wrapNetwork func(tailnet.Network) tailnet.Network // of the nodes that start next; may be nil
+	address     string                                // if set, the nodes that start next report a ready gateway there
 }
 
 // testNode is one running node.
@@ -123,11 +124,23 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 	if bill := (reports.Bill{Price: n.cfg.Price, Since: time.Now().UnixMilli()}); bill.Price.Hour > 0 {
 		n.Report = func() reports.Report { return reports.Report{Member: n.Self, Bill: &bill} }
 	}
+	if address := s.address; address != "" {
+		n.Report = func() reports.Report {
+			return reports.Report{Member: n.Self, Door: address, Health: life.Report{Ready: true}}
+		}
+	}
+	replacing, err := loadReplacement(&n.cfg, n.Node)
+	if err != nil {
+		s.t.Fatal(err)
+	}
 	if err := n.Node.Start(n.stack, site.NotFound()); err != nil {
 		s.t.Fatal(err)
 	}
 	if n.Core != nil {
 		n.stack.Run("operator", n.operator.Run)
+	}
+	if replacing != nil {
+		n.stack.Run("restore", replacing.run)
 	}
 	s.nodes[name] = n
 	return n

@@ -9,8 +9,9 @@ work=$cache/work
 
 usage() {
 	cat <<'END'
-Usage: install.sh [FLAG...]   Install, repair or upgrade. Takes the flags of comfyume-agent install.
-       install.sh binaries    Only put the binaries in /usr/local/bin, e.g. to restore a backup.
+Usage: install.sh [FLAG...]       Install, repair or upgrade. Takes the flags of comfyume-agent install.
+       install.sh --restore=KIT   Replace a lost server, using its recovery kit.
+       install.sh binaries        Only put the binaries in /usr/local/bin.
 
 In a copy of the source, this script builds it. In a release folder, it uses that folder's binaries.
 Anywhere else, it downloads the release at RELEASE_URL. A published script defaults to the latest.
@@ -50,8 +51,17 @@ verify() { # NAME SHA256
 		fail "$1 doesn't match its checksum, so it was not installed. Try again with a new download."
 }
 
+has_mac_binary() {
+	grep -q darwin-arm64 "$work/sha256sums" &&
+		{ [ -f "$here/comfyume-agent-darwin-arm64" ] || [ ! -f "$here/comfyume-agent-linux-$arch" ]; }
+}
+
 get_release() {
-	for name in sha256sums comfyume-agent-linux-amd64 comfyume-agent-linux-arm64; do
+	for name in sha256sums comfyume-agent-linux-amd64 comfyume-agent-linux-arm64 comfyume-agent-darwin-arm64; do
+		if [ "$name" = comfyume-agent-darwin-arm64 ] && ! has_mac_binary; then
+			say "Note: this release has no $name, so a Mac can't be added as a standby."
+			continue
+		fi
 		say "Getting $name..."
 		if [ -f "$here/sha256sums" ] && [ -f "$here/comfyume-agent-linux-$arch" ]; then
 			cp "$here/$name" "$work/" || fail "the release in $here is incomplete."
@@ -102,17 +112,17 @@ build() (
 	go_version=$(sed -n 's/^FROM .*golang:\([0-9.]*\).*/\1/p' Dockerfile)
 	[ -n "$go_version" ] || fail "the Dockerfile names no version of Go. Copy the source to this server again."
 	export GOROOT="$cache/go$go_version" GOPATH="$cache/gopath" GOCACHE="$cache/build" GOMODCACHE="$cache/modules" \
-		GOTMPDIR="$work" GOFLAGS='' GOWORK=off GOOS=linux CGO_ENABLED=0
+		GOTMPDIR="$work" GOFLAGS='' GOWORK=off CGO_ENABLED=0
 	[ -d "$GOROOT" ] || get_go
 	# Collecting garbage less often is faster, but needs 1 GiB for each compiler and for go itself.
 	if awk -v cores="$(nproc)" '$1 == "MemAvailable:" { free = $2 } END { exit free < (cores + 1) * 1048576 }' /proc/meminfo; then
 		export GOGC=400 GOMEMLIMIT=1GiB
 	fi
 	version=$(source_version)
-	for target in amd64 arm64; do
+	for target in linux-amd64 linux-arm64 darwin-arm64; do
 		say "Building ComfyuME $version for $target. The first build takes several minutes..."
-		GOARCH=$target "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \
-			-ldflags "-s -w -X main.version=$version" -o "$work/comfyume-agent-linux-$target" ./agent/comfyume-agent ||
+		GOOS=${target%-*} GOARCH=${target#*-} "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \
+			-ldflags "-s -w -X main.version=$version" -o "$work/comfyume-agent-$target" ./agent/comfyume-agent ||
 			fail "the build failed. Check the free memory and disk space, then run this command again to resume."
 	done
 )
@@ -130,7 +140,7 @@ main() {
 	arch=$(dpkg --print-architecture)
 	[ "$arch" = amd64 ] || [ "$arch" = arm64 ] || fail "ComfyuME needs a 64-bit x86 or ARM server, not $arch."
 	if [ "${1:-}" = binaries ] && [ -e /etc/systemd/system/comfyume.service ]; then
-		fail "ComfyuME is already installed. To upgrade it, run this script without arguments."
+		fail "ComfyuME is already installed. To upgrade it, run this script without arguments. To replace a lost server, use --restore=KIT."
 	fi
 	here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 
@@ -148,7 +158,7 @@ main() {
 	fi
 
 	if [ "${1:-}" = binaries ]; then
-		install "$work"/comfyume-agent-linux-* /usr/local/bin/
+		install "$work"/comfyume-agent-* /usr/local/bin/
 		say "The binaries are in /usr/local/bin."
 	else
 		exec "$work/comfyume-agent-linux-$arch" install --guided "$@"

@@ -91,6 +91,8 @@ declare namespace API {
     | "recovery.preview"
     | "recovery.start"
     | "instructor.change-password"
+    | "recovery.status"
+    | "recovery.hand-back"
     | "settings.list"
     | "settings.set"
     | "results.follow-previews"
@@ -164,6 +166,7 @@ declare namespace API {
     | "rental-check.start"
     | "rental-check.cancel"
     | "plan.get"
+    | "standby.add"
     | "machines.add"
     | "machines.create-key"
     | "templates.check"
@@ -222,6 +225,7 @@ declare namespace API {
     "api/status": View;
     "api/storage": StorageReport;
     "api/takeover": AdminForecast;
+    "api/takeover/status": HandbackStatus;
     "api/templates/form": TemplateadminFormAnswer;
     "api/templates/official": OfficialtemplatesListing;
     "api/templates/speed": TemplatespeedListing;
@@ -1037,6 +1041,10 @@ declare namespace API {
       };
       reply: ReviewListing;
     };
+    "api/standby/invite": {
+      request: Record<string, never>;
+      reply: InviteStandbyInvitation;
+    };
     "api/storage/delete": {
       request: {
         user?: string;
@@ -1054,6 +1062,13 @@ declare namespace API {
     "api/takeover": {
       request: unknown;
       reply: AdminForecast;
+    };
+    "api/takeover/hand-back": {
+      request: {
+        cancel?: boolean;
+        skip_address?: boolean;
+      };
+      reply: HandbackStatus;
     };
     "api/templates/add": {
       request: {
@@ -1166,6 +1181,8 @@ declare namespace API {
     verb: string;
     allowed: boolean;
     text: string;
+    risks?: Array<string>;
+    unconfirmed?: string;
   };
   type AdminJobList = {
     schema_version: number;
@@ -1244,6 +1261,7 @@ declare namespace API {
     files: number;
     bytes: number;
     missing: number;
+    lost?: number;
     proven: number;
     problem?: string;
     offline?: boolean;
@@ -1261,6 +1279,7 @@ declare namespace API {
     identity: string;
     jobs: number;
     seconds: number;
+    lost?: string;
     lock?: string;
     target?: string;
   };
@@ -1272,6 +1291,7 @@ declare namespace API {
     files: number;
     bytes: number;
     missing: number;
+    lost?: Array<string>;
   };
   type BackupsBackupCheck = {
     backup: BackupsBackup;
@@ -1284,6 +1304,7 @@ declare namespace API {
     already: number;
     renamed: Array<string> | null;
     failed: Array<string> | null;
+    lost?: Array<string>;
   };
   type BackupsBackupInit = {
     schema_version: number;
@@ -1383,6 +1404,7 @@ declare namespace API {
     key: string;
     stage: string;
     done: boolean;
+    optional?: boolean;
     reason?: Problem;
     needs?: string;
     offer?: string;
@@ -1840,6 +1862,16 @@ declare namespace API {
     volume_speed?: number;
     takes: Array<TakeTime> | null;
   };
+  type HandbackStatus = {
+    taken_over: boolean;
+    standby: string;
+    server: string;
+    address: string;
+    missing: number;
+    pending: boolean;
+    waiting: string;
+    address_failed: boolean;
+  };
   type Handout = {
     number: number;
     name: string;
@@ -1883,6 +1915,8 @@ declare namespace API {
     address?: string;
     certificate?: number;
     pauses: Array<Pause> | null;
+    spare_address?: string;
+    taken_over?: boolean;
     renting?: boolean;
     course?: Course;
     time_zone?: string;
@@ -1920,6 +1954,11 @@ declare namespace API {
     script: string;
     container: string;
     command: string;
+    notes: Array<string> | null;
+  };
+  type InviteStandbyInvitation = {
+    command: string;
+    expires: string;
     notes: Array<string> | null;
   };
   type Job = {
@@ -2051,7 +2090,6 @@ declare namespace API {
     on_volume?: boolean;
     in_bucket?: boolean;
     needs_consent?: boolean;
-    same_as?: string;
     bucket_note?: string;
     conflict?: string;
     summary?: string;
@@ -2094,6 +2132,7 @@ declare namespace API {
     drained?: string;
     waits?: string;
     door?: string;
+    standby?: boolean;
     price?: number;
     spent?: number;
     currency?: string;
@@ -2642,6 +2681,9 @@ declare namespace API {
     allow_uncleaned?: boolean;
     keys_removed?: boolean;
   };
+  type SiteLink = {
+    path: string;
+  };
   type Sizing = {
     device: string;
     gpus: number;
@@ -2668,6 +2710,22 @@ declare namespace API {
     offload_problem?: string;
     scrubbed: number;
     damage_found: number;
+  };
+  type StandbyServer = {
+    node: string;
+    name: string;
+    online: boolean;
+    seen?: number;
+    summary: string;
+    lacks?: Array<string>;
+    changes_behind: number;
+    files_behind: number;
+    disk_needed: number;
+    disk_free: number;
+    spare_on: boolean;
+    spare_address?: string;
+    spare_checked?: number;
+    spare_problem?: string;
   };
   type Step = {
     id: number;
@@ -2920,6 +2978,7 @@ declare namespace API {
     readiness?: Array<Problem>;
     checklist?: Array<ChecklistStep>;
     machines?: Array<Machine>;
+    standbys?: Array<StandbyServer>;
   };
   type WantedMachine = {
     name: string;

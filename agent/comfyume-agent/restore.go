@@ -92,6 +92,7 @@ func (r *backupRestore) person(ctx context.Context, c *client) error {
 	for _, one := range out.Renamed {
 		fmt.Fprintln(c.err, "restored under a different name:", one)
 	}
+	listLost(c.err, out.Lost)
 	for _, one := range out.Failed {
 		fmt.Fprintln(c.err, "not restored:", one)
 	}
@@ -133,7 +134,11 @@ func restoredMessage(out backups.Prepared, asService bool) string {
 	if out.Certificate {
 		lines = append(lines, cure.RenewRestored.Say())
 	}
-	return strings.Join(append(lines, "If you recover the old machine, empty its state folder before starting its agent."), "\n")
+	lines = append(lines, "If another server has newer data, the agent uses that instead. It waits for any that are offline; "+cure.SeeStatus.Say()+".")
+	if !out.NewIdentity {
+		lines = append(lines, "If you recover the old machine, move the tailnet folder out of its state folder before starting its agent.")
+	}
+	return strings.Join(lines, "\n")
 }
 
 func (r *backupRestore) plain(ctx context.Context, t *terminal, v *config.Values) error {
@@ -142,6 +147,7 @@ func (r *backupRestore) plain(ctx context.Context, t *terminal, v *config.Values
 	if err != nil {
 		return &exit{exitFailed, err.Error()}
 	}
+	listLost(t.err, tally.Lost)
 	if n := len(tally.Mismatched); n > 0 {
 		for _, p := range tally.Mismatched {
 			fmt.Fprintln(t.err, "not restored:", p)

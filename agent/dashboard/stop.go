@@ -25,6 +25,8 @@ func (v *Core) addStop(out *status.View, log consensus.Status) {
 	supply.Unplanned = out.Head.Course == nil || !out.Head.Course.Scheduled
 	supply.Arriving, supply.AtLimit = rentedMachines(t.Renting)
 	supply.LostAt = lastRentalLost(t.Renting)
+	supply.NoGateway, supply.NoStorage = v.noServer(out, v.servesParticipants), v.noServer(out, storesFiles)
+	supply.HourlyCost = hourlyCost(out, t.Renting)
 	arriving := rentedNames(t.Renting, func(row operations.Rented) bool { return row.Stage.Active() && row.Ready == 0 && !row.Adopted })
 	attention.AddStop(out, supply, func(node string) bool { return slices.Contains(arriving, node) })
 	if stop := out.Head.Stopped; stop == nil || stop.Cause != status.StopBudgetSpent {
@@ -108,7 +110,7 @@ func fullDisk(view *status.View, log consensus.Status) (name string) {
 		limit = blob.RefuseAt
 	}
 	for _, n := range view.Nodes {
-		if n.State != reports.StateAlive || !slices.Contains(n.Roles, cluster.Gateway) {
+		if n.State != reports.StateAlive || n.Standby && !n.Leader || !slices.Contains(n.Roles, cluster.Gateway) {
 			continue
 		}
 		if n.Disk < limit {

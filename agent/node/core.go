@@ -58,6 +58,8 @@ type Core struct {
 	readable       atomic.Pointer[Bucket] // where they are read from
 	inputs         *offload.Gate
 
+	replacements sync.Map // the IDs that watchReplacements has verified
+
 	catchUp struct { // see catchUpWithLease
 		sync.Mutex
 		last time.Time
@@ -74,7 +76,7 @@ func openCore(s *Node) error {
 	conf := consensus.Config{
 		Dir: filepath.Join(s.cfg.StateDir, "raft"), Node: s.Self.ID, Level: state.Level, Machine: c.Machine,
 		Fresh: func() consensus.Machine { return state.New(s.cfg.Logger) }, Logger: s.cfg.Logger, Profile: s.cfg.Profile,
-		Holder: func(id cluster.NodeID) bool { return c.Membership.Holder(id) },
+		Holder: func(id cluster.NodeID) bool { return c.Membership.Holder(id) }, Preload: s.cfg.Standby(),
 	}
 	if !s.Alone {
 		conf.Stream = func(incarnation string) (consensus.Stream, error) {
@@ -87,7 +89,7 @@ func openCore(s *Node) error {
 	}
 	c.Membership = &membership.Member{
 		Node: func() state.Node { return s.row() }, Log: s.log, Machine: c.Machine, Client: s.Client, Cores: s.otherCores,
-		Believe: func(id cluster.NodeID) bool { return s.node(id).Believed(peer.OfTheTable) }, Wake: make(chan struct{}, 1),
+		Believe: func(id cluster.NodeID) bool { return s.node(id).Believed(peer.OfTheTable) }, Wake: make(chan struct{}, 1), Standby: s.cfg.Standby(),
 	}
 	s.Core = c // the log may open its way to the others at once, which asks the gate
 	var err error
@@ -116,7 +118,7 @@ func (c *Core) wire(s *Node) {
 	c.Membership.Refetch = c.Membership.FetchImage
 	c.Forming = &membership.Forming{
 		Self: s.Network.Self(), CanRun: s.cfg.Has(cluster.Queue) && s.cfg.Vote != consensus.VoteNever, Force: s.cfg.Form || s.Alone,
-		Log: s.log, Raft: c.Raft, Client: s.Client, Peers: s.Reach.Peers,
+		Log: s.log, Raft: c.Raft, Client: s.Client, Peers: s.Reach.Peers, Proof: ed25519.Sign(s.Key, serverClaim(s.Self.ID)),
 	}
 }
 
@@ -164,7 +166,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	})
 	if s.cfg.Keeps() {
 		c.Mirror = copies.NewMirror(copies.MirrorConfig{
-			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Offloaded: offloaded, CatchUp: c.catchUpWithLease, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
+			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Offloaded: offloaded, Losses: c.Machine, CatchUp: c.catchUpWithLease, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
 		})
 		c.Mirror.Serve(s.Server, c.Machine)
 		stack.Run("mirror", c.Mirror.Run)
@@ -175,6 +177,8 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	if s.Alone {
 		return nil
 	}
+	stack.Run("standby record", s.recordStandby)
+	stack.Run("replacements", s.watchReplacements)
 	c.receiver = &peer.Receiver{Replica: c.Machine, Event: s.showRemote, Report: s.Reports.Take, Logger: s.log}
 	ln, err := s.listen(cluster.PortLink, "links")
 	if err != nil {

@@ -19,6 +19,26 @@ import (
 // Ref names a blob: lower-case hex sha256.
 type Ref = cluster.Ref
 
+// ErrLost is the error of opening a blob that the workshop has marked as lost.
+var ErrLost = cluster.Errorf(cluster.NotFound, "This file is lost: no server or backup has a copy. Run its job again, or upload it again.")
+
+// IsLost reports whether a store knows that a blob is lost. It never blocks.
+func IsLost(s Store, ref Ref) bool {
+	tracker, ok := s.(interface{ IsLost(ref Ref) bool })
+	return ok && tracker.IsLost(ref)
+}
+
+// Unavailable returns those of the blobs that a store can't supply now, because they are lost or
+// only on machines that are offline. It may ask other machines.
+func Unavailable(ctx context.Context, s Store, refs ...Ref) map[Ref]bool {
+	if remote, ok := s.(interface {
+		Unavailable(ctx context.Context, refs []Ref) map[Ref]bool
+	}); ok {
+		return remote.Unavailable(ctx, refs)
+	}
+	return nil
+}
+
 // File is an open, verified blob. The reader must Close it.
 type File interface {
 	io.ReadSeekCloser

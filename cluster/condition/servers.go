@@ -19,7 +19,7 @@ var (
 		Title:   "Workshop is read-only",
 		Summary: "The workshop can't save changes or start jobs.",
 		Advice:  "This usually clears within a few seconds. If it doesn't, check that every server is switched on and connected.",
-		Admin:   cure.LeaderSoon, Button: action("recover", "recovery.start", "Recovery steps"),
+		Admin:   cure.LeaderSoon, Button: action("recover", "recovery.start", "Take over"),
 	})
 	CannotSave = declare(Kind{
 		Code: "cannot-save", Level: status.Fail, Blocks: status.BlocksAccess, HealthCheck: "commit",
@@ -27,6 +27,27 @@ var (
 		Summary: "{node} can't save changes.",
 		Advice:  "Check that every server is online. If they are, ask your administrator to check this one's disk.",
 		Admin:   cure.WhoVotes, Button: viewMachine, CausedBy: []*Kind{ReadOnly, ReadOnlyDiskFull},
+	})
+	NoGateway = declare(Kind{
+		Code: "no-gateway", Level: status.Fail, Blocks: status.BlocksJobs, Check: "servers", Notify: "no-gateway",
+		Title:   "Participants can't connect",
+		Summary: "{Detail}",
+		Advice:  "Start or replace the main server. If that will take a while, release any rented GPUs.",
+		Admin:   cure.StartGateway, Button: viewMachines,
+	})
+	NoStorage = declare(Kind{
+		Code: "no-storage", Level: status.Fail, Blocks: status.BlocksJobs, Check: "servers", Notify: "no-storage",
+		Title:   "Results can't be saved",
+		Summary: "{Detail}",
+		Advice:  "Start or replace the main server. Finished renders are waiting on their GPUs, and must run again if you release those.",
+		Admin:   cure.StartStorage, Button: viewMachines,
+	})
+	FilesLost = declare(Kind{
+		Code: "files-lost", Level: status.Warn, Notify: "files-lost",
+		Title:   "{value} lost",
+		Summary: "{Detail}",
+		Advice:  "Their owners have been told, and can run the jobs or upload the files again. Backups and exports continue without them.",
+		Admin:   cure.FindLost, Button: viewPeople,
 	})
 	NotSynced = declare(Kind{
 		Code: "not-synced", Level: status.Warn,

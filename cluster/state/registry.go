@@ -36,7 +36,7 @@ import (
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 //	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs; class defaults
-//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports
+//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files
 const baseLevel = 15
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -68,6 +68,7 @@ func rows() []command {
 		row[LeaveNode](1, planNodes, Worker, audited(func(m *Machine, c *LeaveNode) note { return names(m.nodeName(c.ID)) }, "removed machine %s")),
 		row[DrainNode](1, planNodes, Instructor, audited(func(m *Machine, c *DrainNode) note { return names(m.nodeName(c.ID)).or(c.Undo) }, "paused new jobs on machine %s", "resumed jobs on machine %s")),
 		row[SetPaidOnly](13, planNodes, Instructor, audited(func(_ *Machine, c *SetPaidOnly) note { return names(string(c.Worker)).or(c.Undo) }, "reserved worker %s for paid services", "made worker %s a GPU again")),
+		row[SetStandby](15, planNodes, Core, harmless),
 		row[Acted](1, planActed, Instructor, below(codes, (*Acted).spelled), audited(func(_ *Machine, c *Acted) note { return c.note() }, actedWords...)),
 
 		row[SetMode](1, planSettings, Instructor, audited(func(_ *Machine, c *SetMode) note { return names(c.Mode) }, "set the queue order to %s")),
@@ -86,6 +87,7 @@ func rows() []command {
 		row[PutOffloaded](13, planOffloaded, Core, harmless),
 		row[ForgetOffloaded](13, planOffloaded, Core, harmless),
 		row[SweepOffloaded](13, planOffloaded, Core, harmless),
+		row[MarkLost](15, planLost, Core, harmless),
 
 		row[PutConnection](13, planConnections, Instructor, below(14, withoutConnectionTest), audited(noteConnection, "saved the %s connection", "created and downloaded a new recovery kit")),
 		row[RemoveConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *RemoveConnection) note { return names(c.Name) }, "removed the %s connection")),
@@ -95,7 +97,7 @@ func rows() []command {
 		row[jobs.Assign](1, planJobs, Core, harmless),
 		row[jobs.Started](1, planJobs, Worker, harmless, below(4, withoutPrice)),
 		row[jobs.GpuDone](1, planJobs, Worker, harmless),
-		row[jobs.Finish](1, planJobs, Worker, below(codes, (*jobs.Finish).Spelled), below(13, (*jobs.Finish).WithoutPhases), harmless),
+		row[jobs.Finish](1, planJobs, Worker, below(codes, (*jobs.Finish).Spelled), below(13, (*jobs.Finish).WithoutPhases), below(15, withoutKeptBody), harmless),
 		row[jobs.Requeue](1, planJobs, Worker, below(codes, (*jobs.Requeue).Spelled)),
 		row[jobs.Cancel](1, planJobs, Core, below(codes, (*jobs.Cancel).Spelled), audited(func(_ *Machine, c *jobs.Cancel) note { return these(c.IDs) }, "cancelled job %s", "cancelled %d jobs")),
 		row[jobs.Forget](1, planJobs, Core),

@@ -14,16 +14,18 @@ import { editConnection } from "../verbs/connections.js";
 import { editCourse, endCourse, showBilled } from "../verbs/course.js";
 import { followCourse, keepTimes, removeOutsideDays } from "../verbs/follow-course.js";
 import { switchFrontend } from "../verbs/frontend.js";
-import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog } from "../verbs/machines.js";
+import { addMachine, begin, drain, holdGpu, release, restart, showLog } from "../verbs/machines.js";
 import { byLink, fetchModel, modelOf, prefetch, prefetchAll, replaceModel } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
 import { setUpRenting } from "../verbs/prerequisites.js";
-import { rentMachine, rentingSettings, widenRenting } from "../verbs/renting.js";
+import { manageAgain, rentMachine, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
+import { addStandby } from "../verbs/standby.js";
+import { handBack, showTakeover, takeOver } from "../verbs/takeover.js";
 import { rehearse } from "../verbs/try-gpu.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
@@ -60,7 +62,8 @@ const onWorker =
 const readers = {
   "open": (_, { page, card }) => revealCard(page, card),
   "open-link": (_, { link }) => isWebLink(link) && open(link, "_blank", "noreferrer"),
-  "recover": () => recover(),
+  "recover": () => takeOver(),
+  "show-takeover": () => showTakeover(),
   "view-log": onWorker(showLog),
   "view-machine": ({ node }) => (view.machines.some((m) => m.name === node) ? revealMachine(node) : showMachines()),
 };
@@ -68,6 +71,7 @@ const readers = {
 /** @type {Record<string, Action>} A finding stays until the next check, so a second press must not undo the first. */
 const actions = {
   ...readers,
+  "add-standby": () => addStandby(),
   "add-machine": () => addMachine(),
   "add-model-link": ({ model }) => byLink({ ...modelOf(model), needs_link: true }),
   "add-pack": () => addPack(),
@@ -81,7 +85,9 @@ const actions = {
   "end-class": ({ name }) => removeDay(/** @type {API.ClassDay} */ ({ key: name, started: true })),
   "end-course": () => endCourse(),
   "follow-course": () => followCourse(),
+  "hand-back": () => handBack(),
   "keep-times": () => keepTimes(),
+  "manage-again": ({ name }) => manageAgain(name),
   "replace-model": ({ model }) => replaceModel(modelOf(model)),
   "model-link": ({ model }) => byLink(modelOf(model)),
   "prepare-templates": () => prepareTemplates(),
