@@ -2090,6 +2090,7 @@ declare namespace API {
     on_volume?: boolean;
     in_bucket?: boolean;
     needs_consent?: boolean;
+    same_as?: string;
     bucket_note?: string;
     conflict?: string;
     summary?: string;
