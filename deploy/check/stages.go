@@ -104,7 +104,9 @@ func s3(j *job) error {
 	return unitTests(j, packages...)
 }
 
-func http2(j *job) error { return unitTests(j, "-run", "^(TestOverHTTP2|TestIsolationOnTheSpareAddress)$", "./roles/gateway") }
+func http2(j *job) error {
+	return unitTests(j, "-run", "^(TestOverHTTP2|TestIsolationOnTheSpareAddress)$", "./roles/gateway")
+}
 
 func smoke(j *job) error { return j.goTest([]string{"-count=1"}, "./deploy/test/smoke") }
 

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ahelme/comfyume/deploy/test/verdamock"
 	"github.com/ahelme/comfyume/cluster/hub/hubtest"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
 )
 
 func v1Template(prefix string) []byte {
