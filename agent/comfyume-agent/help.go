@@ -74,8 +74,8 @@ func tasks() []task {
 }
 
 // exitCodes describes the constants in main.go.
-const exitCodes = `0 OK, 1 failed, 2 usage error, 3 degraded,
-            4 agent unreachable, 5 no leader, 10 not found`
+const exitCodes = `0 OK, 1 failed,
+2 usage error, 3 degraded, 4 agent unreachable, 5 no leader, 10 not found`
 
 // overview returns the top-level help, which fits on one screen.
 func overview() string {
@@ -89,8 +89,7 @@ func overview() string {
 	return "ComfyuME runs a multi-user ComfyUI workshop. Try it: " + program + " --dev\n" +
 		"Usage: " + program + " <command> [--json] [--state-dir=DIR] [flags]\n" +
 		strings.Join(lines, "\n") + "\n" +
-		"Add --help to any command for examples. 'run --help' lists all settings.\n" +
-		"Exit codes: " + exitCodes + ".\n"
+		"Try 'COMMAND --help', or 'run --help' for settings. Exit codes: " + exitCodes + ".\n"
 }
 
 // column lays out tasks one below the other.

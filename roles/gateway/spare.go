@@ -54,6 +54,7 @@ var sparePage = template.Must(template.New("").Parse(`<!doctype html>
 
 func (p *SpareProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !p.standby.Serving() {
+		w.Header().Set("Comfyume-Standby", "idle") // Open pages then point to the usual address.
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		if r.URL.Path != "/healthz" {

@@ -265,7 +265,7 @@ func (c *lostServerClass) handBack(t *testing.T, board *browser.Page) {
 	board.WaitText("The class is back on the main server")
 	c.note(t, "the class has been handed back")
 	c.show(t, board, "handed-back")
-	c.film.In(t).WaitText(c.server.URL)
+	c.film.In(t).WaitText("Continue at " + c.server.URL)
 	c.screenshot(c.film.In(t), "back-to-the-usual-address")
 	c.followNotice(t, c.server.URL)
 	c.moveTo(c.server)

@@ -38,6 +38,7 @@ export class Watchdog {
 export class ServerMonitor {
   down = false;
   #fallback = "";
+  #handedBack = false;
   #messages = 0;
   #lastActive = Date.now();
   #watchdog = new Watchdog(() => this.#probe());
@@ -63,6 +64,7 @@ export class ServerMonitor {
   /** @returns {string} What to do during an outage. */
   advice() {
     if (!navigator.onLine) return "Check your internet connection.";
+    if (this.#handedBack) return `Continue at ${this.#fallback}`;
     return this.#fallback
       ? `If your instructor moves the class, continue at ${this.#fallback}`
       : "If this continues, tell your instructor.";
@@ -82,8 +84,8 @@ export class ServerMonitor {
         urgent: true,
         blocking: true,
         label: "Offline",
-        lead: "The server isn't responding.",
-        text: `Reconnecting… Keep this tab open: what you've typed is only kept here. ${this.advice()}`,
+        lead: this.#handedBack ? "The class has moved back to its usual address." : "The server isn't responding.",
+        text: `${this.#handedBack ? "" : "Reconnecting… "}Keep this tab open: what you've typed is only kept here. ${this.advice()}`,
         buttons: [{ words, press: () => download(unsent()) }, ...open],
       },
     ];
@@ -92,10 +94,9 @@ export class ServerMonitor {
   async #probe() {
     const started = Date.now(),
       messages = this.#messages;
-    const answered = await fetch(this.#page.probeURL, { cache: "no-store", signal: AbortSignal.timeout(probeTimeout) }).then(
-      ({ status }) => status < 500 && status !== 404, // A proxy or a standby may answer in the server's place.
-      () => false,
-    );
+    const reply = await fetch(this.#page.probeURL, { cache: "no-store", signal: AbortSignal.timeout(probeTimeout) }).catch(() => null);
+    const answered = reply ? reply.status < 500 && reply.status !== 404 : false; // A proxy or a standby may answer in the server's place.
+    this.#handedBack = Boolean(this.#fallback && reply?.headers?.has("Comfyume-Standby"));
     if (messages !== this.#messages) return;
     if ((answered && this.down) || Date.now() - this.#lastActive > staleSocket) {
       this.#lastActive = Date.now();
