@@ -53,6 +53,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	stack.Run("folder checks", f.abandonIfStalled(f.inspectFolders))
 	archived := n.Archived()
 	stack.Run("archived courses", func(ctx context.Context) error { return f.relistAfterArchiving(ctx, archived) })
+	stack.Run("recoveries", f.registerAfterRecovery)
 	if err := f.openLibrary(open); err != nil {
 		return nil, err
 	}

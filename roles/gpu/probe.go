@@ -142,6 +142,12 @@ func (w *Worker) Relist() {
 	w.recheck()
 }
 
+// RegisterAgain reports ComfyUI's capabilities even if they haven't changed.
+func (w *Worker) RegisterAgain() {
+	w.reader.registry.Expire()
+	w.Relist()
+}
+
 // doubted has it read again soon.
 func (w *Worker) doubted() {
 	select {

@@ -25,10 +25,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
-const (
-	verb        peer.Verb = "hand-back"
-	requestFile           = "hand-back.json"
-)
+const verb peer.Verb = "hand-back"
+
+const requestFile = "hand-back.json"
 
 // Status describes a takeover, and any hand-back that is in progress.
 type Status struct {

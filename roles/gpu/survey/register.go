@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -33,7 +34,11 @@ type Registry struct {
 
 	digest  string    // of what was last entered
 	entered time.Time // when that was
+	expired atomic.Bool
 }
+
+// Expire makes the next Register send everything again. It may be called concurrently.
+func (r *Registry) Expire() { r.expired.Store(true) }
 
 // Register stores the capabilities and enters them. Free memory moves with
 // every look, so it does not count as a change.
@@ -46,6 +51,9 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 	}
 	sum := sha256.Sum256(raw)
 	digest := hex.EncodeToString(sum[:])
+	if r.expired.Swap(false) {
+		r.digest = ""
+	}
 	if digest == r.digest && time.Since(r.entered) < enterAgain {
 		return nil
 	}
