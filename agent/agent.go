@@ -242,6 +242,9 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err := a.startBackups(source); err != nil {
 		return nil, err
 	}
+	if a.node.Core != nil {
+		a.stack.Run("archived logs", a.admin.ReviewArchives)
+	}
 	if replacing != nil {
 		if cfg.Keeps() {
 			replacing.backups = a.backupManager

@@ -56,7 +56,7 @@ func (a *Agent) checks() []life.Check {
 	if len(a.cfg.NotifyTo) > 0 || s.Core != nil {
 		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
 	}
-	out = append(out, checkDisk(a.disk.look, a.cfg.Keeps()))
+	out = append(out, checkDisk(a.disk.look, a.cfg.Keeps()), checkSalvage(a.admin))
 	out = append(out, a.upgradeChecks()...)
 	loading := func() bool { g := a.roles.gateway.Load(); return g != nil && g.LoadingDefinitions() }
 	switch {

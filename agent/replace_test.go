@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -82,6 +83,9 @@ func (l *serverLoss) play(name, verb string) {
 		if why := n.Core.Waits(); n.Lineage().Cluster != "" || !strings.HasPrefix(why, "mac may have newer data") {
 			l.t.Fatalf("it is in workshop %s, and says %q", n.Lineage(), why)
 		}
+	case "removes-mac":
+		n.Core.Forming.Ignore("id-mac")
+		l.until("the standby to be removed", time.Minute, func() bool { row, _ := n.Core.Machine.Node("id-mac"); return row.Left > 0 })
 	case "goes-on":
 		l.check(os.WriteFile(filepath.Join(n.cfg.StateDir, membership.SkipOfflineFile), nil, 0o600))
 	default:
@@ -111,6 +115,9 @@ func TestReplacingAServer(t *testing.T) {
 		{"standby took over", standby + "mac takes-over, mac spare, mac backs-up, new restores", "mac", "mac is running", "early late spare", ""},
 		{"takeover, then a restore", standby + "mac takes-over, mac spare, mac stops, new restores, new waits, new goes-on, new fresh, mac starts", "new", "from the backup", "early fresh", "late spare"},
 		{"restore, then a takeover", asleep + "new goes-on, new fresh, mac is-cut-off, mac starts, mac takes-over, mac spare, mac reconnects", "mac", "from the backup", "early late spare", "fresh"},
+		{"two takeovers, then a restore", standby + "mac takes-over, mac takes-over, mac spare, mac stops, new restores, new goes-on, new fresh, mac starts", "new", "from the backup", "early fresh", "late spare"},
+		{"takeover by a standby that the backup doesn't know", "old early, old backs-up, mac starts, old late, old stops, mac stops, new restores, new goes-on, new fresh, new stops, mac starts, mac takes-over, new starts", "mac", "from the backup", "early late", "fresh"},
+		{"standby removed during the wait", asleep + "new removes-mac", "new", "from the backup", "early", ""},
 		{"old server returns", alone + "new restores, new fresh, old starts", "new", "from the backup", "early fresh", "late"},
 		{"old server works apart", standby + "new restores, new fresh, old is-cut-off, old starts, old apart, old reconnects", "new", "copy on mac", "early late fresh", "apart"},
 		{"old server was never lost", alone + "old starts, new restores", "old", "old is running", "early late", ""},
@@ -157,7 +164,9 @@ func TestReplacingAServer(t *testing.T) {
 						return stored
 					})
 				}
+				l.expectWorkToSalvage(c.salvaged != "")
 				l.salvageAll()
+				l.expectWorkToSalvage(false)
 				l.expectJobs(leader, c.kept+" "+c.salvaged)
 			})
 		})
@@ -170,6 +179,27 @@ func (l *serverLoss) expectJobs(n *testNode, want string) {
 		if has := n.job(name).State != ""; has != slices.Contains(strings.Fields(want), name) {
 			l.t.Errorf("job %s exists: %t; want only %s", name, has, want)
 		}
+	}
+}
+
+// expectWorkToSalvage also checks that nothing else stops a server from removing deleted files.
+func (l *serverLoss) expectWorkToSalvage(want bool) {
+	found := false
+	for _, n := range l.nodes {
+		if n.stack == nil || n.Core == nil {
+			continue
+		}
+		api := admin.New(&n.cfg, n.Node, nil)
+		ctx, cancel := context.WithTimeout(l.t.Context(), 6*time.Second)
+		l.check(api.ReviewArchives(ctx))
+		cancel()
+		if why, err := n.Core.AgainstSweeping(l.t.TempDir()); err != nil || (why != "") != api.HasWorkToSalvage() {
+			l.t.Errorf("%s keeps deleted files because %q (%v)", n.name, why, err)
+		}
+		found = found || api.HasWorkToSalvage()
+	}
+	if found != want {
+		l.t.Errorf("work to salvage is reported: %t, want %t", found, want)
 	}
 }
 
@@ -205,7 +235,7 @@ func TestServerWithoutAKnownKeyIsNotFollowed(t *testing.T) {
 		l.play("new", "starts")
 		l.play("old", "starts")
 		time.Sleep(time.Minute)
-		if old, other := s.nodes["old"].Lineage(), s.nodes["new"].Lineage(); old.Generation.Number != 1 || other.Generation.Number != 2 {
+		if old, other := s.nodes["old"].Lineage(), s.nodes["new"].Lineage(); old.Generation.Number != 1 || other.Generation.Number == 1 {
 			s.t.Errorf("the old server is at %s, and the other at %s", old, other)
 		}
 	})

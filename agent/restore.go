@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"time"
 
+	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/membership"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
@@ -65,21 +68,36 @@ func (r *replacement) run(ctx context.Context) error {
 	return nil
 }
 
-// retireLost removes the lost server, unless it turns out to be running.
+// retireLost removes the lost server, unless it turns out to be running, and the servers that were
+// removed while the restore was waiting.
 func (r *replacement) retireLost(ctx context.Context) error {
 	core := r.node.Core
-	if r.lost == "" {
-		return nil
-	}
 	if _, joined := core.Machine.Node(r.node.Self.ID); !joined {
 		return cluster.Errorf(cluster.NoLeader, "this server has not joined the workshop yet")
 	}
-	if _, err := r.node.Greet(ctx, r.lost); err == nil {
-		r.lost = ""
-		return nil
+	if r.lost != "" {
+		if _, err := r.node.Greet(ctx, r.lost); err == nil {
+			r.lost = ""
+		}
 	}
-	if row, listed := core.Machine.Node(r.lost); !listed || row.Left > 0 {
-		return nil
+	for _, id := range append(core.Forming.Ignored(), r.lost) {
+		if row, listed := core.Machine.Node(id); listed && row.Left == 0 {
+			if err := cluster.Commit(ctx, core.Propose, &state.LeaveNode{ID: id}); err != nil {
+				return err
+			}
+		}
 	}
-	return cluster.Commit(ctx, core.Propose, &state.LeaveNode{ID: r.lost})
+	return nil
+}
+
+func checkSalvage(api *admin.API) life.Check {
+	return life.Check{
+		Name: "salvage", Every: 5 * time.Second, Fresh: time.Minute, Looks: true, When: api.HasWorkToSalvage,
+		Do: func(context.Context) (string, error) {
+			if api.HasWorkToSalvage() {
+				return "", cluster.Errorf(cluster.Unavailable, "this server has archived work that the workshop lacks")
+			}
+			return "", nil
+		},
+	}
 }

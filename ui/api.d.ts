@@ -1201,6 +1201,7 @@ declare namespace API {
     name: string;
     lineage: ClusterLineage;
     left: string;
+    settled?: boolean;
     jobs: Array<string> | null;
     documents: Array<string> | null;
     files: number;

@@ -29,10 +29,11 @@ import (
 // API is what a running agent is asked by the command line, and by pages for what is
 // done the same way. The site has checked the token before.
 type API struct {
-	cfg    *config.Config
-	node   *node.Node
-	source ui.Source
-	taking sync.Mutex // two requests must not start two generations
+	cfg      *config.Config
+	node     *node.Node
+	source   ui.Source
+	archives archiveReview
+	taking   sync.Mutex // two requests must not start two generations
 
 	Site    *site.Site
 	Address publicaddress.Checker // asks the usual address before a takeover

@@ -54,6 +54,8 @@ func (a *API) asides() (*node.Core, []consensus.Aside, error) {
 // leftBehind lists what the histories that this node left behind have.
 func (a *API) leftBehind(ctx context.Context) (LeftBehind, error) {
 	out := LeftBehind{Schema: 1, Left: []Left{}}
+	a.archives.reading.Lock()
+	defer a.archives.reading.Unlock()
 	c, asides, err := a.asides()
 	if err != nil {
 		return out, err
@@ -74,6 +76,8 @@ type salvageRequest struct {
 
 // salvage brings back what a history that was left behind has.
 func (a *API) salvage(ctx context.Context, in salvageRequest) (Left, error) {
+	a.archives.reading.Lock()
+	defer a.archives.reading.Unlock()
 	c, asides, err := a.asides()
 	if err != nil {
 		return Left{}, err
@@ -87,7 +91,9 @@ func (a *API) salvage(ctx context.Context, in salvageRequest) (Left, error) {
 		return Left{}, err
 	}
 	s.Propose, s.Blobs = c.Propose.As(cluster.Actor(ctx)), a.node.Store()
-	err = s.Restore(ctx)
+	if err = s.Restore(ctx); err == nil {
+		err = c.Raft.Settle(in.Name)
+	}
 	return s.List(), err
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -116,6 +117,13 @@ func (f *Forming) Ignore(id cluster.NodeID) {
 		f.ignored = map[cluster.NodeID]bool{}
 	}
 	f.ignored[id] = true
+}
+
+// Ignored lists the nodes that were passed to Ignore.
+func (f *Forming) Ignored() []cluster.NodeID {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Keys(f.ignored))
 }
 
 // met is who answered and who did not.

@@ -120,7 +120,23 @@ func (f *Forming) restore(ctx context.Context, m met) error {
 		f.wait(obstacle)
 		return err
 	}
+	var skipped []byte
+	for _, p := range m.silent {
+		skipped = fmt.Appendln(skipped, p.ID)
+	}
+	if err := folder.Write(filepath.Join(r.StateDir, skippedFile), skipped); err != nil {
+		return err
+	}
 	return f.seed(ctx, newest, latest)
+}
+
+// skippedFile lists the IDs of the servers that were offline during a restore.
+const skippedFile = "restore-skipped"
+
+// WasSkipped reports whether a restore would have used a server's copy, had that server been online.
+func WasSkipped(stateDir string, id cluster.NodeID) bool {
+	raw, err := os.ReadFile(filepath.Join(stateDir, skippedFile))
+	return err == nil && slices.Contains(strings.Fields(string(raw)), string(id))
 }
 
 // seed continues the workshop from a server's copy or, if from names none, from the backup.

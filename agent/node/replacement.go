@@ -26,7 +26,8 @@ func (s *Node) Greet(ctx context.Context, id cluster.NodeID) (g membership.Greet
 
 // watchReplacements looks for servers that continued the workshop while this one was offline. They
 // aren't in this server's table, so they are only believed if they hold the signing key of a server
-// that is. A replacement gets that key from the backup.
+// that is. A replacement gets that key from the backup. A standby that is newer than this server's
+// own backup is believed if the restore skipped it.
 func (s *Node) watchReplacements(ctx context.Context) error {
 	for {
 		var wg sync.WaitGroup
@@ -49,7 +50,7 @@ func (s *Node) checkReplacement(ctx context.Context, id cluster.NodeID) {
 	if ours := s.Lineage(); err != nil || g.Lineage.Cluster != ours.Cluster || g.Lineage.Generation.Compare(ours.Generation) <= 0 {
 		return
 	}
-	if slices.ContainsFunc(s.Core.Machine.Nodes(), func(n state.Node) bool {
+	if membership.WasSkipped(s.cfg.StateDir, id) || slices.ContainsFunc(s.Core.Machine.Nodes(), func(n state.Node) bool {
 		return len(n.Key) == ed25519.PublicKeySize && ed25519.Verify(n.Key, serverClaim(id), g.Proof)
 	}) {
 		s.Core.replacements.Store(id, true)

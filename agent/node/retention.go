@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -94,7 +96,7 @@ func (c *Core) AgainstSweeping(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if len(asides) > 0 {
+	if slices.ContainsFunc(asides, func(a consensus.Aside) bool { return !a.Settled }) {
 		return "this server is keeping files from an earlier copy of the workshop data, which you can restore with " + cure.Salvage.Say(), nil
 	}
 	id, path := string(c.Raft.Lineage().Cluster), filepath.Join(dir, "workshop")

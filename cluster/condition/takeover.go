@@ -1,6 +1,9 @@
 package condition
 
-import "github.com/ahelme/comfyume/cluster/status"
+import (
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
 
 // A class that is running on the standby.
 var (
@@ -19,3 +22,12 @@ var (
 		Button:  action("hand-back", "recovery.hand-back", "Hand back"), Alternative: action("show-takeover", "recovery.status", "Show address"),
 	})
 )
+
+// WorkToSalvage is reported by a server that rejoined after a takeover or a restore.
+var WorkToSalvage = declare(Kind{
+	Code: "work-to-salvage", Level: status.Warn, HealthCheck: "salvage",
+	Title:   "{node} has work to recover",
+	Summary: "{node} has work from before the takeover or restore that is missing from the workshop.",
+	Advice:  "Ask your administrator to salvage it. Until then, deleting files frees no space on that server.",
+	Admin:   cure.SalvageWork, Button: viewMachine,
+})

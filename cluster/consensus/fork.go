@@ -131,7 +131,7 @@ func (l *Log) takeBack(name string) error {
 	if name == "" || !exists(from) {
 		return nil
 	}
-	if err := os.RemoveAll(l.logDir()); err != nil {
+	if err := errors.Join(os.RemoveAll(l.logDir()), os.RemoveAll(filepath.Join(from, settledFile))); err != nil {
 		return fmt.Errorf("could not restore the archived log: %w", err)
 	}
 	if err := os.Rename(from, l.logDir()); err != nil {
@@ -160,6 +160,15 @@ type Aside struct {
 	Name    string          `json:"name"`
 	Lineage cluster.Lineage `json:"lineage"`
 	Left    time.Time       `json:"left"`
+	// Settled is set once it has been salvaged, or was found to hold nothing new.
+	Settled bool `json:"settled,omitempty"`
+}
+
+const settledFile = "settled"
+
+// Settle records that the files of an archived history no longer need to be kept for it.
+func (l *Log) Settle(name string) error {
+	return folder.Write(filepath.Join(l.cfg.Dir, asideFolder, filepath.Base(name), settledFile), nil)
 }
 
 // Left is the history that this log left last, if it has got nothing since: only
@@ -188,7 +197,7 @@ func (l *Log) Asides() ([]Aside, error) {
 	}
 	var out []Aside
 	for _, e := range entries {
-		a := Aside{Name: e.Name()}
+		a := Aside{Name: e.Name(), Settled: exists(filepath.Join(dir, e.Name(), settledFile))}
 		raw, err := os.ReadFile(filepath.Join(dir, e.Name(), identityFile))
 		var who identity
 		if err == nil && json.Unmarshal(raw, &who) == nil {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/hashicorp/raft"
@@ -12,10 +11,10 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// nextGeneration returns a generation that follows another. Its mark starts with the time, so that
-// of two forks with the same number, the more recent one wins.
+// nextGeneration returns a generation that follows another. Its number is the time where possible, so
+// that the most recent of two forks wins, even if the other has been through more recoveries.
 func (l *Log) nextGeneration(after cluster.Generation) cluster.Generation {
-	return cluster.Generation{Number: after.Number + 1, Mark: fmt.Sprintf("%08x%s", l.cfg.Now().Unix(), randomName(2))}
+	return cluster.Generation{Number: max(after.Number+1, uint64(max(l.cfg.Now().Unix(), 0))), Mark: randomName(4)}
 }
 
 // Export writes an image of everything in this log, as WriteImage does. Unlike Snapshot, it includes
