@@ -47,7 +47,7 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 		out = append(out, condition.FilesAtRisk.New(condition.Args{Value: english.Plural(files, "file", ""), Detail: detail}))
 	}
 	for _, n := range seen.Nodes {
-		if n.Level > seen.Head.Level && seen.Head.ReadOnly == "" { // Only a leader raises the format.
+		if n.Level > seen.Head.Level && (f.Log.Lineage.Cluster != "" || n.ID != f.Self) { // A server that is waiting to join has no format yet.
 			detail := fmt.Sprintf("machine %s is running a newer version (%s) that supports data format %d, but the workshop still uses format %d", n.Name, n.Version, n.Level, seen.Head.Level)
 			out = append(out, condition.NewerVersion.New(condition.Args{Node: n.Name, Detail: detail}))
 		}

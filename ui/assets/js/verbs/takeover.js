@@ -29,8 +29,8 @@ async function liveDialog(title, load) {
   const body = el("div.stack", { "aria-live": "polite" }, "Loading…");
   const box = dialog({ yes: "", title, body });
   while (box.open) {
-    const next = el("div", await load(() => box.close()));
-    if (next.innerHTML !== body.innerHTML) body.replaceChildren(...next.childNodes);
+    const next = el("div.stack", { "aria-live": "polite" }, await load(() => box.close()));
+    if (!next.isEqualNode(body)) body.replaceChildren(...next.childNodes);
     await new Promise((done) => setTimeout(done, 1000));
   }
 }
