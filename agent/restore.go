@@ -61,6 +61,9 @@ func (r *replacement) run(ctx context.Context) error {
 	if err := backups.FinishRestore(ctx, r.cfg, workshopOf(r.node.Core)); err != nil {
 		return err
 	}
+	if r.backups != nil {
+		r.backups.ResumeAfterRestore()
+	}
 	if r.lost != "" && r.backups != nil { // This waits for any server that the tailnet wrongly lists as online.
 		pollUntil(ctx, func() bool { return r.backups.InheritKit(ctx, r.lost) == nil })
 	}

@@ -226,6 +226,13 @@ func (b *Backups) workshopIDs() []string {
 	return ids
 }
 
+// ResumeAfterRestore starts the next backup turn now. An earlier one may have run before FinishRestore.
+func (m *Manager) ResumeAfterRestore() {
+	if s := m.current.Load(); s != nil {
+		s.retryNow()
+	}
+}
+
 // goOn lets a workshop that was brought back go on with the backups of the old one.
 func (b *Backups) goOn(ctx context.Context) {
 	if _, ok := b.unfinishedRestore(); !ok {
