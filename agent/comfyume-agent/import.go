@@ -108,7 +108,7 @@ func saveImportReport(stateDir, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	f, err := os.CreateTemp(stateDir, "import-v1-"+time.Now().Format(time.DateOnly)+"-*.txt")
+	f, err := os.CreateTemp(stateDir, "import-v1-"+time.Now().UTC().Format(time.DateOnly)+"-*.txt")
 	if err != nil {
 		return "", err
 	}

@@ -135,7 +135,7 @@ func (r *restore) chooseAddress(ctx context.Context) error {
 		r.Flags["acme-accept-terms"] = "true"
 		r.drop("tls-cert", "tls-key")
 	case usable && r.Kit != "" || err == nil && !servesWeb(values):
-		r.say("Note: nothing renews the restored certificate, which expires on %s. For one that renews automatically, run this again with: --acme-accept-terms --tls-cert= --tls-key=", pair.Leaf.NotAfter.Format(time.DateOnly))
+		r.say("Note: nothing renews the restored certificate, which expires on %s. For one that renews automatically, run this again with: --acme-accept-terms --tls-cert= --tls-key=", pair.Leaf.NotAfter.UTC().Format(time.DateOnly))
 	default:
 		r.drop("tls-cert", "tls-key")
 	}
