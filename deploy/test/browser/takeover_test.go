@@ -125,6 +125,11 @@ func (c *lostServerClass) awaitTakes(t *testing.T, n int) {
 	}
 }
 
+// awaitTile waits for the nth take on the page. A shot with many takes only shows its latest.
+func (c *lostServerClass) awaitTile(t *testing.T, n int) {
+	c.film.In(t).When(fmt.Sprintf(`document.querySelectorAll(".tile[data-take]").length === %d || document.body.innerText.includes("Take %[1]d")`, n))
+}
+
 // followNotice opens the address that the participant's page offers, and signs in there.
 func (c *lostServerClass) followNotice(t *testing.T, address string) {
 	film := c.film.In(t)
@@ -170,6 +175,7 @@ func (c *lostServerClass) loseServer(t *testing.T, _ *browser.Page) {
 	c.command(t, "queue", "pause")
 	for n := 2; n <= 4; n++ {
 		c.queue(t, n)
+		c.await(t, "the canvas has sent the job", func(v status.View) bool { return v.Counts.Waiting >= n-1 })
 	}
 	c.await(t, "the standby is ready", func(v status.View) bool {
 		return v.Counts.Waiting >= 3 && v.Standbys[0].FilesBehind == 0 && len(v.Standbys[0].Lacks) == 0
@@ -205,7 +211,7 @@ func (c *lostServerClass) takeOver(t *testing.T, board *browser.Page) {
 
 func (c *lostServerClass) finishJobs(t *testing.T, board *browser.Page) {
 	c.awaitTakes(t, 4)
-	waitForTiles(c.film.In(t), 4)
+	c.awaitTile(t, 4)
 	c.note(t, "all three jobs have finished")
 	waitForBanner(t, board, "Running")
 	c.show(t, board, "on-standby")
@@ -231,7 +237,7 @@ func (c *lostServerClass) rentAnother(t *testing.T, _ *browser.Page) {
 
 func (c *lostServerClass) downloadAll(t *testing.T, _ *browser.Page) {
 	film := c.film.In(t)
-	waitForTiles(film, 5)
+	c.awaitTile(t, 5)
 	downloads := film.SaveDownloads()
 	chooseFilmAction(film, "Download all")
 	var archives []string
