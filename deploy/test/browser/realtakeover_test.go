@@ -22,13 +22,14 @@ func TestRealClassOnTheStandby(t *testing.T) {
 
 	canvases := map[string]*browser.Page{}
 	class.queue = func(step *testing.T, n int) {
-		address := class.server.URL
+		address := class.server.URL + "/" + s.api.User + "/"
 		if class.agent == class.standby {
-			address = class.spare
+			// followNotice left the canvas there before it had loaded a workflow.
+			address = class.spare + "/" + s.api.User + "/?template=ltx2_text_to_video_distilled&source=workshop"
 		}
 		canvas := canvases[address]
 		if canvas == nil {
-			canvas = browser.Open(t, browser.Options{URL: address + "/" + s.api.User + "/", User: s.api.User, Password: s.api.Pass, FrontendLabel: "participant", Browser: s.browser})
+			canvas = browser.Open(t, browser.Options{URL: address, User: s.api.User, Password: s.api.Pass, FrontendLabel: "participant", Browser: s.browser})
 			canvas.Screen(1440, 900, false)
 			canvas.WaitAppReady()
 			canvas.CloseDialogs()

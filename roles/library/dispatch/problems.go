@@ -183,6 +183,9 @@ func (w World) copyProblem(row catalogue.Model, machine string, t catalogue.Trou
 
 func originalProblem(row catalogue.Model, c catalogue.Copy, blocks bool) status.Problem {
 	why := row.Judge(c).Error()
+	if row.Judge(c) == catalogue.WrongDigest {
+		why = "it is not the expected file"
+	}
 	if have, want := humanize.Bytes(uint64(c.Size)), humanize.Bytes(uint64(row.Size)); row.Size > 0 && have != want {
 		why += fmt.Sprintf(" (%s instead of %s)", have, want)
 	}
