@@ -13,7 +13,7 @@ import (
 
 // workshopTag holds the ID of the workshop that ordered an instance. Setting a tag takes the Verda
 // account's credentials, which rented machines don't have.
-const workshopTag = "comfyume-workshop"
+const workshopTag = "comfyume-owner"
 
 // Workshop identifies the workshop. Its ID survives a restore and a takeover.
 type Workshop interface{ Lineage() cluster.Lineage }
