@@ -25,8 +25,8 @@ var bounds = map[string][]string{
 	"Request header size":          {"roles/gateway.maxHeader"},
 
 	"Time to accept the next part of a response":             {"cluster/listener.StallTimeout"},
-	"HTTP/2 requests per connection":                         {"roles/gateway/internal/h2.maxStreams", "roles/gateway/internal/h2.maxRunning"},
-	"Memory for open HTTP/2 requests":                        {"roles/gateway/internal/h2.maxUserBytes"},
+	"HTTP/2 requests per connection":                         {"roles/gateway/internal/base/h2.maxStreams", "roles/gateway/internal/base/h2.maxRunning"},
+	"Memory for open HTTP/2 requests":                        {"roles/gateway/internal/base/h2.maxUserBytes"},
 	"Password attempts per username":                         {"roles/gateway/signin.pairBurst", "roles/gateway/signin.pairEvery", "roles/gateway/signin.nameBurst", "roles/gateway/signin.nameEvery"},
 	"Sign-ins waiting for a password check":                  {"roles/gateway/signin.maxWaiting"},
 	"Connected tabs and programs":                            {"roles/gateway/live.maxSockets"},
@@ -70,25 +70,25 @@ var bounds = map[string][]string{
 	"Seeds and additional prompts per take":                  {"roles/comfy/workflow.maxListed"},
 	"Prompt text in the list of takes":                       {"roles/gateway/takes.maxPromptBytes", "roles/gateway/takes.maxListedTextBytes"},
 	"Note on a take":                                         {"cluster/takes.MaxNote"},
-	"Workflow name in a job":                                 {"roles/gateway/internal/shots.maxName"},
-	"Values in a workflow":                                   {"roles/gateway/internal/widgets.maxValues"},
-	"Memory for distinguishing workflows with the same ID":   {"roles/gateway/internal/shots.maxOutlineBytes"},
-	"Saved workflow compared with jobs":                      {"roles/gateway/internal/shots.maxParsedBytes"},
-	"Wait for job histories after a restart":                 {"roles/gateway/internal/sequence.readTimeout"},
+	"Workflow name in a job":                                 {"roles/gateway/internal/jobs/shots.maxName"},
+	"Values in a workflow":                                   {"roles/gateway/internal/jobs/widgets.maxValues"},
+	"Memory for distinguishing workflows with the same ID":   {"roles/gateway/internal/jobs/shots.maxOutlineBytes"},
+	"Saved workflow compared with jobs":                      {"roles/gateway/internal/jobs/shots.maxParsedBytes"},
+	"Wait for job histories after a restart":                 {"roles/gateway/internal/jobs/sequence.readTimeout"},
 	"Video structure read to find its duration":              {"roles/internal/mediafile.maxBoxes", "roles/internal/mediafile.maxReads"},
-	"Video structure read for faststart playback":            {"roles/gateway/internal/faststart.maxBoxes"},
-	"Files in one folder or frame pattern":                   {"roles/gateway/internal/staging.MaxFiles"},
+	"Video structure read for faststart playback":            {"roles/gateway/internal/media/faststart.maxBoxes"},
+	"Files in one folder or frame pattern":                   {"roles/gateway/internal/jobs/staging.MaxFiles"},
 	"Files in one job":                                       {"roles/gateway/prompts.maxInputs"},
-	"All of `input` or `output`, named as a folder":          {"roles/gateway/internal/staging.MaxFiles", "roles/gateway/internal/staging.MaxInferredBytes"},
-	"Uploads for a path that is computed while the job runs": {"roles/gateway/internal/staging.MaxFiles", "roles/gateway/internal/staging.MaxInferredBytes"},
-	"One frame":                                              {"roles/gateway/internal/ffmpeg.stillTimeout", "roles/gateway/internal/ffmpeg.maxStill"},
-	"Frames whose source is remembered":                      {"roles/gateway/internal/lineage.maxRecords"},
-	"Sources of one take":                                    {"roles/gateway/internal/lineage.maxInputs"},
-	"Length of a cut":                                        {"roles/gateway/internal/cut.MaxClips", "roles/gateway/internal/cut.MaxMinutes"},
-	"Rendered cut":                                           {"roles/gateway/internal/render.MaxMinutes", "roles/gateway/internal/render.timeLimit"},
-	"Expected wait for a render or proxy":                    {"roles/gateway/internal/render.maxWait"},
-	"Proxy of an upload":                                     {"roles/gateway/internal/render.maxProxyMinutes", "roles/gateway/internal/render.timeLimit"},
-	"Proxies of uploads kept by a gateway":                   {"roles/gateway/internal/render.maxProxies", "roles/gateway/internal/render.maxProxyBytes"},
+	"All of `input` or `output`, named as a folder":          {"roles/gateway/internal/jobs/staging.MaxFiles", "roles/gateway/internal/jobs/staging.MaxInferredBytes"},
+	"Uploads for a path that is computed while the job runs": {"roles/gateway/internal/jobs/staging.MaxFiles", "roles/gateway/internal/jobs/staging.MaxInferredBytes"},
+	"One frame":                                              {"roles/gateway/internal/media/ffmpeg.stillTimeout", "roles/gateway/internal/media/ffmpeg.maxStill"},
+	"Frames whose source is remembered":                      {"roles/gateway/internal/jobs/lineage.maxRecords"},
+	"Sources of one take":                                    {"roles/gateway/internal/jobs/lineage.maxInputs"},
+	"Length of a cut":                                        {"roles/gateway/internal/films/cut.MaxClips", "roles/gateway/internal/films/cut.MaxMinutes"},
+	"Rendered cut":                                           {"roles/gateway/internal/films/render.MaxMinutes", "roles/gateway/internal/films/render.timeLimit"},
+	"Expected wait for a render or proxy":                    {"roles/gateway/internal/films/render.maxWait"},
+	"Proxy of an upload":                                     {"roles/gateway/internal/films/render.maxProxyMinutes", "roles/gateway/internal/films/render.timeLimit"},
+	"Proxies of uploads kept by a gateway":                   {"roles/gateway/internal/films/render.maxProxies", "roles/gateway/internal/films/render.maxProxyBytes"},
 	"Undo":                                                   nil, // in ui/desk/js/parts/cut-store.js
 	"Clips loaded ahead of playback":                         nil, // in ui/desk/js/parts/cut-video.js
 	"Request size, except uploads":                           nil, // of settings, which the documents' own test knows
@@ -185,7 +185,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/dailies", "cluster/catalogue", "cluster/peer", "roles/picture", "agent/pictures"}
-	internal, err := filepath.Glob("../roles/gateway/internal/*/*.go")
+	internal, err := filepath.Glob("../roles/gateway/internal/*/*/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -147,7 +147,7 @@ func TestTicketStreamsVideoAndIsLogged(t *testing.T) {
 }
 
 func TestPlayerGetsTheIndexFirstAndDownloadsTheOriginal(t *testing.T) {
-	original, err := os.ReadFile("../../roles/gateway/internal/faststart/testdata/index-last.mp4")
+	original, err := os.ReadFile("../../roles/gateway/internal/media/faststart/testdata/index-last.mp4")
 	if err != nil {
 		t.Fatal(err)
 	}

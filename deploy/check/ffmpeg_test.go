@@ -29,7 +29,7 @@ func TestMediaTestsAreFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	for dir, want := range map[string]bool{
-		"roles/gpu/proxies": true, "roles/gateway/internal/render": true, "roles/gateway/internal/vhs": true, "roles/queue": false, "deploy/test/browser": false,
+		"roles/gpu/proxies": true, "roles/gateway/internal/films/render": true, "roles/gateway/internal/comfyui/vhs": true, "roles/queue": false, "deploy/test/browser": false,
 	} {
 		if slices.ContainsFunc(tests, func(test taggedTest) bool { return test.dir == dir }) != want {
 			t.Errorf("%s has media tests: %t", dir, !want)

@@ -79,7 +79,7 @@ func TestAnotherUserClearsTheBrowsersCache(t *testing.T) {
 }
 
 func TestOnlyPlayersGetThePlaybackCopy(t *testing.T) {
-	raw, err := os.ReadFile("internal/faststart/testdata/index-last.mp4")
+	raw, err := os.ReadFile("internal/media/faststart/testdata/index-last.mp4")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
@@ -123,7 +123,7 @@ func TestExportForEditingTagsColourAndResumes(t *testing.T) {
 
 func TestTimelinesLeaveOutPrivateNotesUnlessAsked(t *testing.T) {
 	w := openClass(t)
-	w.saveFiles("p1", `{"id":"a"}`, "a.mp4", fileContents(t, "internal/clipinfo/testdata/24-stereo.mp4"))
+	w.saveFiles("p1", `{"id":"a"}`, "a.mp4", fileContents(t, "internal/media/clipinfo/testdata/24-stereo.mp4"))
 	id := w.takes(ann)[0].ID
 	w.post(ann, "/workshop/takes/mark", `{"ids":["`+id+`"],"mark":"star"}`).want(t, 200)
 	w.post(ann, "/workshop/takes/note", `{"id":"`+id+`","note":"my note"}`).want(t, 200)
@@ -153,7 +153,7 @@ func TestTimelinesLeaveOutPrivateNotesUnlessAsked(t *testing.T) {
 
 func TestDownloadAllListsEveryStarredClipUntilTheCutIsEdited(t *testing.T) {
 	w := openClass(t)
-	clip := fileContents(t, "internal/clipinfo/testdata/24-stereo.mp4")
+	clip := fileContents(t, "internal/media/clipinfo/testdata/24-stereo.mp4")
 	for i, name := range []string{"z1.mp4", "a.mp4", "z2.mp4"} {
 		w.saveFiles(fmt.Sprint("p", i), `{"id":"`+name[:1]+`"}`, name, clip)
 		w.post(ann, "/workshop/takes/mark", `{"ids":["`+w.cutSource(name)+`"],"mark":"star"}`).want(t, 200)

@@ -216,7 +216,7 @@ func TestListsNameEachClipAsTheZIPHasIt(t *testing.T) {
 	clips := []string{"23.976.mp4", "24-stereo.mp4", "24-stereo.webm", "variable.mov"}
 	var ids []string
 	for i, name := range clips {
-		raw, err := os.ReadFile("internal/clipinfo/testdata/" + name)
+		raw, err := os.ReadFile("internal/media/clipinfo/testdata/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}

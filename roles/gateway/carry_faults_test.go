@@ -12,7 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 

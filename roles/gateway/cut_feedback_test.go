@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 

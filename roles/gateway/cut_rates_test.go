@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/mediatest"
 )
 

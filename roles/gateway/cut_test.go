@@ -17,7 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 )
 
 // savedCut is a cut as the page reads and saves it.
@@ -75,7 +75,7 @@ func (w *world) wantCutTiming(u cluster.User, want string) {
 
 func (w *world) sampleVideo(name string) []byte {
 	w.t.Helper()
-	raw, err := os.ReadFile("internal/clipinfo/testdata/" + name)
+	raw, err := os.ReadFile("internal/media/clipinfo/testdata/" + name)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func (w *world) videoTake(job, shot, folder, sample string) string {
 
 // uploadedClip is where an owner in the isolation test finds their uploaded video as a clip.
 func uploadedClip(b belongings) []string {
-	raw, _ := os.ReadFile("internal/clipinfo/testdata/16.mp4") // newCourt has read it
+	raw, _ := os.ReadFile("internal/media/clipinfo/testdata/16.mp4") // newCourt has read it
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s.mp4\x00%x", b.named, sha256.Sum256(append(raw, b.inside...))))
 	return []string{fmt.Sprintf("/workshop/cut/clips/u%x", sum[:8])}
 }

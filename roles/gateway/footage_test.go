@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/mediatest"
 )
 

@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/ahelme/comfyume/roles/gateway/internal/minversion"
+import "github.com/ahelme/comfyume/roles/gateway/internal/comfyui/minversion"
 
 // Installed describes the GPUs' ComfyUI. It is empty until a GPU has connected.
 type Installed struct {

@@ -278,7 +278,7 @@ func newCourt(t *testing.T) *court {
 	for _, u := range []cluster.User{cat, eve, dan} {
 		c.w.do(&people.Put{Name: u, Hash: hashOf(right + " of " + string(u))}, &people.Visit{Name: u})
 	}
-	clip, err := os.ReadFile("internal/clipinfo/testdata/16.mp4")
+	clip, err := os.ReadFile("internal/media/clipinfo/testdata/16.mp4")
 	if err != nil {
 		t.Fatal(err)
 	}

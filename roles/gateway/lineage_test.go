@@ -9,7 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
 )
 
 // renderFrom queues a job for bob as ComfyUI's page does, with one loaded file, and returns its take.

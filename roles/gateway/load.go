@@ -7,7 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/listener"
-	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/h2"
 )
 
 // asked tells the listener that a request is being answered, and whether somebody

@@ -5,8 +5,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway/internal/capture"
-	"github.com/ahelme/comfyume/roles/gateway/internal/newtake"
+	"github.com/ahelme/comfyume/roles/gateway/internal/class/capture"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 

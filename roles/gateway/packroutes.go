@@ -7,8 +7,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
-	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
+	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/missingroutes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/problems"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )

@@ -29,7 +29,7 @@ func (w *world) projectorPass(by signin.Identity) string {
 // shareClip gives bob a video take with private text in its name and metadata, shares it as request says, and returns the share's ID.
 func (w *world) shareClip(private, request string) int64 {
 	w.t.Helper()
-	clip, err := os.ReadFile("internal/clipinfo/testdata/16.mp4")
+	clip, err := os.ReadFile("internal/media/clipinfo/testdata/16.mp4")
 	if err != nil {
 		w.t.Fatal(err)
 	}

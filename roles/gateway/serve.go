@@ -11,8 +11,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
-	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/h2"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"

@@ -45,7 +45,7 @@ func (w *world) shares(u cluster.User) (out struct{ Shares, Mine []sharedtakes.V
 
 func savedByComfyUI(t testing.TB, name string) string {
 	t.Helper()
-	raw, err := os.ReadFile("internal/scrub/testdata/" + name)
+	raw, err := os.ReadFile("internal/media/scrub/testdata/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -343,7 +343,7 @@ func TestOnlyKeysAreRemovedFromACopy(t *testing.T) {
 
 func TestCommentsReachTheOwnerAndTheEdit(t *testing.T) {
 	w := openClass(t)
-	clip, err := os.ReadFile("internal/clipinfo/testdata/16.mp4")
+	clip, err := os.ReadFile("internal/media/clipinfo/testdata/16.mp4")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -155,7 +155,7 @@ func TestDownloadAfterPlaybackIsTheOriginal(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	ann := a.Client("user001")
-	original, err := os.ReadFile("../../../roles/gateway/internal/faststart/testdata/index-last.mp4")
+	original, err := os.ReadFile("../../../roles/gateway/internal/media/faststart/testdata/index-last.mp4")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -150,7 +150,7 @@ func TestRealExport(t *testing.T) {
 		uploadToArea(t, c, cmp.Or(area, "input"), name, greyPNG(t, level(i)))
 		renderPrompt(t, c, copyImage(value, fmt.Sprint("input", i)))
 	}
-	footage, err := os.ReadFile("../../../roles/gateway/internal/clipinfo/testdata/variable.mov")
+	footage, err := os.ReadFile("../../../roles/gateway/internal/media/clipinfo/testdata/variable.mov")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/ahelme/comfyume/roles/gateway/adminproxy"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gateway/web"

@@ -16,7 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/roles/gateway/assets"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 

@@ -4,7 +4,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/preload"
+	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/preload"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
-	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"

@@ -3,7 +3,7 @@ package carry
 import (
 	"fmt"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 )
 
 // soundtrack is a cut's soundtrack with its place in a ZIP.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
-	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )

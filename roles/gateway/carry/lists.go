@@ -11,7 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
-	"github.com/ahelme/comfyume/roles/gateway/internal/spreadsheet"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/spreadsheet"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
 

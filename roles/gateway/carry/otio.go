@@ -6,8 +6,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
-	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"

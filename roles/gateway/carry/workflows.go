@@ -16,8 +16,8 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
-	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
 

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/gateway/internal/newtake"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 

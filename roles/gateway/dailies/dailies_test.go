@@ -8,7 +8,7 @@ import (
 	rows "github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 )
 
 func TestOnlyItsOwnerSeesAndWithdrawsARender(t *testing.T) {

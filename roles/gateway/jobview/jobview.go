@@ -17,7 +17,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 )
 
 // Reader reads what jobs hold, and keeps the newest few unpacked: a page asks for its

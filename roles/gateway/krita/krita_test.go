@@ -7,7 +7,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
-	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/events"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 )
 
 // requestReadTimeout bounds the wait for a job's history that is stored on another machine.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/classroom"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/lastwork"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/web"

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
-	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/clipinfo"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
 )
 

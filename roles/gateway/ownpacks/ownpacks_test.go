@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/ownpacks"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/problems"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )

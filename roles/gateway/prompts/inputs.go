@@ -8,7 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway/internal/staging"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/staging"
 )
 
 // A job's list of inputs must fit into one log entry beside its workflow.

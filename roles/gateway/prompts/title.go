@@ -6,7 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 )
 
 // assignShot files a job under its shot and names it after its workflow, if that has a name.

@@ -8,7 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
-	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )

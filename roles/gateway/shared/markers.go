@@ -11,7 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/sharing"
-	"github.com/ahelme/comfyume/roles/gateway/internal/spreadsheet"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/spreadsheet"
 )
 
 // Markers are the comments on one take, placed on its frames.

@@ -16,7 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/sharing"
-	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"

@@ -20,9 +20,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/sharing"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
-	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
-	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/cache"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/clipinfo"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
-	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 

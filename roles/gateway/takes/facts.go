@@ -9,9 +9,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 )
 
 // A take's row holds a few facts about its whole job, and rows of earlier releases hold wrong ones.

@@ -18,10 +18,10 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
-	"github.com/ahelme/comfyume/roles/gateway/internal/redact"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
-	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
-	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 

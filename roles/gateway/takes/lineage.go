@@ -10,8 +10,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
-	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
-	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 )
 
 var errWorkflowLost = cluster.Errorf(cluster.NotFound, "This take's workflow is lost. Make a new take in its shot instead.")

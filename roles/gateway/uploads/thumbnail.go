@@ -15,9 +15,9 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
-	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
-	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/cache"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/frames"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/uploads"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/mediatest"

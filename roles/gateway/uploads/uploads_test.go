@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/uploads"
 )

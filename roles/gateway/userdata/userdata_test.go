@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )

@@ -3,7 +3,7 @@ package web
 import (
 	"io"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/faststart"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/faststart"
 )
 
 // MayFaststart reports whether a file of that name can have a playback copy that differs from it.

@@ -22,7 +22,7 @@ import (
 func samples(t testing.TB) []string {
 	t.Helper()
 	own, _ := filepath.Glob("testdata/*.*") // the patterns are valid
-	clips, _ := filepath.Glob("../../gateway/internal/clipinfo/testdata/*.*")
+	clips, _ := filepath.Glob("../../gateway/internal/media/clipinfo/testdata/*.*")
 	if len(own) == 0 || len(clips) == 0 {
 		t.Fatal("the sample files are missing")
 	}

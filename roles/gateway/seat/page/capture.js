@@ -1,5 +1,5 @@
 // With ?prepare in its address, the instructor's ComfyUI opens the templates that need it, and reports the prompts
-// that Run would send. Nothing is queued. The gateway's part is in roles/gateway/internal/capture.
+// that Run would send. Nothing is queued. The gateway's part is in roles/gateway/internal/class/capture.
 // @ts-expect-error ComfyUI's frontend serves this module.
 import { app } from "../../scripts/app.js";
 // @ts-expect-error The gateway serves this module from ui/desk.

@@ -1,4 +1,4 @@
-// The timing of a cut's fades and soundtrack. It must agree with roles/gateway/internal/cut/finish.go.
+// The timing of a cut's fades and soundtrack. It must agree with roles/gateway/internal/films/cut/finish.go.
 import { fps } from "./cut-timeline.js";
 
 /** @typedef {import("./cut-timeline.js").Timeline} Timeline */

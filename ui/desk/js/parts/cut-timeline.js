@@ -1,4 +1,4 @@
-// A cut's timing. It must agree with roles/gateway/internal/cut/timeline.go, which exports and renders use.
+// A cut's timing. It must agree with roles/gateway/internal/films/cut/timeline.go, which exports and renders use.
 
 /** @typedef {{num: number, den: number}} Rate Frames per second. */
 

@@ -1,0 +1,98 @@
+package film
+
+import (
+	"context"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+const maxReferenceName = 80 // bytes
+
+// referenceTypes are the images that both a browser and ComfyUI's Load Image node can read.
+var referenceTypes = []string{".png", ".jpg", ".jpeg", ".webp"}
+
+type referenceView struct {
+	Name      string `json:"name"`
+	Value     string `json:"value"`
+	Thumbnail string `json:"thumbnail"` // relative to the Film page
+}
+
+// file returns a reference's file, unless that was deleted or replaced.
+func (s *Service) file(u cluster.User, r Reference) (files.File, bool) {
+	f, ok := s.Media.UserFile(u, r.Value)
+	return f, ok && f.Ref == r.Content
+}
+
+// referenceViews leaves out the references without a file. They return if it is restored.
+func (s *Service) referenceViews(u cluster.User, all []Reference) []referenceView {
+	views := []referenceView{}
+	for _, r := range all {
+		if f, ok := s.file(u, r); ok {
+			query := url.Values{"type": {string(f.Place.Area)}, "subfolder": {f.Place.Subfolder}, "filename": {f.Place.Name}, "small": {"400"}, "v": {media.ThumbnailVersion(u, &f)}}
+			views = append(views, referenceView{r.Name, r.Value, "../view?" + query.Encode()})
+		}
+	}
+	return views
+}
+
+// IsReference reports whether a result is one of its owner's references. It reports true if the film can't be read now.
+func (s *Service) IsReference(ctx context.Context, u cluster.User, result files.Place) bool {
+	f, err := s.Read(ctx, u)
+	return err != nil || slices.ContainsFunc(f.References, func(r Reference) bool { return files.PlaceOfValue(r.Value) == result })
+}
+
+// SetReference is POST /workshop/film/references with {"value", "name"}. An empty name removes the reference, and keeps its file.
+func (s *Service) SetReference(c *web.Call) {
+	var r Reference
+	if !c.Read(&r) {
+		return
+	}
+	r.Name = cluster.Plain(r.Name, 4*maxReferenceName)
+	s.answer(c, nil, s.Update(c, func(f *Film, _ *shots.List) error {
+		at := slices.IndexFunc(f.References, func(own Reference) bool { return own.Value == r.Value })
+		if at >= 0 {
+			f.References = slices.Delete(f.References, at, at+1)
+		}
+		if r.Name == "" {
+			return nil
+		}
+		if len(f.References) >= maxReferences {
+			f.References = slices.DeleteFunc(f.References, func(own Reference) bool { _, ok := s.file(c.User, own); return !ok })
+		}
+		if err := s.completeReference(c.User, &r, f.References); err != nil {
+			return err
+		}
+		if at < 0 {
+			at = len(f.References)
+		}
+		f.References = slices.Insert(f.References, min(at, len(f.References)), r)
+		return nil
+	}))
+}
+
+// completeReference checks a new reference, and records its file's content.
+func (s *Service) completeReference(u cluster.User, r *Reference, others []Reference) error {
+	file, ok := s.Media.UserFile(u, r.Value)
+	switch {
+	case !ok || file.Place.Area == files.Temp:
+		return cluster.Errorf(cluster.NotFound, "This take or upload no longer exists.")
+	case !slices.Contains(referenceTypes, strings.ToLower(path.Ext(file.Place.Name))):
+		return invalid("A reference must be a PNG, JPEG or WebP image. Save a frame of this file as a reference instead.")
+	case len(r.Name) > maxReferenceName:
+		return invalid("This name is too long. Shorten it and try again.")
+	case len(others) >= maxReferences:
+		return invalid("A film can have up to %d references. Remove one first.", maxReferences)
+	case slices.ContainsFunc(s.referenceViews(u, others), func(other referenceView) bool { return strings.EqualFold(other.Name, r.Name) }):
+		return cluster.Errorf(cluster.Conflict, "Another reference has this name. Choose a different one.")
+	}
+	r.Content = file.Ref
+	return nil
+}

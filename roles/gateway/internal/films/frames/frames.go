@@ -1,0 +1,199 @@
+// Package frames saves one frame of a take or an upload as a new upload, from which the next shot
+// can start.
+package frames
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"log/slog"
+	"math"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
+
+// MaxRequest is the size limit of a request, in bytes.
+const MaxRequest = 8 << 10
+
+const (
+	maxStemBytes = 150 // of an upload's name within its frame's name
+	logBytes     = 600 // about what a frame and its record add to the log
+)
+
+// Service extracts frames.
+type Service struct {
+	Take    func(c *web.Call, id string) (lineage.Take, error)
+	Files   func(func(*files.Table))
+	Media   *media.Store
+	Runner  *ffmpeg.Runner
+	Quotas  *quota.Book
+	Propose cluster.Proposer
+	Logger  *slog.Logger
+}
+
+type request struct {
+	Take   string `json:"take"`
+	Upload string `json:"upload"`
+	Frame  *int64 `json:"frame"`
+}
+
+type response struct {
+	Value     string `json:"value"`
+	Label     string `json:"label"`
+	Thumbnail string `json:"thumbnail"` // relative to the participant pages
+}
+
+// Extract is POST /workshop/frames.
+func (s *Service) Extract(c *web.Call) {
+	var r request
+	if !c.Read(&r) {
+		return
+	}
+	out, err := s.handle(c, r)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Answer(out)
+}
+
+func (s *Service) handle(c *web.Call, r request) (response, error) {
+	if r.Frame == nil || *r.Frame < Last || (r.Take == "") == (r.Upload == "") {
+		return response{}, cluster.Errorf(cluster.Invalid, "Specify either a take or an upload, and a frame number from 0, or -1 for the last frame.")
+	}
+	source, err := s.source(c, r)
+	if err != nil {
+		return response{}, err
+	}
+	if !s.Quotas.Of(c.User).Log(logBytes) {
+		return response{}, quota.ErrTooMany
+	}
+	image, record, err := s.frameOf(c, source.Files, *r.Frame)
+	if errors.Is(err, ErrTruncated) {
+		return response{}, cluster.Errorf(cluster.Invalid, "Couldn't extract this frame of %s. %v", source.Label, err)
+	} else if err != nil {
+		return response{}, s.explain(err)
+	}
+	record.Take, record.Label = source.ID, source.Label
+	first := source.Files[0]
+	if r.Upload != "" {
+		record.Upload, record.UploadRef = first.Place.Path(), first.Ref
+	}
+	// The name has no shot title, because it reaches classmates who copy a shared workflow.
+	stem := cluster.Clip(strings.TrimSuffix(first.Place.Name, path.Ext(first.Place.Name)), maxStemBytes)
+	if source.Number > 0 {
+		stem = fmt.Sprint("Take ", source.Number)
+	}
+	f, err := s.store(c, fmt.Sprintf("%s frame %d.png", stem, record.Frame+1), withIdentity(image, record), record)
+	if err != nil {
+		return response{}, err
+	}
+	view := url.Values{"type": {string(files.Input)}, "subfolder": {f.Place.Subfolder}, "filename": {f.Place.Name}, "small": {"400"}, "v": {media.ThumbnailVersion(c.User, &f)}}
+	return response{Value: f.Place.Path(), Label: fmt.Sprintf("Frame %d of %s", record.Frame+1, source.Label), Thumbnail: "../view?" + view.Encode()}, nil
+}
+
+// source returns the take, or an upload as a take without an ID.
+func (s *Service) source(c *web.Call, r request) (lineage.Take, error) {
+	if r.Take != "" {
+		return s.Take(c, r.Take)
+	}
+	f, ok := s.Media.UserFile(c.User, r.Upload)
+	if !ok || f.Place.Area != files.Input {
+		return lineage.Take{}, cluster.Errorf(cluster.NotFound, "This upload no longer exists.")
+	}
+	return lineage.Take{Label: f.Place.Name, Files: []files.File{f}}, nil
+}
+
+// frameOf extracts a frame of a file, or of an image sequence, and returns its number and position.
+func (s *Service) frameOf(c *web.Call, all []files.File, frame int64) (image []byte, at lineage.Record, err error) {
+	count, file := int64(len(all)), all[len(all)-1]
+	if frame != Last && frame < count {
+		file = all[frame]
+	}
+	clip, err := s.inspect(c.Life, c.User, file)
+	if err != nil {
+		return nil, at, err
+	}
+	if count == 1 {
+		count = max(1, clip.Frames)
+	}
+	if frame >= count {
+		return nil, at, cluster.Errorf(cluster.Invalid, "There is no frame %d: this clip ends at frame %d.", uint64(frame)+1, count)
+	}
+	if at.Frame = frame; frame == Last {
+		at.Frame = count - 1
+	}
+	if err := s.CheckComplete(c.Life, c.User, file, at.Frame+1); err != nil {
+		return nil, at, err
+	}
+	if clip.Frames > 1 {
+		at.Millis = int64(math.Ceil(float64(at.Frame) * 1000 / clip.Rate.Float()))
+	}
+	image, err = s.extract(c.Life, c.User, clip, frame)
+	if err == nil && (len(image) < pngHeaderEnd || !bytes.HasPrefix(image, []byte(mediafile.PNGSignature))) {
+		err = errors.New("ffmpeg's output is not a PNG")
+	}
+	return image, at, err
+}
+
+// explain turns a failed extraction into a message for the participant.
+func (s *Service) explain(err error) error {
+	var known *cluster.Error
+	switch {
+	case errors.Is(err, ffmpeg.ErrUnavailable):
+		return cluster.Errorf(cluster.Unavailable, "Extracting a frame needs ffmpeg, which isn't available on the workshop's server. Ask your instructor to install it.")
+	case errors.Is(err, ffmpeg.ErrBusy):
+		return cluster.Errorf(cluster.Unavailable, "The server is busy with other videos. Try again in a moment.")
+	case errors.Is(err, ffmpeg.ErrTooSlow):
+		return cluster.Errorf(cluster.Unavailable, "This frame took too long to extract. Try again, or upload a shorter or smaller clip.")
+	case errors.As(err, &known):
+		return known
+	}
+	s.Logger.Debug("could not extract a frame", "err", err)
+	return cluster.Errorf(cluster.Invalid, "Couldn't extract this frame. The file may be corrupt, or in an unsupported format.")
+}
+
+const pngHeaderEnd = len(mediafile.PNGSignature) + 25 // after IHDR, the first chunk
+
+// withIdentity adds a text chunk with a digest of the frame's source. Records are found by content,
+// so equal pictures from different sources must not be equal files.
+func withIdentity(image []byte, r lineage.Record) []byte {
+	chunk := fmt.Appendf(nil, "tEXtcomfyume_frame\x00%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", r.Take, r.Upload, r.UploadRef, r.Frame)))
+	length := binary.BigEndian.AppendUint32(nil, uint32(len(chunk)-4))
+	return slices.Concat(image[:pngHeaderEnd], length, binary.BigEndian.AppendUint32(chunk, crc32.ChecksumIEEE(chunk)), image[pngHeaderEnd:])
+}
+
+// store adds the image to the caller's uploads unless it is already there, and records its source.
+func (s *Service) store(c *web.Call, name string, image []byte, record lineage.Record) (f files.File, err error) {
+	f.Ref = cluster.Ref(fmt.Sprintf("%x", sha256.Sum256(image)))
+	var commands []cluster.Command
+	if s.Files(func(t *files.Table) { commands, err = record.Save(t, c.User, f.Ref) }); err != nil {
+		return f, err
+	}
+	uploads := s.Media.Uploads(c.User)
+	if i := slices.IndexFunc(uploads, func(u files.File) bool { return u.Ref == f.Ref }); i >= 0 {
+		f.Place = uploads[i].Place
+	} else if f.Place, err = s.Media.Enter(c, files.PutInput{Place: files.Place{Area: files.Input, Name: name}, Size: int64(len(image))}, bytes.NewReader(image)); err != nil {
+		return f, err
+	}
+	for _, command := range commands {
+		if _, err := web.Commit(c, s.Propose, command); err != nil {
+			return f, err
+		}
+	}
+	return f, nil
+}

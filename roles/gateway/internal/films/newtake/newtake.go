@@ -1,0 +1,157 @@
+// Package newtake queues jobs from the Film page: a new take from a template, variations of a take, and overnight renders.
+//
+// All of them take one path. A source (source.go) is a prompt with the workflow that shows it. A request becomes a
+// list of edits for each job (edits.go, seeds.go), which are made in both (build.go). The jobs then pass the same
+// checks as POST /prompt (queue.go). A job's workflow never holds other values than its prompt.
+package newtake
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/prompts"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// MaxRequest limits the body of POST /workshop/new, in bytes.
+const MaxRequest = 256 << 10
+
+// maxCount is the largest number of jobs in a request.
+const maxCount = 4
+
+// Service handles the routes under /workshop/new. Overnight renders need only the first group of fields.
+type Service struct {
+	Tables interface {
+		Dailies(func(*dailies.Table, *jobs.Table))
+	}
+	Takes   *takes.Desk
+	Prompts *prompts.Queue
+	Known   *capabilities.Known
+	Propose cluster.Proposer
+	Quotas  *quota.Book
+
+	Media     *media.Store
+	Shots     *shots.Index
+	Templates func() *templates.Set
+	Statuses  func() []templates.Status // with titles, in the instructor's order
+	Listings  func() []classroom.Listing
+	Now       func() time.Time // in the workshop's time zone
+	FailedJob func(c *web.Call, id string) (takes.Draft, error)
+	// NextStart returns when a new job would start, in milliseconds since 1970, or 0. It may be nil.
+	NextStart func() int64
+	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
+	OnDemand func() (starts, afterClass bool)
+
+	converted sync.Map // convertedTemplate by name
+}
+
+// Request is the body of POST /workshop/new.
+type Request struct {
+	Template  string  `json:"template"`
+	Take      string  `json:"take"`
+	Job       string  `json:"job,omitempty"` // a failed job to start from
+	Values    []Value `json:"values"`
+	FrameRate int     `json:"frame_rate,omitempty"` // see timing; 0 keeps the source's
+	Count     int     `json:"count"`
+	NewSeeds  bool    `json:"new_seeds"`
+	Vary      Vary    `json:"vary"`
+	Overnight bool    `json:"overnight"`
+	Shot      struct {
+		ID    string `json:"id"`
+		Title string `json:"title"`
+	} `json:"shot"`
+	AllowRepeat bool `json:"allow_repeat"`
+	// ID is chosen by the client. A request that is sent again with the same ID and content queues nothing twice.
+	ID string `json:"request"`
+}
+
+// Value is the new value of a field, or of an input of the prompt.
+type Value struct {
+	Node   string `json:"node"`
+	Widget string `json:"widget"`
+	Value  string `json:"value"`
+}
+
+// Vary gives each job another value of one field.
+type Vary struct {
+	Node   string   `json:"node"`
+	Widget string   `json:"widget"`
+	Values []string `json:"values"`
+}
+
+// Result lists what a request queued.
+type Result struct {
+	Jobs   []string `json:"jobs"`
+	Batch  string   `json:"batch"`
+	ShotID string   `json:"shot_id"`
+}
+
+// Create is POST /workshop/new.
+func (s *Service) Create(c *web.Call) {
+	var r Request
+	if !c.Read(&r) {
+		return
+	}
+	result, err := s.Queue(c, r)
+	if err == nil {
+		c.Answer(result)
+		return
+	}
+	c.Fail(oneMessage(err))
+	body, parseErr := rawjson.ParseObject(c.Response.Body())
+	if parseErr != nil {
+		return
+	}
+	if repeat, ok := errors.AsType[*repeatError](err); ok {
+		body.Set("repeats", rawjson.Encode(repeat.Repeat))
+	}
+	if len(result.Jobs) > 0 {
+		body.Set("jobs", rawjson.Encode(result.Jobs))
+	}
+	c.Response.SetBodyRaw(body.Bytes())
+}
+
+// oneMessage puts all of an error into its message, which is the only part that the Film page shows.
+func oneMessage(err error) *comfy.PromptError {
+	p, ok := errors.AsType[*comfy.PromptError](err)
+	if !ok {
+		code := cluster.CodeOf(err)
+		return comfy.NewPromptError(string(code), cluster.MessageOf(err), "").WithStatus(code.Status())
+	}
+	message := p.Detail.Message
+	if p.Detail.Details != "" {
+		message += ". " + p.Detail.Details
+	}
+	return comfy.NewPromptError(p.Detail.Type, message, "").WithStatus(p.HTTPStatus())
+}
+
+// describeNodeError says what ComfyUI's page would show at a red node.
+func describeNodeError(err error) error {
+	if p, ok := errors.AsType[*comfy.PromptError](err); ok {
+		for _, id := range slices.Sorted(maps.Keys(p.Nodes)) {
+			if n := p.Nodes[id]; len(n.Errors) > 0 {
+				return invalid("The %s node rejected these settings: %s (%.200s).", n.ClassType, n.Errors[0].Message, n.Errors[0].Details)
+			}
+		}
+	}
+	return err
+}
+
+func invalid(format string, args ...any) error {
+	return cluster.Errorf(cluster.Invalid, format, args...)
+}

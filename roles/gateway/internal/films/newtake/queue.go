@@ -1,0 +1,189 @@
+package newtake
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/prompts"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// batchID returns an ID that is the same whenever a user sends this request.
+func batchID(user cluster.User, r Request) string {
+	r.AllowRepeat, r.ID = false, cmp.Or(r.ID, uuid.NewString())
+	return uuid.NewSHA1(uuid.NameSpaceURL, append([]byte(user), rawjson.Encode(r)...)).String()
+}
+
+// jobID returns a UUID, as ComfyUI's page expects.
+func jobID(batch string, i int) string {
+	return uuid.NewSHA1(uuid.NameSpaceURL, fmt.Appendf(nil, "%s %d", batch, i)).String()
+}
+
+// Queue queues the jobs of a request. Whatever can be checked is checked for all jobs before the first
+// is queued. If a later one fails nevertheless, the result lists those that were queued.
+func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
+	count, err := r.jobCount()
+	if err != nil {
+		return Result{}, err
+	}
+	result := Result{Jobs: []string{}, Batch: batchID(c.User, r)}
+	if r.Overnight {
+		return s.queueOvernight(c, &r, result)
+	}
+	s.Tables.Dailies(func(_ *dailies.Table, t *jobs.Table) {
+		for i := range count {
+			j, ok := t.Job(jobs.ID{User: c.User, Prompt: jobID(result.Batch, i)})
+			if !ok {
+				break
+			}
+			if j.Hidden && j.State == jobs.Failed && j.Started == 0 && j.Failure != nil { // ComfyUI refused it at once
+				err = invalid("%s", j.Failure.Message.Say())
+				break
+			}
+			result.Jobs, result.ShotID = append(result.Jobs, j.ID.Prompt), j.WorkflowID
+		}
+	})
+	var prepared []*prompts.Prepared
+	if err == nil && len(result.Jobs) < count {
+		prepared, err = s.prepare(c, &r, &result, count)
+	}
+	if err == nil && len(prepared) > 0 {
+		var release func()
+		if release, err = s.Prompts.Reserve(c.User, prepared); err == nil {
+			defer release()
+		}
+	}
+	for i := 0; err == nil && i < len(prepared); i++ {
+		if err = s.Prompts.Enqueue(c, prepared[i]); err == nil {
+			result.Jobs = append(result.Jobs, prepared[i].Job.ID.Prompt)
+		}
+	}
+	if err = describeNodeError(err); err != nil && len(result.Jobs) > 0 {
+		partial := oneMessage(err)
+		if partial.HTTPStatus() == http.StatusServiceUnavailable { // its advice is about a single job
+			partial.Detail.Message = "The queue didn't confirm the rest. Queue them again; no job will be added twice."
+		}
+		cause := partial.Detail.Message
+		if full, ok := errors.AsType[prompts.NoRoomError](err); ok {
+			cause = full.Detail.Details
+		}
+		partial.Detail.Message = fmt.Sprintf("Only %d of %d jobs could be queued. %s", len(result.Jobs), count, cause)
+		err = partial
+	}
+	return result, err
+}
+
+// prepare builds and checks the jobs that are not yet in result, and sets its shot.
+func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (prepared []*prompts.Prepared, err error) {
+	src, err := s.load(c, r.Template, r.Take, r.Job)
+	if err != nil {
+		return nil, err
+	}
+	if src.declined != "" {
+		return nil, invalid("%s", src.declined)
+	}
+	for i := len(result.Jobs); i < count; i++ {
+		edits, err := s.editsFor(c.User, src, r, result.Batch, i)
+		if err != nil {
+			return nil, err
+		}
+		req, err := src.build(edits, s.Now())
+		if err != nil {
+			return nil, err
+		}
+		if result.ShotID == "" {
+			if result.ShotID, err = s.chooseShot(c, src, r, edits); err != nil {
+				return nil, err
+			}
+		}
+		req.PromptID = jobID(result.Batch, i)
+		req.ExtraData = changeExtra(req.ExtraData, func(extra *rawjson.Object) { shots.Pin(extra, result.ShotID) })
+		p, err := s.Prompts.PrepareOwn(c, c.User, req)
+		if err == nil {
+			err = s.checkModelLinks(src, p.Job)
+		}
+		if err != nil {
+			return nil, err
+		}
+		p.Job.WorkflowID = result.ShotID
+		provenance := &p.Job.Recipe.Provenance
+		provenance.Batch, provenance.Template, provenance.VariedFrom = result.Batch, src.template, r.Take
+		if provenance.Fingerprint != "" && slices.ContainsFunc(prepared, func(o *prompts.Prepared) bool {
+			return o.Job.Recipe.Provenance.Fingerprint == provenance.Fingerprint
+		}) {
+			return nil, invalid("Two of these variations would be the same. Enter a different value for each.")
+		}
+		if !r.AllowRepeat {
+			if err := s.refuseRepeat(c, src, r, p.Job, req); err != nil {
+				return nil, err
+			}
+		}
+		prepared = append(prepared, p)
+	}
+	return prepared, nil
+}
+
+// checkModelLinks checks a job's models against the links in its source's workflow, which the job may have lost.
+func (s *Service) checkModelLinks(src *source, job *jobs.Submit) error {
+	return s.Known.CheckModelLinks(job.Models, func() json.RawMessage { return comfy.Workflow(src.request.ExtraData) })
+}
+
+// chooseShot returns the key of the shot that a request's takes belong to.
+func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit) (string, error) {
+	title, err := shots.CleanTitle(r.Shot.Title)
+	if err != nil {
+		return "", err
+	}
+	if src.draft != nil && r.Shot.ID == "" && title == "" {
+		return src.draft.Take.CurrentShot(), nil
+	}
+	list := s.Shots.Of(c, c.User)
+	if r.Shot.ID == "" {
+		id := comfy.WorkflowID(src.request.ExtraData)
+		if words := shots.FirstWords(src.promptWithoutKeys(edits)); title == "" && words != "" {
+			return list.NewShotFromPrompt(id, words).Key, nil
+		}
+		return list.NewShot(id, cmp.Or(title, src.title)).Key, nil
+	}
+	if _, exists := list.Find(r.Shot.ID); !exists {
+		return "", cluster.Errorf(cluster.NotFound, "That shot no longer exists. Choose another, or start a new shot.")
+	}
+	return r.Shot.ID, nil
+}
+
+// promptWithoutKeys is promptText for a title, which staff see on the dashboard and which names exported files.
+func (src *source) promptWithoutKeys(edits []edit) string {
+	related := [][]byte{src.request.Prompt}
+	for _, e := range edits {
+		related = append(related, rawjson.Object{{Key: e.Input, Value: e.to}}.Bytes())
+	}
+	return saved.RemoveKeysFromText(src.promptText(edits), src.info, related...)
+}
+
+// promptText returns the value of the first prompt field after edits, or "".
+func (src *source) promptText(edits []edit) string {
+	for _, f := range src.allFields() {
+		if f.Role != templates.RolePrompt {
+			continue
+		}
+		if at := slices.IndexFunc(edits, func(e edit) bool { return f.feeds(e.id()) }); at >= 0 {
+			return rawjson.Scalar(edits[at].to)
+		}
+		return f.Value
+	}
+	return ""
+}

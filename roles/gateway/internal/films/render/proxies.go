@@ -1,0 +1,202 @@
+package render
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// Limits of the proxies of uploads.
+const (
+	maxProxyMinutes               = 30
+	proxyLongSide, proxyShortSide = 1280, 720
+	proxyBitRate                  = 2_500_000
+	maxQueuedProxies              = 8       // of one participant; others wait outside the queue
+	maxProxyBytes                 = 2 << 30 // of all that are kept
+	maxProxies                    = 500     // each is an open file
+	sweepInterval                 = time.Minute
+)
+
+var errNoProxy = cluster.Errorf(cluster.Unavailable, "This video's proxy isn't ready. Try again in a minute.")
+
+type proxyKey struct {
+	user    cluster.User
+	content cluster.Ref
+}
+
+// proxy is a copy of an upload that every browser plays, with the frames that a render would use.
+// It is a cache entry: its file is open but deleted, so it never outlives the process.
+type proxy struct {
+	job   *job
+	place files.Place
+	used  time.Time
+	file  *os.File // nil until it is done
+	size  int64
+}
+
+// ServeProxy is GET /view for an upload. With proxy=status it answers with the progress, and an empty
+// state if browsers can play the original. Otherwise it serves the proxy. Both queue one that is missing.
+func (s *Service) ServeProxy(c *web.Call, f files.File) {
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+	now, p, err := s.proxyOf(c, f)
+	switch {
+	case string(c.QueryArgs().Peek("proxy")) == "status" && !errors.Is(err, errNoProxy):
+		if err != nil {
+			now = status{State: failed, Error: s.explain(&job{proxy: true}, err)}
+		}
+		now.MaxMinutes = maxProxyMinutes
+		c.Answer(now)
+	case !errors.Is(err, errNoProxy) && (now.State == "" || now.State == failed):
+		c.Empty(fasthttp.StatusNotFound)
+	case now.State != done:
+		c.Fail(errNoProxy)
+	default:
+		c.SetContentType("video/mp4")
+		c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, no-cache")
+		if start, end, ok := c.Part(p.job.id, p.size); ok {
+			c.SetBodyStream(io.NewSectionReader(p.file, start, end-start+1), int(end-start+1))
+		}
+	}
+}
+
+// proxyOf returns the status of an upload's proxy and a copy of its entry, and queues it if it is needed.
+func (s *Service) proxyOf(c *web.Call, f files.File) (status, proxy, error) {
+	key := proxyKey{c.User, f.Ref}
+	s.mu.Lock()
+	known := s.proxies[key] != nil
+	s.mu.Unlock()
+	var p *proxy
+	if !known {
+		var err error
+		if p, err = s.planProxy(c, f); cluster.CodeOf(err) == cluster.Unavailable || errors.Is(err, ffmpeg.ErrBusy) {
+			return status{}, proxy{}, errNoProxy
+		} else if p == nil {
+			return status{}, proxy{}, err
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.proxies[key] == nil {
+		if p == nil || len(s.queue.jobs[c.User]) >= maxQueuedProxies {
+			return status{State: waiting}, proxy{}, nil
+		}
+		if err := s.enqueue(p.job); err != nil {
+			return status{}, proxy{}, err
+		}
+		s.proxies[key] = p
+	}
+	p = s.proxies[key]
+	if p.job.status.State != failed { // Otherwise asking would postpone the next attempt.
+		p.used = s.cfg.Now()
+	}
+	return s.statusOf(p.job), *p, nil
+}
+
+// planProxy returns nil if an upload needs no proxy.
+func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
+	if ffmpeg.Available() != nil {
+		return nil, nil // Browsers try the original, and say so if they can't play it.
+	}
+	if needed, err := s.cfg.Frames.NeedsProxy(c, c.User, f); err != nil || !needed {
+		return nil, err
+	}
+	if _, err := s.cfg.Runner.CheckInputs(c, []cluster.Ref{f.Ref}); err != nil { // A page retries this, but not a failed job.
+		return nil, err
+	}
+	clip, err := s.cfg.Upload(c, f)
+	if err != nil {
+		return nil, err
+	}
+	clip.Length = clip.Out
+	width, height := clip.Description.DisplaySize()
+	scale := min(1, proxyLongSide/float64(max(width, height)), proxyShortSide/float64(min(width, height)))
+	t := &cut.Timeline{Rate: clip.Rate, Width: int(math.Round(float64(width) * scale)), Height: int(math.Round(float64(height) * scale)), Clips: []cut.Clip{clip}}
+	if seconds(t) > maxProxyMinutes*60 {
+		return nil, cluster.Errorf(cluster.TooLarge, "Proxies are made for clips of up to %d minutes. Upload a shorter clip, or an H.264 MP4.", maxProxyMinutes)
+	}
+	p := &proxy{job: s.newJob(c.User, t), place: f.Place}
+	e := p.job.encoder
+	p.job.proxy, e.bitRate = true, min(e.bitRate, proxyBitRate)
+	p.job.steps = e.steps(func(ctx context.Context) error {
+		file, size, _, err := e.openMovie(ctx)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if !s.queue.contains(p.job) {
+			return errors.Join(context.Canceled, file.Close())
+		}
+		p.file, p.size, p.used = file, size, s.cfg.Now()
+		s.evictProxies(p)
+		return nil
+	})
+	p.job.wanted = func() bool { return s.uploadExists(proxyKey{p.job.user, f.Ref}, f.Place) }
+	return p, nil
+}
+
+func (s *Service) uploadExists(key proxyKey, place files.Place) bool {
+	f, ok := s.cfg.Frames.Media.UserFile(key.user, place.Path()+" [input]")
+	return ok && f.Ref == key.content
+}
+
+// evictProxies drops the least recently used proxies that are over the limits. It requires the lock.
+func (s *Service) evictProxies(keep *proxy) {
+	var keys []proxyKey
+	for key, p := range s.proxies {
+		if p.file != nil && p != keep {
+			keys = append(keys, key)
+		}
+	}
+	slices.SortFunc(keys, func(a, b proxyKey) int { return s.proxies[b].used.Compare(s.proxies[a].used) })
+	total := keep.size
+	for i, key := range keys {
+		if total += s.proxies[key].size; total > maxProxyBytes || i+1 >= maxProxies {
+			s.dropProxy(key)
+		}
+	}
+}
+
+// dropProxy requires the lock.
+func (s *Service) dropProxy(key proxyKey) {
+	p := s.proxies[key]
+	delete(s.proxies, key)
+	s.fail(p.job, "")
+	if p.file != nil {
+		_ = p.file.Close() // It was only read.
+	}
+}
+
+// sweepProxies drops the proxies of deleted uploads, and forgets failures, so that they can be tried again.
+func (s *Service) sweepProxies() {
+	s.mu.Lock()
+	places := make(map[proxyKey]files.Place, len(s.proxies))
+	for key, p := range s.proxies {
+		if places[key] = p.place; p.job.status.State == failed && s.cfg.Now().Sub(p.used) >= sweepInterval {
+			s.dropProxy(key)
+		}
+	}
+	s.mu.Unlock()
+	for key, place := range places {
+		if s.uploadExists(key, place) {
+			continue
+		}
+		s.mu.Lock()
+		if s.proxies[key] != nil {
+			s.dropProxy(key)
+		}
+		s.mu.Unlock()
+	}
+}
