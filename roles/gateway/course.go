@@ -7,22 +7,13 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
-	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// course returns the current course. It must not be called while a table is being read.
-func (g *Gateway) course() course.Table {
-	if g.cfg.Course == nil {
-		return course.Table{}
-	}
-	return g.cfg.Course()
-}
-
 // refusedAfterCourse answers a request that download-only access doesn't allow, and reports whether it did.
-func (g *Gateway) refusedAfterCourse(c *web.Call, e effect) bool {
-	if e == reads || e == housekeeping || !g.course().ReadOnly(c.User) {
+func (g *core) refusedAfterCourse(c *web.Call, e effect) bool {
+	if e == reads || e == housekeeping || !g.cfg.Course().ReadOnly(c.User) {
 		return false
 	}
 	c.PassOver()
@@ -37,23 +28,14 @@ func (g *Gateway) refusedAfterCourse(c *web.Call, e effect) bool {
 
 // opensFilm reports whether a visit to ComfyUI should open Film instead, where the downloads are.
 // A link to a particular workflow still opens it.
-func (g *Gateway) opensFilm(c *web.Call) bool {
-	return web.Followed(c.RequestCtx) && len(c.URI().QueryString()) == 0 && g.course().ReadOnly(c.User)
-}
-
-// neverExpires reports whether a result is exempt from the retention period. Participants were told that
-// they can download their work until a date, and restored results get a full period again.
-func (g *Gateway) neverExpires(u cluster.User, p files.Place) bool {
-	current := g.course()
-	restored, ok := current.Restoration(u)
-	return current.ReadOnly(u) || ok && g.cfg.Now().UnixMilli()-restored.At < g.cfg.KeepOutputs().Milliseconds() || g.takes.Starred(u, p) ||
-		g.cut.Uses(g.life, u, p) || g.film.IsReference(g.life, u, p)
+func (g *core) opensFilm(c *web.Call) bool {
+	return web.Followed(c.RequestCtx) && len(c.URI().QueryString()) == 0 && g.cfg.Course().ReadOnly(c.User)
 }
 
 // accountSuffix distinguishes an account from one with the same username in an earlier course. It is
 // empty for accounts of the first course.
-func (g *Gateway) accountSuffix(u cluster.User) (suffix string) {
-	archives := g.course().Archives
+func (g *core) accountSuffix(u cluster.User) (suffix string) {
+	archives := g.cfg.Course().Archives
 	g.cfg.Tables.People(func(t *people.Table) {
 		if p, _ := t.Person(u); len(archives) > 0 && p.Created >= archives[0].At {
 			suffix = fmt.Sprint(":", p.Created)

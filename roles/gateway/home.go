@@ -17,7 +17,7 @@ import (
 
 // static serves the frontend's own files below a prefix or the root; what it
 // does not have is ComfyUI's 404.
-func (g *Gateway) static(c *web.Call) {
+func (g *comfyAPI) static(c *web.Call) {
 	if !c.IsGet() && !c.IsHead() {
 		g.refuse(c, fasthttp.StatusNotFound)
 		return
@@ -36,7 +36,7 @@ func (g *Gateway) static(c *web.Call) {
 // to the same page with the address by which the stock frontend opens a template: no
 // script of ours is needed, and it works over whatever another user of the same browser
 // left behind.
-func (g *Gateway) home(c *web.Call) {
+func (g *comfyAPI) home(c *web.Call) {
 	if c.ID.LooksAt() != "" {
 		g.looks.Page(c)
 		return
@@ -58,7 +58,7 @@ func (g *Gateway) home(c *web.Call) {
 }
 
 // extensionFile returns a file of the workshop's panel or of an allowed pack.
-func (g *Gateway) extensionFile(at string) ([]byte, bool) {
+func (g *comfyAPI) extensionFile(at string) ([]byte, bool) {
 	if body, ok := seat.Source(at); ok {
 		return body, true
 	}
@@ -68,7 +68,7 @@ func (g *Gateway) extensionFile(at string) ([]byte, bool) {
 	return g.caps.StaticFile(at)
 }
 
-func (g *Gateway) neverVisited(c *web.Call) (never bool) {
+func (g *comfyAPI) neverVisited(c *web.Call) (never bool) {
 	g.cfg.Tables.People(func(t *people.Table) {
 		p, ok := t.Person(c.User)
 		never = ok && p.Visited == 0
@@ -82,7 +82,7 @@ const lastWork = "where_you_were"
 // opensWith is the template that the page shall begin with, "" for what the browser kept.
 // A browser where this user was not before keeps nothing, and the frontend's own first
 // workflow is red here: it names a model that no workshop needs.
-func (g *Gateway) opensWith(c *web.Call) string {
+func (g *comfyAPI) opensWith(c *web.Call) string {
 	switch {
 	case !c.IsGet() || len(c.URI().QueryString()) > 0:
 		return ""
@@ -97,7 +97,7 @@ func (g *Gateway) opensWith(c *web.Call) string {
 }
 
 // lastTemplate answers with what the user worked on last, or may begin with.
-func (g *Gateway) lastTemplate(c *web.Call) {
+func (g *comfyAPI) lastTemplate(c *web.Call) {
 	if raw := g.last.Workflow(c); raw != nil {
 		c.JSON(raw)
 		return
@@ -107,7 +107,7 @@ func (g *Gateway) lastTemplate(c *web.Call) {
 
 // defaultWorkflow is GET /default_workflow, which frontends ask since 1.62: what a new workflow begins with.
 // Their own names a model that no workshop needs.
-func (g *Gateway) defaultWorkflow(c *web.Call) {
+func (g *comfyAPI) defaultWorkflow(c *web.Call) {
 	all := g.templates.Now()
 	if all.ByName[all.First+".json"] != nil {
 		c.JSON(all.Served(all.First+".json", g.caps.Info()))
@@ -117,13 +117,13 @@ func (g *Gateway) defaultWorkflow(c *web.Call) {
 }
 
 // workflowTemplates is GET /workflow_templates: packs and their workflows.
-func (g *Gateway) workflowTemplates(c *web.Call) {
+func (g *comfyAPI) workflowTemplates(c *web.Call) {
 	c.Answer(map[string][]string{templates.Pack: g.templates.Now().Shown()})
 }
 
 // workflowTemplate is one workflow of a pack. That the first one was fetched is
 // the proof that the first visit happened; a load that broke off gets it again.
-func (g *Gateway) workflowTemplate(c *web.Call) {
+func (g *comfyAPI) workflowTemplate(c *web.Call) {
 	if c.Params["pack"] == templates.Pack && c.Params["file"] == lastWork+".json" {
 		g.lastTemplate(c)
 		return
@@ -148,7 +148,7 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 }
 
 // officialTemplate serves a file of ComfyUI's template catalogue, and notes a workflow so that its jobs get its name.
-func (g *Gateway) officialTemplate(c *web.Call) {
+func (g *comfyAPI) officialTemplate(c *web.Call) {
 	g.assets.OfficialTemplates(c)
 	name, isJSON := strings.CutSuffix(c.Params["file"], ".json")
 	if !isJSON || strings.HasPrefix(name, "index") || c.ID.LooksAt() != "" {
@@ -160,6 +160,6 @@ func (g *Gateway) officialTemplate(c *web.Call) {
 }
 
 // templateNeeds tells a participant what the workshop's templates lack.
-func (g *Gateway) templateNeeds(c *web.Call) {
-	c.Answer(slices.DeleteFunc(g.Templates(), func(s templates.Status) bool { return s.Hidden }))
+func (g *comfyAPI) templateNeeds(c *web.Call) {
+	c.Answer(slices.DeleteFunc(g.catalog.Statuses(), func(s templates.Status) bool { return s.Hidden }))
 }

@@ -32,11 +32,11 @@ func (g *Gateway) openTable() []openRoute {
 		}},
 		{"/health", false, g.healthPage},
 		{"/api/queue/status", false, g.queueStatus},
-		{"/login", true, g.login.Login},
-		{"/logout", true, g.login.Logout},
-		{web.CardPrefix, false, g.login.Card},
+		{"/login", true, g.class.login.Login},
+		{"/logout", true, g.class.login.Logout},
+		{web.CardPrefix, false, g.class.login.Card},
 		{"/workshop/help", false, func(ctx *fasthttp.RequestCtx) { web.Page(ctx, "help", "/") }}, // also for who cannot sign in
-		{looks.ProjectorPrefix, false, g.projector},
+		{looks.ProjectorPrefix, false, g.class.projector},
 		{"/workshop/agent/", false, g.binary},
 		{probePrefix, true, func(ctx *fasthttp.RequestCtx) { ServeProbe(ctx, g.cfg.SignIn) }},
 		{"/robots.txt", false, func(ctx *fasthttp.RequestCtx) {
@@ -59,7 +59,7 @@ func (g *Gateway) binary(ctx *fasthttp.RequestCtx) {
 
 // public answers the few paths that need no sign-in, and says whether it did.
 func (g *Gateway) public(ctx *fasthttp.RequestCtx, raw string) bool {
-	if raw == "/workshop/help" && g.login.SignedIn(ctx) {
+	if raw == "/workshop/help" && g.class.login.SignedIn(ctx) {
 		return false // participants get Help with their navigation and inbox
 	}
 	read := ctx.IsGet() || ctx.IsHead()
@@ -115,7 +115,7 @@ func (g *Gateway) healthPage(ctx *fasthttp.RequestCtx) {
 		Waiting, Running int
 	}{Ready: said.Ready}
 	if !said.Since.IsZero() {
-		view.Since = g.timeZone().Or(time.UTC).Stamp(said.Since, "2 January, 15:04")
+		view.Since = g.cfg.TimeZone().Or(time.UTC).Stamp(said.Since, "2 January, 15:04")
 	}
 	g.cfg.Tables.Jobs(func(t *jobs.Table) { n := t.Count(); view.Waiting, view.Running = n.Waiting, n.Running })
 	web.Page(ctx, "health", view)
@@ -132,6 +132,6 @@ func (g *Gateway) watches(ctx *fasthttp.RequestCtx) bool {
 	if said == "" {
 		return false
 	}
-	id, err := g.login.Identify(ctx)
+	id, err := g.class.login.Identify(ctx)
 	return err == nil && id.Instructor && login.Steers(ctx, id)
 }

@@ -21,7 +21,7 @@ import (
 const lastPageSetting = "Workshop.LastPage"
 
 // lastPage returns the page that a user last opened or queued from, or "".
-func (g *Gateway) lastPage(u cluster.User) (page string) {
+func (g *core) lastPage(u cluster.User) (page string) {
 	g.cfg.Tables.Files(func(t *files.Table) {
 		for _, s := range t.Settings(u) {
 			if s.Key == lastPageSetting {
@@ -33,8 +33,8 @@ func (g *Gateway) lastPage(u cluster.User) (page string) {
 }
 
 // worksInComfyUI reports whether signing in should open ComfyUI instead of Film.
-func (g *Gateway) worksInComfyUI(u cluster.User) bool {
-	unrecorded := g.course().Defaults.FirstPage
+func (g *core) worksInComfyUI(u cluster.User) bool {
+	unrecorded := g.cfg.Course().Defaults.FirstPage
 	g.cfg.Tables.People(func(t *people.Table) {
 		if p, _ := t.Person(u); p.Visited != 0 { // They used ComfyUI under an earlier release.
 			unrecorded = course.PageComfyUI
@@ -45,21 +45,21 @@ func (g *Gateway) worksInComfyUI(u cluster.User) bool {
 
 // usesPage wraps a handler whose requests show that a participant is working on a page. Phones don't count,
 // because they always open Film.
-func (g *Gateway) usesPage(page string, handle func(*web.Call)) func(*web.Call) {
+func (g *core) usesPage(page string, handle func(*web.Call)) func(*web.Call) {
 	return func(c *web.Call) {
 		// Film's Undo also posts a prompt, but only ComfyUI's page puts /api in front of its routes.
 		ownRequest := strings.Contains(web.RawPath(c.RequestCtx), "/api/") == (page == course.PageComfyUI)
 		fromPage := web.Followed(c.RequestCtx) || c.IsPost() && ownRequest && string(c.Request.Header.Peek("Sec-Fetch-Site")) == "same-origin"
-		if fromPage && c.ID.LooksAt() == "" && !login.IsPhone(c.RequestCtx) && !g.course().ReadOnly(c.User) && g.lastPage(c.User) != page {
+		if fromPage && c.ID.LooksAt() == "" && !login.IsPhone(c.RequestCtx) && !g.cfg.Course().ReadOnly(c.User) && g.lastPage(c.User) != page {
 			g.recordPage(c.User, page)
 		}
 		handle(c)
 	}
 }
 
-func (g *Gateway) recordPage(u cluster.User, page string) {
+func (g *core) recordPage(u cluster.User, page string) {
 	value := rawjson.Encode(page)
-	if !g.quotas.Of(u).Log(len(lastPageSetting) + len(value)) {
+	if !g.sys.Quotas.Of(u).Log(len(lastPageSetting) + len(value)) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(g.life, recordSignInWithin)

@@ -11,44 +11,23 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
-	"github.com/ahelme/comfyume/cluster/classroom"
-	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-func (g *Gateway) listings() (all []classroom.Listing) {
-	g.cfg.Tables.Classroom(func(t *classroom.Table) { all = t.Listings() })
-	return all
-}
-
 // TemplatesTooNew returns the titles of the templates that need a newer ComfyUI than the workshop
 // runs, most important first. It omits those that need one after upTo, unless that is "".
 func (g *Gateway) TemplatesTooNew(upTo string) []string {
-	listings := g.listings()
+	listings := g.catalog.Listings()
 	return g.versions.Titles(upTo, func(name string) string { return templates.Title(listings, name) })
 }
 
 // Templates returns each template's title and thumbnail, and what the workers lack for it.
-func (g *Gateway) Templates() []templates.Status {
-	all, set, listings := g.caps.Templates(), g.templates.Now(), g.listings()
-	for i, s := range all {
-		all[i].Title = templates.Title(listings, s.Name)
-		if t := set.ByName[s.Name+".json"]; t != nil {
-			all[i].Thumbnail, all[i].Rehearsal = t.Thumbnail(listings, s.Name), t.Result(listings, s.Name)
-			all[i].Changed, all[i].Version = t.ModTime.UnixMilli(), t.Version()
-			all[i].Purpose, all[i].Capture = t.Purpose(listings, s.Name), g.captures.State(t, s, classroom.FindListing(listings, s.Name).Capture)
-			if c := all[i].Capture; c.Packs && c.Missing() && all[i].Rehearsal == operations.Passed {
-				all[i].Rehearsal = "" // An earlier release rehearsed an inexact prompt.
-			}
-		}
-	}
-	return all
-}
+func (g *Gateway) Templates() []templates.Status { return g.catalog.Statuses() }
 
 // templateReadiness ranks the templates by what the GPUs have, and else by what they can download.
-func (g *Gateway) templateReadiness() map[string]templates.Readiness {
+func (g *core) templateReadiness() map[string]templates.Readiness {
 	ranks, table := map[string]templates.Readiness{}, g.cfg.Tables.Catalogue()
 	for _, s := range g.caps.Templates() {
 		blocked := func(m templates.Model) bool {
@@ -65,10 +44,10 @@ func (g *Gateway) templateReadiness() map[string]templates.Readiness {
 }
 
 // thumbnail serves a template's result from the rehearsal, or its preview or a plain colour while there is none.
-func (g *Gateway) thumbnail(c *web.Call, name string, t *templates.Template) {
+func (g *comfyAPI) thumbnail(c *web.Call, name string, t *templates.Template) {
 	body := t.Preview()
 	var err error
-	if ref := t.Thumbnail(g.listings(), name); ref != "" {
+	if ref := t.Thumbnail(g.catalog.Listings(), name); ref != "" {
 		if body, err = g.readBlob(c, ref); err != nil {
 			g.log.Debug("could not read a template's thumbnail; serving a plain colour", "template", name, "err", err)
 		}
@@ -82,7 +61,7 @@ func (g *Gateway) thumbnail(c *web.Call, name string, t *templates.Template) {
 	c.PageFile(body, "image/jpeg", false) // the stock frontend always asks at the same address, so it must revalidate
 }
 
-func (g *Gateway) readBlob(c *web.Call, ref cluster.Ref) ([]byte, error) {
+func (g *comfyAPI) readBlob(c *web.Call, ref cluster.Ref) ([]byte, error) {
 	f, err := g.cfg.Blobs.Open(c, ref)
 	if err != nil {
 		return nil, err

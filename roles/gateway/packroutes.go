@@ -16,7 +16,7 @@ import (
 // packRoutes are the routes of node packs that the gateway implements itself. A pack's own
 // handlers are never called, because they would answer from a GPU that all users share.
 // inventory.GatewayAnswers lists the same routes for `pack add`.
-func (g *Gateway) packRoutes() []route {
+func (g *comfyAPI) packRoutes() []route {
 	return []route{
 		{"GET", "/vhs/viewvideo", reads, 0, g.vhs.ViewVideo},
 		{"GET", "/viewvideo", reads, 0, g.vhs.ViewVideo},
@@ -38,7 +38,7 @@ func (g *Gateway) packRoutes() []route {
 }
 
 // refuse answers a request that has no route. If it is a node pack's, the answer and the user's pages explain that.
-func (g *Gateway) refuse(c *web.Call, status int) {
+func (g *comfyAPI) refuse(c *web.Call, status int) {
 	text := fmt.Sprintf("%d: %s", status, fasthttp.StatusMessage(status))
 	var notice missingroutes.Notice
 	var ofPack bool
@@ -55,7 +55,7 @@ func (g *Gateway) refuse(c *web.Call, status int) {
 }
 
 // view is GET /view. A missing file may be one that a running node asks its user about.
-func (g *Gateway) view(c *web.Call) {
+func (g *comfyAPI) view(c *web.Call) {
 	g.media.View(c)
 	if c.Response.StatusCode() == fasthttp.StatusNotFound && c.ID.LooksAt() == "" {
 		g.missing.FileMissing(c.User, string(c.QueryArgs().Peek("filename")))
@@ -64,7 +64,7 @@ func (g *Gateway) view(c *web.Call) {
 
 // subscribeWithMonitor subscribes to jobs' events. The monitor gets each one first, so it knows the
 // running node before a page can react to it.
-func (g *Gateway) subscribeWithMonitor(deliver func(jobs.Event)) (cancel func()) {
+func (g *comfyAPI) subscribeWithMonitor(deliver func(jobs.Event)) (cancel func()) {
 	return g.cfg.Subscribe(func(ev jobs.Event) {
 		g.missing.Observe(ev)
 		deliver(ev)
@@ -72,7 +72,7 @@ func (g *Gateway) subscribeWithMonitor(deliver func(jobs.Event)) (cancel func())
 }
 
 // missingRouteNotices returns a user's notices for their pages, or nil if there are none.
-func (g *Gateway) missingRouteNotices(u cluster.User) any {
+func (g *core) missingRouteNotices(u cluster.User) any {
 	if notices := g.missing.Notices(u); len(notices) > 0 {
 		return notices
 	}

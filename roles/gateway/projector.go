@@ -35,7 +35,7 @@ type projectorClip struct {
 
 // projector serves the projector window. Its page and scripts are public. The playlist and its clips
 // need a projector pass in the query, and no cookie or other sign-in is read.
-func (g *Gateway) projector(ctx *fasthttp.RequestCtx) {
+func (g *class) projector(ctx *fasthttp.RequestCtx) {
 	c := &web.Call{RequestCtx: ctx, Life: g.life, Memory: g.memory}
 	rest := strings.TrimPrefix(web.RawPath(ctx), looks.ProjectorPrefix)
 	switch folder, name, _ := strings.Cut(rest, "/"); {
@@ -58,7 +58,7 @@ func (g *Gateway) projector(ctx *fasthttp.RequestCtx) {
 }
 
 // admitProjector checks the request's pass, and refuses the request if it is not valid.
-func (g *Gateway) admitProjector(c *web.Call) bool {
+func (g *class) admitProjector(c *web.Call) bool {
 	err := g.cfg.SignIn.CheckProjector(string(c.QueryArgs().Peek("pass")))
 	if cluster.CodeOf(err) == cluster.Unauthorized {
 		err = errProjectorPass
@@ -69,14 +69,14 @@ func (g *Gateway) admitProjector(c *web.Call) bool {
 	return err == nil
 }
 
-func (g *Gateway) projectorPlaylist(c *web.Call) {
+func (g *class) projectorPlaylist(c *web.Call) {
 	clips := []projectorClip{}
 	for _, v := range g.shared.Store.Playlist() {
 		clips = append(clips, projectorClip{
 			ID: v.ID, Title: v.Title, Author: v.OwnerName, Kind: v.Kind, Filename: "take" + path.Ext(v.File.Name), Size: v.Size, Proxy: v.Proxy, Millis: v.Millis,
 		})
 	}
-	body, err := json.Marshal(map[string]any{"title": g.course().Title, "clips": clips})
+	body, err := json.Marshal(map[string]any{"title": g.cfg.Course().Title, "clips": clips})
 	if err != nil {
 		c.Fail(err)
 		return
@@ -90,7 +90,7 @@ func (g *Gateway) projectorPlaylist(c *web.Call) {
 	c.Compressed(body)
 }
 
-func (g *Gateway) projectorMedia(c *web.Call, id string) {
+func (g *class) projectorMedia(c *web.Call, id string) {
 	if !slices.ContainsFunc(g.shared.Store.Playlist(), func(v shared.View) bool { return v.ID == id }) {
 		c.Fail(sharing.ErrNotShared)
 		return

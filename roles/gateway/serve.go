@@ -43,22 +43,22 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	if raw == "/admin" || strings.HasPrefix(raw, login.AdminPrefix) {
-		g.admin.Serve(ctx, raw)
+		g.class.admin.Serve(ctx, raw)
 		user, _ := ctx.UserValue(web.UserKey).(cluster.User)
 		asked(ctx, user) // before its feed is sent
 		return
 	}
 	if strings.HasPrefix(raw, looks.Prefix) {
-		g.looks.Serve(ctx, raw, func(c *web.Call) {
+		g.class.looks.Serve(ctx, raw, func(c *web.Call) {
 			asked(ctx, c.User)
 			c.Life = redact.WithViewer(c.Life, g.caps.Info)
 			g.route(c)
 		})
 		return
 	}
-	id, err := g.login.Identify(ctx)
+	id, err := g.class.login.Identify(ctx)
 	if err != nil {
-		g.login.Stranger(ctx, raw, err)
+		g.class.login.Stranger(ctx, raw, err)
 		return
 	}
 	// Identify may wait for a restarted gateway's accounts, which the prefix is looked up in.
@@ -102,7 +102,7 @@ func (g *Gateway) isHomeInOtherCase(ctx *fasthttp.RequestCtx, raw string, u clus
 
 // route finds the handler: first as written, then with ComfyUI's optional /api.
 func (g *Gateway) route(c *web.Call) {
-	c.TimeZone = g.timeZone()
+	c.TimeZone = g.cfg.TimeZone()
 	method := string(c.Method())
 	r, params, allowed := g.routes.find(method, c.Path)
 	for range 2 { // ComfyUI registers /api/jobs, and so has /api/api/jobs
@@ -116,10 +116,10 @@ func (g *Gateway) route(c *web.Call) {
 	}
 	if r == nil {
 		if allowed {
-			g.refuse(c, fasthttp.StatusMethodNotAllowed)
+			g.comfy.refuse(c, fasthttp.StatusMethodNotAllowed)
 			return
 		}
-		g.static(c)
+		g.comfy.static(c)
 		return
 	}
 	c.Params = params
@@ -214,12 +214,4 @@ func (g *Gateway) badRequest(ctx *fasthttp.RequestCtx, err error) {
 	default:
 		web.Plain(ctx, fasthttp.StatusBadRequest, "400: Bad Request")
 	}
-}
-
-// timeZone returns the workshop's time zone.
-func (g *Gateway) timeZone() cluster.TimeZone {
-	if g.cfg.TimeZone == nil {
-		return cluster.TimeZone{}
-	}
-	return g.cfg.TimeZone()
 }

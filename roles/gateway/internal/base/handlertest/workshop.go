@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
@@ -65,6 +66,11 @@ func New(t testing.TB) *Workshop {
 	})
 	Check(t, err)
 	return w
+}
+
+// System returns the workshop's storage as the gateway's services take it.
+func (w *Workshop) System() *system.System {
+	return &system.System{Tables: w.Tables, Propose: w.Propose, Blobs: w.Blobs, Quotas: w.Quotas, Updates: system.NewUpdates(), Logger: w.Logger, Now: time.Now}
 }
 
 func (w *Workshop) checkSpace(_ cluster.User, n int64) error {

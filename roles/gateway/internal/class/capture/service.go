@@ -8,12 +8,10 @@ package capture
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +21,9 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/catalog"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -36,107 +37,14 @@ const (
 // tabTimeout is how long a tab counts as open after its last request. A background tab's timers run once a minute.
 const tabTimeout = 90 * time.Second
 
-// Workshop describes the nodes and scripts that pages get.
-type Workshop interface {
-	Info() *workflow.ObjectInfo
-	PackScripts() (scripts []string, version string)
-	// BlockedPack names the pack of a class if it has scripts that pages don't get, or returns "".
-	BlockedPack(*workflow.Class) string
-	// ModelFolder returns the folder that an input chooses from, or "" if that is unknown.
-	ModelFolder(class, input string) string
-}
-
 // Service handles the routes under /workshop/capture.
 type Service struct {
+	*system.System
+	Catalog    *catalog.Catalog
+	Known      *capabilities.Known
 	Instructor cluster.User
-	Workshop   Workshop
-	Frontend   func() string // its version
-	Templates  func() *templates.Set
-	Statuses   func() []templates.Status
-	Propose    cluster.Proposer
-	Now        func() time.Time
 
 	lastRequest atomic.Int64 // Unix milliseconds
-	shapes      sync.Map     // shape by template name
-}
-
-// State describes a template's capture. It is zero if the converter is enough.
-func (s *Service) State(t *templates.Template, of templates.Status, stored *classroom.TemplateCapture) (state status.Capture) {
-	info := s.Workshop.Info()
-	if info == nil {
-		if t.NamesPack() {
-			state.State, state.Packs = status.CaptureNeedsNodes, true
-		}
-		return state
-	}
-	c := t.Conversion(info)
-	if c.Inexact == nil || of.Empty {
-		return state
-	}
-	if stored == nil || stored.Version != t.Version() {
-		stored = &classroom.TemplateCapture{}
-	}
-	state.Packs, state.Since = len(c.Packs) > 0, stored.Since
-	for _, class := range c.Packs {
-		state.Detail = cmp.Or(state.Detail, s.Workshop.BlockedPack(class))
-	}
-	blocked, current := len(of.Classes) > 0 || state.Detail != "", stored.Software == s.software(of.Name, c, info)
-	switch {
-	case c.Capture != nil && blocked:
-		state.State, state.Detail = status.CaptureDone, ""
-	case c.Capture != nil && current:
-		state.State, state.Detail = status.CaptureDone, stored.Failure
-	case c.Capture != nil:
-		state.State = status.CaptureOutdated
-	case len(of.Classes) > 0:
-		state.State, state.Detail = status.CaptureNeedsNodes, ""
-	case blocked:
-		state.State = status.CaptureNeedsScripts
-	case current && stored.Failure != "":
-		state.State, state.Detail = status.CaptureFailed, stored.Failure
-	default:
-		state.State = status.CaptureDue
-	}
-	return state
-}
-
-// shape caches the checksum of a template's node definitions.
-type shape struct {
-	info    *workflow.ObjectInfo
-	classes []string
-	sum     [sha256.Size]byte
-}
-
-// software identifies everything besides a template that decides its prompt.
-func (s *Service) software(name string, c templates.Conversion, info *workflow.ObjectInfo) string {
-	cached, _ := s.shapes.Load(name)
-	known, ok := cached.(shape)
-	if !ok || known.info != info || !slices.Equal(known.classes, c.Classes) {
-		var all []byte
-		for _, name := range c.Classes {
-			class, _ := info.Class(name)
-			for _, in := range class.Inputs { // not their options, which change with the files
-				all = fmt.Appendln(all, name, in.Name, in.Type, in.Section)
-			}
-		}
-		known = shape{info, c.Classes, sha256.Sum256(all)}
-		s.shapes.Store(name, known)
-	}
-	return s.withScripts(known.sum)
-}
-
-func (s *Service) withScripts(nodes any) string {
-	_, scripts := s.Workshop.PackScripts()
-	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendln(nil, s.Frontend(), scripts, nodes)))
-}
-
-// pageVersion changes when a tab has to reload for new scripts or nodes.
-func (s *Service) pageVersion() string {
-	var names []string
-	if info := s.Workshop.Info(); info != nil {
-		names = slices.Sorted(slices.Values(info.Names()))
-	}
-	return s.withScripts(names)
 }
 
 // TabOpen reports whether a tab is capturing templates through this gateway.
@@ -174,8 +82,8 @@ func (s *Service) List(c *web.Call) {
 	if !s.admit(c) || !c.Read(&in) {
 		return
 	}
-	list, set, offered := []entry{}, s.Templates(), false
-	for _, of := range s.Statuses() {
+	list, set, offered := []entry{}, s.Catalog.Templates.Refresh(), false
+	for _, of := range s.Catalog.Statuses() {
 		t := set.ByName[of.Name+".json"]
 		if t == nil || of.Capture.State == "" || of.Hidden && of.Capture.State != status.CaptureDue {
 			continue
@@ -183,12 +91,12 @@ func (s *Service) List(c *web.Call) {
 		e := entry{Name: of.Name, Title: of.Title, Version: t.Version(), Capture: of.Capture}
 		retry := in.Retry == of.Name && hasFailed(e.Capture)
 		if !offered && (retry || e.State == status.CaptureDue || e.State == status.CaptureOutdated) {
-			e.Workflow, _ = t.WithoutKeys(s.Workshop.Info())
+			e.Workflow, _ = t.WithoutKeys(s.Known.Info())
 			offered = true
 		}
 		list = append(list, e)
 	}
-	c.Answer(map[string]any{"page": s.pageVersion(), "templates": list})
+	c.Answer(map[string]any{"page": s.Catalog.PageVersion(), "templates": list})
 }
 
 // run holds the prompt and workflow of an intercepted queue request.
@@ -215,15 +123,15 @@ func (s *Service) Report(c *web.Call) {
 	if !s.admit(c) || !c.Read(&r) {
 		return
 	}
-	t, info := s.Templates().ByName[r.Name+".json"], s.Workshop.Info()
-	at := slices.IndexFunc(s.Statuses(), func(of templates.Status) bool {
+	t, info := s.Catalog.Templates.Refresh().ByName[r.Name+".json"], s.Known.Info()
+	at := slices.IndexFunc(s.Catalog.Statuses(), func(of templates.Status) bool {
 		return of.Name == r.Name && (of.Capture.State == status.CaptureDue || of.Capture.State == status.CaptureOutdated || hasFailed(of.Capture))
 	})
-	if t == nil || info == nil || at < 0 || t.Version() != r.Version || r.Page != s.pageVersion() {
+	if t == nil || info == nil || at < 0 || t.Version() != r.Version || r.Page != s.Catalog.PageVersion() {
 		c.Fail(cluster.Errorf(cluster.Conflict, "The template or its node packs have changed. Reload this page."))
 		return
 	}
-	stored := classroom.TemplateCapture{Version: r.Version, Software: s.software(r.Name, t.Conversion(info), info)}
+	stored := classroom.TemplateCapture{Version: r.Version, Software: s.Catalog.Software(r.Name, t.Conversion(info), info)}
 	probes, err := s.evaluate(t, info, &r, &stored)
 	if len(probes) > 0 {
 		c.Answer(map[string]any{"probes": probes})
@@ -258,7 +166,7 @@ func (s *Service) evaluate(t *templates.Template, info *workflow.ObjectInfo, r *
 		return workflows, nil
 	}
 	result := d.conclude(probes, r.Probes)
-	result.Models = modelsOf(d.graph, s.Workshop)
+	result.Models = modelsOf(d.graph, s.Known)
 	data := comfy.Pack(rawjson.Encode(result))
 	if len(data) > classroom.MaxData {
 		return nil, fmt.Errorf("it is over the limit of %d kB after compression", classroom.MaxData>>10)

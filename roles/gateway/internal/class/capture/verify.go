@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
@@ -142,7 +143,7 @@ func sameJSON(a, b json.RawMessage) bool {
 }
 
 // modelsOf lists a prompt's models whose folder is known.
-func modelsOf(g *workflow.Graph, w Workshop) (out []templates.Model) {
+func modelsOf(g *workflow.Graph, w *capabilities.Known) (out []templates.Model) {
 	required := g.Models()
 	for _, n := range g.Nodes {
 		for _, in := range n.Inputs {

@@ -21,14 +21,26 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
+// OfficialTemplates is a wheels.Shelf. Its files may arrive later, and then never change.
+type OfficialTemplates interface {
+	Read(name string) (content []byte, ok bool, err error)
+}
+
+// Templates is a templates.Live.
+type Templates interface{ Now() *templates.Set }
+
+// ComfyUI is a capabilities.Known.
+type ComfyUI interface {
+	Doc() *inventory.Description
+	// Replaced reports whether ComfyUI still accepts a node class under its old name.
+	Replaced(class string) bool
+}
+
 // Checker compares templates with the workshop's ComfyUI. It is safe for concurrent use.
 type Checker struct {
-	// ReadOfficial returns a file of the official templates. They may arrive later, and then never change.
-	ReadOfficial func(name string) (content []byte, ok bool, err error)
-	Workshop     func() *templates.Set
-	ComfyUI      func() *inventory.Description
-	// Replaced reports whether ComfyUI still accepts a node class under its old name.
-	Replaced func(class string) bool
+	Official OfficialTemplates
+	Workshop Templates
+	ComfyUI  ComfyUI
 
 	mu       sync.Mutex
 	official *catalogue // nil until the index has been read
@@ -76,14 +88,14 @@ func (c *Checker) catalogue() *catalogue {
 	var index []struct {
 		Templates []indexEntry `json:"templates"`
 	}
-	if raw, ok, err := c.ReadOfficial("index.json"); !ok || err != nil || json.Unmarshal(raw, &index) != nil {
+	if raw, ok, err := c.Official.Read("index.json"); !ok || err != nil || json.Unmarshal(raw, &index) != nil {
 		return found
 	}
 	for _, group := range index {
 		found.entries = append(found.entries, group.Templates...)
 		for _, t := range group.Templates {
 			version := release(t.MinVersion)
-			raw, _, err := c.ReadOfficial(t.Name + ".json")
+			raw, _, err := c.Official.Read(t.Name + ".json")
 			if found.templates[t.Name] = version; version == "" || err != nil {
 				continue
 			}
@@ -106,14 +118,14 @@ type comparison struct {
 }
 
 func (c *Checker) compare() (_ comparison, known bool) {
-	doc := c.ComfyUI()
+	doc := c.ComfyUI.Doc()
 	var stats comfy.SystemStats
 	if doc.Info == nil || json.Unmarshal(doc.SystemStats, &stats) != nil || release(stats.System.ComfyUIVersion) == "" {
 		return comparison{}, false
 	}
 	return comparison{catalogue: c.catalogue(), version: release(stats.System.ComfyUIVersion), has: func(class string) bool {
 		_, ok := doc.Info.Class(class)
-		return ok || c.Replaced(class)
+		return ok || c.ComfyUI.Replaced(class)
 	}}, true
 }
 
@@ -165,7 +177,7 @@ func (c *Checker) Report() Report {
 			r.Nodes[class] = version
 		}
 	}
-	for file, t := range c.Workshop().ByName {
+	for file, t := range c.Workshop.Now().ByName {
 		name := strings.TrimSuffix(file, ".json")
 		if version, needs := now.workflowNeeds(name, Read(t.Data)); needs {
 			r.Templates[name] = version
@@ -184,7 +196,7 @@ func (c *Checker) Titles(upTo string, workshopTitle func(name string) string) (t
 		}
 		delete(needs, name) // A template can be in several groups, and in the workshop too.
 	}
-	for _, file := range slices.Sorted(maps.Keys(c.Workshop().ByName)) {
+	for _, file := range slices.Sorted(maps.Keys(c.Workshop.Now().ByName)) {
 		name := strings.TrimSuffix(file, ".json")
 		add(name, workshopTitle(name))
 	}

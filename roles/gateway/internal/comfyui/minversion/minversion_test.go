@@ -41,13 +41,22 @@ func checker(t *testing.T, version string, official map[string]string) *minversi
 		"copy.json":     {Data: []byte(`{"nodes":[{"type":"Guider"},{"type":"Mesh"}]}`)},
 		"built_in.json": {Data: []byte(builtIn)},
 	}}
-	return &minversion.Checker{
-		ReadOfficial: func(name string) ([]byte, bool, error) { return []byte(official[name]), official[name] != "", nil },
-		Workshop:     func() *templates.Set { return workshop },
-		ComfyUI:      func() *inventory.Description { return doc },
-		Replaced:     func(class string) bool { return class == "Renamed" },
-	}
+	f := fixed{official, workshop, doc}
+	return &minversion.Checker{Official: f, Workshop: f, ComfyUI: f}
 }
+
+type fixed struct {
+	official map[string]string
+	workshop *templates.Set
+	doc      *inventory.Description
+}
+
+func (f fixed) Read(name string) ([]byte, bool, error) {
+	return []byte(f.official[name]), f.official[name] != "", nil
+}
+func (f fixed) Now() *templates.Set         { return f.workshop }
+func (f fixed) Doc() *inventory.Description { return f.doc }
+func (fixed) Replaced(class string) bool    { return class == "Renamed" }
 
 func TestReportListsWhatNeedsANewerComfyUI(t *testing.T) {
 	official := map[string]string{}

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/missingroutes"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
 )
 
 // workshop has a Monitor, and a job of ann's that is running node 7 of the pack Chooser on some other machine.
@@ -44,20 +45,30 @@ func start(t *testing.T) *workshop {
 	w := &workshop{Workshop: handlertest.New(t), t: t, lease: jobs.Lease{Job: jobs.ID{User: "ann", Prompt: "p"}, Worker: "gpu/0"}}
 	info, err := workflow.ParseObjectInfo([]byte(`{"Choose": {"python_module": "custom_nodes.Chooser", "display_name": "Image Chooser"}, "Save": {"python_module": "nodes"}}`))
 	handlertest.Check(t, err)
-	w.Monitor = missingroutes.New(missingroutes.Config{
-		Jobs: w.Tables.Jobs, Classes: func() *workflow.ObjectInfo { return info }, Propose: unreliable{w}, Logger: w.Logger,
-		Request: func(j *jobs.Job) (comfy.QueueItem, error) { return comfy.QueueItem{Prompt: j.Body}, nil },
-		Changed: func(cluster.User) { w.changes.Add(1) },
-		Owners: func(path string) inventory.RouteOwners {
-			owners := inventory.RouteOwners{Path: path}
-			owners.AddSigns("Chooser", []string{"route POST /chooser/message"})
-			owners.AddScriptPaths("Footage", []string{"/footage/settings", "/footage/upload", "/footage/info/"})
-			return owners
-		},
-	})
-	w.Commit(&jobs.Submit{ID: w.lease.Job, Body: []byte(`{"7": {"class_type": "Choose"}, "9": {"class_type": "Save"}}`), BodyHash: "hash", Priority: jobs.Normal})
+	sys := w.System()
+	sys.Propose = unreliable{w}
+	w.Monitor = missingroutes.New(sys, jobview.NewReader(w.Blobs), packs{info})
+	go func() {
+		for t.Context().Err() == nil {
+			w.changes.Add(int64(len(sys.Updates.Next(t.Context()))))
+		}
+	}()
+	body, hash, err := comfy.PackRequest(&comfy.PromptRequest{Prompt: []byte(`{"7": {"class_type": "Choose"}, "9": {"class_type": "Save"}}`)})
+	handlertest.Check(t, err)
+	w.Commit(&jobs.Submit{ID: w.lease.Job, Body: body, BodyHash: hash, Priority: jobs.Normal})
 	w.attempt()
 	return w
+}
+
+type packs struct{ info *workflow.ObjectInfo }
+
+func (p packs) Info() *workflow.ObjectInfo { return p.info }
+
+func (packs) RouteOwners(path string) inventory.RouteOwners {
+	owners := inventory.RouteOwners{Path: path}
+	owners.AddSigns("Chooser", []string{"route POST /chooser/message"})
+	owners.AddScriptPaths("Footage", []string{"/footage/settings", "/footage/upload", "/footage/info/"})
+	return owners
 }
 
 func (w *workshop) attempt() {
@@ -70,8 +81,12 @@ func (w *workshop) say(m events.Message) {
 	w.Observe(jobs.Event{Job: w.lease.Job, Epoch: w.lease.Epoch, Type: m.Type, Text: m.Encode()})
 }
 
-func (w *workshop) post(user cluster.User, path string) { w.Refused(w.t.Context(), user, "POST", path) }
-func (w *workshop) choose()                             { w.post("ann", "/api/chooser/message") }
+func (w *workshop) post(user cluster.User, path string) {
+	w.Refused(w.t.Context(), user, "POST", path)
+	synctest.Wait()
+}
+
+func (w *workshop) choose() { w.post("ann", "/api/chooser/message") }
 
 func (w *workshop) job() (j jobs.Job) {
 	w.Tables.Jobs(func(t *jobs.Table) { j, _ = t.Job(w.lease.Job) })

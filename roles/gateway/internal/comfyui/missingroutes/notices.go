@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"log/slog"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,25 +17,23 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
 )
 
-// Config configures a Monitor. All fields are required.
-type Config struct {
-	Jobs    func(func(*jobs.Table))
-	Request func(*jobs.Job) (comfy.QueueItem, error)
-	Classes func() *workflow.ObjectInfo
-	Owners  func(path string) inventory.RouteOwners
-	Propose cluster.Proposer
-	Changed func(cluster.User) // is called when the user's Notices have changed
-	Logger  *slog.Logger
+// Packs describes the workshop's node packs. It is a capabilities.Known.
+type Packs interface {
+	Info() *workflow.ObjectInfo
+	RouteOwners(path string) inventory.RouteOwners
 }
 
 // Monitor keeps users' recent notices and follows their running jobs. It is safe for concurrent use.
 type Monitor struct {
-	cfg Config
+	sys   *system.System
+	jobs  *jobview.Reader
+	packs Packs
 
 	mu      sync.Mutex
 	notices map[cluster.User][]Notice
@@ -44,8 +41,8 @@ type Monitor struct {
 }
 
 // New returns a Monitor.
-func New(cfg Config) *Monitor {
-	return &Monitor{cfg: cfg, notices: map[cluster.User][]Notice{}, running: map[jobs.ID]*runningNode{}}
+func New(sys *system.System, reader *jobview.Reader, packs Packs) *Monitor {
+	return &Monitor{sys: sys, jobs: reader, packs: packs, notices: map[cluster.User][]Notice{}, running: map[jobs.ID]*runningNode{}}
 }
 
 // Kind says how a page presents a Notice.
@@ -97,7 +94,7 @@ var (
 
 // Explain returns the notice for a request that the gateway cannot answer, and whether it is a pack's.
 func (m *Monitor) Explain(method, path string) (Notice, bool) {
-	return explain(method, m.cfg.Owners(path))
+	return explain(method, m.packs.RouteOwners(path))
 }
 
 func explain(method string, owners inventory.RouteOwners) (Notice, bool) {
@@ -122,7 +119,7 @@ func explain(method string, owners inventory.RouteOwners) (Notice, bool) {
 // Refused is Explain for a user's own request. It also tells their pages, and starts to watch their
 // jobs that are running a node of that pack. ctx bounds the watch.
 func (m *Monitor) Refused(ctx context.Context, user cluster.User, method, path string) (Notice, bool) {
-	owners := m.cfg.Owners(path)
+	owners := m.packs.RouteOwners(path)
 	n, ok := explain(method, owners)
 	if !ok {
 		return n, false
@@ -179,7 +176,7 @@ func (m *Monitor) add(user cluster.User, n Notice) {
 	m.notices[user] = all
 	m.mu.Unlock()
 	if !repeat {
-		m.cfg.Changed(user)
+		m.sys.Updates.Notify(user)
 	}
 }
 

@@ -78,7 +78,7 @@ func (m *Monitor) startNode(ev jobs.Event, before *runningNode) {
 	}
 	before.endWatch()
 	if before == nil {
-		m.cfg.Jobs(func(t *jobs.Table) {
+		m.sys.Tables.Jobs(func(t *jobs.Table) {
 			maps.DeleteFunc(m.running, func(id jobs.ID, _ *runningNode) bool { j, ok := t.Job(id); return !ok || j.State.Ended() })
 		})
 	}
@@ -116,7 +116,7 @@ func (m *Monitor) watch(ctx context.Context, user cluster.User, packs []string) 
 // runningNodes returns the node that each of a user's running jobs is at.
 func (m *Monitor) runningNodes(user cluster.User) map[*jobs.Job]*runningNode {
 	var open []jobs.Job
-	m.cfg.Jobs(func(t *jobs.Table) { open = t.Open(user) })
+	m.sys.Tables.Jobs(func(t *jobs.Table) { open = t.Open(user) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	found := map[*jobs.Job]*runningNode{}
@@ -130,7 +130,7 @@ func (m *Monitor) runningNodes(user cluster.User) map[*jobs.Job]*runningNode {
 
 // identify looks up a running node in its job's workflow.
 func (m *Monitor) identify(j *jobs.Job, running *runningNode) packNode {
-	request, err := m.cfg.Request(j)
+	request, err := m.jobs.Item(j)
 	if err != nil {
 		return packNode{}
 	}
@@ -140,7 +140,7 @@ func (m *Monitor) identify(j *jobs.Job, running *runningNode) packNode {
 	}
 	for _, id := range []string{running.id, running.display} {
 		if n, ok := graph.Node(id); ok {
-			if class, known := m.cfg.Classes().Class(n.ClassType); known {
+			if class, known := m.packs.Info().Class(n.ClassType); known {
 				return packNode{capabilities.PackOfClass(class), cluster.Plain(cmp.Or(class.DisplayName, class.Name), 100)}
 			}
 		}
@@ -158,15 +158,15 @@ func (m *Monitor) stopLater(ctx context.Context, attempt jobs.Lease, node packNo
 		case <-time.After(pause):
 		}
 		var j jobs.Job
-		m.cfg.Jobs(func(t *jobs.Table) { j, _ = t.Job(attempt.Job) })
+		m.sys.Tables.Jobs(func(t *jobs.Table) { j, _ = t.Job(attempt.Job) })
 		if j.State != jobs.Running || j.Epoch != attempt.Epoch {
 			return
 		}
-		if _, err := m.cfg.Propose.Propose(ctx, &jobs.Cancel{IDs: []jobs.ID{j.ID}, Reason: reason}); err != nil {
-			m.cfg.Logger.Warn("could not stop a job that is waiting for a node pack's web route; will retry", "job", j.ID, "err", err)
+		if _, err := m.sys.Propose.Propose(ctx, &jobs.Cancel{IDs: []jobs.ID{j.ID}, Reason: reason}); err != nil {
+			m.sys.Logger.Warn("could not stop a job that is waiting for a node pack's web route; will retry", "job", j.ID, "err", err)
 			continue
 		}
-		m.cfg.Logger.Info("stopped a job that was waiting for a node pack's web route", "job", j.ID, "pack", node.pack)
+		m.sys.Logger.Info("stopped a job that was waiting for a node pack's web route", "job", j.ID, "pack", node.pack)
 		m.add(j.ID.User, Notice{Kind: Job, Pack: node.pack, Text: reason.Say()})
 		return
 	}

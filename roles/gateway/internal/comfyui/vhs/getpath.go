@@ -28,7 +28,7 @@ func (h *Handler) GetPath(c *web.Call) {
 		return
 	}
 	var all []files.File
-	h.cfg.Files(func(t *files.Table) { all = t.Files(c.User, folder.area) })
+	h.cfg.Tables.Files(func(t *files.Table) { all = t.Files(c.User, folder.area) })
 
 	modified := map[string]int64{}
 	if below, _ := locateInWorkspace(path.Join(typed, "output")); below == (location{area: files.Output}) { // the working directory

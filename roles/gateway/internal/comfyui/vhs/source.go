@@ -80,7 +80,7 @@ func (h *Handler) find(c *web.Call) (source, bool) {
 	}
 	place := files.PlaceOf(at.area, at.path)
 	var file files.File
-	h.cfg.Files(func(t *files.Table) { file, ok = t.File(c.User, place) })
+	h.cfg.Tables.Files(func(t *files.Table) { file, ok = t.File(c.User, place) })
 	if ok {
 		return source{files: []files.File{file}}, true
 	}
@@ -93,7 +93,7 @@ func (h *Handler) find(c *web.Call) (source, bool) {
 
 // filesIn lists a user's files directly inside a folder.
 func (h *Handler) filesIn(user cluster.User, folder location) (out []files.File) {
-	h.cfg.Files(func(t *files.Table) { out = t.Files(user, folder.area) })
+	h.cfg.Tables.Files(func(t *files.Table) { out = t.Files(user, folder.area) })
 	return slices.DeleteFunc(out, func(f files.File) bool { return f.Place.Subfolder != folder.path })
 }
 

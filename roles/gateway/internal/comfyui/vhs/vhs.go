@@ -9,7 +9,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/valyala/fasthttp"
 
@@ -17,7 +16,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/cache"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -29,11 +30,9 @@ type Converter interface {
 
 // Config of a Handler. Every field is required.
 type Config struct {
-	Files     func(func(*files.Table))
-	Blobs     blob.Store
-	ServeFile func(*web.Call, files.File) // responds with a stored file
+	*system.System
+	Media     *media.Store
 	Converter Converter
-	Logger    *slog.Logger
 }
 
 // Handler implements the routes.
@@ -84,7 +83,7 @@ func (h *Handler) ViewVideo(c *web.Call) {
 			return
 		}
 	}
-	h.cfg.ServeFile(c, file)
+	h.cfg.Media.Whole(c, file)
 }
 
 // maxUnconverted is the size in bytes up to which a whole video is served as it is.
@@ -115,7 +114,7 @@ func (h *Handler) ViewAudio(c *web.Call) {
 			return
 		}
 	}
-	h.cfg.ServeFile(c, h.playable(file))
+	h.cfg.Media.Whole(c, h.playable(file))
 }
 
 // serveEncoded responds with ffmpeg's output and reports whether there was any. The output is

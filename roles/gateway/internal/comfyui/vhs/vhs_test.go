@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/vhs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/media"
@@ -37,6 +38,8 @@ func TestMain(m *testing.M) {
 
 // fixture serves the routes to the user in the User header.
 type fixture struct {
+	system.Tables // only Files is used
+
 	t     *testing.T
 	base  string
 	blobs blob.Store
@@ -46,6 +49,12 @@ type fixture struct {
 	now   int64
 }
 
+func (f *fixture) Files(read func(*files.Table)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	read(f.table)
+}
+
 func newFixture(t *testing.T, converter func(blob.Store) vhs.Converter) *fixture {
 	t.Helper()
 	blobs, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir(), MinFree: 1})
@@ -53,14 +62,9 @@ func newFixture(t *testing.T, converter func(blob.Store) vhs.Converter) *fixture
 		t.Fatal(err)
 	}
 	f := &fixture{t: t, blobs: blobs, table: files.New()}
-	read := func(view func(*files.Table)) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		view(f.table)
-	}
+	logger := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 	h := vhs.New(vhs.Config{
-		Files: read, Blobs: blobs, ServeFile: media.New(media.Config{Blobs: blobs}).Whole,
-		Converter: converter(blobs), Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
+		System: &system.System{Tables: f, Blobs: blobs, Logger: logger}, Media: media.New(media.Config{Blobs: blobs}), Converter: converter(blobs),
 	})
 	routes := map[string]func(*web.Call){"/viewvideo": h.ViewVideo, "/viewaudio": h.ViewAudio, "/queryvideo": h.QueryVideo, "/getpath": h.GetPath}
 	server := &fasthttp.Server{Handler: func(ctx *fasthttp.RequestCtx) {

@@ -1,0 +1,165 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/gateway/assets"
+	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
+	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/minversion"
+	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/missingroutes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/catalog"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/gateway/lastwork"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
+	"github.com/ahelme/comfyume/roles/gateway/prompts"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
+	"github.com/ahelme/comfyume/roles/gateway/shared"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// core holds the services that more than one of the gateway's three parts uses.
+type core struct {
+	cfg    Config
+	sys    *system.System
+	log    *slog.Logger
+	memory *web.Memory
+	life   context.Context // until Run returns; requests derive theirs from it
+	end    context.CancelFunc
+
+	templates *templates.Live
+	caps      *capabilities.Known
+	catalog   *catalog.Catalog
+	versions  *minversion.Checker
+	assets    *assets.Server
+
+	userdata  *userdata.Store
+	filmStore film.Store
+	converter *ffmpeg.Runner // shared, so that its limits apply to the whole gateway
+	media     *media.Store
+	models    *ownmodels.Desk
+	shares    *shared.Store
+
+	reader  *jobview.Reader
+	shots   *shots.Index
+	prompts *prompts.Queue
+	takes   *takes.Desk
+	last    *lastwork.Finder
+	missing *missingroutes.Monitor
+}
+
+func newCore(cfg Config, later *Gateway) *core {
+	g := &core{cfg: cfg, log: cfg.Logger.With("component", "gateway"), memory: web.NewMemory(2 * int64(cfg.MaxBody))}
+	g.life, g.end = context.WithCancel(context.Background())
+	g.sys = &system.System{
+		Tables: systemTables{cfg.Tables, &cfg}, Propose: cfg.Propose, Blobs: cfg.Blobs, Updates: system.NewUpdates(), Logger: g.log, Now: cfg.Now,
+		Quotas: quota.New(quota.Config{
+			Files: cfg.Tables.Files, Catalogue: cfg.Tables.Catalogue, Room: cfg.Room, Admit: cfg.Admit, MaxReplaced: cfg.MaxReplaced, Now: cfg.Now,
+		}),
+	}
+	g.buildCatalog()
+	g.buildStorage(later)
+
+	g.buildJobs(later)
+	return g
+}
+
+// buildCatalog builds the services that describe the workshop's nodes, models and templates.
+func (g *core) buildCatalog() {
+	cfg := &g.cfg
+	source := templates.Config{
+		Dir: cfg.TemplateDir, First: cfg.DefaultTemplate, OmitSketchExamples: cfg.OmitSketchExamples,
+		Node: cfg.Node, Blobs: cfg.Blobs, Propose: cfg.Propose, Logger: g.log,
+		Readiness: g.templateReadiness, // The default template depends on caps, which is built next.
+	}
+	if cfg.Replica != nil {
+		source.Classroom = cfg.Tables.Classroom
+	}
+	g.templates = templates.New(source)
+	g.caps = capabilities.New(capabilities.Config{
+		Tables: cfg.Tables, Blobs: cfg.Blobs, Propose: cfg.Propose, Templates: g.templates.Now, Frontend: cfg.Frontend,
+		Machine: cfg.Machine, NodeWeb: cfg.NodeWeb, Scripts: []string{seat.VersionedScript}, Online: cfg.Online, MaxUpload: cfg.MaxUpload, Logger: g.log,
+	})
+	g.catalog = &catalog.Catalog{System: g.sys, Templates: g.templates, Known: g.caps, Frontend: cfg.Frontend}
+	g.versions = &minversion.Checker{Official: cfg.OfficialTemplates, Workshop: g.templates, ComfyUI: g.caps}
+	g.assets = &assets.Server{Files: cfg.Frontend, Templates: cfg.OfficialTemplates, Docs: cfg.NodeDocs, Online: cfg.Online, Log: g.log}
+}
+
+// buildStorage builds the stores of participants' documents and files.
+func (g *core) buildStorage(later *Gateway) {
+	cfg := &g.cfg
+	documents := userdata.Config{
+		Files: cfg.Tables.Files, Classroom: cfg.Tables.Classroom, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas,
+		Templates: g.templates.Now, Asset: g.assets.Serve, Classes: g.caps.Info, Logger: g.log,
+	}
+	if cfg.Replica != nil {
+		documents.Newest = cfg.Replica.Newest
+	}
+	g.userdata = userdata.New(documents)
+	g.filmStore = film.Store{Documents: g.userdata, Files: cfg.Tables.Files, Propose: cfg.Propose}
+	g.converter = ffmpeg.New(cfg.Blobs)
+	g.media = media.New(media.Config{
+		UploadProxy: func(c *web.Call, f files.File) { later.films.render.ServeProxy(c, f) },
+
+		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
+		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Runner: g.converter, Logger: g.log, Now: cfg.Now,
+		Starred: func(u cluster.User, p files.Place) bool { return later.films.neverExpires(u, p) },
+		InCut: func(ctx context.Context, u cluster.User) func(*files.File) bool {
+			return later.films.cut.Contains(ctx, u)
+		},
+	})
+	g.models = &ownmodels.Desk{
+		Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil),
+		Take: cfg.Take, Propose: cfg.Propose, Quotas: g.sys.Quotas,
+	}
+	g.shares = shared.NewStore(sharingTables(cfg.Tables), cfg.Blobs, cfg.Called)
+}
+
+// buildJobs builds the services that queue jobs and list their results.
+func (g *core) buildJobs(later *Gateway) {
+	cfg := &g.cfg
+	g.reader = jobview.NewReader(cfg.Blobs)
+	g.shots = shots.New(shots.Config{
+		Planned: g.filmStore.Planned, Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.catalog.Titles,
+		CourseBegan: func() int64 { return cfg.Course().Since },
+	})
+	g.prompts = prompts.New(prompts.Config{
+		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
+		Waits:        func(client string, id jobs.ID, nodes []string) { later.comfy.hub.Waits(client, id, nodes) },
+		HoldEvents:   func(client string, id jobs.ID) func() { return later.comfy.hub.HoldUntilReply(client, id) },
+		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped,
+		Explain: g.versions.Explain, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
+		QueueLimit: cfg.QueueLimit, PaidWorker: cfg.PaidWorker, PageQueued: func(ctx context.Context, job *jobs.Submit) { later.films.repeats.Queued(ctx, job) },
+	})
+	g.takes = takes.New(takes.Config{
+		Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.sys.Quotas, Bound: cfg.Bound,
+		Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader,
+		Shots: g.shots, References: g.filmStore.ReferenceNames,
+	})
+	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: g.shots, Titles: g.catalog.Titles}
+	g.missing = missingroutes.New(g.sys, g.reader, g.caps)
+}
+
+// accountVersion changes when a username passes to someone else, or all its sessions end.
+func (g *core) accountVersion(u cluster.User) (version string) {
+	g.cfg.Tables.People(func(t *people.Table) {
+		person, _ := t.Person(u)
+		version = fmt.Sprint(person.Created, t.Era(u), person.Hash)
+	})
+	return version
+}

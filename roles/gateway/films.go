@@ -1,0 +1,143 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/course"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/carry"
+	"github.com/ahelme/comfyume/roles/gateway/dailies"
+	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/failures"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/frames"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/render"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/uploads"
+)
+
+// films serves the Film, Cut and Uploads pages.
+type films struct {
+	*core
+	film    *film.Service
+	cut     *cut.Service
+	frames  *frames.Service
+	render  *render.Service
+	carry   *carry.Carrier // exports
+	uploads *uploads.Desk
+
+	failures *failures.Handler
+	dailies  *dailies.Desk // overnight renders
+	newTakes *newtake.Service
+	repeats  *newtake.Notices
+}
+
+func newFilms(core *core) *films {
+	g, cfg := &films{core: core}, &core.cfg
+	g.film = &film.Service{Store: g.filmStore, Shots: g.shots, Media: g.media, Course: cfg.Course, Now: cfg.Now}
+	g.cut = &cut.Service{
+		Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media, Dailies: cfg.Tables.Dailies, Film: g.film,
+		Files: cfg.Tables.Files, Propose: cfg.Propose, Blobs: cfg.Blobs, Comments: g.shares.MarkersByTake, Now: cfg.Now,
+	}
+	g.film.Cut = g.cut
+
+	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: g.converter, Quotas: g.sys.Quotas, Propose: cfg.Propose, Logger: g.log}
+	g.render = render.New(render.Config{
+		Timeline: g.cut.Timeline, Upload: g.cut.UploadClip, KeepVersion: g.cut.KeepRendered, Record: g.cut.RecordRender, Frames: g.frames, Runner: g.converter,
+		Blobs: cfg.Blobs, Quotas: g.sys.Quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
+	})
+
+	g.carry = carry.New(carry.Config{
+		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs,
+		Entry: g.reader.Made, Catalogue: cfg.Tables.Catalogue, Prober: g.media.Prober(), Known: g.caps,
+		Markers: g.shares.MarkersByTake, OpenClean: g.shares.OpenClean, Cut: g.cut.Export,
+	})
+	g.uploads = &uploads.Desk{
+		Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Models: g.models, People: cfg.Tables.People, Quotas: g.sys.Quotas,
+		IsFrame: g.isFrame, Thumbnails: uploads.NewThumbnails(g.media, g.converter),
+	}
+
+	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Retry, Propose: cfg.Propose, Quotas: g.sys.Quotas}
+	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now, History: g.reader}
+	g.newTakes = &newtake.Service{
+		Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.sys.Quotas,
+		Media: g.media, Shots: g.shots, Templates: g.templates.Now, Statuses: g.catalog.Statuses, NextStart: cfg.NextStart, OnDemand: cfg.OnDemand,
+		Listings: g.catalog.Listings, FailedJob: g.failures.Draft, Now: func() time.Time { return cfg.TimeZone().In(cfg.Now()) },
+	}
+	g.repeats = &newtake.Notices{Service: g.newTakes, Changed: g.sys.Updates.Notify, Now: cfg.Now}
+	return g
+}
+
+func (g *films) routes() []route {
+	return []route{
+		{"GET", "/workshop/desk", reads, 0, replacedByFilm(g.last.Saved)},
+		{"GET", "/workshop/film", reads, 0, g.usesPage(course.PageFilm, desk.Page("film", g.film.Get))},
+		{"POST", "/workshop/film", writes, film.MaxRequest, g.film.Edit},
+		{"POST", "/workshop/film/list", writes, film.MaxRequest, g.film.ReadList},
+		{"POST", "/workshop/film/shots", writes, film.MaxRequest, g.film.AddShots},
+		{"POST", "/workshop/film/shot", writes, film.MaxRequest, g.film.EditShot},
+		{"POST", "/workshop/film/references", writes, film.MaxRequest, g.film.SetReference},
+		{"GET", "/workshop/ui/{file...}", reads, 0, desk.File},
+
+		{"GET", "/workshop/takes", reads, 0, replacedByFilm(g.takes.List)},
+		{"GET", "/workshop/takes/home.zip", reads, 0, g.carry.Home},
+		{"POST", "/workshop/takes/mark", writes, takes.MaxAsked, g.takes.Mark},
+		{"POST", "/workshop/takes/note", writes, takes.MaxAsked, g.takes.Note},
+		{"POST", "/workshop/takes/move", writes, takes.MaxAsked, g.takes.MoveTakes},
+		{"POST", "/workshop/shots/rename", writes, takes.MaxAsked, g.takes.RenameShot},
+		{"POST", "/workshop/takes/remove", writes, takes.MaxAsked, g.takes.Remove},
+		{"POST", "/workshop/takes/restore", writes, takes.MaxAsked, g.takes.Restore},
+		{"GET", "/workshop/takes/{take}", reads, 0, g.takes.Take},
+		{"GET", "/workshop/takes/{take}/workflow", reads, 0, g.takes.Workflow},
+		{"POST", "/workshop/takes/{take}/again", writes, takes.MaxAsked, g.takes.Again},
+		{"POST", "/workshop/frames", writes, frames.MaxRequest, g.frames.Extract},
+
+		{"GET", "/workshop/new/templates", reads, 0, g.newTakes.List},
+		{"GET", "/workshop/new", reads, 0, g.newTakes.Form},
+		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.usesPage(course.PageFilm, g.newTakes.Create)},
+		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},
+		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
+		{"GET", "/workshop/dailies", reads, 0, desk.Page("dailies", g.dailies.List)},
+		{"POST", "/workshop/dailies/{id}/remove", writes, takes.MaxAsked, g.dailies.Withdraw},
+		{"GET", "/workshop/failures", reads, 0, g.failures.List},
+		{"POST", "/workshop/failures/dismiss", writes, failures.MaxRequest, g.failures.Dismiss},
+		{"POST", "/workshop/failures/{id}/retry", writes, failures.MaxRequest, g.failures.Retry},
+
+		{"GET", "/workshop/cut/export.zip", reads, 0, g.carry.Editing},
+		{"GET", "/workshop/cut/render", reads, 0, g.render.Status},
+		{"POST", "/workshop/cut/render", writes, render.MaxRequest, g.render.Start},
+		{"POST", "/workshop/cut/render/cancel", housekeeping, render.MaxRequest, g.render.Cancel},
+		{"GET", "/workshop/cut", reads, 0, desk.Page("cut", g.cut.Get)},
+		{"POST", "/workshop/cut", writes, cut.MaxRequest, g.cut.Save},
+		{"POST", "/workshop/cut/add", writes, cut.MaxRequest, g.cut.Add},
+		{"GET", "/workshop/cut/clips/{id}", reads, 0, g.cut.Clip},
+
+		{"GET", "/workshop/files", reads, 0, g.media.FilesPage},
+		{"POST", "/workshop/files", writes, media.MaxPicked, g.media.RemoveFiles},
+		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", g.uploads.List)},
+		{"POST", "/workshop/uploads", writes, uploads.MaxAsked, g.uploads.Begin},
+		{"PUT", "/workshop/uploads/{id}", writes, uploads.Part, g.uploads.Put},
+		{"POST", "/workshop/uploads/{id}/finish", writes, uploads.MaxAsked, g.uploads.Finish},
+		{"POST", "/workshop/uploads/{id}/cancel", writes, uploads.MaxAsked, g.uploads.Cancel},
+	}
+}
+
+// isFrame reports whether an upload was extracted from a video.
+func (g *films) isFrame(u cluster.User, content cluster.Ref) (is bool) {
+	g.sys.Tables.Files(func(t *files.Table) { is = lineage.IsFrame(t, u, content) })
+	return is
+}
+
+// neverExpires reports whether a result is exempt from the retention period. Participants were told that
+// they can download their work until a date, and restored results get a full period again.
+func (g *films) neverExpires(u cluster.User, p files.Place) bool {
+	current := g.cfg.Course()
+	restored, ok := current.Restoration(u)
+	return current.ReadOnly(u) || ok && g.cfg.Now().UnixMilli()-restored.At < g.cfg.KeepOutputs().Milliseconds() || g.takes.Starred(u, p) ||
+		g.cut.Uses(g.life, u, p) || g.film.IsReference(g.life, u, p)
+}
