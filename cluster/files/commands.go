@@ -22,6 +22,8 @@ type PutDoc struct {
 	Ref      cluster.Ref  `cbor:"4,keyasint,omitempty"`
 	Size     int64        `cbor:"5,keyasint"`
 	IfAbsent bool         `cbor:"6,keyasint,omitempty"`
+	// IfRevision makes the write a Conflict unless the document has this Doc.Revision. Since level 15.
+	IfRevision string `cbor:"7,keyasint,omitempty"`
 }
 
 // DeleteDoc removes a document. Template says that the workshop has one of

@@ -53,6 +53,9 @@ func (c *PutDoc) plan(t *Table, now int64) (func() any, error) {
 	if exists && c.IfAbsent {
 		return nil, cluster.Errorf(cluster.Conflict, "File already exists")
 	}
+	if c.IfRevision != "" && (!exists || old.Revision() != c.IfRevision) {
+		return nil, cluster.Errorf(cluster.Conflict, "the document has changed since it was read")
+	}
 	return func() any {
 		d := &Doc{Path: c.Path, Data: c.Data, Ref: c.Ref, Size: c.Size, Created: now, Modified: now}
 		if c.Ref == "" {

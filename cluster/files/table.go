@@ -2,6 +2,8 @@ package files
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"path"
 	"slices"
 	"strings"
@@ -21,6 +23,15 @@ type Doc struct {
 	// Gone marks a template the user deleted or moved away: it hides the
 	// workshop's copy of that name.
 	Gone bool `cbor:"7,keyasint,omitempty"`
+}
+
+// Revision identifies the contents of a document that Table.Doc returned.
+func (d Doc) Revision() string {
+	if d.Ref != "" {
+		return string(d.Ref)
+	}
+	sum := sha256.Sum256(d.Data)
+	return hex.EncodeToString(sum[:])
 }
 
 // Place says where a media file stands in a user's ComfyUI.

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 )
@@ -18,6 +19,12 @@ func withoutBucket(c *catalogue.Put) cluster.Command {
 func withoutKeptBody(c *jobs.Finish) cluster.Command {
 	older := *c
 	older.KeepBody = false
+	return &older
+}
+
+func withoutRevision(c *files.PutDoc) cluster.Command {
+	older := *c
+	older.IfRevision = ""
 	return &older
 }
 

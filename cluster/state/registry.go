@@ -36,8 +36,11 @@ import (
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 //	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs; class defaults
-//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files
+//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files; conditional writes
 const baseLevel = 15
+
+// ConditionalWritesLevel is the level from which every server checks files.PutDoc's IfRevision.
+const ConditionalWritesLevel = 15
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
 // rented machine's failure, and the currency in which a budget was entered.
@@ -110,7 +113,7 @@ func rows() []command {
 		row[jobs.Preempt](2, planJobs, Core, below(codes, (*jobs.Preempt).Spelled), audited(func(_ *Machine, c *jobs.Preempt) note { return names(c.Lease.Job.String(), string(c.Reason)) }, "stopped job %s: %s")),
 		row[jobs.Clear](6, planJobs, Instructor),
 
-		row[files.PutDoc](1, planFiles, Core),
+		row[files.PutDoc](1, planFiles, Core, below(ConditionalWritesLevel, withoutRevision)),
 		row[files.DeleteDoc](1, planFiles, Core),
 		row[files.MoveDoc](1, planFiles, Core),
 		row[files.PutSettings](1, planFiles, Core),
