@@ -16,12 +16,16 @@ import (
 const (
 	module = "github.com/ahelme/comfyume/"
 	root   = "../../.."
+
+	gatewayInternal = "roles/gateway/internal"
 )
 
 // A trailing "/..." in these lists matches everything below a folder.
 var (
 	// layers are the top-level folders. A package imports only its own layer and those before it.
 	layers = []string{"cluster", "ui", "roles", "agent", "deploy"}
+	// gatewayLayers ranks the folders of roles/gateway/internal. Each imports only itself and lower ranks.
+	gatewayLayers = map[string]int{"base": 1, "media": 2, "jobs": 3, "films": 4, "class": 4, "comfyui": 4}
 	// sharedByRoles is all that one role may import from the others' folders.
 	sharedByRoles = []string{"roles/comfy", "roles/comfy/...", "roles/picture", "roles/gpu/sandbox", "roles/internal/..."}
 	// The replicated tables import only each other and the vocabulary, which imports only itself.
@@ -85,6 +89,9 @@ func mayImport(from, to string) bool {
 		return matches(to, vocabulary)
 	case matches(from, tables):
 		return matches(to, vocabulary) || matches(to, tables)
+	case folder(from, 3) == gatewayInternal && folder(to, 3) == gatewayInternal:
+		a, b := strings.Split(from, "/")[3], strings.Split(to, "/")[3]
+		return a == b || 0 < gatewayLayers[b] && gatewayLayers[b] < gatewayLayers[a]
 	case folder(from, 1) == "roles" && folder(to, 1) == "roles":
 		return folder(from, 2) == folder(to, 2) || matches(to, sharedByRoles)
 	}
@@ -115,6 +122,8 @@ func TestImportRulesCanFail(t *testing.T) {
 	for _, pair := range [][2]string{
 		{"roles/gateway", "roles/gpu"},
 		{"roles/gateway/internal/x", "agent/config"},
+		{"roles/gateway/internal/jobs/shots", "roles/gateway/internal/films/film"},
+		{"roles/gateway/internal/class/capture", "roles/gateway/internal/films/film"},
 		{"cluster/state", "ui"},
 		{"cluster/jobs", "cluster/state"},
 		{"cluster", "cluster/jobs"},

@@ -88,6 +88,11 @@ func (w *workshop) post(user cluster.User, path string) {
 
 func (w *workshop) choose() { w.post("ann", "/api/chooser/message") }
 
+func (w *workshop) missing(user cluster.User, name string) {
+	w.FileMissing(user, name)
+	synctest.Wait()
+}
+
 func (w *workshop) job() (j jobs.Job) {
 	w.Tables.Jobs(func(t *jobs.Table) { j, _ = t.Job(w.lease.Job) })
 	return j
@@ -165,14 +170,14 @@ func TestMissingPreviewOfARunningNodeIsExplainedButStopsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := start(t)
 		w.say(events.Message{Type: "chooser-ask", Data: []byte(`{"urls": [{"filename": "temp_1.png"}]}`)})
-		w.FileMissing("bob", "temp_1.png")
-		w.FileMissing("ann", "expired.png")
-		w.FileMissing("ann", "")
+		w.missing("bob", "temp_1.png")
+		w.missing("ann", "expired.png")
+		w.missing("ann", "")
 		if got := w.changes.Load(); got != 0 {
 			t.Fatalf("other files cause %d notices", got)
 		}
-		w.FileMissing("ann", "temp_1.png")
-		w.FileMissing("ann", "temp_1.png")
+		w.missing("ann", "temp_1.png")
+		w.missing("ann", "temp_1.png")
 		if got := w.Notices("ann"); w.changes.Load() != 1 || len(got) != 1 || got[0].Pack != "Chooser" || !strings.Contains(got[0].Text, "Image Chooser node") {
 			t.Errorf("pages were told %d times, of %+v", w.changes.Load(), got)
 		}
