@@ -71,6 +71,7 @@ var bounds = map[string][]string{
 	"Prompt text in the list of takes":                       {"roles/gateway/takes.maxPromptBytes", "roles/gateway/takes.maxListedTextBytes"},
 	"Note on a take":                                         {"cluster/takes.MaxNote"},
 	"Workflow name in a job":                                 {"roles/gateway/internal/jobs/shots.maxName"},
+	"Values in other JSON requests":                          {"roles/gateway/web.maxValues"},
 	"Values in a workflow":                                   {"roles/gateway/internal/jobs/widgets.maxValues"},
 	"Memory for distinguishing workflows with the same ID":   {"roles/gateway/internal/jobs/shots.maxOutlineBytes"},
 	"Saved workflow compared with jobs":                      {"roles/gateway/internal/jobs/shots.maxParsedBytes"},

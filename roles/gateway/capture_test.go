@@ -185,6 +185,13 @@ func TestCaptureReportsAreUntrusted(t *testing.T) {
 	}
 }
 
+func TestListsOfMillionsAreRefusedBeforeTheyAreDecoded(t *testing.T) {
+	w := openCapture(t)
+	for path, list := range map[string]string{"/workshop/capture": "probes", "/queue": "delete", "/history": "delete", "/jobs/cancel": "job_ids"} {
+		w.post(ann, path, `{"`+list+`":[`+strings.Repeat(`"",`, 1_000_000)+`""]}`).want(t, 413)
+	}
+}
+
 func TestCaptureWorksUntilItIsReplacedOrInvalid(t *testing.T) {
 	w := openCapture(t)
 	w.prepare(untampered)

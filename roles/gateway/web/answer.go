@@ -1,15 +1,17 @@
 package web
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+
+	"github.com/google/uuid"
+	"github.com/valyala/fasthttp"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
-	"github.com/google/uuid"
-	"github.com/valyala/fasthttp"
 )
 
 // What stands in a request's user values for its log line.
@@ -80,8 +82,15 @@ func (c *Call) Answer(v any) {
 	c.JSON(raw)
 }
 
+// maxValues bounds the JSON values of a body, counted by commas. Decoded, a value of two bytes takes dozens.
+const maxValues = 400_000
+
 // Read reads the JSON body into v; a page's mistake is told, nothing happens.
 func (c *Call) Read(v any) bool {
+	if bytes.Count(c.Body, []byte(",")) > maxValues {
+		c.Fail(cluster.Errorf(cluster.TooLarge, "This request has too many values."))
+		return false
+	}
 	body := written.UTF8(c.Body)
 	if err := json.Unmarshal(body, v); err != nil {
 		c.Fail(comfy.InvalidJSON(errors.New(cluster.MessageOf(written.JSONError(body, err)))))
