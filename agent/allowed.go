@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/held"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -13,15 +14,33 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	gatewayquota "github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
 )
 
-// quota refuses a submit of a user who has had, or has queued, what they may.
-func quota(c *node.Core, u cluster.User) (err error) {
-	q, now := c.Machine.Settings().Quota(u), time.Now().UnixMilli()
+// userLimits applies the instructor's quotas and pauses at the gateway.
+type userLimits struct {
+	core       *node.Core
+	store      *blob.Dir
+	instructor cluster.User
+}
+
+func (l userLimits) settings() state.Settings      { return l.core.Machine.Settings() }
+func (l userLimits) maxJobs(u cluster.User) int64  { return l.settings().Quota(u).Queued }
+func (l userLimits) maxBytes(u cluster.User) int64 { return l.settings().Quota(u).Bytes }
+func (l userLimits) actorName(actor string) string { return held.By(actor, l.instructor) }
+func (l userLimits) whyHeld(u cluster.User) string { return held.Words(l.settings(), u, l.instructor) }
+
+func (l userLimits) queueStatus(u cluster.User) seat.Queue {
+	return held.Queue(l.settings(), u, l.instructor)
+}
+
+// checkJobs refuses a submit of a user who has had, or has queued, what they may.
+func (l userLimits) checkJobs(u cluster.User) (err error) {
+	q, now := l.settings().Quota(u), time.Now().UnixMilli()
 	if q.Queued == 0 && q.Minutes == 0 {
 		return nil
 	}
-	c.Machine.Jobs(func(t *jobs.Table) {
+	l.core.Machine.Jobs(func(t *jobs.Table) {
 		switch {
 		case q.Queued > 0 && int64(t.Remaining(u)) >= q.Queued:
 			err = prompts.TooManyQueued(q.Queued)
@@ -32,15 +51,13 @@ func quota(c *node.Core, u cluster.User) (err error) {
 	return err
 }
 
-// room refuses new work of a user for which there is no room on this node's disk,
+// checkSpace refuses new work of a user for which there is no room on this node's disk,
 // or within what they may have. The table itself bounds uploads that come at once.
-func room(c *node.Core, store *blob.Dir) func(u cluster.User, n int64) error {
-	return func(u cluster.User, n int64) error {
-		if err := c.Offload.MakeRoom(context.Background(), n, func() error { return store.Room(n) }); err != nil {
-			return err
-		}
-		return withinQuota(c.Machine, u, n)
+func (l userLimits) checkSpace(u cluster.User, n int64) error {
+	if err := l.core.Offload.MakeRoom(context.Background(), n, func() error { return l.store.Room(n) }); err != nil {
+		return err
 	}
+	return withinQuota(l.core.Machine, u, n)
 }
 
 // withinQuota refuses n more bytes that would exceed a user's storage quota.
@@ -61,7 +78,7 @@ func withinQuota(tables *state.Machine, u cluster.User, n int64) (err error) {
 
 // admitUpload refuses an upload that can't be stored. If older files may be moved to the backup
 // bucket, it first waits briefly for that.
-func (a *Agent) admitUpload(u cluster.User, up gatewayquota.Upload) error {
+func (a *clusterStage) admitUpload(u cluster.User, up gatewayquota.Upload) error {
 	guard := uploadGuard{tables: a.node.Core.Machine, store: a.node.Blobs, offloading: func() bool {
 		return a.options.OffloadFiles() && a.node.Core.Offload.Status().Problem == ""
 	}}
@@ -73,7 +90,7 @@ func (a *Agent) admitUpload(u cluster.User, up gatewayquota.Upload) error {
 }
 
 // machineOf is what gateways believe a worker's machine by.
-func machineOf(c *node.Core, id cluster.NodeID) capabilities.Machine {
-	n, _ := c.Machine.Node(id)
+func (a *clusterStage) machineOf(id cluster.NodeID) capabilities.Machine {
+	n, _ := a.node.Core.Machine.Node(id)
 	return capabilities.Machine{Core: n.Core(), Joined: n.Joined}
 }

@@ -16,9 +16,10 @@ import (
 // sharedKeyWait is how long a gateway waits for the key to the shared certificate before ordering its own.
 const sharedKeyWait = time.Minute
 
-func (a *Agent) startAutoCertificate(cfg certificate.Config) (err error) {
-	if a.certificate, err = certificate.NewManaged(cfg); err != nil {
-		return err
+func (a *clusterStage) startAutoCertificate(cfg certificate.Config) (*certificate.File, *autocert.Manager, error) {
+	cert, err := certificate.NewManaged(cfg)
+	if err != nil {
+		return nil, nil, err
 	}
 	ready := func() bool {
 		if !a.startup.IsOpen() {
@@ -26,34 +27,42 @@ func (a *Agent) startAutoCertificate(cfg certificate.Config) (err error) {
 		}
 		_, exists := a.node.Core.Machine.Connection(autocert.SecretName)
 		_, readable := a.connections.Values(autocert.SecretName)
-		return readable || !exists || time.Since(a.roles.began) > sharedKeyWait
+		return readable || !exists || time.Since(a.opened) > sharedKeyWait
 	}
 	m, err := autocert.New(autocert.Config{
 		Directory: a.cfg.ACMEDirectory, Email: a.cfg.ACMEEmail, Client: a.cfg.ACMEClient, StateDir: a.cfg.StateDir,
-		Certificate: a.certificate, Secrets: a.connections, Ready: ready, Logger: a.cfg.Logger,
+		Certificate: cert, Secrets: a.connections, Ready: ready, Logger: a.cfg.Logger,
 	})
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	a.autocert.Store(m)
 	a.stack.Run("certificate", m.Run)
-	return nil
+	return cert, m, nil
 }
 
 // certificateFits refuses a web address that the certificate doesn't cover.
-func (a *Agent) certificateFits(name string) error {
-	if a.autocert.Load() != nil && name != a.cfg.Domain && !a.certificate.Covers(name) {
+func (a *process) certificateFits(name string) error {
+	switch e := a.roles.endpoint.Load(); {
+	case e == nil:
+	case e.autocert == nil:
+		return e.certificate.Fits(name)
+	case name != a.cfg.Domain && !e.certificate.Covers(name):
 		return cluster.Errorf(cluster.Invalid, "The certificate doesn't cover %s. Ask your administrator to run the installation again with that domain.", name)
 	}
-	if a.cfg.AutoCertificate() {
-		return nil
+	return nil
+}
+
+// autocert returns nil unless the gateway is listening with automatic certificates.
+func (r *roles) autocert() *autocert.Manager {
+	if e := r.endpoint.Load(); e != nil {
+		return e.autocert
 	}
-	return a.certificate.Fits(name)
+	return nil
 }
 
 // autoCertificateChecks reports a problem under "renewal" while the certificate is still valid, and otherwise under "certificate".
-func (a *Agent) autoCertificateChecks(m *autocert.Manager) []life.Check {
-	validity, renewal := checkCertificate(a.certificate), checkRenewal(a.certificate)
+func autoCertificateChecks(cert *certificate.File, m *autocert.Manager) []life.Check {
+	validity, renewal := checkCertificate(cert), checkRenewal(cert)
 	validity.Cure, renewal.Cure = cure.RetryCertificate.Say(), cure.RetryCertificate.Say()
 	validity.Looks, renewal.Looks = true, true
 	describe := validity.Do
@@ -73,15 +82,15 @@ func (a *Agent) autoCertificateChecks(m *autocert.Manager) []life.Check {
 }
 
 // certificateOperations lets the installer follow an order, and repeat one that failed.
-func (a *Agent) certificateOperations() api.Table {
+func (a *clusterStage) certificateOperations() api.Table {
 	status := func(context.Context, struct{}) (autocert.Status, error) {
-		if m := a.autocert.Load(); m != nil {
+		if m := a.roles.autocert(); m != nil {
 			return m.Status(), nil
 		}
 		return autocert.Status{}, cluster.Errorf(cluster.Conflict, "This machine doesn't use automatic certificates.")
 	}
 	retry := func(ctx context.Context, in struct{}) (autocert.Status, error) {
-		if m := a.autocert.Load(); m != nil {
+		if m := a.roles.autocert(); m != nil {
 			m.Retry()
 		}
 		return status(ctx, in)

@@ -23,7 +23,7 @@ import (
 )
 
 // checks are the things that health means on this node.
-func (a *Agent) checks() []life.Check {
+func (a *roleStage) checks() []life.Check {
 	out := []life.Check{}
 	s := a.node
 	if s.Core != nil {
@@ -32,11 +32,13 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		frontend := &frontendVerifier{version: a.roles.frontend.Files.Version, verify: a.roles.frontend.Files.Verify, zone: s.TimeZone}
+		frontend := &frontendVerifier{version: a.frontend.Files.Version, verify: a.frontend.Files.Verify, zone: s.TimeZone}
 		a.stack.Run("frontend verification", frontend.run)
 		out = append(out, checkFrontend(frontend.result), checkCourseAccounts(s.Core.Machine, a.gatewayStarted), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
-		for _, s := range a.roles.shelves {
-			out = append(out, checkShelf(s))
+		for _, s := range []shelf{a.docs, a.official} {
+			if s.Shelf != nil {
+				out = append(out, checkShelf(s))
+			}
 		}
 	}
 	if network, ok := a.network.(tailnet.Reconnector); ok {
@@ -48,10 +50,10 @@ func (a *Agent) checks() []life.Check {
 	if s.Core != nil && s.Core.Scrub != nil {
 		out = append(out, node.CheckScrub(s.Core.Scrub.Status, time.Now))
 	}
-	if m := a.autocert.Load(); m != nil {
-		out = append(out, a.autoCertificateChecks(m)...)
-	} else if a.certificate != nil {
-		out = append(out, checkCertificate(a.certificate), checkRenewal(a.certificate))
+	if e := a.roles.endpoint.Load(); e != nil && e.autocert != nil {
+		out = append(out, autoCertificateChecks(e.certificate, e.autocert)...)
+	} else if e != nil && e.certificate != nil {
+		out = append(out, checkCertificate(e.certificate), checkRenewal(e.certificate))
 	}
 	if len(a.cfg.NotifyTo) > 0 || s.Core != nil {
 		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})

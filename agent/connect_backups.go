@@ -11,20 +11,19 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // startBackups runs backups, offloading and course archiving on a server that stores files.
-func (a *Agent) startBackups(source ui.Source) error {
+func (a *serviceStage) startBackups() error {
 	if !a.cfg.Keeps() {
 		return nil
 	}
 	core := a.node.Core
 	targets := func() []status.Backup {
-		if a.roles.health.Load() == nil { // The view isn't available yet.
+		if a.site.Health.Load() == nil { // The view isn't available yet.
 			return nil
 		}
-		return source.View().Backups
+		return a.source.View().Backups
 	}
 	workshop := workshopOf(core)
 	workshop.Local, workshop.Propose, workshop.Targets = a.node.Blobs, core.Propose, targets
@@ -52,9 +51,8 @@ func (a *Agent) startBackups(source ui.Source) error {
 	return nil
 }
 
-// useBackups gives the rest of the agent the current targets. b is nil if there are none.
-func (a *Agent) useBackups(b *backups.Backups) {
-	a.backups.Store(b)
+// useBackups gives the node the current targets. b is nil if there are none.
+func (a *serviceStage) useBackups(b *backups.Backups) {
 	switch core := a.node.Core; {
 	case b == nil:
 		core.UseNoTargets()
@@ -66,7 +64,7 @@ func (a *Agent) useBackups(b *backups.Backups) {
 }
 
 // backupWriters returns the other online servers that report backups in a target.
-func (a *Agent) backupWriters(place string) (ids []cluster.NodeID) {
+func (a *serviceStage) backupWriters(place string) (ids []cluster.NodeID) {
 	for _, h := range a.node.Reports.List() {
 		online := time.Since(h.At) <= reports.Fresh && h.Ended.IsZero()
 		if online && h.Member.ID != a.self.ID && slices.ContainsFunc(h.Backups, func(b status.Backup) bool { return b.Place == place }) {

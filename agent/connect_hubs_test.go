@@ -122,9 +122,8 @@ func startHubWorkshop(s *shop, huggingFace, civitai *hubtest.Server) *hubWorksho
 	}
 	for _, name := range []string{"a", "b", "c"} {
 		n := s.start(name, "queue", logged, func(c *config.Config) { c.HuggingFaceURL, c.CivitaiURL = huggingFace.URL, civitai.URL })
-		w.models[name], w.connections[name] = modelfiles.New(&n.cfg, n.Node), connections.New(n.cfg.StateDir, n.cfg.Logger)
-		w.connections[name].Join(n.Node)
-		connectHubs(&n.cfg, w.connections[name], w.models[name])
+		w.connections[name] = connections.New(n.Node, n.cfg.StateDir, n.cfg.Logger)
+		w.models[name] = modelfiles.NewConnected(&n.cfg, n.Node, w.connections[name])
 		n.stack.Run("connections", w.connections[name].Run)
 		n.stack.Run("models", w.models[name].Run)
 	}

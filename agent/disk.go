@@ -149,7 +149,7 @@ func checkDisk(look func() (status.Space, error), stores bool) life.Check {
 }
 
 // space is what this node says of its disk and of what it keeps there.
-func (a *Agent) space() *status.Space {
+func (a *clusterStage) space() *status.Space {
 	s := a.disk.seen()
 	u := a.disk.kept(a.node.Blobs)
 	s.Blobs, s.Bytes, s.Partial, s.Damaged, s.Trash = u.Blobs, u.Bytes, u.Partial, u.Damaged, u.Trash

@@ -1,34 +1,22 @@
-// Package agent is one node of the workshop, wired: New builds everything that
-// its roles need, Run lets it work until ctx ends and then takes it down in
-// reverse order, each step named and bounded. It promises that a node which
-// cannot start says so in one sentence with the cure, and that a ComfyUI that
-// is slow or dead never ends it. It refuses to hold any logic of a role.
+// Package agent assembles and runs one machine of the workshop. The roles' own logic is elsewhere.
 //
-// Read agent.go first. Of what a node is made of, these are packages of their own:
+// [New] calls these stages in order:
 //
-//	config      what can be set                    node        this machine's part in the cluster
-//	life        start, health, end                 membership  members of the log, votes, levels
-//	site        its own web server                 reports     what nodes say of themselves
-//	admin       what commands may ask              gpus        this machine's ComfyUIs
-//	dashboard   what the instructor sees and does  attention   what to look at first
-//	backups     made, kept and brought back        importv1    what people had in the predecessor
-//	accounts    people named in its settings       sitename    by which names a node is asked
-//	pictures    what people make, for who teaches  held        who has paused somebody's jobs
-//	roster      people, and their sign-in cards
-//	handouts    workflows for the class, lessons   looks       their ComfyUIs, to be seen
-//	invite      the script for a blank machine     operator    software, rehearsal, timetable, money
-//	doctor      what is wrong, and the cure        notify      messages for who is not looking
+//	openStorage      locks the state folder
+//	startSite        serves this machine's own site, which reports the progress of the start
+//	joinNetwork      joins the tailnet
+//	openCluster      opens the file store and the replicated log
+//	buildServices    builds sign-in, models, renting, the dashboard's view and the commands
+//	startNode        builds the admin API, and starts answering other machines
+//	startRoles       starts the gateway, the GPUs and backups
+//	startMonitoring  starts health checks and metrics, and opens the dashboard
 //
-// What is here joins them:
+// Each stage returns a finished value that embeds the previous one, so a method can only use what
+// its receiver's stage has already built. The site and the node take requests before the roles
+// start, so they look a role up in the roles type, and handle its absence.
 //
-//	agent.go    New, Run and the end             roles.go    what it was started to do
-//	gateway.go     where browsers come in; TLS      live.go     what the gateway shows of this node
-//	signing.go  who signs in                     shelves.go  wheels that pages can do without
-//	checks.go   what ready means                 disk.go     how full, and when it will be
-//	allowed.go  what one person may take         metrics.go  figures for Prometheus
-//	logger.go   the log                          sparse.go   lines that repeat themselves
-//	welcome.go  where to go, said at the start   apart.go    what else this binary is
-//	fulldisk.go startup on a full disk           uploadshare.go  upload limits when space is low
+// [Agent.Run] waits until its context ends, the machine leaves, or a part fails. It then stops the
+// parts in reverse order, within the grace period. A slow or dead ComfyUI never stops the agent.
 //
 // From a browser to a GPU:
 //

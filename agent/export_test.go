@@ -18,13 +18,13 @@ var (
 )
 
 // Storage returns the node and its backups.
-func (a *Agent) Storage() (*node.Node, *backups.Backups) { return a.node, a.backups.Load() }
+func (a *Agent) Storage() (*node.Node, *backups.Backups) { return a.node, a.backupManager.Current() }
 
 // Routes are the gateway's.
 func (a *Agent) Routes() []string { return a.roles.gateway.Load().Routes() }
 
 // DashboardRoutes are those of the gateway's dashboard.
-func (a *Agent) DashboardRoutes() []string { return ui.Routes(*a.roles.dashboard.Load()) }
+func (a *Agent) DashboardRoutes() []string { return ui.Routes(a.dashboard) }
 
 // Operations is the table of the admin API.
 func (a *Agent) Operations() api.Table { return a.operations }

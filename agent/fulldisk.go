@@ -13,14 +13,14 @@ import (
 const gpuStartupBytes = 512 << 10
 
 // diskExhausted reports whether the state folder's disk is too full to start the GPU role.
-func (a *Agent) diskExhausted() bool {
+func (a *serviceStage) diskExhausted() bool {
 	free, _, err := blob.Space(a.cfg.StateDir)
 	return err == nil && free < gpuStartupBytes
 }
 
 // runGPUsOnceThereIsSpace runs the GPU role of a server that started on a full disk, so that its
 // other roles can let people free space meanwhile.
-func (a *Agent) runGPUsOnceThereIsSpace(ctx context.Context) error {
+func (a *serviceStage) runGPUsOnceThereIsSpace(ctx context.Context) error {
 	a.log.Warn("the disk is full; this machine's GPUs will start once there is space")
 	if !pollUntil(ctx, func() bool { return !a.diskExhausted() }) {
 		return nil

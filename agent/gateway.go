@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/autocert"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/listener"
@@ -19,58 +20,71 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
-// openGateway listens where browsers come in: over TLS if there is a certificate.
-func (a *Agent) openGateway() (err error) {
-	cfg := certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, DisableHTTP2: a.cfg.DisableHTTP2, Host: a.options.Domain, TimeZone: a.options.TimeZone, Logger: a.cfg.Logger}
-	if a.cfg.AutoCertificate() {
-		if err := a.startAutoCertificate(cfg); err != nil {
-			return err
-		}
-	} else if a.cfg.TLSCert != "" {
-		if a.certificate, err = certificate.Load(cfg); err != nil {
-			return err
-		}
-		a.stack.Run("certificate", a.certificate.Run)
-	}
-	connections := listener.ForGateway()
-	connections.BBR = !a.cfg.DisableBBR
-	ln, err := listener.Open(a.cfg.Logger, "gateway-listen", a.cfg.GatewayListen, connections)
+// endpoint is the gateway's public port.
+type endpoint struct {
+	*networkStage
+	listener    net.Listener
+	certificate *certificate.File // nil for plain HTTP
+	autocert    *autocert.Manager // nil without automatic certificates
+}
+
+// openEndpoint listens where browsers come in: over TLS if there is a certificate.
+func (a *clusterStage) openEndpoint() error {
+	cert, manager, err := a.startCertificate()
 	if err != nil {
 		return err
 	}
-	a.door = ln
-	a.stack.Push("gateway listener", func(context.Context) error { return closed(a.door.Close()) })
-	if m := a.autocert.Load(); m != nil {
-		a.door = m.Listen(a.door)
-		return a.openRedirect()
+	connections := listener.ForGateway()
+	connections.BBR = !a.cfg.DisableBBR
+	var ln net.Listener
+	if ln, err = listener.Open(a.cfg.Logger, "gateway-listen", a.cfg.GatewayListen, connections); err != nil {
+		return err
 	}
-	if a.certificate != nil {
-		a.door = a.certificate.Listen(a.door)
-		return a.openRedirect()
+	if manager != nil {
+		ln = manager.Listen(ln)
+	} else if cert != nil {
+		ln = cert.Listen(ln)
 	}
-	if ap, err := netip.ParseAddrPort(a.door.Addr().String()); err == nil && !ap.Addr().IsLoopback() {
+	a.stack.Push("gateway listener", func(context.Context) error { return closed(ln.Close()) })
+	e := &endpoint{networkStage: a.networkStage, listener: ln, certificate: cert, autocert: manager}
+	a.roles.endpoint.Store(e)
+	if cert != nil {
+		return e.openRedirect()
+	}
+	if ap, err := netip.ParseAddrPort(ln.Addr().String()); err == nil && !ap.Addr().IsLoopback() {
 		a.log.Warn("the gateway is reachable from other machines over plain HTTP, so passwords can be intercepted; set --tls-cert and --tls-key, or put a TLS proxy in front of it", "door", ap)
 	}
 	return nil
 }
 
-// named is how the gateway refuses names that are not its own.
-func (a *Agent) named() func(hosts ...string) error {
-	names := a.names
+// startCertificate keeps the gateway's certificate up to date, if it has one.
+func (a *clusterStage) startCertificate() (cert *certificate.File, _ *autocert.Manager, err error) {
+	cfg := certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, DisableHTTP2: a.cfg.DisableHTTP2, Host: a.options.Domain, TimeZone: a.options.TimeZone, Logger: a.cfg.Logger}
+	if a.cfg.AutoCertificate() {
+		return a.startAutoCertificate(cfg)
+	}
+	if a.cfg.TLSCert != "" {
+		if cert, err = certificate.Load(cfg); err == nil {
+			a.stack.Run("certificate", cert.Run)
+		}
+	}
+	return cert, nil, err
+}
+
+// checkHosts refuses names that are not the gateway's own.
+func (a *endpoint) checkHosts(hosts ...string) error {
+	names, home := a.names, ""
 	if a.certificate != nil {
 		names.Covers = a.certificate.Covers
 	}
-	return func(hosts ...string) error {
-		home := ""
-		if a.options.Domain() != "" || a.certificate != nil && a.certificate.Host() != "" {
-			home = a.webAddress() + "/"
-		}
-		return names.Check(home, hosts...)
+	if a.options.Domain() != "" || a.certificate != nil && a.certificate.Host() != "" {
+		home = a.webAddress() + "/"
 	}
+	return names.Check(home, hosts...)
 }
 
 // openRedirect sends those who come over plain HTTP to the gateway.
-func (a *Agent) openRedirect() error {
+func (a *endpoint) openRedirect() error {
 	addr := a.cfg.RedirectListen
 	if addr == config.RedirectOff || addr == "" && a.gatewayPort() != "443" {
 		return nil
@@ -88,9 +102,7 @@ func (a *Agent) openRedirect() error {
 	}
 	ln, err := r.listen()
 	switch {
-	case err == nil:
-		a.plain = ln
-	case r.renewing():
+	case err == nil, r.renewing():
 	case given:
 		return err
 	default:
@@ -103,7 +115,7 @@ func (a *Agent) openRedirect() error {
 
 // sendOn names the same place at the gateway. The host is one that the certificate
 // is for, whatever the request says.
-func (a *Agent) sendOn(w http.ResponseWriter, r *http.Request) {
+func (a *endpoint) sendOn(w http.ResponseWriter, r *http.Request) {
 	host := r.Host
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -123,8 +135,8 @@ func (a *Agent) sendOn(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusPermanentRedirect)
 }
 
-func (a *Agent) gatewayPort() string {
-	_, port, err := net.SplitHostPort(a.door.Addr().String())
+func (a *endpoint) gatewayPort() string {
+	_, port, err := net.SplitHostPort(a.listener.Addr().String())
 	if err != nil {
 		return ""
 	}
@@ -141,23 +153,23 @@ func withPort(host, port string) string {
 // webAddress is how this node's door is reached, without a slash at the end; ""
 // without one. A gateway without a certificate that has a name stands behind a
 // proxy that has one.
-func (a *Agent) webAddress() string {
+func (a *endpoint) webAddress() string {
 	switch {
-	case a.door == nil:
+	case a == nil:
 		return ""
 	case a.certificate != nil:
 		if host := a.certificate.Host(); host != "" {
 			return "https://" + withPort(host, a.gatewayPort())
 		}
-		return "https://" + reachable(a.door.Addr())
+		return "https://" + reachable(a.listener.Addr())
 	case a.options.Domain() != "" && !a.cfg.Dev:
 		return "https://" + a.options.Domain()
 	}
-	return "http://" + reachable(a.door.Addr())
+	return "http://" + reachable(a.listener.Addr())
 }
 
-// webUntil is when browsers stop to trust this node's door, 0 without a certificate.
-func (a *Agent) webUntil() int64 {
+// validUntil is when browsers stop to trust this node's door, 0 without a certificate.
+func (a *endpoint) validUntil() int64 {
 	if a.certificate == nil {
 		return 0
 	}
@@ -165,10 +177,10 @@ func (a *Agent) webUntil() int64 {
 }
 
 // publicAddress is where participants reach this node's gateway now, or "".
-func (a *Agent) publicAddress() string {
+func (a *clusterStage) publicAddress() string {
 	switch {
 	case !a.cfg.Standby():
-		return a.webAddress()
+		return a.roles.endpoint.Load().webAddress()
 	case a.node.StandingBy(a.self.ID):
 		return ""
 	}
@@ -176,7 +188,7 @@ func (a *Agent) publicAddress() string {
 }
 
 // anyWebAddress is the address for new links and setup scripts.
-func (a *Agent) anyWebAddress() (string, error) {
+func (a *clusterStage) anyWebAddress() (string, error) {
 	if a.node.TakenOver() {
 		if spare := a.node.SpareAddress(); spare != "" {
 			return spare, nil
@@ -222,27 +234,25 @@ func checkRenewal(f *certificate.File) life.Check {
 }
 
 // gatewayMetrics registers what is counted at the gateway.
-func (a *Agent) gatewayMetrics(reg prometheus.Registerer) error {
+func gatewayMetrics(reg prometheus.Registerer, cert *certificate.File, sign *signin.SignIn) error {
 	var all []prometheus.Collector
-	if a.certificate != nil {
+	if cert != nil {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "comfyume_gateway_tls_not_after_seconds", Help: "Expiry time of the gateway's TLS certificate, as a Unix timestamp."},
-			func() float64 { return float64(a.certificate.Leaf().NotAfter.Unix()) }))
+			func() float64 { return float64(cert.Leaf().NotAfter.Unix()) }))
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "comfyume_gateway_tls_valid", Help: "1 if the gateway's TLS certificate is within its validity period and matches the domain."},
-			func() float64 { return number(a.certificate.Valid() == nil) }))
+			func() float64 { return number(cert.Valid() == nil) }))
 	}
-	if a.door != nil {
-		for name, of := range map[string]struct {
-			help  string
-			count func(signin.Counts) uint64
-		}{
-			"hashed":  {"Password hashes computed at sign-in.", func(c signin.Counts) uint64 { return c.Hashed }},
-			"refused": {"Sign-in attempts with a wrong password.", func(c signin.Counts) uint64 { return c.Refused }},
-			"limited": {"Sign-in attempts rejected by the rate limit without a password check.", func(c signin.Counts) uint64 { return c.Limited }},
-			"late":    {"Sign-in attempts that timed out waiting for a password check.", func(c signin.Counts) uint64 { return c.Late }},
-		} {
-			all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "comfyume_signin_" + name + "_total", Help: of.help},
-				func() float64 { return float64(of.count(a.sign.Counts())) }))
-		}
+	for name, of := range map[string]struct {
+		help  string
+		count func(signin.Counts) uint64
+	}{
+		"hashed":  {"Password hashes computed at sign-in.", func(c signin.Counts) uint64 { return c.Hashed }},
+		"refused": {"Sign-in attempts with a wrong password.", func(c signin.Counts) uint64 { return c.Refused }},
+		"limited": {"Sign-in attempts rejected by the rate limit without a password check.", func(c signin.Counts) uint64 { return c.Limited }},
+		"late":    {"Sign-in attempts that timed out waiting for a password check.", func(c signin.Counts) uint64 { return c.Late }},
+	} {
+		all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "comfyume_signin_" + name + "_total", Help: of.help},
+			func() float64 { return float64(of.count(sign.Counts())) }))
 	}
 	for _, c := range all {
 		if err := reg.Register(c); err != nil {

@@ -39,4 +39,4 @@ func whileRenting(check life.Check, workers func() []status.Worker, renting func
 	return check
 }
 
-func (a *Agent) isRenting() bool { return a.node.Core.Machine.Operations().Renting.Settings.On }
+func (a *clusterStage) isRenting() bool { return a.node.Core.Machine.Operations().Renting.Settings.On }

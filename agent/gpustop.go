@@ -9,7 +9,7 @@ import (
 )
 
 // whyGPUsStopped tells participants why no GPU may start a job, or returns "".
-func (a *Agent) whyGPUsStopped() string {
+func (a *clusterStage) whyGPUsStopped() string {
 	if why := a.node.WhyQueueHeld(); why != "" {
 		return why
 	}

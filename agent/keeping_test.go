@@ -162,7 +162,7 @@ func TestRoomOfAUser(t *testing.T) {
 		if _, err := lead.Core.Propose.Propose(context.Background(), &files.PutInput{User: "ann", Place: files.Place{Area: files.Input, Name: "a"}, Ref: history, Size: 900}); err != nil {
 			t.Fatal(err)
 		}
-		may := room(lead.Core, lead.Blobs)
+		may := userLimits{core: lead.Core, store: lead.Blobs}.checkSpace
 		for _, c := range []struct {
 			user cluster.User
 			n    int64

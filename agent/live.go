@@ -5,7 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/dashboard"
+	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -13,30 +16,62 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-// open puts in place what the gateway shows of this node.
-func (r *roles) open(dashboard http.Handler, h *life.Health) {
-	r.dashboard.Store(&dashboard)
-	r.health.Store(h)
+// report is what this node says of itself to the others.
+func (a *serviceStage) report() reports.Report {
+	r := reports.Report{Member: a.self, Space: a.space(), Workers: a.roles.fleet.Load().Rows()}
+	r.Disk, r.Member.Level = r.Space.Used, trial.Limit(a.cfg.StateDir, r.Member.Level)
+	r.Standby = a.standby.Report()
+	r.NotifyFlag = len(a.cfg.NotifyTo) > 0
+	r.AutoCertificate = a.cfg.AutoCertificate()
+	if h := a.site.Health.Load(); h != nil {
+		r.Health, r.Problems = h.Report(), h.Problems()
+	}
+	if f := a.roles.fleet.Load(); f != nil {
+		r.Wrong, r.Bill, r.Replica = f.Wrong(), f.Bill(), a.cfg.ProbeListen != ""
+		r.BlobAck = a.cfg.BlobAck
+	}
+	if c := a.node.Core; c != nil {
+		r.Hears = a.node.Reports.Hears(time.Now())
+		status := c.Raft.Status()
+		r.Log, r.Waits, r.Concerns = &status, c.Waits(), a.operator.Concerns()
+		if c.Scheduler != nil {
+			r.Forecast = a.operator.Explain(c.Scheduler.Forecast())
+		}
+		r.Missing = r.Space.Missing
+		if c.Mirror != nil {
+			r.Lost = c.Mirror.MissingRefs(node.MaxLost)
+		}
+		if b := a.backupManager.Current(); b != nil && !b.Standby() {
+			r.Backups = b.States()
+		}
+	}
+	if g := a.roles.gateway.Load(); g != nil {
+		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.publicAddress(), a.roles.endpoint.Load().validUntil()
+		r.Templates, r.Lacks = a.roles.templates(a.node.Core.Machine.PaidOnly())
+		r.Frontend, r.Described = a.frontend.Files.Version(), dashboard.DescribedBy(g)
+		r.FrontendFixed, r.FrontendMissing = a.frontend.Fixed, a.frontend.Missing()
+		r.Loaded, r.LastActivity = g.LoadedDefinitions(), g.LastActivity()
+	}
+	return r
 }
 
-// admin is the dashboard for the instructor and assistants at the gateway.
-func (r *roles) admin(actor string) http.Handler {
+// dashboardFor is the dashboard for the instructor and assistants at the gateway.
+func (a *nodeStage) dashboardFor(actor string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		h := r.dashboard.Load()
-		if h == nil {
+		if a.site.Health.Load() == nil {
 			site.Refuse(w, life.ErrOpening)
 			return
 		}
-		(*h).ServeHTTP(w, req.WithContext(cluster.ActedBy(req.Context(), actor)))
+		a.dashboard.ServeHTTP(w, req.WithContext(cluster.ActedBy(req.Context(), actor)))
 	})
 }
 
 // healthz is /healthz at the gateway.
-func (r *roles) healthz(all bool) (status int, body []byte) {
-	if h := r.health.Load(); h != nil {
+func (a *clusterStage) healthz(all bool) (status int, body []byte) {
+	if h := a.site.Health.Load(); h != nil {
 		return h.Answer(all)
 	}
-	return life.Opening(r.began).Answer(all)
+	return life.Opening(a.opened).Answer(all)
 }
 
 // compareEvery is how often templates are compared with what the workers have.

@@ -16,7 +16,7 @@ import (
 )
 
 // declareOperations collects every feature's part of the admin API.
-func (a *Agent) declareOperations(source ui.Source) api.Table {
+func (a *serviceStage) declareOperations(source ui.Source) api.Table {
 	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
 	if core := a.node.Core; core != nil {
 		dialogs.Settings, dialogs.Planning = core.Machine.Settings, core.Machine.Operations

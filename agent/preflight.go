@@ -54,8 +54,8 @@ func inspectFolder(cfg *config.Config) (consensus.Formats, error) {
 
 // prepare runs before the log is opened, which converts it and lets the data format rise. A start
 // that is going to fail must fail here, while the previous version can still open the folder.
-func (a *Agent) prepare(ctx context.Context, stored consensus.Formats) (*frontends.Switcher, error) {
-	if stored.Legacy || stored.Level > 0 && stored.Level < state.Level {
+func (a *storageStage) prepare(ctx context.Context) (*frontends.Switcher, error) {
+	if stored := a.formats; stored.Legacy || stored.Level > 0 && stored.Level < state.Level {
 		if err := checkSettings(a.cfg); err != nil {
 			return nil, err
 		}
@@ -147,7 +147,7 @@ func loadFrontend(ctx context.Context, cfg *config.Config) (*frontends.Switcher,
 }
 
 // upgradeChecks are warnings that only exist if an upgrade left something to do at this start.
-func (a *Agent) upgradeChecks() (out []life.Check) {
+func (a *clusterStage) upgradeChecks() (out []life.Check) {
 	warnWhile := func(name, problem string, pending func() bool) {
 		if !pending() {
 			return

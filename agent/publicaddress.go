@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/publicaddress"
+	"github.com/ahelme/comfyume/agent/internal/standby"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
@@ -14,14 +15,17 @@ import (
 )
 
 // addressProber tests the address that a server puts in links and setup scripts.
-type addressProber struct{ agent *Agent }
+type addressProber struct {
+	agent   *clusterStage
+	standby *standby.Service
+}
 
 // Probe implements publicaddress.Prober.
 func (p addressProber) Probe(ctx context.Context) []publicaddress.Result {
 	a, address := p.agent, ""
 	switch {
 	case a.cfg.Standby(): // Its own checks send no large upload over the classroom's connection.
-		if problem := a.standby.Report().SpareProblem; problem != "" && a.node.TakenOver() {
+		if problem := p.standby.Report().SpareProblem; problem != "" && a.node.TakenOver() {
 			return []publicaddress.Result{{Kind: condition.AddressUnconfirmed, Detail: "the spare address failed its last check"}}
 		}
 		return nil
@@ -35,7 +39,7 @@ func (p addressProber) Probe(ctx context.Context) []publicaddress.Result {
 	case a.roles.gateway.Load() == nil:
 		return []publicaddress.Result{{Kind: condition.AddressUnconfirmed, Detail: "the gateway is still starting"}}
 	default:
-		address = a.webAddress()
+		address = a.roles.endpoint.Load().webAddress()
 	}
 	if !isPublicAddress(address) {
 		return nil

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/sitename"
 	"github.com/ahelme/comfyume/cluster"
@@ -44,13 +43,10 @@ func (s *steered) Pass(context.Context, string, cluster.User, status.PassKind) (
 // evil.example, whose name leads to the node's tailnet address by now. To the
 // browser the page and the dashboard are one site.
 func TestForeignNameOnTheTailnet(t *testing.T) {
-	a := &Agent{
-		cfg:   config.Config{AdminLogins: []string{"me@example.com"}},
-		node:  &node.Node{Reach: &node.Reach{Net: laptop{}, Log: slog.New(slog.DiscardHandler)}},
-		names: sitename.Names{Machine: "mello", Tailnet: "comfyume-mello.tail1234.ts.net"},
-	}
+	reach := &node.Reach{Net: laptop{}, Log: slog.New(slog.DiscardHandler)}
+	names := sitename.Names{Machine: "mello", Tailnet: "comfyume-mello.tail1234.ts.net"}
 	s := &steered{}
-	h := a.people(ui.Handler(s))
+	h := tailnetDashboard(ui.Handler(s), names, reach, []string{"me@example.com"})
 	ask := func(method, host, path string) int {
 		r := httptest.NewRequest(method, "http://"+host+path, strings.NewReader(`{"verb":"pause","user":"user001"}`))
 		r.Header.Set("Origin", "http://"+host)

@@ -47,7 +47,7 @@ func TestReferenceMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	gateway := prometheus.NewRegistry()
-	if err := gatewayWithTLS(t).gatewayMetrics(gateway); err != nil {
+	if err := gatewayMetrics(gateway, testCertificate(t), &signin.SignIn{}); err != nil {
 		t.Fatal(err)
 	}
 	page := metricsIntro +
@@ -58,8 +58,7 @@ func TestReferenceMetrics(t *testing.T) {
 	}
 }
 
-// gatewayWithTLS returns an Agent with just the parts that gatewayMetrics reads.
-func gatewayWithTLS(t *testing.T) *Agent {
+func testCertificate(t *testing.T) *certificate.File {
 	t.Helper()
 	server := httptest.NewTLSServer(nil)
 	t.Cleanup(server.Close)
@@ -78,7 +77,7 @@ func gatewayWithTLS(t *testing.T) *Agent {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Agent{certificate: loaded, door: server.Listener, sign: &signin.SignIn{}}
+	return loaded
 }
 
 // metricTable scrapes a registry. It fails if a registered metric of ours is missing from the scrape.

@@ -25,7 +25,7 @@ type replacement struct {
 }
 
 // loadReplacement gives a restored backup to a node that hasn't started yet. It returns nil if there is none.
-func loadReplacement(cfg *config.Config, n *node.Node) (*replacement, error) {
+func loadReplacement(cfg *config.Config, n *node.Node, manager *backups.Manager) (*replacement, error) {
 	if n.Core == nil || !backups.RestorePending(cfg.StateDir) {
 		return nil, nil
 	}
@@ -37,20 +37,23 @@ func loadReplacement(cfg *config.Config, n *node.Node) (*replacement, error) {
 	if err := tables.Restore(bytes.NewReader(body)); err != nil {
 		return nil, err
 	}
-	r := &replacement{cfg: cfg, node: n}
+	if !cfg.Keeps() {
+		manager = nil
+	}
 	restore := &membership.Restore{StateDir: cfg.StateDir, Image: im, Body: body, Zone: tables.TimeZone()}
 	var joined int64
+	var lost cluster.NodeID
 	for _, row := range tables.Nodes() {
 		predecessor := row.Name == name && row.ID != n.Self.ID && ed25519.PublicKey(row.Key).Equal(n.Key.Public())
 		if predecessor && row.Joined >= joined {
-			r.lost, joined = row.ID, row.Joined
+			lost, joined = row.ID, row.Joined
 		}
 		if predecessor || row.Left > 0 {
 			restore.Gone = append(restore.Gone, row.ID)
 		}
 	}
-	n.Core.Forming.Restore = restore
-	return r, nil
+	n.Core.Forming.Restore = restore // The released node.Start has no parameter for it.
+	return &replacement{cfg: cfg, node: n, backups: manager, lost: lost}, nil
 }
 
 // run completes the restore once the workshop has a leader. Commands work in the meantime.

@@ -8,14 +8,13 @@ import (
 
 // shelf is what is served of wheels that the page can do without.
 type shelf struct {
-	name, flag string
-	*wheels.Shelf
+	name, flag    string
+	*wheels.Shelf // nil if it is turned off
 }
 
 // shelve has a shelf filled in the background: the gateway does not wait for it.
-func (a *Agent) shelve(from wheels.Source, name, flag string, list []wheels.Wheel) *wheels.Shelf {
+func (a *process) shelve(from wheels.Source, name, flag string, list []wheels.Wheel) shelf {
 	s := &wheels.Shelf{}
-	a.roles.shelves = append(a.roles.shelves, shelf{name, flag, s})
 	a.stack.Run(name, func(ctx context.Context) error {
 		if err := s.Fill(ctx, from, list); err != nil && ctx.Err() == nil {
 			a.log.Warn(name+" are unavailable", "err", err)
@@ -23,5 +22,5 @@ func (a *Agent) shelve(from wheels.Source, name, flag string, list []wheels.Whee
 		<-ctx.Done()
 		return nil
 	})
-	return s
+	return shelf{name, flag, s}
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // storageOperations serves the Storage page, and lets other servers measure this one's disk.
-func (a *Agent) storageOperations() api.Table {
-	service, core := &storage.API{Instructor: cluster.User(a.cfg.AdminUsername)}, a.node.Core
+func (a *clusterStage) storageOperations() api.Table {
+	service, core := &storage.API{Instructor: a.instructor()}, a.node.Core
 	if core == nil {
 		return service.Operations()
 	}

@@ -514,7 +514,7 @@ func TestVerbsAreRefusedToStrangers(t *testing.T) {
 		storage.Meter{}.Serve(a.Server)
 		(&lostfiles.Tracker{Node: a.Node}).Serve()
 		renders.Serve(a.Server, func() *gateway.Gateway { return nil })
-		connections.New(a.cfg.StateDir, a.cfg.Logger).Join(a.Node)
+		connections.New(a.Node, a.cfg.StateDir, a.cfg.Logger)
 		modelfiles.New(&a.cfg, a.Node)
 		gpus.Serve(a.Server, func() *gpus.Fleet { return nil })
 		dashboard.ServeTroubles(a.Server, func() *gateway.Gateway { return nil })

@@ -129,7 +129,7 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 			return reports.Report{Member: n.Self, Door: address, Health: life.Report{Ready: true}}
 		}
 	}
-	replacing, err := loadReplacement(&n.cfg, n.Node)
+	replacing, err := loadReplacement(&n.cfg, n.Node, nil)
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 const verbInstalled peer.Verb = "preview/installed"
 
 // templatePreviews returns the service that describes a workflow before it is added as a template.
-func (a *Agent) templatePreviews() *preview.Service {
+func (a *serviceStage) templatePreviews() *preview.Service {
 	return &preview.Service{Inspect: a.models.Inspect, Workshop: func(ctx context.Context) (w preview.Workshop, err error) {
 		if err := a.node.AtGateway(ctx, verbInstalled, struct{}{}, &w.Installed); err != nil {
 			return w, err
@@ -29,7 +29,7 @@ func (a *Agent) templatePreviews() *preview.Service {
 }
 
 // catalogueOperations serves template previews, their speed and the official catalogue.
-func (a *Agent) catalogueOperations() api.Table {
+func (a *serviceStage) catalogueOperations() api.Table {
 	if a.cfg.Has(cluster.Gateway) {
 		peer.Handle(a.node.Server, verbInstalled, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (gateway.Installed, error) {
 			if gw := a.roles.gateway.Load(); gw != nil {
@@ -54,7 +54,7 @@ func (a *Agent) catalogueOperations() api.Table {
 }
 
 // templatesWithTimings returns nothing on a machine without the gateway role.
-func (a *Agent) templatesWithTimings() (all []templatespeed.Template, _ []operations.Timing) {
+func (a *serviceStage) templatesWithTimings() (all []templatespeed.Template, _ []operations.Timing) {
 	gw := a.roles.gateway.Load()
 	if gw == nil {
 		return nil, nil

@@ -3,13 +3,12 @@ package agent
 import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/templateadmin"
-	"github.com/ahelme/comfyume/cluster"
 )
 
 // newTemplateAdmin builds the service behind the Templates page. It keeps no state of its own.
-func (a *Agent) newTemplateAdmin() *templateadmin.Service {
+func (a *serviceStage) newTemplateAdmin() *templateadmin.Service {
 	s := &templateadmin.Service{
-		Gateway: a.roles.gateway.Load, Instructor: config.OwnName(cluster.User(a.cfg.AdminUsername)), Default: a.options.FirstTemplate,
+		Gateway: a.roles.gateway.Load, Instructor: config.OwnName(a.instructor()), Default: a.options.FirstTemplate,
 		Models: a.models.Do, Logger: a.cfg.Logger.With("component", "templates"),
 	}
 	if core := a.node.Core; core != nil {

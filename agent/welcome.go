@@ -45,12 +45,12 @@ func (a *Agent) Welcome(ctx context.Context, links bool) Welcome {
 	}
 	w := Welcome{
 		Node: a.self.Name, Roles: config.JoinRoles(a.cfg.Roles), Site: "http://" + reachable(a.site.Ln.Addr()) + "/",
-		TokenFile: filepath.Join(a.cfg.StateDir, site.TokenFile), ComfyUI: whichComfyUI(&a.cfg), Admin: cluster.User(a.cfg.AdminUsername),
+		TokenFile: filepath.Join(a.cfg.StateDir, site.TokenFile), ComfyUI: whichComfyUI(&a.cfg), Admin: a.instructor(),
 	}
 	if links {
 		w.SiteLink = w.Site + "#once=" + a.site.Tabs.Link()
 	}
-	if a.door != nil {
+	if a.Door() != nil {
 		a.welcomeAtGateway(ctx, &w, links)
 	}
 	return w
@@ -83,7 +83,7 @@ func whichComfyUI(c *config.Config) string {
 const welcomeWithin = 15 * time.Second
 
 func (a *Agent) welcomeAtGateway(ctx context.Context, w *Welcome, links bool) {
-	door := a.webAddress()
+	door := a.roles.endpoint.Load().webAddress()
 	w.Instructor = door + "/admin/"
 	if a.cfg.Dev {
 		await(ctx, welcomeWithin, a.startup.IsOpen)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/backups"
@@ -15,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -54,6 +56,25 @@ func New(cfg *config.Config, n *node.Node, source ui.Source) *API {
 		a.Address = publicaddress.Member{Key: n.Key}
 	}
 	return a
+}
+
+// Services are the parts of a running agent that the API uses.
+type Services struct {
+	Site     *site.Site
+	Options  *options.Options
+	Accounts *accounts.Accounts // nil without a gateway
+	Backups  *backups.Manager
+	Gateway  *atomic.Pointer[gateway.Gateway] // empty unless this node's gateway is running
+	Left     chan<- struct{}                  // the API closes it when the node has left the workshop
+}
+
+// NewWith returns a complete API. New leaves the exported fields to its caller.
+func NewWith(actions *Actions, source ui.Source, with Services) *API {
+	return &API{
+		cfg: actions.cfg, node: actions.node, Sign: actions.sign, Door: actions.address, source: source,
+		Site: with.Site, Address: publicaddress.Member{Key: actions.node.Key}, Accounts: with.Accounts, Shown: with.Options.Shown,
+		Gateway: with.Gateway.Load, Backups: with.Backups.Current, Left: sync.OnceFunc(func() { close(with.Left) }),
+	}
 }
 
 // core is the table of this node, or the refusal of one that has none.

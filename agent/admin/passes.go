@@ -1,20 +1,15 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"net/url"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
 // Pass is something that lets a participant in without a password. What it says
@@ -38,43 +33,11 @@ func UsualLife(kind status.PassKind) time.Duration {
 // Pass makes a pass for a participant, under the actor of ctx; for "" it is for the
 // instructor's own ComfyUI.
 func (a *API) Pass(ctx context.Context, u cluster.User, kind status.PassKind, life time.Duration) (Pass, error) {
-	if a.Sign == nil {
-		return Pass{}, cluster.Errorf(cluster.Forbidden, "cannot create a %s on a GPU-only machine; run this command on a server (%s)", kind, cure.SeeNodes.Say())
-	}
-	own := config.OwnName(cluster.User(a.cfg.AdminUsername))
-	if u = cmp.Or(u, own); u == own {
-		if _, err := a.Own(ctx); err != nil {
-			return Pass{}, err
-		}
-	}
-	p := Pass{Schema: status.SchemaVersion, Name: u}
-	var err error
-	if kind == status.PassToken {
-		p.Token, p.Until, err = a.Sign.NewToken(ctx, u, life)
-		return p, err
-	}
-	door, err := a.Door()
-	if err != nil {
-		return Pass{}, err
-	}
-	text, until, err := a.Sign.NewLink(ctx, u, life)
-	p.URL, p.Until = door+"/login?link="+url.QueryEscape(text), until
-	return p, err
+	return a.actions().pass(ctx, u, kind, life)
 }
 
 // Own gives the instructor a ComfyUI, unless they have one. Nobody knows its password: links open it.
-func (a *API) Own(ctx context.Context) (cluster.User, error) {
-	own := config.OwnName(cluster.User(a.cfg.AdminUsername))
-	if _, known := a.Person(own); known {
-		return own, nil
-	}
-	hash, err := signin.HashPassword(signin.GeneratePassword())
-	if err != nil {
-		return own, fmt.Errorf("could not create the instructor's workspace: %w", err)
-	}
-	_, err = a.node.Core.Propose.Propose(ctx, &people.Put{Name: own, Hash: hash, IfAbsent: true})
-	return own, err
-}
+func (a *API) Own(ctx context.Context) (cluster.User, error) { return a.actions().own(ctx) }
 
 type passRequest struct {
 	userPath

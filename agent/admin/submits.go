@@ -60,7 +60,7 @@ func (a *API) queueFor(ctx context.Context, user cluster.User, body []byte) (sta
 }
 
 // QueueAgain queues a job again.
-func (a *API) QueueAgain(ctx context.Context, id jobs.ID) (again jobs.ID, err error) {
+func (a *Actions) QueueAgain(ctx context.Context, id jobs.ID) (again jobs.ID, err error) {
 	err = a.node.AtGateway(ctx, verbRetry, retrial{id, cluster.Actor(ctx)}, &again)
 	return again, err
 }

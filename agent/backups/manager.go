@@ -96,12 +96,17 @@ func (m *Manager) Start(h Host) error {
 	return err
 }
 
+// Current returns this server's backups, or nil if it has no target.
+func (m *Manager) Current() *Backups {
+	if s := m.current.Load(); s != nil && len(s.places) > 0 {
+		return s.Backups
+	}
+	return nil
+}
+
 func (m *Manager) use(s setup, b *Backups) {
 	m.current.Store(&session{setup: s, Backups: b, tasks: make(chan func(context.Context)), stopping: make(chan struct{})})
-	if len(b.places) == 0 {
-		b = nil
-	}
-	m.host.Use(b)
+	m.host.Use(m.Current())
 }
 
 // Run follows the connection until ctx ends.

@@ -204,6 +204,6 @@ func dispatch(t *terminal) (err error) {
 		return usageError(parser, t.args, err)
 	}
 	t.json = g.JSON
-	err = k.Run()
+	err = k.Run() // Kong calls the command's Run method. The default, [runCommand.Run], starts the agent.
 	return cmp.Or(unreached, err)
 }

@@ -3,8 +3,6 @@ package models
 import (
 	"context"
 
-	"github.com/ahelme/comfyume/agent/internal/connections"
-	"github.com/ahelme/comfyume/agent/internal/modelbucket"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -14,23 +12,16 @@ import (
 
 const verbSignBucket peer.Verb = "models/sign-bucket"
 
-// ConnectBucket offers the model bucket on the Connections page, and makes downloads use it.
-func (m *Models) ConnectBucket(service *connections.Service) {
-	source := modelbucket.New(service)
-	service.Register(source.Kind())
-	m.bucket.Store(source)
-}
-
 // world adds the bucket's listing, which only the leader has, to World.
 func (m *Models) world() dispatch.World {
 	w := World(m.node)
-	w.Bucket = m.bucket.Load().Listing()
+	w.Bucket = m.bucket.Listing()
 	return w
 }
 
 func (m *Models) listBucket(ctx context.Context) {
 	if m.leads() == nil {
-		m.bucket.Load().Refresh(ctx)
+		m.bucket.Refresh(ctx)
 	}
 }
 
@@ -42,7 +33,7 @@ func (m *Models) serveBucketAddress(ctx context.Context, who peer.Who, id catalo
 	if m.dispatcher.OrderedFrom(who.Node, id) != library.Bucket {
 		return "", cluster.Errorf(cluster.Forbidden, "this machine has not been told to download that model")
 	}
-	return m.bucket.Load().Sign(ctx, id)
+	return m.bucket.Sign(ctx, id)
 }
 
 func (m *Models) requestBucketAddress(ctx context.Context, id catalogue.ID) (address string, err error) {

@@ -52,8 +52,8 @@ type Models struct {
 	hub        *hub.Client
 	settings   hub.Accounts // its tokens take precedence over saved ones
 	saved      atomic.Pointer[func(hub.Service) string]
-	bucket     atomic.Pointer[modelbucket.Source]
-	rejected   sync.Map // by hub.Service, the token that it last refused
+	bucket     *modelbucket.Source // may be nil
+	rejected   sync.Map            // by hub.Service, the token that it last refused
 	log        *slog.Logger
 	dispatcher dispatch.Dispatcher
 	called     atomic.Bool   // a machine has tried to report
@@ -65,8 +65,10 @@ type Models struct {
 }
 
 // New adds the verbs to a node. On a core node Run must run too.
-func New(cfg *config.Config, n *node.Node) *Models {
-	m := &Models{node: n, log: cfg.Logger.With("component", "models"), signed: map[hub.Link]*signedLink{}}
+func New(cfg *config.Config, n *node.Node) *Models { return newModels(cfg, n, nil) }
+
+func newModels(cfg *config.Config, n *node.Node, bucket *modelbucket.Source) *Models {
+	m := &Models{node: n, bucket: bucket, log: cfg.Logger.With("component", "models"), signed: map[hub.Link]*signedLink{}}
 	m.settings = hub.Accounts{
 		HuggingFace: hub.Account{Token: string(cfg.HFToken), Mirror: cfg.HuggingFaceURL},
 		Civitai:     hub.Account{Token: string(cfg.CivitaiToken), Mirror: cfg.CivitaiURL},

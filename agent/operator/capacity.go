@@ -8,7 +8,6 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
-	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
@@ -27,19 +26,8 @@ import (
 // creates no auth key.
 type Inviter func(ctx context.Context, hostname, nfs string, flags map[string]string, checkOnly bool) (string, error)
 
-// SetInviter must be called before machines can be rented.
+// SetInviter replaces Services.Invite.
 func (o *Operator) SetInviter(invite Inviter) { o.inviter.Store(&invite) }
-
-// SetViewer names the source of the templates and participants that GPU types are chosen for. It must
-// be called before the node starts.
-func (o *Operator) SetViewer(v Viewer) { o.workloads.viewer = v }
-
-// SetAddressProber has rental checks test the public address first. It must be called before the node starts.
-func (o *Operator) SetAddressProber(p publicaddress.Prober) {
-	if o.rentCheck != nil {
-		o.rentCheck.Address = p
-	}
-}
 
 // Viewer returns the workshop's status.
 type Viewer interface{ View() status.View }
@@ -63,7 +51,7 @@ func (w *workloads) Workload(ctx context.Context) (recommend.Workload, error) {
 	return recommend.NewWorkload(w.viewer.View(), all.Models, w.world.Operations()), nil
 }
 
-func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Controller {
+func (o *Operator) newCapacity(cfg *config.Config, w *world.World, class *workloads) *capacity.Controller {
 	n, wakeLimit := o.node, 0
 	if cfg.Wake != "" {
 		wakeLimit = cfg.WakeReplicas
@@ -72,7 +60,7 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Con
 		World:     w,
 		WakeLimit: wakeLimit,
 		Workshop:  n,
-		Workloads: &o.workloads,
+		Workloads: class,
 		Verda:     &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)},
 		Release:   func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
 		SettingUp: func(name string) bool { return o.setup.GetsOn(name) },
@@ -96,11 +84,11 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Con
 			return n.Core.Scheduler.Forecast()
 		},
 		Invite: func(ctx context.Context, in capacity.Invitation) (string, error) {
-			invite := o.inviter.Load()
+			invite := *o.inviter.Load()
 			if invite == nil {
 				return "", cluster.Errorf(cluster.Unavailable, "The server is still starting. Try again in a moment.")
 			}
-			return (*invite)(ctx, in.Hostname, in.NFS, in.Flags, in.CheckOnly)
+			return invite(ctx, in.Hostname, in.NFS, in.Flags, in.CheckOnly)
 		},
 	}
 }

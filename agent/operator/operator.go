@@ -15,6 +15,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,8 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/internal/api"
+	"github.com/ahelme/comfyume/agent/internal/connections"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
@@ -58,7 +61,6 @@ type Operator struct {
 	packs     *packs.Desk
 	setup     *setup.Desk
 	capacity  *capacity.Controller
-	workloads workloads
 	rentCheck *rentcheck.Checker
 	preload   *preload.Planner
 	inviter   atomic.Pointer[Inviter]
@@ -84,16 +86,36 @@ type order struct {
 	ID, Actor, Words string
 }
 
-// New adds the verbs to a node. On a core node Run must run too.
+// Services are what renting needs from the rest of a server. Each may be nil.
+type Services struct {
+	Viewer         Viewer               // the templates and participants that GPU types are chosen for
+	Address        publicaddress.Prober // tested before a rental check
+	Invite         Inviter
+	Connections    *connections.Service // holds Verda's credentials
+	VerdaTransport http.RoundTripper
+}
+
+// New is NewWith without any Services.
 func New(cfg *config.Config, n *node.Node, models func(context.Context, status.ModelAction) (status.Models, error)) *Operator {
+	return NewWith(cfg, n, models, Services{})
+}
+
+// NewWith adds the verbs to a node. On a core node Run must run too.
+func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, status.ModelAction) (status.Models, error), with Services) *Operator {
 	o := &Operator{node: n, log: cfg.Logger.With("component", "operator"), heard: map[cluster.NodeID]heard{}, patience: cfg.DeadManAfter}
 	if n.Core == nil {
 		return o
 	}
 	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines, FullDisks: n.FullDisks, WakeDeployment: verda.DeploymentAt(cfg.Wake)}
 	stage := rehearsal.Remote(n.AtGateway)
-	o.workloads = workloads{world: w, models: models}
-	o.capacity = o.newCapacity(cfg, w)
+	o.capacity = o.newCapacity(cfg, w, &workloads{viewer: with.Viewer, world: w, models: models})
+	o.SetInviter(with.Invite)
+	if with.VerdaTransport != nil {
+		o.SetVerdaTransport(with.VerdaTransport)
+	}
+	if with.Connections != nil {
+		o.ConnectVerda(cfg, with.Connections)
+	}
 	o.preload = &preload.Planner{World: w, Forecast: o.capacity.Forecast, DefaultModels: stage.DefaultModels}
 	money := &day.Money{World: w, Capacity: o.capacity, Reports: n.Reports}
 	o.capacity.SetBudget, o.capacity.SpareBudget, o.capacity.ShortfallWith = money.Do, money.SpareBudget, money.ShortfallWith
@@ -111,7 +133,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	testJobs := setup.TestJobs{Desk: o.setup}
 	o.rentCheck = &rentcheck.Checker{
 		World: w, Renting: o.capacity, Rehearsals: rehearsals, TestJob: testJobs.Do, Setup: o.setup.Show,
-		Render: rehearsals.Single().Advance, CancelJobs: rehearsals.CancelJobs,
+		Render: rehearsals.Single().Advance, CancelJobs: rehearsals.CancelJobs, Address: with.Address,
 	}
 	o.desks = map[string]desk{
 		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": clock, "cost": money, "renting": o.capacity,

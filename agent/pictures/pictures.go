@@ -30,7 +30,7 @@ import (
 
 // Pictures answers for one node.
 type Pictures struct {
-	Shared *review.Service // serves shared takes; set it before Room is used
+	Shared *review.Service // serves shared takes
 
 	node  *node.Node
 	shelf picture.Shelf
@@ -47,8 +47,11 @@ type Pictures struct {
 const verb peer.Verb = "pictures"
 
 // New returns what a node shows, and answers other nodes.
-func New(n *node.Node) *Pictures {
-	p := &Pictures{node: n, said: map[cluster.User]preview{}}
+func New(n *node.Node) *Pictures { return NewWith(n, nil) }
+
+// NewWith is New with shared takes.
+func NewWith(n *node.Node, shared *review.Service) *Pictures {
+	p := &Pictures{Shared: shared, node: n, said: map[cluster.User]preview{}}
 	if n.Core != nil {
 		peer.HandleStream(n.Server, verb, peer.CoreOnly, func(w http.ResponseWriter, r *http.Request, _ peer.Who) error { return p.answer(w, r) })
 	}

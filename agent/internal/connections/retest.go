@@ -79,15 +79,15 @@ func (s *Service) Retest(ctx context.Context, name string) {
 		if test == nil {
 			test = k.Test
 		}
-		if _, err := s.testSaved(ctx, s.node.Load(), k, test); err != nil && c.Failure == "" && ctx.Err() == nil {
+		if _, err := s.testSaved(ctx, s.node, k, test); err != nil && c.Failure == "" && ctx.Err() == nil {
 			s.log.Warn("a connection failed its test", "connection", name) // The error may quote a secret.
 		}
 	}
 }
 
-// lastTest must only be called on a server, after Join.
+// lastTest must only be called on a server.
 func (s *Service) lastTest(name string) state.ConnectionTest {
-	row, _ := s.node.Load().Core.Machine.Connection(name)
+	row, _ := s.node.Core.Machine.Connection(name)
 	return row.Test
 }
 

@@ -74,7 +74,7 @@ func (s *Service) Operations() api.Table {
 
 func (s *Service) list(context.Context, struct{}) (listing, error) {
 	out := listing{Connections: []form{}}
-	if s.node.Load() == nil {
+	if s.node == nil {
 		return out, errGPUOnly
 	}
 	for _, k := range s.registered() {
@@ -117,7 +117,7 @@ func (s *Service) handle(action func(context.Context, *change) (Result, error)) 
 }
 
 func (s *Service) decode(w http.ResponseWriter, r *http.Request) (*change, error) {
-	n := s.node.Load()
+	n := s.node
 	if n == nil {
 		return nil, errGPUOnly
 	}

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -21,16 +20,25 @@ import (
 type Service struct {
 	log  *slog.Logger
 	keys keyring
-	node atomic.Pointer[node.Node] // nil before Join, and on a GPU-only machine
+	node *node.Node // nil on a GPU-only machine
 
 	mu      sync.Mutex
 	kinds   []*Kind
 	changed chan struct{} // closed and replaced by notify
 }
 
-// New returns a service that has no values until Join is called.
-func New(stateDir string, log *slog.Logger) *Service {
-	return &Service{log: log.With("component", "connections"), keys: keyring{path: filepath.Join(stateDir, KeyFile)}, changed: make(chan struct{})}
+// New loads this server's keys and answers other servers. On a GPU-only machine, the service has no values.
+func New(n *node.Node, stateDir string, log *slog.Logger) *Service {
+	s := &Service{log: log.With("component", "connections"), keys: keyring{path: filepath.Join(stateDir, KeyFile)}, changed: make(chan struct{})}
+	if n.Core == nil {
+		return s
+	}
+	s.node = n
+	if _, err := s.keys.merge(nil); err != nil {
+		s.log.Error("could not load the encryption keys; saved connections are unavailable", "err", err)
+	}
+	peer.Handle(n.Server, VerbKeys, peer.CoreOnly, s.serveKeys)
+	return s
 }
 
 // Register adds a kind. The page shows kinds in the order in which they were registered.
@@ -46,22 +54,9 @@ func (s *Service) registered() []*Kind {
 	return slices.Clone(s.kinds)
 }
 
-// Join loads this server's keys and starts answering other servers. It does nothing on a GPU-only machine.
-func (s *Service) Join(n *node.Node) {
-	if n.Core == nil {
-		return
-	}
-	if _, err := s.keys.merge(nil); err != nil {
-		s.log.Error("could not load the encryption keys; saved connections are unavailable", "err", err)
-	}
-	peer.Handle(n.Server, VerbKeys, peer.CoreOnly, s.serveKeys)
-	s.node.Store(n)
-	s.notify()
-}
-
-// Run signals changes, fetches missing keys and retests connections until ctx ends. It must be called after Join.
+// Run signals changes, fetches missing keys and retests connections until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	n := s.node.Load()
+	n := s.node
 	if n == nil {
 		<-ctx.Done()
 		return nil
@@ -72,7 +67,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer wg.Wait()
 	wg.Go(func() { s.fetchMissingKeys(ctx, n) })
 	wg.Go(func() { s.retestWhenDue(ctx, n) })
-	s.notify() // The log may have been applied since Join.
+	s.notify() // The log may have been applied since New.
 	for ctx.Err() == nil {
 		if change, err := watch.Next(ctx); err == nil && (change.Tables[state.TableConnections] > 0 || change.Tables["all"] > 0) {
 			s.notify()
@@ -96,7 +91,7 @@ func (s *Service) Values(name string) (Values, bool) {
 
 // stored returns nil if the connection is unset, and only its public values if it is unreadable.
 func (s *Service) stored(name string) (v Values, readable bool) {
-	n := s.node.Load()
+	n := s.node
 	if n == nil {
 		return nil, false
 	}

@@ -45,11 +45,10 @@ func tryStorage(ctx context.Context, v Values) (Result, error) {
 }
 
 func attach(t *testing.T, n *node.Node) *server {
-	s := &server{New(t.TempDir(), slog.New(slog.DiscardHandler)), t, n}
+	s := &server{New(n, t.TempDir(), slog.New(slog.DiscardHandler)), t, n}
 	k := storageKind()
 	k.Test = tryStorage
 	s.Register(k)
-	s.Join(n)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = s.Run(t.Context()) })
 	t.Cleanup(wg.Wait)
@@ -268,8 +267,8 @@ func TestSaveNamesTheServerToUpgrade(t *testing.T) {
 	})
 }
 
-func TestValuesAreAbsentBeforeJoining(t *testing.T) {
-	for _, s := range []*Service{nil, New(t.TempDir(), slog.New(slog.DiscardHandler))} {
+func TestValuesAreAbsentOnAGPUOnlyMachine(t *testing.T) {
+	for _, s := range []*Service{nil, New(&node.Node{}, t.TempDir(), slog.New(slog.DiscardHandler))} {
 		if v, ok := s.Values("storage"); ok {
 			t.Errorf("got %v", v)
 		}

@@ -10,7 +10,7 @@ import (
 // Store saves values without testing them, unless they are stored already. A name that has no
 // registered kind never appears on the page, and all its values are encrypted.
 func (s *Service) Store(ctx context.Context, name string, v Values) error {
-	n := s.node.Load()
+	n := s.node
 	if n == nil {
 		return errGPUOnly
 	}

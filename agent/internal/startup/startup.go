@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ahelme/comfyume/cluster"
 )
 
 const (
@@ -22,17 +24,20 @@ const (
 	pollInterval = 100 * time.Millisecond
 )
 
+// Log is the replicated log. Start-up only makes progress while it knows a leader.
+type Log interface{ Leader() cluster.NodeID }
+
 // Gate is closed while a node starts. Once open, it stays open.
 type Gate struct {
-	created   time.Time
-	hasLeader func() bool
-	opened    chan struct{}
-	once      sync.Once
+	created time.Time
+	log     Log
+	opened  chan struct{}
+	once    sync.Once
 }
 
-// NewGate returns a closed gate. hasLeader reports whether start-up can make progress.
-func NewGate(hasLeader func() bool) *Gate {
-	return &Gate{created: time.Now(), hasLeader: hasLeader, opened: make(chan struct{})}
+// NewGate returns a closed gate. log is nil on a GPU-only machine.
+func NewGate(log Log) *Gate {
+	return &Gate{created: time.Now(), log: log, opened: make(chan struct{})}
 }
 
 // Open releases all current and future waiters.
@@ -52,7 +57,7 @@ func (g *Gate) IsOpen() bool {
 // every case, and answer with what the node knows by then.
 func (g *Gate) Wait(ctx context.Context) {
 	began := time.Now()
-	for !g.IsOpen() && time.Since(began) < maxWait && (time.Since(g.created) < electionTimeout || g.hasLeader()) {
+	for !g.IsOpen() && time.Since(began) < maxWait && (time.Since(g.created) < electionTimeout || g.log != nil && g.log.Leader() != "") {
 		select {
 		case <-g.opened:
 		case <-time.After(pollInterval):

@@ -5,7 +5,18 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ahelme/comfyume/cluster"
 )
+
+type hasLeader bool
+
+func (h hasLeader) Leader() cluster.NodeID {
+	if h {
+		return "a"
+	}
+	return ""
+}
 
 func TestHowLongARequestWaits(t *testing.T) {
 	const never = time.Hour
@@ -26,7 +37,7 @@ func TestHowLongARequestWaits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := NewGate(func() bool { return c.leader })
+				g := NewGate(hasLeader(c.leader))
 				defer time.AfterFunc(c.opens, g.Open).Stop()
 				time.Sleep(c.arrives)
 				began := time.Now()
@@ -43,7 +54,7 @@ func TestCancelledRequestStopsWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		g, began := NewGate(func() bool { return true }), time.Now()
+		g, began := NewGate(hasLeader(true)), time.Now()
 		g.Wait(ctx)
 		if got := time.Since(began); got != time.Second || g.IsOpen() {
 			t.Errorf("waited %s, want 1s; gate open: %v", got, g.IsOpen())

@@ -2,8 +2,12 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 )
@@ -18,14 +22,31 @@ const (
 
 var errLoadingDefinitions = cluster.Errorf(cluster.Unavailable, "the gateway is still loading ComfyUI's node definitions")
 
-// hasLeader reports whether this node's log has started and knows a leader.
-func (a *Agent) hasLeader() bool {
-	return a.logStarted.Load() && a.node.Core.Raft.Leader() != ""
+// startMonitoring starts health checks, notifications and metrics, then opens the dashboard.
+func startMonitoring(a *roleStage) (*Agent, error) {
+	health := life.NewHealth(a.cfg.Version, time.Now, a.checks()...)
+	a.stack.Run("health", health.Run)
+	a.stack.Run("diagnostics", a.diagnostics.Run)
+	if len(a.cfg.NotifyTo) > 0 || a.node.Core != nil {
+		a.stack.Run("notifications", a.notifier.Run)
+	}
+	registry := prometheus.NewRegistry()
+	if err := newMetrics(registry, a.source, health, a.space); err != nil {
+		return nil, fmt.Errorf("could not register the metrics: %w", err)
+	}
+	if e := a.roles.endpoint.Load(); e != nil {
+		if err := gatewayMetrics(registry, e.certificate, a.sign); err != nil {
+			return nil, fmt.Errorf("could not register the gateway metrics: %w", err)
+		}
+	}
+	a.site.Open(admin.Routes(a.admin, a.dashboard, registry), health)
+	a.stack.Run("start-up", a.finishStartup)
+	return &Agent{roleStage: a, health: health}, nil
 }
 
 // finishStartup opens the start-up gate once the node can answer ordinary requests. Like every
 // part of the stack, it returns only when ctx ends.
-func (a *Agent) finishStartup(ctx context.Context) error {
+func (a *serviceStage) finishStartup(ctx context.Context) error {
 	for !a.tablesLoaded(ctx) {
 		select {
 		case <-time.After(startupPoll):
@@ -44,19 +65,19 @@ func (a *Agent) finishStartup(ctx context.Context) error {
 }
 
 // tablesLoaded reports whether the log has been replayed and the configured accounts exist.
-func (a *Agent) tablesLoaded(ctx context.Context) bool {
+func (a *serviceStage) tablesLoaded(ctx context.Context) bool {
 	switch core := a.node.Core; {
 	case core == nil:
 		return true
 	case a.accounts != nil: // entering the accounts waits for the log
 		return a.accounts.Prepared() == nil && core.Machine.Beginning() == ""
 	default:
-		return a.hasLeader() && core.Machine.Beginning() == "" && core.CaughtUp(ctx) == nil
+		return core.Raft.Leader() != "" && core.Machine.Beginning() == "" && core.CaughtUp(ctx) == nil
 	}
 }
 
 // gatewayStarted is nil once participants can sign in and open their workflows.
-func (a *Agent) gatewayStarted() error {
+func (a *serviceStage) gatewayStarted() error {
 	if err := a.accounts.Prepared(); err != nil || a.startup.IsOpen() {
 		return err
 	}

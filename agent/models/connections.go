@@ -1,17 +1,19 @@
-package agent
+package models
 
 import (
 	"context"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/connections"
-	"github.com/ahelme/comfyume/agent/models"
+	"github.com/ahelme/comfyume/agent/internal/modelbucket"
+	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/hub"
 )
 
-// connectHubs registers the Hugging Face, Civitai and model bucket connections, and makes downloads use them.
-func connectHubs(cfg *config.Config, service *connections.Service, m *models.Models) {
+// NewConnected is New with the Hugging Face, Civitai and model bucket connections, which downloads then use.
+func NewConnected(cfg *config.Config, n *node.Node, service *connections.Service) *Models {
+	m := newModels(cfg, n, modelbucket.New(service))
 	names := map[hub.Service]string{hub.HuggingFace: "huggingface", hub.Civitai: "civitai"}
 	register := func(s hub.Service, key string, override config.Secret, help string, field connections.Field) {
 		field.Name, field.Secret = "token", true
@@ -34,9 +36,10 @@ func connectHubs(cfg *config.Config, service *connections.Service, m *models.Mod
 		connections.Field{Label: "Access token", Placeholder: "hf_…", Hint: "Create a token of the type Read at huggingface.co/settings/tokens."})
 	register(hub.Civitai, "CIVITAI_TOKEN", cfg.CivitaiToken, "Add an API key to download models that require a Civitai account.",
 		connections.Field{Label: "API key", Hint: "Create one under API Keys at civitai.com/user/account."})
-	m.ConnectBucket(service)
+	service.Register(m.bucket.Kind())
 	m.UseTokens(func(s hub.Service) string {
 		saved, _ := service.Values(names[s]) // empty until it is connected
 		return saved["token"]
 	})
+	return m
 }
