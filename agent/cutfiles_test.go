@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/storage"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 )
 
 func TestFileListsSayWhichFilesAreInACut(t *testing.T) {
@@ -45,7 +46,7 @@ func TestFileListsSayWhichFilesAreInACut(t *testing.T) {
 	// Someone with many workflows has their cut stored as a blob.
 	n, _ := p.agent.Storage()
 	var doc files.Doc
-	n.Core.Machine.Files(func(table *files.Table) { doc, _ = table.Doc("user001", ".workshop/cut.json") })
+	n.Core.Machine.Files(func(table *files.Table) { doc, _ = table.Doc("user001", ".workshop/films.json") })
 	ref, size, err := n.Blobs.Put(t.Context(), bytes.NewReader(doc.Data), -1)
 	p.must(err)
 	p.must(cluster.Commit(t.Context(), n.Core.Propose, &files.PutDoc{User: "user001", Path: doc.Path, Ref: ref, Size: size}))

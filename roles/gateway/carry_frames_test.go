@@ -3,7 +3,6 @@
 package gateway_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"os"
@@ -133,15 +132,13 @@ func (w *world) numberedCut(shots []exportedShot) cut.Timeline {
 // dropCutFormat makes ann's cut one from an earlier release, which takes its rate and size from its videos.
 func (w *world) dropCutFormat() {
 	w.t.Helper()
-	const path = "/userdata/.workshop%2Fcut.json"
-	var document map[string]json.RawMessage
-	w.get(ann, path).want(w.t, 200).json(w.t, &document)
-	delete(document, "format")
-	released, err := json.Marshal(document)
-	if err != nil {
-		w.t.Fatal(err)
+	var saved struct {
+		Films []struct{ Cut map[string]any }
 	}
-	w.post(ann, path, string(released)).want(w.t, 200)
+	w.get(ann, filmsDocument).want(w.t, 200).json(w.t, &saved)
+	delete(saved.Films[0].Cut, "format")
+	w.forgetFilms()
+	w.putCutDocument(".workshop/cut.json", saved.Films[0].Cut)
 }
 
 func unpackFiles(t *testing.T, contents map[string]string) string {

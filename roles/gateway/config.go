@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
@@ -194,3 +195,11 @@ func (t systemTables) Course() course.Table { return t.cfg.Course() }
 
 // TimeZone returns the workshop's time zone.
 func (t systemTables) TimeZone() cluster.TimeZone { return t.cfg.TimeZone() }
+
+// Level returns the agreed data format. Tables that aren't replicated have this release's.
+func (t systemTables) Level() uint32 {
+	if replicated, ok := t.Tables.(interface{ Level() uint32 }); ok {
+		return replicated.Level()
+	}
+	return state.Level
+}

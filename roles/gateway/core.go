@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/minversion"
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/missingroutes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/catalog"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
@@ -57,6 +58,7 @@ type core struct {
 
 	reader  *jobview.Reader
 	shots   *shots.Index
+	film    *film.Service
 	prompts *prompts.Queue
 	takes   *takes.Desk
 	last    *lastwork.Finder
@@ -111,17 +113,14 @@ func (g *core) buildStorage(later *Gateway) {
 		documents.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(documents)
-	g.filmStore = film.Store{Documents: g.userdata, Files: cfg.Tables.Files, Propose: cfg.Propose}
+	g.filmStore = film.Store{System: g.sys, Documents: g.userdata}
 	g.converter = ffmpeg.New(cfg.Blobs)
 	g.media = media.New(media.Config{
 		UploadProxy: func(c *web.Call, f files.File) { later.films.render.ServeProxy(c, f) },
 
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Runner: g.converter, Logger: g.log, Now: cfg.Now,
-		Starred: func(u cluster.User, p files.Place) bool { return later.films.neverExpires(u, p) },
-		InCut: func(ctx context.Context, u cluster.User) func(*files.File) bool {
-			return later.films.cut.Contains(ctx, u)
-		},
+		Starred: retention{g.filmStore, cfg, g.life}.exempts, InCut: cut.Usage{Films: g.filmStore}.Contains,
 	})
 	g.models = &ownmodels.Desk{
 		Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil),
@@ -134,10 +133,8 @@ func (g *core) buildStorage(later *Gateway) {
 func (g *core) buildJobs(later *Gateway) {
 	cfg := &g.cfg
 	g.reader = jobview.NewReader(cfg.Blobs)
-	g.shots = shots.New(shots.Config{
-		Planned: g.filmStore.Planned, Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, Titles: g.catalog.Titles,
-		CourseBegan: func() int64 { return cfg.Course().Since },
-	})
+	g.shots = shots.New(shots.Config{Tables: g.sys.Tables, Workflows: g.userdata, Films: g.filmStore, Catalog: g.catalog})
+	g.film = &film.Service{Store: g.filmStore, Shots: g.shots, Media: g.media}
 	g.prompts = prompts.New(prompts.Config{
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
 		Waits:        func(client string, id jobs.ID, nodes []string) { later.comfy.hub.Waits(client, id, nodes) },

@@ -20,6 +20,11 @@ func (w *world) putCutDocument(path string, value any) {
 	w.do(&files.PutDoc{User: ann, Path: path, Data: raw, Size: int64(len(raw))})
 }
 
+const filmsDocument = "/userdata/.workshop%2Ffilms.json"
+
+// forgetFilms leaves ann with only the documents of earlier releases.
+func (w *world) forgetFilms() { w.do(&files.DeleteDoc{User: ann, Path: ".workshop/films.json"}) }
+
 func TestCutAndFilmShareOneTitle(t *testing.T) {
 	w, c := withCut(t, options{})
 	want := func(film, cut string) {

@@ -33,6 +33,7 @@ func TestNewCutFollowsTheFilmsFormat(t *testing.T) {
 
 func TestCutFromAnEarlierReleaseKeepsItsFormat(t *testing.T) {
 	w, c := withCut(t, options{})
+	w.forgetFilms()
 	store := func(num, den int) {
 		clip := map[string]any{"id": "deleted", "out": 48, "rate": map[string]int{"num": num, "den": den}, "width": 100, "height": 200}
 		w.putCutDocument(".workshop/cut.json", map[string]any{"title": "Old", "clips": []any{clip}})

@@ -224,7 +224,7 @@ func TestCutRefusesBadInput(t *testing.T) {
 
 	w.post(ann, "/workshop/cut", `{"revision":"`+c.Revision+`","clips":[`+clip(100, 500)+`]}`).want(t, 200)
 	w.wantCutTiming(ann, "100-121 at 0+21")
-	w.post(ann, "/userdata/.workshop%2Fcut.json", `{"clips":[{"rate":{}}]}`).want(t, 200)
+	w.post(ann, filmsDocument, `{"films":[{"id":"first","cut":{"clips":[{"rate":{}}]}}]}`).want(t, 200)
 	w.saveCut(ann, w.readCut(ann)).want(t, 200)
 }
 

@@ -79,9 +79,9 @@ func TestCutKeepsBoundedVersions(t *testing.T) {
 
 func TestCutFromABackupJoinsTheVersions(t *testing.T) {
 	w, c := withCut(t, options{})
-	backup := []byte(w.get(ann, "/userdata/.workshop%2Fcut.json").want(t, 200).body)
+	backup := []byte(w.get(ann, filmsDocument).want(t, 200).body)
 	w.editCut(func(body map[string]any, clips []map[string]any) { body["clips"] = clips[:1] }).want(t, 200)
-	w.do(&files.PutDoc{User: ann, Path: ".workshop/cut (restored).json", Data: backup, Size: int64(len(backup))})
+	w.do(&files.PutDoc{User: ann, Path: ".workshop/films (restored).json", Data: backup, Size: int64(len(backup))})
 	fromBackup := func() string {
 		for _, v := range w.cutVersions() {
 			if v.Reason == "backup" {
@@ -94,7 +94,6 @@ func TestCutFromABackupJoinsTheVersions(t *testing.T) {
 		t.Errorf("the restored cut is %s", got)
 	}
 	w.editCut(func(body map[string]any, _ []map[string]any) { body["clips"], body["keep_previous"] = c.Clips, true }).want(t, 200)
-	w.get(ann, "/userdata/.workshop%2Fcut%20(restored).json").want(t, 404)
 	if got, list := fromBackup(), w.cutVersions(); got != trimmedCut || len(list) != 3 {
 		t.Errorf("after merging, the restored cut is %s among %v", got, list)
 	}

@@ -110,7 +110,7 @@ func TestNewCutFollowsTheFilm(t *testing.T) {
 	}
 }
 
-func TestFilmFormatFollowsTheClassUntilChosen(t *testing.T) {
+func TestClassDefaultsOnlyStartFilms(t *testing.T) {
 	w := openDesk(t, nil)
 	format := func(f filmView) string { return fmt.Sprint(f.Shape, " ", f.FPS) }
 	if got := format(w.readFilm(bob)); got != "16:9 24" {
@@ -119,7 +119,7 @@ func TestFilmFormatFollowsTheClassUntilChosen(t *testing.T) {
 	w.editFilm(bob, "", map[string]any{"shape": "9:16"})
 	w.asInstructor(&course.SetDefaults{Defaults: course.Defaults{Shape: "2.39:1", FPS: 25}})
 	w.post(bob, "/workshop/film", `{"fps":16}`).want(t, 400)
-	if own, other := w.editFilm(bob, "", map[string]any{"title": " The\nLighthouse "}), w.readFilm(ann); format(own) != "9:16 25" || own.Title != "The Lighthouse" || format(other) != "2.39:1 25" {
+	if own, other := w.editFilm(bob, "", map[string]any{"title": " The\nLighthouse "}), w.readFilm(ann); format(own) != "9:16 24" || own.Title != "The Lighthouse" || format(other) != "2.39:1 25" {
 		t.Errorf("the films are %+v and %+v", own, other)
 	}
 }
@@ -145,17 +145,18 @@ func TestReferencesNeedAnImageOfOnesOwn(t *testing.T) {
 func TestRestoredFilmIsMergedOnce(t *testing.T) {
 	w := openDesk(t, nil)
 	f := w.planShots(bob, "One: a\nTwo: b\nThree: c")
-	backup := []byte(w.get(bob, "/userdata/.workshop%2Ffilm.json").want(t, 200).body)
+	backup := []byte(w.get(bob, filmsDocument).want(t, 200).body)
 	remove := map[string]any{"id": f.Shots[1].ID, "delete": true}
 	w.editFilm(bob, "/shot", remove)
-	w.do(&files.PutDoc{User: bob, Path: ".workshop/film (restored).json", Data: backup, Size: int64(len(backup))})
+	w.do(&files.PutDoc{User: bob, Path: ".workshop/films (restored).json", Data: backup, Size: int64(len(backup))})
 	if got := w.readFilm(bob).titles(); got != "One | Two | Three" {
 		t.Errorf("after the restore, the shots are %q", got)
 	}
 	if got := w.editFilm(bob, "/shot", remove).titles(); got != "One | Three" {
 		t.Errorf("after deleting the shot again, the shots are %q", got)
 	}
-	w.post(bob, "/userdata/.workshop%2Ffilm.json", `{"shots":[7,{"id":""}],"fps":"x","shape":"3:1"}`).want(t, 200)
+	w.do(&files.DeleteDoc{User: bob, Path: ".workshop/films (restored).json"})
+	w.post(bob, filmsDocument, `{"films":[null,{"id":"../x"},{"id":"a","shots":[7,{"id":""}],"fps":"x","shape":"3:1"}]}`).want(t, 200)
 	if f := w.readFilm(bob); len(f.Shots) != 0 || f.Shape != "16:9" {
 		t.Errorf("a malformed film reads as %+v", f)
 	}

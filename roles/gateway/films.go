@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -19,12 +20,12 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/uploads"
+	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
 // films serves the Film, Cut and Uploads pages.
 type films struct {
 	*core
-	film    *film.Service
 	cut     *cut.Service
 	frames  *frames.Service
 	render  *render.Service
@@ -39,16 +40,11 @@ type films struct {
 
 func newFilms(core *core) *films {
 	g, cfg := &films{core: core}, &core.cfg
-	g.film = &film.Service{Store: g.filmStore, Shots: g.shots, Media: g.media, Course: cfg.Course, Now: cfg.Now}
-	g.cut = &cut.Service{
-		Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media, Dailies: cfg.Tables.Dailies, Film: g.film,
-		Files: cfg.Tables.Files, Propose: cfg.Propose, Blobs: cfg.Blobs, Comments: g.shares.MarkersByTake, Now: cfg.Now,
-	}
-	g.film.Cut = g.cut
+	g.cut = &cut.Service{System: g.sys, Takes: g.takes, Shots: g.shots, Media: g.media, Film: g.film, Shares: g.shares}
 
 	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: g.converter, Quotas: g.sys.Quotas, Propose: cfg.Propose, Logger: g.log}
 	g.render = render.New(render.Config{
-		Timeline: g.cut.Timeline, Upload: g.cut.UploadClip, KeepVersion: g.cut.KeepRendered, Record: g.cut.RecordRender, Frames: g.frames, Runner: g.converter,
+		Timeline: g.cut.Timeline, Upload: g.cut.UploadClip, Record: g.cut.RecordRender, Frames: g.frames, Runner: g.converter,
 		Blobs: cfg.Blobs, Quotas: g.sys.Quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
 	})
 
@@ -76,7 +72,10 @@ func newFilms(core *core) *films {
 func (g *films) routes() []route {
 	return []route{
 		{"GET", "/workshop/desk", reads, 0, replacedByFilm(g.last.Saved)},
-		{"GET", "/workshop/film", reads, 0, g.usesPage(course.PageFilm, desk.Page("film", g.film.Get))},
+		{"GET", "/workshop/film", reads, 0, g.usesPage(course.PageFilm, g.opensFilm(desk.Page("film", g.film.Get)))},
+		{"GET", "/workshop/films", reads, 0, g.film.GetList},
+		{"POST", "/workshop/films", writes, film.MaxRequest, g.film.Create},
+		{"POST", "/workshop/films/delete", writes, film.MaxRequest, g.film.Delete},
 		{"POST", "/workshop/film", writes, film.MaxRequest, g.film.Edit},
 		{"POST", "/workshop/film/list", writes, film.MaxRequest, g.film.ReadList},
 		{"POST", "/workshop/film/shots", writes, film.MaxRequest, g.film.AddShots},
@@ -112,7 +111,7 @@ func (g *films) routes() []route {
 		{"GET", "/workshop/cut/render", reads, 0, g.render.Status},
 		{"POST", "/workshop/cut/render", writes, render.MaxRequest, g.render.Start},
 		{"POST", "/workshop/cut/render/cancel", housekeeping, render.MaxRequest, g.render.Cancel},
-		{"GET", "/workshop/cut", reads, 0, desk.Page("cut", g.cut.Get)},
+		{"GET", "/workshop/cut", reads, 0, g.opensFilm(desk.Page("cut", g.cut.Get))},
 		{"POST", "/workshop/cut", writes, cut.MaxRequest, g.cut.Save},
 		{"POST", "/workshop/cut/add", writes, cut.MaxRequest, g.cut.Add},
 		{"GET", "/workshop/cut/clips/{id}", reads, 0, g.cut.Clip},
@@ -127,17 +126,22 @@ func (g *films) routes() []route {
 	}
 }
 
+// opensFilm wraps a page that shows one film. A program's request is passed on unchanged.
+func (g *films) opensFilm(page func(*web.Call)) func(*web.Call) {
+	return func(c *web.Call) {
+		if web.Followed(c.RequestCtx) {
+			if id := g.film.Open(c); id != "" {
+				c.QueryArgs().Set("film", id)
+				web.Redirect(c.RequestCtx, c.Prefix+c.Path+"?"+c.QueryArgs().String(), http.StatusFound)
+				return
+			}
+		}
+		page(c)
+	}
+}
+
 // isFrame reports whether an upload was extracted from a video.
 func (g *films) isFrame(u cluster.User, content cluster.Ref) (is bool) {
 	g.sys.Tables.Files(func(t *files.Table) { is = lineage.IsFrame(t, u, content) })
 	return is
-}
-
-// neverExpires reports whether a result is exempt from the retention period. Participants were told that
-// they can download their work until a date, and restored results get a full period again.
-func (g *films) neverExpires(u cluster.User, p files.Place) bool {
-	current := g.cfg.Course()
-	restored, ok := current.Restoration(u)
-	return current.ReadOnly(u) || ok && g.cfg.Now().UnixMilli()-restored.At < g.cfg.KeepOutputs().Milliseconds() || g.takes.Starred(u, p) ||
-		g.cut.Uses(g.life, u, p) || g.film.IsReference(g.life, u, p)
 }

@@ -185,7 +185,7 @@ func openWithKeys(t *testing.T) *keyWorld {
 	w.queueWithKeys("repeat") // leaves a notice that names the shot
 
 	w.targets = map[string][]string{
-		"GET /userdata/{file}":                      {"/userdata/workflows%2Flarge.json", "/userdata/provider.conf", "/userdata/.workshop%2Fcut.json", "/userdata/.workshop%2Ffilm.json"},
+		"GET /userdata/{file}":                      {"/userdata/workflows%2Flarge.json", "/userdata/provider.conf", filmsDocument},
 		"GET /history/{id}":                         {"/history/printed", "/history/failed"},
 		"GET /jobs/{id}":                            {"/jobs/printed", "/jobs/failed"},
 		"GET /view":                                 {"/view?type=output&filename=rain.mp4"},

@@ -9,7 +9,6 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/takes"
-	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -20,11 +19,7 @@ func shotIndex(cfg Config) *shots.Index {
 	if cfg.Shots != nil {
 		return cfg.Shots
 	}
-	own := shots.Config{Takes: cfg.Tables.Takes, Sources: cfg.Documents.Sources}
-	if table, ok := cfg.Tables.(sequence.JobTable); ok {
-		own.Jobs = table.Jobs
-	}
-	return shots.New(own)
+	return shots.New(shots.Config{Tables: cfg.Tables, Workflows: cfg.Documents})
 }
 
 // names returns the caller's shots.

@@ -204,12 +204,8 @@ func (ud *Store) notLent(c *web.Call, path string) error {
 	if l, ok := ud.lentAt(c.User, path); !ok || l.theirs {
 		return nil
 	}
-	if ud.cfg.Newest != nil {
-		ctx, cancel := context.WithTimeout(c, newestWithin)
-		defer cancel()
-		if ud.cfg.Newest(ctx) != nil {
-			return cluster.Errorf(cluster.Unavailable, "Couldn't check whether this workflow name is already in use. Nothing was changed. Try again in a moment.")
-		}
+	if ud.catchUp(c) != nil {
+		return cluster.Errorf(cluster.Unavailable, "Couldn't check whether this workflow name is already in use. Nothing was changed. Try again in a moment.")
 	}
 	if l, ok := ud.lentAt(c.User, path); !ok || l.theirs {
 		return nil
@@ -368,9 +364,9 @@ func (ud *Store) PutUserdata(c *web.Call) {
 // are too many for a row, and stored only if the user has room for them. Whether there
 // is a document already is for the log to say: this gateway may not have heard that it
 // was deleted at another one.
-func (ud *Store) putDoc(c *web.Call, cmd *files.PutDoc, raw []byte) (*files.PutDoc, error) {
+func (ud *Store) putDoc(ctx context.Context, cmd *files.PutDoc, raw []byte) (*files.PutDoc, error) {
 	cmd.Size = int64(len(raw))
-	own, inline := ud.cfg.Quotas.Of(c.User), false
+	own, inline := ud.cfg.Quotas.Of(cmd.User), false
 	var err error
 	ud.cfg.Files(func(t *files.Table) {
 		err = t.Fits(cmd)
@@ -386,7 +382,7 @@ func (ud *Store) putDoc(c *web.Call, cmd *files.PutDoc, raw []byte) (*files.PutD
 	if err := own.RoomForDocument(cmd.Size); err != nil {
 		return nil, err
 	}
-	cmd.Ref, cmd.Size, err = ud.cfg.Blobs.Put(c, bytes.NewReader(raw), cmd.Size)
+	cmd.Ref, cmd.Size, err = ud.cfg.Blobs.Put(ctx, bytes.NewReader(raw), cmd.Size)
 	own.Lately(cmd.Size)
 	return cmd, err
 }

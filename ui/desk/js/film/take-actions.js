@@ -85,7 +85,7 @@ export const toggleMark = (take, value) => mark([take], take.mark === value ? ""
 
 /** @param {any[]} takes Deleting takes that are in the cut needs confirmation. */
 export async function remove(takes) {
-  const cut = await get("cut?ids=1").catch(() => ({ ids: [] })); // Undo is still offered
+  const cut = await get("cut?ids=1&all=1").catch(() => ({ ids: [] })); // Undo is still offered
   if (takes.every((take) => state.deleted.has(take.id)) || document.querySelector("dialog.dialog[open]")) return; // a repeated key press
   const used = takes.filter((take) => cut.ids.includes(take.id)).length;
   if (!used) return discard(takes);

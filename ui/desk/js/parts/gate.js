@@ -14,6 +14,15 @@ function unreachable() {
   throw Object.assign(new Error(`Can't connect to the server. ${advice}`), { status: 0 });
 }
 
+/** @type {() => string} The ID of the film in the page's address, or "" for the first film. */
+export const filmID = () => new URLSearchParams(globalThis.location?.search).get("film") ?? "";
+
+/** @type {(url: string, id?: string) => string} Adds the page's film to an address that names none. */
+export function withFilm(url, id = filmID()) {
+  if (!id || /[?&]film=/.test(url)) return url;
+  return url.replace(/^[^#]*/, (path) => `${path}${path.includes("?") ? "&" : "?"}film=${encodeURIComponent(id)}`);
+}
+
 /** get reads something; what the gateway refuses is thrown, in its own words. */
 export const get = (path) => ask(path);
 
@@ -23,7 +32,7 @@ export const post = (path, body) => ask(path, { method: "POST", headers: { "Cont
 /** ask is either. What it throws has the status, 0 if nothing was answered. */
 export async function ask(path, options) {
   if (monitor?.down) unreachable(); // The request would hang for minutes.
-  const answer = await fetch(path, options).catch(unreachable);
+  const answer = await fetch(withFilm(path), options).catch(unreachable);
   if (answer.status === 401) location.reload(); // it asks who this is
   const said = await answer.json().catch(() => ({}));
   await pointerReleased();

@@ -30,6 +30,7 @@ type Tables interface {
 	Takes(func(*takes.Table, *files.Table))
 	Dailies(func(*dailies.Table, *jobs.Table))
 	Catalogue() *catalogue.Table
+	Level() uint32 // the data format that all servers have agreed on
 	Course() course.Table
 	TimeZone() cluster.TimeZone
 }

@@ -26,12 +26,12 @@ func (s *Service) comments(c *web.Call, lib *library, t *Timeline) []Comment {
 	if c.ID.LooksAt() != "" {
 		return out
 	}
-	byTake := s.Comments(c, c.User)
+	byTake := s.Shares.MarkersByTake(c, c.User)
 	for _, id := range slices.Sorted(maps.Keys(byTake)) {
 		if lib.sources[id] == nil {
 			continue
 		}
-		if record := s.recordOf(c, c.User, &lib.sources[id].file); record != nil && len(record.Shots) > 0 {
+		if record := s.recordOf(c, c.User, &lib.sources[id].file); record != nil && record.Film == lib.film.ID && len(record.Shots) > 0 {
 			for _, comment := range byTake[id].Comments {
 				out = append(out, record.place(comment, t, lib.drafts))
 			}

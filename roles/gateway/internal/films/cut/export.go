@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -24,8 +25,11 @@ type Export struct {
 }
 
 // Export returns the caller's cut. It fails if an available file can't be read, and then only Timeline, Saved and Comments are missing.
-func (s *Service) Export(c *web.Call) (Export, error) {
-	lib := s.library(c)
+func (s *Service) Export(c *web.Call) (Export, error) { return s.ExportOf(c, film.SelectedID(c)) }
+
+// ExportOf is Export for any of the caller's films.
+func (s *Service) ExportOf(c *web.Call, filmID string) (Export, error) {
+	lib := s.libraryOf(c, filmID)
 	e := Export{Drafts: lib.drafts, Finals: map[string]string{}, Names: map[string]string{}}
 	begun := map[string]int{} // the position of each shot
 	position := func(id string) int { return begun[cmp.Or(lib.sources[id].shot, id)] }
@@ -34,7 +38,7 @@ func (s *Service) Export(c *web.Call) (Export, error) {
 		if position(src.id) == 0 {
 			begun[cmp.Or(src.shot, src.id)] = i + 1
 		}
-		if src.starred() && src.file.Place.Subfolder != RenderFolder {
+		if src.starred() && src.file.Place.Subfolder != RenderFolder && lib.film.Has(src.shot) {
 			e.Starred = append(e.Starred, src.id)
 		}
 		if final := lib.finals[src.id]; final != nil {

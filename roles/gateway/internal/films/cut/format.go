@@ -109,9 +109,9 @@ func formatOfFilm(f *film.Film, clips []Clip) format {
 // layOut places clips in a saved format, which is nil if the cut was saved without one.
 func (l *library) layOut(title string, clips []Clip, saved *format) Timeline {
 	switch {
-	case saved == nil && len(clips) > 0:
+	case l.film.OwnCutFormat && saved == nil && len(clips) > 0:
 		return layOut(title, clips)
-	case saved == nil || saved.FollowsFilm:
+	case !l.film.OwnCutFormat || saved == nil || saved.FollowsFilm:
 		return layOutIn(formatOfFilm(&l.film, clips), title, clips)
 	}
 	return layOutIn(*saved, title, clips)

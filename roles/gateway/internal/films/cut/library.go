@@ -41,10 +41,12 @@ type library struct {
 	describe func(context.Context, files.File) (mediafile.Description, error)
 }
 
-func (s *Service) library(c *web.Call) *library {
+func (s *Service) library(c *web.Call) *library { return s.libraryOf(c, film.SelectedID(c)) }
+
+func (s *Service) libraryOf(c *web.Call, filmID string) *library {
 	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, blobs: s.Blobs, describe: s.Media.Describe}
 	names := s.Shots.Of(c, c.User)
-	lib.film, lib.filmErr = s.Film.Current(c, c.User)
+	lib.film, lib.filmErr = s.Film.Current(c, c.User, filmID)
 	for _, t := range s.Takes.All(c) {
 		name, shot, title := t.File.Place.Name, names.Of(&t.Take), ""
 		if t.Number > 0 {

@@ -1,15 +1,15 @@
 package cut
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
@@ -17,46 +17,56 @@ import (
 // rendersFolder has a record of each rendered cut, named after the file's content.
 const rendersFolder = ".workshop/renders"
 
-const maxRenderRecords = 100
+// recordGrace is how long a record may exist before its file does.
+const recordGrace = time.Hour
 
-// renderRecord says what a rendered file shows.
+const maxRecord = 4 << 20 // bytes
+
+// renderRecord says what a rendered file shows. It is also a version of its film.
 type renderRecord struct {
 	document
+	Film    string             `json:"film"`
+	Outline *film.Outline      `json:"outline,omitempty"`
 	Rate    mediafile.Fraction `json:"rate"`
 	Lengths []int64            `json:"lengths"` // of each shot, in frames of the file
 }
 
 func recordPath(content cluster.Ref) string { return rendersFolder + "/" + string(content) + ".json" }
 
-// RecordRender saves the timeline that a file was rendered from, and deletes the oldest records over the limit.
+// RecordRender saves the timeline that a file was rendered from, and deletes the records of files that are gone.
 func (s *Service) RecordRender(ctx context.Context, u cluster.User, content cluster.Ref, t *Timeline) error {
-	record := renderRecord{document: *documentOf(t), Rate: t.Rate}
+	record := renderRecord{document: *documentOf(t), Film: t.Film, Outline: t.Outline, Rate: t.Rate}
 	for i := range t.Clips {
 		record.Lengths = append(record.Lengths, t.Clips[i].Length)
 	}
-	raw, err := json.Marshal(record)
-	if err != nil {
-		return err
+	err := s.Film.Documents.Modify(ctx, u, recordPath(content), func() ([]byte, error) { return json.Marshal(record) })
+	needed := map[string]bool{recordPath(content): true}
+	for _, f := range s.renderedFiles(u) {
+		needed[recordPath(f.Ref)] = true
 	}
-	put := &files.PutDoc{User: u, Path: recordPath(content), Size: int64(len(raw))}
-	var others []files.Doc
-	s.Files(func(table *files.Table) {
-		others = slices.DeleteFunc(slices.Clone(table.Docs(u, rendersFolder)), func(d files.Doc) bool { return d.Path == put.Path })
-		if table.Inline(put) {
-			put.Data = raw
+	var records []files.Doc
+	s.Tables.Files(func(t *files.Table) { records = t.Docs(u, rendersFolder) })
+	for _, d := range records {
+		if err == nil && !needed[d.Path] && s.Now().Sub(time.UnixMilli(d.Modified)) > recordGrace {
+			_, err = web.Commit(ctx, s.Propose, &files.DeleteDoc{User: u, Path: d.Path})
 		}
-	})
-	if put.Data == nil {
-		if put.Ref, _, err = s.Blobs.Put(ctx, bytes.NewReader(raw), put.Size); err != nil {
-			return err
-		}
-	}
-	_, err = web.Commit(ctx, s.Propose, put)
-	slices.SortFunc(others, func(a, b files.Doc) int { return cmp.Compare(b.Modified, a.Modified) })
-	for _, d := range others[min(len(others), maxRenderRecords-1):] {
-		err = errors.Join(err, s.deleteDocument(ctx, u, d.Path))
 	}
 	return err
+}
+
+// renderedFiles returns a user's renders, including deleted ones that can be restored, the newest first.
+func (s *Service) renderedFiles(u cluster.User) (rendered []files.File) {
+	add := func(f *files.File) {
+		if f.Place.Subfolder == RenderFolder {
+			rendered = append(rendered, *f)
+		}
+	}
+	s.Tables.Files(func(t *files.Table) {
+		t.Results(u, add)
+		t.Binned(u, add)
+	})
+	slices.SortFunc(rendered, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
+	return rendered
 }
 
 // recordOf returns nil for a file that has no readable, valid record.
@@ -64,8 +74,8 @@ func (s *Service) recordOf(ctx context.Context, u cluster.User, f *files.File) *
 	if f.Place.Subfolder != RenderFolder {
 		return nil
 	}
-	raw, err := s.Documents.Contents(ctx, u, recordPath(f.Ref), 2*MaxRequest)
-	var r renderRecord
+	raw, err := s.Film.Documents.Contents(ctx, u, recordPath(f.Ref), maxRecord)
+	r := renderRecord{Film: film.FirstID}
 	if err != nil || json.Unmarshal(raw, &r) != nil || r.validate() != nil || !validRate(r.Rate) || len(r.Lengths) != len(r.Shots) ||
 		slices.ContainsFunc(r.Lengths, func(n int64) bool { return n < 1 || n > maxFrame }) {
 		return nil

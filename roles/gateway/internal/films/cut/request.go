@@ -5,17 +5,26 @@ import (
 	"encoding/json"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 )
 
 // saveRequest is an edit of the cut. Every field that it omits, except the clips, keeps its stored value.
 type saveRequest struct {
 	Revision     string          `json:"revision"`
 	KeepPrevious bool            `json:"keep_previous"`
+	Restore      string          `json:"restore"` // the ID of a version, whose title, format and shot list return too
 	Title        string          `json:"title"`
 	Clips        []requestedClip `json:"clips"`
 	Soundtrack   json.RawMessage `json:"soundtrack"` // null removes it
 	FadeIn       *float64        `json:"fade_in"`
 	FadeOut      *float64        `json:"fade_out"`
+
+	restored film.Version
+}
+
+type saveResult struct {
+	Revision string `json:"revision"`
+	Previous string `json:"previous,omitempty"` // the ID of the version that holds what was replaced
 }
 
 type requestedClip struct {
@@ -32,7 +41,7 @@ func (r *saveRequest) applyTo(stored *document) (*document, error) {
 	if len(r.Clips) > MaxClips {
 		return nil, errTooManyClips
 	}
-	d := &document{Title: cmp.Or(r.Title, stored.Title), Shots: make([]shot, len(r.Clips))}
+	d := &document{Title: r.Title, Shots: make([]shot, len(r.Clips))}
 	d.FadeIn, d.FadeOut = *cmp.Or(r.FadeIn, &stored.FadeIn), *cmp.Or(r.FadeOut, &stored.FadeOut)
 	for i, was := range r.matchClips(stored.Shots) {
 		c := &r.Clips[i]

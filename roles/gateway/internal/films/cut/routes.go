@@ -3,6 +3,7 @@ package cut
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 
@@ -63,16 +64,21 @@ func viewOf(c *Clip) clipView {
 }
 
 // Get is GET /workshop/cut: the caller's cut and the files that it could use. With ?starred=1 it is
-// the cut that their starred takes would give. With ?ids=1 it is only the IDs in the saved cut.
+// the cut that their starred takes would give. With ?ids=1 it is only the IDs in the saved cut, or with &all=1 in every film's.
 // ?versions=1 lists the earlier versions, and ?version=ID is one of them. With ?cache=1 a browser may
 // keep the answer, which would otherwise replace the page that has the same address.
 func (s *Service) Get(c *web.Call) {
 	c.Response.Header.Set("Cache-Control", "no-store")
 	if c.QueryArgs().GetBool("ids") {
-		if ids, err := s.savedIDs(c, c.User); err != nil {
+		films, err := s.Film.List(c, c.User)
+		if err == nil && !c.QueryArgs().GetBool("all") {
+			films = films[:1]
+			films[0], err = s.Film.Selected(c)
+		}
+		if err != nil {
 			c.Fail(err)
 		} else {
-			c.Answer(map[string][]string{"ids": ids})
+			c.Answer(map[string][]string{"ids": savedIDs(films...)})
 		}
 		return
 	}
@@ -84,11 +90,13 @@ func (s *Service) Get(c *web.Call) {
 		}
 		return
 	}
-	lib := s.library(c)
-	t, revision, err := s.current(c, lib)
-	if id := c.QueryArgs().Peek("version"); err == nil && len(id) > 0 {
-		t, err = s.version(c, lib, string(id), t.savedFormat())
+	present := s.library(c)
+	lib, _, err := s.atVersion(c, present, string(c.QueryArgs().Peek("version")))
+	var t Timeline
+	if err == nil {
+		t, _, err = s.current(c, lib)
 	}
+	revision := revisionOf(&present.film)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -158,39 +166,37 @@ func (s *Service) Save(c *web.Call) {
 	if !c.Read(&request) {
 		return
 	}
-	revision, err := s.save(c, &request)
+	result, err := s.save(c, &request)
 	if err != nil {
 		c.Fail(err)
 		return
 	}
-	c.Answer(map[string]string{"revision": revision})
+	c.Answer(result)
 }
 
-func (s *Service) save(c *web.Call, r *saveRequest) (string, error) {
-	stored, _, err := s.read(c, c.User)
+func (s *Service) save(c *web.Call, r *saveRequest) (saveResult, error) {
+	present := s.library(c)
+	lib, restored, err := s.atVersion(c, present, r.Restore)
 	if err != nil {
-		return "", err
+		return saveResult{}, err
 	}
-	lib := s.library(c)
-	r.Title = cmp.Or(r.Title, lib.film.Title)
+	r.restored = restored
+	stored := parse(lib.film.Cut)
 	d, err := r.applyTo(cmp.Or(stored, &document{}))
 	if err == nil {
+		d.Title = cmp.Or(d.Title, lib.title())
 		err = d.validate()
 	}
 	if err != nil {
-		return "", err
+		return saveResult{}, err
 	}
 	if d.Soundtrack != nil {
 		if src := lib.sources[d.Soundtrack.ID]; src != nil && !src.isSound() {
-			return "", cluster.Errorf(cluster.Invalid, "%s isn't an audio file. Use a WAV, MP3, M4A, FLAC or Ogg file as the soundtrack.", src.name)
+			return saveResult{}, cluster.Errorf(cluster.Invalid, "%s isn't an audio file. Use a WAV, MP3, M4A, FLAC or Ogg file as the soundtrack.", src.name)
 		}
 	}
 	d.Format = lib.formatToSave(c, stored)
-	revision, err := s.write(c, lib.resolve(c, d), r.Revision, r.KeepPrevious)
-	if err == nil && d.Title != lib.title() {
-		err = s.renameFilm(c, d.Title)
-	}
-	return revision, err
+	return s.write(c, present, lib.resolve(c, d), r)
 }
 
 // Add is POST /workshop/cut/add with {"ids"}. It appends the takes and uploads that aren't in the cut
@@ -203,6 +209,9 @@ func (s *Service) Add(c *web.Call) {
 		return
 	}
 	added, err := s.add(c, request.IDs)
+	for retries := 3; retries > 0 && errors.Is(err, errChanged); retries-- {
+		added, err = s.add(c, request.IDs)
+	}
 	if err != nil {
 		c.Fail(err)
 		return
@@ -229,6 +238,6 @@ func (s *Service) add(c *web.Call, ids []string) (added int, _ error) {
 			added++
 		}
 	}
-	_, err = s.write(c, t, revision, false)
+	_, err = s.write(c, lib, t, &saveRequest{Revision: revision})
 	return added, err
 }

@@ -29,7 +29,7 @@ func (l *library) starred(ctx context.Context) Timeline {
 		}
 	}
 	for _, src := range slices.SortedFunc(maps.Values(l.sources), oldestFirst) {
-		if src.take == nil || src.file.Place.Subfolder == RenderFolder {
+		if src.take == nil || src.file.Place.Subfolder == RenderFolder || !l.film.Has(src.shot) {
 			continue
 		}
 		key := cmp.Or(src.shot, src.id)
@@ -110,7 +110,7 @@ func (s *source) starred() bool { return s.take != nil && s.take.Mark == takes.S
 // earlier releases don't name their draft.
 func (s *Service) draftPaths(u cluster.User) map[string]string {
 	paths := map[string]string{}
-	s.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+	s.Tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
 		for _, row := range t.All() {
 			if row.Job.ID.User == u {
 				paths[row.Last().Prompt] = row.Draft

@@ -1,6 +1,7 @@
 package cut
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -8,34 +9,26 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
-	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
-	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
-
-// documentPath starts with a dot, so ComfyUI's page doesn't list it. The Storage page also reads the
-// clips' IDs from it.
-const documentPath = ".workshop/cut.json"
 
 const (
 	// MaxRequest limits a request's body and the saved document, in bytes.
 	MaxRequest = 256 << 10
 
-	defaultTitle = "My cut"
-	maxName      = 200 // bytes
+	maxName = 200 // bytes
 	// These keep the products in rescale and SourceFrame within 63 bits.
 	maxFrame, maxRateTerm = 1 << 23, 1 << 18
 	maxSide               = 1 << 16
@@ -43,22 +36,17 @@ const (
 
 // Service reads and saves cuts. All fields are required.
 type Service struct {
-	Documents *userdata.Store
-	Takes     *takes.Desk
-	Shots     *shots.Index
-	Media     *media.Store
-	Dailies   func(func(*dailies.Table, *jobs.Table))
-	Film      *film.Service
-	Files     func(func(*files.Table))
-	Propose   cluster.Proposer
-	Blobs     blob.Store
-	Comments  func(context.Context, cluster.User) map[string]shared.Markers // by take ID
-	Now       func() time.Time
+	*system.System
+	Takes  *takes.Desk
+	Shots  *shots.Index
+	Media  *media.Store
+	Film   *film.Service
+	Shares *shared.Store
 }
 
 // document is a saved cut. Its owner can also write it through /userdata, so it is validated when read.
 type document struct {
-	Title  string  `json:"title"`
+	Title  string  `json:"title"` // when it was saved; the film's title replaces it
 	Shots  []shot  `json:"clips"`
 	Format *format `json:"format,omitempty"` // nil in a cut from an earlier release
 	finish
@@ -93,7 +81,7 @@ func validRate(r mediafile.Fraction) bool {
 // validate checks a document from outside, and tidies its names.
 func (d *document) validate() error {
 	if d.Title = oneLine(d.Title); d.Title == "" {
-		d.Title = defaultTitle
+		d.Title = film.DefaultTitle
 	}
 	if d.Format != nil && !d.Format.valid() {
 		d.Format = nil
@@ -117,24 +105,25 @@ func oneLine(s string) string {
 	return strings.TrimSpace(cluster.Clip(strings.Join(words, " "), maxName))
 }
 
-// revisionOf identifies a document's contents. It is "" while nothing is saved.
-func revisionOf(raw []byte) string {
-	if raw == nil {
+// revisionOf identifies a film's cut and title. It is "" while no cut is saved.
+func revisionOf(f *film.Film) string {
+	if f.Cut == nil {
 		return ""
 	}
-	sum := sha256.Sum256(raw)
+	sum := sha256.Sum256(append([]byte(f.Title), f.Cut...))
 	return hex.EncodeToString(sum[:8])
 }
 
-// read returns the saved cut, or nil if there is none or it is invalid.
-func (s *Service) read(ctx context.Context, u cluster.User) (_ *document, revision string, err error) {
-	raw, err := s.Documents.Contents(ctx, u, documentPath, MaxRequest)
+// parse returns a saved cut, or nil if there is none or it is invalid.
+func parse(raw []byte) *document {
 	var d document
-	if json.Unmarshal(raw, &d) != nil || d.validate() != nil {
-		return nil, revisionOf(raw), err
+	if len(raw) > MaxRequest || json.Unmarshal(raw, &d) != nil || d.validate() != nil {
+		return nil
 	}
-	return &d, revisionOf(raw), err
+	return &d
 }
+
+func (l *library) title() string { return cmp.Or(oneLine(l.film.Title), film.DefaultTitle) }
 
 var errChanged = cluster.Errorf(cluster.Conflict, "Your cut was changed in another tab or on another device.")
 
@@ -146,78 +135,90 @@ func documentOf(t *Timeline) *document {
 	return d
 }
 
-// write saves a timeline if the saved cut still has the given revision, and returns the new one.
+// write saves a timeline if its film's cut still has the revision that r edited, and returns the new one.
 // Repeating a save succeeds, because its first response may have been lost.
-func (s *Service) write(c *web.Call, t Timeline, revision string, keepPrevious bool) (string, error) {
+func (s *Service) write(c *web.Call, lib *library, t Timeline, r *saveRequest) (result saveResult, _ error) {
 	d := documentOf(&t)
-	if err := checkLimits(d.Shots); err != nil {
-		return "", err
-	}
 	raw, err := json.Marshal(d)
-	if err != nil {
-		return "", err
+	if err = cmp.Or(err, checkLimits(d.Shots)); err != nil {
+		return result, err
 	}
 	if len(raw) > MaxRequest {
-		return "", web.TooLarge(MaxRequest)
+		return result, web.TooLarge(MaxRequest)
 	}
-	old, current, err := s.read(c, c.User)
-	if err == nil && current == revision && current != revisionOf(raw) {
-		err = s.keepReplaced(c, old, d, keepPrevious)
+	if revisionOf(&lib.film) == r.Revision && (r.Restore != "" || !bytes.Equal(raw, lib.film.Cut)) {
+		if result.Previous, err = s.keepReplaced(c, &lib.film, d, r); err != nil {
+			return result, err
+		}
 	}
-	if err != nil {
-		return "", err
-	}
-	return revisionOf(raw), s.Documents.SaveIf(c, documentPath, raw, func() error {
-		_, current, err := s.read(c, c.User)
-		if err == nil && current != revision && current != revisionOf(raw) {
+	err = s.Film.Update(c, c.User, lib.film.ID, func(f *film.Film, _ *shots.List) error {
+		current := revisionOf(f)
+		if r.Restore != "" {
+			f.Restore(r.restored)
+		}
+		if r.Title != "" {
+			f.Title = cluster.Plain(d.Title, maxName)
+		}
+		if f.Title == film.DefaultTitle {
+			f.Title = ""
+		}
+		f.Cut = raw
+		result.Revision = revisionOf(f)
+		if current != r.Revision && current != result.Revision {
 			return errChanged
 		}
-		return err
+		return nil
 	})
+	return result, err
 }
 
-// Timeline returns the caller's cut, made from their starred takes if they haven't saved one.
+// Timeline returns the cut of a request's film, made from its starred takes if none is saved.
 // It fails if the film or a shot's file can't be read.
-func (s *Service) Timeline(c *web.Call) (Timeline, error) {
-	lib := s.library(c)
-	t, _, err := s.current(c, lib)
-	return t, cmp.Or(err, lib.filmErr, t.checkReadable())
+func (s *Service) Timeline(c *web.Call) (Timeline, error) { return s.TimelineOf(c, film.SelectedID(c)) }
+
+// TimelineOf is Timeline for any of the caller's films.
+func (s *Service) TimelineOf(c *web.Call, filmID string) (Timeline, error) {
+	t, _, err := s.current(c, s.libraryOf(c, filmID))
+	return t, cmp.Or(err, t.checkReadable())
 }
 
 func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision string, err error) {
-	d, revision, err := s.read(c, c.User)
-	switch {
-	case err != nil:
-	case d == nil:
-		t = lib.starred(c)
-	default:
-		t = lib.resolve(c, d)
-		if lib.film.Title != "" {
-			t.Title = lib.title()
-		}
+	if lib.filmErr != nil {
+		return t, "", lib.filmErr
 	}
+	if d := parse(lib.film.Cut); d != nil {
+		t = lib.resolve(c, d)
+	} else {
+		t = lib.starred(c)
+	}
+	t.Film, t.Title, t.Outline = lib.film.ID, lib.title(), lib.film.Outline()
 	lib.leaveGaps(&t, func(_ *Clip, ref cluster.Ref) bool { return blob.IsLost(s.Blobs, ref) })
-	return t, revision, err
+	return t, revisionOf(&lib.film), nil
 }
 
-// Uses reports whether a result is in its owner's saved cut. It reports true if the cut can't be read now.
-func (s *Service) Uses(ctx context.Context, u cluster.User, result files.Place) bool {
-	f, _ := s.Media.UserFile(u, result.Path()+" [output]")
-	ids, err := s.savedIDs(ctx, u)
-	return err != nil || slices.Contains(ids, sourceID(&f))
+// Usage finds the files that saved cuts need, including the cuts of deleted films that can be restored.
+type Usage struct{ Films film.Store }
+
+// Uses reports whether a result is in any of its owner's cuts. It reports true if they can't be read now.
+func (s Usage) Uses(ctx context.Context, u cluster.User, result files.Place) bool {
+	var f files.File
+	s.Films.Tables.Files(func(t *files.Table) { f, _ = t.File(u, result) })
+	films, err := s.Films.ListWithDeleted(ctx, u)
+	return err != nil || slices.Contains(savedIDs(films...), sourceID(&f))
 }
 
-// Contains returns a test for the files in a participant's saved cut. An unreadable cut has none.
-func (s *Service) Contains(ctx context.Context, u cluster.User) func(*files.File) bool {
-	ids, _ := s.savedIDs(ctx, u) // People must still be able to free space.
+// Contains returns a test for the files in a participant's cuts. Unreadable cuts have none.
+func (s Usage) Contains(ctx context.Context, u cluster.User) func(*files.File) bool {
+	films, _ := s.Films.ListWithDeleted(ctx, u) // People must still be able to free space.
+	ids := savedIDs(films...)
 	return func(f *files.File) bool { return slices.Contains(ids, sourceID(f)) }
 }
 
-// savedIDs returns the ID of each shot in the saved cut and of its soundtrack, without opening any media.
-func (s *Service) savedIDs(ctx context.Context, u cluster.User) ([]string, error) {
+// savedIDs returns the ID of each clip and soundtrack in the films' saved cuts, without opening any media.
+func savedIDs(films ...film.Film) []string {
 	ids := []string{}
-	d, _, err := s.read(ctx, u)
-	if d != nil {
+	for _, f := range films {
+		d := cmp.Or(parse(f.Cut), &document{})
 		for i := range d.Shots {
 			ids = append(ids, d.Shots[i].ID)
 		}
@@ -225,5 +226,5 @@ func (s *Service) savedIDs(ctx context.Context, u cluster.User) ([]string, error
 			ids = append(ids, d.Soundtrack.ID)
 		}
 	}
-	return ids, err
+	return ids
 }

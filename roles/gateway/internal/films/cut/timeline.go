@@ -1,21 +1,14 @@
-// Package cut keeps each participant's cut: takes and uploads in order, trimmed, with hard cuts.
+// Package cut edits a film's cut: takes and uploads in order, trimmed, with hard cuts. ui/desk/js/parts/cut-timeline.js
+// repeats its timing.
 //
-// A cut is one of the participant's documents, so it is replicated, backed up and archived with their
-// workflows. It names files by IDs that depend on their content, and is only ever resolved against
+// Package film stores the cut. It names files by IDs that depend on their content, and is only ever resolved against
 // its owner's files. Anything else is a gap.
-//
-//	timeline.go  timing, which ui/desk/js/parts/cut-timeline.js repeats
-//	store.go     the saved document        library.go  the files that a cut can use
-//	starred.go   the first cut             routes.go   the page's requests
-//	versions.go  earlier versions          film.go     what it shares with the film
-//	renders.go   what each render shows    comments.go comments on renders
-//	format.go    its frame rate and size   finish.go   its soundtrack and fades
-//	request.go   merging an edit with what is stored
 package cut
 
 import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
@@ -30,6 +23,8 @@ var stillRate = mediafile.Fraction{Num: 24, Den: 1}
 
 // Timeline is a cut with its files and timing resolved. Its rate is one of StandardRates.
 type Timeline struct {
+	Film          string        // its ID
+	Outline       *film.Outline // the rest of the film, for a render's version
 	Title         string
 	Rate          mediafile.Fraction
 	Width, Height int

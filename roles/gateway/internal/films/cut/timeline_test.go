@@ -56,7 +56,7 @@ func TestTheFilmSetsRateAndShape(t *testing.T) {
 		{"1:1", 1024, 1024, "1080x1080"},
 		{"9:16", 720, 1280, "720x1280"},
 	} {
-		lib := library{film: film.Film{Shape: c.shape, FPS: 25}}
+		lib := library{film: film.Film{Format: film.Format{Shape: c.shape, FPS: 25}}}
 		line := lib.layOut("", []Clip{
 			clipOf(shot{Out: 60, Rate: rate(60, 1), Width: c.width, Height: c.height}),
 			clipOf(shot{Out: 24, Rate: stillRate, Still: true, Width: 4000, Height: 3000}),

@@ -1,32 +1,29 @@
-// Package film stores each participant's film: its title and format, the order of its shots, the shots
-// that have only a prompt, each shot's chosen take, and named references.
+// Package film stores each participant's films and named references. A film has a title, a format, shots,
+// a cut and earlier versions.
 //
-// The film is one of the participant's documents, so it is replicated, backed up and archived with their
-// workflows. Takes don't depend on it: a shot that it doesn't list follows those that it does.
+// A participant's films are one of their documents, so any edit is one conditional write, and they are replicated,
+// backed up and archived with workflows. Takes don't depend on it: a shot that it doesn't list is in the film last opened.
 package film
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
-	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
-	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
-	"github.com/ahelme/comfyume/roles/gateway/userdata"
-	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// documentPath starts with a dot, so ComfyUI's page doesn't list it.
-const documentPath = ".workshop/film.json"
+// FirstID is the ID of the film that every participant starts with, which holds their work from earlier releases.
+const FirstID = "first"
 
-// restoredPath matches the copies that restoring a participant's files adds beside a film that has changed.
-var restoredPath = regexp.MustCompile(`^\.workshop/film \(restored( \d+)?\)\.json$`)
+// DefaultTitle is what an untitled film's cut is called.
+const DefaultTitle = "My cut"
+
+var validID = regexp.MustCompile(`^[a-z0-9]{1,16}$`)
 
 // RenderedCuts is the key of the shot that holds rendered cuts. It is never part of the film.
 const RenderedCuts = "rendered-cuts"
@@ -35,23 +32,48 @@ const RenderedCuts = "rendered-cuts"
 const (
 	MaxRequest = 128 << 10 // bytes
 
-	maxDocument   = 2 << 20 // bytes
-	maxShots      = 500     // beyond this, a shot list is refused
-	maxPrompt     = 8000    // bytes
-	maxTitle      = 200     // bytes
+	maxDocument   = 4 << 20 // bytes, for all of a person's films
+	maxFilms      = 20
+	maxDeleted    = 10   // films that can be restored
+	maxShots      = 500  // beyond this, a shot list is refused
+	maxPrompt     = 8000 // bytes
+	maxTitle      = 200  // bytes
 	maxReferences = 50
 	maxRestored   = 10 // copies that are read
 )
 
-// Film is the saved document. Its owner can also write it through /userdata, so it is cleaned when read.
+// Film is one of a participant's films.
 type Film struct {
+	ID    string `json:"id"`
 	Title string `json:"title,omitempty"`
-	Shape string `json:"shape,omitempty"` // see course.CheckFormat; "" follows the class
-	FPS   int    `json:"fps,omitempty"`   // 0 follows the class
+	Format
+	Shots   []Shot          `json:"shots"`
+	Cut     json.RawMessage `json:"cut,omitempty"`     // see package cut; nil until it is edited
+	Deleted int64           `json:"deleted,omitempty"` // when, in milliseconds since 1970
+
+	in *collection
+}
+
+// Format is a film's shape and frame rate.
+type Format struct {
+	Shape string `json:"shape,omitempty"` // see course.CheckFormat
+	FPS   int    `json:"fps,omitempty"`
 	// FormatSince is when the film was begun or its format last changed, in milliseconds since 1970.
-	FormatSince int64       `json:"format_since,omitempty"`
-	Shots       []Shot      `json:"shots"`
-	References  []Reference `json:"references"`
+	FormatSince int64 `json:"format_since,omitempty"`
+	// OwnCutFormat lets a cut from an earlier release keep its own rate and size, until a format is chosen.
+	OwnCutFormat bool `json:"own_cut_format,omitempty"`
+}
+
+// or fills in an incomplete or invalid format.
+func (f Format) or(other Format) Format {
+	if course.CheckFormat(f.Shape, f.FPS) != nil {
+		f.Shape, f.FPS = "", 0
+	}
+	if f.FormatSince != 0 && (f.Shape == "" || f.FPS == 0) {
+		f.FormatSince = max(f.FormatSince, other.FormatSince)
+	}
+	f.Shape, f.FPS = cmp.Or(f.Shape, other.Shape), cmp.Or(f.FPS, other.FPS)
+	return f
 }
 
 // Shot is a shot's place in the film.
@@ -72,121 +94,140 @@ type Reference struct {
 	Content cluster.Ref `json:"content"`
 }
 
-// Store reads and writes films. All fields are required.
-type Store struct {
-	Documents *userdata.Store
-	Files     func(func(*files.Table))
-	Propose   cluster.Proposer
+// collection is the saved document. Its owner can also write it through /userdata, so it is cleaned when read.
+type collection struct {
+	Films      []*Film     `json:"films"` // the oldest first; at least one isn't deleted
+	References []Reference `json:"references"`
+	Opened     string      `json:"opened,omitempty"` // the ID of the film last opened
+	Merged     []string    `json:"merged,omitempty"` // see source.stamp
+
+	owners map[string]*Film // by shot ID
+	saved  []byte           // nil if there is no document yet
 }
 
-// Read returns a user's film, which is empty if none is saved.
-func (s Store) Read(ctx context.Context, u cluster.User) (Film, error) {
-	f := Film{Shots: []Shot{}, References: []Reference{}}
-	for _, path := range append([]string{documentPath}, s.restored(u)...) {
-		raw, err := s.Documents.Contents(ctx, u, path, maxDocument)
-		if err != nil {
-			return Film{}, cluster.Errorf(cluster.Unavailable, "Your film can't be loaded right now. Try again in a minute.")
-		}
-		var saved Film
-		_ = json.Unmarshal(raw, &saved) // fields of the expected type are still read
-		f.merge(saved)
+var errNoFilm = cluster.Errorf(cluster.NotFound, "This film was deleted. Reload the page to open or restore a film.")
+
+// byID returns a film even if it is deleted, or nil.
+func (all *collection) byID(id string) *Film {
+	if at := slices.IndexFunc(all.Films, func(f *Film) bool { return f.ID == id }); at >= 0 {
+		return all.Films[at]
 	}
-	return f, nil
+	return nil
 }
 
-func (s Store) restored(u cluster.User) (paths []string) {
-	s.Files(func(t *files.Table) {
-		for _, d := range t.Docs(u, ".workshop") {
-			if !d.Gone && len(paths) < maxRestored && restoredPath.MatchString(d.Path) {
-				paths = append(paths, d.Path)
-			}
+// live returns the films that aren't deleted.
+func (all *collection) live() []*Film {
+	return slices.DeleteFunc(slices.Clone(all.Films), func(f *Film) bool { return f.Deleted != 0 })
+}
+
+// find returns a film that isn't deleted. The ID "" selects the first.
+func (all *collection) find(id string) (*Film, error) {
+	for _, f := range all.Films {
+		if f.Deleted == 0 && (id == "" || f.ID == id) {
+			return f, nil
 		}
-	})
-	return paths
-}
-
-// merge adds whatever f lacks and is valid in other. A shot is placed after the one that it followed there.
-func (f *Film) merge(other Film) {
-	f.Title, f.FormatSince = cmp.Or(f.Title, cluster.Plain(other.Title, maxTitle)), cmp.Or(f.FormatSince, other.FormatSince)
-	if course.CheckFormat(other.Shape, other.FPS) == nil {
-		f.Shape, f.FPS = cmp.Or(f.Shape, other.Shape), cmp.Or(f.FPS, other.FPS)
 	}
-	next := 0
-	for _, shot := range other.Shots[:min(len(other.Shots), 4*maxShots)] {
-		if at := f.index(shot.ID); at >= 0 {
-			next = at + 1
-		} else if shots.ValidKey(shot.ID) && shot.ID != RenderedCuts {
-			shot.Title, shot.Prompt = cluster.Plain(shot.Title, takes.MaxShotTitle), cluster.Clip(shot.Prompt, maxPrompt)
-			f.Shots = slices.Insert(f.Shots, next, shot)
-			next++
+	return nil, errNoFilm
+}
+
+// orFirst is find, with the first film in place of one that is gone.
+func (all *collection) orFirst(id string) *Film {
+	if f, err := all.find(id); err == nil {
+		return f
+	}
+	return all.live()[0]
+}
+
+// Shows reports whether the film shows the work of the film with this ID. The first film also shows that of deleted films.
+func (f *Film) Shows(filmID string) bool { return f.in == nil || f.in.orFirst(filmID).ID == f.ID }
+
+// Has reports whether the film shows the takes and jobs of a shot. Those without a shot are in the first film.
+func (f *Film) Has(shotID string) bool {
+	if f.in == nil || !listable(shotID) {
+		return f.Shows("")
+	}
+	if owner := f.in.owners[shotID]; owner != nil {
+		return f.Shows(owner.ID)
+	}
+	return f.Shows(f.in.Opened)
+}
+
+func listable(shotID string) bool { return shots.ValidKey(shotID) && shotID != RenderedCuts }
+
+// merge adds whatever the collection lacks and is valid in other.
+func (all *collection) merge(other *collection) {
+	for _, from := range other.Films {
+		f := all.byID(from.ID)
+		if f == nil {
+			f = &Film{ID: from.ID, Deleted: from.Deleted, in: all}
+			all.Films = append(all.Films, f)
 		}
+		if len(f.Shots) == 0 && f.Cut == nil {
+			f.Format = from.Format
+		}
+		if f.Cut == nil && from.Cut != nil {
+			f.Cut, f.OwnCutFormat = from.Cut, from.OwnCutFormat
+		}
+		f.Title, f.Deleted = cmp.Or(f.Title, cluster.Plain(from.Title, maxTitle)), min(f.Deleted, from.Deleted)
+		f.mergeShots(from.Shots, 0)
 	}
 	for _, r := range other.References {
 		r.Name = cluster.Plain(r.Name, maxReferenceName)
-		if r.Name != "" && len(f.References) < 2*maxReferences && !slices.ContainsFunc(f.References, func(own Reference) bool { return own.Value == r.Value }) {
-			f.References = append(f.References, r)
+		if r.Name != "" && len(all.References) < 2*maxReferences && !slices.ContainsFunc(all.References, func(own Reference) bool { return own.Value == r.Value }) {
+			all.References = append(all.References, r)
 		}
 	}
 }
+
+// mergeShots adds the shots that no film lists, each after the one that it follows in others, or else at next.
+func (f *Film) mergeShots(others []Shot, next int) {
+	for _, shot := range others[:min(len(others), 4*maxShots)] {
+		if owner := f.in.owners[shot.ID]; owner == f {
+			next = f.index(shot.ID) + 1
+		} else if owner == nil && listable(shot.ID) {
+			shot.Title, shot.Prompt = cluster.Plain(shot.Title, takes.MaxShotTitle), cluster.Clip(shot.Prompt, maxPrompt)
+			f.Shots, f.in.owners[shot.ID] = slices.Insert(f.Shots, next, shot), f
+			next++
+		}
+	}
+}
+
+// adopt appends a shot, unless a film lists it.
+func (f *Film) adopt(shotID string) { f.mergeShots([]Shot{{ID: shotID}}, len(f.Shots)) }
 
 func (f *Film) index(id string) int {
 	return slices.IndexFunc(f.Shots, func(s Shot) bool { return s.ID == id })
 }
 
-// write saves the result of change, which runs while the caller's other saves wait.
-func (s Store) write(c *web.Call, change func(*Film) error) error {
-	var merged []string
-	err := s.Documents.Update(c, documentPath, func() ([]byte, error) {
-		merged = s.restored(c.User)
-		f, err := s.Read(c, c.User)
-		if err != nil {
-			return nil, err
-		}
-		if err := change(&f); err != nil {
-			return nil, err
-		}
-		raw, err := json.Marshal(f)
-		if len(raw) > maxDocument {
-			return nil, cluster.Errorf(cluster.TooLarge, "Your film has too much text to save. Delete some shots that have no takes.")
-		}
-		return raw, err
-	})
-	for i := 0; err == nil && i < len(merged); i++ { // Otherwise a deleted shot would return from the copy.
-		if _, err = web.Commit(c, s.Propose, &files.DeleteDoc{User: c.User, Path: merged[i]}); cluster.CodeOf(err) == cluster.NotFound {
-			err = nil
+// visibleShots returns the shots that were planned or have takes or unfinished jobs. The others stay listed, so that
+// a restored take or a retried job returns to its place. Deleted films' shots with takes follow, set aside.
+func (f *Film) visibleShots(list *shots.List) []Shot {
+	visible, inUse := []Shot{}, map[string]bool{}
+	var inherited []Shot
+	for _, key := range list.InUse() {
+		inUse[key] = true
+		if owner := f.in.owners[key]; owner != nil && owner.Deleted != 0 && f.Has(key) {
+			inherited = append(inherited, Shot{ID: key, Aside: true})
 		}
 	}
-	return err
-}
-
-// Planned returns the shots that were added to a user's film, or none if the film can't be read now.
-func (s Store) Planned(ctx context.Context, u cluster.User) (planned []shots.Planned) {
-	f, _ := s.Read(redact.Unfiltered(ctx), u)
 	for _, shot := range f.Shots {
-		if shot.Title != "" {
-			planned = append(planned, shots.Planned{Key: shot.ID, Title: shot.Title, FromPrompt: shot.FromPrompt})
+		if shot.Title != "" || inUse[shot.ID] {
+			visible = append(visible, shot)
 		}
 	}
-	return planned
+	return append(visible, inherited...)
 }
 
-// ReferenceNames returns the names of a user's references by their content, or none if the film can't be read now.
-func (s Store) ReferenceNames(ctx context.Context, u cluster.User) map[cluster.Ref]string {
-	f, _ := s.Read(ctx, u)
-	names := map[cluster.Ref]string{}
-	for _, r := range f.References {
-		names[r.Content] = r.Name
+// arrange appends the unlisted shots to the film last opened, in the order that they were begun.
+func (all *collection) arrange(list *shots.List) {
+	opened, known := all.orFirst(all.Opened), map[string]bool{}
+	for _, key := range list.Keys() {
+		known[key] = true
+		opened.adopt(key)
 	}
-	return names
-}
-
-// arrange drops the shots that no longer exist, and appends those that the film doesn't list in the order that they were begun.
-func (f *Film) arrange(list *shots.List) {
-	inUse := list.InUse()
-	f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return s.Title == "" && !slices.Contains(inUse, s.ID) })
-	for _, key := range inUse {
-		if key != RenderedCuts && f.index(key) < 0 {
-			f.Shots = append(f.Shots, Shot{ID: key})
+	for _, f := range all.Films {
+		if len(f.Shots) > 2*maxShots {
+			f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return s.Title == "" && !known[s.ID] })
 		}
 	}
 }

@@ -44,9 +44,9 @@ func (s *Service) referenceViews(u cluster.User, all []Reference) []referenceVie
 }
 
 // IsReference reports whether a result is one of its owner's references. It reports true if the film can't be read now.
-func (s *Service) IsReference(ctx context.Context, u cluster.User, result files.Place) bool {
-	f, err := s.Read(ctx, u)
-	return err != nil || slices.ContainsFunc(f.References, func(r Reference) bool { return files.PlaceOfValue(r.Value) == result })
+func (s Store) IsReference(ctx context.Context, u cluster.User, result files.Place) bool {
+	references, err := s.References(ctx, u)
+	return err != nil || slices.ContainsFunc(references, func(r Reference) bool { return files.PlaceOfValue(r.Value) == result })
 }
 
 // SetReference is POST /workshop/film/references with {"value", "name"}. An empty name removes the reference, and keeps its file.
@@ -56,24 +56,24 @@ func (s *Service) SetReference(c *web.Call) {
 		return
 	}
 	r.Name = cluster.Plain(r.Name, 4*maxReferenceName)
-	s.answer(c, nil, s.Update(c, func(f *Film, _ *shots.List) error {
-		at := slices.IndexFunc(f.References, func(own Reference) bool { return own.Value == r.Value })
+	s.answer(c, nil, s.updateAll(c, c.User, func(all *collection, _ *shots.List) error {
+		at := slices.IndexFunc(all.References, func(own Reference) bool { return own.Value == r.Value })
 		if at >= 0 {
-			f.References = slices.Delete(f.References, at, at+1)
+			all.References = slices.Delete(all.References, at, at+1)
 		}
 		if r.Name == "" {
 			return nil
 		}
-		if len(f.References) >= maxReferences {
-			f.References = slices.DeleteFunc(f.References, func(own Reference) bool { _, ok := s.file(c.User, own); return !ok })
+		if len(all.References) >= maxReferences {
+			all.References = slices.DeleteFunc(all.References, func(own Reference) bool { _, ok := s.file(c.User, own); return !ok })
 		}
-		if err := s.completeReference(c.User, &r, f.References); err != nil {
+		if err := s.completeReference(c.User, &r, all.References); err != nil {
 			return err
 		}
 		if at < 0 {
-			at = len(f.References)
+			at = len(all.References)
 		}
-		f.References = slices.Insert(f.References, min(at, len(f.References)), r)
+		all.References = slices.Insert(all.References, min(at, len(all.References)), r)
 		return nil
 	}))
 }
@@ -89,7 +89,7 @@ func (s *Service) completeReference(u cluster.User, r *Reference, others []Refer
 	case len(r.Name) > maxReferenceName:
 		return invalid("This name is too long. Shorten it and try again.")
 	case len(others) >= maxReferences:
-		return invalid("A film can have up to %d references. Remove one first.", maxReferences)
+		return invalid("You can have up to %d references. Remove one first.", maxReferences)
 	case slices.ContainsFunc(s.referenceViews(u, others), func(other referenceView) bool { return strings.EqualFold(other.Name, r.Name) }):
 		return cluster.Errorf(cluster.Conflict, "Another reference has this name. Choose a different one.")
 	}

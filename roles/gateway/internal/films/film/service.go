@@ -3,7 +3,6 @@ package film
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
@@ -15,51 +14,45 @@ import (
 // Service handles the routes under /workshop/film. All fields are required.
 type Service struct {
 	Store
-	Shots  *shots.Index
-	Media  *media.Store
-	Course func() course.Table
-	Now    func() time.Time
-	Cut    Cut
+	Shots *shots.Index
+	Media *media.Store
 }
 
-// Cut is the participant's cut, which shares the film's title and format.
-type Cut interface {
-	Title(context.Context, cluster.User) string
-	FollowFilm(*web.Call, Change) error
-}
-
-// Change describes an edit of the film that the cut follows.
-type Change struct {
-	Title  *string // nil if it was not edited
-	Format bool    // a shape or a frame rate was chosen
-}
-
-// Current returns a user's film with all its shots, and with the class's format where it has none of its own.
-// An untitled film has the cut's title.
-func (s *Service) Current(ctx context.Context, u cluster.User) (Film, error) {
-	f, err := s.Read(ctx, u)
-	list, class := s.Shots.Of(ctx, u), s.Course()
-	f.arrange(list)
-	if f.FormatSince != 0 && (f.Shape == "" || f.FPS == 0) {
-		f.FormatSince = max(f.FormatSince, class.FormatSince)
+// Current returns a film with the shots that it shows, under their present titles. The ID "" selects the first film.
+// After an error, the film is empty and has the class's format.
+func (s *Service) Current(ctx context.Context, u cluster.User, id string) (Film, error) {
+	all, loadErr := s.load(ctx, u)
+	stored, err := all.find(id)
+	if err != nil {
+		return Film{Format: s.classFormat()}, cmp.Or(loadErr, err)
 	}
-	defaults := class.Defaults.OrStandard()
-	if f.Title == "" {
-		f.Title = s.Cut.Title(ctx, u)
-	}
-	f.Shape, f.FPS = cmp.Or(f.Shape, defaults.Shape), cmp.Or(f.FPS, defaults.FPS)
+	list := s.Shots.Of(ctx, u)
+	all.arrange(list)
+	f := *stored
+	f.Shots = f.visibleShots(list)
 	for i := range f.Shots {
 		shot := list.Lookup(f.Shots[i].ID, "")
 		f.Shots[i].Title, f.Shots[i].FromPrompt = list.TitleOf(shot), list.TitleIsPrompt(shot)
 	}
-	return f, err
+	return f, nil
 }
 
-// Update changes the caller's saved film, after adding the shots that it doesn't list yet.
-func (s *Service) Update(c *web.Call, change func(*Film, *shots.List) error) error {
-	return s.write(c, func(f *Film) error {
-		list := s.Shots.Of(c, c.User)
-		f.arrange(list)
+// updateAll changes a user's films, after adding the shots that they don't list yet.
+func (s *Service) updateAll(ctx context.Context, u cluster.User, change func(*collection, *shots.List) error) error {
+	return s.write(ctx, u, func(all *collection) error {
+		list := s.Shots.Of(ctx, u)
+		all.arrange(list)
+		return change(all, list)
+	})
+}
+
+// Update changes one film. change runs again if another gateway saves first.
+func (s *Service) Update(ctx context.Context, u cluster.User, id string, change func(*Film, *shots.List) error) error {
+	return s.updateAll(ctx, u, func(all *collection, list *shots.List) error {
+		f, err := all.find(id)
+		if err != nil {
+			return err
+		}
 		f.FormatSince = cmp.Or(f.FormatSince, s.Now().UnixMilli())
 		return change(f, list)
 	})
@@ -79,43 +72,43 @@ func (s *Service) Get(c *web.Call) { s.answer(c, nil, nil) }
 func (s *Service) answer(c *web.Call, added []string, err error) {
 	var f Film
 	if err == nil {
-		f, err = s.Current(c, c.User)
+		f, err = s.Current(c, c.User, SelectedID(c))
 	}
 	if err != nil {
 		c.Fail(err)
 		return
 	}
 	c.Response.Header.Set("Cache-Control", "no-store")
-	c.Answer(view{f, c.User, s.referenceViews(c.User, f.References), added})
+	f.Cut = nil
+	c.Answer(view{f, c.User, s.referenceViews(c.User, f.in.References), added})
 }
 
-// Edit is POST /workshop/film with any of title, shape and fps. A shape of "" or 0 fps follows the class again.
+// filmEdit changes the fields that are not nil. A shape of "" or 0 fps selects the class's present default.
+type filmEdit struct {
+	Title *string `json:"title"`
+	Shape *string `json:"shape"`
+	FPS   *int    `json:"fps"`
+}
+
+// Edit is POST /workshop/film.
 func (s *Service) Edit(c *web.Call) {
-	var r struct {
-		Title *string `json:"title"`
-		Shape *string `json:"shape"`
-		FPS   *int    `json:"fps"`
+	var r filmEdit
+	if c.Read(&r) {
+		s.answer(c, nil, s.Update(c, c.User, SelectedID(c), func(f *Film, _ *shots.List) error { return s.applyEdit(f, r) }))
 	}
-	if !c.Read(&r) {
-		return
+}
+
+func (s *Service) applyEdit(f *Film, r filmEdit) error {
+	f.Title = cluster.Plain(*cmp.Or(r.Title, &f.Title), 4*maxTitle)
+	if len(f.Title) > maxTitle {
+		return invalid("This title is too long. Shorten it and try again.")
 	}
-	var change Change
-	err := s.Update(c, func(f *Film, _ *shots.List) error {
-		if r.Title != nil {
-			if f.Title = cluster.Plain(*r.Title, 4*maxTitle); len(f.Title) > maxTitle {
-				return invalid("This title is too long. Shorten it and try again.")
-			}
-			change.Title = &f.Title
-		}
-		if change.Format = r.Shape != nil || r.FPS != nil; change.Format {
-			f.Shape, f.FPS, f.FormatSince = *cmp.Or(r.Shape, &f.Shape), *cmp.Or(r.FPS, &f.FPS), s.Now().UnixMilli()
-		}
-		return course.CheckFormat(f.Shape, f.FPS)
-	})
-	if err == nil {
-		err = s.Cut.FollowFilm(c, change)
+	if r.Shape == nil && r.FPS == nil {
+		return nil
 	}
-	s.answer(c, nil, err)
+	chosen := Format{Shape: *cmp.Or(r.Shape, &f.Shape), FPS: *cmp.Or(r.FPS, &f.FPS), FormatSince: s.Now().UnixMilli()}
+	f.Format = chosen.or(s.classFormat())
+	return course.CheckFormat(chosen.Shape, chosen.FPS)
 }
 
 func invalid(format string, args ...any) error {

@@ -13,6 +13,8 @@ import (
 
 var errNoShot = cluster.Errorf(cluster.NotFound, "This shot no longer exists. Reload the page.")
 
+var errTooManyShots = invalid("A film can have up to %d shots. Delete some that have no takes.", maxShots)
+
 // ReadList is POST /workshop/film/list with {"text"}. It returns the shots in a shot list, and saves nothing.
 func (s *Service) ReadList(c *web.Call) {
 	var r struct {
@@ -40,7 +42,7 @@ func (s *Service) AddShots(c *web.Call) {
 		return
 	}
 	var added []string
-	err := s.Update(c, func(f *Film, list *shots.List) (err error) {
+	err := s.Update(c, c.User, SelectedID(c), func(f *Film, list *shots.List) (err error) {
 		added, err = f.add(list, r.Shots, r.After)
 		return err
 	})
@@ -51,8 +53,8 @@ func (f *Film) add(list *shots.List, entries []entry, after string) (ids []strin
 	if err := checkEntries(entries); err != nil {
 		return nil, err
 	}
-	if len(f.Shots)+len(entries) > maxShots {
-		return nil, invalid("A film can have up to %d shots. Delete some that have no takes.", maxShots)
+	if len(f.visibleShots(list))+len(entries) > maxShots {
+		return nil, errTooManyShots
 	}
 	var prompts []string
 	for _, shot := range f.Shots {
@@ -72,7 +74,7 @@ func (f *Film) add(list *shots.List, entries []entry, after string) (ids []strin
 		if shot.FromPrompt {
 			title = shots.DistinctTitle(withoutKeys(e.Prompt), prompts)
 		}
-		planned := list.Plan(title, shot.FromPrompt)
+		planned := list.Plan(f.ID, title, shot.FromPrompt)
 		shot.ID, shot.Title = planned.Key, planned.Name
 		f.Shots, ids = slices.Insert(f.Shots, at+i, shot), append(ids, shot.ID)
 	}
@@ -86,9 +88,9 @@ func (f *Film) retitle(list *shots.List, prompts []string) {
 		if !shot.FromPrompt || shot.Title != shots.FirstWords(prompts[i]) {
 			continue
 		}
-		if title, _ := shots.CleanTitle(shots.DistinctTitle(prompts[i], prompts)); title != "" && !list.TitleInUse(title, shot.ID) {
+		if title, _ := shots.CleanTitle(shots.DistinctTitle(prompts[i], prompts)); title != "" && title != shot.Title && !list.TitleInUse(title, shot.ID) {
 			shot.Title = title
-			list.AddPlanned(shots.Planned{Key: shot.ID, Title: title, FromPrompt: true})
+			list.AddPlanned(shots.Planned{Film: f.ID, Key: shot.ID, Title: title, FromPrompt: true})
 		}
 	}
 }
@@ -104,22 +106,48 @@ type shotEdit struct {
 	Aside  *bool   `json:"aside"`
 	Chosen *string `json:"chosen"`
 	Before *string `json:"before"` // the ID of the shot that it moves in front of; "" is the end
+	Film   string  `json:"film"`   // the ID of another film that it moves to
 	Delete bool    `json:"delete"`
 }
 
 // EditShot is POST /workshop/film/shot.
 func (s *Service) EditShot(c *web.Call) {
 	var r shotEdit
-	if c.Read(&r) {
-		s.answer(c, nil, s.Update(c, r.apply))
+	if !c.Read(&r) {
+		return
 	}
+	if r.Delete || r.Prompt != nil || r.Before != nil {
+		if f, err := s.Current(c, c.User, SelectedID(c)); err == nil {
+			s.KeepIfDue(c, c.User, &f)
+		}
+	}
+	s.answer(c, nil, s.Update(c, c.User, SelectedID(c), r.apply))
+}
+
+// place returns the film in which to edit the shot, after moving it there. A deleted film keeps its
+// shot unless the edit puts that in another film.
+func (r *shotEdit) place(f *Film, list *shots.List) (*Film, error) {
+	owner := f.in.owners[r.ID]
+	if owner == nil || !f.Has(r.ID) || owner.index(r.ID) < 0 {
+		return nil, errNoShot
+	}
+	to, err := f.in.find(cmp.Or(r.Film, f.ID))
+	if err != nil || to == owner || r.Film == "" && r.Aside == nil && r.Before == nil {
+		return owner, err
+	}
+	if to != f && len(to.visibleShots(list)) >= maxShots {
+		return nil, errTooManyShots
+	}
+	f.in.moveShot(r.ID, to)
+	return to, nil
 }
 
 func (r *shotEdit) apply(f *Film, list *shots.List) error {
-	at := f.index(r.ID)
-	if at < 0 {
-		return errNoShot
+	f, err := r.place(f, list)
+	if err != nil {
+		return err
 	}
+	at := f.index(r.ID)
 	shot := f.Shots[at]
 	f.Shots = slices.Delete(f.Shots, at, at+1)
 	if r.Delete {

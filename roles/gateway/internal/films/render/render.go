@@ -47,8 +47,6 @@ type Config struct {
 	Timeline func(*web.Call) (cut.Timeline, error)
 	// Upload returns the whole of an upload as a clip.
 	Upload func(*web.Call, files.File) (cut.Clip, error)
-	// KeepVersion adds the timeline to the caller's earlier versions.
-	KeepVersion func(*web.Call, *cut.Timeline) error
 	// Record saves the timeline that a file was rendered from.
 	Record  func(context.Context, cluster.User, cluster.Ref, *cut.Timeline) error
 	Frames  *frames.Service
@@ -143,9 +141,6 @@ func (s *Service) start(c *web.Call) error {
 	}
 	if _, err := s.cfg.Runner.CheckInputs(c, inputs); err != nil {
 		return err
-	}
-	if err := s.cfg.KeepVersion(c, &t); err != nil {
-		s.cfg.Logger.Warn("could not keep the version of a cut that is rendered", "err", err)
 	}
 	j := s.newJob(c.User, &t)
 	e := j.encoder

@@ -44,7 +44,6 @@ type fixture struct {
 	timeline cut.Timeline
 	recorded cluster.Ref
 	account  string
-	kept     []int64 // the length of each version
 }
 
 func newFixture(t testing.TB, rate mediafile.Fraction) *fixture {
@@ -58,7 +57,6 @@ func newFixture(t testing.TB, rate mediafile.Fraction) *fixture {
 			d, err := store.Describe(c, file)
 			return cut.Clip{File: file, Description: d, Rate: d.Rate, Out: d.Frames}, err
 		},
-		KeepVersion: func(_ *web.Call, t *cut.Timeline) error { f.kept = append(f.kept, t.Frames()); return nil },
 		Record: func(_ context.Context, _ cluster.User, ref cluster.Ref, _ *cut.Timeline) error {
 			f.recorded = ref
 			return nil
@@ -123,9 +121,6 @@ func (f *fixture) render() (files.File, string) {
 	got, all := f.status("ann"), f.results()
 	if got.State != done || len(all) != 1 || got.Take != takes.FileID(&all[0]) || got.Rendered != got.Frames {
 		f.t.Fatalf("status %+v, results %+v", got, all)
-	}
-	if !slices.Contains(f.kept, got.Frames) {
-		f.t.Errorf("the rendered cut is not among the versions %v", f.kept)
 	}
 	if f.recorded != all[0].Ref {
 		f.t.Error("the render has no record")

@@ -9,9 +9,9 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )
 
@@ -24,18 +24,32 @@ const maxOpened = 8
 // maxOutlineBytes bounds the outlines of one user: about a thousand real workflows. Of further ones only the id is kept.
 const maxOutlineBytes = 4 << 20
 
-// Config of an Index.
-type Config struct {
-	// CourseBegan changes when usernames may have passed to other people. Nil: they never do.
-	CourseBegan func() int64
+// Tables is the part of system.Tables that holds takes. An Index also uses its Jobs and Course methods, if it has them.
+type Tables interface {
+	Takes(func(*takes.Table, *files.Table))
+}
 
-	Takes   func(func(*takes.Table, *files.Table))
-	Jobs    func(func(*jobs.Table)) // nil: jobs are not considered
-	Sources func(cluster.User) []userdata.Source
-	// Planned returns the shots that a user added to their film. It may be nil.
-	Planned func(context.Context, cluster.User) []Planned
-	// Titles returns a function that gives the name to show for a workflow. Nil: names are shown unchanged.
-	Titles func() func(name string) string
+// Workflows is a userdata.Store.
+type Workflows interface {
+	Sources(cluster.User) []userdata.Source
+}
+
+// Films is a film.Store.
+type Films interface {
+	Planned(context.Context, cluster.User) []Planned
+}
+
+// Catalog is a catalog.Catalog, which knows the title to show for a template's name.
+type Catalog interface {
+	Titles() func(name string) string
+}
+
+// Config of an Index. Films and Catalog may be nil.
+type Config struct {
+	Tables    Tables
+	Workflows Workflows
+	Films     Films
+	Catalog   Catalog
 }
 
 // Index caches what each user's workflows contain. It is safe for concurrent use.
@@ -46,7 +60,7 @@ type Index struct {
 	mu       sync.Mutex
 	outlines map[cluster.User]map[revision]outline // a user's map is replaced, never changed
 	opened   map[cluster.User][]*workflow          // likewise
-	course   int64                                 // the CourseBegan that opened belongs to
+	course   int64                                 // when the course that opened belongs to began
 }
 
 // revision identifies the content of a workflow.
@@ -67,20 +81,21 @@ func (x *Index) Of(ctx context.Context, u cluster.User) *List {
 	workflows, r := x.workflows(redact.Unfiltered(ctx), u), x.recordsOf(u)
 	l := newList(x.seed, workflows, r.used)
 	l.stored, l.renamed, l.filter = r.stored, map[string]string{}, redact.For(ctx)
+	l.binned = r.binned
 	for as, title := range r.titles {
 		key := l.Lookup(as.key, as.model).Key
 		l.renamed[key] = max(l.renamed[key], l.filter.Text(title))
 	}
-	l.began, l.planned = r.began, map[string]string{}
-	if x.cfg.Planned != nil {
+	l.began, l.planned, l.films = r.began, map[string]string{}, map[string]string{}
+	if x.cfg.Films != nil {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
-		for _, p := range x.cfg.Planned(ctx, u) {
+		for _, p := range x.cfg.Films.Planned(ctx, u) {
 			l.AddPlanned(p)
 		}
 	}
-	if x.cfg.Titles != nil {
-		l.title = x.cfg.Titles()
+	if x.cfg.Catalog != nil {
+		l.title = x.cfg.Catalog.Titles()
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -98,7 +113,7 @@ func (x *Index) workflows(ctx context.Context, u cluster.User) []*workflow {
 
 	var out []*workflow
 	current, size := map[revision]outline{}, 0
-	for _, s := range x.cfg.Sources(u) {
+	for _, s := range x.cfg.Workflows.Sources(u) {
 		rev := revision{s.Name, s.Created, s.Modified, s.Size}
 		o, ok := cached[rev]
 		if !ok {
@@ -140,10 +155,11 @@ func (x *Index) Opened(u cluster.User, name string, content []byte, at int64) {
 
 // forgetLastCourse keeps a new participant's shots from being named after an earlier one's workflows.
 func (x *Index) forgetLastCourse() {
-	if x.cfg.CourseBegan == nil {
+	tables, ok := x.cfg.Tables.(system.Tables)
+	if !ok {
 		return
 	}
-	began := x.cfg.CourseBegan()
+	began := tables.Course().Since
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if began != x.course {

@@ -40,6 +40,8 @@ type List struct {
 	stored  map[storedAs]bool        // see records
 	renamed map[string]string        // titles by key
 	planned map[string]string        // titles from prompts, by key
+	films   map[string]string        // film IDs, by key
+	binned  []storedAs               // see records
 	began   map[storedAs]int64       // see records
 	filter  *redact.Filter
 }

@@ -37,12 +37,25 @@ func template(name, formerID, content string) userdata.Source {
 	return s
 }
 
-func index(sources ...userdata.Source) *shots.Index {
-	return shots.New(shots.Config{
-		Takes:   func(func(*takes.Table, *files.Table)) {},
-		Sources: func(cluster.User) []userdata.Source { return sources },
-	})
+// workspace has workflows and jobs, but no takes.
+type workspace struct {
+	sources []userdata.Source
+	jobs    *jobs.Table
 }
+
+func (w workspace) Sources(cluster.User) []userdata.Source { return w.sources }
+
+func (workspace) Takes(func(*takes.Table, *files.Table)) {}
+
+func (w workspace) Jobs(read func(*jobs.Table)) {
+	if w.jobs != nil {
+		read(w.jobs)
+	}
+}
+
+func (w workspace) index() *shots.Index { return shots.New(shots.Config{Tables: w, Workflows: w}) }
+
+func index(sources ...userdata.Source) *shots.Index { return workspace{sources: sources}.index() }
 
 func extraData(workflow, hint string) []byte {
 	return []byte(`{"extra_pnginfo":{"workflow":` + workflow + `},"workshop":` + hint + `}`)
@@ -197,11 +210,7 @@ func TestShotsOutliveTheirFiles(t *testing.T) {
 		"saved for the first time":   {saved("First", "unsaved", 200), "unsaved", "First"},
 		"run by an earlier release":  {saved("First", "legacy", 200), "legacy", "First"},
 	} {
-		list := shots.New(shots.Config{
-			Takes:   func(func(*takes.Table, *files.Table)) {},
-			Jobs:    func(read func(*jobs.Table)) { read(table) },
-			Sources: func(cluster.User) []userdata.Source { return []userdata.Source{tc.saved} },
-		}).Of(t.Context(), "ann")
+		list := workspace{[]userdata.Source{tc.saved}, table}.index().Of(t.Context(), "ann")
 		if got := list.Lookup(tc.key, "").Name; got != tc.name {
 			t.Errorf("%s: the shot is named %q, want %q", name, got, tc.name)
 		}

@@ -72,14 +72,21 @@ func (l *List) Filters(s Shot) (filters []takes.ShotFilter) {
 	return filters
 }
 
-// TitleInUse reports whether a shot with takes or unfinished jobs, other than the one with the key except, has this title.
-func (l *List) TitleInUse(title, except string) bool {
+// TitleInUse reports whether another shot in the same film as the one with this key has a title.
+func (l *List) TitleInUse(title, key string) bool {
+	return l.titlesIn(l.films[key], key)[strings.ToLower(title)]
+}
+
+// titlesIn returns the titles, in lower case, of a film's shots and of those that no film lists yet. The film "" is all films.
+func (l *List) titlesIn(film, exceptKey string) map[string]bool {
+	titles := make(map[string]bool, len(l.stored))
 	for as, inUse := range l.stored {
-		if s := l.Lookup(as.key, as.model); inUse && s.Key != except && strings.EqualFold(l.TitleOf(s), title) {
-			return true
+		s := l.Lookup(as.key, as.model)
+		if inUse && s.Key != exceptKey && (film == "" || cmp.Or(l.films[s.Key], film) == film) {
+			titles[strings.ToLower(l.TitleOf(s))] = true
 		}
 	}
-	return false
+	return titles
 }
 
 // NewShot returns a shot without takes, for the workflow with this id, which may be "". Jobs join it through Pin.
@@ -93,14 +100,18 @@ func (l *List) NewShotFromPrompt(workflowID, words string) Shot {
 	return l.newShot(workflowID, fromPromptMark, words)
 }
 
-// Planned is a shot that was added to a film, and exists even without takes.
+// Planned is a shot that a film lists. If it has a title, it exists even without takes.
 type Planned struct {
-	Key, Title string
-	FromPrompt bool // Title quotes a prompt
+	Film, Key, Title string
+	FromPrompt       bool // Title quotes a prompt
 }
 
 // AddPlanned adds a shot to the list. A title that its takes were given takes precedence.
 func (l *List) AddPlanned(p Planned) {
+	l.films[p.Key] = p.Film
+	if p.Title == "" {
+		return
+	}
 	l.stored[storedAs{key: p.Key}] = true
 	shot, title := l.Lookup(p.Key, ""), l.filter.Text(p.Title)
 	if p.FromPrompt {
@@ -110,14 +121,15 @@ func (l *List) AddPlanned(p Planned) {
 	}
 }
 
-// Plan returns a new shot like NewShot, and adds it to the list.
-func (l *List) Plan(title string, fromPrompt bool) Shot {
+// Plan adds a new shot to the list. Its title is numbered only if another shot in the film has it.
+func (l *List) Plan(film, title string, fromPrompt bool) Shot {
 	mark := newShotMark
 	if fromPrompt {
 		mark = fromPromptMark
 	}
 	shot := l.newShot("", mark, title)
-	l.AddPlanned(Planned{shot.Key, shot.Name, fromPrompt})
+	shot.Name = numbered(title, l.titlesIn(film, ""), nil)
+	l.AddPlanned(Planned{film, shot.Key, shot.Name, fromPrompt})
 	return shot
 }
 
@@ -132,24 +144,37 @@ func (l *List) InUse() []string {
 	return slices.SortedFunc(maps.Keys(began), func(a, b string) int { return cmp.Or(cmp.Compare(began[a], began[b]), cmp.Compare(a, b)) })
 }
 
-// nameInUse reports whether a shot with takes or unfinished jobs has this name, which it keeps when it is renamed.
-func (l *List) nameInUse(name string) bool {
-	for as, inUse := range l.stored {
-		if inUse && l.Lookup(as.key, as.model).Name == name {
-			return true
-		}
+// Keys returns the keys of InUse, and then those of the other shots with a job or a deleted take. A key may be repeated.
+func (l *List) Keys() []string {
+	var keys []string
+	for _, as := range slices.AppendSeq(slices.Clone(l.binned), maps.Keys(l.stored)) {
+		keys = append(keys, l.Lookup(as.key, as.model).Key)
 	}
-	return false
+	slices.Sort(keys)
+	return append(l.InUse(), keys...)
 }
 
+// newShot gives a shot a name that is unique across films, because a reopened take finds its shot by that name.
 func (l *List) newShot(workflowID, mark, title string) Shot {
+	names := map[string]bool{}
+	for as, inUse := range l.stored {
+		if inUse {
+			names[l.Lookup(as.key, as.model).Name] = true
+		}
+	}
+	title = numbered(title, l.titlesIn("", ""), names)
+	return Shot{nameKey(cluster.Clip(WorkflowID(workflowID), 40)+mark+rand.Text()[:10], title), title}
+}
+
+// numbered cleans a title, and adds the lowest number that makes it unique.
+func numbered(title string, lowerCaseTitles, names map[string]bool) string {
 	base := cmp.Or(cluster.Plain(title, takes.MaxShotTitle), "Untitled shot")
 	title = base
-	for n := 2; l.TitleInUse(title, "") || l.nameInUse(title); n++ {
+	for n := 2; lowerCaseTitles[strings.ToLower(title)] || names[title]; n++ {
 		suffix := fmt.Sprint(" ", n)
-		title = cluster.Plain(base, takes.MaxShotTitle-len(suffix)) + suffix
+		title = strings.TrimSpace(cluster.Clip(base, takes.MaxShotTitle-len(suffix))) + suffix
 	}
-	return Shot{nameKey(cluster.Clip(WorkflowID(workflowID), 40)+mark+rand.Text()[:10], title), title}
+	return title
 }
 
 // CleanTitle returns a title that a user typed as one line of visible text, which may be empty.

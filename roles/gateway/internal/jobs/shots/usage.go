@@ -28,15 +28,16 @@ type usage struct {
 type records struct {
 	used   map[string]usage  // has an entry for each key of a job or take
 	stored map[storedAs]bool // true if it has a take or an unfinished job
+	binned []storedAs        // of deleted takes that can be restored
 	titles map[storedAs]string
 	began  map[storedAs]int64 // when the oldest take was saved or the oldest unfinished job was queued
 }
 
 func (x *Index) recordsOf(u cluster.User) records {
-	r := records{map[string]usage{}, map[storedAs]bool{}, map[storedAs]string{}, map[storedAs]int64{}}
+	r := records{map[string]usage{}, map[storedAs]bool{}, nil, map[storedAs]string{}, map[storedAs]int64{}}
 	begin := func(as storedAs, at int64) { r.stored[as], r.began[as] = true, min(cmp.Or(r.began[as], at), at) }
 	renamed := map[string]bool{}
-	x.cfg.Takes(func(t *takes.Table, ft *files.Table) {
+	x.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
 		titled := func(f *files.File) (takes.Take, storedAs) {
 			row, _ := t.Take(u, f.Place.Path())
 			as := storedAs{row.CurrentShot(), row.Model}
@@ -45,7 +46,10 @@ func (x *Index) recordsOf(u cluster.User) records {
 			}
 			return row, as
 		}
-		ft.Binned(u, func(f *files.File) { titled(f) })
+		ft.Binned(u, func(f *files.File) {
+			_, as := titled(f)
+			r.binned = append(r.binned, as)
+		})
 		ft.Results(u, func(f *files.File) {
 			row, as := titled(f)
 			r.used[row.Shot], r.used[as.key] = usage{}, usage{}
@@ -54,7 +58,8 @@ func (x *Index) recordsOf(u cluster.User) records {
 			}
 		})
 	})
-	if x.cfg.Jobs == nil {
+	tables, ok := x.cfg.Tables.(interface{ Jobs(func(*jobs.Table)) })
+	if !ok {
 		return r
 	}
 	add := func(j *jobs.Job, open bool) {
@@ -66,7 +71,7 @@ func (x *Index) recordsOf(u cluster.User) records {
 			begin(as, j.Created)
 		}
 	}
-	x.cfg.Jobs(func(t *jobs.Table) {
+	tables.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {
 			add(j, false)
 		}
