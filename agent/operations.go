@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"context"
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/dashboard"
@@ -11,18 +10,14 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/forms"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/looks"
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/ui"
 )
 
 // declareOperations collects every feature's part of the admin API.
 func (a *serviceStage) declareOperations(source ui.Source) api.Table {
-	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
+	dialogs := &forms.Service{Dashboard: source, Planner: a.operator, Library: a.models}
 	if core := a.node.Core; core != nil {
-		dialogs.Settings, dialogs.Planning = core.Machine.Settings, core.Machine.Operations
-		dialogs.Commit = func(ctx context.Context, c cluster.Command) error {
-			return cluster.Commit(ctx, core.Propose.As(cluster.Actor(ctx)), c)
-		}
+		dialogs.Tables, dialogs.Propose = core.Machine, core.Propose
 	}
 	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
 	return slices.Concat(

@@ -43,9 +43,14 @@ func TestOperationsAreWellFormed(t *testing.T) {
 				t.Errorf("%s declares %T, which leaves no entry in the activity log", op.Name, command)
 			}
 		}
+		for _, name := range op.Required {
+			if !op.Reads(name) && !slices.ContainsFunc(reflect.VisibleFields(op.Request), func(f reflect.StructField) bool { return f.Tag.Get("query") == name }) {
+				t.Errorf("%s needs %q, which it doesn't read", op.Name, name)
+			}
+		}
 		for _, f := range reflect.VisibleFields(op.Request) {
 			same := func(s reflect.StructField) bool { return api.JSONName(s) == api.JSONName(f) && s.Type == f.Type }
-			if body := shared[op.Route]; body != nil && !f.Anonymous && !slices.ContainsFunc(reflect.VisibleFields(reflect.TypeOf(body)), same) {
+			if body := shared[op.Route]; body != nil && !f.Anonymous && api.JSONName(f) != "-" && !slices.ContainsFunc(reflect.VisibleFields(reflect.TypeOf(body)), same) {
 				t.Errorf("%s reads %s, which %T doesn't have with that type", op.Name, f.Name, body)
 			}
 		}
@@ -146,6 +151,24 @@ func (r *running) call(op api.Operation, base, who, example string) (code int, r
 	return response.StatusCode, string(text)
 }
 
+// withoutField removes a field from an example. A query has only one.
+func withoutField(t *testing.T, example, name string) string {
+	t.Helper()
+	if strings.HasPrefix(example, "?") {
+		return ""
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal([]byte("{"+example+"}"), &fields); err != nil {
+		t.Fatal(err)
+	}
+	delete(fields, name)
+	var kept []string
+	for key, value := range fields {
+		kept = append(kept, fmt.Sprintf("%q:%s", key, value))
+	}
+	return strings.Join(kept, ",")
+}
+
 func TestEveryOperationAsEveryCaller(t *testing.T) {
 	race.SkipSlow(t)
 	r := start(t, dev(t, t.TempDir()))
@@ -200,6 +223,11 @@ func TestEveryOperationAsEveryCaller(t *testing.T) {
 				refused("someone without a ticket", gateway, who, http.StatusUnauthorized)
 			}
 			continue
+		}
+		for _, name := range op.Required {
+			if code, _ := r.call(op, r.site, r.token, withoutField(t, example, name)); code == http.StatusOK {
+				t.Errorf("%s works without %q, which is marked as required", op.Name, name)
+			}
 		}
 		before := len(logged())
 		refused("nobody", gateway, "", http.StatusUnauthorized)

@@ -30,7 +30,7 @@ type nodeStage struct {
 // startNode registers the remaining requests from other machines, then starts answering them.
 func startNode(a *serviceStage) (*nodeStage, error) {
 	table := a.declareOperations(a.source)
-	board := ui.Handler(a.source, table.Room())
+	board := table.Room().Handler()
 	if a.node.Core != nil {
 		dashboard.ServeViewWithArchives(a.node.Server, a.source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)

@@ -49,7 +49,7 @@ func (a *serviceStage) catalogueOperations() api.Table {
 	speeds := &templatespeed.Service{Workshop: a.templatesWithTimings, Official: official.Loading}
 	return slices.Concat(official.Preview.Operations(), speeds.Operations(), api.Table{
 		api.Op("catalogue.list", "GET /api/templates/official", api.Software, api.Get(official.List), "List ComfyUI's official templates, which are downloaded on first use."),
-		api.Op("catalogue.preview", "POST /api/templates/official/preview", api.Software, api.JSON(describe), "Get an official template's preview and file."),
+		api.Op("catalogue.preview", "POST /api/templates/official/preview", api.Software, api.JSON(describe), "Get an official template's preview and file.").Needs("name"),
 	})
 }
 

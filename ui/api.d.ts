@@ -127,14 +127,12 @@ declare namespace API {
     | "models.remove"
     | "models.set-terms"
     | "models.list"
-    | "plan.preview"
     | "rehearsal.start"
     | "rehearsal.stop"
     | "machines.test"
     | "comfyui.update"
     | "comfyui.switch"
     | "comfyui.roll-back"
-    | "packs.request"
     | "packs.approve"
     | "packs.remove"
     | "packs.set-strict"
@@ -154,6 +152,8 @@ declare namespace API {
     | "costs.set-budget"
     | "costs.set-price"
     | "costs.set-rate"
+    | "plan.preview"
+    | "packs.request"
     | "renting.turn-on"
     | "renting.turn-off"
     | "renting.refresh"
@@ -244,14 +244,14 @@ declare namespace API {
     "api/assistants/remove": {
       request: {
         title?: string;
-        name?: string;
+        name: string;
       };
       reply: Record<string, never>;
     };
     "api/assistants/reset": {
       request: {
         title?: string;
-        name?: string;
+        name: string;
       };
       reply: RosterCards;
     };
@@ -285,21 +285,21 @@ declare namespace API {
     };
     "api/connections/disconnect": {
       request: {
-        name?: string;
+        name: string;
         values?: Record<string, string>;
       };
       reply: ConnectionsReply;
     };
     "api/connections/save": {
       request: {
-        name?: string;
+        name: string;
         values?: Record<string, string>;
       };
       reply: ConnectionsReply;
     };
     "api/connections/test": {
       request: {
-        name?: string;
+        name: string;
         values?: Record<string, string>;
       };
       reply: ConnectionsReply;
@@ -336,8 +336,8 @@ declare namespace API {
     };
     "api/course/restore": {
       request: {
-        course?: number;
-        user?: string;
+        course: number;
+        user: string;
         as?: string;
       };
       reply: CoursesInfo;
@@ -352,24 +352,24 @@ declare namespace API {
         }>;
         verb: "cancel";
       } | {
-        user?: string;
-        prompt_id?: string;
+        user: string;
+        prompt_id: string;
         verb: "retry";
       } | {
-        jobs?: Array<{
+        jobs: Array<{
           user?: string;
           prompt_id?: string;
         }>;
         verb: "front";
       } | {
-        jobs?: Array<{
+        jobs: Array<{
           user?: string;
           prompt_id?: string;
         }>;
         verb: "now";
       } | {
         verb: "move";
-        jobs?: Array<{
+        jobs: Array<{
           user?: string;
           prompt_id?: string;
         }>;
@@ -379,7 +379,7 @@ declare namespace API {
         };
       } | {
         verb: "unmove";
-        jobs?: Array<{
+        jobs: Array<{
           user?: string;
           prompt_id?: string;
         }>;
@@ -398,10 +398,10 @@ declare namespace API {
         user?: string;
         why?: string;
       } | {
-        mode?: string;
+        mode: string;
         verb: "mode";
       } | {
-        mode?: string;
+        mode: string;
         n?: number;
         until?: number;
         verb: "class";
@@ -414,7 +414,7 @@ declare namespace API {
         };
         verb: "dailies";
       } | {
-        user?: string;
+        user: string;
         until?: number;
         verb: "boost";
       } | {
@@ -428,72 +428,72 @@ declare namespace API {
         bytes?: number;
         verb: "disk";
       } | {
-        user?: string;
+        user: string;
         verb: "disable";
       } | {
-        user?: string;
+        user: string;
         verb: "enable";
       } | {
-        user?: string;
+        user: string;
         verb: "signout";
       } | {
-        text?: string;
+        text: string;
         users?: Array<string>;
         verb: "say";
       } | {
-        until?: number;
+        until: number;
         verb: "unsay";
       } | {
         user?: string;
         verb: "hand";
       } | {
-        n?: number;
+        n: number;
         verb: "recall";
       } | {
         text?: string;
         verb: "lesson";
       } | {
-        mode?: string;
+        mode: string;
         verb: "looks";
       } | {
         verb: "drain";
-        node?: string;
+        node: string;
         within?: number;
       } | {
         verb: "undrain";
-        node?: string;
+        node: string;
         within?: number;
       } | {
-        node?: string;
+        node: string;
         n?: number;
         verb: "forget";
       } | {
         verb: "restart-worker";
-        worker?: string;
+        worker: string;
       } | {
         verb: "stop-worker";
-        worker?: string;
+        worker: string;
       } | {
         verb: "start-worker";
-        worker?: string;
+        worker: string;
       } | {
         verb: "free-worker";
-        worker?: string;
+        worker: string;
       } | {
         verb: "release-worker";
-        worker?: string;
+        worker: string;
       } | {
         verb: "paid-worker";
-        worker?: string;
+        worker: string;
       } | {
         verb: "gpu-worker";
-        worker?: string;
+        worker: string;
       } | {
-        pack?: string;
+        pack: string;
         form?: string;
         verb: "allow-pack";
       } | {
-        pack?: string;
+        pack: string;
         verb: "forbid-pack";
       };
       reply: Record<string, never>;
@@ -503,87 +503,173 @@ declare namespace API {
         form: "job-limit";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          jobs?: string;
+        };
       } | {
         form: "wind-down";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          until?: string;
+        };
       } | {
         form: "limits";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          disk?: string;
+          minutes?: string;
+          queued?: string;
+          running?: string;
+        };
       } | {
         form: "overnight";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          budget?: string;
+          from?: string;
+          unit?: string;
+          until?: string;
+        };
       } | {
         form: "class-day";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          date?: string;
+          from?: string;
+          machines?: string;
+          until?: string;
+        };
       } | {
         form: "class-days";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          date?: string;
+          dry_run?: string;
+          friday?: string;
+          from?: string;
+          last?: string;
+          machines?: string;
+          monday?: string;
+          saturday?: string;
+          sunday?: string;
+          thursday?: string;
+          tuesday?: string;
+          until?: string;
+          wednesday?: string;
+        };
       } | {
         form: "move-day";
-        target?: string;
+        target: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          date?: string;
+          dry_run?: string;
+          from?: string;
+          machines?: string;
+          until?: string;
+        };
       } | {
         form: "new-step";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          date?: string;
+          kind?: string;
+          n?: string;
+          time?: string;
+        };
       } | {
         form: "step";
-        target?: string;
+        target: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          date?: string;
+          time?: string;
+        };
       } | {
         form: "budget";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          amount?: string;
+          currency?: string;
+          from?: string;
+          rate?: string;
+          since?: string;
+        };
       } | {
         form: "rate";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          amount?: string;
+          currency?: string;
+          from?: string;
+        };
       } | {
         form: "price";
-        target?: string;
+        target: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          amount?: string;
+          currency?: string;
+        };
       } | {
         form: "renting";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          budget?: string;
+          disk?: string;
+          image?: string;
+          max?: string;
+          price?: string;
+          rate?: string;
+          spot?: string;
+          target?: string;
+          type1?: string;
+          type2?: string;
+          type3?: string;
+          volume?: string;
+        };
       } | {
         form: "rent";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          dry_run?: string;
+          hours?: string;
+          spot?: string;
+          type?: string;
+        };
       } | {
         form: "adopt";
-        target?: string;
+        target: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          hours?: string;
+        };
       } | {
         form: "downloads";
         target?: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          commercial?: string;
+          country?: string;
+          limit?: string;
+        };
       } | {
         form: "template-title";
-        target?: string;
+        target: string;
         zone?: string;
-        fields?: Record<string, string>;
+        fields?: {
+          title?: string;
+        };
       };
       reply: FormsResult;
     };
@@ -616,14 +702,14 @@ declare namespace API {
     };
     "api/log": {
       request: {
-        worker?: string;
+        worker: string;
         lines?: number;
       };
       reply: Printed;
     };
     "api/look": {
       request: {
-        user?: string;
+        user: string;
         url?: string;
         asked?: boolean;
       };
@@ -631,38 +717,38 @@ declare namespace API {
     };
     "api/models": {
       request: {
-        verb: "show";
         names?: Array<string>;
+        verb: "show";
       } | {
-        verb: "fetch";
         names?: Array<string>;
         link?: string;
         sha256?: string;
         first?: boolean;
+        verb: "fetch";
       } | {
-        verb: "prefetch";
         names?: Array<string>;
         optional?: boolean;
         first?: boolean;
+        verb: "prefetch";
       } | {
+        names: Array<string>;
         verb: "cancel";
-        names?: Array<string>;
       } | {
+        names?: Array<string>;
         verb: "verify";
-        names?: Array<string>;
       } | {
+        names: Array<string>;
         verb: "accept";
-        names?: Array<string>;
       } | {
+        names: Array<string>;
         verb: "keep";
-        names?: Array<string>;
       } | {
+        names: Array<string>;
         verb: "share";
-        names?: Array<string>;
       } | {
-        verb: "rm";
-        names?: Array<string>;
+        names: Array<string>;
         force?: boolean;
+        verb: "rm";
       } | {
         terms?: {
           country?: string;
@@ -685,8 +771,8 @@ declare namespace API {
     };
     "api/password": {
       request: {
-        current?: string;
-        password?: string;
+        current: string;
+        password: string;
       };
       reply: NewUser;
     };
@@ -728,161 +814,131 @@ declare namespace API {
     };
     "api/plan": {
       request: {
-        verb?: "";
         zone?: number;
-        renting?: {
-          on?: boolean;
-          max_machines?: number;
-          types?: Array<string>;
-          spot?: boolean;
-          volume?: string;
-          location?: string;
-          deployment?: string;
-          disk_gb?: number;
-          flags?: Array<string>;
-          image?: string;
-          target_wait_seconds?: number;
-          max_price?: {
-            hour?: number;
-            currency?: string;
-          };
-        };
-      } | {
+        names?: Array<string>;
         verb: "rehearsal/begin";
-        zone?: number;
-        names?: Array<string>;
       } | {
+        zone?: number;
         verb: "rehearsal/stop";
-        zone?: number;
       } | {
+        zone?: number;
+        name: string;
         verb: "machine/test";
-        zone?: number;
-        name?: string;
       } | {
+        zone?: number;
+        name: string;
         verb: "comfyui/update";
-        zone?: number;
-        name?: string;
       } | {
+        zone?: number;
+        name: string;
         verb: "comfyui/switch";
-        zone?: number;
-        name?: string;
       } | {
+        zone?: number;
         verb: "comfyui/rollback";
-        zone?: number;
       } | {
-        verb: "pack/ask";
         zone?: number;
-        name?: string;
-        names?: Array<string>;
-        commit?: string;
-      } | {
-        verb: "pack/approve";
-        zone?: number;
-        name?: string;
-        commit?: string;
+        name: string;
+        commit: string;
         into?: string;
+        verb: "pack/approve";
       } | {
+        zone?: number;
+        name: string;
         verb: "pack/remove";
-        zone?: number;
-        name?: string;
       } | {
-        verb: "pack/strict";
         zone?: number;
-        name?: string;
+        name: string;
         n?: number;
+        verb: "pack/strict";
       } | {
+        zone?: number;
+        name: string;
         verb: "pack/rollback";
-        zone?: number;
-        name?: string;
       } | {
-        verb: "timetable/days";
         zone?: number;
-        days?: Array<{
+        days: Array<{
           at?: number;
           until?: number;
         }>;
-        n?: number;
+        n: number;
         dry_run?: boolean;
+        verb: "timetable/days";
       } | {
+        zone?: number;
+        at: number;
+        until: number;
+        n?: number;
         verb: "timetable/day";
+      } | {
         zone?: number;
         at?: number;
-        until?: number;
+        until: number;
         n?: number;
-      } | {
+        name: string;
+        dry_run?: boolean;
         verb: "timetable/move-day";
-        zone?: number;
-        at?: number;
-        until?: number;
-        n?: number;
-        name?: string;
-        dry_run?: boolean;
       } | {
+        zone?: number;
+        name: string;
+        dry_run?: boolean;
         verb: "timetable/remove-day";
+      } | {
         zone?: number;
         name?: string;
         dry_run?: boolean;
-      } | {
         verb: "timetable/follow-course";
+      } | {
         zone?: number;
         name?: string;
         dry_run?: boolean;
-      } | {
         verb: "timetable/remove-outside";
+      } | {
         zone?: number;
         name?: string;
         dry_run?: boolean;
-      } | {
         verb: "timetable/keep-times";
-        zone?: number;
-        name?: string;
-        dry_run?: boolean;
       } | {
-        verb: "timetable/add";
         zone?: number;
-        name?: string;
-        at?: number;
+        name: string;
+        at: number;
         n?: number;
+        verb: "timetable/add";
       } | {
+        zone?: number;
+        step: number;
+        at: number;
         verb: "timetable/move";
-        zone?: number;
-        step?: number;
-        at?: number;
       } | {
+        zone?: number;
+        step: number;
         verb: "timetable/skip";
-        zone?: number;
-        step?: number;
       } | {
+        zone?: number;
+        step: number;
         verb: "timetable/unskip";
-        zone?: number;
-        step?: number;
       } | {
+        zone?: number;
+        step: number;
         verb: "timetable/remove";
-        zone?: number;
-        step?: number;
       } | {
+        zone?: number;
+        amount?: string;
+        at?: number;
+        rate?: string;
+        name?: string;
         verb: "cost/budget";
-        zone?: number;
-        amount?: string;
-        at?: number;
-        rate?: string;
-        name?: string;
       } | {
+        zone?: number;
+        name: string;
+        amount: string;
         verb: "cost/price";
+      } | {
         zone?: number;
         name?: string;
         amount?: string;
-      } | {
         verb: "cost/rate";
-        zone?: number;
-        name?: string;
-        amount?: string;
       } | {
-        verb: "renting/on";
         zone?: number;
-        amount?: string;
-        at?: number;
-        rate?: string;
         renting?: {
           on?: boolean;
           max_machines?: number;
@@ -900,40 +956,78 @@ declare namespace API {
             currency?: string;
           };
         };
+        verb?: "";
       } | {
+        zone?: number;
+        name?: string;
+        names?: Array<string>;
+        commit?: string;
+        verb: "pack/ask";
+      } | {
+        zone?: number;
+        amount?: string;
+        at?: number;
+        rate?: string;
+        renting: {
+          on?: boolean;
+          max_machines?: number;
+          types?: Array<string>;
+          spot?: boolean;
+          volume?: string;
+          location?: string;
+          deployment?: string;
+          disk_gb?: number;
+          flags?: Array<string>;
+          image?: string;
+          target_wait_seconds?: number;
+          max_price?: {
+            hour?: number;
+            currency?: string;
+          };
+        };
+        verb: "renting/on";
+      } | {
+        zone?: number;
         verb: "renting/off";
-        zone?: number;
       } | {
+        zone?: number;
         verb: "renting/refresh";
-        zone?: number;
       } | {
+        zone?: number;
         verb: "renting/dry-run";
-        zone?: number;
       } | {
-        verb: "renting/rent";
         zone?: number;
         name?: string;
         spot?: boolean;
         until?: number;
         extra?: boolean;
         dry_run?: boolean;
+        verb: "renting/rent";
       } | {
-        verb: "renting/adopt";
         zone?: number;
-        name?: string;
+        name: string;
         until?: number;
+        verb: "renting/adopt";
       } | {
-        verb: "renting/replace";
         zone?: number;
-        name?: string;
+        name: string;
         confirm?: boolean;
         dry_run?: boolean;
+        verb: "renting/replace";
       } | {
+        zone?: number;
+        name: string;
         verb: "renting/release";
+      } | {
         zone?: number;
         name?: string;
-      } | {
+        spot?: boolean;
+        until?: number;
+        render?: boolean;
+        rehearse?: boolean;
+        confirm?: boolean;
         verb: "rent-check/estimate";
+      } | {
         zone?: number;
         name?: string;
         spot?: boolean;
@@ -941,19 +1035,11 @@ declare namespace API {
         render?: boolean;
         rehearse?: boolean;
         confirm?: boolean;
-      } | {
         verb: "rent-check/start";
-        zone?: number;
-        name?: string;
-        spot?: boolean;
-        until?: number;
-        render?: boolean;
-        rehearse?: boolean;
-        confirm?: boolean;
       } | {
-        verb: "rent-check/cancel";
         zone?: number;
         name?: string;
+        verb: "rent-check/cancel";
       };
       reply: Plan;
     };
@@ -979,21 +1065,21 @@ declare namespace API {
     };
     "api/remove": {
       request: {
-        user?: string;
+        user: string;
         files?: boolean;
       };
       reply: Record<string, never>;
     };
     "api/rename": {
       request: {
-        user?: string;
+        user: string;
         title?: string;
       };
       reply: Record<string, never>;
     };
     "api/renders/stop": {
       request: {
-        id?: string;
+        id: string;
       };
       reply: Record<string, never>;
     };
@@ -1008,15 +1094,15 @@ declare namespace API {
     };
     "api/settings": {
       request: {
-        key?: string;
+        key: string;
         value?: string;
       };
       reply: OptionsListed;
     };
     "api/shares/comments": {
       request: {
-        share?: string;
-        text?: string;
+        share: string;
+        text: string;
         at_ms?: number;
         private?: boolean;
       };
@@ -1024,8 +1110,8 @@ declare namespace API {
     };
     "api/shares/comments/remove": {
       request: {
-        share?: string;
-        comment?: string;
+        share: string;
+        comment: string;
       };
       reply: SharedComments;
     };
@@ -1037,7 +1123,7 @@ declare namespace API {
     };
     "api/shares/withdraw": {
       request: {
-        share?: string;
+        share: string;
       };
       reply: ReviewListing;
     };
@@ -1047,7 +1133,7 @@ declare namespace API {
     };
     "api/storage/delete": {
       request: {
-        user?: string;
+        user: string;
         files?: Array<string>;
       };
       reply: StorageDeleted;
@@ -1088,7 +1174,7 @@ declare namespace API {
     };
     "api/templates/form": {
       request: {
-        name?: string;
+        name: string;
         version?: string;
         fields?: Array<{
           node?: string;
@@ -1108,14 +1194,14 @@ declare namespace API {
     };
     "api/templates/hide": {
       request: {
-        name?: string;
+        name: string;
         hidden?: boolean;
       };
       reply: Record<string, never>;
     };
     "api/templates/official/preview": {
       request: {
-        name?: string;
+        name: string;
       };
       reply: OfficialtemplatesChoice;
     };
@@ -1147,7 +1233,7 @@ declare namespace API {
     };
     "api/templates/remove": {
       request: {
-        name?: string;
+        name: string;
       };
       reply: Record<string, never>;
     };

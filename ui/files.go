@@ -121,7 +121,7 @@ func IsFile(name string) bool {
 func serveFile(w http.ResponseWriter, r *http.Request) {
 	f, cacheControl := findFile(strings.TrimPrefix(r.URL.Path, "/"))
 	if f == nil {
-		answerError(w, cluster.Errorf(cluster.NotFound, "page not found"))
+		answer(w, nil, cluster.Errorf(cluster.NotFound, "page not found"))
 		return
 	}
 	head := w.Header()

@@ -27,6 +27,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -59,16 +60,17 @@ type Room map[string]http.HandlerFunc
 // Who asks is in the request's context, see cluster.ActedBy; their name stands
 // in the audit. A room's route replaces a built-in one with the same pattern.
 func Handler(src Source, rooms ...Room) http.Handler {
-	h := &page{src: src, feed: newFeed(src)}
-	mux := &router{ServeMux: http.NewServeMux()}
-	own := Room{
-		"GET /api/status": h.status, "GET /api/events": h.feed.serve, "GET /api/troubles": h.troubles,
-		"POST /api/do": h.do, "POST /api/link": h.pass(status.PassLink), "POST /api/token": h.pass(status.PassToken), "POST /api/log": h.log,
-	}
+	own := SourceRoutes(src)
 	for _, room := range rooms {
 		maps.Copy(own, room)
 	}
-	for pattern, f := range own {
+	return own.Handler()
+}
+
+// Handler serves the dashboard's files and these routes, without the built-in ones.
+func (room Room) Handler() http.Handler {
+	mux := &router{ServeMux: http.NewServeMux()}
+	for pattern, f := range room {
 		mux.Handle(pattern, http.NewCrossOriginProtection().Handler(f))
 		mux.patterns = append(mux.patterns, pattern)
 	}
@@ -84,11 +86,6 @@ type router struct {
 // Routes lists the patterns that a handler made by Handler answers, apart from the page's files.
 func Routes(h http.Handler) []string { return slices.Clone(h.(*router).patterns) }
 
-type page struct {
-	src  Source
-	feed *feed
-}
-
 // PlaybackPath is where the player streams results from. A <video> element cannot send the tab's
 // sign-in, so the handler at this path checks a ticket in the URL instead.
 const PlaybackPath = "playback"
@@ -96,84 +93,78 @@ const PlaybackPath = "playback"
 // IsPublic reports whether a GET request for name may reach Handler without a sign-in.
 func IsPublic(name string) bool { return IsFile(name) || name == PlaybackPath }
 
-func (h *page) status(w http.ResponseWriter, r *http.Request) {
-	answer(w, http.StatusOK, viewFor(r, h.src.View()).Filled())
+// SourceRoutes returns the built-in routes, which a Source answers.
+func SourceRoutes(src Source) Room {
+	pass := func(kind status.PassKind) http.HandlerFunc {
+		return serveAction(func(ctx context.Context, a status.Action) (any, error) {
+			if a.User == "" && (len(a.Users) > 0 || strings.HasPrefix(a.Scope, "user/")) { // It would be the instructor's.
+				return nil, cluster.Errorf(cluster.Invalid, "Specify one participant in the \"user\" field.")
+			}
+			return src.Pass(ctx, cluster.Actor(ctx), a.User, kind)
+		})
+	}
+	return Room{
+		"GET /api/events": newFeed(src).serve,
+		"GET /api/status": func(w http.ResponseWriter, r *http.Request) { answer(w, viewFor(r, src.View()).Filled(), nil) },
+		"GET /api/troubles": func(w http.ResponseWriter, r *http.Request) {
+			t, err := src.Troubles(r.Context(), r.URL.Query().Get("of"))
+			answer(w, t.Filled(), err)
+		},
+		"POST /api/link":  pass(status.PassLink),
+		"POST /api/token": pass(status.PassToken),
+		"POST /api/do": serveAction(func(ctx context.Context, a status.Action) (any, error) {
+			return struct{}{}, src.Do(ctx, cluster.Actor(ctx), a)
+		}),
+		"POST /api/log": serveAction(func(ctx context.Context, a status.Action) (any, error) {
+			p, err := src.Printed(ctx, a.Worker, a.Lines)
+			p.Lines = append([]status.Line{}, p.Lines...) // the page walks them
+			return p, err
+		}),
+	}
 }
 
-func (h *page) troubles(w http.ResponseWriter, r *http.Request) {
-	t, err := h.src.Troubles(r.Context(), r.URL.Query().Get("of"))
-	if err != nil {
-		answerError(w, err)
-		return
-	}
-	answer(w, http.StatusOK, t.Filled())
-}
-
-func (h *page) do(w http.ResponseWriter, r *http.Request) {
-	a, actor, err := asked(w, r)
-	if err == nil {
-		err = h.src.Do(r.Context(), actor, a)
-	}
-	if err != nil {
-		answerError(w, err)
-		return
-	}
-	answer(w, http.StatusOK, struct{}{})
-}
-
-// log answers what a worker's ComfyUI printed last.
-func (h *page) log(w http.ResponseWriter, r *http.Request) {
-	a, _, err := asked(w, r)
-	var p status.Printed
-	if err == nil {
-		p, err = h.src.Printed(r.Context(), a.Worker, a.Lines)
-	}
-	if err != nil {
-		answerError(w, err)
-		return
-	}
-	p.Lines = append([]status.Line{}, p.Lines...) // the page walks them
-	answer(w, http.StatusOK, p)
-}
-
-// pass makes a pass of a kind for the user of an Action.
-func (h *page) pass(kind status.PassKind) http.HandlerFunc {
+func serveAction(run func(context.Context, status.Action) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		a, actor, err := asked(w, r)
-		var p status.Pass
-		if err == nil && a.User == "" && (len(a.Users) > 0 || strings.HasPrefix(a.Scope, "user/")) { // It would be the instructor's.
-			err = cluster.Errorf(cluster.Invalid, "Specify one participant in the \"user\" field.")
-		}
+		var reply any
+		a, err := ReadAction(w, r)
 		if err == nil {
-			p, err = h.src.Pass(r.Context(), actor, a.User, kind)
+			reply, err = run(r.Context(), a)
 		}
-		if err != nil {
-			answerError(w, err)
-			return
-		}
-		answer(w, http.StatusOK, p)
+		answer(w, reply, err)
 	}
 }
 
-// asked reads what a button asks for, and who pressed it.
-func asked(w http.ResponseWriter, r *http.Request) (a status.Action, actor string, err error) {
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxAction)).Decode(&a); err != nil {
-		return a, "", cluster.Errorf(cluster.Invalid, "the request body must be a JSON object with fields such as \"verb\", \"user\" and \"prompt_id\"")
+// limiting matches field names that ask for a dry run, or say who or what an action is for.
+var limiting = regexp.MustCompile(`(?i)^(dry.?(run)?|preview|simulate|undo|only|except|exclude|to|for|who|` +
+	`(name|user|person|people|participant|student|account|owner|recipient|target|scope|job|prompt|worker|gpu|node|machine|host)[-_]?(name|id)?s?)$`)
+
+// ReadAction reads the request of a signed-in caller. Released clients may add fields of their own, so
+// an unknown one is refused only if the action would do more without it.
+func ReadAction(w http.ResponseWriter, r *http.Request) (a status.Action, _ error) {
+	var raw json.RawMessage
+	var fields map[string]any
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxAction)).Decode(&raw)
+	if err != nil || json.Unmarshal(raw, &a) != nil || json.Unmarshal(raw, &fields) != nil {
+		return a, cluster.Errorf(cluster.Invalid, "the request body must be a JSON object with fields such as \"verb\", \"user\" and \"prompt_id\"")
 	}
-	if actor = cluster.Actor(r.Context()); actor == "" {
-		return a, "", cluster.Errorf(cluster.Unauthorized, "sign in first")
+	if cluster.Actor(r.Context()) == "" {
+		return a, cluster.Errorf(cluster.Unauthorized, "sign in first")
 	}
-	return a, actor, nil
+	known := []string{"user", "users", "scope", "jobs", "prompt_id", "worker", "node"}
+	for name, value := range fields {
+		if value != nil && value != false && value != "" && limiting.MatchString(name) && !slices.Contains(known, strings.ToLower(name)) {
+			return a, cluster.Errorf(cluster.Invalid, "The field %q isn't supported, so nothing was changed. Actions have no dry run, and can only be limited by %s.", name, strings.Join(known, ", "))
+		}
+	}
+	return a, nil
 }
 
-func answer(w http.ResponseWriter, status int, v any) {
+func answer(w http.ResponseWriter, reply any, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(v)
-}
-
-func answerError(w http.ResponseWriter, err error) {
-	code := cluster.CodeOf(err)
-	answer(w, code.Status(), cluster.Error{Code: code, Message: cluster.MessageOf(err)})
+	if err != nil {
+		w.WriteHeader(cluster.CodeOf(err).Status())
+		reply = cluster.Error{Code: cluster.CodeOf(err), Message: cluster.MessageOf(err)}
+	}
+	_ = json.NewEncoder(w).Encode(reply)
 }

@@ -498,8 +498,13 @@ func TestEveryVerbHasAButton(t *testing.T) {
 			asks.WriteString(script)
 		}
 	}
+	declared, err := os.ReadFile("api.d.ts")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, m := range regexp.MustCompile(`verb: "([^"]*)"`).FindAllStringSubmatch(asks.String(), -1) {
-		if !slices.Contains(status.Verbs(), status.Verb(m[1])) {
+		forPlan := strings.Contains(m[1], "/") && strings.Contains(string(declared), m[0])
+		if !forPlan && !slices.Contains(status.Verbs(), status.Verb(m[1])) {
 			t.Errorf("the page asks for %q, which nobody knows", m[1])
 		}
 	}

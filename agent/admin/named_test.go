@@ -268,3 +268,19 @@ func TestOtherRoutesDoNotIgnoreAName(t *testing.T) {
 		}
 	})
 }
+
+func TestUnknownFieldsThatWouldLimitAnActionAreRefused(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
+		s := newSite(t, c)
+		for _, field := range []string{`"name":"ann"`, `"username":"ann"`, `"userId":7`, `"names":["ann"]`, `"machine":"a"`, `"job":{}`, `"dry_run":true`, `"dryRun":1`, `"undo":true`} {
+			for _, route := range []string{"/api/do", "/api/act", "/api/link", "/api/token"} {
+				s.post(route, `{"verb":"pause",`+field+"}", http.StatusBadRequest)
+				s.post(route, `{"verb":"disable","user":"bob",`+field+"}", http.StatusBadRequest)
+			}
+		}
+		if s.paused("bob") || s.blocked("bob") || len(s.passes) > 0 {
+			t.Error("a refused request took effect")
+		}
+		s.post("/api/do", `{"verb":"pause","User":"ann","name":"","dry_run":false,"user_agent":"curl"}`, http.StatusOK)
+	})
+}

@@ -83,6 +83,8 @@ func (a *API) signOut(ctx context.Context, in signOutRequest) error {
 	}
 	if _, known := a.Person(in.User); !known && in.User != cluster.User(a.cfg.AdminUsername) {
 		return a.noUser(in.User)
+	} else if known && in.Token == "" {
+		return a.do(ctx, status.Action{Verb: status.SignOutPerson, User: in.User})
 	}
 	return a.propose(ctx, &people.EndPass{Name: in.User, Pass: people.Pass{ID: in.Token, Kind: people.Token}, All: in.Token == ""})
 }

@@ -61,5 +61,8 @@ type disableRequest struct {
 }
 
 func (a *API) disableUser(ctx context.Context, in disableRequest) error {
-	return a.propose(ctx, &people.Disable{Name: in.User, Undo: in.Undo})
+	if in.Undo {
+		return a.do(ctx, status.Action{Verb: status.EnablePerson, User: in.User})
+	}
+	return a.do(ctx, status.Action{Verb: status.DisablePerson, User: in.User})
 }

@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 
 	"github.com/ahelme/comfyume/agent/internal/api"
@@ -119,19 +118,19 @@ func (v *Core) actions() api.Table {
 	commanded := state.Asked("", "")
 	return api.Table{
 		api.Op("jobs.cancel", "cancel", api.Staff, action(v.cancel), "Cancel one job, or a list of jobs.", &jobs.Cancel{}),
-		api.Op("jobs.retry", "retry", api.Staff, action(v.retry), "Queue a finished job again.", &jobs.Submit{}),
-		api.Op("jobs.front", "front", api.Staff, action(front), "Move jobs to the front.", &jobs.Front{}),
-		api.Op("jobs.run-now", "now", api.Staff, action(now), "Move jobs to the front, and interrupt running jobs for them.", &jobs.Now{}),
-		api.Op("jobs.move", "move", api.Staff, move, "Move jobs ahead of another.", &jobs.Move{}),
-		api.Op("jobs.unmove", "unmove", api.Staff, move, "Return jobs to their original positions.", &jobs.Move{}),
+		api.Op("jobs.retry", "retry", api.Staff, action(v.retry), "Queue a finished job again.", &jobs.Submit{}).Needs("user", "prompt_id"),
+		api.Op("jobs.front", "front", api.Staff, action(front), "Move jobs to the front.", &jobs.Front{}).Needs("jobs"),
+		api.Op("jobs.run-now", "now", api.Staff, action(now), "Move jobs to the front, and interrupt running jobs for them.", &jobs.Now{}).Needs("jobs"),
+		api.Op("jobs.move", "move", api.Staff, move, "Move jobs ahead of another.", &jobs.Move{}).Needs("jobs"),
+		api.Op("jobs.unmove", "unmove", api.Staff, move, "Return jobs to their original positions.", &jobs.Move{}).Needs("jobs"),
 
 		api.Op("queue.pause", "pause", api.Staff, pause, "Pause the class, a participant or a GPU. Assistants can't pause a GPU.", &state.SetPause{}),
 		api.Op("queue.resume", "resume", api.Staff, pause, "End a pause. Assistants can't resume a GPU.", &state.SetPause{}),
-		api.Op("queue.set-order", "mode", api.Staff, action(v.setOrder), "Set the queue order.", &state.SetMode{}),
-		api.Op("queue.set-class-mode", "class", api.Staff, action(v.setClass), "Set the class mode.", &state.SetClass{}),
+		api.Op("queue.set-order", "mode", api.Staff, action(v.setOrder), "Set the queue order.", &state.SetMode{}).Needs("mode"),
+		api.Op("queue.set-class-mode", "class", api.Staff, action(v.setClass), "Set the class mode.", &state.SetClass{}).Needs("mode"),
 		api.Op("queue.set-overnight", "dailies", api.Overnight, action(v.planNight), "Schedule overnight renders, or stop them if night is omitted.", &dailies.SetNight{}),
 		commits(v, "queue.prioritise", "boost", api.Staff, "Start a participant's jobs first.",
-			func(in boostRequest) *state.SetBoost { return &state.SetBoost{User: in.User, Until: in.Until} }),
+			func(in boostRequest) *state.SetBoost { return &state.SetBoost{User: in.User, Until: in.Until} }).Needs("user"),
 
 		commits(v, "limits.set-jobs", "quota", api.Limits, "Set a participant's job limits, or everyone's. 0 is no limit.", func(in quotaRequest) *state.SetQuota {
 			return &state.SetQuota{Quota: state.Quota{User: in.User, Queued: in.Queued, Running: in.Running, Minutes: in.Minutes}}
@@ -139,38 +138,38 @@ func (v *Core) actions() api.Table {
 		commits(v, "limits.set-storage", "disk", api.Limits, "Set a participant's storage quota, or everyone's. 0 is no limit.",
 			func(in diskRequest) *state.SetDisk { return &state.SetDisk{User: in.User, Bytes: in.Bytes} }),
 		commits(v, "people.block", "disable", api.Accounts, "Block a participant.",
-			func(in userRequest) *people.Disable { return &people.Disable{Name: in.User} }),
+			func(in userRequest) *people.Disable { return &people.Disable{Name: in.User} }).Needs("user"),
 		commits(v, "people.unblock", "enable", api.Accounts, "Unblock a participant.",
-			func(in userRequest) *people.Disable { return &people.Disable{Name: in.User, Undo: true} }),
-		api.Op("people.sign-out", "signout", api.Accounts, action(v.signOut), "End a participant's sessions, links and API tokens.", &people.EndPass{}),
+			func(in userRequest) *people.Disable { return &people.Disable{Name: in.User, Undo: true} }).Needs("user"),
+		api.Op("people.sign-out", "signout", api.Accounts, action(v.signOut), "End a participant's sessions, links and API tokens.", &people.EndPass{}).Needs("user"),
 
-		api.Op("class.announce", "say", api.Staff, action(v.say), "Send a message.", &classroom.Say{}),
+		api.Op("class.announce", "say", api.Staff, action(v.say), "Send a message.", &classroom.Say{}).Needs("text"),
 		commits(v, "class.retract", "unsay", api.Staff, "Retract a message.",
-			func(in retractRequest) *classroom.Say { return &classroom.Say{Undo: in.Sent} }),
+			func(in retractRequest) *classroom.Say { return &classroom.Say{Undo: in.Sent} }).Needs("until"),
 		commits(v, "class.lower-hand", "hand", api.Staff, "Lower a participant's hand.",
 			func(in userRequest) *classroom.RaiseHand { return &classroom.RaiseHand{User: in.User, Undo: true} }),
 		commits(v, "handouts.retract", "recall", api.Staff, "Retract a handout.",
-			func(in recallRequest) *classroom.Recall { return &classroom.Recall{Number: in.Number} }),
+			func(in recallRequest) *classroom.Recall { return &classroom.Recall{Number: in.Number} }).Needs("n"),
 		commits(v, "class.set-lesson", "lesson", api.Staff, "Start or end a lesson.", func(in lessonRequest) *classroom.SetLesson {
 			return &classroom.SetLesson{Name: cluster.Visible(in.Name), Undo: in.Name == ""}
 		}),
 		api.Op("class.set-view-consent", "looks", api.Instructor("change whether participants are asked before their workspace is viewed"), action(v.setLooks),
-			"Ask before viewing a workspace (mode ask), or don't (mode told).", &classroom.SetLooks{}),
+			"Ask before viewing a workspace (mode ask), or don't (mode told).", &classroom.SetLooks{}).Needs("mode"),
 
-		api.Op("machines.pause", "drain", api.Machines, drain, "Stop giving a machine new jobs.", &state.DrainNode{}),
-		api.Op("machines.resume", "undrain", api.Machines, drain, "Give a machine jobs again.", &state.DrainNode{}),
-		api.Op("machines.remove", "forget", api.Machines, action(v.forget), "Remove an offline machine.", &state.LeaveNode{}),
-		api.Op("gpus.restart", "restart-worker", api.Machines, worker, "Restart a GPU's ComfyUI.", commanded),
-		api.Op("gpus.stop", "stop-worker", api.Machines, worker, "Stop a GPU's ComfyUI.", commanded),
-		api.Op("gpus.start", "start-worker", api.Machines, worker, "Start a GPU's ComfyUI.", commanded),
-		api.Op("gpus.free-memory", "free-worker", api.Machines, worker, "Unload a GPU's models.", commanded),
-		api.Op("gpus.release", "release-worker", api.Machines, worker, "Return a quarantined GPU to service.", commanded),
-		api.Op("gpus.reserve", "paid-worker", api.Machines, paid, "Reserve a worker for jobs that only call a paid service.", &state.SetPaidOnly{}),
-		api.Op("gpus.unreserve", "gpu-worker", api.Machines, paid, "Make a reserved worker a GPU again.", &state.SetPaidOnly{}),
+		api.Op("machines.pause", "drain", api.Machines, drain, "Stop giving a machine new jobs.", &state.DrainNode{}).Needs("node"),
+		api.Op("machines.resume", "undrain", api.Machines, drain, "Give a machine jobs again.", &state.DrainNode{}).Needs("node"),
+		api.Op("machines.remove", "forget", api.Machines, action(v.forget), "Remove an offline machine.", &state.LeaveNode{}).Needs("node"),
+		api.Op("gpus.restart", "restart-worker", api.Machines, worker, "Restart a GPU's ComfyUI.", commanded).Needs("worker"),
+		api.Op("gpus.stop", "stop-worker", api.Machines, worker, "Stop a GPU's ComfyUI.", commanded).Needs("worker"),
+		api.Op("gpus.start", "start-worker", api.Machines, worker, "Start a GPU's ComfyUI.", commanded).Needs("worker"),
+		api.Op("gpus.free-memory", "free-worker", api.Machines, worker, "Unload a GPU's models.", commanded).Needs("worker"),
+		api.Op("gpus.release", "release-worker", api.Machines, worker, "Return a quarantined GPU to service.", commanded).Needs("worker"),
+		api.Op("gpus.reserve", "paid-worker", api.Machines, paid, "Reserve a worker for jobs that only call a paid service.", &state.SetPaidOnly{}).Needs("worker"),
+		api.Op("gpus.unreserve", "gpu-worker", api.Machines, paid, "Make a reserved worker a GPU again.", &state.SetPaidOnly{}).Needs("worker"),
 
-		api.Op("packs.allow-scripts", "allow-pack", api.Software, action(v.allowPack), "Allow a node pack's browser scripts.", &models.SetPack{}),
+		api.Op("packs.allow-scripts", "allow-pack", api.Software, action(v.allowPack), "Allow a node pack's browser scripts.", &models.SetPack{}).Needs("pack"),
 		commits(v, "packs.block-scripts", "forbid-pack", api.Software, "Block a node pack's browser scripts.",
-			func(in packRequest) *models.SetPack { return &models.SetPack{Name: in.Pack} }),
+			func(in packRequest) *models.SetPack { return &models.SetPack{Name: in.Pack} }).Needs("pack"),
 	}
 }
 
@@ -190,36 +189,32 @@ func commits[In any, C cluster.Command](v *Core, name, verb string, who api.Acce
 
 // Operations returns the actions, and the routes that package ui serves.
 func Operations(source ui.Source) api.Table {
-	routes := ui.Handler(source)
-	page := func(w http.ResponseWriter, r *http.Request) error {
-		routes.ServeHTTP(w, r)
-		return nil
-	}
+	routes := ui.SourceRoutes(source)
 	do := func(ctx context.Context, a status.Action) (struct{}, error) {
 		return struct{}{}, source.Do(ctx, cluster.Actor(ctx), a)
 	}
-	pass := api.Raw[userRequest, status.Pass]("", page)
 	return append(api.Verbs("POST /api/do", "verb", readAction, do, new(Core).actions()),
-		api.Op("status.get", "GET /api/status", api.Staff, api.Raw[api.None, status.View]("", page), "Get everything that the dashboard shows."),
-		api.Op("status.follow", "GET /api/events", api.Staff, api.Raw[api.None, string]("text/event-stream", page),
+		builtIn[api.None, status.View](routes, "status.get", "GET /api/status", api.Staff, "", "Get everything that the dashboard shows."),
+		builtIn[api.None, string](routes, "status.follow", "GET /api/events", api.Staff, "text/event-stream",
 			"Follow the status: a snapshot, then changes, at most four times a second."),
-		api.Op("status.errors", "GET /api/troubles", api.Staff, api.Raw[troublesRequest, status.Troubles]("", page), "List rejected requests and failed jobs."),
-		api.Op("gpus.log", "POST /api/log", api.Machines, api.Raw[logRequest, status.Printed]("", page), "Get the end of a ComfyUI's log."),
-		api.Op("people.link", "POST /api/link", api.Passes, pass, "Create a sign-in link. Without a user it opens the instructor's workspace.", &people.Give{}, &people.Put{}),
-		api.Op("people.token", "POST /api/token", api.Passes, pass, "Create an API token. Without a user it is for the instructor's workspace.", &people.Give{}, &people.Put{}),
+		builtIn[troublesRequest, status.Troubles](routes, "status.errors", "GET /api/troubles", api.Staff, "", "List rejected requests and failed jobs."),
+		builtIn[logRequest, status.Printed](routes, "gpus.log", "POST /api/log", api.Machines, "", "Get the end of a ComfyUI's log.").Needs("worker"),
+		builtIn[userRequest, status.Pass](routes, "people.link", "POST /api/link", api.Passes, "", "Create a sign-in link. Without a user it opens the instructor's workspace.", &people.Give{}, &people.Put{}),
+		builtIn[userRequest, status.Pass](routes, "people.token", "POST /api/token", api.Passes, "", "Create an API token. Without a user it is for the instructor's workspace.", &people.Give{}, &people.Put{}),
 	)
 }
 
-// readAction ignores unknown fields only for the instructor, as in the releases.
-func readAction(w http.ResponseWriter, r *http.Request) (a status.Action, _ error) {
+// readAction ignores harmless unknown fields only for the instructor, as in the releases.
+func readAction(w http.ResponseWriter, r *http.Request) (status.Action, error) {
 	if signin.Asker(r.Context()).Assistant {
 		return api.Read[status.Action](w, r)
 	}
-	if json.NewDecoder(http.MaxBytesReader(w, r.Body, 64<<10)).Decode(&a) != nil {
-		return a, cluster.Errorf(cluster.Invalid, `the request body must be a JSON object with fields such as "verb", "user" and "prompt_id"`)
-	}
-	if cluster.Actor(r.Context()) == "" {
-		return a, cluster.Errorf(cluster.Unauthorized, "sign in first")
-	}
-	return a, nil
+	return ui.ReadAction(w, r)
+}
+
+func builtIn[In, Out any](routes ui.Room, name, route string, who api.Access, media, summary string, log ...cluster.Command) api.Operation {
+	return api.Op(name, route, who, api.Raw[In, Out](media, func(w http.ResponseWriter, r *http.Request) error {
+		routes[route](w, r)
+		return nil
+	}), summary, log...)
 }

@@ -34,7 +34,7 @@ func Operations(a *admin.API, n *node.Node) api.Table {
 	look := func(ctx context.Context, in Look) (Look, error) { return at(ctx, a, n.Core, a.Username(in.User)) }
 	projector := func(ctx context.Context, _ struct{}) (projectorLink, error) { return newProjectorLink(ctx, a) }
 	return api.Table{
-		api.Op("class.view-workspace", "POST /api/look", api.Staff, api.JSON(look), "Get a link to a user's workspace, or ask for their consent.", &classroom.LookAt{}),
+		api.Op("class.view-workspace", "POST /api/look", api.Staff, api.JSON(look), "Get a link to a user's workspace, or ask for their consent.", &classroom.LookAt{}).Needs("user"),
 		api.Op("shares.projector", "POST /api/projector", api.Staff, api.JSON(projector),
 			"Create a projector link. Its fragment is the pass parameter of the gateway's GET /workshop/projector/playlist and /workshop/projector/clips/{id}."),
 	}

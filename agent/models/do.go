@@ -36,29 +36,67 @@ func (m *Models) setTerms(ctx context.Context, in termsRequest) (status.Models, 
 	return m.view(), err
 }
 
-// modelFunc applies an action to one model.
-type modelFunc func(context.Context, status.ModelAction, status.Model) error
+func (m *Models) show(_ context.Context, in namesRequest) (out status.Models, err error) {
+	if out = m.view(); len(in.Names) > 0 {
+		out.Models, err = choose(out.Models, in.Names, false)
+	}
+	return out, err
+}
 
-// forEach applies a function to the models that an action names. A nil function only lists them.
-func (m *Models) forEach(ctx context.Context, a status.ModelAction, apply modelFunc) (status.Models, error) {
-	out := m.view()
-	a, err := m.resolve(ctx, a, out.Models)
+func (m *Models) download(ctx context.Context, in fetchRequest) (none status.Models, _ error) {
+	if len(in.Names) > 1 && in.Link+in.SHA256 != "" {
+		return none, cluster.Errorf(cluster.Invalid, "Specify only one model when you provide a link or checksum.")
+	}
+	all := m.view().Models
+	in, err := m.resolve(ctx, in, all)
+	if err != nil {
+		return none, err
+	}
+	chosen, err := choose(all, in.Names, in.Link != "")
+	if err != nil {
+		return none, err
+	}
+	return m.forEach(ctx, chosen, func(ctx context.Context, one status.Model) error { return m.fetch(ctx, in, one.ID) })
+}
+
+func (m *Models) downloadForTemplates(ctx context.Context, in prefetchRequest) (status.Models, error) {
+	chosen, err := templateModels(m.view().Models, in)
 	if err != nil {
 		return status.Models{}, err
 	}
-	chosen, err := choose(out.Models, a)
-	if err != nil || apply == nil {
-		return status.Models{Models: chosen, Terms: out.Terms}, err
+	return m.forEach(ctx, chosen, func(ctx context.Context, one status.Model) error { return m.prefetch(ctx, one, in.First) })
+}
+
+func (m *Models) verify(ctx context.Context, in namesRequest) (status.Models, error) {
+	mark := func(ctx context.Context, one status.Model) error {
+		return m.edit(ctx, one.ID, catalogue.Verified, func(row *catalogue.Model) { row.Verify = time.Now().UnixMicro() })
 	}
+	if len(in.Names) > 0 {
+		return m.forNamed(ctx, in.Names, mark)
+	}
+	present := func(c status.ModelCopy) bool { return c.State != status.ModelMissing }
+	return m.forEach(ctx, where(m.view().Models, func(one status.Model) bool { return slices.ContainsFunc(one.Copies, present) }), mark)
+}
+
+type modelFunc func(context.Context, status.Model) error
+
+func (m *Models) forNamed(ctx context.Context, names []string, apply modelFunc) (status.Models, error) {
+	chosen, err := choose(m.view().Models, names, false)
+	if err != nil {
+		return status.Models{}, err
+	}
+	return m.forEach(ctx, chosen, apply)
+}
+
+// forEach applies a function to some models, and returns them as they are afterwards.
+func (m *Models) forEach(ctx context.Context, chosen []status.Model, apply modelFunc) (status.Models, error) {
 	for _, one := range chosen {
-		if err := apply(ctx, a, one); err != nil {
-			return out, err
+		if err := apply(ctx, one); err != nil {
+			return status.Models{}, err
 		}
 	}
-	out = m.view()
-	out.Models = slices.DeleteFunc(out.Models, func(now status.Model) bool {
-		return !slices.ContainsFunc(chosen, func(was status.Model) bool { return was.ID == now.ID })
-	})
+	out := m.view()
+	out.Models = slices.DeleteFunc(out.Models, notIn(chosen))
 	return out, nil
 }
 
@@ -131,64 +169,66 @@ func breaks(m status.Model) string {
 	return strings.Join(out, " ")
 }
 
-// choose finds the models that an action names, in its order.
-func choose(all []status.Model, a status.ModelAction) (out []status.Model, err error) {
-	where := func(is func(status.Model) bool) []status.Model {
-		return slices.DeleteFunc(slices.Clone(all), func(m status.Model) bool { return !is(m) })
+func where(all []status.Model, is func(status.Model) bool) []status.Model {
+	return slices.DeleteFunc(slices.Clone(all), func(m status.Model) bool { return !is(m) })
+}
+
+func notIn(list []status.Model) func(status.Model) bool {
+	return func(m status.Model) bool {
+		return !slices.ContainsFunc(list, func(o status.Model) bool { return o.ID == m.ID })
 	}
+}
+
+// templateModels lists the models of some templates, or of all. Required models come first.
+func templateModels(all []status.Model, in prefetchRequest) (out []status.Model, _ error) {
 	usedBy := func(m status.Model) []string {
-		if a.Optional {
+		if in.Optional {
 			return slices.Concat(m.Templates, m.Optional)
 		}
 		return m.Templates
 	}
-	switch {
-	case len(a.Names) > 1 && a.Link+a.SHA256 != "":
-		return nil, cluster.Errorf(cluster.Invalid, "Specify only one model when you provide a link or checksum.")
-	case len(a.Names) > 0:
-	case a.Verb == "show":
-		return all, nil
-	case a.Verb == "verify":
-		return where(func(m status.Model) bool {
-			return slices.ContainsFunc(m.Copies, func(c status.ModelCopy) bool { return c.State != status.ModelMissing })
-		}), nil
-	case a.Verb == "prefetch":
-		out = where(func(m status.Model) bool { return len(usedBy(m)) > 0 })
+	if len(in.Templates) == 0 {
+		out = where(all, func(m status.Model) bool { return len(usedBy(m)) > 0 })
 		slices.SortStableFunc(out, func(a, b status.Model) int { return cmp.Compare(usedBy(a)[0], usedBy(b)[0]) })
-	default:
+	}
+	for _, name := range in.Templates {
+		found := where(all, func(m status.Model) bool { return slices.Contains(usedBy(m), strings.TrimSuffix(name, ".json")) })
+		if len(found) == 0 {
+			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q requires any models. %s", name, cure.SeeModels.Say())
+		}
+		out = append(out, where(found, notIn(out))...)
+	}
+	slices.SortStableFunc(out, func(a, b status.Model) int { return min(len(b.Templates), 1) - min(len(a.Templates), 1) })
+	return out, nil
+}
+
+// choose finds the named models, in order. With allowNew, an unknown FOLDER/FILE is a new model.
+func choose(all []status.Model, names []string, allowNew bool) (out []status.Model, _ error) {
+	if len(names) == 0 {
 		return nil, cluster.Errorf(cluster.Invalid, "Specify a model. %s", cure.SeeModels.Say())
 	}
-	for _, name := range a.Names {
-		found := where(func(m status.Model) bool { return slices.Contains(usedBy(m), strings.TrimSuffix(name, ".json")) })
-		if a.Verb != "prefetch" {
-			name = strings.ReplaceAll(name, `\`, "/")
-			found = named(all, name, a.Link == "")
-		}
+	for _, name := range names {
+		name = strings.ReplaceAll(name, `\`, "/")
+		found := named(all, name, !allowNew)
 		switch {
-		case len(found) == 0 && a.Verb == "prefetch":
-			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q requires any models. %s", name, cure.SeeModels.Say())
-		case len(found) == 0 && a.Verb == "fetch" && a.Link != "":
+		case len(found) == 0 && allowNew:
 			folder, file, _ := strings.Cut(name, "/")
 			found = []status.Model{{Model: catalogue.Model{ID: catalogue.ID{Folder: workflow.ModelKind(folder), Name: file}}}}
-			known := slices.Contains(workflow.ModelKinds(), found[0].Folder) || len(where(func(m status.Model) bool { return m.Folder == folder })) > 0
-			if !known {
+			if !isFolder(all, folder) {
 				return nil, cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder %.60q. Specify the model as FOLDER/FILE, such as loras/grain.safetensors.", folder)
 			}
 		case len(found) == 0:
 			return nil, cluster.Errorf(cluster.NotFound, "There is no model %.80q. To add a new model, use --link. %s", name, cure.SeeModels.Say())
-		case len(found) > 1 && a.Verb != "prefetch":
+		case len(found) > 1:
 			return nil, cluster.Errorf(cluster.Invalid, "Several models have that name. Specify which one, such as %s or %s.", found[0].Key, found[1].Key)
 		}
-		for _, m := range found {
-			if !slices.ContainsFunc(out, func(o status.Model) bool { return o.ID == m.ID }) {
-				out = append(out, m)
-			}
-		}
-	}
-	if a.Verb == "prefetch" { // required models download first
-		slices.SortStableFunc(out, func(a, b status.Model) int { return min(len(b.Templates), 1) - min(len(a.Templates), 1) })
+		out = append(out, where(found, notIn(out))...)
 	}
 	return out, nil
+}
+
+func isFolder(all []status.Model, name string) bool {
+	return slices.Contains(workflow.ModelKinds(), workflow.ModelKind(name)) || slices.ContainsFunc(all, func(m status.Model) bool { return m.Folder == name })
 }
 
 // named lists the models that a name can mean, with or without its extension. FOLDER/FILE comes first, then the
@@ -202,11 +242,7 @@ func named(all []status.Model, name string, byBase bool) (found []status.Model) 
 		forms = append(forms, func(m status.Model) string { return path.Base(m.Name) })
 	}
 	for _, form := range forms {
-		for _, m := range all {
-			if form(m) == name || form(m) == name+path.Ext(m.Name) {
-				found = append(found, m)
-			}
-		}
+		found = where(all, func(m status.Model) bool { return form(m) == name || form(m) == name+path.Ext(m.Name) })
 		if len(found) > 0 {
 			break
 		}
@@ -222,14 +258,14 @@ func placeable(id catalogue.ID) error {
 	return id.Check()
 }
 
-func (m *Models) keepOne(ctx context.Context, _ status.ModelAction, one status.Model) error {
+func (m *Models) keepOne(ctx context.Context, one status.Model) error {
 	if one.SHA256 == "" && !one.Inert() {
 		return errPickle(one.ID)
 	}
 	return m.edit(ctx, one.ID, catalogue.Stored, func(row *catalogue.Model) { row.Keep = true })
 }
 
-func (m *Models) acceptOne(ctx context.Context, _ status.ModelAction, one status.Model) error {
+func (m *Models) acceptOne(ctx context.Context, one status.Model) error {
 	c, err := agreed(one)
 	if original := m.dispatcher.UnusableOriginal(m.world(), one.Model); c.SHA256 == "" && original.Protected && original.Trouble == "" && one.Inert() {
 		c.Size, err = original.Size, nil // The rental ended before the file had been read.
@@ -246,11 +282,11 @@ func (m *Models) acceptOne(ctx context.Context, _ status.ModelAction, one status
 	})
 }
 
-func (m *Models) removeOne(ctx context.Context, a status.ModelAction, one status.Model) error {
+func (m *Models) removeOne(ctx context.Context, one status.Model, force bool) error {
 	if isRequest(one.Model) && one.OnVolume { // Declining it must not delete the instructor's own file.
 		return m.edit(ctx, one.ID, catalogue.Cancelled, forgetFile)
 	}
-	if one.Breaks != "" && !a.Force {
+	if one.Breaks != "" && !force {
 		return cluster.Errorf(cluster.Conflict, "%s was not removed. %s To remove it anyway, add --force.", one.Name, one.Breaks)
 	}
 	if one.Owner != "" {

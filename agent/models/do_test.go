@@ -14,16 +14,15 @@ func TestOptionalModelsAreDownloadedOnlyOnRequest(t *testing.T) {
 	}
 	all := []status.Model{model("camera", nil, []string{"video"}), model("fast", nil, []string{"image"}), model("main", []string{"video"}, nil), model("spare", nil, nil)}
 	for _, c := range []struct {
-		action status.ModelAction
+		action prefetchRequest
 		want   []string
 	}{
-		{status.ModelAction{Verb: "prefetch"}, []string{"main"}},
-		{status.ModelAction{Verb: "prefetch", Names: []string{"video"}}, []string{"main"}},
-		{status.ModelAction{Verb: "prefetch", Optional: true}, []string{"main", "fast", "camera"}},
-		{status.ModelAction{Verb: "prefetch", Optional: true, Names: []string{"video"}}, []string{"main", "camera"}},
-		{status.ModelAction{Verb: "fetch", Names: []string{"camera.safetensors"}}, []string{"camera"}},
+		{prefetchRequest{}, []string{"main"}},
+		{prefetchRequest{Templates: []string{"video"}}, []string{"main"}},
+		{prefetchRequest{Optional: true}, []string{"main", "fast", "camera"}},
+		{prefetchRequest{Optional: true, Templates: []string{"video"}}, []string{"main", "camera"}},
 	} {
-		chosen, err := choose(all, c.action)
+		chosen, err := templateModels(all, c.action)
 		var got []string
 		for _, m := range chosen {
 			got = append(got, m.Key)
@@ -31,5 +30,8 @@ func TestOptionalModelsAreDownloadedOnlyOnRequest(t *testing.T) {
 		if err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%+v: got %q, %v; want %q", c.action, got, err, c.want)
 		}
+	}
+	if got, err := choose(all, []string{"camera.safetensors"}, false); err != nil || len(got) != 1 || got[0].Key != "camera" {
+		t.Errorf("by name: got %v, %v", got, err)
 	}
 }

@@ -39,7 +39,7 @@ func want(row *catalogue.Model, first bool) {
 	row.Keep = row.Keep || row.Link != "" && !hub.Lasts(row.Link)
 }
 
-func (m *Models) fetch(ctx context.Context, a status.ModelAction, id catalogue.ID) error {
+func (m *Models) fetch(ctx context.Context, a fetchRequest, id catalogue.ID) error {
 	if err := placeable(id); err != nil {
 		return err
 	}

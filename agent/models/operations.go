@@ -3,7 +3,6 @@ package models
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/site"
@@ -15,7 +14,6 @@ import (
 // The requests of POST /api/models. Each has the fields of status.ModelAction that its verbs read.
 type (
 	namesRequest struct {
-		Verb  string   `json:"verb"`
 		Names []string `json:"names"` // models' IDs or file names
 	}
 	fetchRequest struct {
@@ -25,7 +23,6 @@ type (
 		First  bool   `json:"first"` // before all other downloads
 	}
 	prefetchRequest struct {
-		Verb      string   `json:"verb"`
 		Templates []string `json:"names"`    // empty for all templates
 		Optional  bool     `json:"optional"` // includes the models of bypassed and muted nodes
 		First     bool     `json:"first"`
@@ -39,38 +36,30 @@ type (
 	}
 )
 
-func each[In any](m *Models, apply modelFunc) api.Handler {
-	return api.Narrow[In](func(ctx context.Context, a status.ModelAction) (status.Models, error) {
-		return m.forEach(ctx, a, apply)
-	})
-}
-
 // actions are the verbs of POST /api/models. They run on the leader.
 func (m *Models) actions() api.Table {
-	fetch := func(ctx context.Context, a status.ModelAction, one status.Model) error {
-		return m.fetch(ctx, a, one.ID)
-	}
-	prefetch := func(ctx context.Context, a status.ModelAction, one status.Model) error {
-		return m.prefetch(ctx, one, a.First)
-	}
-	share := func(ctx context.Context, _ status.ModelAction, one status.Model) error { return m.share(ctx, one) }
-	cancel := func(ctx context.Context, _ status.ModelAction, one status.Model) error {
+	cancel := func(ctx context.Context, one status.Model) error {
 		return m.edit(ctx, one.ID, catalogue.Cancelled, func(row *catalogue.Model) { row.Wanted, row.Replace, row.Remove = 0, 0, nil })
 	}
-	verify := func(ctx context.Context, _ status.ModelAction, one status.Model) error {
-		return m.edit(ctx, one.ID, catalogue.Verified, func(row *catalogue.Model) { row.Verify = time.Now().UnixMicro() })
+	remove := func(ctx context.Context, in removeRequest) (status.Models, error) {
+		return m.forNamed(ctx, in.Names, func(ctx context.Context, one status.Model) error { return m.removeOne(ctx, one, in.Force) })
+	}
+	each := func(apply modelFunc) api.Handler {
+		return api.Verb(func(ctx context.Context, in namesRequest) (status.Models, error) {
+			return m.forNamed(ctx, in.Names, apply)
+		})
 	}
 	who, log := api.Software, &catalogue.Put{}
 	return api.Table{
-		api.Op("models.show", "show", who, each[namesRequest](m, nil), "Get some models, or all."),
-		api.Op("models.download", "fetch", who, each[fetchRequest](m, fetch), "Download models, or add one by its link.", log),
-		api.Op("models.download-for-templates", "prefetch", who, each[prefetchRequest](m, prefetch), "Download template models.", log),
-		api.Op("models.cancel", "cancel", who, each[namesRequest](m, cancel), "Cancel downloads, or removals that are still pending.", log),
-		api.Op("models.verify", "verify", who, each[namesRequest](m, verify), "Check the checksums of some models, or all.", log),
-		api.Op("models.accept", "accept", who, each[namesRequest](m, m.acceptOne), "Accept the file that the machines have as the right one.", log),
-		api.Op("models.back-up", "keep", who, each[namesRequest](m, m.keepOne), "Keep models on the servers and in backups.", log),
-		api.Op("models.share", "share", who, each[namesRequest](m, share), "Share a participant's model with the class.", log),
-		api.Op("models.remove", "rm", who, each[removeRequest](m, m.removeOne), "Remove models from every machine.", log),
+		api.Op("models.show", "show", who, api.Verb(m.show), "Get some models, or all."),
+		api.Op("models.download", "fetch", who, api.Verb(m.download), "Download models, or add one by its link.", log),
+		api.Op("models.download-for-templates", "prefetch", who, api.Verb(m.downloadForTemplates), "Download template models.", log),
+		api.Op("models.cancel", "cancel", who, each(cancel), "Cancel downloads, or removals that are still pending.", log).Needs("names"),
+		api.Op("models.verify", "verify", who, api.Verb(m.verify), "Check the checksums of some models, or all.", log),
+		api.Op("models.accept", "accept", who, each(m.acceptOne), "Accept the file that the machines have as the right one.", log).Needs("names"),
+		api.Op("models.back-up", "keep", who, each(m.keepOne), "Keep models on the servers and in backups.", log).Needs("names"),
+		api.Op("models.share", "share", who, each(m.share), "Share a participant's model with the class.", log).Needs("names"),
+		api.Op("models.remove", "rm", who, api.Verb(remove), "Remove models from every machine.", log).Needs("names"),
 		api.Op("models.set-terms", "terms", who, api.Verb(m.setTerms), "Change the model download settings.", &catalogue.SetTerms{}),
 	}
 }

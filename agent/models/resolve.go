@@ -15,15 +15,15 @@ import (
 
 // resolve completes a request to download from a link. It replaces a page with its file's link, and takes
 // from the source the folder and file name that the request leaves out.
-func (m *Models) resolve(ctx context.Context, a status.ModelAction, all []status.Model) (status.ModelAction, error) {
-	if a.Verb != "fetch" || a.Link == "" || len(a.Names) > 1 {
+func (m *Models) resolve(ctx context.Context, a fetchRequest, all []status.Model) (fetchRequest, error) {
+	if a.Link == "" {
 		return a, nil
 	}
 	given := strings.Join(a.Names, "")
-	if slices.Contains(workflow.ModelKinds(), workflow.ModelKind(given)) || slices.ContainsFunc(all, func(o status.Model) bool { return o.Folder == given }) {
+	if isFolder(all, given) {
 		given += "/"
 	}
-	known, err := choose(all, status.ModelAction{Verb: "show", Names: []string{given}})
+	known, err := choose(all, []string{given}, false)
 	if err == nil {
 		link := hub.LinkOf(catalogue.Model{ID: known[0].ID, Link: a.Link, AskedBy: known[0].Owner})
 		file, err := m.hub.Resolve(ctx, link, known[0].ID)

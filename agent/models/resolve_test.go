@@ -45,7 +45,7 @@ func TestLinkSuppliesWhatARequestLeavesOut(t *testing.T) {
 		{"", existing("", "v8.safetensors", "8"), "[loras/v8.safetensors] /8?"},
 		{"", existing("", "v8.safetensors", "another"), "already has a model called loras/v8.safetensors"},
 	} {
-		a, err := m.resolve(t.Context(), status.ModelAction{Verb: "fetch", Names: strings.Fields(c.given), Link: at + "/models/5/grain"}, c.all)
+		a, err := m.resolve(t.Context(), fetchRequest{namesRequest: namesRequest{strings.Fields(c.given)}, Link: at + "/models/5/grain"}, c.all)
 		if got := fmt.Sprint(a.Names, " ", strings.TrimPrefix(a.Link, at+"/api/download/models"), " ", err); !strings.Contains(got, c.want) || err != nil && cluster.CodeOf(err) != cluster.Conflict {
 			t.Errorf("%q: got %s, want %s", c.given, got, c.want)
 		}

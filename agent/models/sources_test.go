@@ -102,7 +102,7 @@ func TestModelsAreNamedByFolderAndPath(t *testing.T) {
 		"warm.pt": "Several models", "model.pt": "Several models", "loras/cold.pt": "There is no model",
 	} {
 		got := ""
-		if chosen, err := choose(all, status.ModelAction{Verb: "rm", Names: []string{name}}); err != nil {
+		if chosen, err := choose(all, []string{name}, false); err != nil {
 			got = cluster.MessageOf(err)
 		} else {
 			got = chosen[0].Key

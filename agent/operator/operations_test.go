@@ -21,7 +21,7 @@ func TestOrdersThatWouldDoMoreThanWasMeantAreRefused(t *testing.T) {
 		{status.Order{DryRun: true}, false},
 		{status.Order{Verb: "timetable/skip", Step: 1, Name: "end", Amount: "1 EUR"}, false},
 	} {
-		op, known := new(Operator).orders("").Find(c.order.Verb)
+		op, known := new(Operator).verbs().Find(c.order.Verb)
 		if err := checkIgnored(op, c.order); !known || (err != nil) != c.refused {
 			t.Errorf("%+v: known %t, error %v", c.order, known, err)
 		}

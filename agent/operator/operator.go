@@ -48,24 +48,26 @@ import (
 // desk is one duty of the leader. Its methods may be called at the same time.
 type desk interface {
 	Round(context.Context) error // once a second
-	Do(context.Context, status.Order) (words string, err error)
 	Show(*status.Plan, status.Order)
 	Concerns() []status.Problem
 }
 
 // Operator is one node's part.
 type Operator struct {
-	node      *node.Node
-	log       *slog.Logger
-	desks     map[string]desk // by the first word of their verbs; none on a node without the table
-	packs     *packs.Desk
-	setup     *setup.Desk
-	capacity  *capacity.Controller
-	rentCheck *rentcheck.Checker
-	preload   *preload.Planner
-	inviter   atomic.Pointer[Inviter]
-	failures  failures
-	concerns  atomic.Pointer[[]status.Problem]
+	node       *node.Node
+	log        *slog.Logger
+	desks      map[string]desk // none on a node without the table
+	packs      *packs.Desk
+	setup      *setup.Desk
+	rehearsals *rehearsal.Desk
+	clock      *day.Clock
+	money      *day.Money
+	capacity   *capacity.Controller
+	rentCheck  *rentcheck.Checker
+	preload    *preload.Planner
+	inviter    atomic.Pointer[Inviter]
+	failures   failures
+	concerns   atomic.Pointer[[]status.Problem]
 
 	mu    sync.Mutex
 	heard map[cluster.NodeID]heard
@@ -118,7 +120,7 @@ func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, stat
 	}
 	o.preload = &preload.Planner{World: w, Forecast: o.capacity.Forecast, DefaultModels: stage.DefaultModels}
 	money := &day.Money{World: w, Capacity: o.capacity, Reports: n.Reports}
-	o.capacity.SetBudget, o.capacity.SpareBudget, o.capacity.ShortfallWith = money.Do, money.SpareBudget, money.ShortfallWith
+	o.capacity.SetBudget, o.capacity.SpareBudget, o.capacity.ShortfallWith = money.SetBudget, money.SpareBudget, money.ShortfallWith
 	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways}
 	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.capacity.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -130,14 +132,14 @@ func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, stat
 		Prefetch: func(ctx context.Context) { _, _ = models(ctx, status.ModelAction{Verb: "prefetch"}) }, // what does not come has its own line
 	}
 	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Newest: (&install.Installer{Source: cfg.ComfyUISource}).Newest, Models: models}
-	testJobs := setup.TestJobs{Desk: o.setup}
+	o.rehearsals, o.clock, o.money = rehearsals, clock, money
 	o.rentCheck = &rentcheck.Checker{
-		World: w, Renting: o.capacity, Rehearsals: rehearsals, TestJob: testJobs.Do, Setup: o.setup.Show,
+		World: w, Renting: o.capacity, Rehearsals: rehearsals, TestJob: setup.TestJobs{Desk: o.setup}.Advance, Setup: o.setup.Show,
 		Render: rehearsals.Single().Advance, CancelJobs: rehearsals.CancelJobs, Address: with.Address,
 	}
 	o.desks = map[string]desk{
 		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": clock, "cost": money, "renting": o.capacity,
-		"machine": testJobs, "rent-check": o.rentCheck,
+		"rent-check": o.rentCheck,
 	}
 	peer.Handle(n.Server, verbOrder, peer.CoreOnly, o.obey)
 	o.serveMachines()
@@ -171,14 +173,14 @@ func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) ([]byte, erro
 	if !o.node.Core.Raft.Leads() {
 		return nil, errFollows
 	}
-	op, known := o.orders(in.ID).Find(in.Verb)
+	op, known := o.verbs().Find(in.Verb)
 	if !known {
 		return nil, world.Unknown(in.Order)
 	}
 	if err := checkIgnored(op, in.Order); err != nil {
 		return nil, err
 	}
-	plan, err := api.Call[status.Plan](cluster.ActedBy(ctx, in.Actor), op, in.Order)
+	plan, err := o.once(capacity.WithOrderID(cluster.ActedBy(ctx, in.Actor), in.ID), op, in)
 	if err != nil {
 		return nil, err
 	}
@@ -191,17 +193,21 @@ func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) ([]byte, erro
 	return json.Marshal(plan)
 }
 
-// once gives an order to a desk, unless it is the last order again.
-func (o *Operator) once(ctx context.Context, d desk, in order) (_ string, err error) {
+// once calls an order's handler. An order whose reply is late is sent again, and must not take effect twice.
+func (o *Operator) once(ctx context.Context, op api.Operation, in order) (status.Plan, error) {
+	if _, ok := o.repeatable().Find(in.Verb); ok {
+		return api.Call[status.Plan](ctx, op, in.Order)
+	}
 	o.doing.Lock()
 	defer o.doing.Unlock()
 	if o.last.ID != in.ID {
-		if in.Words, err = d.Do(ctx, in.Order); err != nil {
-			return "", err
+		plan, err := api.Call[status.Plan](ctx, op, in.Order)
+		if err != nil {
+			return plan, err
 		}
-		o.last = in
+		o.last = order{ID: in.ID, Words: plan.Words}
 	}
-	return o.last.Words, nil
+	return status.Plan{Words: o.last.Words}, nil
 }
 
 // settle is how long a new leader listens before it acts: machines have yet to report to it.

@@ -31,7 +31,7 @@ func (o *Options) Operations() api.Table {
 	}
 	return api.Table{
 		api.Op("settings.list", "GET /api/settings", api.Settings, api.Get(list), "List the workshop settings."),
-		api.Op("settings.set", "POST /api/settings", api.Settings, api.JSON(set), "Change one setting.", &state.SetOption{}),
+		api.Op("settings.set", "POST /api/settings", api.Settings, api.JSON(set), "Change one setting.", &state.SetOption{}).Needs("key"),
 	}.Requiring(o.here)
 }
 

@@ -53,10 +53,10 @@ func (p *Pictures) Operations() api.Table {
 		api.Op("results.list", "GET /api/results", api.Staff, api.JSON(p.results), "List a user's results.", viewed),
 		api.Op("results.get", "GET /api/result", api.Staff, api.Raw[resultParameters, factsReply](anyFile, p.result), "Get a result.", viewed),
 		api.Op("results.create-ticket", "POST /api/playback", api.Staff, api.JSON(p.issueTicket), "Create or renew a playback ticket, for a user's results or for shared takes.", viewed),
-		api.Op("results.play", "GET /playback", api.Ticket, api.Raw[playbackParameters, []byte](anyFile, p.playback), "Stream a result or shared take with a ticket.", viewed),
-		api.Op("shares.media", "GET /api/shares/media", api.Staff, api.Raw[sharedParameters, []byte](anyFile, p.sharedMedia), "Get a shared take, without its metadata."),
-		api.Op("shares.markers", "GET /api/shares/markers", api.Staff, api.Raw[markerParameters, []byte](anyFile, p.sharedMarkers), "Get a shared take's comments as markers."),
-		api.Op("templates.thumbnail", "GET /api/template/thumbnail", api.Staff, api.Raw[thumbnailParameters, []byte]("image/jpeg", p.templateThumbnail), "Get a template's thumbnail."),
+		api.Op("results.play", "GET /playback", api.Ticket, api.Raw[playbackParameters, []byte](anyFile, p.playback), "Stream a result or shared take with a ticket.", viewed).Needs("ticket"),
+		api.Op("shares.media", "GET /api/shares/media", api.Staff, api.Raw[sharedParameters, []byte](anyFile, p.sharedMedia), "Get a shared take, without its metadata.").Needs("share"),
+		api.Op("shares.markers", "GET /api/shares/markers", api.Staff, api.Raw[markerParameters, []byte](anyFile, p.sharedMarkers), "Get a shared take's comments as markers.").Needs("share"),
+		api.Op("templates.thumbnail", "GET /api/template/thumbnail", api.Staff, api.Raw[thumbnailParameters, []byte]("image/jpeg", p.templateThumbnail), "Get a template's thumbnail.").Needs("id"),
 	}.Requiring(func(context.Context) error {
 		if p.node.Core == nil {
 			return errGuest

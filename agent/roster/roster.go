@@ -60,12 +60,12 @@ func Operations(cfg Config) api.Table {
 			"Add participants, and return their sign-in cards.", &people.GiveCard{}, &people.Call{}, &people.Remove{}),
 		api.Op("people.preview", "POST /api/people/preview", api.Accounts, api.Decoded(readList, r.preview), "Say what adding a class list would do."),
 		api.Op("people.cards", "POST /api/cards", api.Passes, api.JSON(r.cards), "Create new sign-in cards, with new passwords unless keep is set.", &people.GiveCard{}),
-		api.Op("people.rename", "POST /api/rename", api.Accounts, api.JSON(r.rename), "Change a display name.", &people.Call{}),
-		api.Op("people.remove", "POST /api/remove", api.Accounts, api.JSON(r.remove), "Remove a participant, and optionally their files.", &people.Remove{}, &state.SetPause{}),
+		api.Op("people.rename", "POST /api/rename", api.Accounts, api.JSON(r.rename), "Change a display name.", &people.Call{}).Needs("user"),
+		api.Op("people.remove", "POST /api/remove", api.Accounts, api.JSON(r.remove), "Remove a participant, and optionally their files.", &people.Remove{}, &state.SetPause{}).Needs("user"),
 		api.Op("assistants.list", "GET /api/assistants", staff, api.JSON(r.assistants), "List the assistants."),
 		api.Op("assistants.add", "POST /api/assistants", staff, api.JSON(r.addAssistant), "Add an assistant. The title, which is their display name, is required.", &people.PutAssistant{}),
-		api.Op("assistants.reset", "POST /api/assistants/reset", staff, api.JSON(r.resetAssistant), "Give an assistant a new password and card.", &people.PutAssistant{}),
-		api.Op("assistants.remove", "POST /api/assistants/remove", staff, api.JSON(r.removeAssistant), "Remove an assistant.", &people.RemoveAssistant{}),
+		api.Op("assistants.reset", "POST /api/assistants/reset", staff, api.JSON(r.resetAssistant), "Give an assistant a new password and card.", &people.PutAssistant{}).Needs("name"),
+		api.Op("assistants.remove", "POST /api/assistants/remove", staff, api.JSON(r.removeAssistant), "Remove an assistant.", &people.RemoveAssistant{}).Needs("name"),
 	}.Requiring(func(context.Context) error {
 		if cfg.Tables == nil {
 			return cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine, so it cannot change the workshop; use a server instead (%s)", cure.SeeNodes.Say())

@@ -21,13 +21,21 @@ type Operation struct {
 	Who     Access
 	Summary string
 	// Log holds the commands that record it in the activity log. Package state words their entries.
-	Log []cluster.Command
+	Log        []cluster.Command
+	Required   []string          // see Needs
+	FormFields map[string]string // describes the keys of a form's "fields"
 	Handler
 }
 
 // Op declares an operation. Its address is a route, or a verb if the operation is passed to Verbs.
 func Op(name, address string, who Access, h Handler, summary string, log ...cluster.Command) Operation {
 	return Operation{Name: name, Route: address, Who: who, Summary: summary, Log: log, Handler: h}
+}
+
+// Needs documents the fields and query parameters without which the handler always refuses a request.
+func (op Operation) Needs(names ...string) Operation {
+	op.Required = names
+	return op
 }
 
 // Access says who may call an operation, and on which listeners. Each listener signs its callers in

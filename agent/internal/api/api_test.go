@@ -85,7 +85,7 @@ func TestAVerbGetsOnlyItsFieldsAndHasItsOwnAccess(t *testing.T) {
 		Count int `json:"n"`
 	}
 	verbs := api.Table{
-		api.Op("a.count", "count", api.Staff, api.Narrow[count](echo[order]), ""),
+		api.Op("a.count", "count", api.Staff, api.Verb(func(_ context.Context, in count) (order, error) { return order{N: in.Count}, nil }), ""),
 		api.Op("a.spend", "spend", api.Spending, api.Verb(echo[order]), ""),
 	}
 	routes := api.Verbs("POST /do", "verb", api.Read[order], func(ctx context.Context, in order) (order, error) {

@@ -38,11 +38,6 @@ func Verb[In, Out any](run func(context.Context, In) (Out, error)) Handler {
 	return Handler{Request: reflect.TypeFor[In](), call: func(ctx context.Context, body any) (any, error) { return run(ctx, convert[In](body)) }}
 }
 
-// Narrow is Verb for a released function that takes the shared request. It only gets the fields of In.
-func Narrow[In, Body, Out any](run func(context.Context, Body) (Out, error)) Handler {
-	return Verb(func(ctx context.Context, in In) (Out, error) { return run(ctx, convert[Body](in)) })
-}
-
 // Call runs a verb's handler, whose result must be an Out.
 func Call[Out any](ctx context.Context, op Operation, body any) (Out, error) {
 	out, err := op.call(ctx, body)
@@ -54,11 +49,11 @@ func (op Operation) Reads(name string) bool {
 	return fieldNamed(reflect.Zero(op.Request), name).IsValid()
 }
 
-// convert copies the fields that two structs have under the same JSON name.
+// convert copies the fields that two structs have under the same JSON name and with the same type.
 func convert[To any](from any) (to To) {
 	v := reflect.ValueOf(&to).Elem()
 	for _, f := range reflect.VisibleFields(v.Type()) {
-		if value := fieldNamed(reflect.ValueOf(from), JSONName(f)); value.IsValid() {
+		if value := fieldNamed(reflect.ValueOf(from), JSONName(f)); value.IsValid() && value.Type() == f.Type {
 			v.FieldByIndex(f.Index).Set(value)
 		}
 	}

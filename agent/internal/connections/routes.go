@@ -65,10 +65,10 @@ type change struct {
 func (s *Service) Operations() api.Table {
 	return api.Table{
 		api.Op("connections.list", "GET /api/connections", api.Services, api.JSON(s.list), "List the connections and their fields. Secrets are never returned."),
-		api.Op("connections.test", "POST /api/connections/test", api.Services, s.handle(s.test), "Test a connection. The status is 400 if the test fails."),
+		api.Op("connections.test", "POST /api/connections/test", api.Services, s.handle(s.test), "Test a connection. The status is 400 if the test fails.").Needs("name"),
 		api.Op("connections.save", "POST /api/connections/save", api.Services, s.handle(s.save),
-			"Test and save a connection, with values of up to 2,048 bytes.", &state.PutConnection{}),
-		api.Op("connections.disconnect", "POST /api/connections/disconnect", api.Services, s.handle(s.disconnect), "Remove a connection.", &state.RemoveConnection{}),
+			"Test and save a connection, with values of up to 2,048 bytes.", &state.PutConnection{}).Needs("name"),
+		api.Op("connections.disconnect", "POST /api/connections/disconnect", api.Services, s.handle(s.disconnect), "Remove a connection.", &state.RemoveConnection{}).Needs("name"),
 	}
 }
 

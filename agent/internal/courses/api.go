@@ -83,7 +83,7 @@ func (a *API) Operations() api.Table {
 		api.Op("course.set-defaults", "POST /api/course/defaults", who, api.JSON(a.SetDefaults), "Change the class defaults.", &course.SetDefaults{}),
 		api.Op("course.end", "POST /api/course/end", who, api.JSON(a.End), "End the course, change when download access ends, or archive it now.", &course.End{}),
 		api.Op("course.reopen", "POST /api/course/reopen", who, api.JSON(a.Reopen), "Reopen a course that has ended.", &course.Resume{}),
-		api.Op("course.restore", "POST /api/course/restore", who, api.JSON(a.Restore), "Restore a participant from an archived course.", &course.Restore{}),
+		api.Op("course.restore", "POST /api/course/restore", who, api.JSON(a.Restore), "Restore a participant from an archived course.", &course.Restore{}).Needs("course", "user"),
 	}
 }
 

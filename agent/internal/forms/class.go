@@ -23,7 +23,7 @@ func (s *session) limits(ctx context.Context) (form, error) {
 	if user != "" && !slices.ContainsFunc(s.view.People, func(p status.Person) bool { return p.Name == user }) {
 		return form{}, cluster.Errorf(cluster.NotFound, "There is no user %.64q.", user)
 	}
-	was := s.Settings().Quota(user)
+	was := s.Tables.Settings().Quota(user)
 	values := fields{"queued": unlessZero(was.Queued, 1), "running": unlessZero(was.Running, 1), "minutes": unlessZero(was.Minutes, 1), "disk": unlessZero(was.Bytes, typed.GB)}
 	return form{Values{values, true}, func(in *input) (_ string, err error) {
 		jobs := status.Action{Verb: status.SetQuota, User: user, Queued: optional(in, "queued", typed.Count), N: optional(in, "running", typed.Count), Minutes: optional(in, "minutes", typed.Minutes)}
@@ -40,7 +40,7 @@ func (s *session) limits(ctx context.Context) (form, error) {
 
 func (s *session) jobLimit(ctx context.Context) (form, error) {
 	values := Values{Fields: fields{"jobs": "3"}}
-	if class := s.Settings().Class; class != nil && class.Mode == string(policy.Sprint) {
+	if class := s.Tables.Settings().Class; class != nil && class.Mode == string(policy.Sprint) {
 		values = Values{fields{"jobs": unlessZero(class.N, 1)}, true}
 	}
 	return form{values, func(in *input) (string, error) {
@@ -50,7 +50,7 @@ func (s *session) jobLimit(ctx context.Context) (form, error) {
 
 func (s *session) windDown(ctx context.Context) (form, error) {
 	values := Values{Fields: fields{"until": s.clock(s.now.Add(30 * time.Minute).UnixMilli())}}
-	if class := s.Settings().Class; class != nil && class.Mode == string(policy.WindDown) && class.Until > s.view.Now {
+	if class := s.Tables.Settings().Class; class != nil && class.Mode == string(policy.WindDown) && class.Until > s.view.Now {
 		values = Values{fields{"until": s.clock(class.Until)}, true}
 	}
 	return form{values, func(in *input) (string, error) {

@@ -24,7 +24,7 @@ func weekdayField(day time.Weekday) string { return strings.ToLower(day.String()
 // classDays plans a class on the chosen weekdays from "date" to "last". If "last" is blank or the
 // same date, it plans that one day, whatever its weekday.
 func (s *session) classDays(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	values := s.suggestDays()
 	if plan.Renting.On && plan.Renting.TargetWait == 0 { // a target wait adds machines when they are needed
 		values["machines"] = strconv.FormatInt(plan.Renting.MaxMachines, 10)
@@ -100,7 +100,7 @@ func (s *session) chosenDates(in *input) (dates []string) {
 // moveDay changes a class day. One that has started has no fields for its start, and one without a
 // warm-up has none for its machines.
 func (s *session) moveDay(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	if err != nil {
 		return form{}, err
 	}

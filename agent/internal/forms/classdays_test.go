@@ -11,7 +11,7 @@ import (
 )
 
 // sydneyCourse returns a workshop in which it is 23:00 on Monday 18 January 2027.
-func sydneyCourse(start, end string) (*Service, *[]any) {
+func sydneyCourse(start, end string) (*fixture, *[]any) {
 	s, sent := workshop()
 	view := s.View()
 	view.Head.TimeZone, view.Head.Course = "Australia/Sydney", &status.Course{Start: start, End: end}

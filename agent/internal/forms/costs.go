@@ -88,7 +88,7 @@ func editedRate(in *input) string {
 }
 
 func (s *session) budget(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	c := plan.Costs
 	was, billing := c.Budget, s.billingCurrency(c)
 	_, currency := was.Entered()
@@ -110,7 +110,7 @@ func (s *session) budget(ctx context.Context) (form, error) {
 }
 
 func (s *session) rate(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	was := plan.Costs.Display
 	from := cmp.Or(was.From, s.billingCurrency(plan.Costs))
 	_, entered := plan.Costs.Budget.Entered()

@@ -9,7 +9,7 @@ import (
 )
 
 // withCosts returns a service whose machines are billed in euros, and the last order that it was sent.
-func withCosts(b operations.Budget, rate operations.DisplayRate) (*Service, *status.Order) {
+func withCosts(b operations.Budget, rate operations.DisplayRate) (*fixture, *status.Order) {
 	s, _ := workshop()
 	var last status.Order
 	s.Order = func(_ context.Context, o status.Order) (status.Plan, error) {

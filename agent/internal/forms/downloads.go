@@ -10,7 +10,7 @@ import (
 )
 
 func (s *session) downloads(ctx context.Context) (form, error) {
-	all, err := s.Models(ctx, status.ModelAction{Verb: "show"})
+	all, err := s.Library.Do(ctx, status.ModelAction{Verb: "show"})
 	terms := all.Terms
 	values := fields{"country": terms.Country, "commercial": strconv.FormatBool(terms.Commercial), "limit": unlessZero(terms.Rate, typed.MB)}
 	return form{Values{values, true}, func(in *input) (string, error) {
@@ -18,7 +18,7 @@ func (s *session) downloads(ctx context.Context) (form, error) {
 		if in.err != nil {
 			return "", in.err
 		}
-		_, err := s.Models(ctx, status.ModelAction{Verb: "terms", Terms: terms})
+		_, err := s.Library.Do(ctx, status.ModelAction{Verb: "terms", Terms: terms})
 		return "Saved.", err
 	}}, err
 }

@@ -20,18 +20,27 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
 )
+
+// Tables is a server's copy of the workshop data.
+type Tables interface {
+	Settings() state.Settings
+	Operations() operations.Table
+}
+
+// Leader has the leader run a verb, as operator.Operator and models.Models do.
+type Leader[In, Out any] interface {
+	Do(context.Context, In) (Out, error)
+}
 
 // Service opens and saves forms.
 type Service struct {
-	Settings func() state.Settings // nil on a GPU-only machine
-	View     func() status.View
-	Act      func(ctx context.Context, actor string, a status.Action) error
-	Order    func(context.Context, status.Order) (status.Plan, error)
-	Models   func(context.Context, status.ModelAction) (status.Models, error)
-	Commit   func(context.Context, cluster.Command) error // under the context's actor
-
-	Planning func() operations.Table // set whenever Settings is
+	Dashboard ui.Source
+	Planner   Leader[status.Order, status.Plan]
+	Library   Leader[status.ModelAction, status.Models]
+	Tables    Tables // nil on a GPU-only machine
+	Propose   cluster.Proposer
 
 	saving sync.Mutex // keeps two saves from overwriting each other's fields
 }
@@ -91,10 +100,12 @@ var (
 	budgetLog    = logs(&operations.SetBudget{}, &operations.SetZeroBudget{}, &operations.SetDisplayRate{})
 )
 
+const optionalUser = "a username, or empty for everyone"
+
 var declarations = []declaration{
 	{"job-limit", "Job limit mode", "", api.Staff, (*session).jobLimit, logs(&state.SetClass{})},
 	{"wind-down", "Wind down mode", "", api.Staff, (*session).windDown, logs(&state.SetClass{})},
-	{"limits", "limits", "a username, or empty for everyone", api.Limits, (*session).limits, logs(&state.SetQuota{}, &state.SetDisk{})},
+	{"limits", "limits", optionalUser, api.Limits, (*session).limits, logs(&state.SetQuota{}, &state.SetDisk{})},
 	{"overnight", "overnight renders", "", api.Overnight, (*session).overnight, logs(&dailies.SetNight{})},
 	{"class-day", "one class day", "", api.Spending, (*session).classDay, timetableLog},
 	{"class-days", "new class days", "", api.Spending, (*session).classDays, timetableLog},
@@ -111,6 +122,36 @@ var declarations = []declaration{
 	{"template-title", "a template's title", "the template", api.Instructor("rename templates"), (*session).templateTitle, logs(&classroom.SetTemplateTitle{})},
 }
 
+const aDate, aTime, aChoice = "a date, such as 2027-01-18", "a time, such as 17:30", "true or false"
+
+// descriptions has each form's fields, for the OpenAPI file.
+var descriptions = map[string]fields{
+	"job-limit": {"jobs": "jobs per participant"},
+	"wind-down": {"until": aTime},
+	"limits":    {"queued": "queued jobs", "running": "jobs running at a time", "minutes": "GPU minutes a day", "disk": "storage in GB"},
+	"overnight": {"from": "a time, or blank for now", "until": aTime, "budget": "an amount, or blank", "unit": "the budget's currency, or blank for GPU minutes"},
+	"class-day": {"date": aDate, "from": aTime, "until": aTime, "machines": "how many"},
+	"class-days": {
+		"date": aDate, "last": "the last date, or blank for one day", "from": aTime, "until": aTime, "machines": "how many", "dry_run": aChoice,
+		"monday": aChoice, "tuesday": aChoice, "wednesday": aChoice, "thursday": aChoice, "friday": aChoice, "saturday": aChoice, "sunday": aChoice,
+	},
+	"move-day": {"date": "a date, unless it has started", "from": "a time, unless it has started", "until": aTime, "machines": "how many, if it has a warm-up", "dry_run": aChoice},
+	"new-step": {"kind": "warm-up, end or a class mode", "date": aDate, "time": aTime, "n": "machines for warm-up, or jobs for sprint"},
+	"step":     {"date": aDate, "time": aTime},
+	"budget":   {"amount": "blank removes it", "currency": "of the amount", "from": "the billing currency", "rate": "the value of one unit of the billing currency", "since": aDate},
+	"rate":     {"from": "the billing currency", "currency": "the currency to show", "amount": "the value of one unit of the billing currency; blank removes it"},
+	"price":    {"amount": "per hour", "currency": "of the amount"},
+	"renting": {
+		"budget": "such as 200 EUR", "rate": "the value of one unit of the billing currency", "max": "the maximum number of machines", "price": "the highest hourly price",
+		"type1": "the instance type to try first", "type2": "a fallback type", "type3": "the next fallback type", "spot": aChoice,
+		"volume": "the shared volume's ID", "disk": "the disk size in GB", "image": "the Verda image", "target": "the target wait in minutes",
+	},
+	"rent":           {"type": "an instance type, or blank for one from the settings", "spot": aChoice, "hours": "the minimum rental time", "dry_run": aChoice},
+	"adopt":          {"hours": "the minimum rental time"},
+	"downloads":      {"country": "a two-letter code", "commercial": aChoice, "limit": "the download speed in MB/s, or blank"},
+	"template-title": {"title": "blank restores the default"},
+}
+
 type openRequest struct {
 	Form   string `query:"form" json:"form"`
 	Target string `query:"target"`
@@ -124,12 +165,17 @@ func (s *Service) Operations() api.Table {
 		return s.Open(ctx, Request{Form: in.Form, Target: in.Target, Zone: in.Zone})
 	}
 	for _, d := range declarations {
-		about := d.about + "."
+		about, needs := d.about+".", []string{}
 		if d.target != "" {
 			about += " The target is " + d.target + "."
 		}
+		if d.target != "" && d.target != optionalUser {
+			needs = append(needs, "target")
+		}
+		save := api.Op("forms."+d.name+".save", d.name, d.who, api.Verb(s.Save), "Save the edited fields of the form for "+about, d.log...)
+		save.Required, save.FormFields = needs, descriptions[d.name]
+		saves = append(saves, save)
 		opens = append(opens, api.Op("forms."+d.name+".open", d.name, d.who, api.Verb(open), "Get the form for "+about))
-		saves = append(saves, api.Op("forms."+d.name+".save", d.name, d.who, api.Verb(s.Save), "Save the edited fields of the form for "+about, d.log...))
 	}
 	return slices.Concat(
 		api.Verbs("GET /api/form", "form", api.Read[openRequest], open, opens),
@@ -160,10 +206,10 @@ func (s *Service) open(ctx context.Context, r Request) (form, error) {
 }
 
 func (s *Service) session(r Request) (*session, error) {
-	if s.Settings == nil {
+	if s.Tables == nil {
 		return nil, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	}
-	view := s.View()
+	view := s.Dashboard.View()
 	zone := view.TimeZone()
 	if !zone.IsSet() {
 		zone = cluster.TimeZoneNamed(r.Zone)
@@ -263,7 +309,7 @@ func (s *session) act(ctx context.Context, in *input, a status.Action) error {
 	if in.err != nil {
 		return in.err
 	}
-	return s.Act(ctx, cluster.Actor(ctx), a)
+	return s.Dashboard.Do(ctx, cluster.Actor(ctx), a)
 }
 
 // order gives an order if every field was read.
@@ -272,7 +318,7 @@ func (s *session) order(ctx context.Context, in *input, o status.Order) (string,
 		return "", in.err
 	}
 	_, o.Zone = s.zone.In(s.now).Zone()
-	plan, err := s.Order(ctx, o)
+	plan, err := s.Planner.Do(ctx, o)
 	in.estimate = plan.TimetableEstimate
 	return plan.Words, err
 }

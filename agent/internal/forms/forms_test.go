@@ -2,6 +2,7 @@ package forms
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -17,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
 )
 
 var (
@@ -29,7 +31,7 @@ var (
 func at(hours time.Duration) int64 { return now.Add(hours * time.Hour).UnixMilli() }
 
 // workshop returns a service in which everything is set, and the changes that it has been sent.
-func workshop() (*Service, *[]any) {
+func workshop() (*fixture, *[]any) {
 	var sent []any
 	view := status.View{Now: now.UnixMilli(), People: []status.Person{{Name: "ann"}}, Nodes: []status.Node{{ID: "n1", Price: 1_000_000, Currency: "USD"}}}
 	view.Classroom.Dailies.Night = night
@@ -40,14 +42,9 @@ func workshop() (*Service, *[]any) {
 	plan.Costs.Budget = operations.Budget{Amount: 121_212_121, Currency: "EUR", From: at(-50)}
 	plan.Costs.Display = operations.DisplayRate{From: "EUR", Currency: "AUD", Rate: 1_652_000}
 	plan.Renting.RentingSettings = rented
-	return &Service{
-		View:     func() status.View { return view },
-		Planning: func() operations.Table { return operations.Table{} },
-		Settings: func() state.Settings {
-			return state.Settings{Class: &state.Class{Mode: "sprint", N: 5}, Quotas: []state.Quota{{Queued: 4, Minutes: 30}, {User: "ann", Bytes: 1_234_567_891}}}
-		},
-		Act:    func(_ context.Context, _ string, a status.Action) error { sent = append(sent, a); return nil },
-		Commit: func(_ context.Context, c cluster.Command) error { sent = append(sent, c); return nil },
+	f := &fixture{
+		sent: &sent,
+		View: func() status.View { return view },
 		Order: func(_ context.Context, o status.Order) (status.Plan, error) {
 			if o.Verb != "" {
 				sent = append(sent, o)
@@ -60,7 +57,46 @@ func workshop() (*Service, *[]any) {
 			}
 			return status.Models{Terms: catalogue.Terms{Country: "AU", Commercial: true, Rate: 1_500_001}}, nil
 		},
-	}, &sent
+	}
+	server := fakeServer{f: f}
+	f.Service = &Service{Dashboard: server, Tables: server, Propose: server, Planner: &f.Order, Library: &f.Models}
+	return f, &sent
+}
+
+// fixture is a service whose collaborators' replies a test can replace.
+type fixture struct {
+	*Service
+	View   func() status.View
+	Order  fakeLeader[status.Order, status.Plan]
+	Models fakeLeader[status.ModelAction, status.Models]
+	sent   *[]any
+}
+
+type fakeLeader[In, Out any] func(context.Context, In) (Out, error)
+
+func (l *fakeLeader[In, Out]) Do(ctx context.Context, in In) (Out, error) { return (*l)(ctx, in) }
+
+type fakeServer struct {
+	ui.Source
+	f *fixture
+}
+
+func (s fakeServer) View() status.View { return s.f.View() }
+
+func (fakeServer) Operations() operations.Table { return operations.Table{} }
+
+func (fakeServer) Settings() state.Settings {
+	return state.Settings{Class: &state.Class{Mode: "sprint", N: 5}, Quotas: []state.Quota{{Queued: 4, Minutes: 30}, {User: "ann", Bytes: 1_234_567_891}}}
+}
+
+func (s fakeServer) Do(_ context.Context, _ string, a status.Action) error {
+	*s.f.sent = append(*s.f.sent, a)
+	return nil
+}
+
+func (s fakeServer) Propose(_ context.Context, commands ...cluster.Command) (cluster.Outcome, error) {
+	*s.f.sent = append(*s.f.sent, commands[0])
+	return cluster.Outcome{}, nil
 }
 
 func request(form string, edits fields) Request {
@@ -123,6 +159,9 @@ func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
 		values, err := s.Open(t.Context(), request(name, nil))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
+		}
+		if got, want := slices.Sorted(maps.Keys(descriptions[name])), slices.Sorted(maps.Keys(values.Fields)); !slices.Equal(got, want) {
+			t.Errorf("%s describes the fields %q, but has %q", name, got, want)
 		}
 		if values.Stored {
 			for _, same := range []fields{nil, values.Fields} {

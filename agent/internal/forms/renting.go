@@ -54,7 +54,7 @@ func rentingFields(plan status.Plan) fields {
 }
 
 func (s *session) renting(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	was, values := plan.Renting, rentingFields(plan)
 	billing, currency := rentingCurrencies(plan)
 	if err == nil && was.MaxMachines == 0 { // Nothing has been saved yet.

@@ -53,7 +53,7 @@ func (s *Service) PreviewRenting(ctx context.Context, r Request) (RentingPreview
 	if err != nil {
 		return RentingPreview{}, err
 	}
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	if err != nil {
 		return RentingPreview{}, err
 	}
@@ -79,17 +79,17 @@ func (s *session) advise(ctx context.Context, plan status.Plan, edits fields) (R
 	a.Notes, a.Offers, a.choice.Offers = map[string][]recommend.Note{}, []RatedOffer{}, plan.Renting.Offers
 	a.choice.Settings = operations.RentingSettings{Spot: a.text["spot"] == "true", Types: chosenTypes(a.text), Volume: a.text["volume"], Location: plan.Renting.Location}
 	if a.text["volume"] != plan.Renting.Volume {
-		there, err := s.Order(ctx, status.Order{Renting: &operations.RentingSettings{Volume: a.text["volume"]}})
+		there, err := s.Planner.Do(ctx, status.Order{Renting: &operations.RentingSettings{Volume: a.text["volume"]}})
 		if err != nil {
 			return RentingPreview{}, err
 		}
 		a.choice.Offers, a.choice.Settings.Location = there.Renting.Offers, a.volume().Location
 	}
-	models, err := s.Models(ctx, status.ModelAction{Verb: "show"})
+	models, err := s.Library.Do(ctx, status.ModelAction{Verb: "show"})
 	if err != nil {
 		return RentingPreview{}, err
 	}
-	a.choice.Workload = recommend.NewWorkload(s.view, models.Models, s.Planning())
+	a.choice.Workload = recommend.NewWorkload(s.view, models.Models, s.Tables.Operations())
 
 	a.advisePrice(s.view.Head.Level)
 	best, why := a.choice.Workload.Best(a.choice.Offers, a.choice.Settings.Spot)

@@ -13,7 +13,7 @@ import (
 )
 
 // beforeRenting has a template with a 27 GB model, and a shared volume at whose location "medium" is sold out.
-func beforeRenting(t *testing.T, saved operations.RentingSettings) *Service {
+func beforeRenting(t *testing.T, saved operations.RentingSettings) *fixture {
 	s, _ := workshop()
 	view := status.View{Head: status.Head{Level: operations.MaxPriceLevel}, Templates: []status.Template{{Name: "film", Makes: "video"}}}
 	s.View = func() status.View { return view }

@@ -17,6 +17,6 @@ func (s *session) templateTitle(ctx context.Context) (form, error) {
 	}
 	return form{Values{fields{"title": s.view.Templates[i].Title}, true}, func(in *input) (string, error) {
 		title := cluster.Plain(in.text["title"], len(in.text["title"]))
-		return "Title saved.", s.Commit(ctx, &classroom.SetTemplateTitle{Name: s.target, Title: title})
+		return "Title saved.", cluster.Commit(ctx, s.Propose, &classroom.SetTemplateTitle{Name: s.target, Title: title})
 	}}, nil
 }

@@ -31,7 +31,7 @@ func (s *session) classDay(ctx context.Context) (form, error) {
 }
 
 func (s *session) newStep(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	day := s.view.Now
 	if i := slices.IndexFunc(plan.Steps, func(step status.Step) bool { return !step.Done }); i >= 0 {
 		day = plan.Steps[i].At
@@ -42,7 +42,7 @@ func (s *session) newStep(ctx context.Context) (form, error) {
 }
 
 func (s *session) step(ctx context.Context) (form, error) {
-	plan, err := s.Order(ctx, status.Order{})
+	plan, err := s.Planner.Do(ctx, status.Order{})
 	if err != nil {
 		return form{}, err
 	}

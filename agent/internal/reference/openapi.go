@@ -3,6 +3,7 @@ package reference
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
@@ -88,6 +89,8 @@ func (s *schemas) operation(method, path string, ops api.Table) object {
 	content := object{op.Media: object{}}
 	if op.Media == "" {
 		content = object{jsonMedia: object{"schema": s.reply(op)}}
+	} else if op.Media != "text/event-stream" { // Client generators only know this type of file.
+		content["application/octet-stream"] = object{"schema": object{"type": "string", "format": "binary"}}
 	}
 	out := object{"responses": object{
 		"2XX":     object{"description": "Success", "content": content},
@@ -161,13 +164,13 @@ func (s *schemas) parameters(ops api.Table) (out []object) {
 					schema.OneOf = append(schema.OneOf, variant(&jsonschema.Schema{Const: op.Verb}, op))
 				}
 			}
-			out = append(out, object{"name": name, "in": place, "required": place == "path" || name == ops[0].VerbField, "schema": schema})
+			out = append(out, object{"name": name, "in": place, "required": place == "path" || name == ops[0].VerbField || slices.Contains(ops[0].Required, name), "schema": schema})
 		}
 	}
 	return out
 }
 
-// body returns an empty media type for a route without a body. Only a verb is required in one.
+// body returns an empty media type for a route without a body.
 func (s *schemas) body(ops api.Table) (media string, _ *jsonschema.Schema) {
 	fields := reflect.VisibleFields(ops[0].Request)
 	if i := slices.IndexFunc(fields, func(f reflect.StructField) bool { return f.Tag.Get("body") != "" }); i >= 0 {
@@ -182,12 +185,19 @@ func (s *schemas) body(ops api.Table) (media string, _ *jsonschema.Schema) {
 	all := &jsonschema.Schema{}
 	for _, op := range ops {
 		schema := s.request(op.Request)
+		schema.Required = op.Required
+		if fields := schema.Properties.Value("fields"); op.FormFields != nil {
+			fields.Properties = jsonschema.NewProperties()
+			for _, name := range slices.Sorted(maps.Keys(op.FormFields)) {
+				fields.Properties.Set(name, &jsonschema.Schema{Type: "string", Description: op.FormFields[name]})
+			}
+		}
 		if op.VerbField == "" {
 			return jsonMedia, schema
 		}
 		schema.Properties.Set(op.VerbField, &jsonschema.Schema{Type: "string", Enum: []any{op.Verb}})
 		if op.Verb != "" {
-			schema.Required = []string{op.VerbField}
+			schema.Required = append([]string{op.VerbField}, op.Required...)
 		}
 		all.OneOf = append(all.OneOf, variant(schema, op))
 	}

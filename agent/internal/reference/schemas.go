@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"encoding/json"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -62,6 +63,9 @@ func (s *schemas) build(t reflect.Type, request bool) *jsonschema.Schema {
 		Mapper: func(t reflect.Type) *jsonschema.Schema {
 			if t == reflect.TypeFor[operations.Sources]() { // a string that is encoded as a list
 				return s.inline(reflect.TypeFor[[]operations.GitSource]())
+			}
+			if t.Kind() == reflect.Interface || t == reflect.TypeFor[json.RawMessage]() {
+				return &jsonschema.Schema{Comments: "any JSON value"} // An empty schema is written as true, which client generators reject.
 			}
 			return nil
 		},

@@ -54,7 +54,7 @@ func Operations(n *node.Node) api.Table {
 	stopOne := func(ctx context.Context, in stopRequest) error { return stop(ctx, n, in) }
 	return api.Table{
 		api.Op("renders.list", "GET /api/renders", api.Staff, api.Get(list), "List the cuts and proxies that are being rendered."),
-		api.Op("renders.stop", "POST /api/renders/stop", api.Staff, api.Do(stopOne), "Stop a render.", state.StoppedRender("")),
+		api.Op("renders.stop", "POST /api/renders/stop", api.Staff, api.Do(stopOne), "Stop a render.", state.StoppedRender("")).Needs("id"),
 	}
 }
 

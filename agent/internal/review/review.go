@@ -53,11 +53,11 @@ func (s *Service) Operations() api.Table {
 	return api.Table{
 		api.Op("shares.list", "GET /api/shares", api.Staff, api.Raw[listRequest, listing]("", s.serveList), "List the takes shared with the instructor or the class."),
 		api.Op("shares.set-playlist", "POST /api/shares/playlist", api.Staff, api.JSON(s.setPlaylist), "Set the screening playlist."),
-		api.Op("shares.withdraw", "POST /api/shares/withdraw", api.Staff, api.JSON(s.withdraw), "Withdraw a shared take. Its owner keeps it.", &sharing.Withdraw{}),
-		api.Op("comments.list", "GET /api/shares/comments", api.Staff, api.JSON(s.comments), "List a shared take's comments."),
-		api.Op("comments.add", "POST /api/shares/comments", api.Staff, api.JSON(s.addComment), "Add a comment."),
+		api.Op("shares.withdraw", "POST /api/shares/withdraw", api.Staff, api.JSON(s.withdraw), "Withdraw a shared take. Its owner keeps it.", &sharing.Withdraw{}).Needs("share"),
+		api.Op("comments.list", "GET /api/shares/comments", api.Staff, api.JSON(s.comments), "List a shared take's comments.").Needs("share"),
+		api.Op("comments.add", "POST /api/shares/comments", api.Staff, api.JSON(s.addComment), "Add a comment.").Needs("share", "text"),
 		api.Op("comments.remove", "POST /api/shares/comments/remove", api.Staff, api.JSON(s.removeComment),
-			"Delete a comment. Assistants can only delete their own.", &sharing.RemoveComment{}),
+			"Delete a comment. Assistants can only delete their own.", &sharing.RemoveComment{}).Needs("share", "comment"),
 	}.Requiring(func(ctx context.Context) error {
 		switch {
 		case s.store == nil:

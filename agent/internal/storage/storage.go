@@ -69,7 +69,7 @@ func (a *API) Operations() api.Table {
 	return api.Table{
 		api.Op("storage.get", "GET /api/storage", who, api.Get(a.Report), "Get disk usage by server and by person."),
 		api.Op("storage.free", "POST /api/storage/free", who, api.JSON(a.Free), "Free disk space, which ends Undo for deleted takes.", &state.FreeSpace{}),
-		api.Op("storage.delete", "POST /api/storage/delete", who, api.JSON(a.Delete), "Permanently delete some of a user's files.", &state.FreeSpace{}),
+		api.Op("storage.delete", "POST /api/storage/delete", who, api.JSON(a.Delete), "Permanently delete some of a user's files.", &state.FreeSpace{}).Needs("user"),
 	}
 }
 

@@ -45,12 +45,12 @@ func (s *Service) Operations() api.Table {
 		api.Op("templates.check", "POST /api/templates/read", who, api.Decoded(readAddition, s.Read), "Check a template without adding it."),
 		api.Op("templates.add", "POST /api/templates/add", who, api.Decoded(readAddition, s.Add),
 			"Add or replace a template, from a file of up to 10 MB or a path from GET /api/workflows.", &classroom.PutTemplate{}, &classroom.SetTemplateTitle{}),
-		api.Op("templates.get-form", "GET /api/templates/form", who, api.JSON(form), "Get a template's form, and the fields that can be added."),
+		api.Op("templates.get-form", "GET /api/templates/form", who, api.JSON(form), "Get a template's form, and the fields that can be added.").Needs("name"),
 		api.Op("templates.set-form", "POST /api/templates/form", who, api.Do(s.setForm), "Save a template's form. Omit fields for the defaults.",
-			&classroom.SetTemplateForm{}, &classroom.SetTemplatePurpose{}, &classroom.SetTemplateSettings{}),
-		api.Op("templates.hide", "POST /api/templates/hide", who, api.Do(hide), "Hide or show a template.", &classroom.HideTemplate{}),
+			&classroom.SetTemplateForm{}, &classroom.SetTemplatePurpose{}, &classroom.SetTemplateSettings{}).Needs("name"),
+		api.Op("templates.hide", "POST /api/templates/hide", who, api.Do(hide), "Hide or show a template.", &classroom.HideTemplate{}).Needs("name"),
 		api.Op("templates.order", "POST /api/templates/order", who, api.Do(order), "Set the order of the templates.", &classroom.OrderTemplates{}),
-		api.Op("templates.remove", "POST /api/templates/remove", who, api.Do(remove), "Remove a template.", &classroom.RemoveTemplate{}),
+		api.Op("templates.remove", "POST /api/templates/remove", who, api.Do(remove), "Remove a template.", &classroom.RemoveTemplate{}).Needs("name"),
 	}
 	for i := range table {
 		table[i].Summary += " This needs the gateway role."

@@ -7,10 +7,12 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
@@ -23,11 +25,10 @@ import (
 // A budget is counted in a currency that the workshop is billed in. One that was entered in another
 // currency keeps that amount too, and is converted again whenever the exchange rate changes.
 
-// setBudget replaces the budget, or removes it if the order has no amount. The order's Name is the
-// billing currency, if the sender chose one.
-func (d *Money) setBudget(ctx context.Context, o status.Order, midnight int64) (string, error) {
+// SetBudget replaces the budget, or removes it if the order has no amount.
+func (d *Money) SetBudget(ctx context.Context, o orders.Budget) (string, error) {
 	table := d.Operations()
-	ledger := table.Ledger
+	ledger, midnight := table.Ledger, zoneOfDays(d.World, o.Zone).StartOfDay(time.Now(), 0).UnixMilli()
 	if o.Amount == "" {
 		if table.Renting.Settings.On && ledger.Budget.IsSet() {
 			return "", cluster.Errorf(cluster.Conflict, "Renting requires a budget in %s. To remove it, turn renting off first.", ledger.Budget.Currency)
@@ -46,7 +47,7 @@ func (d *Money) setBudget(ctx context.Context, o status.Order, midnight int64) (
 	if err != nil {
 		return "", err
 	}
-	b := operations.Budget{Amount: amount.Micros, Currency: amount.Currency, From: cmp.Or(o.At, ledger.Budget.From, midnight), Zero: amount.Micros == 0}
+	b := operations.Budget{Amount: amount.Micros, Currency: amount.Currency, From: cmp.Or(o.From, ledger.Budget.From, midnight), Zero: amount.Micros == 0}
 	switch {
 	case rate.Rate > 0:
 		b = converted(b, rate)
@@ -54,7 +55,7 @@ func (d *Money) setBudget(ctx context.Context, o status.Order, midnight int64) (
 	case b.Zero: // needs no rate, and stopping the bill must not be refused
 		b = converted(b, operations.DisplayRate{From: billed[0], Rate: 1})
 	default:
-		return "", rateNeeded(table.Renting.Settings.On || o.Renting != nil, billed[0], amount.Currency)
+		return "", rateNeeded(table.Renting.Settings.On || o.FromVerda, billed[0], amount.Currency)
 	}
 	if rate.Rate > 0 && rate != ledger.Display {
 		if err := d.commitRate(ctx, rate); err != nil {
@@ -78,21 +79,20 @@ func (d *Money) setBudget(ctx context.Context, o status.Order, midnight int64) (
 
 // budgetCurrencies returns the currencies in which the order's budget may be counted, the usual one
 // first. It is empty if nothing is known yet.
-func (d *Money) budgetCurrencies(t operations.Table, o status.Order) ([]string, error) {
+func (d *Money) budgetCurrencies(t operations.Table, o orders.Budget) ([]string, error) {
 	billed := d.billingCurrencies(t, d.bills())
-	if o.Name == "" {
+	if o.Currency == "" {
 		return billed, nil
 	}
-	chosen, err := typed.Currency(o.Name)
-	fromAccount := o.Renting != nil // renting/on has just read it from Verda
-	if err == nil && !fromAccount && len(billed) > 0 && !slices.Contains(billed, chosen) {
+	chosen, err := typed.Currency(o.Currency)
+	if err == nil && !o.FromVerda && len(billed) > 0 && !slices.Contains(billed, chosen) {
 		err = cluster.Errorf(cluster.Invalid, "Your machines are billed in %s, not %s.", billed[0], chosen)
 	}
 	return []string{chosen}, err
 }
 
 // rateForBudget returns the order's rate or the stored one, or zero if neither converts a billing currency.
-func rateForBudget(o status.Order, stored operations.DisplayRate, entered string, billed []string) (none operations.DisplayRate, _ error) {
+func rateForBudget(o orders.Budget, stored operations.DisplayRate, entered string, billed []string) (none operations.DisplayRate, _ error) {
 	if o.Rate == "" {
 		if stored.Currency == entered && (len(billed) == 0 || slices.Contains(billed, stored.From)) {
 			return stored, nil
@@ -175,7 +175,7 @@ func questionRate(r operations.DisplayRate) string {
 }
 
 // setRate sets or removes the exchange rate. A budget in the rate's currency keeps its entered amount.
-func (d *Money) setRate(ctx context.Context, o status.Order) (string, error) {
+func (d *Money) setRate(ctx context.Context, o orders.Amount) (string, error) {
 	table := d.Operations()
 	billed := d.billingCurrencies(table, d.bills())
 	var rate operations.DisplayRate
@@ -200,7 +200,7 @@ func (d *Money) setRate(ctx context.Context, o status.Order) (string, error) {
 	return words, d.commitBudget(ctx, b)
 }
 
-func readRate(o status.Order, l operations.Ledger, billed []string) (none operations.DisplayRate, _ error) {
+func readRate(o orders.Amount, l operations.Ledger, billed []string) (none operations.DisplayRate, _ error) {
 	rate, err := typed.Rate(o.Amount, typed.Currencies{InUse: []string{l.Display.Currency}})
 	if err != nil {
 		return none, err

@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
@@ -103,7 +104,10 @@ func exceededMaximum(renting operations.RentingSettings, machines int64) int64 {
 // draft is a copy of the timetable that an order is applied to. Discard it after an error.
 type draft struct {
 	operations.Timetable
-	zone cluster.TimeZone
+	world             *world.World
+	zone              cluster.TimeZone
+	machines          int64 // as requested
+	dryRun, forCourse bool
 	// The verbs for class days describe their effect: action is "Added", for example, and subject
 	// names the days.
 	action, subject string
@@ -159,12 +163,15 @@ func (d *draft) selectDays(days []status.ClassHours) (selected []status.ClassHou
 	return selected, nil
 }
 
-func (d *draft) addDays(o status.Order) error {
+func (d *draft) addDays(o orders.Days) error {
+	d.dryRun = o.DryRun
 	days, err := d.selectDays(o.Days)
 	switch room := max(0, operations.MaxSteps-len(d.Steps)) / stepsPerDay; {
+	case d.world.Course().HasEnded():
+		return cluster.Errorf(cluster.Conflict, "The course has ended. Reopen or archive it before you plan more days.")
 	case err != nil:
 		return err
-	case o.N < 1:
+	case o.Machines < 1:
 		return errCount
 	case len(days) == 0:
 		return cluster.Errorf(cluster.Invalid, "%s", sentences("There are no days to add.", d.notes...))
@@ -173,7 +180,7 @@ func (d *draft) addDays(o status.Order) error {
 			english.Plural(room, "more class day", ""), len(days))
 	}
 	for _, h := range days {
-		if d.Steps, err = addDay(d.Steps, status.Order{At: h.At, Until: h.Until, N: o.N}); err != nil {
+		if err := d.addDay(orders.Day{ClassHours: h, Machines: o.Machines}); err != nil {
 			return err
 		}
 	}
@@ -233,8 +240,9 @@ func (d *draft) cancel(day classDay) (ended bool) {
 	return len(done) > 0
 }
 
-func (d *draft) removeDay(o status.Order) error {
-	day, err := d.takeDay(o.Name)
+func (d *draft) removeDay(o orders.ChangeDays) error {
+	d.dryRun = o.DryRun
+	day, err := d.takeDay(o.Key)
 	if err != nil {
 		return err
 	}
@@ -245,8 +253,9 @@ func (d *draft) removeDay(o status.Order) error {
 	return nil
 }
 
-func (d *draft) moveDay(o status.Order) error {
-	day, err := d.takeDay(o.Name)
+func (d *draft) moveDay(o orders.MoveDay) error {
+	d.dryRun, d.machines = o.DryRun, o.Machines
+	day, err := d.takeDay(o.Key)
 	if err != nil {
 		return err
 	}
@@ -271,8 +280,8 @@ func (d *draft) moveDay(o status.Order) error {
 		if shift != 0 {
 			moved[i].PlannedFor = operations.PlannedFor{}
 		}
-		if s.Do == operations.WarmUp && o.N > 0 && (s.N >= day.machines() || s.N > o.N) {
-			moved[i].N = o.N
+		if s.Do == operations.WarmUp && o.Machines > 0 && (s.N >= day.machines() || s.N > o.Machines) {
+			moved[i].N = o.Machines
 		}
 	}
 	d.Steps = sortAfterAdding(append(d.Steps, moved...))

@@ -63,7 +63,7 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: storedBudget(t.Ledger), Used: t.Ledger.Used(), Display: t.Ledger.Display}
 	c.Billed, c.Currencies = d.billed(t, b), slices.Compact(d.billingCurrencies(t, b))
 	machines, days, users := lines{}, lines{}, lines{}
-	zone := zoneOfDays(d.World, o)
+	zone := zoneOfDays(d.World, o.Zone)
 	began := d.Course().Since
 	for _, r := range t.Ledger.Rentals {
 		if r.From = max(r.From, began); r.Until <= began { // earlier costs belong to an archived course

@@ -1,6 +1,9 @@
 package day
 
 import (
+	"context"
+
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -9,18 +12,19 @@ import (
 // estimate forecasts the costs as if an order for class days had been carried out. It returns nil
 // for any other order, and for one that would be refused.
 func (d *Money) estimate(o status.Order, current status.Costs, t operations.Table, b bills) *status.TimetableEstimate {
-	if !isForClassDays(o) {
-		return nil
+	var revised *draft
+	preview := func(_ context.Context, offset int, change func(*draft) error) (_ string, err error) {
+		revised, err = revise(d.World, t.Timetable, offset, change)
+		return "", err
 	}
-	revised, err := revise(d.World, t.Timetable, o)
-	if err != nil {
+	if _, err := orders.Run(context.Background(), edits(preview), o); err != nil || !revised.dryRun {
 		return nil
 	}
 	e := &status.TimetableEstimate{
-		Summary: revised.subject, Notes: revised.notes, Maximum: exceededMaximum(t.Renting.Settings, o.N),
+		Summary: revised.subject, Notes: revised.notes, Maximum: exceededMaximum(t.Renting.Settings, revised.machines),
 		Display: current.Display, Budget: current.Budget,
 	}
-	if isForCourse(o) {
+	if revised.forCourse {
 		e.Changes, e.Key = revised.changes, revised.key()
 		for _, p := range d.misplacedDays(t, b) {
 			e.Misplaced = append(e.Misplaced, p.Summary)

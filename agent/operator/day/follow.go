@@ -6,22 +6,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
-	"github.com/ahelme/comfyume/cluster/status"
 )
 
 const (
 	nightAfterClass = 12 * hour // overnight renders that start within this time of a class belong to it
 	nightHorizon    = 72 * hour // dailies.SetNight refuses a later end
 )
-
-func isForCourse(o status.Order) bool {
-	return o.Verb == status.VerbFollowCourse || o.Verb == status.VerbRemoveOutside || o.Verb == status.VerbKeepTimes
-}
 
 // courseMove applies the verbs that reconcile a draft with the course's dates and time zone.
 type courseMove struct {
@@ -37,26 +33,27 @@ func (d *draft) key() string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Append(nil, d.changes)))
 }
 
-func (d *draft) reconcile(w *world.World, o status.Order) (err error) {
-	m := &courseMove{draft: d, course: calendarOf(w)}
-	w.Dailies(func(t *dailies.Table, _ *jobs.Table) { m.scheduledNight = t.Night(world.Now()).Plan })
-	days := m.course.days(d.Steps)
-	switch o.Verb {
-	case status.VerbKeepTimes:
-		m.keep(days)
-	case status.VerbRemoveOutside:
-		for _, day := range selectDated(days, isOutside) {
-			d.cancel(day.classDay)
-			m.drop(day, "remove")
+// reconcile makes a change to the course's class days, provided that it is the one that was previewed.
+func reconcile(change func(*courseMove, []datedDay) error) func(*draft, orders.ChangeDays) error {
+	return func(d *draft, o orders.ChangeDays) error {
+		d.dryRun, d.forCourse = o.DryRun, true
+		m := &courseMove{draft: d, course: calendarOf(d.world)}
+		d.world.Dailies(func(t *dailies.Table, _ *jobs.Table) { m.scheduledNight = t.Night(world.Now()).Plan })
+		err := change(m, m.course.days(d.Steps))
+		if err == nil && o.Key != "" && o.Key != d.key() {
+			return cluster.Errorf(cluster.Conflict, "The course or timetable has changed since this preview. Review the class days again.")
 		}
-		d.action, d.subject = "Removed", countDays(m.removed)
-	default:
-		err = m.follow(days)
+		return err
 	}
-	if err == nil && o.Name != "" && o.Name != d.key() {
-		return cluster.Errorf(cluster.Conflict, "The course or timetable has changed since this preview. Review the class days again.")
+}
+
+func (m *courseMove) removeOutside(days []datedDay) error {
+	for _, day := range selectDated(days, isOutside) {
+		m.cancel(day.classDay)
+		m.drop(day, "remove")
 	}
-	return err
+	m.action, m.subject = "Removed", countDays(m.removed)
+	return nil
 }
 
 // list adds a day to the preview.
@@ -65,7 +62,7 @@ func (m *courseMove) list(day datedDay, change string) {
 }
 
 // keep accepts the days' current times. A day outside the course can still follow it later.
-func (m *courseMove) keep(days []datedDay) {
+func (m *courseMove) keep(days []datedDay) error {
 	var overnight []string
 	for _, day := range days {
 		var kept operations.PlannedFor
@@ -87,6 +84,7 @@ func (m *courseMove) keep(days []datedDay) {
 	}
 	m.noteDates("GPUs will be running at night", overnight)
 	m.action, m.subject = "Kept", countDays(len(m.changes))
+	return nil
 }
 
 // follow moves each group of days that was planned for the same start date. A class in progress

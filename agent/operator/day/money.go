@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
@@ -116,17 +118,25 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations
 	return r
 }
 
-// Do sets the budget, the display rate, or a machine's price for all of its present rental.
-func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
-	ledger, midnight := d.Operations().Ledger, zoneOfDays(d.World, o).StartOfDay(time.Now(), 0).UnixMilli()
-	switch {
-	case o.Verb == "cost/budget":
-		return d.setBudget(ctx, o, midnight)
-	case o.Verb == "cost/rate":
-		return d.setRate(ctx, o)
-	case o.Verb != "cost/price":
-		return "", world.Unknown(o)
+// Verbs returns the operations for costs.
+func (d *Money) Verbs() api.Table {
+	return api.Table{
+		orders.Op("costs.set-budget", "cost/budget", d.SetBudget, "Set the budget. An empty amount removes it.",
+			&operations.SetBudget{}, &operations.SetZeroBudget{}, &operations.SetDisplayRate{}),
+		orders.Op("costs.set-price", "cost/price", d.setPrice, "Set the named machine's hourly price.", &operations.Meter{}).Needs("name", "amount"),
+		orders.Op("costs.set-rate", "cost/rate", d.setRate,
+			"Set the display exchange rate. The name is the billing currency, and is optional.", &operations.SetDisplayRate{}),
 	}
+}
+
+// Do runs the operation that an order's verb selects.
+func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
+	return orders.Run(ctx, d.Verbs(), o)
+}
+
+// setPrice sets a machine's price for all of its present rental.
+func (d *Money) setPrice(ctx context.Context, o orders.Amount) (string, error) {
+	ledger, midnight := d.Operations().Ledger, zoneOfDays(d.World, o.Zone).StartOfDay(time.Now(), 0).UnixMilli()
 	price, err := typed.Price(o.Amount, world.PriceCurrencies(ledger))
 	if err != nil {
 		return "", err
@@ -144,8 +154,8 @@ func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 
 // zoneOfDays returns the zone in which calendar days are counted: the workshop's, or the
 // requester's if none is set.
-func zoneOfDays(w *world.World, o status.Order) cluster.TimeZone {
-	return w.TimeZone().Or(time.FixedZone("", o.Zone%86400))
+func zoneOfDays(w *world.World, offset int) cluster.TimeZone {
+	return w.TimeZone().Or(time.FixedZone("", offset%86400))
 }
 
 // Concerns are the budget's warnings, and money that it would miss.

@@ -4,27 +4,66 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize/english"
 )
 
-// Do edits the timetable, and replies with the class days that changed, or else with the rented
-// hours and their cost.
+// Verbs returns the operations for the timetable.
+func (c *Clock) Verbs() api.Table { return edits(c.edit) }
+
+// Do runs the operation that an order's verb selects.
 func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
+	return orders.Run(ctx, c.Verbs(), o)
+}
+
+// editor applies a change to a draft, which it then commits or only uses for an estimate.
+type editor func(ctx context.Context, offset int, change func(*draft) error) (string, error)
+
+func onDraft[In interface{ Offset() int }](e editor, change func(*draft, In) error) func(context.Context, In) (string, error) {
+	return func(ctx context.Context, in In) (string, error) {
+		return e(ctx, in.Offset(), func(d *draft) error { return change(d, in) })
+	}
+}
+
+func edits(e editor) api.Table {
+	steps := &operations.SetTimetable{}
+	return api.Table{
+		orders.Op("timetable.add-days", status.VerbAddDays, onDraft(e, (*draft).addDays), "Plan class days.", steps).Needs("days", "n"),
+		orders.Op("timetable.add-day", "timetable/day", onDraft(e, (*draft).addDay), "Plan one class day.", steps).Needs("at", "until"),
+		orders.Op("timetable.move-day", status.VerbMoveDay, onDraft(e, (*draft).moveDay), "Reschedule a class day.", steps).Needs("name", "until"),
+		orders.Op("timetable.remove-day", status.VerbRemoveDay, onDraft(e, (*draft).removeDay), "Remove the class day whose key is the name.", steps).Needs("name"),
+		orders.Op("timetable.follow-course", status.VerbFollowCourse, onDraft(e, reconcile((*courseMove).follow)),
+			"Move the class days to the course's dates and time zone, and remove those that don't fit.", steps, &dailies.SetNight{}),
+		orders.Op("timetable.remove-outside", status.VerbRemoveOutside, onDraft(e, reconcile((*courseMove).removeOutside)),
+			"Remove the class days outside the course's dates.", steps, &dailies.SetNight{}),
+		orders.Op("timetable.keep-times", status.VerbKeepTimes, onDraft(e, reconcile((*courseMove).keep)), "Keep the class days' times after a change of time zone or start date.", steps),
+		orders.Op("timetable.add-step", "timetable/add", onDraft(e, (*draft).addStep), "Add a step: warm-up, end or a class mode.", steps).Needs("name", "at"),
+		orders.Op("timetable.move-step", "timetable/move", onDraft(e, (*draft).moveStep), "Move a step.", steps).Needs("step", "at"),
+		orders.Op("timetable.skip-step", "timetable/skip", onDraft(e, (*draft).skipStep), "Skip a step.", steps).Needs("step"),
+		orders.Op("timetable.unskip-step", "timetable/unskip", onDraft(e, (*draft).unskipStep), "Stop skipping a step.", steps).Needs("step"),
+		orders.Op("timetable.remove-step", "timetable/remove", onDraft(e, (*draft).removeStep), "Remove a step.", steps).Needs("step"),
+	}
+}
+
+// edit changes the timetable, and replies with the class days that changed, or else with the rented
+// hours and their cost.
+func (c *Clock) edit(ctx context.Context, offset int, change func(*draft) error) (string, error) {
 	before := c.rentedHours()
 	var revised *draft
 	err := c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
-		if revised, err = revise(c.World, table.Timetable, o); err != nil || o.DryRun && isForClassDays(o) || isForCourse(o) && len(revised.changes) == 0 {
+		if revised, err = revise(c.World, table.Timetable, offset, change); err != nil || revised.dryRun || revised.forCourse && len(revised.changes) == 0 {
 			return nil, err
 		}
 		return &operations.SetTimetable{Timetable: revised.Timetable}, nil
@@ -33,26 +72,22 @@ func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
 		return "", err
 	}
 	notes := revised.notes
-	if limit := exceededMaximum(c.Operations().Renting.Settings, o.N); limit > 0 && o.Name != string(policy.Sprint) {
-		notes = append(notes, fmt.Sprintf("You planned %d machines, but the renting maximum is %d. Raise it in the renting settings.", o.N, limit))
+	if limit := exceededMaximum(c.Operations().Renting.Settings, revised.machines); limit > 0 {
+		notes = append(notes, fmt.Sprintf("You planned %d machines, but the renting maximum is %d. Raise it in the renting settings.", revised.machines, limit))
 	}
 	switch {
-	case !isForClassDays(o):
-		return sentences(describeChange(before, c.rentedHours()), notes...), nil
-	case o.DryRun:
+	case revised.dryRun:
 		return "Nothing was changed.", nil
-	case isForCourse(o) && len(revised.changes) == 0:
+	case revised.forCourse && len(revised.changes) == 0:
 		return "No class days need to change.", nil
+	case revised.action == "":
+		return sentences(describeChange(before, c.rentedHours()), notes...), nil
 	case revised.night != nil:
 		if err := c.Commit(ctx, revised.night); err != nil {
 			return "", cluster.Errorf(cluster.Conflict, "The class days were changed, but overnight renders kept their old time. Reschedule them yourself. %s", cluster.MessageOf(err))
 		}
 	}
 	return sentences(revised.action+" "+revised.subject+".", notes...), nil
-}
-
-func isForClassDays(o status.Order) bool {
-	return o.Verb == status.VerbAddDays || o.Verb == status.VerbMoveDay || o.Verb == status.VerbRemoveDay || isForCourse(o)
 }
 
 func sentences(first string, more ...string) string {
@@ -84,26 +119,14 @@ func (c *Clock) rentedHours() status.RentedHours {
 	return capacity.Hours(table, price, c.TimeZone())
 }
 
-// revise applies an order to a copy of the timetable, and drops the steps that are long past.
-func revise(w *world.World, t operations.Timetable, o status.Order) (_ *draft, err error) {
+// revise applies a change to a copy of the timetable, and drops the steps that are long past.
+func revise(w *world.World, t operations.Timetable, offset int, change func(*draft) error) (*draft, error) {
 	last := t.LastStep(world.Now()) // an end of class is kept, since it tells which jobs are left over
 	t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s operations.Step) bool { return past(s) && (s != last || s.Do != operations.End) })
-	d := &draft{Timetable: t, zone: zoneOfDays(w, o)}
-	switch {
-	case o.N < 0 || o.N > 100:
+	d := &draft{Timetable: t, world: w, zone: zoneOfDays(w, offset)}
+	err := change(d)
+	if !validCount(d.machines) {
 		err = errCount
-	case o.Verb == status.VerbAddDays && w.Course().HasEnded():
-		err = cluster.Errorf(cluster.Conflict, "The course has ended. Reopen or archive it before you plan more days.")
-	case o.Verb == status.VerbAddDays:
-		err = d.addDays(o)
-	case o.Verb == status.VerbMoveDay:
-		err = d.moveDay(o)
-	case o.Verb == status.VerbRemoveDay:
-		err = d.removeDay(o)
-	case isForCourse(o):
-		err = d.reconcile(w, o)
-	default:
-		d.Steps, err = edit(d.Steps, o)
 	}
 	if err == nil && len(d.Steps) > operations.MaxSteps {
 		err = cluster.Errorf(cluster.Quota, "The timetable is limited to %d steps. Remove some first.", operations.MaxSteps)
@@ -132,31 +155,53 @@ var (
 	errOverlap = cluster.Errorf(cluster.Conflict, "This class or its 30-minute warm-up overlaps another class. Choose a different time, or move or remove the other class first.")
 )
 
-func edit(steps []operations.Step, o status.Order) ([]operations.Step, error) {
-	now, i := world.Now(), slices.IndexFunc(steps, func(s operations.Step) bool { return s.ID == o.Step })
-	switch verb := path.Base(o.Verb); {
-	case verb == "day":
-		return addDay(steps, o)
-	case (verb == "add" || verb == "move") && o.At < now-minute:
-		return nil, errOver
-	case verb == "add" && words(operations.Step{Do: o.Name}) == "":
-		return nil, cluster.Errorf(cluster.Invalid, "Unknown step %.30q. Use warm-up, free (Normal), demo, hands-off (Instructor only), sprint (Job limit), wind-down or end.", o.Name)
-	case verb == "add":
-		return add(steps, operations.Step{At: o.At, Do: o.Name, N: max(1, o.N)}), nil
-	case i < 0:
-		return nil, cluster.Errorf(cluster.NotFound, "There is no step %d. %s", o.Step, cure.SeeTimetable.Say())
-	case verb == "remove":
-		return slices.Delete(steps, i, i+1), nil
-	case steps[i].Done:
-		return nil, cluster.Errorf(cluster.Conflict, "This step has already run. Add a new one instead.")
-	case verb == "move":
-		steps[i].At, steps[i].PlannedFor = o.At, operations.PlannedFor{}
-	case verb == "skip" || verb == "unskip":
-		steps[i].Skipped = verb == "skip"
-	default:
-		return nil, world.Unknown(o)
+func validCount(n int64) bool { return n >= 0 && n <= 100 }
+
+func (d *draft) addStep(o orders.AddStep) error {
+	switch {
+	case !validCount(o.Count):
+		return errCount
+	case o.At < world.Now()-minute:
+		return errOver
+	case words(operations.Step{Do: o.Name}) == "":
+		return cluster.Errorf(cluster.Invalid, "Unknown step %.30q. Use warm-up, free (Normal), demo, hands-off (Instructor only), sprint (Job limit), wind-down or end.", o.Name)
+	case o.Name != string(policy.Sprint):
+		d.machines = o.Count
 	}
-	return steps, nil
+	d.Steps = add(d.Steps, operations.Step{At: o.At, Do: o.Name, N: max(1, o.Count)})
+	return nil
+}
+
+func (d *draft) moveStep(o orders.MoveStep) error {
+	if o.At < world.Now()-minute {
+		return errOver
+	}
+	return d.editStep(o.ID, func(s *operations.Step) { s.At, s.PlannedFor = o.At, operations.PlannedFor{} })
+}
+
+func (d *draft) skipStep(o orders.Step) error {
+	return d.editStep(o.ID, func(s *operations.Step) { s.Skipped = true })
+}
+
+func (d *draft) unskipStep(o orders.Step) error {
+	return d.editStep(o.ID, func(s *operations.Step) { s.Skipped = false })
+}
+
+func (d *draft) removeStep(o orders.Step) error { return d.editStep(o.ID, nil) }
+
+// editStep changes a step that hasn't run. Without a change, it removes any step.
+func (d *draft) editStep(id int64, change func(*operations.Step)) error {
+	switch i := slices.IndexFunc(d.Steps, func(s operations.Step) bool { return s.ID == id }); {
+	case i < 0:
+		return cluster.Errorf(cluster.NotFound, "There is no step %d. %s", id, cure.SeeTimetable.Say())
+	case change == nil:
+		d.Steps = slices.Delete(d.Steps, i, i+1)
+	case d.Steps[i].Done:
+		return cluster.Errorf(cluster.Conflict, "This step has already run. Add a new one instead.")
+	default:
+		change(&d.Steps[i])
+	}
+	return nil
 }
 
 func checkLength(start, end int64) error {
@@ -166,22 +211,23 @@ func checkLength(start, end int64) error {
 	return nil
 }
 
-func addDay(steps []operations.Step, o status.Order) ([]operations.Step, error) {
+func (d *draft) addDay(o orders.Day) error {
 	overlaps := func(c operations.Class) bool {
 		return c.From < o.Until && o.At-warmUpTime < c.Until && c.Until > world.Now()
 	}
 	switch err := checkLength(o.At, o.Until); {
 	case err != nil:
-		return nil, err
+		return err
 	case o.Until <= world.Now():
-		return nil, errOver
-	case slices.ContainsFunc(capacity.Classes(operations.Timetable{Steps: steps}), overlaps):
-		return nil, errOverlap
+		return errOver
+	case slices.ContainsFunc(capacity.Classes(operations.Timetable{Steps: d.Steps}), overlaps):
+		return errOverlap
 	}
 	soon := func(at int64) int64 { return max(at, world.Now()) }
-	steps = add(steps, operations.Step{At: soon(o.At - warmUpTime), Do: operations.WarmUp, N: max(1, o.N)}, operations.Step{At: soon(o.At), Do: string(policy.FreeRun)},
+	steps := add(d.Steps, operations.Step{At: soon(o.At - warmUpTime), Do: operations.WarmUp, N: max(1, o.Machines)}, operations.Step{At: soon(o.At), Do: string(policy.FreeRun)},
 		operations.Step{At: soon(o.Until - 10*minute), Do: string(policy.WindDown)}, operations.Step{At: o.Until, Do: operations.End})
-	return sortAfterAdding(steps), nil
+	d.Steps, d.machines = sortAfterAdding(steps), o.Machines
+	return nil
 }
 
 func add(steps []operations.Step, more ...operations.Step) []operations.Step {

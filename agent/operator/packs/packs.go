@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -47,52 +49,76 @@ func (d *Desk) editSoftware(ctx context.Context, deed operations.Deed, name stri
 	return d.EditSoftware(ctx, deed, name, change)
 }
 
-// Do does what a participant or the instructor asks.
-func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error) {
-	edit := func(deed operations.Deed, change func(*operations.Software, *operations.Pack) (string, error)) (string, error) {
-		err = d.editSoftware(ctx, deed, o.Name, func(s *operations.Software) (err error) {
-			p := s.Pack(o.Name)
-			if p == nil {
-				return cluster.Errorf(cluster.NotFound, "No node pack named %.60q has been requested: %s", o.Name, cure.SeePacks.Say())
-			}
-			words, err = change(s, p)
-			return err
-		})
-		return words, err
+// Verbs returns the instructor's operations for node packs.
+func (d *Desk) Verbs() api.Table {
+	software := &operations.SetSoftware{}
+	approvePack := func(ctx context.Context, in orders.Approve) (string, error) {
+		return d.editPack(ctx, operations.DidApprove, in.Name, func(s *operations.Software, p *operations.Pack) (string, error) { return d.approve(s, p, in) })
 	}
-	switch o.Verb {
-	case "pack/ask":
-		_, words, err = d.Ask(ctx, o)
-		return words, err
-	case "pack/approve":
-		return edit(operations.DidApprove, func(s *operations.Software, p *operations.Pack) (string, error) { return d.approve(s, p, o) })
-	case "pack/remove":
-		return edit(operations.DidRemove, remove)
-	case "pack/strict":
-		return d.setStrict(ctx, o.Name, o.N != 0)
-	case "pack/rollback":
-		return "Rolling back the last change to the " + o.Name + " environment…", d.editSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
-			e := s.Environment(o.Name)
-			if e == nil {
-				return cluster.Errorf(cluster.NotFound, "There is no environment %.60q: %s", o.Name, cure.SeePacks.Say())
-			}
-			set(s, e, e.Before)
-			return nil
-		})
+	removePack := func(ctx context.Context, in orders.Named) (string, error) {
+		return d.editPack(ctx, operations.DidRemove, in.Name, remove)
 	}
-	return "", world.Unknown(o)
+	return api.Table{
+		orders.Op("packs.approve", "pack/approve", approvePack, "Approve and install a reviewed node pack.", software).Needs("name", "commit"),
+		orders.Op("packs.remove", "pack/remove", removePack, "Remove or decline a node pack.", software).Needs("name"),
+		orders.Op("packs.set-strict", "pack/strict", d.setStrict, "Turn strict mode on or off for the named environment.", software).Needs("name"),
+		orders.Op("packs.roll-back", "pack/rollback", d.rollBack, "Undo the last change to the named environment.", software).Needs("name"),
+	}
+}
+
+// RequestOperation returns the verb that a gateway also sends for participants.
+func (d *Desk) RequestOperation() api.Operation {
+	return api.Op("packs.request", "pack/ask", api.Spending, api.Verb(d.request), "Request a node pack by its name or link, which starts its review.", &operations.SetSoftware{})
+}
+
+// Do runs the operation that an order's verb selects.
+func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
+	return orders.Run(ctx, append(d.Verbs(), d.RequestOperation()), o)
+}
+
+func (d *Desk) editPack(ctx context.Context, deed operations.Deed, name string, change func(*operations.Software, *operations.Pack) (string, error)) (words string, err error) {
+	err = d.editSoftware(ctx, deed, name, func(s *operations.Software) (err error) {
+		p := s.Pack(name)
+		if p == nil {
+			return cluster.Errorf(cluster.NotFound, "No node pack named %.60q has been requested: %s", name, cure.SeePacks.Say())
+		}
+		words, err = change(s, p)
+		return err
+	})
+	return words, err
+}
+
+func (d *Desk) editEnvironment(ctx context.Context, deed operations.Deed, name string, change func(*operations.Software, *operations.Environment)) error {
+	return d.editSoftware(ctx, deed, name, func(s *operations.Software) error {
+		e := s.Environment(name)
+		if e == nil {
+			return cluster.Errorf(cluster.NotFound, "There is no environment %.60q: %s", name, cure.SeePacks.Say())
+		}
+		change(s, e)
+		return nil
+	})
+}
+
+func (d *Desk) rollBack(ctx context.Context, in orders.Named) (string, error) {
+	err := d.editEnvironment(ctx, operations.DidRollBack, in.Name, func(s *operations.Software, e *operations.Environment) { set(s, e, e.Before) })
+	return "Rolling back the last change to the " + in.Name + " environment…", err
 }
 
 // Ask requests a node pack, and returns the name under which it is listed.
 func (d *Desk) Ask(ctx context.Context, o status.Order) (name, words string, err error) {
+	plan, err := api.Call[status.Plan](ctx, d.RequestOperation(), o)
+	return plan.RequestedPack, plan.Words, err
+}
+
+func (d *Desk) request(ctx context.Context, o orders.Pack) (plan status.Plan, err error) {
 	var pin operations.Pin
 	if known := d.Operations().Software.Pack(o.Name); known != nil {
 		pin = known.Pin
-	} else if pin, err = d.Registry.Find(ctx, o.Name, o.Names, o.User == ""); err != nil {
-		return "", "", err
+	} else if pin, err = d.Registry.Find(ctx, o.Name, o.Nodes, o.User == ""); err != nil {
+		return plan, err
 	}
 	if o.Commit != "" && !operations.ValidName(o.Commit) {
-		return "", "", cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash. If the name contains a slash or another special character, use the commit hash.")
+		return plan, cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash. If the name contains a slash or another special character, use the commit hash.")
 	}
 	err = d.editSoftware(ctx, operations.DidAsk, pin.Name, func(s *operations.Software) error {
 		p := s.Pack(pin.Name)
@@ -114,10 +140,10 @@ func (d *Desk) Ask(ctx context.Context, o status.Order) (name, words string, err
 		if o.User != "" && !slices.Contains(p.AskedBy, o.User) && len(p.AskedBy) < 25 {
 			p.AskedBy = append(slices.Clone(p.AskedBy), o.User)
 		}
-		name, words = p.Name, p.Name+": "+d.standing(*s, *p)+"."
+		plan.RequestedPack, plan.Words = p.Name, p.Name+": "+d.standing(*s, *p)+"."
 		return nil
 	})
-	return name, words, err
+	return plan, err
 }
 
 // makeRoom refuses a wish too many, and lets the oldest go that came to nothing.
@@ -143,8 +169,8 @@ func makeRoom(s *operations.Software, u cluster.User) error {
 	return nil
 }
 
-func (d *Desk) approve(s *operations.Software, p *operations.Pack, o status.Order) (string, error) {
-	into := cmp.Or(o.Into, d.shown(*s, *p).Into)
+func (d *Desk) approve(s *operations.Software, p *operations.Pack, o orders.Approve) (string, error) {
+	into := cmp.Or(o.Environment, d.shown(*s, *p).Into)
 	switch {
 	case p.Commit == "":
 		return "", cluster.Errorf(cluster.Conflict, "%s can't be approved. Status: %s.", p.Name, d.standing(*s, *p))

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/operations"
-	"github.com/ahelme/comfyume/cluster/status"
 )
 
 func TestAPackCanOnlyNamePublicHostsAndItsOwn(t *testing.T) {
@@ -91,7 +91,7 @@ func TestOlderMachinesNeverGetPacksWithGitSources(t *testing.T) {
 	if d.broken(e) == nil {
 		t.Error("the older machine keeps a broken pack from being disabled")
 	}
-	_, err := d.approve(&operations.Software{}, &operations.Pack{Pin: pin}, status.Order{Commit: pin.Commit})
+	_, err := d.approve(&operations.Software{}, &operations.Pack{Pin: pin}, orders.Approve{Commit: pin.Commit})
 	if !strings.Contains(fmt.Sprint(err), "too old") {
 		t.Errorf("approving with an older machine online: %v", err)
 	}

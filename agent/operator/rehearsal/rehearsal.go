@@ -17,8 +17,10 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/templatecheck"
 	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -45,15 +47,22 @@ type Desk struct {
 	sized status.Rehearsal // Class and Sizes, of the one that Ended
 }
 
-// Do begins or stops one.
-func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
-	switch o.Verb {
-	case "rehearsal/begin":
-		return "Rehearsal started.", d.Begin(ctx, d.awaitMachines(ctx), o.Names, "")
-	case "rehearsal/stop":
-		return "Rehearsal stopped.", d.stop(ctx)
+// Verbs returns the operations for rehearsals.
+func (d *Desk) Verbs() api.Table {
+	return api.Table{
+		orders.Op("rehearsal.start", "rehearsal/begin", d.Start, "Start a rehearsal.", &operations.SetRehearsal{}),
+		orders.Op("rehearsal.stop", "rehearsal/stop", d.Stop, "Stop the rehearsal.", &operations.SetRehearsal{}),
 	}
-	return "", world.Unknown(o)
+}
+
+// Do runs the operation that an order's verb selects.
+func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
+	return orders.Run(ctx, d.Verbs(), o)
+}
+
+// Start begins a rehearsal on every machine.
+func (d *Desk) Start(ctx context.Context, in orders.Rehearsal) (string, error) {
+	return "Rehearsal started.", d.Begin(ctx, d.awaitMachines(ctx), in.Templates, "")
 }
 
 // Begin plans some templates, or all, for one worker of each kind of GPU on each machine: machines differ
@@ -90,8 +99,9 @@ func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, tri
 	})
 }
 
-func (d *Desk) stop(ctx context.Context) error {
-	return d.Edit(ctx, func(t operations.Table) (cluster.Command, error) {
+// Stop ends the rehearsal, if one is running.
+func (d *Desk) Stop(ctx context.Context, _ orders.Base) (string, error) {
+	return "Rehearsal stopped.", d.Edit(ctx, func(t operations.Table) (cluster.Command, error) {
 		r := t.Rehearsal
 		if !r.Running() {
 			return nil, nil
@@ -117,7 +127,8 @@ func (d *Desk) Round(ctx context.Context) error {
 		return err
 	}
 	if r.Trial != "" && r.Trial != t.Software.Trial {
-		return d.stop(ctx)
+		_, err := d.Stop(ctx, orders.Base{})
+		return err
 	}
 	if r.Runs = slices.Clone(r.Runs); d.runs == nil {
 		d.runs = map[string]*runState{}

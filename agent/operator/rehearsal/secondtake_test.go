@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -25,7 +26,10 @@ func TestSecondTakeIsTimedAndNeverChangesTheResult(t *testing.T) {
 			w.outcome = jobs.Cancelled
 			return cluster.Commit(t.Context(), w, &jobs.Cancel{IDs: []jobs.ID{id}, Reason: jobs.Because(jobs.WhyCancelled, "admin")})
 		}},
-		"stopped": {during: "second", act: func(t *testing.T, w *workshop, _ jobs.ID) error { return w.desk.stop(t.Context()) }},
+		"stopped": {during: "second", act: func(t *testing.T, w *workshop, _ jobs.ID) error {
+			_, err := w.desk.Stop(t.Context(), orders.Base{})
+			return err
+		}},
 		"another job in between": {during: "first", words: "another job loaded other models", act: func(t *testing.T, w *workshop, _ jobs.ID) error {
 			return cluster.Commit(t.Context(), w, &jobs.Submit{ID: jobs.ID{User: "admin", Prompt: "own"}, BodyHash: "own", Body: []byte("b"), Priority: jobs.Instructor, Models: []string{otherModel}})
 		}},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -28,7 +29,7 @@ func rollbackTarget(t operations.Table) string {
 }
 
 // rollBack cancels a trial, or switches to the rollback target.
-func (d *Desk) rollBack(ctx context.Context) (string, error) {
+func (d *Desk) rollBack(ctx context.Context, _ orders.Base) (string, error) {
 	t := d.Operations()
 	if trial := t.Software.Trial; trial != "" {
 		return "The trial of ComfyUI " + trial + " was cancelled. Nothing was changed.", d.endTrial(ctx, trial)

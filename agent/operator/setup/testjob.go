@@ -4,9 +4,12 @@ import (
 	"context"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -14,11 +17,19 @@ import (
 // TestJobs runs a machine's first job on request, without waiting for the workshop's models.
 type TestJobs struct{ Desk *Desk }
 
-// Do carries out status.VerbTestJob.
+// Verbs returns the operation for the test job.
+func (t TestJobs) Verbs() api.Table {
+	return api.Table{orders.Op("machines.test", status.VerbTestJob, t.Advance,
+		"Run one small job on the named machine. Repeat the request to follow the job.", &jobs.Submit{}).Needs("name")}
+}
+
+// Do runs the operation that an order's verb selects.
 func (t TestJobs) Do(ctx context.Context, o status.Order) (string, error) {
-	if o.Verb != status.VerbTestJob {
-		return "", world.Unknown(o)
-	}
+	return orders.Run(ctx, t.Verbs(), o)
+}
+
+// Advance starts the named machine's test job, or reports its state.
+func (t TestJobs) Advance(ctx context.Context, o orders.Named) (string, error) {
 	m, err := reports.FindNode(t.Desk.Machines(), o.Name, func(m world.Machine) (string, cluster.NodeID) { return m.Name, m.ID })
 	if err != nil {
 		return "", err

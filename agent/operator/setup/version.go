@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -17,28 +19,43 @@ func (d *Desk) installers() []world.Machine {
 	return slices.DeleteFunc(d.Machines(), func(m world.Machine) bool { return m.Report.Version == "" || m.Drain != nil })
 }
 
-// Do begins a trial, switches without one, or takes back the last of either.
+// Verbs returns the operations for ComfyUI's version.
+func (d *Desk) Verbs() api.Table {
+	software := &operations.SetSoftware{}
+	return api.Table{
+		orders.Op("comfyui.update", "comfyui/update", d.update, "Install the named version, and switch if it passes a rehearsal.", software).Needs("name"),
+		orders.Op("comfyui.switch", "comfyui/switch", d.switchNow, "Switch to the named version without a rehearsal.", software, &operations.UnpinRelease{}).Needs("name"),
+		orders.Op("comfyui.roll-back", "comfyui/rollback", d.rollBack, "Cancel an update, or return to the previous version, or else the tested one.", software),
+	}
+}
+
+// Do runs the operation that an order's verb selects.
 func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
-	switch {
-	case o.Verb == "comfyui/rollback":
-		return d.rollBack(ctx)
-	case o.Verb == "comfyui/update" && o.Name == operations.Latest && len(d.installers()) == 0:
+	return orders.Run(ctx, d.Verbs(), o)
+}
+
+func (d *Desk) switchNow(ctx context.Context, in orders.Named) (string, error) {
+	version, err := d.resolveVersion(ctx, in.Name)
+	if err != nil {
+		return "", err
+	}
+	if version != d.Operations().Version() || in.Name == testedAlias {
+		return d.describeSwitch(version), d.switchTo(ctx, version)
+	}
+	if err := d.unpin(ctx, version); err != nil {
+		return "", err
+	}
+	return "GPU machines will use ComfyUI " + version + ". Its commit and library versions will be pinned from the next machine that runs it.", d.switchTo(ctx, version)
+}
+
+func (d *Desk) update(ctx context.Context, in orders.Named) (string, error) {
+	if in.Name == operations.Latest && len(d.installers()) == 0 {
 		return "", errNoInstaller("the newest release")
 	}
-	version, err := d.resolveVersion(ctx, o.Name)
+	version, err := d.resolveVersion(ctx, in.Name)
 	switch {
 	case err != nil:
 		return "", err
-	case o.Verb == "comfyui/switch" && version == d.Operations().Version() && o.Name != testedAlias:
-		words := "GPU machines will use ComfyUI " + version + ". Its commit and library versions will be pinned from the next machine that runs it."
-		if err := d.unpin(ctx, version); err != nil {
-			return "", err
-		}
-		return words, d.switchTo(ctx, version)
-	case o.Verb == "comfyui/switch":
-		return d.describeSwitch(version), d.switchTo(ctx, version)
-	case o.Verb != "comfyui/update":
-		return "", world.Unknown(o)
 	case len(d.installers()) == 0:
 		return "", errNoInstaller(version)
 	}

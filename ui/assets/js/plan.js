@@ -31,9 +31,13 @@ export async function followPlan(element, draw) {
   }
 }
 
-/** order has the leader do something, and says what became of it. */
-export async function order(verb, more, undo) {
-  const said = await ask({ verb, zone: zone(), ...more }, "api/plan");
+/**
+ * order has the leader do something, and says what became of it.
+ * @param {API.Post["api/plan"]["request"]} request
+ * @param {() => unknown} [undo]
+ */
+export async function order(request, undo) {
+  const said = await ask({ zone: zone(), ...request }, "api/plan");
   if (!said) return false;
   [unknown, plan] = ["", said];
   toast(said.words, { undo });

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -12,7 +13,7 @@ import (
 
 // setRentingBudget sets the budget or exchange rate that came with a renting/on order, if any. It
 // fails unless the budget is then counted in the currency of the Verda account.
-func (c *Controller) setRentingBudget(ctx context.Context, o status.Order) error {
+func (c *Controller) setRentingBudget(ctx context.Context, o orders.Spending) error {
 	ledger, currency := c.Operations().Ledger, c.account.balance.Currency
 	var amount typed.Money
 	switch {
@@ -30,7 +31,8 @@ func (c *Controller) setRentingBudget(ctx context.Context, o status.Order) error
 	default:
 		amount.Micros, amount.Currency = ledger.Budget.Entered()
 	}
-	_, err := c.SetBudget(ctx, status.Order{Verb: "cost/budget", Amount: amount.String(), Rate: o.Rate, Name: currency, Renting: o.Renting, At: o.At, Zone: o.Zone})
+	o.Amount = amount.String()
+	_, err := c.SetBudget(ctx, orders.Budget{Spending: o, Currency: currency, FromVerda: true})
 	return err
 }
 

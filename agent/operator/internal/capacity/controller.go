@@ -19,12 +19,12 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
-	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // Durations in milliseconds, the unit of the tables.
@@ -74,7 +74,7 @@ type Controller struct {
 	// Invite returns a startup script that joins the workshop. It fails if no machine could join.
 	Invite func(context.Context, Invitation) (script string, err error)
 	// SetBudget carries out a cost/budget order.
-	SetBudget func(context.Context, status.Order) (string, error)
+	SetBudget func(context.Context, orders.Budget) (string, error)
 	// SpareBudget returns what the cost forecast leaves of the budget, given the hourly price of a
 	// machine. Without it, the target wait adds no machines.
 	SpareBudget func(machine jobs.Price) int64

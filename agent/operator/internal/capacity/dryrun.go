@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -146,7 +147,7 @@ func (c *Controller) repeatDryRun(ctx context.Context, s operations.RentingSetti
 }
 
 // dryRunNow carries out VerbDryRun.
-func (c *Controller) dryRunNow(ctx context.Context) (string, error) {
+func (c *Controller) dryRunNow(ctx context.Context, _ orders.Base) (string, error) {
 	s := c.Operations().Renting.Settings
 	if !rentsMachines(s) {
 		return "", nil

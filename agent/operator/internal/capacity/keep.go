@@ -6,20 +6,20 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
-	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize/english"
 )
 
 // keepUntil is when a machine that the admin asked for becomes subject to the usual rules.
-func keepUntil(o status.Order) (int64, error) {
+func keepUntil(until int64) (int64, error) {
 	now := world.Now()
-	if o.Until != 0 && (o.Until <= now || o.Until > now+longestKeep) {
+	if until != 0 && (until <= now || until > now+longestKeep) {
 		return 0, invalid("Choose an end time within the next seven days.")
 	}
-	return cmp.Or(o.Until, now+defaultKeep), nil
+	return cmp.Or(until, now+defaultKeep), nil
 }
 
 // keepsOSVolume reports whether an adopted instance has gone while its OS volume is still promised.
@@ -34,7 +34,7 @@ func (a *account) hasReplacement(row operations.Rented) bool {
 	})
 }
 
-func (c *Controller) turnOff(ctx context.Context) (string, error) {
+func (c *Controller) turnOff(ctx context.Context, _ orders.Base) (string, error) {
 	settings := c.Operations().Renting.Settings
 	settings.On = false
 	if err := c.Commit(ctx, &operations.SetRenting{RentingSettings: settings}); err != nil {
@@ -104,8 +104,8 @@ func (c *Controller) releaseByHand(ctx context.Context, name string) (string, er
 	return words, nil
 }
 
-func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) {
-	until, err := keepUntil(o)
+func (c *Controller) adopt(ctx context.Context, o orders.Adopt) (string, error) {
+	until, err := keepUntil(o.Until)
 	if err != nil {
 		return "", err
 	}

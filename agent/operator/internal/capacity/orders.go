@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -18,7 +20,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
-	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize/english"
 )
 
@@ -41,39 +42,48 @@ func WithOrderID(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, orderIDKey{}, id)
 }
 
-// Do carries out a renting order.
-func (c *Controller) Do(ctx context.Context, o status.Order) (string, error) {
-	if o.Verb != "renting/refresh" && !o.DryRun {
-		if err := c.Agreed(ctx, operations.KindSetRenting); err != nil {
-			return "", err
+// Verbs returns the operations for renting.
+func (c *Controller) Verbs() api.Table {
+	rented := &operations.PutRented{}
+	return api.Table{
+		orders.Op("renting.turn-on", "renting/on", withAccount(c, c.turnOn), "Replace the renting settings, and the budget if there is an amount.",
+			&operations.SetBudget{}, &operations.SetZeroBudget{}, &operations.SetDisplayRate{}, &operations.SetRenting{}).Needs("renting"),
+		orders.Op("renting.turn-off", "renting/off", c.turnOff, "Stop renting.", &operations.SetRenting{}),
+		orders.Op("renting.refresh", "renting/refresh", c.Refresh, "Read the Verda account now."),
+		orders.Op("renting.dry-run", VerbDryRun, withAccount(c, c.dryRunNow), "List the calls to Verda that renting would make now."),
+		orders.Op("renting.rent", "renting/rent", c.Rent, "Rent one machine.", rented),
+		orders.Op("renting.adopt", "renting/adopt", withAccount(c, c.adopt), "Manage the Verda instance with this hostname.", rented).Needs("name"),
+		orders.Op("renting.replace", VerbReplace, withAccount(c, c.replaceByHand), "Replace a rented machine that isn't responding.", rented).Needs("name"),
+		orders.Op("renting.release", "renting/release", c.ReleaseMachine, "Delete a rented machine.", rented).Needs("name"),
+	}
+}
+
+// withAccount gives a handler sole use of the Verda account.
+func withAccount[In any](c *Controller, run func(context.Context, In) (string, error)) func(context.Context, In) (string, error) {
+	return func(ctx context.Context, in In) (string, error) {
+		if !c.connected() {
+			return "", cluster.Errorf(cluster.Conflict, "Verda isn't connected. %s", cure.VerdaCredentials.Say())
 		}
+		defer c.lock()()
+		return run(ctx, in)
 	}
-	switch {
-	case o.DryRun && o.Verb != "renting/rent" && o.Verb != VerbReplace:
-		return "", invalid("A dry run is only available when renting a machine.")
-	case o.Verb == "renting/off":
-		return c.turnOff(ctx)
-	case !c.connected():
-		return "", cluster.Errorf(cluster.Conflict, "Verda isn't connected. %s", cure.VerdaCredentials.Say())
-	}
-	defer c.lock()()
-	switch o.Verb {
-	case "renting/refresh":
+}
+
+// Rent orders one machine.
+func (c *Controller) Rent(ctx context.Context, in orders.Rent) (string, error) {
+	return withAccount(c, c.rentByHand)(ctx, in)
+}
+
+// ReleaseMachine deletes a rented machine once it has finished its jobs.
+func (c *Controller) ReleaseMachine(ctx context.Context, in orders.Named) (string, error) {
+	return withAccount(c, c.releaseByHand)(ctx, in.Name)
+}
+
+// Refresh reads the Verda account now.
+func (c *Controller) Refresh(ctx context.Context, in orders.Base) (string, error) {
+	return withAccount(c, func(ctx context.Context, _ orders.Base) (string, error) {
 		return "Verda account details refreshed.", c.refresh(ctx)
-	case VerbDryRun:
-		return c.dryRunNow(ctx)
-	case "renting/on":
-		return c.turnOn(ctx, o)
-	case "renting/rent":
-		return c.rentByHand(ctx, o)
-	case "renting/release":
-		return c.releaseByHand(ctx, o.Name)
-	case VerbReplace:
-		return c.replaceByHand(ctx, o)
-	case "renting/adopt":
-		return c.adopt(ctx, o)
-	}
-	return "", world.Unknown(o)
+	})(ctx, in)
 }
 
 func invalid(format string, args ...any) error {
@@ -96,7 +106,10 @@ func (c *Controller) refresh(ctx context.Context) error {
 	return nil
 }
 
-func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error) {
+func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, error) {
+	if err := c.Agreed(ctx, operations.KindSetRenting); err != nil {
+		return "", err
+	}
 	if o.Renting == nil {
 		return "", invalid("Enter the highest hourly price and the maximum number of machines.")
 	}
@@ -115,7 +128,7 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	if err != nil {
 		return "", err
 	}
-	if err := c.setRentingBudget(ctx, o); err != nil {
+	if err := c.setRentingBudget(ctx, o.Spending); err != nil {
 		return "", err
 	}
 	before := c.Operations()
@@ -241,32 +254,32 @@ func checkRoom(renting operations.Renting) error {
 	return nil
 }
 
-// orderedName returns the name of the machine that the order of ctx rents.
-func orderedName(ctx context.Context) string {
+// OrderID returns the ID of the order that ctx belongs to, or else a new one.
+func OrderID(ctx context.Context) string {
 	id, _ := ctx.Value(orderIDKey{}).(string)
-	return machineName(cmp.Or(id, rand.Text()))
+	return cmp.Or(id, rand.Text())
 }
 
 // manualRequest returns what the admin's order asks for, without a name or a minimum rental time.
-func manualRequest(table operations.Table, o status.Order) request {
+func manualRequest(table operations.Table, o orders.Rent) request {
 	class, _ := ClassAt(table.Timetable, world.Now())
-	r := request{typeName: o.Name, spot: o.Spot || o.Name == "" && table.Renting.Settings.Spot, reason: operations.ForAdmin, forClass: class.Machines > 0}
+	r := request{typeName: o.Type, spot: o.Spot || o.Type == "" && table.Renting.Settings.Spot, reason: operations.ForAdmin, forClass: class.Machines > 0}
 	if o.Extra {
 		r.reason, r.forClass = operations.ForWait, false
 	}
 	return r
 }
 
-func (c *Controller) rentByHand(ctx context.Context, o status.Order) (string, error) {
+func (c *Controller) rentByHand(ctx context.Context, o orders.Rent) (string, error) {
 	c.readAccount(ctx, false)
 	table := c.Operations()
 	r := manualRequest(table, o)
-	r.name = orderedName(ctx)
+	r.name = machineName(OrderID(ctx))
 	if row, repeated := table.Renting.Machine(r.name); repeated {
 		return fmt.Sprintf("%s: %s.", row.Name, describe(row)), nil
 	}
 	var err error
-	if r.keepUntil, err = keepUntil(o); err != nil {
+	if r.keepUntil, err = keepUntil(o.Until); err != nil {
 		return "", err
 	}
 	if o.DryRun {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -209,7 +210,7 @@ func (a *account) alternatives(s operations.RentingSettings) (out []Placement) {
 
 // NextPlacement returns the machine that a renting/rent order would get, at the last known stock and
 // prices. Before any settings have been saved, it returns the cheapest.
-func (c *Controller) NextPlacement(o status.Order) (Placement, error) {
+func (c *Controller) NextPlacement(o orders.Offer) (Placement, error) {
 	a, table := &c.snapshot().account, c.Operations()
 	s := &table.Renting.Settings
 	unset := len(s.Types) == 0 && !hasMaxPrice(*s)
@@ -217,11 +218,11 @@ func (c *Controller) NextPlacement(o status.Order) (Placement, error) {
 		if unset {
 			s.Types = append(slices.Clip(s.Types), offer.Type)
 		}
-		if strings.EqualFold(offer.Type, o.Name) {
-			o.Name = offer.Type
+		if strings.EqualFold(offer.Type, o.Type) {
+			o.Type = offer.Type
 		}
 	}
-	r := manualRequest(table, o)
+	r := manualRequest(table, orders.Rent{Offer: o})
 	for _, p := range a.placements(table.Renting, r) {
 		if p.Price.Hour > 0 {
 			return p, nil

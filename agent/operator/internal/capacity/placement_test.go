@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -266,7 +267,7 @@ func TestRentalCheckGetsTheMachineThatAnOrderWould(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.useTemplates()
 		w.turnOn(operations.RentingSettings{Volume: "models", MaxPrice: euros(2)})
-		next, err := w.leader.controller.NextPlacement(status.Order{})
+		next, err := w.leader.controller.NextPlacement(orders.Offer{})
 		w.order(status.Order{Verb: "renting/rent"})
 		if row := w.plan().Renting.Machines[0]; err != nil || row.Type != next.Type.Name || row.Price != next.Price {
 			t.Errorf("previewed %+v, %v, and rented %+v", next, err, row)

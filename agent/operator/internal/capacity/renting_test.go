@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -210,7 +211,7 @@ func TestRepeatedOrderRentsOnce(t *testing.T) {
 		w.turnOn(operations.RentingSettings{})
 		ctx := capacity.WithOrderID(cluster.ActedBy(w.t.Context(), "admin"), "order-1")
 		for range 2 {
-			if _, err := w.newLeader().controller.Do(ctx, status.Order{Verb: "renting/rent"}); err != nil {
+			if _, err := w.newLeader().controller.Rent(ctx, orders.Rent{}); err != nil {
 				w.t.Fatal(err)
 			}
 		}

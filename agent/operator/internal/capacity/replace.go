@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
@@ -149,7 +150,7 @@ func (o *observation) networkProblems() []status.Problem {
 }
 
 // replaceByHand carries out VerbReplace.
-func (c *Controller) replaceByHand(ctx context.Context, order status.Order) (string, error) {
+func (c *Controller) replaceByHand(ctx context.Context, order orders.Replace) (string, error) {
 	c.readAccount(ctx, false)
 	o, _ := c.decide()
 	row, err := findRented(o.table.Renting, order.Name)
@@ -165,9 +166,9 @@ func (c *Controller) replaceByHand(ctx context.Context, order status.Order) (str
 		return "", cluster.Errorf(cluster.Conflict, "%s is responding or still starting, so it wasn't replaced. To delete it anyway, release it.", row.Name)
 	}
 
-	r := manualRequest(o.table, status.Order{})
+	r := manualRequest(o.table, orders.Rent{})
 	needed, reason := o.demand()
-	r.name, r.replaces, r.reason = orderedName(ctx), row.Name, reason
+	r.name, r.replaces, r.reason = machineName(OrderID(ctx)), row.Name, reason
 	if row.KeepUntil > o.Now {
 		r.reason, r.keepUntil, r.spot = operations.ForAdmin, row.KeepUntil, row.Spot
 	} else if needed == 0 || IsExtra(row) {
@@ -213,7 +214,7 @@ func (c *Controller) replaceByHand(ctx context.Context, order status.Order) (str
 }
 
 // deleteSilent releases an unresponsive machine once the admin has accepted what could be lost.
-func (c *Controller) deleteSilent(ctx context.Context, o *observation, row operations.Rented, order status.Order, why string) (string, error) {
+func (c *Controller) deleteSilent(ctx context.Context, o *observation, row operations.Rented, order orders.Replace, why string) (string, error) {
 	if !order.Confirm || order.DryRun {
 		loss := "any result that hasn't reached the server. Those jobs will run again"
 		if row.Adopted {

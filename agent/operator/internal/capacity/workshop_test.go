@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -203,7 +204,7 @@ func (w *workshop) newLeader() *leader {
 		return nil
 	}
 	l.money = &day.Money{World: view, Capacity: l.controller}
-	l.controller.SetBudget, l.controller.SpareBudget, l.controller.ShortfallWith = l.money.Do, l.money.SpareBudget, l.money.ShortfallWith
+	l.controller.SetBudget, l.controller.SpareBudget, l.controller.ShortfallWith = l.money.SetBudget, l.money.SpareBudget, l.money.ShortfallWith
 	l.clock = &day.Clock{World: view, Prefetch: func(context.Context) {}, Warm: func(context.Context, cluster.WorkerID, int64) error { return nil }}
 	l.clock.UnitPrice = l.controller.UnitPrice
 	return l
@@ -247,7 +248,7 @@ func (w *workshop) try(o status.Order) (string, error) {
 	case "timetable":
 		return w.leader.clock.Do(ctx, o)
 	}
-	return w.leader.controller.Do(ctx, o)
+	return orders.Run(ctx, w.leader.controller.Verbs(), o)
 }
 
 func (w *workshop) order(o status.Order) string {

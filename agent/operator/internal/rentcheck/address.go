@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
-	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // CheckAddress tests the public address, from which a rented machine downloads the agent. It
@@ -29,7 +29,7 @@ func (c *Checker) CheckAddress(ctx context.Context) (failure, warning string) {
 	return "", ""
 }
 
-func (c *Checker) requireAddress(ctx context.Context, o status.Order) error {
+func (c *Checker) requireAddress(ctx context.Context, o orders.Check) error {
 	switch failure, warning := c.CheckAddress(ctx); {
 	case failure != "":
 		return cluster.Errorf(cluster.Conflict, "%s", failure)

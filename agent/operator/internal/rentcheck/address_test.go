@@ -29,7 +29,7 @@ func TestNothingIsRentedForABrokenAddress(t *testing.T) {
 	} {
 		inWorkshop(t, name, func(w *workshop) {
 			w.checker.Address = fixedProbe{{Kind: c.kind, Detail: "the cause"}}
-			_, err := w.checker.Start(w.t.Context(), "a", status.Order{Confirm: c.confirm})
+			_, err := w.tryStart("a", status.Order{Confirm: c.confirm})
 			if rented := len(w.mock.Instances()) > 0; rented != c.rents || (err == nil) != c.rents || err != nil && !strings.Contains(err.Error(), "the cause") {
 				w.t.Errorf("rented: %t, error: %v", rented, err)
 			}

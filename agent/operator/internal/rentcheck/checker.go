@@ -12,8 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -35,29 +38,23 @@ const (
 // actor appears in the activity log when the check releases its machine.
 const actor = "the rental check"
 
-const verbRefresh = "renting/refresh"
-
 // Renter is the capacity controller.
 type Renter interface {
-	Do(context.Context, status.Order) (string, error)
+	Rent(context.Context, orders.Rent) (string, error)
+	ReleaseMachine(context.Context, orders.Named) (string, error)
+	Refresh(context.Context, orders.Base) (string, error)
 	Show(*status.Plan, status.Order)
-	NextPlacement(status.Order) (capacity.Placement, error)
-}
-
-// Rehearser runs the workshop's rehearsals.
-type Rehearser interface {
-	Do(context.Context, status.Order) (string, error)
-	Show(*status.Plan, status.Order)
+	NextPlacement(orders.Offer) (capacity.Placement, error)
 }
 
 // Checker runs rental checks. All fields but Address are required.
 type Checker struct {
 	*world.World
 	Renting    Renter
-	Rehearsals Rehearser
+	Rehearsals *rehearsal.Desk
 	Address    publicaddress.Prober
 	// TestJob carries out status.VerbTestJob.
-	TestJob func(context.Context, status.Order) (string, error)
+	TestJob func(context.Context, orders.Named) (string, error)
 	// Setup adds each machine's installation progress to a plan.
 	Setup func(*status.Plan, status.Order)
 	// Render advances a run of the default template, and describes its state.
@@ -78,26 +75,27 @@ type progress struct {
 	words   string
 }
 
-// Do estimates the cost of a check, or cancels one.
-func (c *Checker) Do(ctx context.Context, o status.Order) (string, error) {
-	switch o.Verb {
-	case status.VerbEstimateCheck:
-		_, err := c.freshEstimate(ctx, o)
-		return "Nothing has been rented yet.", err
-	case status.VerbCancelCheck:
-		return c.cancel(ctx, o.Name)
+// Verbs returns the operations for the rental check.
+func (c *Checker) Verbs() api.Table {
+	rented := &operations.PutRented{}
+	return api.Table{
+		api.Op("rental-check.estimate", status.VerbEstimateCheck, api.Spending, api.Verb(c.Estimate), "Get the rental check's cost, in check_estimate."),
+		orders.Op("rental-check.start", status.VerbStartCheck, c.Start,
+			"Start the rental check. Its report is in rent_check.", &operations.SetRentCheck{}, rented),
+		orders.Op("rental-check.cancel", status.VerbCancelCheck, c.cancel,
+			"Cancel the rental check and delete its machine, whose name is optional.", &operations.SetRentCheck{}, rented),
 	}
-	return "", world.Unknown(o)
 }
 
 // Start begins a check and orders its machine. Repeating an order's ID rents no second machine. If
 // the order is refused before Verda is asked, the previous report is kept.
-func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (string, error) {
+func (c *Checker) Start(ctx context.Context, o orders.Check) (string, error) {
 	if err := c.Agreed(ctx, operations.KindSetRentCheck); err != nil {
 		return "", err
 	}
 	c.work.Lock()
 	defer c.work.Unlock()
+	orderID := capacity.OrderID(ctx)
 	renting, name := c.Operations().Renting, capacity.OrderedMachine(orderID)
 	previous := renting.Check
 	switch step, _ := previous.Current(); {
@@ -115,7 +113,7 @@ func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (st
 	if err := c.requireAddress(ctx, o); err != nil {
 		return "", err
 	}
-	offer, err := c.freshEstimate(ctx, o)
+	offer, err := c.estimate(ctx, o)
 	if err != nil {
 		return "", err
 	}
@@ -131,13 +129,13 @@ func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (st
 	if err := c.save(ctx, &check); err != nil {
 		return "", err
 	}
-	rent := status.Order{Verb: "renting/rent", Name: offer.Type, Spot: offer.Spot, Until: check.Deadline}
+	rent := orders.Offer{Type: offer.Type, Spot: offer.Spot, Until: check.Deadline}
 	if check.Render {
 		rent.Until += renderLimit
 	} else if check.Rehearse {
 		rent.Until += rehearsalLimit
 	}
-	_, refusal := c.Renting.Do(capacity.WithOrderID(ctx, orderID), rent)
+	_, refusal := c.Renting.Rent(capacity.WithOrderID(ctx, orderID), orders.Rent{Offer: rent})
 	if refusal == nil {
 		return started(check), nil
 	}
@@ -158,13 +156,13 @@ func started(check operations.RentCheck) string {
 	return fmt.Sprintf("Started the rental check on %s (%s).", check.Machine, check.Type)
 }
 
-func (c *Checker) cancel(ctx context.Context, machine string) (string, error) {
+func (c *Checker) cancel(ctx context.Context, in orders.Named) (string, error) {
 	c.work.Lock()
 	defer c.work.Unlock()
 	check := c.Operations().Renting.Check
 	step, _ := check.Current()
 	switch {
-	case step == "" || machine != "" && machine != check.Machine:
+	case step == "" || in.Name != "" && in.Name != check.Machine:
 		return "No rental check is running.", nil
 	case step == operations.CheckDelete:
 		return check.Machine + " is already being deleted.", nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/internal/rentcheck"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -86,10 +87,10 @@ func (w *workshop) changeLeader() {
 		Invite:  func(context.Context, capacity.Invitation) (string, error) { return "#!/bin/bash\n", nil },
 		Release: func(context.Context, cluster.NodeID) error { return nil },
 	}
-	w.renting.SetBudget = (&day.Money{World: view, Capacity: w.renting}).Do
+	w.renting.SetBudget = (&day.Money{World: view, Capacity: w.renting}).SetBudget
 	w.checker = &rentcheck.Checker{
 		World: view, Renting: w.renting, Rehearsals: rehearsals(view), Setup: func(*status.Plan, status.Order) {},
-		TestJob: func(context.Context, status.Order) (string, error) { return status.TestJobFinished, w.jobErr },
+		TestJob: func(context.Context, orders.Named) (string, error) { return status.TestJobFinished, w.jobErr },
 		Render: func(_ context.Context, run *operations.Run, _, _ string) (string, error) {
 			run.Template, run.Result = "video", w.render
 			return "about the render", nil
@@ -122,13 +123,18 @@ func (w *workshop) machines() []world.Machine {
 
 func (w *workshop) turnOn(s operations.RentingSettings) {
 	s.MaxMachines = 1
-	_, err := w.renting.Do(w.t.Context(), status.Order{Verb: "renting/on", Renting: &s, Amount: "50 EUR"})
+	_, err := orders.Run(w.t.Context(), w.renting.Verbs(), status.Order{Verb: "renting/on", Renting: &s, Amount: "50 EUR"})
 	w.must(err)
+}
+
+func (w *workshop) tryStart(id string, o status.Order) (string, error) {
+	o.Verb = status.VerbStartCheck
+	return orders.Run(capacity.WithOrderID(w.t.Context(), id), w.checker.Verbs(), o)
 }
 
 func (w *workshop) start(id string, o status.Order) {
 	w.t.Helper()
-	_, err := w.checker.Start(w.t.Context(), id, o)
+	_, err := w.tryStart(id, o)
 	w.must(err)
 }
 
@@ -193,11 +199,8 @@ func TestCheckRentsTheTypeThatAClassWouldGet(t *testing.T) {
 			if c.soldOut != "" {
 				w.mock.SetStock(c.soldOut, "", c.spot, false)
 			}
-			o := status.Order{Verb: status.VerbEstimateCheck, Name: c.named}
-			_, err := w.checker.Do(w.t.Context(), o)
+			p, err := w.checker.Estimate(w.t.Context(), orders.Check{Offer: orders.Offer{Type: c.named}})
 			w.must(err)
-			var p status.Plan
-			w.checker.Show(&p, o)
 			e := p.CheckEstimate
 			if e.Type != c.want || e.Basic.Cost["EUR"] != e.Price.Hour/4 || e.WithRender.LimitMinutes != 85 || len(w.mock.Instances()) > 0 {
 				w.t.Errorf("got the estimate %+v and %d instances", e, len(w.mock.Instances()))
@@ -285,7 +288,7 @@ func TestCheckSurvivesANewLeaderAndCanBeCancelledAtEveryStep(t *testing.T) {
 		inWorkshop(t, "cancelled at "+string(step), func(w *workshop) {
 			w.start("a", status.Order{Render: true})
 			w.runUntil(step)
-			_, err := w.checker.Do(w.t.Context(), status.Order{Verb: status.VerbCancelCheck})
+			_, err := orders.Run(w.t.Context(), w.checker.Verbs(), status.Order{Verb: status.VerbCancelCheck})
 			w.must(err)
 			w.changeLeader()
 			w.finish(status.CheckCancelled)
@@ -301,7 +304,7 @@ func TestRefusedStartKeepsTheReport(t *testing.T) {
 		refuse := func(o status.Order, want string) {
 			w.t.Helper()
 			before := w.report()
-			if _, err := w.checker.Start(w.t.Context(), want, o); err == nil || !strings.Contains(err.Error(), want) || w.report().Machine != before.Machine || w.report().Result != before.Result {
+			if _, err := w.tryStart(want, o); err == nil || !strings.Contains(err.Error(), want) || w.report().Machine != before.Machine || w.report().Result != before.Result {
 				w.t.Errorf("got %v and %+v, want %q and the earlier report", err, w.report(), want)
 			}
 		}
@@ -310,10 +313,10 @@ func TestRefusedStartKeepsTheReport(t *testing.T) {
 		w.finish(status.CheckPassed)
 		refuse(status.Order{Name: "nothing"}, "not offered by Verda")
 		refuse(status.Order{Until: 1}, "already passed")
-		_, err := w.renting.Do(w.t.Context(), status.Order{Verb: "renting/rent"})
+		_, err := orders.Run(w.t.Context(), w.renting.Verbs(), status.Order{Verb: "renting/rent"})
 		w.must(err)
 		refuse(status.Order{}, "limit of 1")
-		_, err = w.renting.Do(w.t.Context(), status.Order{Verb: "renting/off"})
+		_, err = orders.Run(w.t.Context(), w.renting.Verbs(), status.Order{Verb: "renting/off"})
 		w.must(err)
 		refuse(status.Order{}, "renting is off")
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -17,18 +18,23 @@ const (
 	usualRehearsalTime = 30 * minute // with two takes of each template
 )
 
-// freshEstimate reads the current prices and stock first.
-func (c *Checker) freshEstimate(ctx context.Context, o status.Order) (status.CheckEstimate, error) {
-	if _, err := c.Renting.Do(ctx, status.Order{Verb: verbRefresh}); err != nil {
-		return status.CheckEstimate{}, err
+// Estimate returns the cost of a check, and any problem with the workshop's address.
+func (c *Checker) Estimate(ctx context.Context, o orders.Check) (status.Plan, error) {
+	e, err := c.estimate(ctx, o)
+	if err != nil {
+		return status.Plan{}, err
 	}
-	return c.estimate(o)
+	failure, warning := c.CheckAddress(ctx)
+	return status.Plan{Words: "Nothing has been rented yet.", CheckEstimate: &e, AddressFailure: failure, AddressWarning: warning}, nil
 }
 
 // estimate chooses the type that the order names, or else the one that a class would get now. Before
 // any types have been set, which allows only a dry run, it chooses the cheapest.
-func (c *Checker) estimate(o status.Order) (status.CheckEstimate, error) {
-	next, err := c.Renting.NextPlacement(status.Order{Name: o.Name, Spot: o.Spot && o.Name != ""})
+func (c *Checker) estimate(ctx context.Context, o orders.Check) (status.CheckEstimate, error) {
+	if _, err := c.Renting.Refresh(ctx, o.Base); err != nil {
+		return status.CheckEstimate{}, err
+	}
+	next, err := c.Renting.NextPlacement(orders.Offer{Type: o.Type, Spot: o.Spot && o.Type != ""})
 	if err != nil {
 		return status.CheckEstimate{}, err
 	}

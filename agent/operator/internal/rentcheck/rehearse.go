@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -43,7 +44,7 @@ func (r *round) beginRehearsal(ctx context.Context) outcome {
 	case len(r.machine.Ready()) == 0:
 		return running("Waiting for the GPU")
 	}
-	if _, err := r.Rehearsals.Do(cluster.ActedBy(ctx, actor), status.Order{Verb: "rehearsal/begin"}); err != nil {
+	if _, err := r.Rehearsals.Start(cluster.ActedBy(ctx, actor), orders.Rehearsal{}); err != nil {
 		return r.retry(err)
 	}
 	return running("Starting the rehearsal")
@@ -54,7 +55,7 @@ func (r *round) stopRehearsal(ctx context.Context) error {
 	if !r.check.Rehearse || rehearsal.Unfinished(r.ownRehearsal()) == 0 {
 		return nil
 	}
-	_, err := r.Rehearsals.Do(cluster.ActedBy(ctx, actor), status.Order{Verb: "rehearsal/stop"})
+	_, err := r.Rehearsals.Stop(cluster.ActedBy(ctx, actor), orders.Base{})
 	return err
 }
 

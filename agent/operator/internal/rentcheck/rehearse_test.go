@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -60,7 +61,7 @@ func TestInterruptedCheckStopsItsRehearsal(t *testing.T) {
 		inWorkshop(t, text, func(w *workshop) {
 			w.startRehearsing()
 			if want == status.CheckCancelled {
-				_, err := w.checker.Do(w.t.Context(), status.Order{Verb: status.VerbCancelCheck})
+				_, err := orders.Run(w.t.Context(), w.checker.Verbs(), status.Order{Verb: status.VerbCancelCheck})
 				w.must(err)
 			}
 			w.finish(want, text)

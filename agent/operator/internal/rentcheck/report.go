@@ -22,13 +22,8 @@ func title(step operations.RentCheckStep) string {
 	}[step]
 }
 
-// Show adds the report, and the estimate if the order asked for it.
-func (c *Checker) Show(p *status.Plan, o status.Order) {
-	if o.Verb == status.VerbEstimateCheck {
-		if e, err := c.estimate(o); err == nil { // Do has reported the error
-			p.CheckEstimate = &e
-		}
-	}
+// Show adds the report.
+func (c *Checker) Show(p *status.Plan, _ status.Order) {
 	check := c.Operations().Renting.Check
 	if check.Began == 0 {
 		return

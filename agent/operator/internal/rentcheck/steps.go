@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -198,7 +199,7 @@ func (r *round) gpu() outcome {
 }
 
 func (r *round) job(ctx context.Context) outcome {
-	words, err := r.TestJob(ctx, status.Order{Verb: status.VerbTestJob, Name: r.rental.Node})
+	words, err := r.TestJob(ctx, orders.Named{Name: r.rental.Node})
 	switch {
 	case err != nil:
 		return r.retry(err)
@@ -247,7 +248,7 @@ func (r *round) delete(ctx context.Context) (outcome, error) {
 	// A job that waits for this machine would make the workshop rent another.
 	err := errors.Join(r.stopRehearsal(ctx), r.CancelJobs(ctx, cmp.Or(r.rental.Node, name)))
 	if r.rental.Stage.Active() {
-		_, refusal := r.Renting.Do(cluster.ActedBy(ctx, actor), status.Order{Verb: "renting/release", Name: name})
+		_, refusal := r.Renting.ReleaseMachine(cluster.ActedBy(ctx, actor), orders.Named{Name: name})
 		return running("Releasing the machine"), errors.Join(err, refusal)
 	}
 	if r.rental.Stage != operations.StageDeleted {
@@ -261,7 +262,7 @@ func (r *round) delete(ctx context.Context) (outcome, error) {
 
 // readAccount passes once Verda lists nothing of the machine.
 func (r *round) readAccount(ctx context.Context) outcome {
-	if _, err := r.Renting.Do(ctx, status.Order{Verb: verbRefresh}); err != nil {
+	if _, err := r.Renting.Refresh(ctx, orders.Base{}); err != nil {
 		return running(err.Error())
 	}
 	var left []string

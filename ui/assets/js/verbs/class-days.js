@@ -171,7 +171,7 @@ export const moveDay = operation("forms.move-day.save", (/** @type {ClassDay} */
 export const removeDay = operation("timetable.remove-day", (/** @type {ClassDay} */ classDay) =>
   openDialog({
     danger: true,
-    do: () => order("timetable/remove-day", { name: classDay.key }),
+    do: () => order({ verb: "timetable/remove-day", name: classDay.key }),
     title: classDay.started ? "End this class now?" : `Remove the class on ${dateOf(classDay)}?`,
     yes: classDay.started ? "End class" : "Remove",
     body: el(

@@ -14,7 +14,7 @@ export const useTestedVersion = operation("comfyui.switch", (/** @type {string} 
       el("p", "ComfyuME was tested with this version. Templates and workflows that need a newer one won't run."),
       el("p", `${timing} You can undo this on the Software page.`),
     ],
-    do: () => order("comfyui/switch", { name: "tested" }),
+    do: () => order({ verb: "comfyui/switch", name: "tested" }),
   }),
 );
 
@@ -31,6 +31,6 @@ export const useRejectedVersion = operation("comfyui.switch", (/** @type {string
       ),
       el("p", `${timing} You can roll back at any time.`),
     ],
-    do: () => order("comfyui/switch", { name: version }),
+    do: () => order({ verb: "comfyui/switch", name: version }),
   }),
 );

@@ -33,7 +33,7 @@ async function review(verb, unprompted) {
   };
   const box = openDialog({
     ...dialogs[verb],
-    do: () => order(verb, { name: estimate.key }),
+    do: () => order({ verb, name: estimate.key }),
     also: moving && !estimate.misplaced ? [button("Keep times", /** @type {object} */ ({ press: keep }))] : [],
     body: [
       moving && estimate.misplaced?.map((text) => warning(text)),

@@ -7,7 +7,7 @@ import { field, formDialog } from "./form.js";
 
 export { planDay } from "./class-days.js";
 
-export const stopRehearsal = can(() => order("rehearsal/stop"));
+export const stopRehearsal = can(() => order({ verb: "rehearsal/stop" }));
 
 const required = { required: true }, focused = { autofocus: true };
 const date = (label, name) => field(label, name, { type: "date", ...required });
@@ -33,8 +33,8 @@ export const moveStep = can((s) => formDialog({
 }));
 
 export const skipStep = can((s) =>
-  order(s.skipped ? "timetable/unskip" : "timetable/skip", { step: s.id }, () => skipStep({ ...s, skipped: !s.skipped })));
-export const removeStep = can((s) => order("timetable/remove", { step: s.id }));
+  order({ verb: s.skipped ? "timetable/unskip" : "timetable/skip", step: s.id }, () => skipStep({ ...s, skipped: !s.skipped })));
+export const removeStep = can((s) => order({ verb: "timetable/remove", step: s.id }));
 
 export const setBudget = can(() => formDialog({
   form: "budget", title: "Set budget",

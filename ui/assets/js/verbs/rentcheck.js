@@ -60,7 +60,7 @@ export const startCheck = operation("rental-check.start", async () => {
       template && el("label.inline", render, `Also render ${template.title || template.name} (downloads its models first)`),
       expected,
     ],
-    do: () => order("rent-check/start", { name: estimate.type, spot: estimate.spot, render: render.checked, confirm }),
+    do: () => order({ verb: "rent-check/start", name: estimate.type, spot: estimate.spot, render: render.checked, confirm }),
   });
 });
 
@@ -72,6 +72,6 @@ export const cancelCheck = can((/** @type {string} */ machine) =>
     no: "Keep running",
     danger: true,
     body: el("p", `${machine} will be deleted. You still pay for the time it has run.`),
-    do: () => order("rent-check/cancel", { name: machine }),
+    do: () => order({ verb: "rent-check/cancel", name: machine }),
   }),
 );

@@ -52,7 +52,7 @@ export const turnOffRenting = can(() =>
     title: "Turn off renting?",
     yes: "Turn off",
     danger: true,
-    do: () => order("renting/off"),
+    do: () => order({ verb: "renting/off" }),
     body: el(
       "p",
       "Rented machines will finish their current jobs and then be deleted. Adopted machines are kept, and billed, until the time you chose for them. Nothing will be rented for scheduled classes or overnight renders.",
@@ -113,7 +113,7 @@ export const addGPU = operation("renting.rent", () => {
   return openDialog({
     title: "Add a GPU?",
     yes: "Rent",
-    do: () => order("renting/rent", { name: extra.type, spot: extra.spot, until: extra.keep_until, extra: true }),
+    do: () => order({ verb: "renting/rent", name: extra.type, spot: extra.spot, until: extra.keep_until, extra: true }),
     body: [
       el(
         "p",
@@ -134,7 +134,7 @@ export const releaseMachine = can((/** @type {{ name: string }} */ machine) =>
     title: `Release ${machine.name}?`,
     yes: "Release",
     danger: true,
-    do: () => order("renting/release", { name: machine.name }),
+    do: () => order({ verb: "renting/release", name: machine.name }),
     body: [
       el(
         "p",
@@ -166,4 +166,4 @@ export const adoptMachine = can((/** @type {{ name: string }} */ instance) => {
 });
 
 /** Records this machine again, with all the others that the workshop rented after its restored data was saved. */
-export const manageAgain = operation("renting.adopt", (/** @type {string} */ name) => order("renting/adopt", { name }));
+export const manageAgain = operation("renting.adopt", (/** @type {string} */ name) => order({ verb: "renting/adopt", name }));

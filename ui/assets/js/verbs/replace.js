@@ -13,14 +13,14 @@ const pending = new Set();
 /** @param {string} name */
 async function replace(name) {
   const [question, , code] = await post({ verb, name, dry_run: true }, "api/plan");
-  if (code !== "quota") return order(verb, { name }); // which also reports any other refusal
+  if (code !== "quota") return order({ verb, name }); // which also reports any other refusal
   return openDialog({
     title: `Replace ${name}?`,
     yes: "Delete machine",
     no: "Keep waiting",
     danger: true,
     body: el("p", question),
-    do: () => order(verb, { name, confirm: true }),
+    do: () => order({ verb, name, confirm: true }),
   });
 }
 
@@ -41,6 +41,6 @@ export const releaseSilentMachine = operation("renting.release", (/** @type {{ n
       "p",
       "This machine isn't responding. It will be permanently deleted with everything on its disk, including any result that hasn't reached the server. Those jobs will run again, on a new rental if necessary. Stored takes and the shared volume are kept.",
     ),
-    do: () => order("renting/release", { name }),
+    do: () => order({ verb: "renting/release", name }),
   }),
 );

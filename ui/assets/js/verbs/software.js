@@ -10,7 +10,7 @@ const named = (title, yes, label, verb, hint) => () => {
   const name = el("input", { required: true, autofocus: true });
   dialog({
     title, yes, body: [el("label", label, name), el("p.quiet", hint)],
-    do: () => name.reportValidity() && order(verb, { name: name.value.trim() }),
+    do: () => name.reportValidity() && order({ verb, name: name.value.trim() }),
   });
 };
 
@@ -19,10 +19,10 @@ export const update = operation("comfyui.update", named("Update ComfyUI", "Insta
 export const addPack = operation("packs.request", named("Add a node pack", "Check node pack", "Node pack name, repository link or node name", "pack/ask",
   "The node pack won't be installed until you review and approve it."));
 
-export const rollBack = can(() => order("comfyui/rollback"));
-export const readAgain = can((p) => order("pack/ask", { name: p.name }));
-export const removePack = can((p) => order("pack/remove", { name: p.name }));
-export const rollBackPacks = can((e) => order("pack/rollback", { name: e.name }, () => rollBackPacks(e)));
+export const rollBack = can(() => order({ verb: "comfyui/rollback" }));
+export const readAgain = can((p) => order({ verb: "pack/ask", name: p.name }));
+export const removePack = can((p) => order({ verb: "pack/remove", name: p.name }));
+export const rollBackPacks = can((e) => order({ verb: "pack/rollback", name: e.name }, () => rollBackPacks(e)));
 
 /** Turns an environment's strict mode on or off, after explaining the trade. */
 export const strictMode = can((e) => dialog({
@@ -31,7 +31,7 @@ export const strictMode = can((e) => dialog({
     el("p", "Strict mode restarts ComfyUI whenever the next job is another participant's, so these node packs can't carry anything over in memory."),
     el("p", "Each restart reloads the models. Jobs that use these node packs wait longer, and you pay for that GPU time."),
   ],
-  do: () => order("pack/strict", { name: e.name, n: e.strict ? 0 : 1 }),
+  do: () => order({ verb: "pack/strict", name: e.name, n: e.strict ? 0 : 1 }),
 }));
 
 /** review shows what a pack brings, and approves that very commit. */
@@ -56,6 +56,6 @@ export function review(p) {
         el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment."),
         el("p.quiet", "Even a trustworthy node pack can keep a result in memory and give it to the next participant. Turn on strict mode for its environment to prevent that.")],
     ],
-    do: () => order("pack/approve", { name: p.name, commit: p.commit, into: into.value }),
+    do: () => order({ verb: "pack/approve", name: p.name, commit: p.commit, into: into.value }),
   });
 }

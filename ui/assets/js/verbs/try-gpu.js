@@ -16,7 +16,7 @@ import { enquire } from "./renting.js";
 import { previewRenting } from "./renting-form.js";
 
 async function begin() {
-  const started = await order("rehearsal/begin");
+  const started = await order({ verb: "rehearsal/begin" });
   if (started) prepareForRehearsal();
   return started;
 }
@@ -55,7 +55,7 @@ async function offerRental() {
       el("p", expectedCost(estimate.with_rehearsal, display)),
     ],
     do: async () => {
-      const started = await order("rent-check/start", { name: estimate.type, spot: estimate.spot, rehearse: true, confirm });
+      const started = await order({ verb: "rent-check/start", name: estimate.type, spot: estimate.spot, rehearse: true, confirm });
       if (!started) return false;
       showProgress();
       prepareForRehearsal();

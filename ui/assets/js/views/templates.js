@@ -262,7 +262,7 @@ const actions = (t) =>
     !t.hidden && { words: "Make default", run: () => verbs.setDefault(t) },
     t.default && { words: "Choose default automatically", run: () => verbs.setDefault() },
     { words: t.hidden ? "Show to participants" : "Hide from participants", run: () => verbs.setHidden(t, !t.hidden) },
-    { words: "Rehearse", run: () => order("rehearsal/begin", { names: [t.name] }) },
+    { words: "Rehearse", run: () => order({ verb: "rehearsal/begin", names: [t.name] }) },
     "-",
     { words: "Replace with a file", run: () => chooseFiles(t.name) },
     { words: "Replace from My ComfyUI", run: () => verbs.addFromComfyUI(t.name) },
