@@ -166,7 +166,7 @@ func (c *Archive) apply(t *Table, now int64) error {
 		return cluster.Errorf(cluster.Invalid, "a course can't be archived without a backup")
 	}
 	archived.Details, archived.Number, archived.At = t.Details, int64(len(t.Archives))+1, now
-	*t = Table{Since: now, Archives: append(slices.Clone(t.Archives), archived), Defaults: t.Defaults}
+	*t = Table{Since: now, Archives: append(slices.Clone(t.Archives), archived), Defaults: t.Defaults, FormerDefaults: t.FormerDefaults}
 	return nil
 }
 

@@ -28,6 +28,8 @@ type Table struct {
 	Restores    []Restoration `cbor:"13,keyasint,omitempty"` // into the current course
 	Defaults    Defaults      `cbor:"14,keyasint,omitzero" json:",omitzero"`
 	FormatSince int64         `cbor:"15,keyasint,omitempty" json:",omitempty"` // when the default shape or frame rate last changed
+
+	FormerDefaults []FormerDefaults `cbor:"16,keyasint,omitempty" json:",omitempty"` // oldest first, across courses
 }
 
 // Details describe a course. The dates are calendar days in the workshop's time zone, written as

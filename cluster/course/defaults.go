@@ -44,6 +44,26 @@ func CheckFormat(shape string, fps int) error {
 // SetDefaults replaces the class's defaults.
 type SetDefaults struct {
 	Defaults Defaults `cbor:"1,keyasint"`
+	// KeepFormer adds a format that is replaced to Table.FormerDefaults. Since data format 15.
+	KeepFormer bool `cbor:"2,keyasint,omitempty"`
+}
+
+// FormerDefaults applied until a time, in milliseconds since 1970.
+type FormerDefaults struct {
+	Until    int64    `cbor:"1,keyasint"`
+	Defaults Defaults `cbor:"2,keyasint"`
+}
+
+const maxFormerDefaults = 200
+
+// DefaultsAt returns the defaults whose format applied at a time, or the oldest known. Every field is set.
+func (t Table) DefaultsAt(at int64) Defaults {
+	for _, former := range t.FormerDefaults {
+		if at < former.Until {
+			return former.Defaults
+		}
+	}
+	return t.Defaults.OrStandard()
 }
 
 // Kind of SetDefaults.
@@ -55,6 +75,10 @@ func (c *SetDefaults) apply(t *Table, now int64) error {
 	}
 	if was, next := t.Defaults.OrStandard(), c.Defaults.OrStandard(); was.Shape != next.Shape || was.FPS != next.FPS {
 		t.FormatSince = now
+		if c.KeepFormer {
+			kept := t.FormerDefaults[max(0, len(t.FormerDefaults)+1-maxFormerDefaults):]
+			t.FormerDefaults = append(slices.Clip(kept), FormerDefaults{now, was})
+		}
 	}
 	t.Defaults = c.Defaults
 	return CheckFormat(t.Defaults.Shape, t.Defaults.FPS)

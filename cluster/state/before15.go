@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -42,4 +43,8 @@ func withoutPlacement(c *operations.PutRented) cluster.Command {
 	older := *c
 	older.WithoutVolume, older.Replaces = false, ""
 	return &older
+}
+
+func withoutFormerDefaults(c *course.SetDefaults) cluster.Command {
+	return &course.SetDefaults{Defaults: c.Defaults}
 }

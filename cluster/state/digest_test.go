@@ -58,8 +58,9 @@ func everything() snapshot {
 		Dailies:   dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},
 		Takes:     takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
 		Course: course.Table{
-			Ending:   course.Ending{At: 1, Staff: []cluster.User{"ann"}, Steps: []operations.Step{{}}},
-			Archives: []course.Archived{{People: []course.Participant{{}}}}, Restores: []course.Restoration{{}},
+			FormerDefaults: []course.FormerDefaults{{Until: 1}},
+			Ending:         course.Ending{At: 1, Staff: []cluster.User{"ann"}, Steps: []operations.Step{{}}},
+			Archives:       []course.Archived{{People: []course.Participant{{}}}}, Restores: []course.Restoration{{}},
 		},
 		Connections: []Connection{{Name: "c", Public: []ConnectionValue{{}}, Sealed: []byte{1}}},
 		Lost:        []LostFile{{Ref: "r"}},

@@ -400,6 +400,10 @@ func history(level uint32) (all []cluster.Command) {
 	// A finished job keeps its request.
 	kept := lease(id("bob", "kept"), 1)
 	do(submit(kept.Job, false), &jobs.Assign{Lease: kept}, &jobs.Started{Lease: kept}, &jobs.Finish{Lease: kept, State: jobs.Done, History: ref, KeepBody: true})
+
+	// Of two writes with one revision, the second is refused. A replaced class format is kept.
+	edit := &files.PutDoc{User: "bob", Path: "film.json", Data: []byte("2"), IfRevision: files.Doc{Data: []byte("1")}.Revision()}
+	do(&files.PutDoc{User: "bob", Path: "film.json", Data: []byte("1")}, edit, edit, &course.SetDefaults{KeepFormer: true})
 	return all
 }
 

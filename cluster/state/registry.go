@@ -36,7 +36,7 @@ import (
 //	12 job history in course archives
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 //	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs; class defaults
-//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files; conditional writes
+//	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files; conditional writes; former class defaults
 const baseLevel = 15
 
 // ConditionalWritesLevel is the level from which every server checks files.PutDoc's IfRevision.
@@ -193,7 +193,7 @@ func rows() []command {
 		row[sharing.Clear](11, planSharing, Instructor, audited(func(_ *Machine, c *sharing.Clear) note { return person(c.User) }, "cleared %s's shared takes and comments", "cleared all shared takes and comments")),
 
 		row[course.Edit](11, planCourse, Instructor, audited(func(*Machine, *course.Edit) note { return note{} }, "changed the course details")),
-		row[course.SetDefaults](14, planCourse, Instructor, audited(func(*Machine, *course.SetDefaults) note { return note{} }, "changed the class defaults")),
+		row[course.SetDefaults](14, planCourse, Instructor, below(15, withoutFormerDefaults), audited(func(*Machine, *course.SetDefaults) note { return note{} }, "changed the class defaults")),
 		row[course.End](11, planCourse, Instructor, audited(func(m *Machine, _ *course.End) note { return note{}.or(m.course.Ending.At < m.now) }, "ended the course", "changed when download access ends")),
 		row[course.Resume](11, planCourse, Instructor, audited(func(*Machine, *course.Resume) note { return note{} }, "reopened the course")),
 		row[course.Archive](11, planCourse, Core, audited(func(m *Machine, _ *course.Archive) note { return names().with(int64(len(m.course.Archives))) }, "archived course %d")),

@@ -85,7 +85,7 @@ func (g *films) routes() []route {
 
 		{"GET", "/workshop/takes", reads, 0, replacedByFilm(g.takes.List)},
 		{"GET", "/workshop/takes/home.zip", reads, 0, g.carry.Home},
-		{"POST", "/workshop/takes/mark", writes, takes.MaxAsked, g.takes.Mark},
+		{"POST", "/workshop/takes/mark", writes, takes.MaxAsked, g.film.SaveFirst(g.takes.Mark)},
 		{"POST", "/workshop/takes/note", writes, takes.MaxAsked, g.takes.Note},
 		{"POST", "/workshop/takes/move", writes, takes.MaxAsked, g.takes.MoveTakes},
 		{"POST", "/workshop/shots/rename", writes, takes.MaxAsked, g.takes.RenameShot},

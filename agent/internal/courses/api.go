@@ -125,7 +125,7 @@ func (a *API) Edit(ctx context.Context, in Changes) (Info, error) {
 func (a *API) SetDefaults(ctx context.Context, in course.Defaults) (Info, error) {
 	return a.do(ctx, func() (cluster.Command, error) {
 		was := a.Machine.Course().Defaults
-		return &course.SetDefaults{Defaults: course.Defaults{Shape: cmp.Or(in.Shape, was.Shape), FPS: cmp.Or(in.FPS, was.FPS), FirstPage: cmp.Or(in.FirstPage, was.FirstPage)}}, nil
+		return &course.SetDefaults{KeepFormer: true, Defaults: course.Defaults{Shape: cmp.Or(in.Shape, was.Shape), FPS: cmp.Or(in.FPS, was.FPS), FirstPage: cmp.Or(in.FirstPage, was.FirstPage)}}, nil
 	})
 }
 

@@ -75,7 +75,7 @@ export const editDefaults = operation("course.set-defaults", () => {
     yes: "Save",
     body: [
       el("div.columns", el("label", "Film shape", shape), el("label", "Frame rate", fps)),
-      el("p.quiet.small", "New takes follow this format wherever their template can. Participants can change it for their own film."),
+      el("p.quiet.small", "New films start in this format, and participants can change it. Films that are under way keep their own."),
       el("label", "First page", page, el("span.quiet.small", "After their first visit, signing in opens whichever they used last.")),
     ],
     do: async () => {

@@ -128,8 +128,11 @@ func (t *Timeline) savedFormat() *format {
 // formatToSave returns the format for an edit of a stored cut, which may be nil. Editing never changes the format.
 func (l *library) formatToSave(ctx context.Context, stored *document) *format {
 	switch {
-	case stored == nil:
+	case !l.film.OwnCutFormat:
 		return &format{FollowsFilm: true}
+	case stored == nil:
+		t := l.starred(ctx)
+		return t.savedFormat()
 	case stored.Format != nil:
 		return stored.Format
 	}

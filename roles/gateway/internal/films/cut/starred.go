@@ -59,7 +59,7 @@ func (l *library) starred(ctx context.Context) Timeline {
 			clips, saved = append(clips, *best), append(saved, best.saved)
 		}
 	}
-	return l.layOut(l.title(), clips, &format{FollowsFilm: true})
+	return l.layOut(l.title(), clips, nil)
 }
 
 // newShots returns the ID of the take that starred would use, for each shot that has no take in a timeline.

@@ -69,9 +69,6 @@ func (f Format) or(other Format) Format {
 	if course.CheckFormat(f.Shape, f.FPS) != nil {
 		f.Shape, f.FPS = "", 0
 	}
-	if f.FormatSince != 0 && (f.Shape == "" || f.FPS == 0) {
-		f.FormatSince = max(f.FormatSince, other.FormatSince)
-	}
 	f.Shape, f.FPS = cmp.Or(f.Shape, other.Shape), cmp.Or(f.FPS, other.FPS)
 	return f
 }

@@ -166,3 +166,13 @@ func (s *Service) Claim(c *web.Call, shotID string) error {
 		return nil
 	})
 }
+
+// SaveFirst wraps a handler that changes the takes on which an unsaved film's format depends.
+func (s *Service) SaveFirst(handle func(*web.Call)) func(*web.Call) {
+	return func(c *web.Call) {
+		if all, err := s.load(c, c.User); err == nil && all.saved == nil {
+			_ = s.write(c, c.User, func(*collection) error { return nil }) // Takes can be marked even if films can't be saved.
+		}
+		handle(c)
+	}
+}

@@ -5,16 +5,16 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/takes"
 )
-
-// formatPath holds the class defaults under which work began, if they changed before a film was saved. The agent's
-// courses package writes it.
-const formatPath = ".workshop/format.json"
 
 // sourcePath matches the separate film and cut of earlier releases, and the copies that restoring a participant's
 // files adds beside documents that have changed.
@@ -64,10 +64,7 @@ func (s Store) hiddenDocuments(u cluster.User) (docs []files.Doc) {
 
 // readSource returns films with valid IDs and complete formats. Merging cleans the rest.
 func (s Store) readSource(ctx context.Context, u cluster.User, src source) (*collection, error) {
-	format, err := s.startingFormat(ctx, u)
-	if err != nil {
-		return nil, err
-	}
+	var err error
 	all := &collection{}
 	if src.films != "" {
 		all.saved, err = s.decode(ctx, u, src.films, all)
@@ -77,7 +74,10 @@ func (s Store) readSource(ctx context.Context, u cluster.User, src source) (*col
 	all.Films = all.Films[:min(len(all.Films), 5*maxFilms)]
 	all.Films = slices.DeleteFunc(all.Films, func(f *Film) bool { return f == nil || !validID.MatchString(f.ID) })
 	for _, f := range all.Films {
-		f.Format, f.Deleted = f.or(format), max(0, f.Deleted)
+		f.Deleted = max(0, f.Deleted)
+		if f.Shape == "" || f.FPS == 0 || course.CheckFormat(f.Shape, f.FPS) != nil {
+			f.Format = f.or(s.startingFormat(u, f.FormatSince))
+		}
 	}
 	return all, err
 }
@@ -100,18 +100,33 @@ func (s Store) readEarlierRelease(ctx context.Context, u cluster.User, suffix st
 	return &collection{Films: []*Film{&old.Film}, References: old.References}, cmp.Or(filmErr, cutErr)
 }
 
-// startingFormat returns the format of work that has none of its own.
-func (s Store) startingFormat(ctx context.Context, u cluster.User) (Format, error) {
-	var f Format
-	raw, err := s.decode(ctx, u, formatPath, &f)
-	if raw == nil {
-		return s.classFormat(), err
+// startingFormat returns the class's format at the time that a user's work began, which is no later than since, if
+// that isn't 0. It applies until their film is saved.
+func (s Store) startingFormat(u cluster.User, since int64) Format {
+	began, starred := cmp.Or(since, math.MaxInt64), false
+	for _, src := range s.sources(u) {
+		began = min(began, src.modified)
 	}
-	return f.or(s.classFormat()), err
+	s.Tables.Takes(func(t *takes.Table, ft *files.Table) {
+		ft.Results(u, func(f *files.File) {
+			take, _ := t.Take(u, f.Place.Path())
+			began, starred = min(began, f.Created), starred || take.Mark == takes.Star
+		})
+	})
+	s.Tables.Jobs(func(t *jobs.Table) {
+		for _, j := range t.Ended(u) {
+			began = min(began, j.Created)
+		}
+		for _, j := range t.Open(u) {
+			began = min(began, j.Created)
+		}
+	})
+	was, standard := s.Tables.Course().DefaultsAt(began), course.Defaults{}.OrStandard()
+	// Starring saves the film, so these stars are from before films and class defaults, when a cut had its clips' format.
+	return Format{Shape: was.Shape, FPS: was.FPS, OwnCutFormat: starred && was.Shape == standard.Shape && was.FPS == standard.FPS}
 }
 
 func (s Store) classFormat() Format {
-	class := s.Tables.Course()
-	defaults := class.Defaults.OrStandard()
-	return Format{Shape: defaults.Shape, FPS: defaults.FPS, FormatSince: class.FormatSince}
+	defaults := s.Tables.Course().Defaults.OrStandard()
+	return Format{Shape: defaults.Shape, FPS: defaults.FPS}
 }

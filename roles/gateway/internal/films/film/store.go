@@ -96,11 +96,7 @@ func (s Store) load(ctx context.Context, u cluster.User) (*collection, error) {
 		all.merge(other)
 	}
 	if len(all.live()) == 0 {
-		format, err := s.startingFormat(ctx, u)
-		if err != nil {
-			return &collection{}, err
-		}
-		all.merge(&collection{Films: []*Film{{ID: FirstID, Format: Format{}.or(format)}}})
+		all.merge(&collection{Films: []*Film{{ID: FirstID, Format: s.startingFormat(u, 0)}}})
 	}
 	return all, nil
 }
