@@ -148,7 +148,7 @@ bench: all
 bench: bench-takes
 # make bench-takes: Measure the Film page with 1,000 takes in 100 shots
 bench-takes: all browser-wheels
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(TEST) -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./deploy/test/browser
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(TEST) -count=1 -timeout 10m -run '^TestBench(Takes|JobBytes)$$' -v ./deploy/test/browser
 
 # deploy/guide/performance.md describes the method and the variables.
 RUNS ?= 3

@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/vhs"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/changes"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
@@ -33,6 +34,7 @@ func newComfyAPI(core *core, class *class) *comfyAPI {
 		HeldUp: g.prompts.HoldsUp, Ended: g.prompts.Ended,
 		Flags: g.caps.Flags(), Catalogue: g.caps.Changed, Holds: cfg.SignIn.Holds, Dismissed: class.closeEndedSessions,
 		Class: class.seats.Message, BriefClass: class.seats.BriefMessage, SharesVersion: class.shared.Version, Fallback: cfg.Fallback,
+		Work: changes.New(g.sys, g.takes),
 	})
 	g.apiv2 = apiv2.New(apiv2.Config{
 		Tables: cfg.Tables, Prompts: g.prompts, Reader: g.reader, Media: g.media, Turns: cfg.Turns, Subscribe: cfg.Subscribe, Holds: cfg.SignIn.Holds,

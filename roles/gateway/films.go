@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/carry"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/delta"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
@@ -70,9 +71,10 @@ func newFilms(core *core) *films {
 }
 
 func (g *films) routes() []route {
+	patched := delta.New().Handler
 	return []route{
 		{"GET", "/workshop/desk", reads, 0, replacedByFilm(g.last.Saved)},
-		{"GET", "/workshop/film", reads, 0, g.usesPage(course.PageFilm, g.opensFilm(desk.Page("film", g.film.Get)))},
+		{"GET", "/workshop/film", reads, 0, g.usesPage(course.PageFilm, g.opensFilm(desk.Page("film", patched(g.film.Get))))},
 		{"GET", "/workshop/films", reads, 0, g.film.GetList},
 		{"POST", "/workshop/films", writes, film.MaxRequest, g.film.Create},
 		{"POST", "/workshop/films/delete", writes, film.MaxRequest, g.film.Delete},
@@ -83,7 +85,7 @@ func (g *films) routes() []route {
 		{"POST", "/workshop/film/references", writes, film.MaxRequest, g.film.SetReference},
 		{"GET", "/workshop/ui/{file...}", reads, 0, desk.File},
 
-		{"GET", "/workshop/takes", reads, 0, replacedByFilm(g.takes.List)},
+		{"GET", "/workshop/takes", reads, 0, replacedByFilm(patched(g.takes.List))},
 		{"GET", "/workshop/takes/home.zip", reads, 0, g.carry.Home},
 		{"POST", "/workshop/takes/mark", writes, takes.MaxAsked, g.film.SaveFirst(g.takes.Mark)},
 		{"POST", "/workshop/takes/note", writes, takes.MaxAsked, g.takes.Note},
@@ -103,7 +105,7 @@ func (g *films) routes() []route {
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
 		{"GET", "/workshop/dailies", reads, 0, desk.Page("dailies", g.dailies.List)},
 		{"POST", "/workshop/dailies/{id}/remove", writes, takes.MaxAsked, g.dailies.Withdraw},
-		{"GET", "/workshop/failures", reads, 0, g.failures.List},
+		{"GET", "/workshop/failures", reads, 0, patched(g.failures.List)},
 		{"POST", "/workshop/failures/dismiss", writes, failures.MaxRequest, g.failures.Dismiss},
 		{"POST", "/workshop/failures/{id}/retry", writes, failures.MaxRequest, g.failures.Retry},
 
@@ -111,14 +113,14 @@ func (g *films) routes() []route {
 		{"GET", "/workshop/cut/render", reads, 0, g.render.Status},
 		{"POST", "/workshop/cut/render", writes, render.MaxRequest, g.render.Start},
 		{"POST", "/workshop/cut/render/cancel", housekeeping, render.MaxRequest, g.render.Cancel},
-		{"GET", "/workshop/cut", reads, 0, g.opensFilm(desk.Page("cut", g.cut.Get))},
+		{"GET", "/workshop/cut", reads, 0, g.opensFilm(desk.Page("cut", patched(g.cut.Get)))},
 		{"POST", "/workshop/cut", writes, cut.MaxRequest, g.cut.Save},
 		{"POST", "/workshop/cut/add", writes, cut.MaxRequest, g.cut.Add},
 		{"GET", "/workshop/cut/clips/{id}", reads, 0, g.cut.Clip},
 
 		{"GET", "/workshop/files", reads, 0, g.media.FilesPage},
 		{"POST", "/workshop/files", writes, media.MaxPicked, g.media.RemoveFiles},
-		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", g.uploads.List)},
+		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", patched(g.uploads.List))},
 		{"POST", "/workshop/uploads", writes, uploads.MaxAsked, g.uploads.Begin},
 		{"PUT", "/workshop/uploads/{id}", writes, uploads.Part, g.uploads.Put},
 		{"POST", "/workshop/uploads/{id}/finish", writes, uploads.MaxAsked, g.uploads.Finish},

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { PosterWait, adoptPosters } = await import(pathToFileURL(`${process.env.DESK}/js/parts/posters.js`));
+const { PosterWait } = await import(pathToFileURL(`${process.env.DESK}/js/parts/posters.js`));
 
 const now = 1_800_000_000_000,
   hour = 3_600_000;
@@ -30,13 +30,4 @@ test("checks stop if a poster never arrives, and resume for a new take even if t
   for (let next; checks < 100 && (next = wait.next(takes, at)); checks++) at += next.delay;
   assert.ok(checks <= 20 && at - now >= 120_000, `${checks} checks in ${at - now} ms`);
   assert.deepEqual(wait.next([take("b.mp4"), ...takes], now + hour), { delay: 1000, newest: 1 });
-});
-
-test("a late poster changes its take once and keeps the note", () => {
-  const takes = [take("a.mov", { note: "typing", v: "1" }), take("b.mov")];
-  const arrived = { poster: true, proxy: true, v: "2", length_ms: 5000 };
-  const fresh = [take("new.mp4", arrived), take("a.mov", { note: "", ...arrived }), take("b.mov")];
-  assert.deepEqual(adoptPosters(takes, fresh), [takes[0]]);
-  assert.deepEqual(takes[0], take("a.mov", { note: "typing", ...arrived }));
-  assert.deepEqual(adoptPosters(takes, fresh), []);
 });

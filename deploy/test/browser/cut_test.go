@@ -229,7 +229,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	p.Screen(1440, 900, false)
 
 	// Another tab saves while this one's refreshes are blocked.
-	p.Text(`(() => { const real = fetch; window.offline = true; window.fetch = (url, options) => offline && url === "cut" && !options ? Promise.reject() : real(url, options); return ""; })()`)
+	p.Text(`(() => { const real = fetch; window.offline = true; window.fetch = (url, options) => offline && url.startsWith("cut?delta=") ? Promise.reject() : real(url, options); return ""; })()`)
 	var other map[string]any
 	ann.JSON(t, "GET", "/workshop/cut", nil, &other)
 	other["title"] = "From the other tab"
@@ -252,12 +252,10 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 		ann.JSON(t, "GET", "/workshop/takes", nil, &left)
 		return len(left.Takes) == 1
 	})
-	p.Text(`String(dispatchEvent(new Event("focus")))`)
 	p.WaitText("Rain, take 1 was deleted, replaced or lost.")
 	awaitCut(t, p, ann, two+"0+72", one+"72+72")
 	look(t, p, "cut-gap")
 	ann.JSON(t, "POST", "/workshop/takes/restore", older, nil)
-	p.Text(`String(dispatchEvent(new Event("focus")))`)
 	p.When(`!document.querySelector("[data-gap]") && document.querySelector("[data-front] img")`)
 
 	// Each image of the batch gets its own final.

@@ -56,7 +56,6 @@ func (f *filmStory) finish(t *testing.T, p *browser.Page) {
 	upload(t, f.api, nil, "phone.mov", phone.Bytes(t))
 	upload(t, f.api, nil, "camera.mov", mediatest.Clip{Frames: 12, First: 200, BT709: true, AudioSeconds: 0.5, Ext: ".mov", Args: proRes}.Bytes(t))
 	upload(t, f.api, nil, "tide.mp3", mediatest.FFmpeg(t, nil, "-f", "lavfi", "-i", "sine=duration=20", "-f", "mp3", "-"))
-	p.Text(`String(dispatchEvent(new Event("focus")))`) // as when returning from the Uploads tab
 	p.Type(kb.Home)
 	p.ClickOn("[data-cut=add-card]", 1)
 	p.When(`document.activeElement.matches("dialog textarea")`)

@@ -24,6 +24,7 @@ type subscription struct {
 	All       bool   `json:"all"` // also send the events of every job of the user, whoever queued it
 	Shares    string `json:"shares"`
 	Heartbeat bool   `json:"heartbeat"` // also send typeHeartbeat messages
+	Changes   bool   `json:"changes"`   // also send typeChanges messages
 }
 
 // attend subscribes a socket, or changes its subscription.
@@ -37,11 +38,12 @@ func (h *Hub) attend(s *sock, wants subscription) {
 		}
 	}
 	changed := !s.attends || s.shares != wants.Shares
-	s.attends, s.shares = true, wants.Shares
+	s.attends, s.shares, s.wantsChanges = true, wants.Shares, wants.Changes
 	h.mu.Unlock()
 	if changed {
 		h.sendClass(s.user, a, true)
 	}
+	h.sendChanges(s.user, a)
 	if !s.wantsHeartbeat.Swap(wants.Heartbeat) {
 		s.sendHeartbeat()
 	}

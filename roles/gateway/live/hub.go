@@ -53,6 +53,8 @@ type Config struct {
 
 	// BriefClass is Class without the version of other people's shares, for pages that ask for that. Nil: Class.
 	BriefClass func(cluster.User) []byte
+	// Work is compared after each change, for pages that ask for that. It may be nil.
+	Work Work
 	// Fallback supplies the address in heartbeats. It may be nil.
 	Fallback Fallback
 	// SharesVersion returns the version of all the shares that a user may see. Nil: it is not sent.
@@ -122,6 +124,7 @@ func (h *Hub) Run(ctx context.Context) error {
 		if class := all || ch.Tables["state"]+ch.Tables["sharing"]+ch.Tables["classroom"]+ch.Tables["lost"] > 0; class || len(ch.Users) > 0 || ch.Tables["people"] > 0 {
 			h.broadcastClass(class, ch.Users)
 		}
+		h.broadcastChanges(ch)
 		moved := ch.Jobs
 		if all {
 			moved = h.everything()

@@ -93,6 +93,9 @@ type sock struct {
 
 	sentClass, sentShares []byte // the last message of each kind; under audience.sendingClass
 
+	wantsChanges bool              // under the hub's lock
+	sentVersions map[string]uint64 // under audience.sendingClass
+
 	wake chan struct{} // one token when there is something to write, or nothing ever again
 
 	mu      sync.Mutex

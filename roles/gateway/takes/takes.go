@@ -156,15 +156,21 @@ func (d *Desk) List(c *web.Call) {
 		out.Takes = out.Takes[:min(n, len(out.Takes))]
 	}
 	out.FactsPending = d.addFacts(c, out.Takes) || groupsPending
-	if d.cfg.Bound != nil {
-		out.Limit = d.cfg.Bound(c.User)
-	}
+	out.Limit = d.StorageLimit(c.User)
 	raw, err := json.Marshal(out)
 	if err != nil {
 		c.Fail(err)
 		return
 	}
 	c.Compressed(raw)
+}
+
+// StorageLimit returns the bytes that a user may store, or 0 if there is no limit.
+func (d *Desk) StorageLimit(u cluster.User) int64 {
+	if d.cfg.Bound == nil {
+		return 0
+	}
+	return d.cfg.Bound(u)
 }
 
 // shown is a file with its facts.

@@ -1,7 +1,7 @@
 // The Film page's data, and the shots that follow from it.
+import { getLatest } from "../parts/changes.js";
 import { get, post } from "../parts/gate.js";
 import { showConditions } from "../parts/page-inbox.js";
-import { PosterWait, adoptPosters } from "../parts/posters.js";
 import { called, shotOf } from "../parts/take-names.js";
 import { clock } from "../parts/words.js";
 
@@ -136,6 +136,8 @@ export function editFilm(route, body) {
 const absent = {
   n: undefined,
   lost: undefined,
+  poster: undefined,
+  proxy: undefined,
   shot_id: undefined,
   mark: "",
   note: "",
@@ -150,8 +152,7 @@ const absent = {
 };
 const retryDelay = 10_000,
   positionDelay = 1500; // milliseconds
-const posterWait = new PosterWait();
-const timers = { all: 0, queue: 0, posters: 0 };
+const timers = { all: 0, queue: 0 };
 let reads = 0,
   shown = 0;
 
@@ -166,18 +167,20 @@ export async function load() {
   const number = ++reads,
     version = filmVersion,
     saving = new Set(state.unsaved);
-  const [film, list, queue, { failures }] = await Promise.all(["film", "takes", "queue", "failures"].map(get));
+  const [film, list, queue, { failures }] = await Promise.all([getLatest("film"), getLatest("takes"), get("queue"), getLatest("failures")]);
   if (number < shown) return;
   shown = number;
+  let isIncomplete = list.facts_pending || version !== filmVersion; // An edit here may be hiding one from another tab.
   const old = new Map(state.takes.map((take) => [take.id, take]));
   state.takes = list.takes.map((/** @type {any} */ take) => {
     const was = old.get(take.id) ?? {},
       edited = saving.has(was) || state.unsaved.has(was) || was.editedAfter >= number;
+    isIncomplete ||= edited && (was.mark !== take.mark || was.note !== (take.note ?? ""));
     return Object.assign(was, absent, take, edited && { note: was.note, mark: was.mark });
   });
+  for (const id of state.deleted) if (!state.takes.some((take) => take.id === id)) state.deleted.delete(id); // Another tab may restore it.
   Object.assign(state, { failures, storage: list }, version === filmVersion && { film });
-  schedule("all", refresh, list.facts_pending && 1000);
-  awaitPosters();
+  schedule("all", refresh, isIncomplete && 1000);
   showQueue(queue);
 }
 
@@ -204,28 +207,19 @@ function showQueue(queue) {
   changed();
 }
 
-/** Updates start times. If a job has ended meanwhile, it reads everything. */
+/** @type {(jobs: any[]) => boolean} */
+function isOnlyQueueChange(jobs) {
+  const [before, after] = [state.queue.jobs, jobs].map((list) => list.map((/** @type {any} */ job) => job.prompt_id));
+  return before.every((id) => after.includes(id)) && jobs.every((job) => before.includes(job.prompt_id) || findShot(job.workflow_id));
+}
+
+/** Updates start times. If a job has ended or begun a new shot meanwhile, it reads everything. */
 export async function refreshQueue() {
   const number = reads,
     queue = await get("queue").catch(() => null);
   if (!queue) schedule("queue", refreshQueue, retryDelay);
   else if (number !== reads)
     return; // load has newer data
-  else if (state.queue.jobs.every((/** @type {any} */ was) => queue.jobs.some((/** @type {any} */ job) => job.prompt_id === was.prompt_id)))
-    showQueue(queue);
+  else if (isOnlyQueueChange(queue.jobs)) showQueue(queue);
   else await refresh();
-}
-
-/** Checks for late posters and proxies. */
-function awaitPosters() {
-  const check = posterWait.next(state.takes);
-  schedule(
-    "posters",
-    async () => {
-      const list = await get(`takes?newest=${check.newest}`).catch(() => ({}));
-      if (adoptPosters(state.takes, list.takes ?? []).length) changed();
-      awaitPosters();
-    },
-    check?.delay,
-  );
 }

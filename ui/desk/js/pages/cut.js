@@ -12,8 +12,9 @@ import { openVersions, versionLabel } from "../parts/cut-versions.js";
 import { CutVideo } from "../parts/cut-video.js";
 import { $, act, button, el, icon, keep, link, menu, parts, store, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
+import { onWorkChange } from "../parts/changes.js";
 import { frame } from "../parts/frame.js";
-import { get, onQueueChange } from "../parts/gate.js";
+import { get } from "../parts/gate.js";
 import { RenderPanel } from "../parts/render-cut.js";
 import { Viewer, isTyping } from "../parts/viewer.js";
 import { count, timecode } from "../parts/words.js";
@@ -21,7 +22,7 @@ import { count, timecode } from "../parts/words.js";
 /** @typedef {import("../parts/cut-timeline.js").Clip} Clip */
 /** @typedef {import("../parts/cut-timeline.js").Source} Source */
 
-const refreshInterval = 30_000; // milliseconds
+const idleCheckInterval = 200; // milliseconds
 const binPage = 48;
 const maxSeen = 1000;
 const shortcuts = [
@@ -422,9 +423,9 @@ function onKey(event) {
 
 /** Picks up new takes, deleted ones, and changes from another tab. */
 async function refresh() {
-  if (document.hidden) return film.step(0); // a hidden page can't cut on time
+  while (film.playing || cut.isBusy) await new Promise((resume) => setTimeout(resume, idleCheckInterval));
   const revision = cut.revision;
-  if ((await cut.load().catch(() => false)) && revision !== cut.revision) toast("Your cut was updated from another tab or device.");
+  if ((await cut.load()) && revision !== cut.revision) toast("Your cut was updated from another tab or device.");
 }
 
 frame("Cut");
@@ -484,12 +485,10 @@ $("#main").addEventListener("click", (event) => {
 document.addEventListener("keydown", onKey);
 addEventListener("beforeunload", (event) => cut.state !== "saved" && event.preventDefault());
 const firstLoad = cut.load();
-onQueueChange(() => firstLoad.then(refresh, refresh));
+onWorkChange(["takes", "films", "uploads", "shares"], () => firstLoad.then(refresh, refresh));
 try {
   await firstLoad;
 } catch (error) {
   $("#summary").textContent = error.message;
 }
-addEventListener("focus", refresh);
-document.addEventListener("visibilitychange", refresh);
-setInterval(refresh, refreshInterval);
+document.addEventListener("visibilitychange", () => document.hidden && film.step(0)); // A hidden page can't cut on time.

@@ -9,9 +9,10 @@ import { addShots } from "../film/shot-list.js";
 import { ShotRows } from "../film/shot-rows.js";
 import { changed, load, onChange, refresh, refreshQueue, state } from "../film/state.js";
 import { batchWith, page, readShares, show, together, vary } from "../film/take-actions.js";
+import { onWorkChange } from "../parts/changes.js";
 import { $, act, button, el, parts, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { get, listen, onQueueChange } from "../parts/gate.js";
+import { get, listen } from "../parts/gate.js";
 import { inputOf } from "../parts/input-picker.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 
@@ -70,7 +71,7 @@ function build(templates) {
   const ready = bar.start(templates),
     updateEstimate = () => document.hidden || bar.refresh().catch(() => {});
   changed();
-  onQueueChange(updateEstimate);
+  onWorkChange(["queue"], updateEstimate);
   setInterval(updateEstimate, estimateInterval);
   return { bar, ready };
 }
@@ -126,10 +127,10 @@ async function start() {
 main.classList.add("film");
 frame("Film");
 const started = start();
-let sharesVersion = "",
-  lostCount = 0;
-onQueueChange(() => started.then(refresh));
-document.addEventListener("visibilitychange", () => document.hidden || started.then(refresh)); // It may have changed on another device.
+onWorkChange(["takes", "films", "uploads", "failures", "queue"], (topics) =>
+  started.then(topics.every((topic) => topic === "queue") ? refreshQueue : refresh),
+);
+onWorkChange(["shares"], () => started.then(readShares));
 listen(
   (type, data) => {
     if (type === "preview") updatePreview(data);
@@ -137,12 +138,7 @@ listen(
       updateProgress(data);
       showTitle();
     }
-    if (type !== "workshop") return;
-    const version = data.my_shares_version ?? data.shares_version ?? "";
-    if (version !== sharesVersion) started.then(readShares).catch(() => (sharesVersion = null));
-    sharesVersion = version;
-    started.then(lostCount === (data.lost_count ?? 0) ? refreshQueue : refresh); // A pause changes what is waiting, and until when.
-    lostCount = data.lost_count ?? 0;
+    if (type === "workshop") started.then(refreshQueue); // A pause changes what is waiting, and until when.
   },
   (open) => open || setTimeout(refreshQueue, 10_000),
 ); // Someone whose session has ended is asked to sign in.

@@ -1,7 +1,8 @@
 // Uploads: footage of many gigabytes, which goes on where it broke off.
+import { getLatest, onWorkChange } from "../parts/changes.js";
 import { $, act, button, el, icon, keep, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { get, post } from "../parts/gate.js";
+import { post } from "../parts/gate.js";
 import { folderOf, myModels, readModels } from "../parts/models.js";
 import { myPacks, readPacks } from "../parts/packs.js";
 import { referenceButton } from "../parts/references.js";
@@ -102,7 +103,7 @@ function draw() {
 
 async function read() {
   readModels();
-  there = await get("uploads");
+  there = await getLatest("uploads");
   there.files = there.files.filter((f) => !f.frame); // My files lists extracted frames
   for (const f of there.files) Object.assign(f, { title: f.name, shot_title: "Uploads" }); // the player's heading
   drawStored();
@@ -134,5 +135,6 @@ addEventListener("drop", (e) => {
   add(e.dataTransfer.files);
 });
 addEventListener("beforeunload", (e) => [...chosen].some((c) => !c.trouble) && e.preventDefault());
-act(read());
+const firstRead = act(read());
+onWorkChange(["uploads"], () => firstRead.then(read));
 readPacks();

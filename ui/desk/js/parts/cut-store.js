@@ -1,4 +1,5 @@
 // The cut that is being edited: its undo history, and saving it after every change.
+import { getLatest } from "./changes.js";
 import { defaultFormat, fps } from "./cut-timeline.js";
 import { get, post } from "./gate.js";
 
@@ -75,6 +76,11 @@ export class CutStore {
     this.#onChange = onChange;
   }
 
+  /** Whether a drag, a save or an earlier version would keep load from adopting the saved cut. */
+  get isBusy() {
+    return this.state === "saving" || this.version !== this.#committed;
+  }
+
   /**
    * Fetches the sources, and the saved cut unless this page has unsaved changes. Undo brings back what it replaces.
    * @param {boolean} [discard] Replace unsaved changes too.
@@ -84,7 +90,7 @@ export class CutStore {
     const before = this.version,
       idle = this.state === "saved" && before === this.#committed,
       load = ++this.#loads;
-    const saved = await get("cut?cache=1");
+    const saved = await getLatest("cut");
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
     this.format = { rate: saved.rate, width: saved.width, height: saved.height, shape: saved.shape };
@@ -204,7 +210,6 @@ export class CutStore {
         if (keep && sent === this.#committed) this.#keepPrevious = false;
       }
       this.state = "saved";
-      if (this.comments.length) this.load().catch(() => {}); // Otherwise they move at the next refresh.
     } catch (error) {
       this.state = error.status === 409 ? "conflict" : "failed";
       this.problem = error.message;

@@ -44,7 +44,7 @@ export async function ask(path, options) {
 const first = 1000, longest = 15_000; // milliseconds until the next try, when the line is cut
 
 const listeners = [];
-let socket = null, wait = first, latestClass = null, shares = "mine";
+let socket = null, wait = first, latestClass = null, shares = "mine", changes = false;
 
 /**
  * listen has the gateway tell what ComfyUI's page hears too: heard is called with the type and the data of each
@@ -84,8 +84,15 @@ export function followAllShares() {
   if (socket.readyState === WebSocket.OPEN) subscribe();
 }
 
+/** Asks for "workshop_changes" messages. Call it after listen. */
+export function followChanges() {
+  if (changes) return;
+  changes = true;
+  if (socket.readyState === WebSocket.OPEN) subscribe();
+}
+
 const say = (type, data) => socket.send(JSON.stringify({ type, data }));
-const subscribe = () => say("workshop", { all: listeners.some((l) => l.jobs), shares, heartbeat: Boolean(monitor) });
+const subscribe = () => say("workshop", { all: listeners.some((l) => l.jobs), shares, changes, heartbeat: Boolean(monitor) });
 const tellLine = (open) => pointerReleased().then(() => listeners.forEach((l) => l.line(open)));
 
 async function deliver(type, data) {

@@ -126,6 +126,18 @@ class Player {
     if (outdated.length) this.show();
     else if (this.posterless.some((take) => take.poster)) this.strip();
     for (const [, one] of outdated) one.drop();
+    const shown = [this.a, this.b].filter(Boolean);
+    for (const [i, field] of this.side.querySelectorAll("textarea[name=note]").entries()) {
+      if (field !== document.activeElement) field.value = shown[i]?.note ?? "";
+    }
+    if (this.heading === this.headingNow()) return;
+    this.header();
+    for (const [i, label] of this.stage.querySelectorAll(".which").entries()) this.redraw(label, [...this.label("AB"[i], shown[i]).childNodes]);
+  }
+
+  /** @returns {string} The titles and marks on screen, which another tab can change. */
+  headingNow() {
+    return JSON.stringify([this.a, this.b].map((take) => take && [title(take), take.mark]));
   }
 
   /** follow puts what plays on one clock. */
@@ -183,6 +195,7 @@ class Player {
 
   header() {
     const { a, b } = this;
+    this.heading = this.headingNow();
     this.redraw(this.top,
       button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
       el("h1.cut", b && together(a, b) ? a.owner_name ?? shotOf(a) : title(a)),

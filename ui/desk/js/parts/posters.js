@@ -1,4 +1,4 @@
-// A poster or proxy can arrive after its job has ended, and no event announces it, so pages check for a while.
+// A poster or proxy can arrive after its job has ended, and the dashboard gets no event for it, so it checks for a while.
 import { way } from "./file.js";
 
 const second = 1000,
@@ -51,20 +51,4 @@ export class PosterWait {
     this.firstList = false;
     return newest ? { delay: Math.min(10 * second, second + shortest / 4), newest } : null;
   }
-}
-
-/**
- * Copies newly arrived posters and proxies into takes. Marks and notes, which may have unsaved changes, are left alone.
- * @param {Take[]} takes
- * @param {Take[]} fresh
- * @returns {Take[]} The takes that changed.
- */
-export function adoptPosters(takes, fresh) {
-  const ready = new Map(fresh.filter((take) => take.poster).map((take) => [take.id, take]));
-  return takes
-    .filter((take) => !take.poster && ready.has(take.id))
-    .map((take) => {
-      const { kind, poster, proxy, v, length_ms } = ready.get(take.id);
-      return Object.assign(take, { kind, poster, proxy, v, length_ms });
-    });
 }

@@ -1,0 +1,120 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+func TestChangesReachAnotherTab(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	sketchTake(t, ann, "Harbour", "A harbour at dawn")
+	laptop, phone := deskPage(t, a, "film"), deskPage(t, a, "film")
+	for _, p := range []*browser.Page{laptop, phone} {
+		clickInView(p, ".tile .picture")
+		p.WaitText("Run again")
+	}
+	laptop.ClickOn("[name=note]", 1)
+	laptop.Type("More")
+	phone.ClickOn(".player .star", 1)
+	wait(laptop, ".player .star[aria-pressed=true]")
+	laptop.Type(" fog")
+	phone.When(`document.querySelector("[name=note]").value === "More fog"`)
+	keep(phone, "changes-note")
+
+	laptop.Goto(a.URL + "/user001/workshop/cut")
+	wait(laptop, ".bin .source")
+	take := listTakes(t, ann)[0].ID
+	phone.Click("^Delete take$")
+	laptop.WaitText("No videos or images here yet.")
+	phone.WaitQuiet()
+	ann.JSON(t, "POST", "/workshop/takes/restore", map[string]any{"ids": []string{take}}, nil)
+	wait(laptop, ".bin .source")
+	waitForTiles(phone, 1)
+
+	laptop.Goto(a.URL + "/user001/workshop/uploads")
+	laptop.WaitQuiet()
+	if status := uploadText(t, ann, "script.txt", "Dawn."); status != 200 {
+		t.Fatalf("upload: status %d", status)
+	}
+	laptop.WaitText("script.txt")
+}
+
+// TestBenchJobBytes counts everything that Film fetches from queueing a job until its take is shown, with 100 and
+// with 1,000 takes. The figures include response headers.
+func TestBenchJobBytes(t *testing.T) {
+	sizes := []int{10, 100} // shots of ten takes
+	switch os.Getenv("COMFYUME_BENCH") {
+	case "":
+		t.Skip("a measurement, not a test: `make bench-takes` runs it")
+	case "short":
+		sizes = []int{1, 4}
+	}
+	browser.Require(t)
+	certificate := e2e.TrustedCertificate(t)
+	a := e2e.Start(t, e2e.Options{TLS: true, Args: []string{"--tls-cert", certificate.CertFile, "--tls-key", certificate.KeyFile}})
+	ann, recorder := a.Client("user001"), &browser.Recorder{}
+	p := browser.Open(t, browser.Options{
+		URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes", Recorder: recorder,
+		Browser: browser.NewDiskBrowser(t, certificate.Certificate),
+	})
+	p.Screen(1440, 900, false)
+	// Every refresh follows its event within this time.
+	settle := func() { p.Text(`new Promise((done) => setTimeout(done, 2000, ""))`); p.WaitQuiet() }
+	var totals []int64
+	shot := 0
+	for _, shots := range sizes {
+		p.Goto("about:blank")
+		for ; shot < shots; shot++ {
+			renderTenStills(t, ann, fmt.Sprint("Shot ", shot+1))
+		}
+		count := len(listTakes(t, ann))
+		p.Goto(a.URL + "/user001/workshop/film")
+		waitForBar(p)
+		p.Text(`scrollTo(0, 0), ""`)
+		settle()
+		var least browser.Waterfall // of three jobs, because events are batched and the estimate is also read on a timer
+		for i := range 3 {
+			began := time.Now()
+			sketchTake(t, ann, "Shot 1", fmt.Sprint("A harbour ", i))
+			wait(p, fmt.Sprintf(`.tile[data-take=%q]`, listTakes(t, ann)[0].ID))
+			settle()
+			requests := recorder.Between(began, time.Now()).Network()
+			t.Log(requests.Table(began))
+			if i == 0 || totalBytes(requests) < totalBytes(least) {
+				least = requests
+			}
+		}
+		totals = append(totals, totalBytes(least))
+		fmt.Printf("takes count=%d job_requests=%d job_bytes=%d\n", count, len(least), totalBytes(least))
+	}
+	if totals[1] > totals[0]*105/100 { // Numbers have more digits.
+		t.Errorf("a job costs %d bytes in the large film and %d in the small one", totals[1], totals[0])
+	}
+}
+
+func renderTenStills(t *testing.T, c *e2e.Client, title string) {
+	t.Helper()
+	graph := e2e.Graph{"image": {Class: "SketchImage", Inputs: map[string]any{"prompt": title, "width": 64, "height": 64, "seed": 1}}}
+	for _, node := range "abcdefghij" {
+		graph[string(node)] = e2e.Node{Class: "SaveImage", Inputs: map[string]any{"images": e2e.Link("image", 0), "filename_prefix": string(node)}}
+	}
+	extra := map[string]any{"extra_pnginfo": map[string]any{"workflow": map[string]any{"id": title}}, "workshop": map[string]any{"name": title}}
+	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph, "extra_data": extra}, nil)
+	allEnded(t, c)
+}
+
+func totalBytes(requests browser.Waterfall) (n int64) {
+	for _, r := range requests {
+		n += r.Bytes
+	}
+	return n
+}
