@@ -11,7 +11,6 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/storage"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 )
 
 func TestFileListsSayWhichFilesAreInACut(t *testing.T) {
