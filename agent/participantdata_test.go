@@ -1,8 +1,10 @@
 package agent_test
 
 import (
+	"archive/zip"
 	"bytes"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -102,6 +104,28 @@ func (c *class) expect(event string, p *participant, outcomeOf func(outcomes) ou
 		default:
 			c.t.Errorf("%s: %s after %s: present is %t, want %t (%s)", p.label, kind.name, event, got, want.present, want.reason)
 		}
+	}
+}
+
+// expectExport compares the owner's Download all with each kind's outcome.
+func (c *class) expectExport() {
+	c.t.Helper()
+	raw := c.owner.read("/workshop/takes/home.zip")
+	archive, err := zip.NewReader(bytes.NewReader(raw), int64(len(raw)))
+	c.must(err)
+	for _, kind := range participantData() {
+		got := kind.exported != nil && slices.ContainsFunc(archive.File, func(f *zip.File) bool {
+			name, text := kind.exported(c.owner)
+			content, err := fs.ReadFile(archive, f.Name)
+			c.must(err)
+			return strings.HasSuffix(f.Name, name) && bytes.Contains(content, []byte(text))
+		})
+		if want := kind.after.export; got != want.present {
+			c.t.Errorf("%s: exported is %t, want %t (%s)", kind.name, got, want.present, want.reason)
+		}
+	}
+	if bytes.Contains(raw, []byte(c.classmate.private(""))) { // The ZIP is uncompressed.
+		c.t.Error("the export has a classmate's data")
 	}
 }
 
@@ -211,6 +235,7 @@ func TestParticipantDataAfterRemoval(t *testing.T) {
 func TestParticipantDataAfterArchiving(t *testing.T) {
 	t.Parallel()
 	c := startClass(t)
+	c.expectExport()
 	c.backUp()
 	course := func() (info courses.Info) {
 		c.decode(c.dashboard(http.MethodGet, "course", nil), &info)

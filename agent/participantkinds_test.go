@@ -26,6 +26,8 @@ type dataKind struct {
 	create  func(*participant) // nil if an earlier kind creates it
 	discard func(*participant) // how its owner loses it by mistake; may be nil
 	present func(*participant) bool
+	// exported returns the end of a name in Download all, and text in that file. It is nil if nothing is exported.
+	exported func(*participant) (file, text string)
 }
 
 // outcomes says what each event does to a kind. Write it without field names, so that none is left out.
@@ -38,6 +40,7 @@ type outcomes struct {
 	removal     outcome // the owner is removed with their files, and someone else gets the username
 	archive     outcome // the course is archived, and someone else gets the username
 	unarchive   outcome // the owner is restored from the archive
+	export      outcome // the owner selects Download all
 }
 
 type outcome struct {
@@ -57,13 +60,24 @@ var (
 	notRestored = lost("reference/archives.md: what is restored")
 	onlyFiles   = lost("backup.md: restoring one participant returns only their files")
 	oneGateway  = lost("reference/http-api.md: gateways don't share unfinished uploads")
+	notExported = lost("export.md: what is in the ZIP")
 
-	likeFiles       = outcomes{kept, kept, kept, kept, kept, erased, archived, kept}
-	likeDetails     = outcomes{kept, kept, kept, onlyFiles, kept, erased, archived, kept}
-	likeClassroom   = outcomes{kept, kept, kept, onlyFiles, kept, erased, archived, notRestored}
-	likeCredentials = outcomes{kept, kept, kept, onlyFiles, revoked, erased, archived, notRestored}
-	likeLogs        = outcomes{kept, kept, kept, logged, kept, logged, archived, notRestored}
+	likeFiles       = outcomes{kept, kept, kept, kept, kept, erased, archived, kept, kept}
+	likeDetails     = outcomes{kept, kept, kept, onlyFiles, kept, erased, archived, kept, kept}
+	likeClassroom   = outcomes{kept, kept, kept, onlyFiles, kept, erased, archived, notRestored, notExported}
+	likeCredentials = outcomes{kept, kept, kept, onlyFiles, revoked, erased, archived, notRestored, notExported}
+	likeLogs        = outcomes{kept, kept, kept, logged, kept, logged, archived, notRestored, notExported}
 )
+
+func (o outcomes) butNotExported() outcomes {
+	o.export = notExported
+	return o
+}
+
+// privateIn expects one of the participant's private texts in an exported file.
+func privateIn(file, what string) func(*participant) (string, string) {
+	return func(p *participant) (string, string) { return file, p.private(what) }
+}
 
 // participantData lists every kind of participant data, in the order in which it is created.
 func participantData() []dataKind {
@@ -74,7 +88,7 @@ func accountData() []dataKind {
 	return []dataKind{{
 		name:    "display name",
 		sources: []string{"people.Call", "people.Visit", "people.SignIn", "people.Disable", "people.Person.Name", "people.Table.rows", "people.Table.gone"},
-		after:   likeDetails,
+		after:   likeDetails.butNotExported(),
 		create:  func(p *participant) { p.admin("rename", object{"user": p.user, "title": p.private("name")}) },
 		present: func(p *participant) bool { return p.sees("/workshop/class", p.private("name")) },
 	}, {
@@ -130,7 +144,7 @@ func accountData() []dataKind {
 func savedWorkflow(name string, padding int, sources ...string) dataKind {
 	path := "/userdata/" + url.PathEscape("workflows/"+name+".json")
 	return dataKind{
-		name: name, sources: sources, after: likeFiles,
+		name: name, sources: sources, after: likeFiles, exported: privateIn(name+".json", name),
 		create: func(p *participant) {
 			p.post(path, object{"nodes": []any{}, "note": p.private(name), "padding": strings.Repeat("x", padding)})
 		},
@@ -149,7 +163,7 @@ func fileData() []dataKind {
 		{
 			name:    "ComfyUI settings",
 			sources: []string{"POST /settings", "POST /settings/{id}", "files.PutSettings"},
-			after:   outcomes{kept, kept, onlyFiles, onlyFiles, kept, erased, archived, kept},
+			after:   outcomes{kept, kept, onlyFiles, onlyFiles, kept, erased, archived, kept, notExported},
 			create:  func(p *participant) { p.post("/settings", object{"Comfy.ColorPalette": p.private("palette")}) },
 			discard: func(p *participant) { p.post("/settings/Comfy.ColorPalette", "dark") },
 			present: func(p *participant) bool { return p.sees("/settings", p.private("palette")) },
@@ -160,8 +174,9 @@ func fileData() []dataKind {
 				"area input", "POST /upload/image", "POST /upload/mask", "POST /workshop/uploads/{id}/finish", "POST /workshop/files",
 				"POST /api/v2/assets", "DELETE /api/v2/assets/{id}", "files.PutInput", "files.Remove",
 			},
-			after:  likeFiles,
-			create: func(p *participant) { p.upload("", "notes.txt", []byte(p.private("upload"))) },
+			after:    likeFiles,
+			exported: privateIn("notes.txt", "upload"),
+			create:   func(p *participant) { p.upload("", "notes.txt", []byte(p.private("upload"))) },
 			present: func(p *participant) bool {
 				return p.sees("/workshop/uploads", "notes.txt") && p.sees("/view?type=input&filename=notes.txt", p.private("upload"))
 			},
@@ -169,7 +184,7 @@ func fileData() []dataKind {
 		{
 			name:    "unfinished upload",
 			sources: []string{"POST /workshop/uploads", "PUT /workshop/uploads/{id}", "POST /workshop/uploads/{id}/cancel"},
-			after:   outcomes{oneGateway, oneGateway, kept, onlyFiles, revoked, erased, archived, notRestored},
+			after:   outcomes{oneGateway, oneGateway, kept, onlyFiles, revoked, erased, archived, notRestored, notExported},
 			create:  func(p *participant) { p.post("/workshop/uploads", object{"name": p.private("rushes.mov"), "size": 9}) },
 			present: func(p *participant) bool { return p.sees("/workshop/uploads", p.private("rushes.mov")) },
 		},
@@ -183,7 +198,7 @@ func fileData() []dataKind {
 		{
 			name:    "own model",
 			sources: []string{"POST /workshop/models", "POST /workshop/models/remove", "catalogue.Put", "catalogue.Hold", "catalogue.ID.Owner"},
-			after:   likeFiles,
+			after:   likeFiles.butNotExported(),
 			create: func(p *participant) {
 				p.upload("loras", p.private("style.safetensors"), weightstest.Noise(p.label[0], 256))
 			},
@@ -205,7 +220,8 @@ func takeData() []dataKind {
 			"area output", "POST /workshop/new", "POST /workshop/takes/{take}/again",
 			"files.PutOutputs", "files.PutResults", "takes.Table.homes",
 		},
-		after: likeFiles,
+		after:    likeFiles,
+		exported: func(p *participant) (string, string) { return ".mp4", string(p.clip) },
 		create: func(p *participant) {
 			p.clipJob = p.run("clip", blankImage+`,"2":{"class_type":"CreateVideo","inputs":{"images":["1",0],"fps":24}},
 				"3":{"class_type":"SaveVideo","inputs":{"video":["2",0],"filename_prefix":"clip","format":"auto","codec":"auto"}}`)
@@ -213,42 +229,46 @@ func takeData() []dataKind {
 		},
 		present: func(p *participant) bool { return bytes.Equal(p.content(p.take("clip")), p.clip) },
 	}, {
-		name:  "take's workflow",
-		after: likeDetails,
+		name:     "take's workflow",
+		after:    likeDetails,
+		exported: privateIn(".json", "clip"),
 		present: func(p *participant) bool {
 			return p.sees("/workshop/takes/"+p.take("clip").ID+"/workflow", p.private("clip"))
 		},
 	}, {
 		name:    "job history",
 		sources: []string{"POST /history", "jobs.Finish", "jobs.Forget", "jobs.Adopt"},
-		after:   likeDetails,
+		after:   likeDetails.butNotExported(),
 		present: func(p *participant) bool { return p.sees("/history/"+p.clipJob, p.private("clip")) },
 	}, {
 		name:    "failed job",
 		sources: []string{"POST /workshop/failures/dismiss", "POST /workshop/failures/{id}/retry"},
-		after:   likeDetails,
+		after:   likeDetails.butNotExported(),
 		create: func(p *participant) {
 			p.failedJob = p.run("failure", blankImage+`,"2":{"class_type":"SketchFail","inputs":{"image":["1",0],"mode":"raise"}},`+saveImage("2", "failure"))
 		},
 		present: func(p *participant) bool { return p.sees("/workshop/failures", p.failedJob) },
 	}, {
-		name:    "star",
-		sources: []string{"POST /workshop/takes/mark", "takes.SetMark"},
-		after:   likeDetails,
-		create:  func(p *participant) { p.post("/workshop/takes/mark", object{"ids": p.ids("clip"), "mark": "star"}) },
-		present: func(p *participant) bool { return p.take("clip").Mark == "star" },
+		name:     "star",
+		sources:  []string{"POST /workshop/takes/mark", "takes.SetMark"},
+		after:    likeDetails,
+		exported: func(*participant) (string, string) { return "Takes.csv", ",star," },
+		create:   func(p *participant) { p.post("/workshop/takes/mark", object{"ids": p.ids("clip"), "mark": "star"}) },
+		present:  func(p *participant) bool { return p.take("clip").Mark == "star" },
 	}, {
-		name:    "note",
-		sources: []string{"POST /workshop/takes/note", "takes.SetNote"},
-		after:   likeDetails,
+		name:     "note",
+		sources:  []string{"POST /workshop/takes/note", "takes.SetNote"},
+		after:    likeDetails,
+		exported: privateIn("Takes.csv", "note"),
 		create: func(p *participant) {
 			p.post("/workshop/takes/note", object{"id": p.take("clip").ID, "note": p.private("note")})
 		},
 		present: func(p *participant) bool { return p.take("clip").Note == p.private("note") },
 	}, {
-		name:    "shot",
-		sources: []string{"POST /workshop/takes/move", "POST /workshop/shots/rename", "takes.MoveTakes", "takes.RenameShot"},
-		after:   likeDetails,
+		name:     "shot",
+		sources:  []string{"POST /workshop/takes/move", "POST /workshop/shots/rename", "takes.MoveTakes", "takes.RenameShot"},
+		after:    likeDetails,
+		exported: privateIn("Shots.csv", "shot"),
 		create: func(p *participant) {
 			p.post("/workshop/takes/move", object{"ids": p.ids("clip"), "title": "Untitled"})
 			p.post("/workshop/shots/rename", object{"shot_id": p.take("clip").ShotID, "title": p.private("shot")})
@@ -257,7 +277,7 @@ func takeData() []dataKind {
 	}, {
 		name:    "extracted frame's source",
 		sources: []string{"POST /workshop/frames", ".workshop/frames"},
-		after:   likeDetails,
+		after:   likeDetails.butNotExported(),
 		create: func(p *participant) {
 			var frame struct{ Value string }
 			p.decode(p.post("/workshop/frames", object{"take": p.take("clip").ID, "frame": 1}), &frame)
@@ -284,9 +304,10 @@ func takeData() []dataKind {
 			return true
 		},
 	}, {
-		name:    "film and its shot list",
-		sources: []string{"POST /workshop/film", "POST /workshop/film/list", "POST /workshop/film/shots", "POST /workshop/film/shot", ".workshop/film.json", ".workshop"},
-		after:   likeFiles,
+		name:     "film and its shot list",
+		sources:  []string{"POST /workshop/film", "POST /workshop/film/list", "POST /workshop/film/shots", "POST /workshop/film/shot", ".workshop/film.json", ".workshop"},
+		after:    likeFiles,
+		exported: privateIn("Shots.csv", "plan"),
 		create: func(p *participant) {
 			p.post("/workshop/film", object{"title": p.private("film")})
 			var reply struct{ Added []string }
@@ -298,18 +319,20 @@ func takeData() []dataKind {
 			return p.sees("/workshop/film", p.private("film")) && p.sees("/workshop/film", p.private("plan"))
 		},
 	}, {
-		name:    "reference",
-		sources: []string{"POST /workshop/film/references"},
-		after:   likeFiles,
-		create:  func(p *participant) { p.nameStill(p.private("reference")) },
-		discard: func(p *participant) { p.nameStill("") },
-		present: func(p *participant) bool { return p.sees("/workshop/film", p.private("reference")) },
+		name:     "reference",
+		sources:  []string{"POST /workshop/film/references"},
+		after:    likeFiles,
+		exported: privateIn("References.csv", "reference"),
+		create:   func(p *participant) { p.nameStill(p.private("reference")) },
+		discard:  func(p *participant) { p.nameStill("") },
+		present:  func(p *participant) bool { return p.sees("/workshop/film", p.private("reference")) },
 	}, {
-		name:    "cut",
-		sources: []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut.json", ".workshop/cut-versions.json"},
-		after:   likeFiles,
-		create:  func(p *participant) { p.saveCut(p.private("film"), p.cut().Clips) },
-		discard: func(p *participant) { p.saveCut(p.private("film"), []object{}) },
+		name:     "cut",
+		sources:  []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut.json", ".workshop/cut-versions.json"},
+		after:    likeFiles,
+		exported: privateIn("Cut.otio", "film"),
+		create:   func(p *participant) { p.saveCut(p.private("film"), p.cut().Clips) },
+		discard:  func(p *participant) { p.saveCut(p.private("film"), []object{}) },
 		present: func(p *participant) bool {
 			c := p.cut()
 			var earlier struct{ Versions []struct{ ID, Reason string } }
@@ -322,9 +345,10 @@ func takeData() []dataKind {
 			return c.Title == p.private("film") && len(c.Clips) == 1 && c.Clips[0]["gap"] != true
 		},
 	}, {
-		name:    "rendered cut",
-		sources: []string{"POST /workshop/cut/render", "POST /workshop/cut/render/cancel", "files.Adopt", ".workshop/renders"},
-		after:   likeFiles,
+		name:     "rendered cut",
+		sources:  []string{"POST /workshop/cut/render", "POST /workshop/cut/render/cancel", "files.Adopt", ".workshop/renders"},
+		after:    likeFiles,
+		exported: func(p *participant) (string, string) { return ".mp4", string(p.render) },
 		create: func(p *participant) {
 			p.post("/workshop/cut/render", object{})
 			var render struct{ State, Take, Error string }
@@ -357,9 +381,10 @@ func sharingData() []dataKind {
 			return p.peer().sees("/workshop/shared", p.private("share")) && p.peer().read("/workshop/shared/"+p.share+"/media") != nil
 		},
 	}, {
-		name:    "comment on their take",
-		sources: []string{"POST /workshop/shared/{share}/read", "sharing.MarkRead"},
-		after:   likeDetails,
+		name:     "comment on their take",
+		sources:  []string{"POST /workshop/shared/{share}/read", "sharing.MarkRead"},
+		after:    likeDetails,
+		exported: privateIn("Comments.csv", "feedback"),
 		create: func(p *participant) {
 			p.peer().post("/workshop/shared/"+p.share+"/comments", object{"text": p.private("feedback")})
 		},
@@ -380,6 +405,21 @@ func sharingData() []dataKind {
 		present: func(p *participant) bool {
 			return p.peer().sees("/workshop/shared/"+p.peerShare+"/comments", p.private("comment"))
 		},
+	}, {
+		name:    "copy of a classmate's take, and its maker",
+		sources: []string{"POST /workshop/shared/{share}/add", ".workshop/makers"},
+		after:   likeFiles,
+		create: func(p *participant) {
+			var copied struct{ ID string }
+			p.decode(p.post("/workshop/shared/"+p.peerShare+"/add", object{}), &copied)
+			var film struct{ ID string }
+			p.decode(p.post("/workshop/films", object{"title": "Borrowed"}), &film)
+			p.post("/workshop/cut/add?film="+film.ID, object{"ids": []string{copied.ID}})
+		},
+		present: func(p *participant) bool {
+			return p.sees("/workshop/takes/home.zip", "Made and shared by <bdi>user003")
+		},
+		exported: func(*participant) (string, string) { return "Borrowed/Sources.html", "user003" },
 	}, {
 		name:    "access to a classmate's take",
 		sources: []string{"sharing.Audience.People"},

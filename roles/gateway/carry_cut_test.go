@@ -266,11 +266,11 @@ func TestSourcesTraceEachShot(t *testing.T) {
 	for _, want := range []string{
 		"sd.safetensors openrail https://example.org/sd",
 		"Kling Edit (Kling, through Comfy.org) received material for Harbour, take 1",
-		"1. Boat, take 1 01:00:00:00", "Prompt unknown", "Made from frame 48 of Quay, take 1 Paid services None",
+		"Shot 3 (Boat, take 1) 01:00:00:00", "Prompt unknown", "Made from frame 48 of Quay, take 1 Paid services None",
 		"Made from Harbour, take 1 Paid services Unknown for these nodes", "Grain",
 		"Made from the upload actor.png · Its origin and licence are unknown.", "image: the upload actor.png prompt: “" + prompt + "”",
-		"2. Harbour, take 1 01:00:02:00", "described under shot 1",
-		"frame 1 of Take 9 · Since deleted", "Made from frame 1 of Loop, take 1", "5. actor.png", "An upload.",
+		"Shot 1 (Harbour, take 1) 01:00:02:00", "described under Shot 3",
+		"frame 1 of Take 9 · Since deleted", "Made from frame 1 of Loop, take 1", "actor.png 01:00:08:00", "An upload.",
 	} {
 		_, after, found := strings.Cut(rest, want)
 		if !found {

@@ -66,6 +66,7 @@ func (g *class) routes() []route {
 		{"POST", "/workshop/shared/{share}/withdraw", housekeeping, shared.MaxRequest, g.shared.Withdraw},
 		{"GET", "/workshop/shared/{share}/media", reads, 0, g.shared.File},
 		{"POST", "/workshop/shared/{share}/copy", writes, shared.MaxRequest, g.shared.Copy},
+		{"POST", "/workshop/shared/{share}/add", writes, shared.MaxRequest, g.shared.Add},
 		{"GET", "/workshop/shared/{share}/comments", reads, 0, g.shared.Comments},
 		{"POST", "/workshop/shared/{share}/comments", writes, shared.MaxRequest, g.shared.AddComment},
 		{"POST", "/workshop/shared/{share}/comments/{comment}/remove", writes, shared.MaxRequest, g.shared.RemoveComment},

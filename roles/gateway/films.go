@@ -52,7 +52,7 @@ func newFilms(core *core) *films {
 	g.carry = carry.New(carry.Config{
 		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs,
 		Entry: g.reader.Made, Catalogue: cfg.Tables.Catalogue, Prober: g.media.Prober(), Known: g.caps,
-		Markers: g.shares.MarkersByTake, OpenClean: g.shares.OpenClean, Cut: g.cut.Export,
+		Markers: g.shares.MarkersByTake, OpenClean: g.shares.OpenClean, Cut: g.cut.Export, Films: g.cut,
 	})
 	g.uploads = &uploads.Desk{
 		Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Models: g.models, People: cfg.Tables.People, Quotas: g.sys.Quotas,
@@ -79,8 +79,8 @@ func (g *films) routes() []route {
 		{"POST", "/workshop/films", writes, film.MaxRequest, g.film.Create},
 		{"POST", "/workshop/films/delete", writes, film.MaxRequest, g.film.Delete},
 		{"POST", "/workshop/film", writes, film.MaxRequest, g.film.Edit},
-		{"POST", "/workshop/film/list", writes, film.MaxRequest, g.film.ReadList},
-		{"POST", "/workshop/film/shots", writes, film.MaxRequest, g.film.AddShots},
+		{"POST", "/workshop/film/list", writes, film.MaxList, g.film.ReadList},
+		{"POST", "/workshop/film/shots", writes, film.MaxList, g.film.AddShots},
 		{"POST", "/workshop/film/shot", writes, film.MaxRequest, g.film.EditShot},
 		{"POST", "/workshop/film/references", writes, film.MaxRequest, g.film.SetReference},
 		{"GET", "/workshop/ui/{file...}", reads, 0, desk.File},

@@ -114,7 +114,7 @@ var law = map[string]rule{
 	"GET /workshop/shared/{share}/markers.edl": {own, shareAt("/markers.edl")}, "GET /workshop/shared/{share}/markers.csv": {own, shareAt("/markers.csv")},
 	"GET /workshop/shared/{share}/comments": {own, shareAt("/comments")}, "POST /workshop/shared/{share}/comments": {acts, nil}, "POST /workshop/shared/{share}/comments/{comment}/remove": {acts, nil},
 	"GET /workshop/takes/{take}/share":  {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/share"} }},
-	"POST /workshop/takes/{take}/share": {acts, nil}, "POST /workshop/shared/{share}/withdraw": {acts, nil}, "POST /workshop/shared/{share}/copy": {acts, nil}, "POST /workshop/shared/{share}/read": {acts, nil},
+	"POST /workshop/takes/{take}/share": {acts, nil}, "POST /workshop/shared/{share}/withdraw": {acts, nil}, "POST /workshop/shared/{share}/copy": {acts, nil}, "POST /workshop/shared/{share}/add": {acts, nil}, "POST /workshop/shared/{share}/read": {acts, nil},
 
 	"GET /workshop/cut": {own, at("/workshop/cut")}, "POST /workshop/cut": {acts, nil}, "POST /workshop/cut/add": {acts, nil},
 	"GET /workshop/film": {own, at("/workshop/film")}, "POST /workshop/film": {acts, nil}, "POST /workshop/film/list": {acts, nil},

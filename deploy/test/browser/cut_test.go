@@ -267,8 +267,8 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	if out, err := exec.Command(e2e.Binary(t), "class", "dailies", "--until", until, "--state-dir", a.StateDir).CombinedOutput(); err != nil {
 		t.Fatalf("schedule the night: %v: %s", err, out)
 	}
-	p.WaitText("Overnight finals are ready for 2 shots.")
+	p.WaitText("2 updates from Film.")
 	look(t, p, "cut-final")
-	p.Click("^Use finals$")
+	p.Click("^Update cut$")
 	awaitCut(t, p, ann, "Rain, take 4 0-72 0+72", "Rain, take 3 0-12 72+12")
 }

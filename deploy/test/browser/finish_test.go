@@ -44,7 +44,7 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 	p.WaitText("No shots yet")
 
 	p.ClickOn("[data-cut=versions]", 1)
-	p.WaitText("2 shots · 0:02")
+	p.WaitText("2 clips · 0:02")
 	look(t, p, "cut-versions")
 	p.ClickOn(".menu button:first-of-type", 1)
 	p.WaitText("Previewing an earlier version")
@@ -111,7 +111,7 @@ func TestFinishKeepsTheTitleAndTheComments(t *testing.T) {
 	p.ClickOn(".comment-pins i", 1)
 	awaitCutFrame(t, p, 30, 106)
 	p.ClickOn("[data-cut=earlier]", 1)
-	p.WaitText("Shot 1 · 00:00:00:06")
+	p.When(`document.querySelector("[data-comment]")?.textContent === "00:00:00:06"`) // An upload has no shot number.
 	everywhere(t, p, "cut-comments")
 }
 
@@ -152,10 +152,10 @@ func TestFinishOffersNewShotsAndAddsAClipOnce(t *testing.T) {
 	}
 	mark("star")
 	p.Reload()
-	p.WaitText("1 starred shot isn't in your cut.")
-	p.ClickOn("[data-cut=new-shots]", 1)
+	p.WaitText("1 update from Film.")
+	p.ClickOn("[data-cut=update]", 1)
 	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "a.mp4 0-24 24+24", "Rain, take 1 0-72 48+72")
-	p.When(`!document.querySelector("[data-cut=new-shots]")`)
+	p.When(`!document.querySelector("[data-cut=update]")`)
 
 	mark("")
 	p.Goto(p.Text(`new URL("dailies", location.href).href`))

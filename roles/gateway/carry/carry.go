@@ -41,6 +41,7 @@ type Config struct {
 	Catalogue func() *catalogue.Table
 	Markers   func(context.Context, cluster.User) map[string]shared.Markers            // comments by take ID; nil: there are none
 	Cut       func(*web.Call) (cut.Export, error)                                      // nil: exports have no timeline
+	Films     *cut.Service                                                             // nil: Download all has no Films folder
 	OpenClean func(context.Context, cluster.Ref) (blob.File, *io.SectionReader, error) // opens a blob without its metadata; required with Cut
 	Prober    *clipinfo.Prober                                                         // nil: only timecode tracks are read
 	Known     *capabilities.Known                                                      // nil: Sources says that paid services are unknown
@@ -107,6 +108,7 @@ type download struct {
 	uncleaned   []string // the names of the clips that keep their metadata
 	gaps        []string // the names of the clips whose files are gone
 	notInEDL    []string
+	updates     []cut.Update
 	notes       []string // about footage, each after its clip's name
 }
 
@@ -135,12 +137,13 @@ func (k *Carrier) serve(c *web.Call, plan func() (download, error)) {
 	if c.QueryArgs().GetBool("check") {
 		c.Response.Header.Set("Cache-Control", "no-store")
 		c.Answer(struct {
-			Uncleaned []string `json:"uncleaned,omitempty"`
-			Gaps      []string `json:"gaps,omitempty"`
-			NotInEDL  []string `json:"not_in_edl,omitempty"`
-			Notes     []string `json:"notes,omitempty"`
-			Missing   []string `json:"missing,omitempty"`
-		}{d.uncleaned, d.gaps, d.notInEDL, d.notes, k.findMissing(c.Life, d.named).lines()})
+			Uncleaned []string     `json:"uncleaned,omitempty"`
+			Gaps      []string     `json:"gaps,omitempty"`
+			NotInEDL  []string     `json:"not_in_edl,omitempty"`
+			Notes     []string     `json:"notes,omitempty"`
+			Missing   []string     `json:"missing,omitempty"`
+			Updates   []cut.Update `json:"updates,omitempty"`
+		}{d.uncleaned, d.gaps, d.notInEDL, d.notes, k.findMissing(c.Life, d.named).lines(), d.updates})
 		return
 	}
 	p, err := k.prepare(c, d)

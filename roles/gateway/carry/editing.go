@@ -43,27 +43,28 @@ func (k *Carrier) Editing(c *web.Call) {
 		if s := e.Timeline.Soundtrack; s != nil {
 			clips = append(slices.Clone(clips), s.Clip)
 		}
+		d.updates = e.Updates
 		d.notInEDL, d.named = notInEDL(&e.Timeline), map[string]cluster.Ref{}
 		for _, f := range e.Missing {
 			d.named[f.Place.Path()] = f.Ref
 		}
 		for _, clip := range clips {
 			if clip.Gap {
-				d.gaps = append(d.gaps, clip.Name)
+				d.gaps = append(d.gaps, clip.Label())
 			}
 			if clip.Gap || media[clip.File.Ref].Open != nil {
 				continue
 			}
 			f, cleaned, err := k.forEditor(c.Life, &clip)
 			if err != nil {
-				return download{}, cut.ErrUnreadable(clip.Name)
+				return download{}, cut.ErrUnreadable(clip.Label())
 			}
 			if !cleaned {
-				d.uncleaned = append(d.uncleaned, clip.Name)
+				d.uncleaned = append(d.uncleaned, clip.Label())
 			}
 			timecode, err := k.cameraTimecode(c, &clip)
 			if err != nil {
-				return download{}, cut.ErrUnreadable(clip.Name)
+				return download{}, cut.ErrUnreadable(clip.Label())
 			}
 			if cleaned {
 				removedTimecodes[clip.File.Ref] = timecode
@@ -72,7 +73,7 @@ func (k *Carrier) Editing(c *web.Call) {
 		}
 		for _, clip := range e.Timeline.Clips {
 			for _, note := range footageNotes(&clip, removedTimecodes[clip.File.Ref]) {
-				if note = clip.Name + ": " + note; !slices.Contains(d.notes, note) {
+				if note = clip.Label() + ": " + note; !slices.Contains(d.notes, note) {
 					d.notes = append(d.notes, note)
 				}
 			}

@@ -66,6 +66,9 @@ func (e *event) writeEDL(b *strings.Builder, number int, at mediafile.Timecode, 
 		return
 	}
 	fmt.Fprintf(b, "* FROM CLIP NAME: %s\n* SOURCE FILE: %s/%s\n", e.at.Clip, path.Dir(e.at.Path), e.at.Clip)
+	if e.Number > 0 {
+		fmt.Fprintf(b, "* SHOT: %d\n", e.Number)
+	}
 	for _, note := range footageNotes(&e.Clip, e.removedTimecode) {
 		fmt.Fprintf(b, "* COMMENT: %s\n", note)
 	}

@@ -33,7 +33,7 @@ func (k *Carrier) useCameraTimecodes(c *web.Call, t *timeline) error {
 		clip := &t.events[i].Clip
 		timecode, err := k.cameraTimecode(c, clip)
 		if err != nil {
-			return cut.ErrUnreadable(clip.Name)
+			return cut.ErrUnreadable(clip.Label())
 		}
 		if timecode != "" && t.events[i].removedTimecode == "" {
 			clip.Description.Timecode = mediafile.ParseTimecode(timecode, clip.Rate)

@@ -35,6 +35,9 @@ type packed struct {
 	Missing  []string              // inputs that its job loaded and that have been deleted since
 	Replaced []string              // inputs whose names have been given to other contents since
 	video    mediafile.Description // zero if it is no video, or its length is not known
+
+	Film       string // its title
+	ShotNumber int    // in that film, or 0
 }
 
 // pack lists the files: takes, their workflows and what these load; with all of it the workflows
@@ -101,6 +104,15 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 		media = append(media, k.stored(life, comfyui+in.paths[at], in.packed[at]))
 	}
 	out = append(out, k.withoutMissing(ctx, media, missing)...)
+	films, err := k.films(c, list)
+	if all && len(films) > 0 {
+		var folders []parcel.File
+		folders, err = k.filmFiles(ctx, c, films, chosen, locations(list, in), newest)
+		out = append(out, folders...)
+	}
+	if all && err != nil {
+		missing[filmsDir] = false // unavailable, rather than lost
+	}
 	out = append(out, missing.report(newest)...)
 	for i := range list {
 		_, list[i].Absent = missing[list[i].Path]

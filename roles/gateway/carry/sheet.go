@@ -2,6 +2,7 @@ package carry
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"html/template"
 	"net/url"
@@ -38,9 +39,12 @@ func sheet(list []packed, edit *timeline, zone cluster.TimeZone) []byte {
 		Name  string
 		Takes []packed
 	}
+	inFilmOrder := func(a, b packed) int {
+		return cmp.Or(cmp.Compare(a.Film, b.Film), cmp.Compare(a.ShotNumber, b.ShotNumber))
+	}
 	var shots []shot
-	for _, t := range list {
-		if len(shots) == 0 || shots[len(shots)-1].Name != t.Shot {
+	for _, t := range slices.SortedStableFunc(slices.Values(list), inFilmOrder) {
+		if len(shots) == 0 || shots[len(shots)-1].Name != t.Shot || shots[len(shots)-1].Takes[0].Film != t.Film {
 			shots = append(shots, shot{Name: t.Shot})
 		}
 		last := &shots[len(shots)-1]

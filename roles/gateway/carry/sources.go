@@ -41,10 +41,10 @@ var sourcesPage = template.Must(template.New("sources").Parse(sourcesText))
 
 // shotSources is one shot of the timeline.
 type shotSources struct {
-	Number                int
 	Name, Timecode, Range string
 	File                  string // in the ZIP; "" for a gap
 	Upload                bool
+	Maker                 string        // if the upload is a copy of a shared take
 	Frame                 *origin       // if the upload is an extracted frame
 	Above                 *tracedTake   // its take, if an earlier shot describes it
 	Takes                 []*tracedTake // its take and those that it came from, where they first appear
@@ -52,13 +52,14 @@ type shotSources struct {
 
 // tracedTake says how one take was made.
 type tracedTake struct {
-	Number, Shot int // on the page, and of the shot under which it appears
-	Name, Made   string
-	Known        bool // its job's record was read
-	Facts        workflow.Facts
-	Models       []modelLicence
-	From         []origin
-	MoreInputs   int
+	Number     int    // on the page
+	Shot       string // the heading under which it appears
+	Name, Made string
+	Known      bool // its job's record was read
+	Facts      workflow.Facts
+	Models     []modelLicence
+	From       []origin
+	MoreInputs int
 	services
 }
 
@@ -97,9 +98,10 @@ func (k *Carrier) sources(ctx context.Context, c *web.Call, t *timeline, all []t
 	shots := make([]shotSources, len(t.events))
 	for i := range t.events {
 		e := &t.events[i]
-		s := &shots[i]
+		s, named := &shots[i], e.Clip
+		named.Name = cmp.Or(names[e.Take], e.Name)
 		*s = shotSources{
-			Number: i + 1, Name: cmp.Or(names[e.Take], e.Name), File: e.at.Path, Upload: e.Upload != "", Above: tr.traced[e.Take],
+			Name: named.Label(), File: e.at.Path, Upload: e.Upload != "", Above: tr.traced[e.Take],
 			Timecode: timecode(startHour*3600*base+e.Start, base).String(), Range: fmt.Sprintf("frames %d to %d", e.In+1, e.Out),
 		}
 		if e.Still {
@@ -110,12 +112,18 @@ func (k *Carrier) sources(ctx context.Context, c *web.Call, t *timeline, all []t
 		}
 		first := len(tr.order)
 		if !s.Upload {
-			tr.trace(ctx, e.Take, s.Number)
+			tr.trace(ctx, e.Take, s.Name)
 		} else if source := uploadSource(e.File); source.Kind == lineage.KindFrame {
-			frame := tr.origin(ctx, source, s.Number)
+			frame := tr.origin(ctx, source, s.Name)
 			s.Frame = &frame
+		} else {
+			s.Maker = source.Maker
 		}
 		s.Takes = tr.order[first:]
+	}
+	var soundtrack lineage.Source
+	if t.soundtrack != nil {
+		soundtrack = uploadSource(t.soundtrack.File)
 	}
 	models := map[modelLicence]bool{}
 	var paid []*tracedTake
@@ -129,7 +137,7 @@ func (k *Carrier) sources(ctx context.Context, c *web.Call, t *timeline, all []t
 	}
 	var b bytes.Buffer
 	if err := sourcesPage.Execute(&b, map[string]any{
-		"Title": t.title, "Rate": formatRate(t.rate.Float()), "Shots": shots, "Paid": paid,
+		"Title": t.title, "Rate": formatRate(t.rate.Float()), "Shots": shots, "Paid": paid, "Soundtrack": soundtrack,
 		"Models": slices.SortedFunc(maps.Keys(models), func(a, b modelLicence) int {
 			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Licence, b.Licence), cmp.Compare(a.Link, b.Link))
 		}),
@@ -140,7 +148,7 @@ func (k *Carrier) sources(ctx context.Context, c *web.Call, t *timeline, all []t
 }
 
 // trace describes a take and its sources. It returns nil for an unknown ID, or past the limit.
-func (tr *tracer) trace(ctx context.Context, id string, shot int) *tracedTake {
+func (tr *tracer) trace(ctx context.Context, id, shot string) *tracedTake {
 	take := tr.takes[id]
 	if take == nil || tr.traced[id] != nil || len(tr.order) == maxTracedTakes || ctx.Err() != nil {
 		return tr.traced[id]
@@ -178,7 +186,7 @@ func (tr *tracer) trace(ctx context.Context, id string, shot int) *tracedTake {
 	return t
 }
 
-func (tr *tracer) origin(ctx context.Context, s lineage.Source, shot int) origin {
+func (tr *tracer) origin(ctx context.Context, s lineage.Source, shot string) origin {
 	o := origin{Label: cmp.Or(tr.names[s.Take], s.Label)}
 	if s.Upload != "" {
 		o.Label = "the upload " + s.Upload
@@ -190,6 +198,8 @@ func (tr *tracer) origin(ctx context.Context, s lineage.Source, shot int) origin
 		o.Label = fmt.Sprintf("the reference “%s” (%s)", s.Reference, o.Label)
 	}
 	switch {
+	case s.Maker != "":
+		o.Remark = "Made and shared by " + s.Maker + "."
 	case s.Deleted:
 		o.Remark = "Since deleted or replaced. Its origin is unknown."
 	case s.Upload != "":

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
@@ -90,7 +91,7 @@ func starredTimeline(list []*packed) timeline {
 	t := timeline{title: "Starred clips", rate: commonRate(list)}
 	var start int64
 	for _, p := range list {
-		clip := cut.Clip{Name: p.Clip, Take: p.ID, File: p.File, Description: p.video, Rate: p.video.Rate, Out: p.video.Frames, Start: start}
+		clip := cut.Clip{Name: p.Clip, Number: p.ShotNumber, Take: p.ID, File: p.File, Description: p.video, Rate: p.video.Rate, Out: p.video.Frames, Start: start}
 		reason := ""
 		switch {
 		case p.Frames() != nil: // a sequence has no rate of its own, and plays frame for frame
@@ -166,19 +167,24 @@ func homeTimeline(e *cut.Export, list []packed, in *inputs, all bool) timeline {
 	if !all || len(e.Timeline.Clips) == 0 || !e.Saved && !complete {
 		return starredTimeline(starred)
 	}
-	t := timelineOf(e, func(c *cut.Clip) location {
-		if p := byID[c.Take]; p != nil {
-			return p.location
-		}
-		if name, ok := in.paths[c.File.Place]; ok {
-			return location{Path: comfyui + name, Clip: path.Base(name)}
-		}
-		return location{} // made after the export began
-	})
+	paths := locations(list, in)
+	t := timelineOf(e, func(c *cut.Clip) location { return paths[c.File.Place] })
 	for _, p := range others {
 		t.omitted = append(t.omitted, omitted{p.Path, "not in the cut"})
 	}
 	return t
+}
+
+// locations returns where each take and input is in the ZIP.
+func locations(list []packed, in *inputs) map[files.Place]location {
+	paths := map[files.Place]location{}
+	for place, name := range in.paths {
+		paths[place] = location{Path: comfyui + name, Clip: path.Base(name)}
+	}
+	for i := range list {
+		paths[list[i].File.Place] = list[i].location
+	}
+	return paths
 }
 
 // commentsOf returns the caller's comments by take ID. An instructor who is viewing the workspace

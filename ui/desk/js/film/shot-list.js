@@ -9,11 +9,12 @@ import { editFilm, isStill, state } from "./state.js";
 /** @typedef {import("./state.js").Shot} Shot */
 
 const previewDelay = 250; // milliseconds
-const maxListBytes = 100_000;
+const maxListBytes = 100_000; // kept as a draft
+const maxRequestBytes = 2_000_000;
 
 /** @type {(text: string) => Promise<{title: string, prompt: string}[]>} */
 async function readList(text) {
-  if (new Blob([JSON.stringify(text)]).size > maxListBytes)
+  if (new Blob([JSON.stringify(text)]).size > maxRequestBytes)
     throw new Error("This list is too long. Paste up to 100 shots, or 100 kB of text, at a time.");
   return (await post("film/list", { text })).shots;
 }
@@ -56,12 +57,18 @@ export function addShots(drafts, added) {
     },
     drafts.get("shot list")?.prompt ?? "",
   );
+  const openFile = async () => {
+    if (file.files.length) field.value = await file.files[0].slice(0, maxRequestBytes).text();
+    show();
+  };
+  const file = el("input", { type: "file", accept: ".csv,.txt", onchange: openFile });
   const box = dialog({
     title: "Add shots",
     yes: "Add shots",
     body: [
       el("label", "One line for each shot, or a table from a spreadsheet", field),
-      el("p.quiet.small", "Words before a colon become the shot's name. You can add up to 100 shots at a time. Nothing is queued yet."),
+      el("p.quiet.small", "Words before a colon become the shot's name. You can paste up to 100 shots at a time. Nothing is queued yet."),
+      el("label", "Or open a file, such as Shots.csv from Download all", file),
       preview,
     ],
     do: async () => {

@@ -8,9 +8,10 @@ import { Inspector, sourceButton } from "../parts/cut-inspector.js";
 import { CutStore, withKey } from "../parts/cut-store.js";
 import { fps, indexAt, layOut, outPointAt, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
 import { Track } from "../parts/cut-track.js";
+import { confirmRender, describeUpdate, updateOffer, updatedClips } from "../parts/cut-updates.js";
 import { openVersions, versionLabel } from "../parts/cut-versions.js";
 import { CutVideo } from "../parts/cut-video.js";
-import { $, act, button, el, icon, keep, link, menu, parts, store, toast } from "../parts/dom.js";
+import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { onWorkChange } from "../parts/changes.js";
 import { frame } from "../parts/frame.js";
@@ -24,7 +25,6 @@ import { count, timecode } from "../parts/words.js";
 
 const idleCheckInterval = 200; // milliseconds
 const binPage = 48;
-const maxSeen = 1000;
 const shortcuts = [
   ["I O", "Set the shot's in or out point"],
   ["↑ ↓", "Previous or next cut"],
@@ -121,7 +121,7 @@ function mute(muted) {
   edit(clips.with(selected(), { ...clips[selected()], muted }), selected());
 }
 
-/** @param {Partial<import("../parts/cut-finish.js").Finish>} change */
+/** @param {Partial<import("../parts/cut-store.js").Version>} change */
 function changeFinish(change) {
   if (!readOnly()) cut.preview(change);
   commit();
@@ -151,35 +151,35 @@ function withClips(ids, use) {
 /** @type {(id: string, before?: number) => void} */
 const insert = (id, before = Infinity) => withClips([id], ([clip]) => edit(cut.version.clips.toSpliced(before, 0, withKey(clip)), before));
 
-/** @param {Map<number, string>} takes The new take's ID, by the key of the clip that it replaces. */
-function swap(takes) {
-  const keys = [...takes.keys()];
-  withClips([...takes.values()], (found) => {
+/** @param {string} id The take that replaces the selected clip. */
+function swap(id) {
+  const { key } = timeline.clips[selected()];
+  withClips([id], ([take]) => {
     const { clips } = cut.version,
-      replace = (clip) => (takes.has(clip.key) ? swapped(clip, found[keys.indexOf(clip.key)]) : clip);
-    edit(
-      clips.map(replace),
-      clips.findIndex((clip) => takes.has(clip.key)),
-    );
+      at = clips.findIndex((clip) => clip.key === key);
+    if (at >= 0) edit(clips.with(at, swapped(clips[at], take)), at);
   });
 }
 
-/** @type {Set<string>} Takes that were in the cut or were dismissed, and so aren't offered as new. */
-const seen = new Set(store.get("cut-seen", []));
-
-/** @param {string[]} ids */
-function markSeen(ids) {
-  if (ids.every((id) => seen.has(id))) return;
-  for (const id of ids) seen.add(id);
-  store.set("cut-seen", [...seen].slice(-maxSeen));
+function updateCut() {
+  const shown = cut.updates;
+  withClips(shown.map(({ to }) => to).filter(Boolean), (takes) => {
+    const updates = shown.filter(({ key }) => cut.version.offered?.includes(key));
+    if (updates.length) decide({ clips: updatedClips(cut, updates, takes), offered: [] }, "Cut updated.");
+  });
 }
 
-/** @param {string[]} ids Appends those that aren't in the cut. */
-function addNewShots(ids) {
-  withClips(ids, (found) => {
-    const { clips } = cut.version;
-    edit([...clips, ...found.filter(({ id }) => !clips.some((clip) => clip.id === id)).map(withKey)], clips.length);
-  });
+/** @param {string} key */
+function decline(key) {
+  const { offered, declined = [] } = cut.version;
+  decide({ offered: offered.filter((other) => other !== key), declined: [...declined, key] }, "This update won't be offered again.");
+}
+
+/** @type {(change: Partial<import("../parts/cut-store.js").Version>, done: string) => void} */
+function decide(change, done) {
+  changeFinish(change);
+  const { version } = cut;
+  toast(done, () => (cut.version === version ? cut.undo() : toast("The cut has changed since. Use the Undo button above it.")));
 }
 
 async function startAgain() {
@@ -195,7 +195,7 @@ const whenSaved = (action) => () => {
 /** Names the files that the cut is missing, including any that were deleted since the last refresh. */
 async function findGaps() {
   await cut.load();
-  return [...timeline.clips, timeline.finish.sound].filter((clip) => clip && !clip.source).map((clip) => clip.name);
+  return [...timeline.clips, timeline.finish.sound].filter((clip) => clip && !clip.source).map((clip) => (cut.shotNumber(clip) ? `Shot ${cut.shotNumber(clip)} (${clip.name})` : clip.name));
 }
 
 // Drawing.
@@ -214,11 +214,11 @@ const inspector = new Inspector({
   editCard: () => openCard(timeline.clips[selected()]),
   reset: resetTrim,
   trim: (edge, to) => trim(selected(), edge, to),
-  swap: (id) => swap(new Map([[timeline.clips[selected()].key, id]])),
+  swap,
 });
 const finishBar = new FinishBar(changeFinish, () => openCard());
 const commentList = new CommentList(seek);
-const render = new RenderPanel(whenSaved, findGaps);
+const render = new RenderPanel((start) => whenSaved(() => confirmRender(cut, start)), findGaps);
 const title = el("input.far", {
   "aria-label": "Title",
   maxlength: 60,
@@ -250,6 +250,7 @@ const more = button("More actions", {
   press: () =>
     menu(more, [
       { icon: "star", words: "Start again from starred takes", run: () => act(startAgain()) },
+      cut.version.declined?.length > 0 && { icon: "retry", words: "Show declined updates", run: () => changeFinish({ offered: cut.version.declined, declined: [] }) },
       { icon: "bin", words: "Remove all shots", run: () => edit([], 0) },
     ]),
 });
@@ -268,7 +269,7 @@ function draw() {
   editor.hidden = false;
   finishBar.draw(version, cut.sounds);
   finishBar.node.inert = readOnly();
-  track.draw(next, (clip) => finals.has(clip.id));
+  track.draw(next, (clip) => finals.has(clip.id), (clip) => cut.shotNumber(clip));
   if (drawn !== (drawn = JSON.stringify(next))) {
     // saving and refreshing must not interrupt playback
     timeline = next;
@@ -284,7 +285,7 @@ function draw() {
   drawPosition();
   const { clips, frames, rate, width, height } = timeline;
   if (document.activeElement !== title) title.value = version.title;
-  $("#summary").textContent = clips.length ? `${count(clips.length, "shot")} · ${timecode(frames, Math.round(fps(rate)))}` : "No shots yet";
+  $("#summary").textContent = clips.length ? `${count(clips.length, "clip")} · ${timecode(frames, Math.round(fps(rate)))}` : "No shots yet";
   $("#saved").textContent =
     { saving: "Saving…", saved: cut.revision ? "Saved" : clips.length ? "From your starred takes" : "" }[state] ?? "Not saved";
   $("#limits").textContent = `Up to ${limits.clips} shots and ${limits.minutes} minutes.`;
@@ -297,29 +298,23 @@ function draw() {
   format.disabled = more.disabled = title.readOnly = readOnly();
   undo.disabled = !cut.past.length || readOnly();
   redo.disabled = !cut.future.length || readOnly();
-  drawNotices(clips.filter((clip) => finals.has(clip.id)).map((clip) => [clip.key, finals.get(clip.id)]));
+  drawNotices();
   drawBin();
 }
 
 function drawPosition() {
-  const index = selected(),
-    clip = timeline.clips[index];
+  const clip = timeline.clips[selected()];
   track.show(film.frame);
   if (clip && clip === inspected) return;
   inspected = clip;
-  inspector.draw(clip, `Shot ${index + 1} of ${timeline.clips.length}`, [...cut.sources.values()], timeline);
+  const number = clip && cut.shotNumber(clip);
+  inspector.draw(clip, number ? `Shot ${number}` : "", [...cut.sources.values()], timeline);
 }
 
-/** @param {[number, string][]} finals The clips that have an overnight final, as swap takes them. */
-function drawNotices(finals) {
+function drawNotices() {
   const notice = (tone, shape, words, ...actions) =>
     el("div.notice", { "data-tone": tone, role: tone === "bad" ? "alert" : "status" }, icon(shape), el("p", words), actions);
-  if (cut.revision && !cut.viewing) markSeen(timeline.clips.map((clip) => clip.id));
-  const newShots = cut.newShots.filter((id) => !seen.has(id));
-  const dismiss = () => {
-    markSeen(newShots);
-    draw();
-  };
+  const lines = readOnly() ? [] : cut.updates.map((update) => describeUpdate(cut, update));
   parts($("#notices"), [
     [
       "viewing",
@@ -350,29 +345,7 @@ function drawNotices(finals) {
       cut.state === "failed" && cut.problem,
       (problem) => notice("bad", "alert", `Your latest changes aren't saved. ${problem}`, button("Retry", { press: () => cut.save() })),
     ],
-    [
-      "starred",
-      newShots.length > 0 && !readOnly() && newShots,
-      () =>
-        notice(
-          "go",
-          "star",
-          `${count(newShots.length, "starred shot")} ${newShots.length > 1 ? "aren't" : "isn't"} in your cut.`,
-          button("Add to the end", { acts: true, "data-cut": "new-shots", press: () => addNewShots(newShots) }),
-          button("Dismiss", { look: "plain", press: dismiss }),
-        ),
-    ],
-    [
-      "finals",
-      finals.length > 0 && !cut.viewing && finals,
-      () =>
-        notice(
-          "go",
-          "clock",
-          `${finals.length > 1 ? "Overnight finals are" : "An overnight final is"} ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
-          button(finals.length > 1 ? "Use finals" : "Use final", { acts: true, "data-cut": "finals", press: () => swap(new Map(finals)) }),
-        ),
-    ],
+    ["updates", lines.length > 0 && lines, () => updateOffer(lines, updateCut, decline)],
   ]);
 }
 

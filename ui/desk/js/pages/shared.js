@@ -1,8 +1,11 @@
 // Shared: the takes that others have shared with this participant, and their own.
-import { $, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
+import { addToCutButton } from "../parts/cut-add.js";
+import { $, act, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { followAllShares, get, listen, post } from "../parts/gate.js";
+import { inputOf } from "../parts/input-picker.js";
 import { play } from "../parts/player.js";
+import { editReference } from "../parts/references.js";
 import { commentsOf, shareButton, shareDialog, sharedWith, whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
 import { clock, count, day } from "../parts/words.js";
@@ -50,6 +53,22 @@ async function copyWorkflow(share) {
   }
 }
 
+/** @param {Share} share */
+async function addToFilm(share) {
+  const copy = await post(`shared/${share.id}/add`, {}),
+    isAudio = copy.kind === "sound";
+  if ($("dialog.dialog[open]")) return; // a double click
+  const saveReference = () => editReference(inputOf(copy, copy.kind === "film" ? 0 : undefined));
+  const box = dialog({
+    title: "Added to your uploads",
+    body: [
+      el("p", `You can use ${copy.file.filename} as ${isAudio ? "a soundtrack" : "a clip, reference or start image"} in any of your films.`),
+      el("p.quiet", `The copy counts towards your storage, and your exports credit ${share.owner_name}.`),
+      !isAudio && el("div.line.wrap", { onclick: () => box.close() }, addToCutButton([copy]), button("Save as reference", { icon: "people", press: saveReference })),
+    ],
+  });
+}
+
 /** @type {(share: Share) => HTMLElement[]} The player's controls for a share. */
 function actions(share) {
   const sequence = share.frames > 1 && el("p.quiet.small", `This is the first of ${count(share.frames, "frame")} in an image sequence.`);
@@ -64,6 +83,7 @@ function actions(share) {
     return [shareButton(share, edit), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
   }
   return [
+    ["film", "picture", "sound"].includes(share.kind) && button("Add to my film", { icon: "film", acts: true, press: () => act(addToFilm(share)) }),
     share.workflow
       ? button("Open a copy of the workflow", { icon: "flow", acts: true, press: () => copyWorkflow(share) })
       : el("p.quiet.small", "Shared without its workflow."),

@@ -10,6 +10,7 @@ import { timecode } from "./words.js";
  * @property {string} text
  * @property {boolean} [private]
  * @property {number} clip Its index, or -1 if the frame is no longer in the cut.
+ * @property {number} [shot_number]
  * @property {number} frame Of the timeline.
  */
 
@@ -35,7 +36,7 @@ export class CommentList {
           : el(
               "button.button",
               { type: "button", "data-comment": row.frame, onclick: () => this.#seek(row.frame) },
-              `Shot ${row.clip + 1} · ${row.time}`,
+              row.shot_number ? `Shot ${row.shot_number} · ${row.time}` : row.time,
             ),
         el("p", el("b", row.author_name), row.private && el("span.quiet", " (private)"), " ", el("bdi", row.text)),
       ),

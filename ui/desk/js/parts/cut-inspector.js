@@ -90,7 +90,7 @@ export class Inspector {
 
   /**
    * @param {Placed | undefined} clip
-   * @param {string} position Such as "Shot 2 of 5".
+   * @param {string} position Such as "Shot 2", or "" for a clip that isn't one of the film's shots.
    * @param {Source[]} sources
    * @param {import("./cut-timeline.js").Format} cutFormat
    */

@@ -4,7 +4,7 @@ import { defaultFormat, fps } from "./cut-timeline.js";
 import { get, post } from "./gate.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
-/** @typedef {{title: string, clips: Clip[]} & import("./cut-finish.js").Finish} Version */
+/** @typedef {{title: string, clips: Clip[], offered?: string[], declined?: string[]} & import("./cut-finish.js").Finish} Version With the keys of its updates, so that Undo brings an offer back. */
 
 const maxHistory = 200;
 const retryDelay = 5000; // milliseconds
@@ -54,8 +54,10 @@ export class CutStore {
   /** @type {import("./cut-comments.js").CutComment[]} Placed in the cut as it was last loaded. */
   comments = [];
   format = defaultFormat;
-  /** @type {string[]} The starred takes of shots that the cut lacked when it was last loaded. */
-  newShots = [];
+  /** @type {import("./cut-updates.js").Update[]} */
+  #updates = [];
+  /** @type {Map<string, number>} */
+  #shotNumbers = new Map();
   /** @type {import("./cut-timeline.js").Source[]} Possible soundtracks. */
   sounds = [];
   limits = { clips: 0, minutes: 0 };
@@ -94,7 +96,7 @@ export class CutStore {
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
     this.format = { rate: saved.rate, width: saved.width, height: saved.height, shape: saved.shape };
-    this.newShots = saved.new_shots;
+    this.#shotNumbers = new Map(Object.entries(saved.shot_numbers ?? {}));
     this.sounds = saved.sounds;
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
     const adopt = discard || (idle && this.state === "saved" && this.version === before);
@@ -107,8 +109,22 @@ export class CutStore {
       this.viewing = "";
       this.future = [];
     }
+    if (adopt) {
+      this.#updates = saved.updates ?? [];
+      Object.assign(this.version, { offered: this.#updates.map(({ key }) => key), declined: saved.declined });
+    }
     this.#onChange();
     return changed;
+  }
+
+  /** The updates on offer. */
+  get updates() {
+    return this.#updates.filter(({ key }) => this.version.offered?.includes(key));
+  }
+
+  /** @type {(clip: {id: string, shot_id?: string}) => number | undefined} Returns the number that its shot has on Film. */
+  shotNumber(clip) {
+    return this.#shotNumbers.get((this.sources.get(clip.id) ?? clip).shot_id);
   }
 
   /**
@@ -151,7 +167,7 @@ export class CutStore {
   /** Saves the previewed changes as one step of the history. */
   commit() {
     if (this.viewing) return;
-    if (same(this.version, this.#committed)) {
+    if (same(this.version, this.#committed) && this.version.declined === this.#committed.declined) {
       this.#committed = this.version;
       return;
     }

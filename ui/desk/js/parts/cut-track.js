@@ -78,19 +78,21 @@ export class Track {
   /**
    * @param {import("./cut-timeline.js").Timeline} timeline
    * @param {(clip: Placed) => boolean} hasFinal
+   * @param {(clip: Placed) => number | undefined} shotNumber
    */
-  draw(timeline, hasFinal) {
+  draw(timeline, hasFinal, shotNumber) {
     this.#timeline = timeline;
     const items = timeline.clips.map((clip) => ({
       key: clip.key,
       id: clip.id,
       name: nameOf(clip),
+      number: shotNumber(clip),
       muted: clip.muted,
       source: clip.source,
       final: hasFinal(clip),
       differs: clip.source && mismatch(clip, timeline),
     }));
-    keep(this.list, items, "key", ({ key, id, name, source, final, differs, muted }) => {
+    keep(this.list, items, "key", ({ key, id, name, number, source, final, differs, muted }) => {
       const index = () => this.#timeline.clips.findIndex((clip) => clip.key === key);
       /** @param {"in" | "out"} edge */
       const handle = (edge) =>
@@ -112,7 +114,7 @@ export class Track {
           final && el("span.final", icon("clock"), el("span.unseen", "Final available: ")),
           muted && el("span.muted", icon("muted"), el("span.unseen", "Muted: ")),
           differs ? el("span.mismatch", { title: differs }, icon("alert"), el("span.unseen", "Different format: ")) : null,
-          el("span.cut", name),
+          el("span.cut", number ? `${number}. ${name}` : name),
         ),
         source && [handle("in"), handle("out")],
       );

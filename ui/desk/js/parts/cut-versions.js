@@ -26,7 +26,7 @@ export async function openVersions(opener, choose) {
       words: versionLabel(version),
       acts: false,
       run: () => choose(version),
-      hint: [reasons[version.reason], count(version.shots, "shot"), duration(Math.round(version.seconds))].filter(Boolean).join(" · "),
+      hint: [reasons[version.reason], count(version.shots, "clip"), duration(Math.round(version.seconds))].filter(Boolean).join(" · "),
     })),
   ]);
 }

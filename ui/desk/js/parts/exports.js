@@ -1,6 +1,7 @@
 // Starts export downloads. A browser shows a refused download only as "failed", so the page asks first and shows the reason.
 import { button, dialog, el, icon, toast } from "./dom.js";
 import { get } from "./gate.js";
+import { count } from "./words.js";
 
 /** @type {Element | null} The message about the last refusal, which stays until it is closed. */
 let refusal = null;
@@ -58,6 +59,9 @@ const missingWarning = (names) =>
 export const gapWarning = (names) =>
   `Your cut has ${names.length > 1 ? "gaps where these files are" : "a gap where this file is"} missing: ${[...new Set(names)].join("; ")}.`;
 
+/** @type {(n: number) => string} */
+export const updateWarning = (n) => `Your cut is missing ${count(n, "update")} from Film. To include ${n > 1 ? "them" : "it"}, select Update cut on the Cut page first.`;
+
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
@@ -65,13 +69,14 @@ export function exportForEditing() {
     warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
   const edl = el("p.quiet", { hidden: true }),
     footage = el("div.stack", { hidden: true });
-  /** @type {(answer: {uncleaned?: string[], gaps?: string[], missing?: string[], not_in_edl?: string[], notes?: string[]}) => string} Shows the gaps, and which clips keep their metadata. */
-  const warn = ({ uncleaned = [], gaps = [], missing = [], not_in_edl: notInEDL = [], notes: footageNotes = [] }) => {
+  /** @type {(answer: {uncleaned?: string[], gaps?: string[], missing?: string[], not_in_edl?: string[], notes?: string[], updates?: object[]}) => string} Shows the gaps, and which clips keep their metadata. */
+  const warn = ({ uncleaned = [], gaps = [], missing = [], not_in_edl: notInEDL = [], notes: footageNotes = [], updates = [] }) => {
     footage.hidden = !footageNotes.length;
     footage.replaceChildren(...footageNotes.map((note) => el("p.quiet", note)));
     edl.hidden = !notInEDL.length;
     edl.textContent = `The EDL can't carry ${new Intl.ListFormat("en").format(notInEDL)}. Import content.otio to keep them, and set any soundtrack level in your editor.`;
     words.textContent = [
+      updates.length && updateWarning(updates.length),
       gaps.length && gapWarning(gaps),
       missing.length && missingWarning(missing),
       uncleaned.length &&

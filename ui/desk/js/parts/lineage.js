@@ -1,7 +1,7 @@
 // The player's links to what a take was made from, and to the takes that were made from it.
 import { el } from "./dom.js";
 
-/** @typedef {{kind: string, take?: string, frame: number, at_ms: number, label: string, reference?: string, deleted?: boolean}} Link */
+/** @typedef {{kind: string, take?: string, frame: number, at_ms: number, label: string, reference?: string, maker?: string, deleted?: boolean}} Link */
 
 /**
  * @param {{from?: Link[], used_by?: Link[]} | undefined} details The response of GET takes/ID.
@@ -14,7 +14,7 @@ export function lineage(details, open) {
     const notes = [
       link.kind === "frame" && `${frame} ${link.frame + 1}`,
       link.reference && `reference: ${link.reference}`,
-      link.kind === "upload" && "upload",
+      link.maker ? `made by ${link.maker}` : link.kind === "upload" && "upload",
       link.deleted && "deleted",
     ].filter(Boolean);
     const name = link.take && !link.deleted ? el("button", { type: "button", onclick: () => open(link) }, link.label) : link.label;

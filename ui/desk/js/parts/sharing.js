@@ -8,6 +8,7 @@ import { get, post } from "./gate.js";
  * @property {string} id
  * @property {string} title
  * @property {string} owner_name
+ * @property {string} kind
  * @property {{instructor: boolean, class: boolean, people?: string[]}} to
  * @property {boolean} workflow
  * @property {boolean} [allow_uncleaned]
@@ -230,6 +231,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
             ),
           ),
       ),
+      el("p.quiet", "Classmates you share with can keep a copy for their own films, credited to you, even if you withdraw the take later."),
       choice(
         workflow,
         "Include the workflow",

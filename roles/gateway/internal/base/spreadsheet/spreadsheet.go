@@ -44,8 +44,14 @@ var (
 	negativeNumber = regexp.MustCompile(`^-\d+(?:\.\d+)?$`)
 	// A spreadsheet that splits at semicolons or tabs ignores quotes that follow a comma, so a new
 	// cell can begin inside ours. Apostrophes already there are matched to keep the change reversible.
-	innerFormula = regexp.MustCompile(`([;\t\r\n])('*` + formulaStart + `)`)
+	innerFormula   = regexp.MustCompile(`([;\t\r\n])('*` + formulaStart + `)`)
+	escapedFormula = regexp.MustCompile(`([;\t\r\n])'('*` + formulaStart + `)`)
 )
+
+// Original removes the apostrophes that Text and CSV added to a cell.
+func Original(cell string) string {
+	return escapedFormula.ReplaceAllString(strings.TrimPrefix(cell, "'"), "$1$2")
+}
 
 // withoutFormulas puts an apostrophe wherever a formula could begin.
 func withoutFormulas(cell string) string {

@@ -3,17 +3,9 @@ package spreadsheet
 import (
 	"encoding/csv"
 	"math/rand/v2"
-	"regexp"
 	"strings"
 	"testing"
 )
-
-var guarded = regexp.MustCompile(`([;\t\r\n])'('*` + formulaStart + `)`)
-
-// restore undoes the apostrophes as the manual describes.
-func restore(cell string) string {
-	return guarded.ReplaceAllString(strings.TrimPrefix(cell, "'"), "$1$2")
-}
 
 func TestSpreadsheetsKeepTextAsText(t *testing.T) {
 	for _, s := range []string{"010", "1-2", "3/4", "1e5", "12:30", "50%", "May 4", "4 may", "TRUE", "=1+1", " @a", "-x", "'quoted"} {
@@ -41,7 +33,7 @@ func TestAnyTextSurvivesTheTable(t *testing.T) {
 			s += string(alphabet[random.IntN(len(alphabet))])
 		}
 		row, err := csv.NewReader(strings.NewReader(string(CSV([][]string{{"first", Text(s), "last"}})))).Read()
-		if err != nil || len(row) != 3 || restore(row[1]) != s {
+		if err != nil || len(row) != 3 || Original(row[1]) != s {
 			t.Fatalf("%q is read back as %q, %v", s, row, err)
 		}
 	}

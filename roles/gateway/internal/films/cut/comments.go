@@ -15,6 +15,7 @@ type Comment struct {
 	shared.Comment
 	Clip  int   `json:"clip"`  // its index, or -1 if the frame is no longer in the cut
 	Frame int64 `json:"frame"` // of the timeline
+	Shot  int   `json:"shot_number,omitempty"`
 	// SourceFrame counts at the clip's rate, like its In.
 	SourceFrame int64 `json:"-"`
 }
@@ -50,8 +51,8 @@ func (r *renderRecord) shotAt(millis int64) (index int, offset int64) {
 	return index, min(offset, r.Lengths[index]-1)
 }
 
-// place finds the frame that a comment was about, in its file or that file's overnight final. If the
-// cut shows it several times, the comment stays with the same use of the file.
+// place finds the frame that a comment was about, in its file or that file's overnight final, or else in the
+// take that replaced it. If the cut shows it several times, the comment stays with the same use of the file.
 func (r *renderRecord) place(comment shared.Comment, t *Timeline, drafts map[string]string) Comment {
 	index, offset := r.shotAt(comment.Millis)
 	was := &r.Shots[index]
@@ -63,23 +64,30 @@ func (r *renderRecord) place(comment shared.Comment, t *Timeline, drafts map[str
 		}
 	}
 	placed := Comment{Comment: comment, Clip: -1, Frame: t.Frames()}
-	for i := range t.Clips {
-		clip := &t.Clips[i]
+	sameTake := func(clip Clip) bool {
 		id := clip.saved.ID
 		for id != "" && id != was.ID {
 			id = drafts[id]
 		}
-		if id == "" {
+		return id != ""
+	}
+	replaced := was.Shot != "" && !slices.ContainsFunc(t.Clips, sameTake)
+	for i := range t.Clips {
+		clip := &t.Clips[i]
+		replacement := replaced && clip.saved.Shot == was.Shot && !slices.ContainsFunc(r.Shots, func(s shot) bool { return s.ID == clip.saved.ID })
+		if !replacement && !sameTake(*clip) {
 			continue
 		}
 		at := rescale(frame, was.Rate, clip.Rate)
 		if clip.Still {
 			at = min(max(at, clip.In), clip.Out-1)
+		} else if clip.saved.ID != was.ID { // It may be shorter.
+			at = min(at, clip.saved.Frames-1)
 		}
 		if clip.In <= at && at < clip.Out && (placed.Clip < 0 || earlierUses == 0) {
 			moving := Clip{In: clip.In, Out: clip.Out, Rate: clip.Rate, Length: clip.Length}
 			offset := sort.Search(int(clip.Length-1), func(n int) bool { return t.SourceFrame(moving, int64(n)) >= at })
-			placed.Clip, placed.Frame, placed.SourceFrame = i, clip.Start+int64(offset), at
+			placed.Clip, placed.Frame, placed.SourceFrame, placed.Shot = i, clip.Start+int64(offset), at, clip.Number
 		}
 		earlierUses--
 	}

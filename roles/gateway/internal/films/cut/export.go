@@ -14,6 +14,9 @@ import (
 
 // Export holds a cut and what an export needs to know about the takes around it.
 type Export struct {
+	Film     film.Film
+	ShotIDs  map[string]string // by take ID
+	Updates  []Update          // on offer
 	Timeline Timeline
 	Saved    bool              // false if Timeline was made from the starred takes
 	Starred  []string          // the IDs of all starred takes, in the order in which their shots were begun
@@ -24,17 +27,17 @@ type Export struct {
 	Missing  []files.File      // lost or on an offline server; Timeline has gaps in their place
 }
 
-// Export returns the caller's cut. It fails if an available file can't be read, and then only Timeline, Saved and Comments are missing.
+// Export returns the caller's cut. It fails if an available file can't be read, and then only Timeline, Saved, Comments and Updates are missing.
 func (s *Service) Export(c *web.Call) (Export, error) { return s.ExportOf(c, film.SelectedID(c)) }
 
 // ExportOf is Export for any of the caller's films.
 func (s *Service) ExportOf(c *web.Call, filmID string) (Export, error) {
 	lib := s.libraryOf(c, filmID)
-	e := Export{Drafts: lib.drafts, Finals: map[string]string{}, Names: map[string]string{}}
+	e := Export{Film: lib.film, ShotIDs: map[string]string{}, Drafts: lib.drafts, Finals: map[string]string{}, Names: map[string]string{}}
 	begun := map[string]int{} // the position of each shot
 	position := func(id string) int { return begun[cmp.Or(lib.sources[id].shot, id)] }
 	for i, src := range slices.SortedFunc(maps.Values(lib.sources), oldestFirst) {
-		e.Names[src.id] = src.name
+		e.Names[src.id], e.ShotIDs[src.id] = src.name, src.shot
 		if position(src.id) == 0 {
 			begun[cmp.Or(src.shot, src.id)] = i + 1
 		}
@@ -52,6 +55,7 @@ func (s *Service) ExportOf(c *web.Call, filmID string) (Export, error) {
 	})
 	if err = cmp.Or(err, lib.filmErr, t.checkReadable()); err == nil {
 		e.Timeline, e.Saved, e.Comments = t, revision != "", s.comments(c, lib, &t)
+		e.Updates = lib.updates(c, &t)
 	}
 	return e, err
 }

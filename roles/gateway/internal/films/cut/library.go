@@ -183,6 +183,7 @@ func (l *library) resolve(ctx context.Context, d *document) Timeline {
 		clips[i] = c
 	}
 	t := l.layOut(d.Title, clips, d.Format)
+	t.declined = d.Declined
 	l.applyFinish(ctx, &t, d.finish)
 	return t
 }

@@ -10,6 +10,7 @@ import (
 
 // saveRequest is an edit of the cut. Every field that it omits, except the clips, keeps its stored value.
 type saveRequest struct {
+	decisions
 	Revision     string          `json:"revision"`
 	KeepPrevious bool            `json:"keep_previous"`
 	Restore      string          `json:"restore"` // the ID of a version, whose title, format and shot list return too

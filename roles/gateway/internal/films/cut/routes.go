@@ -55,6 +55,9 @@ type timelineView struct {
 	Sounds     []sourceView       `json:"sounds"`  // possible soundtracks
 	Comments   []Comment          `json:"comments"`
 	NewShots   []string           `json:"new_shots"` // the starred takes of shots that the cut lacks
+	Updates    []Update           `json:"updates"`
+	Declined   []string           `json:"declined,omitempty"`
+	Numbers    map[string]int     `json:"shot_numbers"` // by shot ID
 	MaxClips   int                `json:"max_clips"`
 	MaxMinutes int                `json:"max_minutes"`
 }
@@ -108,6 +111,7 @@ func (s *Service) Get(c *web.Call) {
 		Revision: revision, Title: t.Title, Rate: t.Rate, Width: t.Width, Height: t.Height, finish: t.finish,
 		Clips: []clipView{}, Sources: []sourceView{}, Sounds: []sourceView{},
 		Comments: s.comments(c, lib, &t), NewShots: lib.newShots(c, &t), MaxClips: MaxClips, MaxMinutes: MaxMinutes,
+		Updates: lib.updates(c, &t), Declined: t.declined, Numbers: lib.film.ShotNumbers(),
 	}
 	if t.followsFilm {
 		out.Shape = lib.film.Shape

@@ -46,9 +46,10 @@ type Service struct {
 
 // document is a saved cut. Its owner can also write it through /userdata, so it is validated when read.
 type document struct {
-	Title  string  `json:"title"` // when it was saved; the film's title replaces it
-	Shots  []shot  `json:"clips"`
-	Format *format `json:"format,omitempty"` // nil in a cut from an earlier release
+	Title    string   `json:"title"` // when it was saved; the film's title replaces it
+	Shots    []shot   `json:"clips"`
+	Format   *format  `json:"format,omitempty"`   // nil in a cut from an earlier release
+	Declined []string `json:"declined,omitempty"` // keys of updates
 	finish
 }
 
@@ -88,10 +89,10 @@ func (d *document) validate() error {
 	}
 	for i := range d.Shots {
 		if d.Shots[i].Name = oneLine(d.Shots[i].Name); !d.Shots[i].valid() {
-			return cluster.Errorf(cluster.Invalid, "Shot %d needs an ID, a frame rate, and an in point before its out point.", i+1)
+			return cluster.Errorf(cluster.Invalid, "Clip %d needs an ID, a frame rate, and an in point before its out point.", i+1)
 		}
 		if len(d.Shots[i].Card) > maxCard {
-			return cluster.Errorf(cluster.Invalid, "The title card at shot %d has too much text.", i+1)
+			return cluster.Errorf(cluster.Invalid, "The title card at clip %d has too much text.", i+1)
 		}
 	}
 	if err := d.finish.validate(); err != nil {
@@ -128,7 +129,7 @@ func (l *library) title() string { return cmp.Or(oneLine(l.film.Title), film.Def
 var errChanged = cluster.Errorf(cluster.Conflict, "Your cut was changed in another tab or on another device.")
 
 func documentOf(t *Timeline) *document {
-	d := &document{Title: t.Title, Shots: make([]shot, len(t.Clips)), Format: t.savedFormat(), finish: t.finish}
+	d := &document{Title: t.Title, Shots: make([]shot, len(t.Clips)), Format: t.savedFormat(), Declined: t.declined, finish: t.finish}
 	for i := range t.Clips {
 		d.Shots[i] = t.Clips[i].saved
 	}
@@ -138,6 +139,11 @@ func documentOf(t *Timeline) *document {
 // write saves a timeline if its film's cut still has the revision that r edited, and returns the new one.
 // Repeating a save succeeds, because its first response may have been lost.
 func (s *Service) write(c *web.Call, lib *library, t Timeline, r *saveRequest) (result saveResult, _ error) {
+	before, _, err := s.current(c, lib)
+	if err != nil {
+		return result, err
+	}
+	t.declined = lib.declinedAfter(c, &before, &t, r.decisions)
 	d := documentOf(&t)
 	raw, err := json.Marshal(d)
 	if err = cmp.Or(err, checkLimits(d.Shots)); err != nil {
@@ -192,6 +198,10 @@ func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision strin
 		t = lib.starred(c)
 	}
 	t.Film, t.Title, t.Outline = lib.film.ID, lib.title(), lib.film.Outline()
+	numbers := lib.film.ShotNumbers()
+	for i := range t.Clips {
+		t.Clips[i].Number = numbers[t.Clips[i].saved.Shot]
+	}
 	lib.leaveGaps(&t, func(_ *Clip, ref cluster.Ref) bool { return blob.IsLost(s.Blobs, ref) })
 	return t, revisionOf(&lib.film), nil
 }

@@ -6,6 +6,8 @@
 package cut
 
 import (
+	"fmt"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
@@ -35,11 +37,13 @@ type Timeline struct {
 
 	followsFilm bool
 	finish      finish
+	declined    []string // keys of updates
 }
 
 // Clip is one shot of a Timeline.
 type Clip struct {
 	Name        string
+	Number      int                   // of its shot on the Film page, or 0
 	Take        string                // the take's ID, or "" for an upload or a gap
 	Upload      string                // the upload's path in the input folder, or ""
 	File        files.File            // File.Place.Path() is its path and File.Ref its blob; zero for a gap
@@ -58,11 +62,19 @@ type Clip struct {
 	unreadable bool // the file exists but can't be read now; the clip has only what was saved
 }
 
+// Label returns the clip's name, after its shot's number if it has one.
+func (c *Clip) Label() string {
+	if c.Number == 0 {
+		return c.Name
+	}
+	return fmt.Sprintf("Shot %d (%s)", c.Number, c.Name)
+}
+
 // checkReadable returns an error that names the first shot whose file can't be read.
 func (t Timeline) checkReadable() error {
 	for i := range t.Clips {
 		if t.Clips[i].unreadable {
-			return ErrUnreadable(t.Clips[i].Name)
+			return ErrUnreadable(t.Clips[i].Label())
 		}
 	}
 	if t.Soundtrack != nil && t.Soundtrack.unreadable {

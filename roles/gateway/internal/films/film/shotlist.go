@@ -7,13 +7,18 @@ import (
 	"strings"
 )
 
-// maxListed is the largest number of shots that can be added at once.
+// MaxList limits a request that holds a shot list, in bytes.
+const MaxList = 2 << 20
+
+// maxListed is the largest number of shots in a list, unless it is an exported Shots.csv.
 const maxListed = 100
 
 // entry is one shot of a shot list. Without a title, it is named after its prompt.
 type entry struct {
-	Title  string `json:"title"`
-	Prompt string `json:"prompt"`
+	Title      string `json:"title"`
+	Prompt     string `json:"prompt"`
+	Aside      bool   `json:"aside,omitempty"`
+	FromPrompt bool   `json:"title_is_prompt,omitempty"`
 }
 
 var (
@@ -27,8 +32,20 @@ var (
 	named = regexp.MustCompile(`(?s)^\**((?:[^\s:,.*]+ ){0,4}[^\s:,.*]+)\**:\**\s+(\S.*)$`)
 )
 
+var errLongList = invalid("This list is too long. Paste up to %d shots, or 100 kB of text, at a time.", maxListed)
+
 // parseList reads one shot from each line of a list, or from each row of a table.
 func parseList(text string) ([]entry, error) {
+	const maxSeparators = MaxRequest // Each row and cell costs far more memory than its text.
+	if strings.Count(text, "\n")+strings.Count(text, ",")+strings.Count(text, ";")+strings.Count(text, "\t") > maxSeparators {
+		return nil, errLongList
+	}
+	if entries, ok := parseExported(text); ok {
+		return entries, checkEntries(entries, maxShots)
+	}
+	if len(text) > MaxRequest {
+		return nil, errLongList
+	}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u2028", "\n", "\u2029", "\n", "\v", "\n", "\u00a0", " ", "\ufeff", "", "\x00", "").Replace(strings.ToValidUTF8(text, ""))
 	var entries []entry
 	if rows := tableRows(text); rows != nil {
@@ -36,15 +53,15 @@ func parseList(text string) ([]entry, error) {
 	} else {
 		entries = parseLines(strings.Split(text, "\n"))
 	}
-	return entries, checkEntries(entries)
+	return entries, checkEntries(entries, maxListed)
 }
 
-func checkEntries(entries []entry) error {
+func checkEntries(entries []entry, limit int) error {
 	switch {
 	case len(entries) == 0:
 		return invalid("Enter one line for each shot, or paste a table from a spreadsheet.")
-	case len(entries) > maxListed:
-		return invalid("This list has %d shots. You can add up to %d at a time.", len(entries), maxListed)
+	case len(entries) > limit:
+		return invalid("This list has %d shots. You can add up to %d at a time.", len(entries), limit)
 	}
 	for i, e := range entries {
 		if len(e.Prompt) > maxPrompt {
@@ -112,7 +129,7 @@ var framing = regexp.MustCompile(`(?i)^(?:(?:extreme |medium |very )?(?:close[- 
 
 func splitTitle(text string) entry {
 	if m := named.FindStringSubmatch(text); m != nil && len(m[1]) <= 60 && !framing.MatchString(m[1]) {
-		return entry{m[1], m[2]}
+		return entry{Title: m[1], Prompt: m[2]}
 	}
 	return entry{Prompt: text}
 }

@@ -46,7 +46,7 @@ func TestEveryListStyleGivesTheSameShots(t *testing.T) {
 			for range 2 + random.IntN(20) {
 				prompt = append(prompt, words[random.IntN(len(words))])
 			}
-			want = append(want, entry{"The door " + string(rune('A'+i)), strings.Join(prompt, " ")})
+			want = append(want, entry{Title: "The door " + string(rune('A'+i)), Prompt: strings.Join(prompt, " ")})
 		}
 		for name, style := range listStyles {
 			text := style.head
@@ -54,7 +54,7 @@ func TestEveryListStyleGivesTheSameShots(t *testing.T) {
 				text += fmt.Sprintf(style.row, i+1, e.Title, e.Prompt)
 			}
 			if got, err := parseList(text); err != nil || !slices.Equal(got, want) {
-				t.Fatalf("%s: %q gives %q, %v", name, text, got, err)
+				t.Fatalf("%s: %q gives %v, %v", name, text, got, err)
 			}
 		}
 	}
@@ -62,18 +62,18 @@ func TestEveryListStyleGivesTheSameShots(t *testing.T) {
 
 func TestListsKeepWhatBelongsToAPrompt(t *testing.T) {
 	for text, want := range map[string][]entry{
-		"3 boats at dawn\n35mm film of a gull\n2.39:1 view of the pier": {{"", "3 boats at dawn"}, {"", "35mm film of a gull"}, {"", "2.39:1 view of the pier"}},
-		"Close-up: a match flares\nThe clock says 12:30 sharp":          {{"", "Close-up: a match flares"}, {"", "The clock says 12:30 sharp"}},
-		"1. The keeper climbs\nwith a lantern\nScene 2\n2. The lamp":    {{"", "The keeper climbs with a lantern"}, {"", "The lamp"}},
-		"Shot 1:\nA boat\nShot 2:\nA gull":                              {{"", "A boat"}, {"", "A gull"}},
-		"The boat:\nIt drifts\n\nThe gull:\nIt dives":                   {{"The boat", "It drifts"}, {"The gull", "It dives"}},
-		"Shot\tDescription\tCamera\n1A\tA boat\tSlow push in":           {{"", "A boat. Slow push in"}},
-		"1\tWS\tA boat at sea\n2\tCU\t\"Stop\", he says":                {{"", "A boat at sea. WS"}, {"", `"Stop", he says. CU`}},
-		"A boat, a gull, the sea\nA door, a key, a lock":                {{"", "A boat, a gull, the sea"}, {"", "A door, a key, a lock"}},
-		"- A boat\nA gull\nA door":                                      {{"", "A boat"}, {"", "A gull"}, {"", "A door"}},
+		"3 boats at dawn\n35mm film of a gull\n2.39:1 view of the pier": {{Prompt: "3 boats at dawn"}, {Prompt: "35mm film of a gull"}, {Prompt: "2.39:1 view of the pier"}},
+		"Close-up: a match flares\nThe clock says 12:30 sharp":          {{Prompt: "Close-up: a match flares"}, {Prompt: "The clock says 12:30 sharp"}},
+		"1. The keeper climbs\nwith a lantern\nScene 2\n2. The lamp":    {{Prompt: "The keeper climbs with a lantern"}, {Prompt: "The lamp"}},
+		"Shot 1:\nA boat\nShot 2:\nA gull":                              {{Prompt: "A boat"}, {Prompt: "A gull"}},
+		"The boat:\nIt drifts\n\nThe gull:\nIt dives":                   {{Title: "The boat", Prompt: "It drifts"}, {Title: "The gull", Prompt: "It dives"}},
+		"Shot\tDescription\tCamera\n1A\tA boat\tSlow push in":           {{Prompt: "A boat. Slow push in"}},
+		"1\tWS\tA boat at sea\n2\tCU\t\"Stop\", he says":                {{Prompt: "A boat at sea. WS"}, {Prompt: `"Stop", he says. CU`}},
+		"A boat, a gull, the sea\nA door, a key, a lock":                {{Prompt: "A boat, a gull, the sea"}, {Prompt: "A door, a key, a lock"}},
+		"- A boat\nA gull\nA door":                                      {{Prompt: "A boat"}, {Prompt: "A gull"}, {Prompt: "A door"}},
 	} {
 		if got, err := parseList(text); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%q gives %q, %v", text, got, err)
+			t.Errorf("%q gives %v, %v", text, got, err)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestAnyTextGivesPromptsOrAnError(t *testing.T) {
 		}
 		entries, err := parseList(text.String())
 		if err == nil && slices.ContainsFunc(entries, func(e entry) bool { return e.Prompt == "" || !utf8.ValidString(e.Title+e.Prompt) }) {
-			t.Fatalf("%q gives %q", text.String(), entries)
+			t.Fatalf("%q gives %v", text.String(), entries)
 		}
 	}
 }

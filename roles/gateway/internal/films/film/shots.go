@@ -50,7 +50,7 @@ func (s *Service) AddShots(c *web.Call) {
 }
 
 func (f *Film) add(list *shots.List, entries []entry, after string) (ids []string, _ error) {
-	if err := checkEntries(entries); err != nil {
+	if err := checkEntries(entries, maxShots); err != nil {
 		return nil, err
 	}
 	if len(f.visibleShots(list))+len(entries) > maxShots {
@@ -70,8 +70,8 @@ func (f *Film) add(list *shots.List, entries []entry, after string) (ids []strin
 		if err != nil {
 			return nil, err
 		}
-		shot := Shot{Prompt: strings.TrimSpace(e.Prompt), FromPrompt: title == ""}
-		if shot.FromPrompt {
+		shot := Shot{Prompt: strings.TrimSpace(e.Prompt), FromPrompt: title == "" || e.FromPrompt, Aside: e.Aside}
+		if title == "" {
 			title = shots.DistinctTitle(withoutKeys(e.Prompt), prompts)
 		}
 		planned := list.Plan(f.ID, title, shot.FromPrompt)

@@ -1,6 +1,6 @@
 // Package lineage works out which takes, frames and uploads a take was made from. A job's history
 // has the name and content hash of each input, however the job was queued, so links follow content
-// and are not confused by a reused name. Only extracted frames need a record of their own.
+// and are not confused by a reused name. Only extracted frames and copied takes need a record of their own.
 package lineage
 
 import (
@@ -33,6 +33,7 @@ type Source struct {
 	Value   string `json:"value,omitempty"` // the file that the workflow loads, as it names it
 
 	Reference string `json:"reference,omitempty"` // the name that its owner gave it
+	Maker     string `json:"maker,omitempty"`     // who shared the take that the upload is a copy of
 }
 
 // Input is a file that a job loaded.
@@ -115,7 +116,7 @@ func NewIndex(t *files.Table, user cluster.User, takes []Take) *Index {
 			x.stored[content{f.Place, f.Ref}] = true
 		}
 	}
-	for _, listed := range t.Docs(user, Folder) {
+	for _, listed := range slices.Concat(t.Docs(user, Folder), t.Docs(user, makersFolder)) {
 		doc, _ := t.Doc(user, listed.Path) // a listing has no contents
 		x.records[doc.Path] = doc.Data
 	}
@@ -147,11 +148,16 @@ func (x *Index) source(in Input) Source {
 	if place.Area == files.Output {
 		return Source{Kind: KindTake, Label: place.Name, Deleted: deleted}
 	}
-	return Source{Kind: KindUpload, Upload: place.Path(), Label: place.Name, Deleted: deleted}
+	return Source{Kind: KindUpload, Upload: place.Path(), Label: place.Name, Deleted: deleted, Maker: x.maker(in.Ref)}
+}
+
+func (x *Index) maker(content cluster.Ref) string {
+	const maxName = 200 // bytes; the record's owner can overwrite it
+	return cluster.Plain(string(x.records[makerPath(content)]), maxName)
 }
 
 func (x *Index) frame(r Record) Source {
-	s := Source{Kind: KindFrame, Take: r.Take, Upload: r.Upload, Frame: r.Frame, Millis: r.Millis, Label: r.Label}
+	s := Source{Kind: KindFrame, Take: r.Take, Upload: r.Upload, Frame: r.Frame, Millis: r.Millis, Label: r.Label, Maker: x.maker(r.UploadRef)}
 	if take := x.takes[r.Take]; take != nil {
 		s.Label = take.Label
 	} else {

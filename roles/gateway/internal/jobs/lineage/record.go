@@ -52,3 +52,13 @@ func IsFrame(t *files.Table, user cluster.User, content cluster.Ref) bool {
 	_, ok := t.Doc(user, recordPath(content))
 	return ok
 }
+
+// makersFolder holds the name of the maker of each shared take that was copied, by the copy's content.
+const makersFolder = ".workshop/makers"
+
+func makerPath(content cluster.Ref) string { return makersFolder + "/" + string(content) + ".txt" }
+
+// RecordMaker returns the command that credits one of a user's uploads to someone else.
+func RecordMaker(user cluster.User, content cluster.Ref, name string) cluster.Command {
+	return &files.PutDoc{User: user, Path: makerPath(content), Data: []byte(name), Size: int64(len(name))}
+}

@@ -1,0 +1,53 @@
+package film
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/spreadsheet"
+)
+
+var csvHeader = []string{"Shot number", "Title", "Prompt", "Set aside", "Title from prompt"}
+
+// ShotNumbers returns the numbers that the Film page shows, by shot ID. A shot that is set aside has none.
+func (f *Film) ShotNumbers() map[string]int {
+	numbers := map[string]int{}
+	for _, shot := range f.Shots {
+		if !shot.Aside {
+			numbers[shot.ID] = len(numbers) + 1
+		}
+	}
+	return numbers
+}
+
+// CSV returns the shot list in a form that Add shots reads back unchanged.
+func (f *Film) CSV() []byte {
+	rows, numbers, yes := [][]string{csvHeader}, f.ShotNumbers(), map[bool]string{true: "yes"}
+	for _, s := range f.Shots {
+		number := ""
+		if !s.Aside {
+			number = strconv.Itoa(numbers[s.ID])
+		}
+		rows = append(rows, []string{number, spreadsheet.Text(s.Title), spreadsheet.Text(cluster.Clip(s.Prompt, maxPrompt)), yes[s.Aside], yes[s.FromPrompt]})
+	}
+	return spreadsheet.CSV(rows)
+}
+
+// parseExported reads the output of CSV, also after a spreadsheet has changed its separator. It reports false for other text.
+func parseExported(text string) (entries []entry, ok bool) {
+	header, body, _ := strings.Cut(strings.TrimPrefix(text, "\ufeff"), "\n")
+	for _, separator := range ",;\t" {
+		if rows := readRows(header, separator); len(rows) == 0 || !slices.Equal(rows[0], csvHeader) {
+			continue
+		}
+		for _, row := range readRows(body, separator) {
+			if row = append(row, make([]string, len(csvHeader))...); strings.Join(row, "") != "" {
+				entries = append(entries, entry{spreadsheet.Original(row[1]), spreadsheet.Original(row[2]), row[3] == "yes", row[4] == "yes"})
+			}
+		}
+		return entries, true
+	}
+	return nil, false
+}
