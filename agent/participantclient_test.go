@@ -25,12 +25,12 @@ type participant struct {
 	password string
 	label    string // identifies the person's data, whatever their username is now
 
-	firstPassword, card, apiToken               string
-	cookies                                     []*http.Cookie
-	clipJob, failedJob, renderTake, plannedShot string
-	clip, render                                []byte
-	deleted                                     []string
-	share, peerShare                            string
+	firstPassword, card, apiToken                           string
+	cookies                                                 []*http.Cookie
+	clipJob, failedJob, renderTake, plannedShot, secondFilm string
+	clip, render                                            []byte
+	deleted                                                 []string
+	share, peerShare                                        string
 }
 
 // private returns text that must not outlast the participant's removal.

@@ -305,7 +305,7 @@ func takeData() []dataKind {
 		},
 	}, {
 		name:     "film and its shot list",
-		sources:  []string{"POST /workshop/film", "POST /workshop/film/list", "POST /workshop/film/shots", "POST /workshop/film/shot", ".workshop/film.json", ".workshop"},
+		sources:  []string{"POST /workshop/film", "POST /workshop/film/list", "POST /workshop/film/shots", "POST /workshop/film/shot", ".workshop/film", ".workshop/", ".workshop"},
 		after:    likeFiles,
 		exported: privateIn("Shots.csv", "plan"),
 		create: func(p *participant) {
@@ -319,6 +319,21 @@ func takeData() []dataKind {
 			return p.sees("/workshop/film", p.private("film")) && p.sees("/workshop/film", p.private("plan"))
 		},
 	}, {
+		name:     "second film",
+		sources:  []string{"POST /workshop/films", "POST /workshop/films/delete", ".workshop/films.json", ".workshop/cut-versions-"},
+		after:    likeFiles,
+		exported: privateIn("Advert/Shots.csv", "sequel"),
+		create: func(p *participant) {
+			var film struct{ ID string }
+			p.decode(p.post("/workshop/films", object{"title": "Advert", "shape": "9:16"}), &film)
+			p.secondFilm = film.ID
+			p.post("/workshop/film/shots?film="+film.ID, object{"shots": []object{{"prompt": p.private("sequel")}}})
+		},
+		discard: func(p *participant) { p.post("/workshop/films/delete", object{"id": p.secondFilm}) },
+		present: func(p *participant) bool {
+			return p.sees("/workshop/films", `"9:16"`) && p.sees("/workshop/film?film="+p.secondFilm, p.private("sequel"))
+		},
+	}, {
 		name:     "reference",
 		sources:  []string{"POST /workshop/film/references"},
 		after:    likeFiles,
@@ -328,7 +343,7 @@ func takeData() []dataKind {
 		present:  func(p *participant) bool { return p.sees("/workshop/film", p.private("reference")) },
 	}, {
 		name:     "cut",
-		sources:  []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut.json", ".workshop/cut-versions.json"},
+		sources:  []string{"POST /workshop/cut", "POST /workshop/cut/add", ".workshop/cut", ".workshop/cut.json", ".workshop/cut-versions.json"},
 		after:    likeFiles,
 		exported: privateIn("Cut.otio", "film"),
 		create:   func(p *participant) { p.saveCut(p.private("film"), p.cut().Clips) },
@@ -412,14 +427,12 @@ func sharingData() []dataKind {
 		create: func(p *participant) {
 			var copied struct{ ID string }
 			p.decode(p.post("/workshop/shared/"+p.peerShare+"/add", object{}), &copied)
-			var film struct{ ID string }
-			p.decode(p.post("/workshop/films", object{"title": "Borrowed"}), &film)
-			p.post("/workshop/cut/add?film="+film.ID, object{"ids": []string{copied.ID}})
+			p.post("/workshop/cut/add?film="+p.secondFilm, object{"ids": []string{copied.ID}})
 		},
 		present: func(p *participant) bool {
 			return p.sees("/workshop/takes/home.zip", "Made and shared by <bdi>user003")
 		},
-		exported: func(*participant) (string, string) { return "Borrowed/Sources.html", "user003" },
+		exported: func(*participant) (string, string) { return "Advert/Sources.html", "user003" },
 	}, {
 		name:    "access to a classmate's take",
 		sources: []string{"sharing.Audience.People"},

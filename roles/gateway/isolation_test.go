@@ -119,6 +119,7 @@ var law = map[string]rule{
 	"GET /workshop/cut": {own, at("/workshop/cut")}, "POST /workshop/cut": {acts, nil}, "POST /workshop/cut/add": {acts, nil},
 	"GET /workshop/film": {own, at("/workshop/film")}, "POST /workshop/film": {acts, nil}, "POST /workshop/film/list": {acts, nil},
 	"POST /workshop/film/shots": {acts, nil}, "POST /workshop/film/shot": {acts, nil}, "POST /workshop/film/references": {acts, nil},
+	"GET /workshop/films": {own, at("/workshop/films")}, "POST /workshop/films": {acts, nil}, "POST /workshop/films/delete": {acts, nil},
 	"GET /workshop/cut/clips/{id}": {own, uploadedClip},
 
 	"GET /workshop/uploads": {own, at("/workshop/uploads")}, "POST /workshop/uploads": {acts, nil}, "PUT /workshop/uploads/{id}": {acts, nil},
@@ -287,6 +288,7 @@ func newCourt(t *testing.T) *court {
 		c.w.upload(u, "/upload/image", part{"image", b.named + ".mp4", string(clip) + b.inside}).want(t, 200)
 		c.w.post(u, "/workshop/cut/add", idList(strings.TrimPrefix(uploadedClip(b)[0], "/workshop/cut/clips/"))).want(t, 200)
 		c.w.planShots(u, b.inside)
+		c.w.post(u, "/workshop/films", `{"title":"`+b.inside+`"}`).want(t, 200)
 		if u != dan {
 			b.share = c.w.share(u, b.take, `{"people":["`+string(dan)+`"],"workflow":true,"allow_uncleaned":true,"title":"`+b.inside+`"}`).ID
 			b.comment = c.w.comment(u, b.share, `{"text":"`+b.inside+`"}`)[0].ID
@@ -440,7 +442,8 @@ func (c *court) pairs(routes []string) (all []trial) {
 			c.judge(q, foreign)
 			c.requests.Add(1)
 			all = append(all, q)
-			if said := q.target + q.body; !strings.Contains(said, c.victim.named) {
+			// Each new film changes the response, whatever the request names.
+			if said := q.target + q.body; !strings.Contains(said, c.victim.named) || route == "POST /workshop/films" {
 				continue
 			}
 			q.target, q.body = strings.ReplaceAll(q.target, c.victim.named, none), strings.ReplaceAll(q.body, c.victim.named, none)
@@ -668,5 +671,33 @@ func TestLeaksAreSeen(t *testing.T) {
 				t.Error("nobody noticed")
 			}
 		})
+	}
+}
+
+func TestSomeoneElsesFilmIsLikeNoFilm(t *testing.T) {
+	w := openClass(t)
+	secret := canary()
+	var film struct{ ID string }
+	w.post(bob, "/workshop/films", `{"title":"`+secret+`"}`).want(t, 200).json(t, &film)
+	w.editFilm(bob, "/shots?film="+film.ID, map[string]any{"shots": []map[string]string{{"prompt": secret}}})
+	before := w.get(bob, "/workshop/film?film="+film.ID).want(t, 200).body
+	aboutFilms := regexp.MustCompile(`^/workshop/(film|cut|takes|new|failures)[^{]*$`)
+	for _, route := range w.gw.Routes() {
+		method, path, _ := strings.Cut(route, " ")
+		if !aboutFilms.MatchString(path) {
+			continue
+		}
+		request := func(id string) answer {
+			if method == "GET" {
+				return w.get(ann, path+"?film="+id)
+			}
+			return w.post(ann, path+"?film="+id, fmt.Sprintf(`{"id":%q,"film":%[1]q,"title":"Mine","clips":[],"shots":[{"prompt":"a"}]}`, id))
+		}
+		if foreign, absent := request(film.ID), request("nosuchfilm"); foreign.status != absent.status || strings.Contains(foreign.body, secret) {
+			t.Errorf("%s gives %d %.200s, and %d for no film", route, foreign.status, foreign.body, absent.status)
+		}
+	}
+	if after := w.get(bob, "/workshop/film?film="+film.ID).body; after != before {
+		t.Errorf("the film changed from %s to %s", before, after)
 	}
 }
