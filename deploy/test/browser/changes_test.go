@@ -5,6 +5,7 @@ package browser_test
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,20 +72,19 @@ func TestBenchJobBytes(t *testing.T) {
 	settle := func() { p.Text(`new Promise((done) => setTimeout(done, 2000, ""))`); p.WaitQuiet() }
 	var totals []int64
 	shot := 0
-	for _, shots := range sizes {
+	for size, shots := range sizes {
 		p.Goto("about:blank")
 		for ; shot < shots; shot++ {
-			renderTenStills(t, ann, fmt.Sprint("Shot ", shot+1))
+			renderStills(t, ann, fmt.Sprint("Shot ", shot+1), strings.Split("abcdefghij", "")...)
 		}
 		count := len(listTakes(t, ann))
 		p.Goto(a.URL + "/user001/workshop/film")
 		waitForBar(p)
-		p.Text(`scrollTo(0, 0), ""`)
 		settle()
 		var least browser.Waterfall // of three jobs, because events are batched and the estimate is also read on a timer
 		for i := range 3 {
 			began := time.Now()
-			sketchTake(t, ann, "Shot 1", fmt.Sprint("A harbour ", i))
+			renderStills(t, ann, "Shot 1", fmt.Sprintf("job%d%d", size, i)) // An identical job would make no take.
 			wait(p, fmt.Sprintf(`.tile[data-take=%q]`, listTakes(t, ann)[0].ID))
 			settle()
 			requests := recorder.Between(began, time.Now()).Network()
@@ -96,16 +96,17 @@ func TestBenchJobBytes(t *testing.T) {
 		totals = append(totals, totalBytes(least))
 		fmt.Printf("takes count=%d job_requests=%d job_bytes=%d\n", count, len(least), totalBytes(least))
 	}
-	if totals[1] > totals[0]*105/100 { // Numbers have more digits.
+	if totals[1] > totals[0]+300 { // Header compression varies, and numbers have more digits.
 		t.Errorf("a job costs %d bytes in the large film and %d in the small one", totals[1], totals[0])
 	}
 }
 
-func renderTenStills(t *testing.T, c *e2e.Client, title string) {
+// renderStills runs one job that saves a small image under each name.
+func renderStills(t *testing.T, c *e2e.Client, title string, names ...string) {
 	t.Helper()
 	graph := e2e.Graph{"image": {Class: "SketchImage", Inputs: map[string]any{"prompt": title, "width": 64, "height": 64, "seed": 1}}}
-	for _, node := range "abcdefghij" {
-		graph[string(node)] = e2e.Node{Class: "SaveImage", Inputs: map[string]any{"images": e2e.Link("image", 0), "filename_prefix": string(node)}}
+	for _, name := range names {
+		graph[name] = e2e.Node{Class: "SaveImage", Inputs: map[string]any{"images": e2e.Link("image", 0), "filename_prefix": name}}
 	}
 	extra := map[string]any{"extra_pnginfo": map[string]any{"workflow": map[string]any{"id": title}}, "workshop": map[string]any{"name": title}}
 	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph, "extra_data": extra}, nil)
