@@ -10,6 +10,7 @@ package desk
 import (
 	"bytes"
 	"html/template"
+	"net/url"
 	"path"
 	"regexp"
 	"slices"
@@ -60,7 +61,7 @@ func Page(name string, list func(*web.Call)) func(*web.Call) {
 			list(c)
 			return
 		}
-		c.PageFile(withTimeZone(body(), c.TimeZone.Name()), "text/html; charset=utf-8", false)
+		c.PageFile(withTimeZone(withFilm(body(), string(c.QueryArgs().Peek("film"))), c.TimeZone.Name()), "text/html; charset=utf-8", false)
 		protect(c)
 	}
 }
@@ -88,6 +89,22 @@ func protect(c *web.Call) {
 // draw the first time.
 func withTimeZone(body []byte, name string) []byte {
 	return bytes.Replace(body, []byte("<html "), []byte(`<html data-time-zone="`+template.HTMLEscapeString(name)+`" `), 1)
+}
+
+var preloadLink = regexp.MustCompile(`<link rel="preload" href="[^"]+`)
+
+// withFilm adds a film's ID to the preloaded addresses, as the page's script does to its requests.
+func withFilm(body []byte, id string) []byte {
+	if id == "" {
+		return body
+	}
+	return preloadLink.ReplaceAllFunc(body, func(link []byte) []byte {
+		separator := "?"
+		if bytes.ContainsRune(link, '?') {
+			separator = "&amp;"
+		}
+		return []byte(string(link) + separator + "film=" + url.QueryEscape(id))
+	})
 }
 
 // write makes a page of ui/desk/page.html, which names files by their path in ui.
