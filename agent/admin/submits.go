@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -65,31 +64,13 @@ func (a *Actions) QueueAgain(ctx context.Context, id jobs.ID) (again jobs.ID, er
 	return again, err
 }
 
-// retryAt queues an ended job's workflow anew, as its user's own page would.
+// retryAt queues an ended job again. ComfyUI's refusals become errors that can be sent between servers.
 func retryAt(ctx context.Context, g *gateway.Gateway, id jobs.ID) (jobs.ID, error) {
-	body, err := g.Resubmission(ctx, id)
-	if err != nil {
-		return jobs.ID{}, err
+	again, err := g.Retry(ctx, id)
+	if refused, ok := errors.AsType[*comfy.PromptError](err); ok {
+		err = cluster.Errorf(cluster.Invalid, "%s's workflow could not be queued again: %s", id.User, refused.Detail.Message)
 	}
-	status, answer := submitTo(ctx, g, id.User, body)
-	if status != http.StatusOK {
-		var refused cluster.Error
-		if json.Unmarshal(answer, &refused) == nil && refused.Message != "" {
-			return jobs.ID{}, &refused
-		}
-		var p comfy.PromptError
-		if json.Unmarshal(answer, &p) == nil && p.Detail.Message != "" {
-			return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow could not be queued again: %s", id.User, p.Detail.Message)
-		}
-		return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow could not be queued again (HTTP %d)", id.User, status)
-	}
-	var accepted struct {
-		PromptID string `json:"prompt_id"`
-	}
-	if err := json.Unmarshal(answer, &accepted); err != nil {
-		return jobs.ID{}, fmt.Errorf("invalid response to the retry request: %w", err)
-	}
-	return jobs.ID{User: id.User, Prompt: accepted.PromptID}, nil
+	return again, err
 }
 
 // submitTo is POST /prompt, as if the user's own page had sent it.

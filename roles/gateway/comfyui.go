@@ -31,7 +31,7 @@ func newComfyAPI(core *core, class *class) *comfyAPI {
 	g, cfg := &comfyAPI{core: core, looks: class.looks}, &core.cfg
 	g.hub = live.New(live.Config{
 		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: g.subscribeWithMonitor, Tell: cfg.Tell, Jobs: g.reader, Logger: g.log, Now: cfg.Now,
-		HeldUp: g.prompts.HoldsUp, Ended: g.prompts.Ended,
+		HeldUp: g.prompts.HoldsUp, Ended: g.submit.Ended, Replies: g.replies,
 		Flags: g.caps.Flags(), Catalogue: g.caps.Changed, Holds: cfg.SignIn.Holds, Dismissed: class.closeEndedSessions,
 		Class: class.seats.Message, BriefClass: class.seats.BriefMessage, SharesVersion: class.shared.Version, Fallback: cfg.Fallback,
 		Work: changes.New(g.sys, g.takes),

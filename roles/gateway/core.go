@@ -8,7 +8,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/hub"
-	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/assets"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
@@ -17,8 +16,11 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/missingroutes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/catalog"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/replies"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/lastwork"
@@ -59,6 +61,9 @@ type core struct {
 	reader  *jobview.Reader
 	shots   *shots.Index
 	film    *film.Service
+	replies *replies.Tracker
+	submit  *submit.Service
+	repeats *newtake.Notices
 	prompts *prompts.Queue
 	takes   *takes.Desk
 	last    *lastwork.Finder
@@ -77,7 +82,7 @@ func newCore(cfg Config, later *Gateway) *core {
 	g.buildCatalog()
 	g.buildStorage(later)
 
-	g.buildJobs(later)
+	g.buildJobs()
 	return g
 }
 
@@ -130,23 +135,25 @@ func (g *core) buildStorage(later *Gateway) {
 }
 
 // buildJobs builds the services that queue jobs and list their results.
-func (g *core) buildJobs(later *Gateway) {
+func (g *core) buildJobs() {
 	cfg := &g.cfg
 	g.reader = jobview.NewReader(cfg.Blobs)
 	g.shots = shots.New(shots.Config{Tables: g.sys.Tables, Workflows: g.userdata, Films: g.filmStore, Catalog: g.catalog})
 	g.film = &film.Service{Store: g.filmStore, Shots: g.shots, Media: g.media}
-	g.prompts = prompts.New(prompts.Config{
-		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
-		Waits:        func(client string, id jobs.ID, nodes []string) { later.comfy.hub.Waits(client, id, nodes) },
-		HoldEvents:   func(client string, id jobs.ID) func() { return later.comfy.hub.HoldUntilReply(client, id) },
-		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped,
-		Explain: g.versions.Explain, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
-		QueueLimit: cfg.QueueLimit, PaidWorker: cfg.PaidWorker, PageQueued: func(ctx context.Context, job *jobs.Submit) { later.films.repeats.Queued(ctx, job) },
+	g.replies = &replies.Tracker{}
+	g.submit = submit.New(submit.Config{
+		System: g.sys, Node: cfg.Node, PriorityUser: cfg.PriorityUser, Known: g.caps, Media: g.media, History: g.reader, Shots: g.shots,
+		Limits: limits{g}, Versions: g.versions, Replies: g.replies,
 	})
 	g.takes = takes.New(takes.Config{
-		Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.sys.Quotas, Bound: cfg.Bound,
+		Submissions: g.submit, Propose: cfg.Propose, Quotas: g.sys.Quotas, Bound: cfg.Bound,
 		Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader,
 		Shots: g.shots, References: g.filmStore.ReferenceNames,
+	})
+	g.repeats = &newtake.Notices{System: g.sys, Takes: g.takes, Submissions: g.submit}
+	g.prompts = prompts.New(prompts.Config{
+		Submissions: g.submit, PageQueued: g.repeats.Queued, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Jobs: g.reader,
+		GPUs: cfg.GPUs, PaidWorker: cfg.PaidWorker, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped, Logger: g.log, Now: cfg.Now,
 	})
 	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: g.shots, Titles: g.catalog.Titles}
 	g.missing = missingroutes.New(g.sys, g.reader, g.caps)

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"net/http"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
@@ -36,7 +35,6 @@ type films struct {
 	failures *failures.Handler
 	dailies  *dailies.Desk // overnight renders
 	newTakes *newtake.Service
-	repeats  *newtake.Notices
 }
 
 func newFilms(core *core) *films {
@@ -59,14 +57,12 @@ func newFilms(core *core) *films {
 		IsFrame: g.isFrame, Thumbnails: uploads.NewThumbnails(g.media, g.converter),
 	}
 
-	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Retry, Propose: cfg.Propose, Quotas: g.sys.Quotas}
-	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now, History: g.reader}
+	g.failures = &failures.Handler{System: g.sys, Jobs: g.reader, Submissions: g.submit}
 	g.newTakes = &newtake.Service{
-		Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.sys.Quotas,
-		Media: g.media, Shots: g.shots, Templates: g.templates.Now, Statuses: g.catalog.Statuses, NextStart: cfg.NextStart, OnDemand: cfg.OnDemand,
-		Listings: g.catalog.Listings, FailedJob: g.failures.Draft, Now: func() time.Time { return cfg.TimeZone().In(cfg.Now()) },
+		System: g.sys, Takes: g.takes, Submissions: g.submit, Known: g.caps,
+		Media: g.media, Shots: g.shots, Catalog: g.catalog, Failures: g.failures, Prompts: g.prompts, Scheduler: limits{core},
 	}
-	g.repeats = &newtake.Notices{Service: g.newTakes, Changed: g.sys.Updates.Notify, Now: cfg.Now}
+	g.dailies = &dailies.Desk{Tables: cfg.Tables, NewTakes: g.newTakes, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now, History: g.reader}
 	return g
 }
 

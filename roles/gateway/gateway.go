@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/h2"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/problems"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -200,7 +201,27 @@ func (g *Gateway) Media() *media.Store { return g.media }
 // was committed. Errors are *comfy.PromptError (ComfyUI's own refusals) or
 // *cluster.Error.
 func (g *Gateway) Submit(ctx context.Context, user cluster.User, body []byte) (comfy.PromptResponse, error) {
-	return g.prompts.Submit(ctx, user, body)
+	return g.submit.SubmitJSON(ctx, submit.Request{Caller: submit.Staff, User: user}, body)
+}
+
+// Retry queues an ended job again at the request of staff, and returns the new job's ID. A failed job is
+// retried only once, whoever asks. Paid nodes are refused. Errors are those of Submit.
+func (g *Gateway) Retry(ctx context.Context, id jobs.ID) (jobs.ID, error) {
+	prompt, err := g.films.failures.Requeue(ctx, submit.StaffRerun, id)
+	return jobs.ID{User: id.User, Prompt: prompt}, err
+}
+
+// ErrPaidNodes is PrepareRehearsal's error for a workflow that uses a paid service.
+var ErrPaidNodes = submit.ErrPaidNodes
+
+// PrepareRehearsal builds a job for the caller to address to a worker and commit. template is the
+// workflow that req was built from, or nil. Errors are those of Submit.
+func (g *Gateway) PrepareRehearsal(ctx context.Context, user cluster.User, req *comfy.PromptRequest, template []byte) (*jobs.Submit, error) {
+	job, err := g.submit.Prepare(ctx, submit.Request{Caller: submit.Rehearsal, User: user, Prompt: req, Source: template})
+	if err != nil {
+		return nil, err
+	}
+	return job.Command, nil
 }
 
 // Prepare makes the job of a request without queueing it. Errors are those of Submit.
@@ -212,8 +233,8 @@ func (g *Gateway) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Su
 func (g *Gateway) Classes() *workflow.ObjectInfo { return g.caps.Info() }
 
 // Secrets returns the tokens that came with a job, for its worker.
-func (g *Gateway) Secrets(ctx context.Context, id jobs.ID) (map[string]string, bool) {
-	return g.prompts.Secrets(ctx, id)
+func (g *Gateway) Secrets(_ context.Context, id jobs.ID) (map[string]string, bool) {
+	return g.submit.Secrets(id)
 }
 
 // Resubmission makes the POST /prompt body that queues an ended job's workflow

@@ -163,16 +163,17 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 			}
 		}
 	}
-	job, err := s.Gateway.Prepare(user, req)
-	if t := s.Gateway.TemplateSet().ByName[run.Template+".json"]; err == nil && t != nil {
-		err = s.Gateway.CheckModelLinks(job.Models, t.Data)
+	var template []byte
+	if t := s.Gateway.TemplateSet().ByName[run.Template+".json"]; t != nil {
+		template = t.Data
 	}
+	job, err := s.Gateway.PrepareRehearsal(ctx, user, req, template)
 	switch {
+	case errors.Is(err, gateway.ErrPaidNodes):
+		run.Result, run.Said = operations.Skipped, "the template uses a paid service"
+		return run, nil
 	case err != nil:
 		run.Result, run.Said = operations.Refused, refusal(err)
-		return run, nil
-	case job.APINodes:
-		run.Result, run.Said = operations.Skipped, "the template uses a paid service"
 		return run, nil
 	}
 	// Its classes give way to the address: a machine that lacks one fails it, and does not let it wait.

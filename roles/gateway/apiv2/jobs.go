@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
@@ -121,7 +122,7 @@ func (a *API) Submit(c *web.Call) {
 	if !rawjson.IsNull(body.Extra) {
 		prompt["extra_data"] = body.Extra
 	}
-	if _, err := a.cfg.Prompts.SubmitOwn(c, rawjson.Encode(prompt)); err != nil {
+	if _, err := a.cfg.Prompts.Submissions().SubmitJSON(c, submit.Request{Caller: submit.Client, User: c.User}, rawjson.Encode(prompt)); err != nil {
 		fail(c, err)
 		return
 	}

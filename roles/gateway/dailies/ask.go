@@ -3,14 +3,29 @@ package dailies
 import (
 	"encoding/json"
 
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
 func (d *Desk) newTakes() *newtake.Service {
-	return &newtake.Service{Tables: d.Tables, Takes: d.Takes, Prompts: d.Prompts, Known: d.Known, Propose: d.Propose, Quotas: d.Quotas}
+	if d.NewTakes != nil {
+		return d.NewTakes
+	}
+	sys := &system.System{Tables: overnightTables{own: d.Tables}, Propose: d.Propose, Quotas: d.Quotas}
+	return &newtake.Service{System: sys, Takes: d.Takes, Submissions: d.Prompts.Submissions(), Known: d.Known}
 }
+
+type overnightTables struct {
+	system.Tables // nil: overnight renders only read Dailies
+	own           Tables
+}
+
+// Dailies implements system.Tables.
+func (t overnightTables) Dailies(read func(*dailies.Table, *jobs.Table)) { t.own.Dailies(read) }
 
 // Settings is GET /workshop/takes/{take}/settings: what a daily of it can have otherwise.
 func (d *Desk) Settings(c *web.Call) {

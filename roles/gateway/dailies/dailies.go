@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -25,7 +26,7 @@ type Tables interface {
 	Dailies(func(*dailies.Table, *jobs.Table))
 }
 
-// Desk answers about dailies. All fields but History are required.
+// Desk answers about dailies. The fields without a comment are required.
 type Desk struct {
 	Tables  Tables
 	Takes   *takes.Desk
@@ -35,6 +36,8 @@ type Desk struct {
 	Quotas  *quota.Book
 	Now     func() time.Time
 	History redact.History // if nil, viewers are shown no errors
+
+	NewTakes *newtake.Service // builds the renders; if nil, one is made from Takes, Prompts and Known
 }
 
 // daily is one as the page gets it.

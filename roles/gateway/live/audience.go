@@ -21,8 +21,6 @@ type audience struct {
 	ending []string            // jobs whose end is about to be told
 	held   map[string]*heldJob // by prompt id
 
-	replies map[submission]chan struct{} // see HoldUntilReply
-
 	sendingClass sync.Mutex // keeps an older class state from following a newer one; acquired before the hub's lock
 }
 

@@ -28,6 +28,11 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 		}
 	})
 	slices.SortFunc(rows, func(a, b jobs.Job) int { return cmp.Compare(a.EndNumber, b.EndNumber) })
+	for i := range rows {
+		if outputs, ok := h.cfg.Replies.TakeOutputs(rows[i].ClientID, rows[i].ID); ok {
+			h.Waits(rows[i].ClientID, rows[i].ID, outputs)
+		}
+	}
 	ends, moved := h.settle(u, rows)
 
 	// Reading history blobs must not hold up the other pages' events.
@@ -41,7 +46,7 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 	defer h.mu.Unlock()
 	a := h.audience(u)
 	for _, id := range ids {
-		a.holdStatus(id.Prompt)
+		h.holdStatus(a, id.Prompt)
 	}
 	status := events.Status(h.remaining(u), "")
 	told := map[*sock]bool{} // who has heard the new count

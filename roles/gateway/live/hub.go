@@ -9,13 +9,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fasthttp/websocket"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/replies"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
-	"github.com/fasthttp/websocket"
 )
 
 // tables are this node's copy of the rows that pages hear of. Each function lets its
@@ -51,6 +53,8 @@ type Config struct {
 	Logger    *slog.Logger
 	Now       func() time.Time
 
+	// Replies lists the jobs that are being submitted. Nil: the hub has its own.
+	Replies *replies.Tracker
 	// BriefClass is Class without the version of other people's shares, for pages that ask for that. Nil: Class.
 	BriefClass func(cluster.User) []byte
 	// Work is compared after each change, for pages that ask for that. It may be nil.
@@ -83,6 +87,7 @@ const maxSockets = 1000
 
 // New makes a hub. Its pages hear nothing before begin.
 func New(cfg Config) *Hub {
+	cfg.Replies = cmp.Or(cfg.Replies, &replies.Tracker{})
 	return &Hub{cfg: cfg, log: cfg.Logger, users: map[cluster.User]*audience{}}
 }
 
@@ -365,7 +370,7 @@ func (h *Hub) audience(u cluster.User) *audience {
 	if a == nil {
 		a = &audience{
 			socks: map[*sock]bool{}, live: map[string]*live{}, open: map[string]standing{}, late: map[string][]parcel{},
-			waits: map[string]note{}, held: map[string]*heldJob{}, replies: map[submission]chan struct{}{},
+			waits: map[string]note{}, held: map[string]*heldJob{},
 		}
 		h.users[u] = a
 	}

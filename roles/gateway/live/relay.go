@@ -144,7 +144,7 @@ func (h *Hub) dequeued(a *audience, j *jobs.Job) {
 		return
 	}
 	a.open[j.ID.Prompt] = now
-	a.holdStatus(j.ID.Prompt)
+	h.holdStatus(a, j.ID.Prompt)
 	status := events.Status(h.remaining(j.ID.User), "")
 	for s := range a.socks {
 		s.send(status)

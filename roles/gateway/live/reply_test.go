@@ -10,6 +10,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/replies"
 )
 
 // readType returns the type of the next message, which must be short enough for a two-byte header.
@@ -46,8 +47,8 @@ func TestEventsWaitForTheReply(t *testing.T) {
 		id               jobs.ID
 		replyAfter, want time.Duration
 	}{
-		"same client and job": {"tab", job.ID, time.Second, time.Second + replyHeadStart},
-		"stalled request":     {"tab", job.ID, 10 * time.Second, maxReplyWait},
+		"same client and job": {"tab", job.ID, time.Second, time.Second + replies.HeadStart},
+		"stalled request":     {"tab", job.ID, 10 * time.Second, replies.MaxWait},
 		"another client":      {"script", job.ID, time.Second, 0},
 		"another job":         {"tab", jobs.ID{User: "ann", Prompt: "p2"}, time.Second, 0},
 		"another user":        {"tab", jobs.ID{User: "bob", Prompt: "p1"}, time.Second, 0},
@@ -78,8 +79,8 @@ func TestEventsWaitForTheReply(t *testing.T) {
 					time.Sleep(tt.replyAfter + time.Second)
 					h.mu.Lock()
 					defer h.mu.Unlock()
-					if left := h.audience(tt.id.User).replies; len(left) > 0 {
-						t.Errorf("still held: %v", left)
+					if h.cfg.Replies.Pending(tt.client, tt.id) != nil {
+						t.Error("the reply is still pending")
 					}
 				})
 			})
@@ -88,14 +89,14 @@ func TestEventsWaitForTheReply(t *testing.T) {
 }
 
 func TestOnlyProgramsWaitForTheQueueLength(t *testing.T) {
-	for flagsSentAt, want := range map[int64]time.Duration{0: replyHeadStart, 1: 0} {
+	for flagsSentAt, want := range map[int64]time.Duration{0: replies.HeadStart, 1: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			h, begin := New(Config{}), time.Now()
 			s, client := alone(t)
 			a := h.audience("ann")
 			a.socks[s], s.came = true, flagsSentAt
 			replied := h.HoldUntilReply("tab", jobs.ID{User: "ann", Prompt: "p1"})
-			a.holdStatus("p1")
+			h.holdStatus(a, "p1")
 			s.send(events.Status(1, ""))
 			replied()
 			if readType(t, client); time.Since(begin) != want {

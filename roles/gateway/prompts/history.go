@@ -1,18 +1,16 @@
 package prompts
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/web"
-	"github.com/valyala/fasthttp"
 )
 
 // History is GET /history: ended jobs, oldest first. offset counts from the
@@ -96,38 +94,8 @@ func (p *Queue) ChangeHistory(c *web.Call) {
 		return
 	}
 	if _, err := web.Commit(c, p.cfg.Propose, &jobs.Forget{User: c.User, IDs: body.Delete, All: body.Clear}); err != nil {
-		c.Fail(submitError(err))
+		c.Fail(submit.CommitError(err))
 		return
 	}
 	c.Empty(fasthttp.StatusOK)
-}
-
-// Resubmission makes the POST /prompt body that queues an ended job's workflow
-// again, for the same pages. It returns an error if the workflow has a paid node,
-// because only the job's owner may use their credentials.
-func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
-	var row jobs.Job
-	var ok bool
-	p.cfg.Tables.Jobs(func(t *jobs.Table) { row, ok = t.Job(id) })
-	switch {
-	case !ok:
-		return nil, cluster.Errorf(cluster.NotFound, "there is no job %s", id)
-	case !row.State.Ended():
-		return nil, cluster.Errorf(cluster.Conflict, "job %s has not finished (state: %s)", id, row.State)
-	case row.History == "" && len(row.Body) == 0:
-		return nil, cluster.Errorf(cluster.Conflict, "job %s was cancelled before it ran, so its workflow was not saved", id)
-	}
-	e, err := p.cfg.Jobs.Entry(ctx, &row)
-	if err != nil {
-		return nil, fmt.Errorf("could not read the history of job %s: %w", id, err)
-	}
-	if name := p.PaidNode(&comfy.PromptRequest{Prompt: e.Prompt.Prompt, PartialExecutionTargets: e.Prompt.Outputs}); name != "" {
-		return nil, cluster.Errorf(cluster.Conflict, "This job uses the paid %s node, which is charged to its owner's Comfy.org account. Ask %s to run it again from the Film page or ComfyUI.", name, id.User)
-	}
-	return json.Marshal(struct {
-		Prompt   json.RawMessage `json:"prompt"`
-		ClientID string          `json:"client_id,omitempty"`
-		Extra    json.RawMessage `json:"extra_data,omitempty"`
-		Targets  []string        `json:"partial_execution_targets,omitempty"`
-	}{e.Prompt.Prompt, row.ClientID, e.Prompt.ExtraData, e.Prompt.Outputs})
 }

@@ -6,16 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+	"github.com/valyala/fasthttp"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
-	"github.com/google/uuid"
-	"github.com/valyala/fasthttp"
 )
 
 // Jobs is GET /api/jobs, from rows alone: cheap, because newer pages ask for it
@@ -205,7 +207,7 @@ func (p *Queue) cancelled(c *web.Call, prompts []string) {
 	}
 	touched, err := p.cancelIDs(c, c.User, ids)
 	if err != nil {
-		c.Fail(submitError(err))
+		c.Fail(submit.CommitError(err))
 		return
 	}
 	body := []byte(`{"cancelled": false}`)

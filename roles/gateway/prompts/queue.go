@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -86,7 +87,7 @@ func (p *Queue) Interrupt(c *web.Call) {
 // cancel ends jobs and answers 200 with an empty body, as ComfyUI does.
 func (p *Queue) cancel(c *web.Call, ids []jobs.ID) {
 	if _, err := p.cancelIDs(c, c.User, ids); err != nil {
-		c.Fail(submitError(err))
+		c.Fail(submit.CommitError(err))
 		return
 	}
 	c.Empty(fasthttp.StatusOK)

@@ -20,7 +20,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
-	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -151,16 +151,12 @@ func (d *Desk) DraftOf(c *web.Call, id string) (Draft, error) {
 	if err != nil {
 		return Draft{}, err
 	}
-	extra, err := rawjson.ParseObject(rawjson.OrEmpty(m.entry.Prompt.ExtraData))
+	req, err := submit.FromHistory(m.entry.Prompt, m.row.Shot)
 	if err != nil || m.graph == nil {
 		return Draft{}, m.without()
 	}
-	extra.Delete("create_time")
-	extra.Delete("client_id")
-	shots.Pin(&extra, m.row.Shot)
 	m.row.Path = m.file.Place.Path() // a file that was brought has no row
-	req := comfy.PromptRequest{Prompt: m.entry.Prompt.Prompt, ExtraData: extra.Bytes(), PartialExecutionTargets: m.entry.Prompt.Outputs}
-	return Draft{m.row, m.graph, req, d.changed(c.User, &m), m.outputs()}, nil
+	return Draft{m.row, m.graph, *req, d.changed(c.User, &m), m.outputs()}, nil
 }
 
 // Again is POST /workshop/takes/{take}/again: the same prompt, byte for byte. Where it could not
@@ -199,12 +195,7 @@ func (d *Desk) Again(c *web.Call) {
 		return
 	}
 	draft.Request.ClientID = asked.Client
-	body, err := draft.Request.Encode()
-	if err != nil {
-		c.Fail(err)
-		return
-	}
-	queued, err := d.cfg.Submit(c, c.User, body)
+	queued, err := d.rerun(c, &draft.Request)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -213,6 +204,18 @@ func (d *Desk) Again(c *web.Call) {
 		PromptID string  `json:"prompt_id"`
 		Repeats  *Repeat `json:"repeats,omitempty"`
 	}{queued.PromptID, repeat})
+}
+
+func (d *Desk) rerun(c *web.Call, req *comfy.PromptRequest) (comfy.PromptResponse, error) {
+	if d.cfg.Submissions != nil {
+		queued, err := d.cfg.Submissions.Submit(c, submit.Request{Caller: submit.Rerun, User: c.User, Prompt: req})
+		return queued.PromptResponse, err
+	}
+	body, err := req.Encode()
+	if err != nil {
+		return comfy.PromptResponse{}, err
+	}
+	return d.cfg.Submit(c, c.User, body)
 }
 
 // changed is what a take was made of and is another now, in words.

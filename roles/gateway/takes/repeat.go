@@ -1,7 +1,6 @@
 package takes
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -11,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 )
 
 // Repeat names the take that a job would only repeat.
@@ -28,15 +28,7 @@ func (r Repeat) Refusal() error {
 func (d *Desk) WithFingerprint(u cluster.User, fingerprint string) (id string, row takes.Take) {
 	var oldest files.File
 	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
-		ft.Results(u, func(f *files.File) {
-			candidate, _ := t.Take(u, f.Place.Path())
-			if fingerprint == "" || candidate.Provenance.Fingerprint != fingerprint || f.Origin.Role == files.RoleCompanion || d.cfg.Media.IsLost(f.Ref) {
-				return
-			}
-			if row.Path == "" || cmp.Or(cmp.Compare(f.Created, oldest.Created), cmp.Compare(candidate.Path, row.Path)) < 0 {
-				oldest, row = *f, candidate
-			}
-		})
+		oldest, row = submit.OldestTake(t, ft, d.cfg.Media, u, fingerprint)
 	})
 	switch {
 	case row.Path == "":

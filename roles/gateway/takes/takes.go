@@ -29,6 +29,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -57,6 +58,8 @@ type Config struct {
 	Quotas    *quota.Book
 	Bound     func(cluster.User) int64 // bytes that somebody's files may take, 0 = no limit; nil: none
 	Shots     *shots.Index             // nil: the Desk builds its own
+	// Submissions queues Run again. If it is nil, Submit does.
+	Submissions *submit.Service
 	// References returns the names of a user's references by their content. It may be nil.
 	References func(context.Context, cluster.User) map[cluster.Ref]string
 }

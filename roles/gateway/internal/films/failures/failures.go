@@ -7,19 +7,16 @@ package failures
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
-
-	"github.com/google/uuid"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
-	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -29,19 +26,11 @@ import (
 // MaxRequest bounds the body of a request, in bytes.
 const MaxRequest = 128 << 10
 
-// Tables give read access to jobs and settings.
-type Tables interface {
-	Jobs(func(*jobs.Table))
-	Files(func(*files.Table))
-}
-
 // Handler serves the routes below /workshop/failures. All fields are required.
 type Handler struct {
-	Tables  Tables
-	Jobs    *jobview.Reader
-	Submit  func(ctx context.Context, u cluster.User, body []byte, origin jobs.Provenance) (comfy.PromptResponse, error)
-	Propose cluster.Proposer
-	Quotas  *quota.Book
+	*system.System
+	Jobs        *jobview.Reader
+	Submissions *submit.Service
 }
 
 type failure struct {
@@ -57,7 +46,7 @@ func (h *Handler) List(c *web.Call) {
 	dismissed := h.dismissed(c.User)
 	list := []failure{}
 	for _, j := range h.failed(c.User) {
-		if !slices.Contains(dismissed, j.EndNumber) {
+		if _, retry := h.Submissions.RetryOf(&j); retry == nil && !slices.Contains(dismissed, j.EndNumber) {
 			j = redact.Job(c, h.Jobs, j)
 			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, explain(jobview.Failure(&j), j.Classes)})
 		}
@@ -74,7 +63,7 @@ func (h *Handler) Dismiss(c *web.Call) {
 	if !c.Read(&req) {
 		return
 	}
-	if err := h.setDismissed(c, req.IDs, !req.Undo); err != nil {
+	if err := h.setDismissed(c, c.User, req.IDs, !req.Undo); err != nil {
 		c.Fail(err)
 		return
 	}
@@ -84,7 +73,12 @@ func (h *Handler) Dismiss(c *web.Call) {
 // Retry is POST /workshop/failures/{id}/retry. It queues the same job again and dismisses the failure. Repeating the
 // request queues nothing more.
 func (h *Handler) Retry(c *web.Call) {
-	id, err := h.retry(c, c.Params["id"])
+	failed, err := h.find(c.User, c.Params["id"])
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	id, err := h.Requeue(c, submit.Rerun, failed)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -92,60 +86,45 @@ func (h *Handler) Retry(c *web.Call) {
 	c.Answer(map[string]string{"prompt_id": id})
 }
 
-func (h *Handler) retry(c *web.Call, prompt string) (string, error) {
-	j, req, err := h.request(c, prompt)
+// Requeue queues an ended job again for its owner or for staff, and returns the new prompt ID.
+func (h *Handler) Requeue(ctx context.Context, caller submit.Caller, id jobs.ID) (string, error) {
+	queued, err := h.Submissions.Submit(ctx, submit.Request{Caller: caller, User: id.User, Earlier: id.Prompt})
 	if err != nil {
 		return "", err
 	}
-	req.PromptID, req.ClientID = uuid.NewSHA1(uuid.NameSpaceURL, fmt.Appendf(nil, "comfyume:retry:%s:%d", j.ID.Prompt, j.Seq)).String(), j.ClientID
-	body, err := req.Encode()
-	if err != nil {
-		return "", err
+	// List already omits a failure that has a retry, but only the dismissal survives archiving.
+	if err := h.setDismissed(ctx, id.User, []string{id.Prompt}, true); err != nil {
+		h.Logger.Warn("could not dismiss a retried failure", "job", id, "err", err)
 	}
-	queued, err := h.Submit(c, c.User, body, j.Recipe.Provenance)
-	if err != nil {
-		return "", err
-	}
-	return queued.PromptID, h.setDismissed(c, []string{prompt}, true)
+	return queued.PromptID, nil
 }
 
 // Draft returns one of the caller's failed jobs as something to edit and run again.
 func (h *Handler) Draft(c *web.Call, prompt string) (takes.Draft, error) {
-	j, req, err := h.request(c, prompt)
+	id, err := h.find(c.User, prompt)
+	if err != nil {
+		return takes.Draft{}, err
+	}
+	j, req, err := h.Submissions.Load(c, id)
 	if err != nil {
 		return takes.Draft{}, err
 	}
 	graph, err := workflow.ParseGraph(req.Prompt)
 	if err != nil {
-		return takes.Draft{}, errNotSaved
+		return takes.Draft{}, submit.ErrNotSaved
 	}
-	draft := takes.Draft{Graph: graph, Request: req, Outputs: req.PartialExecutionTargets}
+	req.PromptID, req.ClientID = "", ""
+	draft := takes.Draft{Graph: graph, Request: *req, Outputs: req.PartialExecutionTargets}
 	draft.Take.Shot, draft.Take.Provenance = j.WorkflowID, j.Recipe.Provenance
 	return draft, nil
 }
 
-var errNotSaved = cluster.Errorf(cluster.NotFound, "This job's workflow wasn't saved. Run it again from ComfyUI.")
-
-// request returns one of the caller's failed jobs, and the request that repeats it.
-func (h *Handler) request(c *web.Call, prompt string) (j *jobs.Job, req comfy.PromptRequest, _ error) {
-	failed := h.failed(c.User)
-	i := slices.IndexFunc(failed, func(j jobs.Job) bool { return j.ID.Prompt == prompt })
-	if i < 0 {
-		return nil, req, cluster.Errorf(cluster.NotFound, "This job is no longer in your history.")
+// find returns the ID of one of a user's failed jobs.
+func (h *Handler) find(u cluster.User, prompt string) (jobs.ID, error) {
+	if !slices.ContainsFunc(h.failed(u), func(j jobs.Job) bool { return j.ID.Prompt == prompt }) {
+		return jobs.ID{}, cluster.Errorf(cluster.NotFound, "This job is no longer in your history.")
 	}
-	j = &failed[i]
-	entry, err := h.Jobs.Entry(c, j)
-	if err != nil {
-		return nil, req, cluster.Errorf(cluster.Unavailable, "This job's workflow can't be loaded right now. Try again in a minute.")
-	}
-	extra, err := rawjson.ParseObject(rawjson.OrEmpty(entry.Prompt.ExtraData))
-	if err != nil || rawjson.Begins(entry.Prompt.Prompt) != '{' {
-		return nil, req, errNotSaved
-	}
-	extra.Delete("create_time")
-	extra.Delete("client_id")
-	shots.Pin(&extra, j.WorkflowID)
-	return j, comfy.PromptRequest{Prompt: entry.Prompt.Prompt, ExtraData: extra.Bytes(), PartialExecutionTargets: entry.Prompt.Outputs}, nil
+	return jobs.ID{User: u, Prompt: prompt}, nil
 }
 
 // failed returns a user's failed jobs, the newest first. Overnight renders have their own page.
@@ -176,11 +155,11 @@ func (h *Handler) dismissed(u cluster.User) (numbers []int64) {
 }
 
 // setDismissed also drops the jobs that have left the history, which bounds the setting's size.
-func (h *Handler) setDismissed(c *web.Call, prompts []string, dismiss bool) error {
-	own := h.Quotas.Of(c.User)
+func (h *Handler) setDismissed(ctx context.Context, u cluster.User, prompts []string, dismiss bool) error {
+	own := h.Quotas.Of(u)
 	defer own.Change()()
-	before, after := h.dismissed(c.User), []int64{}
-	for _, j := range h.failed(c.User) {
+	before, after := h.dismissed(u), []int64{}
+	for _, j := range h.failed(u) {
 		hidden := slices.Contains(before, j.EndNumber)
 		if slices.Contains(prompts, j.ID.Prompt) {
 			hidden = dismiss
@@ -196,6 +175,6 @@ func (h *Handler) setDismissed(c *web.Call, prompts []string, dismiss bool) erro
 	if !own.Log(len(value)) {
 		return quota.ErrTooMany
 	}
-	_, err := web.Commit(c, h.Propose, &files.PutSettings{User: c.User, Settings: []files.Setting{{Key: jobs.DismissedSetting, Value: value}}})
+	_, err := web.Commit(ctx, h.Propose, &files.PutSettings{User: u, Settings: []files.Setting{{Key: jobs.DismissedSetting, Value: value}}})
 	return err
 }

@@ -120,7 +120,7 @@ func (s *Service) Prompt(name, id string) (*workflow.Graph, error) {
 	if err != nil {
 		return nil, err
 	}
-	req, err := src.build(src.newSeeds(src.seedGroups(), id, 0), s.Now())
+	req, err := src.build(src.newSeeds(src.seedGroups(), id, 0), s.Tables.TimeZone().In(s.Now()))
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (s *Service) Prompt(name, id string) (*workflow.Graph, error) {
 
 // namedTemplate returns a template that the Film page can queue, even if it is hidden.
 func (s *Service) namedTemplate(name string) (*source, error) {
-	all := s.Statuses()
+	all := s.Catalog.Statuses()
 	at := slices.IndexFunc(all, func(t templates.Status) bool { return t.Name == name })
 	if at < 0 {
 		return nil, cluster.Errorf(cluster.NotFound, "There is no template %.60q.", name)
@@ -146,8 +146,8 @@ func (s *Service) namedTemplate(name string) (*source, error) {
 // a template's capture has tried.
 func (s *Service) unreliableInputs(src *source) func(workflow.InputID) bool {
 	scripted, tried := map[string]bool{}, map[[2]string]bool{}
-	if s.Templates != nil && src.info != nil {
-		for _, t := range s.Templates().ByName {
+	if s.Catalog != nil && src.info != nil {
+		for _, t := range s.Catalog.Templates.Now().ByName {
 			if c := t.Conversion(src.info).Capture; c != nil {
 				for _, at := range c.Editable {
 					if n, ok := c.Graph().Node(at.Node); ok {

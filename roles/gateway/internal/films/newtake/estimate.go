@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
@@ -28,24 +27,20 @@ type estimate struct {
 func (s *Service) estimate(user cluster.User, src *source) estimate {
 	e := estimate{GPUTime: s.gpuTime(src)}
 	var notes []string
-	outlook, paidNode := s.Prompts.Outlook(user), s.Prompts.PaidNode(&src.request)
+	outlook, paidNode := s.Prompts.Outlook(user), s.Submissions.PaidNode(&src.request)
 	if paidNode != "" {
 		outlook = s.Prompts.PaidOutlook(user, src.graph)
-	}
-	var starts, afterClass bool
-	if s.OnDemand != nil {
-		starts, afterClass = s.OnDemand()
 	}
 	switch {
 	case outlook.Held != "":
 		notes = append(notes, "New jobs will wait: "+strings.TrimSuffix(outlook.Held, ".")+".")
 	case outlook.PaidWorker: // The GPUs' queue says nothing about its start.
-	case !outlook.GPU && starts && !afterClass:
+	case !outlook.GPU && s.Scheduler.StartsMachines():
 		notes = append(notes, "No GPU is online. Queueing this starts a rented GPU, which costs money and takes several minutes.")
 	case !outlook.GPU:
 		notes = append(notes, "No GPU is online. The job will start when one connects.")
-	case s.NextStart != nil:
-		if next := s.NextStart(); next > 0 {
+	default:
+		if next := s.Scheduler.NextStart(); next > 0 {
 			e.StartsAt = max(next, outlook.AfterOwnJobs)
 		}
 	}
@@ -66,7 +61,7 @@ func (s *Service) gpuTime(src *source) int64 {
 		forms = append(forms, src.rehearsed)
 	}
 	var warm, cold, ofTemplate []int64
-	s.Tables.Dailies(func(_ *dailies.Table, t *jobs.Table) {
+	s.Tables.Jobs(func(t *jobs.Table) {
 		for _, form := range slices.Compact(forms) {
 			for _, run := range t.Runs(form) {
 				if run.Cold {

@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -44,7 +45,7 @@ func (t listedTemplate) rank() int {
 // List is GET /workshop/new/templates.
 func (s *Service) List(c *web.Call) {
 	list := []listedTemplate{}
-	for _, status := range s.Statuses() {
+	for _, status := range s.Catalog.Statuses() {
 		if status.Hidden || status.Empty {
 			continue
 		}
@@ -105,8 +106,8 @@ func (s *Service) Form(c *web.Call) {
 	switch {
 	case src.declined != "":
 	case src.draft != nil && c.QueryArgs().GetBool("overnight"):
-		if s.Prompts.PaidNode(&src.request) != "" {
-			out.Declined = cluster.MessageOf(errPaidNodes)
+		if s.Submissions.PaidNode(&src.request) != "" {
+			out.Declined = cluster.MessageOf(submit.ErrPaidNodes)
 			break
 		}
 		out.Estimate.GPUTime = src.draft.Take.GPUTime
@@ -116,7 +117,7 @@ func (s *Service) Form(c *web.Call) {
 	default:
 		out.Estimate, out.Seeded = s.estimate(c.User, src), len(src.seedGroups()) > 0
 		out.Timing = src.timing()
-		src.markListed(classroom.FindListing(s.Listings(), src.template).Settings)
+		src.markListed(classroom.FindListing(s.Catalog.Listings(), src.template).Settings)
 		for i, f := range src.allFields() {
 			missing := s.lacksFile(c.User, f, f.Value)
 			if missing {
@@ -160,8 +161,8 @@ func (s *Service) Settings(c *web.Call, take string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Prompts.PaidNode(&src.request) != "" {
-		return nil, errPaidNodes
+	if s.Submissions.PaidNode(&src.request) != "" {
+		return nil, submit.ErrPaidNodes
 	}
 	return map[string]any{"settings": src.settings()}, nil
 }

@@ -99,7 +99,7 @@ func (s *Service) MoreSettings(name string) (listed, others []templates.Field) {
 		return nil, nil
 	}
 	src.completeFields()
-	src.markListed(classroom.FindListing(s.Listings(), name).Settings)
+	src.markListed(classroom.FindListing(s.Catalog.Listings(), name).Settings)
 	slices.SortStableFunc(src.others, func(a, b field) int { return a.Listed - b.Listed })
 	for _, f := range src.others {
 		if f.Listed > 0 {

@@ -1,8 +1,8 @@
 // Package newtake queues jobs from the Film page: a new take from a template, variations of a take, and overnight renders.
 //
 // All of them take one path. A source (source.go) is a prompt with the workflow that shows it. A request becomes a
-// list of edits for each job (edits.go, seeds.go), which are made in both (build.go). The jobs then pass the same
-// checks as POST /prompt (queue.go). A job's workflow never holds other values than its prompt.
+// list of edits for each job (edits.go, seeds.go), which are made in both (build.go). The jobs then go to the
+// submission service (queue.go). A job's workflow never holds other values than its prompt.
 package newtake
 
 import (
@@ -10,21 +10,19 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/classroom"
-	"github.com/ahelme/comfyume/cluster/dailies"
-	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/failures"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/catalog"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
-	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
-	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -36,28 +34,27 @@ const maxCount = 4
 
 // Service handles the routes under /workshop/new. Overnight renders need only the first group of fields.
 type Service struct {
-	Tables interface {
-		Dailies(func(*dailies.Table, *jobs.Table))
-	}
-	Takes   *takes.Desk
-	Prompts *prompts.Queue
-	Known   *capabilities.Known
-	Propose cluster.Proposer
-	Quotas  *quota.Book
+	*system.System
+	Takes       *takes.Desk
+	Submissions *submit.Service
+	Known       *capabilities.Known
 
 	Media     *media.Store
 	Shots     *shots.Index
-	Templates func() *templates.Set
-	Statuses  func() []templates.Status // with titles, in the instructor's order
-	Listings  func() []classroom.Listing
-	Now       func() time.Time // in the workshop's time zone
-	FailedJob func(c *web.Call, id string) (takes.Draft, error)
-	// NextStart returns when a new job would start, in milliseconds since 1970, or 0. It may be nil.
-	NextStart func() int64
-	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
-	OnDemand func() (starts, afterClass bool)
+	Catalog   *catalog.Catalog
+	Failures  *failures.Handler
+	Prompts   *prompts.Queue
+	Scheduler Scheduler
 
 	converted sync.Map // convertedTemplate by name
+}
+
+// Scheduler predicts when a new job would start.
+type Scheduler interface {
+	// NextStart returns the time in milliseconds since 1970, or 0 if it is unknown.
+	NextStart() int64
+	// StartsMachines reports whether queueing a job now would start a rented machine if no GPU is online.
+	StartsMachines() bool
 }
 
 // Request is the body of POST /workshop/new.

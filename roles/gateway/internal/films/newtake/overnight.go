@@ -9,14 +9,14 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
-
-var errPaidNodes = invalid("This workflow uses paid API nodes, which need your Comfy.org sign-in and can't run overnight. Run it from ComfyUI instead.")
 
 // queueOvernight adds the final render of a take to the user's overnight list. It becomes a job at night.
 func (s *Service) queueOvernight(c *web.Call, r *Request, result Result) (Result, error) {
@@ -33,12 +33,11 @@ func (s *Service) queueOvernight(c *web.Call, r *Request, result Result) (Result
 	}
 	result.ShotID = src.draft.Take.CurrentShot()
 	if !exists {
-		wish, err := s.wish(c, src, r.Values)
+		wish, err := s.wish(c, src, r)
 		if err != nil {
 			return result, err
 		}
-		wish.Job.ID, wish.Job.WorkflowID, wish.Job.Title = id, result.ShotID, "Daily: "+wish.Job.Title
-		wish.Job.Recipe.Provenance.Template, wish.Job.Recipe.Provenance.FinalOf = src.template, r.Take
+		wish.Job.ID, wish.Job.Title = id, "Daily: "+wish.Job.Title
 		if !s.Quotas.Of(c.User).Log(len(wish.Job.Body) + 200*len(wish.Job.Inputs) + 1<<10) {
 			return result, quota.ErrTooMany
 		}
@@ -50,12 +49,12 @@ func (s *Service) queueOvernight(c *web.Call, r *Request, result Result) (Result
 	return result, nil
 }
 
-func (s *Service) wish(c *web.Call, src *source, values []Value) (w dailies.Wish, err error) {
+func (s *Service) wish(c *web.Call, src *source, r *Request) (w dailies.Wish, err error) {
 	if len(src.draft.Changed) > 0 {
 		return w, cluster.Errorf(cluster.Conflict, "%s The final render wouldn't match this draft. Make a new draft first.", src.draft.Changed[0])
 	}
 	settings := settingsOf(src.graph, src.outputs, src.info)
-	edits, err := editsOf(settings, src.wantedSettings(settings, values))
+	edits, err := editsOf(settings, src.wantedSettings(settings, r.Values))
 	if err != nil {
 		return w, err
 	}
@@ -63,15 +62,13 @@ func (s *Service) wish(c *web.Call, src *source, values []Value) (w dailies.Wish
 	if err != nil {
 		return w, err
 	}
-	job, err := s.Prompts.Prepare(c.User, req)
-	if err == nil {
-		err = s.checkModelLinks(src, job)
-	}
+	shot := src.draft.Take.CurrentShot()
+	job, err := s.Submissions.Prepare(c, submit.Request{
+		Caller: submit.Overnight, User: c.User, Prompt: req, Shot: &shot, Source: comfy.Workflow(src.request.ExtraData),
+		Origin: jobs.Provenance{Template: src.template, FinalOf: r.Take},
+	})
 	if err != nil {
 		return w, describeNodeError(err)
-	}
-	if job.APINodes {
-		return w, errPaidNodes
 	}
 	built, err := workflow.ParseGraph(req.Prompt)
 	if err != nil {
@@ -83,7 +80,7 @@ func (s *Service) wish(c *web.Call, src *source, values []Value) (w dailies.Wish
 	if !slices.ContainsFunc(edits, func(e edit) bool { return !widgets.Equal(e.Value, e.to) }) {
 		return w, invalid("These values are rounded to the draft's own. Make a larger change.")
 	}
-	w = dailies.Wish{Job: *job, Draft: src.draft.Take.Path, Guess: guess(src.draft.Take.GPUTime, edits)}
+	w = dailies.Wish{Job: *job.Command, Draft: src.draft.Take.Path, Guess: guess(src.draft.Take.GPUTime, edits)}
 	for _, e := range edits {
 		w.Changes = append(w.Changes, e.change())
 	}

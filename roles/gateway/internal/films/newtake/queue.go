@@ -1,8 +1,8 @@
 package newtake
 
 import (
+	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,13 +11,13 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
-	"github.com/ahelme/comfyume/roles/gateway/prompts"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -44,7 +44,7 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 	if r.Overnight {
 		return s.queueOvernight(c, &r, result)
 	}
-	s.Tables.Dailies(func(_ *dailies.Table, t *jobs.Table) {
+	s.Tables.Jobs(func(t *jobs.Table) {
 		for i := range count {
 			j, ok := t.Job(jobs.ID{User: c.User, Prompt: jobID(result.Batch, i)})
 			if !ok {
@@ -57,20 +57,8 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 			result.Jobs, result.ShotID = append(result.Jobs, j.ID.Prompt), j.WorkflowID
 		}
 	})
-	var prepared []*prompts.Prepared
 	if err == nil && len(result.Jobs) < count {
-		prepared, err = s.prepare(c, &r, &result, count)
-	}
-	if err == nil && len(prepared) > 0 {
-		var release func()
-		if release, err = s.Prompts.Reserve(c.User, prepared); err == nil {
-			defer release()
-		}
-	}
-	for i := 0; err == nil && i < len(prepared); i++ {
-		if err = s.Prompts.Enqueue(c, prepared[i]); err == nil {
-			result.Jobs = append(result.Jobs, prepared[i].Job.ID.Prompt)
-		}
+		err = s.queueRemaining(c, &r, &result, count)
 	}
 	if err = describeNodeError(err); err != nil && len(result.Jobs) > 0 {
 		partial := oneMessage(err)
@@ -78,7 +66,7 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 			partial.Detail.Message = "The queue didn't confirm the rest. Queue them again; no job will be added twice."
 		}
 		cause := partial.Detail.Message
-		if full, ok := errors.AsType[prompts.NoRoomError](err); ok {
+		if full, ok := errors.AsType[submit.NoRoomError](err); ok {
 			cause = full.Detail.Details
 		}
 		partial.Detail.Message = fmt.Sprintf("Only %d of %d jobs could be queued. %s", len(result.Jobs), count, cause)
@@ -87,59 +75,47 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 	return result, err
 }
 
-// prepare builds and checks the jobs that are not yet in result, and sets its shot.
-func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (prepared []*prompts.Prepared, err error) {
+// queueRemaining builds and submits the jobs that are not yet in result, and updates it.
+func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count int) error {
 	src, err := s.load(c, r.Template, r.Take, r.Job)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if src.declined != "" {
-		return nil, invalid("%s", src.declined)
+		return invalid("%s", src.declined)
 	}
+	var requests []submit.Request
+	flow := comfy.Workflow(src.request.ExtraData)
 	for i := len(result.Jobs); i < count; i++ {
 		edits, err := s.editsFor(c.User, src, r, result.Batch, i)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		req, err := src.build(edits, s.Now())
+		req, err := src.build(edits, s.Tables.TimeZone().In(s.Now()))
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if result.ShotID == "" {
 			if result.ShotID, err = s.chooseShot(c, src, r, edits); err != nil {
-				return nil, err
+				return err
 			}
 		}
 		req.PromptID = jobID(result.Batch, i)
-		req.ExtraData = changeExtra(req.ExtraData, func(extra *rawjson.Object) { shots.Pin(extra, result.ShotID) })
-		p, err := s.Prompts.PrepareOwn(c, c.User, req)
-		if err == nil {
-			err = s.checkModelLinks(src, p.Job)
-		}
-		if err != nil {
-			return nil, err
-		}
-		p.Job.WorkflowID = result.ShotID
-		provenance := &p.Job.Recipe.Provenance
-		provenance.Batch, provenance.Template, provenance.VariedFrom = result.Batch, src.template, r.Take
-		if provenance.Fingerprint != "" && slices.ContainsFunc(prepared, func(o *prompts.Prepared) bool {
-			return o.Job.Recipe.Provenance.Fingerprint == provenance.Fingerprint
-		}) {
-			return nil, invalid("Two of these variations would be the same. Enter a different value for each.")
-		}
-		if !r.AllowRepeat {
-			if err := s.refuseRepeat(c, src, r, p.Job, req); err != nil {
-				return nil, err
-			}
-		}
-		prepared = append(prepared, p)
+		requests = append(requests, submit.Request{
+			Caller: submit.Film, User: c.User, Prompt: req, Shot: &result.ShotID, Source: flow, AllowRepeat: r.AllowRepeat,
+			Origin:       jobs.Provenance{Batch: result.Batch, Template: src.template, VariedFrom: r.Take},
+			SameAsSource: src.draft != nil && !src.failed && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.graph.Bytes()),
+		})
 	}
-	return prepared, nil
-}
-
-// checkModelLinks checks a job's models against the links in its source's workflow, which the job may have lost.
-func (s *Service) checkModelLinks(src *source, job *jobs.Submit) error {
-	return s.Known.CheckModelLinks(job.Models, func() json.RawMessage { return comfy.Workflow(src.request.ExtraData) })
+	queued, err := s.Submissions.SubmitBatch(c, requests)
+	result.Jobs = append(result.Jobs, queued...)
+	if duplicate, ok := errors.AsType[*submit.DuplicateError](err); ok {
+		if duplicate.SameAsSource {
+			return &repeatError{takes.Repeat{Take: r.Take, Label: src.title}}
+		}
+		return &repeatError{describeRepeat(c, s.Takes, duplicate.Job)}
+	}
+	return err
 }
 
 // chooseShot returns the key of the shot that a request's takes belong to.

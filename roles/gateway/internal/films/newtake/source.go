@@ -126,7 +126,7 @@ func (s *Service) load(c *web.Call, template, take, job string) (*source, error)
 	case take != "":
 		return s.loadTake(c, take)
 	}
-	for _, status := range s.Statuses() {
+	for _, status := range s.Catalog.Statuses() {
 		if !status.Hidden && (status.Name+".json" == template || status.Name == template) {
 			src := s.readTemplate(status)
 			return src, s.personalise(c.User, src)
@@ -143,7 +143,7 @@ type convertedTemplate struct {
 
 // readTemplate returns a template as it is for every user.
 func (s *Service) readTemplate(status templates.Status) *source {
-	set, info := s.Templates(), s.Known.Info()
+	set, info := s.Catalog.Templates.Now(), s.Known.Info()
 	cached, _ := s.converted.Load(status.Name)
 	entry, ok := cached.(convertedTemplate)
 	if !ok || entry.set != set || entry.info != info {
@@ -211,7 +211,7 @@ func (s *Service) loadTake(c *web.Call, id string) (*source, error) {
 }
 
 func (s *Service) loadFailedJob(c *web.Call, id string) (*source, error) {
-	draft, err := s.FailedJob(c, id)
+	draft, err := s.Failures.Draft(c, id)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package prompts
+package submit
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ func TestOnlyComfyUIsOwnMediaNodesNeedNoGPU(t *testing.T) {
 	for class, want := range map[string]bool{
 		"LoadImage": true, "SaveVideo": true, "VAELoader": false, "Choice": false, "PackUpscale": false, "PackPaid": false, "Unknown": false,
 	} {
-		if got := needsNoGPU([]string{"Paid", class}, info); got != want {
+		if got := NeedsNoGPU([]string{"Paid", class}, info); got != want {
 			t.Errorf("with %s: got %v, want %v", class, got, want)
 		}
 	}

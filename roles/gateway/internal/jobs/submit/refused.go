@@ -1,4 +1,4 @@
-package prompts
+package submit
 
 import (
 	"errors"
@@ -28,8 +28,8 @@ func TooMuchGPU(minutes int64) error {
 		fmt.Sprintf("Your limit is %d min per 24 hours. Ask your instructor if you need more.", minutes)).WithStatus(fasthttp.StatusTooManyRequests)
 }
 
-// submitError turns a refused commit into what the page shows.
-func submitError(err error) error {
+// CommitError turns a refused commit into what the page shows.
+func CommitError(err error) error {
 	var known *cluster.Error
 	if !errors.As(err, &known) {
 		return err

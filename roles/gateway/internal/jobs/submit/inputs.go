@@ -1,4 +1,4 @@
-package prompts
+package submit
 
 import (
 	"slices"
@@ -19,17 +19,17 @@ const (
 )
 
 // inputsOf collects the user's files that a job needs on its worker.
-func (p *Queue) inputsOf(user cluster.User, w checked) ([]jobs.Input, error) {
+func (s *Service) inputsOf(user cluster.User, w checked) ([]jobs.Input, error) {
 	list := &inputList{values: map[string]bool{}, places: map[files.Place]bool{}}
-	if err := p.addExactNames(list, user, w); err != nil {
+	if err := s.addExactNames(list, user, w); err != nil {
 		return nil, err
 	}
 	if w.info != nil && !w.doc.Workspaces { // no known GPU could use more
 		return list.inputs, nil
 	}
 	selected, err := staging.Select(staging.Job{
-		Graph: w.graph, Info: w.info, Lists: w.doc.FileLists, Outputs: w.outputs, Files: p.cfg.Media.All(user),
-		Models: slices.DeleteFunc(w.graph.Models(), func(name string) bool { return !p.cfg.Known.IsResult(user, name) }),
+		Graph: w.graph, Info: w.info, Lists: w.doc.FileLists, Outputs: w.outputs, Files: s.Media.All(user),
+		Models: slices.DeleteFunc(w.graph.Models(), func(name string) bool { return !s.Known.IsResult(user, name) }),
 	})
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func (p *Queue) inputsOf(user cluster.User, w checked) ([]jobs.Input, error) {
 	}
 	named := len(list.inputs)
 	for _, f := range selected.Inferred {
-		if !p.cfg.Media.IsLost(f.Ref) {
+		if !s.Media.IsLost(f.Ref) {
 			list.addFile(f, "")
 		}
 	}
@@ -54,13 +54,13 @@ func (p *Queue) inputsOf(user cluster.User, w checked) ([]jobs.Input, error) {
 
 // addExactNames adds what every worker needs, with or without workspaces: each string that is, after
 // its " [type]", a file of the user's, and the contents of folders that nodes choose from a list.
-func (p *Queue) addExactNames(list *inputList, user cluster.User, w checked) error {
+func (s *Service) addExactNames(list *inputList, user cluster.User, w checked) error {
 	return w.graph.Strings(func(n *workflow.Node, input, value string) (string, error) {
 		if value == "" || len(value) > 1500 {
 			return value, nil
 		}
 		if class, _ := w.info.Class(n.ClassType); class.Takes(n.ClassType, input) == workflow.Folder {
-			set := p.cfg.Media.Folder(user, value)
+			set := s.Media.Folder(user, value)
 			if len(set) > staging.MaxFiles {
 				return "", staging.FolderTooLarge(value, len(set))
 			}
@@ -69,13 +69,13 @@ func (p *Queue) addExactNames(list *inputList, user cluster.User, w checked) err
 			}
 		}
 		if n.ClassType == comfy.LoadHeld && !list.values[value] {
-			f, ok := p.cfg.Media.Held(user, value)
+			f, ok := s.Media.Held(user, value)
 			if !ok {
 				return "", cluster.Errorf(cluster.Invalid, "An input image for this job is no longer available. Upload it again.")
 			}
 			list.add(value, f.Place.Name, f)
 		}
-		if f, ok := p.cfg.Media.UserFile(user, value); ok {
+		if f, ok := s.Media.UserFile(user, value); ok {
 			list.add(value, f.Place.Name, f)
 		}
 		return value, nil

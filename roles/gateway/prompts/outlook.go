@@ -1,0 +1,54 @@
+package prompts
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
+)
+
+// Outlook describes what a user's next job would wait for.
+type Outlook struct {
+	GPU          bool   // one is online
+	PaidWorker   bool   // the job needs no GPU, and a worker for paid services is online
+	Held         string // why the job could not start, as a clause
+	AfterOwnJobs int64  // when the last of the user's waiting jobs starts, in milliseconds since 1970; 0 if unknown
+}
+
+// Outlook returns a user's Outlook.
+func (p *Queue) Outlook(user cluster.User) Outlook {
+	out := Outlook{GPU: p.gpuThere(), Held: cmp.Or(p.held(user), p.stopped())}
+	if p.cfg.Turns != nil {
+		for _, turn := range p.cfg.Turns(user) {
+			out.AfterOwnJobs = max(out.AfterOwnJobs, turn.Start)
+		}
+	}
+	return out
+}
+
+// PaidOutlook is Outlook for a graph that has a paid node.
+func (p *Queue) PaidOutlook(user cluster.User, graph *workflow.Graph) Outlook {
+	if p.cfg.PaidWorker != nil && p.cfg.PaidWorker() && submit.NeedsNoGPU(graph.Classes(), p.cfg.Known.Info()) {
+		return Outlook{PaidWorker: true, Held: p.held(user)}
+	}
+	return p.Outlook(user)
+}
+
+// hasPaidTurn reports whether a waiting job only calls a paid service and has a worker to wait for.
+// It then starts even if every GPU is offline or stopped.
+func hasPaidTurn(j *jobs.Job, turn jobs.Turn) bool { return j.PaidOnly && turn.Worker != "" }
+
+// onlyPaidTurns reports whether a user has waiting jobs, and hasPaidTurn holds for all of them.
+func (p *Queue) onlyPaidTurns(u cluster.User) bool {
+	var open []jobs.Job
+	p.cfg.Tables.Jobs(func(t *jobs.Table) { open = t.Open(u) })
+	open = slices.DeleteFunc(open, func(j jobs.Job) bool { return j.State != jobs.Pending })
+	if len(open) == 0 || !open[0].PaidOnly || p.cfg.Turns == nil {
+		return false
+	}
+	turns := p.cfg.Turns(u)
+	return !slices.ContainsFunc(open, func(j jobs.Job) bool { return !hasPaidTurn(&j, turns[j.ID]) })
+}
