@@ -27,7 +27,29 @@ func TestInstructorChangesAndRecoversThePassword(t *testing.T) {
 	if got, _, _ := r.ask(http.MethodPost, r.door+"/admin/api/users/admin/password", instructor, "{}"); got == http.StatusOK {
 		t.Fatal("the gateway resets the password without the current one")
 	}
+	var own struct{ Token string }
+	_, pass, _ := r.ask(http.MethodPost, r.site+"/api/users/instructor/token", "token", "{}")
+	if err := json.Unmarshal(pass, &own); err != nil {
+		t.Fatal(err)
+	}
+	myComfyUIAnswers := func(want int) {
+		t.Helper()
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, r.door+"/queue", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header.Set("Authorization", "Bearer "+own.Token)
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := resp.Body.Close(); err != nil || resp.StatusCode != want {
+			t.Fatalf("My ComfyUI's token: got %d (%v), want %d", resp.StatusCode, err, want)
+		}
+	}
+	myComfyUIAnswers(http.StatusOK)
 	r.postAdmin(instructor, "password", change, http.StatusOK)
+	myComfyUIAnswers(http.StatusUnauthorized)
 	replaced(instructor, changed)
 	r.stop()
 	r = startAtLevel(t, cfg)

@@ -424,9 +424,14 @@ func (a *Accounts) enterInstructor(ctx context.Context, seen map[cluster.User]st
 	if err != nil {
 		return fmt.Errorf("could not hash the instructor's password: %w", err)
 	}
+	var change []cluster.Command
+	if stands != "" { // The old password could open My ComfyUI.
+		change = append(change, &people.EndPass{Name: config.OwnName(name), All: true})
+	}
+	change = append(change, &state.SetInstructor{Hash: hash, IfAbsent: a.cfg.AdminPassword == ""})
 	if stands != "" && seen[name] == "" && a.Passwords()[name] == "" { // An added gateway's settings may predate a change.
 		a.log.Warn("ignoring ADMIN_PASSWORD, because the instructor already has a different password")
-	} else if _, err := a.propose.Propose(ctx, &state.SetInstructor{Hash: hash, IfAbsent: a.cfg.AdminPassword == ""}); err != nil {
+	} else if _, err := a.propose.Propose(ctx, change...); err != nil {
 		return fmt.Errorf("could not create the instructor's account: %w", err)
 	}
 	if a.cfg.AdminPassword == "" {

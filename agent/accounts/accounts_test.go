@@ -294,4 +294,9 @@ func TestAChangedInstructorPasswordOutlivesTheSettings(t *testing.T) {
 		starts(dir, "installed", "changed")
 	}
 	starts(standby, "edited", "edited")
+	o.machine.People(func(table *people.Table) {
+		if got := table.Era("instructor"); got != 2 {
+			t.Errorf("My ComfyUI was signed out %d times, want once for each new ADMIN_PASSWORD", got)
+		}
+	})
 }

@@ -5,15 +5,15 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/backups"
-	"github.com/ahelme/comfyume/cluster/consensus"
-
 	"github.com/dustin/go-humanize"
 
+	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
@@ -74,10 +74,11 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	}
 	made := humanize.Time(time.UnixMilli(im.Made))
 	text := fmt.Sprintf("This snapshot was taken %s (log entry %d of workshop %s). Restoring it resets the workshop data to that point. Jobs, documents, accounts and files added since then will be lost.", made, im.Index, im.Lineage)
+	body, err := backups.ReadSnapshot(from, im) // A preview may send only the beginning.
+	text += passwordWarning(body, c.Machine.Settings().Instructor)
 	if !confirmed {
 		return text, nil
 	}
-	body, err := backups.ReadSnapshot(from, im)
 	if err != nil {
 		return "", err
 	}
@@ -100,4 +101,17 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 		return "", err
 	}
 	return "Restored. " + text, nil
+}
+
+// passwordWarning returns the sentences to add if a snapshot has another instructor's password, or can't be read.
+func passwordWarning(snapshot []byte, currentHash string) string {
+	const effect = "restoring brings back the old password and the sessions and API tokens of that time. Change the password again afterwards."
+	older := state.New(slog.New(slog.DiscardHandler))
+	if err := older.Restore(bytes.NewReader(snapshot)); err != nil {
+		return " If the instructor's password has changed since then, " + effect
+	}
+	if hash := older.Settings().Instructor; hash != "" && hash != currentHash {
+		return " The instructor's password has changed since then, so " + effect
+	}
+	return ""
 }

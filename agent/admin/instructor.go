@@ -5,7 +5,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
@@ -34,7 +36,8 @@ func (a *API) changeInstructorPassword(ctx context.Context, in passwordChange) (
 	return a.setInstructorPassword(ctx, in.Password, false)
 }
 
-// setInstructorPassword also ends the instructor's sessions. Only a generated password is returned.
+// setInstructorPassword also ends the instructor's sessions, and My ComfyUI's sessions, links and API tokens.
+// Only a generated password is returned.
 func (a *API) setInstructorPassword(ctx context.Context, password string, generate bool) (status.NewUser, error) {
 	reply := status.NewUser{Name: cluster.User(a.cfg.AdminUsername)}
 	if generate {
@@ -45,8 +48,13 @@ func (a *API) setInstructorPassword(ctx context.Context, password string, genera
 		return reply, cluster.Errorf(cluster.Invalid, "The new password needs at least %d characters.", MinInstructorPassword)
 	}
 	hash, err := signin.HashPassword(password)
-	if err == nil {
-		err = a.propose(ctx, &state.SetInstructor{Hash: hash})
+	if err != nil {
+		return reply, err
 	}
+	c, err := a.core()
+	if err != nil {
+		return reply, err
+	}
+	_, err = c.Propose.As(cluster.Actor(ctx)).Propose(ctx, &people.EndPass{Name: config.OwnName(reply.Name), All: true}, &state.SetInstructor{Hash: hash})
 	return reply, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/state"
 )
 
 func hasUsers(n *node.Node, want ...cluster.User) bool {
@@ -76,6 +77,27 @@ func TestStandbyIsPromotedOnlyWithoutALeader(t *testing.T) {
 		c.Commit(standby, &people.Put{Name: "bob", Hash: "h"})
 		if !hasUsers(standby, "ann", "bob") {
 			t.Error("the promoted server has lost an account")
+		}
+	})
+}
+
+func TestRollbackWarnsThatItReinstatesTheOldPassword(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
+		n := c.StartServer("a")
+		c.Commit(n, &state.SetInstructor{Hash: "old"})
+		snapshot := call(t, n, "GET /api/raft/snapshot", "", http.StatusOK)
+		if got := call(t, n, "POST /api/raft/snapshot", snapshot, http.StatusOK); strings.Contains(got, "password") {
+			t.Errorf("with an unchanged password: %s", got)
+		}
+		c.Commit(n, &state.SetInstructor{Hash: "new"})
+		for _, tt := range []struct{ query, body, want string }{
+			{"", snapshot[:len(snapshot)-40], "If the instructor's password has changed"},
+			{"", snapshot, "so restoring brings back the old password"},
+			{"?confirm=true", snapshot, "so restoring brings back the old password"},
+		} {
+			if got := call(t, n, "POST /api/raft/snapshot"+tt.query, tt.body, http.StatusOK); !strings.Contains(got, tt.want) {
+				t.Errorf("got %s, want %q", got, tt.want)
+			}
 		}
 	})
 }
