@@ -7,12 +7,8 @@ import (
 
 // newTemplateAdmin builds the service behind the Templates page. It keeps no state of its own.
 func (a *serviceStage) newTemplateAdmin() *templateadmin.Service {
-	s := &templateadmin.Service{
-		Gateway: a.roles.gateway.Load, Instructor: config.OwnName(a.instructor()), Default: a.options.FirstTemplate,
-		Models: a.models.Do, Logger: a.cfg.Logger.With("component", "templates"),
+	return &templateadmin.Service{
+		Gateway: &a.roles.gateway, Node: a.node, Instructor: config.OwnName(a.instructor()), Options: a.options,
+		Models: a.models, Logger: a.cfg.Logger.With("component", "templates"),
 	}
-	if core := a.node.Core; core != nil {
-		s.Machine, s.Propose, s.Blobs = core.Machine, core.Propose, core.Mirror
-	}
-	return s
 }

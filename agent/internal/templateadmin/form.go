@@ -34,7 +34,7 @@ type formRequest struct {
 }
 
 func (s *Service) form(name string) (formAnswer, error) {
-	g := s.Gateway()
+	g := s.Gateway.Load()
 	if g == nil {
 		return formAnswer{}, errNoGateway
 	}
@@ -82,7 +82,7 @@ func (s *Service) setForm(ctx context.Context, in formRequest) error {
 		if _, err := classroom.New().Plan(change, 0, ""); err != nil {
 			return err
 		}
-		if err := s.Machine.Agreed(ctx, change.Kind()); err != nil {
+		if err := s.Node.Core.Machine.Agreed(ctx, change.Kind()); err != nil {
 			return err
 		}
 	}

@@ -34,7 +34,7 @@ func (s *Service) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		if s.Machine.Permits(classroom.KindPutTemplate) != nil {
+		if s.Node.Core.Machine.Permits(classroom.KindPutTemplate) != nil {
 			continue
 		}
 		round, cancel := context.WithTimeout(ctx, roundLimit)
@@ -48,16 +48,16 @@ func (s *Service) Run(ctx context.Context) error {
 // queueModels queues each added template's models once. A hidden template waits until it is shown.
 func (s *Service) queueModels(ctx context.Context, waited map[classroom.MarkTemplateQueued]int) error {
 	stored, _ := s.table()
-	set := s.Gateway().TemplateSet()
+	set := s.Gateway.Load().TemplateSet()
 	for _, row := range stored {
 		if row.Queued || set.Hidden[row.Name+".json"] {
 			continue
 		}
 		mark := classroom.MarkTemplateQueued{Name: row.Name, Changed: row.Changed}
-		if waited[mark]++; waited[mark] < catalogueWait && !isCatalogued(row.Name, set, s.Machine.Catalogue()) {
+		if waited[mark]++; waited[mark] < catalogueWait && !isCatalogued(row.Name, set, s.Node.Core.Machine.Catalogue()) {
 			continue
 		}
-		_, err := s.Models(ctx, status.ModelAction{Verb: "prefetch", Names: []string{row.Name}})
+		_, err := s.Models.Do(ctx, status.ModelAction{Verb: "prefetch", Names: []string{row.Name}})
 		if err != nil && cluster.CodeOf(err) != cluster.NotFound { // NotFound: it needs no models
 			return err
 		}
@@ -85,9 +85,9 @@ func isCatalogued(name string, set *templates.Set, table *catalogue.Table) bool 
 // recordResults keeps each template's result with its checksum, because the next rehearsal replaces this
 // one's runs, and a result must not outlive the content that earned it.
 func (s *Service) recordResults(ctx context.Context) error {
-	rehearsal := s.Machine.Operations().Rehearsal
+	rehearsal := s.Node.Core.Machine.Operations().Rehearsal
 	_, listings := s.table()
-	set := s.Gateway().TemplateSet()
+	set := s.Gateway.Load().TemplateSet()
 	for name, passed := range outcomes(rehearsal) {
 		t := set.ByName[name+".json"]
 		if t == nil || classroom.FindListing(listings, name).Result.Rehearsal >= rehearsal.Began {

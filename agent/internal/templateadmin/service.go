@@ -9,11 +9,13 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 
+	"github.com/ahelme/comfyume/agent/models"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/classroom"
-	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -26,13 +28,11 @@ import (
 // Service manages the templates. It works only on a server with the gateway role, because only
 // a gateway knows the templates folder, the instructor's workflows and the node definitions.
 type Service struct {
-	Gateway    func() *gateway.Gateway // returns nil on other machines, where the next three are unset
-	Machine    *state.Machine
-	Propose    peer.Proposals
-	Blobs      blob.Store
-	Instructor cluster.User  // the owner of My ComfyUI
-	Default    func() string // the explicit default template, or ""
-	Models     func(context.Context, status.ModelAction) (status.Models, error)
+	Gateway    *atomic.Pointer[gateway.Gateway] // empty on other machines
+	Node       *node.Node
+	Instructor cluster.User // the owner of My ComfyUI
+	Options    *options.Options
+	Models     *models.Models
 	Logger     *slog.Logger
 
 	pictures picture.Readers
@@ -66,7 +66,7 @@ var errNoGateway = cluster.Errorf(cluster.Conflict, "Templates can't be changed 
 
 // Read checks an addition without storing it.
 func (s *Service) Read(ctx context.Context, in Addition) (out Added, err error) {
-	g := s.Gateway()
+	g := s.Gateway.Load()
 	if g == nil {
 		return out, errNoGateway
 	}
@@ -126,7 +126,7 @@ func (s *Service) Add(ctx context.Context, in Addition) (Added, error) {
 			s.Logger.Warn("could not store a template's thumbnail; its rehearsal will create one", "template", out.Name, "err", err)
 		}
 	}
-	out.Prepare = slices.ContainsFunc(s.Gateway().Templates(), func(t templates.Status) bool {
+	out.Prepare = slices.ContainsFunc(s.Gateway.Load().Templates(), func(t templates.Status) bool {
 		return t.Name == out.Name && t.Capture.State == status.CaptureDue
 	})
 	return out, nil
@@ -141,7 +141,7 @@ func (s *Service) keepThumbnail(ctx context.Context, name string, version cluste
 	if err := s.pictures.Small(ctx, string(s.Instructor), thumbnailSize, &small, source); err != nil {
 		return err
 	}
-	ref, _, err := s.Blobs.Put(ctx, &small, int64(small.Len()))
+	ref, _, err := s.Node.Store().Put(ctx, &small, int64(small.Len()))
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (s *Service) remove(ctx context.Context, name string) error {
 	if err := s.commit(ctx, &classroom.RemoveTemplate{Name: name}); err != nil {
 		return err
 	}
-	if option, _ := s.Machine.Settings().Option(defaultOption); option.Value == name && s.checkExists(name) != nil {
+	if option, _ := s.Node.Core.Machine.Settings().Option(defaultOption); option.Value == name && s.checkExists(name) != nil {
 		return s.commit(ctx, &state.SetOption{Key: defaultOption})
 	}
 	return nil
@@ -169,7 +169,7 @@ func (s *Service) hide(ctx context.Context, name string, hidden bool) error {
 	if err := s.checkExists(name); err != nil {
 		return err
 	}
-	if hidden && slices.Contains([]string{name, name + ".json"}, s.Default()) {
+	if hidden && slices.Contains([]string{name, name + ".json"}, s.Options.FirstTemplate()) {
 		return cluster.Errorf(cluster.Conflict, "You chose this template as the default. Choose another default before you hide it.")
 	}
 	return s.commit(ctx, &classroom.HideTemplate{Name: name, Hidden: hidden})
@@ -177,7 +177,7 @@ func (s *Service) hide(ctx context.Context, name string, hidden bool) error {
 
 // order ignores names that aren't templates, because the page's list may be a moment old.
 func (s *Service) order(ctx context.Context, names []string) error {
-	g := s.Gateway()
+	g := s.Gateway.Load()
 	if g == nil {
 		return errNoGateway
 	}
@@ -186,7 +186,7 @@ func (s *Service) order(ctx context.Context, names []string) error {
 }
 
 func (s *Service) checkExists(name string) error {
-	g := s.Gateway()
+	g := s.Gateway.Load()
 	if g == nil {
 		return errNoGateway
 	}
@@ -198,15 +198,15 @@ func (s *Service) checkExists(name string) error {
 
 // commit proposes a command under the actor in ctx. This gateway serves the change before it returns.
 func (s *Service) commit(ctx context.Context, cmd cluster.Command) error {
-	if err := s.Machine.Agreed(ctx, cmd.Kind()); err != nil {
+	if err := s.Node.Core.Machine.Agreed(ctx, cmd.Kind()); err != nil {
 		return err
 	}
-	err := cluster.Commit(ctx, s.Propose.As(cluster.Actor(ctx)), cmd)
-	s.Gateway().TemplateSet()
+	err := cluster.Commit(ctx, s.Node.Core.Propose.As(cluster.Actor(ctx)), cmd)
+	s.Gateway.Load().TemplateSet()
 	return err
 }
 
 func (s *Service) table() (stored []classroom.StoredTemplate, listings []classroom.Listing) {
-	s.Machine.Classroom(func(t *classroom.Table) { stored, listings = t.StoredTemplates(), t.Listings() })
+	s.Node.Core.Machine.Classroom(func(t *classroom.Table) { stored, listings = t.StoredTemplates(), t.Listings() })
 	return stored, listings
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/classroom"
@@ -82,7 +83,7 @@ func TestOversizedUploadsAreRefused(t *testing.T) {
 }
 
 func TestAMachineWithoutAGatewaySaysWhereToGo(t *testing.T) {
-	for route, handle := range (&Service{Gateway: func() *gateway.Gateway { return nil }}).Operations().Room() {
+	for route, handle := range (&Service{Gateway: new(atomic.Pointer[gateway.Gateway])}).Operations().Room() {
 		w := httptest.NewRecorder()
 		handle(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader("{}")))
 		if w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "web address") {
