@@ -19,20 +19,14 @@ func (a *serviceStage) startBackups() error {
 		return nil
 	}
 	core := a.node.Core
-	targets := func() []status.Backup {
-		if a.site.Health.Load() == nil { // The view isn't available yet.
-			return nil
-		}
-		return a.source.View().Backups
-	}
 	workshop := workshopOf(core)
-	workshop.Local, workshop.Propose, workshop.Targets = a.node.Blobs, core.Propose, targets
+	workshop.Local, workshop.Propose, workshop.Targets = a.node.Blobs, core.Propose, courseServer{a}.Targets
 	err := a.backupManager.Start(backups.Host{
 		Name: a.self.Name, ID: a.self.ID, Workshop: *workshop, Writers: a.backupWriters, Use: a.useBackups,
 		Passive: func() bool { return a.node.StandingBy(a.self.ID) },
 		Archive: func(ctx context.Context, b *backups.Backups) {
 			archiver := &courses.Archiver{
-				Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Targets: targets,
+				Machine: core.Machine, Propose: core.Propose, Server: courseServer{a}, Backups: b,
 				Blobs: core.Mirror, Logger: a.cfg.Logger.With("component", "courses"),
 			}
 			_ = archiver.Run(ctx) // It only returns nil, when ctx ends.

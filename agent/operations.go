@@ -24,7 +24,7 @@ func (a *serviceStage) declareOperations(source ui.Source) api.Table {
 		dashboard.Operations(source), dialogs.Operations(), a.admin.Operations(), a.handBack.Operations(), a.options.Operations(),
 		a.pictures.Operations(), a.review.Operations(), handouts.Operations(a.node.AtGateway), looks.Operations(a.admin, a.node), renders.Operations(a.node),
 		a.models.Operations(), a.operator.Operations(), a.invites.Operations(), a.newTemplateAdmin().Operations(), a.catalogueOperations(),
-		a.courseOperations(source), a.storageOperations(), a.connections.Operations(), a.certificateOperations(), a.backupManager.Operations(),
+		a.courseOperations(), a.storageOperations(), a.connections.Operations(), a.certificateOperations(), a.backupManager.Operations(),
 		checkup.Operations(), a.diagnosticsOperations(source, checkup),
 		api.Table{api.Op("notifications.test", "POST /api/notify", api.Settings, api.JSON(a.notifier.Test), "Send a test notification.")},
 	)

@@ -10,8 +10,6 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/gpus"
-	"github.com/ahelme/comfyume/agent/internal/api"
-	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
@@ -21,7 +19,6 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // roles holds what is running now. The site and the node take requests before the roles start,
@@ -84,19 +81,6 @@ func (p place) Await(ctx context.Context, index uint64) error { return p.Machine
 func (p place) Newest(ctx context.Context) error { return p.CaughtUp(ctx) }
 
 func (p place) watch() live.Watcher { return p.Machine.Watch() }
-
-// courseOperations lets the instructor describe, end and restore courses.
-func (a *serviceStage) courseOperations(source ui.Source) api.Table {
-	service := &courses.API{Backups: func() []status.Backup { return source.View().Backups }, Instructor: a.instructor(), Now: time.Now, OwnBackups: a.backupManager.Current}
-	service.Billed = func(ctx context.Context) ([]status.Billed, error) {
-		plan, err := a.operator.Do(ctx, status.Order{})
-		return plan.Costs.Billed, err
-	}
-	if c := a.node.Core; c != nil {
-		service.Machine, service.Propose = c.Machine, c.Propose
-	}
-	return service.Operations()
-}
 
 // workshopOf is what a backup is made of; nil on a node that holds no table.
 func workshopOf(c *node.Core) *backups.Workshop {

@@ -68,7 +68,7 @@ func tailnetDashboard(board http.Handler, names sitename.Names, reach *node.Reac
 // diagnosticsOperations attaches the node to the diagnostics, which have been recording since openStorage.
 func (a *serviceStage) diagnosticsOperations(source ui.Source, checkup doctor.Checker) api.Table {
 	return a.diagnostics.Attach(diagnostics.Sources{
-		Node: a.node, SiteToken: a.site.Token, View: source.View, Fleet: a.roles.fleet.Load, Report: a.operator.LastReport,
-		Checkup: checkup, Secrets: a.connections.Secrets,
+		Node: a.node, SiteToken: a.site.Token, Dashboard: source, Fleet: &a.roles.fleet, Operator: a.operator,
+		Checkup: checkup, Connections: a.connections,
 	})
 }

@@ -8,32 +8,42 @@ import (
 
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/storage"
+	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 )
 
 // storageOperations serves the Storage page, and lets other servers measure this one's disk.
 func (a *clusterStage) storageOperations() api.Table {
-	service, core := &storage.API{Instructor: a.instructor()}, a.node.Core
+	core := a.node.Core
 	if core == nil {
-		return service.Operations()
+		return (&storage.API{}).Operations()
 	}
-	meter := storage.Meter{Machine: core.Machine, Blobs: a.node.Blobs, StateDir: a.cfg.StateDir, Blocked: a.node.PurgeProblem}
+	var dirs []string
 	if a.cfg.Has(cluster.GPU) {
-		dirs := slices.Concat(a.cfg.PossibleModelDirs(), []string{filepath.Join(a.cfg.Rooms(), "models")})
+		dirs = slices.Concat(a.cfg.PossibleModelDirs(), []string{filepath.Join(a.cfg.Rooms(), "models")})
 		// A shared volume is another disk, and reading a stalled one would hang.
-		meter.ModelDirs = slices.DeleteFunc(dirs, func(dir string) bool { return a.cfg.Share != "" && strings.HasPrefix(dir, a.cfg.Share) })
+		dirs = slices.DeleteFunc(dirs, func(dir string) bool { return a.cfg.Share != "" && strings.HasPrefix(dir, a.cfg.Share) })
 	}
+	meter := storage.Meter{Machine: core.Machine, Blobs: a.node.Blobs, StateDir: a.cfg.StateDir, ModelDirs: dirs, Purger: a.node}
 	meter.Serve(a.node.Server)
-	service.Machine, service.Propose = core.Machine, core.Propose
-	if a.cfg.Keeps() {
-		service.Open = workshopOf(core).Open
+	return (&storage.API{Machine: core.Machine, Propose: core.Propose, Instructor: a.instructor(), Servers: storageServers{a.node, meter}}).Operations()
+}
+
+// storageServers implements storage.Servers.
+type storageServers struct {
+	node *node.Node
+	own  storage.Meter
+}
+
+func (s storageServers) Open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+	return s.node.Store().Open(ctx, ref)
+}
+
+func (s storageServers) Measure(ctx context.Context, id cluster.NodeID) (disk storage.Disk, err error) {
+	if id == s.node.Self.ID {
+		return s.own.Measure()
 	}
-	service.Measure = func(ctx context.Context, id cluster.NodeID) (disk storage.Disk, err error) {
-		if id == a.node.Self.ID {
-			return meter.Measure()
-		}
-		err = a.node.Client.Call(ctx, id, storage.VerbMeasure, struct{}{}, &disk)
-		return disk, err
-	}
-	return service.Operations()
+	err = s.node.Client.Call(ctx, id, storage.VerbMeasure, struct{}{}, &disk)
+	return disk, err
 }

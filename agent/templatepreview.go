@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/officialtemplates"
 	"github.com/ahelme/comfyume/agent/internal/preview"
 	"github.com/ahelme/comfyume/agent/internal/templatespeed"
+	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -17,15 +18,18 @@ import (
 
 const verbInstalled peer.Verb = "preview/installed"
 
-// templatePreviews returns the service that describes a workflow before it is added as a template.
-func (a *serviceStage) templatePreviews() *preview.Service {
-	return &preview.Service{Inspect: a.models.Inspect, Workshop: func(ctx context.Context) (w preview.Workshop, err error) {
-		if err := a.node.AtGateway(ctx, verbInstalled, struct{}{}, &w.Installed); err != nil {
-			return w, err
-		}
-		w.Library = a.node.Core.Machine.Catalogue()
-		return w, nil
-	}}
+// templateSource implements preview.Source and templatespeed.Workshop.
+type templateSource struct {
+	*clusterStage
+	*models.Models
+}
+
+func (a templateSource) Workshop(ctx context.Context) (w preview.Workshop, err error) {
+	if err := a.node.AtGateway(ctx, verbInstalled, struct{}{}, &w.Installed); err != nil {
+		return w, err
+	}
+	w.Library = a.node.Core.Machine.Catalogue()
+	return w, nil
 }
 
 // catalogueOperations serves template previews, their speed and the official catalogue.
@@ -39,22 +43,23 @@ func (a *serviceStage) catalogueOperations() api.Table {
 		})
 	}
 	search, _ := wheelFolders(&a.cfg) // without them the package is downloaded
-	official := &officialtemplates.Catalogue{Source: a.wheelSource(search), Wheel: wheels.TemplateWorkflows(), Preview: a.templatePreviews()}
+	source := templateSource{a.clusterStage, a.models}
+	official := &officialtemplates.Catalogue{Source: a.wheelSource(search), Wheel: wheels.TemplateWorkflows(), Preview: &preview.Service{Source: source}}
 	type named struct {
 		Name string `json:"name"`
 	}
 	describe := func(ctx context.Context, in named) (officialtemplates.Choice, error) {
 		return official.Describe(ctx, in.Name)
 	}
-	speeds := &templatespeed.Service{Workshop: a.templatesWithTimings, Official: official.Loading}
+	speeds := &templatespeed.Service{Workshop: source, Official: official}
 	return slices.Concat(official.Preview.Operations(), speeds.Operations(), api.Table{
 		api.Op("catalogue.list", "GET /api/templates/official", api.Software, api.Get(official.List), "List ComfyUI's official templates, which are downloaded on first use."),
 		api.Op("catalogue.preview", "POST /api/templates/official/preview", api.Software, api.JSON(describe), "Get an official template's preview and file.").Needs("name"),
 	})
 }
 
-// templatesWithTimings returns nothing on a machine without the gateway role.
-func (a *serviceStage) templatesWithTimings() (all []templatespeed.Template, _ []operations.Timing) {
+// Templates returns nothing on a machine without the gateway role.
+func (a templateSource) Templates() (all []templatespeed.Template, _ []operations.Timing) {
 	gw := a.roles.gateway.Load()
 	if gw == nil {
 		return nil, nil

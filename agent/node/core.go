@@ -144,7 +144,7 @@ func (c *Core) arrival(model string) (words string, at time.Time) {
 func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	stack.Run("log", c.Raft.Run)
 	offloaded := c.offloadedReader(s)
-	c.inputs = &offload.Gate{Machine: c.Machine, Leads: c.Raft.Leads, Local: s.Blobs, Open: offloaded.Open}
+	c.inputs = &offload.Gate{Machine: c.Machine, Log: c.Raft, Local: s.Blobs, Offloaded: offloaded}
 	stack.Run("offloaded inputs", c.inputs.Run)
 	c.Scheduler, err = queue.New(queue.Config{
 		Jobs: c.Machine, Propose: c.inputs.Excusing(c.Propose), Watch: func() queue.Watcher { return c.Machine.Watch() },

@@ -54,22 +54,26 @@ func (c *Core) offloadedReader(s *Node) *copies.Offloaded {
 // newOffloader returns the service that moves this server's files. The agent runs it once the
 // bucket is known.
 func (c *Core) newOffloader(s *Node) *offload.Service {
-	return offload.New(offload.Config{
-		Machine: c.Machine, Propose: c.Propose, Local: s.Blobs, Mirror: c.Mirror, Logger: s.cfg.Logger,
-		Enabled: func() bool { return c.OffloadEnabled != nil && c.OffloadEnabled() },
-		Bucket: func() offload.Bucket {
-			if b := c.bucket.Load(); b != nil {
-				return *b
-			}
-			return nil
-		},
-		Others: func() (others []offload.Server) {
-			for _, id := range s.Holders() {
-				others = append(others, offload.Peer{Client: s.Client, Node: id})
-			}
-			return others
-		},
-	})
+	return offload.New(offload.Config{Machine: c.Machine, Propose: c.Propose, Local: s.Blobs, Mirror: c.Mirror, Host: offloadHost{s}, Logger: s.cfg.Logger})
+}
+
+// offloadHost implements offload.Host.
+type offloadHost struct{ *Node }
+
+func (h offloadHost) Enabled() bool { return h.Core.OffloadEnabled != nil && h.Core.OffloadEnabled() }
+
+func (h offloadHost) Bucket() offload.Bucket {
+	if b := h.Core.bucket.Load(); b != nil {
+		return *b
+	}
+	return nil
+}
+
+func (h offloadHost) Others() (others []offload.Server) {
+	for _, id := range h.Holders() {
+		others = append(others, offload.Peer{Client: h.Client, Node: id})
+	}
+	return others
 }
 
 // addOffloaded adds the files that this server streams from the bucket to its report.

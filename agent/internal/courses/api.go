@@ -24,13 +24,18 @@ import (
 type API struct {
 	Machine    *state.Machine // nil on a GPU-only machine
 	Propose    cluster.Proposer
-	Backups    func() []status.Backup // the targets of all the workshop's servers
-	Instructor cluster.User           // the instructor's sign-in name
+	Server     Server
+	Instructor cluster.User // the instructor's sign-in name
 	Now        func() time.Time
-	// OwnBackups returns this server's backups, or nil if it has no target.
-	OwnBackups func() *backups.Backups
-	// Billed lists what is being paid for. If it is nil, End doesn't say.
-	Billed func(context.Context) ([]status.Billed, error)
+}
+
+// Server is the running agent, which knows what the tables don't.
+type Server interface {
+	Targets() []status.Backup     // of all the workshop's servers
+	OwnBackups() *backups.Backups // nil if this server has no target
+	Billed(context.Context) ([]status.Billed, error)
+	// CaughtUp fails unless the tables have everything that was committed before the call.
+	CaughtUp(context.Context) error
 }
 
 // Info answers every request.
@@ -100,7 +105,7 @@ func (a *API) do(ctx context.Context, build func() (cluster.Command, error)) (In
 		return Info{}, err
 	}
 	t := a.Machine.Course()
-	info := Info{Schema: 1, Course: *Status(a.Machine, a.Backups(), a.Now()), Archived: []Archived{}, Restores: append([]course.Restoration{}, t.Restores...)}
+	info := Info{Schema: 1, Course: *Status(a.Machine, a.Server.Targets(), a.Now()), Archived: []Archived{}, Restores: append([]course.Restoration{}, t.Restores...)}
 	for _, c := range t.Archives {
 		info.Archived = append(info.Archived, Archived{c.Number, c.Details, c.At, c.Place, c.Backup, append([]course.Participant{}, c.People...)})
 	}
@@ -168,17 +173,17 @@ func (a *API) End(ctx context.Context, in Ending) (Info, error) {
 		}
 		return cmd, err
 	})
-	if err != nil || a.Billed == nil {
+	if err != nil {
 		return info, err
 	}
-	if info.Billed, err = a.Billed(ctx); err != nil {
+	if info.Billed, err = a.Server.Billed(ctx); err != nil {
 		info.BilledError = cluster.MessageOf(err) // the course has ended all the same
 	}
 	return info, nil
 }
 
 func (a *API) skipMissing() error {
-	b := a.OwnBackups()
+	b := a.Server.OwnBackups()
 	if b == nil {
 		return cluster.Errorf(cluster.Conflict, "Missing files can only be skipped on a server that has a backup target. Run the command there.")
 	}
@@ -202,7 +207,7 @@ func (a *API) Restore(ctx context.Context, in Restoring) (Info, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(a.Backups()) == 0 {
+		if len(a.Server.Targets()) == 0 {
 			return nil, cluster.Errorf(cluster.Conflict, "This course is archived in %s, but %s. %s", archived.Place, noBackupTarget, cure.SetUpBackups.Say())
 		}
 		if in.As == "" {

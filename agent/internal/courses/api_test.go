@@ -43,12 +43,12 @@ func TestDatesAreInTheWorkshopsTimeZone(t *testing.T) {
 		t.Errorf("access ends on %s, at %v", info.LastDay, time.UnixMilli(until).UTC())
 	}
 
-	w.api.Backups = func() []status.Backup { return nil }
+	w.api.Server = withTargets{w.api.Server, nil}
 	info = w.info()
 	if p := Problems(w.machine, &info.Course, time.Now()); len(p) != 1 || !condition.ArchiveNeedsBackups.Is(p[0]) || !strings.Contains(p[0].What, "no backup target") {
 		t.Errorf("without a backup target: %+v", p)
 	}
-	w.api.Backups = func() []status.Backup { return []status.Backup{{Problem: "no response", Offline: true}} }
+	w.api.Server = withTargets{w.api.Server, []status.Backup{{Problem: "no response", Offline: true}}}
 	if info = w.must(w.api.End(w.ctx, Ending{Now: true})); info.Problem != "no response" {
 		t.Errorf("with the backup server offline: %+v", info.Course)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
-	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -23,10 +22,8 @@ import (
 type Archiver struct {
 	Machine *state.Machine
 	Propose cluster.Proposer
-	// Newest fails unless Machine has everything that was committed before the call.
-	Newest  func(context.Context) error
+	Server  Server
 	Backups *backups.Backups
-	Targets func() []status.Backup // of all the workshop's servers
 	Blobs   blob.Store
 	Logger  *slog.Logger
 }
@@ -70,7 +67,7 @@ func (a *Archiver) dueRestores() (tasks []task) {
 // reported wraps an attempt so that it starts from current data, and the instructor is told if it fails.
 func (a *Archiver) reported(as cluster.User, attempt func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := a.Newest(ctx); err != nil {
+		if err := a.Server.CaughtUp(ctx); err != nil {
 			return errNotStarted
 		}
 		err := attempt(ctx)

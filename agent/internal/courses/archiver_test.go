@@ -346,7 +346,7 @@ func TestOnlyTheServerWithTheArchiveReportsAFailedRestore(t *testing.T) {
 	w := ended(t)
 	w.check(w.work())
 	w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: "ann"}))
-	holder := status.Backup{Place: w.info().Archived[0].Place}
+	targets := []status.Backup{status.Backup{Place: w.info().Archived[0].Place}}
 
 	other, err := backup.ParseTarget("dir:"+t.TempDir(), nil)
 	w.check(err)
@@ -354,12 +354,12 @@ func TestOnlyTheServerWithTheArchiveReportsAFailedRestore(t *testing.T) {
 	w.restart()
 	_, err = backups.Prepare(w.ctx, w.archiver.Backups, backups.Asked{})
 	w.check(err)
-	w.archiver.Targets = func() []status.Backup { return []status.Backup{holder} }
+	w.archiver.Server = withTargets{w.archiver.Server, targets}
 	if err := w.work(); err == nil || w.info().Restores[0].Problem != "" {
 		t.Errorf("while the server with the archive is responding: %v, %+v", err, w.info().Restores)
 	}
-	holder.Offline = true
-	if err := w.work(); err == nil || !strings.Contains(w.info().Restores[0].Problem, holder.Place) {
+	targets[0].Offline = true
+	if err := w.work(); err == nil || !strings.Contains(w.info().Restores[0].Problem, targets[0].Place) {
 		t.Errorf("while it is offline: %v, %+v", err, w.info().Restores)
 	}
 }

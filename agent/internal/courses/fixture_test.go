@@ -66,7 +66,7 @@ func openAtLevel(t *testing.T, level uint32) *workshop {
 	w.restart()
 	_, err = backups.Prepare(w.ctx, w.archiver.Backups, backups.Asked{})
 	w.check(err)
-	w.api = &API{Machine: w.machine, Propose: w.propose, Backups: func() []status.Backup { return w.archiver.Backups.States() }, Instructor: "admin", Now: time.Now}
+	w.api = &API{Machine: w.machine, Propose: w.propose, Server: onlyServer{w}, Instructor: "admin", Now: time.Now}
 	return w
 }
 
@@ -85,7 +85,7 @@ func (w *workshop) restart() {
 		},
 	})
 	w.check(err)
-	w.archiver = &Archiver{Machine: w.machine, Propose: w.propose, Newest: w.log.Barrier, Backups: b, Targets: b.States, Blobs: w.blobs, Logger: quiet}
+	w.archiver = &Archiver{Machine: w.machine, Propose: w.propose, Server: onlyServer{w}, Backups: b, Blobs: w.blobs, Logger: quiet}
 }
 
 // loseBlobs leaves the server without files, as its clean-up does once no row refers to them.
@@ -226,3 +226,19 @@ type proposer func(cluster.Command) (cluster.Outcome, error)
 func (p proposer) Propose(_ context.Context, cmds ...cluster.Command) (cluster.Outcome, error) {
 	return p(cmds[0])
 }
+
+// onlyServer is a Server with no others beside it.
+type onlyServer struct{ w *workshop }
+
+func (s onlyServer) Targets() []status.Backup                        { return s.OwnBackups().States() }
+func (s onlyServer) OwnBackups() *backups.Backups                    { return s.w.archiver.Backups }
+func (s onlyServer) Billed(context.Context) ([]status.Billed, error) { return nil, nil }
+func (s onlyServer) CaughtUp(ctx context.Context) error              { return s.w.log.Barrier(ctx) }
+
+// withTargets is a Server whose workshop reports these targets.
+type withTargets struct {
+	Server
+	targets []status.Backup
+}
+
+func (s withTargets) Targets() []status.Backup { return s.targets }

@@ -142,7 +142,6 @@ func TestCorruptSnapshotIsRefused(t *testing.T) {
 
 func TestArchivingSkipsOnlyTheLostFilesThatWereReported(t *testing.T) {
 	w := ended(t)
-	w.api.OwnBackups = func() *backups.Backups { return w.archiver.Backups }
 	attempt := func(skip bool) error {
 		w.must(w.api.End(w.ctx, Ending{Now: true, SkipMissing: skip}))
 		return w.work()

@@ -110,7 +110,7 @@ var errElsewhere = errors.New("the archive is in another server's backup target"
 // keptElsewhere reports whether a target isn't this server's, but belongs to one that is responding.
 func (a *Archiver) keptElsewhere(place string) bool {
 	usable := func(b status.Backup) bool { return b.Place == place && !b.Offline }
-	return !slices.ContainsFunc(a.Backups.States(), usable) && slices.ContainsFunc(a.Targets(), usable)
+	return !slices.ContainsFunc(a.Backups.States(), usable) && slices.ContainsFunc(a.Server.Targets(), usable)
 }
 
 var errLost = errors.New("the archive's copy is missing or corrupt")

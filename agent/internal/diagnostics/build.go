@@ -28,7 +28,7 @@ const (
 func (s *Service) build(ctx context.Context) (File, error) {
 	s.building.Lock()
 	defer s.building.Unlock()
-	f, scrub := newFile(), s.fullScrubber(s.from.View().Templates)
+	f, scrub := newFile(), s.fullScrubber(s.from.Dashboard.View().Templates)
 	own, err := s.ownReport(s.localScrubber())
 	if err != nil {
 		return f, err
@@ -80,7 +80,7 @@ func (s *Service) otherReports(ctx context.Context, f *File) (out []report) {
 	if s.node.Core == nil {
 		return nil
 	}
-	nodes := slices.DeleteFunc(slices.Clone(s.from.View().Nodes), func(n status.Node) bool { return n.ID == s.node.Self.ID })
+	nodes := slices.DeleteFunc(slices.Clone(s.from.Dashboard.View().Nodes), func(n status.Node) bool { return n.ID == s.node.Self.ID })
 	answers, errs := make([]report, len(nodes)), make([]error, len(nodes))
 	var asking sync.WaitGroup
 	for i, n := range nodes {

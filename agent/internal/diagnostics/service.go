@@ -7,16 +7,19 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/internal/api"
+	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
 )
 
 const verbReport peer.Verb = "diagnostics"
@@ -29,13 +32,13 @@ const (
 
 // Sources are the parts of a running agent that a Service reads.
 type Sources struct {
-	Node      *node.Node
-	SiteToken string
-	View      func() status.View
-	Checkup   func(context.Context) status.Checkup
-	Fleet     func() *gpus.Fleet       // returns nil without the gpu role
-	Report    func() operations.Report // what this machine last told the leader about its software
-	Secrets   func() []string          // those saved on the Connections page; may be nil
+	Node        *node.Node
+	SiteToken   string
+	Dashboard   ui.Source
+	Checkup     func(context.Context) status.Checkup
+	Fleet       *atomic.Pointer[gpus.Fleet] // empty unless the gpu role is running
+	Operator    *operator.Operator
+	Connections *connections.Service
 }
 
 // Service records what a diagnostic file needs while the agent runs, and builds the file.
@@ -89,8 +92,8 @@ func (s *Service) localScrubber() *scrubber {
 	var scrub scrubber
 	scrub.addSettings(s.cfg)
 	scrub.addSecret(s.from.SiteToken)
-	if s.from.Secrets != nil {
-		for _, secret := range s.from.Secrets() {
+	if s.from.Connections != nil {
+		for _, secret := range s.from.Connections.Secrets() {
 			scrub.addSecret(secret)
 		}
 	}
@@ -123,8 +126,8 @@ func (s *Service) ownMachine(scrub *scrubber) (Machine, error) {
 	m.Log, _ = s.log.recent()
 	if s.node != nil {
 		m.Name = s.node.Self.Name
-		m.addGPUs(s.from.Fleet())
-		m.addReport(s.from.Report())
+		m.addGPUs(s.from.Fleet.Load())
+		m.addReport(s.from.Operator.LastReport())
 	}
 	m.fit()
 	return scrubbed(scrub, m)
@@ -204,7 +207,7 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 func (s *Service) keep(ctx context.Context, name string) {
-	nodes := s.from.View().Nodes
+	nodes := s.from.Dashboard.View().Nodes
 	i := slices.IndexFunc(nodes, func(n status.Node) bool {
 		return n.Part == "" && isOnline(n) && strings.TrimPrefix(n.Name, "comfyume-") == strings.TrimPrefix(name, "comfyume-")
 	})

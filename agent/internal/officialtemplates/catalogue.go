@@ -47,7 +47,7 @@ func (c *Catalogue) List(ctx context.Context) (Listing, error) {
 	if err != nil {
 		return Listing{}, err
 	}
-	workshop, err := c.Preview.Workshop(ctx)
+	workshop, err := c.Preview.Source.Workshop(ctx)
 	if err != nil {
 		return Listing{}, err
 	}

@@ -30,14 +30,17 @@ import (
 // newCatalogue returns a Catalogue that contacts no hub, for a workshop whose GPUs have the given models.
 func newCatalogue(t *testing.T, wheel wheels.Wheel, models map[string][]string) *Catalogue {
 	t.Setenv("PATH", "") // without pip, nothing is downloaded from a real package index
-	return &Catalogue{Wheel: wheel, Source: wheels.Source{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Preview: &preview.Service{
-		Workshop: func(context.Context) (preview.Workshop, error) {
-			return preview.Workshop{Installed: gateway.Installed{Models: models}, Library: &catalogue.Table{}}, nil
-		},
-		Inspect: func(_ context.Context, _ catalogue.ID, link string, _ bool) (string, catalogue.Facts, error) {
-			return link, catalogue.Facts{}, nil
-		},
-	}}
+	return &Catalogue{Wheel: wheel, Source: wheels.Source{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, Preview: &preview.Service{Source: installedModels(models)}}
+}
+
+type installedModels map[string][]string
+
+func (m installedModels) Workshop(context.Context) (preview.Workshop, error) {
+	return preview.Workshop{Installed: gateway.Installed{Models: m}, Library: &catalogue.Table{}}, nil
+}
+
+func (installedModels) Inspect(_ context.Context, _ catalogue.ID, link string, _ bool) (string, catalogue.Facts, error) {
+	return link, catalogue.Facts{}, nil
 }
 
 func suggested(l Listing) (names []string) {

@@ -18,7 +18,7 @@ func (s *Service) bringBack(ctx context.Context) error {
 	if len(records) == 0 {
 		return nil
 	}
-	for _, other := range s.cfg.Others() {
+	for _, other := range s.cfg.Host.Others() {
 		// Servers may have been started with different flags. They must not undo each other's work.
 		if d, err := other.Describe(ctx); err != nil || d.Enabled {
 			return err
@@ -27,7 +27,7 @@ func (s *Service) bringBack(ctx context.Context) error {
 	var failure error
 	var leftBehind int64
 	for _, f := range records {
-		if ctx.Err() != nil || s.cfg.Enabled() {
+		if ctx.Err() != nil || s.cfg.Host.Enabled() {
 			return nil
 		}
 		switch err := s.restore(ctx, f); cluster.CodeOf(err) {

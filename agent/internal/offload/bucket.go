@@ -43,16 +43,16 @@ var errNoBucket = cluster.Errorf(cluster.Conflict, "Moving older files needs a b
 // Serve answers the requests that Peer makes.
 func (s *Service) Serve(server *peer.Server) {
 	peer.Handle(server, verbDescribe, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (Description, error) {
-		return Description{Enabled: s.cfg.Enabled(), HasBucket: s.cfg.Bucket() != nil}, nil
+		return Description{Enabled: s.cfg.Host.Enabled(), HasBucket: s.cfg.Host.Bucket() != nil}, nil
 	})
 	peer.Handle(server, verbStoreID, peer.CoreOnly, func(ctx context.Context, _ peer.Who, _ struct{}) (string, error) {
-		if own := s.cfg.Bucket(); own != nil {
+		if own := s.cfg.Host.Bucket(); own != nil {
 			return own.StoreID(ctx)
 		}
 		return "", errNoBucket
 	})
 	peer.Handle(server, verbOffload, peer.CoreOnly, func(ctx context.Context, _ peer.Who, ref cluster.Ref) (string, error) {
-		if own := s.cfg.Bucket(); own != nil && ref.Valid() {
+		if own := s.cfg.Host.Bucket(); own != nil && ref.Valid() {
 			return own.Offload(ctx, ref)
 		}
 		return "", errNoBucket
@@ -107,9 +107,9 @@ var errBucketTimeout = cluster.Errorf(cluster.Unavailable, "The backup bucket is
 func (s *Service) findBucket(ctx context.Context) (Bucket, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	bucket := s.cfg.Bucket()
+	bucket := s.cfg.Host.Bucket()
 	if bucket == nil {
-		for _, other := range s.cfg.Others() {
+		for _, other := range s.cfg.Host.Others() {
 			if d, err := other.Describe(ctx); err == nil && d.HasBucket {
 				bucket = other
 				break

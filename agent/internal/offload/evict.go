@@ -29,7 +29,7 @@ const (
 // that, so a later attempt may succeed. It returns the last result of fits.
 func (s *Service) MakeRoom(ctx context.Context, n int64, fits func() error) error {
 	err := fits()
-	if cluster.CodeOf(err) != cluster.NoSpace || !s.cfg.Enabled() {
+	if cluster.CodeOf(err) != cluster.NoSpace || !s.cfg.Host.Enabled() {
 		return err
 	}
 	s.mu.Lock()
@@ -123,7 +123,7 @@ type eviction struct {
 }
 
 func (e *eviction) work(ctx context.Context) {
-	for ctx.Err() == nil && e.cfg.Enabled() {
+	for ctx.Err() == nil && e.cfg.Host.Enabled() {
 		c, ok := e.take()
 		if !ok {
 			return

@@ -10,6 +10,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/consensus"
+	"github.com/ahelme/comfyume/cluster/copies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
 )
@@ -17,11 +19,10 @@ import (
 // Gate keeps jobs waiting while their inputs are in a bucket that can't be reached, so that they
 // neither occupy a GPU nor fail. It works on the leader, and needs nothing from GPU machines.
 type Gate struct {
-	Machine *state.Machine
-	Leads   func() bool
-	Local   *blob.Dir
-	// Open streams an offloaded blob.
-	Open func(context.Context, cluster.Ref) (blob.File, error)
+	Machine   *state.Machine
+	Log       *consensus.Log
+	Local     *blob.Dir
+	Offloaded *copies.Offloaded
 
 	mu          sync.Mutex
 	unreachable map[cluster.Ref]bool
@@ -87,7 +88,7 @@ func (g *Gate) publish(inputs []cluster.Ref, outage bool) {
 // streamedInputs lists the inputs that aren't stored here but are offloaded: those of every job
 // that hasn't started, and those of jobs that have been given to a GPU.
 func (g *Gate) streamedInputs(ctx context.Context) (all, assigned []cluster.Ref) {
-	if !g.Leads() {
+	if !g.Log.Leads() {
 		return nil, nil
 	}
 	inputs := map[cluster.Ref]bool{} // whether one of its jobs is assigned
@@ -120,7 +121,7 @@ func (g *Gate) streamedInputs(ctx context.Context) (all, assigned []cluster.Ref)
 }
 
 func (g *Gate) probe(ctx context.Context, ref cluster.Ref) error {
-	f, err := g.Open(ctx, ref)
+	f, err := g.Offloaded.Open(ctx, ref)
 	if err != nil {
 		return err
 	}

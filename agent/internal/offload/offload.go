@@ -36,13 +36,15 @@ type Config struct {
 	Propose cluster.Proposer
 	Local   *blob.Dir
 	Mirror  Mirror
-	// Enabled reports whether the setting is on for this server.
-	Enabled func() bool
-	// Bucket returns this server's own bucket, or nil.
-	Bucket func() Bucket
-	// Others returns the other storage servers that are online.
-	Others func() []Server
-	Logger *slog.Logger
+	Host    Host
+	Logger  *slog.Logger
+}
+
+// Host is the server that a Service runs on. Its answers can change at any time.
+type Host interface {
+	Enabled() bool    // whether the setting is on for this server
+	Bucket() Bucket   // its own, or nil
+	Others() []Server // the other storage servers that are online
 }
 
 // Service offloads the files of one storage server.
@@ -112,7 +114,7 @@ func (s *Service) pass(ctx context.Context) time.Duration {
 
 	var err error
 	pause := idleInterval
-	if s.cfg.Enabled() {
+	if s.cfg.Host.Enabled() {
 		pause = checkInterval
 		var exhausted bool
 		if exhausted, err = s.evict(ctx, wanted); exhausted {

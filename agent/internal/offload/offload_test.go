@@ -105,7 +105,7 @@ func TestCopyStaysUntilVerifiedAndRecorded(t *testing.T) {
 		s.bucket.verified.Store(nil)
 		cutOff := offload.New(offload.Config{
 			Machine: s.Core.Machine, Propose: noLeader{}, Local: s.Blobs, Mirror: s.Core.Mirror, Logger: slog.New(slog.DiscardHandler),
-			Enabled: s.enabled.Load, Bucket: func() offload.Bucket { return s.bucket },
+			Host: loneHost{s.bucket},
 		})
 		working := s.Core.Offload
 		s.Core.Offload = cutOff
@@ -299,3 +299,10 @@ func TestJobWaitsForTheBucketWithoutStrikes(t *testing.T) {
 		claim("streamed")
 	})
 }
+
+// loneHost is a workshop's only server, with offloading on.
+type loneHost struct{ bucket offload.Bucket }
+
+func (loneHost) Enabled() bool            { return true }
+func (h loneHost) Bucket() offload.Bucket { return h.bucket }
+func (loneHost) Others() []offload.Server { return nil }

@@ -129,7 +129,7 @@ func (s *Service) describeModel(ctx context.Context, m *Model, from link, w Work
 	case file == row.Link && row.Size > 0:
 		facts = row.Facts
 	case file != "" && mayAsk:
-		file, facts, err = s.Inspect(ctx, id, file, from.inNote)
+		file, facts, err = s.Source.Inspect(ctx, id, file, from.inNote)
 	}
 	m.Size, m.licence = facts.Size, facts.Licence
 	switch {

@@ -44,10 +44,13 @@ type Workshop struct {
 }
 
 // Service creates previews. It is safe for concurrent use.
-type Service struct {
-	Workshop func(context.Context) (Workshop, error)
+type Service struct{ Source Source }
+
+// Source looks up what the workshop has, and what it would download.
+type Source interface {
+	Workshop(context.Context) (Workshop, error)
 	// Inspect returns the download link and details of the file behind a link; see models.Models.Inspect.
-	Inspect func(ctx context.Context, id catalogue.ID, link string, inNote bool) (file string, facts catalogue.Facts, err error)
+	Inspect(ctx context.Context, id catalogue.ID, link string, inNote bool) (file string, facts catalogue.Facts, err error)
 }
 
 // Listed holds what the official catalogue says about a workflow. It is zero for any other workflow.
@@ -63,7 +66,7 @@ func (s *Service) Describe(ctx context.Context, workflow []byte, listed Listed) 
 	if err != nil {
 		return Preview{}, err
 	}
-	workshop, err := s.Workshop(ctx)
+	workshop, err := s.Source.Workshop(ctx)
 	if err != nil {
 		return Preview{}, err
 	}

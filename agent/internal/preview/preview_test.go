@@ -42,9 +42,7 @@ func service(t *testing.T, installed gateway.Installed, rows ...catalogue.Model)
 		}
 		apply()
 	}
-	return &preview.Service{Workshop: func(context.Context) (preview.Workshop, error) {
-		return preview.Workshop{Installed: installed, Library: library}, nil
-	}}
+	return &preview.Service{Source: source{Installed: installed, Library: library}}
 }
 
 func describe(t *testing.T, s *preview.Service, listed preview.Listed, nodes ...string) preview.Preview {
@@ -66,17 +64,6 @@ func TestOnlyNewModelsCountAsDownloads(t *testing.T) {
 		}
 		s := service(t, gateway.Installed{Models: map[string][]string{"vae": {"a-present.sft"}}},
 			listed("b-listed.sft", linkOf("b-listed.sft"), "b"), listed("c-clash.sft", linkOf("other.sft"), "c"), listed("d-mirror.sft", linkOf("same.sft"), "1"))
-		licence := catalogue.Licence{Name: "apache-2.0", Link: repository}
-		s.Inspect = func(ctx context.Context, id catalogue.ID, link string, _ bool) (string, catalogue.Facts, error) {
-			switch id.Name {
-			case "f-gated.sft":
-				return link, catalogue.Facts{Licence: catalogue.Licence{Name: "other", Link: "javascript:alert(1)"}}, catalogue.Gated
-			case "g-silent.sft":
-				<-ctx.Done()
-				return link, catalogue.Facts{}, catalogue.NoAnswer
-			}
-			return link, catalogue.Facts{Size: 100, SHA256: cluster.Ref(strings.Repeat("1", 64)), Licence: licence}, nil
-		}
 		nodes := []string{loader("h-unlinked.sft", "file:///model.sft", 0), loader("i-bypassed.sft", linkOf("i.sft"), 4)}
 		for _, name := range []string{"a-present.sft", "b-listed.sft", "c-clash.sft", "d-mirror.sft", "e-new.sft", "f-gated.sft", "g-silent.sft"} {
 			nodes = append(nodes, loader(name, linkOf(name), 0))
@@ -145,4 +132,22 @@ func TestMediaOfNodePacks(t *testing.T) {
 	if want := (preview.Media{Makes: []string{"video"}, Prompt: true, Files: map[string]int{"video": 1, "image": 2}}); !reflect.DeepEqual(p.Media, want) {
 		t.Errorf("got %+v, want %+v", p.Media, want)
 	}
+}
+
+var licence = catalogue.Licence{Name: "apache-2.0", Link: repository}
+
+// source is a workshop whose hub answers according to the model's name.
+type source preview.Workshop
+
+func (s source) Workshop(context.Context) (preview.Workshop, error) { return preview.Workshop(s), nil }
+
+func (source) Inspect(ctx context.Context, id catalogue.ID, link string, _ bool) (string, catalogue.Facts, error) {
+	switch id.Name {
+	case "f-gated.sft":
+		return link, catalogue.Facts{Licence: catalogue.Licence{Name: "other", Link: "javascript:alert(1)"}}, catalogue.Gated
+	case "g-silent.sft":
+		<-ctx.Done()
+		return link, catalogue.Facts{}, catalogue.NoAnswer
+	}
+	return link, catalogue.Facts{Size: 100, SHA256: cluster.Ref(strings.Repeat("1", 64)), Licence: licence}, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -25,7 +26,7 @@ import (
 // Service answers for one machine.
 type Service struct {
 	store   *shared.Store // nil on a GPU-only machine
-	propose func(actor string) cluster.Proposer
+	propose peer.Proposals
 }
 
 // New makes a Service. instructor is the username that opens the dashboard.
@@ -35,7 +36,7 @@ func New(n *node.Node, instructor cluster.User) *Service {
 	}
 	return &Service{
 		store:   shared.NewStore(n.Core.Machine, mirror{n.Core}, func(actor string) string { return held.By(actor, instructor) }),
-		propose: func(actor string) cluster.Proposer { return n.Core.Propose.As(actor) },
+		propose: n.Core.Propose,
 	}
 }
 
@@ -165,7 +166,7 @@ func (s *Service) setPlaylist(ctx context.Context, in playlistRequest) (listing,
 	for _, id := range in.Shares {
 		cmd.Shares = append(cmd.Shares, shared.ParseID(id))
 	}
-	if err := cluster.Commit(ctx, s.propose(cluster.Actor(ctx)), cmd); err != nil {
+	if err := cluster.Commit(ctx, s.propose.As(cluster.Actor(ctx)), cmd); err != nil {
 		return listing{}, err
 	}
 	return s.list(ctx, ""), nil
@@ -176,7 +177,7 @@ type shareRequest struct {
 }
 
 func (s *Service) withdraw(ctx context.Context, in shareRequest) (listing, error) {
-	if err := cluster.Commit(ctx, s.propose(cluster.Actor(ctx)), &sharing.Withdraw{Share: shared.ParseID(in.Share), By: viewer(ctx)}); err != nil {
+	if err := cluster.Commit(ctx, s.propose.As(cluster.Actor(ctx)), &sharing.Withdraw{Share: shared.ParseID(in.Share), By: viewer(ctx)}); err != nil {
 		return listing{}, err
 	}
 	return s.list(ctx, ""), nil
@@ -196,7 +197,7 @@ type addRequest struct {
 }
 
 func (s *Service) addComment(ctx context.Context, in addRequest) (shared.Comments, error) {
-	return s.store.AddComment(ctx, s.propose(cluster.Actor(ctx)), viewer(ctx), shared.ParseID(in.Share), in.NewComment)
+	return s.store.AddComment(ctx, s.propose.As(cluster.Actor(ctx)), viewer(ctx), shared.ParseID(in.Share), in.NewComment)
 }
 
 type removeRequest struct {
@@ -211,5 +212,5 @@ func (s *Service) removeComment(ctx context.Context, in removeRequest) (shared.C
 			return shared.Comments{}, refusal
 		}
 	}
-	return s.store.RemoveComment(ctx, s.propose(cluster.Actor(ctx)), viewer(ctx), shared.ParseID(in.Share), shared.ParseID(in.Comment))
+	return s.store.RemoveComment(ctx, s.propose.As(cluster.Actor(ctx)), viewer(ctx), shared.ParseID(in.Share), shared.ParseID(in.Comment))
 }

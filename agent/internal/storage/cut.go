@@ -27,8 +27,8 @@ func (a *API) savedCuts(ctx context.Context, u cluster.User) []savedCut {
 			doc, _ = t.Doc(u, ".workshop/cut.json")
 		}
 	})
-	if doc.Ref != "" && a.Open != nil {
-		if f, err := a.Open(ctx, doc.Ref); err == nil {
+	if doc.Ref != "" {
+		if f, err := a.Servers.Open(ctx, doc.Ref); err == nil {
 			doc.Data, _ = io.ReadAll(io.LimitReader(f, maxFilms)) // A part of it isn't valid JSON.
 			_ = f.Close()                                         // It was only read.
 		}

@@ -59,7 +59,7 @@ func (a *API) disks(ctx context.Context) []Disk {
 			ctx, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
 			var err error
-			if out[i], err = a.Measure(ctx, nodes[i].ID); err != nil {
+			if out[i], err = a.Servers.Measure(ctx, nodes[i].ID); err != nil {
 				out[i] = Disk{Error: err.Error()}
 			}
 			out[i].Name = nodes[i].Name
@@ -74,9 +74,12 @@ type Meter struct {
 	Machine   *state.Machine
 	Blobs     *blob.Dir
 	StateDir  string
-	ModelDirs []string     // those on another disk are ignored
-	Blocked   func() error // why deleted files aren't being removed, or nil
+	ModelDirs []string // those on another disk are ignored
+	Purger    Purger
 }
+
+// Purger is the node, which says why deleted files aren't being removed.
+type Purger interface{ PurgeProblem() error }
 
 // Serve lets other servers measure this one.
 func (m Meter) Serve(s *peer.Server) {
@@ -93,7 +96,7 @@ func (m Meter) Measure() (Disk, error) {
 	if d.Excess, err = m.Blobs.Excess(blob.NewUntil); err != nil {
 		return Disk{}, err
 	}
-	if err := m.Blocked(); err != nil {
+	if err := m.Purger.PurgeProblem(); err != nil {
 		d.Blocked = err.Error()
 	}
 	stored, err := m.Blobs.List()

@@ -23,10 +23,13 @@ type API struct {
 	Machine    *state.Machine // nil on a GPU-only machine
 	Propose    cluster.Proposer
 	Instructor cluster.User
-	// Measure asks a server that stores files about its disk.
-	Measure func(context.Context, cluster.NodeID) (Disk, error)
-	// Open reads a stored document. It is nil on a server that stores no files.
-	Open func(context.Context, cluster.Ref) (blob.File, error)
+	Servers    Servers
+}
+
+// Servers reaches the servers that store files.
+type Servers interface {
+	Measure(context.Context, cluster.NodeID) (Disk, error)
+	Open(context.Context, cluster.Ref) (blob.File, error)
 }
 
 // Report is everything on the Storage page.

@@ -43,6 +43,19 @@ func (p proposer) Propose(_ context.Context, cmds ...cluster.Command) (out clust
 	return out, nil
 }
 
+func (w *workshop) PurgeProblem() error { return nil }
+
+func (w *workshop) Open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+	return w.meter.Blobs.Open(ctx, ref)
+}
+
+func (w *workshop) Measure(_ context.Context, id cluster.NodeID) (storage.Disk, error) {
+	if id == "away" {
+		return storage.Disk{}, errors.New("offline")
+	}
+	return w.meter.Measure()
+}
+
 func newWorkshop(t *testing.T) *workshop {
 	t.Helper()
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
@@ -52,13 +65,8 @@ func newWorkshop(t *testing.T) *workshop {
 	}
 	w := &workshop{t: t}
 	w.Machine, w.Propose = state.New(log), proposer{w}
-	w.meter = storage.Meter{Machine: w.Machine, Blobs: blobs, StateDir: dir, Blocked: func() error { return nil }}
-	w.Measure = func(_ context.Context, id cluster.NodeID) (storage.Disk, error) {
-		if id == "away" {
-			return storage.Disk{}, errors.New("offline")
-		}
-		return w.meter.Measure()
-	}
+	w.meter = storage.Meter{Machine: w.Machine, Blobs: blobs, StateDir: dir, Purger: w}
+	w.Servers = w
 	w.do(&state.SetLevel{Level: state.Level}, &people.Put{Name: "ann", Hash: "h"}, &people.Put{Name: "bob", Hash: "h"})
 	for id, role := range map[cluster.NodeID]cluster.Role{"a": cluster.Gateway, "away": cluster.Backup, "gpu": cluster.GPU} {
 		w.do(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: id, Name: string(id), Roles: []cluster.Role{role}, Level: state.Level}}})

@@ -28,10 +28,18 @@ type Template struct {
 
 // Service answers the dashboard. It is safe for concurrent use.
 type Service struct {
-	// Workshop returns the templates in the instructor's order, and the rehearsals' timings.
-	Workshop func() ([]Template, []operations.Timing)
-	// Official is officialtemplates.Catalogue.Loading. It is only called for a template that may be slow.
-	Official func(ctx context.Context, match func(model string) bool) ([]officialtemplates.Workflow, error)
+	Workshop Workshop
+	Official Catalogue // only asked about a template that may be slow
+}
+
+// Workshop lists the templates in the instructor's order, and the rehearsals' timings.
+type Workshop interface {
+	Templates() ([]Template, []operations.Timing)
+}
+
+// Catalogue is implemented by [officialtemplates.Catalogue].
+type Catalogue interface {
+	Loading(ctx context.Context, match func(model string) bool) ([]officialtemplates.Workflow, error)
 }
 
 // Speed describes one workflow. Unknown figures are omitted.
@@ -90,7 +98,7 @@ func (s *Service) Operations() api.Table {
 
 // List describes the workshop's templates. Hidden ones are offered no counterpart.
 func (s *Service) List(ctx context.Context) Listing {
-	all, timings := s.Workshop()
+	all, timings := s.Workshop.Templates()
 	f, out := s.newFinder(all), Listing{Templates: []Speed{}}
 	for i, t := range all {
 		p := f.profiles[i]
@@ -114,7 +122,7 @@ func (s *Service) Describe(ctx context.Context, raw []byte) Speed {
 	p := profileOf(raw)
 	speed := Speed{Steps: p.Steps, Passes: p.Passes}
 	if p.maybeSlow() {
-		all, _ := s.Workshop()
+		all, _ := s.Workshop.Templates()
 		speed.Faster = s.newFinder(all).counterpart(ctx, raw, p)
 	}
 	return speed
@@ -160,7 +168,7 @@ func (f *finder) officialCounterpart(ctx context.Context, p profile) (best *Coun
 	}
 	ctx, cancel := context.WithTimeout(ctx, catalogueTimeout)
 	defer cancel()
-	related, err := f.Official(ctx, func(model string) bool {
+	related, err := f.Official.Loading(ctx, func(model string) bool {
 		family, _, _ := splitModelName(model)
 		return slices.Contains(strings.Split(p.family, ";"), family)
 	})

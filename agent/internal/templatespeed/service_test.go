@@ -39,14 +39,21 @@ func twoBranches(t *testing.T, replacements ...string) []byte {
 
 // offline returns a service that can't download the catalogue, and counts its attempts.
 func offline(all []Template, timings ...operations.Timing) (*Service, *int) {
-	attempts := new(int)
-	return &Service{
-		Workshop: func() ([]Template, []operations.Timing) { return all, timings },
-		Official: func(context.Context, func(string) bool) ([]officialtemplates.Workflow, error) {
-			*attempts++
-			return nil, errors.New("offline")
-		},
-	}, attempts
+	w := &offlineWorkshop{all: all, timings: timings}
+	return &Service{Workshop: w, Official: w}, &w.attempts
+}
+
+type offlineWorkshop struct {
+	all      []Template
+	timings  []operations.Timing
+	attempts int
+}
+
+func (w *offlineWorkshop) Templates() ([]Template, []operations.Timing) { return w.all, w.timings }
+
+func (w *offlineWorkshop) Loading(context.Context, func(string) bool) ([]officialtemplates.Workflow, error) {
+	w.attempts++
+	return nil, errors.New("offline")
 }
 
 func TestBypassedDistilledBranchIsOffered(t *testing.T) {
@@ -146,7 +153,7 @@ func TestOfficialCatalogue(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, _ := offline(nil)
-	s.Official = c.Loading
+	s.Official = c
 	want := map[string]string{ // steps, passes and the counterpart
 		"video_ltx2_t2v":                       "23 43 video_ltx2_t2v_distilled 11",
 		"video_ltx2_i2v":                       "23 43 video_ltx2_i2v_distilled 11",

@@ -48,7 +48,7 @@ func (r *Reader) VolumeSpeed() int64 { return r.first.speed.Load() }
 // awaitsFirstJob reports whether no job with models has started. Afterwards it follows that job's loading.
 func (r *Reader) awaitsFirstJob() bool {
 	p, loading := &r.first, false
-	for _, j := range r.cfg.Renders() {
+	for _, j := range r.machine.Renders() {
 		if len(j.Models) > 0 && !p.started.Swap(true) {
 			p.lease = j.Lease
 		}
@@ -72,10 +72,10 @@ func (r *Reader) preload(ctx context.Context) {
 		p.busy.Store(false)
 		return
 	}
-	total, _ := r.cfg.Memory()
+	total, _ := r.machine.Memory()
 	budget, deadline, interrupted := r.budget()-min(installCache, total/4), time.Now().Add(planEvery), false
 	allowed := func(upTo int64) bool {
-		if upTo > budget || ctx.Err() != nil || r.cfg.Stalled() || !r.awaitsFirstJob() {
+		if upTo > budget || ctx.Err() != nil || r.machine.Stalled() || !r.awaitsFirstJob() {
 			return false
 		}
 		p.busy.Store(true)
@@ -87,7 +87,7 @@ func (r *Reader) preload(ctx context.Context) {
 	if !interrupted && !p.started.Load() {
 		p.busy.Store(false)
 		if r.buffer != nil { // Something was read.
-			r.cfg.Logger.Info("preloaded models", "files", len(files), "volume_bytes_per_second", p.speed.Load())
+			r.log.Info("preloaded models", "files", len(files), "volume_bytes_per_second", p.speed.Load())
 		}
 		r.buffer = nil
 	}
@@ -98,7 +98,7 @@ func (r *Reader) preload(ctx context.Context) {
 func (r *Reader) measureChunk(c chunk) error {
 	p := &r.first
 	if c.offset == 0 {
-		p.uncached[c.at] = !r.cfg.HasRead(c.at) && !c.file.resident(c.at.Size/2, c.length/2)
+		p.uncached[c.at] = !r.machine.HasRead(c.at) && !c.file.resident(c.at.Size/2, c.length/2)
 	}
 	began := time.Now()
 	if err := r.readChunk(c); err != nil || !p.uncached[c.at] {

@@ -29,18 +29,17 @@ const (
 	chunkSize = 4 << 20
 )
 
-// Config connects a Reader to its machine. Only Next may block.
-type Config struct {
-	Renders func() []gpu.Render
-	// Next returns the models of the job that will probably follow this one.
-	Next   func(context.Context, jobs.Lease) ([]string, error)
-	Locate func(model string) []library.Location
+// Machine is the GPU machine that a Reader works for. Only NextModels may block.
+type Machine interface {
+	Renders() []gpu.Render
+	// NextModels returns the models of the job that will probably follow this one.
+	NextModels(context.Context, jobs.Lease) ([]string, error)
+	Locate(model string) []library.Location
 	// HasRead reports whether the agent has read or written a file for another purpose.
-	HasRead func(library.Location) bool
+	HasRead(library.Location) bool
 	// Memory returns the bytes that the machine or its control group has, and those that are free or page cache.
-	Memory  func() (total, available int64)
-	Stalled func() bool
-	Logger  *slog.Logger
+	Memory() (total, available int64)
+	Stalled() bool
 }
 
 // file is an open model file.
@@ -56,8 +55,9 @@ type progress map[library.Location]int64
 
 // Reader reads ahead for all of a machine's workers.
 type Reader struct {
-	cfg  Config
-	open func(library.Location) (file, error)
+	machine Machine
+	log     *slog.Logger
+	open    func(library.Location) (file, error)
 
 	leases []jobs.Lease // of the running jobs
 	inUse  int64        // the size of their models
@@ -68,8 +68,8 @@ type Reader struct {
 }
 
 // New returns a Reader that does nothing before Run.
-func New(cfg Config) *Reader {
-	return &Reader{cfg: cfg, open: openModel, done: progress{}, first: preload{passes: [2]progress{{}, {}}, uncached: map[library.Location]bool{}}}
+func New(m Machine, log *slog.Logger) *Reader {
+	return &Reader{machine: m, log: log, open: openModel, done: progress{}, first: preload{passes: [2]progress{{}, {}}, uncached: map[library.Location]bool{}}}
 }
 
 // Run reads ahead until ctx ends. A read that is blocked then is left behind.
@@ -96,8 +96,8 @@ func (r *Reader) Run(ctx context.Context) error {
 
 // running returns the running jobs and their leases, or nothing if reading would get in their way.
 func (r *Reader) running() (renders []gpu.Render, leases []jobs.Lease) {
-	renders = r.cfg.Renders()
-	if r.cfg.Stalled() || slices.ContainsFunc(renders, func(j gpu.Render) bool { return j.Loading }) {
+	renders = r.machine.Renders()
+	if r.machine.Stalled() || slices.ContainsFunc(renders, func(j gpu.Render) bool { return j.Loading }) {
 		return nil, nil
 	}
 	for _, j := range renders {
@@ -126,7 +126,7 @@ func (r *Reader) plan(ctx context.Context) (files []library.Location) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	for _, l := range leases {
-		models, _ := r.cfg.Next(ctx, l) // An older or absent leader gives no hint.
+		models, _ := r.machine.NextModels(ctx, l) // An older or absent leader gives no hint.
 		files = append(files, r.locate(models, seen)...)
 	}
 	maps.DeleteFunc(r.done, func(f library.Location, _ int64) bool { return !slices.Contains(files, f) })
@@ -136,7 +136,7 @@ func (r *Reader) plan(ctx context.Context) (files []library.Location) {
 // locate returns the models' files that are not in seen, and adds them to it.
 func (r *Reader) locate(models []string, seen map[library.Location]bool) (found []library.Location) {
 	for _, name := range models {
-		for _, f := range r.cfg.Locate(name) {
+		for _, f := range r.machine.Locate(name) {
 			if !seen[f] {
 				seen[f], found = true, append(found, f)
 			}
@@ -148,7 +148,7 @@ func (r *Reader) locate(models []string, seen map[library.Location]bool) (found 
 // budget is how much of the planned files may be in the page cache. It leaves room for the running
 // jobs' models, which ComfyUI may read again at every step, and a reserve for everything else.
 func (r *Reader) budget() int64 {
-	total, available := r.cfg.Memory()
+	total, available := r.machine.Memory()
 	return available - r.inUse - max(total/10, 1<<30)
 }
 
@@ -188,7 +188,7 @@ func (r *Reader) readFiles(files []library.Location, done progress, allowed func
 	var before int64 // the size of the files ahead of this one
 	for _, f := range files {
 		if err := r.readFile(f, done, func(upTo int64) bool { return allowed(before + upTo) }, read); err != nil {
-			r.cfg.Logger.Debug("could not read a model ahead", "err", err)
+			r.log.Debug("could not read a model ahead", "err", err)
 			done[f] = f.Size // ComfyUI will report it.
 		}
 		if done[f] < f.Size {

@@ -79,21 +79,33 @@ func (m *machine) expectEventually(path string, want int64) {
 	}
 }
 
+func (m *machine) Renders() (all []gpu.Render) {
+	m.with(func() { all = []gpu.Render{m.job} })
+	return all
+}
+
+func (m *machine) NextModels(context.Context, jobs.Lease) (next []string, err error) {
+	m.with(func() { next, err = m.next, m.nextErr })
+	return next, err
+}
+
+func (m *machine) Locate(name string) []library.Location {
+	return []library.Location{{Path: name, Size: modelSize}}
+}
+
+func (m *machine) HasRead(at library.Location) bool { return at.Path == "downloaded" }
+
+func (m *machine) Memory() (total, available int64) {
+	m.with(func() { available = m.available })
+	return 8 << 30, available
+}
+
+func (m *machine) Stalled() (stalled bool) { m.with(func() { stalled = m.stalled }); return stalled }
+
 func withMachine(t *testing.T, test func(*machine)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t, job: gpu.Render{Models: []string{"current"}}, next: []string{"next"}, available: 8 << 30, cached: map[string]int64{}, read: map[string]int64{}}
-		r := New(Config{
-			Renders: func() (all []gpu.Render) { m.with(func() { all = []gpu.Render{m.job} }); return all },
-			Next: func(context.Context, jobs.Lease) (next []string, err error) {
-				m.with(func() { next, err = m.next, m.nextErr })
-				return next, err
-			},
-			Locate:  func(name string) []library.Location { return []library.Location{{Path: name, Size: modelSize}} },
-			HasRead: func(at library.Location) bool { return at.Path == "downloaded" },
-			Memory:  func() (total, available int64) { m.with(func() { available = m.available }); return 8 << 30, available },
-			Stalled: func() (stalled bool) { m.with(func() { stalled = m.stalled }); return stalled },
-			Logger:  slog.New(slog.DiscardHandler),
-		})
+		r := New(m, slog.New(slog.DiscardHandler))
 		m.reader = r
 		r.open = func(at library.Location) (file, error) {
 			if at.Path == "missing" {
