@@ -58,39 +58,48 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World, class *worklo
 	}
 	return &capacity.Controller{
 		World:     w,
+		Host:      capacityHost{o},
 		WakeLimit: wakeLimit,
 		Workshop:  n,
 		Workloads: class,
 		Verda:     &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)},
 		Release:   func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
-		SettingUp: func(name string) bool { return o.setup.GetsOn(name) },
-		TailnetProblem: func() error {
-			if network, ok := n.Network.(tailnet.Reconnector); ok {
-				return network.ConnectionProblem()
-			}
-			return nil
-		},
-		Runnable: func() []jobs.ID {
-			if n.Core.Scheduler == nil {
-				return nil
-			}
-			renting := w.Operations().Renting
-			return rehearsal.WithoutStranded(w, n.Core.Scheduler.Runnable(), func(machine string) bool { return capacity.IsBeingDeleted(renting, machine) })
-		},
-		Forecast: func() *policy.Forecast {
-			if n.Core.Scheduler == nil {
-				return nil
-			}
-			return n.Core.Scheduler.Forecast()
-		},
-		Invite: func(ctx context.Context, in capacity.Invitation) (string, error) {
-			invite := *o.inviter.Load()
-			if invite == nil {
-				return "", cluster.Errorf(cluster.Unavailable, "The server is still starting. Try again in a moment.")
-			}
-			return invite(ctx, in.Hostname, in.NFS, in.Flags, in.CheckOnly)
-		},
 	}
+}
+
+// capacityHost implements capacity.Host.
+type capacityHost struct{ *Operator }
+
+func (h capacityHost) SettingUp(name string) bool { return h.setup.GetsOn(name) }
+
+func (h capacityHost) TailnetProblem() error {
+	if network, ok := h.node.Network.(tailnet.Reconnector); ok {
+		return network.ConnectionProblem()
+	}
+	return nil
+}
+
+func (h capacityHost) Runnable() []jobs.ID {
+	if h.node.Core.Scheduler == nil {
+		return nil
+	}
+	renting := h.capacity.Operations().Renting
+	return rehearsal.WithoutStranded(h.capacity.World, h.node.Core.Scheduler.Runnable(), func(machine string) bool { return capacity.IsBeingDeleted(renting, machine) })
+}
+
+func (h capacityHost) Forecast() *policy.Forecast {
+	if h.node.Core.Scheduler == nil {
+		return nil
+	}
+	return h.node.Core.Scheduler.Forecast()
+}
+
+func (h capacityHost) Invite(ctx context.Context, in capacity.Invitation) (string, error) {
+	invite := *h.inviter.Load()
+	if invite == nil {
+		return "", cluster.Errorf(cluster.Unavailable, "The server is still starting. Try again in a moment.")
+	}
+	return invite(ctx, in.Hostname, in.NFS, in.Flags, in.CheckOnly)
 }
 
 // Wanted is how many machines --wake should ask for; 0 unless this node leads.

@@ -81,6 +81,12 @@ type Operator struct {
 	last  order // which comes again if its answer is late
 }
 
+// renderer implements rentcheck.Renderer.
+type renderer struct {
+	*rehearsal.Single
+	*rehearsal.Desk
+}
+
 const verbOrder peer.Verb = "operator/order"
 
 type order struct {
@@ -118,9 +124,9 @@ func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, stat
 	if with.Connections != nil {
 		o.ConnectVerda(cfg, with.Connections)
 	}
-	o.preload = &preload.Planner{World: w, Forecast: o.capacity.Forecast, DefaultModels: stage.DefaultModels}
+	o.preload = &preload.Planner{World: w, Scheduler: capacityHost{o}, Gateway: stage}
 	money := &day.Money{World: w, Capacity: o.capacity, Reports: n.Reports}
-	o.capacity.SetBudget, o.capacity.SpareBudget, o.capacity.ShortfallWith = money.SetBudget, money.SpareBudget, money.ShortfallWith
+	o.capacity.Money = money // The released day.Money needs the controller first.
 	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways}
 	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.capacity.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -134,8 +140,8 @@ func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, stat
 	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Newest: (&install.Installer{Source: cfg.ComfyUISource}).Newest, Models: models}
 	o.rehearsals, o.clock, o.money = rehearsals, clock, money
 	o.rentCheck = &rentcheck.Checker{
-		World: w, Renting: o.capacity, Rehearsals: rehearsals, TestJob: setup.TestJobs{Desk: o.setup}.Advance, Setup: o.setup.Show,
-		Render: rehearsals.Single().Advance, CancelJobs: rehearsals.CancelJobs, Address: with.Address,
+		World: w, Renting: o.capacity, Rehearsals: rehearsals,
+		Setup: o.setup, TestJob: setup.TestJobs{Desk: o.setup}, Renderer: renderer{rehearsals.Single(), rehearsals}, Address: with.Address,
 	}
 	o.desks = map[string]desk{
 		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": clock, "cost": money, "renting": o.capacity,

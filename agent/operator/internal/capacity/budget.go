@@ -32,7 +32,7 @@ func (c *Controller) setRentingBudget(ctx context.Context, o orders.Spending) er
 		amount.Micros, amount.Currency = ledger.Budget.Entered()
 	}
 	o.Amount = amount.String()
-	_, err := c.SetBudget(ctx, orders.Budget{Spending: o, Currency: currency, FromVerda: true})
+	_, err := c.Money.SetBudget(ctx, orders.Budget{Spending: o, Currency: currency, FromVerda: true})
 	return err
 }
 

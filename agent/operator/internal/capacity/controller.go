@@ -50,19 +50,36 @@ type Invitation struct {
 	CheckOnly bool
 }
 
+// Host is the server that the controller runs on.
+type Host interface {
+	// Runnable lists the waiting jobs that no pause, limit or class mode holds back.
+	Runnable() []jobs.ID
+	// Forecast returns the scheduler's forecast, or nil if there is none.
+	Forecast() *policy.Forecast
+	// SettingUp reports whether a machine is making progress with its installation or models.
+	SettingUp(name string) bool
+	// TailnetProblem says why this server is not on the tailnet, or returns nil.
+	TailnetProblem() error
+	// Invite returns a startup script that joins the workshop. It fails if no machine could join.
+	Invite(context.Context, Invitation) (script string, err error)
+}
+
+// Money is implemented by day.Money.
+type Money interface {
+	// SetBudget carries out a cost/budget order.
+	SetBudget(context.Context, orders.Budget) (string, error)
+	// SpareBudget returns what the cost forecast leaves of the budget, given the hourly price of a machine.
+	SpareBudget(machine jobs.Price) int64
+	// ShortfallWith says which class the budget won't cover if one more machine is kept until a time, if any.
+	ShortfallWith(machine jobs.Price, until int64) string
+}
+
 // Controller is the capacity controller. Only World and Release are required.
 type Controller struct {
 	*world.World
 	// Release asks a machine to run its shutdown command.
 	Release func(context.Context, cluster.NodeID) error
-	// Runnable lists the waiting jobs that no pause, limit or class mode holds back.
-	Runnable func() []jobs.ID
-	// Forecast returns the scheduler's forecast, or nil if there is none.
-	Forecast func() *policy.Forecast
-	// SettingUp reports whether a machine is making progress with its installation or models.
-	SettingUp func(name string) bool
-	// TailnetProblem says why this server is not on the tailnet, or returns nil.
-	TailnetProblem func() error
+	Host    Host
 	// WakeLimit is the most machines that --wake starts, or 0 without --wake.
 	WakeLimit int
 
@@ -71,15 +88,8 @@ type Controller struct {
 	Workshop Workshop
 	// Workloads ranks the GPU types. Without it, they are ranked for a class without templates.
 	Workloads WorkloadSource
-	// Invite returns a startup script that joins the workshop. It fails if no machine could join.
-	Invite func(context.Context, Invitation) (script string, err error)
-	// SetBudget carries out a cost/budget order.
-	SetBudget func(context.Context, orders.Budget) (string, error)
-	// SpareBudget returns what the cost forecast leaves of the budget, given the hourly price of a
-	// machine. Without it, the target wait adds no machines.
-	SpareBudget func(machine jobs.Price) int64
-	// ShortfallWith says which class the budget won't cover if one more machine is kept until a time, if any.
-	ShortfallWith func(machine jobs.Price, until int64) string
+	// Money sets and forecasts the budget. Without it, the target wait adds no machines.
+	Money Money
 
 	work sync.Mutex // serialises rounds and orders, and guards term
 	term

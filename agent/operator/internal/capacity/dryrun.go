@@ -114,7 +114,7 @@ func (c *Controller) tryAnyOrder(ctx context.Context, s operations.RentingSettin
 		return err
 	}
 	in.CheckOnly = true
-	if _, err := c.Invite(ctx, in); err != nil {
+	if _, err := c.Host.Invite(ctx, in); err != nil {
 		return fmt.Errorf("it wouldn't be able to join: %w", err)
 	}
 	return nil

@@ -44,7 +44,7 @@ func (c *Controller) failure(o *observation, row operations.Rented, member world
 	}
 	// Time during an outage of the server does not count.
 	elapsed := func(since int64) int64 { return o.Now - max(since, c.connectivity.outageEnded) }
-	resumedSetup := o.Now-c.began < readyLimit && c.began > row.Requested && c.SettingUp != nil && c.SettingUp(member.Name)
+	resumedSetup := o.Now-c.began < readyLimit && c.began > row.Requested && c.Host != nil && c.Host.SettingUp(member.Name)
 	silence := elapsed(c.lastWorked[row.Name])
 	unneeded := !o.InClass && row.KeepUntil <= o.Now && !member.Here && slices.ContainsFunc(o.Machines, func(m Machine) bool {
 		return m.Name == row.Name && elapsed(m.IdleSince) >= offlineIdleLimit

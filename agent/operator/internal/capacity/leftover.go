@@ -28,10 +28,10 @@ func (o *observation) leftOver(w *world.World, ids []jobs.ID) map[jobs.ID]bool {
 
 // explainLeftOver gives the leftover jobs their reason for waiting.
 func (c *Controller) explainLeftOver(o *observation, all []policy.Told) {
-	if o.EndedAt == 0 || c.Runnable == nil {
+	if o.EndedAt == 0 || c.Host == nil {
 		return
 	}
-	leftOver := o.leftOver(c.World, c.Runnable())
+	leftOver := o.leftOver(c.World, c.Host.Runnable())
 	for i := range all {
 		if told := &all[i]; leftOver[told.Job] {
 			told.Reason, told.Obstacle = status.LeftOverReason, policy.Obstacle{Kind: policy.LeftOver}

@@ -49,13 +49,13 @@ const (
 // complete adds the waiting jobs and the machines' history to an observation.
 func (c *Controller) complete(o *observation) {
 	var runnable []jobs.ID
-	if c.Runnable != nil {
-		runnable = c.Runnable()
+	if c.Host != nil {
+		runnable = c.Host.Runnable()
 	}
 	leftOver := o.leftOver(c.World, runnable)
 	var forecast *policy.Forecast
-	if c.Forecast != nil && (len(runnable) > 0 || rentsMachines(o.Renting)) {
-		forecast = c.Forecast()
+	if c.Host != nil && (len(runnable) > 0 || rentsMachines(o.Renting)) {
+		forecast = c.Host.Forecast()
 	}
 	work, prospects := c.readWork(o, forecast), c.readProspects(o, forecast)
 	c.readTargetLimits(o)
@@ -83,7 +83,7 @@ func (c *Controller) followMachines(o *observation) (freeSince int64) {
 		if !known {
 			h = machineHistory{lastJob: c.lastJob(member)}
 		}
-		settingUp := member.Here && c.SettingUp != nil && c.SettingUp(member.Name)
+		settingUp := member.Here && c.Host != nil && c.Host.SettingUp(member.Name)
 		busy := o.held[member.Name] > 0 || settingUp
 		switch {
 		case busy:

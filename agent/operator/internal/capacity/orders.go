@@ -194,7 +194,7 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 		}
 		s.Location = location
 	}
-	if _, err := c.Invite(ctx, Invitation{Hostname: machineName(""), Flags: parseFlags(s.Flags), CheckOnly: true}); err != nil {
+	if _, err := c.Host.Invite(ctx, Invitation{Hostname: machineName(""), Flags: parseFlags(s.Flags), CheckOnly: true}); err != nil {
 		return refused("Rented machines wouldn't be able to join", err)
 	}
 	return nil
@@ -314,7 +314,7 @@ func (c *Controller) dryRun(ctx context.Context, table operations.Table, r reque
 	if err == nil {
 		invitation.CheckOnly = true
 		var script string
-		if script, err = c.Invite(ctx, invitation); err == nil {
+		if script, err = c.Host.Invite(ctx, invitation); err == nil {
 			err = place(ctx, client, &row, order, script)
 		}
 	}

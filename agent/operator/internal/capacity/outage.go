@@ -33,7 +33,7 @@ func (c *Controller) followConnectivity(now int64) {
 		n.outageEnded, c.replicasWorked = now, now
 	}
 	switch {
-	case c.TailnetProblem != nil && c.TailnetProblem() != nil:
+	case c.Host != nil && c.Host.TailnetProblem() != nil:
 		n.offTailnetAt = now
 	case n.offTailnetAt > c.replicasWorked, n.offTailnetAt >= c.replicasFailed && c.replicasFailed != 0:
 		c.replicasWorked, c.replicasFailed = now, 0 // no replica could have joined

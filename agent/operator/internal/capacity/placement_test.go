@@ -99,7 +99,7 @@ func TestSoldOutLocationStartsEarlyWithoutTheVolume(t *testing.T) {
 func TestEarlyMachinesGoWithTheirClass(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.planWithPrice(1.5)
-		w.leader.controller.SettingUp = func(string) bool { return true } // still downloading
+		w.leader.settingUp = func(string) bool { return true } // still downloading
 		w.mock.SetStock("", "FIN-01", false, false)
 		w.until("09:16")
 		w.wantMachines(2, 2)

@@ -103,7 +103,7 @@ func (c *Controller) rent(ctx context.Context, table operations.Table, r request
 	if err := c.checkBudget(table, row); err != nil {
 		return row, err
 	}
-	script, err := c.Invite(ctx, invitation)
+	script, err := c.Host.Invite(ctx, invitation)
 	if err != nil {
 		return row, fmt.Errorf("could not generate the machine's setup script: %w", err)
 	}

@@ -25,8 +25,8 @@ func (c *Controller) Show(p *status.Plan, order status.Order) {
 		r.Offers = a.offers(*order.Renting)
 	}
 	r.TargetNote, r.Extra = o.targetNote(a), o.extraMachine(a)
-	if r.Extra != nil && c.ShortfallWith != nil { // a busy machine stays until the end of class
-		r.Extra.Shortfall = c.ShortfallWith(r.Extra.Price, max(r.Extra.KeepUntil, o.ClassUntil))
+	if r.Extra != nil && c.Money != nil { // a busy machine stays until the end of class
+		r.Extra.Shortfall = c.Money.ShortfallWith(r.Extra.Price, max(r.Extra.KeepUntil, o.ClassUntil))
 	}
 	r.Types, r.Flags = append([]string{}, r.Types...), append([]string{}, r.Flags...)
 	if a.balance.Currency != "" {

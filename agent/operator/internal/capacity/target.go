@@ -128,10 +128,10 @@ func (c *Controller) spareHours(o *observation, a *account) float64 {
 			price = row.Price
 		}
 	}
-	if c.SpareBudget == nil || price.Hour == 0 || price.Currency != o.table.Ledger.Budget.Currency {
+	if c.Money == nil || price.Hour == 0 || price.Currency != o.table.Ledger.Budget.Currency {
 		return 0
 	}
-	hours := float64(c.SpareBudget(price))/float64(price.Hour+c.DiskPrice()) - float64(draining)/hour
+	hours := float64(c.Money.SpareBudget(price))/float64(price.Hour+c.DiskPrice()) - float64(draining)/hour
 	if !a.costsKnown(o.Renting) {
 		return min(0, hours)
 	}

@@ -194,7 +194,7 @@ func TestShortPauseReleasesNoMachine(t *testing.T) {
 func TestMachineThatIsSettingUpReplacesNoOther(t *testing.T) {
 	inClassWithTarget(t, 180, func(w *workshop) {
 		first := w.gpus[0]
-		w.leader.controller.SettingUp = func(name string) bool { return name != first.name }
+		w.leader.settingUp = func(name string) bool { return name != first.name }
 		w.submitMany(5, nil)
 		w.until("09:50")
 		if len(w.gpus) < 2 || first.off {

@@ -114,6 +114,7 @@ type gpu struct {
 
 // leader is one server's spell as leader. Once it is dead, its commits and requests fail.
 type leader struct {
+	settingUp  func(name string) bool
 	w          *workshop
 	dead       bool
 	controller *capacity.Controller
@@ -181,30 +182,36 @@ func at(clock string) time.Time {
 	return t
 }
 
+func (l *leader) Runnable() []jobs.ID        { return l.w.runnable() }
+func (l *leader) Forecast() *policy.Forecast { return l.w.forecast() }
+func (l *leader) SettingUp(name string) bool { return l.settingUp != nil && l.settingUp(name) }
+
+func (l *leader) TailnetProblem() error {
+	if time.Now().Before(l.w.offTailnetUntil) {
+		return errors.New("not signed in")
+	}
+	return nil
+}
+
+func (l *leader) Invite(_ context.Context, in capacity.Invitation) (string, error) {
+	return fmt.Sprintf("#!/bin/bash\njoin --hostname=%s --nfs=%s\n", in.Hostname, in.NFS), nil
+}
+
 func (w *workshop) newLeader() *leader {
 	l := &leader{w: w}
 	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines, WakeDeployment: w.wakeDeployment}
 	view.FullDisks = func() string { return w.fullDisk }
 	l.controller = &capacity.Controller{
-		World: view, Workshop: workshopID("ours"), Runnable: w.runnable, Forecast: w.forecast, WakeLimit: w.wakeLimit,
+		World: view, Workshop: workshopID("ours"), Host: l, WakeLimit: w.wakeLimit,
 		Verda: &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: l}},
-		Invite: func(_ context.Context, in capacity.Invitation) (string, error) {
-			return fmt.Sprintf("#!/bin/bash\njoin --hostname=%s --nfs=%s\n", in.Hostname, in.NFS), nil
-		},
 		Release: func(_ context.Context, id cluster.NodeID) error {
 			w.hooksRun = append(w.hooksRun, time.Now().UTC().Format("15:04 ")+string(id))
 			return nil
 		},
 	}
 	l.controller.Workloads = w
-	l.controller.TailnetProblem = func() error {
-		if time.Now().Before(w.offTailnetUntil) {
-			return errors.New("not signed in")
-		}
-		return nil
-	}
 	l.money = &day.Money{World: view, Capacity: l.controller}
-	l.controller.SetBudget, l.controller.SpareBudget, l.controller.ShortfallWith = l.money.SetBudget, l.money.SpareBudget, l.money.ShortfallWith
+	l.controller.Money = l.money
 	l.clock = &day.Clock{World: view, Prefetch: func(context.Context) {}, Warm: func(context.Context, cluster.WorkerID, int64) error { return nil }}
 	l.clock.UnitPrice = l.controller.UnitPrice
 	return l

@@ -23,13 +23,19 @@ const (
 	askWithin = 3 * time.Second
 )
 
+// Scheduler forecasts the waiting jobs' turns, or returns nil.
+type Scheduler interface{ Forecast() *policy.Forecast }
+
+// Gateway lists the default template's models, named as in jobs.
+type Gateway interface {
+	DefaultModels(context.Context) ([]string, error)
+}
+
 // Planner runs on the leader. Only Round must not be called concurrently.
 type Planner struct {
 	*world.World
-	// Forecast returns the waiting jobs' turns, or nil.
-	Forecast func() *policy.Forecast
-	// DefaultModels returns the default template's models, named as in jobs.
-	DefaultModels func(context.Context) ([]string, error)
+	Scheduler Scheduler
+	Gateway   Gateway
 
 	defaults []string
 	asked    time.Time
@@ -46,7 +52,7 @@ func (p *Planner) Round(ctx context.Context) error {
 	if time.Since(p.asked) >= askEvery {
 		ctx, cancel := context.WithTimeout(ctx, askWithin)
 		defer cancel()
-		p.defaults, _ = p.DefaultModels(ctx) // An older or absent gateway names none.
+		p.defaults, _ = p.Gateway.DefaultModels(ctx) // An older or absent gateway names none.
 		p.asked = time.Now()
 	}
 	var models []string
@@ -62,7 +68,7 @@ func (p *Planner) Round(ctx context.Context) error {
 }
 
 func (p *Planner) waitingModels() (models []string) {
-	forecast := p.Forecast()
+	forecast := p.Scheduler.Forecast()
 	if forecast == nil {
 		return nil
 	}

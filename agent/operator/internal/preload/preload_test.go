@@ -29,23 +29,26 @@ type workshop struct {
 	gatewayErr error
 }
 
+func (w *workshop) Forecast() (f *policy.Forecast) {
+	w.Jobs(func(t *jobs.Table) {
+		f = policy.Look(policy.View{Jobs: t, Mode: policy.FIFO, Now: world.Now(), Paused: w.paused})
+	})
+	return f
+}
+
+func (w *workshop) DefaultModels(context.Context) ([]string, error) {
+	if w.gatewayErr != nil {
+		return nil, w.gatewayErr
+	}
+	return []string{"loras//default.pt"}, nil
+}
+
 func inWorkshop(t *testing.T, test func(*workshop)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &workshop{t: t, report: operations.Report{WantsPreload: true}.Bounded()}
 		w.Planner = &preload.Planner{
+			Scheduler: w, Gateway: w,
 			World: &world.World{Machine: state.New(slog.New(slog.DiscardHandler)), Machines: func() []world.Machine { return []world.Machine{{Report: w.report}} }},
-			Forecast: func() (f *policy.Forecast) {
-				w.Jobs(func(t *jobs.Table) {
-					f = policy.Look(policy.View{Jobs: t, Mode: policy.FIFO, Now: world.Now(), Paused: w.paused})
-				})
-				return f
-			},
-			DefaultModels: func(context.Context) ([]string, error) {
-				if w.gatewayErr != nil {
-					return nil, w.gatewayErr
-				}
-				return []string{"loras//default.pt"}, nil
-			},
 		}
 		w.commit(&state.SetLevel{Level: state.Level})
 		for _, name := range []string{"default.pt", "video.pt", "image.pt", "own.pt"} {

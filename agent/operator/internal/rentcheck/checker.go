@@ -47,20 +47,33 @@ type Renter interface {
 	NextPlacement(orders.Offer) (capacity.Placement, error)
 }
 
+// Setup adds each machine's installation progress to a plan.
+type Setup interface {
+	Show(*status.Plan, status.Order)
+}
+
+// TestJob starts a machine's test job, or reports its state.
+type TestJob interface {
+	Advance(context.Context, orders.Named) (string, error)
+}
+
+// Renderer runs the default template.
+type Renderer interface {
+	// Advance continues a run, and describes its state.
+	Advance(ctx context.Context, run *operations.Run, jobID, title string) (string, error)
+	// CancelJobs cancels the test job and the render on a workshop machine.
+	CancelJobs(ctx context.Context, machine string) error
+}
+
 // Checker runs rental checks. All fields but Address are required.
 type Checker struct {
 	*world.World
 	Renting    Renter
 	Rehearsals *rehearsal.Desk
 	Address    publicaddress.Prober
-	// TestJob carries out status.VerbTestJob.
-	TestJob func(context.Context, orders.Named) (string, error)
-	// Setup adds each machine's installation progress to a plan.
-	Setup func(*status.Plan, status.Order)
-	// Render advances a run of the default template, and describes its state.
-	Render func(ctx context.Context, run *operations.Run, jobID, title string) (string, error)
-	// CancelJobs cancels the test job and the render on a workshop machine.
-	CancelJobs func(ctx context.Context, machine string) error
+	Setup      Setup
+	TestJob    TestJob
+	Renderer   Renderer
 
 	work    sync.Mutex // serialises rounds and orders, and guards attempt
 	attempt attempt

@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
@@ -78,27 +79,46 @@ func (w *workshop) Propose(ctx context.Context, cmds ...cluster.Command) (cluste
 	return cluster.Outcome{Index: w.index, Body: body}, err
 }
 
+// idleHost is a server with no queued jobs and no installations in progress.
+type idleHost struct{}
+
+func (idleHost) Runnable() []jobs.ID             { return nil }
+func (idleHost) Forecast() *policy.Forecast      { return nil }
+func (idleHost) SettingUp(string) bool           { return false }
+func (idleHost) TailnetProblem() error           { return nil }
+func (idleHost) Show(*status.Plan, status.Order) {}
+
+func (idleHost) Invite(context.Context, capacity.Invitation) (string, error) {
+	return "#!/bin/bash\n", nil
+}
+
+type testJob struct{ *workshop }
+
+func (w testJob) Advance(context.Context, orders.Named) (string, error) {
+	return status.TestJobFinished, w.jobErr
+}
+
+func (w *workshop) Advance(_ context.Context, run *operations.Run, _, _ string) (string, error) {
+	run.Template, run.Result = "video", w.render
+	return "about the render", nil
+}
+
+func (w *workshop) CancelJobs(context.Context, string) error {
+	w.cancelled = w.cancelled || w.rental().Stage.Active()
+	return nil
+}
+
 // changeLeader discards everything that is not stored.
 func (w *workshop) changeLeader() {
 	view := &world.World{Machine: w.tables, Propose: w, Machines: w.machines}
 	w.renting = &capacity.Controller{
-		World: view, Runnable: func() []jobs.ID { return nil },
+		World: view, Host: idleHost{},
 		Verda:   &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: w.mock}},
-		Invite:  func(context.Context, capacity.Invitation) (string, error) { return "#!/bin/bash\n", nil },
 		Release: func(context.Context, cluster.NodeID) error { return nil },
 	}
-	w.renting.SetBudget = (&day.Money{World: view, Capacity: w.renting}).SetBudget
+	w.renting.Money = &day.Money{World: view, Capacity: w.renting}
 	w.checker = &rentcheck.Checker{
-		World: view, Renting: w.renting, Rehearsals: rehearsals(view), Setup: func(*status.Plan, status.Order) {},
-		TestJob: func(context.Context, orders.Named) (string, error) { return status.TestJobFinished, w.jobErr },
-		Render: func(_ context.Context, run *operations.Run, _, _ string) (string, error) {
-			run.Template, run.Result = "video", w.render
-			return "about the render", nil
-		},
-		CancelJobs: func(context.Context, string) error {
-			w.cancelled = w.cancelled || w.rental().Stage.Active()
-			return nil
-		},
+		World: view, Renting: w.renting, Rehearsals: rehearsals(view), Setup: idleHost{}, TestJob: testJob{w}, Renderer: w,
 	}
 }
 

@@ -163,7 +163,7 @@ func (r *round) install() outcome {
 		return passed("")
 	}
 	var p status.Plan
-	r.Setup(&p, status.Order{})
+	r.Setup.Show(&p, status.Order{})
 	for _, m := range p.Machines {
 		if m.Node == r.machine.Name {
 			r.lines = m.Lines
@@ -199,7 +199,7 @@ func (r *round) gpu() outcome {
 }
 
 func (r *round) job(ctx context.Context) outcome {
-	words, err := r.TestJob(ctx, orders.Named{Name: r.rental.Node})
+	words, err := r.TestJob.Advance(ctx, orders.Named{Name: r.rental.Node})
 	switch {
 	case err != nil:
 		return r.retry(err)
@@ -227,7 +227,7 @@ func (r *round) render(ctx context.Context) (outcome, error) {
 		}
 		run.Worker, run.Device = ready[0].ID, ready[0].Device
 	}
-	words, err := r.Render(ctx, run, "check-"+r.check.Machine, "Rental check")
+	words, err := r.Renderer.Advance(ctx, run, "check-"+r.check.Machine, "Rental check")
 	out := outcome{Result: run.Result, Detail: cmp.Or(words, "Queueing the job")}
 	switch run.Result {
 	case operations.Refused:
@@ -246,7 +246,7 @@ func (r *round) delete(ctx context.Context) (outcome, error) {
 		return passed("Nothing was rented."), nil
 	}
 	// A job that waits for this machine would make the workshop rent another.
-	err := errors.Join(r.stopRehearsal(ctx), r.CancelJobs(ctx, cmp.Or(r.rental.Node, name)))
+	err := errors.Join(r.stopRehearsal(ctx), r.Renderer.CancelJobs(ctx, cmp.Or(r.rental.Node, name)))
 	if r.rental.Stage.Active() {
 		_, refusal := r.Renting.ReleaseMachine(cluster.ActedBy(ctx, actor), orders.Named{Name: name})
 		return running("Releasing the machine"), errors.Join(err, refusal)
