@@ -45,7 +45,7 @@ export function costLines({ forecast, forecast_at_max_price: atPrice, max_foreca
 
 /**
  * Opens a form for class days, with an estimate that follows its fields.
- * @param {{ form: import("./form.js").Form, target?: string, title: string, create?: string, hint: string, body: (values: import("./form.js").Values) => unknown }} options
+ * @param {{ form: "class-days" | "move-day", target?: string, title: string, create?: string, hint: string, body: (values: import("./form.js").Values) => unknown }} options
  */
 async function estimateDialog({ form, target = "", body, hint, ...options }) {
   const outcome = el("div.estimate", { role: "status" });
