@@ -346,7 +346,7 @@ func TestOnlyTheServerWithTheArchiveReportsAFailedRestore(t *testing.T) {
 	w := ended(t)
 	w.check(w.work())
 	w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: "ann"}))
-	targets := []status.Backup{status.Backup{Place: w.info().Archived[0].Place}}
+	targets := []status.Backup{{Place: w.info().Archived[0].Place}}
 
 	other, err := backup.ParseTarget("dir:"+t.TempDir(), nil)
 	w.check(err)
