@@ -197,7 +197,7 @@ func Operations(source ui.Source) api.Table {
 		builtIn[api.None, status.View](routes, "status.get", "GET /api/status", api.Staff, "", "Get everything that the dashboard shows."),
 		builtIn[api.None, string](routes, "status.follow", "GET /api/events", api.Staff, "text/event-stream",
 			"Follow the status: a snapshot, then changes, at most four times a second."),
-		builtIn[troublesRequest, status.Troubles](routes, "status.errors", "GET /api/troubles", api.Staff, "", "List rejected requests and failed jobs."),
+		builtIn[troublesRequest, status.Troubles](routes, "status.errors", "GET /api/troubles", api.Staff, "", "List rejected requests and failed jobs.").Needs("of"),
 		builtIn[logRequest, status.Printed](routes, "gpus.log", "POST /api/log", api.Machines, "", "Get the end of a ComfyUI's log.").Needs("worker"),
 		builtIn[userRequest, status.Pass](routes, "people.link", "POST /api/link", api.Passes, "", "Create a sign-in link. Without a user it opens the instructor's workspace.", &people.Give{}, &people.Put{}),
 		builtIn[userRequest, status.Pass](routes, "people.token", "POST /api/token", api.Passes, "", "Create an API token. Without a user it is for the instructor's workspace.", &people.Give{}, &people.Put{}),
