@@ -86,7 +86,7 @@ var bounds = map[string][]string{
 	"Frames whose source is remembered":                      {"roles/gateway/internal/jobs/lineage.maxRecords"},
 	"Sources of one take":                                    {"roles/gateway/internal/jobs/lineage.maxInputs"},
 	"Length of a cut":                                        {"roles/gateway/internal/films/cut.MaxClips", "roles/gateway/internal/films/cut.MaxMinutes"},
-	"Rendered cut":                                           {"roles/gateway/internal/films/render.MaxMinutes", "roles/gateway/internal/films/render.timeLimit"},
+	"Rendered cut":                                           {"roles/gateway/internal/films/render.MaxMinutes", "roles/gateway/internal/films/render.timeLimit", "roles/gateway/internal/films/render.maxAttempts"},
 	"Expected wait for a render or proxy":                    {"roles/gateway/internal/films/render.maxWait"},
 	"Proxy of an upload":                                     {"roles/gateway/internal/films/render.maxProxyMinutes", "roles/gateway/internal/films/render.timeLimit"},
 	"Proxies of uploads kept by a gateway":                   {"roles/gateway/internal/films/render.maxProxies", "roles/gateway/internal/films/render.maxProxyBytes"},

@@ -361,7 +361,7 @@ func takeData() []dataKind {
 		},
 	}, {
 		name:     "rendered cut",
-		sources:  []string{"POST /workshop/cut/render", "POST /workshop/cut/render/cancel", "files.Adopt", ".workshop/renders"},
+		sources:  []string{"POST /workshop/cut/render", "POST /workshop/cut/render/cancel", "files.Adopt", ".workshop/renders", ".workshop/render-requests.json", ".workshop/rendering/"},
 		after:    likeFiles,
 		exported: func(p *participant) (string, string) { return ".mp4", string(p.render) },
 		create: func(p *participant) {

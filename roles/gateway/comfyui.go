@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/comfyui/vhs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/changes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/render"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
@@ -25,10 +26,11 @@ type comfyAPI struct {
 	vhs     *vhs.Handler
 	rgthree *rgthree.Handler
 	looks   *looks.Desk
+	render  *render.Service // for the proxies of uploads
 }
 
-func newComfyAPI(core *core, class *class) *comfyAPI {
-	g, cfg := &comfyAPI{core: core, looks: class.looks}, &core.cfg
+func newComfyAPI(core *core, films *films, class *class) *comfyAPI {
+	g, cfg := &comfyAPI{core: core, looks: class.looks, render: films.render}, &core.cfg
 	g.hub = live.New(live.Config{
 		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: g.subscribeWithMonitor, Tell: cfg.Tell, Jobs: g.reader, Logger: g.log, Now: cfg.Now,
 		HeldUp: g.prompts.HoldsUp, Ended: g.submit.Ended, Replies: g.replies,
@@ -97,7 +99,7 @@ func (g *comfyAPI) userRoutes(body int64) []route {
 		{"POST", "/jobs/{id}/cancel", writes, body, g.prompts.CancelJob},
 
 		{"GET", "/view", reads, 0, g.view},
-		{"HEAD", "/view", reads, 0, g.media.View},
+		{"HEAD", "/view", reads, 0, g.view},
 		{"POST", "/upload/image", writes, g.cfg.MaxUpload, g.media.UploadImage},
 		{"POST", "/upload/mask", writes, g.cfg.MaxUpload, g.media.UploadMask},
 

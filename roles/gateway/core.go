@@ -6,7 +6,6 @@ import (
 	"log/slog"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/assets"
@@ -70,7 +69,7 @@ type core struct {
 	missing *missingroutes.Monitor
 }
 
-func newCore(cfg Config, later *Gateway) *core {
+func newCore(cfg Config) *core {
 	g := &core{cfg: cfg, log: cfg.Logger.With("component", "gateway"), memory: web.NewMemory(2 * int64(cfg.MaxBody))}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.sys = &system.System{
@@ -80,8 +79,7 @@ func newCore(cfg Config, later *Gateway) *core {
 		}),
 	}
 	g.buildCatalog()
-	g.buildStorage(later)
-
+	g.buildStorage()
 	g.buildJobs()
 	return g
 }
@@ -108,7 +106,7 @@ func (g *core) buildCatalog() {
 }
 
 // buildStorage builds the stores of participants' documents and files.
-func (g *core) buildStorage(later *Gateway) {
+func (g *core) buildStorage() {
 	cfg := &g.cfg
 	documents := userdata.Config{
 		Files: cfg.Tables.Files, Classroom: cfg.Tables.Classroom, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas,
@@ -121,8 +119,6 @@ func (g *core) buildStorage(later *Gateway) {
 	g.filmStore = film.Store{System: g.sys, Documents: g.userdata}
 	g.converter = ffmpeg.New(cfg.Blobs)
 	g.media = media.New(media.Config{
-		UploadProxy: func(c *web.Call, f files.File) { later.films.render.ServeProxy(c, f) },
-
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Runner: g.converter, Logger: g.log, Now: cfg.Now,
 		Starred: retention{g.filmStore, cfg, g.life}.exempts, InCut: cut.Usage{Films: g.filmStore}.Contains,

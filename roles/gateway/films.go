@@ -41,11 +41,8 @@ func newFilms(core *core) *films {
 	g, cfg := &films{core: core}, &core.cfg
 	g.cut = &cut.Service{System: g.sys, Takes: g.takes, Shots: g.shots, Media: g.media, Film: g.film, Shares: g.shares}
 
-	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: g.converter, Quotas: g.sys.Quotas, Propose: cfg.Propose, Logger: g.log}
-	g.render = render.New(render.Config{
-		Timeline: g.cut.Timeline, Upload: g.cut.UploadClip, Record: g.cut.RecordRender, Frames: g.frames, Runner: g.converter,
-		Blobs: cfg.Blobs, Quotas: g.sys.Quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
-	})
+	g.frames = &frames.Service{System: g.sys, Takes: g.takes, Media: g.media, Runner: g.converter}
+	g.render = render.New(render.Config{System: g.sys, Node: cfg.Node, Replica: cfg.Replica, Films: g.filmStore, Cuts: g.cut, Frames: g.frames, Runner: g.converter})
 
 	g.carry = carry.New(carry.Config{
 		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs,

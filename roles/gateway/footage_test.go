@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
@@ -99,15 +98,13 @@ func TestCameraFilesHaveTheSameFramesEverywhere(t *testing.T) {
 // renderCut returns the path of ann's rendered cut.
 func (w *world) renderCut(title string) string {
 	w.t.Helper()
-	var status struct{ State, Error string }
-	w.post(ann, "/workshop/cut/render", "{}").want(w.t, 200).json(w.t, &status)
-	for poll := time.Tick(100 * time.Millisecond); status.State != "done"; <-poll {
-		if w.get(ann, "/workshop/cut/render").want(w.t, 200).json(w.t, &status); status.State == "failed" {
-			w.t.Fatal(status.Error)
-		}
+	w.post(ann, "/workshop/cut/render", "{}").want(w.t, 200)
+	status := w.awaitRender("")
+	if status.State != "done" {
+		w.t.Fatalf("the render ended as %+v", status)
 	}
 	path := filepath.Join(w.t.TempDir(), "cut.mp4")
-	movie := w.get(ann, "/view?filename="+title+".mp4&subfolder="+url.QueryEscape(cut.RenderFolder)).want(w.t, 200).body
+	movie := w.get(ann, "/view?filename="+title+"+("+status.ID+").mp4&subfolder="+url.QueryEscape(cut.RenderFolder)).want(w.t, 200).body
 	if err := os.WriteFile(path, []byte(movie), 0o600); err != nil {
 		w.t.Fatal(err)
 	}

@@ -44,11 +44,10 @@ type Gateway struct {
 
 // New makes a Gateway. It listens on nothing before Run.
 func New(cfg Config) *Gateway {
-	g := &Gateway{}
-	g.core = newCore(cfg.withDefaults(), g)
+	g := &Gateway{core: newCore(cfg.withDefaults())}
 	g.films = newFilms(g.core)
 	g.class = newClass(g.core, g.films)
-	g.comfy = newComfyAPI(g.core, g.class)
+	g.comfy = newComfyAPI(g.core, g.films, g.class)
 
 	g.problems, g.lately = problems.New(g.log, g.cfg.Now), lately{cfg.Replica, g.life}
 	g.lastActivity.Store(g.cfg.Now().UnixMilli())

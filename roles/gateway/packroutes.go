@@ -54,10 +54,10 @@ func (g *comfyAPI) refuse(c *web.Call, status int) {
 	c.Plain(status, text)
 }
 
-// view is GET /view. A missing file may be one that a running node asks its user about.
+// view is GET and HEAD /view. A missing file may be one that a running node asks its user about.
 func (g *comfyAPI) view(c *web.Call) {
-	g.media.View(c)
-	if c.Response.StatusCode() == fasthttp.StatusNotFound && c.ID.LooksAt() == "" {
+	g.media.ViewWith(c, g.render.ServeProxy)
+	if c.IsGet() && c.Response.StatusCode() == fasthttp.StatusNotFound && c.ID.LooksAt() == "" {
 		g.missing.FileMissing(c.User, string(c.QueryArgs().Peek("filename")))
 	}
 }

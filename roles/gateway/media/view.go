@@ -75,7 +75,10 @@ func placeOf(base, folder string) (files.Place, error) {
 }
 
 // View is GET /view: one of the caller's own files.
-func (m *Store) View(c *web.Call) {
+func (m *Store) View(c *web.Call) { m.ViewWith(c, m.cfg.UploadProxy) }
+
+// ViewWith is View with the caller's handler for the proxies of uploads.
+func (m *Store) ViewWith(c *web.Call, uploadProxy func(*web.Call, files.File)) {
 	a := c.QueryArgs()
 	name, folder := workflow.SplitAnnotation(string(a.Peek("filename")))
 	if folder == "" {
@@ -110,8 +113,8 @@ func (m *Store) View(c *web.Call) {
 		m.info(c, f)
 	case len(a.Peek("poster")) > 0:
 		m.poster(c, f)
-	case len(a.Peek("proxy")) > 0 && f.Place.Area == files.Input && f.Proxies.Proxy == "" && m.cfg.UploadProxy != nil:
-		m.cfg.UploadProxy(c, f)
+	case len(a.Peek("proxy")) > 0 && f.Place.Area == files.Input && f.Proxies.Proxy == "" && uploadProxy != nil:
+		uploadProxy(c, f)
 	case len(a.Peek("proxy")) > 0 && f.Proxies.Millis > 0:
 		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")
 	case len(a.Peek("proxy")) > 0:

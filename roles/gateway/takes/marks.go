@@ -179,5 +179,21 @@ func (d *Desk) discard(c *web.Call, undo bool) {
 		}
 		cmds = append(cmds, cmd)
 	}
-	d.commit(c, 150*min(len(all), files.MaxRemoved), cmds...)
+	switch {
+	case !d.apply(c, 150*min(len(all), files.MaxRemoved), cmds...):
+	case undo && len(d.found(c.User, asked.IDs, true)) > 0:
+		c.Fail(cluster.Errorf(cluster.Conflict, "A take couldn't be restored, because a newer file has its name."))
+	case undo && !d.allExist(c.User, asked.IDs):
+		c.Fail(cluster.Errorf(cluster.NotFound, "Some of these takes were permanently deleted. The others were restored."))
+	default:
+		c.JSON([]byte("{}"))
+	}
+}
+
+func (d *Desk) allExist(u cluster.User, ids []string) bool {
+	exists := map[string]bool{}
+	for _, f := range d.found(u, ids, false) {
+		exists[idOf(&f)], exists[sequence.ID(&f)] = true, true
+	}
+	return !slices.ContainsFunc(ids, func(id string) bool { return !exists[id] })
 }

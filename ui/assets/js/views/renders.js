@@ -42,7 +42,7 @@ function draw(renders) {
   );
   renders.forEach((render, i) => {
     list.children[i].querySelector(".sub").textContent =
-      `${span(1000 * render.length)} long · ${render.percent}% · about ${span(1000 * render.seconds_left)} left`;
+      `${span(1000 * render.length)} long · ${render.percent}% · ${render.seconds_left ? `about ${span(1000 * render.seconds_left)} left` : "reading from the backup bucket"}`;
   });
   rendersCard.hidden = !renders.length;
 }

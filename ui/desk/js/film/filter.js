@@ -36,13 +36,14 @@ export function visibleShots() {
   const words = filter.text.toLowerCase().split(/\s+/).filter(Boolean),
     [, fits] = kinds[filter.kind];
   const matches = (/** @type {string} */ text) => words.every((word) => text.includes(word));
+  const shots = [...state.shots.filter((shot) => shot.isRenders), ...state.shots.filter((shot) => !shot.isRenders)];
   if (!isFiltering()) {
-    return state.shots.map((shot) => {
+    return shots.map((shot) => {
       const takes = shot.takes.filter((take) => take.mark !== "reject" || filter.justRejected.has(take.id));
       return { ...shot, takes, rejected: shot.takes.length - takes.length };
     });
   }
-  return state.shots.flatMap((shot) => {
+  return shots.flatMap((shot) => {
     const takes = shot.takes.filter((take) => fits(take) && matches(`${searchText(take)} ${shot.plan.toLowerCase()}`));
     const isMatch = takes.length > 0 || (filter.kind === "all" && matches(`${shot.title} ${shot.prompt}`.toLowerCase()));
     return isMatch ? [{ ...shot, takes, chosen: takes.includes(shot.chosen) ? shot.chosen : undefined }] : [];

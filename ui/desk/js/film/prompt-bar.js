@@ -1,4 +1,5 @@
 // The prompt bar, which queues takes for one shot.
+import { renderedFilm } from "../parts/take-names.js";
 import { act, button, el, link, menu, parts, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { inputOf, lastFrame, listInputs } from "../parts/input-picker.js";
@@ -18,7 +19,7 @@ import {
   templateFor,
 } from "./carry-over.js";
 import { queueShots } from "./shot-list.js";
-import { changed, editFilm, existingTakes, findShot, isStill, refresh, renderedCuts, state } from "./state.js";
+import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
 /** @typedef {import("./state.js").Shot} Shot */
@@ -143,7 +144,7 @@ export class PromptBar {
    */
   select(id, focus = false) {
     const shot = findShot(id);
-    if (!id || id === renderedCuts || !shot) return undefined;
+    if (!id || renderedFilm(id) || !shot) return undefined;
     if (focus) this.view.focus();
     if (id === this.target && this.form) return undefined;
     const draft = this.#draftOf(shot);

@@ -1,8 +1,9 @@
 // A shot's menu, and moving shots.
+import { renderedFilm } from "../parts/take-names.js";
 import { act, dialog, el, menu, shot as workflowAddress, toast } from "../parts/dom.js";
 import { renameShot } from "../parts/shot-edits.js";
 import { selectAll } from "./filter.js";
-import { editFilm, load, renderedCuts, state } from "./state.js";
+import { editFilm, load, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
@@ -102,7 +103,7 @@ export function shotMenu(opener, shot, visible) {
     listed = editable && shot.listed;
   const setAside = (/** @type {boolean} */ aside) => editShot(id, { aside });
   menu(opener, [
-    editable && takes.length > 0 && id && id !== renderedCuts && { words: "Rename…", run: () => renameShot(shot, load) },
+    editable && takes.length > 0 && id && !renderedFilm(id) && { words: "Rename…", run: () => renameShot(shot, load) },
     listed && !takes.length && { words: "Edit…", run: () => editPlan(shot) },
     listed && number > 1 && { words: "Move up", keys: "Alt+↑", run: () => moveBy(shot, -1) },
     listed && state.shots[number]?.number && { words: "Move down", keys: "Alt+↓", run: () => moveBy(shot, 1) },

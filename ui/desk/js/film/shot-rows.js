@@ -3,6 +3,7 @@ import { $, button, el, parts } from "../parts/dom.js";
 import { count } from "../parts/words.js";
 import { inPageOrder, isFiltering, selectAll, setFilter, visibleShots } from "./filter.js";
 import { jobTiles } from "./job-tiles.js";
+import { rendersHeading } from "./renders.js";
 import { acceptDrops, draggable, moveBy, shotMenu } from "./shot-actions.js";
 import { findShot } from "./state.js";
 import { batchWith, togetherButton } from "./take-actions.js";
@@ -53,7 +54,7 @@ class Row {
     const batch = newest?.batch && !jobs.length ? batchWith(newest) : [];
     this.node.setAttribute("aria-current", String(id !== "" && id === this.bar.target));
     this.node.toggleAttribute("data-planned", !takes.length && !jobs.length && !shot.failures.length);
-    parts(this.words, [
+    const heading = [
       ["number", [id, number, title], () => this.#number()],
       ["title", title, () => el("h2.cut", { title }, title)],
       [
@@ -77,7 +78,8 @@ class Row {
         batch.length > 0 && !batch.some((take) => take.mark) && newest.id,
         () => el("div.batch", { role: "status" }, "Your variations are ready.", togetherButton(newest)),
       ],
-    ]);
+    ];
+    parts(this.words, shot.isRenders ? rendersHeading(shot) : heading);
     if (this.isNear) parts(this.tiles, this.#tiles());
   }
 
@@ -104,7 +106,7 @@ class Row {
     const jobs = jobTiles(shot, (failures) => this.bar.editFailed(failures)),
       hasSlot = Boolean(number) && !chosen && !isFiltering();
     const used = jobs.length + jobs.filter(([, data]) => data.at(-1) === "failed").length - Number(!chosen && !hasSlot);
-    const limit = Math.max(this.limit, isFiltering() || !number ? pageSize : 0) || Math.max(1, slots() - used),
+    const limit = Math.max(this.limit, isFiltering() || !(number || shot.isRenders) ? pageSize : 0) || Math.max(1, slots() - used),
       rest = others.length - limit;
     const isEmpty = !takes.length && !jobs.length;
     const expand = () => {
@@ -158,6 +160,7 @@ class Row {
 }
 
 export class ShotRows {
+  #renders = el("ul.shots.renders", { "aria-label": "Renders" });
   #film = el("ol.shots", { "aria-label": "Shots" });
   #outside = el("ul.shots", { "aria-labelledby": "outside" });
   #outsideHeading = el("h2#outside", "Not in the film");
@@ -180,6 +183,7 @@ export class ShotRows {
     this.node = el(
       "div#shots",
       { onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) },
+      this.#renders,
       this.#film,
       footer,
       this.#outsideHeading,
@@ -202,12 +206,9 @@ export class ShotRows {
       this.#observer.unobserve(node);
       node.remove();
     }
-    for (const [list, inFilm] of [
-      [this.#film, true],
-      [this.#outside, false],
-    ]) {
+    for (const list of [this.#renders, this.#film, this.#outside]) {
       shots
-        .filter((shot) => Boolean(shot.number) === inFilm)
+        .filter((shot) => list === (shot.isRenders ? this.#renders : shot.number ? this.#film : this.#outside))
         .forEach((shot, i) => {
           const row = this.#rows.get(shot.id);
           if (!old.size && i < firstRows) row.isNear = true;
@@ -216,7 +217,7 @@ export class ShotRows {
           if (!old.has(shot.id)) this.#observer.observe(row.node);
         });
     }
-    this.#outsideHeading.hidden = this.#outside.hidden = shots.every((shot) => shot.number);
+    this.#outsideHeading.hidden = this.#outside.hidden = !this.#outside.children.length;
     if (!focusedRow || document.activeElement !== document.body) return;
     // A row or tile that was moved or deleted has lost the focus.
     const tiles = focusedRow.tiles.children,

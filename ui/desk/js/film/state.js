@@ -2,7 +2,7 @@
 import { getLatest } from "../parts/changes.js";
 import { get, post } from "../parts/gate.js";
 import { showConditions } from "../parts/page-inbox.js";
-import { called, shotOf } from "../parts/take-names.js";
+import { called, renderedFilm, shotOf } from "../parts/take-names.js";
 import { clock } from "../parts/words.js";
 
 /**
@@ -14,12 +14,11 @@ import { clock } from "../parts/words.js";
  * @property {number} [number] Its position in the film, from 1. Shots outside the film have none.
  * @property {boolean} listed The film has it, so it can be moved or set aside.
  * @property {any[]} takes Newest first.
+ * @property {boolean} [isRenders] It holds the film's renders, of which the latest is chosen.
  * @property {any} [chosen]
  * @property {any[]} jobs
  * @property {any[]} failures
  */
-
-export const renderedCuts = "rendered-cuts";
 
 export const state = {
   /** @type {any} The response to GET film. */
@@ -93,7 +92,9 @@ function buildShots() {
     const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen),
       prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
     const shot = { id, title, prompt, plan: saved?.prompt ?? "", listed: Boolean(saved), takes, chosen, jobs, failures };
-    if (id && id !== renderedCuts && !saved?.aside) inFilm.push({ ...shot, number: inFilm.length + 1 });
+    if (renderedFilm(id) === (state.film.id ?? "first"))
+      outside.push({ ...shot, isRenders: true, chosen: takes.find((take) => take.mark !== "reject") });
+    else if (id && !renderedFilm(id) && !saved?.aside) inFilm.push({ ...shot, number: inFilm.length + 1 });
     else outside.push(shot);
   }
   return [...inFilm, ...outside];

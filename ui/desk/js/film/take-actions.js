@@ -109,7 +109,7 @@ function discard(takes) {
   const removed = attempt(post("takes/remove", { ids: ids(takes) }), () => hide(false)).then(refresh);
   toast(`${count(takes.length, "take")} deleted.`, async () => {
     await removed;
-    if (!(await attempt(post("takes/restore", { ids: ids(takes) })))) return;
+    await attempt(post("takes/restore", { ids: ids(takes) })); // Even after an error, some may be back.
     hide(false);
     await refresh();
   });

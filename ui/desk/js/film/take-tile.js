@@ -4,7 +4,7 @@ import { way } from "../parts/file.js";
 import { runAgain } from "../parts/run-again.js";
 import { isActive } from "../parts/sharing.js";
 import { skim, still } from "../parts/still.js";
-import { called, title } from "../parts/take-names.js";
+import { called, renderedFilm, title } from "../parts/take-names.js";
 import { count } from "../parts/words.js";
 import { selected, selectedTakes, toggleSelected } from "./filter.js";
 import { isStill } from "./state.js";
@@ -48,10 +48,11 @@ function draw(take, chosen) {
   if (take.kind === "film" && way(take) === "video" && !take.lost) skim(picture, take);
   const isStarred = take.mark === "star",
     isShared = isActive(shareOf(take)),
-    isSelected = selected.has(take.id);
+    isSelected = selected.has(take.id),
+    [rank, star] = renderedFilm(take.shot_id) ? ["Latest", "Star"] : ["Chosen", "Star and choose"];
   const facts = [
     take.lost && "lost",
-    chosen && "chosen",
+    chosen && rank.toLowerCase(),
     isStarred && "starred",
     take.mark === "reject" && "rejected",
     take.note && "has a note",
@@ -88,12 +89,7 @@ function draw(take, chosen) {
     !chosen &&
       control(
         "choose",
-        {
-          "aria-label": `Star and choose ${title(take)}`,
-          title: "Star and choose (S)",
-          "data-acts": true,
-          onclick: () => mark([take], "star"),
-        },
+        { "aria-label": `${star} ${title(take)}`, title: `${star} (S)`, "data-acts": true, onclick: () => mark([take], "star") },
         "star",
       ),
     control(
@@ -110,7 +106,7 @@ function draw(take, chosen) {
       "p",
       isStarred && icon("star"),
       el("b.cut", called(take)),
-      chosen && el("span.quiet", "Chosen"),
+      chosen && el("span.quiet", rank),
       take.note && icon("say"),
       isShared && icon("people"),
       take.lost && take.job ? button("Run again", { class: "button again", acts: true, press: () => runAgain(take) }) : length,

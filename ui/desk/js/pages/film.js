@@ -14,6 +14,7 @@ import { $, act, button, el, parts, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
 import { inputOf } from "../parts/input-picker.js";
+import { RenderPanel } from "../parts/render-cut.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 
 const estimateInterval = 20_000; // milliseconds
@@ -50,7 +51,7 @@ function build(templates) {
       el("p.quiet.small", whoSeesTakes),
     );
   Object.assign(page, { drafts, use: (/** @type {any} */ input) => bar.use(input), focus: (/** @type {any} */ take) => rows.focus(take) });
-  main.replaceChildren(head.node, welcome, dock, rows.node);
+  main.replaceChildren(head.node, new RenderPanel().node, welcome, dock, rows.node);
   new ResizeObserver(() => document.documentElement.style.setProperty("--dock-height", `${dock.offsetHeight}px`)).observe(dock);
   onChange(() => {
     const isEmpty = !state.shots.length,

@@ -1,4 +1,5 @@
 // Renders the cut on the server, and shows how far it is.
+import { onWorkChange } from "./changes.js";
 import { act, button, dialog, el, icon, link, parts } from "./dom.js";
 import { gapWarning } from "./exports.js";
 import { get, post } from "./gate.js";
@@ -11,6 +12,8 @@ import { about, count } from "./words.js";
  * @property {number} [seconds_left]
  * @property {number} [frames]
  * @property {number} [rendered]
+ * @property {string} [id]
+ * @property {string} [reason] Why the time left is unknown.
  * @property {string} [take]
  * @property {string} [error]
  */
@@ -21,7 +24,7 @@ const pollInterval = 1000; // milliseconds
 /** @type {(status: Status) => boolean} */
 const isActive = ({ state }) => state === "waiting" || state === "rendering";
 
-/** RenderPanel starts a render and follows it, also one that began before the page was opened. */
+/** RenderPanel starts a render and follows it, wherever it was started. Without arguments it only shows progress and failures. */
 export class RenderPanel {
   node = el("div.stack", { "data-render": "", hidden: true });
   /** @type {Status} */
@@ -31,15 +34,14 @@ export class RenderPanel {
   #version = 0; // changes with each request, so that a late response is ignored
 
   /**
-   * @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved.
-   * @param {() => Promise<string[]>} gaps Names the files that the cut is missing.
+   * @param {(action: () => unknown) => () => unknown} [whenSaved] Delays an action until the cut is saved.
+   * @param {() => Promise<string[]>} [gaps] Names the files that the cut is missing.
    */
   constructor(whenSaved, gaps) {
-    this.button = button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#start(gaps)) });
-    get(route).then(
-      (status) => this.#version === 0 && status.state !== "done" && this.#show(status),
-      () => {},
-    ); // the page reports a lost connection
+    this.button =
+      whenSaved && button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#start(gaps)) });
+    onWorkChange(["films"], () => this.#poll());
+    this.#poll();
   }
 
   /** @param {() => Promise<string[]>} findGaps */
@@ -63,7 +65,7 @@ export class RenderPanel {
 
   /** @param {string} path */
   async #send(path) {
-    const status = await post(path, {});
+    const status = await post(path, path === route ? {} : { id: this.#status.id });
     this.#version++;
     this.#show(status);
   }
@@ -71,27 +73,26 @@ export class RenderPanel {
   async #poll() {
     const version = ++this.#version,
       status = await get(route).catch(() => this.#status);
-    if (version !== this.#version) return;
-    this.#show(
-      status.state ? status : { state: "failed", error: "The render was stopped, or the server restarted. Render the cut again." },
-    );
+    if (version === this.#version) this.#show(status);
   }
 
-  /** @param {Status} status */
-  #show(status) {
+  /** @param {Status} latest A finished render is announced only on the Cut page that saw it running. */
+  #show(latest) {
+    /** @type {Status} */
+    const status = latest.state === "done" && !(this.button && (this.#status.state || this.#starting)) ? { state: "" } : latest;
     this.#status = status;
     clearTimeout(this.#timer);
     if (isActive(status)) this.#timer = setTimeout(() => this.#poll(), pollInterval);
-    this.button.disabled = isActive(status);
+    if (this.button) this.button.disabled = isActive(status);
     this.node.hidden = !status.state;
     this.node.dataset.render = status.state;
     parts(this.node, [["status", isActive(status) ? "active" : status.state !== "" && status, () => this.#notice(status)]]);
     if (!isActive(status)) return;
-    const { others, rendered = 0, frames, seconds_left: left = 0 } = status;
+    const { others, reason, rendered = 0, frames, seconds_left: left = 0 } = status;
     const turns = others ? `, taking turns with ${count(others, "other participant")}` : "";
-    const progress = `Rendering: ${Math.floor((99 * rendered) / frames)}%, ${about(left)} left${turns}.`;
+    const progress = `Rendering: ${Math.floor((99 * rendered) / frames)}%${reason ? `. ${reason}` : `, ${about(left)} left${turns}.`}`;
     this.node.querySelector("p").textContent =
-      `${progress} You can leave this page: the result will be on the Film page. Later edits aren't included.`;
+      `${progress} You can leave this page: the result will be at the top of Film. Later edits aren't included.`;
   }
 
   /** @param {Status} status */
@@ -104,8 +105,8 @@ export class RenderPanel {
         "div.notice",
         { "data-tone": "go", role: "status" },
         icon("film"),
-        el("p", "Your cut is rendered. It's now a take that you can share or download."),
-        link("Open take", `film#${status.take}`, { look: "main" }),
+        el("p", "Your cut is rendered. It's at the top of Film, ready to share or download."),
+        link("Open render", `film#${status.take}`, { look: "main" }),
         close,
       );
     }

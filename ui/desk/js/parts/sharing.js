@@ -32,7 +32,7 @@ export const whoSeesTakes = "Classmates can't see your takes until you share the
  */
 export function suggestedTitle({ file, n, shot, shot_title: title = shot, shot_title_is_prompt: isPrompt }) {
   if (file?.subfolder === "cuts" && !/^cut_\d+\./.test(file.filename) && title === "Rendered cuts")
-    return file.filename.replace(/( \(\d+\))?\.mp4$/, "");
+    return file.filename.replace(/( \((\d+|[a-z2-7]{8})\))?\.mp4$/, "");
   const name = isPrompt ? "" : [...(title ?? "").replace(/^Class\/\d+ /, "")].slice(0, 80).join("");
   if (!n) return name;
   return name ? `${name}, take ${n}` : `Take ${n}`;

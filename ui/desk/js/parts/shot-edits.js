@@ -1,6 +1,7 @@
 // The dialogs that rename a shot and move takes to another one.
 import { act, dialog, el, toast } from "./dom.js";
 import { post } from "./gate.js";
+import { renderedFilm } from "./take-names.js";
 import { count } from "./words.js";
 
 /** @typedef {{id: string, shot_id?: string}} Take */
@@ -53,7 +54,7 @@ export function renameShot({ id, title: before }, reload) {
  * @param {() => Promise<unknown>} reload
  */
 export function moveTakes(moving, shots, reload) {
-  const others = shots.filter(({ id }) => id && moving.some((take) => take.shot_id !== id));
+  const others = shots.filter(({ id }) => id && !renderedFilm(id) && moving.some((take) => take.shot_id !== id));
   const field = titleField({ autofocus: true }),
     named = el("label", "Title", field);
   const shot = el(

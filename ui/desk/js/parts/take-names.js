@@ -1,8 +1,11 @@
 // The names of takes and shots.
 import { day } from "./words.js";
 
+/** @type {(shotID?: string) => string | undefined} The ID of the film whose renders a shot holds. */
+export const renderedFilm = (shotID) => (shotID === "rendered-cuts" ? "first" : /^rendered-cuts-(.+)/.exec(shotID)?.[1]);
+
 /** @type {(take: any) => string} A take's name within its shot. A file that no job made has no number. */
-export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
+export const called = (take) => (take.n ? `${renderedFilm(take.shot_id) ? "Render" : "Take"} ${take.n}` : take.file.filename);
 
 /** @type {(take: any) => string} */
 export const shotOf = (take) => take.shot_title || take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");

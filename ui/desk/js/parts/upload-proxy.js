@@ -9,6 +9,7 @@ import { about } from "./words.js";
  * @property {number} [frames]
  * @property {number} [rendered]
  * @property {number} [seconds_left]
+ * @property {string} [reason] Why the time left is unknown.
  * @property {string} [error]
  */
 
@@ -38,8 +39,10 @@ export function proxyStatus(take) {
 export const withProxy = (take) => (proxyStatus(take)?.state === "done" ? { ...take, proxy: true, length_ms: take.length_ms || 1 } : take);
 
 /** @type {(status: Status) => string} */
-export function progressOf({ frames, rendered = 0, seconds_left: left }) {
-  const progress = frames ? `${Math.floor((99 * rendered) / frames)}%, ${about(left ?? 0)} left.` : "Waiting for your other videos.";
+export function progressOf({ frames, rendered = 0, seconds_left: left, reason }) {
+  const progress = frames
+    ? `${Math.floor((99 * rendered) / frames)}%${reason ? `. ${reason}` : `, ${about(left ?? 0)} left.`}`
+    : "Waiting for your other videos.";
   return `${progress} Renders and exports use the original.`;
 }
 

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
@@ -25,8 +26,12 @@ const DefaultTitle = "My cut"
 
 var validID = regexp.MustCompile(`^[a-z0-9]{1,16}$`)
 
-// RenderedCuts is the key of the shot that holds rendered cuts. It is never part of the film.
-const RenderedCuts = "rendered-cuts"
+const renderedCuts = "rendered-cuts"
+
+// RendersShot returns the key of the shot that holds a film's renders. No film lists it.
+func RendersShot(filmID string) string {
+	return strings.TrimSuffix(renderedCuts+"-"+filmID, "-"+FirstID)
+}
 
 // Limits of a film.
 const (
@@ -141,7 +146,7 @@ func (f *Film) Shows(filmID string) bool { return f.in == nil || f.in.orFirst(fi
 // Has reports whether the film shows the takes and jobs of a shot. Those without a shot are in the first film.
 func (f *Film) Has(shotID string) bool {
 	if f.in == nil || !listable(shotID) {
-		return f.Shows("")
+		return f.Shows(strings.TrimPrefix(shotID, renderedCuts+"-"))
 	}
 	if owner := f.in.owners[shotID]; owner != nil {
 		return f.Shows(owner.ID)
@@ -149,7 +154,9 @@ func (f *Film) Has(shotID string) bool {
 	return f.Shows(f.in.Opened)
 }
 
-func listable(shotID string) bool { return shots.ValidKey(shotID) && shotID != RenderedCuts }
+func listable(shotID string) bool {
+	return shots.ValidKey(shotID) && !strings.HasPrefix(shotID, renderedCuts)
+}
 
 // merge adds whatever the collection lacks and is valid in other.
 func (all *collection) merge(other *collection) {

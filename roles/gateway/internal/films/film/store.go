@@ -59,8 +59,8 @@ func (s Store) ListWithDeleted(ctx context.Context, u cluster.User) (films []Fil
 	return films, err
 }
 
-// fits limits a document's size and its number of values, millions of which would exhaust memory.
-func fits(raw []byte) bool {
+// Fits limits a document's size and its number of values, millions of which would exhaust memory.
+func Fits(raw []byte) bool {
 	return len(raw) <= maxDocument && bytes.Count(raw, []byte(",")) <= maxDocument/16
 }
 
@@ -70,7 +70,7 @@ func (s Store) decode(ctx context.Context, u cluster.User, path string, value an
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Unavailable, "Your film can't be loaded right now. Try again in a minute.")
 	}
-	if fits(raw) {
+	if Fits(raw) {
 		_ = json.Unmarshal(raw, value) // Fields of the expected type are still read.
 	}
 	return raw, nil
@@ -123,7 +123,7 @@ func (s Store) write(ctx context.Context, u cluster.User, change func(*collectio
 			return nil, err
 		}
 		raw, err := json.Marshal(all)
-		if !fits(raw) {
+		if !Fits(raw) {
 			return nil, cluster.Errorf(cluster.TooLarge, "Your films have too much text to save. Delete some shots that have no takes.")
 		}
 		if bytes.Equal(raw, all.saved) {

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"log/slog"
 	"math"
 	"net/url"
 	"path"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/media"
@@ -34,15 +34,17 @@ const (
 	logBytes     = 600 // about what a frame and its record add to the log
 )
 
-// Service extracts frames.
+// Takes finds one of the caller's takes. It is a *takes.Desk.
+type Takes interface {
+	Source(c *web.Call, id string) (lineage.Take, error)
+}
+
+// Service extracts frames. Only Extract needs System and Takes.
 type Service struct {
-	Take    func(c *web.Call, id string) (lineage.Take, error)
-	Files   func(func(*files.Table))
-	Media   *media.Store
-	Runner  *ffmpeg.Runner
-	Quotas  *quota.Book
-	Propose cluster.Proposer
-	Logger  *slog.Logger
+	*system.System
+	Takes  Takes
+	Media  *media.Store
+	Runner *ffmpeg.Runner
 }
 
 type request struct {
@@ -109,7 +111,7 @@ func (s *Service) handle(c *web.Call, r request) (response, error) {
 // source returns the take, or an upload as a take without an ID.
 func (s *Service) source(c *web.Call, r request) (lineage.Take, error) {
 	if r.Take != "" {
-		return s.Take(c, r.Take)
+		return s.Takes.Source(c, r.Take)
 	}
 	f, ok := s.Media.UserFile(c.User, r.Upload)
 	if !ok || f.Place.Area != files.Input {
@@ -181,7 +183,7 @@ func withIdentity(image []byte, r lineage.Record) []byte {
 func (s *Service) store(c *web.Call, name string, image []byte, record lineage.Record) (f files.File, err error) {
 	f.Ref = cluster.Ref(fmt.Sprintf("%x", sha256.Sum256(image)))
 	var commands []cluster.Command
-	if s.Files(func(t *files.Table) { commands, err = record.Save(t, c.User, f.Ref) }); err != nil {
+	if s.Tables.Files(func(t *files.Table) { commands, err = record.Save(t, c.User, f.Ref) }); err != nil {
 		return f, err
 	}
 	uploads := s.Media.Uploads(c.User)

@@ -41,12 +41,13 @@ func newFixture(t *testing.T) *fixture {
 	w := handlertest.New(t)
 	f := &fixture{Workshop: w, t: t, takes: map[string]lineage.Take{}}
 	f.service = &Service{
-		Take:  func(_ *web.Call, id string) (lineage.Take, error) { return f.takes[id], nil },
-		Media: media.New(media.Config{Files: w.Tables.Files, Blobs: w.Blobs, Propose: w.Propose, Quotas: w.Quotas, Take: w.Blobs.Put, Logger: w.Logger, Now: time.Now}),
-		Files: w.Tables.Files, Runner: ffmpeg.New(w.Blobs), Quotas: w.Quotas, Propose: w.Propose, Logger: w.Logger,
+		Media:  media.New(media.Config{Files: w.Tables.Files, Blobs: w.Blobs, Propose: w.Propose, Quotas: w.Quotas, Take: w.Blobs.Put, Logger: w.Logger, Now: time.Now}),
+		System: w.System(), Takes: f, Runner: ffmpeg.New(w.Blobs),
 	}
 	return f
 }
+
+func (f *fixture) Source(_ *web.Call, id string) (lineage.Take, error) { return f.takes[id], nil }
 
 func (f *fixture) upload(name string, content []byte) {
 	f.Commit(&files.PutInput{User: "ann", Place: files.PlaceOf(files.Input, name), Ref: f.Store(content), Size: int64(len(content)), Overwrite: true})

@@ -60,6 +60,7 @@ func seconds(t *cut.Timeline) float64 { return float64(t.Frames()) / t.Rate.Floa
 type encoder struct {
 	*cut.Timeline
 	format
+	id       string // tags the file, so that two renders never share content, by which their records are found
 	user     cluster.User
 	frames   *frames.Service
 	runner   *ffmpeg.Runner
@@ -138,7 +139,7 @@ func (e *encoder) mux(ctx context.Context) error {
 		return err
 	}
 	return e.workspace.Run(ctx, nil, slices.Concat([]string{"-nostdin", "-r", e.rate(), "-f", "h264", "-i", videoName}, pcmInput(audioName), mix, []string{
-		"-c:v", "copy", "-video_track_timescale", strconv.FormatInt(e.Rate.Num*max(1, 24_000/e.Rate.Num), 10),
+		"-metadata", "episode_id=" + e.id, "-c:v", "copy", "-video_track_timescale", strconv.FormatInt(e.Rate.Num*max(1, 24_000/e.Rate.Num), 10),
 		"-c:a", "aac", "-b:a", strconv.Itoa(audioBitRate), "-movflags", "+faststart+write_colr", "-f", "mp4", movieName,
 	}), io.Discard)
 }

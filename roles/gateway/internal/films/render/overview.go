@@ -12,7 +12,7 @@ import (
 func (s *Service) List() (all []view.Render) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, j := range s.queue.all() {
+	for _, j := range s.queuedJobs() {
 		now := s.statusOf(j)
 		all = append(all, view.Render{ID: j.id, User: j.user, Proxy: j.proxy, Length: seconds(j.encoder.Timeline), Percent: int(99 * now.Rendered / now.Frames), SecondsLeft: now.Seconds})
 	}
@@ -24,7 +24,7 @@ func (s *Service) List() (all []view.Render) {
 func (s *Service) Stop(id string) cluster.User {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, j := range s.queue.all() {
+	for _, j := range s.queuedJobs() {
 		if j.id == id {
 			s.fail(j, "Your instructor or an assistant stopped this render.")
 			return j.user

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -89,12 +90,13 @@ func (s *Service) proxyOf(c *web.Call, f files.File) (status, proxy, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.proxies[key] == nil {
-		if p == nil || len(s.queue.jobs[c.User]) >= maxQueuedProxies {
+		if p == nil || len(s.queue.jobs[c.User])+len(s.streamed.jobs[c.User]) >= maxQueuedProxies {
 			return status{State: waiting}, proxy{}, nil
 		}
-		if err := s.enqueue(p.job); err != nil {
+		if err := s.admit(p.job); err != nil {
 			return status{}, proxy{}, err
 		}
+		p.job.queue.add(p.job)
 		s.proxies[key] = p
 	}
 	p = s.proxies[key]
@@ -115,7 +117,7 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 	if _, err := s.cfg.Runner.CheckInputs(c, []cluster.Ref{f.Ref}); err != nil { // A page retries this, but not a failed job.
 		return nil, err
 	}
-	clip, err := s.cfg.Upload(c, f)
+	clip, err := s.cfg.Cuts.UploadClip(c, f)
 	if err != nil {
 		return nil, err
 	}
@@ -126,17 +128,25 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 	if seconds(t) > maxProxyMinutes*60 {
 		return nil, cluster.Errorf(cluster.TooLarge, "Proxies are made for clips of up to %d minutes. Upload a shorter clip, or an H.264 MP4.", maxProxyMinutes)
 	}
-	p := &proxy{job: s.newJob(c.User, t), place: f.Place}
+	p := &proxy{job: s.newJob(c, c.User, t), place: f.Place}
 	e := p.job.encoder
 	p.job.proxy, e.bitRate = true, min(e.bitRate, proxyBitRate)
+	// A proxy needs disk space like an upload, but doesn't count towards its owner's storage limit.
+	own := s.cfg.Quotas.Of(c.User)
+	if err := own.SpaceFor(quota.Upload{Bytes: e.maxBytes(), Copied: true, Document: true}); err != nil {
+		return nil, err
+	}
 	p.job.steps = e.steps(func(ctx context.Context) error {
 		file, size, _, err := e.openMovie(ctx)
 		if err != nil {
 			return err
 		}
+		if err := own.SpaceFor(quota.Upload{Bytes: size, Written: size, Document: true}); err != nil {
+			return errors.Join(err, file.Close())
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if !s.queue.contains(p.job) {
+		if !p.job.queued() {
 			return errors.Join(context.Canceled, file.Close())
 		}
 		p.file, p.size, p.used = file, size, s.cfg.Now()

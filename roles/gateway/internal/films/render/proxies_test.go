@@ -103,7 +103,7 @@ func TestProxiesAreLimitedAndCanBeStopped(t *testing.T) {
 	}
 	f.proxy("ann", uploads[0], "1", 404)
 	f.uploadFor("ann", "1.mov", []byte("replaced"))
-	if f.service.runStep(t.Context()); len(f.service.List()) != maxQueuedProxies-2 {
+	if f.step(); len(f.service.List()) != maxQueuedProxies-2 {
 		t.Error("the proxy of a replaced upload is still queued")
 	}
 	f.service.cfg.Now = func() time.Time { return time.Now().Add(2 * sweepInterval) }

@@ -28,9 +28,19 @@ type queue struct {
 	users []cluster.User // the first has the turn
 	jobs  map[cluster.User][]*job
 	speed float64
+	wake  chan struct{} // signalled by add
 }
 
-func newQueue() *queue { return &queue{jobs: map[cluster.User][]*job{}, speed: initialSpeed} }
+func newQueue() *queue {
+	return &queue{jobs: map[cluster.User][]*job{}, speed: initialSpeed, wake: make(chan struct{}, 1)}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
 
 func costOf(steps []step) (cost float64) {
 	for _, s := range steps {
@@ -49,9 +59,12 @@ func (q *queue) add(j *job) {
 		at = len(own)
 	}
 	q.jobs[j.user] = slices.Insert(own, at, j)
+	signal(q.wake)
 }
 
-func (q *queue) contains(j *job) bool { return j != nil && slices.Contains(q.jobs[j.user], j) }
+func (j *job) queued() bool {
+	return j != nil && j.queue != nil && slices.Contains(j.queue.jobs[j.user], j)
+}
 
 func (q *queue) remove(j *job) {
 	q.jobs[j.user] = slices.DeleteFunc(q.jobs[j.user], func(other *job) bool { return other == j })

@@ -69,7 +69,7 @@ func TestShortCutEndsWhileALongOneRenders(t *testing.T) {
 	f.service.turnCost = 5
 	f.hold(MaxMinutes * 60)
 	f.call("bob", f.service.Start, 200)
-	f.service.runStep(t.Context())
+	f.step()
 	f.timeline.Clips = nil
 	f.hold(2)
 	f.call("ann", f.service.Start, 200)
@@ -77,7 +77,7 @@ func TestShortCutEndsWhileALongOneRenders(t *testing.T) {
 		t.Errorf("ann %+v, bob %+v", ann, bob)
 	}
 	for range 4 {
-		f.service.runStep(t.Context())
+		f.step()
 	}
 	if ann, bob := f.status("ann"), f.status("bob"); ann.State != done || bob.State != rendering || bob.Rendered == 0 {
 		t.Fatalf("ann %+v, bob %+v", ann, bob)
@@ -90,7 +90,7 @@ func TestShortCutEndsWhileALongOneRenders(t *testing.T) {
 	if first, again := f.service.Stop(list[0].ID), f.service.Stop(list[0].ID); first != "bob" || again != "" {
 		t.Errorf("stopping gave %q, then %q", first, again)
 	}
-	if bob := f.status("bob"); bob.State != failed || !strings.Contains(bob.Error, "instructor") || f.service.runStep(t.Context()) {
+	if bob := f.status("bob"); bob.State != failed || !strings.Contains(bob.Error, "instructor") || f.step() {
 		t.Errorf("bob %+v", bob)
 	}
 }

@@ -17,12 +17,16 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/frames"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
@@ -43,33 +47,56 @@ type fixture struct {
 	service  *Service
 	timeline cut.Timeline
 	recorded cluster.Ref
-	account  string
+	history  string
+	ahead    time.Duration // of the real time
 }
 
 func newFixture(t testing.TB, rate mediafile.Fraction) *fixture {
 	w := handlertest.New(t)
 	f := &fixture{Workshop: w, t: t, timeline: cut.Timeline{Rate: rate, Width: 320, Height: 192}}
-	runner := ffmpeg.New(w.Blobs)
-	store := media.New(media.Config{Files: w.Tables.Files, Blobs: w.Blobs, Propose: w.Propose, Quotas: w.Quotas, Take: w.Blobs.Put, Logger: w.Logger, Now: time.Now})
-	f.service = New(Config{
-		Timeline: func(*web.Call) (cut.Timeline, error) { return f.timeline, nil }, Frames: &frames.Service{Media: store, Runner: runner},
-		Upload: func(c *web.Call, file files.File) (cut.Clip, error) {
-			d, err := store.Describe(c, file)
-			return cut.Clip{File: file, Description: d, Rate: d.Rate, Out: d.Frames}, err
-		},
-		Record: func(_ context.Context, _ cluster.User, ref cluster.Ref, _ *cut.Timeline) error {
-			f.recorded = ref
-			return nil
-		},
-		Runner: runner, Blobs: w.Blobs, Quotas: w.Quotas, Propose: w.Propose, Account: func(cluster.User) string { return f.account }, Logger: w.Logger, Now: time.Now,
-	})
-	t.Cleanup(func() { f.service.Run(t.Context()) }) // The context has ended, so this only deletes temporary files.
+	f.timeline.Film, f.service = film.FirstID, f.gateway("a")
 	return f
 }
 
+// gateway returns a newly started service on the workshop's data.
+func (f *fixture) gateway(node cluster.NodeID) *Service {
+	sys, runner := f.System(), ffmpeg.New(f.Blobs)
+	sys.Now = func() time.Time { return time.Now().Add(f.ahead) }
+	store := media.New(media.Config{Files: f.Tables.Files, Blobs: f.Blobs, Propose: f.Propose, Quotas: f.Quotas, Take: f.Blobs.Put, Logger: f.Logger, Now: time.Now})
+	documents := userdata.New(userdata.Config{
+		Files: f.Tables.Files, Classroom: f.Tables.Classroom, Blobs: f.Blobs, Propose: f.Propose, Quotas: f.Quotas, Logger: f.Logger,
+		Templates: func() *templates.Set { return &templates.Set{} },
+	})
+	s := New(Config{
+		System: sys, Node: node, Replica: f, Films: film.Store{System: sys, Documents: documents}, Cuts: f, Frames: &frames.Service{Media: store, Runner: runner}, Runner: runner,
+	})
+	f.t.Cleanup(func() { s.Run(f.t.Context()) }) // The context has ended, so this only deletes temporary files.
+	return s
+}
+
+func (f *fixture) At() (string, uint64) { return f.history, 0 }
+
+func (f *fixture) Timeline(*web.Call) (cut.Timeline, error) { return f.timeline, nil }
+
+func (f *fixture) FromSnapshot(context.Context, cluster.User, string, []byte) (cut.Timeline, error) {
+	return f.timeline, nil
+}
+
+func (f *fixture) UploadClip(c *web.Call, file files.File) (cut.Clip, error) {
+	d, err := f.service.cfg.Frames.Media.Describe(c, file)
+	return cut.Clip{File: file, Description: d, Rate: d.Rate, Out: d.Frames}, err
+}
+
+func (f *fixture) RecordRender(_ context.Context, _ cluster.User, ref cluster.Ref, _ *cut.Timeline) error {
+	f.recorded = ref
+	return nil
+}
+
+func (f *fixture) step() bool { return f.service.runStep(f.t.Context(), f.service.queue) }
+
 // drain works until the queue is empty.
 func (f *fixture) drain() {
-	for f.service.runStep(f.t.Context()) {
+	for f.step() {
 	}
 }
 
@@ -292,7 +319,9 @@ func TestRenderDoesNotReachTheNextOwnerOfAUsername(t *testing.T) {
 	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
 	f.add("clip", mediatest.Clip{}.Bytes(t), 0, 2)
 	f.call("ann", f.service.Start, 200)
-	f.account = "someone else"
+	f.Commit(&people.Remove{Name: "ann"}, &people.Put{Name: "ann", Hash: "another"})
+	f.drain()
+	f.switchTo(f.gateway("a"))
 	f.drain()
 	if got := f.status("ann"); got.State != "" || len(f.results()) > 0 {
 		t.Errorf("status %+v, results %+v", got, f.results())
@@ -326,13 +355,9 @@ func TestLargeCutsAreScaledDown(t *testing.T) {
 }
 
 func TestRendersAreNamedAfterTheTitle(t *testing.T) {
-	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
-	for _, c := range [][2]string{
-		{"The Lighthouse", "The Lighthouse.mp4"}, {"The Lighthouse", "The Lighthouse (2).mp4"}, {"灯台 1/2... or not...", "灯台 1_2. or not.mp4"}, {"..", "Cut.mp4"},
-	} {
-		place, err := f.service.adopt(t.Context(), "ann", files.File{Ref: f.Store([]byte("x")), Size: 1}, c[0])
-		if err != nil || place.Name != c[1] {
-			t.Errorf("%q is stored as %q, %v", c[0], place.Name, err)
+	for title, want := range map[string]string{"The Lighthouse": "The Lighthouse (id).mp4", "灯台 1/2... or not...": "灯台 1_2. or not (id).mp4", "..": "Cut (id).mp4"} {
+		if got := placeOf(title, "id").Name; got != want {
+			t.Errorf("%q is stored as %q", title, got)
 		}
 	}
 }

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -17,28 +15,36 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
-	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// The shot that holds a participant's rendered cuts.
-const shotKey, shotTitle = film.RenderedCuts, "Rendered cuts"
-
-// deliver stores a finished render and returns the ID of the new take.
-func (s *Service) deliver(ctx context.Context, j *job, e *encoder) (take string, err error) {
+// deliver adds a finished render to its film's takes. Every attempt uses the same name, so only one can add it.
+func (s *Service) deliver(ctx context.Context, j *job, e *encoder) error {
 	if err := e.makePoster(ctx); err != nil {
-		return "", err
+		return err
 	}
 	f, err := s.storeFiles(ctx, e)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if s.cfg.Account(j.user) != j.account {
-		return "", context.Canceled
+	f.Place, f.Created = placeOf(e.Title, e.id), s.cfg.Now().UnixMilli()
+	s.mu.Lock()
+	j.status.Take = takes.FileID(&f)
+	now := s.statusOf(j)
+	s.mu.Unlock()
+	if held, err := s.renew(ctx, j, now); !held {
+		return cmp.Or(err, context.Canceled)
 	}
-	if err := s.cfg.Record(ctx, j.user, f.Ref, e.Timeline); err != nil {
+	if err := s.cfg.Cuts.RecordRender(ctx, j.user, f.Ref, e.Timeline); err != nil {
 		s.cfg.Logger.Warn("could not record what a rendered cut shows", "err", err)
 	}
-	return s.addTake(ctx, j.user, f, e.Title)
+	ctx, cancel := context.WithTimeout(ctx, leaseDuration/2)
+	defer cancel()
+	move := rows.Move{Paths: []string{f.Place.Path()}, Shot: film.RendersShot(j.film), Title: "Rendered cuts"}
+	_, err = s.cfg.Propose.Propose(ctx, &files.Adopt{User: j.user, Files: []files.File{f}}, &rows.MoveTakes{User: j.user, At: f.Created, Moves: []rows.Move{move}})
+	if !s.hasTake(j.user, now.Take) {
+		return cmp.Or(err, errors.New("the rendered file was not added"))
+	}
+	return nil
 }
 
 // storeFiles stores the movie and its poster as blobs.
@@ -67,49 +73,24 @@ func (s *Service) storeFiles(ctx context.Context, e *encoder) (f files.File, err
 	return f, err
 }
 
-// addTake adds the file to the shot of rendered cuts.
-func (s *Service) addTake(ctx context.Context, user cluster.User, f files.File, title string) (string, error) {
-	f.Created = s.cfg.Now().UnixMilli()
-	var err error
-	if f.Place, err = s.adopt(ctx, user, f, title); err != nil {
-		return "", err
-	}
-	move := &rows.MoveTakes{User: user, At: f.Created, Moves: []rows.Move{{Paths: []string{f.Place.Path()}, Shot: shotKey, Title: shotTitle}}}
-	if _, err := web.Commit(context.WithoutCancel(ctx), s.cfg.Propose, move); err != nil { // it is still a take, without a shot
-		s.cfg.Logger.Debug("could not put a rendered cut into its shot", "err", err)
-	}
-	return takes.FileID(&f), nil
+// hasTake includes deleted takes that can be restored.
+func (s *Service) hasTake(u cluster.User, id string) (found bool) {
+	check := func(f *files.File) { found = found || f.Place.Subfolder == cut.RenderFolder && takes.FileID(f) == id }
+	s.cfg.Tables.Files(func(t *files.Table) {
+		t.Results(u, check)
+		t.Binned(u, check)
+	})
+	return found
 }
 
-const (
-	maxFileTitle = 120 // bytes
-	maxNumbered  = 999 // renders with one title
-)
+const maxFileTitle = 120 // bytes
 
 var repeatedDots = regexp.MustCompile(`\.{2,}`)
 
-// adopt stores the file as "TITLE.mp4", or as "TITLE (2).mp4" and so on if that name is in use.
-func (s *Service) adopt(ctx context.Context, user cluster.User, f files.File, title string) (files.Place, error) {
+// placeOf names a render "TITLE (ID).mp4". Marks and notes are kept by name, so a name must never be reused.
+func placeOf(title, id string) files.Place {
 	// /view refuses a name with two dots in a row.
 	stem := strings.TrimRight(repeatedDots.ReplaceAllString(cluster.Clip(title, maxFileTitle), "."), ". ")
 	stem = cmp.Or(strings.TrimLeft(stem, ". "), "Cut")
-	for n := 1; n <= maxNumbered; n++ {
-		suffix := ""
-		if n > 1 {
-			suffix = fmt.Sprintf(" (%d)", n)
-		}
-		f.Place = files.Place{Area: files.Output, Subfolder: cut.RenderFolder, Name: parcel.Name(stem + suffix + ".mp4")}
-		if _, inUse := s.cfg.Frames.Media.UserFile(user, f.Place.Path()+" [output]"); inUse {
-			continue
-		}
-		outcome, err := web.Commit(ctx, s.cfg.Propose, &files.Adopt{User: user, Files: []files.File{f}})
-		if err != nil {
-			return f.Place, err
-		}
-		var added []files.Place
-		if err := outcome.Decode(&added); err != nil || slices.Contains(added, f.Place) {
-			return f.Place, err
-		}
-	}
-	return f.Place, errors.New("the render's file name is in use")
+	return files.Place{Area: files.Output, Subfolder: cut.RenderFolder, Name: parcel.Name(stem + " (" + id + ").mp4")}
 }

@@ -5,23 +5,28 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 )
 
-// job is a render or a proxy. The Service's lock guards steps, status, spent, began and cancel.
+// job is a render or a proxy. The Service's lock guards queue, steps, status, spent, began and cancel.
 type job struct {
 	id      string
 	user    cluster.User
-	account string
+	account int64
+	inputs  []cluster.Ref
 	proxy   bool
 	wanted  func() bool // nil if it always is
 	encoder *encoder
-	result  string // the new take's ID, which the last step sets
+	film    string
+	request request // as this attempt began
 
+	queue  *queue
 	steps  []step // those that are left, including a running one
 	status status
 	spent  time.Duration
@@ -29,19 +34,23 @@ type job struct {
 	cancel context.CancelFunc // set while a step runs
 }
 
-// enqueue adds a job unless it can't finish. It requires the lock.
-func (s *Service) enqueue(j *job) error {
+// queueFor keeps jobs that may wait for the bucket apart from the others.
+func (s *Service) queueFor(ctx context.Context, j *job) *queue {
+	if s.cfg.Runner.FirstStreamed(ctx, j.inputs) >= 0 {
+		return s.streamed
+	}
+	return s.queue
+}
+
+// admit refuses a job that couldn't finish if it were queued now. It requires the lock.
+func (s *Service) admit(j *job) error {
 	if seconds := costOf(j.steps) * s.queue.speed; seconds > timeLimit.Seconds() {
 		return cluster.Errorf(cluster.TooLarge, "This would take the server about %.0f minutes, and the limit is %.0f. %s", math.Ceil(seconds/60), timeLimit.Minutes(), j.advice())
 	}
-	s.queue.add(j)
-	if s.queue.secondsLeft(j) > maxWait.Seconds() {
-		s.queue.remove(j)
+	j.queue.add(j)
+	defer j.queue.remove(j)
+	if j.queue.secondsLeft(j) > maxWait.Seconds() {
 		return cluster.Errorf(cluster.Unavailable, "The server has so many videos to render that this would take over %.0f hours. Try again later.", maxWait.Hours())
-	}
-	select {
-	case s.wake <- struct{}{}:
-	default:
 	}
 	return nil
 }
@@ -49,27 +58,34 @@ func (s *Service) enqueue(j *job) error {
 // statusOf requires the lock.
 func (s *Service) statusOf(j *job) status {
 	out := j.status
-	if s.queue.contains(j) {
-		out.Seconds, out.Others = int(math.Ceil(s.queue.secondsLeft(j)-s.secondsIntoTurn())), len(s.queue.users)-1
+	if j.queued() {
+		out.Others = len(j.queue.users) - 1
+		if j.queue == s.streamed {
+			out.Reason = "Some files are being read from the backup bucket, so the time left is unknown."
+		} else {
+			out.Seconds = int(math.Ceil(s.queue.secondsLeft(j) - s.secondsIntoTurn()))
+		}
 		if out.State == waiting {
-			out.Ahead = slices.Index(s.queue.users, j.user)
+			out.Ahead = slices.Index(j.queue.users, j.user)
 		}
 	}
 	return out
 }
 
-// secondsIntoTurn is how much of the running step's expected time has passed. It requires the lock.
+// secondsIntoTurn is how much of the running step's expected time has passed. An overdue step is expected
+// to overrun by as much again, so the result can be negative. It requires the lock.
 func (s *Service) secondsIntoTurn() float64 {
 	j := s.queue.next()
 	if j.cancel == nil {
 		return 0
 	}
-	return min(time.Since(j.began).Seconds(), 0.9*j.steps[0].cost*s.queue.speed)
+	elapsed, expected := time.Since(j.began).Seconds(), j.steps[0].cost*s.queue.speed
+	return min(elapsed, 0.9*expected) - max(0, elapsed-expected)
 }
 
 // fail ends a job that is queued. It requires the lock.
 func (s *Service) fail(j *job, message string) {
-	if s.queue.contains(j) {
+	if j.queued() {
 		j.status.State, j.status.Error = failed, message
 		s.dequeue(j)
 	}
@@ -77,7 +93,8 @@ func (s *Service) fail(j *job, message string) {
 
 // dequeue stops a job and deletes its temporary files. It requires the lock.
 func (s *Service) dequeue(j *job) {
-	s.queue.remove(j)
+	j.queue.remove(j)
+	signal(s.ended)
 	if j.cancel != nil {
 		j.cancel() // runStep calls this again.
 		return
@@ -91,26 +108,37 @@ func (s *Service) dequeue(j *job) {
 	})
 }
 
-// Run works on the queue until ctx ends.
+// Run works on the queues and follows the saved requests until ctx ends. Unfinished requests stay saved.
 func (s *Service) Run(ctx context.Context) {
-	sweep := time.NewTicker(sweepInterval)
-	defer sweep.Stop()
-	for ctx.Err() == nil {
-		wake := s.wake
-		if s.runStep(ctx) {
-			wake = make(chan struct{})
-			close(wake)
+	var running sync.WaitGroup
+	running.Go(func() { s.work(ctx, s.queue) })
+	running.Go(func() { s.work(ctx, s.streamed) })
+	for poll, sweep := time.Tick(time.Second), time.Tick(sweepInterval); ctx.Err() == nil; {
+		var everyone []people.Person
+		s.cfg.Tables.People(func(t *people.Table) { everyone = t.People() })
+		for _, person := range everyone {
+			if lock := s.lockOf(person.Name); lock.TryLock() {
+				running.Go(func() {
+					defer lock.Unlock()
+					if err := s.reconcile(ctx, person.Name); err != nil {
+						s.cfg.Logger.Debug("could not update a render request", "user", person.Name, "err", err)
+					}
+				})
+			}
 		}
 		select {
 		case <-ctx.Done():
-		case <-wake:
-		case <-sweep.C:
+		case <-poll:
+		case <-s.ended:
+		case <-sweep:
 			s.sweepProxies()
 		}
 	}
+	running.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, j := range s.queue.all() {
+	clear(s.renders)
+	for _, j := range s.queuedJobs() {
 		s.fail(j, "The server restarted. Try again.")
 	}
 	for key := range s.proxies {
@@ -119,22 +147,36 @@ func (s *Service) Run(ctx context.Context) {
 	s.cleaning.Wait()
 }
 
+// queuedJobs requires the lock.
+func (s *Service) queuedJobs() []*job { return append(s.queue.all(), s.streamed.all()...) }
+
+func (s *Service) work(ctx context.Context, q *queue) {
+	for ctx.Err() == nil {
+		if !s.runStep(ctx, q) {
+			select {
+			case <-ctx.Done():
+			case <-q.wake:
+			}
+		}
+	}
+}
+
 // runStep gives the next participant their turn, and reports whether there was one.
-func (s *Service) runStep(ctx context.Context) bool {
+func (s *Service) runStep(life context.Context, q *queue) bool {
 	s.mu.Lock()
-	j := s.queue.next()
+	j := q.next()
 	if j == nil {
 		s.mu.Unlock()
 		return false
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, timeLimit-j.spent, errTooSlow)
+	ctx, cancel := context.WithTimeoutCause(life, timeLimit-j.spent, errTooSlow)
 	defer cancel()
 	j.cancel, j.began, j.status.State = cancel, time.Now(), rendering
 	step := j.steps[0]
 	s.mu.Unlock()
 
-	err := context.Canceled
-	if s.cfg.Account(j.user) == j.account && (j.wanted == nil || j.wanted()) {
+	due, err := s.queueFor(ctx, j), context.Canceled
+	if due == q && s.accountOf(j.user) == j.account && (j.wanted == nil || j.wanted()) {
 		err = step.run(ctx)
 	}
 	took := time.Since(j.began)
@@ -142,17 +184,24 @@ func (s *Service) runStep(ctx context.Context) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	j.cancel = nil
-	s.queue.endTurn(j.user)
+	q.endTurn(j.user)
 	switch {
-	case !s.queue.contains(j): // It was stopped.
+	case !j.queued(): // It was stopped.
 		s.dequeue(j)
+	case life.Err() != nil: // A shutdown is not the job's failure.
+	case due != q: // Its files have moved to or from the bucket.
+		q.remove(j)
+		j.queue = due
+		due.add(j)
 	case err != nil:
 		s.fail(j, s.explain(j, err))
 	default:
-		s.queue.measure(step.cost, took.Seconds())
+		if q == s.queue {
+			q.measure(step.cost, took.Seconds())
+		}
 		j.steps, j.spent, j.status.Rendered = j.steps[1:], j.spent+took, step.frames
 		if len(j.steps) == 0 {
-			j.status.State, j.status.Take = done, j.result
+			j.status.State = done
 			s.dequeue(j)
 		}
 	}

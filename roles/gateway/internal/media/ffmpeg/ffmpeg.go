@@ -52,13 +52,18 @@ func New(blobs blob.Store) *Runner {
 	return &Runner{blobs: blobs, probes: pool{newLimiter(1), newLimiter(1)}, encoders: pool{newLimiter(encoders), newLimiter(1)}}
 }
 
-// CheckInputs opens the first file that is streamed from the backup bucket, if there is one. Call
-// it before waiting for anything that is shared.
-func (r *Runner) CheckInputs(ctx context.Context, files []blob.Ref) (streamed bool, _ error) {
+// FirstStreamed returns the index of the first file that is streamed from the backup bucket, or -1. It doesn't ask the bucket.
+func (r *Runner) FirstStreamed(ctx context.Context, files []blob.Ref) int {
 	store, ok := r.blobs.(interface {
 		Streams(context.Context, blob.Ref) bool
 	})
-	i := slices.IndexFunc(files, func(ref blob.Ref) bool { return ok && store.Streams(ctx, ref) })
+	return slices.IndexFunc(files, func(ref blob.Ref) bool { return ok && store.Streams(ctx, ref) })
+}
+
+// CheckInputs opens the first file that is streamed from the backup bucket, if there is one. Call
+// it before waiting for anything that is shared.
+func (r *Runner) CheckInputs(ctx context.Context, files []blob.Ref) (streamed bool, _ error) {
+	i := r.FirstStreamed(ctx, files)
 	if i < 0 {
 		return false, nil
 	}
