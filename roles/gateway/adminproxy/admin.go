@@ -160,7 +160,9 @@ func (p *Proxy) start(h http.Handler, req *http.Request, id signin.Identity) *re
 	}
 	ctx, cancel := context.WithCancel(p.life)
 	w := newRelayed(cancel)
-	p.asking[w] = id
+	if req.URL.Path != "/api/password" { // It ends its own session, and must still be answered.
+		p.asking[w] = id
+	}
 	// At the end a write that nobody takes must not hold the handler.
 	stop := context.AfterFunc(p.life, func() { _ = w.read.CloseWithError(errors.New("the gateway is shutting down")) })
 	p.open.Go(func() {

@@ -82,3 +82,17 @@ func TestAbortedResponseDoesNotLookComplete(t *testing.T) {
 		t.Error("the body ended without an error")
 	}
 }
+
+func TestPasswordChangeIsAnsweredAfterItEndsItsSession(t *testing.T) {
+	p := newProxy(t, func(w http.ResponseWriter, _ *http.Request) {
+		if _, err := w.Write([]byte("changed")); err != nil {
+			t.Error(err)
+		}
+	})
+	r := requestAs(t, "admin")
+	p.Serve(r.RequestCtx, "/admin/api/password")
+	p.Dismiss(func(signin.Identity) bool { return false })
+	if got := string(r.Response.Body()); got != "changed" {
+		t.Errorf("the reply is %q", got)
+	}
+}
