@@ -203,7 +203,7 @@ func TestParticipantDataAfterRestoringABackup(t *testing.T) {
 			t.Errorf("the template's capture was restored as %+v", got)
 		}
 	})
-	if !c.owner.sees("/workshop/film", `"shape":"2.39:1"`) {
+	if !c.owner.sees("/workshop/films", `"shape":"2.39:1"`) {
 		t.Error("the class defaults were not restored")
 	}
 }

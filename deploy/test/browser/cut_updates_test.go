@@ -57,6 +57,9 @@ func TestUpdateCutAndAddAClassmatesTake(t *testing.T) {
 	p.ClickOn(`[aria-label="More actions"]`, 1)
 	p.Click("^Show declined updates$")
 	p.WaitText("3 updates from Film.")
+	p.Click("^Render cut$")
+	p.Click("^Render anyway$")
+	p.When(`!!document.querySelector("[data-render]").dataset.render`)
 
 	var share struct{ ID string }
 	bob.JSON(t, "POST", "/workshop/takes/"+starNewStill(t, bob, "Keeper", 0x202020)+"/share", map[string]any{"class": true, "title": "Keeper"}, &share)
@@ -71,4 +74,15 @@ func TestUpdateCutAndAddAClassmatesTake(t *testing.T) {
 	p.Click("^Add to my film$")
 	p.Click("^Add to cut$")
 	p.WaitText("1 take added to your cut.")
+
+	p.Goto(p.Text(`new URL("film", location.href).href`))
+	p.Click("^Add shots")
+	p.When(`!!document.querySelector("dialog [type=file]")`)
+	p.Text(`((input, picked) => {
+		picked.items.add(new File(['Shot number,Title,Prompt,Set aside,Title from prompt\n1,Door,"It\nopens",,\n'], "Shots.csv"));
+		input.files = picked.files;
+		return String(input.dispatchEvent(new Event("change")));
+	})(document.querySelector("dialog [type=file]"), new DataTransfer())`)
+	p.WaitText("Add 1 shot")
+	everywhere(t, p, "shots-file")
 }

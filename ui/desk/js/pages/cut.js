@@ -195,7 +195,9 @@ const whenSaved = (action) => () => {
 /** Names the files that the cut is missing, including any that were deleted since the last refresh. */
 async function findGaps() {
   await cut.load();
-  return [...timeline.clips, timeline.finish.sound].filter((clip) => clip && !clip.source).map((clip) => (cut.shotNumber(clip) ? `Shot ${cut.shotNumber(clip)} (${clip.name})` : clip.name));
+  return [...timeline.clips, timeline.finish.sound]
+    .filter((clip) => clip && !clip.source)
+    .map((clip) => (cut.shotNumber(clip) ? `Shot ${cut.shotNumber(clip)} (${clip.name})` : clip.name));
 }
 
 // Drawing.
@@ -250,7 +252,11 @@ const more = button("More actions", {
   press: () =>
     menu(more, [
       { icon: "star", words: "Start again from starred takes", run: () => act(startAgain()) },
-      cut.version.declined?.length > 0 && { icon: "retry", words: "Show declined updates", run: () => changeFinish({ offered: cut.version.declined, declined: [] }) },
+      cut.version.declined?.length > 0 && {
+        icon: "retry",
+        words: "Show declined updates",
+        run: () => changeFinish({ offered: cut.version.declined, declined: [] }),
+      },
       { icon: "bin", words: "Remove all shots", run: () => edit([], 0) },
     ]),
 });
@@ -269,7 +275,11 @@ function draw() {
   editor.hidden = false;
   finishBar.draw(version, cut.sounds);
   finishBar.node.inert = readOnly();
-  track.draw(next, (clip) => finals.has(clip.id), (clip) => cut.shotNumber(clip));
+  track.draw(
+    next,
+    (clip) => finals.has(clip.id),
+    (clip) => cut.shotNumber(clip),
+  );
   if (drawn !== (drawn = JSON.stringify(next))) {
     // saving and refreshing must not interrupt playback
     timeline = next;

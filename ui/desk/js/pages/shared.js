@@ -62,9 +62,18 @@ async function addToFilm(share) {
   const box = dialog({
     title: "Added to your uploads",
     body: [
-      el("p", `You can use ${copy.file.filename} as ${isAudio ? "a soundtrack" : "a clip, reference or start image"} in any of your films.`),
+      el(
+        "p",
+        `You can use ${copy.file.filename} as ${isAudio ? "a soundtrack" : "a clip, reference or start image"} in any of your films.`,
+      ),
       el("p.quiet", `The copy counts towards your storage, and your exports credit ${share.owner_name}.`),
-      !isAudio && el("div.line.wrap", { onclick: () => box.close() }, addToCutButton([copy]), button("Save as reference", { icon: "people", press: saveReference })),
+      !isAudio &&
+        el(
+          "div.line.wrap",
+          { onclick: () => box.close() },
+          addToCutButton([copy]),
+          button("Save as reference", { icon: "people", press: saveReference }),
+        ),
     ],
   });
 }
@@ -83,7 +92,8 @@ function actions(share) {
     return [shareButton(share, edit), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
   }
   return [
-    ["film", "picture", "sound"].includes(share.kind) && button("Add to my film", { icon: "film", acts: true, press: () => act(addToFilm(share)) }),
+    ["film", "picture", "sound"].includes(share.kind) &&
+      button("Add to my film", { icon: "film", acts: true, press: () => act(addToFilm(share)) }),
     share.workflow
       ? button("Open a copy of the workflow", { icon: "flow", acts: true, press: () => copyWorkflow(share) })
       : el("p.quiet.small", "Shared without its workflow."),

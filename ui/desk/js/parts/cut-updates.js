@@ -40,7 +40,11 @@ export function describeUpdate(cut, { key, reason, from, to }) {
     rejected: to ? `Use ${next} instead of ${old}, which you rejected` : `Remove ${old}, which you rejected`,
     aside: `Remove ${old}, because you set this shot aside`,
   }[reason];
-  return { key, change, shot: [cut.shotNumber(take) && `Shot ${cut.shotNumber(take)}`, take.shot_title ?? take.name].filter(Boolean).join(" · ") };
+  return {
+    key,
+    change,
+    shot: [cut.shotNumber(take) && `Shot ${cut.shotNumber(take)}`, take.shot_title ?? take.name].filter(Boolean).join(" · "),
+  };
 }
 
 /** @type {(lines: Line[], apply: () => void, decline: (key: string) => void) => HTMLElement} */

@@ -60,7 +60,8 @@ export const gapWarning = (names) =>
   `Your cut has ${names.length > 1 ? "gaps where these files are" : "a gap where this file is"} missing: ${[...new Set(names)].join("; ")}.`;
 
 /** @type {(n: number) => string} */
-export const updateWarning = (n) => `Your cut is missing ${count(n, "update")} from Film. To include ${n > 1 ? "them" : "it"}, select Update cut on the Cut page first.`;
+export const updateWarning = (n) =>
+  `Your cut is missing ${count(n, "update")} from Film. To include ${n > 1 ? "them" : "it"}, select Update cut on the Cut page first.`;
 
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {

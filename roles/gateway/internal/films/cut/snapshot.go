@@ -24,7 +24,7 @@ type snapshot struct {
 func (t *Timeline) Snapshot() ([]byte, error) {
 	names := map[string]string{}
 	for _, c := range t.Inputs() {
-		names[sourceID(&c.File)] = c.Name
+		names[sourceID(&c.File)] = c.Label()
 	}
 	return json.Marshal(snapshot{*documentOf(t), t.Outline, format{Rate: t.Rate, Width: t.Width, Height: t.Height}, names})
 }

@@ -59,7 +59,7 @@ func (l *library) differences(ctx context.Context, t *Timeline) (all []Update) {
 	return all
 }
 
-// updates returns the updates on offer, with at most one for each take in the cut.
+// updates returns the updates on offer in the film's order, with at most one for each take in the cut.
 func (l *library) updates(ctx context.Context, t *Timeline) []Update {
 	out, listed := []Update{}, map[string]bool{}
 	for _, u := range l.differences(ctx, t) {
@@ -67,6 +67,9 @@ func (l *library) updates(ctx context.Context, t *Timeline) []Update {
 			out, listed[take] = append(out, u), true
 		}
 	}
+	numbers := l.film.ShotNumbers()
+	number := func(u Update) int { return numbers[cmp.Or(l.sources[u.To], l.sources[u.From], &source{}).shot] }
+	slices.SortStableFunc(out, func(a, b Update) int { return cmp.Compare(number(a), number(b)) })
 	return out
 }
 

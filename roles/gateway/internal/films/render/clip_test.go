@@ -58,7 +58,7 @@ func TestRenderNamesATruncatedClip(t *testing.T) {
 	f.add("camera.mov", twenty, 18, 23)
 	f.call("ann", f.service.Start, 200)
 	f.drain()
-	if got := f.status("ann"); got.State != failed || !strings.HasPrefix(got.Error, "Couldn't render shot 1 (camera.mov). The file is incomplete") {
+	if got := f.status("ann"); got.State != failed || !strings.HasPrefix(got.Error, "Couldn't render camera.mov. The file is incomplete") {
 		t.Errorf("with three frames missing, the status is %+v", got)
 	}
 

@@ -170,12 +170,12 @@ type clipError struct {
 }
 
 // Error leaves out the name, which can quote a prompt.
-func (e *clipError) Error() string { return fmt.Sprintf("shot %d: %v", e.number, e.err) }
+func (e *clipError) Error() string { return fmt.Sprintf("clip %d: %v", e.number, e.err) }
 
 func (e *clipError) Unwrap() error { return e.err }
 
 func (e *clipError) describe() string {
-	return fmt.Sprintf("Couldn't render shot %d (%s).", e.number, e.name)
+	return fmt.Sprintf("Couldn't render %s.", e.name)
 }
 
 // boundedWriter accepts a fixed number of bytes from an untrusted program.

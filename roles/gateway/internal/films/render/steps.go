@@ -65,7 +65,7 @@ func (e *encoder) steps(deliver func(context.Context) error) (steps []step) {
 						return err
 					}
 					if err := e.encodePart(ctx, p); err != nil {
-						return &clipError{number: i + 1, name: clip.Name, err: err}
+						return &clipError{number: i + 1, name: clip.Label(), err: err}
 					}
 					return nil
 				},
