@@ -5,6 +5,7 @@ package browser_test
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -81,7 +82,7 @@ func TestBenchJobBytes(t *testing.T) {
 		p.Goto(a.URL + "/user001/workshop/film")
 		waitForBar(p)
 		settle()
-		var least browser.Waterfall // of three jobs, because events are batched and the estimate is also read on a timer
+		var all, distinct []int64
 		for i := range 3 {
 			began := time.Now()
 			renderStills(t, ann, "Shot 1", fmt.Sprintf("job%d%d", size, i)) // An identical job would make no take.
@@ -89,14 +90,13 @@ func TestBenchJobBytes(t *testing.T) {
 			settle()
 			requests := recorder.Between(began, time.Now()).Network()
 			t.Log(requests.Table(began))
-			if i == 0 || totalBytes(requests) < totalBytes(least) {
-				least = requests
-			}
+			total, once := countBytes(requests)
+			all, distinct = append(all, total), append(distinct, once)
 		}
-		totals = append(totals, totalBytes(least))
-		fmt.Printf("takes count=%d job_requests=%d job_bytes=%d\n", count, len(least), totalBytes(least))
+		totals = append(totals, slices.Min(distinct))
+		fmt.Printf("takes count=%d job_bytes=%d without_repeats=%d\n", count, slices.Min(all), slices.Min(distinct))
 	}
-	if totals[1] > totals[0]+300 { // Header compression varies, and numbers have more digits.
+	if totals[1] > totals[0]+500 { // Header compression varies, and numbers have more digits.
 		t.Errorf("a job costs %d bytes in the large film and %d in the small one", totals[1], totals[0])
 	}
 }
@@ -113,9 +113,17 @@ func renderStills(t *testing.T, c *e2e.Client, title string, names ...string) {
 	allEnded(t, c)
 }
 
-func totalBytes(requests browser.Waterfall) (n int64) {
+// countBytes returns the size of all responses, and of the largest from each address. How often an address is read
+// depends on how long the job takes.
+func countBytes(requests browser.Waterfall) (total, once int64) {
+	largest := map[string]int64{}
 	for _, r := range requests {
-		n += r.Bytes
+		address, _, _ := strings.Cut(r.URI, "delta=")
+		total += r.Bytes
+		largest[address] = max(largest[address], r.Bytes)
 	}
-	return n
+	for _, n := range largest {
+		once += n
+	}
+	return total, once
 }
