@@ -105,3 +105,18 @@ func TestTheCommentsOfOneTakeAreSplitAcrossParts(t *testing.T) {
 		t.Errorf("the parts have %d of %d comments", len(joined), len(all))
 	}
 }
+
+func TestFormerDefaultsOutlastTheCourse(t *testing.T) {
+	table := Table{Ending: Ending{At: 1, Until: 2}}
+	for i, cmd := range []cluster.Command{&SetDefaults{Defaults{FPS: 25}, true}, &Archive{Course: Archived{Backup: "b", Key: "k"}}, &SetDefaults{Defaults{FPS: 30}, true}} {
+		var err error
+		if table, err = table.After(cmd, int64(10*(i+1))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for at, want := range map[int64]int{5: 24, 15: 25, 35: 30} {
+		if got := table.DefaultsAt(at).FPS; got != want {
+			t.Errorf("work from time %d has %d fps, want %d", at, got, want)
+		}
+	}
+}

@@ -40,6 +40,15 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 	p.ClickOn(`[aria-label="More actions"]`, 1)
 	p.Click("^Remove all shots$")
 	awaitCut(t, p, ann)
+	ann.JSON(t, "POST", "/workshop/film", map[string]any{"title": "Advert", "shape": "9:16"}, nil)
+	awaitFilm := func(title, shape string) {
+		t.Helper()
+		p.WaitText(shape + " · 24 fps")
+		var saved struct{ Title, Shape string }
+		if ann.JSON(t, "GET", "/workshop/film", nil, &saved); saved.Title != title || saved.Shape != shape {
+			t.Errorf("the film is %+v, want %q in %s", saved, title, shape)
+		}
+	}
 	p.Reload()
 	p.WaitText("No shots yet")
 
@@ -57,8 +66,10 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 	awaitCut(t, p, ann, both...)
 	p.ClickOn("[data-cut=undo]", 1)
 	awaitCut(t, p, ann)
+	awaitFilm("Advert", "9:16")
 	p.ClickOn("[data-cut=redo]", 1)
 	awaitCut(t, p, ann, both...)
+	awaitFilm("", "16:9")
 
 	upload(t, ann, map[string]string{"overwrite": "true"}, "b.mp4", mediatest.Clip{First: 200}.Bytes(t))
 	const warning = "Your cut has a gap where this file is missing: b.mp4."
@@ -98,7 +109,7 @@ func TestFinishKeepsTheTitleAndTheComments(t *testing.T) {
 	p, ann := openCutOf(t, mediatest.Clip{}, mediatest.Clip{First: 100})
 	ann.JSON(t, "POST", "/workshop/film", map[string]any{"title": "Who is <there>?"}, nil)
 	p.Reload()
-	p.When(`document.querySelector("[data-cut=title]")?.value === "Who is <there>?"`)
+	p.When(`document.querySelector(".film-title")?.textContent === "Who is <there>?"`)
 	take := renderCut(t, p, ann)
 	var share struct{ ID, Title string }
 	if ann.JSON(t, "POST", "/workshop/takes/"+take+"/share", map[string]any{"class": true}, &share); share.Title != "Who is <there>?" {

@@ -104,7 +104,10 @@ func (d *Desk) MoveTakes(c *web.Call) {
 	}
 	if len(asked.Undo) == 0 {
 		var err error
-		if shot, err = destination(names, asked.Shot, asked.Title); err != nil {
+		if shot, err = destination(names, asked.Shot, asked.Title); err == nil {
+			err = d.ClaimShot(c, shot.Key)
+		}
+		if err != nil {
 			c.Fail(err)
 			return
 		}
@@ -131,6 +134,14 @@ func (d *Desk) MoveTakes(c *web.Call) {
 	if cmds, size := moveCommands(c.User, moves); d.apply(c, size, cmds...) {
 		c.Answer(map[string]any{"shot_id": shot.Key, "shot_title": names.TitleOf(shot), "undo": undo})
 	}
+}
+
+// ClaimShot puts a new shot in the request's film.
+func (d *Desk) ClaimShot(c *web.Call, key string) error {
+	if d.cfg.Films == nil {
+		return nil
+	}
+	return d.cfg.Films.Claim(c, key)
 }
 
 // destination returns the shot with this key or, without a key, a new one.

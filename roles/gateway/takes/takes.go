@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/cache"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
@@ -62,6 +63,7 @@ type Config struct {
 	Submissions *submit.Service
 	// References returns the names of a user's references by their content. It may be nil.
 	References func(context.Context, cluster.User) map[cluster.Ref]string
+	Films      *film.Service // nil: everyone has one film
 }
 
 // Tables are where takes stand.

@@ -29,7 +29,10 @@ export const changePassword = operation("instructor.change-password", () =>
       field("Current password", "current", { ...secret, autocomplete: "current-password", autofocus: true }),
       field("New password (at least 12 characters)", "password", secret),
       field("Confirm new password", "again", secret),
-      el("p.quiet", "This signs you out of the dashboard and My ComfyUI on every device, and revokes your API tokens. Participants aren't affected."),
+      el(
+        "p.quiet",
+        "This signs you out of the dashboard and My ComfyUI on every device, and revokes your API tokens. Participants aren't affected.",
+      ),
     ],
   }),
 );

@@ -1,5 +1,6 @@
 // Unsent prompts and their settings, kept in this browser. Signing out clears its storage.
 import { store } from "../parts/dom.js";
+import { filmID } from "../parts/gate.js";
 
 /**
  * @typedef {object} Draft
@@ -17,6 +18,9 @@ import { store } from "../parts/dom.js";
 
 const maxDrafts = 200;
 
+/** @type {(key: string) => string} Each film has its own target and its own new shot. */
+const inFilm = (key) => (["target", "shot "].includes(key) && (filmID() || "first") !== "first" ? `${filmID()} ${key}` : key);
+
 export class Drafts {
   /** @param {string} owner Another participant's drafts are deleted. */
   constructor(owner) {
@@ -32,14 +36,14 @@ export class Drafts {
 
   /** @type {(key: string) => Draft | undefined} */
   get(key) {
-    return this.#read().get(key);
+    return this.#read().get(inFilm(key));
   }
 
   /** @type {(key: string, draft: Draft | undefined) => void} */
   set(key, draft) {
     const all = this.#read();
-    all.delete(key);
-    if (draft) all.set(key, draft);
+    all.delete(inFilm(key));
+    if (draft) all.set(inFilm(key), draft);
     store.set("drafts", { owner: this.owner, entries: [...all].slice(-maxDrafts) });
   }
 }

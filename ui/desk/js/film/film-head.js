@@ -2,6 +2,7 @@
 import { act, button, el, icon, keep, menu, parts, shot as workflowAddress } from "../parts/dom.js";
 import { exportForEditing } from "../parts/exports.js";
 import { editFormat } from "../parts/film-format.js";
+import { FilmTitle } from "../parts/film-list.js";
 import { ratioIn } from "../parts/format-presets.js";
 import { get } from "../parts/gate.js";
 import { whoSeesTakes } from "../parts/sharing.js";
@@ -11,7 +12,7 @@ import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visible
 import { progressLine } from "./job-tiles.js";
 import { allTakesZIP } from "./selection-bar.js";
 import { acceptDrops, draggable } from "./shot-actions.js";
-import { editFilm, state } from "./state.js";
+import { editFilm, load, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
@@ -28,15 +29,7 @@ async function openLastSaved() {
 }
 
 export class FilmHead {
-  #title = el("input.film-title", {
-    "aria-label": "Film title",
-    placeholder: "Untitled film",
-    maxlength: 60,
-    autocomplete: "off",
-    title: "Rename",
-    onchange: () => act(editFilm("film", { title: this.#title.value })),
-    onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Enter" && this.#title.blur(),
-  });
+  #title = new FilmTitle(load);
   #formatText = el("span");
   #format = button(this.#formatText, {
     after: "down",
@@ -77,7 +70,7 @@ export class FilmHead {
     };
     this.node = el(
       "header.film-head",
-      el("div.film-name", el("h1.unseen", "Film"), this.#title, el("div.line", this.#format, this.#count)),
+      el("div.film-name", el("h1.unseen", "Film"), this.#title.node, el("div.line", this.#format, this.#count)),
       this.#strip,
       el("label.search", icon("search"), this.search),
       button("Search and filter", { icon: "search", square: true, look: "plain", class: "button phone", press: find }),
@@ -140,8 +133,8 @@ export class FilmHead {
     const { film } = state,
       shots = state.shots.filter((shot) => shot.number),
       chosen = shots.filter((shot) => shot.chosen).length;
-    if (document.activeElement !== this.#title) this.#title.value = film.title ?? "";
-    this.#title.readOnly = this.#format.disabled = document.body.hasAttribute("data-download-only");
+    this.#title.draw(film.title);
+    this.#format.disabled = document.body.hasAttribute("data-download-only");
     this.#formatText.textContent = `${film.shape} · ${film.fps} fps`;
     document.body.style.setProperty("--shape", String(Math.max(1, ratioIn(film.shape)))); // Upright tiles would make the rows too tall.
     this.#count.textContent = shots.length ? `${count(shots.length, "shot")}, ${chosen} chosen` : "";

@@ -29,7 +29,7 @@ import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } f
 const maxSavedPrompt = 2000; // characters of a shot's own prompt; its takes have the whole
 
 /** @type {(shot: Shot | undefined) => any} The take whose settings a shot continues with. */
-const lastTake = (shot) => shot?.takes.find((take) => take.job && !take.final_of);
+const lastTake = (shot) => shot?.takes.find((take) => take.job && !take.final_of && findShot(take.shot_id ?? ""));
 
 export class PromptBar {
   view = new BarView();

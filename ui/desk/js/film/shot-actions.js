@@ -1,6 +1,8 @@
 // A shot's menu, and moving shots.
 import { renderedFilm } from "../parts/take-names.js";
 import { act, dialog, el, menu, shot as workflowAddress, toast } from "../parts/dom.js";
+import { filmName } from "../parts/film-list.js";
+import { filmID, get, post, withFilm } from "../parts/gate.js";
 import { renameShot } from "../parts/shot-edits.js";
 import { selectAll } from "./filter.js";
 import { editFilm, load, state } from "./state.js";
@@ -92,6 +94,21 @@ async function deleteShot({ id }) {
   );
 }
 
+/** @type {(opener: HTMLElement, shot: Shot) => Promise<void>} */
+async function moveToFilm(opener, { id, title }) {
+  const { id: here, shots } = state.film,
+    before = shots[shots.findIndex((/** @type {Shot} */ shot) => shot.id === id) + 1]?.id ?? "",
+    others = (await get("films")).films.filter((/** @type {any} */ film) => !film.deleted && film.id !== here);
+  const move = async (/** @type {any} */ film) => {
+    await editShot(id, { film: film.id }).then(load);
+    toast(`Moved ${title} to ${filmName(film)}.`, () => act(post(withFilm("film/shot", film.id), { id, film: here, before }).then(load)));
+  };
+  menu(opener, [
+    others.length ? "Move to" : "You have no other films",
+    ...others.map((/** @type {any} */ film) => ({ words: filmName(film), run: () => act(move(film)) })),
+  ]);
+}
+
 /**
  * @param {HTMLElement} opener
  * @param {Shot} shot
@@ -114,6 +131,7 @@ export function shotMenu(opener, shot, visible) {
         run: () => act(setAside(true).then(() => toast(`${shot.title} was set aside.`, () => act(setAside(false))))),
       },
     listed && !number && { words: "Return to the film", run: () => act(setAside(false)) },
+    listed && filmID() && { words: "Move to another film…", run: () => act(moveToFilm(opener, shot)) },
     visible.length > 0 && { words: "Select all", acts: false, run: () => selectAll(visible) },
     takes[0]?.shot && { words: "Open in ComfyUI", acts: false, run: () => location.assign(workflowAddress(takes[0].shot)) },
     listed && !takes.length && !shot.jobs.length && { words: "Delete shot", danger: true, run: () => act(deleteShot(shot)) },

@@ -58,6 +58,9 @@ export const existingTakes = () => state.takes.filter((take) => !state.deleted.h
 /** @type {(id: string) => Shot | undefined} */
 export const findShot = (id) => state.shots.find((shot) => shot.id === id);
 
+/** @type {(shot?: string) => string | false} The ID of a shot's film, unless that is this one. */
+export const otherFilmOf = (shot = "") => Object.hasOwn(state.film.other_shots ?? {}, shot) && state.film.other_shots[shot];
+
 /** @type {(take: any) => boolean} */
 export const isStill = (take) => take.kind === "picture" && !take.length_ms && !take.sequence;
 
@@ -82,6 +85,7 @@ function buildShots() {
   const inFilm = [],
     outside = [];
   for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...[...failuresOf.keys()].reverse(), ...jobsOf.keys()])) {
+    if (otherFilmOf(id)) continue;
     const saved = listed.get(id),
       takes = takesOf.get(id) ?? [],
       jobs = jobsOf.get(id) ?? [],

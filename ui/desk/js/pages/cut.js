@@ -14,8 +14,9 @@ import { CutVideo } from "../parts/cut-video.js";
 import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { onWorkChange } from "../parts/changes.js";
+import { FilmTitle } from "../parts/film-list.js";
 import { frame } from "../parts/frame.js";
-import { get } from "../parts/gate.js";
+import { get, withFilm } from "../parts/gate.js";
 import { RenderPanel } from "../parts/render-cut.js";
 import { Viewer, isTyping } from "../parts/viewer.js";
 import { count, timecode } from "../parts/words.js";
@@ -221,13 +222,10 @@ const inspector = new Inspector({
 const finishBar = new FinishBar(changeFinish, () => openCard());
 const commentList = new CommentList(seek);
 const render = new RenderPanel((start) => whenSaved(() => confirmRender(cut, start)), findGaps);
-const title = el("input.far", {
-  "aria-label": "Title",
-  maxlength: 60,
-  "data-cut": "title",
-  onchange: rename,
-  onkeydown: (event) => event.key === "Enter" && viewer.focus(),
-});
+const title = new FilmTitle(
+  () => cut.load(),
+  () => cut.saved(),
+);
 const undo = button("Undo", { square: true, icon: "undo", acts: true, "data-cut": "undo", press: () => cut.undo() });
 const redo = button("Redo", { square: true, icon: "redo", acts: true, "data-cut": "redo", press: () => cut.redo() });
 const formatText = el("span");
@@ -261,12 +259,6 @@ const more = button("More actions", {
     ]),
 });
 
-function rename() {
-  if (title.value.trim() && !readOnly()) cut.preview({ title: title.value.trim() });
-  commit();
-  title.value = cut.version.title;
-}
-
 function draw() {
   const { version, sources, state, limits } = cut,
     next = layOut(version.clips, sources, cut.format);
@@ -294,7 +286,7 @@ function draw() {
   inspected = undefined;
   drawPosition();
   const { clips, frames, rate, width, height } = timeline;
-  if (document.activeElement !== title) title.value = version.title;
+  title.draw(version.title === "My cut" ? "" : version.title); // what the server calls an untitled film's cut
   $("#summary").textContent = clips.length ? `${count(clips.length, "clip")} · ${timecode(frames, Math.round(fps(rate)))}` : "No shots yet";
   $("#saved").textContent =
     { saving: "Saving…", saved: cut.revision ? "Saved" : clips.length ? "From your starred takes" : "" }[state] ?? "Not saved";
@@ -305,7 +297,7 @@ function draw() {
   formatText.textContent = formatLabel(cut.format);
   format.hidden = false;
   editor.style.setProperty("--shape", String(width / height));
-  format.disabled = more.disabled = title.readOnly = readOnly();
+  format.disabled = more.disabled = readOnly();
   undo.disabled = !cut.past.length || readOnly();
   redo.disabled = !cut.future.length || readOnly();
   drawNotices();
@@ -333,7 +325,7 @@ function drawNotices() {
         notice(
           "go",
           "clock",
-          `Previewing an earlier version (${label}). If you restore it, your current cut is kept as a version.`,
+          `Previewing an earlier version (${label}). Restoring it also restores the film's title, format and shot list. Your current version is kept.`,
           button("Restore", { look: "main", acts: true, "data-cut": "restore", press: () => cut.stopViewing(true) }),
           button("Back to current cut", { "data-cut": "current", press: () => cut.stopViewing(false) }),
         ),
@@ -417,7 +409,7 @@ viewer.stage.append(
     "div.stage-empty",
     el("h2", "Start your cut"),
     el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."),
-    link("Star your best takes", "film", { icon: "star" }),
+    link("Star your best takes", withFilm("film"), { icon: "star" }),
   ),
 );
 editor.append(
@@ -443,7 +435,7 @@ $("#main").replaceChildren(
     el(
       "div",
       el("h1.unseen", "Cut"),
-      title,
+      title.node,
       el("div.line.wrap", format, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
     ),
     el(

@@ -7,12 +7,12 @@ import { PromptBar } from "../film/prompt-bar.js";
 import { drawSelection, selectionBar } from "../film/selection-bar.js";
 import { addShots } from "../film/shot-list.js";
 import { ShotRows } from "../film/shot-rows.js";
-import { changed, load, onChange, refresh, refreshQueue, state } from "../film/state.js";
+import { changed, load, onChange, otherFilmOf, refresh, refreshQueue, state } from "../film/state.js";
 import { batchWith, page, readShares, show, together, vary } from "../film/take-actions.js";
 import { onWorkChange } from "../parts/changes.js";
 import { $, act, button, el, parts, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { get, listen } from "../parts/gate.js";
+import { get, listen, withFilm } from "../parts/gate.js";
 import { inputOf } from "../parts/input-picker.js";
 import { RenderPanel } from "../parts/render-cut.js";
 import { whoSeesTakes } from "../parts/sharing.js";
@@ -98,7 +98,12 @@ async function openAddress({ bar, ready }) {
   const find = (/** @type {string} */ id) => state.takes.find((take) => encodeURIComponent(take.id) === id);
   const takes = named.map(find).filter(Boolean),
     varied = find(query.get("variations"));
-  if (!takes.length || !history.state?.dialog) history.replaceState(null, "", location.pathname); // Back and a reload don't open it again.
+  const otherFilm = (takes[0] ?? varied) && otherFilmOf((takes[0] ?? varied).shot_id);
+  if (otherFilm) {
+    query.set("film", otherFilm);
+    return location.replace(`?${query}${location.hash}`);
+  }
+  if (!takes.length || !history.state?.dialog) history.replaceState(null, "", withFilm(location.pathname)); // Back and a reload don't open it again.
   if (named[0] === "batch") together(batchWith(takes[0]));
   else if (takes.length) show(takes[0], takes[1]);
   else if (varied) vary(varied);

@@ -2,7 +2,7 @@
 import { getLatest, onWorkChange } from "../parts/changes.js";
 import { $, act, button, el, icon, keep, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { post } from "../parts/gate.js";
+import { post, withFilm } from "../parts/gate.js";
 import { folderOf, myModels, readModels } from "../parts/models.js";
 import { myPacks, readPacks } from "../parts/packs.js";
 import { referenceButton } from "../parts/references.js";
@@ -78,7 +78,7 @@ async function show(upload) {
 }
 
 /** @type {(upload: Upload, frame?: number) => string} */
-const newTakeAddress = ({ name }, frame) => `film?${new URLSearchParams({ upload: name, ...(frame !== undefined && { frame }) })}`;
+const newTakeAddress = ({ name }, frame) => withFilm(`film?${new URLSearchParams({ upload: name, ...(frame !== undefined && { frame }) })}`);
 
 /** @param {Upload} f */
 function stored(f) {

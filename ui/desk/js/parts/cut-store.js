@@ -4,7 +4,8 @@ import { defaultFormat, fps } from "./cut-timeline.js";
 import { get, post } from "./gate.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
-/** @typedef {{title: string, clips: Clip[], offered?: string[], declined?: string[]} & import("./cut-finish.js").Finish} Version With the keys of its updates, so that Undo brings an offer back. */
+/** @typedef {{id?: string, format?: any}} Outline The stored version whose shot list and format go with some steps of the history. */
+/** @typedef {{title: string, clips: Clip[], outline?: Outline, offered?: string[], declined?: string[]} & import("./cut-finish.js").Finish} Version With the keys of its updates, so that Undo brings an offer back. */
 
 const maxHistory = 200;
 const retryDelay = 5000; // milliseconds
@@ -36,6 +37,9 @@ const versionOf = ({ title, clips, soundtrack = null, fade_in = 0, fade_out = 0 
   fade_out,
 });
 
+/** @type {(saved: any) => import("./cut-timeline.js").Format} */
+const formatOf = ({ rate, width, height, shape }) => ({ rate, width, height, shape });
+
 export class CutStore {
   /** @type {Version} */
   version = versionOf({ title: "", clips: [] });
@@ -53,7 +57,9 @@ export class CutStore {
   revision = "";
   /** @type {import("./cut-comments.js").CutComment[]} Placed in the cut as it was last loaded. */
   comments = [];
-  format = defaultFormat;
+  /** @type {Outline} Of the steps that name none. */
+  #firstOutline = { format: defaultFormat };
+  #savedOutline = this.#firstOutline;
   /** @type {import("./cut-updates.js").Update[]} */
   #updates = [];
   /** @type {Map<string, number>} */
@@ -83,6 +89,10 @@ export class CutStore {
     return this.state === "saving" || this.version !== this.#committed;
   }
 
+  get format() {
+    return (this.version.outline ?? this.#firstOutline).format;
+  }
+
   /**
    * Fetches the sources, and the saved cut unless this page has unsaved changes. Undo brings back what it replaces.
    * @param {boolean} [discard] Replace unsaved changes too.
@@ -95,7 +105,7 @@ export class CutStore {
     const saved = await getLatest("cut");
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
-    this.format = { rate: saved.rate, width: saved.width, height: saved.height, shape: saved.shape };
+    if (idle || discard) this.#savedOutline.format = formatOf(saved);
     this.#shotNumbers = new Map(Object.entries(saved.shot_numbers ?? {}));
     this.sounds = saved.sounds;
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
@@ -105,7 +115,7 @@ export class CutStore {
     if (adopt) this.#savedTitle = saved.title;
     if (changed) {
       if (before.title) this.past.push(before);
-      this.version = this.#committed = versionOf(saved);
+      this.version = this.#committed = { ...versionOf(saved), outline: this.#savedOutline };
       this.viewing = "";
       this.future = [];
     }
@@ -149,7 +159,7 @@ export class CutStore {
   async view(id, label) {
     const earlier = await get(`cut?version=${id}`);
     for (const source of earlier.sources) this.sources.set(source.id, source);
-    this.version = { ...versionOf(earlier), title: this.#committed.title };
+    this.version = { ...versionOf(earlier), outline: { id, format: formatOf(earlier) } };
     this.viewing = label;
     this.#onChange();
   }
@@ -157,17 +167,19 @@ export class CutStore {
   /** @param {boolean} restore Make the earlier version the cut, as a step that Undo reverses. */
   stopViewing(restore) {
     this.viewing = "";
-    if (restore && !same(this.version, this.#committed)) {
-      this.#keepPrevious = true;
-      this.commit();
-    } else this.version = this.#committed;
+    if (restore) this.commit();
+    else this.version = this.#committed;
     this.#onChange();
   }
 
   /** Saves the previewed changes as one step of the history. */
   commit() {
     if (this.viewing) return;
-    if (same(this.version, this.#committed) && this.version.declined === this.#committed.declined) {
+    if (
+      same(this.version, this.#committed) &&
+      this.version.declined === this.#committed.declined &&
+      this.version.outline === this.#committed.outline
+    ) {
       this.#committed = this.version;
       return;
     }
@@ -221,7 +233,11 @@ export class CutStore {
         const keep = this.#keepPrevious;
         const title = sent.title === this.#savedTitle ? undefined : sent.title; // The film may have been renamed meanwhile.
         const clips = sent.clips.map((clip) => ({ ...clip, muted: Boolean(clip.muted), card: clip.card ?? "" })); // An omitted field keeps its stored value.
-        this.revision = (await post("cut", { ...sent, title, clips, revision: this.revision, keep_previous: keep })).revision;
+        const { outline = this.#firstOutline, ...fields } = sent;
+        const restore = outline === this.#savedOutline ? undefined : outline.id;
+        const result = await post("cut", { ...fields, title, clips, restore, revision: this.revision, keep_previous: keep });
+        if (restore) this.#savedOutline.id = result.previous;
+        [this.revision, this.#savedOutline] = [result.revision, outline];
         this.#savedTitle = sent.title;
         if (keep && sent === this.#committed) this.#keepPrevious = false;
       }

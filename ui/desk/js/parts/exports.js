@@ -1,6 +1,6 @@
 // Starts export downloads. A browser shows a refused download only as "failed", so the page asks first and shows the reason.
 import { button, dialog, el, icon, toast } from "./dom.js";
-import { get } from "./gate.js";
+import { get, withFilm } from "./gate.js";
 import { count } from "./words.js";
 
 /** @type {Element | null} The message about the last refusal, which stays until it is closed. */
@@ -23,7 +23,7 @@ async function download(href, accept = () => true) {
     refusal = document.querySelector("#toasts > [data-tone=bad]:last-child");
     return false;
   }
-  el("a", { href, download: true }).click(); // not in the document, so startExport doesn't get this click
+  el("a", { href: withFilm(href), download: true }).click(); // not in the document, so startExport doesn't get this click
   toast("Preparing your ZIP. The download will start shortly.");
   return true;
 }

@@ -2,12 +2,8 @@
 import { dialog, el, toast } from "./dom.js";
 import { filmShapes, frameRates } from "./format-presets.js";
 
-/**
- * @param {{shape: string, fps: number}} film
- * @param {(format: {shape: string, fps: number}) => Promise<unknown>} save
- * @param {string | false} [warning]
- */
-export function editFormat(film, save, warning = false) {
+/** @type {(film: {shape: string, fps: number}) => {node: HTMLElement, value: () => {shape: string, fps: number}}} */
+export function formatFields(film) {
   /** @type {(name: string, values: any[], unit?: string) => HTMLSelectElement} */
   const select = (name, values, unit = "") =>
     el(
@@ -17,11 +13,24 @@ export function editFormat(film, save, warning = false) {
     );
   const shape = select("shape", filmShapes),
     fps = select("fps", frameRates, " fps");
+  return {
+    node: el("div.columns", el("label", "Shape", shape), el("label", "Frame rate", fps)),
+    value: () => ({ shape: shape.value, fps: Number(fps.value) }),
+  };
+}
+
+/**
+ * @param {{shape: string, fps: number}} film
+ * @param {(format: {shape: string, fps: number}) => Promise<unknown>} save
+ * @param {string | false} [warning]
+ */
+export function editFormat(film, save, warning = false) {
+  const fields = formatFields(film);
   dialog({
     title: "Film format",
     yes: "Save",
     body: [
-      el("div.columns", el("label", "Shape", shape), el("label", "Frame rate", fps)),
+      fields.node,
       warning && el("p", warning),
       el(
         "p.quiet",
@@ -29,7 +38,7 @@ export function editFormat(film, save, warning = false) {
       ),
     ],
     do: () =>
-      save({ shape: shape.value, fps: Number(fps.value) }).then(
+      save(fields.value()).then(
         () => true,
         (error) => {
           toast(error.message, null, "bad");

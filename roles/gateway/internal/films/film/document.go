@@ -104,6 +104,7 @@ type collection struct {
 	Merged     []string    `json:"merged,omitempty"` // see source.stamp
 
 	owners map[string]*Film // by shot ID
+	known  map[string]bool  // the shots that are planned or have takes or jobs; set by arrange
 	saved  []byte           // nil if there is no document yet
 }
 
@@ -224,14 +225,15 @@ func (f *Film) visibleShots(list *shots.List) []Shot {
 
 // arrange appends the unlisted shots to the film last opened, in the order that they were begun.
 func (all *collection) arrange(list *shots.List) {
-	opened, known := all.orFirst(all.Opened), map[string]bool{}
+	opened := all.orFirst(all.Opened)
+	all.known = map[string]bool{}
 	for _, key := range list.Keys() {
-		known[key] = true
+		all.known[key] = true
 		opened.adopt(key)
 	}
 	for _, f := range all.Films {
 		if len(f.Shots) > 2*maxShots {
-			f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return s.Title == "" && !known[s.ID] })
+			f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return s.Title == "" && !all.known[s.ID] })
 		}
 	}
 }

@@ -61,9 +61,22 @@ func (s *Service) Update(ctx context.Context, u cluster.User, id string, change 
 // view is the response of every route.
 type view struct {
 	Film
-	Owner      cluster.User    `json:"owner"`
-	References []referenceView `json:"references"`
-	Added      []string        `json:"added,omitempty"` // the IDs of the shots that the request added
+	Owner      cluster.User      `json:"owner"`
+	References []referenceView   `json:"references"`
+	OtherShots map[string]string `json:"other_shots,omitempty"` // the film of each shot that this one doesn't show
+	Added      []string          `json:"added,omitempty"`       // the IDs of the shots that the request added
+}
+
+func (f *Film) otherShots() map[string]string {
+	others := map[string]string{}
+	for _, other := range f.in.live() {
+		for key := range f.in.known {
+			if other.ID != f.ID && other.Has(key) {
+				others[key] = other.ID
+			}
+		}
+	}
+	return others
 }
 
 // Get is GET /workshop/film.
@@ -80,7 +93,7 @@ func (s *Service) answer(c *web.Call, added []string, err error) {
 	}
 	c.Response.Header.Set("Cache-Control", "no-store")
 	f.Cut = nil
-	c.Answer(view{f, c.User, s.referenceViews(c.User, f.in.References), added})
+	c.Answer(view{f, c.User, s.referenceViews(c.User, f.in.References), f.otherShots(), added})
 }
 
 // filmEdit changes the fields that are not nil. A shape of "" or 0 fps selects the class's present default.

@@ -168,8 +168,10 @@ func (r *shotEdit) apply(f *Film, list *shots.List) error {
 	case *r.Before == "":
 		at = len(f.Shots)
 	default:
-		if at = f.index(*r.Before); at < 0 {
+		if at = f.index(*r.Before); at < 0 && r.Film == "" {
 			return errNoShot
+		} else if at < 0 {
+			at = len(f.Shots)
 		}
 	}
 	f.Shots = slices.Insert(f.Shots, at, shot)

@@ -130,10 +130,11 @@ func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit)
 	list := s.Shots.Of(c, c.User)
 	if r.Shot.ID == "" {
 		id := comfy.WorkflowID(src.request.ExtraData)
+		shot := list.NewShot(id, cmp.Or(title, src.title))
 		if words := shots.FirstWords(src.promptWithoutKeys(edits)); title == "" && words != "" {
-			return list.NewShotFromPrompt(id, words).Key, nil
+			shot = list.NewShotFromPrompt(id, words)
 		}
-		return list.NewShot(id, cmp.Or(title, src.title)).Key, nil
+		return shot.Key, s.Takes.ClaimShot(c, shot.Key)
 	}
 	if _, exists := list.Find(r.Shot.ID); !exists {
 		return "", cluster.Errorf(cluster.NotFound, "That shot no longer exists. Choose another, or start a new shot.")

@@ -253,3 +253,26 @@ func TestMemoryIsBoundedWhateverAUserSaves(t *testing.T) {
 		t.Errorf("200 workflows of 12 kB keep %d MiB", retained>>20)
 	}
 }
+
+// titleCounter counts how often a shot's title is looked up.
+type titleCounter struct{ lookups int }
+
+func (c *titleCounter) Titles() func(string) string {
+	return func(name string) string {
+		c.lookups++
+		return name
+	}
+}
+
+func TestNumberingAShotReadsEachTitleAFewTimes(t *testing.T) {
+	var counter titleCounter
+	list := shots.New(shots.Config{Tables: workspace{}, Workflows: workspace{}, Catalog: &counter}).Of(t.Context(), "ann")
+	var last shots.Shot
+	for range 500 {
+		counter.lookups = 0
+		last = list.Plan("first", "Rain", true)
+	}
+	if last.Name != "Rain 500" || counter.lookups > 3*500 {
+		t.Errorf("naming %q took %d lookups", last.Name, counter.lookups)
+	}
+}

@@ -1,0 +1,146 @@
+// The film's title on Film and Cut, which opens the list of a participant's films.
+import { $, act, button, dialog, el, menu, toast } from "./dom.js";
+import { formatFields } from "./film-format.js";
+import { filmID, get, post, withFilm } from "./gate.js";
+
+/** @typedef {{id: string, title: string, shape: string, fps: number, deleted?: number}} ListedFilm */
+/** @typedef {{films: ListedFilm[], defaults: {shape: string, fps: number}, max_films: number, max_deleted: number}} FilmList */
+
+const deletedKey = "workshop.deletedFilm"; // carries Undo to the page that opens next
+
+/** @type {(film: {title?: string}) => string} */
+export const filmName = ({ title }) => title || "Untitled film";
+
+/** @type {(id: string) => void} */
+const open = (id) => location.assign(withFilm(location.pathname, id));
+
+/** @type {(id: string) => unknown} */
+const restore = (id) => act(post("films/delete", { id, undo: true }).then(() => open(id)));
+
+/** @type {(work: Promise<unknown>) => Promise<boolean>} Keeps a dialog open, with the error, if its request fails. */
+const succeeds = async (work) => (await act(work.then(() => true))) === true;
+
+const titleField = (value = "") => el("input", { name: "title", value, maxlength: 60, autocomplete: "off", autofocus: true });
+
+/** @param {FilmList} list */
+function newFilm({ defaults, max_films: limit }) {
+  const title = titleField(),
+    format = formatFields(defaults);
+  dialog({
+    title: "New film",
+    yes: "Create film",
+    body: [
+      el("label", "Title", title),
+      format.node,
+      el("p.quiet", `You can have up to ${limit} films. They share your references and uploads.`),
+    ],
+    do: () => succeeds(post("films", { title: title.value, ...format.value() }).then(({ id }) => location.assign(withFilm("film", id)))),
+  });
+}
+
+/** @type {(film: ListedFilm, renamed: () => unknown) => void} */
+function rename(film, renamed) {
+  const title = titleField(film.title);
+  dialog({
+    title: "Rename film",
+    yes: "Rename",
+    body: el("label", "Title", title),
+    do: () => succeeds(post("film", { title: title.value }).then(renamed)),
+  });
+  title.select();
+}
+
+/** @type {(film: ListedFilm, first: ListedFilm, list: FilmList) => void} */
+function remove(film, first, list) {
+  const deleted = () => {
+    sessionStorage.setItem(deletedKey, film.id);
+    open(first.id);
+  };
+  dialog({
+    title: `Delete ${filmName(film)}?`,
+    yes: "Delete film",
+    danger: true,
+    body: [
+      el("p", `No takes are deleted. You'll find them in ${filmName(first)}, under “Not in the film”.`),
+      el("p.quiet", `You can restore your last ${list.max_deleted} deleted films from the list of films.`),
+    ],
+    do: () => succeeds(post("films/delete", { id: film.id }).then(deleted)),
+  });
+}
+
+export class FilmTitle {
+  #text = el("span.cut");
+  #id = filmID();
+
+  /**
+   * @param {() => unknown} renamed
+   * @param {() => unknown} [saved] Resolves once the page has no unsaved changes.
+   */
+  constructor(renamed, saved = () => {}) {
+    const press = () => act(Promise.resolve(saved()).then(() => this.#menu(renamed)));
+    this.node = button(this.#text, {
+      after: "down",
+      look: "plain",
+      class: "button film-title",
+      title: "Your films",
+      "aria-haspopup": "menu",
+      press,
+    });
+    this.draw("");
+    this.#start().catch(() => {}); // The page reports an outage.
+    addEventListener("focus", () => filmID() || this.#load().catch(() => {}));
+  }
+
+  /** @param {string} [title] */
+  draw(title) {
+    if (this.#text.textContent !== filmName({ title })) this.#text.textContent = filmName({ title });
+  }
+
+  async #start() {
+    const { films, read_only: readOnly } = await this.#load();
+    if (readOnly) $("#top").after(el("aside.notice", { "data-tone": "warn", "aria-label": "Editing is paused" }, el("p", readOnly)));
+    const deleted = films.find((film) => film.deleted && film.id === sessionStorage.getItem(deletedKey));
+    sessionStorage.removeItem(deletedKey);
+    if (deleted) toast(`Deleted ${filmName(deleted)}.`, () => restore(deleted.id));
+  }
+
+  /** @returns {Promise<FilmList & {read_only?: string}>} If another tab has added a second film, this tab's address then names its own. */
+  async #load() {
+    const list = await get("films");
+    this.#id ||= list.films.find((/** @type {ListedFilm} */ film) => !film.deleted).id;
+    if (list.films.length > 1 && !filmID()) {
+      history.replaceState(history.state, "", withFilm(location.href, this.#id));
+      for (const link of document.querySelectorAll("#top .brand, #top nav a"))
+        link.setAttribute("href", withFilm(link.getAttribute("href")));
+    }
+    return list;
+  }
+
+  /** @param {() => unknown} renamed */
+  async #menu(renamed) {
+    const list = await this.#load(),
+      films = list.films.filter((film) => !film.deleted),
+      deleted = list.films.filter((film) => film.deleted),
+      current = films.find((film) => film.id === this.#id),
+      other = films.find((film) => film !== current);
+    const actions = [
+      "-",
+      { icon: "plus", words: "New film…", run: () => newFilm(list) },
+      current && { words: "Rename…", run: () => rename(current, renamed) },
+      current && other && { icon: "bin", words: "Delete…", danger: true, run: () => remove(current, other, list) },
+      deleted.length > 0 && "Deleted films",
+      ...deleted.map((film) => ({ icon: "undo", words: `Restore ${filmName(film)}`, run: () => restore(film.id) })),
+    ];
+    menu(this.node, [
+      "Your films",
+      ...films.map((film) => ({
+        words: filmName(film),
+        hint: `${film.shape} · ${film.fps} fps`,
+        checked: film === current,
+        acts: false,
+        run: () => open(film.id),
+      })),
+      ...(document.body.hasAttribute("data-download-only") ? [] : actions),
+    ]);
+  }
+}
