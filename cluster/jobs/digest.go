@@ -79,6 +79,9 @@ func (j *Job) digest(d *cluster.Digest) {
 	if p := j.Recipe.Provenance; !p.IsZero() {
 		d.Row("provenance").Value(p)
 	}
+	if w := j.Recipe.Work; w != (Work{}) {
+		d.Row("work").Value(w)
+	}
 	if !j.Phases.IsZero() {
 		d.Row("phases").Value(j.Phases)
 	}

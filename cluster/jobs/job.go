@@ -180,11 +180,12 @@ type Recipe struct {
 	Prints []string `cbor:"5,keyasint,omitempty"` // which file of its name each of the job's Models was
 
 	Provenance Provenance `cbor:"6,keyasint,omitzero" json:"-"` // since level 13
+	Work       Work       `cbor:"7,keyasint,omitzero" json:"-"` // since level 15
 }
 
 func (r Recipe) clip() Recipe {
 	r.Seed, r.Model, r.Words = cluster.Clip(r.Seed, 20), cluster.Clip(r.Model, 200), cluster.Clip(r.Words, 200)
-	r.Provenance = r.Provenance.clip()
+	r.Provenance, r.Work.Family = r.Provenance.clip(), cluster.Clip(r.Work.Family, 64)
 	return r
 }
 

@@ -15,6 +15,7 @@ type past struct {
 	runs   map[string][]Run            // by form, oldest first
 	swaps  map[cluster.WorkerID][]swap // oldest first
 
+	samples    map[string][]sample // by family, oldest first
 	lastWorker map[cluster.User]cluster.WorkerID
 
 	first     map[ID]bool // running jobs that are their worker's first with models
@@ -47,7 +48,7 @@ const (
 func newPast() past {
 	return past{
 		loaded: map[cluster.WorkerID]string{}, cold: map[ID]bool{}, runs: map[string][]Run{}, swaps: map[cluster.WorkerID][]swap{},
-		lastWorker: map[cluster.User]cluster.WorkerID{}, first: map[ID]bool{},
+		lastWorker: map[cluster.User]cluster.WorkerID{}, first: map[ID]bool{}, samples: map[string][]sample{},
 	}
 }
 
@@ -119,6 +120,7 @@ func (t *Table) ran(j *Job) {
 	runs, known := t.past.runs[j.Form]
 	if !known && len(t.past.runs) >= maxForms {
 		clear(t.past.runs) // they are learned again within a few jobs
+		clear(t.past.samples)
 	}
 	if cold {
 		t.lost(j, runs)
@@ -127,6 +129,7 @@ func (t *Table) ran(j *Job) {
 		runs = runs[1:]
 	}
 	t.past.runs[j.Form] = append(runs, Run{Worker: j.Worker, Load: j.LoadKey(), Cold: cold, Millis: j.GpuDone - j.Started})
+	t.past.addSample(j, cold)
 	t.past.updateFirstLoad(j, first)
 }
 

@@ -13,11 +13,23 @@ const (
 	unknownLoad = 25_000
 )
 
+// Estimate returns the milliseconds of GPU time that the queue expects of a job, or 0 if nothing similar has
+// run. It includes loading the models only if no similar run was measured without that.
+func Estimate(t *jobs.Table, form string, work jobs.Work) int64 {
+	runs, _ := t.SimilarRuns(form, work)
+	if len(runs) == 0 {
+		return 0
+	}
+	v, cold := View{Jobs: t}, !slices.ContainsFunc(runs, func(r jobs.Run) bool { return !r.Cold })
+	run, load := v.expect(&jobs.Job{Form: form, Recipe: jobs.Recipe{Work: work}}, "", cold)
+	return max(1, run+load)
+}
+
 // expect is how long a job will run on a worker and, if it is cold, how long the
 // loading of its models will take before that, in milliseconds: the median of the
-// newest runs of its form on that worker, else on that kind of GPU, else on any.
+// newest similar runs, scaled to its size, on that worker, else on that kind of GPU, else on any.
 func (v *View) expect(j *jobs.Job, w cluster.WorkerID, cold bool) (run, load int64) {
-	runs := v.Jobs.Runs(j.Form)
+	runs, scale := v.Jobs.SimilarRuns(j.Form, j.Recipe.Work)
 	warm, loaded := int64(-1), int64(-1)
 	for _, pass := range []func(jobs.Run) bool{
 		func(r jobs.Run) bool { return r.Worker == w },
@@ -44,7 +56,7 @@ func (v *View) expect(j *jobs.Job, w cluster.WorkerID, cold bool) (run, load int
 	} else if v.Jobs.IsFirstLoad(j.ID) {
 		load = max(load, v.Jobs.FirstLoad())
 	}
-	return run, load
+	return int64(float64(run) * scale), load
 }
 
 // expectNext is expect for a job that would be a worker's next in this round. models is its LoadKey.

@@ -78,7 +78,7 @@ func (r *round) probe(workers []jobs.Claim) *head {
 	candidates := t.Recent(1, func(o *jobs.Job) bool { return o.State == jobs.Done && typical(o) })
 	for _, o := range append(candidates, t.Active()...) {
 		if typical(&o) {
-			j.Form, j.Classes, j.Models = o.Form, o.Classes, o.Models
+			j.Form, j.Classes, j.Models, j.Recipe = o.Form, o.Classes, o.Models, o.Recipe
 		}
 	}
 	p := r.person(j.ID.User) // nobody has the empty name

@@ -4,6 +4,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/course"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -20,6 +21,23 @@ func withoutBucket(c *catalogue.Put) cluster.Command {
 func withoutKeptBody(c *jobs.Finish) cluster.Command {
 	older := *c
 	older.KeepBody = false
+	return &older
+}
+
+func recipeBefore15(r jobs.Recipe) jobs.Recipe {
+	r.Work, r.Provenance.FullSize, r.Provenance.Proposed = jobs.Work{}, "", false
+	return r
+}
+
+func withoutWork(c *jobs.Submit) cluster.Command {
+	older := *c
+	older.Recipe = recipeBefore15(c.Recipe)
+	return &older
+}
+
+func withoutWishWork(c *dailies.Ask) cluster.Command {
+	older := *c
+	older.Job.Recipe = recipeBefore15(c.Job.Recipe)
 	return &older
 }
 

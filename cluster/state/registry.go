@@ -96,7 +96,7 @@ func rows() []command {
 		row[RemoveConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *RemoveConnection) note { return names(c.Name) }, "removed the %s connection")),
 		row[RecordConnectionTest](14, planConnections, Core, harmless),
 
-		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), below(13, withoutProvenance), below(13, withoutPaidOnly), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
+		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), below(13, withoutProvenance), below(13, withoutPaidOnly), below(15, withoutWork), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
 		row[jobs.Assign](1, planJobs, Core, harmless),
 		row[jobs.Started](1, planJobs, Worker, harmless, below(4, withoutPrice)),
 		row[jobs.GpuDone](1, planJobs, Worker, harmless),
@@ -201,7 +201,7 @@ func rows() []command {
 		row[course.RestorePart](11, planCourse, Core, harmless),
 		row[course.Report](11, planCourse, Core, harmless),
 
-		row[dailies.Ask](6, planDailies, Core, below(13, withoutWishProvenance)),
+		row[dailies.Ask](6, planDailies, Core, below(13, withoutWishProvenance), below(15, withoutWishWork)),
 		row[dailies.Withdraw](6, planDailies, Core),
 		row[dailies.Begin](6, planDailies, Core, harmless),
 		row[dailies.Yield](6, planDailies, Core),

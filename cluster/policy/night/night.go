@@ -94,7 +94,9 @@ func (v *View) turns(night dailies.Night) (waiting []*dailies.Daily, promised in
 func (v *View) expect(d *dailies.Daily) int64 {
 	runs := v.Jobs.Runs(d.Job.Form)
 	if len(runs) == 0 {
-		return max(1000, d.Guess, d.Least)
+		// An hour at most, because one that is wrongly thought longer than the night would never be tried.
+		scaled := cmp.Or(policy.Estimate(v.Jobs, d.Job.Form, d.Job.Recipe.Work), d.Guess)
+		return max(1000, min(scaled, time.Hour.Milliseconds()), d.Least)
 	}
 	sum := int64(0)
 	for _, r := range runs {
