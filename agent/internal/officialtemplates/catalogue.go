@@ -3,9 +3,11 @@
 package officialtemplates
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/ahelme/comfyume/agent/internal/preview"
@@ -30,7 +32,10 @@ type index struct {
 	files   wheels.Shelf
 	entries []Entry
 	models  map[string][]catalogue.ID // required by each local template
+	links   map[string]string         // of the Klein templates' models, by name
 	skipped int
+
+	forReferences string
 }
 
 // Listing answers GET /api/templates/official.
@@ -55,25 +60,12 @@ func (c *Catalogue) List(ctx context.Context) (Listing, error) {
 	for i, e := range entries {
 		models := x.models[e.Name]
 		entries[i].Suggested = len(models) > 0 && !slices.ContainsFunc(models, func(id catalogue.ID) bool { return !workshop.Has(id) })
-	}
-	return Listing{entries, x.skipped, x.forReferences(workshop.Has)}, nil
-}
-
-// forReferences returns the local image editing template with the fewest missing models, preferring one that
-// uses a model of the workshop's, and then the most used.
-func (x *index) forReferences(has func(catalogue.ID) bool) (name string) {
-	var best []int
-	for _, e := range x.entries {
-		models := x.models[e.Name]
-		if e.Kind != "image" || len(models) == 0 || !slices.Contains(e.Tags, "Image Edit") || slices.Contains(e.Tags, "Relight") {
-			continue
-		}
-		missing := len(slices.DeleteFunc(slices.Clone(models), has))
-		if rank := []int{missing / len(models), missing}; best == nil || slices.Compare(rank, best) < 0 {
-			name, best = e.Name, rank
+		if e.Name == referencesName {
+			_, missing := kleinModels(workshop.Has)
+			entries[i].Suggested = missing == 0
 		}
 	}
-	return name
+	return Listing{entries, x.skipped, x.forReferences}, nil
 }
 
 // Choice answers POST /api/templates/official/preview.
@@ -92,7 +84,7 @@ func (c *Catalogue) Describe(ctx context.Context, name string) (out Choice, err 
 	if i < 0 {
 		return out, cluster.Errorf(cluster.NotFound, "The official catalogue has no template named %.80q.", name)
 	}
-	if out.Workflow, _, err = x.files.Read(name + ".json"); err != nil {
+	if out.Workflow, err = c.workflow(ctx, x, name); err != nil {
 		return out, err
 	}
 	e := x.entries[i]
@@ -131,7 +123,7 @@ func (c *Catalogue) load(ctx context.Context) (*index, error) {
 	if c.index != nil {
 		return c.index, nil
 	}
-	x := &index{models: map[string][]catalogue.ID{}}
+	x := &index{models: map[string][]catalogue.ID{}, links: map[string]string{}}
 	if err := x.files.Fill(ctx, c.Source, []wheels.Wheel{c.Wheel}); err != nil {
 		c.Source.Logger.Warn("could not download the official template catalogue", "err", err)
 		return nil, cluster.Errorf(cluster.Unavailable, "Couldn't download the official catalogue. Check that the server can reach the internet and has free disk space, then try again.")
@@ -151,6 +143,7 @@ func (x *index) read() error {
 	entries, skipped, err := parseIndex(raw)
 	x.entries = slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !x.readModels(e) })
 	x.skipped = skipped + len(entries) - len(x.entries)
+	x.addReferences()
 	return err
 }
 
@@ -167,5 +160,10 @@ func (x *index) readModels(e Entry) bool {
 	set.Loads(func(_ string, m templates.Model, _ string) {
 		x.models[e.Name] = append(x.models[e.Name], catalogue.ID{Folder: m.Folder, Name: m.Name})
 	})
+	if strings.HasPrefix(e.Name, "image_flux2") {
+		record := func(_ string, m templates.Model, link string) { x.links[m.Name] = cmp.Or(x.links[m.Name], link) }
+		set.Loads(record)
+		set.OptionalModels(record)
+	}
 	return true
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/gateway"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
@@ -121,10 +122,10 @@ func TestPreviewsAgreeWithTheRealIndex(t *testing.T) {
 		t.Errorf("suggested: %v", got)
 	}
 
-	klein := map[string]bool{"flux-2-klein-4b.safetensors": true, "qwen_3_4b.safetensors": true, "flux2-vae.safetensors": true}
-	if got := c.index.forReferences(func(id catalogue.ID) bool { return klein[id.Name] }); !strings.Contains(got, "klein_image_edit_4b") || l.ForReferences == "" {
-		t.Errorf("for references, it suggests %q with Klein 4B, and %q without", got, l.ForReferences)
+	if l.ForReferences != referencesName {
+		t.Errorf("for references, it suggests %q", l.ForReferences)
 	}
+	checkReferences(t, c.index)
 
 	var groups []struct{ Templates []indexed }
 	raw, _, err := c.index.files.Read("index.json")
@@ -146,6 +147,34 @@ func TestPreviewsAgreeWithTheRealIndex(t *testing.T) {
 	}
 	if t.Log(compared); len(compared) != 4 {
 		t.Error("the index no longer lists results, inputs or tags")
+	}
+}
+
+// checkReferences expects the derived template to load the workshop's own Klein models, each with a link.
+func checkReferences(t *testing.T, x *index) {
+	for edition, encoder := range map[string]string{"4b": "4b", "4b-fp8": "4b", "base-4b": "4b", "9b-fp8": "8b_fp8mixed", "base-9b-fp8": "8b_fp8mixed"} {
+		installed := map[string][]string{
+			"diffusion_models": {"flux-2-klein-" + edition + ".safetensors"}, "text_encoders": {"qwen_3_" + encoder + ".safetensors"}, "vae": {"flux2-vae.safetensors"},
+		}
+		c := newCatalogue(t, wheels.Wheel{}, installed)
+		c.index = x
+		choice, err := c.Describe(t.Context(), referencesName)
+		if err != nil {
+			t.Fatal(err)
+		}
+		set, err := templates.Single(choice.Workflow)
+		if err != nil {
+			t.Fatal(err)
+		}
+		loaded := map[string][]string{}
+		set.Loads(func(_ string, m templates.Model, link string) {
+			if strings.HasSuffix(link, "/"+m.Name) {
+				loaded[m.Folder] = append(loaded[m.Folder], m.Name)
+			}
+		})
+		if fmt.Sprint(loaded) != fmt.Sprint(installed) {
+			t.Errorf("with %v, it loads %v", installed, loaded)
+		}
 	}
 }
 

@@ -3,10 +3,13 @@
 package browser_test
 
 import (
+	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -15,27 +18,38 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
-const stillTemplate, referenceTemplate = "flux2_klein_4b_text_to_image", "image_flux2_klein_image_edit_4b_distilled"
+const stillTemplate, referenceTemplate = "flux2_klein_4b_text_to_image", "flux2_klein_image_from_references"
 
 var realFilmTemplates = filmTemplates{
 	still: stillTemplate, fromReference: referenceTemplate, imageToVideo: officialTemplate, textToVideo: distilledTemplate,
 	frames: 25, models: []string{"ltx-2-19b-distilled", "flux-2-klein"},
 }
 
-// addFilmTemplates adds the two official templates that the story uses, and installs every model.
+// addFilmTemplates adds the official image-to-video template and the one for references, and installs every model.
 func (f *classFixture) addFilmTemplates(t *testing.T) {
-	for _, name := range []string{officialTemplate, referenceTemplate} {
-		runTool(t, f.python, filepath.Join(tinyTemplates, "write_templates.py"), f.templates, f.modelHub, "--official", name+".json")
+	var shelf wheels.Shelf
+	source := wheels.Source{Dir: t.TempDir(), Search: []string{os.Getenv("COMFYUME_WHEEL_DIR")}, Logger: slog.New(slog.DiscardHandler)}
+	if err := shelf.Fill(t.Context(), source, []wheels.Wheel{wheels.TemplateWorkflows()}); err != nil {
+		t.Fatal(err)
 	}
-	klein := filepath.Join(f.models, "diffusion_models", "flux-2-klein-4b")
-	runTool(t, "cp", klein+".safetensors", klein+"-fp8.safetensors")
+	official, _, readErr := shelf.Read(templates.KleinEdit + ".json")
+	derived, err := templates.KleinReferences(official, [3]templates.Model{
+		{Folder: "diffusion_models", Name: "flux-2-klein-4b.safetensors"}, {Folder: "text_encoders", Name: "qwen_3_4b.safetensors"}, {Folder: "vae", Name: "flux2-vae.safetensors"},
+	}, nil)
+	if err := errors.Join(readErr, err); err != nil {
+		t.Fatal(err)
+	}
+	dir, script := t.TempDir(), filepath.Join(tinyTemplates, "write_templates.py")
+	lay(t, filepath.Join(dir, referenceTemplate+".json"), derived)
+	runTool(t, f.python, script, f.templates, f.modelHub, dir)
+	runTool(t, f.python, script, f.templates, f.modelHub, "--official", officialTemplate+".json")
 	runTool(t, "cp", "-R", f.models, filepath.Join(f.root, "models"))
 }
 
-// TestRealFilm plays the participant's story with a real ComfyUI, and then reproduces every take in a plain one.
-func TestRealFilm(t *testing.T) {
+func startRealFilm(t *testing.T) (*realClass, *filmStory) {
 	c := &realClass{classFixture: newClassFixture(t)}
 	c.addFilmTemplates(t)
 	c.agent = e2e.Start(t, e2e.Options{
@@ -47,7 +61,12 @@ func TestRealFilm(t *testing.T) {
 	})
 	c.home = c.folder(t, "export/ComfyUI")
 	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
-	f := newFilmStory(t, &c.story, realFilmTemplates)
+	return c, newFilmStory(t, &c.story, realFilmTemplates)
+}
+
+// TestRealFilm plays the participant's story with a real ComfyUI, and then reproduces every take in a plain one.
+func TestRealFilm(t *testing.T) {
+	c, f := startRealFilm(t)
 	f.play(t, f.page, append(f.shootingSteps(), storyStep{"export takes", f.exportTakes})...)
 	f.play(t, f.page, append(f.editingSteps(), storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
 	fmt.Printf("film clicks=%v exported=%d identical_in_plain_comfyui=%d\n",

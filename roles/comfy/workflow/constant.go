@@ -1,7 +1,9 @@
 package workflow
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"math"
 	"regexp"
 	"strconv"
@@ -104,12 +106,24 @@ func (t *tracer) constantAt(n *Node, names ...string) constant {
 	return t.constant(t.input(n, names...))
 }
 
+// numberAt is like constantAt, and returns 0 for anything but a number.
+func (t *tracer) numberAt(n *Node, names ...string) float64 {
+	value, _ := t.constantAt(n, names...).number()
+	return value
+}
+
 // constant evaluates an input, which may be nil.
 func (t *tracer) constant(in *Input) constant {
 	if in == nil || !t.spend(1) {
 		return constant{}
 	}
 	if in.Link == nil {
+		if t.read != nil {
+			t.read[in] = true
+		}
+		if raw, ok := t.changed[in]; ok {
+			return t.literal(raw)
+		}
 		return t.literal(in.Raw)
 	}
 	if c, done := t.constants[*in.Link]; done {
@@ -151,11 +165,15 @@ func (t *tracer) evaluate(n *Node, slot int) constant {
 			return t.constantAt(n, "index")
 		}
 	case "GetImageSize":
-		size := t.dimensions(t.upstream(n, "image"), false)
-		if sides := []float64{size.width, size.height}; slot >= 0 && slot < len(sides) && sides[slot] > 0 {
-			return numberConstant(sides[slot])
+		return t.dimensionsAt(n, "image").output(slot)
+	case "ImageResizeKJv2":
+		return t.dimensions(n, false).output(slot - 1)
+	case "ResolutionSelector":
+		var shape dimensions
+		if _, err := fmt.Sscanf(t.constantAt(n, "aspect_ratio").text, "%f:%f", &shape.width, &shape.height); err != nil {
+			return constant{}
 		}
-		return constant{}
+		return shape.withArea(t.numberAt(n, "megapixels"), cmp.Or(t.numberAt(n, "multiple"), 8)).output(slot)
 	}
 	if slot != 0 {
 		return constant{}

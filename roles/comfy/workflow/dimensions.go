@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// dimensions are the size in pixels and the length in frames that a graph requests. Zero is unknown.
+// dimensions are the size in pixels and the length in frames of a node's result; see sizeMode. Zero is unknown.
 type dimensions struct {
 	width, height, frames float64
 	video                 bool // true even if its length is unknown
+	extraFrames           bool // it also holds guide or reference frames
 }
 
 func (d dimensions) scaled(factor float64) dimensions {
@@ -19,11 +20,25 @@ func (d dimensions) scaled(factor float64) dimensions {
 	return d
 }
 
+// withArea scales d to a number of megapixels, and rounds it to a step.
+func (d dimensions) withArea(megapixels, step float64) dimensions {
+	return d.scaled(math.Sqrt(megapixels*(1<<20)/max(1, d.width*d.height)) / step).scaled(step)
+}
+
+// output returns the width for slot 0, and the height for slot 1.
+func (d dimensions) output(slot int) constant {
+	if sides := []float64{d.width, d.height}; slot >= 0 && slot < len(sides) && sides[slot] > 0 {
+		return numberConstant(sides[slot])
+	}
+	return constant{}
+}
+
 // frameInputs are the names under which a node takes the length of a video.
 var frameInputs = []string{"length", "video_frames", "num_frames"}
 
 // sizePreserving maps classes whose result has the size and length of one input to that input.
 var sizePreserving = map[string]string{
+	"Canny":                     "image",
 	"CreateVideo":               "images",
 	"ImageBlur":                 "image",
 	"ImageInvert":               "image",
@@ -38,6 +53,7 @@ var sizePreserving = map[string]string{
 	"NormalizeVideoLatentStart": "latent",
 	"ReplaceVideoLatentFrames":  "destination",
 	"SetLatentNoiseMask":        "samples",
+	"SketchSlow":                "image",
 	"TrimVideoLatent":           "samples", // removes the reference frames that VACE prepends
 	"VAEDecode":                 "samples",
 	"VAEDecodeTiled":            "samples",
@@ -80,7 +96,17 @@ func (t *tracer) dimensionsAt(n *Node, names ...string) dimensions {
 
 func (t *tracer) measure(n *Node, latent bool) dimensions {
 	if input, ok := sizePreserving[n.ClassType]; ok {
-		return t.dimensionsAt(n, input)
+		d := t.dimensionsAt(n, input)
+		switch n.ClassType {
+		case "LTXVAddGuide", "LTXVCropGuides", "TrimVideoLatent":
+			d.extraFrames = n.ClassType == "LTXVAddGuide"
+		case "VAEEncode", "VAEEncodeTiled":
+			if t.mode == sizeDelivered { // The VAE decides what is cropped.
+				d.frames = 0
+				return t.ifMultiple(d, 32)
+			}
+		}
+		return d
 	}
 	if input, ok := lengthChanging[n.ClassType]; ok {
 		d := t.dimensionsAt(n, input)
@@ -99,27 +125,48 @@ func (t *tracer) measure(n *Node, latent bool) dimensions {
 		return t.resized(n, "", dimensions{})
 	case "ImageScale":
 		return t.resized(n, "", t.dimensionsAt(n, "image"))
+	case "ImageScaleToTotalPixels":
+		return t.dimensionsAt(n, "image").withArea(t.numberAt(n, "megapixels"), max(1, t.numberAt(n, "resolution_steps")))
 	case "ResizeImageMaskNode":
-		if factor, ok := t.constantAt(n, "resize_type.multiplier").number(); ok {
-			return t.dimensionsAt(n, "input").scaled(factor)
+		d := t.dimensionsAt(n, "input")
+		for name, from := range map[string]float64{"multiplier": 1, "longer_size": max(d.width, d.height), "shorter_size": min(d.width, d.height)} {
+			if to := t.numberAt(n, "resize_type."+name); to > 0 && from > 0 {
+				return d.scaled(to / from)
+			}
 		}
-		return t.resized(n, "resize_type.", t.dimensionsAt(n, "input"))
-	case "LatentUpscale", "HunyuanVideo15LatentUpscaleWithModel":
-		return t.resized(n, "", t.dimensionsAt(n, "samples"))
-	case "ImageScaleBy", "LatentUpscaleBy":
-		factor, _ := t.constantAt(n, "scale_by").number()
-		return t.dimensionsAt(n, "image", "samples").scaled(factor)
+		if megapixels := t.numberAt(n, "resize_type.megapixels"); megapixels > 0 {
+			return d.withArea(megapixels, 1)
+		}
+		return t.resized(n, "resize_type.", d)
+	case "ImageResizeKJv2":
+		switch d := t.resized(n, "", t.dimensionsAt(n, "image")); t.constantAt(n, "keep_proportion").text {
+		case "crop", "stretch":
+			return d.floored(t.numberAt(n, "divisible_by"))
+		case "pad", "pad_edge":
+			return t.ifMultiple(d, t.numberAt(n, "divisible_by"))
+		}
+	case "HunyuanVideo15LatentUpscaleWithModel":
+		return t.ifMultiple(t.resized(n, "", t.dimensionsAt(n, "samples")), 16)
+	case "LatentUpscale":
+		if t.mode == sizeRequested { // What it delivers depends on the VAE.
+			return t.resized(n, "", t.dimensionsAt(n, "samples"))
+		}
+	case "ImageScaleBy":
+		return t.dimensionsAt(n, "image").scaled(t.numberAt(n, "scale_by"))
+	case "LatentUpscaleBy":
+		return t.ifMultiple(t.dimensionsAt(n, "samples").scaled(t.numberAt(n, "scale_by")), 32)
 	case "LTXVLatentUpsampler":
 		name := t.constantAt(t.upstream(n, "upscale_model"), "model_name").text
 		if match := spatialUpscaler.FindStringSubmatch(name); match != nil {
 			factor, _ := strconv.ParseFloat(match[1], 64) // the pattern admits only numbers
-			return t.dimensionsAt(n, "samples").scaled(factor)
+			return t.ifMultiple(t.dimensionsAt(n, "samples").scaled(factor), 32)
 		}
-		return dimensions{}
 	}
 	switch {
 	case t.isSampler(n) && t.linked(n, "latent_image"):
 		return t.dimensionsAt(n, "latent_image")
+	case t.mode != sizeRequested:
+		return t.generated(n)
 	case latent && !slices.ContainsFunc(n.Inputs, func(in Input) bool { return strings.HasPrefix(in.Name, "samples") }):
 		length := t.input(n, frameInputs...)
 		frames := t.constant(length).count()
@@ -132,7 +179,7 @@ func (t *tracer) measure(n *Node, latent bool) dimensions {
 func (t *tracer) resized(n *Node, prefix string, d dimensions) dimensions {
 	d.width = float64(t.constantAt(n, prefix+"width").count())
 	d.height = float64(t.constantAt(n, prefix+"height").count())
-	return d
+	return d.floored(t.declaredStep(n))
 }
 
 // outputDimensions returns those of what an output node saves.
@@ -141,6 +188,9 @@ func (t *tracer) outputDimensions(output *Node) (width, height, frames int64) {
 	width, height = numberConstant(d.width).count(), numberConstant(d.height).count()
 	if width == 0 || height == 0 {
 		width, height = 0, 0
+	}
+	if t.mode == sizeDelivered && (d.extraFrames || t.constantAt(output, "pingpong").text == "true" || t.numberAt(output, "loop_count") > 0) {
+		d.frames = 0
 	}
 	return width, height, int64(d.frames)
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // arithmetic matches the short expressions that Go's parser reads as Python does.
-var arithmetic = regexp.MustCompile(`^[a-z0-9 .,()+*/-]{1,200}$`)
+var arithmetic = regexp.MustCompile(`^[a-z0-9 .,()+*/%-]{1,200}$`)
 
-// evaluateExpression computes the Python arithmetic of a Math Expression node: + - * / //,
+// evaluateExpression computes the Python arithmetic of a Math Expression node: + - * / // %,
 // parentheses, and the rounding and min/max functions. It reports false for anything else.
 func evaluateExpression(source string, variable func(name string) (float64, bool)) (float64, bool) {
 	source = strings.TrimSpace(source)
@@ -73,6 +73,8 @@ func applyOperator(op token.Token, x, y float64) float64 {
 		return x * y
 	case token.QUO:
 		return x / y
+	case token.REM:
+		return x - y*floorDivide(x, y)
 	case token.AND_NOT:
 		return floorDivide(x, y)
 	default:

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,6 +25,12 @@ type tracer struct {
 	inputs     map[*Node]map[string]*Input
 	constants  map[Link]constant
 	sizes      map[*Node]dimensions
+
+	mode    sizeMode
+	info    *ObjectInfo                // may be nil
+	assumed []*Node                    // the unknown nodes whose size was guessed
+	read    map[*Input]bool            // the literals that were evaluated, unless it is nil
+	changed map[*Input]json.RawMessage // replaces the values of literals
 }
 
 func newTracer(g *Graph) *tracer {

@@ -49,6 +49,11 @@ type Field struct {
 	Choices []string `json:"choices,omitempty"`
 	// Targets are the inputs in the result of saved.Prompt that all receive the value.
 	Targets []saved.Target `json:"targets,omitempty"`
+	// PixelPower is set if the number scales both sides: the pixel count grows with this power of it.
+	PixelPower int `json:"pixel_power,omitempty"`
+	// Optional reports that a file may be left empty. The input Switch must then be false, and otherwise true.
+	Optional bool         `json:"optional,omitempty"`
+	Switch   saved.Target `json:"-"`
 
 	control   saved.Control
 	inputType string
@@ -186,6 +191,7 @@ type formGraph struct {
 const (
 	maxControls = 1000
 	maxProbes   = 200
+	maxSeeds    = 32
 )
 
 func readFormGraph(raw, prompt []byte, info *workflow.ObjectInfo) (_ *formGraph, err error) {
@@ -219,7 +225,7 @@ func readFormGraph(raw, prompt []byte, info *workflow.ObjectInfo) (_ *formGraph,
 		spec, _ := class.Input(c.Targets[0].Input)
 		g.fields = append(g.fields, newField(c, target.Class, spec, target.Inputs[c.Targets[0].Input]))
 	}
-	g.assignRoles()
+	g.assignRoles(g.ProbeSize(info, g.outputs...))
 	return g, nil
 }
 

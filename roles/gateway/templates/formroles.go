@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
@@ -18,45 +17,42 @@ type FieldRole string
 
 // The roles.
 const (
-	RolePrompt     FieldRole = "prompt"
-	RoleStartImage FieldRole = "start_image"
-	RoleEndImage   FieldRole = "end_image"
-	RoleImage      FieldRole = "image" // any other image, such as a reference
-	RoleFootage    FieldRole = "footage"
-	RoleAudio      FieldRole = "audio"
-	RoleWidth      FieldRole = "width"
-	RoleHeight     FieldRole = "height"
-	RoleSize       FieldRole = "size" // an aspect ratio, or a resolution in one value
-	RoleFrames     FieldRole = "frames"
-	RoleSeconds    FieldRole = "seconds"
-	RoleSeed       FieldRole = "seed"
-	RoleNegative   FieldRole = "negative_prompt"
+	RolePrompt      FieldRole = "prompt"
+	RoleStartImage  FieldRole = "start_image"
+	RoleEndImage    FieldRole = "end_image"
+	RoleImage       FieldRole = "image"        // any other image, such as a reference
+	RoleImageSwitch FieldRole = "image_switch" // turns an optional image on
+	RoleFootage     FieldRole = "footage"
+	RoleAudio       FieldRole = "audio"
+	RoleWidth       FieldRole = "width"
+	RoleHeight      FieldRole = "height"
+	RoleSize        FieldRole = "size" // an aspect ratio, or a resolution in one value
+	RoleFrames      FieldRole = "frames"
+	RoleSeconds     FieldRole = "seconds"
+	RoleSeed        FieldRole = "seed"
+	RoleNegative    FieldRole = "negative_prompt"
 )
 
 // derivedRoles are the roles in a derived form, in its order.
 var derivedRoles = []FieldRole{
-	RolePrompt, RoleStartImage, RoleEndImage, RoleImage, RoleFootage, RoleAudio, RoleWidth, RoleHeight, RoleSize, RoleFrames, RoleSeconds, RoleSeed,
+	RolePrompt, RoleStartImage, RoleEndImage, RoleImage, RoleImageSwitch, RoleFootage, RoleAudio, RoleWidth, RoleHeight, RoleSize, RoleFrames, RoleSeconds, RoleSeed,
 }
 
 // roleLabels are the labels that differ from their role's name.
-var roleLabels = map[FieldRole]string{RoleFrames: "Length (frames)", RoleSeconds: "Length (seconds)", RoleSize: ""}
+var roleLabels = map[FieldRole]string{RoleFrames: "Length (frames)", RoleSeconds: "Length (seconds)", RoleSize: "", RoleImageSwitch: ""}
 
-// settingRoles recognise sizes, lengths and seeds by name. Where several fields match, fact tells which decides the result.
-var settingRoles = []struct {
-	role FieldRole
-	name *regexp.Regexp
-	fact func(workflow.Facts) any
-}{
-	{RoleSeconds, regexp.MustCompile(`^(duration|seconds)( \(?(s|seconds)\)?)?$`), func(f workflow.Facts) any { return f.Frames }},
-	{RoleFrames, regexp.MustCompile(`^(length|(num|video) frames|frame count|frames number)$`), func(f workflow.Facts) any { return f.Frames }},
-	{RoleWidth, regexp.MustCompile(`^width$`), func(f workflow.Facts) any { return f.Width }},
-	{RoleHeight, regexp.MustCompile(`^height$`), func(f workflow.Facts) any { return f.Height }},
-	{RoleSize, regexp.MustCompile(`^(aspect ratio|ratio|resolution|megapixels)$`), nil},
-	{RoleSeed, regexp.MustCompile(`^(noise )?seed$`), func(f workflow.Facts) any { return append(f.Seeds, "")[0] }},
+// untracedRoles recognise a size or length that can't be traced to the result, such as a paid service's or that of audio.
+var untracedRoles = map[FieldRole]*regexp.Regexp{
+	RoleSeconds: regexp.MustCompile(`^(duration|seconds)( \(?(s|seconds)\)?)?$`),
+	RoleFrames:  regexp.MustCompile(`^(length|(num|video) frames|frame count|frames number)$`),
+	RoleWidth:   regexp.MustCompile(`^width$`),
+	RoleHeight:  regexp.MustCompile(`^height$`),
+	RoleSize:    regexp.MustCompile(`^(aspect ratio|ratio|resolution|megapixels)$`),
 }
 
 var (
 	promptName   = regexp.MustCompile(`^(positive |user |text )?prompt( text)?$`)
+	seedName     = regexp.MustCompile(`^(noise )?seed$`)
 	promptPart   = regexp.MustCompile(`^(text|string [ab])$`)
 	negativeName = regexp.MustCompile(`negative`)
 	notPrompt    = regexp.MustCompile(`system|^(delimiter|find)$`)
@@ -101,8 +97,7 @@ func (g *formGraph) named(f Field, pattern *regexp.Regexp) bool {
 func (g *formGraph) affects(f Field, fact func(workflow.Facts) any) bool {
 	other := rawjson.Quote(f.Value + " changed")
 	if f.Kind != KindText {
-		n, _ := strconv.ParseFloat(f.Value, 64) // anything else counts as 0
-		other = rawjson.Encode(int64(min(max(n, 0), 1e6))*2 + 64)
+		other = rawjson.Encode(int64(min(max(f.number(), 0), 1e6))*2 + 64)
 	}
 	for _, output := range g.outputs {
 		if g.probes--; g.probes < 0 {
@@ -136,10 +131,13 @@ func (g *formGraph) set(f Field, value json.RawMessage) (restore func()) {
 }
 
 // assignRoles gives every field its role and label.
-func (g *formGraph) assignRoles() {
+func (g *formGraph) assignRoles(size *workflow.SizeProbe) {
 	g.assignPrompts()
 	g.assignFiles()
-	g.assignSettings()
+	g.assignImageSwitches()
+	g.assignSizes(size)
+	g.assignUntraced(size.Size)
+	g.assignSeeds()
 	count := map[FieldRole]int{}
 	for _, f := range g.fields {
 		count[f.Role]++
@@ -220,6 +218,31 @@ func (g *formGraph) assignFiles() {
 	}
 }
 
+// assignImageSwitches makes a reference optional if it has a switch of its own, which is off exactly when it has no file.
+func (g *formGraph) assignImageSwitches() {
+	if !slices.ContainsFunc(g.fields, func(f Field) bool { return f.Role == RoleImage }) {
+		return
+	}
+	before := g.Usage(g.outputs...).Nodes
+	for i, toggle := range g.fields {
+		if toggle.Kind != KindBoolean || !slices.Contains(g.names(toggle), "switch") || g.probes <= 0 {
+			continue
+		}
+		g.probes--
+		on := toggle.Value == "true"
+		restore := g.set(toggle, rawjson.Encode(!on))
+		after := g.Usage(g.outputs...).Nodes
+		restore()
+		switched := slices.DeleteFunc(slices.Clone(g.fields), func(f Field) bool { return before[f.Targets[0].Node] == after[f.Targets[0].Node] })
+		if len(switched) != 1 {
+			continue
+		}
+		if f := &g.fields[findField(g.fields, switched[0].Node, switched[0].Widget)]; f.Role == RoleImage && before[f.Targets[0].Node] == on && (f.Value != "") == on {
+			f.Optional, f.Switch, g.fields[i].Role = true, toggle.Targets[0], RoleImageSwitch
+		}
+	}
+}
+
 // saves reports whether an output node saves this kind of media.
 func (g *formGraph) saves(kind string) bool {
 	return slices.ContainsFunc(g.outputs, func(id string) bool {
@@ -260,53 +283,46 @@ func (g *formGraph) imageRole(f Field) FieldRole {
 	return ""
 }
 
-// mayHaveRole excludes settings that only share a role's name, such as a length of -1 for "all frames" or the
-// ratio by which two embeddings are mixed.
-func (g *formGraph) mayHaveRole(f Field, role FieldRole) bool {
-	n, _ := strconv.ParseFloat(f.Value, 64) // anything else counts as 0
-	switch {
-	case f.Kind == KindChoice:
-		return true
-	case f.Kind != KindInteger && f.Kind != KindNumber:
-		return false
-	case role == RoleSize:
-		return n > 0 && !slices.Contains(g.names(f), "ratio")
+// unassigned returns the numbers and choices that have no role yet, and a matching name.
+func (g *formGraph) unassigned(name *regexp.Regexp) (fields []*Field) {
+	for i, f := range g.fields {
+		if f.Role == "" && (f.Kind == KindChoice || f.Kind == KindInteger || f.Kind == KindNumber) && g.named(f, name) {
+			fields = append(fields, &g.fields[i])
+		}
 	}
-	return n > 0 || role == RoleSeed
+	return fields
 }
 
-// knows reports whether the graph reveals a size or length, so that a field has to affect it to get its role.
-func (g *formGraph) knows(role FieldRole, fact func(workflow.Facts) any) bool {
-	return fact != nil && role != RoleSeed && slices.ContainsFunc(g.outputs, func(id string) bool { return fact(g.Facts(id)) != fact(workflow.Facts{}) })
+// assignUntraced applies untracedRoles where only one node has such a setting.
+func (g *formGraph) assignUntraced(traced workflow.Size) {
+	sized := slices.ContainsFunc(g.fields, func(f Field) bool { return f.Role == RoleWidth || f.Role == RoleSize })
+	timed := slices.ContainsFunc(g.fields, func(f Field) bool { return f.Role == RoleFrames || f.Role == RoleSeconds })
+	settled := map[FieldRole]bool{
+		RoleWidth: sized, RoleHeight: sized, RoleSize: sized, RoleFrames: timed || traced.Frames > 1,
+		RoleSeconds: timed || !g.saves(MakesVideo) && !g.saves(MakesAudio),
+	}
+	for _, role := range []FieldRole{RoleSeconds, RoleFrames, RoleWidth, RoleHeight, RoleSize} {
+		named := slices.DeleteFunc(g.unassigned(untracedRoles[role]), func(f *Field) bool { // -1 is "all frames", and a numeric ratio mixes two inputs.
+			return settled[role] || f.Kind != KindChoice && (f.number() <= 0 || slices.Contains(g.names(*f), "ratio"))
+		})
+		if !slices.ContainsFunc(named, func(f *Field) bool { return f.Node != named[0].Node }) {
+			for _, f := range named {
+				f.Role = role
+			}
+		}
+	}
 }
 
-func (g *formGraph) assignSettings() {
-	for _, setting := range settingRoles {
-		if setting.role == RoleSeconds && !g.saves(MakesVideo) && !g.saves(MakesAudio) {
-			continue
+// assignSeeds prefers the seed of the first pass, but any seed gives a new result.
+func (g *formGraph) assignSeeds() {
+	seeds, found := g.unassigned(seedName), false
+	for _, f := range seeds[:min(len(seeds), maxSeeds)] {
+		if len(seeds) > 1 && g.affects(*f, func(facts workflow.Facts) any { return append(facts.Seeds, "")[0] }) {
+			f.Role, found = RoleSeed, true
 		}
-		var named, deciding []*Field
-		for i := range g.fields {
-			f := &g.fields[i]
-			if f.Role == "" && g.named(*f, setting.name) && g.mayHaveRole(*f, setting.role) {
-				named = append(named, f)
-			}
-		}
-		for _, f := range named {
-			if len(named) == 1 && !g.knows(setting.role, setting.fact) || setting.fact != nil && g.affects(*f, setting.fact) {
-				deciding = append(deciding, f)
-			}
-		}
-		switch {
-		case len(deciding) > 0 || len(named) == 0:
-		case setting.role == RoleSeed: // any seed gives a new result
-			deciding = named[:1]
-		case len(named) > 1 && !slices.ContainsFunc(named, func(f *Field) bool { return f.Node != named[0].Node }):
-			deciding = named
-		}
-		for _, f := range deciding {
-			f.Role = setting.role
-		}
+	}
+	if !found && len(seeds) > 0 {
+		seeds[0].Role = RoleSeed
 	}
 }
 

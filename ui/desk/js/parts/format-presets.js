@@ -12,7 +12,7 @@ export function ratioIn(text) {
   return Number(width) / Number(height);
 }
 
-const usualStep = 16; // for a size whose node states none
+const usualStep = 16; // the least that a preset is a multiple of
 
 /** @type {(a: number, b: number) => number} How far apart two aspect ratios are; 0.03 is about 3%. */
 export const distance = (a, b) => Math.abs(Math.log(a / b));
@@ -27,13 +27,25 @@ export const distance = (a, b) => Math.abs(Math.log(a / b));
 export function fitSize(ratio, pixels, fields) {
   const [widths, heights] = [Math.sqrt(pixels * ratio), Math.sqrt(pixels / ratio)].map((exact, i) => {
     const { min, max } = fields[i],
-      step = Math.max(fields[i].step ?? usualStep, fields[i].widget_step ?? 1);
+      step = Math.max(fields[i].step ?? 1, usualStep, fields[i].widget_step ?? 1);
     const lowest = Math.max(1, Math.ceil(Number(min ?? 0) / step)),
       highest = Math.floor(Number(max ?? Infinity) / step);
     return [Math.floor, Math.ceil].map((round) => Math.min(highest, Math.max(lowest, round(exact / step))) * step);
   });
   const error = (/** @type {number[]} */ [width, height]) => 3 * distance(width / height, ratio) + distance(width * height, pixels);
   return widths.flatMap((width) => heights.map((height) => [width, height])).sort((a, b) => error(a) - error(b))[0];
+}
+
+/**
+ * Returns the value of a field such as megapixels that gives a share of its pixels.
+ * @param {import("./new-take-fields.js").Field} field
+ * @param {number} share
+ * @returns {string}
+ */
+export function scaledValue({ value, kind, step = 1, min, pixel_power: power }, share) {
+  const exact = Number(value) * share ** (1 / power),
+    rounded = kind === "integer" ? Math.max(1, Math.round(exact / step)) * step : Number(exact.toPrecision(2));
+  return share === 1 ? value : String(Math.max(Number(min ?? 0), rounded));
 }
 
 /**

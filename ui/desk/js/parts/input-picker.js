@@ -204,11 +204,11 @@ export class InputPicker {
   async prepare() {
     if (!(await this.#ready)) return false;
     const { chosen } = this;
-    if (!chosen) {
+    if (!chosen && !this.field.optional) {
       (this.inputs.length ? this.toggle : this.uploadButton).focus();
       throw Object.assign(new Error(`${this.field.label}: choose or upload ${this.kind.noun}.`), { picker: this });
     }
-    this.prepared = await extracted(chosen);
+    this.prepared = chosen ? await extracted(chosen) : { value: "" };
     return true;
   }
 

@@ -18,6 +18,8 @@ import { el } from "./dom.js";
  * @property {number} [widget_step] A number is rounded to min plus the nearest multiple of it.
  * @property {number} [listed] Its position under More settings, from 1, if it is shown there.
  * @property {string} [listed_label]
+ * @property {number} [pixel_power] The pixel count grows with this power of it.
+ * @property {boolean} [optional] This file may be left empty.
  * @property {boolean} [unused] This file feeds no output.
  * @property {boolean} [dynamic] ComfyUI removes comments from this text, and picks from {a|b}.
  */

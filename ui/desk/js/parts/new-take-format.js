@@ -1,6 +1,8 @@
 // A take's shape, size, length and frame rate. They set the workflow's own width, height and frame count.
 import { el } from "./dom.js";
-import { distance, filmShapes, fitSize, frameRates, framesFor, ratioIn } from "./format-presets.js";
+import { distance, filmShapes, fitSize, frameRates, framesFor, ratioIn, scaledValue } from "./format-presets.js";
+import { get } from "./gate.js";
+import { isSeed } from "./new-take-fields.js";
 
 /** @typedef {import("./new-take-fields.js").Control & {input: HTMLInputElement}} Control */
 /** @typedef {import("./format-presets.js").Timing} Timing */
@@ -11,6 +13,7 @@ const shapes = filmShapes.map((name) => [name, ratioIn(name)]);
 const draftPixels = 0.4; // of the template's
 const draftWarning = "With most models, a draft's composition differs from the full size's.";
 const sameShape = 0.04; // a distance
+const typingPause = 200; // milliseconds
 
 /** @type {<T>(list: T[], ratio: number, ratioOf: (item: T) => number) => T} */
 const nearestOf = (list, ratio, ratioOf) => list.toSorted((a, b) => distance(ratioOf(a), ratio) - distance(ratioOf(b), ratio))[0];
@@ -33,12 +36,22 @@ export class FormatControl {
   replaced = [];
   /** @type {number | undefined} The start image's aspect ratio. */
   #image;
+  sizeNote = el("span.quiet.small", { role: "status" });
+  lengthNote = el("span.quiet.small", { role: "status" });
+  /** @type {Control[]} Every setting of the form. */
+  #settings;
+  /** @type {Map<string, {width?: number, height?: number, frames?: number, fps?: number, learned?: boolean}>} The server's answers by query. */
+  #delivered = new Map();
+  #timer = 0;
 
   /**
    * @param {Control[]} controls The form's main settings.
-   * @param {Timing | undefined} timing
+   * @param {{timing?: Timing, delivered?: object}} form The response to GET new.
+   * @param {import("./take-form.js").Source} source
    */
-  constructor(controls, timing) {
+  constructor(controls, { timing, delivered = {} }, source) {
+    this.source = source;
+    this.#settings = controls;
     const only = (/** @type {string} */ role) => {
       const all = controls.filter(({ field }) => field.role === role && field.kind === "integer");
       return all.length === 1 ? all[0] : undefined;
@@ -48,15 +61,19 @@ export class FormatControl {
     this.height = only("height");
     this.frames = timing?.frame_step ? only("frames") : undefined;
     this.ratioChoice = controls.find(({ field }) => field.role === "size" && field.choices?.some((choice) => ratioIn(choice) > 0));
-    if (this.width && this.height) this.#addSize([this.width, this.height]);
+    if (this.width && this.height) this.#addShape([this.width, this.height]);
+    else this.scale = controls.find(({ field }) => field.role === "size" && field.pixel_power && !field.choices);
+    if (this.shape || this.scale) this.#addSize();
     this.duration = controls.find(({ field }) => field.role === "seconds" && !field.choices);
     if (this.frames) this.#addLength(this.frames);
+    else this.duration?.node.append(this.lengthNote);
     if (timing?.adjustable) this.#addRate(timing.fps);
-    this.#describe();
+    this.#delivered.set(this.#query, delivered);
+    this.describe();
   }
 
   /** @param {Control[]} sides */
-  #addSize(sides) {
+  #addShape(sides) {
     const [width, height] = sides.map(({ field }) => Number(field.value));
     this.own = { ratio: width / height, pixels: width * height };
     const [named] = shapes.find(([, ratio]) => distance(ratio, width / height) < sameShape) ?? [];
@@ -66,28 +83,46 @@ export class FormatControl {
     ];
     this.shape = select("shape", [...options, ["image", "Start image"], ["custom", "Custom"]], () => this.#setSize());
     for (const option of [...this.shape.options].slice(-2)) option.hidden = true;
-    this.size = select(
-      "size",
-      [
-        ["1", "Full size"],
-        [String(draftPixels), "Draft"],
-      ],
-      () => this.#setSize(),
-    );
-    this.sizeNote = el("span.quiet.small", { role: "status" });
-    this.nodes.push(el("label", el("span", "Shape"), this.shape), el("label", el("span", "Size"), this.size, this.sizeNote));
+    this.nodes.push(el("label", el("span", "Shape"), this.shape));
     this.replaced.push(...sides);
     for (const { input } of sides) {
       input.addEventListener("input", () => {
         this.shape.value = "custom";
         this.size.value = "1";
         this.custom = { ratio: this.ratio, pixels: Number(sides[0].value()) * Number(sides[1].value()) };
-        this.#describe();
+        this.describe();
       });
     }
   }
 
+  #addSize() {
+    const options = [
+      ["1", "Full size"],
+      [String(draftPixels), "Draft"],
+    ];
+    this.size = select("size", options, () => this.#setSize());
+    this.nodes.push(el("label", el("span", "Size"), this.size, this.sizeNote));
+    if (!this.scale) return;
+    this.own = { pixels: this.#pixels };
+    this.replaced.push(this.scale);
+    this.scale.input.addEventListener("input", () => {
+      this.size.value = "1";
+    });
+  }
+
+  /** @returns {number | undefined} Roughly how many pixels the settings ask for. */
+  get #pixels() {
+    if (!this.scale) return this.width && this.height && Number(this.width.value()) * Number(this.height.value());
+    const value = Number(this.scale.value());
+    return this.scale.field.pixel_power === 1 ? value * 2 ** 20 : value ** 2;
+  }
+
   #setSize() {
+    if (this.scale) {
+      this.scale.input.value = scaledValue(this.scale.field, Number(this.size.value));
+      this.describe();
+      return;
+    }
     const sides = [this.width, this.height],
       shape = this.shape.value,
       share = Number(this.size.value);
@@ -99,7 +134,7 @@ export class FormatControl {
     sides.forEach(({ input }, i) => {
       input.value = String(size[i]);
     });
-    this.#describe();
+    this.describe();
   }
 
   /** @param {Control} frames */
@@ -113,12 +148,11 @@ export class FormatControl {
       value: inSeconds(),
       oninput: () => this.#setFrames(),
     });
-    this.lengthNote = el("span.quiet.small", { role: "status" });
     this.nodes.push(el("label", el("span", "Length (seconds)"), this.seconds, this.lengthNote));
     this.replaced.push(frames);
     frames.input.addEventListener("input", () => {
       this.seconds.value = inSeconds();
-      this.#describe();
+      this.describe();
     });
   }
 
@@ -128,7 +162,7 @@ export class FormatControl {
         seconds = Number(this.seconds.value);
       input.value = seconds > 0 ? String(framesFor(seconds, this.#fps, this.timing, field)) : field.value;
     }
-    this.#describe();
+    this.describe();
   }
 
   /** @param {number} own */
@@ -147,15 +181,36 @@ export class FormatControl {
     return Number(this.rate?.value ?? this.timing?.fps);
   }
 
-  #describe() {
-    if (this.sizeNote) {
-      const [width, height] = [this.width, this.height].map(({ field, value }) => Number(value()) - (Number(value()) % (field.step ?? 1)));
-      this.sizeNote.textContent = `${width} × ${height}${this.size.value === "1" ? "" : `. ${draftWarning}`}`;
+  /** @returns {string} Asks what the present settings make. */
+  get #query() {
+    const values = this.#settings
+      .filter(({ field, value }) => field.kind !== "text" && !isSeed(field) && value() !== field.value)
+      .map(({ field: { node, widget }, value }) => ({ node, widget, value: value() }));
+    return String(new URLSearchParams({ ...this.source, values: JSON.stringify(values), frame_rate: String(this.frameRate ?? 0) }));
+  }
+
+  /** @param {Control[]} [settings] States the size and length that arrive with these, as far as the server knows. */
+  describe(settings = this.#settings) {
+    this.#settings = settings;
+    const query = this.#query,
+      answer = this.#delivered.get(query);
+    clearTimeout(this.#timer);
+    // Outdated notes keep their space, so that no button moves.
+    for (const note of [this.sizeNote, this.lengthNote]) note.style.visibility = answer ? "" : "hidden";
+    if (answer) {
+      const { width, height, frames, fps, learned } = answer,
+        rate = this.rate && fps === this.#fps ? "" : ` at ${twoDecimals(fps)} fps`,
+        basis = learned ? ", based on earlier takes" : "";
+      this.sizeNote.textContent = [width && `${width} × ${height}${basis}`, this.isDraft && draftWarning].filter(Boolean).join(". ");
+      this.lengthNote.textContent = frames && fps ? `${twoDecimals(frames / fps)} s, ${frames} frames${rate}` : "";
+      return;
     }
-    if (this.lengthNote) {
-      const frames = Number(this.frames.value());
-      this.lengthNote.textContent = `${twoDecimals(frames / this.#fps)} s, ${frames} frames${this.rate ? "" : ` at ${twoDecimals(this.#fps)} fps`}`;
-    }
+    this.#timer = setTimeout(async () => {
+      const form = await get(`new?${query}`).catch(() => undefined); // Queueing reports an invalid value.
+      if (!form) return;
+      this.#delivered.set(query, form.delivered ?? {});
+      if (query === this.#query) this.describe();
+    }, typingPause);
   }
 
   /** @param {number | undefined} ratio The start image's aspect ratio, if it is known. */
@@ -172,18 +227,14 @@ export class FormatControl {
   /** @returns {Choices} */
   get choices() {
     const seconds = this.frames ? Number(this.seconds.value) || undefined : this.duration && Number(this.duration.value());
-    return {
-      ratio: this.ratio || undefined,
-      pixels: this.width && this.height && Number(this.width.value()) * Number(this.height.value()),
-      seconds,
-      fps: this.rate && this.#fps,
-    };
+    return { ratio: this.ratio || undefined, pixels: this.#pixels, seconds, fps: this.rate && this.#fps };
   }
 
   /** @param {Choices & {draft?: boolean}} choices Applies those that this form has a control for. */
   choose({ ratio, pixels, draft, seconds, fps }) {
+    if (this.size) this.size.value = (pixels ? pixels < 0.7 * this.own.pixels : draft) ? String(draftPixels) : "1";
+    if (this.scale) this.#setSize();
     if (this.shape) {
-      this.size.value = (pixels ? pixels < 0.7 * this.own.pixels : draft) ? String(draftPixels) : "1";
       const nearest = ratio && nearestOf([...this.shape.options].slice(0, -2), ratio, (option) => Number(option.value) || this.own.ratio);
       const isPreset = !ratio || distance(Number(nearest.value) || this.own.ratio, ratio) < 2 * sameShape;
       this.custom = { ratio, pixels: this.own.pixels };
@@ -204,7 +255,7 @@ export class FormatControl {
         wanted = field.kind === "integer" ? Math.max(1, Math.round(seconds)) : seconds;
       input.value = String(Math.min(Number(field.max ?? Infinity), Math.max(Number(field.min ?? 0), wanted)));
     }
-    this.#describe();
+    this.describe();
   }
 
   /** @returns {boolean} */
@@ -214,7 +265,7 @@ export class FormatControl {
 
   /** @param {object | undefined} varied A field that differs between the takes, so that its presets don't apply. */
   hideFor(varied) {
-    const sizeVaries = Boolean(varied) && [this.width?.field, this.height?.field].includes(varied);
+    const sizeVaries = Boolean(varied) && [this.width?.field, this.height?.field, this.scale?.field].includes(varied);
     for (const input of [this.shape, this.size]) if (input) input.parentElement.hidden = sizeVaries;
     if (this.seconds) this.seconds.parentElement.hidden = this.frames.field === varied;
   }

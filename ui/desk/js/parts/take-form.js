@@ -88,7 +88,7 @@ export class TakeForm {
     const all = settings(fields),
       main = all.filter(({ field }) => field.role !== "prompt");
     this.prompts = all.filter(({ field }) => field.role === "prompt");
-    this.format = new FormatControl(main, form.timing);
+    this.format = new FormatControl(main, form, source);
     this.main = main.filter((control) => !this.format.replaced.includes(control));
     /** @type {Control[]} */
     this.more = [...settings(listed), .../** @type {Control[]} */ (this.format.replaced)];
@@ -121,6 +121,7 @@ export class TakeForm {
     for (const { field, node } of this.settings) node.hidden = field === varied;
     this.format.setImage(this.startImage?.ratio);
     this.format.hideFor(varied);
+    this.format.describe(this.settings);
     this.startImage?.showCrop(this.format.ratio);
     for (const { input, field } of this.#seeds()) input.placeholder = this.#hasTypedSeed() ? field.value : "Random";
   }

@@ -35,16 +35,9 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 	if varies {
 		values = append(slices.Clone(values), Value{r.Vary.Node, r.Vary.Widget, r.Vary.Values[i]})
 	}
-	edits, err := src.parseValues(values)
+	edits, err := src.settingEdits(values, r.FrameRate)
 	if err != nil {
 		return nil, err
-	}
-	if r.FrameRate != 0 {
-		rates, err := src.rateEdits(r.FrameRate)
-		if err != nil {
-			return nil, err
-		}
-		edits = append(rates, edits...) // The varied value stays last.
 	}
 	for _, f := range src.allFields() {
 		value := f.Value
@@ -53,6 +46,9 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 		}
 		if s.lacksFile(user, f, value) {
 			return nil, invalid("Choose %s for %s from your uploads or takes.", fileNouns[f.Kind], f.Label)
+		}
+		if id := inputID(f.Switch); f.Optional && !slices.ContainsFunc(edits, func(e edit) bool { return e.id() == id }) {
+			edits = slices.Insert(edits, 0, edit{setting{Node: id.Node, Input: id.Input, Name: f.Label, Value: literal(src.graph, id)}, rawjson.Encode(value != "")})
 		}
 	}
 
@@ -76,6 +72,16 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 		return nil, invalid("This workflow has no seed, so every take would be the same. Vary a setting instead.")
 	}
 	return append(slices.DeleteFunc(edits, isSeed), src.newSeeds(groups, batch, draw)...), nil
+}
+
+// settingEdits returns the edits for a frame rate, unless it is 0, and then those for the values in their order.
+func (src *source) settingEdits(values []Value, frameRate int) ([]edit, error) {
+	edits, err := src.parseValues(values)
+	if err != nil || frameRate == 0 {
+		return edits, err
+	}
+	rates, err := src.rateEdits(frameRate)
+	return append(rates, edits...), err
 }
 
 // parseValues turns values into edits. A later value of a field replaces an earlier one.

@@ -73,15 +73,16 @@ func (s *Service) List(c *web.Call) {
 
 // form is the response of Form.
 type form struct {
-	Title    string   `json:"title"`
-	Fields   []field  `json:"fields"`
-	Others   []field  `json:"others"`
-	Declined string   `json:"declined"`
-	Open     string   `json:"open"`
-	Estimate estimate `json:"estimate"`
-	Seeded   bool     `json:"seeded"` // new seeds give different results
-	Timing   *timing  `json:"timing,omitempty"`
-	Template string   `json:"template,omitempty"` // the file that it is, or was made from
+	Title     string    `json:"title"`
+	Fields    []field   `json:"fields"`
+	Others    []field   `json:"others"`
+	Declined  string    `json:"declined"`
+	Open      string    `json:"open"`
+	Estimate  estimate  `json:"estimate"`
+	Seeded    bool      `json:"seeded"` // new seeds give different results
+	Timing    *timing   `json:"timing,omitempty"`
+	Delivered delivered `json:"delivered"`
+	Template  string    `json:"template,omitempty"` // the file that it is, or was made from
 }
 
 func (f *form) add(one field, main bool) {
@@ -116,12 +117,20 @@ func (s *Service) Form(c *web.Call) {
 		}
 	default:
 		out.Estimate, out.Seeded = s.estimate(c.User, src), len(src.seedGroups()) > 0
-		out.Timing = src.timing()
+		graph, err := s.withQuery(c, src)
+		if err != nil {
+			c.Fail(err)
+			return
+		}
+		out.Timing, out.Delivered = src.timing(), s.delivered(c, src, graph)
 		src.markListed(classroom.FindListing(s.Catalog.Listings(), src.template).Settings)
 		for i, f := range src.allFields() {
+			if f.Role == templates.RoleImageSwitch {
+				continue // It follows its image.
+			}
 			missing := s.lacksFile(c.User, f, f.Value)
 			if missing {
-				f.Value = ""
+				f.Value, f.Optional = "", false
 			}
 			out.add(f, missing || i < len(src.fields))
 		}
@@ -140,7 +149,7 @@ func (src *source) markUnusedFiles() {
 	used := src.graph.Usage(outputs...).Nodes
 	for _, list := range [][]field{src.fields, src.others} {
 		for i := range list {
-			list[i].Unused = list[i].Kind.IsFile() && !slices.ContainsFunc(list[i].Targets, func(t saved.Target) bool { return used[t.Node] })
+			list[i].Unused = list[i].Kind.IsFile() && !list[i].Optional && !slices.ContainsFunc(list[i].Targets, func(t saved.Target) bool { return used[t.Node] })
 		}
 	}
 }
@@ -148,7 +157,7 @@ func (src *source) markUnusedFiles() {
 // lacksFile reports whether a field needs a file, and value isn't one of the user's. Node packs spell an
 // optional file that isn't used "None".
 func (s *Service) lacksFile(user cluster.User, f field, value string) bool {
-	if !f.Kind.IsFile() || f.Unused || value == f.Value && strings.EqualFold(value, "none") {
+	if !f.Kind.IsFile() || f.Unused || f.Optional && value == "" || value == f.Value && strings.EqualFold(value, "none") {
 		return false
 	}
 	_, owned := s.Media.UserFile(user, value)

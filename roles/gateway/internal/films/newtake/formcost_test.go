@@ -41,7 +41,7 @@ func variationsForm(t testing.TB, length int) func() {
 		src := &source{draft: &takes.Draft{}, info: info, graph: graph, request: comfy.PromptRequest{ExtraData: withWorkflow(nil, flow).Bytes()}}
 		src.fields, src.others = src.usable(form.Fields, graph), src.usable(form.Others, graph)
 		src.completeFields()
-		if width, _ := src.find("1", "width"); width.Step != 8 || len(src.seedGroups()) == 0 {
+		if width, _ := src.find("1", "width"); width.WidgetStep != 8 || len(src.seedGroups()) == 0 {
 			t.Fatalf("the form has no seeds, or the wrong width: %+v", width)
 		}
 	}

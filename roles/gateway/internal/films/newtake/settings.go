@@ -42,7 +42,7 @@ const maxSettings = 300
 // graph. info may be nil.
 func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) []setting {
 	usage := g.Usage(outputs...)
-	out, steps := []setting{}, sizeSteps(g, usage, info)
+	out, size := []setting{}, g.ProbeSize(info, outputs...)
 	for _, n := range g.Nodes {
 		for _, in := range n.Inputs {
 			s := setting{Node: n.ID, Input: in.Name, Value: in.Raw, Of: cluster.Clip(cmp.Or(n.Title, n.ClassType), 100)}
@@ -56,8 +56,8 @@ func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) 
 			}
 			s.Name = nameOf(s.id(), usage)
 			s.Main = usage.Nodes[n.ID] && slices.Contains(costly, s.Name) && n.ClassType != "ImageFromBatch" // its length only trims
-			if s.Main {
-				s.Step = steps[sizeInput{s.id(), s.Name}]
+			if s.Main && (s.Name == "width" || s.Name == "height") {
+				s.Step = size.Step(s.id())
 			}
 			if !workflow.IsSeed(s.Name) {
 				out = append(out, s)

@@ -294,6 +294,7 @@ func (src *source) completeFields() {
 	src.markUnusedFiles()
 	settings, position := src.settings(), map[workflow.InputID]int{}
 	used, covered := src.graph.Usage(src.outputs...).Nodes, src.coveredInputs()
+	size := src.graph.ProbeSize(src.info, src.outputs...)
 	for i, one := range settings {
 		position[one.id()] = i
 		if !covered[one.id()] && used[one.Node] && src.canChange(one.id()) {
@@ -310,6 +311,9 @@ func (src *source) completeFields() {
 			}
 			if at < len(settings) {
 				f.Step, f.Main = settings[at].Step, settings[at].Main
+			}
+			if f.Kind == templates.KindInteger && (f.Role == templates.RoleWidth || f.Role == templates.RoleHeight || f.Role == templates.RoleSize) {
+				f.Step, f.Main = size.Step(f.Inputs()...), true
 			}
 			if spec := src.spec(inputID(f.Targets[0])); f.Kind == templates.KindChoice && spec.Options != nil {
 				f.Choices = choicesOf(spec)

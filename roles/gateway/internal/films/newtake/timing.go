@@ -63,7 +63,7 @@ func (src *source) timing() *timing {
 			spec, _ := class.Input(in.Name)
 			t.Adjustable = t.Adjustable || isRateName(in.Name) && conditionsModel(class)
 			var config struct{ Min, Step float64 }
-			if canonical([]string{in.Name})[0] == "length" && json.Unmarshal(spec.Config, &config) == nil && config.Step > float64(t.FrameStep) && config.Step <= maxSizeStep {
+			if canonical([]string{in.Name})[0] == "length" && json.Unmarshal(spec.Config, &config) == nil && config.Step > float64(t.FrameStep) && config.Step <= maxFrameRate {
 				t.FrameStep, t.FrameOffset = int(config.Step), int(math.Mod(max(config.Min, 0), config.Step))
 			}
 		}

@@ -1,0 +1,116 @@
+package newtake
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// maxObserved is the number of earlier jobs whose results are measured.
+const maxObserved = 6
+
+// delivered is the size and length that a form's settings make.
+type delivered struct {
+	workflow.Size
+	Learned bool `json:"learned,omitempty"` // part of it comes from earlier results
+}
+
+// withQuery returns the prompt that the values and frame_rate in a request's query would queue.
+func (s *Service) withQuery(c *web.Call, src *source) (*workflow.Graph, error) {
+	var values []Value
+	if raw := c.QueryArgs().Peek("values"); len(raw) > 0 && json.Unmarshal(raw, &values) != nil {
+		return nil, invalid("values must be a JSON list of objects with a node, a widget and a value.")
+	}
+	edits, err := src.settingEdits(values, c.QueryArgs().GetUintOrZero("frame_rate"))
+	if err != nil || len(edits) == 0 {
+		return src.graph, err
+	}
+	req, err := src.build(edits, s.Now())
+	if err != nil {
+		return nil, err
+	}
+	return workflow.ParseGraph(req.Prompt)
+}
+
+// delivered measures a prompt of src. Where the graph doesn't tell, it learns from earlier results.
+func (s *Service) delivered(c *web.Call, src *source, g *workflow.Graph) delivered {
+	known := g.DeliveredSize(src.outputs...)
+	assumed, assumptions := g.AssumedSize(src.outputs...)
+	if assumed == known {
+		return delivered{Size: known}
+	}
+	l := learn(assumed, s.observations(c, src, assumptions))
+	size := workflow.Size{Width: cmp.Or(known.Width, l.Width), Height: cmp.Or(known.Height, l.Height), Frames: cmp.Or(known.Frames, l.Frames), FPS: known.FPS}
+	return delivered{size, size != known}
+}
+
+// observation pairs an earlier prompt's assumed size with that of its result.
+type observation struct{ assumed, actual workflow.Size }
+
+// observations measures the source's take, and its template's latest jobs and rehearsals. It skips what it can't read.
+func (s *Service) observations(c *web.Call, src *source, assumptions string) (out []observation) {
+	add := func(g *workflow.Graph, f files.File) {
+		if assumed, own := g.AssumedSize(sequence.NodeOf(f.Item)); own == assumptions {
+			if d, err := s.Media.Describe(c, f); err == nil && d.Width > 0 {
+				out = append(out, observation{assumed, workflow.Size{Width: int64(d.Width), Height: int64(d.Height), Frames: d.Frames}})
+			}
+		}
+	}
+	if src.draft != nil {
+		if f, ok := s.Media.UserFile(c.User, src.draft.Take.Path+" [output]"); ok {
+			add(src.graph, f)
+		}
+	}
+	var recent []jobs.Job
+	s.Tables.Jobs(func(t *jobs.Table) {
+		recent = t.Recent(4*recentJobs, func(j *jobs.Job) bool {
+			return j.State == jobs.Done && src.template != "" && (j.Recipe.Provenance.Template == src.template || j.Title == "Rehearsal: "+src.template)
+		})
+	})
+	for _, j := range recent[:min(len(recent), maxObserved)] {
+		entry, readErr := jobview.NewReader(s.Blobs).Entry(c, &j)
+		g, err := workflow.ParseGraph(entry.Prompt.Prompt)
+		if readErr != nil || err != nil {
+			continue
+		}
+		results := slices.DeleteFunc(s.Media.All(j.ID.User), func(f files.File) bool { return f.Prompt != j.ID.Prompt || f.Place.Area != files.Output })
+		for _, f := range results[:min(len(results), maxObserved)] {
+			add(g, f)
+		}
+	}
+	return out
+}
+
+// learn corrects an assumed size by a whole factor that explains every observation, as upscaling and frame
+// interpolation have. Without one, it only repeats what the same assumed size has always delivered.
+func learn(assumed workflow.Size, seen []observation) (size workflow.Size) {
+	always := func(list []observation, holds func(assumed, actual workflow.Size) bool) bool {
+		return len(list) > 0 && !slices.ContainsFunc(list, func(o observation) bool { return !holds(o.assumed, o.actual) })
+	}
+	same := slices.DeleteFunc(slices.Clone(seen), func(o observation) bool {
+		return o.assumed.Width != assumed.Width || o.assumed.Height != assumed.Height
+	})
+	if assumed.Width > 0 && always(same, func(_, b workflow.Size) bool {
+		return b.Width == same[0].actual.Width && b.Height == same[0].actual.Height
+	}) {
+		size.Width, size.Height = same[0].actual.Width, same[0].actual.Height
+	}
+	for k := int64(1); k <= 8; k++ {
+		if always(seen, func(a, b workflow.Size) bool { return b.Width == k*a.Width && b.Height == k*a.Height }) {
+			size.Width, size.Height = k*assumed.Width, k*assumed.Height
+		}
+		for _, less := range []int64{0, k - 1} { // Interpolation may add no frames after the last.
+			if assumed.Frames > 0 && always(seen, func(a, b workflow.Size) bool { return a.Frames > 1 && b.Frames == k*a.Frames-less }) {
+				size.Frames = k*assumed.Frames - less
+			}
+		}
+	}
+	return size
+}
