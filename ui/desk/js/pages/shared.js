@@ -61,6 +61,7 @@ async function addToFilm(share) {
   const saveReference = () => editReference(inputOf(copy, copy.kind === "film" ? 0 : undefined));
   const box = dialog({
     title: "Added to your uploads",
+    yes: null,
     body: [
       el(
         "p",

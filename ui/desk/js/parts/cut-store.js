@@ -132,7 +132,7 @@ export class CutStore {
     return this.#updates.filter(({ key }) => this.version.offered?.includes(key));
   }
 
-  /** @type {(clip: {id: string, shot_id?: string}) => number | undefined} Returns the number that its shot has on Film. */
+  /** @type {(clip: {name: string, id?: string, shot_id?: string}) => number | undefined} Returns the number that its shot has on Film. */
   shotNumber(clip) {
     return this.#shotNumbers.get((this.sources.get(clip.id) ?? clip).shot_id);
   }
