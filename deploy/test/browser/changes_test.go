@@ -48,6 +48,12 @@ func TestChangesReachAnotherTab(t *testing.T) {
 		t.Fatalf("upload: status %d", status)
 	}
 	laptop.WaitText("script.txt")
+
+	ann.JSON(t, "POST", "/workshop/films", map[string]any{"title": "Second"}, nil)
+	phone.When(`location.search.includes("film=")`)
+	ann.JSON(t, "POST", "/workshop/films/delete", map[string]any{"id": phone.Text(`new URLSearchParams(location.search).get("film")`)}, nil)
+	phone.WaitText("This film was deleted.")
+	keep(phone, "changes-deleted-film")
 }
 
 // TestBenchJobBytes counts everything that Film fetches from queueing a job until its take is shown, with 100 and

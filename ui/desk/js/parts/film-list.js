@@ -1,4 +1,5 @@
 // The film's title on Film and Cut, which opens the list of a participant's films.
+import { onWorkChange } from "./changes.js";
 import { $, act, button, dialog, el, menu, toast } from "./dom.js";
 import { formatFields } from "./film-format.js";
 import { filmID, get, post, withFilm } from "./gate.js";
@@ -71,6 +72,11 @@ function remove(film, first, list) {
 export class FilmTitle {
   #text = el("span.cut");
   #id = filmID();
+  #deletedNotice = el(
+    "aside.notice",
+    { "data-tone": "warn", "aria-label": "Deleted film" },
+    el("p", "This film was deleted. Select its title to restore it or open another."),
+  );
 
   /**
    * @param {() => unknown} renamed
@@ -88,7 +94,7 @@ export class FilmTitle {
     });
     this.draw("");
     this.#start().catch(() => {}); // The page reports an outage.
-    addEventListener("focus", () => filmID() || this.#load().catch(() => {}));
+    onWorkChange(["films"], () => this.#load());
   }
 
   /** @param {string} [title] */
@@ -108,6 +114,8 @@ export class FilmTitle {
   async #load() {
     const list = await get("films");
     this.#id ||= list.films.find((/** @type {ListedFilm} */ film) => !film.deleted).id;
+    if (list.films.some((/** @type {ListedFilm} */ film) => film.id === this.#id && !film.deleted)) this.#deletedNotice.remove();
+    else $("#top").after(this.#deletedNotice);
     if (list.films.length > 1 && !filmID()) {
       history.replaceState(history.state, "", withFilm(location.href, this.#id));
       for (const link of document.querySelectorAll("#top .brand, #top nav a"))
