@@ -132,7 +132,7 @@ func (f *filmStory) render(t *testing.T, p *browser.Page) {
 	f.waitForPlayback(t, p, ".medium:not([hidden]) video")
 	p.Type("k")
 	f.show(t, p, "render-in-player")
-	p.Click("^Share…$")
+	p.Text(`[...document.querySelectorAll(".player button")].find((b) => b.textContent === "Share…").click(), ""`)
 	p.WaitText("for feedback and screening")
 	becomes(t, p, `document.querySelector(".dialog [type=text]").value`, screenedTitle)
 	p.Text(`[...document.querySelectorAll(".dialog label")].find((l) => l.textContent.startsWith("Whole class")).click(), ""`)

@@ -2,7 +2,7 @@
 import { onWorkChange } from "./changes.js";
 import { act, button, dialog, el, icon, link, parts } from "./dom.js";
 import { gapWarning } from "./exports.js";
-import { get, post } from "./gate.js";
+import { get, post, withFilm } from "./gate.js";
 import { about, count } from "./words.js";
 
 /**
@@ -91,8 +91,8 @@ export class RenderPanel {
     const { others, reason, rendered = 0, frames, seconds_left: left = 0 } = status;
     const turns = others ? `, taking turns with ${count(others, "other participant")}` : "";
     const progress = `Rendering: ${Math.floor((99 * rendered) / frames)}%${reason ? `. ${reason}` : `, ${about(left)} left${turns}.`}`;
-    this.node.querySelector("p").textContent =
-      `${progress} You can leave this page: the result will be at the top of Film. Later edits aren't included.`;
+    const hint = this.button ? " You can leave this page: the result will be at the top of Film." : "";
+    this.node.querySelector("p").textContent = `${progress}${hint} Later edits aren't included.`;
   }
 
   /** @param {Status} status */
@@ -106,7 +106,7 @@ export class RenderPanel {
         { "data-tone": "go", role: "status" },
         icon("film"),
         el("p", "Your cut is rendered. It's at the top of Film, ready to share or download."),
-        link("Open render", `film#${status.take}`, { look: "main" }),
+        link("Open render", withFilm(`film#${status.take}`), { look: "main" }),
         close,
       );
     }

@@ -336,9 +336,10 @@ func TestCorruptClipIsNamed(t *testing.T) {
 	content = slices.Clone(content)
 	clear(content[bytes.Index(content, []byte("mdat"))+4 : bytes.Index(content, []byte("moov"))-4])
 	f.add("Ferry", content, 0, 2)
+	f.timeline.Clips[1].Number = 5
 	f.call("ann", f.service.Start, 200)
 	f.drain()
-	if got := f.status("ann"); got.State != failed || !strings.Contains(got.Error, "shot 2 (Ferry)") || len(f.results()) > 0 {
+	if got := f.status("ann"); got.State != failed || !strings.Contains(got.Error, "Shot 5 (Ferry)") || len(f.results()) > 0 {
 		t.Errorf("status %+v, results %+v", got, f.results())
 	}
 	if f.call("ann", f.service.Cancel, 200); f.status("ann").State != "" {
