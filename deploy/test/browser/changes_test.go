@@ -22,7 +22,8 @@ func TestChangesReachAnotherTab(t *testing.T) {
 	laptop, phone := deskPage(t, a, "film"), deskPage(t, a, "film")
 	for _, p := range []*browser.Page{laptop, phone} {
 		clickInView(p, ".tile .picture")
-		p.WaitText("Run again")
+		p.WaitText("Variations")
+		p.WaitQuiet()
 	}
 	laptop.ClickOn("[name=note]", 1)
 	laptop.Type("More")

@@ -124,7 +124,8 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	p.Click("^New shot$")
 	chooseTemplate(p, "sketch_image_to_video")
 	typePrompt(p, "Boats drift")
-	wait(p, `.prompt-bar .file[title="Take 1 · A harbour"] img`)
+	wait(p, `.prompt-bar .file[title="Choose an image"]`)
+	chooseInput(p, "Take 1 · A harbour")
 	onPhoneAndLaptop(t, p, "form")
 	queueFromBar(p)
 	waitForBar(p)
@@ -134,11 +135,10 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	// Four variations.
 	clickTile(p, "Take 1 · Boats drift")
 	p.Click("^Variations$")
-	p.When(`document.querySelector("dialog .estimate")?.innerText.includes("of GPU time")`)
+	p.When(`document.querySelector("[data-mode=variations] .estimate")?.innerText.includes("of GPU time")`)
 	onPhoneAndLaptop(t, p, "variations")
 	p.Click("^Queue 4 takes$")
-	p.When(`!document.querySelector("dialog.new-take")`)
-	closePlayer(p)
+	p.When(`!document.querySelector("dialog[open], [data-mode=variations]") && document.querySelector("[name=count]").value === "1"`)
 	batch, seeds := waitForTakes(t, ann, 6)[:4], map[string]bool{video.Seed: true}
 	slices.Reverse(batch)
 	for _, take := range batch {
@@ -169,15 +169,7 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	e2e.Until(t, 2*time.Minute, "the third is starred", func() bool { return waitForTakes(t, ann, 6)[1].Mark == "star" })
 	onPhoneAndLaptop(t, p, "together")
 
-	// Run again offers new seeds.
 	p.ClickOn(".variations figure:nth-child(3) figcaption button:last-child", 1)
-	p.Click("^Run again$")
-	p.WaitText("You already have this take")
-	onPhoneAndLaptop(t, p, "repeat")
-	p.Click("^New seeds$")
-	if got := waitForTakes(t, ann, 7)[0]; seeds[got.Seed] {
-		t.Errorf("the new take has the old seed %s", got.Seed)
-	}
 
 	// The next shot, in two clicks from the player.
 	checkSource := func(count int, prompt string) {
@@ -194,7 +186,7 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	p.Click("^Use this frame$")
 	typePrompt(p, "A ferry")
 	queueFromBar(p)
-	checkSource(8, "A ferry")
+	checkSource(7, "A ferry")
 
 	// In an image field, a video means its last frame.
 	p.Click("^New shot$")
@@ -205,7 +197,7 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	clickInView(p, `.picker .tiles [title^="Take 4"]`)
 	wait(p, `.prompt-bar .file[title^="Last frame of Take 4"]`)
 	queueFromBar(p)
-	checkSource(9, "Gulls")
+	checkSource(8, "Gulls")
 }
 
 // chooseFile gives a file field an image, as the browser's file chooser would.
@@ -220,7 +212,7 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 	t.Parallel()
 	a, ann, p := emptyFilm(t)
 	set := func(name, value string) {
-		p.Text(fmt.Sprintf(`Object.assign(document.querySelector("dialog [name=%s]"), { value: %q }).dispatchEvent(new Event("change", { bubbles: true })), ""`, name, value))
+		p.Text(fmt.Sprintf(`Object.assign(document.querySelector(".prompt-bar [name=%s]"), { value: %q }).dispatchEvent(new Event("change", { bubbles: true })), ""`, name, value))
 	}
 
 	chooseTemplate(p, "sketch_image_to_video")
@@ -257,7 +249,7 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 
 	// The link in ComfyUI's notice opens Variations.
 	p.Goto(a.URL + "/user001/workshop/film?variations=" + first.ID)
-	wait(p, "[data-new-take=variations]")
+	wait(p, "[data-mode=variations]")
 	set("vary", "Width")
 	set("count", "3")
 	for i, width := range []string{"128", "192", "256"} {
@@ -294,13 +286,13 @@ func TestShapeCanFollowTheStartImageAndShowsTheCrop(t *testing.T) {
 	chooseTemplate(p, "sketch_image_to_video")
 	typePrompt(p, "Rain")
 	p.Text(chooseFile)
-	p.WaitText("keep only the marked area")
+	wait(p, ".file .crop:not([hidden])")
 	becomes(t, p, size, "384,216")
 	chooseShape(p, "Start image")
 	becomes(t, p, `new Set(`+size+`).size`, "1")
 	becomes(t, p, `document.querySelector(".prompt-bar .crop").hidden`, "true")
 	chooseShape(p, "9:16")
-	p.WaitText("keep only the marked area")
+	wait(p, ".file .crop:not([hidden])")
 	p.ClickOn(".prompt-bar [name=seconds]", 3)
 	p.Type("0.52")
 	p.WaitText("0.5 s, 12 frames at 24 fps")

@@ -1,6 +1,6 @@
 // The prompt bar's elements. prompt-bar.js decides what they show.
 import { button, el, icon, parts } from "../parts/dom.js";
-import { settingsGrid } from "../parts/take-form.js";
+import { count } from "../parts/words.js";
 import { state } from "./state.js";
 
 /** @typedef {import("../parts/take-form.js").TakeForm} TakeForm */
@@ -11,17 +11,22 @@ export class BarView {
   target = el("button.target", { type: "button" });
   estimate = el("p.estimate", { role: "status" });
   queue = button("Queue", { look: "main", title: "Queue (Ctrl+Enter)" });
+  cancel = button("Cancel", { look: "plain", hidden: true });
   templates = el("div");
   references = el("div");
   more = el("div.stack");
   #folded = el("button.folded", { type: "button", onclick: () => this.focus() });
   #template = this.#opener(button("Template", { class: "button template" }), this.templates);
+  #referencesButton = this.#opener(button("References", { icon: "people" }), this.references);
   #moreButton = this.#opener(button("More settings", { icon: "settings", square: true }), this.more);
   #files = el("div.files");
   #pickers = el("div");
   #quick = el("span.quick");
   #notes = el("div.bar-notes");
   #note = el("p");
+  #rateNote = el("p.quiet.small");
+  #delivered = el("p.delivered");
+  #fitted = ""; // the width and text for which the prompt's height was set
   #trouble = el("div.trouble", { role: "alert", hidden: true });
   #panel = el("div.panel", { hidden: true }, this.templates, this.references, this.more, this.#pickers);
   /** @type {{opener: HTMLElement, content: HTMLElement} | undefined} */
@@ -43,22 +48,37 @@ export class BarView {
       "section.prompt-bar",
       { "aria-label": "New take", onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) },
       this.#files,
-      el("div.text", this.target, close, this.prompt),
-      el(
-        "div.controls",
-        this.#template,
-        this.#opener(button("References", { icon: "people" }), this.references),
-        this.#quick,
-        this.#moreButton,
-      ),
-      el("div.go", this.estimate, this.queue),
+      el("div.text", this.target, this.cancel, close, this.prompt),
+      el("div.controls", this.#template, this.#referencesButton, this.#quick, this.#moreButton),
+      el("div.go", el("div", this.estimate, this.#delivered), this.queue),
       this.#panel,
       this.#trouble,
       this.#notes,
     );
     this.node = el("div.composer", { "data-acts": true }, this.#folded, this.form);
+    for (const type of ["dragover", "dragleave", "drop"])
+      this.node.addEventListener(type, (/** @type {DragEvent} */ e) => {
+        if (this.node.toggleAttribute("data-drop", type === "dragover" && e.dataTransfer.types.includes("Files"))) e.preventDefault();
+      });
+    this.#quick.addEventListener("change", (/** @type {any} */ { target }) => {
+      if (target.value === "custom" || (target.name === "vary" && target.selectedIndex))
+        this.#openPanel(this.#moreButton, this.more, false);
+    });
+    new ResizeObserver(() => requestAnimationFrame(() => this.#fit())).observe(this.prompt);
     addEventListener("click", (e) => !e.composedPath().includes(this.form) && !document.querySelector("dialog[open]") && this.closePanel());
   }
+
+  /** Makes the prompt as tall as its text, since Safari lacks field-sizing. */
+  #fit() {
+    const { style, offsetWidth, value } = this.prompt;
+    if (this.#fitted === `${offsetWidth} ${value}`) return;
+    this.#fitted = `${offsetWidth} ${value}`;
+    style.height = "auto";
+    style.height = `${this.prompt.scrollHeight}px`;
+  }
+
+  /** @type {(node: any) => InputPicker | undefined} The file field whose thumbnail or panel has a node. */
+  pickerAt = (node) => [...this.#thumbnails].find(([picker, thumbnail]) => thumbnail.contains(node) || picker.node.contains(node))?.[0];
 
   /** @type {(opener: HTMLElement, content: HTMLElement) => HTMLElement} */
   #opener(opener, content) {
@@ -67,8 +87,8 @@ export class BarView {
     return opener;
   }
 
-  /** @type {(opener: HTMLElement, content: HTMLElement) => void} */
-  #openPanel(opener, content) {
+  /** @type {(opener: HTMLElement, content: HTMLElement, focus?: boolean) => void} */
+  #openPanel(opener, content, focus = true) {
     this.closePanel();
     this.#open = { opener, content };
     this.onOpen();
@@ -76,10 +96,11 @@ export class BarView {
     for (const node of [...this.#panel.children, ...this.#pickers.children]) node.hidden = !node.contains(content);
     this.#panel.hidden = false;
     for (const [picker, thumbnail] of this.#thumbnails) picker.expand(thumbnail === opener && picker.inputs.length > 0);
-    /** @type {HTMLElement} */ (
-      content.querySelector("[aria-pressed=true]") ??
-        content.querySelector("select, input:not([type=file]), textarea, button:not([hidden])")
-    )?.focus();
+    const first = (/** @type {string} */ selector) =>
+      /** @type {HTMLElement[]} */ ([...content.querySelectorAll(selector)]).find((node) => node.checkVisibility());
+    this.#panel.scrollTop = 0;
+    if (focus) first("[role=slider], [aria-pressed=true]")?.focus();
+    if (focus && !content.contains(document.activeElement)) first("select, input, textarea, button")?.focus();
   }
 
   /** @type {(content: HTMLElement) => boolean} */
@@ -94,7 +115,7 @@ export class BarView {
 
   /** @param {HTMLElement} node Opens the panel that has it. */
   reveal(node) {
-    const [, thumbnail] = [...this.#thumbnails].find(([picker]) => picker.node === node) ?? [];
+    const thumbnail = this.#thumbnails.get(this.pickerAt(node));
     if (thumbnail) this.#openPanel(thumbnail, node);
     else if (this.more.contains(node)) this.#openPanel(this.#moreButton, this.more);
   }
@@ -139,19 +160,22 @@ export class BarView {
       ["icon", true, () => el("span", icon("up"))],
     ]);
     this.target.title = "Choose the shot that gets this take";
+    this.#fit();
   }
 
-  /** @type {(name: string, shape: string) => void} */
-  showTemplate(name, shape) {
-    this.#template.replaceChildren(icon(shape), el("span.cut", name), icon("down"));
+  /** @type {(name: string, shape: string, model?: string) => void} */
+  showTemplate(name, shape, model) {
+    const text = el("span", el("span.cut", name), model && el("small.cut", model.replace(/^.*[\\/]|\.[a-z]+$/g, "")));
+    this.#template.replaceChildren(icon(shape), text, icon("down"));
     this.#template.title = `Change template: ${name}`;
   }
 
   /** @param {TakeForm | undefined} form */
   showForm(form) {
     if (!this.isOpen(this.references) && !this.isOpen(this.templates)) this.closePanel();
-    const { format, batch, files = [], moreFiles = [], prompts = [] } = form ?? {};
-    const quick = [format?.seconds ?? format?.duration?.input, form?.form.seeded && batch.counter, format?.size]
+    const { format, batch, mode, settings = [], files = [], moreFiles = [], prompts = [] } = form ?? {};
+    const takes = mode === "variations" ? [batch.chooser, batch.counter] : [!mode && form?.form.seeded && batch.counter];
+    const quick = [format?.seconds ?? format?.duration?.input, ...takes, format?.size]
       .filter(Boolean)
       .map((input) => input.closest("label"));
     this.#thumbnails = new Map(
@@ -163,22 +187,18 @@ export class BarView {
     this.#files.replaceChildren(...this.#thumbnails.values());
     this.#pickers.replaceChildren(...files.map((picker) => picker.node));
     this.#quick.replaceChildren(...quick);
-    const others = form
-      ? [...prompts.slice(1), ...format.nodes.map((node) => ({ node })), ...form.main, ...form.more].filter(
-          ({ node }) => !quick.includes(node),
-        )
-      : [];
-    this.more.replaceChildren(...[settingsGrid(others), ...moreFiles.map((picker) => picker.node)].filter(Boolean));
-    this.#moreButton.hidden = !this.more.children.length;
-    this.#notes.replaceChildren(
-      ...[
-        format?.lengthNote,
-        format?.sizeNote,
-        prompts[0]?.node.querySelector("[role=status]"),
-        form?.startImage?.cropNote,
-        this.#note,
-      ].filter(Boolean),
+    const others = [...(format?.nodes ?? []), ...settings.map(({ node }) => node)].filter(
+      (node) => !quick.includes(node) && node !== prompts[0]?.node,
     );
+    const advice = mode === "overnight" && "The prompt and seed stay the same. With most models, a new size changes the composition.";
+    const fill = (/** @type {HTMLElement} */ parent, /** @type {any[]} */ ...nodes) => parent.replaceChildren(...nodes.filter(Boolean));
+    fill(this.more, advice, batch?.values, el("div.settings", others), ...moreFiles.map(({ node }) => node), this.#rateNote);
+    fill(this.#delivered, format?.sizeNote, format?.lengthNote);
+    fill(this.#notes, prompts[0]?.node.querySelector("[role=status]"), this.#note);
+    this.#moreButton.hidden = !mode && !others.length && !moreFiles.length;
+    this.#referencesButton.hidden = Boolean(mode);
+    this.#template.toggleAttribute("disabled", Boolean(mode));
+    this.form.dataset.mode = mode ?? "";
     this.prompt.readOnly = Boolean(form) && !prompts.length;
     this.prompt.placeholder = this.prompt.readOnly ? "This template takes no prompt" : "Describe what we see, what moves and what we hear";
     this.queue.hidden = !form;
@@ -195,7 +215,11 @@ export class BarView {
       timing.frame_step > 0 &&
       timing.fps !== fps &&
       `This template always makes ${timing.fps} fps, and your film is ${fps} fps.`;
-    this.#note.textContent = [estimate?.note, fixedRate].filter(Boolean).join(" ");
+    const labels = { variations: `Queue ${count(form?.batch.count ?? 0, "take")}`, overnight: "Add to overnight renders" },
+      label = labels[form?.mode] ?? "Queue";
+    if (this.queue.textContent !== label) this.queue.textContent = label; // Safari drops a click whose text is replaced.
+    this.#rateNote.textContent = fixedRate || "";
+    this.#note.textContent = estimate?.note ?? "";
     for (const [picker, thumbnail] of this.#thumbnails) thumbnail.title = picker.chosen?.label ?? `Choose ${picker.kind.noun}`;
   }
 

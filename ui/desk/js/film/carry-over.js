@@ -2,29 +2,29 @@
 import { ratioIn } from "../parts/format-presets.js";
 import { inputOf } from "../parts/input-picker.js";
 import { stillOf } from "./shot-list.js";
-import { isStill, state } from "./state.js";
+import { state } from "./state.js";
 
 /** @typedef {import("../parts/take-form.js").TakeForm} TakeForm */
 /** @typedef {import("../parts/input-picker.js").Input} Input */
-/** @typedef {import("../parts/new-take-format.js").Choices & {draft?: boolean}} Choices */
+/** @typedef {import("../parts/new-take-format.js").Choices} Choices */
 /** @typedef {{file: string, title: string, thumbnail?: string, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
+
+/**
+ * @typedef {object} Settings What a form holds, apart from its prompt and seeds.
+ * @property {string} [template]
+ * @property {string} [makes]
+ * @property {Choices} choices
+ * @property {string} format The film's at the time.
+ * @property {number} [count]
+ * @property {Record<string, string>} values
+ * @property {{slot: string, input?: Input}[]} files
+ */
 
 /** @returns {Choices} */
 export const filmFormat = () => ({ ratio: ratioIn(state.film.shape), fps: state.film.fps });
 
 /** @type {(choices: Choices) => Choices} Leaves out what is unknown, so that earlier choices remain. */
-export const known = (choices) => Object.fromEntries(Object.entries(choices).filter(([, value]) => value !== undefined));
-
-/** @type {(form: TakeForm) => Choices} Its choices in terms that suit any template. */
-export const portableChoices = ({ format }) => known({ ...format.choices, pixels: undefined, draft: format.size && format.isDraft });
-
-/**
- * Returns the choices of a take. One from before the film had its present format passes on only its length and size.
- * @param {TakeForm} form
- * @param {{at: number}} take
- * @returns {Choices}
- */
-export const takeChoices = (form, take) => known({ ...form.format.choices, ...(take.at > state.film.format_since ? {} : filmFormat()) });
+const known = (choices) => Object.fromEntries(Object.entries(choices).filter(([, value]) => value !== undefined));
 
 /**
  * Returns the template for a file: the first of these that takes it and makes the wanted result, or else any that takes it.
@@ -37,61 +37,71 @@ export function templateFor(templates, kind, makes) {
   return usable.find((template) => template.makes === makes) ?? usable[0];
 }
 
-/**
- * Chooses a form's files.
- * @param {TakeForm} form
- * @param {object} from
- * @param {TakeForm} [from.previous] Its files are kept for fields with the same role.
- * @param {boolean} from.sameShot Otherwise the start image isn't kept.
- * @param {Input} [from.input] For the first field that suits it.
- * @param {import("./state.js").Shot} [from.shot]
- */
-export function chooseFiles(form, { previous, sameShot, input, shot }) {
-  const unused = [...(previous?.pickers ?? [])],
-    suiting = form.pickers.filter(({ field }) => field.kind === input?.kind);
-  const receiver =
-    (input?.reference ? suiting.find((picker) => picker !== form.startImage) : suiting.find((picker) => picker === form.startImage)) ??
-    suiting[0];
-  const firstImage = form.startImage ?? form.pickers.find(({ field }) => field.kind === "image");
-  for (const picker of form.pickers) {
-    const at = unused.findIndex(({ field }) => field.kind === picker.field.kind && field.role === picker.field.role);
-    const kept = at >= 0 && (sameShot || picker !== form.startImage) ? unused.splice(at, 1)[0].chosen : undefined;
-    const own = "template" in form.source ? picker.own : (picker.own ?? null);
-    picker.show(
-      picker === receiver
-        ? input
-        : (kept ?? own ?? (picker === firstImage && own !== null ? suggestion(picker, picker === form.startImage, shot) : undefined)),
-    );
-  }
-}
-
-/** @type {(picker: import("../parts/input-picker.js").InputPicker, isStart: boolean, shot?: import("./state.js").Shot) => Input | undefined} */
-function suggestion({ inputs }, isStart, shot) {
-  const reference = inputs.find((input) => input.reference),
-    own = stillOf(shot) && inputOf(stillOf(shot));
-  const newest = inputs.find(
-    ({ media }) => media && isStill(media) && media.mark !== "reject" && !media.frame && media.file.subfolder !== "title-cards",
-  );
-  return isStart ? (own ?? newest ?? reference) : (reference ?? own ?? newest);
-}
-
 /** @type {(templates: Template[]) => Template | undefined} The first, unless it takes no prompt and another needs nothing else. */
 export const firstTemplate = (templates) =>
   (!templates[0]?.purpose && templates.find((one) => one.purpose && !one.declined && !one.inputs?.length)) || templates[0];
 
-/** @type {(form: TakeForm, template: string) => import("./drafts.js").Draft} */
+/** @type {(field: import("../parts/new-take-fields.js").Field) => string} */
+const slotOf = ({ kind, role }) => `${kind} ${role}`;
+
+/** @type {(form: TakeForm, template?: Template) => Settings} */
 export const settingsOf = (form, template) => ({
-  template,
-  choices: portableChoices(form),
+  template: template?.file,
+  makes: template?.makes,
+  choices: form.format.choices,
   format: JSON.stringify(filmFormat()),
   count: form.batch.count,
-  files: form.pickers.map((picker) => picker.chosen ?? null),
+  values: Object.fromEntries(
+    form.extras
+      .filter(({ field, value }) => !("template" in form.source) || value() !== field.value)
+      .map(({ field, value }) => [`${field.node} ${field.widget}`, value()]),
+  ),
+  files: form.pickers.map(({ field, chosen }) => ({ slot: slotOf(field), input: chosen })),
 });
 
-/** @type {(form: TakeForm, draft: import("./drafts.js").Draft) => void} The draft must be of the same template. */
-export function restoreSettings(form, { choices, format, count, files }) {
-  if (!choices) return;
-  form.format.choose({ ...choices, ...(format === JSON.stringify(filmFormat()) ? {} : filmFormat()) });
-  if (form.form.seeded) form.batch.counter.value = String(count);
-  form.pickers.forEach((picker, i) => files[i] && picker.show(files[i]));
+/** @type {(settings: Settings) => Settings} Of a shot's files, only named references go with it, and never as the start image. */
+export const forAnotherShot = (settings) => ({
+  ...settings,
+  files: settings.files.map(({ slot, input }) => (input?.reference && slot !== "image start_image" ? { slot, input } : { slot })),
+});
+
+/**
+ * Gives a form the latest of each setting. The size of a still doesn't decide that of a video.
+ * @param {TakeForm} form
+ * @param {Template | undefined} template
+ * @param {Settings[]} history Oldest first.
+ */
+export function applySettings(form, template, history) {
+  const film = filmFormat(),
+    choicesOf = (/** @type {Settings} */ one) =>
+      known({ ...one?.choices, ...(one?.format !== JSON.stringify(film) && { ...film, custom: undefined }) });
+  const alike = history.filter(({ makes }) => makes === template?.makes),
+    same = alike.findLast((one) => one.template === template?.file);
+  form.format.choose({
+    ...Object.assign({}, film, ...history.map(choicesOf)),
+    ...known({ draft: alike.findLast(({ choices }) => choices.draft !== undefined)?.choices.draft }),
+    custom: same === alike.at(-1) ? choicesOf(same).custom : undefined,
+  });
+  if (form.form.seeded) form.batch.counter.value = String(alike.findLast(({ count }) => count)?.count ?? 1);
+  for (const { field, input } of form.extras) {
+    const value = same?.values[`${field.node} ${field.widget}`];
+    if (value !== undefined && (!field.choices || field.choices.includes(value))) input.value = value;
+  }
+}
+
+/**
+ * Chooses a form's files. The only image that it suggests is the shot's own still.
+ * @param {TakeForm} form
+ * @param {Settings | undefined} kept Its files go to the fields with the same role.
+ * @param {import("./state.js").Shot} [shot]
+ */
+export function chooseFiles(form, kept, shot) {
+  const unused = [...(kept?.files ?? [])],
+    images = form.pickers.filter(({ field }) => field.kind === "image"),
+    suggested = stillOf(shot) && "template" in form.source && (form.startImage ?? (images.length === 1 && images[0]));
+  for (const picker of form.pickers) {
+    const at = unused.findIndex(({ slot }) => slot === slotOf(picker.field)),
+      own = "template" in form.source || /^none$/i.test(picker.field.value) ? picker.own : undefined;
+    picker.show((at >= 0 && unused.splice(at, 1)[0].input) || (picker === suggested ? inputOf(stillOf(shot)) : own));
+  }
 }

@@ -6,11 +6,8 @@ import { filmID } from "../parts/gate.js";
  * @typedef {object} Draft
  * @property {string} [prompt]
  * @property {string} [plan] The shot's planned prompt at the time.
- * @property {string} [template]
- * @property {import("./carry-over.js").Choices} [choices]
- * @property {string} [format] The film's at the time.
- * @property {number} [count]
- * @property {any[]} [files]
+ * @property {import("./carry-over.js").Settings} [settings]
+ * @property {import("./carry-over.js").Settings[]} [recent] Each template's last settings, oldest first.
  * @property {string} [after] The shot that a new one follows.
  * @property {boolean} [sent]
  * @property {string} [target] The prompt bar's shot.
@@ -18,8 +15,8 @@ import { filmID } from "../parts/gate.js";
 
 const maxDrafts = 200;
 
-/** @type {(key: string) => string} Each film has its own target and its own new shot. */
-const inFilm = (key) => (["target", "shot "].includes(key) && (filmID() || "first") !== "first" ? `${filmID()} ${key}` : key);
+/** @type {(key: string) => string} Each film has its own target, recent settings and new shot. */
+const inFilm = (key) => (["target", "recent", "shot "].includes(key) && (filmID() || "first") !== "first" ? `${filmID()} ${key}` : key);
 
 export class Drafts {
   /** @param {string} owner Another participant's drafts are deleted. */

@@ -1,30 +1,31 @@
-// The prompt bar, which queues takes for one shot.
-import { renderedFilm } from "../parts/take-names.js";
+// The prompt bar, which is the form for new takes, variations, retries and overnight renders.
+import { called, renderedFilm } from "../parts/take-names.js";
 import { act, button, el, link, menu, parts, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { inputOf, lastFrame, listInputs } from "../parts/input-picker.js";
-import { TakeForm, checkInputs, queueJobs, repeatWarning } from "../parts/take-form.js";
+import { TakeForm, checkInputs, queueJobs } from "../parts/take-form.js";
 import { count } from "../parts/words.js";
 import { referenceTiles, templateIcon, templateTiles } from "./bar-panels.js";
 import { BarView } from "./bar-view.js";
-import {
-  chooseFiles,
-  filmFormat,
-  firstTemplate,
-  known,
-  portableChoices,
-  restoreSettings,
-  settingsOf,
-  takeChoices,
-  templateFor,
-} from "./carry-over.js";
+import { applySettings, chooseFiles, filmFormat, firstTemplate, forAnotherShot, settingsOf, templateFor } from "./carry-over.js";
+import { clearSelection } from "./filter.js";
 import { queueShots } from "./shot-list.js";
 import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
 /** @typedef {import("./state.js").Shot} Shot */
 /** @typedef {import("../parts/input-picker.js").Input} Input */
-/** @typedef {{take?: any, job?: string, template?: string, input?: Input, keepPrompt?: boolean, sameShot?: boolean, draft?: import("./drafts.js").Draft}} LoadOptions */
+/** @typedef {{mode: "variations" | "overnight", take: any}} Task It borrows the bar, and changes no saved settings. */
+/**
+ * @typedef {object} LoadOptions
+ * @property {any} [take] Supplies the prompt and settings.
+ * @property {boolean} [otherShot] The take belongs to another shot.
+ * @property {string} [job] A failed job, which is loaded exactly.
+ * @property {string} [template]
+ * @property {import("./carry-over.js").Settings} [settings] They override the take's.
+ * @property {Input} [input]
+ * @property {boolean} [keepPrompt]
+ */
 
 const maxSavedPrompt = 2000; // characters of a shot's own prompt; its takes have the whole
 
@@ -39,8 +40,8 @@ export class PromptBar {
   templates = [];
   /** @type {TakeForm | undefined} */
   form;
-  /** @type {import("./carry-over.js").Choices} They outlast a template that lacks one, as a still lacks a length. */
-  #choices = {};
+  /** @type {Task | undefined} */
+  #task;
   #after = ""; // the shot that a new one follows
   #format = ""; // the film's, when it was last applied
   #file = ""; // of the template
@@ -61,12 +62,18 @@ export class PromptBar {
     const { view } = this;
     this.drafts = drafts;
     this.scrollTo = scrollTo;
-    view.prompt.addEventListener("input", () => {
-      this.#typed = true;
-      this.#saveDraft();
+    for (const type of ["input", "change"])
+      view.form.addEventListener(type, (e) => {
+        if (e.target === view.prompt && type === "change") return; // It has only lost the focus.
+        this.#typed ||= e.target === view.prompt;
+        this.#update();
+        this.#saveDraft();
+      });
+    for (const type of ["paste", "drop"]) view.node.addEventListener(type, (e) => this.#receive(e));
+    view.cancel.addEventListener("click", () => {
+      this.#open(this.target);
+      view.focus();
     });
-    for (const type of ["input", "change"]) view.form.addEventListener(type, () => this.#update());
-    view.form.addEventListener("change", (e) => e.target === view.prompt || this.#saveDraft());
     view.target.addEventListener("click", () => this.#targetMenu());
     view.queue.addEventListener("click", (e) => e.detail > 1 || this.#submit()); // A double click can outlast the request.
     view.onOpen = () => {
@@ -82,21 +89,40 @@ export class PromptBar {
 
   /** @param {Template[]} templates */
   start(templates) {
-    const saved = this.drafts.get("target")?.target,
-      shot = saved ? findShot(saved) : undefined;
     this.templates = templates;
-    this.#choices = filmFormat();
-    this.#format = JSON.stringify(this.#choices);
-    if (shot) return this.select(shot.id);
-    const draft = this.drafts.get("shot ");
-    this.view.prompt.value = draft?.prompt ?? "";
+    this.#format = JSON.stringify(filmFormat());
+    return this.#open(this.drafts.get("target")?.target ?? "");
+  }
+
+  /** @param {string} id Loads a shot's last settings. An empty or new shot gets those that were used last. */
+  #open(id) {
+    const shot = id ? findShot(id) : undefined,
+      draft = shot ? this.#draftOf(shot) : this.drafts.get("shot "),
+      own = lastTake(shot),
+      isUsable = (/** @type {any} */ one) => one.template && one.job && !one.final_of && findShot(one.shot_id ?? ""),
+      take = own ?? (this.#recent.length ? undefined : state.takes.find(isUsable));
+    this.view.prompt.value = draft?.prompt ?? (own?.prompt || shot?.prompt || "");
     this.#after = draft?.after ?? "";
-    return this.#load({
-      take: state.takes.find((take) => take.template && take.job && !take.final_of),
-      template: draft?.template,
-      keepPrompt: Boolean(draft),
-      draft,
-    });
+    this.#setTarget(shot ? id : "");
+    return this.#load({ take, otherShot: !own, keepPrompt: Boolean(draft) || !own, settings: draft?.settings });
+  }
+
+  /** @param {Task} task */
+  async begin(task) {
+    const { mode, take } = task,
+      draft = this.drafts.get(`${mode} of ${take.id}`);
+    this.#setTarget(findShot(take.shot_id)?.number ? take.shot_id : this.target);
+    this.#task = task;
+    this.view.prompt.value = draft?.prompt ?? take.prompt ?? "";
+    clearSelection();
+    this.view.focus();
+    await this.#load({ take, keepPrompt: Boolean(draft) });
+    if (this.form?.mode !== "overnight") return this.view.reveal(this.form?.batch.setting && this.form.batch.values);
+    const { format } = this.form;
+    if (format.isDraft) format.choose({ draft: false });
+    else if (format.size && !this.template) format.size.value = "custom";
+    this.#update();
+    return this.view.reveal(this.view.more);
   }
 
   async #readTemplates() {
@@ -105,21 +131,36 @@ export class PromptBar {
 
   /** @returns {Template | undefined} */
   get template() {
-    return this.templates.find(({ file }) => file === this.#file);
+    return this.#listed(this.#file);
+  }
+
+  /** @type {(file?: string) => Template | undefined} */
+  #listed = (file) => this.templates.find((one) => one.file === file);
+
+  get #recent() {
+    return (this.drafts.get("recent")?.recent ?? []).filter(({ template }) => this.#listed(template));
+  }
+
+  /** The form's settings, unless it is being replaced. */
+  get #settings() {
+    return this.form && !this.view.form.hasAttribute("aria-busy") ? settingsOf(this.form, this.template) : undefined;
+  }
+
+  /** Keeps the form's settings for the shots that have none. */
+  #remember() {
+    const settings = !this.#task && this.template && this.#settings,
+      others = this.#recent.filter(({ template }) => template !== this.#file);
+    if (settings) this.drafts.set("recent", { recent: [...others, forAnotherShot(settings)] });
   }
 
   /** @param {boolean} [sent] */
   #saveDraft(sent = false) {
-    const { form, view } = this,
-      isReady = form && "template" in form.source && !view.form.hasAttribute("aria-busy");
-    const settings = isReady ? settingsOf(form, this.#file) : this.drafts.get(`shot ${this.target}`);
-    this.drafts.set(`shot ${this.target}`, {
-      ...settings,
-      prompt: view.prompt.value,
-      plan: findShot(this.target)?.plan,
-      after: this.#after,
-      sent,
-    });
+    const prompt = this.view.prompt.value,
+      key = `shot ${this.target}`;
+    if (this.#task) return this.drafts.set(`${this.#task.mode} of ${this.#task.take.id}`, { prompt });
+    const settings = this.#settings ?? this.drafts.get(key)?.settings;
+    this.#remember();
+    return this.drafts.set(key, { settings, prompt, plan: findShot(this.target)?.plan, after: this.#after, sent });
   }
 
   /** @type {(shot: Shot) => import("./drafts.js").Draft | undefined} A draft that was sent counts until it has a take. An edited plan replaces its prompt. */
@@ -132,6 +173,7 @@ export class PromptBar {
   /** @param {string} id */
   #setTarget(id) {
     this.target = id;
+    this.#task = undefined;
     this.#failed = [];
     this.drafts.set("target", { target: id });
     changed();
@@ -146,16 +188,17 @@ export class PromptBar {
     const shot = findShot(id);
     if (!id || renderedFilm(id) || !shot) return undefined;
     if (focus) this.view.focus();
-    if (id === this.target && this.form) return undefined;
-    const draft = this.#draftOf(shot);
-    this.view.prompt.value = draft?.prompt ?? (lastTake(shot)?.prompt || shot.prompt);
-    this.#setTarget(id);
-    return this.#load({ take: lastTake(shot), template: draft?.template, keepPrompt: Boolean(draft), sameShot: false, draft });
+    return id === this.target && this.form && !this.#task ? undefined : this.#open(id);
   }
 
   /** Starts a shot after the last one, with the bar's prompt and settings. */
   newShot() {
-    this.view.prompt.value = this.drafts.get("shot ")?.prompt || this.view.prompt.value;
+    if (this.#task || !this.#settings) this.#open("");
+    else if (this.target) chooseFiles(this.form, forAnotherShot(this.#settings));
+    const { prompt } = this.drafts.get("shot ") ?? {};
+    this.#remember();
+    this.drafts.set("shot ", { prompt, settings: this.#settings });
+    this.view.prompt.value = prompt || this.view.prompt.value;
     this.#after = "";
     this.#setTarget("");
     this.#update();
@@ -166,35 +209,64 @@ export class PromptBar {
   chooseTemplate({ file }) {
     this.view.closePanel();
     this.view.focus();
-    return this.#loadAndSave({ template: file });
+    return this.#loadAndSave({ template: file, settings: this.#settings });
+  }
+
+  /** @type {(kind: string, makes: string, take?: any) => Template | undefined} Prefers the take's template, and then recent ones. */
+  #templateFor(kind, makes, take) {
+    const own = this.templates.find(({ title }) => title === take?.template),
+      recent = this.#recent.reverse().map(({ template }) => this.#listed(template)),
+      others = makes === "image" ? this.templates.toSorted((a, b) => b.inputs.length - a.inputs.length) : this.templates;
+    return templateFor([own, this.template, ...recent, ...others], kind, makes);
+  }
+
+  /** @param {Partial<ClipboardEvent & DragEvent>} e Uploads pasted or dropped images, and changes to a template that takes them. */
+  async #receive(e) {
+    const { view } = this,
+      { files, types } = e.clipboardData ?? e.dataTransfer,
+      images = [...files].filter(({ type, name }) => type.startsWith("image/") || /\.hei[cf]$/i.test(name));
+    if (!files.length || types.includes("text/rtf")) return; // Word adds an image of copied text.
+    e.preventDefault();
+    view.focus();
+    if (!images.length) return view.say("Only images can be pasted or dropped here. Add other files on the Uploads page.");
+    await this.#loading;
+    const fields = () => this.form?.pickers.filter(({ field }) => field.kind === "image") ?? [],
+      template = !fields().length && !this.#task && this.#templateFor("image", this.template?.makes ?? "video");
+    if (template) await this.chooseTemplate(template);
+    if (images.length > fields().length) return view.say(`This form takes ${count(fields().length, "image")}.`);
+    const pickers = images.length > 1 ? fields() : [view.pickerAt(e.target) ?? this.form.pickerFor({ kind: "image" })];
+    view.reveal(pickers[0].node); // It shows the progress.
+    await Promise.all(images.map((image, i) => pickers[i].upload(image)));
   }
 
   /**
    * Loads a file. A still stays in its shot, and a take's frame or footage starts the shot after it.
    * @param {Input} input
    */
-  use(input) {
+  async use(input) {
+    if (input.reference) await this.#loading;
+    const picker = input.reference && this.form?.pickerFor(input);
     const take = input.media?.file.type === "output" ? input.media : undefined,
       shot = take && findShot(take.shot_id);
-    const preferred = [take && this.templates.find(({ title }) => title === take.template), this.template, ...this.templates];
-    let template = templateFor(preferred, input.kind, input.reference ? "image" : "video"),
+    let template = this.#templateFor(input.kind, input.reference ? "image" : "video", take),
       file = input;
-    if (input.reference && this.form?.pickers.some((picker) => picker.field.kind === "image" && picker !== this.form.startImage))
-      template = this.template;
-    if (!template && input.kind === "video") [template, file] = [templateFor(preferred, "image", "video"), inputOf(input.media, lastFrame)];
+    if (!template && input.kind === "video")
+      [template, file] = [this.#templateFor("image", "video", take), inputOf(input.media, lastFrame)];
     this.view.closePanel();
     this.view.focus();
+    if (picker) return picker.choose(input);
     if (!template)
       return this.view.say(`No template takes ${input.kind} input yet. Ask your instructor to add one, or build your own workflow.`, [
         link("Open ComfyUI", "../", { icon: "out" }),
       ]);
-    if (!take) return this.#loadAndSave({ template: template.file, input: file });
+    if (!take) return this.#loadAndSave({ template: template.file, input: file, settings: this.#settings });
     const staysInShot = isStill(take) && shot?.number,
       draft = staysInShot ? this.#draftOf(shot) : this.drafts.get("shot ");
     this.view.prompt.value = draft?.prompt || take.prompt || "";
     this.#after = shot?.id ?? "";
     this.#setTarget(staysInShot ? shot.id : "");
-    return this.#loadAndSave({ take: take.job && take, template: template.file, input: file, keepPrompt: Boolean(draft?.prompt) });
+    const keepPrompt = Boolean(draft?.prompt);
+    return this.#loadAndSave({ take: take.job && take, otherShot: !staysInShot, template: template.file, input: file, keepPrompt });
   }
 
   /** @param {any[]} failures Of one shot, with one cause. */
@@ -215,12 +287,13 @@ export class PromptBar {
   /** @param {LoadOptions} options Those of a choice that the participant made. */
   async #loadAndSave(options) {
     const number = this.#loads + 1;
+    this.#task = undefined;
     await this.#load(options);
-    if (number === this.#loads && (this.view.prompt.value || options.input)) this.#saveDraft();
+    if (number === this.#loads) this.#saveDraft();
   }
 
   /**
-   * Replaces the form. The template's own form is preferred to the take's, because it knows the full size.
+   * Replaces the form. A task or a retry gets the form of the job that ran. Otherwise its template's is preferred.
    * @param {LoadOptions} options
    */
   #load(options) {
@@ -248,43 +321,44 @@ export class PromptBar {
    * @param {LoadOptions} options
    * @returns {Promise<() => void>} A function that shows the form.
    */
-  async #read({ take, job, template, input, keepPrompt = !take && !job, sameShot = true, draft }) {
+  async #read({ take, otherShot, job, template, input, settings, keepPrompt }) {
     const read = (/** @type {any} */ source) => get(`new?${new URLSearchParams(source)}`).then((response) => ({ source, response }));
-    const listed = (/** @type {string} */ file) => this.templates.find((one) => one.file === file)?.file;
-    const inputs = listInputs(existingTakes(), state.film.references).catch(() => []);
-    const earlier = job ? await read({ job }) : take && (await read({ take: take.id }).catch(() => undefined));
-    const file = job
-      ? undefined
-      : (listed(template) ?? (earlier ? listed(earlier.response.template) : (listed(this.#file) ?? firstTemplate(this.templates)?.file)));
-    const { source, response } = file ? await read({ template: file }) : (earlier ?? {});
+    const mode = this.#task?.mode,
+      isExact = Boolean(job || mode),
+      inputs = listInputs(existingTakes(), state.film.references).catch(() => []),
+      reading = job ? read({ job }) : take && read({ take: take.id }),
+      earlier = reading && (await (isExact ? reading : reading.catch(() => undefined))),
+      original = this.#listed(earlier?.response?.template),
+      last = this.#listed(this.#recent.at(-1)?.template) ?? firstTemplate(this.templates),
+      chosen = this.#listed(template ?? settings?.template) ?? original ?? (earlier && !otherShot ? undefined : last);
+    const fresh = chosen && (await read({ template: chosen.file })),
+      full = original && (original === chosen ? fresh : await read({ template: original.file }));
     const options = {
+      mode,
       inputs: await inputs,
       fail: (/** @type {string} */ message) => this.view.say(message),
-      changed: (/** @type {boolean} */ chosen) => this.#fileChanged(chosen),
+      changed: (/** @type {boolean} */ picked) => this.#fileChanged(picked),
     };
+    /** @type {(loaded: any, template: any) => TakeForm | undefined} */
+    const build = (loaded, its) =>
+      loaded && !loaded.response.declined
+        ? new TakeForm(loaded.source, { ...loaded.response, full: its?.response.fields }, options)
+        : undefined;
     return () => {
-      if (this.form) Object.assign(this.#choices, portableChoices(this.form));
-      const previous =
-        earlier && !earlier.response.declined
-          ? new TakeForm(earlier.source, earlier.response, { ...options, changed: () => {} })
-          : this.form;
-      const isNew = previous !== this.form;
-      for (const picker of isNew ? previous.pickers : []) picker.show(picker.own);
-      if (isNew && !keepPrompt && !this.#typed && previous.prompts.length) this.view.prompt.value = previous.prompts[0].value();
-      this.#file = response?.template ?? "";
-      this.#show(response && !response.declined ? new TakeForm(source, response, options) : undefined);
-      if (!this.form) return this.#decline(response);
-      const isSame = previous?.form.template === response.template,
-        choices = { ...this.#choices, ...(isNew && take && takeChoices(previous, take)) };
-      if (file && previous && isSame) this.form.copySettings(previous);
-      if (!job)
-        this.form.format.choose(
-          known({ ...choices, pixels: file && isSame ? choices.pixels : undefined, draft: file ? choices.draft : false }),
-        );
-      this.#choices = known({ ...choices, pixels: undefined });
-      chooseFiles(this.form, { previous, sameShot: sameShot || isNew, input, shot: findShot(this.target) });
-      if (file && file === draft?.template) restoreSettings(this.form, draft);
-      return this.#update();
+      const previous = build(earlier, full),
+        form = isExact || !fresh ? previous : build(fresh, fresh);
+      for (const picker of previous?.pickers ?? []) picker.show(picker.own);
+      if (previous?.prompts.length && !keepPrompt && !this.#typed) this.view.prompt.value = previous.prompts[0].value();
+      if (form && !isExact) {
+        const own = previous && { ...settingsOf(previous, original), count: 0, ...(take.at <= state.film.format_since && { format: "" }) },
+          history = [...(fresh ? this.#recent : []), own && otherShot ? forAnotherShot(own) : own, settings].filter(Boolean);
+        applySettings(form, chosen, history);
+        chooseFiles(form, input && !input.reference && !form.startImage ? undefined : history.at(-1), findShot(this.target || null));
+        if (input) (form.pickerFor(input) ?? form.startImage)?.show(input);
+      }
+      this.#file = chosen?.file ?? "";
+      this.#show(form);
+      if (!form) this.#decline((isExact || !fresh ? earlier : fresh)?.response);
     };
   }
 
@@ -296,15 +370,10 @@ export class PromptBar {
 
   /** @param {TakeForm | undefined} form */
   #show(form) {
-    const takes = this.form?.batch.counter.value;
     this.form?.close();
     this.form = form;
-    if (form?.form.seeded && takes) form.batch.counter.value = takes;
     this.view.showForm(form);
-    this.view.showTemplate(
-      this.template?.purpose || this.template?.title || (form ? "Same workflow" : "Template"),
-      templateIcon(this.template),
-    );
+    this.view.showTemplate(this.template?.title ?? (form ? "Same workflow" : "Template"), templateIcon(this.template), form?.form.model);
     this.#update();
     changed();
   }
@@ -340,14 +409,17 @@ export class PromptBar {
     const planChanged = shot && this.#plan?.id === shot.id && this.#plan.text !== shot.plan && !shot.takes.length;
     this.#plan = shot && { id: shot.id, text: shot.plan };
     if (planChanged) view.prompt.value = shot.plan;
-    view.showTarget(String(shot ? (shot.number ?? "–") : next), shot?.title ?? "New shot");
+    const task = this.#task,
+      heading = task && `${task.mode === "overnight" ? "Overnight render" : "Variations"} of ${called(task.take)}`;
+    view.cancel.hidden = !task;
+    if (task) view.showTarget(String(findShot(task.take.shot_id)?.number ?? "–"), heading);
+    else view.showTarget(String(shot ? (shot.number ?? "–") : next), shot?.title ?? "New shot");
     if (view.isOpen(view.templates)) parts(view.templates, [["tiles", [this.templates, this.#file], () => this.tiles()]]);
     if (view.isOpen(view.references))
       parts(view.references, [["tiles", state.film.references, () => referenceTiles((input) => this.use(input))]]);
     if (!this.#format || this.#format === JSON.stringify(format)) return;
     this.#format = JSON.stringify(format);
-    Object.assign(this.#choices, format);
-    this.form?.format.choose({ ...format, draft: this.form.format.isDraft });
+    if (!task) this.form?.format.choose({ ...format, draft: this.form.format.isDraft });
     this.#update();
   }
 
@@ -362,10 +434,10 @@ export class PromptBar {
   async refresh() {
     const { form } = this;
     if (form) form.form.estimate = (await get(`new?${new URLSearchParams(form.source)}`)).estimate;
-    else if (!this.view.form.hasAttribute("aria-busy")) {
+    else if (!this.#task && !this.view.form.hasAttribute("aria-busy")) {
       const before = JSON.stringify(this.templates);
       await this.#readTemplates();
-      if (!this.form && before !== JSON.stringify(this.templates)) await this.#load({});
+      if (!this.form && before !== JSON.stringify(this.templates)) await this.#open(this.target);
     }
     this.view.update(this.form);
   }
@@ -375,7 +447,7 @@ export class PromptBar {
       words: `${number}. ${title}`,
       checked: id === this.target,
       run: () => {
-        if (!this.target && this.form?.startImage?.chosen?.frame !== undefined) this.#moveFrameTo(findShot(id));
+        if (!this.target && !this.#task && this.form?.startImage?.chosen?.frame !== undefined) this.#moveFrameTo(findShot(id));
         else this.select(id, true);
         this.scrollTo(id);
       },
@@ -397,6 +469,7 @@ export class PromptBar {
 
   /** Opens the dialog that queues a take for several shots. */
   async queueShots() {
+    if (this.#task) this.#open(this.target);
     await this.#loading;
     const { form, view } = this;
     if (!form || !checkInputs(view.form, (input) => view.reveal(input))) return view.focus();
@@ -428,18 +501,33 @@ export class PromptBar {
     await this.#loading;
     const { form } = this;
     try {
-      if (form && checkInputs(view.form, (input) => view.reveal(input))) await this.#queue(form, overrides);
+      if (form && checkInputs(view.form, (input) => view.reveal(input)))
+        await (this.#task ? this.#queueTask(form, overrides) : this.#queue(form, overrides));
     } catch (error) {
       const answer = (/** @type {string} */ words, /** @type {object} */ choice) => button(words, { press: () => this.#submit(choice) });
       const actions = error.said?.repeats
         ? [form.form.seeded && answer("New seeds", { new_seeds: true }), answer("Queue anyway", { allow_repeat: true })]
         : [];
-      view.say(repeatWarning(error, form.form.seeded), actions.filter(Boolean));
+      const repeat = !form.form.seeded && error.said?.repeats; // The server's message suggests new seeds.
+      view.say(repeat ? `These settings would only repeat ${repeat.label}.` : error.message, actions.filter(Boolean));
       if (error.picker) setTimeout(() => view.reveal(error.picker.node)); // after the click
     } finally {
       this.#busy = false;
       view.queue.removeAttribute("aria-busy");
     }
+  }
+
+  /** @type {(form: TakeForm, overrides: object) => Promise<void>} */
+  async #queueTask(form, overrides) {
+    const task = this.#task,
+      request = await form.request(overrides);
+    if (!request || task !== this.#task) return;
+    await queueJobs(request);
+    this.drafts.set(`${task.mode} of ${task.take.id}`, undefined);
+    if (task === this.#task) this.#open(this.target);
+    this.view.fold();
+    toast(request.overnight ? "Added to overnight renders." : `Queued ${count(request.count, "variation")}.`);
+    refresh().then(() => this.scrollTo(task.take.shot_id ?? ""));
   }
 
   /**

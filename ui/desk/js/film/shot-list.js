@@ -1,7 +1,7 @@
 // Pasting a shot list, and queueing a take for several shots.
 import { $, dialog, el, toast } from "../parts/dom.js";
 import { post } from "../parts/gate.js";
-import { extracted, inputOf } from "../parts/input-picker.js";
+import { inputOf } from "../parts/input-picker.js";
 import { queueJobs } from "../parts/take-form.js";
 import { count } from "../parts/words.js";
 import { editFilm, isStill, state } from "./state.js";
@@ -133,7 +133,7 @@ export function queueShots(form, summary, draftOf, promptOf) {
     /** @type {any[][]} */
     const own = [
       [promptControl, promptControl && (draftOf(shot) || (await promptOf(shot)))],
-      [startImage, startImage && (await extracted(inputOf(stillOf(shot)))).value],
+      [startImage, startImage && (await startImage.fileOf(inputOf(stillOf(shot)))).value],
     ];
     const values = own.filter(([control]) => control).map(([{ field }, value]) => ({ node: field.node, widget: field.widget, value }));
     await queueJobs({ ...request, values: [...request.values, ...values], count: 1, shot: { id: shot.id } });

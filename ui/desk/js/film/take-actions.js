@@ -2,10 +2,8 @@
 import { addToCutButton } from "../parts/cut-add.js";
 import { button, dialog, el, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
-import { queueVariations } from "../parts/new-take.js";
 import { play } from "../parts/player.js";
 import { referenceButton } from "../parts/references.js";
-import { runAgain } from "../parts/run-again.js";
 import { commentsOf, isActive, shareButton, shareDialog, sharedWith, suggestedTitle } from "../parts/sharing.js";
 import { stillsLoaded } from "../parts/still.js";
 import { playTogether } from "../parts/variations.js";
@@ -17,10 +15,8 @@ import { changed, editFilm, existingTakes, findShot, isStill, markEdited, onChan
 
 /** What the page supplies. */
 export const page = {
-  /** @type {import("./drafts.js").Drafts} */
-  drafts: undefined,
-  /** @type {(input: import("../parts/input-picker.js").Input) => unknown} Starts a new take. */
-  use: undefined,
+  /** @type {import("./prompt-bar.js").PromptBar} */
+  bar: undefined,
   /** @type {(take: any) => void} Moves the focus to a take's tile. */
   focus: undefined,
 };
@@ -165,11 +161,18 @@ export const shareTakeButton = (take) =>
     });
   });
 
-/** @param {any} take */
-export function vary(take) {
-  player?.film.pause();
-  queueVariations(take, { takes: existingTakes(), references: state.film.references, drafts: page.drafts });
+/** @param {() => unknown} next Runs once the player has closed. */
+function leavePlayer(next) {
+  if (!player) return next();
+  player.box.addEventListener("close", next);
+  return player.close();
 }
+
+/** @type {(take: any) => unknown} */
+export const vary = (take) => leavePlayer(() => page.bar.begin({ mode: "variations", take }));
+
+/** @type {(takes: any[]) => unknown} Asks for the settings of a take's overnight render. */
+export const queueOvernight = ([take]) => leavePlayer(() => page.bar.begin({ mode: "overnight", take }));
 
 /** @type {(take: any) => HTMLElement} */
 export const variationsButton = (take) => button("Variations", { icon: "copy", acts: true, press: () => vary(take) });
@@ -184,10 +187,7 @@ export const togetherButton = (take) => button("Play together", { icon: "play", 
 export function together(takes) {
   if (!takes.length) return;
   prefetch.yieldTo(takes);
-  const open = () => playTogether(takes, { open: show, mark: (take, value) => mark([take], value) });
-  if (!player) return open();
-  player.box.addEventListener("close", open);
-  player.close();
+  leavePlayer(() => playTogether(takes, { open: show, mark: (take, value) => mark([take], value) }));
 }
 
 const prefetch = new VideoPrefetch(() => (player ? undefined : existingTakes()[0]), stillsLoaded);
@@ -220,7 +220,6 @@ export function show(take, other) {
   prefetch.yieldTo(both);
   player = play(take, other, {
     note,
-    again: runAgain,
     all,
     actions: playerActions,
     address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
@@ -229,7 +228,7 @@ export function show(take, other) {
     drop: (/** @type {any} */ one) => remove([one]),
     comments: (/** @type {any} */ one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
     use: (/** @type {any} */ input) => {
-      next = () => page.use(input);
+      next = () => page.bar.use(input);
       player.close();
     },
     closed: (/** @type {any} */ last) => {

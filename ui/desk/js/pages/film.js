@@ -50,7 +50,7 @@ function build(templates) {
       button("Paste a shot list", { icon: "list", press: paste }),
       el("p.quiet.small", whoSeesTakes),
     );
-  Object.assign(page, { drafts, use: (/** @type {any} */ input) => bar.use(input), focus: (/** @type {any} */ take) => rows.focus(take) });
+  Object.assign(page, { bar, focus: (/** @type {any} */ take) => rows.focus(take) });
   main.replaceChildren(head.node, new RenderPanel().node, welcome, dock, rows.node);
   new ResizeObserver(() => document.documentElement.style.setProperty("--dock-height", `${dock.offsetHeight}px`)).observe(dock);
   onChange(() => {

@@ -1,4 +1,5 @@
 // A form's file field: chooses one of the participant's takes or uploads, or uploads a new file.
+import { Crop } from "./crop.js";
 import { button, el, icon } from "./dom.js";
 import { get, post } from "./gate.js";
 import { send } from "./send.js";
@@ -14,6 +15,7 @@ import { title, valueOf } from "./take-names.js";
  * @property {string} [kind] Of the field that it suits.
  * @property {number} [frame] It stands for this frame of media, which is extracted only when a job is queued.
  * @property {boolean} [reference]
+ * @property {number} [position] Of its crop, if that was moved.
  */
 
 /** @typedef {{name: string, value: string, thumbnail: string}} Reference */
@@ -55,14 +57,12 @@ export function inputOf(media, frame) {
 /** @type {(reference: Reference) => Input} */
 export const referenceInput = ({ name, value, thumbnail }) => ({ kind: "image", value, thumbnail, label: name, reference: true });
 
-/** @type {(input: Input) => Promise<Input>} Returns an input that is a file, by extracting its frame if it has one. */
-export async function extracted(input) {
-  if (input.frame === undefined) return input;
-  const { media, frame } = input;
-  return {
-    kind: "image",
-    ...(await post("frames", { frame, ...(media.file.type === "input" ? { upload: input.value } : { take: media.id }) })),
-  };
+/** @type {(input: Input, crop?: object) => Promise<Input>} Returns an input that is a file, by extracting any frame or crop. */
+export async function extracted(input, crop) {
+  if (input.frame === undefined && !crop) return input;
+  const { media, frame = 0 } = input,
+    source = media?.file.type === "output" ? { take: media.id } : { upload: input.value };
+  return { kind: "image", ...(await post("frames", { frame, crop, ...source })) };
 }
 
 /**
@@ -82,7 +82,7 @@ function inputsOf(media, references) {
     .sort((a, b) => b.at - a.at)
     .map((one) => inputOf(one))
     .filter(({ value }) => !references.some((one) => one.value === value));
-  return [...references.map(referenceInput), ...others];
+  return [...references.map((one) => ({ ...referenceInput(one), media: usable.find((file) => valueOf(file) === one.value) })), ...others];
 }
 
 /** @type {(input: Input) => HTMLElement} */
@@ -94,14 +94,13 @@ export class InputPicker {
   /** The aspect ratio of the chosen image, once it is known. */
   ratio = NaN;
   preview = el("div.preview");
-  cropNote = el(
-    "p.chosen-crop",
-    { role: "status", hidden: true },
-    "This image's shape differs from the take's. Most templates keep only the marked area.",
-  );
   /** @type {Promise<boolean>} Resolves when no upload is pending, to whether the last one arrived. */
   #ready = Promise.resolve(true);
-  #crop = el("div.crop", { hidden: true });
+  #crop = new Crop((position) => {
+    this.chosen = { ...this.chosen, position };
+    this.node.dispatchEvent(new Event("change", { bubbles: true }));
+  });
+  #remove = button("Remove", { press: () => this.choose(undefined) });
   #pending = new AbortController();
   #name = el("p.chosen", { role: "status" });
   #list = el("div.tiles", { hidden: true });
@@ -123,7 +122,7 @@ export class InputPicker {
       accept: this.kind.accept,
       hidden: true,
       onchange: () => {
-        if (file.files.length) this.#upload(file.files[0]);
+        if (file.files.length) this.upload(file.files[0]);
         file.value = "";
       },
     });
@@ -133,7 +132,8 @@ export class InputPicker {
       "div.picker",
       { role: "group", "aria-label": field.label },
       this.preview,
-      el("div", el("b", field.label), this.#name, this.cropNote, el("div.line.wrap", this.toggle, this.uploadButton, file)),
+      el("div", el("b", field.label), this.#name, el("div.line.wrap", this.toggle, this.uploadButton, this.#remove, file)),
+      this.#crop.editor,
       this.#list,
     );
     new MutationObserver(() => this.#measure()).observe(this.preview, { childList: true, subtree: true });
@@ -170,7 +170,7 @@ export class InputPicker {
     this.showCrop(NaN);
     this.preview.replaceChildren(
       input?.thumbnail || input?.media ? thumbnail(input) : el("div.still", el("span.plain", icon(this.kind.icon))),
-      this.#crop,
+      this.#crop.mark,
     );
     if (input?.frame !== undefined && input.media.kind === "film") {
       frameAt(input.media, input.frame).then(
@@ -180,24 +180,32 @@ export class InputPicker {
     }
     this.#name.textContent = input?.label ?? `${this.inputs.length ? "Choose or upload" : "Upload"} ${this.kind.noun}.`;
     this.toggle.textContent = input ? "Change" : "Choose";
+    this.#remove.hidden = !input || !this.field.optional;
   }
+
+  /** @type {(input: Input | undefined) => Promise<boolean>} Like show, for the participant's own choice. */
+  choose = (input) => this.#load(async () => input);
 
   /** A thumbnail has its image's shape. */
   #measure() {
     const image = this.preview.querySelector("img"),
       ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
+    if (image) this.#crop.image.src = image.src;
     if (!(ratio > 0) || ratio === this.ratio) return;
     this.ratio = ratio;
     this.changed();
   }
 
-  /** @param {number} ratio Marks the centre of the image that has this aspect ratio, unless little would be lost. */
+  /** @param {number} ratio The take's aspect ratio. */
   showCrop(ratio) {
-    const own = this.ratio,
-      frame = 16 / 9;
-    this.#crop.hidden = this.cropNote.hidden = !(Math.abs(Math.log(own / ratio)) > 0.05);
-    this.#crop.style.setProperty("width", `${100 * Math.min(1, own / frame) * Math.min(1, ratio / own)}%`);
-    this.#crop.style.setProperty("height", `${100 * Math.min(1, frame / own) * Math.min(1, own / ratio)}%`);
+    this.#crop.show(this.ratio, ratio, this.chosen?.position);
+  }
+
+  /** @type {(input: Input) => Promise<Input>} The chosen image is cropped if its crop was moved. Otherwise the template fits it. */
+  fileOf(input) {
+    const isMoved = input.value === this.chosen?.value && this.chosen.position !== undefined && !this.#crop.mark.hidden,
+      media = input.media ?? this.inputs.find(({ value }) => value === input.value)?.media;
+    return extracted({ ...input, media }, isMoved ? this.#crop.area : undefined);
   }
 
   /** @returns {Promise<boolean>} Makes value ready, and reports whether a pending upload arrived. It throws if no file is chosen. */
@@ -208,7 +216,8 @@ export class InputPicker {
       (this.inputs.length ? this.toggle : this.uploadButton).focus();
       throw Object.assign(new Error(`${this.field.label}: choose or upload ${this.kind.noun}.`), { picker: this });
     }
-    this.prepared = chosen ? await extracted(chosen) : { value: "" };
+    if (chosen?.position !== undefined && !this.ratio) throw new Error(`${this.field.label} hasn't loaded. Try again, or choose another.`);
+    this.prepared = chosen ? await this.fileOf(chosen) : { value: "" };
     return true;
   }
 
@@ -223,7 +232,7 @@ export class InputPicker {
   }
 
   /** @type {(input: Input) => boolean} */
-  #needsFrame = (input) => this.field.kind === "image" && input.kind === "video";
+  #needsFrame = (input) => this.field.kind === "image" && input?.kind === "video";
 
   /**
    * @param {boolean} open
@@ -234,7 +243,7 @@ export class InputPicker {
       const image = thumbnail(input),
         onclick = () => {
           this.toggle.focus();
-          this.#load(async () => input);
+          this.choose(input);
         };
       if (input.reference || this.#needsFrame(input)) image.append(el("span.sort", input.reference ? "Reference" : "Last frame"));
       return el(
@@ -264,9 +273,9 @@ export class InputPicker {
   }
 
   /** @param {File} file */
-  #upload(file) {
+  upload(file) {
     this.#name.textContent = `Uploading ${file.name}…`;
-    this.#load(async (signal) => {
+    return this.#load(async (signal) => {
       const progress = ({ have = 0, waits = false }) => {
         if (signal.aborted) return;
         this.#name.textContent = waits
@@ -308,5 +317,6 @@ export class InputPicker {
         return false;
       }
     })();
+    return this.#ready;
   }
 }

@@ -150,12 +150,11 @@ export function settingControl(field, { placeholder, named } = {}) {
 /** Chooses how many takes to queue and, if there are settings to offer, what differs between them. */
 export class BatchControl {
   /**
-   * @param {number[]} counts
    * @param {number} count
    * @param {Field[]} settings
    * @param {boolean} seeded Whether new seeds give different results.
    */
-  constructor(counts, count, settings, seeded) {
+  constructor(count, settings, seeded) {
     this.settings = settings;
     const onchange = () => this.#draw();
     const name = (/** @type {Field} */ field) =>
@@ -165,17 +164,17 @@ export class BatchControl {
     this.counter = el(
       "select",
       { name: "count", onchange },
-      counts.map((n) => el("option", { value: n, selected: n === count }, n > 1 ? `${n} takes` : "1 take")),
+      [1, 2, 3, 4].map((n) => el("option", { value: n, selected: n === count }, n > 1 ? `${n} takes` : "1 take")),
     );
     this.chooser = el(
       "select",
       { name: "vary", onchange },
-      el("option", { disabled: !seeded }, "Seed (new for each take)"),
-      settings.map((field) => el("option", name(field))),
+      el("option", { disabled: !seeded }, "Vary: Seed"),
+      settings.map((field) => el("option", { value: name(field) }, `Vary: ${name(field)}`)),
     );
     this.values = el("div.settings", { hidden: true });
     this.countLabel = el("label", el("span", "Takes"), this.counter);
-    this.varyLabel = el("label.double", "Vary", this.chooser);
+    this.varyLabel = el("label", el("span", "Vary"), this.chooser);
     this.#draw();
   }
 

@@ -6,7 +6,7 @@ import { isSeed } from "./new-take-fields.js";
 
 /** @typedef {import("./new-take-fields.js").Control & {input: HTMLInputElement}} Control */
 /** @typedef {import("./format-presets.js").Timing} Timing */
-/** @typedef {{ratio?: number, pixels?: number, seconds?: number, fps?: number}} Choices */
+/** @typedef {{ratio?: number, draft?: boolean, custom?: string[], seconds?: number, fps?: number}} Choices */
 
 /** @type {[string, number][]} */
 const shapes = filmShapes.map((name) => [name, ratioIn(name)]);
@@ -32,8 +32,12 @@ const select = (name, options, onchange) =>
 export class FormatControl {
   /** @type {HTMLElement[]} Its labelled inputs. */
   nodes = [];
-  /** @type {Control[]} The controls that it sets, which belong under More settings. */
+  /** @type {Control[]} The controls that it sets. */
   replaced = [];
+  /** @type {Control[]} Those of them that a custom size shows. */
+  #sides = [];
+  /** @type {import("./new-take-fields.js").Field[]} Their fields at full size. */
+  #full = [];
   /** @type {number | undefined} The start image's aspect ratio. */
   #image;
   sizeNote = el("span.quiet.small", { role: "status" });
@@ -46,10 +50,10 @@ export class FormatControl {
 
   /**
    * @param {Control[]} controls The form's main settings.
-   * @param {{timing?: Timing, delivered?: object}} form The response to GET new.
+   * @param {{timing?: Timing, delivered?: object, full?: any[]}} form The response to GET new, with its template's fields.
    * @param {import("./take-form.js").Source} source
    */
-  constructor(controls, { timing, delivered = {} }, source) {
+  constructor(controls, { timing, delivered = {}, full }, source) {
     this.source = source;
     this.#settings = controls;
     const only = (/** @type {string} */ role) => {
@@ -61,21 +65,22 @@ export class FormatControl {
     this.height = only("height");
     this.frames = timing?.frame_step ? only("frames") : undefined;
     this.ratioChoice = controls.find(({ field }) => field.role === "size" && field.choices?.some((choice) => ratioIn(choice) > 0));
-    if (this.width && this.height) this.#addShape([this.width, this.height]);
+    if (this.width && this.height) this.#sides = [this.width, this.height];
     else this.scale = controls.find(({ field }) => field.role === "size" && field.pixel_power && !field.choices);
-    if (this.shape || this.scale) this.#addSize();
+    if (this.scale) this.#sides = [this.scale];
+    this.#full = this.#sides.map(({ field }) => full?.find(({ node, widget }) => node === field.node && widget === field.widget) ?? field);
+    if (this.#sides.length > 1) this.#addShape();
+    if (this.#sides.length) this.#addSize(full ? "Full size" : "Original size");
     this.duration = controls.find(({ field }) => field.role === "seconds" && !field.choices);
     if (this.frames) this.#addLength(this.frames);
-    else this.duration?.node.append(this.lengthNote);
     if (timing?.adjustable) this.#addRate(timing.fps);
     this.#delivered.set(this.#query, delivered);
     this.describe();
   }
 
-  /** @param {Control[]} sides */
-  #addShape(sides) {
-    const [width, height] = sides.map(({ field }) => Number(field.value));
-    this.own = { ratio: width / height, pixels: width * height };
+  #addShape() {
+    const [width, height] = this.#full.map(({ value }) => Number(value));
+    this.ownRatio = width / height;
     const [named] = shapes.find(([, ratio]) => distance(ratio, width / height) < sameShape) ?? [];
     const options = [
       ["own", named ?? `${twoDecimals(width / height)}:1`],
@@ -84,76 +89,79 @@ export class FormatControl {
     this.shape = select("shape", [...options, ["image", "Start image"], ["custom", "Custom"]], () => this.#setSize());
     for (const option of [...this.shape.options].slice(-2)) option.hidden = true;
     this.nodes.push(el("label", el("span", "Shape"), this.shape));
-    this.replaced.push(...sides);
-    for (const { input } of sides) {
-      input.addEventListener("input", () => {
-        this.shape.value = "custom";
-        this.size.value = "1";
-        this.custom = { ratio: this.ratio, pixels: Number(sides[0].value()) * Number(sides[1].value()) };
-        this.describe();
-      });
-    }
   }
 
-  #addSize() {
+  /** @param {string} fullName */
+  #addSize(fullName) {
     const options = [
-      ["1", "Full size"],
+      ["1", fullName],
       [String(draftPixels), "Draft"],
+      ["custom", "Custom size"],
     ];
     this.size = select("size", options, () => this.#setSize());
-    this.nodes.push(el("label", el("span", "Size"), this.size, this.sizeNote));
-    if (!this.scale) return;
-    this.own = { pixels: this.#pixels };
-    this.replaced.push(this.scale);
-    this.scale.input.addEventListener("input", () => {
-      this.size.value = "1";
-    });
+    this.nodes.push(el("label", { title: draftWarning }, el("span", "Size"), this.size));
+    this.replaced.push(...this.#sides);
+    this.#setValues(this.#values);
   }
 
-  /** @returns {number | undefined} Roughly how many pixels the settings ask for. */
-  get #pixels() {
-    if (!this.scale) return this.width && this.height && Number(this.width.value()) * Number(this.height.value());
-    const value = Number(this.scale.value());
-    return this.scale.field.pixel_power === 1 ? value * 2 ** 20 : value ** 2;
+  get #values() {
+    return this.#sides.map(({ value }) => value());
+  }
+
+  /** @param {string[]} values Sets an exact size, and selects the presets that give it, if there are any. */
+  #setValues(values) {
+    const ratio = Number(values[0]) / Number(values[1]);
+    const isPreset = [false, true].some((draft) => {
+      this.#setPresets(ratio, draft);
+      return String(this.#values) === String(values);
+    });
+    if (!isPreset) this.size.value = "custom";
+    for (const [i, { input }] of this.#sides.entries()) input.value = values[i];
+  }
+
+  /** @type {(ratio: number | undefined, draft: boolean) => void} */
+  #setPresets(ratio, draft) {
+    this.size.value = draft ? String(draftPixels) : "1";
+    if (this.shape && ratio) {
+      const ratioOf = (/** @type {HTMLOptionElement} */ option) => Number(option.value) || this.ownRatio,
+        nearest = nearestOf([...this.shape.options].slice(0, -2), ratio, ratioOf);
+      this.customRatio = ratio;
+      this.shape.value = distance(ratioOf(nearest), ratio) < 2 * sameShape ? nearest.value : "custom";
+    }
+    this.#setSize();
+  }
+
+  /** @type {(values: string[]) => number} It is proportional to the pixel count. */
+  #pixels = ([first, second]) => (this.scale ? Number(first) ** this.scale.field.pixel_power : Number(first) * Number(second));
+
+  get #presetRatio() {
+    const shape = this.shape?.value;
+    return Number(shape) || { image: this.#image, custom: this.customRatio }[shape] || this.ownRatio;
   }
 
   #setSize() {
-    if (this.scale) {
-      this.scale.input.value = scaledValue(this.scale.field, Number(this.size.value));
-      this.describe();
-      return;
-    }
-    const sides = [this.width, this.height],
-      shape = this.shape.value,
-      share = Number(this.size.value);
-    const base = shape === "custom" ? this.custom : this.own;
-    const ratio = Number(shape) || (shape === "image" && this.#image) || base.ratio,
-      fields = sides.map(({ field }) => field);
-    const unchanged = share === 1 && base === this.own && distance(ratio, base.ratio) < sameShape;
-    const size = unchanged ? fields.map(({ value }) => value) : fitSize(ratio, base.pixels * share, fields);
-    sides.forEach(({ input }, i) => {
-      input.value = String(size[i]);
-    });
-    this.describe();
+    if (this.isCustom) return;
+    const share = Number(this.size.value),
+      ratio = this.#presetRatio;
+    let values = this.#full.map(({ value }) => value);
+    if (this.scale) values = [scaledValue(this.#full[0], share)];
+    else if (share < 1 || distance(ratio, this.ownRatio) >= sameShape)
+      values = fitSize(ratio, this.#pixels(values) * share, this.#full).map(String);
+    for (const [i, { input }] of this.#sides.entries()) input.value = values[i];
   }
 
   /** @param {Control} frames */
   #addLength(frames) {
-    const inSeconds = () => twoDecimals(Number(frames.value()) / this.#fps);
     this.seconds = el("input", {
       name: "seconds",
       type: "number",
       min: 0.01,
       step: "any",
-      value: inSeconds(),
+      value: twoDecimals(Number(frames.value()) / this.#fps),
       oninput: () => this.#setFrames(),
     });
-    this.nodes.push(el("label", el("span", "Length (seconds)"), this.seconds, this.lengthNote));
+    this.nodes.push(el("label", el("span", "Length (seconds)"), this.seconds));
     this.replaced.push(frames);
-    frames.input.addEventListener("input", () => {
-      this.seconds.value = inSeconds();
-      this.describe();
-    });
   }
 
   #setFrames() {
@@ -201,7 +209,7 @@ export class FormatControl {
       const { width, height, frames, fps, learned } = answer,
         rate = this.rate && fps === this.#fps ? "" : ` at ${twoDecimals(fps)} fps`,
         basis = learned ? ", based on earlier takes" : "";
-      this.sizeNote.textContent = [width && `${width} × ${height}${basis}`, this.isDraft && draftWarning].filter(Boolean).join(". ");
+      this.sizeNote.textContent = width ? `${width} × ${height}${basis}` : "";
       this.lengthNote.textContent = frames && fps ? `${twoDecimals(frames / fps)} s, ${frames} frames${rate}` : "";
       return;
     }
@@ -227,20 +235,16 @@ export class FormatControl {
   /** @returns {Choices} */
   get choices() {
     const seconds = this.frames ? Number(this.seconds.value) || undefined : this.duration && Number(this.duration.value());
-    return { ratio: this.ratio || undefined, pixels: this.#pixels, seconds, fps: this.rate && this.#fps };
+    const size = this.size && { draft: this.isDraft, custom: this.isCustom ? this.#values : undefined },
+      ratio = this.shape && !this.isCustom ? this.#presetRatio : this.ratio;
+    return { ratio: ratio || undefined, seconds, fps: this.rate && this.#fps, ...size };
   }
 
-  /** @param {Choices & {draft?: boolean}} choices Applies those that this form has a control for. */
-  choose({ ratio, pixels, draft, seconds, fps }) {
-    if (this.size) this.size.value = (pixels ? pixels < 0.7 * this.own.pixels : draft) ? String(draftPixels) : "1";
-    if (this.scale) this.#setSize();
-    if (this.shape) {
-      const nearest = ratio && nearestOf([...this.shape.options].slice(0, -2), ratio, (option) => Number(option.value) || this.own.ratio);
-      const isPreset = !ratio || distance(Number(nearest.value) || this.own.ratio, ratio) < 2 * sameShape;
-      this.custom = { ratio, pixels: this.own.pixels };
-      this.shape.value = isPreset ? (nearest?.value ?? this.shape.value) : "custom";
-      this.#setSize();
-    } else if (ratio && this.ratioChoice) {
+  /** @param {Choices} choices Applies those that this form has a control for. */
+  choose({ ratio, draft, custom, seconds, fps }) {
+    if (this.size && custom?.length === this.#sides.length) this.#setValues(custom);
+    else if (this.size) this.#setPresets(ratio, draft);
+    if (!this.shape && ratio && this.ratioChoice) {
       this.ratioChoice.input.value = nearestOf(
         this.ratioChoice.field.choices.filter((choice) => ratioIn(choice) > 0),
         ratio,
@@ -260,19 +264,27 @@ export class FormatControl {
 
   /** @returns {boolean} */
   get isDraft() {
+    if (this.isCustom) return this.#pixels(this.#values) < 0.7 * this.#pixels(this.#full.map(({ value }) => value));
     return this.size?.value === String(draftPixels);
+  }
+
+  get isCustom() {
+    return this.size?.value === "custom";
   }
 
   /** @param {object | undefined} varied A field that differs between the takes, so that its presets don't apply. */
   hideFor(varied) {
-    const sizeVaries = Boolean(varied) && [this.width?.field, this.height?.field, this.scale?.field].includes(varied);
-    for (const input of [this.shape, this.size]) if (input) input.parentElement.hidden = sizeVaries;
+    const sizeVaries = this.#sides.some(({ field }) => field === varied);
+    for (const control of this.replaced) control.node.hidden ||= control === this.frames || !(this.isCustom || sizeVaries);
+    if (this.size) this.size.parentElement.hidden = this.sizeNote.hidden = sizeVaries;
+    if (this.shape) this.shape.parentElement.hidden = sizeVaries || this.isCustom;
+    this.lengthNote.hidden = Boolean(varied) && (this.frames ?? this.duration)?.field === varied;
     if (this.seconds) this.seconds.parentElement.hidden = this.frames.field === varied;
   }
 
   /** @returns {number} The take's aspect ratio, or NaN if the form doesn't set it. */
   get ratio() {
-    if (this.shape?.parentElement.hidden) return NaN;
+    if (this.shape && this.size.parentElement.hidden) return NaN;
     return this.width && this.height ? Number(this.width.value()) / Number(this.height.value()) : ratioIn(this.ratioChoice?.value() ?? "");
   }
 

@@ -20,7 +20,7 @@ const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 
 /**
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
- * mark(take, value), note(take, text), again(take), drop(take), closed(take). The dashboard uses this player too: without
+ * mark(take, value), note(take, text), drop(take), closed(take). The dashboard uses this player too: without
  * more, mark, note or drop, the matching parts are left out. Also optional: actions(take), elements for the top of the side
  * panel; comments(take), its CommentSource or null; use(input), which starts a new take;
  * address, the fragment that opens it again; at, a position in milliseconds to open at. It returns the player.
@@ -268,10 +268,9 @@ class Player {
         this.note("Note on A", a), this.note("Note on B", b));
       return;
     }
-    const { workflow, again } = this.more.get(a) ?? {};
+    const { workflow } = this.more.get(a) ?? {};
     this.redraw(this.side,
-      (workflow || again) && el("div.deeds", workflow && link("Open workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" }),
-        again && button("Run again", { icon: "retry", title: "Run again with the same settings and seed", press: () => this.how.again(a) })),
+      workflow && el("div.deeds", link("Open workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" })),
       workflow === false && el("p.quiet", a.file.subfolder === "cuts" && !a.job ? "This take was rendered from your cut." : "This take's workflow isn't available. The take may have been created outside this workshop, or the machine that stores its workflow may be offline."),
       lineage(this.more.get(a), (link) => act(this.followLink(link))),
       this.note("Note", a),

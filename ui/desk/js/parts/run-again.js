@@ -1,7 +1,6 @@
-// Runs a take again, after a warning if it would be a copy or can't be one.
-import { button, dialog, el, toast } from "./dom.js";
-import { get, post } from "./gate.js";
-import { repeatWarning, requestID } from "./take-form.js";
+// Runs a lost take again.
+import { dialog, el, toast } from "./dom.js";
+import { post } from "./gate.js";
 
 /**
  * Runs a take again. If it would be a copy, or can't be one, it asks first.
@@ -15,8 +14,10 @@ export async function runAgain(take, confirmed = {}) {
     toast("Job queued with the same settings.");
   } catch (error) {
     const { changed, repeats } = error.said ?? {};
-    if (repeats) await offerNewSeeds(take, error, () => runAgain(take, { ...confirmed, allow_repeat: true }));
-    else if (changed) {
+    if (repeats) {
+      const body = el("p", `These settings would only repeat ${repeats.label}.`);
+      dialog({ title: "Run again?", body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, allow_repeat: true }) });
+    } else if (changed) {
       const body = el(
         "ul.stack",
         changed.map((/** @type {string} */ text) => el("li", text)),
@@ -28,39 +29,4 @@ export async function runAgain(take, confirmed = {}) {
     }
   }
   return true;
-}
-
-/**
- * @param {any} take
- * @param {any} refusal
- * @param {() => unknown} queueAnyway
- */
-async function offerNewSeeds(take, refusal, queueAnyway) {
-  const { seeded } = await get(`new?take=${encodeURIComponent(take.id)}`).catch(() => ({ seeded: true }));
-  const warning = { title: "You already have this take", body: el("p", repeatWarning(refusal, seeded)) };
-  if (!seeded) {
-    dialog({ ...warning, yes: "Queue anyway", do: queueAnyway });
-    return;
-  }
-  const body = { take: take.id, count: 1, new_seeds: true, request: requestID() };
-  const box = dialog({
-    ...warning,
-    yes: "New seeds",
-    also: [
-      button("Queue anyway", {
-        press: () => {
-          box.close();
-          queueAnyway();
-        },
-      }),
-    ],
-    do: () =>
-      post("new", body).then(
-        () => toast("Job queued with new seeds."),
-        (error) => {
-          toast(error.message, null, "bad");
-          return false;
-        },
-      ),
-  });
 }

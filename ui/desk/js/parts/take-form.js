@@ -13,17 +13,11 @@ import { about, clock, upper } from "./words.js";
 /** @type {() => string} */
 export const requestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 
-/** @type {(error: any, seeded: boolean) => string} The message of an error, without advice to use new seeds if there are none. */
-export const repeatWarning = ({ message, said }, seeded) =>
-  said?.repeats && !seeded ? `These settings would only repeat ${said.repeats.label}.` : message;
-
-/** @type {(controls: {node: HTMLElement}[]) => HTMLElement | false} */
-export const settingsGrid = (controls) =>
-  controls.length > 0 &&
-  el(
-    "div.settings",
-    controls.map((control) => control.node),
-  );
+/** @type {(field: Field) => boolean} An overnight render can change numbers, models and samplers, but not the seed. */
+const changesOvernight = (field) =>
+  isNumber(field) ||
+  (field.kind === "choice" &&
+    (/^(sampler_name|scheduler)/.test(field.widget) || /\.(safetensors|sft|gguf|ckpt|pth?|bin)$/i.test(field.value)));
 
 /** @type {Map<string, string>} The IDs of unconfirmed requests by content, so that sending one again queues nothing twice. */
 const unconfirmed = new Map();
@@ -57,7 +51,7 @@ export function checkInputs(root, reveal) {
 }
 
 /** @type {(control: Control | InputPicker) => {node: string, widget: string, value: string}} */
-export const valueOfControl = (control) => ({ node: control.field.node, widget: control.field.widget, value: control.value() });
+const valueOfControl = (control) => ({ node: control.field.node, widget: control.field.widget, value: control.value() });
 
 export class TakeForm {
   /**
@@ -67,39 +61,42 @@ export class TakeForm {
    * @param {import("./input-picker.js").Input[]} options.inputs
    * @param {(message: string) => void} options.fail Shows an error.
    * @param {(chosen?: boolean) => void} options.changed Called when a file was chosen or measured.
-   * @param {boolean} [options.variations]
+   * @param {"variations" | "overnight"} [options.mode]
    */
-  constructor(source, form, { inputs, fail, changed, variations = false }) {
+  constructor(source, form, { inputs, fail, changed, mode }) {
     this.source = source;
     this.form = form;
+    this.mode = mode;
+    const overnight = mode === "overnight",
+      showsAll = overnight && !form.full; // Nobody has chosen the settings of a workflow from the canvas.
     const editable = (/** @type {Field[]} */ list) =>
-      list.filter((field) => field.kind !== "other" && !field.unused && !(variations && isSeed(field)));
+      list.filter(
+        (field) => field.kind !== "other" && !field.unused && !(mode && isSeed(field)) && (!overnight || changesOvernight(field)),
+      );
     const fields = editable(form.fields),
       others = editable(form.others);
     const listed = others
-      .filter((field) => field.listed)
-      .sort((a, b) => a.listed - b.listed)
-      .map((field) => ({ ...field, label: field.listed_label }));
+      .filter((field) => field.listed || showsAll)
+      .sort((a, b) => (showsAll ? Number(!a.main) - Number(!b.main) : a.listed - b.listed))
+      .map((field) => ({ ...field, label: field.listed_label ?? field.label }));
     const isSetting = (/** @type {Field} */ field) => !isFileKind(field.kind);
     const settings = (/** @type {Field[]} */ list) =>
-      list.filter(isSetting).map((field) => settingControl(field, { placeholder: isSeed(field) ? "Random" : undefined }));
+      list
+        .filter(isSetting)
+        .map((field) => settingControl(field, { placeholder: isSeed(field) ? "Random" : undefined, named: showsAll && !field.role }));
     const pickers = (/** @type {Field[]} */ list) =>
       list.filter((field) => !isSetting(field)).map((field) => new InputPicker(field, inputs, fail, changed));
     const all = settings(fields),
       main = all.filter(({ field }) => field.role !== "prompt");
     this.prompts = all.filter(({ field }) => field.role === "prompt");
-    this.format = new FormatControl(main, form, source);
-    this.main = main.filter((control) => !this.format.replaced.includes(control));
-    /** @type {Control[]} */
-    this.more = [...settings(listed), .../** @type {Control[]} */ (this.format.replaced)];
+    this.format = new FormatControl(main, overnight ? { ...form, timing: { ...form.timing, adjustable: false } } : form, source);
     this.files = pickers(fields);
     this.moreFiles = pickers(others);
     this.pickers = [...this.files, ...this.moreFiles];
-    this.settings = [...this.prompts, ...this.main, ...this.more];
+    this.settings = [...this.prompts, ...main, ...settings(listed)];
     this.startImage = this.pickers.find(({ field }) => field.role === "start_image");
-    this.batch = variations
-      ? new BatchControl([2, 3, 4], 4, [...fields, ...listed].filter(isSetting), form.seeded)
-      : new BatchControl([1, 2, 3, 4], 1, [], form.seeded);
+    const varied = mode === "variations" ? [...fields, ...listed].filter(isSetting) : undefined;
+    this.batch = new BatchControl(varied ? 4 : 1, varied ?? [], form.seeded);
   }
 
   #seeds() {
@@ -153,10 +150,11 @@ export class TakeForm {
     if (!(await Promise.all(pickers.map((picker) => picker.prepare()))).every(Boolean)) return null;
     if (overrides.new_seeds) for (const { input } of this.#seeds()) input.value = "";
     const isSet = (/** @type {Control} */ control) =>
-      !control.node.hidden && (isSeed(control.field) ? control.input.value : control.value() !== control.field.value);
+      control.field !== this.batch.setting && (isSeed(control.field) ? control.input.value : control.value() !== control.field.value);
     const values = [...this.settings.filter(isSet), ...pickers.filter((picker) => picker.value() !== picker.field.value)].map(
       valueOfControl,
     );
+    if (this.mode === "overnight") return { ...this.source, values, count: 1, overnight: true };
     const vary = this.batch.vary();
     return {
       ...this.source,
@@ -169,15 +167,18 @@ export class TakeForm {
     };
   }
 
+  /** @returns {Control[]} The settings other than the prompt, the seeds and the format. */
+  get extras() {
+    return this.settings.filter((control) => control !== this.prompts[0] && !isSeed(control.field) && !this.format.sets(control.field));
+  }
+
   /**
-   * Copies the settings of another form of the same template, apart from its seeds and format.
-   * @param {TakeForm} other
+   * Returns the field for a file: the start image unless it is a reference, or else the first empty one, or else the last.
+   * @param {{kind?: string, value?: string, reference?: boolean}} input
    */
-  copySettings(other) {
-    for (const { field, input } of [...this.prompts.slice(1), ...this.main, ...this.more]) {
-      const same = other.settings.find((control) => control.field.node === field.node && control.field.widget === field.widget);
-      if (!same || isSeed(field) || this.format.sets(field) || same.value() === field.value) continue;
-      if (isNumber(field) || !field.choices || field.choices.includes(same.value())) input.value = same.value();
-    }
+  pickerFor({ kind, value, reference }) {
+    const all = this.pickers.filter((picker) => picker.field.kind === kind && !(reference && picker === this.startImage));
+    if (all.includes(this.startImage)) return this.startImage;
+    return all.find(({ chosen }) => chosen?.value === value) ?? all.find(({ chosen }) => !chosen) ?? all.at(-1);
   }
 }

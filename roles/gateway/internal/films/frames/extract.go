@@ -82,7 +82,7 @@ func extension(d *mediafile.Description, name string) string {
 
 // extract returns the image that the player shows for a frame number: the last one that starts
 // before the middle of that frame, counted from the first picture at the clip's average rate.
-func (s *Service) extract(ctx context.Context, user cluster.User, c *clip, frame int64) ([]byte, error) {
+func (s *Service) extract(ctx context.Context, user cluster.User, c *clip, frame int64, area *crop) ([]byte, error) {
 	filters := c.frameFilters()
 	at := c.probed.Start + c.Seconds
 	if c.Frames > 1 {
@@ -102,7 +102,7 @@ func (s *Service) extract(ctx context.Context, user cluster.User, c *clip, frame
 	if err != nil {
 		return nil, err
 	}
-	return s.Runner.Still(ctx, user, in, strings.Join(slices.Concat(filters, c.displayFilters(size)), ","))
+	return s.Runner.Still(ctx, user, in, strings.Join(slices.Concat(filters, c.displayFilters(size), area.filters()), ","))
 }
 
 // Poster returns a file's first frame as a PNG whose longer side has the given length.

@@ -51,6 +51,7 @@ type request struct {
 	Take   string `json:"take"`
 	Upload string `json:"upload"`
 	Frame  *int64 `json:"frame"`
+	Crop   *crop  `json:"crop"`
 }
 
 type response struct {
@@ -77,6 +78,9 @@ func (s *Service) handle(c *web.Call, r request) (response, error) {
 	if r.Frame == nil || *r.Frame < Last || (r.Take == "") == (r.Upload == "") {
 		return response{}, cluster.Errorf(cluster.Invalid, "Specify either a take or an upload, and a frame number from 0, or -1 for the last frame.")
 	}
+	if r.Crop != nil && !r.Crop.valid() {
+		return response{}, cluster.Errorf(cluster.Invalid, "The crop must be inside the image. Specify its x, y, width and height as fractions from 0 to 1.")
+	}
 	source, err := s.source(c, r)
 	if err != nil {
 		return response{}, err
@@ -84,7 +88,7 @@ func (s *Service) handle(c *web.Call, r request) (response, error) {
 	if !s.Quotas.Of(c.User).Log(logBytes) {
 		return response{}, quota.ErrTooMany
 	}
-	image, record, err := s.frameOf(c, source.Files, *r.Frame)
+	image, record, err := s.frameOf(c, source.Files, *r.Frame, r.Crop)
 	if errors.Is(err, ErrTruncated) {
 		return response{}, cluster.Errorf(cluster.Invalid, "Couldn't extract this frame of %s. %v", source.Label, err)
 	} else if err != nil {
@@ -99,6 +103,9 @@ func (s *Service) handle(c *web.Call, r request) (response, error) {
 	stem := cluster.Clip(strings.TrimSuffix(first.Place.Name, path.Ext(first.Place.Name)), maxStemBytes)
 	if source.Number > 0 {
 		stem = fmt.Sprint("Take ", source.Number)
+	}
+	if r.Crop != nil {
+		stem += " cropped"
 	}
 	f, err := s.store(c, fmt.Sprintf("%s frame %d.png", stem, record.Frame+1), withIdentity(image, record), record)
 	if err != nil {
@@ -121,7 +128,7 @@ func (s *Service) source(c *web.Call, r request) (lineage.Take, error) {
 }
 
 // frameOf extracts a frame of a file, or of an image sequence, and returns its number and position.
-func (s *Service) frameOf(c *web.Call, all []files.File, frame int64) (image []byte, at lineage.Record, err error) {
+func (s *Service) frameOf(c *web.Call, all []files.File, frame int64, area *crop) (image []byte, at lineage.Record, err error) {
 	count, file := int64(len(all)), all[len(all)-1]
 	if frame != Last && frame < count {
 		file = all[frame]
@@ -145,7 +152,7 @@ func (s *Service) frameOf(c *web.Call, all []files.File, frame int64) (image []b
 	if clip.Frames > 1 {
 		at.Millis = int64(math.Ceil(float64(at.Frame) * 1000 / clip.Rate.Float()))
 	}
-	image, err = s.extract(c.Life, c.User, clip, frame)
+	image, err = s.extract(c.Life, c.User, clip, frame, area)
 	if err == nil && (len(image) < pngHeaderEnd || !bytes.HasPrefix(image, []byte(mediafile.PNGSignature))) {
 		err = errors.New("ffmpeg's output is not a PNG")
 	}

@@ -69,7 +69,12 @@ func (f *fixture) post(body string, status int) string {
 // extract returns the response and the stored image.
 func (f *fixture) extract(kind, name string, frame int) (response, image.Image) {
 	f.t.Helper()
-	r := handlertest.Decode[response](f.t, f.post(fmt.Sprintf(`{%q:%q,"frame":%d}`, kind, name, frame), 200))
+	return f.extractWith(fmt.Sprintf(`{%q:%q,"frame":%d}`, kind, name, frame))
+}
+
+func (f *fixture) extractWith(body string) (response, image.Image) {
+	f.t.Helper()
+	r := handlertest.Decode[response](f.t, f.post(body, 200))
 	stored, _ := f.service.Media.UserFile("ann", r.Value)
 	file, err := f.Blobs.Open(f.t.Context(), stored.Ref)
 	handlertest.Check(f.t, err)

@@ -83,6 +83,7 @@ type form struct {
 	Timing    *timing   `json:"timing,omitempty"`
 	Delivered delivered `json:"delivered"`
 	Template  string    `json:"template,omitempty"` // the file that it is, or was made from
+	Model     string    `json:"model,omitempty"`
 }
 
 func (f *form) add(one field, main bool) {
@@ -123,6 +124,7 @@ func (s *Service) Form(c *web.Call) {
 			return
 		}
 		out.Timing, out.Delivered = src.timing(), s.delivered(c, src, graph)
+		out.Model = graph.MainModel()
 		src.markListed(classroom.FindListing(s.Catalog.Listings(), src.template).Settings)
 		for i, f := range src.allFields() {
 			if f.Role == templates.RoleImageSwitch {
