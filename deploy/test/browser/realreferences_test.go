@@ -33,6 +33,7 @@ func TestRealReferences(t *testing.T) {
 		p.ClickOn(fmt.Sprintf(".prompt-bar .file:nth-child(%d)", i+1), 1)
 		clickInView(p, fmt.Sprintf(`.panel .picker:nth-child(%d) .tiles [title^=%q]`, i+1, name))
 		wait(p, fmt.Sprintf(`.prompt-bar .file[title=%q]`, name))
+		p.ClickOn(".prompt-bar .text textarea", 1)
 		typePrompt(p, "On a pier")
 		f.queue(t, p, "", fmt.Sprint("references-", i+1))
 		take := f.newTakes(t, 1)[0]
