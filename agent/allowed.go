@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
@@ -32,6 +33,15 @@ func (l userLimits) whyHeld(u cluster.User) string { return held.Words(l.setting
 
 func (l userLimits) queueStatus(u cluster.User) seat.Queue {
 	return held.Queue(l.settings(), u, l.instructor)
+}
+
+// TimeLimits implements newtake.Allowances.
+func (l userLimits) TimeLimits(u cluster.User) (daily time.Duration, finishBy int64) {
+	set := l.settings()
+	if c := set.Class; c != nil && policy.ClassMode(c.Mode) == policy.WindDown && l.queueStatus(u).Class != "" {
+		finishBy = c.Until
+	}
+	return time.Duration(set.Quota(u).Minutes) * time.Minute, finishBy
 }
 
 // checkJobs refuses a submit of a user who has had, or has queued, what they may.

@@ -90,7 +90,7 @@ func (a *nodeStage) startGateway(docs, official *wheels.Shelf) {
 		// The queue.
 		GPUs: a.node.Gpus, PaidWorker: a.node.PaidWorkerOnline, OnDemand: a.operator.OnDemand, Stopped: a.whyGPUsStopped,
 		Turns: a.node.Turns, NextStart: a.nextStart, MaxWaiting: a.options.MaxWaiting,
-		Quota: rules.checkJobs, QueueLimit: rules.maxJobs, Held: rules.whyHeld, Standing: rules.queueStatus, Called: rules.actorName,
+		Quota: rules.checkJobs, QueueLimit: rules.maxJobs, Allowances: rules, Held: rules.whyHeld, Standing: rules.queueStatus, Called: rules.actorName,
 
 		// Files.
 		Blobs: core.Mirror, Take: a.node.Blobs.Take, Room: rules.checkSpace, Bound: rules.maxBytes, Admit: a.admitUpload,

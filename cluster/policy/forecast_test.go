@@ -233,3 +233,29 @@ func TestForecastCountsANewWorkersFirstLoad(t *testing.T) {
 		}
 	}
 }
+
+func TestEstimatesScaleWithTheSettings(t *testing.T) {
+	var past []jobs.Job
+	for i, took := range []int64{70_000, 20_000} {
+		j := ran(i+1, "a", "draft", "ltx", int64(1+i*100_000), took)
+		j.Recipe.Work, j.Phases = jobs.Work{Family: "ltx", Pixels: 100, Steps: 8}, jobs.Phases{TextEncoding: 5000, Sampling: took - 10_000, Decoding: 5000}
+		past = append(past, j)
+	}
+	for work, want := range map[jobs.Work]int64{
+		{Family: "ltx", Pixels: 400, Steps: 8}:  65_000,
+		{Family: "ltx", Pixels: 100, Steps: 24}: 40_000,
+		{Family: "ltx", Pixels: 50, Steps: 8}:   12_500,
+		{Family: "wan", Pixels: 400, Steps: 8}:  0,
+	} {
+		first := with(waitingOf("ann", 6), formed("other", "ltx"))
+		first.Recipe.Work = work
+		tab := queue(append(past, first, with(waitingOf("ann", 7), formed("draft", "ltx")))...)
+		if got := policy.Estimate(tab, "other", work); got != want {
+			t.Errorf("%+v is estimated at %d ms, want %d", work, got, want)
+		}
+		told := policy.Look(policy.View{Jobs: tab, Mode: policy.FIFO, Now: now, Busy: []jobs.Claim{worker("a", "KSampler")}}).Told
+		if got := told[1].Start - now; want > 0 && got != want {
+			t.Errorf("%+v delays the next job by %d ms, want %d", work, got, want)
+		}
+	}
+}

@@ -114,7 +114,7 @@ func TestDeskPagesNameOnlyCacheableFilesAndRealData(t *testing.T) {
 	w := open(t, options{visited: true})
 	b := w.browser()
 	b.as(t, ann)
-	for _, page := range []string{"film", "dailies", "uploads", "help"} {
+	for _, page := range []string{"film", "cut", "uploads", "help"} {
 		body := b.open("/user001/workshop/"+page).want(t, 200).body
 		for _, m := range regexp.MustCompile(`<script type="module" src="([^"]+)"`).FindAllStringSubmatch(body, -1) {
 			if got := b.send("GET", "/user001/workshop/"+m[1], "").want(t, 200).header.Get("Cache-Control"); !strings.Contains(got, "immutable") {

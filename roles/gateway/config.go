@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
@@ -117,6 +118,8 @@ type Config struct {
 	PaidWorker func() bool
 	// QueueLimit is how many jobs a user may have in the queue, 0 = no limit. It may be nil.
 	QueueLimit func(cluster.User) int64
+	// Allowances lets forms warn before a job would exceed a limit. It may be nil.
+	Allowances newtake.Allowances
 	// NextStart is when a new job would start, in milliseconds since 1970; 0 = unknown. It may be nil.
 	NextStart func() int64
 	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.

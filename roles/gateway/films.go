@@ -57,7 +57,7 @@ func newFilms(core *core) *films {
 	g.failures = &failures.Handler{System: g.sys, Jobs: g.reader, Submissions: g.submit}
 	g.newTakes = &newtake.Service{
 		System: g.sys, Takes: g.takes, Submissions: g.submit, Known: g.caps,
-		Media: g.media, Shots: g.shots, Catalog: g.catalog, Failures: g.failures, Prompts: g.prompts, Scheduler: limits{core},
+		Media: g.media, Shots: g.shots, Catalog: g.catalog, Failures: g.failures, Prompts: g.prompts, Scheduler: limits{core}, Allowances: cfg.Allowances,
 	}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, NewTakes: g.newTakes, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now, History: g.reader}
 	return g
@@ -96,7 +96,7 @@ func (g *films) routes() []route {
 		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.usesPage(course.PageFilm, g.newTakes.Create)},
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
-		{"GET", "/workshop/dailies", reads, 0, desk.Page("dailies", g.dailies.List)},
+		{"GET", "/workshop/dailies", reads, 0, replacedByFilm(patched(g.dailies.List))},
 		{"POST", "/workshop/dailies/{id}/remove", writes, takes.MaxAsked, g.dailies.Withdraw},
 		{"GET", "/workshop/failures", reads, 0, patched(g.failures.List)},
 		{"POST", "/workshop/failures/dismiss", writes, failures.MaxRequest, g.failures.Dismiss},

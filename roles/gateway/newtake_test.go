@@ -157,6 +157,7 @@ type deskTake struct {
 	ShotTitle                string `json:"shot_title"`
 	VariedFrom               string `json:"varied_from"`
 	FinalOf                  string `json:"final_of"`
+	Draft                    bool
 }
 
 // finish runs one of bob's jobs, and returns its take.
@@ -166,6 +167,7 @@ func (w deskWorld) finish(id string) deskTake {
 	w.do(&files.PutOutputs{User: bob, Prompt: id, Worker: "gpu/0", Epoch: 1, Outputs: []files.NewOutput{
 		{Item: "9/images/0", Area: files.Output, Name: id + ".png", Ref: w.put([]byte(id)), Size: int64(len(id))},
 	}})
+	w.do(&jobs.GpuDone{Lease: s.lease})
 	s.done(id + ".png")
 	var list struct{ Takes []deskTake }
 	w.get(bob, "/workshop/takes").want(w.t, 200).json(w.t, &list)
@@ -180,9 +182,11 @@ type deskForm struct {
 	Fields, Others []struct{ Node, Widget, Label, Kind, Value string }
 	Declined, Open string
 	Estimate       struct {
-		GPU      int64 `json:"gpu_ms"`
-		StartsAt int64 `json:"starts_at"`
-		Note     string
+		GPU       int64 `json:"gpu_ms"`
+		StartsAt  int64 `json:"starts_at"`
+		Note      string
+		Allowance int64 `json:"allowance_ms"`
+		FinishBy  int64 `json:"finish_by"`
 	}
 }
 

@@ -40,8 +40,8 @@ func TestCompareShowsEveryInputThatDiffers(t *testing.T) {
 		allEnded(t, ann)
 	}
 	takes := listTakes(t, ann)
-	p := deskPage(t, a, "dailies") // signing in would drop the fragment
-	p.WaitText("Overnight renders")
+	p := deskPage(t, a, "uploads") // signing in would drop the fragment
+	p.WaitText("Drop footage")
 	p.Goto(a.URL + "/user001/workshop/takes#" + takes[1].ID + "+" + takes[0].ID) // the old address keeps its fragment
 	p.WaitText("only in B")
 	const want = `Steps / A 1 / B 2
@@ -83,28 +83,25 @@ func TestOvernightRenderPairsWithItsDraftInABatch(t *testing.T) {
 	}
 	starred := []string{"9/images/1", "8/images/2"}
 	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{drafts[starred[0]], drafts[starred[1]]}, "mark": "star"}, nil)
-	changes := []map[string]any{{"node": "1", "input": "width", "value": 96}}
-	ann.JSON(t, "POST", "/workshop/takes/"+drafts[starred[0]]+"/daily", map[string]any{"changes": changes}, nil)
+	changes := []map[string]any{{"node": "1", "widget": "width", "value": "96"}}
+	ann.JSON(t, "POST", "/workshop/new", map[string]any{"take": drafts[starred[0]], "overnight": true, "values": changes}, nil)
 	until := time.Now().Add(8 * time.Hour).Format("15:04")
 	if out, err := exec.Command(e2e.Binary(t), "class", "dailies", "--until", until, "--state-dir", a.StateDir).CombinedOutput(); err != nil {
 		t.Fatalf("schedule the night: %v: %s", err, out)
 	}
 
-	p := deskPage(t, a, "dailies")
-	e2e.Until(t, time.Minute, "both rows have a render", func() bool { return len(compareLinks(p)) == 2 })
+	p := deskPage(t, a, "film")
+	p.When(`document.querySelectorAll(".tile .again").length === 8`)
 	for _, take := range listTakes(t, ann) {
 		if take.ID != drafts[take.Item] {
 			renders[take.Item] = take.ID
 		}
 	}
-	for i, got := range compareLinks(p) {
-		if want := "#" + renders[starred[i]] + "+" + drafts[starred[i]]; got != want {
-			t.Errorf("the row of %s compares %s, want %s", starred[i], got, want)
+	for _, item := range starred {
+		if got := comparedWithDraft(p, renders[item]); got != drafts[item] {
+			t.Errorf("the render of %s is compared with %s, want %s", item, got, drafts[item])
 		}
+		closePlayer(p)
 	}
 	look(t, p, "dailies-batch")
-}
-
-func compareLinks(p *browser.Page) []string {
-	return strings.Fields(p.Text(`[...document.querySelectorAll(".daily a")].map((a) => a.hash).join(" ")`))
 }

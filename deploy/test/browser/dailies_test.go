@@ -49,6 +49,25 @@ func fitsEveryWidth(t *testing.T, p *browser.Page, name string) {
 	}
 }
 
+// typeOvernight opens the form for a take's overnight render, and types a width or a height.
+func typeOvernight(p *browser.Page, take, side, pixels string) {
+	clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take))
+	p.Click("^Render overnight…$")
+	p.When(`!document.querySelector("dialog[open]") && /night/.test(document.querySelector(".prompt-bar .go .button").textContent)`)
+	waitForBar(p)
+	p.Text(`((size) => size && (size.value = "custom", size.dispatchEvent(new Event("change", { bubbles: true }))))(document.querySelector(".prompt-bar [name=size]")), ""`)
+	p.ClickOn(".prompt-bar [name="+side+"]", 1)
+	p.Text(`document.activeElement.select(), ""`)
+	p.Type(pixels)
+}
+
+// comparedWithDraft opens a full render beside its draft, and returns the ID of that draft.
+func comparedWithDraft(p *browser.Page, render string) string {
+	clickInView(p, fmt.Sprintf(`[data-take=%q] .again`, render))
+	wait(p, ".player .stage.side")
+	return p.Text(`location.hash.split("+")[1]`)
+}
+
 // Somebody asks by day, the instructor plans the night, and by morning each render stands beside its draft.
 func TestDailies(t *testing.T) {
 	t.Parallel()
@@ -59,22 +78,22 @@ func TestDailies(t *testing.T) {
 	}
 	allEnded(t, ann)
 	p := deskPage(t, a, "dailies")
-	p.WaitText("Draft by day, render by night")
-	look(t, p, "dailies-none")
+	wait(p, "main.film")
 	var made struct{ Takes []struct{ ID string } }
 	ann.JSON(t, "GET", "/workshop/takes", nil, &made)
 	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{made.Takes[0].ID, made.Takes[1].ID}, "mark": "star"}, nil)
-	p.Reload()
-	p.Click("^Render 2 takes tonight$")
-	p.Click("^Add to overnight renders$")
-	p.WaitText("Change at least one setting")
-	p.ClickOn("dialog [name=width]", 1)
-	p.Type("112")
-	look(t, p, "dailies-ask")
-	p.Type(kb.Enter)
-	e2e.Until(t, time.Minute, "both wait", func() bool { return p.Text(`String(document.querySelectorAll(".daily").length)`) == "2" })
-	p.WaitText("Width 64 → 112")
-	p.WaitText("No overnight session is scheduled yet")
+	for i, take := range made.Takes[:2] {
+		typeOvernight(p, take.ID, "width", "64")
+		p.ClickOn(".prompt-bar .go .button", 1)
+		p.WaitText("Change at least one setting")
+		p.Text(`((e) => (e.focus(), e.select()))(document.querySelector(".prompt-bar [name=width]")), ""`)
+		p.Type("112")
+		look(t, p, "dailies-ask")
+		p.ClickOn(".prompt-bar .go .button", 1)
+		waitForTonight(p, i+1)
+	}
+	wait(p, `[data-job=tonight] [title="Width 64 → 112"]`)
+	p.WaitText("No night is scheduled yet")
 
 	board := instructor(t, a)
 	board.ClickOn(`a[href="#queue"]`, 1)
@@ -89,14 +108,13 @@ func TestDailies(t *testing.T) {
 	board.WaitText("with a budget of €12.50. 2 finished")
 	look(t, board, "dailies-done")
 
-	p.Reload()
-	p.WaitText("Download with contact sheet")
-	p.WaitText("Delivered at 112 × 64")
-	p.WaitText("Requested: Width 64 → 112")
-	everywhere(t, p, "dailies")
-	p.Click("^Compare$")
+	waitForTonight(p, 0)
+	render := listTakes(t, ann)[0].ID
+	comparedWithDraft(p, render)
 	p.WaitText("A 112 × 64")
 	p.WaitText("Same in both: steps")
+	p.Click("^Keep draft")
+	wait(p, fmt.Sprintf(`[data-take=%q][data-mark=reject]`, render))
 }
 
 // ProRes and EXR are shown by their proxies, frame for frame, and go home untouched. A playlist that

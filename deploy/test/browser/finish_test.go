@@ -167,11 +167,6 @@ func TestFinishOffersNewShotsAndAddsAClipOnce(t *testing.T) {
 	p.ClickOn("[data-cut=update]", 1)
 	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "a.mp4 0-24 24+24", "Rain, take 1 0-72 48+72")
 	p.When(`!document.querySelector("[data-cut=update]")`)
-
-	mark("")
-	p.Goto(p.Text(`new URL("dailies", location.href).href`))
-	p.WaitText("Drafts in your cut")
-	p.WaitText("Render 1 take tonight")
 }
 
 // setCutField enters a value into one of the Cut page's fields, and waits until it is saved.

@@ -116,14 +116,14 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	}
 
 	for page, text := range map[string]string{
-		"film": "First Picture", "": "Workspace access", "shared": whoSeesTakes, "dailies": "Draft by day",
+		"film": "First Picture", "": "Workspace access", "shared": whoSeesTakes,
 		"uploads": "Your instructor and assistants can, in your takes", "files": "Largest files first", "help": "Make your first video",
 	} {
 		p.Goto("about:blank")
 		p.Goto(pages + page)
 		p.WaitText(text)
 		inboxShows(t, p, "Screening in five minutes", "Paused", "Inbox 4")
-		if got := p.Text(`[...document.querySelectorAll("#top nav a")].map((a) => a.textContent).join()`); got != "Film,Cut,Shared,Overnight,Uploads,Help" {
+		if got := p.Text(`[...document.querySelectorAll("#top nav a")].map((a) => a.textContent).join()`); got != "Film,Cut,Shared,Uploads,Help" {
 			t.Errorf("the navigation of %s is %s", page, got)
 		}
 		if got := p.Text(`String(document.querySelector("#inbox").offsetHeight <= 48)`); got != "true" {

@@ -30,11 +30,9 @@ func TestOvernightSizeIsWarnedOfAndReadFromTheFile(t *testing.T) {
 	ann.JSON(t, "GET", "/workshop/takes", nil, &made)
 	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{made.Takes[0].ID}, "mark": "star"}, nil)
 
-	p := deskPage(t, a, "dailies")
+	p := deskPage(t, a, "film")
 	p.Text(withSizeStep)
-	p.Click("^Render 1 take tonight$")
-	p.ClickOn("dialog [name=height]", 1)
-	p.Type("216")
+	typeOvernight(p, made.Takes[0].ID, "height", "216")
 	p.WaitText("multiples of 64, so 216 will probably be rounded down. Use 192 or 256")
 	keep(p, "overnight-step")
 

@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp/kb"
-
 	"github.com/ahelme/comfyume/deploy/test/browser"
 )
 
@@ -34,15 +32,14 @@ func (c *story) renderOvernight(t *testing.T, board *browser.Page) {
 	}
 	c.api.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": starred, "mark": "star"}, nil)
 	p := c.open(t, c.api.Base+"/workshop/dailies")
-	for i := range starred {
-		p.Click("^Render 1 take tonight$")
-		p.ClickOn("dialog [name=width]", 1)
-		p.Type(strconv.Itoa(overnightWidth))
+	p.Screen(1440, 2400, false) // Only the rows near the window have tiles.
+	for i, id := range starred {
+		typeOvernight(p, id, "width", strconv.Itoa(overnightWidth))
 		if i == 0 {
 			c.screenshot(p, "overnight-request")
 		}
-		p.Type(kb.Enter)
-		waitFor(t, p, "the request is listed", fmt.Sprintf(`document.querySelectorAll(".daily").length === %d`, i+1))
+		p.ClickOn(".prompt-bar .go .button", 1)
+		waitForTonight(p, i+1)
 	}
 
 	sydney, err := time.LoadLocation(classZone)
@@ -58,13 +55,20 @@ func (c *story) renderOvernight(t *testing.T, board *browser.Page) {
 	board.WaitText(fmt.Sprintf("%d finished", len(starred)))
 	c.screenshot(board, "overnight-done")
 
-	p.WaitText("until " + until)
-	p.WaitText("Download with contact sheet")
-	const pairsScript = `[...document.querySelectorAll('.daily a[href^="film#"]')].map((a) => a.hash.slice(1))`
-	waitFor(t, p, "every render is beside its draft", fmt.Sprintf(`new Set(%s.filter((ids) => ids.includes("+"))).size === %d`, pairsScript, len(starred)))
+	p.When(fmt.Sprintf(`document.querySelectorAll(".tile .again").length === %d`, len(starred)))
 	p.WaitQuiet()
 	c.screenshot(p, "overnight-results")
-	pairs := readJSON[[]string](t, p, pairsScript)
+	var pairs []string
+	for _, id := range readJSON[[]string](t, p, `[...document.querySelectorAll(".tile:has(.again)")].map((tile) => tile.dataset.take)`) {
+		pairs = append(pairs, id+"+"+comparedWithDraft(p, id))
+		closePlayer(p)
+	}
+	clickInView(p, ".tile .again")
+	for range pairs {
+		p.Click("^Use full render")
+	}
+	waitFor(t, p, "the player has closed", `!document.querySelector(".player")`)
+	p.WaitQuiet()
 	takes := c.takes(t)
 	for _, d := range c.drafts[:len(c.list)] {
 		i := slices.IndexFunc(takes, func(take classTake) bool { return slices.Contains(pairs, take.ID+"+"+d.take.ID) })

@@ -20,12 +20,17 @@ func (d *Desk) newTakes() *newtake.Service {
 }
 
 type overnightTables struct {
-	system.Tables // nil: overnight renders only read Dailies
+	system.Tables // nil: overnight renders only read Dailies and Jobs
 	own           Tables
 }
 
 // Dailies implements system.Tables.
 func (t overnightTables) Dailies(read func(*dailies.Table, *jobs.Table)) { t.own.Dailies(read) }
+
+// Jobs implements system.Tables.
+func (t overnightTables) Jobs(read func(*jobs.Table)) {
+	t.own.Dailies(func(_ *dailies.Table, all *jobs.Table) { read(all) })
+}
 
 // Settings is GET /workshop/takes/{take}/settings: what a daily of it can have otherwise.
 func (d *Desk) Settings(c *web.Call) {
@@ -48,7 +53,7 @@ func (d *Desk) Ask(c *web.Call) {
 	if !c.Read(&asked) {
 		return
 	}
-	request := newtake.Request{Take: c.Params["take"], Overnight: true}
+	request := newtake.Request{Take: c.Params["take"], Overnight: true, ReplacesDraft: true}
 	for _, change := range asked.Changes {
 		text, isText := rawjson.Text(change.Value)
 		if !isText {

@@ -46,7 +46,8 @@ type daily struct {
 	Draft   string           `json:"draft"` // its path in the output folder
 	Changes []dailies.Change `json:"changes"`
 	State   dailies.State    `json:"state"`
-	Job     string           `json:"job,omitempty"` // as the takes have it that it made
+	Job     string           `json:"job,omitempty"`     // as the takes have it that it made
+	Shot    string           `json:"shot_id,omitempty"` // until it ends
 	Why     string           `json:"why,omitempty"`
 }
 
@@ -73,7 +74,7 @@ func (d *Desk) List(c *web.Call) {
 			if row.Job.ID.User != c.User {
 				continue
 			}
-			one := daily{ID: row.Job.ID.Prompt, Draft: row.Draft, Changes: row.Changes, State: row.State, Why: row.Why.Say()}
+			one := daily{ID: row.Job.ID.Prompt, Draft: row.Draft, Changes: row.Changes, State: row.State, Shot: row.Job.WorkflowID, Why: row.Why.Say()}
 			if row.State.Ended() {
 				one.Job = row.Last().Prompt
 			}

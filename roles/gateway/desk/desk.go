@@ -29,9 +29,8 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
 	"access":  {title: "Workspace access", styles: []string{"help"}},
-	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film?delta=", "takes?delta=", "queue", "failures?delta=", "new/templates"}},
+	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film?delta=", "takes?delta=", "queue", "failures?delta=", "dailies?delta=", "new/templates"}},
 	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut?delta="}},
-	"dailies": {title: "Overnight renders", styles: []string{"still", "new-take"}, data: []string{"dailies", "takes"}},
 	"files":   {title: "My files"},
 	"help":    {title: "Help"},
 	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},

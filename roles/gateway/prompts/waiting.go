@@ -18,6 +18,7 @@ type waitingJob struct {
 	Title    string `json:"title"`
 	Workflow string `json:"workflow_id,omitempty"` // the same for all jobs of one workflow
 	Batch    string `json:"batch,omitempty"`       // the same for jobs that were queued together
+	FinalOf  string `json:"final_of,omitempty"`    // the draft that it renders in full
 	State    string `json:"state"`                 // waiting, held or running
 	Position int    `json:"position,omitempty"`
 	Start    int64  `json:"expected_start,omitempty"` // milliseconds since 1970
@@ -50,7 +51,7 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 		out.Waiting, out.Running = n.Waiting, n.Running
 		for _, j := range t.Open(c.User) {
 			j = redact.Job(c, p.cfg.Jobs, j)
-			w := waitingJob{Prompt: j.ID.Prompt, Title: j.Title, Workflow: j.WorkflowID, Batch: j.Recipe.Provenance.Batch, State: "running"}
+			w := waitingJob{Prompt: j.ID.Prompt, Title: j.Title, Workflow: j.WorkflowID, Batch: j.Recipe.Provenance.Batch, FinalOf: j.Recipe.Provenance.FinalOf, State: "running"}
 			if j.State.Waiting() {
 				turn := turns[j.ID]
 				w.State, w.Position, w.Start, w.Reason = "waiting", turn.Position, turn.Start, turn.Reason

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
@@ -195,7 +196,7 @@ func (d *Desk) Again(c *web.Call) {
 		return
 	}
 	draft.Request.ClientID = asked.Client
-	queued, err := d.rerun(c, &draft.Request)
+	queued, err := d.rerun(c, &draft.Request, jobs.Provenance{FullSize: draft.Take.Provenance.FullSize})
 	if err != nil {
 		c.Fail(err)
 		return
@@ -206,9 +207,9 @@ func (d *Desk) Again(c *web.Call) {
 	}{queued.PromptID, repeat})
 }
 
-func (d *Desk) rerun(c *web.Call, req *comfy.PromptRequest) (comfy.PromptResponse, error) {
+func (d *Desk) rerun(c *web.Call, req *comfy.PromptRequest, origin jobs.Provenance) (comfy.PromptResponse, error) {
 	if d.cfg.Submissions != nil {
-		queued, err := d.cfg.Submissions.Submit(c, submit.Request{Caller: submit.Rerun, User: c.User, Prompt: req})
+		queued, err := d.cfg.Submissions.Submit(c, submit.Request{Caller: submit.Rerun, User: c.User, Prompt: req, Origin: origin})
 		return queued.PromptResponse, err
 	}
 	body, err := req.Encode()

@@ -111,7 +111,9 @@ type take struct {
 	Template   string `json:"template,omitempty"`    // the title of the template that the Film page used
 	Batch      string `json:"batch,omitempty"`       // the same for takes that were queued together on the Film page
 	VariedFrom string `json:"varied_from,omitempty"` // a take's ID
-	FinalOf    string `json:"final_of,omitempty"`    // the ID of the draft, if this is an overnight render
+	FinalOf    string `json:"final_of,omitempty"`    // the ID of the draft, if this is a full render
+	Proposed   bool   `json:"proposed,omitempty"`    // it only replaces that draft once it is chosen
+	Draft      bool   `json:"draft,omitempty"`
 
 	Item         string   `json:"item,omitempty"`  // output node and position in its batch; the same when a job is run again
 	Seeds        []string `json:"seeds,omitempty"` // of every pass, beginning with Seed
@@ -190,6 +192,7 @@ func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List
 		Version: media.ThumbnailVersion(owner, f), TitleIsPrompt: names.TitleIsPrompt(shot),
 
 		Template: names.Title(row.Provenance.Template), Batch: row.Provenance.Batch, VariedFrom: row.Provenance.VariedFrom, FinalOf: row.Provenance.FinalOf,
+		Proposed: row.Provenance.Proposed, Draft: row.Provenance.FullSize != "",
 	}
 	t.setFacts(recordedFacts(row))
 	return t

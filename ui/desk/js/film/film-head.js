@@ -9,6 +9,7 @@ import { whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
 import { count, size } from "../parts/words.js";
 import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visibleTakes } from "./filter.js";
+import { needsFullRender, renderCutInFull } from "./full-render.js";
 import { progressLine } from "./job-tiles.js";
 import { allTakesZIP } from "./selection-bar.js";
 import { acceptDrops, draggable } from "./shot-actions.js";
@@ -89,6 +90,8 @@ export class FilmHead {
     menu(opener, [
       !document.body.hasAttribute("data-download-only") &&
         state.shots.some((shot) => shot.number) && { icon: "play", words: "Queue several shots…", run: this.actions.queueShots },
+      !document.body.hasAttribute("data-download-only") &&
+        state.takes.some(needsFullRender) && { icon: "clock", words: "Render in full…", hint: "Every draft in your cut", run: () => act(renderCutInFull()) },
       hasTakes && {
         icon: "check",
         words: document.body.matches(".picking") ? "Stop selecting" : "Select takes",

@@ -1,7 +1,10 @@
 // The tiles of waiting, running and failed jobs.
+import { setting } from "../parts/differ.js";
 import { act, button, el, icon, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
+import { called } from "../parts/take-names.js";
 import { about, count, place, upper } from "../parts/words.js";
+import { nightSchedule } from "./full-render.js";
 import { refresh } from "./state.js";
 
 /**
@@ -127,7 +130,7 @@ const running = (job, title) =>
  */
 function waiting(jobs, title) {
   const [{ at, position, reason, run_s: run }] = jobs,
-    takes = count(jobs.length, "take");
+    takes = count(jobs.length, jobs[0].final_of ? "full render" : "take");
   const line = !position || (reason && !at) ? "Waiting" : position === 1 ? "You're next" : `${upper(place(position))} in line`;
   const why = reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…";
   return el(
@@ -191,13 +194,30 @@ function failed(failures, title, edit, named) {
   );
 }
 
+/** @type {(render: any) => HTMLElement} An overnight render that is waiting or has failed. */
+function overnight({ id, take, state, changes, why }) {
+  const name = take ? called(take) : "Deleted take",
+    hasFailed = state === "failed";
+  return el(
+    "div.tile",
+    { "data-job": hasFailed ? "failed" : "tonight", "data-wide": hasFailed },
+    el(
+      "div.picture.note",
+      { tabindex: hasFailed ? 0 : null, title: changes.map((/** @type {any} */ c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ") },
+      el("b", icon(hasFailed ? "alert" : "clock"), hasFailed ? "Overnight render failed" : "Tonight"),
+      el("span.quiet", hasFailed ? why : nightSchedule()),
+    ),
+    el("p", el("b.cut", `${name} in full`), closeButton(`${hasFailed ? "Dismiss" : "Withdraw"} the overnight render of ${name}`, () => send(`dailies/${id}/remove`, {}))),
+  );
+}
+
 /**
  * Jobs that were queued together wait in one tile, and failures with the same cause share one.
  * @param {import("./state.js").Shot} shot
  * @param {(failures: any[]) => void} edit
  * @returns {[string, object, () => HTMLElement][]} For parts.
  */
-export function jobTiles({ id, jobs, failures, title }, edit) {
+export function jobTiles({ id, jobs, failures, tonight, title }, edit) {
   const name = (/** @type {any} */ job) => (!id && job.title) || title; // Jobs without a workflow share a row.
   const groups = (/** @type {any[]} */ list, /** @type {(job: any) => string} */ key) => [...Map.groupBy(list, key).values()];
   const ids = (/** @type {any[]} */ list) => list.map((job) => job.prompt_id);
@@ -212,5 +232,6 @@ export function jobTiles({ id, jobs, failures, title }, edit) {
       jobs.filter((job) => job.state !== "running"),
       (job) => job.batch ?? job.prompt_id,
     ).map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, name(list[0])))),
+    ...tonight.map((render) => tile([{ prompt_id: render.id }], render.state === "failed" ? "failed" : [render.take?.n, nightSchedule()], () => overnight(render))),
   ];
 }

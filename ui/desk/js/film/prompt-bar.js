@@ -433,7 +433,7 @@ export class PromptBar {
   /** Updates the start time. Without a form, it checks whether there is one now, as after the first GPU has connected. */
   async refresh() {
     const { form } = this;
-    if (form) form.form.estimate = (await get(`new?${new URLSearchParams(form.source)}`)).estimate;
+    if (form) await form.refreshEstimate();
     else if (!this.#task && !this.view.form.hasAttribute("aria-busy")) {
       const before = JSON.stringify(this.templates);
       await this.#readTemplates();

@@ -125,7 +125,7 @@ export function queueShots(form, summary, draftOf, promptOf) {
   const checked = () => rows.filter(({ box }) => box.checked);
   const update = () => {
     const n = checked().length;
-    estimate.replaceChildren(...(n ? form.estimate(n) : []), n ? form.form.estimate.note : "");
+    estimate.replaceChildren(...(n ? form.estimate(n) : []), (n && form.form.estimate.note) || "");
     Object.assign($("[data-yes]", view), { textContent: n ? `Queue ${count(n, "take")}` : "Queue", disabled: !n });
   };
   /** @type {(shot: Shot, request: any) => Promise<void>} */
@@ -177,4 +177,5 @@ export function queueShots(form, summary, draftOf, promptOf) {
   });
   view.classList.add("new-take");
   update();
+  form.refreshEstimate().then(update);
 }

@@ -18,6 +18,7 @@ import { clock } from "../parts/words.js";
  * @property {any} [chosen]
  * @property {any[]} jobs
  * @property {any[]} failures
+ * @property {any[]} tonight Overnight renders that are waiting or have failed.
  */
 
 export const state = {
@@ -35,6 +36,12 @@ export const state = {
   queue: { jobs: [] },
   /** @type {any[]} */
   failures: [],
+  /** @type {any} The response to GET dailies. */
+  night: { dailies: [] },
+  /** @type {Map<any, any>} The draft of each full render, newest first. */
+  draftOf: new Map(),
+  /** @type {Set<string>} The jobs whose takes have a full render, finished or queued. */
+  renderedJobs: new Set(),
   /** @type {{used?: number, limit?: number, shot_titles?: Record<string, string>}} */
   storage: {},
   /** @type {Shot[]} */
@@ -49,6 +56,7 @@ export const onChange = (listener) => listeners.push(listener);
 
 /** Rebuilds the shots, and redraws the page. */
 export function changed() {
+  pairRenders();
   state.shots = buildShots();
   for (const listener of listeners) listener();
 }
@@ -72,7 +80,28 @@ export const isStill = (take) => take.kind === "picture" && !take.length_ms && !
 function chosenOf(takes, id) {
   const starred = takes.filter((take) => take.mark === "star");
   const draft = starred.find((take) => take.id === id) ?? starred.find((take) => take.kind === "film") ?? starred[0];
-  return draft && (takes.find((take) => take.final_of === draft.id && take.mark !== "reject") ?? draft);
+  return draft && (takes.find((take) => take.final_of === draft.id && !take.proposed && take.mark !== "reject") ?? draft);
+}
+
+/** A full render repeats its draft's whole job, so results are paired by their place in it. */
+function pairRenders() {
+  const takes = existingTakes(),
+    index = (/** @type {(take: any) => string} */ key) => new Map(takes.map((take) => [key(take), take])),
+    byID = index((take) => take.id),
+    byItem = index((take) => `${take.job} ${take.item}`),
+    byPath = index(({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/"));
+  state.draftOf.clear();
+  state.renderedJobs.clear();
+  for (const render of [...takes, ...state.queue.jobs]) {
+    const job = !render.lost && byID.get(render.final_of)?.job,
+      draft = job && render.item && byItem.get(`${job} ${render.item}`);
+    if (job) state.renderedJobs.add(job);
+    if (draft) state.draftOf.set(render, draft);
+  }
+  for (const render of state.night.dailies) {
+    render.take = byPath.get(render.draft);
+    if (render.take && !render.job) state.renderedJobs.add(render.take.job);
+  }
 }
 
 /** @returns {Shot[]} The film in order, and then everything else. */
@@ -81,10 +110,14 @@ function buildShots() {
   const [jobsOf, failuresOf] = [state.queue.jobs, state.failures].map((list) =>
     Map.groupBy(list, (/** @type {any} */ job) => job.workflow_id ?? ""),
   );
+  const tonightOf = Map.groupBy(
+    state.night.dailies.filter((/** @type {any} */ render) => render.state === "waiting" || (render.state === "failed" && render.take)),
+    (/** @type {any} */ render) => (render.take ?? render).shot_id ?? "",
+  );
   const listed = new Map(state.film.shots.map((/** @type {any} */ shot) => [shot.id, shot]));
   const inFilm = [],
     outside = [];
-  for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...[...failuresOf.keys()].reverse(), ...jobsOf.keys()])) {
+  for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...[...failuresOf.keys()].reverse(), ...jobsOf.keys(), ...tonightOf.keys()])) {
     if (otherFilmOf(id)) continue;
     const saved = listed.get(id),
       takes = takesOf.get(id) ?? [],
@@ -95,7 +128,7 @@ function buildShots() {
       : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
     const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen),
       prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
-    const shot = { id, title, prompt, plan: saved?.prompt ?? "", listed: Boolean(saved), takes, chosen, jobs, failures };
+    const shot = { id, title, prompt, plan: saved?.prompt ?? "", listed: Boolean(saved), takes, chosen, jobs, failures, tonight: tonightOf.get(id) ?? [] };
     if (renderedFilm(id) === (state.film.id ?? "first"))
       outside.push({ ...shot, isRenders: true, chosen: takes.find((take) => take.mark !== "reject") });
     else if (id && !renderedFilm(id) && !saved?.aside) inFilm.push({ ...shot, number: inFilm.length + 1 });
@@ -172,7 +205,7 @@ export async function load() {
   const number = ++reads,
     version = filmVersion,
     saving = new Set(state.unsaved);
-  const [film, list, queue, { failures }] = await Promise.all([getLatest("film"), getLatest("takes"), get("queue"), getLatest("failures")]);
+  const [film, list, queue, { failures }, night] = await Promise.all([getLatest("film"), getLatest("takes"), get("queue"), getLatest("failures"), getLatest("dailies")]);
   if (number < shown) return;
   shown = number;
   let isIncomplete = list.facts_pending || version !== filmVersion; // An edit here may be hiding one from another tab.
@@ -184,7 +217,7 @@ export async function load() {
     return Object.assign(was, absent, take, edited && { note: was.note, mark: was.mark });
   });
   for (const id of state.deleted) if (!state.takes.some((take) => take.id === id)) state.deleted.delete(id); // Another tab may restore it.
-  Object.assign(state, { failures, storage: list }, version === filmVersion && { film });
+  Object.assign(state, { failures, night, storage: list }, version === filmVersion && { film });
   schedule("all", refresh, isIncomplete && 1000);
   showQueue(queue);
 }

@@ -11,6 +11,7 @@ import { batchOf } from "../parts/variations-batch.js";
 import { VideoPrefetch } from "../parts/video-prefetch.js";
 import { count } from "../parts/words.js";
 import { clearSelection, filter, visibleTakes } from "./filter.js";
+import { fullRenderButton, needsFullRender } from "./full-render.js";
 import { changed, editFilm, existingTakes, findShot, isStill, markEdited, onChange, refresh, showFilm, state } from "./state.js";
 
 /** What the page supplies. */
@@ -171,8 +172,8 @@ function leavePlayer(next) {
 /** @type {(take: any) => unknown} */
 export const vary = (take) => leavePlayer(() => page.bar.begin({ mode: "variations", take }));
 
-/** @type {(takes: any[]) => unknown} Asks for the settings of a take's overnight render. */
-export const queueOvernight = ([take]) => leavePlayer(() => page.bar.begin({ mode: "overnight", take }));
+/** @type {(take: any) => unknown} Asks for the settings of a take's overnight render. */
+const queueOvernight = (take) => leavePlayer(() => page.bar.begin({ mode: "overnight", take }));
 
 /** @type {(take: any) => HTMLElement} */
 export const variationsButton = (take) => button("Variations", { icon: "copy", acts: true, press: () => vary(take) });
@@ -197,11 +198,46 @@ onChange(() => {
   queueMicrotask(() => prefetch.update()); // after the tiles have requested their posters
 });
 
+/** @type {(take: any) => boolean} Reports whether a full render has been neither chosen nor rejected. */
+export const awaitsChoice = (take) => Boolean(take.proposed) && !take.mark && state.draftOf.has(take);
+
+/** @param {any} render Shows it beside its draft. */
+function compareWithDraft(render) {
+  if (!player) show(render, state.draftOf.get(render));
+  Object.assign(player, { a: render, b: state.draftOf.get(render) }).by("side");
+}
+
+/** @type {(render: any, words: string) => HTMLElement} */
+export const compareButton = (render, words) => button(words, { class: "button again", press: () => compareWithDraft(render) });
+
+/** @type {(pair: any[]) => HTMLElement[]} The choice between a full render and its draft, which leads to the next one. */
+function choiceButtons(pair) {
+  const render = pair.find((take) => pair.includes(state.draftOf.get(take)));
+  if (!render) return [];
+  const draft = state.draftOf.get(render),
+    letter = (/** @type {any} */ take) => "AB"[pair.indexOf(take)];
+  const decide = (/** @type {string} */ value) => (/** @type {MouseEvent} */ e) => {
+    if (e.detail > 1) return; // A double click would decide the next pair unseen.
+    if (value === "reject" && findShot(render.shot_id)?.chosen === render) mark([draft], "star");
+    mark([render], value);
+    const next = visibleTakes().find(awaitsChoice);
+    if (next) compareWithDraft(next);
+    else player.close();
+  };
+  return [
+    button(`Use full render (${letter(render)})`, { look: "main", acts: true, press: decide("star") }),
+    button(`Keep draft (${letter(draft)})`, { title: "Rejects the full render", acts: true, press: decide("reject") }),
+  ];
+}
+
 /** @type {(take: any) => any[]} */
 const playerActions = (take) => [
+  needsFullRender(take) && fullRenderButton(take),
+  state.draftOf.has(take) && compareButton(take, "Compare with draft"),
   take.job && variationsButton(take),
   batchWith(take).length > 0 && togetherButton(take),
   isStill(take) && referenceButton(take, showFilm),
+  take.job && button("Render overnight…", { icon: "clock", acts: true, press: () => queueOvernight(take) }),
   ...addToCutButton([take]),
   shareTakeButton(take),
   isActive(shareOf(take)) && el("p.quiet.small", sharedWith(shareOf(take), sharing.people)),
@@ -222,6 +258,7 @@ export function show(take, other) {
     note,
     all,
     actions: playerActions,
+    pairActions: choiceButtons,
     address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
     more: (/** @type {any} */ one) => get(`takes/${encodeURIComponent(one.id)}`),
     mark: (/** @type {any} */ one, /** @type {string} */ value) => mark([one], value),

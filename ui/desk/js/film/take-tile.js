@@ -7,8 +7,9 @@ import { skim, still } from "../parts/still.js";
 import { called, renderedFilm, title } from "../parts/take-names.js";
 import { count } from "../parts/words.js";
 import { selected, selectedTakes, toggleSelected } from "./filter.js";
+import { fullRenderButton, needsFullRender } from "./full-render.js";
 import { isStill } from "./state.js";
-import { mark, remove, shareOf, show, toggleMark, vary } from "./take-actions.js";
+import { awaitsChoice, compareButton, mark, remove, shareOf, show, toggleMark, vary } from "./take-actions.js";
 
 /** @type {(length: number) => string} For example 1:05, or "" if the length is unknown. */
 function minutes(length) {
@@ -50,7 +51,11 @@ function draw(take, chosen) {
     isShared = isActive(shareOf(take)),
     isSelected = selected.has(take.id),
     [rank, star] = renderedFilm(take.shot_id) ? ["Latest", "Star"] : ["Chosen", "Star and choose"];
+  const quality = take.draft ? "Draft" : take.final_of && "Full render",
+    tag = [isStill(take) && "Still", quality].filter(Boolean).join(" · "),
+    nextStep = awaitsChoice(take) ? compareButton(take, "Compare") : chosen && needsFullRender(take) && fullRenderButton(take);
   const facts = [
+    quality?.toLowerCase(),
     take.lost && "lost",
     chosen && rank.toLowerCase(),
     isStarred && "starred",
@@ -85,7 +90,7 @@ function draw(take, chosen) {
       },
       picture,
     ),
-    isStill(take) && el("span.tag", "Still"),
+    Boolean(tag) && el("span.tag", tag),
     !chosen &&
       control(
         "choose",
@@ -109,7 +114,7 @@ function draw(take, chosen) {
       chosen && el("span.quiet", rank),
       take.note && icon("say"),
       isShared && icon("people"),
-      take.lost && take.job ? button("Run again", { class: "button again", acts: true, press: () => runAgain(take) }) : length,
+      take.lost && take.job ? button("Run again", { class: "button again", acts: true, press: () => runAgain(take) }) : nextStep || length,
     ),
   );
 }
@@ -125,6 +130,8 @@ export const takeTile = (take, chosen) => [
     take.poster,
     take.lost,
     take.v,
+    needsFullRender(take),
+    awaitsChoice(take),
     take.sequence?.frames,
     isActive(shareOf(take)),
     selected.has(take.id),

@@ -1,7 +1,7 @@
 // A take's shape, size, length and frame rate. They set the workflow's own width, height and frame count.
 import { el } from "./dom.js";
+import { preview, typingPause } from "./estimate.js";
 import { distance, filmShapes, fitSize, frameRates, framesFor, ratioIn, scaledValue } from "./format-presets.js";
-import { get } from "./gate.js";
 import { isSeed } from "./new-take-fields.js";
 
 /** @typedef {import("./new-take-fields.js").Control & {input: HTMLInputElement}} Control */
@@ -13,7 +13,6 @@ const shapes = filmShapes.map((name) => [name, ratioIn(name)]);
 const draftPixels = 0.4; // of the template's
 const draftWarning = "With most models, a draft's composition differs from the full size's.";
 const sameShape = 0.04; // a distance
-const typingPause = 200; // milliseconds
 
 /** @type {<T>(list: T[], ratio: number, ratioOf: (item: T) => number) => T} */
 const nearestOf = (list, ratio, ratioOf) => list.toSorted((a, b) => distance(ratioOf(a), ratio) - distance(ratioOf(b), ratio))[0];
@@ -74,7 +73,7 @@ export class FormatControl {
     this.duration = controls.find(({ field }) => field.role === "seconds" && !field.choices);
     if (this.frames) this.#addLength(this.frames);
     if (timing?.adjustable) this.#addRate(timing.fps);
-    this.#delivered.set(this.#query, delivered);
+    this.#delivered.set(this.query(), delivered);
     this.describe();
   }
 
@@ -141,13 +140,28 @@ export class FormatControl {
 
   #setSize() {
     if (this.isCustom) return;
-    const share = Number(this.size.value),
-      ratio = this.#presetRatio;
+    const values = this.#sizeFor(Number(this.size.value), this.#presetRatio);
+    for (const [i, { input }] of this.#sides.entries()) input.value = values[i];
+  }
+
+  /** @returns {object[] | undefined} The values that render a draft in full. */
+  get fullSize() {
+    if (!this.isDraft || this.size.parentElement.hidden) return undefined;
+    const values = this.#sizeFor(1, this.choices.ratio);
+    if (String(values) === String(this.#values)) return undefined;
+    return this.#sides.map(({ field: { node, widget } }, i) => ({ node, widget, value: values[i] }));
+  }
+
+  /**
+   * @param {number} share Of the full size's pixels.
+   * @param {number} ratio
+   */
+  #sizeFor(share, ratio) {
     let values = this.#full.map(({ value }) => value);
     if (this.scale) values = [scaledValue(this.#full[0], share)];
     else if (share < 1 || distance(ratio, this.ownRatio) >= sameShape)
       values = fitSize(ratio, this.#pixels(values) * share, this.#full).map(String);
-    for (const [i, { input }] of this.#sides.entries()) input.value = values[i];
+    return values;
   }
 
   /** @param {Control} frames */
@@ -189,18 +203,21 @@ export class FormatControl {
     return Number(this.rate?.value ?? this.timing?.fps);
   }
 
-  /** @returns {string} Asks what the present settings make. */
-  get #query() {
+  /**
+   * @param {...{node: string, widget: string, value: string}} varied
+   * @returns {string} Asks what the present settings make.
+   */
+  query(...varied) {
     const values = this.#settings
       .filter(({ field, value }) => field.kind !== "text" && !isSeed(field) && value() !== field.value)
       .map(({ field: { node, widget }, value }) => ({ node, widget, value: value() }));
-    return String(new URLSearchParams({ ...this.source, values: JSON.stringify(values), frame_rate: String(this.frameRate ?? 0) }));
+    return String(new URLSearchParams({ ...this.source, values: JSON.stringify([...values, ...varied]), frame_rate: String(this.frameRate ?? 0) }));
   }
 
   /** @param {Control[]} [settings] States the size and length that arrive with these, as far as the server knows. */
   describe(settings = this.#settings) {
     this.#settings = settings;
-    const query = this.#query,
+    const query = this.query(),
       answer = this.#delivered.get(query);
     clearTimeout(this.#timer);
     // Outdated notes keep their space, so that no button moves.
@@ -214,10 +231,10 @@ export class FormatControl {
       return;
     }
     this.#timer = setTimeout(async () => {
-      const form = await get(`new?${query}`).catch(() => undefined); // Queueing reports an invalid value.
+      const form = await preview(query);
       if (!form) return;
       this.#delivered.set(query, form.delivered ?? {});
-      if (query === this.#query) this.describe();
+      if (query === this.query()) this.describe();
     }, typingPause);
   }
 

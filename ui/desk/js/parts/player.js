@@ -22,7 +22,7 @@ const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
  * mark(take, value), note(take, text), drop(take), closed(take). The dashboard uses this player too: without
  * more, mark, note or drop, the matching parts are left out. Also optional: actions(take), elements for the top of the side
- * panel; comments(take), its CommentSource or null; use(input), which starts a new take;
+ * panel, and pairActions(takes) while comparing; comments(take), its CommentSource or null; use(input), which starts a new take;
  * address, the fragment that opens it again; at, a position in milliseconds to open at. It returns the player.
  */
 export function play(first, second, how) {
@@ -87,7 +87,7 @@ class Player {
   /** Redraws the caller's actions and reloads the comments. */
   update() {
     if (!this.box.open) return;
-    this.redraw(this.actions, this.b ? [] : this.how.actions?.(this.a) ?? []);
+    this.redraw(this.actions, (this.b ? this.how.pairActions?.([this.a, this.b]) : this.how.actions?.(this.a)) ?? []);
     this.comments?.show(this.b ? null : this.a);
   }
 

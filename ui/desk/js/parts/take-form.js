@@ -1,10 +1,9 @@
 // The controls of a template's or a take's form, and the request that they make.
-import { el } from "./dom.js";
+import { describeEstimate, preview, typingPause } from "./estimate.js";
 import { post } from "./gate.js";
 import { InputPicker, isFileKind } from "./input-picker.js";
 import { BatchControl, isNumber, isSeed, settingControl } from "./new-take-fields.js";
 import { FormatControl } from "./new-take-format.js";
-import { about, clock, upper } from "./words.js";
 
 /** @typedef {import("./new-take-fields.js").Field} Field */
 /** @typedef {import("./new-take-fields.js").Control & {input: HTMLInputElement}} Control */
@@ -54,13 +53,17 @@ export function checkInputs(root, reveal) {
 const valueOfControl = (control) => ({ node: control.field.node, widget: control.field.widget, value: control.value() });
 
 export class TakeForm {
+  /** @type {{key: string, list: import("./estimate.js").Estimate[]}} The estimates for #queries. */
+  #estimated;
+  #timer = 0;
+
   /**
    * @param {Source} source
    * @param {any} form The response to GET new.
    * @param {object} options
    * @param {import("./input-picker.js").Input[]} options.inputs
    * @param {(message: string) => void} options.fail Shows an error.
-   * @param {(chosen?: boolean) => void} options.changed Called when a file was chosen or measured.
+   * @param {(chosen?: boolean) => void} options.changed Called when a file was chosen or measured, or an estimate arrives.
    * @param {"variations" | "overnight"} [options.mode]
    */
   constructor(source, form, { inputs, fail, changed, mode }) {
@@ -97,6 +100,8 @@ export class TakeForm {
     this.startImage = this.pickers.find(({ field }) => field.role === "start_image");
     const varied = mode === "variations" ? [...fields, ...listed].filter(isSetting) : undefined;
     this.batch = new BatchControl(varied ? 4 : 1, varied ?? [], form.seeded);
+    this.changed = changed;
+    this.#estimated = { key: String(this.#queries), list: [form.estimate] };
   }
 
   #seeds() {
@@ -109,6 +114,7 @@ export class TakeForm {
 
   /** Stops pending uploads. */
   close() {
+    clearTimeout(this.#timer);
     for (const picker of this.pickers) picker.cancel();
   }
 
@@ -121,22 +127,35 @@ export class TakeForm {
     this.format.describe(this.settings);
     this.startImage?.showCrop(this.format.ratio);
     for (const { input, field } of this.#seeds()) input.placeholder = this.#hasTypedSeed() ? field.value : "Random";
+    clearTimeout(this.#timer);
+    if (this.#estimated.key !== String(this.#queries)) this.#timer = setTimeout(() => this.refreshEstimate(), typingPause);
+  }
+
+  /** @returns {string[]} One for each varied value, or else one for all jobs. */
+  get #queries() {
+    if (!this.batch.setting || this.batch.setting.kind === "text") return [this.format.query()];
+    const { node, widget, values } = this.batch.vary();
+    return values.map((value) => (value ? this.format.query({ node, widget, value }) : this.format.query()));
+  }
+
+  async refreshEstimate() {
+    const key = String(this.#queries),
+      list = (await Promise.all(this.#queries.map(preview))).map((form) => form?.estimate ?? {});
+    if (key !== String(this.#queries)) return;
+    this.#estimated = { key, list };
+    [this.form.estimate] = list;
+    this.changed();
   }
 
   /**
    * @param {number} [jobs]
-   * @returns {HTMLElement[]} The GPU time, and when the first job would start.
+   * @returns {HTMLElement[]} See describeEstimate.
    */
   estimate(jobs = this.batch.count) {
-    const { gpu_ms: ms, starts_at: startsAt } = this.form.estimate ?? {};
-    const costlier = this.settings.some(({ field, value }) => field.main && (field === this.batch.setting || value() !== field.value));
-    const gpuTime = ms
-      ? `${upper(about((jobs * ms) / 1000))} of GPU time${costlier ? " at the original settings" : ""}`
-      : "GPU time not known yet";
-    return [
-      el("b", gpuTime),
-      el("span", startsAt > 0 && (startsAt - Date.now() < 30_000 ? "Starts now." : `Starts at about ${clock(startsAt)}.`)),
-    ];
+    const { key, list } = this.#estimated,
+      lines = describeEstimate(Array.from({ length: jobs }, (_, i) => list[i % list.length]));
+    if (key !== String(this.#queries)) for (const line of lines) line.style.visibility = "hidden"; // No button moves meanwhile.
+    return this.mode === "overnight" ? lines.slice(0, 1) : lines;
   }
 
   /**
@@ -159,6 +178,7 @@ export class TakeForm {
     return {
       ...this.source,
       values,
+      full_size: this.format.fullSize,
       frame_rate: this.format.frameRate,
       count: this.batch.count,
       new_seeds: !vary && !this.#hasTypedSeed(),

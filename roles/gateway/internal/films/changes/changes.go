@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
@@ -66,6 +67,13 @@ func (d *Detector) Versions(u cluster.User) map[string]uint64 {
 		for _, setting := range ft.Settings(u) {
 			if setting.Key == jobs.DismissedSetting {
 				failures += maphash.Bytes(d.seed, setting.Value)
+			}
+		}
+	})
+	d.Tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		for _, render := range t.All() {
+			if render.Job.ID.User == u {
+				films += d.hash(row{render.Job.ID, render.State, t.Night(0).Plan})
 			}
 		}
 	})

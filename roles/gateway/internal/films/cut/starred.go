@@ -142,13 +142,27 @@ func (l *library) pairFinals(draftPaths map[string]string) {
 			continue
 		}
 		l.drafts[src.id] = id
-		if src.take.Mark != takes.Reject && src.take.Sequence == nil {
+		if src.take.Mark != takes.Reject && src.take.Sequence == nil && l.replaces(src, id) {
 			l.finals[id] = src
 		}
 	}
 	for id, final := range l.finals {
 		final.finalOf = id
 	}
+}
+
+// replaces reports whether a full render stands in for its draft. A proposed one needs a star, and gives way
+// if the draft or an earlier render has been chosen since.
+func (l *library) replaces(final *source, draft string) bool {
+	if !final.take.Provenance.Proposed {
+		return true
+	}
+	for _, shot := range l.film.Shots {
+		if chosen := l.sources[shot.Chosen]; chosen != nil && chosen.starred() && (chosen.id == draft || chosen == l.finals[draft]) {
+			return false
+		}
+	}
+	return final.starred()
 }
 
 func oldestFirst(a, b *source) int {

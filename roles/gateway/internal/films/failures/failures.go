@@ -127,7 +127,7 @@ func (h *Handler) find(u cluster.User, prompt string) (jobs.ID, error) {
 	return jobs.ID{User: u, Prompt: prompt}, nil
 }
 
-// failed returns a user's failed jobs, the newest first. Overnight renders have their own page.
+// failed returns a user's failed jobs, the newest first. Overnight renders have their own list.
 func (h *Handler) failed(u cluster.User) (out []jobs.Job) {
 	h.Tables.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {

@@ -28,6 +28,9 @@ func (s *Service) withQuery(c *web.Call, src *source) (*workflow.Graph, error) {
 	if raw := c.QueryArgs().Peek("values"); len(raw) > 0 && json.Unmarshal(raw, &values) != nil {
 		return nil, invalid("values must be a JSON list of objects with a node, a widget and a value.")
 	}
+	if c.QueryArgs().GetBool("in_full") {
+		values = src.fullSize()
+	}
 	edits, err := src.settingEdits(values, c.QueryArgs().GetUintOrZero("frame_rate"))
 	if err != nil || len(edits) == 0 {
 		return src.graph, err
@@ -70,7 +73,7 @@ func (s *Service) observations(c *web.Call, src *source, assumptions string) (ou
 	}
 	var recent []jobs.Job
 	s.Tables.Jobs(func(t *jobs.Table) {
-		recent = t.Recent(4*recentJobs, func(j *jobs.Job) bool {
+		recent = t.Recent(100, func(j *jobs.Job) bool {
 			return j.State == jobs.Done && src.template != "" && (j.Recipe.Provenance.Template == src.template || j.Title == "Rehearsal: "+src.template)
 		})
 	})

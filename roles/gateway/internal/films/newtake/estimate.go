@@ -2,34 +2,42 @@ package newtake
 
 import (
 	"cmp"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 )
 
-// recentJobs is the number of a template's latest jobs from which its GPU time is estimated.
-const recentJobs = 25
-
-// estimate describes one job with the source's own settings. Zero means unknown.
-type estimate struct {
-	GPUTime  int64  `json:"gpu_ms"`
-	StartsAt int64  `json:"starts_at"` // milliseconds since 1970
-	Note     string `json:"note"`
+// Allowances describes the instructor's limits on GPU time.
+type Allowances interface {
+	// TimeLimits returns a user's GPU time per 24 hours, and when their jobs must have finished, in
+	// milliseconds since 1970. Zero means no limit.
+	TimeLimits(cluster.User) (daily time.Duration, finishBy int64)
 }
 
-func (s *Service) estimate(user cluster.User, src *source) estimate {
-	e := estimate{GPUTime: s.gpuTime(src)}
+// estimate describes one job. Zero means unknown.
+type estimate struct {
+	GPUTime   int64  `json:"gpu_ms"`
+	StartsAt  int64  `json:"starts_at"` // milliseconds since 1970
+	Note      string `json:"note"`
+	FinishBy  int64  `json:"finish_by,omitempty"`
+	Allowance *int64 `json:"allowance_ms,omitempty"` // what the user's queued jobs will leave; nil if there is no limit
+}
+
+// estimate describes a job with g, which is a prompt of src.
+func (s *Service) estimate(user cluster.User, src *source, g *workflow.Graph) estimate {
+	e := estimate{GPUTime: s.gpuTime(src, g)}
 	var notes []string
 	outlook, paidNode := s.Prompts.Outlook(user), s.Submissions.PaidNode(&src.request)
 	if paidNode != "" {
 		outlook = s.Prompts.PaidOutlook(user, src.graph)
+	}
+	if s.Allowances != nil && !outlook.PaidWorker {
+		e.Allowance, e.FinishBy = s.timeLeft(user)
 	}
 	switch {
 	case outlook.Held != "":
@@ -54,51 +62,36 @@ func (s *Service) estimate(user cluster.User, src *source) estimate {
 	return e
 }
 
-// gpuTime returns the median of the most similar runs in milliseconds, or 0 if there are none.
-func (s *Service) gpuTime(src *source) int64 {
-	forms := []string{src.graph.Form()}
-	if src.rehearsed != "" {
-		forms = append(forms, src.rehearsed)
+func (s *Service) timeLeft(user cluster.User) (allowance *int64, finishBy int64) {
+	daily, finishBy := s.Allowances.TimeLimits(user)
+	if daily == 0 {
+		return nil, finishBy
 	}
-	var warm, cold, ofTemplate []int64
+	left, now := daily.Milliseconds(), s.Now().UnixMilli()
 	s.Tables.Jobs(func(t *jobs.Table) {
-		for _, form := range slices.Compact(forms) {
-			for _, run := range t.Runs(form) {
-				if run.Cold {
-					cold = append(cold, run.Millis)
-				} else {
-					warm = append(warm, run.Millis)
-				}
+		left -= t.HadSince(user, now-24*time.Hour.Milliseconds(), now)
+		for _, j := range t.Open(user) {
+			if j.Priority != jobs.Overnight && !j.PaidOnly && j.GpuDone == 0 {
+				left -= max(0, policy.Estimate(t, j.Form, j.Recipe.Work)-(now-cmp.Or(j.Started, now)))
 			}
 		}
-		if src.draft != nil || len(warm)+len(cold) > 0 {
-			return
-		}
-		id := templates.WorkflowID(src.template)
-		for _, j := range t.Recent(recentJobs, func(j *jobs.Job) bool {
-			return j.State == jobs.Done && j.Started > 0 && j.Priority != jobs.Overnight && (j.Recipe.Provenance.Template == src.template || j.WorkflowID == id)
-		}) {
-			ofTemplate = append(ofTemplate, cmp.Or(j.GpuDone, j.Ended)-j.Started)
-		}
 	})
-	for _, times := range [][]int64{warm, cold, ofTemplate} {
-		if len(times) > 0 {
-			slices.Sort(times)
-			return max(1, times[len(times)/2])
-		}
-	}
-	if src.draft != nil {
-		return src.draft.Take.GPUTime
-	}
-	return 0
+	return new(max(0, left)), finishBy
 }
 
-// rehearsedForm returns the form of a template's job in a rehearsal, which lists inputs in another order.
-func rehearsedForm(src *source) string {
-	if nodes, err := saved.Prompt(comfy.Workflow(src.request.ExtraData), src.info); err == nil {
-		if g, err := workflow.ParseGraph(rawjson.Encode(nodes)); err == nil {
-			return g.Form()
-		}
+// gpuTime returns the queue's estimate for a prompt of src in milliseconds, or 0. If the queue knows no similar
+// job, as after an upgrade or with another model, it scales the time of src itself.
+func (s *Service) gpuTime(src *source, g *workflow.Graph) (millis int64) {
+	form, work, ownForm := g.Form(), submit.WorkOf(g), src.graph.Form()
+	var own int64
+	s.Tables.Jobs(func(t *jobs.Table) {
+		millis, own = policy.Estimate(t, form, work), policy.Estimate(t, ownForm, jobs.Work{})
+	})
+	if src.draft != nil {
+		own = cmp.Or(own, src.draft.Take.GPUTime)
 	}
-	return src.graph.Form()
+	if millis > 0 || own == 0 {
+		return millis
+	}
+	return int64(float64(own) * work.Scale(submit.WorkOf(src.graph), jobs.Phases{}))
 }

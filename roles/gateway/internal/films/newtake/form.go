@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -56,7 +57,7 @@ func (s *Service) List(c *web.Call) {
 			Default:   status.Default, Declined: src.declined, Open: src.open, ready: status.Ready,
 		}
 		if t.Purpose = status.Purpose; src.declined == "" {
-			t.GPUTime = s.gpuTime(src)
+			t.GPUTime = s.gpuTime(src, src.graph)
 			src.addPromptInputs()
 			src.markUnusedFiles()
 		}
@@ -96,7 +97,11 @@ func (f *form) add(one field, main bool) {
 
 // Form is GET /workshop/new?template=FILE, ?take=ID or ?job=ID. With overnight=1, it lists what a take's final render can change.
 func (s *Service) Form(c *web.Call) {
+	var graph *workflow.Graph
 	src, err := s.load(c, string(c.QueryArgs().Peek("template")), string(c.QueryArgs().Peek("take")), string(c.QueryArgs().Peek("job")))
+	if err == nil && src.declined == "" {
+		graph, err = s.withQuery(c, src)
+	}
 	if err != nil {
 		c.Fail(err)
 		return
@@ -112,17 +117,12 @@ func (s *Service) Form(c *web.Call) {
 			out.Declined = cluster.MessageOf(submit.ErrPaidNodes)
 			break
 		}
-		out.Estimate.GPUTime = src.draft.Take.GPUTime
+		out.Estimate.GPUTime = s.gpuTime(src, graph)
 		for _, one := range src.settings() {
 			out.add(src.settingField(one), one.Main)
 		}
 	default:
-		out.Estimate, out.Seeded = s.estimate(c.User, src), len(src.seedGroups()) > 0
-		graph, err := s.withQuery(c, src)
-		if err != nil {
-			c.Fail(err)
-			return
-		}
+		out.Estimate, out.Seeded = s.estimate(c.User, src, graph), len(src.seedGroups()) > 0
 		out.Timing, out.Delivered = src.timing(), s.delivered(c, src, graph)
 		out.Model = graph.MainModel()
 		src.markListed(classroom.FindListing(s.Catalog.Listings(), src.template).Settings)

@@ -39,12 +39,13 @@ type Service struct {
 	Submissions *submit.Service
 	Known       *capabilities.Known
 
-	Media     *media.Store
-	Shots     *shots.Index
-	Catalog   *catalog.Catalog
-	Failures  *failures.Handler
-	Prompts   *prompts.Queue
-	Scheduler Scheduler
+	Media      *media.Store
+	Shots      *shots.Index
+	Catalog    *catalog.Catalog
+	Failures   *failures.Handler
+	Prompts    *prompts.Queue
+	Scheduler  Scheduler
+	Allowances Allowances // may be nil
 
 	converted sync.Map // convertedTemplate by name
 }
@@ -72,6 +73,11 @@ type Request struct {
 		ID    string `json:"id"`
 		Title string `json:"title"`
 	} `json:"shot"`
+	FullSize []Value `json:"full_size,omitempty"` // makes the takes drafts, which these values render in full
+	InFull   bool    `json:"in_full,omitempty"`   // renders the draft Take in full
+	// ReplacesDraft lets an overnight render stand in for its draft without being chosen.
+	ReplacesDraft bool `json:"-"`
+
 	AllowRepeat bool `json:"allow_repeat"`
 	// ID is chosen by the client. A request that is sent again with the same ID and content queues nothing twice.
 	ID string `json:"request"`

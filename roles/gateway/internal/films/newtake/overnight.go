@@ -1,12 +1,12 @@
 package newtake
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -50,8 +50,8 @@ func (s *Service) queueOvernight(c *web.Call, r *Request, result Result) (Result
 }
 
 func (s *Service) wish(c *web.Call, src *source, r *Request) (w dailies.Wish, err error) {
-	if len(src.draft.Changed) > 0 {
-		return w, cluster.Errorf(cluster.Conflict, "%s The final render wouldn't match this draft. Make a new draft first.", src.draft.Changed[0])
+	if err := cmp.Or(src.checkUnchanged(), s.useFullSize(c.User, src, r)); err != nil {
+		return w, err
 	}
 	settings := settingsOf(src.graph, src.outputs, src.info)
 	edits, err := editsOf(settings, src.wantedSettings(settings, r.Values))
@@ -65,10 +65,13 @@ func (s *Service) wish(c *web.Call, src *source, r *Request) (w dailies.Wish, er
 	shot := src.draft.Take.CurrentShot()
 	job, err := s.Submissions.Prepare(c, submit.Request{
 		Caller: submit.Overnight, User: c.User, Prompt: req, Shot: &shot, Source: comfy.Workflow(src.request.ExtraData),
-		Origin: jobs.Provenance{Template: src.template, FinalOf: r.Take},
+		Origin: jobs.Provenance{Template: src.template, FinalOf: r.Take, Proposed: !r.ReplacesDraft},
 	})
 	if err != nil {
 		return w, describeNodeError(err)
+	}
+	if r.InFull && s.Submissions.IsDuplicate(job.Command) {
+		return w, errAlreadyInFull
 	}
 	built, err := workflow.ParseGraph(req.Prompt)
 	if err != nil {
@@ -80,7 +83,7 @@ func (s *Service) wish(c *web.Call, src *source, r *Request) (w dailies.Wish, er
 	if !slices.ContainsFunc(edits, func(e edit) bool { return !widgets.Equal(e.Value, e.to) }) {
 		return w, invalid("These values are rounded to the draft's own. Make a larger change.")
 	}
-	w = dailies.Wish{Job: *job.Command, Draft: src.draft.Take.Path, Guess: guess(src.draft.Take.GPUTime, edits)}
+	w = dailies.Wish{Job: *job.Command, Draft: src.draft.Take.Path, Guess: s.gpuTime(src, built)}
 	for _, e := range edits {
 		w.Changes = append(w.Changes, e.change())
 	}

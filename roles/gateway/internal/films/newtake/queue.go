@@ -84,6 +84,9 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 	if src.declined != "" {
 		return invalid("%s", src.declined)
 	}
+	if err := s.useFullSize(c.User, src, r); err != nil {
+		return err
+	}
 	var requests []submit.Request
 	flow := comfy.Workflow(src.request.ExtraData)
 	for i := len(result.Jobs); i < count; i++ {
@@ -100,16 +103,23 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 				return err
 			}
 		}
+		origin, err := src.origin(r, result.Batch, edits)
+		if err != nil {
+			return err
+		}
 		req.PromptID = jobID(result.Batch, i)
 		requests = append(requests, submit.Request{
 			Caller: submit.Film, User: c.User, Prompt: req, Shot: &result.ShotID, Source: flow, AllowRepeat: r.AllowRepeat,
-			Origin:       jobs.Provenance{Batch: result.Batch, Template: src.template, VariedFrom: r.Take},
+			Origin:       origin,
 			SameAsSource: src.draft != nil && !src.failed && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.graph.Bytes()),
 		})
 	}
 	queued, err := s.Submissions.SubmitBatch(c, requests)
 	result.Jobs = append(result.Jobs, queued...)
 	if duplicate, ok := errors.AsType[*submit.DuplicateError](err); ok {
+		if r.InFull {
+			return errAlreadyInFull
+		}
 		if duplicate.SameAsSource {
 			return &repeatError{takes.Repeat{Take: r.Take, Label: src.title}}
 		}

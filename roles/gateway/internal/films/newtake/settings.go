@@ -170,20 +170,3 @@ func editsOf(have, wanted []setting) (out []edit, err error) {
 	}
 	return out, nil
 }
-
-// guess is how many milliseconds a daily takes whose draft took so many. It is an hour at most:
-// a daily that is thought longer than the night would never be tried.
-func guess(draft int64, edits []edit) int64 {
-	factors := map[string]float64{} // a width that stands in two nodes counts once
-	for _, e := range edits {
-		from, _ := number(e.Value)
-		if to, _ := number(e.to); e.Main && from > 0 && to > 0 {
-			factors[e.Name] = min(1000, max(factors[e.Name], to/from))
-		}
-	}
-	millis := float64(draft)
-	for _, name := range costly {
-		millis *= cmp.Or(factors[name], 1)
-	}
-	return int64(min(millis, 3_600_000))
-}

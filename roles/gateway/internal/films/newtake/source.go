@@ -35,11 +35,10 @@ type source struct {
 	// unreliable reports whether an input of a take may lose a new value when the workflow is reopened.
 	unreliable func(workflow.InputID) bool
 
-	info      *workflow.ObjectInfo // with the user's own files and models; may be nil
-	request   comfy.PromptRequest
-	graph     *workflow.Graph // of request; it is never changed
-	outputs   []string        // nil means all
-	rehearsed string          // the form of a template's job in a rehearsal
+	info    *workflow.ObjectInfo // with the user's own files and models; may be nil
+	request comfy.PromptRequest
+	graph   *workflow.Graph // of request; it is never changed
+	outputs []string        // nil means all
 
 	fields, others []field
 	located        map[workflow.InputID]widgets.Widget // of a template
@@ -186,7 +185,7 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 		src.declined = onlyInComfyUI(form.Fields[i].Label)
 	}
 	src.fields, src.others = src.usable(form.Fields, src.graph), src.usable(form.Others, src.graph)
-	src.located, src.rehearsed = drawingOf(src.request.ExtraData, src.graph).widgetOf, rehearsedForm(&src)
+	src.located = drawingOf(src.request.ExtraData, src.graph).widgetOf
 	return src
 }
 

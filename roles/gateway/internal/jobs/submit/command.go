@@ -58,13 +58,14 @@ func (s *Service) buildCommand(ctx context.Context, r Request, w checked) (*jobs
 		Inputs: inputs, Classes: graph.Classes(), WorkflowID: comfy.WorkflowID(req.ExtraData), Title: defaultTitle(req, graph.Classes()),
 		Priority: jobs.Normal, Front: req.Front, MaxWaiting: maxWaiting,
 		Models: needed, Form: graph.Form(),
-		Recipe: jobs.Recipe{Seed: facts.Seed(), Model: facts.Model, Steps: facts.Steps, Words: facts.Prompt, Provenance: r.Origin},
+		Recipe: jobs.Recipe{Seed: facts.Seed(), Model: facts.Model, Steps: facts.Steps, Words: facts.Prompt, Provenance: r.Origin, Work: WorkOf(graph)},
 	}
 	if facts.PromptAsTyped() {
 		cmd.Recipe.Words = "" // a row cannot say that they are not the result
 	}
 	cmd.Recipe.Prints = s.Known.Prints(cmd.Models)
 	cmd.Recipe.Provenance.Fingerprint = fingerprint(graph, w.outputs, cmd)
+	s.inheritDraft(user, &cmd.Recipe.Provenance)
 	s.assignShot(ctx, r, cmd)
 	slices.Sort(cmd.Classes)
 	cmd.Classes = slices.Compact(cmd.Classes)

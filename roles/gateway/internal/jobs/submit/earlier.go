@@ -107,3 +107,23 @@ func (s *Service) job(id jobs.ID) (row jobs.Job, ok bool) {
 	s.Tables.Jobs(func(t *jobs.Table) { row, ok = t.Job(id) })
 	return row, ok
 }
+
+// inheritDraft keeps a job a draft or a full render when its prompt is sent again, as by undoing a cancellation.
+func (s *Service) inheritDraft(u cluster.User, p *jobs.Provenance) {
+	if p.Fingerprint == "" || p.FullSize != "" || p.FinalOf != "" {
+		return
+	}
+	s.Tables.Jobs(func(t *jobs.Table) {
+		inherit := func(j *jobs.Job) {
+			if was := &j.Recipe.Provenance; was.Fingerprint == p.Fingerprint && (was.FullSize != "" || was.Proposed) {
+				p.FullSize, p.FinalOf, p.Proposed = was.FullSize, was.FinalOf, was.Proposed
+			}
+		}
+		for _, j := range t.Ended(u) {
+			inherit(j)
+		}
+		for _, j := range t.Open(u) { // It may still be stopping.
+			inherit(&j)
+		}
+	})
+}

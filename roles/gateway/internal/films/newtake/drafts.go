@@ -1,0 +1,81 @@
+package newtake
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
+)
+
+var errAlreadyInFull = cluster.Errorf(cluster.Conflict, "This draft already has a full render, finished or queued.")
+
+// fullSize returns the values that render the source in full, or nil if it is not a draft.
+func (src *source) fullSize() (values []Value) {
+	if src.draft == nil || json.Unmarshal([]byte(src.draft.Take.Provenance.FullSize), &values) != nil {
+		return nil
+	}
+	return values
+}
+
+// origin returns the provenance of a job with these edits. A draft's variations and retries are drafts too,
+// unless they change its size.
+func (src *source) origin(r *Request, batch string, edits []edit) (jobs.Provenance, error) {
+	if r.InFull {
+		return jobs.Provenance{Template: src.template, FinalOf: r.Take, Proposed: true}, nil
+	}
+	p := jobs.Provenance{Batch: batch, Template: src.template, VariedFrom: r.Take}
+	wanted, inherited := r.FullSize, len(r.FullSize) == 0
+	if inherited {
+		wanted = src.fullSize()
+	}
+	full, err := src.parseValues(wanted)
+	if err != nil || len(full) == 0 {
+		return p, err
+	}
+	var values []Value
+	for _, f := range full {
+		if inherited && slices.ContainsFunc(edits, func(e edit) bool { return e.id() == f.id() && !widgets.Equal(e.Value, e.to) }) {
+			return p, nil
+		}
+		if _, ok := number(f.to); !ok {
+			return p, invalid("full_size can only set numbers.")
+		}
+		values = append(values, Value{f.Node, f.Input, rawjson.Scalar(f.to)})
+	}
+	if p.FullSize = string(rawjson.Encode(values)); len(p.FullSize) > jobs.MaxFullSize {
+		return p, invalid("full_size has too many values.")
+	}
+	return p, nil
+}
+
+// useFullSize gives a request with InFull its values.
+func (s *Service) useFullSize(user cluster.User, src *source, r *Request) (err error) {
+	switch {
+	case !r.InFull:
+		return nil
+	case r.Take == "" || src.fullSize() == nil:
+		return invalid("Only a draft can be rendered in full.")
+	case len(r.Values)+len(r.Vary.Values) > 0 || r.Count > 1 || r.NewSeeds || r.FrameRate != 0:
+		return invalid("A full render keeps its draft's seed and settings.")
+	}
+	r.Values, err = src.fullSize(), src.checkUnchanged()
+	s.Tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		for _, d := range t.All() {
+			if d.Job.ID.User == user && d.Job.Recipe.Provenance.FinalOf == r.Take { // An ended one has no recipe.
+				err = errAlreadyInFull
+			}
+		}
+	})
+	return err
+}
+
+func (src *source) checkUnchanged() error {
+	if len(src.draft.Changed) > 0 {
+		return cluster.Errorf(cluster.Conflict, "%s The final render wouldn't match this draft. Make a new draft first.", src.draft.Changed[0])
+	}
+	return nil
+}

@@ -1,2 +1,0 @@
-// Overnight renders use the prompt bar.
-export { queueOvernight } from "../film/take-actions.js";
