@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
