@@ -8,7 +8,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 here=deploy/lint
 work=$PWD/.cache/lint-scripts
-pinned=$({ cat $here/package-lock.json $here/requirements.txt $here/eslint.config.mjs; "${PYTHON:-python3}" -VV; } | cksum | tr ' ' -)
+pinned=$({ cat $here/package-lock.json $here/requirements.txt $here/*.config.mjs; "${PYTHON:-python3}" -VV; } | cksum | tr ' ' -)
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/comfyume/lint-scripts-$pinned
 
 mkdir -p "$work"
@@ -18,7 +18,7 @@ if [ ! -e "$tools/installed" ]; then
 	npm ci --prefix "$tools" --silent --ignore-scripts --no-audit --no-fund
 	"${PYTHON:-python3}" -m venv "$tools/python"
 	"$tools/python/bin/pip" install --quiet --disable-pip-version-check --requirement $here/requirements.txt
-	cp $here/eslint.config.mjs "$tools" # Its imports resolve beside it.
+	cp $here/*.config.mjs "$tools" # Their imports resolve beside them.
 	touch "$tools/installed"
 fi
 PATH=$tools/node_modules/.bin:$tools/python/bin:$PATH
@@ -51,6 +51,7 @@ check_javascript_types() { # FILE...
 status=0
 run_prettier --check || { echo "To format these files, run: make format"; status=1; }
 eslint --config "$tools/eslint.config.mjs" --max-warnings 0 $(new_files '\.m?js$') || status=1
+eslint --config "$tools/browsers.config.mjs" ui/assets ui/desk roles/gateway/seat/page || status=1
 check_javascript_types $(new_files '\.m?js$' | without_tests) || status=1
 ruff check --quiet --no-cache --config $here/ruff.toml $(new_files '\.py$') || status=1
 # PyTorch and ComfyUI are not installed here, so their types are unknown.
