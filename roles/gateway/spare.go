@@ -44,7 +44,7 @@ func NewSpareProxy(gateway string, standby StandbyState) *SpareProxy {
 }
 
 var sparePage = template.Must(template.New("").Parse(`<!doctype html>
-<html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><meta name="color-scheme" content="light dark">
+<html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><meta name="color-scheme" content="dark">
 <meta http-equiv="refresh" content="10"><title>Spare address</title>
 <body style="font: 1.1rem/1.5 system-ui; max-width: 32rem; margin: 15vh auto; padding: 1rem">
 <h1>The spare address is working</h1>

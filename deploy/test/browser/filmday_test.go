@@ -44,7 +44,13 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 		states++
 	}
 	p.WaitText("What is your first shot?")
-	p.WaitText("First Picture")
+	wait(p, ".first [data-template]")
+	if got := p.Text(`[...document.querySelectorAll(".first [data-template]")].map((tile) => tile.dataset.template.split("_")[0]).join()`); got != "sketch,sketch,sketch" {
+		t.Errorf("Film offers %s, want no test templates", got)
+	}
+	if _, _, list, err := ann.Do("GET", "/workshop/new/templates", nil); err != nil || !strings.Contains(string(list), "first_picture.json") {
+		t.Errorf("programs get no test templates: %s, %v", list, err)
+	}
 	see("new")
 
 	if code, _, _, err := ann.Do("POST", "/userdata/workflows%2FScene%203%2FShot%2012.json", map[string]any{"nodes": []any{}}); err != nil || code != 200 {

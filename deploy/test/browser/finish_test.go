@@ -234,4 +234,12 @@ func TestFinishAddsATitleMusicAndFades(t *testing.T) {
 	if errors := p.ConsoleErrors(); len(errors) > 0 {
 		t.Errorf("console errors: %s", strings.Join(errors, "; "))
 	}
+
+	p.Goto(p.Text(`new URL("uploads", location.href).href`))
+	p.WaitText("tide.mp3")
+	if listed := p.Text(`document.querySelector("#stored").innerText`); strings.Contains(listed, "Title card") {
+		t.Errorf("Uploads lists title cards: %s", listed)
+	}
+	p.Goto(p.Text(`new URL("files", location.href).href`))
+	p.WaitText("Title card.png")
 }

@@ -29,7 +29,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
 	"access":  {title: "Workspace access", styles: []string{"help"}},
-	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film?delta=", "takes?delta=", "queue", "failures?delta=", "dailies?delta=", "new/templates"}},
+	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film?delta=", "takes?delta=", "queue", "failures?delta=", "dailies?delta=", "new/templates?tests=0"}},
 	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut?delta="}},
 	"files":   {title: "My files"},
 	"help":    {title: "Help"},
@@ -109,7 +109,7 @@ func withFilm(body []byte, id string) []byte {
 // write makes a page of ui/desk/page.html, which names files by their path in ui.
 func write(name string) []byte {
 	view := layoutData{
-		Page: name, Title: pages[name].title, Dir: ui.DeskFiles().Dir(),
+		Page: name, Title: pages[name].title, Dir: ui.DeskFiles().Dir(), NeedsScripts: len(pages[name].data) > 0,
 		Data:   slices.Concat(pages[name].data, []string{"class"}), // every page's header needs it
 		Styles: slices.Clone(shared), Modules: modules("desk/js/pages/" + name + ".js"),
 	}
@@ -123,6 +123,7 @@ func write(name string) []byte {
 type layoutData struct {
 	Page, Title, Dir      string
 	Data, Styles, Modules []string
+	NeedsScripts          bool
 }
 
 func render(name string, view layoutData) []byte {

@@ -126,7 +126,7 @@ export class PromptBar {
   }
 
   async #readTemplates() {
-    ({ templates: this.templates } = await get("new/templates"));
+    ({ templates: this.templates } = await get("new/templates?tests=0"));
   }
 
   /** @returns {Template | undefined} */

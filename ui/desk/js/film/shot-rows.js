@@ -103,9 +103,8 @@ class Row {
     const { shot } = this,
       { id, chosen, takes, number, rejected } = shot,
       others = takes.filter((take) => take !== chosen);
-    const jobs = jobTiles(shot, (failures) => this.bar.editFailed(failures)),
-      hasSlot = Boolean(number) && !chosen && !isFiltering();
-    const used = jobs.length + jobs.filter(([, data]) => data.at(-1) === "failed").length - Number(!chosen && !hasSlot);
+    const jobs = jobTiles(shot, (failures) => this.bar.editFailed(failures));
+    const used = jobs.length + jobs.filter(([, data]) => data.at(-1) === "failed").length - Number(!chosen);
     const limit = Math.max(this.limit, isFiltering() || !(number || shot.isRenders) ? pageSize : 0) || Math.max(1, slots() - used),
       rest = others.length - limit;
     const isEmpty = !takes.length && !jobs.length;
@@ -121,7 +120,6 @@ class Row {
         (isEmpty && !rejected && !isFiltering()) || null,
         () => button("Make the first take", { icon: "plus", class: "slot", acts: true, press: () => this.bar.select(id, true) }),
       ],
-      ["slot", hasSlot && !isEmpty && [takes.length > 0], ([any]) => el("div.slot", any ? "Star a take to choose it" : "No takes yet")],
       ...jobs,
       ...others.slice(0, limit).map((take) => takeTile(take, false)),
       [

@@ -1,5 +1,5 @@
 // Cut: the participant's shots in order, trimmed and played straight through.
-import { cardFolder, editCard } from "../parts/cut-card.js";
+import { editCard } from "../parts/cut-card.js";
 import { CommentList } from "../parts/cut-comments.js";
 import { FinishBar } from "../parts/cut-finish-bar.js";
 import { placeFinish } from "../parts/cut-finish.js";
@@ -13,11 +13,13 @@ import { openVersions, versionLabel } from "../parts/cut-versions.js";
 import { CutVideo } from "../parts/cut-video.js";
 import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
-import { onWorkChange } from "../parts/changes.js";
+import { getLatest, onWorkChange } from "../parts/changes.js";
 import { FilmTitle } from "../parts/film-list.js";
 import { frame } from "../parts/frame.js";
 import { get, withFilm } from "../parts/gate.js";
 import { RenderPanel } from "../parts/render-cut.js";
+import { isTitleCard, valueOf } from "../parts/take-names.js";
+import { UploadQueue, onFiles } from "../parts/upload-queue.js";
 import { Viewer, isTyping } from "../parts/viewer.js";
 import { count, timecode } from "../parts/words.js";
 
@@ -37,7 +39,7 @@ const shortcuts = [
 const filters = {
   Takes: (source) => source.file.type === "output",
   Starred: (source) => source.starred,
-  Uploads: ({ file }) => file.type === "input" && file.subfolder !== cardFolder,
+  Uploads: (source) => source.file.type === "input" && !isTitleCard(source),
 };
 
 const cut = new CutStore(draw);
@@ -152,6 +154,32 @@ function withClips(ids, use) {
 /** @type {(id: string, before?: number) => void} */
 const insert = (id, before = Infinity) => withClips([id], ([clip]) => edit(cut.version.clips.toSpliced(before, 0, withKey(clip)), before));
 
+/** @type {(files: File[], event?: Event) => void} Uploads files. Audio becomes the soundtrack, and the others become clips. */
+function addFiles(files, event) {
+  if (readOnly()) return toast(cut.viewing ? "Go back to your current cut to add files." : "This course has ended.", null, "bad");
+  const next = event instanceof DragEvent ? cut.version.clips[track.dropIndex(event)] : undefined;
+  for (const file of files) uploads.add(file, (name) => useUpload(name, next));
+  uploads.node.scrollIntoView({ block: "nearest" });
+}
+
+/** @type {(name: string, next?: Clip) => Promise<void>} A clip goes in front of next, or else at the end. */
+async function useUpload(name, next) {
+  const { sources, sounds } = await getLatest("cut"),
+    source = [...sounds, ...sources].find((one) => valueOf(one) === name);
+  if (!source) throw new Error("Saved in Uploads, but a cut can only use video, images and audio. Convert it to MP4, PNG or WAV.");
+  const clip = !sounds.includes(source) && (await get(`cut/clips/${source.id}`));
+  await untilIdle();
+  if (!clip) {
+    cut.sounds = sounds;
+    return finishBar.useSound(source);
+  }
+  const { clips } = cut.version,
+    index = clips.findIndex(({ key }) => key === next?.key),
+    before = index < 0 ? clips.length : index;
+  cut.sources.set(source.id, source);
+  edit(clips.toSpliced(before, 0, withKey(clip)), before);
+}
+
 /** @param {string} id The take that replaces the selected clip. */
 function swap(id) {
   const { key } = timeline.clips[selected()];
@@ -219,7 +247,8 @@ const inspector = new Inspector({
   trim: (edge, to) => trim(selected(), edge, to),
   swap,
 });
-const finishBar = new FinishBar(changeFinish, () => openCard());
+const uploads = new UploadQueue();
+const finishBar = new FinishBar(changeFinish, () => openCard(), addFiles);
 const commentList = new CommentList(seek);
 const render = new RenderPanel((start) => whenSaved(() => confirmRender(cut, start)), findGaps);
 const title = new FilmTitle(
@@ -396,9 +425,13 @@ function onKey(event) {
   if (!event.repeat || action !== remove) action();
 }
 
+async function untilIdle() {
+  while (film.playing || cut.isBusy) await new Promise((resume) => setTimeout(resume, idleCheckInterval));
+}
+
 /** Picks up new takes, deleted ones, and changes from another tab. */
 async function refresh() {
-  while (film.playing || cut.isBusy) await new Promise((resume) => setTimeout(resume, idleCheckInterval));
+  await untilIdle();
   const revision = cut.revision;
   if ((await cut.load()) && revision !== cut.revision) toast("Your cut was updated from another tab or device.");
 }
@@ -408,7 +441,7 @@ viewer.stage.append(
   el(
     "div.stage-empty",
     el("h2", "Start your cut"),
-    el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."),
+    el("p.quiet", "Select a take to add it, or drop your own footage and audio here."),
     link("Star your best takes", withFilm("film"), { icon: "star" }),
   ),
 );
@@ -448,6 +481,7 @@ $("#main").replaceChildren(
     ),
   ),
   el("div#notices.stack"),
+  uploads.node,
   render.node,
   editor,
   commentList.node,
@@ -459,6 +493,7 @@ $("#main").addEventListener("click", (event) => {
 });
 document.addEventListener("keydown", onKey);
 addEventListener("beforeunload", (event) => cut.state !== "saved" && event.preventDefault());
+onFiles(addFiles);
 const firstLoad = cut.load();
 onWorkChange(["takes", "films", "uploads", "shares"], () => firstLoad.then(refresh, refresh));
 try {

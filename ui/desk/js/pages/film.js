@@ -118,7 +118,7 @@ async function openAddress({ bar, ready }) {
 /** @returns {Promise<void>} Resolves once the page is drawn. */
 async function start() {
   try {
-    const [{ templates }] = await Promise.all([get("new/templates").catch(() => ({ templates: [] })), load()]);
+    const [{ templates }] = await Promise.all([get("new/templates?tests=0").catch(() => ({ templates: [] })), load()]);
     act(openAddress(build(templates)));
   } catch (error) {
     await new Promise((retry) =>

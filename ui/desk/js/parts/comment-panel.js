@@ -200,7 +200,8 @@ export class CommentPanel {
 
   /** @param {KeyboardEvent} e */
   #key(e) {
-    if (e.isComposing || (e.key !== "Escape" && (e.key !== "Enter" || e.shiftKey))) return;
+    if (e.isComposing || e.keyCode === 229) return; // Only the code marks the key that ends a composition in Safari.
+    if (e.key !== "Escape" && (e.key !== "Enter" || e.shiftKey)) return;
     e.preventDefault();
     if (e.key === "Enter") this.#post();
     else this.#viewer.focus();

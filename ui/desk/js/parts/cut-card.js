@@ -1,8 +1,8 @@
 // Title cards. The browser draws them, so they can use any script that it has a font for, and uploads them as stills.
 import { dialog, el, toast } from "./dom.js";
 import { ask, get } from "./gate.js";
+import { cardFolder, isTitleCard } from "./take-names.js";
 
-export const cardFolder = "title-cards";
 const longSide = 1920,
   maxLength = 500,
   lineHeight = 1.35,
@@ -48,7 +48,7 @@ async function upload(canvas) {
   body.append("subfolder", cardFolder);
   body.append("image", await new Promise((done) => canvas.toBlob(done, "image/png")), "Title card.png");
   const { name } = await ask("../upload/image", { method: "POST", body });
-  return (await get("cut")).sources.find(({ file }) => file.type === "input" && file.subfolder === cardFolder && file.filename === name);
+  return (await get("cut")).sources.find((source) => isTitleCard(source) && source.file.filename === name);
 }
 
 /**

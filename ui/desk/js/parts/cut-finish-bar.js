@@ -1,6 +1,7 @@
 // The controls under the timeline: the soundtrack, the fades and adding a title card.
 import { measure } from "./cut-soundtrack.js";
-import { act, button, el, link } from "./dom.js";
+import { act, button, el } from "./dom.js";
+import { fileButton } from "./upload-queue.js";
 
 /** @typedef {import("./cut-finish.js").Finish} Finish */
 
@@ -18,13 +19,13 @@ export class FinishBar {
   #listed = "";
   #change;
   #select = el("select", { "data-cut": "soundtrack", onchange: () => act(this.#choose(this.#select.value)).then(() => this.#fill(true)) });
-  #upload = link("Upload audio", "uploads", { look: "plain" });
 
   /**
    * @param {(change: Partial<Finish>) => void} change
    * @param {() => void} addCard
+   * @param {(files: File[]) => void} upload
    */
-  constructor(change, addCard) {
+  constructor(change, addCard, upload) {
     this.#change = change;
     /** @type {(label: string, key: string, min: number, max: number, unit?: string) => HTMLElement} */
     const sound = (label, key, min, max, unit = "s") =>
@@ -62,7 +63,7 @@ export class FinishBar {
         "div.line.wrap",
         { role: "group", "aria-label": "Soundtrack" },
         el("label", "Soundtrack", this.#select),
-        this.#upload,
+        fileButton("Upload audio", { look: "plain" }, upload, { accept: "audio/*,.mp3,.m4a,.wav" }),
         this.settings,
       ),
       el(
@@ -95,10 +96,16 @@ export class FinishBar {
 
   /** @param {string} id Empty for none. */
   async #choose(id) {
-    const source = this.#sounds.find((sound) => sound.id === id),
-      seconds = source && (await measure(source));
-    const settings = this.#finish.soundtrack ?? { offset: 0, level: 0, fade_in: 0, fade_out: 0 };
-    if (source || !id) this.#change({ soundtrack: source ? { ...settings, id, name: source.name, seconds } : null });
+    const source = this.#sounds.find((sound) => sound.id === id);
+    if (source) await this.useSound(source);
+    else if (!id) this.#change({ soundtrack: null });
+  }
+
+  /** @param {import("./cut-timeline.js").Source} source Becomes the soundtrack, with the settings of the one that it replaces. */
+  async useSound(source) {
+    const seconds = await measure(source),
+      settings = this.#finish.soundtrack ?? { offset: 0, level: 0, fade_in: 0, fade_out: 0 };
+    this.#change({ soundtrack: { ...settings, id: source.id, name: source.name, seconds } });
   }
 
   /** @type {(finish: Finish, sounds: import("./cut-timeline.js").Source[]) => void} */
@@ -110,7 +117,6 @@ export class FinishBar {
     if (soundtrack && !sounds.some(({ id }) => id === soundtrack.id)) options.push([soundtrack.id, `${soundtrack.name} (deleted)`]);
     const relisted = this.#listed !== (this.#listed = JSON.stringify(options));
     if (relisted) this.#select.replaceChildren(...options.map(([value, name]) => new Option(name, value)));
-    this.#upload.hidden = sounds.length > 0;
     this.settings.hidden = !soundtrack;
     this.#fill(changed || relisted);
   }

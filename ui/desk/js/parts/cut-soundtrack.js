@@ -25,6 +25,10 @@ export class SoundtrackPlayer {
   #sound;
   #fps = 1;
   #onRefused;
+  /** Its volume reads 1 on iOS, which ignores the property. */
+  #probe = Object.assign(new Audio(), { volume: 0.5 });
+  /** @type {GainNode | undefined} Sets the level where volume is ignored. */
+  #amplifier;
 
   /** @param {() => void} onRefused Called if the browser needs another click before it plays audio. */
   constructor(onRefused) {
@@ -43,8 +47,18 @@ export class SoundtrackPlayer {
   prepare() {
     if (!this.#sound) return;
     if (this.element.error) this.element.load();
+    if (this.#probe.volume === 1) this.#amplify();
     this.element.play().catch(() => {});
     this.pause();
+  }
+
+  #amplify() {
+    const context = /** @type {AudioContext} */ (this.#amplifier?.context ?? new AudioContext());
+    context.resume().catch(this.#onRefused); // A phone call or the lock screen suspends it.
+    if (this.#amplifier) return;
+    if ("audioSession" in navigator) Object.assign(navigator.audioSession, { type: "playback" }); // Silent mode would mute it.
+    this.#amplifier = new GainNode(context, { gain: 0 });
+    context.createMediaElementSource(this.element).connect(this.#amplifier).connect(context.destination);
   }
 
   pause() {
@@ -67,7 +81,9 @@ export class SoundtrackPlayer {
     if (time >= audio.duration || audio.error) return;
     if (!audio.seeking && Math.abs(audio.currentTime - time) > (audio.paused ? 0.5 / this.#fps : maxDrift * playbackRate))
       audio.currentTime = time;
-    audio.volume = volume * 10 ** (sound.level / 20) * faded(sound, at, sound.length);
+    const gain = volume * 10 ** (sound.level / 20) * faded(sound, at, sound.length);
+    if (this.#amplifier) this.#amplifier.gain.value = muted ? 0 : gain;
+    else audio.volume = gain;
     audio.muted = muted;
     if (audio.playbackRate !== playbackRate) audio.playbackRate = playbackRate;
     if (audible && audio.paused && !audio.ended) audio.play().catch((error) => error.name === "NotAllowedError" && this.#onRefused());

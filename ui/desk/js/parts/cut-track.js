@@ -186,7 +186,7 @@ export class Track {
     else this.list.removeAttribute("aria-activedescendant");
   }
 
-  /** @type {(event: PointerEvent) => number} */
+  /** @type {(event: MouseEvent) => number} */
   #frameAt({ clientX }) {
     return (clientX - this.#content.getBoundingClientRect().left) / this.#scale;
   }
@@ -219,6 +219,14 @@ export class Track {
     );
   }
 
+  /** @type {(event: MouseEvent) => number} The index that a clip dropped here would get, or -1 away from the track. */
+  dropIndex(event) {
+    const { top, bottom } = this.node.getBoundingClientRect(),
+      frame = this.#frameAt(event);
+    if (event.clientY <= top - scrollZone || event.clientY >= bottom + scrollZone) return -1;
+    return this.#timeline.clips.filter((clip) => clip.start + clip.length / 2 < frame).length;
+  }
+
   /**
    * Lets the element under a pointer be dragged to a place in the track.
    * @param {PointerEvent} down
@@ -232,13 +240,11 @@ export class Track {
       (event) => {
         const { clips, frames } = this.#timeline,
           box = this.node.getBoundingClientRect();
-        const over = event.clientY > box.top - scrollZone && event.clientY < box.bottom + scrollZone;
-        if (over)
+        before = this.dropIndex(event);
+        if (before >= 0)
           this.node.scrollLeft += Math.min(0, event.clientX - box.left - scrollZone) + Math.max(0, event.clientX - box.right + scrollZone);
-        const frame = this.#frameAt(event);
-        before = over ? clips.filter((clip) => clip.start + clip.length / 2 < frame).length : -1;
         element.classList.add("dragged");
-        this.#marker.hidden = !over;
+        this.#marker.hidden = before < 0;
         this.#marker.style.left = `${(clips[before]?.start ?? frames) * this.#scale}px`;
       },
       (dropped) => {

@@ -196,7 +196,7 @@ export class Inbox {
       actions.push(
         element("button", { type: "button", className: "inbox-ok", title: "Mark as read", onclick: () => run(item.markRead) }, "OK"),
       );
-    field?.addEventListener("keydown", (event) => event.key === "Enter" && actions[0].click());
+    field?.addEventListener("keydown", (event) => event.key === "Enter" && event.keyCode !== 229 && actions[0].click()); // 229: composing
     const onclick = () => this.#open || !getSelection()?.isCollapsed || this.#expand(true); // the line may have cut the text short
     const row = element(
       "li",

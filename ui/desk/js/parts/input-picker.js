@@ -4,7 +4,7 @@ import { button, el, icon } from "./dom.js";
 import { get, post } from "./gate.js";
 import { send } from "./send.js";
 import { frameAt, still } from "./still.js";
-import { title, valueOf } from "./take-names.js";
+import { isTitleCard, title, valueOf } from "./take-names.js";
 
 /**
  * @typedef {object} Input A file for a field.
@@ -72,7 +72,7 @@ export async function extracted(input, crop) {
  * @returns {Promise<Input[]>}
  */
 export async function listInputs(takes, references = []) {
-  return inputsOf([...takes, ...(await get("uploads")).files], references);
+  return inputsOf([...takes, ...(await get("uploads")).files.filter((upload) => !isTitleCard(upload))], references);
 }
 
 /** @type {(media: any[], references: Reference[]) => Input[]} */

@@ -15,3 +15,8 @@ export const title = (take) => [take.title ?? called(take), take.owner_name ?? s
 
 /** @type {(take: any) => string} A take or an upload, as a workflow names it. */
 export const valueOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/") + (file.type === "input" ? "" : " [output]");
+
+export const cardFolder = "title-cards";
+
+/** @type {(media: any) => boolean} Title cards are stored as uploads. */
+export const isTitleCard = ({ file }) => file.type === "input" && file.subfolder === cardFolder;

@@ -43,11 +43,15 @@ func (t listedTemplate) rank() int {
 	return 0
 }
 
-// List is GET /workshop/new/templates.
+// testTemplates are the built-in examples that check an installation. They take no prompt.
+var testTemplates = []string{"blend_and_scale", "first_picture", "with_progress"}
+
+// List is GET /workshop/new/templates. With tests=0, it omits testTemplates.
 func (s *Service) List(c *web.Call) {
-	list := []listedTemplate{}
+	list, omitTests := []listedTemplate{}, string(c.QueryArgs().Peek("tests")) == "0"
 	for _, status := range s.Catalog.Statuses() {
-		if status.Hidden || status.Empty {
+		isTest := status.Source == templates.SourceExample && slices.Contains(testTemplates, status.Name)
+		if status.Hidden || status.Empty || isTest && omitTests {
 			continue
 		}
 		src := s.readTemplate(status)

@@ -1,0 +1,76 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"encoding/base64"
+	"fmt"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/roles/mediatest"
+)
+
+// giveCutFile sends a file to an element in a drop, paste or change event. A drop is at its top left corner.
+func giveCutFile(p *browser.Page, event, selector, name string, content []byte) {
+	p.Text(fmt.Sprintf(`((type, target, name, content) => {
+		const data = new DataTransfer(), { x, y } = target.getBoundingClientRect();
+		data.items.add(new File([Uint8Array.from(atob(content), (c) => c.charCodeAt(0))], name));
+		if (type === "change") target.files = data.files;
+		const Kind = { drop: DragEvent, paste: ClipboardEvent, change: Event }[type];
+		return String(target.dispatchEvent(new Kind(type, { bubbles: true, dataTransfer: data, clipboardData: data, clientX: x, clientY: y })));
+	})(%q, document.querySelector(%q), %q, %q)`, event, selector, name, base64.StdEncoding.EncodeToString(content)))
+}
+
+// ignoreVolume imitates iOS, and records the peaks of the signal that Web Audio sends to the speakers.
+const ignoreVolume = `(() => {
+	document.querySelector(".stage audio").volume = 1;
+	Object.defineProperty(HTMLMediaElement.prototype, "volume", { get: () => 1, set() {} });
+	window.peaks = [];
+	const connect = AudioNode.prototype.connect;
+	AudioNode.prototype.connect = function (to) {
+		if (to === this.context.destination) {
+			const analyser = connect.call(this, new AnalyserNode(this.context)), signal = new Float32Array(2048);
+			setInterval(() => (analyser.getFloatTimeDomainData(signal), peaks.push(Math.max(...signal))), 20);
+		}
+		return connect.call(this, to);
+	};
+	return "";
+})()`
+
+func TestCutTakesDroppedAndPastedFiles(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{})
+	awaitCut(t, p, ann, "a.mp4 0-24 0+24")
+	giveCutFile(p, "drop", ".clip", "b.mp4", mediatest.Clip{First: 100}.Bytes(t))
+	giveCutFile(p, "drop", ".stage", "notes.txt", []byte("notes"))
+	giveCutFile(p, "paste", "body", "a.mp4", mediatest.Clip{First: 200, Frames: 48}.Bytes(t))
+	awaitCut(t, p, ann, "b.mp4 0-24 0+24", "a.mp4 0-24 24+24", "a (1).mp4 0-48 48+48")
+	p.WaitText("a cut can only use video, images and audio")
+
+	tone := mediatest.FFmpeg(t, nil, "-f", "lavfi", "-i", "aevalsrc=0.8*sin(2000*t):d=6", "-f", "mp3", "-")
+	const soundtrack = `document.querySelector(".music").textContent`
+	giveCutFile(p, "change", ".finish [type=file]", "tide.mp3", tone)
+	p.When(soundtrack + ` === "tide.mp3"`)
+	giveCutFile(p, "drop", ".stage", "wind.mp3", tone)
+	p.When(soundtrack + ` === "wind.mp3"`)
+	everywhere(t, p, "cut-files")
+	p.Click("^Dismiss$")
+	p.When(`!document.querySelector("#coming li")`)
+	p.ClickOn("[data-cut=undo]", 1)
+	p.When(soundtrack + ` === "tide.mp3"`)
+
+	t.Run("level and fade where volume is ignored", func(t *testing.T) {
+		p := p.In(t)
+		setCutField(p, "soundtrack-level", "-6")
+		setCutField(p, "soundtrack-fade_out", "2")
+		p.Reload()
+		awaitCutFrame(t, p, 0, 100)
+		p.Text(ignoreVolume)
+		p.Type(" ")
+		p.When(`document.querySelector(".stage").dataset.frame === "95"`)
+		if p.Text(`String(Math.abs(Math.max(...peaks) - 0.4) < 0.06 && peaks.findLast((peak) => peak > 0) < 0.3)`) != "true" {
+			t.Errorf("want peaks of 0.4 that fade, got %s", p.Text(`peaks.map((peak) => peak.toFixed(2)).join(" ")`))
+		}
+	})
+}

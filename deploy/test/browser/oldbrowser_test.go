@@ -1,0 +1,51 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"strings"
+	"testing"
+)
+
+// withoutLightDark evaluates the page's feature queries as a browser without light-dark() would, and returns the visible text.
+const withoutLightDark = `(() => {
+	for (const sheet of document.styleSheets) [...sheet.cssRules].forEach((rule, i) => {
+		if (!(rule instanceof CSSSupportsRule)) return;
+		sheet.insertRule(rule.cssText.replace("light-dark(", "unknown("), i);
+		sheet.deleteRule(i + 1);
+	});
+	return document.body.innerText;
+})()`
+
+func TestParticipantPagesAreDarkAndExplainAnOldBrowser(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := deskPage(t, a, "help")
+	p.Screen(390, 844, false)
+	const message = "This browser is too old"
+	for page, text := range map[string]string{"cut": "Start your cut", "uploads": "Drop footage", "help": "Make your first video"} {
+		p.Goto(a.URL + "/user001/workshop/" + page)
+		p.WaitText(text)
+		if got := p.Text(`getComputedStyle(document.body).backgroundColor`); got != "rgb(18, 18, 18)" {
+			t.Errorf("on a light system, %s has the background %s", page, got)
+		}
+		if strings.Contains(p.Text(`document.body.innerText`), message) {
+			t.Errorf("%s calls a current browser too old", page)
+		}
+		if got := p.Text(withoutLightDark); !strings.Contains(got, message) || strings.Contains(got, text) != (page == "help") {
+			t.Errorf("in an old browser, %s shows %q", page, got)
+		}
+		keep(p, "old-browser-"+page)
+	}
+}
+
+func TestMenuClosesWhereTheBrowserIgnoresOutsideTaps(t *testing.T) {
+	t.Parallel()
+	p := deskPage(t, start(t, usual), "uploads")
+	p.WaitText("Drop footage")
+	p.Text(`((show) => String(HTMLElement.prototype.showPopover = function () { this.popover = "manual"; show.call(this); }))(HTMLElement.prototype.showPopover)`)
+	p.ClickOn(".me", 1)
+	p.WaitText("Sign out")
+	p.ClickOn("h1", 1)
+	p.When(`!document.querySelector(".menu")`)
+}
