@@ -46,6 +46,13 @@ func TestFormLearnsAnUnknownNodesSizeFromATake(t *testing.T) {
 	w.get(ann, "/workshop/new?template=own&values=7").want(t, 400)
 }
 
+func TestFormNamesItsModel(t *testing.T) {
+	w := openDeskWith(t, oneNode("Imagine", `"fast.safetensors"`))
+	if form := w.get(ann, "/workshop/new?template=own").want(t, 200).body; !strings.Contains(form, `"model":"fast.safetensors"`) {
+		t.Errorf("the form is %s", form)
+	}
+}
+
 func TestOptionalImageSetsItsSwitch(t *testing.T) {
 	w := openDeskWith(t, `{"version":0.4,"nodes":[
 {"id":1,"type":"Blank","outputs":[{"type":"IMAGE","links":[1]}],"widgets_values":[]},

@@ -33,6 +33,7 @@ import (
 const deskClasses = `{
 "Draw": {"input": {"required": {"image": ["IMAGE"], "prompt": ["STRING", {"multiline": true, "dynamicPrompts": true}], "seed": ["INT", {"min": 0, "max": 18446744073709551615}], "steps": ["INT", {"min": 1, "max": 50}]}}, "output": ["IMAGE"], "python_module": "nodes"},
 "Film": {"input": {"required": {"length": ["INT", {"min": 1, "max": 200, "step": 8}]}}, "output": ["IMAGE"], "python_module": "nodes"},
+"Imagine": {"input": {"required": {"ckpt_name": [["fast.safetensors"]]}}, "output": ["IMAGE"], "python_module": "nodes"},
 "Blank": {"input": {"required": {}}, "output": ["IMAGE"], "python_module": "nodes"},
 "Paint": {"input": {"required": {"width": ["INT", {"min": 0, "max": 512, "step": 8}], "height": ["INT", {}], "zoom": ["INT", {}]}}, "output": ["IMAGE"], "python_module": "nodes"},
 "ComfySwitchNode": {"input": {"required": {"switch": ["BOOLEAN", {}], "on_false": ["IMAGE"], "on_true": ["IMAGE"]}}, "output": ["IMAGE"], "python_module": "nodes"},

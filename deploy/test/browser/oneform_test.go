@@ -116,14 +116,14 @@ func TestPastedImageIsCroppedWhereItsMarkWasMoved(t *testing.T) {
 	becomes(t, p, barFiles, "Choose an image")
 }
 
-// withTwoReferences replaces a form's start image with two images, because Sketch has no optional one.
+// withTwoReferences replaces a form's start image with two images, and adds a model. Sketch has neither.
 const withTwoReferences = `{
 	const real = fetch;
 	window.fetch = async (to, options) => {
 		const response = await real(to, options);
 		if (!to.startsWith("new?")) return response;
 		const form = await response.json(), two = (field) => [1, 2].map((n) => ({ ...field, role: "image", label: "Reference " + n, optional: n > 1 }));
-		return Response.json({ ...form, fields: form.fields.flatMap((field) => field.role === "start_image" ? two(field) : field) });
+		return Response.json({ ...form, model: "video/ltx-2.3-distilled.safetensors", fields: form.fields.flatMap((field) => field.role === "start_image" ? two(field) : field) });
 	};
 	"";
 }`
@@ -139,6 +139,7 @@ func TestSecondReferenceJoinsTheFirst(t *testing.T) {
 	p.Text(withTwoReferences)
 	chooseTemplate(p, "sketch_image_to_video")
 	becomes(t, p, barFiles, "Choose an image,Choose an image")
+	becomes(t, p, `document.querySelector(".template small").textContent`, "ltx-2.3-distilled")
 	for _, name := range names {
 		p.Click("^References$")
 		p.Click("^" + name + "$")

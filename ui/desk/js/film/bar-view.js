@@ -219,7 +219,7 @@ export class BarView {
       label = labels[form?.mode] ?? "Queue";
     if (this.queue.textContent !== label) this.queue.textContent = label; // Safari drops a click whose text is replaced.
     this.#rateNote.textContent = fixedRate || "";
-    this.#note.textContent = estimate?.note ?? "";
+    this.#note.textContent = (form?.mode !== "overnight" && estimate?.note) || ""; // It is about queueing now.
     for (const [picker, thumbnail] of this.#thumbnails) thumbnail.title = picker.chosen?.label ?? `Choose ${picker.kind.noun}`;
   }
 

@@ -71,8 +71,9 @@ export class PromptBar {
       });
     for (const type of ["paste", "drop"]) view.node.addEventListener(type, (e) => this.#receive(e));
     view.cancel.addEventListener("click", () => {
-      this.#open(this.target);
       view.focus();
+      view.fold();
+      this.#open(this.target);
     });
     view.target.addEventListener("click", () => this.#targetMenu());
     view.queue.addEventListener("click", (e) => e.detail > 1 || this.#submit()); // A double click can outlast the request.
@@ -233,7 +234,8 @@ export class PromptBar {
     const fields = () => this.form?.pickers.filter(({ field }) => field.kind === "image") ?? [],
       template = !fields().length && !this.#task && this.#templateFor("image", this.template?.makes ?? "video");
     if (template) await this.chooseTemplate(template);
-    if (images.length > fields().length) return view.say(`This form takes ${count(fields().length, "image")}.`);
+    if (!fields().length) return view.say("This workflow doesn't take an image.");
+    if (images.length > fields().length) return view.say(`This workflow takes only ${count(fields().length, "image")}.`);
     const pickers = images.length > 1 ? fields() : [view.pickerAt(e.target) ?? this.form.pickerFor({ kind: "image" })];
     view.reveal(pickers[0].node); // It shows the progress.
     await Promise.all(images.map((image, i) => pickers[i].upload(image)));

@@ -107,14 +107,14 @@ export class FormatControl {
     return this.#sides.map(({ value }) => value());
   }
 
-  /** @param {string[]} values Sets an exact size, and selects the presets that give it, if there are any. */
-  #setValues(values) {
+  /** @type {(values: string[], typed?: boolean) => void} Sets an exact size. Unless it was typed, any preset that gives it names it. */
+  #setValues(values, typed = false) {
     const ratio = Number(values[0]) / Number(values[1]);
     const isPreset = [false, true].some((draft) => {
       this.#setPresets(ratio, draft);
       return String(this.#values) === String(values);
     });
-    if (!isPreset) this.size.value = "custom";
+    if (typed || !isPreset) this.size.value = "custom";
     for (const [i, { input }] of this.#sides.entries()) input.value = values[i];
   }
 
@@ -259,7 +259,7 @@ export class FormatControl {
 
   /** @param {Choices} choices Applies those that this form has a control for. */
   choose({ ratio, draft, custom, seconds, fps }) {
-    if (this.size && custom?.length === this.#sides.length) this.#setValues(custom);
+    if (this.size && custom?.length === this.#sides.length) this.#setValues(custom, true);
     else if (this.size) this.#setPresets(ratio, draft);
     if (!this.shape && ratio && this.ratioChoice) {
       this.ratioChoice.input.value = nearestOf(

@@ -9,9 +9,6 @@ import { FormatControl } from "./new-take-format.js";
 /** @typedef {import("./new-take-fields.js").Control & {input: HTMLInputElement}} Control */
 /** @typedef {{template: string} | {take: string} | {job: string}} Source */
 
-/** @type {() => string} */
-export const requestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
-
 /** @type {(field: Field) => boolean} An overnight render can change numbers, models and samplers, but not the seed. */
 const changesOvernight = (field) =>
   isNumber(field) ||
@@ -27,7 +24,7 @@ const unconfirmed = new Map();
  */
 export async function queueJobs(body) {
   const key = JSON.stringify(body);
-  if (!unconfirmed.has(key)) unconfirmed.set(key, requestID());
+  if (!unconfirmed.has(key)) unconfirmed.set(key, crypto.getRandomValues(new Uint32Array(4)).join("-"));
   await post("new", { ...body, request: unconfirmed.get(key) }).catch((error) => {
     if (error.status === 400 && !error.said?.jobs) unconfirmed.delete(key); // the same ID would get the same refusal
     throw error;
