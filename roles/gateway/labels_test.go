@@ -62,6 +62,11 @@ func TestSignInLinkSaysWhatItOpens(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		shared := w.browser()
+		shared.as(t, ann)
+		if warns := strings.Contains(shared.open("/login?link="+link).body, "Only one person"); warns != (user == bob) {
+			t.Errorf("the link of %s warns of replacing a participant's session: %t", user, warns)
+		}
 		if page := w.browser().open("/login?link="+link).want(t, 200).body; !strings.Contains(page, want) {
 			t.Errorf("the page for %s lacks %s", user, want)
 		}

@@ -32,7 +32,7 @@ func fetchSource(p *browser.Page, address string) string {
 const reloadRequests = `((all) => {
 	const drawn = all.find((r) => /\/(new\?|uploads$)/.test(r.name)).startTime;
 	return all.filter((r) => r.transferSize && !r.name.endsWith(".svg") && r.initiatorType !== "video" && (r.initiatorType !== "fetch" || r.startTime < drawn))
-		.map((r) => r.name.split("/").pop()).sort().join();
+		.map((r) => new URL(r.name).pathname.split("/").pop()).sort().join();
 })(performance.getEntriesByType("resource"))`
 
 // Posters are cached, but whoever uses the browser next cannot get them even with their exact address.
@@ -75,7 +75,7 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	p.Reload()
 	wait(p, `.tile img[src*="poster="]`)
 	waitForBar(p)
-	if got, want := p.Text(reloadRequests), "class,failures,film,queue,takes,templates"; got != want {
+	if got, want := p.Text(reloadRequests), "class,dailies,failures,film,films,queue,render,takes,templates"; got != want {
 		t.Errorf("a reload requests %s, want %s: each list once and no files but the newest video", got, want)
 	}
 	// The player's poster comes from the cache, so it appears while the video is still loading.

@@ -92,10 +92,11 @@ func (p *Pages) SignedIn(ctx *fasthttp.RequestCtx) bool { return p.here(ctx) != 
 
 // show answers with the sign-in page, which also says if somebody else sits there already.
 func (p *Pages) show(ctx *fasthttp.RequestCtx, v signInView) {
-	if u := p.here(ctx); u != "" && string(u) != v.Name {
+	v.ToDashboard = v.Link != "" && p.signIn.OpensDashboard(cluster.User(v.Name))
+	// The dashboard signs in one tab, and leaves a participant signed in.
+	if u := p.here(ctx); u != "" && string(u) != v.Name && !v.ToDashboard {
 		v.As, v.AsStart = p.signIn.Called(u), p.startPage(ctx, u, "")
 	}
-	v.ToDashboard = v.Link != "" && p.signIn.OpensDashboard(cluster.User(v.Name))
 	// A typed username is ignored, because the answer would show whether that person exists.
 	v.ToFilm = v.Next == "" && !v.ToDashboard && (IsPhone(ctx) || v.Link != "" && p.opensFilm(ctx, cluster.User(v.Name)))
 	if p.Title != nil {
