@@ -15,7 +15,7 @@ const withSizeStep = `(() => {
 		const answer = await fetch(url, options);
 		if (!url.startsWith("new?")) return answer;
 		const form = await answer.json();
-		return Response.json({ ...form, fields: form.fields.map((field) => ({ ...field, step: 64 })) });
+		return Response.json({ ...form, others: form.others.map((field) => ({ ...field, step: 64 })) });
 	};
 	return "";
 })()`

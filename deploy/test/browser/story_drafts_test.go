@@ -83,7 +83,9 @@ func (f *filmStory) makeDrafts(t *testing.T, p *browser.Page) {
 	p.Click("^Queue 3 takes$")
 	f.shots = f.newTakes(t, 3)
 	for _, take := range f.shots {
-		clickInView(p, fmt.Sprintf(`[data-take=%q] .choose`, take.ID))
+		openTake(p, take)
+		f.star(t, p, take)
+		closePlayer(p)
 		wait(p, fmt.Sprintf(`[data-take=%q][data-chosen] [aria-label*=", draft"]`, take.ID))
 	}
 	counted()
@@ -161,8 +163,7 @@ func (f *filmStory) chooseFullRenders(t *testing.T, p *browser.Page) {
 	}
 	f.show(t, p, "drafts-rendered")
 	counted := f.countClicks(t, p, "choose")
-	clickInView(p, ".tile .again")
-	wait(p, ".player .stage.side")
+	comparedWithDraft(p, renders[0].ID)
 	f.show(t, p, "drafts-compare")
 	for range renders {
 		p.Click("^Use full render")

@@ -91,7 +91,12 @@ export class FilmHead {
       !document.body.hasAttribute("data-download-only") &&
         state.shots.some((shot) => shot.number) && { icon: "play", words: "Queue several shots…", run: this.actions.queueShots },
       !document.body.hasAttribute("data-download-only") &&
-        state.takes.some(needsFullRender) && { icon: "clock", words: "Render in full…", hint: "Every draft in your cut", run: () => act(renderCutInFull()) },
+        state.takes.some(needsFullRender) && {
+          icon: "clock",
+          words: "Render in full…",
+          hint: "Every draft in your cut",
+          run: () => act(renderCutInFull()),
+        },
       hasTakes && {
         icon: "check",
         words: document.body.matches(".picking") ? "Stop selecting" : "Select takes",

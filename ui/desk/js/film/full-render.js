@@ -45,7 +45,9 @@ async function renderInFull(takes) {
   const drafts = [...new Map(takes.filter(needsFullRender).map((take) => [take.job, take])).values()];
   if (!drafts.length) return toast("No drafts are left to render in full.");
   const forms = await Promise.all(
-    drafts.map((take) => get(`new?in_full=1&take=${encodeURIComponent(take.id)}`).catch((error) => ({ estimate: { note: error.message } }))),
+    drafts.map((take) =>
+      get(`new?in_full=1&take=${encodeURIComponent(take.id)}`).catch((error) => ({ estimate: { note: error.message } })),
+    ),
   );
   if ($("dialog.dialog[open]")) return; // a double click
   const estimates = forms.map((form) => form.estimate),
@@ -65,10 +67,23 @@ async function renderInFull(takes) {
   const box = dialog({
     title: `Render ${count(drafts.length, "draft")} in full`,
     body: [
-      el("ul", drafts.map((take, i) => el("li", title(take), el("span.quiet", size(forms[i]))))),
-      el("p", time, cost >= 10_000 && `, roughly ${money(cost, currency)}`, ". A new size can change the picture, so you'll compare each result with its draft and choose."),
+      el(
+        "ul",
+        drafts.map((take, i) => el("li", title(take), el("span.quiet", size(forms[i])))),
+      ),
+      el(
+        "p",
+        time,
+        cost >= 10_000 && `, roughly ${money(cost, currency)}`,
+        ". A new size can change the picture, so you'll compare each result with its draft and choose.",
+      ),
       choice("Render now", false, start, " ", [...new Set(estimates.map(({ note }) => note))].join(" "), overLimit),
-      choice("Render tonight", true, `${nightSchedule()} This doesn't use your GPU allowance.`, warning(totalTime(estimates) > nightLeft && "This may not fit in the night.")),
+      choice(
+        "Render tonight",
+        true,
+        `${nightSchedule()} This doesn't use your GPU allowance.`,
+        warning(totalTime(estimates) > nightLeft && "This may not fit in the night."),
+      ),
     ],
   });
 }

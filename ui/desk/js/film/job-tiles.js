@@ -203,11 +203,18 @@ function overnight({ id, take, state, changes, why }) {
     { "data-job": hasFailed ? "failed" : "tonight", "data-wide": hasFailed },
     el(
       "div.picture.note",
-      { tabindex: hasFailed ? 0 : null, title: changes.map((/** @type {any} */ c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ") },
+      {
+        tabindex: hasFailed ? 0 : null,
+        title: changes.map((/** @type {any} */ c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · "),
+      },
       el("b", icon(hasFailed ? "alert" : "clock"), hasFailed ? "Overnight render failed" : "Tonight"),
       el("span.quiet", hasFailed ? why : nightSchedule()),
     ),
-    el("p", el("b.cut", `${name} in full`), closeButton(`${hasFailed ? "Dismiss" : "Withdraw"} the overnight render of ${name}`, () => send(`dailies/${id}/remove`, {}))),
+    el(
+      "p",
+      el("b.cut", `${name} in full`),
+      closeButton(`${hasFailed ? "Dismiss" : "Withdraw"} the overnight render of ${name}`, () => send(`dailies/${id}/remove`, {})),
+    ),
   );
 }
 
@@ -232,6 +239,8 @@ export function jobTiles({ id, jobs, failures, tonight, title }, edit) {
       jobs.filter((job) => job.state !== "running"),
       (job) => job.batch ?? job.prompt_id,
     ).map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, name(list[0])))),
-    ...tonight.map((render) => tile([{ prompt_id: render.id }], render.state === "failed" ? "failed" : [render.take?.n, nightSchedule()], () => overnight(render))),
+    ...tonight.map((render) =>
+      tile([{ prompt_id: render.id }], render.state === "failed" ? "failed" : [render.take?.n, nightSchedule()], () => overnight(render)),
+    ),
   ];
 }

@@ -117,7 +117,13 @@ function buildShots() {
   const listed = new Map(state.film.shots.map((/** @type {any} */ shot) => [shot.id, shot]));
   const inFilm = [],
     outside = [];
-  for (const id of new Set([...listed.keys(), ...[...takesOf.keys()].reverse(), ...[...failuresOf.keys()].reverse(), ...jobsOf.keys(), ...tonightOf.keys()])) {
+  for (const id of new Set([
+    ...listed.keys(),
+    ...[...takesOf.keys()].reverse(),
+    ...[...failuresOf.keys()].reverse(),
+    ...jobsOf.keys(),
+    ...tonightOf.keys(),
+  ])) {
     if (otherFilmOf(id)) continue;
     const saved = listed.get(id),
       takes = takesOf.get(id) ?? [],
@@ -128,7 +134,18 @@ function buildShots() {
       : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
     const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen),
       prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
-    const shot = { id, title, prompt, plan: saved?.prompt ?? "", listed: Boolean(saved), takes, chosen, jobs, failures, tonight: tonightOf.get(id) ?? [] };
+    const shot = {
+      id,
+      title,
+      prompt,
+      plan: saved?.prompt ?? "",
+      listed: Boolean(saved),
+      takes,
+      chosen,
+      jobs,
+      failures,
+      tonight: tonightOf.get(id) ?? [],
+    };
     if (renderedFilm(id) === (state.film.id ?? "first"))
       outside.push({ ...shot, isRenders: true, chosen: takes.find((take) => take.mark !== "reject") });
     else if (id && !renderedFilm(id) && !saved?.aside) inFilm.push({ ...shot, number: inFilm.length + 1 });
@@ -205,7 +222,13 @@ export async function load() {
   const number = ++reads,
     version = filmVersion,
     saving = new Set(state.unsaved);
-  const [film, list, queue, { failures }, night] = await Promise.all([getLatest("film"), getLatest("takes"), get("queue"), getLatest("failures"), getLatest("dailies")]);
+  const [film, list, queue, { failures }, night] = await Promise.all([
+    getLatest("film"),
+    getLatest("takes"),
+    get("queue"),
+    getLatest("failures"),
+    getLatest("dailies"),
+  ]);
   if (number < shown) return;
   shown = number;
   let isIncomplete = list.facts_pending || version !== filmVersion; // An edit here may be hiding one from another tab.

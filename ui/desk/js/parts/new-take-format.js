@@ -211,7 +211,9 @@ export class FormatControl {
     const values = this.#settings
       .filter(({ field, value }) => field.kind !== "text" && !isSeed(field) && value() !== field.value)
       .map(({ field: { node, widget }, value }) => ({ node, widget, value: value() }));
-    return String(new URLSearchParams({ ...this.source, values: JSON.stringify([...values, ...varied]), frame_rate: String(this.frameRate ?? 0) }));
+    return String(
+      new URLSearchParams({ ...this.source, values: JSON.stringify([...values, ...varied]), frame_rate: String(this.frameRate ?? 0) }),
+    );
   }
 
   /** @param {Control[]} [settings] States the size and length that arrive with these, as far as the server knows. */
