@@ -89,6 +89,8 @@ func (f *filmStory) makeDrafts(t *testing.T, p *browser.Page) {
 		wait(p, fmt.Sprintf(`[data-take=%q][data-chosen] [aria-label*=", draft"]`, take.ID))
 	}
 	counted()
+	p.Goto(p.Text("location.href")) // The open prompt bar would cover a phone's screen.
+	waitForBar(p)
 	f.show(t, p, "drafts")
 	f.api.JSON(t, "POST", "/workshop/cut", f.waitForCut(t, f.shots), nil) // An edited cut no longer follows Film.
 }

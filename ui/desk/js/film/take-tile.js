@@ -111,7 +111,7 @@ function draw(take, chosen) {
       "p",
       isStarred && icon("star"),
       el("b.cut", called(take)),
-      chosen && el("span.quiet", rank),
+      chosen && !nextStep && el("span.quiet", rank),
       take.note && icon("say"),
       isShared && icon("people"),
       take.lost && take.job ? button("Run again", { class: "button again", acts: true, press: () => runAgain(take) }) : nextStep || length,
