@@ -21,23 +21,9 @@ func TestSavedCutRendersTheSameFrames(t *testing.T) {
 	w := newWorkshop(t, r, need(t, r.binary))
 	w.start("state", "")
 	w.addUser("kim")
-	for i, clip := range []mediatest.Clip{{Rate: "16"}, {Rate: "24000/1001", BT709: true, AudioSeconds: 1}, {Rate: "30", Width: 160, Height: 160}} {
-		clip.First = 100 * i
-		var body bytes.Buffer
-		form := multipart.NewWriter(&body)
-		file, err := form.CreateFormFile("image", "clip.mp4")
-		must(t, err)
-		_, err = file.Write(clip.Bytes(t))
-		must(t, err)
-		must(t, form.Close())
-		w.call("kim", "POST /upload/image", body.String(), "Content-Type", form.FormDataContentType())
-	}
-	var clips []any
-	for _, source := range list(field(w.call("kim", "GET /workshop/cut", ""), "sources")) {
-		clip := object(w.call("kim", "GET /workshop/cut/clips/"+text(source, "id"), ""))
-		clip["in"], clip["out"] = 5, 19
-		clips = append(clips, clip)
-	}
+	clips := w.trimmedUploads(
+		mediatest.Clip{Rate: "16"}, mediatest.Clip{Rate: "24000/1001", BT709: true, AudioSeconds: 1}, mediatest.Clip{Rate: "30", Width: 160, Height: 160},
+	)
 	// The release ends this shot one frame early.
 	short := maps.Clone(object(clips[slices.IndexFunc(clips, func(clip any) bool { return text(clip, "rate.den") == "1001" })]))
 	short["out"] = 18
@@ -57,6 +43,29 @@ func TestSavedCutRendersTheSameFrames(t *testing.T) {
 	if !slices.Equal(after[:lastShot+1], before[:lastShot+1]) || before[len(before)-1] != 116 || after[len(after)-1] != 117 {
 		t.Errorf("the release rendered the frames\n%v, and this build\n%v", before, after)
 	}
+}
+
+// trimmedUploads uploads videos as Kim, and returns a clip of each.
+func (w *workshop) trimmedUploads(videos ...mediatest.Clip) []any {
+	t := w.t
+	for i, clip := range videos {
+		clip.First = 100 * i
+		var body bytes.Buffer
+		form := multipart.NewWriter(&body)
+		file, err := form.CreateFormFile("image", "clip.mp4")
+		must(t, err)
+		_, err = file.Write(clip.Bytes(t))
+		must(t, err)
+		must(t, form.Close())
+		w.call("kim", "POST /upload/image", body.String(), "Content-Type", form.FormDataContentType())
+	}
+	var clips []any
+	for _, source := range list(field(w.call("kim", "GET /workshop/cut", ""), "sources")) {
+		clip := object(w.call("kim", "GET /workshop/cut/clips/"+text(source, "id"), ""))
+		clip["in"], clip["out"] = 5, 19
+		clips = append(clips, clip)
+	}
+	return clips
 }
 
 // renderedFrames renders a user's cut, and returns the number that each frame shows.

@@ -5,6 +5,7 @@ package compat
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -221,7 +222,7 @@ func (w *workshop) exchange(sender, request, body string, header ...string) (rep
 	case "admin":
 		req.SetBasicAuth("admin", "secret-admin")
 	case "user001":
-		req.SetBasicAuth(sender, w.agent.Client(sender).Pass)
+		req.SetBasicAuth(sender, cmp.Or(w.vars[sender+"-password"], w.agent.Client(sender).Pass))
 	default:
 		req.SetBasicAuth(sender, w.vars[sender+"-password"])
 	}
