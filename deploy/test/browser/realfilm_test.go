@@ -68,7 +68,8 @@ func startRealFilm(t *testing.T) (*realClass, *filmStory) {
 func TestRealFilm(t *testing.T) {
 	c, f := startRealFilm(t)
 	f.play(t, f.page, append(f.shootingSteps(), storyStep{"export takes", f.exportTakes})...)
-	f.play(t, f.page, append(f.editingSteps(), storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
+	f.play(t, f.page, f.editingSteps()...)
+	f.play(t, f.page, append(f.secondDaySteps(), storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
 	fmt.Printf("film clicks=%v exported=%d identical_in_plain_comfyui=%d\n",
 		f.clicks, len(c.exported), c.identical)
 }

@@ -49,6 +49,7 @@ func TestParticipantStory(t *testing.T) {
 	})
 	f.play(t, f.page, f.shootingSteps()...)
 	f.play(t, f.page, f.editingSteps()...)
+	f.play(t, f.page, f.secondDaySteps()...)
 }
 
 // slowPosters returns a PATH whose ffmpeg takes two seconds longer for a poster. As with a real video,
@@ -166,7 +167,7 @@ func (f *filmStory) sources(t *testing.T, take filmTake) string {
 
 // goTo follows a link in the page's navigation.
 func goTo(p *browser.Page, page string) {
-	link := fmt.Sprintf(`nav a[href=%q]`, page)
+	link := fmt.Sprintf(`nav a[href^=%q]`, page)
 	p.ClickOn(link, 1)
 	wait(p, link+"[aria-current]")
 }
