@@ -66,6 +66,7 @@ async function renderInFull(takes) {
   const size = (/** @type {any} */ { delivered }) => (delivered?.width ? ` · ${delivered.width} × ${delivered.height}` : "");
   const box = dialog({
     title: `Render ${count(drafts.length, "draft")} in full`,
+    yes: undefined, // Neither choice is the default.
     body: [
       el(
         "ul",
