@@ -157,7 +157,7 @@ func (f *filmStory) readComment(t *testing.T, p *browser.Page) {
 	instructor.JSON(t, "POST", "/api/shares/comments", map[string]any{"share": shared.Shares[0].ID, "text": filmComment, "at_ms": 3250}, nil)
 	goTo(p, "cut")
 	p.WaitText(filmComment)
-	p.WaitText("Shot 3 · 00:00:03:06")
+	p.WaitText("Shot 4 · 00:00:03:06")
 	f.show(t, p, "comment")
 }
 
