@@ -3,6 +3,7 @@ package film
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -24,6 +25,25 @@ func TestExportedShotListIsReadBackExactly(t *testing.T) {
 		}
 		if got, err := parseList(string(f.CSV())); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q gives %v, %v", f.CSV(), got, err)
+		}
+	}
+}
+
+func TestEditedShotListIsReadByColumnName(t *testing.T) {
+	const list = "Shot number,Title,Prompt,Set aside,Title from prompt\n1,Door,,,\n,Pier,\"Boats; dawn\",yes,\n"
+	want := []entry{{Title: "Door"}, {Title: "Pier", Prompt: "Boats; dawn", Aside: true}}
+	for _, text := range []string{
+		"sep=,\n" + list, "My film,,,,\n\n" + list, list + "  \n",
+		strings.ReplaceAll(list, "\n", ",\r"), strings.ReplaceAll(list, ",", ", "),
+		"Notes\t SET ASIDE \tprompt\ttitle\na 5\" nail\tNo\t\tDoor\n\tYes\tBoats; dawn\tPier",
+	} {
+		if got, err := parseList(text); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q gives %v, %v", text, got, err)
+		}
+	}
+	for text, cause := range map[string]string{list + "2,a,b,maybe": "maybe", list + `2,"a`: "Line 3", "Title,Set aside\na,": "Prompt column"} {
+		if _, err := parseList(text); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%q gives %v", text, err)
 		}
 	}
 }

@@ -40,8 +40,8 @@ func parseList(text string) ([]entry, error) {
 	if strings.Count(text, "\n")+strings.Count(text, ",")+strings.Count(text, ";")+strings.Count(text, "\t") > maxSeparators {
 		return nil, errLongList
 	}
-	if entries, ok := parseExported(text); ok {
-		return entries, checkEntries(entries, maxShots)
+	if list := findExported(text); list != nil {
+		return list.entries()
 	}
 	if len(text) > MaxRequest {
 		return nil, errLongList
