@@ -39,7 +39,7 @@ func (t *Timeline) Inputs() []Clip {
 }
 
 // FromSnapshot resolves an untrusted snapshot against its owner's files, including deleted takes that can be restored.
-// It fails if the film or one of the files is gone.
+// It fails if the film or one of the files is gone for good.
 func (s *Service) FromSnapshot(ctx context.Context, u cluster.User, filmID string, raw []byte) (Timeline, error) {
 	var saved snapshot
 	if !film.Fits(raw) || json.Unmarshal(raw, &saved) != nil || saved.validate() != nil || saved.Format == nil || saved.Output.FollowsFilm || !saved.Output.valid() {
@@ -64,7 +64,10 @@ func (s *Service) FromSnapshot(ctx context.Context, u cluster.User, filmID strin
 	for i := range t.Clips {
 		t.Clips[i].saved = saved.Shots[i]
 	}
-	_, err := s.Film.Read(ctx, u, filmID)
+	films, err := s.Film.ListWithDeleted(ctx, u)
+	if err == nil && !slices.ContainsFunc(films, func(f film.Film) bool { return f.ID == filmID }) {
+		err = cluster.Errorf(cluster.NotFound, "Its film was deleted.")
+	}
 	err = cmp.Or(err, t.checkReadable())
 	for _, c := range t.Inputs() {
 		delete(saved.Names, sourceID(&c.File))

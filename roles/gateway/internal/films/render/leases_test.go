@@ -181,3 +181,11 @@ func TestProxiesRespectTheDiskGuard(t *testing.T) {
 		t.Errorf("with space, the status is %+v", got)
 	}
 }
+
+func TestRenderOfARestorableFilmIsResumed(t *testing.T) {
+	f := newRequested(t)
+	f.Commit(&files.PutDoc{User: "ann", Path: ".workshop/films.json", Data: []byte(`{"films":[{"id":"first","deleted":1},{"id":"b"}]}`)})
+	f.switchTo(f.gateway("a"))
+	f.Commit(&files.DeleteDoc{User: "ann", Path: ".workshop/films.json"})
+	f.expect(waiting, "", 1, 0)
+}

@@ -362,3 +362,9 @@ func TestRendersAreNamedAfterTheTitle(t *testing.T) {
 		}
 	}
 }
+
+func TestRenderNameHasNoAPIKey(t *testing.T) {
+	if name := placeOf("Pier hf_"+strings.Repeat("aB3xY7", 6), "id").Name; strings.Contains(name, "aB3xY7") || !strings.HasPrefix(name, "Pier") {
+		t.Errorf("the render is named %q", name)
+	}
+}

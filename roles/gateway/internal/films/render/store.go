@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	rows "github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
@@ -89,6 +90,7 @@ var repeatedDots = regexp.MustCompile(`\.{2,}`)
 
 // placeOf names a render "TITLE (ID).mp4". Marks and notes are kept by name, so a name must never be reused.
 func placeOf(title, id string) files.Place {
+	title = saved.RemoveKeysFromText(title, nil) // Viewers see file names unfiltered.
 	// /view refuses a name with two dots in a row.
 	stem := strings.TrimRight(repeatedDots.ReplaceAllString(cluster.Clip(title, maxFileTitle), "."), ". ")
 	stem = cmp.Or(strings.TrimLeft(stem, ". "), "Cut")
