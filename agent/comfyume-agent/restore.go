@@ -92,6 +92,9 @@ func (r *backupRestore) person(ctx context.Context, c *client) error {
 	for _, one := range out.Renamed {
 		fmt.Fprintln(c.err, "restored under a different name:", one)
 	}
+	if out.Already > 0 && r.File == "" {
+		fmt.Fprintln(c.err, "a backup's films are merged only once; a shot that was deleted again is under Earlier versions on the Cut page")
+	}
 	listLost(c.err, out.Lost)
 	for _, one := range out.Failed {
 		fmt.Fprintln(c.err, "not restored:", one)

@@ -413,7 +413,7 @@ func TestOnePersonsFileComesBack(t *testing.T) {
 			t.Errorf("%s is %.60q, %v", name, raw, err)
 		}
 	}
-	if out := does(t, a, "backup", "restore", "--user=user001"); !strings.Contains(out, "restored 0 files for user001; 2 already existed") {
+	if out := does(t, a, "backup", "restore", "--user=user001"); !strings.Contains(out, "restored 0 files for user001; 2 already existed") || !strings.Contains(out, "Earlier versions") {
 		t.Error(out)
 	}
 	if _, _, again, err := c.Do("GET", keptView, nil); err != nil || !bytes.Equal(again, picture) {
