@@ -157,24 +157,29 @@ func (s *Service) write(c *web.Call, lib *library, t Timeline, r *saveRequest) (
 			return result, err
 		}
 	}
+	var repeated bool
 	err = s.Film.Update(c, c.User, lib.film.ID, func(f *film.Film, _ *shots.List) error {
-		current := revisionOf(f)
-		if r.Restore != "" {
+		current, next := revisionOf(f), f.With(r.restored)
+		if r.Title != "" {
+			next.Title = cluster.Plain(d.Title, maxName)
+		}
+		if next.Title == film.DefaultTitle {
+			next.Title = ""
+		}
+		next.Cut = raw
+		result.Revision, repeated = revisionOf(&next), current != r.Revision
+		switch {
+		case repeated && current != result.Revision:
+			return errChanged
+		case !repeated && r.Restore != "":
 			f.Restore(r.restored)
 		}
-		if r.Title != "" {
-			f.Title = cluster.Plain(d.Title, maxName)
-		}
-		if f.Title == film.DefaultTitle {
-			f.Title = ""
-		}
-		f.Cut = raw
-		result.Revision = revisionOf(f)
-		if current != r.Revision && current != result.Revision {
-			return errChanged
-		}
+		f.Title, f.Cut = next.Title, next.Cut
 		return nil
 	})
+	if err == nil && repeated && r.Restore != "" {
+		result.Previous, err = s.replacedVersion(c, lib.film.ID, r.Revision)
+	}
 	return result, err
 }
 

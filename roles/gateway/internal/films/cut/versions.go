@@ -49,6 +49,17 @@ func (s *Service) keepReplaced(c *web.Call, f *film.Film, next *document, r *sav
 	return "", nil
 }
 
+// replacedVersion returns the ID of the version that a restore kept when it replaced this revision.
+func (s *Service) replacedVersion(c *web.Call, filmID, revision string) (string, error) {
+	list, err := s.Film.Versions(c, c.User, filmID)
+	for _, v := range list {
+		if v.Outline != nil && revisionOf(&film.Film{Title: v.Outline.Title, Cut: v.Cut}) == revision {
+			return v.ID, nil
+		}
+	}
+	return "", cmp.Or[error](err, errChanged)
+}
+
 type versionView struct {
 	ID      string  `json:"id"`
 	At      int64   `json:"at"`
