@@ -139,7 +139,7 @@ func (g *core) buildJobs() {
 	g.replies = &replies.Tracker{}
 	g.submit = submit.New(submit.Config{
 		System: g.sys, Node: cfg.Node, PriorityUser: cfg.PriorityUser, Known: g.caps, Media: g.media, History: g.reader, Shots: g.shots,
-		Limits: limits{g}, Versions: g.versions, Replies: g.replies,
+		Limits: limits{g}, Versions: g.versions, Replies: g.replies, Films: g.film,
 	})
 	g.takes = takes.New(takes.Config{
 		Submissions: g.submit, Propose: cfg.Propose, Quotas: g.sys.Quotas, Bound: cfg.Bound,

@@ -96,7 +96,7 @@ func (w *world) finishWithVideo(job, folder, sample string) string {
 
 func (w *world) videoTake(job, shot, folder, sample string) string {
 	w.t.Helper()
-	w.post(ann, "/prompt", `{"prompt_id":"`+job+`","prompt":`+graph(job)+`,"extra_data":{"extra_pnginfo":{"workflow":{"id":"`+shot+`","nodes":[]}}}}`).want(w.t, 200)
+	w.queueFromCanvas(job, `{"extra_pnginfo":{"workflow":{"id":"`+shot+`","nodes":[]}}}`)
 	return w.finishWithVideo(job, folder, sample)
 }
 

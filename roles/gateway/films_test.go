@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 )
 
 // newFilm returns the new film's ID.
@@ -24,6 +25,12 @@ func (w *world) newFilm(u cluster.User, body string) string {
 
 func (w *world) openFilmPage(query string) answer {
 	return w.ask(ask{user: ann, method: "GET", target: "/user001/workshop/film" + query, header: []string{"Sec-Fetch-Site: none", "Sec-Fetch-Mode: navigate"}})
+}
+
+func (w *world) queueFromCanvas(job, extraData string) {
+	w.t.Helper()
+	body := `{"prompt_id":"` + job + `","prompt":` + graph(job) + `,"extra_data":` + extraData + `}`
+	w.ask(ask{user: ann, method: "POST", target: "/prompt", body: body, header: []string{"Origin: http://workshop.test"}}).want(w.t, 200)
 }
 
 // wantFilm compares a film's title, format and shots. Those that are set aside are in parentheses.
@@ -101,7 +108,7 @@ func TestJobReturnsToTheFilmThatQueuedIt(t *testing.T) {
 	}
 	w.post(bob, "/workshop/new?film=gone", "{"+fromTemplate+"}").want(t, 404)
 	w.wantFilm(bob, second, "16:9 24 Door End")
-	w.wantFilm(bob, "", "16:9 24 Door 2 End")
+	w.wantFilm(bob, "", "16:9 24 Door End")
 }
 
 func TestUnsavedFilmKeepsTheFormatThatItBeganIn(t *testing.T) {
@@ -201,4 +208,86 @@ func TestRenderedVersionOutlastsAutomaticOnes(t *testing.T) {
 	if len(list) != 1 || w.cutVersion(list[0].ID).timing() != trimmedCut {
 		t.Errorf("the rendered versions are %v", list)
 	}
+}
+
+func TestRepeatedRestoreChangesNothing(t *testing.T) {
+	w, before := withCut(t, options{})
+	var kept, first, second struct{ Revision, Previous string }
+	w.editCut(func(body map[string]any, clips []map[string]any) { body["keep_previous"], clips[0]["out"] = true, 41 }).want(t, 200).json(t, &kept)
+	restore := func(body map[string]any, _ []map[string]any) {
+		body["revision"], body["restore"], body["clips"] = kept.Revision, kept.Previous, before.Clips
+	}
+	w.editCut(restore).want(t, 200).json(t, &first)
+	w.planShots(ann, "Pier: Boats")
+	w.editCut(restore).want(t, 200).json(t, &second)
+	w.wantFilm(ann, "", "16:9 24 street Pier")
+	if first != second || first.Previous == "" {
+		t.Errorf("the restore answers %v, and its repeat %v", first, second)
+	}
+}
+
+func TestShotListFileIsDecoded(t *testing.T) {
+	w := open(t, options{visited: true})
+	for encoding, file := range map[string]string{"Windows-1252": "Q2Fm6Q==", "UTF-16": "//5DAGEAZgDpAA=="} {
+		var got struct{ Text string }
+		w.post(ann, "/workshop/film/list", `{"file":"`+file+`"}`).want(t, 200).json(t, &got)
+		if got.Text != "Café" {
+			t.Errorf("%s is read as %q", encoding, got.Text)
+		}
+	}
+}
+
+func TestDeletedFilmIsDownloadedAndLeavesOtherCutsAlone(t *testing.T) {
+	w, _ := withCut(t, options{})
+	second := w.newFilm(ann, `{"title":"Advert"}`)
+	w.openFilmPage("?film="+second).want(t, 200)
+	w.post(ann, "/workshop/cut/add", idList(w.starredVideo("p2", "bottle"))).want(t, 200)
+	w.post(ann, "/workshop/film/shots?film="+second, `{"shots":[{"title":"End"}]}`).want(t, 200)
+	w.post(ann, "/workshop/films/delete", `{"id":"`+second+`"}`).want(t, 200)
+	w.wantUpdates("")
+	home := w.carried(ann, "")
+	if list, edl := home["Films/Advert (deleted)/Shots.csv"], home["Films/Advert (deleted)/Cut.edl"]; !strings.Contains(list, "2,End") || edl == "" {
+		t.Errorf("the deleted film's shots are %q, and its cut %q", list, edl)
+	}
+}
+
+func TestShotTitlesBelongToTheirFilm(t *testing.T) {
+	w, _ := withCut(t, options{})
+	const tab = `{"workshop":{"name":"Open"}}`
+	w.queueFromCanvas("p2", tab)
+	w.finishWithVideo("p2", "", "16.mp4")
+	second, third := w.newFilm(ann, "{}"), w.newFilm(ann, "{}")
+	w.post(ann, "/workshop/takes/move?film="+third, `{"title":"Open","ids":["`+w.videoTake("p3", "street", "", "16.mp4")+`"]}`).want(t, 200)
+	w.wantFilm(ann, third, "16:9 24 Open")
+	exported := 0
+	for name := range w.carried(ann, "") {
+		if strings.Contains(name, "Open") && strings.HasSuffix(name, ".mp4") {
+			exported++
+		}
+	}
+	if exported != 2 {
+		t.Errorf("Download all has %d takes of the two shots with one title", exported)
+	}
+	planned := w.editFilm(ann, "/shots?film="+second, map[string]any{"shots": []map[string]any{{"title": "Open"}}}).Added[0]
+	w.openFilmPage("?film="+second).want(t, 200)
+	w.queueFromCanvas("p4", tab)
+	if got := w.job(ann, "p4").WorkflowID; got != planned {
+		t.Errorf("the job joined %s, want %s", got, planned)
+	}
+	w.post(ann, "/workshop/film/shot?film="+second, `{"id":"`+planned+`","film":"first"}`).want(t, 409)
+}
+
+func TestProgramsChooseTheirFilm(t *testing.T) {
+	w, _ := withCut(t, options{})
+	named, opened := w.newFilm(ann, "{}"), w.newFilm(ann, "{}")
+	w.openFilmPage("?film="+opened).want(t, 200)
+	for shot, query := range map[string]string{"pier": "", "boat": "?film=" + named, "street": "?film=" + named} {
+		w.post(ann, "/prompt"+query, `{"prompt":`+graph(shot)+`,"extra_data":{"extra_pnginfo":{"workflow":{"id":"`+shot+`"}}}}`).want(t, 200)
+	}
+	w.post(ann, "/api/v2/jobs?film="+named, `{"workflow":`+graph("v2")+`}`).want(t, 201)
+	w.post(ann, "/api/v2/jobs?film=gone", `{"workflow":`+graph("v2")+`}`).want(t, 404)
+	w.post(ann, "/prompt?film=gone", `{"prompt":`+graph("lost")+`}`).want(t, 404)
+	w.wantFilm(ann, "", "16:9 24 street pier")
+	w.wantFilm(ann, named, "16:9 24 boat "+shots.APITitle)
+	w.wantFilm(ann, opened, "16:9 24")
 }

@@ -122,7 +122,7 @@ func (a *API) Submit(c *web.Call) {
 	if !rawjson.IsNull(body.Extra) {
 		prompt["extra_data"] = body.Extra
 	}
-	if _, err := a.cfg.Prompts.Submissions().SubmitJSON(c, submit.Request{Caller: submit.Client, User: c.User}, rawjson.Encode(prompt)); err != nil {
+	if _, err := a.cfg.Prompts.Submissions().SubmitJSON(c, submit.ClientRequest(c, nil), rawjson.Encode(prompt)); err != nil {
 		fail(c, err)
 		return
 	}

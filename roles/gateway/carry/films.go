@@ -22,15 +22,19 @@ type exportedFilm struct {
 	cutErr error
 }
 
-// films returns the caller's films, and gives each take its film and shot number.
+// films returns the caller's films, the deleted ones last, and gives each take its film and shot number.
 func (k *Carrier) films(c *web.Call, list []packed) (out []exportedFilm, _ error) {
 	if k.cfg.Films == nil {
 		return nil, nil
 	}
-	stored, err := k.cfg.Films.Film.List(c, c.User)
+	stored, err := k.cfg.Films.Film.ListWithDeleted(c, c.User)
+	slices.SortStableFunc(stored, func(a, b film.Film) int { return cmp.Compare(a.Deleted, b.Deleted) })
 	for _, f := range stored {
 		e, cutErr := k.cfg.Films.ExportOf(c, f.ID)
 		e.Film.Title = cmp.Or(f.Title, "Untitled film")
+		if f.Deleted != 0 {
+			e.Film.Title += " (deleted)"
+		}
 		takesOf := map[string][]*packed{}
 		for i := range list {
 			shot := e.ShotIDs[list[i].ID]

@@ -81,7 +81,7 @@ func (p *Queue) SubmitOwn(c *web.Call, body []byte) (comfy.PromptResponse, error
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
-	queued, err := p.cfg.Submissions.Submit(c, submit.Request{Caller: submit.Client, User: c.User, Prompt: req})
+	queued, err := p.cfg.Submissions.Submit(c, submit.ClientRequest(c, req))
 	if err == nil && p.cfg.PageQueued != nil && comfy.Workflow(req.ExtraData) != nil {
 		p.cfg.PageQueued(c, queued.Command)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -97,7 +98,7 @@ func (d *Desk) MoveTakes(c *web.Call) {
 	if !c.Read(&asked) {
 		return
 	}
-	names := d.names(c)
+	names := d.FilmShots(c)
 	wanted, shot := map[string]position{}, shots.Shot{}
 	for _, p := range asked.Undo {
 		wanted[p.ID] = p
@@ -136,12 +137,23 @@ func (d *Desk) MoveTakes(c *web.Call) {
 	}
 }
 
+// FilmShots returns the caller's shots, ready to name a new one in the request's film.
+func (d *Desk) FilmShots(c *web.Call) *shots.List {
+	list := d.names(c)
+	if d.cfg.Films != nil {
+		if f, err := d.cfg.Films.Selected(c); err == nil { // ClaimShot reports the error.
+			list.Film = f.ID
+		}
+	}
+	return list
+}
+
 // ClaimShot puts a new shot in the request's film.
 func (d *Desk) ClaimShot(c *web.Call, key string) error {
 	if d.cfg.Films == nil {
 		return nil
 	}
-	return d.cfg.Films.Claim(c, key)
+	return d.cfg.Films.Claim(c, c.User, film.SelectedID(c), key)
 }
 
 // destination returns the shot with this key or, without a key, a new one.

@@ -19,6 +19,14 @@ async function readList(text) {
   return (await post("film/list", { text })).shots;
 }
 
+/** @type {(file: Blob) => Promise<string>} The server decodes a file that isn't UTF-8. */
+async function readFile(file) {
+  const text = await file.text();
+  if (!text.includes("\ufffd") && !text.includes("\0")) return text;
+  const bytes = Array.from(new Uint8Array(await file.arrayBuffer()), (byte) => String.fromCharCode(byte));
+  return (await post("film/list", { file: btoa(bytes.join("")) })).text;
+}
+
 /**
  * @param {import("./drafts.js").Drafts} drafts
  * @param {(ids: string[]) => void} added
@@ -58,7 +66,11 @@ export function addShots(drafts, added) {
     drafts.get("shot list")?.prompt ?? "",
   );
   const openFile = async () => {
-    if (file.files.length) field.value = await file.files[0].slice(0, maxRequestBytes).text();
+    try {
+      if (file.files.length) field.value = await readFile(file.files[0].slice(0, maxRequestBytes));
+    } catch (error) {
+      toast(error.message, null, "bad");
+    }
     show();
   };
   const file = el("input", { type: "file", accept: ".csv,.txt", onchange: openFile });

@@ -2,7 +2,7 @@
 import { addToCutButton } from "../parts/cut-add.js";
 import { $, act, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { followAllShares, get, listen, post } from "../parts/gate.js";
+import { followAllShares, get, listen, post, withFilm } from "../parts/gate.js";
 import { inputOf } from "../parts/input-picker.js";
 import { play } from "../parts/player.js";
 import { editReference } from "../parts/references.js";
@@ -193,7 +193,7 @@ $("#main").replaceChildren(
   el(
     "header.head",
     el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
-    link("Share a take", "film", { icon: "people", "data-acts": true }),
+    link("Share a take", withFilm("film"), { icon: "people", "data-acts": true }),
   ),
   section("shares", "Shared with you", "Nothing has been shared with you yet."),
   section("mine", "Shared by you", "To share a take, open it on the Film page and select Share."),

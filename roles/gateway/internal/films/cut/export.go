@@ -28,11 +28,18 @@ type Export struct {
 }
 
 // Export returns the caller's cut. It fails if an available file can't be read, and then only Timeline, Saved, Comments and Updates are missing.
-func (s *Service) Export(c *web.Call) (Export, error) { return s.ExportOf(c, film.SelectedID(c)) }
+func (s *Service) Export(c *web.Call) (Export, error) { return s.export(c, s.library(c)) }
 
-// ExportOf is Export for any of the caller's films.
+// ExportOf is Export for any of the caller's films, including deleted ones that can be restored.
 func (s *Service) ExportOf(c *web.Call, filmID string) (Export, error) {
 	lib := s.libraryOf(c, filmID)
+	if cluster.CodeOf(lib.filmErr) == cluster.NotFound {
+		lib.film, lib.filmErr = s.Film.CurrentOrDeleted(c, c.User, filmID)
+	}
+	return s.export(c, lib)
+}
+
+func (s *Service) export(c *web.Call, lib *library) (Export, error) {
 	e := Export{Film: lib.film, ShotIDs: map[string]string{}, Drafts: lib.drafts, Finals: map[string]string{}, Names: map[string]string{}}
 	begun := map[string]int{} // the position of each shot
 	position := func(id string) int { return begun[cmp.Or(lib.sources[id].shot, id)] }

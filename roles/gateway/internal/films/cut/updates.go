@@ -30,7 +30,7 @@ func (l *library) differences(ctx context.Context, t *Timeline) (all []Update) {
 		inCut[t.Clips[i].saved.ID] = true
 	}
 	for _, shot := range l.film.Shots {
-		aside[shot.ID] = shot.Aside
+		aside[shot.ID] = shot.Aside && !l.film.Inherits(shot.ID)
 	}
 	unused := map[string]string{} // chosen takes that the cut lacks, by shot
 	for _, c := range l.starred(ctx).Clips {

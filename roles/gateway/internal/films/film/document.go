@@ -155,6 +155,11 @@ func (f *Film) Has(shotID string) bool {
 	return f.Shows(f.in.Opened)
 }
 
+// Inherits reports whether a shot belongs to a deleted film, and so is set aside without anyone having chosen that.
+func (f *Film) Inherits(shotID string) bool {
+	return f.in != nil && f.in.owners[shotID] != nil && f.in.owners[shotID].Deleted != 0 && f.Has(shotID)
+}
+
 func listable(shotID string) bool {
 	return shots.ValidKey(shotID) && !strings.HasPrefix(shotID, renderedCuts)
 }
@@ -211,7 +216,7 @@ func (f *Film) visibleShots(list *shots.List) []Shot {
 	var inherited []Shot
 	for _, key := range list.InUse() {
 		inUse[key] = true
-		if owner := f.in.owners[key]; owner != nil && owner.Deleted != 0 && f.Has(key) {
+		if f.Inherits(key) {
 			inherited = append(inherited, Shot{ID: key, Aside: true})
 		}
 	}

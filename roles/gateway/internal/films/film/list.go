@@ -2,6 +2,7 @@ package film
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"slices"
 	"strings"
@@ -155,13 +156,13 @@ func (s *Service) Open(c *web.Call) (instead string) {
 	return ""
 }
 
-// Claim puts a shot that is about to get its first job or take in a request's film.
-func (s *Service) Claim(c *web.Call, shotID string) error {
-	f, err := s.Selected(c)
+// Claim puts a shot that is about to get its first job or take in a film. The ID "" selects the first.
+func (s *Service) Claim(ctx context.Context, u cluster.User, filmID, shotID string) error {
+	f, err := s.Read(ctx, u, filmID)
 	if err != nil || len(f.in.Films) == 1 || f.in.owners[shotID] != nil {
 		return err
 	}
-	return s.Update(c, c.User, f.ID, func(f *Film, _ *shots.List) error {
+	return s.Update(ctx, u, f.ID, func(f *Film, _ *shots.List) error {
 		f.adopt(shotID)
 		return nil
 	})

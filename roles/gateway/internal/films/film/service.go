@@ -26,15 +26,30 @@ func (s *Service) Current(ctx context.Context, u cluster.User, id string) (Film,
 	if err != nil {
 		return Film{Format: s.classFormat()}, cmp.Or(loadErr, err)
 	}
-	list := s.Shots.Of(ctx, u)
-	all.arrange(list)
+	return resolve(stored, s.Shots.Of(ctx, u)), nil
+}
+
+// CurrentOrDeleted is Current, but returns a deleted film as restoring it would leave it.
+func (s *Service) CurrentOrDeleted(ctx context.Context, u cluster.User, id string) (Film, error) {
+	all, err := s.load(ctx, u)
+	stored := all.byID(id)
+	if stored == nil {
+		return Film{Format: s.classFormat()}, cmp.Or[error](err, errNoFilm)
+	}
+	all.Opened = all.orFirst(all.Opened).ID
+	stored.Deleted = 0
+	return resolve(stored, s.Shots.Of(ctx, u)), nil
+}
+
+func resolve(stored *Film, list *shots.List) Film {
+	stored.in.arrange(list)
 	f := *stored
 	f.Shots = f.visibleShots(list)
 	for i := range f.Shots {
 		shot := list.Lookup(f.Shots[i].ID, "")
 		f.Shots[i].Title, f.Shots[i].FromPrompt = list.TitleOf(shot), list.TitleIsPrompt(shot)
 	}
-	return f, nil
+	return f
 }
 
 // updateAll changes a user's films, after adding the shots that they don't list yet.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -16,11 +17,21 @@ var errNoShot = cluster.Errorf(cluster.NotFound, "This shot no longer exists. Re
 var errTooManyShots = invalid("A film can have up to %d shots. Delete some that have no takes.", maxShots)
 
 // ReadList is POST /workshop/film/list with {"text"}. It returns the shots in a shot list, and saves nothing.
+// With {"file"} instead, it returns the file's text.
 func (s *Service) ReadList(c *web.Call) {
 	var r struct {
 		Text string `json:"text"`
+		File []byte `json:"file"`
 	}
 	if !c.Read(&r) {
+		return
+	}
+	if r.File != nil {
+		if text, err := written.Text(r.File); err != nil {
+			c.Fail(invalid("Can't open this file: %s.", cluster.MessageOf(err)))
+		} else {
+			c.Answer(map[string]string{"text": text})
+		}
 		return
 	}
 	entries, err := parseList(r.Text)
@@ -137,6 +148,9 @@ func (r *shotEdit) place(f *Film, list *shots.List) (*Film, error) {
 	}
 	if to != f && len(to.visibleShots(list)) >= maxShots {
 		return nil, errTooManyShots
+	}
+	if title := list.TitleOf(list.Lookup(r.ID, "")); title != "" && list.TitleInFilm(to.ID, title, r.ID) {
+		return nil, cluster.Errorf(cluster.Conflict, "The film already has a shot with this title. Rename one of them first.")
 	}
 	f.in.moveShot(r.ID, to)
 	return to, nil

@@ -44,6 +44,12 @@ func (s Store) Read(ctx context.Context, u cluster.User, id string) (Film, error
 	return *cmp.Or(f, &Film{}), err
 }
 
+// ResolveID returns the ID of a film that isn't deleted. The ID "" selects the first.
+func (s Store) ResolveID(ctx context.Context, u cluster.User, id string) (resolved string, isFirst bool, _ error) {
+	f, err := s.Read(ctx, u, id)
+	return f.ID, f.Shows(""), err
+}
+
 // List returns a user's films as they are stored, the first film first. There is at least one.
 func (s Store) List(ctx context.Context, u cluster.User) ([]Film, error) {
 	films, err := s.ListWithDeleted(ctx, u)
@@ -133,15 +139,18 @@ func (s Store) write(ctx context.Context, u cluster.User, change func(*collectio
 	})
 }
 
-// Planned returns the shots that a user's films list, or none if they can't be read now.
-func (s Store) Planned(ctx context.Context, u cluster.User) (planned []shots.Planned) {
-	all, _ := s.load(redact.Unfiltered(ctx), u)
+// Planned returns the shots that a user's films list and the ID of the film last opened, or nothing if they can't be read now.
+func (s Store) Planned(ctx context.Context, u cluster.User) (planned []shots.Planned, openedFilm string) {
+	all, err := s.load(redact.Unfiltered(ctx), u)
+	if err != nil {
+		return nil, ""
+	}
 	for _, f := range all.Films {
 		for _, shot := range f.Shots {
 			planned = append(planned, shots.Planned{Film: f.ID, Key: shot.ID, Title: shot.Title, FromPrompt: shot.FromPrompt})
 		}
 	}
-	return planned
+	return planned, all.orFirst(all.Opened).ID
 }
 
 // References returns a user's references, which serve all of their films.

@@ -137,7 +137,7 @@ func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit)
 	if src.draft != nil && r.Shot.ID == "" && title == "" {
 		return src.draft.Take.CurrentShot(), nil
 	}
-	list := s.Shots.Of(c, c.User)
+	list := s.Takes.FilmShots(c)
 	if r.Shot.ID == "" {
 		id := comfy.WorkflowID(src.request.ExtraData)
 		shot := list.NewShot(id, cmp.Or(title, src.title))

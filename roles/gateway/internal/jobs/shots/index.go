@@ -36,7 +36,7 @@ type Workflows interface {
 
 // Films is a film.Store.
 type Films interface {
-	Planned(context.Context, cluster.User) []Planned
+	Planned(context.Context, cluster.User) (planned []Planned, openedFilm string)
 }
 
 // Catalog is a catalog.Catalog, which knows the title to show for a template's name.
@@ -90,7 +90,9 @@ func (x *Index) Of(ctx context.Context, u cluster.User) *List {
 	if x.cfg.Films != nil {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
-		for _, p := range x.cfg.Films.Planned(ctx, u) {
+		planned, opened := x.cfg.Films.Planned(ctx, u)
+		l.openedFilm, l.Film = opened, opened
+		for _, p := range planned {
 			l.AddPlanned(p)
 		}
 	}

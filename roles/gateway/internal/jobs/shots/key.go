@@ -33,6 +33,9 @@ func copyKey(id string, created int64) string {
 
 func nameKey(id, name string) string { return cluster.Clip(id+nameMark+name, maxKey) }
 
+// ProgramShot returns the key of the shot for a film's jobs that came without a workflow.
+func ProgramShot(film string) string { return nameKey(copyMark+"film-"+film, APITitle) }
+
 // WorkflowID returns the id that ComfyUI knows a shot's workflow by.
 func WorkflowID(key string) string {
 	id, _, _ := strings.Cut(key, nameMark)

@@ -28,6 +28,10 @@ type workflow struct {
 
 // List is one user's shots at one moment.
 type List struct {
+	// Film is the ID of the film for which Assign and NewShot work. It starts as the film last opened.
+	Film string
+
+	openedFilm string // has the shots that no film lists
 	seed       maphash.Seed
 	workflows  []*workflow // templates, then handouts, then the user's own from the oldest
 	names      map[string]string
@@ -194,7 +198,7 @@ func (l *List) assign(extraData json.RawMessage, model string) Shot {
 	}
 	switch {
 	case name != "" && (!h.Saved || len(candidates) == 0):
-		return Shot{cmp.Or(l.keyNamed(name), nameKey(id, name)), name}
+		return Shot{cmp.Or(l.preferFilm(l.keyNamed(name), name), nameKey(id, name)), name}
 	case len(candidates) == 0:
 		return Shot{Key: id}
 	}
@@ -216,6 +220,21 @@ func (l *List) keyNamed(name string) string {
 	}
 	return ""
 }
+
+// preferFilm replaces the key of another film's shot if l.Film has a shot with the same name or title.
+func (l *List) preferFilm(key, name string) string {
+	if key == "" || l.filmOf(key) == l.Film {
+		return key
+	}
+	for _, own := range l.Keys() {
+		if s := l.Lookup(own, ""); own != "" && l.filmOf(own) == l.Film && (s.Name == name || l.TitleOf(s) == name) {
+			return own
+		}
+	}
+	return key
+}
+
+func (l *List) filmOf(key string) string { return cmp.Or(l.films[key], l.openedFilm) }
 
 // shotOf returns the shot of a job that was queued from w with this id. A tab that has been open since an earlier
 // release still has a template's former id.

@@ -74,15 +74,20 @@ func (l *List) Filters(s Shot) (filters []takes.ShotFilter) {
 
 // TitleInUse reports whether another shot in the same film as the one with this key has a title.
 func (l *List) TitleInUse(title, key string) bool {
-	return l.titlesIn(l.films[key], key)[strings.ToLower(title)]
+	return l.TitleInFilm(l.filmOf(key), title, key)
 }
 
-// titlesIn returns the titles, in lower case, of a film's shots and of those that no film lists yet. The film "" is all films.
+// TitleInFilm reports whether a film has a shot with a title, other than the one with this key.
+func (l *List) TitleInFilm(film, title, key string) bool {
+	return l.titlesIn(film, key)[strings.ToLower(title)]
+}
+
+// titlesIn returns the titles, in lower case, of a film's shots. The film "" is all films.
 func (l *List) titlesIn(film, exceptKey string) map[string]bool {
 	titles := make(map[string]bool, len(l.stored))
 	for as, inUse := range l.stored {
 		s := l.Lookup(as.key, as.model)
-		if inUse && s.Key != exceptKey && (film == "" || cmp.Or(l.films[s.Key], film) == film) {
+		if inUse && s.Key != exceptKey && (film == "" || l.filmOf(s.Key) == film) {
 			titles[strings.ToLower(l.TitleOf(s))] = true
 		}
 	}
@@ -90,14 +95,14 @@ func (l *List) titlesIn(film, exceptKey string) map[string]bool {
 }
 
 // NewShot returns a shot without takes, for the workflow with this id, which may be "". Jobs join it through Pin.
-// The title is cleaned and shortened, and numbered if another shot has it as its title or name.
+// The title is cleaned and shortened, and numbered if another shot in l.Film has it as its title or name.
 func (l *List) NewShot(workflowID, title string) Shot {
-	return l.newShot(workflowID, newShotMark, title)
+	return l.newShot(l.Film, workflowID, newShotMark, title)
 }
 
 // NewShotFromPrompt is NewShot for a title that was taken from a prompt.
 func (l *List) NewShotFromPrompt(workflowID, words string) Shot {
-	return l.newShot(workflowID, fromPromptMark, words)
+	return l.newShot(l.Film, workflowID, fromPromptMark, words)
 }
 
 // Planned is a shot that a film lists. If it has a title, it exists even without takes.
@@ -127,7 +132,7 @@ func (l *List) Plan(film, title string, fromPrompt bool) Shot {
 	if fromPrompt {
 		mark = fromPromptMark
 	}
-	shot := l.newShot("", mark, title)
+	shot := l.newShot("", "", mark, title)
 	shot.Name = numbered(title, l.titlesIn(film, ""), nil)
 	l.AddPlanned(Planned{film, shot.Key, shot.Name, fromPrompt})
 	return shot
@@ -154,15 +159,16 @@ func (l *List) Keys() []string {
 	return append(l.InUse(), keys...)
 }
 
-// newShot gives a shot a name that is unique across films, because a reopened take finds its shot by that name.
-func (l *List) newShot(workflowID, mark, title string) Shot {
+// newShot gives a shot a name that is unique in a film, because a reopened take finds its shot by that name.
+// The film "" is all films.
+func (l *List) newShot(film, workflowID, mark, title string) Shot {
 	names := map[string]bool{}
 	for as, inUse := range l.stored {
-		if inUse {
-			names[l.Lookup(as.key, as.model).Name] = true
+		if s := l.Lookup(as.key, as.model); inUse && (film == "" || l.filmOf(s.Key) == film) {
+			names[s.Name] = true
 		}
 	}
-	title = numbered(title, l.titlesIn("", ""), names)
+	title = numbered(title, l.titlesIn(film, ""), names)
 	return Shot{nameKey(cluster.Clip(WorkflowID(workflowID), 40)+mark+rand.Text()[:10], title), title}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
 // Request asks for one job.
@@ -19,10 +20,21 @@ type Request struct {
 
 	Origin jobs.Provenance // its batch, template and source take
 	Shot   *string         // the key of its shot; nil derives that from its workflow
+	Film   *string         // the ID of the film for a new shot; "" is the first, and nil the one last opened
 	Source json.RawMessage // the workflow that Prompt was built from, whose model links it may have lost
 
 	AllowRepeat  bool // the user has confirmed that they want a duplicate
 	SameAsSource bool // Prompt is that of its source take, which may be too old to have a fingerprint
+}
+
+// ClientRequest returns the request for a call to POST /prompt or API v2. Only the canvas follows the film last
+// opened. A browser may sign in with a password as programs do, but it also sends an Origin header.
+func ClientRequest(c *web.Call, prompt *comfy.PromptRequest) Request {
+	r, film := Request{Caller: Client, User: c.User, Prompt: prompt}, string(c.QueryArgs().Peek("film"))
+	if film != "" || c.ID.ByToken() || c.ID.ByPassword() && len(c.Request.Header.Peek("Origin")) == 0 {
+		r.Film = &film
+	}
+	return r
 }
 
 // Caller says who asks for a job, and through which entrance.

@@ -23,7 +23,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// Config of a Service. All fields but Shots are required.
+// Config of a Service. All fields but Shots and Films are required.
 type Config struct {
 	*system.System
 	Node         cluster.NodeID
@@ -32,6 +32,7 @@ type Config struct {
 	Media        *media.Store
 	History      *jobview.Reader
 	Shots        *shots.Index // nil: jobs keep their workflow ID and get a default title
+	Films        Films        // nil: everyone has one film
 	Limits       Limits
 	Versions     Explainer
 	Replies      Replies
@@ -107,6 +108,9 @@ func (s *Service) Submit(ctx context.Context, r Request) (Result, error) {
 		return Result{}, err
 	}
 	defer release()
+	if err := s.claimShot(ctx, job); err != nil {
+		return Result{}, err
+	}
 	return s.Enqueue(ctx, job)
 }
 
