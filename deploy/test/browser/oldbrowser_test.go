@@ -5,6 +5,8 @@ package browser_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 // withoutLightDark evaluates the page's feature queries as a browser without light-dark() would, and returns the visible text.
@@ -48,4 +50,15 @@ func TestMenuClosesWhereTheBrowserIgnoresOutsideTaps(t *testing.T) {
 	p.WaitText("Sign out")
 	p.ClickOn("h1", 1)
 	p.When(`!document.querySelector(".menu")`)
+}
+
+func TestCutStreamsAClipWhosePreloadedCopyIsRefused(t *testing.T) {
+	t.Parallel()
+	p, _ := openCutOf(t, mediatest.Clip{}, mediatest.Clip{First: 100}, mediatest.Clip{First: 200})
+	awaitCutFrame(t, p, 0, 0)
+	p.Text(`((create) => String(URL.createObjectURL = (blob) => create(blob.type.startsWith("video/") ? (window.refused = new Blob(["?"])) : blob)))(URL.createObjectURL)`)
+	p.ClickOn(`.clip[title="b.mp4"]`, 1)
+	p.When(`!!window.refused`)
+	p.ClickOn(`.clip[title="c.mp4"]`, 1)
+	awaitCutFrame(t, p, 48, 200)
 }

@@ -104,7 +104,7 @@ export class Medium {
     this.video.setAttribute("playsinline", "");
     if (this.take.poster) this.video.poster = posterOf(this.take);
     element.addEventListener("loadeddata", () => element.removeAttribute("poster"), { once: true }); // it shows the middle frame
-    const requireSize = () => this.video && !element.videoWidth && this.unplayed();
+    const requireSize = () => this.video && element.readyState > 0 && !element.videoWidth && this.unplayed();
     this.video.addEventListener("loadedmetadata", () => {
       if (!sound && !element.videoWidth && isWebKit) setTimeout(requireSize, sizeTimeout);
       else if (!sound) requireSize();
@@ -117,6 +117,10 @@ export class Medium {
 
   /** unplayed says why: a codec that no browser plays is not a damaged file. */
   async unplayed() {
+    if (this.video?.src.startsWith("blob:")) { // WebKitGTK can fail on a preloaded copy that plays from the server.
+      Object.assign(this.video, { src: shown({ ...this.take, blobURL: undefined }), currentTime: this.video.currentTime });
+      return;
+    }
     const { codec } = await this.head, unavailable = await absence(shown(this.take));
     this.drop();
     const noProxy = proxyStatus(this.take)?.error;
