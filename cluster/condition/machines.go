@@ -25,7 +25,7 @@ var (
 		Code: "newer-version", Level: status.Warn,
 		Title:   "{node} has a newer version",
 		Summary: "{node} runs a newer version of ComfyuME than the rest of the workshop.",
-		Advice:  "Ask your administrator to upgrade the other machines, so that its new features become available.",
+		Advice:  "Ask your administrator to upgrade the other machines. Until every server is upgraded, new features are unavailable, and participants may be unable to edit their films.",
 		Admin:   cure.UpgradeOthers, Button: viewMachines,
 	})
 	MixedVersions = declare(Kind{
