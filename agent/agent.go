@@ -94,8 +94,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 // ComfyUI at the same moment can take the gateway over 150 MB.
 const gatewayGCPercent = 65
 
-// Run lets the node work until ctx ends, it leaves the workshop, or a part of
-// it fails, and then takes it down.
+// Run waits until ctx ends, the node leaves the workshop or a part fails, and then stops what New started.
 func (a *Agent) Run(ctx context.Context) error {
 	door := "none"
 	if addr := a.Door(); addr != nil {

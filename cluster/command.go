@@ -30,6 +30,8 @@ func (o Outcome) Decode(v any) error { return Unmarshal(o.Body, v) }
 // The commands of one call stand in one entry, in order, and are applied
 // together; each may be refused on its own. It returns after this node has
 // applied the entry. A refusal of the last command is returned as *Error.
+//
+// [github.com/ahelme/comfyume/cluster/peer.Proposals] implements it, and the other implementations call that.
 type Proposer interface {
 	Propose(ctx context.Context, cmds ...Command) (Outcome, error)
 }

@@ -1,26 +1,6 @@
 // Command comfyume-agent runs one node of a ComfyUI workshop, and talks to the
 // one that runs. Without a command it runs.
-//
-//	main.go     start, exit codes   grammar.go  commands and flags
-//	run.go      run, version        client.go   the agent's site, asked
-//	ask.go      y/N, JSON, columns  import.go   import v1
-//
-// The other commands, a noun a file; how a view of the workshop looks is in ui/screen:
-//
-//	status.go    status                          submit.go    submit
-//	queue.go     queue ls, pause, resume, mode   class.go     queue class, quota, boost
-//	jobs.go      job                             errors.go    errors
-//	nodes.go     node                            drain.go     node drain
-//	workers.go   worker                          doctor.go    doctor, comfyui install
-//	users.go     user                            passes.go    user link, token, signout
-//	backup.go    backup                          restore.go   backup restore
-//	raft.go      raft                            salvage.go   raft salvage, snapshot
-//	disk.go      disk                            settings.go  config
-//	classroom/   class                           people/      user add, card, rename, remove
-//	local/       connect                         plan/        rehearse, comfyui, pack, timetable, cost
-//	timezone.go  the zone of printed times       help.go      --help, usage errors
-//	examples.go  the examples in --help          complete.go  tab completion
-//	unit.go      unit                            (folders are packages: they have the client as asked)
+// grammar.go lists the commands and their flags.
 package main
 
 import (
@@ -41,7 +21,7 @@ import (
 var version = unversioned
 
 func main() {
-	agent.Main()
+	agent.Main() // returns unless this is a helper process
 	if build, ok := debug.ReadBuildInfo(); ok && version == unversioned {
 		version = versionOf(build)
 	}

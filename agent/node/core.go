@@ -69,8 +69,7 @@ type Core struct {
 // GatewaySecrets is where this node's gateway keeps users' tokens.
 type GatewaySecrets struct{ Of peer.Secrets }
 
-// openCore opens the node's copy of the table. Its store is locked: from here
-// on the state folder is ours alone.
+// openCore opens the node's copy of the table.
 func openCore(s *Node) error {
 	c := &Core{Machine: state.New(s.cfg.Logger), Signing: s.Key}
 	conf := consensus.Config{

@@ -74,7 +74,7 @@ type Node struct {
 // keptFile returns a file from where it was kept beside the workshop.
 type keptFile func(ctx context.Context, ref cluster.Ref) (io.ReadCloser, int64, error)
 
-// New builds this node's part. Nothing runs before start.
+// New builds this node's part. Only an existing Raft log runs before Start.
 func New(cfg *config.Config, network tailnet.Network, self cluster.Member) (*Node, error) {
 	s := &Node{
 		cfg: cfg, log: cfg.Logger.With("component", "swarm"), began: time.Now(), Alone: cfg.Dev && cfg.Joined == nil, Self: self, Network: network,

@@ -127,6 +127,7 @@ func (b *batcher) commit(batch []proposal) {
 		b.answer(batch, nil, 0, err)
 		return
 	}
+	// Raft appends the entry with [guard.StoreLogs], and calls [fsm.Apply] once it is committed.
 	f := engine.raft.Apply(data, applyTimeout)
 	if err := f.Error(); err != nil {
 		b.answer(batch, nil, 0, b.l.refusal(err))

@@ -36,6 +36,7 @@ import (
 
 // Machine is what the log drives. Apply must be deterministic and must not
 // block; Snapshot must return quickly, its writer may take its time.
+// [github.com/ahelme/comfyume/cluster/state.Machine] implements it.
 type Machine interface {
 	Apply(index uint64, at int64, cmds [][]byte) [][]byte
 	Snapshot() func(io.Writer) error

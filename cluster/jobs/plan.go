@@ -9,6 +9,7 @@ import (
 // Plan checks a command against the table without touching it and returns the
 // change to make, which cannot fail. touched are the rows that will move; now
 // is the entry's time in milliseconds. A command of another table gives nil.
+// Each command has its own method, such as [Submit.plan].
 func (t *Table) Plan(cmd cluster.Command, now int64) (mutate func() any, touched []ID, err error) {
 	c, ours := cmd.(interface {
 		plan(t *Table, now int64) (change func() any, touched []ID, err error)

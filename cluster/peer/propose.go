@@ -134,7 +134,7 @@ func (p Proposals) commit(ctx context.Context, raw [][]byte, out *entry) error {
 	return nil
 }
 
-const verbPropose Verb = "propose"
+const verbPropose Verb = "propose" // handled by [ServeProposals]
 
 // proposal asks for commands to be committed in one entry; entry answers it.
 type proposal struct {

@@ -247,7 +247,7 @@ type command struct {
 	kind  cluster.Kind
 	typ   reflect.Type
 	level uint32
-	table table
+	table table // such as [planJobs]
 	by    Asker
 
 	harmless bool                                 // when applied twice: see harmless

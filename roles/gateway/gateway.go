@@ -34,7 +34,7 @@ type Gateway struct {
 	comfy *comfyAPI
 
 	routes *router
-	server *fasthttp.Server
+	server *fasthttp.Server // calls [Gateway.serve]
 	http2  *h2.Server
 
 	problems     *problems.Book
@@ -42,7 +42,7 @@ type Gateway struct {
 	lastActivity atomic.Int64
 }
 
-// New makes a Gateway. It listens on nothing before Run.
+// New makes a Gateway. It serves nothing before Run.
 func New(cfg Config) *Gateway {
 	g := &Gateway{core: newCore(cfg.withDefaults())}
 	g.films = newFilms(g.core)
@@ -196,7 +196,7 @@ func (g *Gateway) Documents() *userdata.Store { return g.userdata }
 // Media is people's files.
 func (g *Gateway) Media() *media.Store { return g.media }
 
-// Submit validates a POST /prompt body for a user and answers after the job
+// Submit queues a prompt that staff send in a user's name, and answers after the job
 // was committed. Errors are *comfy.PromptError (ComfyUI's own refusals) or
 // *cluster.Error.
 func (g *Gateway) Submit(ctx context.Context, user cluster.User, body []byte) (comfy.PromptResponse, error) {

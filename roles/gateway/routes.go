@@ -15,8 +15,8 @@ type route struct {
 	method  string
 	pattern string // "{name}" is one escaped segment, "{name...}" the rest
 	effect  effect
-	limit   int64 // of the body, in bytes; 0 = it is not read
-	handle  func(*web.Call)
+	limit   int64           // of the body, in bytes; 0 = it is not read
+	handle  func(*web.Call) // see [Gateway.table]
 }
 
 // effect says what a route does to what its user has: who looks at somebody's ComfyUI

@@ -108,7 +108,7 @@ type Rules struct {
 // Scheduler runs the queue. All methods are safe for concurrent use.
 type Scheduler struct {
 	jobs    Reader
-	propose cluster.Proposer
+	propose cluster.Proposer // ends at [github.com/ahelme/comfyume/cluster/peer.Proposals.Propose]
 	watch   func() Watcher
 	leads   func() bool
 	news    <-chan bool

@@ -21,6 +21,7 @@ import (
 type Queue struct{ cfg Config }
 
 // Config of a Queue. Of the functions nil means: nothing is known, nobody is refused.
+// With Submissions, that service applies the limits, and the fields for queueing are ignored.
 type Config struct {
 	Node   cluster.NodeID
 	Tables interface {

@@ -38,7 +38,7 @@ type Tables interface {
 // System is built once for a gateway. All fields are required.
 type System struct {
 	Tables  Tables
-	Propose cluster.Proposer // commits changes to Tables
+	Propose cluster.Proposer // commits changes to Tables, through [github.com/ahelme/comfyume/roles/queue.Scheduler.Admit]
 	Blobs   blob.Store
 	Quotas  *quota.Book
 	Updates *Updates
