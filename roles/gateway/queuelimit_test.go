@@ -38,6 +38,9 @@ func TestSimultaneousRequestsStayWithinTheJobLimit(t *testing.T) {
 	take := func(id string, count int) request {
 		return request{"/workshop/new", fmt.Sprintf(`{%s,"request":%q,"count":%d,"allow_repeat":true}`, fromTemplate, id, count)}
 	}
+	fixedSeed := func(id string) request {
+		return request{"/workshop/new", fmt.Sprintf(`{%s,"request":%q}`, withFixedSeed, id)}
+	}
 	prompt := func(id string) request {
 		return request{"/prompt", promptBody(id, `{"1":{"class_type":"EmptyImage","inputs":{"width":64,"color":7}},"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"a"}}}`, "")}
 	}
@@ -48,6 +51,7 @@ func TestSimultaneousRequestsStayWithinTheJobLimit(t *testing.T) {
 		"new takes":    {[]request{take("a", 2), take("b", 2), take("c", 2), take("d", 1)}, "[200 200 429 429]"},
 		"prompts":      {[]request{prompt("a"), prompt("b"), prompt("c"), prompt("d"), prompt("e")}, "[200 200 200 200 429]"},
 		"mixed":        {[]request{prompt("a"), take("b", 4), take("c", 3), prompt("d")}, "[200 429 200 429]"},
+		"duplicates":   {[]request{fixedSeed("a"), fixedSeed("b"), take("c", 3)}, "[200 409 200]"},
 		"sent 3 times": {[]request{prompt("a"), prompt("a"), prompt("a"), take("b", 3), prompt("c")}, "[200 200 200 200 429]"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -2,6 +2,7 @@ package submit
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -26,6 +27,21 @@ func (s *Service) refuseDuplicate(r Request, job *jobs.Submit) error {
 	case r.Caller == StaffRerun && s.IsQueued(r.User, job.Recipe.Provenance.Fingerprint, job.ID):
 		// The owner has retried it from the canvas, or with Edit and retry.
 		return cluster.Errorf(cluster.Conflict, "%s already has an identical job in the queue.", r.User)
+	}
+	return nil
+}
+
+// refuseConcurrentDuplicate compares a batch with the jobs that were reserved or queued since it was prepared.
+func (s *Service) refuseConcurrentDuplicate(batch, reserved []*Job) error {
+	for _, job := range batch {
+		if job.request.AllowRepeat || !job.request.Caller.rules().unique {
+			continue
+		}
+		cmd := job.Command
+		isTwin := func(other *Job) bool { return other.Command.ID != cmd.ID && job.sameAs(other) }
+		if slices.ContainsFunc(reserved, isTwin) || s.IsQueued(cmd.ID.User, cmd.Recipe.Provenance.Fingerprint, cmd.ID) {
+			return &DuplicateError{Job: cmd}
+		}
 	}
 	return nil
 }

@@ -87,6 +87,9 @@ func (s *Service) reserve(user cluster.User, batch []*Job, check func(queued int
 	r := &s.reserved
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if err := s.refuseConcurrentDuplicate(batch, r.byUser[user]); err != nil {
+		return nil, err
+	}
 	var queued int
 	s.Tables.Jobs(func(t *jobs.Table) {
 		queued = t.Remaining(user)
