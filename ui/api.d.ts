@@ -2980,6 +2980,8 @@ declare namespace API {
     max?: string;
     choices?: Array<string>;
     targets?: Array<SavedTarget>;
+    pixel_power?: number;
+    optional?: boolean;
   };
   type TemplatespeedCounterpart = {
     source: string;
