@@ -79,7 +79,7 @@ var bounds = map[string][]string{
 	"Video structure read to find its duration":              {"roles/internal/mediafile.maxBoxes", "roles/internal/mediafile.maxReads"},
 	"Video structure read for faststart playback":            {"roles/gateway/internal/media/faststart.maxBoxes"},
 	"Files in one folder or frame pattern":                   {"roles/gateway/internal/jobs/staging.MaxFiles"},
-	"Files in one job":                                       {"roles/gateway/prompts.maxInputs"},
+	"Files in one job":                                       {"roles/gateway/internal/jobs/submit.maxInputs"},
 	"All of `input` or `output`, named as a folder":          {"roles/gateway/internal/jobs/staging.MaxFiles", "roles/gateway/internal/jobs/staging.MaxInferredBytes"},
 	"Uploads for a path that is computed while the job runs": {"roles/gateway/internal/jobs/staging.MaxFiles", "roles/gateway/internal/jobs/staging.MaxInferredBytes"},
 	"One frame":                                              {"roles/gateway/internal/media/ffmpeg.stillTimeout", "roles/gateway/internal/media/ffmpeg.maxStill"},
