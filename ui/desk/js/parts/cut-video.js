@@ -112,7 +112,12 @@ export class CutVideo {
   async play() {
     if (isWebKit && this.paused) {
       for (const element of this.#spare) element.load();
-      for (const { element } of this.#layers.values()) element?.play().catch(() => {});
+      for (const layer of this.#layers.values()) {
+        if (layer !== this.#front && navigator.platform.startsWith("Linux")) {
+          layer.element?.load(); // WebKitGTK can skip a waiting clip that was played and paused at once.
+          layer.time = undefined;
+        } else layer.element?.play().catch(() => {});
+      }
       this.#stop();
     }
     if (this.paused) this.#soundtrack.prepare();
@@ -273,14 +278,22 @@ export class CutVideo {
 }
 
 /** @type {(layer: Layer, clip: Placed, frame: number) => boolean} Sends a layer to a source frame, and reports whether it is there. */
-function seek(layer, clip, frame) {
+export function seek(layer, clip, frame) {
   const video = layer.medium?.video;
   if (layer.medium?.checking) return false;
   if (!video) return layer.node.querySelector("img")?.complete ?? true;
   if (video.readyState < video.HAVE_METADATA || awaitsFirstFrame(video) || video.seeking) return false;
   const time = startOf(video) + (frame + 0.5) / fps(clip.rate);
+  if (isWebKit && video.ended && video.duration - time < 1 / fps(clip.rate)) return true; // It is there, and a seek can turn it black.
   if (layer.time === time) return video.readyState >= video.HAVE_CURRENT_DATA;
   layer.time = time;
+  if (isWebKit && video.ended) video.addEventListener("seeking", () => restartDecoding(video), { once: true });
   video.currentTime = Math.min(time, video.duration - 0.001);
   return false;
+}
+
+/** @param {HTMLVideoElement} video Once it has ended, WebKitGTK finishes no seek until it is played again. */
+function restartDecoding(video) {
+  video.play().catch(() => {});
+  video.pause();
 }

@@ -1,0 +1,33 @@
+// Seeking in WebKit, with a simulated video element.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { pathToFileURL } from "node:url";
+
+Object.defineProperty(globalThis, "navigator", { value: { vendor: "Apple Computer, Inc." } });
+Object.assign(globalThis, { addEventListener() {}, IntersectionObserver: class {} });
+const { seek } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-video.js`));
+
+for (const ended of [true, false]) {
+  test(`a cut's seek ${ended ? "restarts a video that has ended" : "does not play a paused video"}`, () => {
+    const calls = [];
+    const video = Object.assign(new EventTarget(), {
+      ended,
+      readyState: 4,
+      duration: 2,
+      play: async () => calls.push("play"),
+      pause: () => calls.push("pause"),
+    });
+    seek({ medium: { video } }, { rate: { num: 24, den: 1 } }, 10);
+    assert.equal(Math.floor(video.currentTime * 24), 10);
+    assert.deepEqual(calls, [], "playing before the seek would rewind it");
+    video.dispatchEvent(new Event("seeking"));
+    video.dispatchEvent(new Event("seeking"));
+    assert.deepEqual(calls, ended ? ["play", "pause"] : []);
+  });
+}
+
+test("a video that has ended is already at its last frame", () => {
+  const video = Object.assign(new EventTarget(), { ended: true, readyState: 4, duration: 2, currentTime: 2 });
+  assert.equal(seek({ medium: { video } }, { rate: { num: 24, den: 1 } }, 47), true);
+  assert.equal(video.currentTime, 2);
+});
