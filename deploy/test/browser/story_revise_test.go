@@ -46,7 +46,7 @@ func (f *filmStory) updateCut(t *testing.T, p *browser.Page) {
 // renderAndLeave starts a render, and waits for it on Film.
 func (f *filmStory) renderAndLeave(t *testing.T, p *browser.Page, renders int) filmTake {
 	p.Click("^Render cut$")
-	p.When(`["waiting", "rendering"].includes(document.querySelector("[data-render]")?.dataset.render)`)
+	p.When(`["waiting", "rendering", "done"].includes(document.querySelector("[data-render]")?.dataset.render)`)
 	goTo(p, "film")
 	take := f.newTakes(t, 1)[0]
 	p.When(fmt.Sprintf(`((row) => row?.textContent.includes("Latest render") && row.querySelectorAll(".tile").length === %d)(document.querySelector(".shot"))`, renders))
