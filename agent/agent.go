@@ -23,7 +23,7 @@ type Agent struct {
 	health *life.Health
 }
 
-// process is what every stage starts from.
+// process holds the settings and logger that every stage uses.
 type process struct {
 	cfg       config.Config
 	log       *slog.Logger

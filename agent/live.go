@@ -16,7 +16,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
-// report is what this node says of itself to the others.
+// report returns the status that this node sends to the others.
 func (a *serviceStage) report() reports.Report {
 	r := reports.Report{Member: a.self, Space: a.space(), Workers: a.roles.fleet.Load().Rows()}
 	r.Disk, r.Member.Level = r.Space.Used, trial.Limit(a.cfg.StateDir, r.Member.Level)

@@ -39,7 +39,7 @@ func (t *Timeline) Inputs() []Clip {
 }
 
 // FromSnapshot resolves an untrusted snapshot against its owner's files, including deleted takes that can be restored.
-// It fails if the film or one of the files is gone for good.
+// It fails if the film or one of the files is permanently missing.
 func (s *Service) FromSnapshot(ctx context.Context, u cluster.User, filmID string, raw []byte) (Timeline, error) {
 	var saved snapshot
 	if !film.Fits(raw) || json.Unmarshal(raw, &saved) != nil || saved.validate() != nil || saved.Format == nil || saved.Output.FollowsFilm || !saved.Output.valid() {

@@ -21,7 +21,7 @@ import (
 // FirstID is the ID of the film that every participant starts with, which holds their work from earlier releases.
 const FirstID = "first"
 
-// DefaultTitle is what an untitled film's cut is called.
+// DefaultTitle names the cut of an untitled film.
 const DefaultTitle = "My cut"
 
 var validID = regexp.MustCompile(`^[a-z0-9]{1,16}$`)
