@@ -108,7 +108,7 @@ func (w *workshop) observeFinishedFilm() map[string]any {
 
 func (w *workshop) expectFilm(when string, want map[string]any) {
 	w.t.Helper()
-	for _, lost := range lostValues("", want, w.observeFinishedFilm(), []string{"revision"}) {
+	for _, lost := range lostValues("", want, w.observeFinishedFilm(), nil) {
 		w.t.Errorf("%s: %s", when, lost)
 	}
 }

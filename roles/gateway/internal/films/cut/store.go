@@ -111,7 +111,11 @@ func revisionOf(f *film.Film) string {
 	if f.Cut == nil {
 		return ""
 	}
-	sum := sha256.Sum256(append([]byte(f.Title), f.Cut...))
+	content := f.Cut // as in earlier releases, so that a page that is open during an upgrade can still save
+	if f.Title != film.CutTitle(f.Cut) {
+		content = slices.Concat(f.Cut, []byte("\n"+f.Title))
+	}
+	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:8])
 }
 

@@ -87,16 +87,13 @@ func (s Store) readEarlierRelease(ctx context.Context, u cluster.User, suffix st
 		Film
 		References []Reference
 	}
-	var edit struct{ Title string }
 	_, filmErr := s.decode(ctx, u, ".workshop/film"+suffix+".json", &old)
-	raw, cutErr := s.decode(ctx, u, ".workshop/cut"+suffix+".json", &edit)
+	raw, cutErr := s.decode(ctx, u, ".workshop/cut"+suffix+".json", &struct{}{})
 	old.ID = FirstID
 	if json.Valid(raw) {
 		old.Cut, old.OwnCutFormat = raw, true
 	}
-	if edit.Title != DefaultTitle {
-		old.Title = cmp.Or(old.Title, edit.Title)
-	}
+	old.Title = cmp.Or(old.Title, CutTitle(raw))
 	return &collection{Films: []*Film{&old.Film}, References: old.References}, cmp.Or(filmErr, cutErr)
 }
 

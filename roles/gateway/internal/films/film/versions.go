@@ -52,11 +52,20 @@ func (f *Film) Outline() *Outline {
 	return &Outline{f.Title, f.Format, slices.Clone(f.Shots)}
 }
 
+// CutTitle returns the title that a film had when its cut was saved, or "" if it had none.
+func CutTitle(cut json.RawMessage) string {
+	var saved struct{ Title string }
+	if json.Unmarshal(cut, &saved) != nil || saved.Title == DefaultTitle {
+		return ""
+	}
+	return cluster.Plain(saved.Title, maxTitle)
+}
+
 // With returns the film as a version shows it.
 func (f *Film) With(v Version) Film {
 	earlier := *f
 	if v.Cut != nil {
-		earlier.Cut = v.Cut
+		earlier.Cut, earlier.Title = v.Cut, CutTitle(v.Cut)
 	}
 	if o := v.Outline; o != nil {
 		earlier.Title, earlier.Format, earlier.Shots = cluster.Plain(o.Title, maxTitle), o.or(f.Format), o.Shots
@@ -133,7 +142,11 @@ func (s Store) Versions(ctx context.Context, u cluster.User, filmID string) (Ver
 	for i := 0; err == nil && i < min(len(copies), maxRestored); i++ {
 		list, err = s.addSaved(ctx, u, copies[i].Path, list)
 	}
+	edited := slices.ContainsFunc(s.hiddenDocuments(u), func(d files.Doc) bool { return d.Path == documentPath })
 	for _, src := range s.sources(u) {
+		if src.suffix == "" && !edited { // An earlier release's film is still the present one.
+			continue
+		}
 		all, err := s.readSource(ctx, u, src)
 		if err != nil {
 			return nil, err
