@@ -38,12 +38,12 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 	a := start(t, version)
 	ann := a.Client("user001")
 	thumbnail := func() []byte {
-		_, _, body, _ := ann.Do("GET", "/api/workflow_templates/workshop/first_picture.jpg", nil) // an error fails to decode
+		_, _, body, _ := ann.Do("GET", "/api/workflow_templates/workshop/sketch_text_to_image.jpg", nil) // an error fails to decode
 		return body
 	}
 	placeholder := thumbnail()
 	// Its exit code also depends on the readiness check.
-	report, _ := exec.CommandContext(t.Context(), e2e.Binary(t), "rehearse", "first_picture", "--state-dir", a.StateDir).CombinedOutput()
+	report, _ := exec.CommandContext(t.Context(), e2e.Binary(t), "rehearse", "sketch_text_to_image", "--state-dir", a.StateDir).CombinedOutput()
 	if _, err := jpeg.Decode(bytes.NewReader(thumbnail())); err != nil || bytes.Equal(thumbnail(), placeholder) {
 		t.Fatalf("no thumbnail (%v) after this rehearsal:\n%s", err, report)
 	}
@@ -52,7 +52,7 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 	board.WaitText("The queue is empty.")
 	showPage(board, "templates")
 	wait(board, ".template .thumbnail img")
-	pressMatching(board, "^Actions for first_picture$")
+	pressMatching(board, "^Actions for sketch_text_to_image$")
 	pressMatching(board, "^Edit title")
 	setField(board, "Title", "Colour <fields>")
 	confirm(t, board)
@@ -74,7 +74,7 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 	p.WaitAppReady()
 	p.CloseDialogs()
 	p.ShowTemplates()
-	wait(p, `[data-testid="template-workflow-first_picture"]`)
+	wait(p, `[data-testid="template-workflow-sketch_text_to_image"]`)
 	p.WaitText("Colour <fields>")
 	p.WaitText("Blend and Scale")
 	keep(p, "templates-comfyui-"+version)
