@@ -75,7 +75,7 @@ func (v *Core) readOnly(s consensus.Status) (detail, summary string) {
 	case s.Lineage.Cluster == "":
 		return cmp.Or(v.Node.Core.Forming.WaitsFor(), "This machine does not have the workshop data yet."), "This server hasn't joined the workshop yet, so you can't make changes."
 	case s.Stopped != "":
-		return s.Stopped, "This server can't save changes at the moment. See Machines > Needs attention."
+		return s.Stopped, "This server can't save changes at the moment. See Needs attention."
 	case s.Leader == "":
 		return "There is no leader, usually because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes.",
 			"Too few servers are responding. You can view everything, but you can't queue jobs or make changes."

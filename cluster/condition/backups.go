@@ -40,7 +40,7 @@ var (
 		Button:  viewBackups, CausedBy: []*Kind{BackupsStopped},
 	})
 	NoBackupYet = declare(Kind{
-		Code: "no-backup-yet", Level: status.Warn, Steps: []string{"backups"}, Check: "backups",
+		Code: "no-backup-yet", Informational: true, Level: status.Warn, Steps: []string{"backups"}, Check: "backups",
 		Title:   "No backup yet",
 		Summary: "The backup location has no finished backup yet.",
 		Advice:  "Wait a few minutes, or choose Back up now on the Connections page.",
@@ -58,6 +58,6 @@ func restoreTestDue(code, summary string) *Kind {
 	return declare(Kind{
 		Code: code, Level: status.Warn, Steps: []string{"drill"}, Check: "backups",
 		Title: "Restore test due", Summary: summary, Advice: "Test a restore with your latest recovery kit.",
-		Admin: cure.TestRestore, Button: action("test-restore", "backups.test-restore", "Test restore"),
+		Admin: cure.TestRestore, Button: action("test-restore", "backups.test-restore", "Test a restore"),
 	})
 }

@@ -28,16 +28,16 @@ var (
 	TemplatesToDo = declare(Kind{
 		Code: "templates-todo", Level: status.ToDo, Steps: []string{"templates", "models", "rehearsal"},
 		Title:   "Add templates",
-		Summary: "Participants have no templates from you yet.",
+		Summary: "You haven't added any templates yet.",
 		Advice:  "Upload a workflow, or choose one from ComfyUI's catalogue.",
 		Button:  viewTemplates,
 	})
 	GPUToDo = declare(Kind{
 		Code: "gpu-todo", Level: status.ToDo, Steps: []string{"gpu"},
-		Title:   "Get a GPU",
+		Title:   "Add a GPU",
 		Summary: "No GPU is available, and {value}.",
 		Advice:  "Rent GPUs from Verda, or connect a machine of your own.",
-		Button:  viewRenting, Alternative: addMachine,
+		Button:  addMachine,
 	})
 	TimetableToDo = declare(Kind{
 		Code: "timetable-todo", Level: status.ToDo, Steps: []string{"timetable"},

@@ -47,7 +47,7 @@ var (
 		Title:   "Class ended",
 		Summary: "The class has ended, so new jobs won't start a paid GPU.",
 		Advice:  "To run jobs now, rent a GPU or add a class to the timetable.",
-		Admin:   cure.RentForNow, Button: action("rent-machine", "renting.rent", "Rent a GPU"),
+		Admin:   cure.RentForNow, Button: action("rent-machine", "renting.rent", "Add a GPU"),
 	})
 	CourseEnded = declare(Kind{
 		Code: "course-ended", Level: status.Fail, Blocks: status.BlocksJobs, Check: "course",

@@ -44,6 +44,8 @@ type Kind struct {
 	Unchecked   bool    // something could not be checked
 	NextStep    bool    // see status.Condition
 	CausedBy    []*Kind // any of these replaces this one's row, unless their subjects differ
+
+	Informational bool // see status.Condition
 }
 
 // Args describes one instance of a kind.
@@ -108,7 +110,7 @@ func (k *Kind) New(a Args) status.Problem {
 		Code: k.Code, Blocks: k.Blocks, Summary: fill(k.Summary), Advice: fill(k.Advice), Button: k.Button, Alternative: k.Alternative, NextStep: k.NextStep,
 		Subject: status.Subject{Node: a.Node, Worker: a.Worker, User: a.User, Template: a.Template, Model: a.Model, Name: a.Name},
 	}
-	p.Button.Label = fill(k.Button.Label)
+	p.Button.Label, p.Informational = fill(k.Button.Label), k.Informational
 	adminArgs := slices.Repeat([]any{fill(k.AdminArg)}, strings.Count(string(k.Admin), "%s"))
 	p.What, p.Cure = cmp.Or(a.Detail, p.Summary), cmp.Or(a.Cure, k.Admin.Say(adminArgs...), p.Advice)
 	return p

@@ -11,7 +11,7 @@ var (
 		Code: "no-gpu", Level: status.Fail, Blocks: status.BlocksJobs, Check: "GPUs", Notify: "no-gpu",
 		Title:   "No GPU available",
 		Summary: "No GPUs are accepting jobs.",
-		Advice:  "Start or add a GPU machine, or turn on renting. Until then, jobs stay queued.",
+		Advice:  "Jobs stay queued until you start or add a GPU.",
 		Admin:   cure.AddGPU, Button: addMachine,
 	})
 	NoGPUYet = declare(Kind{
@@ -19,24 +19,24 @@ var (
 		Title:   "No GPU yet",
 		Summary: "The workshop doesn't have a GPU yet.",
 		Advice:  "Rent GPUs from Verda, or connect a machine of your own.",
-		Admin:   cure.AddGPU, Button: action("set-up-renting", "renting.turn-on", "Set up renting"), Alternative: addMachine,
+		Admin:   cure.AddGPU, Button: addMachine,
 	})
 	GPUOnDemand = declare(Kind{
-		Code: "gpu-on-demand", Level: status.Warn, Check: "GPUs",
+		Code: "gpu-on-demand", Informational: true, Level: status.Warn, Check: "GPUs",
 		Title:   "No GPU to check",
 		Summary: "No GPU is online, so none could be checked.",
 		Advice:  "A GPU is started automatically when it is needed.",
 		Admin:   cure.RentsItself, Button: viewRenting, CausedBy: []*Kind{DryRunFailed},
 	})
 	GPUStarting = declare(Kind{
-		Code: "gpu-starting", Level: status.Warn, Check: "ComfyUI",
+		Code: "gpu-starting", Informational: true, Level: status.Warn, Check: "ComfyUI",
 		Title:   "{label} is starting",
 		Summary: "{label} is still starting.",
 		Advice:  "It will accept jobs as soon as it is ready.",
 		Admin:   cure.SetupProgress, Button: viewInstallations, CausedBy: []*Kind{FirstGPUStarting, SetupFailed, ComfyUIUnreachable},
 	})
 	FirstGPUStarting = declare(Kind{
-		Code: "first-gpu-starting", Level: status.Fail, Check: "GPUs",
+		Code: "first-gpu-starting", Informational: true, Level: status.Fail, Check: "GPUs",
 		Title:   "No GPU is ready yet",
 		Summary: "No GPU has finished starting yet.",
 		Advice:  "Jobs will start as soon as one is ready.",
@@ -53,7 +53,7 @@ var (
 		Code: "gpu-machine-offline", Level: status.Warn, Blocks: status.BlocksGPU,
 		Title:   "{label} offline",
 		Summary: "The GPU machine {node} isn't responding.",
-		Advice:  "Start it or add another. If it is permanently gone, remove it from the workshop.",
+		Advice:  "Check that it is switched on and connected. If you no longer use it, choose Remove permanently from its menu.",
 		Admin:   cure.StartOrAddGPU, AdminArg: "{node}", Button: addMachine, Alternative: viewMachine, CausedBy: []*Kind{RentalNotResponding, RentalReplaced},
 	})
 	RentalNotResponding = declare(Kind{
@@ -113,7 +113,7 @@ var (
 		Admin:   cure.WorkerRelease, AdminArg: "{worker}", Button: action("release-worker", "gpus.release", "Return to service"), CausedBy: []*Kind{IsolationFailed, GPUDiskFull, VolumeStalled},
 	})
 	GPUUnmeasured = declare(Kind{
-		Code: "gpu-unmeasured", Level: status.Warn,
+		Code: "gpu-unmeasured", Informational: true, Level: status.Warn,
 		Title:   "Can't read GPU usage on {node}",
 		Summary: "GPU usage on {node} can't be measured.",
 		Advice:  "Jobs still run. If this continues, ask your administrator to check the GPU driver.",

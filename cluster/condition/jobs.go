@@ -31,7 +31,7 @@ var (
 		Title:   "Jobs are waiting for a node",
 		Summary: "Jobs are waiting for a node that no available GPU has.",
 		Advice:  "Add or repair its node pack, start the machine that has it, or cancel those jobs.",
-		Button:  open("View node packs", "software", "Node packs"), Alternative: viewBlockedJobs,
+		Button:  open("View node packs", "machines", "Node packs"), Alternative: viewBlockedJobs,
 	})
 	JobsNeedMemory = declare(Kind{
 		Code: "jobs-need-memory", Level: status.Warn, Blocks: status.BlocksSomeJobs, Notify: notifyJobsBlocked,

@@ -99,7 +99,7 @@ var (
 		Admin:   cure.ServiceLog, NoButton: needsAdministrator,
 	})
 	CheckOverdue = declare(Kind{
-		Code: "check-overdue", Level: status.Warn,
+		Code: "check-overdue", Informational: true, Level: status.Warn,
 		Title:   "{node}: {name} check is overdue",
 		Summary: "A routine check on {node} is taking too long.",
 		Advice:  "The machine may be overloaded. This clears when the check next passes.",

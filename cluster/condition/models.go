@@ -64,7 +64,7 @@ var (
 		Button:  chooseLink, Alternative: downloadAgain,
 	})
 	ModelDownloadDelayed = declareModelCause(Kind{
-		Code: "model-download-delayed", Check: "models", Title: "A model download is delayed",
+		Code: "model-download-delayed", Informational: true, Check: "models", Title: "A model download is delayed",
 		Summary: "The download site for {label} is busy or not responding.",
 		Advice:  "The download will be retried automatically.", NoButton: clearsAutomatically,
 	})

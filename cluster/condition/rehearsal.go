@@ -59,7 +59,7 @@ var (
 		Advice:  "The rehearsal report gives the reasons. Try the templates yourself in My ComfyUI.", Alternative: viewRehearsal,
 	})
 	RehearsalRunning = declare(Kind{
-		Code: "rehearsal-running", Level: status.Warn, Steps: []string{"rehearsal"}, Check: CheckRehearsal, Title: "Rehearsing",
+		Code: "rehearsal-running", Informational: true, Level: status.Warn, Steps: []string{"rehearsal"}, Check: CheckRehearsal, Title: "Rehearsing",
 		Summary: "A rehearsal is in progress.",
 		Advice:  "Keep the GPU machines running until the rehearsal has finished.",
 		Admin:   cure.SeeRehearsal, Button: viewRehearsal,

@@ -135,7 +135,7 @@ var (
 		Title:   "Rented machines can't connect",
 		Summary: "Several rented machines in a row couldn't reach the workshop, so no more are rented automatically for this class.",
 		Advice:  "Check Tailscale and the workshop's web address. Once they are working, rent a GPU to resume automatic renting.",
-		Button:  action("rent-machine", "renting.rent", "Rent a GPU"),
+		Button:  action("rent-machine", "renting.rent", "Add a GPU"),
 	})
 	RentingElsewhere = declare(Kind{
 		Code: "renting-elsewhere", Level: status.Warn, Notify: "stock",

@@ -50,7 +50,7 @@ var (
 		Admin:   cure.FindLost, Button: viewPeople,
 	})
 	NotSynced = declare(Kind{
-		Code: "not-synced", Level: status.Warn,
+		Code: "not-synced", Informational: true, Level: status.Warn,
 		Title:   "{node} hasn't synced yet",
 		Summary: "{node} doesn't have the workshop's data yet.",
 		Advice:  "Keep the other servers online until it has caught up.",

@@ -5,20 +5,20 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-var viewNodePacks = open("View node packs", "software", "Node packs")
+var viewNodePacks = open("View node packs", "machines", "Node packs")
 
 // Installing ComfyUI and node packs.
 var (
 	SetupFailed = declare(Kind{
 		Code: "setup-failed", Level: status.Fail, Blocks: status.BlocksGPU, Notify: "set-up@{node}", Title: "{node} setup failed",
 		Summary: "ComfyUI couldn't be set up on {node}.",
-		Advice:  "The Software page shows which step failed, and how to fix it.",
+		Advice:  "Machines > Software shows which step failed, and how to fix it.",
 		Button:  viewInstallations,
 	})
 	ComfyUIFallback = declare(Kind{
 		Code: "comfyui-fallback", Level: status.Warn, Notify: "comfyui-fallback", Title: "Using an older ComfyUI version",
 		Summary: "This workshop uses ComfyUI {value}, because the newest release couldn't be installed or failed its self-check.",
-		Advice:  "The Software page gives the reason, lists any templates that need a newer version, and lets you change the version.",
+		Advice:  "Machines > Software gives the reason, lists any templates that need a newer version, and lets you change the version.",
 		Button:  viewInstallations,
 	})
 	ComfyUIUntested = declare(Kind{
@@ -36,19 +36,19 @@ var (
 	PackDisabled = declare(Kind{
 		Code: "pack-disabled", Level: status.Warn, Title: "A node pack was disabled",
 		Summary: "The node pack {name} was disabled because it failed to install or load.",
-		Advice:  "Other node packs are not affected. You can read the error or dismiss this warning on the Software page.",
+		Advice:  "Other node packs are not affected. You can read the error or dismiss this warning under Machines > Software.",
 		Admin:   cure.BrokenPack, AdminArg: "{name}", Button: viewNodePacks,
 	})
 	PacksRequested = declare(Kind{
 		Code: "packs-requested", Level: status.Warn, Title: "{value} requested",
 		Summary: "You have {value} to review: {label}.",
-		Advice:  "Approve or decline each request on the Software page.",
+		Advice:  "Approve or decline each request under Machines > Software.",
 		Admin:   cure.AnswerPack, AdminArg: "{name}", Button: viewNodePacks,
 	})
 	PacksNotInstalled = declare(Kind{
 		Code: "packs-not-installed", Level: status.Warn, Title: "{node} is missing node packs",
 		Summary: "Some node packs couldn't be installed on {node}, so workflows that use them can't run there.",
-		Advice:  "The Software page shows the error, and lets you roll back the last change.",
+		Advice:  "Machines > Software shows the error, and lets you roll back the last change.",
 		Admin:   cure.CheckPacks, Button: viewNodePacks,
 	})
 )

@@ -24,7 +24,7 @@ var (
 		Admin:   cure.FindModels, Button: downloadModels,
 	})
 	TemplateModelsQueued = declare(Kind{
-		Code: "template-models-queued", Level: status.Fail, Steps: []string{"models"}, Check: "templates",
+		Code: "template-models-queued", Informational: true, Level: status.Fail, Steps: []string{"models"}, Check: "templates",
 		Title:   "Waiting for models",
 		Summary: "The models for {label} haven't finished downloading.",
 		Advice:  "Downloads continue automatically while a GPU machine is online.", Button: viewModels,
@@ -49,10 +49,10 @@ var (
 		Advice:  "Allow the pack's scripts if you trust it, or hide the template.", Button: reviewScripts,
 	})
 	TemplatesUnchecked = declare(Kind{
-		Code: "templates-unchecked", Level: status.Warn, Unchecked: true, Steps: []string{"models"}, Check: "templates",
+		Code: "templates-unchecked", Informational: true, Level: status.Warn, Unchecked: true, Steps: []string{"models"}, Check: "templates",
 		Title:   "Waiting for a GPU",
 		Summary: "Templates can't be checked for missing nodes and models until a GPU is online.",
-		Advice:  "Start or rent a GPU machine before class.", Button: viewMachines,
+		Advice:  "They are checked automatically when a GPU connects, such as for a rehearsal.", Button: viewMachines,
 	})
 	TemplateModelsUnproven = declare(Kind{
 		Code: "template-models-unproven", Level: status.ToDo, Steps: []string{"models"},

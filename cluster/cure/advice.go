@@ -21,6 +21,6 @@ var advice = map[Cure]string{
 	OtherImage:      "Setup will retry automatically. If it keeps failing, rent a machine with Ubuntu 22.04 or 24.04.",
 	UnwritableShare: "Ask your administrator to make the shared volume writable. Setup will retry automatically.",
 	SeeModels:       "See Setup > Templates for the models that couldn't be downloaded.",
-	Doctor:          "To find the cause, run the readiness check on the Plan page.",
+	Doctor:          "To find the cause, open Needs attention and choose Check readiness.",
 	TryNewest:       "To try the newest release again, choose Update and enter latest.",
 }

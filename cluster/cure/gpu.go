@@ -7,7 +7,7 @@ const (
 	UnwritableShare  Cure = "Create a folder named models on the shared volume and let the agent write to it, or export the volume read-write with no_root_squash. Setup will retry automatically."
 	LocalModels      Cure = "Create a folder named models on the shared volume and let the agent write to it, or export the volume read-write with no_root_squash. Then move the downloaded models into that folder and restart the agent. Jobs can run in the meantime."
 	StartOrAddGPU    Cure = "Start the machine, or add another with `comfyume-agent node invite --gpu`. If it is permanently gone, remove it: `comfyume-agent node remove %s`"
-	OutOfService     Cure = "See Machines > Needs attention for the cause and how to fix it."
+	OutOfService     Cure = "See Needs attention for the cause and how to fix it."
 	MoreRAM          Cure = "Use fewer frames, a lower resolution or a smaller model. To give the job more memory, run fewer ComfyUI processes on that machine, raise --comfyui-memory or rent a machine with more RAM."
 )
 

@@ -2,10 +2,10 @@ package cure
 
 // A GPU that fails its check, or fails during a job.
 const (
-	GPUCheckFailed Cure = "The GPU is checked again automatically. For details, choose *View log* under Machines > GPUs."
+	GPUCheckFailed Cure = "The GPU is checked again automatically. For details, choose *View log* from the GPU's menu on the Machines page."
 	GPUCheckWarns  Cure = "Most workflows are unaffected. Rehearse the templates on this machine before class."
 	EvenSize       Cure = "Use an even width and height, and check the size after any crop or resize node."
-	GPUError       Cure = "The usual causes are a node pack, a model that this GPU type doesn't support, or a very large video. If different workflows fail on the same GPU, replace that machine. For the traceback, choose *View log* under Machines > GPUs."
+	GPUError       Cure = "The usual causes are a node pack, a model that this GPU type doesn't support, or a very large video. If different workflows fail on the same GPU, replace that machine. For the traceback, choose *View log* from the GPU's menu on the Machines page."
 
 	DynamicVRAMOff      Cure = "Turning off dynamic VRAM should stop this, but large models may run more slowly. Each GPU will restart ComfyUI after its current job. This adds the argument --disable-dynamic-vram. To turn it off: `comfyume-agent config set dynamic-vram off`"
 	CompilerOff         Cure = "Turning off ComfyUI's compiler should stop this, but some models may run more slowly. Each GPU will restart ComfyUI after its current job. This adds the argument --disable-comfy-compiler. To turn it off: `comfyume-agent config set dynamic-vram no-compiler`"

@@ -223,7 +223,7 @@ func rows() []command {
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
 		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),
-		row[operations.SetRentCheck](13, planOperations, Core, audited(func(_ *Machine, c *operations.SetRentCheck) note { return note{}.or(len(c.Finished) > 0) }, "started a rental check", "cancelled the rental check")),
+		row[operations.SetRentCheck](13, planOperations, Core, audited(func(_ *Machine, c *operations.SetRentCheck) note { return note{}.or(len(c.Finished) > 0) }, "started a rehearsal on a rented GPU", "stopped the rehearsal on a rented GPU")),
 
 		row[operations.PinRelease](9, planOperations, Core, audited(func(_ *Machine, c *operations.PinRelease) note {
 			return names(c.Installation.Version).or(c.Fallback.Step != "")

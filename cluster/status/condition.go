@@ -15,6 +15,8 @@ type Condition struct {
 	Alternative Button `json:"alternative,omitzero"`
 	// NextStep marks a normal stage of setting up, which pages don't show as a fault, whatever its level.
 	NextStep bool `json:"next_step,omitempty"`
+	// Informational marks a state that needs no action, which pages show in grey, whatever its level.
+	Informational bool `json:"informational,omitempty"`
 }
 
 // Subject is what a condition is about. The zero value is the whole workshop.

@@ -101,7 +101,7 @@ func (s *Service) switchWhenReady(ctx context.Context, o *order, voter, gateway 
 		}
 	}
 	if address == "" {
-		return waiting("%s isn't ready to serve the class yet. If this continues, see Machines > Needs attention.", gateway.Name)
+		return waiting("%s isn't ready to serve the class yet. If this continues, see Needs attention.", gateway.Name)
 	}
 	if !o.Request.SkipAddress {
 		if found, detail := s.address.Check(ctx, address); found != publicaddress.Serving {

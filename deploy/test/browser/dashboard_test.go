@@ -176,7 +176,7 @@ func TestDashboardSaysWhatWentWrong(t *testing.T) {
 	p.WaitText("user001")
 	p.Text(`document.getElementById("tile-user001").click(), ""`)
 	p.WaitText("Node 'KSampler' not found. The custom node may not be installed.")
-	p.WaitText("Choose Add a node pack under Setup > Software")
+	p.WaitText("Choose Add a node pack under Machines > Software")
 	p.WaitText(id)
 	refused(`{}`)
 	p.WaitText("The workflow is empty") // it came by itself

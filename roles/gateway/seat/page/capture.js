@@ -96,7 +96,7 @@ function describe({ state, detail, workflow }) {
       "done": detail ? `The Film page keeps its earlier preparation, because ${detail}.` : "Ready for the Film page",
       "failed": `Only ComfyUI can queue it, because ${detail}.`,
       "needs-nodes": "Waiting for a GPU that has its nodes…",
-      "needs-scripts": `Waiting for you to allow the scripts of ${detail}, under Setup > Software on the dashboard…`,
+      "needs-scripts": `Waiting for you to allow the scripts of ${detail}, under Machines > Software on the dashboard…`,
     }[state] ?? "Waiting…"
   );
 }

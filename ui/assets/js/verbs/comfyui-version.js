@@ -12,7 +12,7 @@ export const useTestedVersion = operation("comfyui.switch", (/** @type {string} 
     yes: "Switch",
     body: [
       el("p", "ComfyuME was tested with this version. Templates and workflows that need a newer one won't run."),
-      el("p", `${timing} You can undo this on the Software page.`),
+      el("p", `${timing} You can undo this under Machines > Software.`),
     ],
     do: () => order({ verb: "comfyui/switch", name: "tested" }),
   }),

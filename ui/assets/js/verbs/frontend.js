@@ -18,7 +18,7 @@ export const switchFrontend = operation("settings.set", (/** @type {FrontendVers
       caution && el("p.trouble", { "data-tone": "hold" }, caution),
       el(
         "p",
-        "The frontend is ComfyUI's interface. Nothing changes until this version has been downloaded and verified, and jobs keep running. You can roll back on the Software page.",
+        "The frontend is ComfyUI's interface. Nothing changes until this version has been downloaded and verified, and jobs keep running. You can roll back under Machines > Software.",
       ),
       progress,
     ],

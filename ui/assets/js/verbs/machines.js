@@ -47,7 +47,7 @@ function showInvitation(made, kind) {
       step(el("b", invitations[kind][1]), copyable(made[kind], "Setup script", toast),
         kind === "command" && el("span.quiet.small", "In a ComfyUI that you start yourself, node packs can expose one participant's files to another."),
         made.key && el("span.quiet.small", `This script works for one machine and expires on ${day(until)} at ${clock(until)}.`)),
-      step(el("b", "Follow its progress under Setup > Software"),
+      step(el("b", "Follow its progress under Machines > Software"),
         el("span.quiet", "If the machine hasn't appeared two minutes after booting, check its log in your provider's console.")))],
   });
 }

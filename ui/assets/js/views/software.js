@@ -1,4 +1,4 @@
-// The Software page: the ComfyUI version and node packs that GPU machines install.
+// Machines > Software: the ComfyUI version and node packs that GPU machines install.
 import { el, parts } from "../dom.js";
 import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
