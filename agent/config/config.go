@@ -131,6 +131,7 @@ type Config struct {
 	SpotNotice   string // file or address, "" = none
 
 	ProbeListen string          // host:port, "" = nowhere
+	ProtectKey  bool            // start ComfyUI only if it cannot read AuthKey
 	BackupTo    []backup.Target // where backups go
 	BackupEvery time.Duration
 	KeepKeys    backup.Keys // of buckets
@@ -213,6 +214,7 @@ func (v *Values) Config() (Config, error) {
 		VerifyEvery:   must(optionalDuration(v.Text("verify-every"))),
 		RetainOutputs: must(optionalDuration(v.Text("retain-outputs"))), RetainTemp: must(parseDuration(v.Text("retain-temp"))),
 		RetainTrash: must(parseDuration(v.Text("retain-trash"))), RetainDamaged: must(parseDuration(v.Text("retain-damaged"))),
+		ProtectKey:  must(parseSwitch(v.Text("protect-key"))),
 		ProbeListen: v.Text("probe-listen"), Wake: v.Text("wake"), WakeReplicas: int(must(parseNumber(v.Text("wake-replicas")))), WakeToken: Secret(v.Text("wake-token")),
 		Network: v.Text("network"), LoopbackDir: Absolute(v.Text("loopback-dir")), Vote: consensus.Vote(v.Text("voter")), Form: must(parseSwitch(v.Text("form"))),
 		Profile: consensus.Profile(v.Text("raft-profile")), ControlURL: v.Text("control-url"), AdminLogins: parseList(v.Text("admin-login")),

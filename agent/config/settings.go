@@ -162,6 +162,7 @@ func Settings() []Setting {
 		{Name: "dead-man-hook", Shape: Text, Group: GroupGPU, Help: "Command to run (with sh -c) when this machine has lost contact with the workshop."},
 		{Name: "spot-notice", Shape: Text, Group: GroupGPU, Help: "File or URL to watch for the provider's spot termination notice. When the file appears or the URL returns 200, running jobs are requeued immediately."},
 		{Name: "probe-listen", Shape: Text, Group: GroupGPU, Help: "Address to listen on in a serverless container. The agent answers the platform's health probe (GET /) and keeps POST /work requests open while this container has jobs."},
+		{Name: "protect-key", Shape: Switch, Default: "false", Group: GroupGPU, Help: "Refuse to start ComfyUI if it could read COMFYUME_TS_AUTHKEY from another process, or tamper with the software on the shared volume. Use it with a reusable key. The agent must run as root."},
 		{Name: "wake", Shape: Text, Group: GroupGPU, Help: "URL or command that a queue server uses to start GPUs when jobs are waiting. Use a serverless platform's /work URL (one request is kept open per replica), or a command that starts the number of machines in COMFYUME_REPLICAS."},
 		{Name: "wake-replicas", Shape: Number, Default: "1", Group: GroupGPU, Help: "Maximum number of containers or machines that --wake starts."},
 		{Name: "wake-token", Shape: Text, Secret: true, Group: GroupGPU, Help: "Bearer token for the --wake URL."},

@@ -42,6 +42,13 @@ var (
 		Advice:  "Ask your administrator to give ComfyUI its own system account on that machine.",
 		Admin:   cure.OwnUser, Button: viewMachine,
 	})
+	KeyExposed = declare(Kind{
+		Code: "key-exposed", Level: status.Fail, Blocks: status.BlocksGPU,
+		Title:   "{node} can't run jobs safely",
+		Summary: "{node} takes no jobs, because a workflow there could read the key that lets machines join the workshop.",
+		Advice:  "Rent machines instead of containers.",
+		Admin:   cure.OwnUser, Button: viewMachine,
+	})
 	SharedSystemUser = declare(Kind{
 		Code: "shared-system-user", Level: status.Warn,
 		Title:   "Workflows aren't isolated on {node}",

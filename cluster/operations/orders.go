@@ -46,6 +46,10 @@ type Report struct {
 	// VolumeSpeed is how many bytes per second the machine read from model files that were not cached
 	// yet. It is 0 until enough has been read, and on machines of earlier releases.
 	VolumeSpeed int64 `cbor:",omitempty" json:",omitempty"`
+	// VolumeSize is the shared volume's capacity in bytes, or 0 if that is unknown.
+	VolumeSize int64 `cbor:",omitempty" json:",omitempty"`
+	// Saving is set until the machine has tried to copy its ComfyUI to the shared volume.
+	Saving bool `cbor:",omitempty" json:",omitempty"`
 }
 
 // maxVolumeSpeed bounds Report.VolumeSpeed.
@@ -129,6 +133,7 @@ func (r Report) Bounded() Report {
 	out.Installed, out.Fallback = r.Installed.Bounded(), r.Fallback.Bounded()
 	out.GPUChecks = boundedGPUChecks(r.GPUChecks)
 	out.WantsPreload, out.VolumeSpeed = r.WantsPreload, max(0, min(r.VolumeSpeed, maxVolumeSpeed))
+	out.VolumeSize, out.Saving = max(0, r.VolumeSize), r.Saving
 	for key, p := range r.Tasks {
 		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
 			continue
