@@ -21,6 +21,8 @@ type Renting struct {
 
 	Check   RentCheck   `cbor:"4,keyasint,omitzero"`
 	Blocked BlockedJobs `cbor:"5,keyasint,omitzero"`
+
+	Managed ManagedDeployment `cbor:"6,keyasint,omitzero"`
 }
 
 // MaxRentedAtOnce bounds RentingSettings.MaxMachines.
@@ -45,6 +47,10 @@ type RentingSettings struct {
 	// MaxPrice is the highest hourly price of one machine. With it, Types and Location are tried first,
 	// then any type that fits and, for a class, any location. Without it, nothing else is rented.
 	MaxPrice jobs.Price `cbor:"12,keyasint,omitzero" json:"max_price,omitzero"`
+	// Containers rents replicas of the workshop's own container deployment instead of instances.
+	Containers bool `cbor:"13,keyasint,omitempty" json:"containers,omitempty"`
+	// ContainerImage replaces the public image that they start from.
+	ContainerImage string `cbor:"14,keyasint,omitempty" json:"container_image,omitempty"`
 }
 
 // MaxPriceLevel is the level from which every server stores MaxPrice, WithoutVolume and Replaces.
@@ -90,6 +96,11 @@ type Rented struct {
 	WithoutVolume bool `cbor:"21,keyasint,omitempty" json:"without_volume,omitempty"`
 	// Replaces names the unresponsive machine in whose place this one was rented.
 	Replaces string `cbor:"22,keyasint,omitempty" json:"replaces,omitempty"`
+
+	// Container is set for a replica of the managed deployment, whose name is then in Instance.
+	Container bool `cbor:"23,keyasint,omitempty" json:"container,omitempty"`
+	// Member is that replica's name in the workshop. It changes if the provider restarts the replica.
+	Member string `cbor:"24,keyasint,omitempty" json:"-"`
 }
 
 // Stage is how far a rented machine is through its life.

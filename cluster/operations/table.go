@@ -97,6 +97,8 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 		return func() { t.Renting.Check = c.RentCheck; t.Renting.Check.Revision++ }, same(t.Renting.Check.Revision, c.Revision)
 	case *SetBlockedJobs:
 		return func() { t.Renting.Blocked = c.BlockedJobs }, nil
+	case *SetManagedDeployment:
+		return func() { t.Renting.Managed = c.ManagedDeployment }, nil
 	case *SetScaled:
 		return func() { t.Renting.Scaled = c.Deployment }, nil
 	case *SetZeroBudget:

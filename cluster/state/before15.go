@@ -53,13 +53,13 @@ func withoutVolume(c *catalogue.Hold) cluster.Command {
 
 func withoutMaxPrice(c *operations.SetRenting) cluster.Command {
 	older := *c
-	older.MaxPrice = jobs.Price{}
+	older.MaxPrice, older.Containers, older.ContainerImage = jobs.Price{}, false, ""
 	return &older
 }
 
 func withoutPlacement(c *operations.PutRented) cluster.Command {
 	older := *c
-	older.WithoutVolume, older.Replaces = false, ""
+	older.WithoutVolume, older.Replaces, older.Container, older.Member = false, "", false, ""
 	return &older
 }
 

@@ -404,6 +404,9 @@ func history(level uint32) (all []cluster.Command) {
 	// Of two writes with one revision, the second is refused. A replaced class format is kept.
 	edit := &files.PutDoc{User: "bob", Path: "film.json", Data: []byte("2"), IfRevision: files.Doc{Data: []byte("1")}.Revision()}
 	do(&files.PutDoc{User: "bob", Path: "film.json", Data: []byte("1")}, edit, edit, &course.SetDefaults{KeepFormer: true})
+
+	// The managed deployment is recorded and removed.
+	do(&operations.SetManagedDeployment{ManagedDeployment: operations.ManagedDeployment{Name: "d", KeyExpires: 1}}, &operations.SetManagedDeployment{})
 	return all
 }
 

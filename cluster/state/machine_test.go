@@ -58,6 +58,7 @@ func samples() []cluster.Command {
 		&people.SignIn{Name: "user001"},
 		&state.RecordImport{Items: []string{"account/user001"}},
 		&operations.SetBlockedJobs{BlockedJobs: operations.BlockedJobs{Equipment: "e", Jobs: []operations.BlockedJob{{Seq: 1, Obstacle: "needs-node", Need: 2, Downloads: 3, Stalled: true}}}},
+		&operations.SetManagedDeployment{ManagedDeployment: operations.ManagedDeployment{Name: "d", KeyExpires: 1}},
 		&people.Give{Name: "user001", Pass: people.Pass{ID: "l1", Kind: people.Link, Until: 1 << 50}},
 		&people.Redeem{Name: "user001", ID: "l1"},
 		&people.EndPass{Name: "user001", Pass: people.Pass{ID: "s1", Kind: people.Session, Until: 1 << 50}, All: true},

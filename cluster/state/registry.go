@@ -220,6 +220,7 @@ func rows() []command {
 		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), below(operations.MaxPriceLevel, withoutMaxPrice), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
 		row[operations.PutRented](9, planOperations, Core, below(RentalDetailsLevel, withoutFailure), below(operations.MaxPriceLevel, withoutPlacement), audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
 		row[operations.SetBlockedJobs](operations.BlockedJobsLevel, planOperations, Core, harmless),
+		row[operations.SetManagedDeployment](operations.ContainersLevel, planOperations, Core, audited(func(*Machine, *operations.SetManagedDeployment) note { return note{} }, "removed the container deployment")),
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
 		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),

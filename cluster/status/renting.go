@@ -23,6 +23,8 @@ type Renting struct {
 	TargetNote string `json:"target_note,omitempty"`
 	// Extra is set while waits are long, no target wait is set, and another machine would help.
 	Extra *ExtraMachine `json:"extra,omitempty"`
+	// ManagedDeployment names the container deployment that the workshop created, until it is removed.
+	ManagedDeployment string `json:"managed_deployment,omitempty"`
 }
 
 // ExtraMachine is a machine that the instructor could rent to shorten the waits.

@@ -45,30 +45,72 @@ const (
 // that is not accepted, Forbidden for what the client may not do, Unavailable
 // when trying again may help. They hold neither the secret nor the key.
 func MintKey(ctx context.Context, cfg MintConfig) (key string, expires time.Time, err error) {
+	created, err := CreateKey(ctx, cfg)
+	return created.Secret, created.Expires, err
+}
+
+// AuthKey is a new auth key. Its ID is not secret.
+type AuthKey struct {
+	ID      string    `json:"id"`
+	Secret  string    `json:"key"`
+	Expires time.Time `json:"expires"`
+}
+
+// CreateKey is MintKey with the ID that RevokeKey takes.
+func CreateKey(ctx context.Context, cfg MintConfig) (key AuthKey, err error) {
 	if err := cfg.check(); err != nil {
-		return "", time.Time{}, err
+		return key, err
 	}
-	base := strings.TrimSuffix(cmp.Or(cfg.BaseURL, apiURL), "/")
+	status, reply, err := cfg.callKeys(ctx, http.MethodPost, "", cfg.body())
+	switch {
+	case err != nil:
+		return key, err
+	case status != http.StatusOK && status != http.StatusCreated:
+		return key, cfg.refused(status, reply)
+	case json.Unmarshal(reply, &key) != nil || key.Secret == "":
+		return AuthKey{}, cluster.Errorf(cluster.Unavailable, "The tailnet API did not return a key. Check the API address and try again.")
+	}
+	return key, nil
+}
+
+// RevokeKey deletes an auth key, and succeeds if it is already gone. Its machines stay connected.
+func RevokeKey(ctx context.Context, cfg MintConfig, id string) error {
+	if err := cfg.check(); err != nil {
+		return err
+	}
+	status, _, err := cfg.callKeys(ctx, http.MethodDelete, "/"+url.PathEscape(id), nil)
+	if err == nil && status/100 != 2 && status != http.StatusNotFound {
+		return cluster.Errorf(cluster.Unavailable, "The tailnet API didn't revoke the auth key %s (HTTP %d).", id, status)
+	}
+	return err
+}
+
+// callKeys sends one request to the tailnet's collection of keys.
+func (c *MintConfig) callKeys(ctx context.Context, method, suffix string, body []byte) (status int, reply []byte, err error) {
+	base := strings.TrimSuffix(cmp.Or(c.BaseURL, apiURL), "/")
 	ctx, cancel := context.WithTimeout(ctx, mintTimeout)
 	defer cancel()
 	ctx, closeIdle := withOwnTransport(ctx)
 	defer closeIdle()
-	token, err := cfg.requestToken(ctx)
+	token, err := c.requestToken(ctx)
 	if err != nil {
-		return "", time.Time{}, err
+		return 0, nil, err
 	}
-	path := base + "/api/v2/tailnet/" + url.PathEscape(cmp.Or(cfg.Tailnet, "-")) + "/keys"
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, path, bytes.NewReader(cfg.body()))
+	path := base + "/api/v2/tailnet/" + url.PathEscape(cmp.Or(c.Tailnet, "-")) + "/keys" + suffix
+	req, err := http.NewRequestWithContext(ctx, method, path, bytes.NewReader(body))
 	if err != nil {
-		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "The tailnet API address %q is not a valid URL.", base)
+		return 0, nil, cluster.Errorf(cluster.Invalid, "The tailnet API address %q is not a valid URL.", base)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	res, err := oauth2.NewClient(ctx, oauth2.StaticTokenSource(token)).Do(req)
 	if err != nil {
-		return "", time.Time{}, cfg.unreachable(err)
+		return 0, nil, c.unreachable(err)
 	}
 	defer func() { _ = res.Body.Close() }()
-	return cfg.read(res)
+	if reply, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer)); err != nil {
+		return 0, nil, c.unreachable(err)
+	}
+	return res.StatusCode, reply, nil
 }
 
 func (c *MintConfig) check() error {
@@ -129,25 +171,6 @@ func describe(s string) string {
 		return '-'
 	}, s)
 	return s[:min(50, len(s))]
-}
-
-// read takes the key out of the answer.
-func (c *MintConfig) read(res *http.Response) (string, time.Time, error) {
-	raw, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	if err != nil {
-		return "", time.Time{}, c.unreachable(err)
-	}
-	if res.StatusCode != http.StatusOK && res.StatusCode != http.StatusCreated {
-		return "", time.Time{}, c.refused(res.StatusCode, raw)
-	}
-	var made struct {
-		Key     string    `json:"key"`
-		Expires time.Time `json:"expires"`
-	}
-	if err := json.Unmarshal(raw, &made); err != nil || made.Key == "" {
-		return "", time.Time{}, cluster.Errorf(cluster.Unavailable, "The tailnet API did not return a key. Check the API address and try again.")
-	}
-	return made.Key, made.Expires, nil
 }
 
 func (c *MintConfig) tokenError(err error) error {

@@ -1,6 +1,7 @@
 package controltest
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -35,14 +36,49 @@ func (c *Control) serveToken(w http.ResponseWriter, r *http.Request) {
 	answer(w, http.StatusOK, map[string]any{"access_token": token, "token_type": "Bearer", "expires_in": 3600, "scope": "auth_keys"})
 }
 
-// serveKeys makes a key, as the API of Tailscale does.
-func (c *Control) serveKeys(w http.ResponseWriter, r *http.Request) {
+// authorize refuses a request without an access token.
+func (c *Control) authorize(w http.ResponseWriter, r *http.Request) bool {
 	token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	c.mu.Lock()
 	known := c.tokens[token]
 	c.mu.Unlock()
 	if !known {
 		answer(w, http.StatusUnauthorized, map[string]string{"message": "API token invalid"})
+	}
+	return known
+}
+
+func keyID(key string) string { return fmt.Sprintf("k%.5xCNTRL", sha256.Sum256([]byte(key))) }
+
+// deleteKey revokes a key by its ID.
+func (c *Control) deleteKey(w http.ResponseWriter, r *http.Request) {
+	if !c.authorize(w, r) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key := range c.keys {
+		if keyID(key) == r.PathValue("id") {
+			delete(c.keys, key)
+			return
+		}
+	}
+	answer(w, http.StatusNotFound, map[string]string{"message": "not found"})
+}
+
+// Key returns the options of a key, unless it is unknown or revoked.
+func (c *Control) Key(key string) (KeyOptions, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k := c.keys[key]; k != nil {
+		return k.KeyOptions, true
+	}
+	return KeyOptions{}, false
+}
+
+// serveKeys makes a key, as the API of Tailscale does.
+func (c *Control) serveKeys(w http.ResponseWriter, r *http.Request) {
+	if !c.authorize(w, r) {
 		return
 	}
 	var req struct {
@@ -71,7 +107,7 @@ func (c *Control) serveKeys(w http.ResponseWriter, r *http.Request) {
 	}
 	expires := time.Now().Add(time.Duration(req.ExpirySeconds) * time.Second).UTC().Round(time.Second)
 	k := c.NewKey(KeyOptions{Reusable: create.Reusable, Ephemeral: create.Ephemeral, Expires: expires, Tags: create.Tags})
-	answer(w, http.StatusOK, map[string]any{"id": random(), "key": k, "created": time.Now().UTC(), "expires": expires})
+	answer(w, http.StatusOK, map[string]any{"id": keyID(k), "key": k, "created": time.Now().UTC(), "expires": expires})
 }
 
 // clientMayAssign is Tailscale's rule for OAuth clients: a key's tags must be exactly the client's

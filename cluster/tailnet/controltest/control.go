@@ -155,6 +155,7 @@ func (c *Control) routes() http.Handler {
 	mux.HandleFunc("GET /auth/{door}", c.serveDoor)
 	mux.HandleFunc("POST /api/v2/oauth/token", c.serveToken)
 	mux.HandleFunc("POST /api/v2/tailnet/{tailnet}/keys", c.serveKeys)
+	mux.HandleFunc("DELETE /api/v2/tailnet/{tailnet}/keys/{id}", c.deleteKey)
 	mux.HandleFunc("GET /generate_204", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 	return mux
 }
