@@ -131,20 +131,30 @@ func (t *Table) Ended(u cluster.User) iter.Seq2[int, *Job] {
 // Recent returns up to n ended jobs of everybody, newest first, without bodies.
 // It leaves out restored jobs.
 func (t *Table) Recent(n int, keep func(*Job) bool) []Job {
-	var out []Job
+	var newest []*Job
 	for _, a := range t.users {
 		for i := len(a.ended) - 1; i >= 0 && i >= len(a.ended)-n; i-- {
-			if !a.ended[i].Restored && (keep == nil || keep(a.ended[i])) {
-				c := a.ended[i].copy()
-				c.Body = nil
-				out = append(out, c)
+			j := a.ended[i]
+			if j.Restored {
+				continue
+			}
+			if len(newest) == n && j.Ended < newest[n-1].Ended {
+				break // This user's other jobs are older still.
+			}
+			if keep == nil || keep(j) {
+				at, _ := slices.BinarySearchFunc(newest, j, func(x, y *Job) int {
+					return cmp.Or(cmp.Compare(y.Ended, x.Ended), cmp.Compare(y.Seq, x.Seq))
+				})
+				newest = slices.Insert(newest, at, j)[:min(n, len(newest)+1)]
 			}
 		}
 	}
-	slices.SortFunc(out, func(x, y Job) int {
-		return cmp.Or(cmp.Compare(y.Ended, x.Ended), cmp.Compare(y.Seq, x.Seq))
-	})
-	return out[:min(n, len(out))]
+	out := slices.Grow([]Job(nil), len(newest))
+	for i, j := range newest {
+		out = append(out, j.copy())
+		out[i].Body = nil
+	}
+	return out
 }
 
 // Counts are totals over everybody, for pages.
