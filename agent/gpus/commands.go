@@ -3,6 +3,7 @@ package gpus
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -251,8 +252,10 @@ func (f *Fleet) reclaimed(notice string) {
 func (f *Fleet) absent() status.Worker {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	state, why := reports.WorkerNone, cmp.Or(f.trouble, "detecting GPUs")
-	if f.users != nil && f.trouble == "" {
+	state, why := reports.WorkerNone, "detecting GPUs"
+	if f.trouble != nil {
+		why = f.trouble.Error()
+	} else if f.users != nil {
 		state, why = reports.WorkerSetUp, ""
 	}
 	return status.Worker{ID: cluster.WorkerID(f.node.Self.Name + "/0"), State: state, Percent: -1, Load: sensors.Unknown, Heat: sensors.Unknown, Detail: why}
@@ -306,8 +309,10 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	f.mu.Lock()
 	trouble, blind, leave := f.trouble, f.blind, f.leave
 	f.mu.Unlock()
-	if trouble != "" && len(f.workers()) == 0 {
-		out = append(out, reports.Wrong{Kind: reports.WrongNoGPU, Text: trouble})
+	if errors.Is(trouble, errKeyExposed) {
+		out = append(out, reports.Wrong{Kind: reports.WrongKeyExposed, Text: trouble.Error()})
+	} else if trouble != nil && len(f.workers()) == 0 {
+		out = append(out, reports.Wrong{Kind: reports.WrongNoGPU, Text: trouble.Error()})
 	}
 	if blind != "" {
 		out = append(out, reports.Wrong{Kind: reports.WrongBlind, Text: blind})

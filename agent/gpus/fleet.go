@@ -70,7 +70,7 @@ type Fleet struct {
 	all     []*worker
 	beside  []*worker // further ComfyUIs, each with the id of the worker whose GPU it shares
 	port    int       // the last that was given out
-	trouble string    // why there are no workers yet
+	trouble error     // why there are no workers yet
 	cards   []sensors.GPU
 	sensed  time.Time
 	blind   string // why the cards cannot be read
@@ -243,7 +243,9 @@ func (f *Fleet) supervise(ctx context.Context) error {
 	cards, users, err := f.survey(ctx)
 	for err != nil {
 		f.unavailable(err)
-		f.keeper.NoGPU(err)
+		if !errors.Is(err, errKeyExposed) {
+			f.keeper.NoGPU(err)
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -252,7 +254,7 @@ func (f *Fleet) supervise(ctx context.Context) error {
 		cards, users, err = f.survey(ctx)
 	}
 	f.mu.Lock()
-	f.users, f.trouble = &users, ""
+	f.users, f.trouble = &users, nil
 	f.mu.Unlock()
 	f.planChecks(cards)
 	f.keeper.Check = f.checkRelease(cards)
@@ -290,9 +292,9 @@ func (f *Fleet) supervise(ctx context.Context) error {
 func (f *Fleet) unavailable(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if text := err.Error(); f.trouble != text {
-		f.trouble = text
-		f.log.Warn("the gpu role is unavailable", "why", text)
+	if f.trouble == nil || f.trouble.Error() != err.Error() {
+		f.trouble = err
+		f.log.Warn("the gpu role is unavailable", "why", err)
 	}
 }
 
@@ -310,6 +312,9 @@ func (f *Fleet) rooms() string { return f.cfg.Rooms() }
 // survey finds the GPUs, and the users that shall run ComfyUI.
 func (f *Fleet) survey(ctx context.Context) ([]card, sandbox.Users, error) {
 	users, err := sandbox.FindUsers(f.cfg.ComfyUIUser)
+	if err == nil && f.cfg.ProtectKey {
+		err = f.protectKey(users)
+	}
 	if err == nil {
 		err = sandbox.Clear(f.rooms()) // what an agent left that was killed would hold the ports and the GPUs
 	}

@@ -16,12 +16,17 @@ var commentLine = regexp.MustCompile(`(?m)^ *# .*\n`)
 // containerCommand packs the setup script into one line. It is compressed because Vast limits a
 // start command to 4,048 characters.
 func containerCommand(script string) (string, error) {
+	printScript, err := pack(script)
+	return fmt.Sprintf(`bash -c 'umask 077; %s >/root/first-boot && exec bash /root/first-boot'`, printScript), err
+}
+
+// pack returns a pipeline that prints a script. It has no quotes or dollar signs for a platform to interpret.
+func pack(script string) (string, error) {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	_, err := w.Write(commentLine.ReplaceAll([]byte(script), nil))
 	if err = errors.Join(err, w.Close()); err != nil {
 		return "", fmt.Errorf("compress the setup script: %w", err)
 	}
-	encoded := base64.StdEncoding.EncodeToString(packed.Bytes())
-	return fmt.Sprintf(`bash -c 'umask 077; echo %s | base64 -d | gzip -d >/root/first-boot && exec bash /root/first-boot'`, encoded), nil
+	return "echo " + base64.StdEncoding.EncodeToString(packed.Bytes()) + " | base64 -d | gzip -d", nil
 }

@@ -12,12 +12,14 @@ pod_state() {
 }
 pod_state /workspace
 flags=(--state-dir="$state"{{range .Flags}} {{word .}}{{end}})
+{{block "digest" . -}}
 case $(uname -m) in
 {{- range $machine, $sum := .Digests}}
 {{$machine}}) sum={{$sum}} ;;
 {{- end}}
 *) echo "The gateway has no agent binary for this machine's architecture ($(uname -m))." >&2; exit 1 ;;
 esac
+{{- end}}
 
 # An automatic update can break the GPU driver until the next reboot, or restart services during a class.
 disable_updates() {
@@ -45,6 +47,7 @@ chmod 600 "$secrets.kept"
 mv "$secrets.kept" "$secrets"
 rm "$secrets.new"
 
+{{block "functions" . -}}
 packages() {
   [ "$(dpkg-query -W -f '${db:Status-Abbrev}\n' "$@" 2>/dev/null | grep -c '^ii $')" = $# ] && return
   dpkg --configure -a || true # recover from an interrupted install
@@ -59,7 +62,8 @@ fetch() {
   curl -fsS --connect-timeout 20 --speed-time 60 -o "$agent.new" "$1/workshop/agent/$sum" && right "$agent.new" &&
     chmod 755 "$agent.new" && mv "$agent.new" "$agent"
 }
-until right "$agent" || fetch {{word .Door}}{{with .OtherDoor}} || fetch {{word .}}{{end}}; do
+{{- end}}
+until {{block "download" .}}right "$agent" || fetch {{word .Door}}{{with .OtherDoor}} || fetch {{word .}}{{end}}{{end}}; do
   echo "Could not download the agent. If this script is over 90 days old or the gateway was replaced, generate a new setup script. Retrying in 15 seconds." >&2
   sleep 15
 done
@@ -80,17 +84,22 @@ steps() {
   # gcc is for PyTorch's kernels.
   packages git ca-certificates python3 python3-dev gcc libc6-dev libgomp1
 }
+media() {
+  packages libgl1 ffmpeg
+}
+{{block "prepare" . -}}
 prepare() {
   until steps >"$1" 2>&1; do echo "== failed" >>"$1"; sleep 15; done
   : >"$2" # before the agent continues
   echo "== done" >>"$1"
   # Only video previews and node packs need these, so they are installed alongside ComfyUI.
-  until packages libgl1 ffmpeg >"$2" 2>&1; do echo "== failed" >>"$2"; sleep 15; done
+  until media >"$2" 2>&1; do echo "== failed" >>"$2"; sleep 15; done
   echo "== done" >>"$2"
 }
+{{- end}}
 # A failure or a power cut must not leave an empty file: systemd treats an empty unit as masked.
 replace() { sync "$1.new"; mv "$1.new" "$1"; }
-printf '%s\n' "export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1" "$(declare -f packages steps prepare)" \
+printf '%s\n' "export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1" "$(declare -f packages steps media prepare)" \
   "prepare $state/prepare.log $state/prepare-media.log" >/etc/comfyume/prepare.new
 replace /etc/comfyume/prepare
 touch "$state/prepare.log"

@@ -23,7 +23,7 @@ func runScriptFunctions(t *testing.T, stubs map[string]string, command string) (
 	for name, body := range stubs {
 		program += name + `() { echo "` + name + ` $*" >>"$CALLS"; ` + body + "; }\n"
 	}
-	program += strings.Join(regexp.MustCompile(`(?ms)^(pod_state|disable_updates|packages|steps|prepare)\(\) \{$.*?^\}$`).FindAllString(text, -1), "\n")
+	program += strings.Join(regexp.MustCompile(`(?ms)^(pod_state|disable_updates|packages|steps|media|prepare)\(\) \{$.*?^\}$`).FindAllString(text, -1), "\n")
 	cmd := exec.Command("bash", "-c", program+"\n"+command)
 	cmd.Env = append(os.Environ(), "CALLS="+log)
 	err = cmd.Run()

@@ -130,7 +130,6 @@ func (d *Desk) check(lifetime string) (time.Duration, error) {
 }
 
 func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
-	cfg := d.Config
 	ttl, err := d.check(w.TTL)
 	if err != nil {
 		return out, err
@@ -143,20 +142,13 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	if version == "" && cluster.CodeOf(d.Node.Core.Machine.Permits(operations.KindPinRelease)) == cluster.Conflict {
 		version = install.LegacyDefault // an older gateway's binary needs one
 	}
-	reach := map[string]string{"control-url": cfg.ControlURL}
-	if cfg.Network == config.NetLoopback {
-		reach = map[string]string{"network": cfg.Network, "loopback-dir": cfg.LoopbackDir}
-	}
-	if err := s.set(reach, map[string]string{"comfyui-version": version}, w.Settings); err != nil {
+	if err := s.set(d.networkFlags(), map[string]string{"comfyui-version": version}, w.Settings); err != nil {
 		return out, err
 	}
 	if out, err = d.mint(ctx, ttl); err != nil {
 		return out, err
 	}
-	s.Key, s.OtherDoor = out.Key, d.Node.SpareAddress()
-	if s.OtherDoor == s.Door {
-		s.OtherDoor = d.Node.UsualAddress()
-	}
+	s.Key, s.OtherDoor = out.Key, d.otherAddress(s.Door)
 	if out.Script, err = s.text(); err != nil {
 		return out, err
 	}
@@ -175,6 +167,22 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 		out.Notes = append(out.Notes, "Some template models could not be queued for download: "+life.Sentence(err))
 	}
 	return out, nil
+}
+
+// networkFlags returns the settings with which a machine finds this workshop.
+func (d *Desk) networkFlags() map[string]string {
+	if d.Config.Network == config.NetLoopback {
+		return map[string]string{"network": d.Config.Network, "loopback-dir": d.Config.LoopbackDir}
+	}
+	return map[string]string{"control-url": d.Config.ControlURL}
+}
+
+// otherAddress returns where the workshop would be after a takeover or hand-back, or "".
+func (d *Desk) otherAddress(current string) string {
+	if spare := d.Node.SpareAddress(); spare != current {
+		return spare
+	}
+	return d.Node.UsualAddress()
 }
 
 func (d *Desk) mint(ctx context.Context, ttl time.Duration) (out Invitation, err error) {
@@ -256,8 +264,12 @@ func (s *script) set(layers ...map[string]string) error {
 
 var plainPrice = regexp.MustCompile(`^\d+(\.\d+)? [A-Z]{3}$`)
 
-func (s *script) text() (string, error) {
+func (s *script) text() (string, error) { return s.render(firstBoot) }
+
+// render fills in a script, which may use the blocks of first-boot.sh.
+func (s *script) render(source string) (string, error) {
+	blocks := template.Must(template.New("").Funcs(template.FuncMap{"word": cure.Word}).Parse(firstBoot))
 	var b strings.Builder
-	err := template.Must(template.New("").Funcs(template.FuncMap{"word": cure.Word}).Parse(firstBoot)).Execute(&b, s)
+	err := template.Must(blocks.Parse(source)).Execute(&b, s)
 	return b.String(), err
 }

@@ -21,28 +21,36 @@ func (d *Desk) RentedScript(ctx context.Context, hostname, nfs string, flags map
 	if err := s.set(wish.Settings); err != nil {
 		return "", err
 	}
-	if d.Config.Dev {
-		_, err := d.check(wish.TTL)
+	if err := d.checkJoinable(ctx, &s); err != nil {
 		return "", err
-	}
-	if _, err := d.Node.Reach.Peers(ctx); err != nil {
-		return "", err
-	}
-	if err := d.Node.AtGateway(ctx, verbOffer, struct{}{}, &s.offer); err != nil {
-		return "", err
-	}
-	if d.Config.Network != config.NetLoopback {
-		if s.Digests["x86_64"] == "" {
-			return "", cluster.Errorf(cluster.Conflict, "The gateway has no agent binary for x86 machines. %s", cure.OtherBinary.Say())
-		}
-		if d.clientSecret() == "" {
-			_, err := d.mint(ctx, 0) // explains what is missing
-			return "", err
-		}
 	}
 	if checkOnly {
 		return s.text()
 	}
 	invitation, err := d.invite(ctx, wish)
 	return invitation.Script, err
+}
+
+// checkJoinable fills in the gateway's offer, and returns why an x86 machine could not join.
+func (d *Desk) checkJoinable(ctx context.Context, s *script) error {
+	if d.Config.Dev {
+		_, err := d.check("")
+		return err
+	}
+	if _, err := d.Node.Reach.Peers(ctx); err != nil {
+		return err
+	}
+	if err := d.Node.AtGateway(ctx, verbOffer, struct{}{}, &s.offer); err != nil {
+		return err
+	}
+	if d.Config.Network != config.NetLoopback {
+		if s.Digests["x86_64"] == "" {
+			return cluster.Errorf(cluster.Conflict, "The gateway has no agent binary for x86 machines. %s", cure.OtherBinary.Say())
+		}
+		if d.clientSecret() == "" {
+			_, err := d.mint(ctx, 0) // explains what is missing
+			return err
+		}
+	}
+	return nil
 }

@@ -96,6 +96,12 @@ func (r *Reach) known(id cluster.NodeID) peer.Who {
 	return peer.Who{Node: id}
 }
 
+// Relayed reports whether traffic to a machine went through a relay when the peers were last listed.
+func (r *Reach) Relayed(id cluster.NodeID) bool {
+	last := r.peer.Load()
+	return last != nil && slices.ContainsFunc(*last, func(p tailnet.Peer) bool { return p.ID == id && p.Relay != "" })
+}
+
 // Peers lists the other machines of the workshop.
 func (r *Reach) Peers(ctx context.Context) ([]tailnet.Peer, error) {
 	all, err := r.Net.Peers(ctx)

@@ -95,6 +95,7 @@ func (o *Operator) machines() (out []world.Machine) {
 			h := &said[i]
 			m.Here, m.Seen, m.Workers, m.Bill = time.Since(h.At) <= reports.Fresh && h.Ended.IsZero(), h.At.UnixMilli(), h.Workers, h.Bill
 			m.Replica, m.ResultsWaiting, m.DiskFull = h.Replica, h.ResultsWaitingSince(), h.OwnDiskFull()
+			m.Host = world.DescribeHost(&h.Report, o.heard[n.ID].Report, o.node.Reach.Relayed(n.ID))
 		}
 		if m.Here {
 			m.Report = o.heard[n.ID].Report

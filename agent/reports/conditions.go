@@ -96,6 +96,8 @@ func (r *Report) fault(w Wrong, label string, now time.Time) (status.Problem, bo
 	switch w.Kind {
 	case WrongNoGPU:
 		kind, a.Detail = condition.GPUMissing, "the gpu role is unavailable"
+	case WrongKeyExposed:
+		kind, a.Detail = condition.KeyExposed, "ComfyUI was not started"
 	case WrongBlind:
 		kind, a.Detail = condition.GPUUnmeasured, "GPU usage cannot be measured"
 	case WrongLeaves:

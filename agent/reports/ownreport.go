@@ -186,6 +186,7 @@ const (
 	WrongCacheFault    wrongKind = "cache-fault"
 	WrongDynamicVRAM   wrongKind = "dynamic-vram"
 
+	WrongKeyExposed      wrongKind = "key-exposed"
 	WrongFramesUnlimited wrongKind = "frames-unlimited"
 	WrongDiskFull        wrongKind = "disk-full"
 	WrongResultsWaiting  wrongKind = "results-waiting"

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/gpu/install"
@@ -92,6 +93,7 @@ func (k *Keeper) prepared() bool {
 	if err != nil {
 		k.failed(operations.SetUp, err)
 	}
-	k.locked(func() { k.report.Share = mark })
+	size, _ := folder.Space(k.cfg.Share)
+	k.locked(func() { k.report.Share, k.report.VolumeSize, k.report.Saving = mark, size, k.cfg.Installs() })
 	return err == nil
 }

@@ -172,6 +172,7 @@ func (k *Keeper) tidy(ctx context.Context) {
 			if err := k.in.Publish(ctx, dir); err != nil && ctx.Err() == nil {
 				k.log.Warn("could not cache the installation on the shared volume; the next machine will install from scratch", "err", err)
 			}
+			k.locked(func() { k.report.Saving = k.report.Saving && dir != k.base.Dir })
 		}
 		if time.Since(tidied) > time.Hour {
 			tidied = time.Now()

@@ -42,6 +42,7 @@ type Machine struct {
 	// ResultsWaiting is since when its finished results have waited for disk space, or 0.
 	ResultsWaiting int64
 	DiskFull       bool // its own disk
+	Host           Host
 }
 
 // GPUs returns its workers, except those that are reserved for paid services.

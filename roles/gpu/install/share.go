@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -47,14 +48,21 @@ func Unwritable(err error) bool {
 // write to is usable without one.
 func Mark(share string) (string, error) {
 	mark, err := Mounted(share)
-	if err == nil && mark == "" {
-		mark = rand.Text()[:16]
-		err = os.WriteFile(filepath.Join(share, Marker), []byte(mark), 0o644)
-		if Unwritable(err) {
-			return "", nil
-		}
+	if err != nil || mark != "" {
+		return mark, err
 	}
-	return mark, err
+	// If several machines start together, each appends a mark and all read the first.
+	f, err := os.OpenFile(filepath.Join(share, Marker), os.O_WRONLY|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, 0o644)
+	if Unwritable(err) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	_, err = f.WriteString(rand.Text()[:16])
+	if err = errors.Join(err, f.Close()); err != nil {
+		return "", err
+	}
+	return Mounted(share)
 }
 
 // archive is where a folder is kept for machines like this one.
@@ -73,10 +81,7 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 	if _, err := Mounted(in.Share); err != nil {
 		return err
 	}
-	parts, _ := filepath.Glob(to + ".*.part")
-	for _, p := range parts {
-		_ = os.Remove(p) // of a machine that was killed; one that still writes it gives up at the end
-	}
+	removeParts(to, time.Now().Add(-5*time.Minute)) // Another machine may be writing a newer one.
 	if !folder.HasRoom(in.Share, treeSize(dir)) {
 		return errors.New("the shared volume is nearly full")
 	}
@@ -96,7 +101,21 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 	if err := errors.Join(ignoreChangedFiles(tar.Run()), z.Close(), f.Sync()); err != nil {
 		return fmt.Errorf("could not archive %s: %w", dir, err)
 	}
+	if _, err := os.Stat(to); err == nil { // Another machine finished first, and a third may be reading its file.
+		return nil
+	}
+	defer removeParts(to, time.Now().Add(time.Hour))
 	return os.Rename(f.Name(), to)
+}
+
+// removeParts removes the unfinished copies of an archive that were last written before a time.
+func removeParts(archive string, before time.Time) {
+	parts, _ := filepath.Glob(archive + ".*.part") // A failure only wastes space.
+	for _, part := range parts {
+		if info, err := os.Lstat(part); err == nil && info.ModTime().Before(before) {
+			_ = os.Remove(part)
+		}
+	}
 }
 
 // treeSize adds up the readable files below dir.

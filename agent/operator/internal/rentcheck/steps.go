@@ -158,6 +158,9 @@ func (r *round) join() outcome {
 }
 
 func (r *round) install() outcome {
+	if why := r.machine.Host.KeyExposed; why != "" {
+		return failed("It can't run jobs safely, so rent machines instead. " + why)
+	}
 	computed := slices.ContainsFunc(r.machine.Report.GPUChecks, func(c operations.GPUCheck) bool { return c.State != operations.GPUCheckPending })
 	if computed || len(r.machine.Ready()) > 0 {
 		return passed("")
@@ -203,8 +206,12 @@ func (r *round) job(ctx context.Context) outcome {
 	switch {
 	case err != nil:
 		return r.retry(err)
-	case words == status.TestJobFinished:
-		return passed(words)
+	case words == status.TestJobFinished && r.machine.Replica && r.machine.Host.Saving:
+		words = "Saving ComfyUI for the next start"
+	case words == status.TestJobFinished: // By now, a direct connection has had time to form.
+		out := passed(strings.TrimSpace(words + " " + r.machine.Host.Summary()))
+		out.Warning = strings.Join(r.machine.Host.Warnings(), " ")
+		return out
 	}
 	r.attempt.misses = 0
 	return running(words)
