@@ -114,6 +114,7 @@ func TestTheBarAndDoctorNameTheSameCause(t *testing.T) {
 		condition.QueueHeld:           {workshop("idle", "", normal, condition.StorageFull, condition.QueueHeld), supply{FullDisk: "a"}, status.Fail},
 		condition.GPUMachineOffline:   {workshop("silent", "", normal), supply{}, status.Fail},
 		condition.GPUMissing:          {workshop("unavailable", "", normal, condition.GPUMissing), supply{}, status.Fail},
+		condition.KeyExposed:          {workshop("unavailable", "", normal, condition.KeyExposed), supply{}, status.Fail},
 		condition.GPUOutOfService:     {workshop("takes no jobs", "", normal), supply{}, status.Fail},
 		condition.GPUDiskFull:         {workshop("takes no jobs", "", normal, condition.DiskFull, condition.GPUDiskFull), supply{}, status.Fail},
 		condition.VolumeStalled:       {workshop("takes no jobs", "", normal, condition.VolumeStalled), supply{}, status.Fail},

@@ -211,6 +211,7 @@ type script struct {
 	Key, NFS, Share string
 	Flags           []string
 	OtherDoor       string // where the workshop would be after a takeover or hand-back, or ""
+	NamePrefix      string // of a replica
 }
 
 var (

@@ -5,6 +5,8 @@ import (
 	_ "embed"
 	"fmt"
 	"maps"
+
+	"github.com/ahelme/comfyume/cluster/operations"
 )
 
 const (
@@ -39,6 +41,7 @@ func (s *script) replicaCommand(share string, settings map[string]string) ([]str
 	if err := s.set(settings, map[string]string{"share": share, "probe-listen": fmt.Sprint(":", ReplicaPort), "protect-key": "true"}); err != nil {
 		return nil, err
 	}
+	s.NamePrefix = operations.ReplicaPrefix
 	text, err := s.render(replicaScript)
 	if err != nil {
 		return nil, err

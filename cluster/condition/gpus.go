@@ -89,7 +89,7 @@ var (
 		Title:   "{node} has no usable GPU",
 		Summary: "{node} has no usable GPU.",
 		Advice:  "It is checked again every 30 seconds. If this continues, replace the machine.",
-		Admin:   cure.GPUAgain, Button: viewMachine, CausedBy: []*Kind{DriverUnusable},
+		Admin:   cure.GPUAgain, Button: viewMachine, CausedBy: []*Kind{DriverUnusable, KeyExposed},
 	})
 	GPUCheckFailed = declare(Kind{
 		Code: "gpu-check-failed", Level: status.Fail, Blocks: status.BlocksGPU, Notify: "gpu-check@{node}",

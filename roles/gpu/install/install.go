@@ -67,10 +67,7 @@ type Tell func(operations.Phase)
 const whole = "comfyume-installed.txt"
 
 // Whole reports whether a folder is finished.
-func Whole(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, whole))
-	return err == nil
-}
+func Whole(dir string) bool { return exists(filepath.Join(dir, whole)) }
 
 // PythonOf is the interpreter of a finished folder.
 func PythonOf(dir string) string { return filepath.Join(dir, ".venv", "bin", "python") }

@@ -75,7 +75,7 @@ func (in *Installer) archive(dir string) string {
 // Publish leaves a finished folder on the share, unless it is there or there is no share.
 func (in *Installer) Publish(ctx context.Context, dir string) error {
 	to := in.archive(dir)
-	if _, err := os.Stat(to); err == nil || in.Share == "" {
+	if exists(to) || in.Share == "" {
 		return nil
 	}
 	if _, err := Mounted(in.Share); err != nil {
@@ -101,11 +101,19 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 	if err := errors.Join(ignoreChangedFiles(tar.Run()), z.Close(), f.Sync()); err != nil {
 		return fmt.Errorf("could not archive %s: %w", dir, err)
 	}
-	if _, err := os.Stat(to); err == nil { // Another machine finished first, and a third may be reading its file.
-		return nil
+	if !exists(to) { // Another machine may have finished first, and a third may be reading its file.
+		err = os.Rename(f.Name(), to)
 	}
-	defer removeParts(to, time.Now().Add(time.Hour))
-	return os.Rename(f.Name(), to)
+	if !exists(to) {
+		return err
+	}
+	removeParts(to, time.Now().Add(time.Hour))
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // removeParts removes the unfinished copies of an archive that were last written before a time.

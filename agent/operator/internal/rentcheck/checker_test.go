@@ -44,6 +44,7 @@ type workshop struct {
 	checker *rentcheck.Checker
 
 	neverJoins bool
+	host       world.Host
 	gpuChecks  []operations.GPUCheck
 	jobErr     error
 	render     operations.Result // "" = it never ends
@@ -136,7 +137,7 @@ func (w *workshop) machines() []world.Machine {
 	}
 	name := live[0].Hostname
 	return []world.Machine{{
-		Node: state.Node{Member: cluster.Member{ID: "gpu", Name: name}}, Here: true, Seen: world.Now(),
+		Node: state.Node{Member: cluster.Member{ID: "gpu", Name: name}}, Here: true, Seen: world.Now(), Host: w.host,
 		Workers: []status.Worker{{ID: cluster.WorkerID(name + "/0"), State: "idle"}}, Report: operations.Report{GPUChecks: w.gpuChecks},
 	}}
 }
