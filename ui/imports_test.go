@@ -38,3 +38,28 @@ func TestEveryImportOfTheDashboardIsServed(t *testing.T) {
 		t.Error("the dashboard does not import the desk's player")
 	}
 }
+
+// In a cycle, a module can run before one that it imports, depending on which is loaded first.
+func TestTheDashboardHasNoImportCycle(t *testing.T) {
+	all, checked := scripts(t), map[string]bool{}
+	imports := regexp.MustCompile(`(?:from|import) "(\.[^"]+)"`)
+	var visit func(name string, importers []string)
+	visit = func(name string, importers []string) {
+		if i := slices.Index(importers, name); i >= 0 {
+			t.Errorf("import cycle: %s -> %s", strings.Join(importers[i:], " -> "), name)
+		}
+		if checked[name] {
+			return
+		}
+		checked[name] = true
+		for _, m := range imports.FindAllStringSubmatch(all[name], -1) {
+			visit(path.Join(path.Dir(name), m[1]), append(slices.Clone(importers), name))
+		}
+	}
+	visit("app.js", nil)
+	for name := range all {
+		if !checked[name] {
+			t.Errorf("nothing imports %s", name)
+		}
+	}
+}

@@ -164,7 +164,7 @@ func newMessage(h status.Head, p status.Problem) Message {
 	if h.Address != "" {
 		// Needs attention, on the Machines page, has every button that isn't a link to another page.
 		// With ?tab, the dashboard loads first and remembers the page during sign-in.
-		m.Link = strings.TrimSuffix(h.Address, "/") + "/admin/?tab#" + cmp.Or(p.Button.Page, "machines")
+		m.Link = strings.TrimSuffix(h.Address, "/") + "/admin/?tab#" + cmp.Or(p.Button.Page, "attention")
 		paragraphs = append(paragraphs, cmp.Or(p.Button.Label, "Dashboard")+": "+m.Link)
 	}
 	if p.Summary != "" && (p.What != p.Summary || p.Cure != p.Advice) {

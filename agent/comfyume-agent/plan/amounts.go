@@ -38,14 +38,14 @@ func (d amounts) price(p jobs.Price) string {
 	return d.money(p.Hour, p.Currency)
 }
 
-// budget formats how much of the budget is spent, in the currency that it was entered in.
+// budget formats how much of the budget is spent, at the exchange rate that it was entered with.
 func (d amounts) budget(c status.Costs) string {
 	b := c.Budget
 	switch {
 	case b.Amount > 0 && len(c.Currencies) > 0 && !slices.Contains(c.Currencies, b.Currency):
 		return fmt.Sprintf("%s, but without an exchange rate it has counted none of the costs in %s", status.Money(b.Entered()), c.Currencies[0])
 	case b.EnteredCurrency != "" && !b.Zero:
-		return fmt.Sprintf("%s (%s) of %s (%s) spent", status.Money(b.AsEntered(c.Used)), status.Money(c.Used, b.Currency), status.Money(b.Entered()), status.Money(b.Amount, b.Currency))
+		return fmt.Sprintf("%s (%s) of %s (%s) spent", status.Money(c.Used, b.Currency), status.Money(b.AsEntered(c.Used)), status.Money(b.Amount, b.Currency), status.Money(b.Entered()))
 	}
 	return fmt.Sprintf("%s of %s spent", d.money(c.Used, b.Currency), d.money(b.Amount, b.Currency))
 }

@@ -11,6 +11,7 @@ import { classHasBegun } from "./status.js";
 import { listen, now, quietFor, start, view } from "./store.js";
 import { assistant } from "./tab.js";
 import * as activity from "./views/activity.js";
+import { drawAttention, onAttention, openAttention } from "./views/attention.js";
 import { drawBar } from "./views/bar.js";
 import * as checklist from "./views/checklist.js";
 import * as classView from "./views/class.js";
@@ -23,14 +24,20 @@ import { drawPerson, onPerson } from "./views/person.js";
 import * as plan from "./views/plan.js";
 import * as queue from "./views/queue.js";
 import * as restricted from "./views/restricted.js";
+import { revealCard } from "./views/reveal.js";
 import * as screening from "./views/screening.js";
-import * as software from "./views/software.js";
 import * as storage from "./views/storage.js";
 import * as templates from "./views/templates.js";
 import { clock } from "./words.js";
 
-const views = { class: classView, queue, people, plan, screening, checklist, templates, machines, software, connections, storage, activity, help };
+const views = { class: classView, queue, people, plan, screening, checklist, templates, machines, connections, storage, activity, help };
 const main = document.getElementById("main");
+
+/** Addresses that lead to part of a page. */
+const shortcuts = {
+  "#software": ["#machines", () => revealCard("machines", "Software")],
+  "#attention": ["#class", openAttention],
+};
 
 let home = ""; // The page for an address that names none. It is chosen once, so that it doesn't change under the reader.
 
@@ -45,6 +52,8 @@ function skeleton() {
 let mounted = ""; // the page that is shown
 
 function draw() {
+  const [address, showPart] = (view.head && shortcuts[location.hash]) || [];
+  if (address) history.replaceState(history.state, "", address);
   // The buttons read this, see parts/button.js and verbs/do.js.
   const why = quietFor() ? "You can't make changes while disconnected." : view.head?.readonly_summary || view.head?.readonly;
   if (why) document.body.dataset.readonly = why;
@@ -54,14 +63,16 @@ function draw() {
   const shown = allowedPages().some((p) => p.key === page()) ? views[page()] : restricted;
   document.title = `${shown.title} · ComfyuME${view.head ? ` on ${view.head.node}` : ""}`;
   drawHeader(page());
-  drawBar();
+  drawBar(page());
   if (!view.head) return;
   if (mounted !== page()) {
     mounted = page();
     shown.mount(main);
     main.scrollTo(0, 0);
   } else shown.draw();
+  showPart?.();
   drawPerson();
+  drawAttention();
   advance();
 }
 
@@ -89,6 +100,7 @@ document.querySelector(".skip").addEventListener("click", (e) => {
   main.focus();
 });
 onPerson(soon);
+onAttention(soon);
 listen((changed) => (changed.size ? soon() : advance()));
 listenToKeys(Object.keys(views).slice(0, 6));
 addEventListener("hashchange", draw);

@@ -80,7 +80,7 @@ export function classState(view, now, quiet) {
     const plan = h.renting ? "Renting is on, so a GPU will be rented" : "A GPU will be started";
     return is("standby", "Standing by", waiting ? `${kept}. ${plan} for the first one that can run.` : `${plan} when a job is queued.`);
   }
-  if (stop || noGpu) return is("no-gpu", "Stopped: no GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU machine.`);
+  if (stop || noGpu) return is("no-gpu", "Stopped: no GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU.`);
   if (h.doing && h.doing !== "free") {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };
     const until = h.until ? ` until ${clock(h.until)}` : "";

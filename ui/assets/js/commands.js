@@ -14,14 +14,15 @@ import { course, editCourse, endCourse, reopenCourse } from "./verbs/course.js";
 import { planDailies } from "./verbs/dailies.js";
 import { downloadDiagnostics } from "./verbs/diagnostics.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
-import { addMachine } from "./verbs/machines.js";
 import { planDay, setBudget, setRate } from "./verbs/plan.js";
-import { rentMachine } from "./verbs/renting.js";
 import { addPack } from "./verbs/software.js";
-import { rehearse } from "./verbs/try-gpu.js";
+import { rehearse } from "./verbs/rehearse.js";
+import { addTemplate } from "./verbs/template-catalogue.js";
+import { addGpu } from "./verbs/add-gpu.js";
 import { addPeople } from "./verbs/add-people.js";
 import { toldOfLooks } from "./verbs/people.js";
 import { settings } from "./verbs/settings.js";
+import { openAttention } from "./views/attention.js";
 import { showTopic, topics } from "./views/help.js";
 import { openPerson } from "./views/person.js";
 import { isErrorId, showError } from "./views/refused.js";
@@ -33,7 +34,7 @@ const group = (name, list) =>
 /** onRequest is group for entries that are only listed once something is typed. */
 const onRequest = (name, list) => group(name, list).map((c) => ({ ...c, later: true }));
 
-const pageTerms = { checklist: "setup checklist", storage: "free space now full delete files" };
+const pageTerms = { checklist: "setup checklist", machines: "ComfyUI version node packs standby", plan: "budget spent", storage: "free space now full delete files" };
 const connectionTerms = { backups: "R2 bucket recovery kit restore", verda: "rent GPU keys", huggingface: "token gated", civitai: "token gated", "model-bucket": "R2 S3 vault", notifications: "email ntfy alerts" };
 
 export const commands = () => [
@@ -56,10 +57,11 @@ export const commands = () => [
     course().ended ? ["retry", "Reopen course", reopenCourse] : ["leave", "End course", endCourse, "Download-only access, then archive"],
   ]),
   ...group("Workshop", [
-    ["plus", "Add a GPU machine", addMachine],
-    ["plus", "Rent a GPU", rentMachine, "", "Verda renting"],
+    ["alert", "Needs attention", openAttention, "", "problems check readiness"],
+    ["plus", "Add a GPU", addGpu, "Rent one, or connect your own", "machine Verda renting"],
+    ["plus", "Add a template", addTemplate],
     ["plus", "Add a node pack", addPack, "", "of custom nodes"],
-    ["play", "Rehearse", rehearse],
+    ["play", "Rehearse", rehearse, "", "try it on a GPU rental check test"],
     ["clock", "Plan class days", planDay],
     ["plus", "Add people", addPeople],
     ["people", "Assistants", manageAssistants, "", "add an assistant"],

@@ -7,7 +7,7 @@ import { money, sums } from "./words.js";
 /**
  * @param {Sums | null | undefined} cost
  * @param {DisplayRate | undefined} display
- * @returns {string} Such as "€2.00 (AUD 3.30)"; "" if there is no amount.
+ * @returns {string} Such as "2.00 EUR (3.30 AUD)"; "" if there is no amount.
  */
 export function showSums(cost, display) {
   const micro = display?.rate ? cost?.[display.from] : undefined;
@@ -34,7 +34,7 @@ export function machineCost(node, costs) {
 }
 
 /**
- * Describes the budget in the currency that it was entered in.
+ * Describes the budget at the exchange rate that it was entered with.
  * @param {{ budget: { amount: number, currency: string, zero?: boolean, entered_amount?: number, entered_currency?: string }, used: number, currencies?: string[], display?: DisplayRate }} costs
  * @returns {{ total: string, used: string, uncounted: string }} uncounted is the billing currency if the budget counts nothing, else "".
  */
@@ -43,7 +43,7 @@ export function showBudget({ budget: b, used, currencies = [], display }) {
   /** @type {(micro: number) => string} */
   const show = (micro) =>
     b.entered_amount
-      ? `${money((micro * b.entered_amount) / b.amount, b.entered_currency)} (${money(micro, b.currency)})`
+      ? `${money(micro, b.currency)} (${money((micro * b.entered_amount) / b.amount, b.entered_currency)})`
       : showMoney(micro, b.currency, display);
   if (!b.currency) return { total: "", used: "", uncounted };
   return { total: show(b.amount), used: show(used), uncounted };

@@ -39,6 +39,7 @@ export function keep(parent, items, key, draw) {
     const e = draw(item);
     e.dataset.key = k;
     e.print = print;
+    if (was?.querySelector("details.row-fold[open]")) e.querySelector("details.row-fold")?.setAttribute("open", "");
     if (active && was?.contains(active)) refocus = () => twin(e, active)?.focus({ preventScroll: true });
     return e;
   });

@@ -1,6 +1,6 @@
 // What the facts mean: how somebody is doing, who needs the instructor, what a GPU does.
 // Only this file decides; the views show what it says.
-import { summary } from "./parts/condition.js";
+import { conditionTone, summary } from "./parts/condition.js";
 import { clock, count, first, place, since, span, upper } from "./words.js";
 
 const idleAfterError = 5 * 60_000;
@@ -77,6 +77,9 @@ export function workflowTitle(view, name) {
 /** titleOf is what a job is called: workflows need not have a name. */
 export const titleOf = (view, j) => (j.title ? workflowTitle(view, j.title) : `Workflow ${j.number}`);
 
+/** @type {(view: any, key: string) => API.ChecklistStep | undefined} */
+export const stepOf = (view, key) => view.checklist.find((step) => step.key === key);
+
 /**
  * Reports whether any participant has signed in or run a job.
  * @type {(view: any) => boolean}
@@ -134,26 +137,19 @@ export function statusOf(view, p, now) {
  * needs is everything that wants the instructor: questions first, then who is stuck, then machines. who
  * and short stand in the folded line, what and condition in the long list.
  */
-export function needs(view, now) {
+export function needs(view, now, problems = view.attention) {
   const person = (p) => {
     const { tone, icon, line } = statusOf(view, p, now);
     const condition = p.hand ? { advice: `Hand raised for ${span(Math.max(60_000, now - p.hand))}.` } : { advice: p.advice, cure: p.cure };
     const short = p.hand ? "has a question" : "is stuck";
     return { key: p.name, user: p.name, tone, icon, who: shortName(view, p.name), short, what: `${p.title}: ${line}`, condition };
   };
-  const problem = (a) => {
-    const tone = a.level === "fail" ? "bad" : "hold";
-    return { key: problemKey(a), tone, icon: "alert", who: a.short || summary(a), short: "", what: summary(a), condition: a };
-  };
+  const problem = (a) => ({ key: problemKey(a), tone: conditionTone(a), icon: "alert", who: a.short || summary(a), short: "", what: summary(a), condition: a });
   const people = view.people.map(person).filter((n) => n.tone);
   const asks = (n) => n.tone === "call";
-  // What concerns one person stands at their tile; what the bar says already is not said twice.
-  const rest = workshopProblems(view).filter((a) => !["read-only", "queue-paused"].includes(a.code));
+  const rest = problems.filter((a) => !a.user); // A person's own problem is shown on their tile.
   return [...people.filter(asks), ...people.filter((n) => !asks(n)), ...rest.map(problem)];
 }
-
-/** @type {(view: any) => any[]} Returns the problems that concern no single person. */
-export const workshopProblems = (view) => view.attention.filter((a) => !a.user);
 
 /**
  * Lists GPUs by name, without those of deleted machines.
@@ -170,10 +166,7 @@ export const priceOf = (view, w) => {
   return n?.price ? { hour: n.price, currency: n.currency } : null;
 };
 
-const stateTones = {
-  online: "go", rendering: "go", ordered: "hold", "setting-up": "hold", starting: "hold", paused: "hold", finishing: "hold", deleting: "hold",
-  "not-working": "bad", "not-responding": "bad",
-};
+const stateTones = { online: "go", rendering: "go", paused: "hold", "not-working": "bad", "not-responding": "bad" };
 
 /** @type {(activity: { state?: string }) => string} The colour of a machine's or a GPU's state. */
 export const toneOf = ({ state }) => stateTones[state] ?? "none";

@@ -27,13 +27,14 @@ export function bytes(n) {
   return `${n >= 10 || i === 0 ? Math.round(n) : n.toFixed(1)} ${units[i]}`;
 }
 
-const signs = { EUR: "€", USD: "$", GBP: "£" };
+/** money is an amount of micro-units, as the server's messages write it: 0.70 EUR. */
+export const money = (micro, currency, digits = 2) => `${(Math.round(micro / 10 ** (6 - digits)) / 10 ** digits).toFixed(digits)} ${currency}`;
 
-/** money is an amount of micro-units: €0.70. */
-export const money = (micro, currency, digits = 2) => `${signs[currency] ?? `${currency} `}${(Math.round(micro / 10 ** (6 - digits)) / 10 ** digits).toFixed(digits)}`;
+/** sums are amounts by currency, which are never converted: "3.20 EUR + 1.00 USD". */
+export const sums = (cost) => Object.entries(cost ?? {}).map(([currency, micro]) => money(micro, currency)).join(" + ");
 
-/** sums are amounts by currency; machines of different owners are not added up: "€3.20 and $1.00". */
-export const sums = (cost) => Object.entries(cost ?? {}).map(([currency, micro]) => money(micro, currency)).join(" and ");
+/** joined is a line of facts, without those that are missing. */
+export const joined = (facts) => facts.filter(Boolean).join(" · ");
 
 /** count is a number with its noun: 1 job, 3 jobs, no jobs. */
 export const count = (n, noun, many = `${noun}s`) => `${n || "no"} ${n === 1 ? noun : many}`;

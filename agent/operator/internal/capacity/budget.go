@@ -36,11 +36,11 @@ func (c *Controller) setRentingBudget(ctx context.Context, o orders.Spending) er
 	return err
 }
 
-// describeBudget gives the budget as it was entered and, if there is one, in the other currency.
+// describeBudget gives the budget in the billing currency and, if there is one, in the instructor's own.
 func describeBudget(l operations.Ledger) string {
 	b := l.Budget
 	if b.EnteredCurrency != "" {
-		return status.Money(b.Entered()) + " (" + status.Money(b.Amount, b.Currency) + ")"
+		return status.Money(b.Amount, b.Currency) + " (" + status.Money(b.Entered()) + ")"
 	}
 	return world.InBothCurrencies(b.Amount, b.Currency, l.Display)
 }

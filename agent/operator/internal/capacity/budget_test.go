@@ -34,7 +34,7 @@ func TestRentingConfirmationQuestionsAnInvertedRateAndMentionsTheQuota(t *testin
 	inWorkshop(t, func(w *workshop) {
 		settings := &operations.RentingSettings{MaxMachines: 3, Types: []string{h200}}
 		words := w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: "300 AUD", Rate: "0.6"})
-		for _, want := range []string{"a budget of 300.00 AUD (500.00 EUR).", "you may mean 1.67.", "quota allows 3 machines"} {
+		for _, want := range []string{"a budget of 500.00 EUR (300.00 AUD).", "you may mean 1.67.", "quota allows 3 machines"} {
 			if !strings.Contains(words, want) {
 				w.t.Errorf("%q is not in %q", want, words)
 			}

@@ -52,10 +52,10 @@ func describeTotal(table operations.Table, hours status.RentedHours, currency st
 	if hours.Millis == 0 {
 		return []string{"The timetable rents no machines."}
 	}
-	total := humanize.FtoaWithDigits(float64(hours.Millis+3*minute)/hour, 1) + " machine-hours"
+	total := humanize.FtoaWithDigits(float64(hours.Millis+3*minute)/hour, 1) + " hours of machine time"
 	cost, priced := hours.Cost[currency]
 	if priced {
-		total += ", about " + world.InBothCurrencies(cost, currency, table.Ledger.Display)
+		total += ", costing about " + world.InBothCurrencies(cost, currency, table.Ledger.Display)
 	}
 	if !table.Renting.Settings.On {
 		return []string{"The timetable needs " + total + ".", "Renting is off, so the workshop won't rent them."}

@@ -33,7 +33,11 @@ func (c *Controller) Show(p *status.Plan, order status.Order) {
 		r.Balance[a.balance.Currency] = a.balance.Amount
 	}
 	for _, w := range d.Wanted {
-		r.Wanted = append(r.Wanted, status.WantedMachine{Name: w.Name, Reason: w.Reason, Words: "Wanted " + purpose(w.Reason)})
+		verb := "Kept "
+		if w.Name == "" {
+			verb = "Needed "
+		}
+		r.Wanted = append(r.Wanted, status.WantedMachine{Name: w.Name, Reason: w.Reason, Words: verb + purpose(w.Reason)})
 	}
 	for _, row := range o.table.Renting.Machines {
 		if row.Stage == operations.StageDeleted && o.Now-row.Released > 24*hour {

@@ -63,7 +63,7 @@ func TestEveningStepRentsNothing(t *testing.T) {
 		w.planClass("09:00", "10:00", 3)
 		w.planClass("+09:00", "+17:00", 3)
 		words := w.order(status.Order{Verb: "timetable/add", At: at("18:00").UnixMilli(), Name: "hands-off"})
-		w.wantWords(words, "no change to the rented hours", "30 machine-hours")
+		w.wantWords(words, "no change to the rented hours", "30 hours of machine time")
 		w.until("+08:29")
 		w.wantMachines(3, 0)
 		if w.leader.clock.Needed() || w.leader.controller.Wake() != 0 {
@@ -118,10 +118,10 @@ func TestRemovedEndDoesNotRentAllNight(t *testing.T) {
 func TestTimetableChangesShowTheRentedHoursAndTheirCost(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		day := status.Order{Verb: "timetable/day", At: at("09:00").UnixMilli(), Until: at("17:00").UnixMilli(), N: 5}
-		w.wantWords(w.order(day), "5 machines from", "42.5 machine-hours", "Renting is off")
+		w.wantWords(w.order(day), "5 machines from", "42.5 hours of machine time", "Renting is off")
 		w.turnOn(operations.RentingSettings{Types: []string{h200}, Location: "FIN-01"})
 		move := status.Order{Verb: "timetable/move", Step: w.stepAt("17:00"), At: at("18:00").UnixMilli()}
-		w.wantWords(w.order(move), "3 machines from", "28.5 machine-hours, about 85.50 EUR")
+		w.wantWords(w.order(move), "3 machines from", "28.5 hours of machine time, costing about 85.50 EUR")
 		w.order(status.Order{Verb: "cost/rate", Amount: "2 AUD"})
 		w.order(status.Order{Verb: "cost/budget", Amount: "50 EUR"})
 		w.wantWords(w.order(status.Order{Verb: "timetable/skip", Step: w.stepAt("09:00")}), "no change", "(171.00 AUD)", "more than the 50.00 EUR left")

@@ -36,7 +36,7 @@ const (
 )
 
 // actor appears in the activity log when the check releases its machine.
-const actor = "the rental check"
+const actor = "the rehearsal"
 
 // Renter is the capacity controller.
 type Renter interface {
@@ -115,11 +115,11 @@ func (c *Checker) Start(ctx context.Context, o orders.Check) (string, error) {
 	case previous.Machine == name:
 		return started(previous), nil
 	case step != "":
-		return "", cluster.Errorf(cluster.Conflict, "A rental check is already running on %s. Wait for it to finish, or cancel it.", previous.Machine)
+		return "", cluster.Errorf(cluster.Conflict, "A rehearsal is already running on %s. Wait for it to finish, or cancel it.", previous.Machine)
 	case !renting.Settings.On:
-		return "", cluster.Errorf(cluster.Conflict, "The check can't start because renting is off. Turn it on first; a small budget is enough.")
+		return "", cluster.Errorf(cluster.Conflict, "The rehearsal can't start because renting is off. Turn it on first; a small budget is enough.")
 	case o.Rehearse && c.Level() < operations.RehearsingCheckLevel:
-		return "", cluster.Errorf(cluster.Conflict, "This needs every server to be upgraded. Until then, rent a GPU on the Machines page, and rehearse once it is ready.")
+		return "", cluster.Errorf(cluster.Conflict, "This needs every server to be upgraded. Until then, add a GPU on the Machines page, and rehearse once it is ready.")
 	case o.Until != 0 && o.Until <= world.Now():
 		return "", cluster.Errorf(cluster.Invalid, "The check's time limit has already passed.")
 	}
@@ -166,7 +166,7 @@ func (c *Checker) Start(ctx context.Context, o orders.Check) (string, error) {
 }
 
 func started(check operations.RentCheck) string {
-	return fmt.Sprintf("Started the rental check on %s (%s).", check.Machine, check.Type)
+	return fmt.Sprintf("Started the rehearsal on %s (%s).", check.Machine, check.Type)
 }
 
 func (c *Checker) cancel(ctx context.Context, in orders.Named) (string, error) {
@@ -181,7 +181,7 @@ func (c *Checker) cancel(ctx context.Context, in orders.Named) (string, error) {
 		return check.Machine + " is already being deleted.", nil
 	}
 	finish(&check, operations.CheckOutcome{Result: operations.Stopped})
-	return "Check cancelled. " + check.Machine + " is being deleted.", c.save(ctx, &check)
+	return "Rehearsal stopped. " + check.Machine + " is being deleted.", c.save(ctx, &check)
 }
 
 // finish ends the running step.

@@ -60,7 +60,7 @@ func (c *Checker) Show(p *status.Plan, _ status.Order) {
 // verdict sums a check up. What may still be billed matters most, then why the check ended early.
 func verdict(check operations.RentCheck) (status.CheckResult, string) {
 	if step, _ := check.Current(); step != "" {
-		return status.CheckRunning, "The check is running."
+		return status.CheckRunning, "The rehearsal is running."
 	}
 	if check.Finished[len(check.Finished)-1].Result != operations.Passed {
 		return status.CheckFailed, fmt.Sprintf("Couldn't confirm that %s was deleted. You may still be charged for it, so check the Verda console.", check.Machine)
@@ -69,13 +69,13 @@ func verdict(check operations.RentCheck) (status.CheckResult, string) {
 	if check.Price.Hour == 0 {
 		deleted = "No machine was rented."
 	}
-	result, words := status.CheckPassed, "The check passed."
+	result, words := status.CheckPassed, "The rehearsal passed."
 	for _, step := range check.Finished {
 		switch {
 		case step.Result == operations.Failed:
-			return status.CheckFailed, fmt.Sprintf("The check failed at the step %q. %s", title(step.Step), deleted)
+			return status.CheckFailed, fmt.Sprintf("The rehearsal failed at the step %q. %s", title(step.Step), deleted)
 		case step.Result == operations.Stopped:
-			return status.CheckCancelled, "The check was interrupted. " + deleted
+			return status.CheckCancelled, "The rehearsal was interrupted. " + deleted
 		case step.Result == operations.Skipped && step.Step == operations.CheckGPU:
 			result, words = status.CheckIncomplete, "The machine ran a job, but its GPU was not checked."
 		case step.Result == operations.Skipped && result == status.CheckPassed && check.Rehearse:

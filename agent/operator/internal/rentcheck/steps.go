@@ -234,7 +234,7 @@ func (r *round) render(ctx context.Context) (outcome, error) {
 		}
 		run.Worker, run.Device = ready[0].ID, ready[0].Device
 	}
-	words, err := r.Renderer.Advance(ctx, run, "check-"+r.check.Machine, "Rental check")
+	words, err := r.Renderer.Advance(ctx, run, "check-"+r.check.Machine, "Rehearsal")
 	out := outcome{Result: run.Result, Detail: cmp.Or(words, "Queueing the job")}
 	switch run.Result {
 	case operations.Refused:

@@ -22,10 +22,7 @@ function costOf(items, millis) {
  */
 export function billedList({ billed = [], display }, millis) {
   if (!billed.length)
-    return el(
-      "p.quiet",
-      "ComfyuME knows of nothing that is being billed. It can't see machines without a price, so check your provider's console too.",
-    );
+    return el("p.quiet", "No running costs were found. Machines without a price aren't included, so check your provider's console too.");
   const staying = billed.filter((item) => !item.automatic);
   const href = staying.find((item) => item.console)?.console;
   const until = millis > 0 ? `, or about ${showSums(costOf(staying, millis), display)} by the last day of download access` : "";

@@ -8,12 +8,12 @@ export const section = (words, content, ...acts) =>
   el("section.card", el("div.line.head.wrap", el("h2.grow", words), acts), content);
 
 export const folded = (words, hint, content) =>
-  el("details.card", el("summary", icon("down"), el("b", words), el("span.quiet.cut", hint)), content);
+  el("details.card", el("summary", icon("down"), el("h2", words), el("span.quiet.cut", hint)), content);
 
 /** row is a line of a list: a name, what to know of it, and something at its end. */
 export const row = (name, line, ...end) => el("li", el("div.grow", el("b", name), line && el("span.sub", line)), end);
 
-export const more = (name, items) => items.length > 0
+export const more = (name, items) => items.some(Boolean)
   && button("", { icon: "more", look: "plain", label: `Actions for ${name}`, press: (e) => menu(e.currentTarget, items) });
 
 /** fill draws a list, or says why it is empty. */

@@ -6,6 +6,10 @@ import { upper } from "../words.js";
 /** @type {(condition: Texts) => string} Returns what is wrong, for the instructor. */
 export const summary = (condition) => condition.summary || upper(condition.what ?? "");
 
+/** @type {(condition: { level?: string, next_step?: boolean, informational?: boolean }) => string} Only what needs action has a colour. */
+export const conditionTone = ({ level, next_step, informational }) =>
+  (!next_step && !informational && { fail: "bad", warn: "hold" }[level]) || "none";
+
 /**
  * Draws the instructor's advice, with the administrator's details under a toggle.
  * @param {Texts} condition

@@ -60,7 +60,7 @@ export const outcomeNote = ({ message, detail, command, tone }) =>
 
 /** @type {(override: string) => HTMLElement} */
 export const overrideNote = (override) =>
-  el("p.trouble", { "data-tone": "hold" }, `This server was started with ${override}, which takes precedence over anything saved here.`);
+  el("p.trouble", { "data-tone": "none" }, `This server was started with ${override}, which takes precedence over anything saved here.`);
 
 /** @type {(field: Field, value?: string) => HTMLInputElement} */
 function control({ name, choices, secret }, value = choices?.[0].value ?? "") {
@@ -75,8 +75,8 @@ function control({ name, choices, secret }, value = choices?.[0].value ?? "") {
   return Object.assign(options ? el("select", { name }, options) : el("input", { name, ...text }), { value });
 }
 
-/** @param {Connection} connection */
-function openForm({ name, title, help, fields, values, secrets, connected, override, problem }) {
+/** @type {(connection: Connection, next?: () => unknown) => HTMLDialogElement} */
+function openForm({ name, title, help, fields, values, secrets, connected, override, problem }, next) {
   const rows = fields.map((field) => {
     const input = control(field, values[field.name]);
     const label = el(
@@ -119,6 +119,7 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
     if (action === "test") return false;
     if (outcome.tone === "go") {
       announce(name, outcome);
+      if (next) box.addEventListener("close", () => next());
       toast(`${title} connection saved.`);
     } else if (!box.open) toast(`${title} connection not saved. ${outcome.message}`, { bad: true });
     return outcome.tone === "go";
@@ -138,13 +139,13 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
   return box;
 }
 
-/** Opens the form of the connection with this name, from any page. */
-export const editConnection = operation("connections.save", async (/** @type {string} */ name) => {
+/** Opens the form of the connection with this name, from any page, and calls `next` once it has been saved. */
+export const editConnection = operation("connections.save", async (/** @type {string} */ name, next = undefined) => {
   const [why, { connections }] = await get("api/connections");
   const connection = connections?.find((/** @type {Connection} */ c) => c.name === name);
   if (!connection) return toast(why || "This server doesn't offer that connection.", { bad: true });
   if (document.querySelector(`dialog[open][data-form="connection-${name}"]`)) return undefined; // a double click
-  return openForm(connection);
+  return openForm(connection, next);
 });
 
 export const disconnect = operation("connections.disconnect", (/** @type {Connection} */ { name, title }) =>

@@ -100,8 +100,8 @@ const noBackupWarning = () =>
   el(
     "div.trouble",
     { "data-tone": "hold" },
-    el("b", "No backup target is set up"),
-    "Until there is one, the course won't be archived, and participants will keep download access.",
+    el("b", "Backups aren't set up"),
+    "Until they are, the course won't be archived, and participants will keep download access.",
   );
 
 /**

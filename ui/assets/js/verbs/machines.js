@@ -3,7 +3,6 @@ import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
-import { view } from "../store.js";
 import { clock, day } from "../words.js";
 import { act, ask, can, operation } from "./do.js";
 
@@ -12,7 +11,7 @@ const step = (...children) => el("li", el("div.stack", ...children));
 const invitations = {
   script: ["Ubuntu virtual machine (Verda, Lambda)", "Paste this as the machine's startup script or user data"],
   container: ["Container (RunPod, Vast.ai)", "Paste this as the container's start command"],
-  command: ["Existing machine (agent installed, ComfyUI running)", "Run this command on the machine"],
+  command: ["Machine that already has ComfyuME and ComfyUI", "Run this command on the machine"],
 };
 
 /** addMachine ends in one text: no address, no port, no order of commands to keep in mind. */
@@ -25,7 +24,7 @@ export const addMachine = operation("machines.add", () => {
     el("label.inline", models, "Download all template models"));
   kind.onchange = () => (blank.hidden = kind.value === "command");
   dialog({
-    title: "Add a GPU machine", yes: "Generate setup script", body: [el("label", "Machine type", kind), blank],
+    title: "Connect your own GPU", yes: "Generate setup script", body: [el("label", "Machine type", kind), blank],
     do: async (box) => {
       const volume = share.value.trim(), mounted = volume.startsWith("/");
       const settings = { share: mounted ? volume : "", "gpu-price": price.value.trim() };
@@ -40,14 +39,14 @@ export const addMachine = operation("machines.add", () => {
 function showInvitation(made, kind) {
   const until = Date.parse(made.expires);
   dialog({
-    title: "Add a GPU machine", wide: true,
+    title: "Connect your own GPU", wide: true,
     body: [(made.notes ?? []).map((note) => el("p.trouble", { "data-tone": "hold" }, note)), el("ol.steps",
-      step(el("b", "Rent a machine with a GPU"),
+      step(el("b", "Choose a machine with an NVIDIA GPU"),
         el("span.quiet", "It needs the NVIDIA driver and 50 GB of disk space, plus room for the models. No open ports are required.")),
       step(el("b", invitations[kind][1]), copyable(made[kind], "Setup script", toast),
         kind === "command" && el("span.quiet.small", "In a ComfyUI that you start yourself, node packs can expose one participant's files to another."),
         made.key && el("span.quiet.small", `This script works for one machine and expires on ${day(until)} at ${clock(until)}.`)),
-      step(el("b", "Follow its progress under Machines > Software"),
+      step(el("b", "Follow its progress on the Machines page"),
         el("span.quiet", "If the machine hasn't appeared two minutes after booting, check its log in your provider's console.")))],
   });
 }

@@ -1,4 +1,4 @@
-// The rehearsal, the timetable and the budget.
+// The timetable and the budget.
 import { el } from "../dom.js";
 import { order } from "../plan.js";
 import { labelWithZone } from "../zone.js";
@@ -6,8 +6,6 @@ import { can } from "./do.js";
 import { field, formDialog } from "./form.js";
 
 export { planDay } from "./class-days.js";
-
-export const stopRehearsal = can(() => order({ verb: "rehearsal/stop" }));
 
 const required = { required: true }, focused = { autofocus: true };
 const date = (label, name) => field(label, name, { type: "date", ...required });

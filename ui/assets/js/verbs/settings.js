@@ -4,7 +4,8 @@ import { get } from "../feed.js";
 import { guidance } from "../parts/condition.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
-import { titleOf } from "../views/templates.js";
+import { workflowTitle } from "../status.js";
+import { view } from "../store.js";
 import { browserZone } from "../zone.js";
 import { ask, operation } from "./do.js";
 import { offerMove } from "./follow-course.js";
@@ -29,7 +30,7 @@ function emptyChoice(setting) {
 }
 
 /** @type {(setting: {key: string}, choice: string) => string} */
-const choiceText = (setting, choice) => (setting.key === "default-template" ? titleOf(choice) : choice);
+const choiceText = (setting, choice) => (setting.key === "default-template" ? workflowTitle(view, choice) : choice);
 
 const origins = {
   page: "This value was set on the dashboard. Clear it to restore the server's startup value.",

@@ -25,7 +25,7 @@ export const freeSpace = operation("storage.free", async (/** @type {(() => void
         "p",
         `This permanently removes deleted files and frees about ${bytes(size)}${report.servers.length > 1 ? " on each server" : ""}.`,
       ),
-      takes > 0 && el("p", el("b", `Undo will end for ${count(takes, "deleted take")}.`), " Participants won't be able to get them back."),
+      takes > 0 && el("p", el("b", `This includes ${count(takes, "deleted take")}.`), " Participants won't be able to get them back."),
       report.rolled_back &&
         el("p", el("b", "The files that the recent rollback discarded will be removed too."), " Only a backup could bring them back."),
     ],

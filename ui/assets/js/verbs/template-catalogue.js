@@ -2,6 +2,7 @@
 import { el } from "../dom.js";
 import { get, post } from "../feed.js";
 import { button } from "../parts/button.js";
+import { chooser } from "../parts/dialog.js";
 import { pill } from "../parts/pill.js";
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
@@ -9,7 +10,7 @@ import { previewWithSpeed } from "../views/template-speed.js";
 import { bytes, count } from "../words.js";
 import { ask, operation } from "./do.js";
 import { openDialog } from "./form.js";
-import { addFaster, originOf } from "./templates.js";
+import { addFaster, addFromComfyUI, chooseFiles, originOf } from "./templates.js";
 
 /** @typedef {API.OfficialtemplatesEntry} Entry */
 
@@ -125,7 +126,7 @@ function sections(entries, query, open) {
 }
 
 /** browseCatalogue opens the official catalogue, which the server downloads on first use. */
-export const browseCatalogue = operation("catalogue.list", () => {
+const browseCatalogue = operation("catalogue.list", () => {
   const place = el("div.catalogue.stack");
   const box = openDialog({ title: "Official templates", wide: true, body: place });
   load(
@@ -171,3 +172,17 @@ export const offerOfficial = operation("catalogue.preview", (/** @type {string |
     },
   );
 });
+
+/** Asks where a new template comes from. */
+export const addTemplate = operation("templates.add", () =>
+  chooser("Add a template", [
+    { words: "Browse official templates", hint: "Ready-made video, image and audio workflows from ComfyUI.", run: browseCatalogue },
+    { words: "Upload a workflow", hint: "A file exported from ComfyUI, or an image or video that it saved.", run: chooseFiles },
+    { words: "From My ComfyUI", hint: "A workflow that you saved in this workshop.", run: addFromComfyUI },
+    !view.templates.some((t) => t.makes === "image" && t.loads_image && !t.hidden) && {
+      words: "Suggested: image from references",
+      hint: "Lets participants keep a character the same across shots.",
+      run: () => offerOfficial(undefined),
+    },
+  ]),
+);

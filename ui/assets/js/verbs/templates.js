@@ -12,8 +12,6 @@ import { prepareTemplates } from "./prepare.js";
 /** @typedef {import("../views/templates.js").Template} Template */
 /** @typedef {API.Post["api/templates/read"]["request"]} Addition */
 
-export const limits = "Up to 100 templates. Each workflow can be up to 4 MB (256 kB compressed).";
-
 const maxFile = 10 << 20; // what the server accepts
 const maxJSON = 4 << 20;
 
@@ -148,6 +146,15 @@ export async function addTemplateFiles(files, replace) {
   for (const [i, file] of files.entries())
     await addTemplateFile(file, { replace, position: files.length > 1 ? ` (${i + 1} of ${files.length})` : "" });
   prepareAdded();
+}
+
+/** @type {(replace?: string) => void} Opens the file chooser. It takes a template to replace, if any. */
+export function chooseFiles(replace = "") {
+  const picker = /** @type {HTMLInputElement} */ (document.getElementById("template-files"));
+  picker.value = "";
+  picker.multiple = !replace;
+  picker.onchange = () => addTemplateFiles([...picker.files], replace);
+  picker.click();
 }
 
 /** addFromComfyUI lists the instructor's saved workflows. It takes a template to replace, if any. */

@@ -1,34 +1,29 @@
 // The Activity page: who changed what, and the state of the servers' data.
 import { el, parts } from "../dom.js";
+import { facts } from "../facts.js";
 import { guidance } from "../parts/condition.js";
-import { button } from "../parts/button.js";
 import { fill, folded, row, section } from "../parts/card.js";
 import { withGpuNames } from "../status.js";
-import { view } from "../store.js";
-import { downloadDiagnostics } from "../verbs/diagnostics.js";
+import { now, view } from "../store.js";
 import { clock, count, upper } from "../words.js";
 
 export const title = "Activity";
 
 const audit = el("ul.list"),
+  status = el("ul.facts"),
   servers = el("ul.list");
 const survives = el("div.verdict"),
   expert = el("p.quiet.small.pad");
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(
-    el(
-      "div.page",
-      section("System status", survives, button("Diagnostic file", { press: downloadDiagnostics })),
-      folded("Replication", "For an administrator", el("div", servers, expert)),
-      section("Activity log", audit),
-    ),
-  );
+  const replication = folded("Replication", "For an administrator", [survives, servers, expert]);
+  main.replaceChildren(el("div.page", section("System status", [status, replication]), section("Activity log", audit)));
   draw();
 }
 
 export function draw() {
+  fill(status, facts(view, now()), "name", fact);
   fill(
     audit,
     view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })),
@@ -45,6 +40,9 @@ export function draw() {
     view.log.generation &&
     `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }
+
+/** @type {(f: {name: string, words: string, line: string, tone?: string}) => HTMLElement} */
+const fact = (f) => el("li", { "data-tone": f.tone }, el("h3", f.name), el("b.tone", f.words), el("span.sub", f.line));
 
 /** @type {(a: {at: number, actor: string, what: string}) => HTMLElement} */
 const deed = (a) => el("li", el("span.quiet", clock(a.at)), el("span", el("b", a.actor), ` ${a.what}`));

@@ -2,7 +2,7 @@
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
-import { row } from "../parts/card.js";
+import { more, row } from "../parts/card.js";
 import { progress } from "../parts/progress.js";
 import { now, view } from "../store.js";
 import { backUpNow, downloadKit, testRestore } from "../verbs/backups.js";
@@ -66,13 +66,9 @@ function kitRow({ first, made, outdated, unused, needsSecret }) {
           ),
         unused && notice("No server is backing up to this location. To start again from this one, create a new kit.", "hold"),
       ];
-  return row(
-    "Recovery kit",
-    text,
-    action(first ? "Download recovery kit" : "Create a new kit", first || outdated, () =>
-      downloadKit({ replace: !first, needsSecret }, load),
-    ),
-  );
+  const words = first ? "Download recovery kit" : "Create a new kit";
+  const run = () => downloadKit({ replace: !first, needsSecret }, load);
+  return row("Recovery kit", text, first || outdated || unused ? action(words, true, run) : more("the recovery kit", [{ words, run }]));
 }
 
 /** @type {(b: { targets: (Target & { last: string })[], task?: Task | false }) => HTMLElement} */
@@ -116,7 +112,7 @@ function drillRow({ passed, reason, task, next }) {
         task.message &&
         notice(failed ? `The test failed: ${task.message}` : task.message, failed ? "bad" : "go"),
     ],
-    task && action("Test restore", next && !passed, () => testRestore(load)),
+    task && action("Test a restore", next && !passed, () => testRestore(load)),
   );
 }
 

@@ -5,14 +5,16 @@ import { icon } from "../icons.js";
 import { opener } from "../pages.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
+import { participants } from "../status.js";
 import { now, quietFor, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "../verbs/class.js";
 import { handouts, lesson, push } from "../verbs/handouts.js";
 import { showBilled } from "../verbs/course.js";
-import { addMachine } from "../verbs/machines.js";
+import { addGpu } from "../verbs/add-gpu.js";
 import { addPeople } from "../verbs/add-people.js";
 import { takeOver } from "../verbs/takeover.js";
+import { attentionButton, attentionTones } from "./attention.js";
 import { fixes } from "./fixes.js";
 
 const bar = document.getElementById("bar");
@@ -50,13 +52,13 @@ const wayOut = {
   running: () => ["Pause", "pause", pause],
   paused: () => ["Resume", "play", resume],
   class: () => ["Back to Normal", "close", () => setClass("free")],
-  "no-gpu": () => ["Add a GPU machine", "plus", addMachine],
+  "no-gpu": () => ["Add a GPU", "plus", addGpu],
   stopped: () => (assistant ? [] : stopButton()),
   setup: () => (assistant ? [] : stopButton()),
   standby: () => ["Pause", "pause", pause],
   billing: () => (assistant ? [] : ["Review costs", "next", showBilled]),
   empty: () => ["Add people", "plus", addPeople],
-  ended: () => (assistant ? [] : ["Manage course", "next", () => (location.hash = "plan")]),
+  ended: () => (assistant ? [] : ["View course", "next", () => (location.hash = "plan")]),
   lost: () => (assistant || view.head.leader ? [] : ["Take over", "next", takeOver]),
   "read-only": () => (assistant || view.head.leader ? [] : ["Take over", "next", takeOver]),
   offline: () => ["Reload", "retry", () => location.reload()],
@@ -72,10 +74,14 @@ const classMode = (mode) => {
   return el("div.deeds", button(words, { after: "down", label: `Class mode: ${words}`, press: (e) => menu(e.currentTarget, modes()) }));
 };
 
-export function drawBar() {
+/** Outside Class and Queue, the teaching controls are only in the menu. */
+export function drawBar(page) {
+  const teaching = page === "class" || page === "queue";
+  const listedBelow = page === "class" && participants(view).length > 0;
   const s = classState(view, now(), quietFor());
   const [words, name, press] = wayOut[s.kind]?.() ?? [];
   const acts = ["running", "paused", "class", "no-gpu", "setup", "stopped", "standby"].includes(s.kind);
+  const look = s.loud || (teaching && s.kind !== "setup") ? "main" : null;
   const [takeover] = fixes(view.attention?.find((a) => a.code === "on-standby" || a.code === "server-back") ?? {});
   // On phones two buttons of the top line stand on the bar, so that line takes its colours too.
   for (const e of [bar, document.querySelector("header")]) {
@@ -87,9 +93,10 @@ export function drawBar() {
     ["line", s.line, (line) => el("p", { role: "status" }, line)],
     ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(`Lesson: ${of}`, { icon: "list", look: "plain", label: `End the lesson ${of}`, press: lesson })],
     ["takeover", takeover?.label, (label) => button(label, { press: takeover.press })],
-    ["deeds", acts && !takeover && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
-    ["mode", s.kind === "running" && (view.head.doing || "free"), classMode],
+    ["attention", view.head && !listedBelow && attentionTones(), attentionButton],
+    ["deeds", teaching && acts && !takeover && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
+    ["mode", teaching && s.kind === "running" && (view.head.doing || "free"), classMode],
     ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
-    ["out", words && [words, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look: s.kind === "setup" ? null : "main" })],
+    ["out", words && !(page === "checklist" && ["setup", "empty"].includes(s.kind)) && [words, look, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look, "data-way-out": true })],
   ]);
 }

@@ -1,9 +1,9 @@
 // The class at a glance: who needs you, the GPUs, everybody's tile. Tiles stand in the order of the list
 // of people and never move: after an hour you know where somebody sits.
-import { el, keep } from "../dom.js";
+import { showHourly } from "../costs.js";
+import { el, keep, parts } from "../dom.js";
 import { icon } from "../icons.js";
 import { opener } from "../pages.js";
-import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { jobProgress } from "../parts/progress.js";
 import { tile } from "../parts/tile.js";
@@ -12,27 +12,18 @@ import { placeholderOf } from "../pictures.js";
 import { activityOf, classHasBegun, gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
-import { money } from "../words.js";
-import { fixButtons } from "./fixes.js";
+import { joined } from "../words.js";
+import { attentionButton, attentionTones, openAttention } from "./attention.js";
 import { openPerson, shownPerson } from "./person.js";
 
 export const title = "Class";
 
-const sum = el("b.needs-sum");
+const sum = el("span.needs-sum");
 const chips = el("ul.needs-short");
-const fold = button("", { icon: "down", look: "plain", label: "Show details", press: unfold });
-const cures = el("ul.needs-long", { hidden: true });
 const gpus = el("ul.gpus", { "aria-label": "GPUs" });
 const wall = el("ul.wall", { "aria-label": "People" });
 const setup = button("Setup checklist", { class: "button setup", look: "plain", press: opener("checklist"), hidden: true });
-const strips = el("div.strips", el("div.needs", sum, chips, setup, fold), cures, gpus);
-
-fold.setAttribute("aria-expanded", "false");
-
-function unfold() {
-  cures.hidden = !cures.hidden;
-  fold.setAttribute("aria-expanded", String(!cures.hidden));
-}
+const strips = el("div.strips", el("div.needs", sum, chips, setup), gpus);
 
 export function mount(main) {
   main.replaceChildren(participants(view).length ? el("div.class-view", strips, wall) : welcome());
@@ -45,12 +36,8 @@ export function draw() {
   if (!people.length) return null;
   setup.hidden = Boolean(assistant || view.head.course?.ended) || classHasBegun(view);
   const at = now();
-  const all = needs(view, at);
-  const many = all.length === 1 ? "1 needs attention" : `${all.length} need attention`;
-  sum.textContent = all.length ? many : "Nothing needs attention";
-  fold.hidden = !all.length;
-  keep(chips, all, "key", chip);
-  keep(cures, all, "key", cure);
+  parts(sum, [["attention", attentionTones(), attentionButton]]);
+  keep(chips, needs(view, at).filter((n) => n.tone !== "none" && !shownInBar.includes(n.condition.code)), "key", chip);
   keep(gpus, view.workers.filter((w) => w.state !== "not here" && activityOf(view, w)).map((w) => gpuOf(w)), "id", gpu);
   wall.dataset.sparse = people.length <= 10;
   wall.dataset.crowded = people.length > 20;
@@ -63,12 +50,10 @@ export function draw() {
 /** gpuOf is what the strip shows of a GPU, without what moves all the while. */
 const gpuOf = (w) => ({ id: w.id, name: w.name || w.id, device: w.device, models: w.models ?? [], price: !assistant && priceOf(view, w), s: gpuState(view, w) });
 
-/** Alerts that aren't about a person lead to pages that only the instructor can open. */
-const canOpen = (need) => Boolean(need.user) || !assistant;
+const shownInBar = ["read-only", "queue-paused"];
 
 function show(need) {
-  if (!canOpen(need)) unfold();
-  else if (!need.user) location.hash = need.condition.button?.page ?? "machines";
+  if (!need.user) openAttention();
   else if (shownPerson() !== need.user) openPerson(need.user);
 }
 
@@ -78,15 +63,10 @@ const chip = (n) =>
     el("button.need", { type: "button", "data-tone": n.tone, onclick: () => show(n) },
       icon(n.icon), el("span", n.who, n.short && el("span.rest", ` ${n.short}`))));
 
-/** cure is the same need with what to do about it. */
-const cure = (n) =>
-  el("li", { "data-tone": n.tone }, icon(n.icon), el("div", el("b", n.what), guidance(n.condition)),
-    canOpen(n) && (fixButtons(n.condition)[0] ?? button("Open", { label: `Open: ${n.who}`, press: () => show(n) })));
-
 /** gpu is one cell of the strip: whom it works for, how long still, what is loaded, what it costs. */
 function gpu({ id, name, device, models, price, s }) {
   const loaded = models.length > 0 && `${models.map(short).join(", ")} loaded`;
-  const facts = [device, loaded, price && `${money(price.hour, price.currency)}/h`].filter(Boolean).join(" · ");
+  const facts = joined([device, loaded, price && showHourly(price)]);
   return el("li.gpu", { "data-tone": s.tone },
     el("span.dot"), el("b", { title: id }, name), el("span.cut", s.words),
     s.until && until(s.until),

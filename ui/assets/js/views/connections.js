@@ -2,20 +2,17 @@
 import { el, keep } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
-import { section } from "../parts/card.js";
+import { more, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { now, view } from "../store.js";
 import { changes, disconnect, editConnection, outcomeNote, overrideNote, send, testing } from "../verbs/connections.js";
-import { since } from "../words.js";
+import { joined, since } from "../words.js";
 import { backupCard, backupWarning } from "./backup-card.js";
 
 /** @typedef {import("../verbs/connections.js").Connection} Connection */
 /** @typedef {import("../verbs/connections.js").Outcome} Outcome */
 
 export const title = "Connections";
-
-/** @type {Record<string, () => HTMLElement>} Extra content for a card. Each function is called at every draw, and updates and returns its own element. */
-const extras = { backups: backupCard };
 
 const failure = el("p.note", { role: "alert", "data-tone": "bad", hidden: true });
 const cards = el("div.stack");
@@ -91,10 +88,9 @@ export function draw() {
     "name",
     card,
   );
-  for (const shown of cards.children) {
-    const extra = extras[shown.dataset.connection]?.();
-    if (extra && extra.parentElement !== shown) shown.append(extra);
-  }
+  const backups = cards.querySelector("[data-connection=backups]"),
+    tasks = backups && backupCard();
+  if (tasks && tasks.parentElement !== backups) backups.append(tasks);
 }
 
 /** @param {string} name */
@@ -116,44 +112,28 @@ function statusPill({ override, problem, connected, failure: failed, outcome, wa
   return connected ? pill("Connected", "go") : pill("Not connected");
 }
 
-/** @type {(c: Connection) => HTMLElement[]} */
-const savedValues = ({ fields, values, secrets }) =>
-  fields.flatMap(({ name, label, choices }) => {
-    const text = secrets.includes(name) ? "Saved" : (choices?.find((choice) => choice.value === values[name])?.label ?? values[name]);
-    return text
-      ? el(
-          "div",
-          { style: { "align-content": "start" } },
-          el("dt.quiet.small", label),
-          el("dd", { style: { "overflow-wrap": "anywhere" } }, text),
-        )
-      : [];
-  });
+/** @type {(c: Connection) => string[]} Secrets are never sent to the page. */
+const savedValues = ({ fields, values }) =>
+  fields.map(
+    ({ name, label, choices }) => values[name] && `${label}: ${choices?.find((c) => c.value === values[name])?.label ?? values[name]}`,
+  );
 
 /** @type {(c: Connection & { outcome?: Outcome, age?: string }) => HTMLElement} */
 function card(c) {
   const stored = c.connected || Boolean(c.problem);
-  const shown = section(
-    c.title,
-    el(
-      "div.pad.stack",
-      c.connected ? el("dl.usage", savedValues(c)) : el("p", c.problem || c.help),
-      c.override && overrideNote(c.override),
-      c.outcome && el("div", { role: "status" }, outcomeNote(c.outcome)),
-      el(
-        "div.line.wrap",
-        button(stored ? "Edit" : "Connect", {
-          look: c.connected || c.override ? null : "main",
-          acts: true,
-          press: () => editConnection(c.name),
-        }),
-        c.connected && button("Test", { acts: true, press: () => test(c.name) }),
-        stored && button("Disconnect", { look: "plain", acts: true, press: () => disconnect(c) }),
-        c.age && el("span.quiet.small", `Last tested ${c.age}`),
-      ),
-    ),
-    statusPill(c),
+  const edit = () => editConnection(c.name);
+  const actions = [
+    { words: "Edit", run: edit },
+    c.connected && { words: "Test", run: () => test(c.name) },
+    { words: "Disconnect", danger: true, run: () => disconnect(c) },
+  ];
+  const body = el(
+    "div.verdict.stack",
+    el("p.quiet", c.connected ? joined([...savedValues(c), c.age && `Last tested ${c.age}`]) : c.problem || c.help),
+    c.override && overrideNote(c.override),
+    c.outcome && el("div", { role: "status" }, outcomeNote(c.outcome)),
   );
+  const shown = section(c.title, body, statusPill(c), stored ? more(c.title, actions) : button("Connect", { acts: true, press: edit }));
   shown.dataset.connection = c.name;
   return shown;
 }

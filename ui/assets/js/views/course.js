@@ -1,8 +1,9 @@
 // The course and the archived courses, on the Plan page.
-import { el, parts } from "../dom.js";
+import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
 import { fill, folded, row, section } from "../parts/card.js";
+import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
 import { view } from "../store.js";
 import { cards } from "../verbs/cards.js";
@@ -14,14 +15,17 @@ import { calendarDay } from "../zone.js";
 /** @typedef {API.CourseRestoration} Restoration */
 
 const details = el("ul.list"),
-  controls = el("div.line.wrap"),
   archives = el("div.stack.archives");
 
-export const courseCards = section("Course", details, controls);
+export const courseCard = section(
+  "Course",
+  details,
+  button("Manage course", { after: "down", press: (e) => menu(e.currentTarget, actions()) }),
+);
 export const archiveCards = archives;
 
-/** @type {(words: string, press: () => unknown, look?: string) => HTMLElement} */
-const act = (words, press, look) => button(words, { acts: true, press: () => press(), look });
+/** @type {(words: string, press: () => unknown) => HTMLElement} */
+const act = (words, press) => button(words, { acts: true, press: () => press() });
 
 /** @type {(c: {start: string, end: string}) => string} */
 function dates({ start, end }) {
@@ -35,12 +39,13 @@ function describe(c) {
   if (!c.ended)
     return row(name, [
       dates(c) || "No dates set",
-      c.shape && el("span.sub", `Films are ${c.shape} at ${c.fps} fps by default. A first visit opens ${verbs.firstPages[c.first_page]}.`),
+      c.shape &&
+        el("span.sub", `Films are ${c.shape} at ${c.fps} fps by default. Participants start in ${verbs.firstPages[c.first_page]}.`),
     ]);
   const access = c.due
     ? "Participants keep download access until a new backup has been verified."
     : `Participants can download their work until the end of ${calendarDay(c.last_day)}. The course will then be archived.`;
-  const state = !c.due ? pill("Download only", "hold") : c.problem ? pill("Not archived", "bad") : pill("Archiving…", "hold");
+  const state = !c.due ? pill("Download only") : c.problem ? pill("Not archived", "bad") : pill("Archiving…");
   return row(name, [access, c.problem && el("span.sub.tone", { "data-tone": "bad" }, `Can't archive the course: ${c.problem}`)], state);
 }
 
@@ -48,20 +53,19 @@ function describe(c) {
 const billingWarning = (warning) =>
   row(warning.short, "Ending a course doesn't delete machines or volumes that you set up yourself.", act("Review costs", verbs.showBilled));
 
-/** @type {(c: import("../verbs/course.js").Course) => HTMLElement} */
-const buttons = (c) =>
-  el(
-    "span.line.wrap",
-    act("Edit details", verbs.editCourse, "plain"),
-    act("Class defaults", verbs.editDefaults, "plain"),
-    c.ended
-      ? [
-          act("Reopen course", verbs.reopenCourse),
-          act("Change date", verbs.changeLastDay),
-          c.due ? c.problem && act("Try again", verbs.retryArchive) : act("Archive now", verbs.archiveNow),
-        ]
-      : act("End course", verbs.endCourse),
-  );
+function actions() {
+  const { ended, due, problem } = verbs.course();
+  return [
+    { words: "Edit title and dates", run: verbs.editCourse },
+    { words: "Class defaults", run: verbs.editDefaults },
+    ended && { words: "Reopen course", run: verbs.reopenCourse },
+    ended && { words: "Change download access", run: verbs.changeLastDay },
+    "-",
+    due && problem && { words: "Retry archiving", run: verbs.retryArchive },
+    ended && !due && { words: "Archive now", danger: true, run: verbs.archiveNow },
+    !ended && { words: "End course", danger: true, run: verbs.endCourse },
+  ];
+}
 
 /** @type {{archived: Archived[], restores: Restoration[]}} */
 let info = { archived: [], restores: [] };
@@ -94,7 +98,7 @@ function person(p) {
     return row(
       name,
       r.problem ? `Couldn't restore as ${r.as} yet: ${r.problem}` : facts,
-      r.problem ? pill("Retrying", "bad") : pill("Restoring…", "hold"),
+      r.problem ? pill("Retrying", "bad") : pill("Restoring…"),
     );
   const lost = r.lost ? ` ${count(r.lost, "file")} couldn't be read from the archive.` : "";
   return row(
@@ -134,7 +138,6 @@ export function drawCourse() {
   const c = verbs.course();
   const bills = view.attention.filter((a) => a.cause === "course-billing").map(({ short }) => ({ short, key: "bill" }));
   fill(details, [{ ...c, key: "course" }, ...bills], "key", (item) => (item.key === "bill" ? billingWarning(item) : describe(item)));
-  parts(controls, [["buttons", { ended: c.ended, due: c.due, problem: c.problem }, buttons]]);
   archives.hidden = !c.archives;
   const wanted = c.archives ? JSON.stringify([c.archives, view.people.map((p) => p.name)]) : ""; // a restore adds an account, and removing that cancels it
   if (wanted !== loadedFor) {

@@ -5,10 +5,9 @@ import { button } from "../parts/button.js";
 import { plan } from "../plan.js";
 import { addGPU } from "../verbs/renting.js";
 
-/** @type {(className: string) => { element: HTMLElement, draw: () => void }} */
-export function extraGPU(className) {
-  const element = el("div.extra-gpu", { hidden: true });
-  element.classList.add(className);
+/** @type {() => { element: HTMLElement, draw: () => void }} */
+export function extraGPU() {
+  const element = el("div.extra-gpu.tools", { hidden: true });
   const draw = () => {
     const extra = plan?.renting?.extra;
     const words =

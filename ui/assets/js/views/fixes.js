@@ -1,10 +1,13 @@
 // The buttons of a condition. The server chooses them (cluster/condition), and this module runs them.
 import { el } from "../dom.js";
+import { icon } from "../icons.js";
 import { button } from "../parts/button.js";
+import { guidance } from "../parts/condition.js";
 import { forAssistants } from "../permissions.js";
 import { pauseOf } from "../status.js";
 import { view } from "../store.js";
 import { assistant } from "../tab.js";
+import { addGpu } from "../verbs/add-gpu.js";
 import { addPeople } from "../verbs/add-people.js";
 import { testRestore } from "../verbs/backups.js";
 import { removeDay } from "../verbs/class-days.js";
@@ -14,19 +17,18 @@ import { editConnection } from "../verbs/connections.js";
 import { editCourse, endCourse, showBilled } from "../verbs/course.js";
 import { followCourse, keepTimes, removeOutsideDays } from "../verbs/follow-course.js";
 import { switchFrontend } from "../verbs/frontend.js";
-import { addMachine, begin, drain, holdGpu, release, restart, showLog } from "../verbs/machines.js";
+import { begin, drain, holdGpu, release, restart, showLog } from "../verbs/machines.js";
 import { byLink, fetchModel, modelOf, prefetch, prefetchAll, replaceModel } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
-import { setUpRenting } from "../verbs/prerequisites.js";
-import { manageAgain, rentMachine, rentingSettings, widenRenting } from "../verbs/renting.js";
+import { rehearse } from "../verbs/rehearse.js";
+import { manageAgain, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
 import { addStandby } from "../verbs/standby.js";
 import { handBack, showTakeover, takeOver } from "../verbs/takeover.js";
-import { rehearse } from "../verbs/try-gpu.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
 /** @typedef {API.Subject} Subject */
@@ -72,7 +74,7 @@ const readers = {
 const actions = {
   ...readers,
   "add-standby": () => addStandby(),
-  "add-machine": () => addMachine(),
+  "add-machine": () => addGpu(),
   "add-model-link": ({ model }) => byLink({ ...modelOf(model), needs_link: true }),
   "add-pack": () => addPack(),
   "add-people": () => addPeople(),
@@ -94,7 +96,7 @@ const actions = {
   "remove-outside-days": () => removeOutsideDays(),
   "rehearse": () => rehearse(),
   "release-worker": onWorker(release),
-  "rent-machine": () => rentMachine(),
+  "rent-machine": () => addGpu(),
   "renting-settings": () => rentingSettings(),
   "replace-machine": ({ name }) => replaceMachine(name),
   "restart-worker": onWorker(restart),
@@ -105,7 +107,7 @@ const actions = {
   "review-costs": () => showBilled(),
   "set-budget": () => setBudget(),
   "set-price": onMachine(setPrice),
-  "set-up-renting": () => setUpRenting(),
+  "set-up-renting": () => addGpu(),
   "settings": () => settings(),
   "start-worker": onWorker(begin),
   "switch-frontend": () => switchFrontend(view.frontend.wanted),
@@ -131,3 +133,12 @@ export const fixButtons = (condition) =>
     const model = acts && condition.subject?.model;
     return button(label, { acts, press, label: model ? `${label} for ${modelOf(model).name}` : undefined });
   });
+
+/** @type {(need: { tone: string, icon: string, what: string, condition: object }, buttons: HTMLElement[]) => HTMLElement} Draws an entry of `needs`. */
+export const problemRow = ({ tone, icon: shape, what, condition }, buttons) =>
+  el(
+    "li",
+    { "data-tone": tone },
+    icon(tone === "none" ? "clock" : shape),
+    el("div.grow", el("b", what), guidance(condition), buttons.length > 0 && el("div.line.wrap", buttons)),
+  );

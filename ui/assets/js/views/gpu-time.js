@@ -1,6 +1,5 @@
 // Where GPU time goes: a stacked bar with its figures, for a period or for one rehearsal run.
 import { el, parts } from "../dom.js";
-import { button } from "../parts/button.js";
 import { section } from "../parts/card.js";
 
 /** @typedef {Record<string, number>} Split Milliseconds by the keys of LABELS. */
@@ -62,50 +61,13 @@ export function splitBar(split) {
 }
 
 const body = el("div.gpu-time");
-let latest,
-  period = "today";
+const note = "These are estimates: ComfyUI loads a model when it's first used, so the other phases include some loading.";
 
-const periods = Object.entries({ today: "Today", course: "Whole course" }).map(([key, words]) => [
-  key,
-  button(words, {
-    look: "plain",
-    press: () => {
-      period = key;
-      drawGPUTime(latest);
-    },
-  }),
-]);
-
-export const gpuTimeCard = section(
-  "Where GPU time goes",
-  body,
-  el(
-    "span.line.periods",
-    periods.map(([, choice]) => choice),
-  ),
-);
+export const gpuTimeCard = section("Where GPU time goes", [body, el("p.verdict.sub", note)]);
 
 /** @param {Record<string, Split>} [gpuTime] The plan's gpu_time, which an older server doesn't send. */
-export function drawGPUTime(gpuTime) {
-  latest = gpuTime;
-  gpuTimeCard.hidden = !totalOf(gpuTime?.course);
-  for (const [key, choice] of periods) choice.setAttribute("aria-pressed", String(key === period));
-  const split = gpuTime?.[period];
-  parts(
-    body,
-    totalOf(split)
-      ? [
-          ["bar", split, splitBar],
-          [
-            "note",
-            true,
-            () =>
-              el(
-                "p.sub",
-                "ComfyUI moves a model to the GPU when it's first used, so text encoding and decoding include some loading, and loading during sampling is an estimate.",
-              ),
-          ],
-        ]
-      : [["none", true, () => el("p.quiet", "No GPU time yet today.")]],
-  );
+export function drawGPUTime({ today, course } = {}) {
+  gpuTimeCard.hidden = !totalOf(course);
+  const period = (name, split) => [name, totalOf(split) > 0 && split, () => el("div.stack", el("h3", name), splitBar(split))];
+  parts(body, [period("Today", today), period("Whole course", course)]);
 }

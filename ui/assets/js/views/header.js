@@ -34,7 +34,7 @@ const link = (p) =>
 /** live says how new the page's facts are, and from where. */
 function live(head) {
   if (quietFor()) return ["Disconnected", "bad", "The server isn't responding. Reconnecting…"];
-  if (head.via) return [`Via ${head.via}`, "hold", `You're connected to a machine that only runs jobs. The data on this page comes from ${head.via}.`];
+  if (head.via) return [`Via ${head.via}`, "none", `You're connected to a machine that only runs jobs. The data on this page comes from ${head.via}.`];
   return head.ready ? ["Live", "go", `Connected to ${head.node}`] : ["Not ready", "hold", "This server has a problem. See Needs attention."];
 }
 

@@ -5,18 +5,21 @@ import { button } from "../parts/button.js";
 import { section } from "../parts/card.js";
 import { icon } from "../icons.js";
 import { assistant } from "../tab.js";
+import { addGpu } from "../verbs/add-gpu.js";
 import { addPeople } from "../verbs/add-people.js";
 import { manageAssistants } from "../verbs/assistants.js";
-import { demoNow, myComfyUI, pause, say } from "../verbs/class.js";
+import { demoNow, pause, say } from "../verbs/class.js";
 import { editConnection } from "../verbs/connections.js";
 import { endCourse } from "../verbs/course.js";
 import { planDailies } from "../verbs/dailies.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import { lesson, push } from "../verbs/handouts.js";
-import { addMachine } from "../verbs/machines.js";
 import { planDay, setBudget } from "../verbs/plan.js";
+import { rehearse } from "../verbs/rehearse.js";
 import { settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
+import { addTemplate } from "../verbs/template-catalogue.js";
+import { openAttention } from "./attention.js";
 import { reveal, revealCard } from "./reveal.js";
 
 export const title = "Help";
@@ -36,7 +39,7 @@ export const topics = () =>
     ...topicsOf("Before class", false, [
       [
         "Where do I start?",
-        "Follow the checklist from top to bottom. It starts with your first video, and each step opens anything that it needs first.",
+        "Follow the checklist from top to bottom. It starts with your first video.",
         ["Open the checklist", opener("checklist")],
       ],
       [
@@ -47,9 +50,8 @@ export const topics = () =>
       ],
       [
         "How do I add a template?",
-        "On the Templates page, drop a workflow file, choose one from your own ComfyUI, or browse ComfyUI's catalogue. It appears for everyone, and its models download automatically.",
-        ["Open Templates", opener("templates")],
-        ["My ComfyUI", myComfyUI],
+        "Upload a workflow, choose one from My ComfyUI, or browse the official templates. It appears for everyone, and its models download automatically.",
+        ["Add a template", addTemplate],
       ],
       [
         "Why won't a model download?",
@@ -65,16 +67,14 @@ export const topics = () =>
       ],
       [
         "How do I get a GPU?",
-        "Connect Verda, then turn on renting on the Machines page. GPUs are then rented when needed and deleted afterwards. For a machine of your own, run a setup script on it.",
-        ["Connect Verda", connect("verda")],
-        ["Open Machines", opener("machines")],
-        ["Add a GPU machine", addMachine],
+        "Rent from Verda, and GPUs are started when needed and deleted afterwards. For a machine of your own, run a setup script on it.",
+        ["Add a GPU", addGpu],
       ],
       [
         "How do I check that everything works?",
-        "Try it on a GPU rehearses every template. If it has to rent a machine, it shows the price first and deletes the machine afterwards. On the day, fix anything that the readiness check lists.",
-        ["Open the checklist", opener("checklist")],
-        ["Open Plan", () => revealCard("plan", "Readiness check")],
+        "A rehearsal runs every template. If it has to rent a GPU, it shows the price first. On the day, open Needs attention and choose Check readiness.",
+        ["Rehearse", rehearse],
+        ["Needs attention", openAttention],
       ],
       [
         "Why are the times wrong?",
@@ -158,7 +158,7 @@ export const topics = () =>
       [
         "How do I report a problem?",
         "Attach a diagnostic file to your report. Upgrading ComfyuME or recovering a lost server needs an administrator; the manual has the steps.",
-        ["Diagnostic file", downloadDiagnostics],
+        ["Download a diagnostic file", downloadDiagnostics],
       ],
     ]),
   ].filter((topic) => topic.everyone || !assistant);
@@ -192,8 +192,4 @@ export function draw() {}
 
 /** @type {(question: string) => void} Opens Help at one topic. */
 export const showTopic = (question) =>
-  reveal("help", () => {
-    const summary = [...document.querySelectorAll("summary")].find((one) => one.textContent === question);
-    summary?.parentElement?.setAttribute("open", "");
-    return summary;
-  });
+  reveal("help", () => [...document.querySelectorAll("summary")].find((s) => s.textContent === question));

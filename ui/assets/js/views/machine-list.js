@@ -13,16 +13,15 @@ import * as verbs from "../verbs/machines.js";
 import { setPrice } from "../verbs/plan.js";
 import { releaseMachine } from "../verbs/renting.js";
 import { releaseSilentMachine, replaceMachine } from "../verbs/replace.js";
-import { bytes, clock, since, span, upper } from "../words.js";
-import { logLines } from "./rentcheck.js";
+import { bytes, clock, joined, since, span, upper } from "../words.js";
 
 export const machineList = el("ul.machines");
 
 /** @type {Record<string, string>} */
 const roles = { gateway: "web server", queue: "queue", gpu: "GPU", backup: "backups" };
 
-/** @type {(pieces: unknown[]) => string} */
-const joined = (pieces) => pieces.filter(Boolean).join(" · ");
+/** @type {(log: string | undefined) => HTMLElement | undefined} */
+export const logLines = (log) => (log ? el("details", el("summary", "Last log lines"), el("pre.printed", log)) : undefined);
 
 /** @type {(activity: { state: string }) => boolean} Its last report is out of date, and it can't be controlled. */
 const isAbsent = ({ state }) => ["not-responding", "offline", "deleting", "deleted"].includes(state);
@@ -31,7 +30,7 @@ const isAbsent = ({ state }) => ["not-responding", "offline", "deleting", "delet
 function rentalReasons({ name, rental, state }, rented) {
   if (!rental.active) return [rented?.released && rented.words];
   if (state === "not-responding") return ["Still being billed"];
-  if (plan?.rent_check?.result === "running" && plan.rent_check.machine === rental.name) return ["Will be deleted after the rental check"];
+  if (plan?.rent_check?.result === "running" && plan.rent_check.machine === rental.name) return ["Will be deleted after the rehearsal"];
   return [
     plan?.renting?.wanted?.find((w) => [name, rental.name].includes(w.name))?.words,
     rented?.keep_until > now() && `Kept until at least ${clock(rented.keep_until)}`,
@@ -112,15 +111,20 @@ function rowData(machine) {
   };
 }
 
-/** @type {(machine: API.Machine, node: API.Node) => unknown[]} Releasing a rental also removes it, and ends its bill. */
-const machineMenu = (machine, node) => [
-  node.drained
-    ? { icon: "play", words: "Resume jobs", run: () => verbs.drain(node) }
-    : { icon: "pause", words: "Pause new jobs", hint: "Running jobs will finish.", run: () => verbs.drain(node) },
-  node.roles.includes("gpu") && { icon: "gauge", words: "Set price", run: () => setPrice(node) },
-  "-",
-  isAbsent(machine) && !machine.rental && { icon: "close", words: "Remove permanently", danger: true, run: () => verbs.forget(node) },
-];
+/** @type {(machine: API.Machine, node?: API.Node) => unknown[]} Releasing a rental also removes it, and ends its bill. */
+function machineMenu(machine, node) {
+  const { rental } = machine;
+  if (rental && !rental.active) return [];
+  const release = machine.state === "not-responding" ? releaseSilentMachine : releaseMachine;
+  return [
+    node?.drained && { icon: "play", words: "Resume jobs", run: () => verbs.drain(node) },
+    node && !node.drained && { icon: "pause", words: "Pause new jobs", hint: "Running jobs will finish.", run: () => verbs.drain(node) },
+    node?.roles.includes("gpu") && { icon: "gauge", words: "Set price", run: () => setPrice(node) },
+    node && "-",
+    rental && { icon: "close", words: "Release", hint: "Deletes the machine and ends its bill.", danger: true, run: () => release(rental) },
+    node && isAbsent(machine) && !rental && { icon: "close", words: "Remove permanently", danger: true, run: () => verbs.forget(node) },
+  ];
+}
 
 /** @type {(gpu: ReturnType<typeof gpuData>) => unknown[]} */
 function gpuMenu({ worker: w, held, paid, absent }) {
@@ -160,7 +164,6 @@ function drawGpu(gpu) {
 /** @type {(row: ReturnType<typeof rowData>) => HTMLElement} */
 function drawRow({ machine, node, status, facts, failure, log, gpus }) {
   const { name, rental } = machine;
-  const release = machine.state === "not-responding" ? releaseSilentMachine : releaseMachine;
   return el(
     "li",
     { "data-machine": name, "data-state": machine.state, tabindex: -1 },
@@ -169,19 +172,14 @@ function drawRow({ machine, node, status, facts, failure, log, gpus }) {
       el("div.line.wrap", el("b", { title: machine.node }, name), pill(machine.label, toneOf(machine))),
       status && el("span.sub", status),
       el("span.sub", facts),
-      rental?.active &&
-        rental.without_volume &&
-        el("span.sub.tone", { "data-tone": "hold" }, "Without the shared volume, so it downloads its own models."),
+      rental?.active && rental.without_volume && el("span.sub", "It has no shared volume, so it downloads its own models."),
       failure && el("span.sub.tone", { "data-tone": "bad" }, failure),
       log && el("div.sub", logLines(log)),
     ),
     rental?.active &&
-      el(
-        "div.line.machine-buttons",
-        rental.replaceable && button("Replace", { label: `Replace ${name}`, acts: true, press: () => replaceMachine(rental.name) }),
-        button("Release", { label: `Release ${name}`, acts: true, press: () => release(rental) }),
-      ),
-    node && (!rental || rental.active) && more(name, machineMenu(machine, node)),
+      rental.replaceable &&
+      button("Replace", { label: `Replace ${name}`, acts: true, press: () => replaceMachine(rental.name) }),
+    more(name, machineMenu(machine, node)),
     gpus.map(drawGpu),
   );
 }

@@ -2,8 +2,8 @@
 import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
+import { folded, more } from "../parts/card.js";
 import { guidance } from "../parts/condition.js";
-import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
@@ -17,7 +17,7 @@ let known = { models: [], terms: {} }, turn = 0;
 
 // In the order in which they are listed.
 const tones = {
-  failed: "bad", damaged: "bad", conflict: "bad", coming: "hold", waiting: "hold", missing: "hold", removing: "none", checking: "none",
+  failed: "bad", damaged: "bad", conflict: "bad", coming: "none", waiting: "none", missing: "hold", removing: "none", checking: "none",
   unverified: "none", verified: "go",
 };
 const stateLabels = { coming: "Downloading", waiting: "Queued", damaged: "Corrupt", checking: "Verifying" };
@@ -76,7 +76,7 @@ function statePill(m) {
 }
 
 function choices(m) {
-  const item = (when, words, verb, more) => when && { words, run: () => verb(m), ...more };
+  const item = (when, words, verb, options) => when && { words, run: () => verb(m), ...options };
   const read = m.copies.some((c) => c.sha256), under = ["coming", "waiting"].includes(m.state);
   const removable = !m.in_bucket || m.copies.length > 0 || m.wanted !== 0 || isRequest(m);
   return [
@@ -98,23 +98,21 @@ function choices(m) {
 const rows = table("Models", [
   { head: "Model", cell: about },
   { head: "State", class: "tight large", cell: statePill },
-  { head: "Actions", class: "tight", hide: true, cell: (m) => button("", {
-    icon: "more", look: "plain", label: `Actions for ${m.id}`, press: (e) => menu(e.currentTarget, choices(m)),
-  }) },
+  { head: "Actions", class: "tight", hide: true, cell: (m) => more(m.id, choices(m)) },
 ], { key: "id" });
 rows.hidden = true;
-const sum = el("p.quiet.pad", "Loading models…");
+const sum = el("span", "Loading…");
 
-export const modelsCard = el("section.card",
-  el("div.line.head.wrap", el("h2.grow", "Models"),
-    button("Download settings", { look: "plain", acts: true, press: () => verbs.terms() }),
-    button("Download a model", { icon: "plus", acts: true, press: () => verbs.byLink() })),
-  rows, sum);
+export const modelsCard = folded("Models", sum, [
+  el("div.line.wrap.verdict",
+    button("Download a model", { icon: "plus", acts: true, press: () => verbs.byLink() }),
+    button("Download settings", { look: "plain", acts: true, press: () => verbs.terms() })),
+  rows]);
 
 const total = (models) => bytes(models.reduce((n, m) => n + m.size, 0));
 
 function inAll(all) {
-  if (!all.length) return "No models yet. Template models and files in each machine's models folder will appear here.";
+  if (!all.length) return "None yet";
   const spare = all.filter(unused);
   return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Unused: ${total(spare)}.` : ""}`;
 }
@@ -133,7 +131,7 @@ export function gapOf(template) {
   const gap = its.filter((m) => !m.wanted && !m.needs_link), absent = gap.filter((m) => !m.on_volume && ["missing", "damaged"].includes(m.state));
   return {
     fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Download ${total(absent)}` : "Download"),
-    warning: its.find((m) => m.warning)?.warning, percent: percentOf(its),
+    warning: its.find((m) => m.warning)?.warning, percent: percentOf(its), required: its.map((m) => m.name),
     optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing" && !m.on_volume).map((m) => m.name),
   };
 }

@@ -2,12 +2,13 @@
 import { el } from "../dom.js";
 import { picture } from "../pictures.js";
 import { button } from "../parts/button.js";
-import { menu } from "../parts/menu.js";
+import { more } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { statusOf } from "../status.js";
 import { now, view } from "../store.js";
+import { assistant } from "../tab.js";
 import { manageAssistants } from "../verbs/assistants.js";
 import { allCards, cardFor, link, token } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
@@ -30,7 +31,7 @@ const rows = table("People", [
   { head: "GPU time", class: "tight wide", cell: (p) => (p.used.gpu ? span(p.used.gpu) : dash()) },
   { head: "Cost", class: "tight wide", cell: (p) => sums(p.used.cost) || dash() },
   { head: "Storage", class: "tight wide", cell: files },
-  { head: "Actions", class: "tight", hide: true, cell: more },
+  { head: "Actions", class: "tight", hide: true, cell: actions },
 ], { key: "name" });
 
 function name(p) {
@@ -50,8 +51,8 @@ function files(p) {
   return el("div.when", progress(percent, `Storage used by ${p.title}`, percent > 80 && "hold"), el("span.small", `${bytes(p.disk)} of ${bytes(p.disk_bound)}`));
 }
 
-function more(p) {
-  const press = (e) => menu(e.currentTarget, [
+function actions(p) {
+  return more(p.title, [
     { icon: "say", words: "Message", run: () => say([p.name]) },
     { icon: "qr", words: "Sign-in card", hint: "Create a new card, with the option to reset the password.", run: forPerson(cardFor, p.name) },
     { icon: "link", words: "Sign-in link", hint: "Create a one-time link without changing the password.", run: forPerson(link, p.name) },
@@ -63,12 +64,9 @@ function more(p) {
     { icon: "block", words: p.disabled ? "Unblock" : "Block", danger: !p.disabled, run: forPerson(block, p.name) },
     { icon: "close", words: "Remove", danger: true, run: forPerson(remove, p.name) },
   ]);
-  return button("", { icon: "more", look: "plain", label: `Actions for ${p.title}`, press });
 }
 
 const total = el("p.quiet");
-const several = button("Remove people", { acts: true, press: removeSeveral });
-const assistants = button("Assistants", { acts: true, press: manageAssistants });
 const none = el("p.nothing");
 const search = el("input#filter", { type: "search", placeholder: "Filter by name", "aria-label": "Filter by name" });
 search.addEventListener("input", () => {
@@ -77,9 +75,13 @@ search.addEventListener("input", () => {
 });
 
 export function mount(main) {
-  const print = button("Sign-in cards", { icon: "print", acts: true, press: allCards });
+  const others = !assistant && more("everyone", [
+    { icon: "print", words: "New sign-in cards", run: allCards },
+    { icon: "people", words: "Assistants", run: manageAssistants },
+    { icon: "close", words: "Remove people", danger: true, run: removeSeveral },
+  ]);
   const add = button("Add people", { icon: "plus", look: "main", acts: true, press: addPeople });
-  main.replaceChildren(el("div.page", el("div.tools", search, total, el("span.grow"), print, add), el("div.card", rows, none), el("div.line", assistants, several)));
+  main.replaceChildren(el("div.page", el("div.tools", search, total, el("span.grow"), add, others), el("div.card", rows, none)));
   draw();
 }
 
@@ -89,7 +91,6 @@ export function draw() {
   const list = view.people.filter((p) => `${p.title} ${p.name}`.toLowerCase().includes(typed));
   rows.fill(list.map((p) => ({ ...p, doing: statusOf(view, p, at).line })));
   rows.hidden = !list.length;
-  several.hidden = view.people.length < 2;
   none.hidden = list.length > 0;
   none.textContent = typed ? "No one matches your search." : "No participants yet. Choose Add people and paste a list of names.";
 }

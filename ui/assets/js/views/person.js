@@ -35,6 +35,7 @@ export const onPerson = (f) => {
 /** openPerson shows somebody; asked again for the same person it closes the panel. */
 export function openPerson(name) {
   if (shown === name) return closePanel();
+  if (!shown) closePanel(); // It may be showing Needs attention.
   shown = name;
   refused = [];
   drawPerson();

@@ -81,7 +81,7 @@ function mark(j) {
   return el("span.line", el("span.grip", waits(j) && icon("grip")), box);
 }
 
-const ends = { failed: "bad", done: "none", cancelled: "none", cancelling: "hold", held: "hold" };
+const ends = { failed: "bad", done: "none", cancelled: "none", cancelling: "none", held: "hold" };
 const states = { held: "On hold", cancelling: "Cancelling", storing: "Saving", running: "Running", done: "Finished" };
 
 function placeOf(j) {
@@ -109,7 +109,7 @@ function more(j) {
 function choices(j) {
   const ids = [j.id];
   const person = { icon: "people", words: `Show ${j.who}`, acts: false, run: () => openPerson(j.user) };
-  if (j.ended) return [{ icon: "retry", words: "Run again", run: () => again(j) }, person];
+  if (j.ended) return [{ icon: "retry", words: j.state === "failed" ? "Retry" : "Run again", run: () => again(j) }, person];
   const stop = j.state !== "cancelling" && ["-", { icon: "close", words: "Cancel", danger: true, run: () => cancel(ids) }];
   if (!waits(j)) return [person, ...(stop || [])];
   return [
@@ -127,7 +127,7 @@ const tabs = el("div.tabs", { role: "group", "aria-label": "Show" });
 const order = el("span");
 const selection = el("div.selection", { role: "region", "aria-label": "Selected jobs" });
 const night = el("div");
-const extra = extraGPU("tools");
+const extra = extraGPU();
 const none = el("p.nothing");
 const search = el("input#filter", { type: "search", placeholder: "Filter by name or job", "aria-label": "Filter jobs" });
 search.addEventListener("input", () => {

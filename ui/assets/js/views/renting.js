@@ -1,4 +1,4 @@
-// The Renting card on the Machines page: the limits, the rental check, and what else Verda bills for.
+// The Renting card on the Machines page: the limits, and what else Verda bills for.
 import { showBudget, showHourly, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { button } from "../parts/button.js";
@@ -8,12 +8,9 @@ import { pill } from "../parts/pill.js";
 import { plan, unknown } from "../plan.js";
 import { view } from "../store.js";
 import { editConnection } from "../verbs/connections.js";
-import { startCheck } from "../verbs/rentcheck.js";
 import * as verbs from "../verbs/renting.js";
 import { count, upper } from "../words.js";
-import { extraGPU } from "./extra-gpu.js";
 import { fixButtons } from "./fixes.js";
-import { checkReport, drawCheck } from "./rentcheck.js";
 
 /** @typedef {{ key: string, name: string, line: string, problem?: API.Problem, state?: [string, string], act?: "adopt" }} Row */
 
@@ -23,9 +20,7 @@ const summary = el("p.verdict"),
   actions = el("div.line.wrap");
 const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
 
-const extra = extraGPU("pad");
-
-export const rentingCard = section("Renting", [summary, extra.element, pending, checkReport, othersHead, others], actions);
+export const rentingCard = section("Renting", [summary, pending, othersHead, others], actions);
 
 /** @type {Record<string, string>} */
 const kinds = { instance: "Instance", volume: "Volume", "shared-volume": "Shared volume" };
@@ -56,8 +51,8 @@ function pendingRows(renting) {
   /** @type {Row[]} */
   const missing = (renting.wanted ?? [])
     .filter((w) => !w.name)
-    .map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "hold"] }));
-  // Most problems are already under Needs attention, above this card.
+    .map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "none"] }));
+  // Most problems are already under Needs attention.
   /** @type {Row[]} */
   const problems = (renting.problems ?? [])
     .filter((p) => !view.attention.some((a) => identity(a) === identity(p)))
@@ -105,8 +100,6 @@ export function drawRenting() {
   parts(actions, [
     ["connect", (renting && !renting.connected) || null, () => action("Connect Verda", () => editConnection("verda"))],
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
-    ["check", (on && !renting.deployment && plan.rent_check?.result !== "running") || null, () => action("Run a rental check", startCheck)],
-    ["rent", (on && !renting.deployment) || null, () => action("Rent a GPU", verbs.rentMachine, "plus")],
     [
       "more",
       on || null,
@@ -119,8 +112,6 @@ export function drawRenting() {
     ],
   ]);
   fill(pending, renting ? pendingRows(renting) : [], "key", drawRow, "");
-  extra.draw();
-  drawCheck(plan?.rent_check, costs?.display);
   const unmanaged = renting ? otherRows(renting, costs) : [];
   fill(others, unmanaged, "key", drawRow, "");
   othersHead.hidden = !unmanaged.length;

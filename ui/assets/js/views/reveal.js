@@ -1,7 +1,8 @@
 // Opens a dashboard page at one of its cards or machines.
+import { closePanel } from "../parts/panel.js";
 
 /**
- * reveal opens a page, then scrolls to an element and focuses it. If the element isn't shown, the page stays at the top.
+ * reveal opens a page, then unfolds, scrolls to and focuses an element. If the element isn't shown, the page stays at the top.
  * @param {string} page
  * @param {() => HTMLElement | null | undefined} find
  */
@@ -9,6 +10,8 @@ export function reveal(page, find) {
   const show = () => {
     const target = find(),
       main = document.getElementById("main");
+    if (main.inert) closePanel(); // On a narrow screen, it covers the page.
+    for (const fold of main.querySelectorAll("details")) fold.open ||= fold.contains(target ?? null);
     if (!target?.offsetParent) return;
     main.scrollBy(0, target.getBoundingClientRect().top - main.getBoundingClientRect().top - main.clientHeight / 4);
     target.focus({ preventScroll: true });
@@ -21,7 +24,8 @@ export function reveal(page, find) {
 /** @type {(page: string, heading: string) => void} */
 export const revealCard = (page, heading) =>
   reveal(page, () => {
-    const found = [...document.querySelectorAll("h2")].find((h) => h.matches(".head > *") && h.textContent === heading);
+    const found = [...document.querySelectorAll("h2")].find((h) => h.matches("main *") && h.textContent === heading);
+    if (found?.matches("summary > *")) return found.parentElement;
     found?.setAttribute("tabindex", "-1");
     return found;
   });

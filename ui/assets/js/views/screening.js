@@ -3,7 +3,7 @@ import { el, keep } from "../dom.js";
 import { get } from "../feed.js";
 import { icon } from "../icons.js";
 import { button } from "../parts/button.js";
-import { section } from "../parts/card.js";
+import { more, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { table } from "../parts/table.js";
 import { toast } from "../parts/toast.js";
@@ -48,7 +48,7 @@ const noTakes = el("p.nothing");
 const noPlaylist = el("p.nothing", "Add takes to play them for the class.");
 const summary = el("span.quiet");
 const warning = el("p.note", { role: "status", "data-tone": "bad" });
-const addAll = button("Add all", {
+const addAll = button("Add all to playlist", {
   icon: "plus",
   acts: true,
   press: () =>
@@ -61,7 +61,7 @@ const addAll = button("Add all", {
       ]),
     ]),
 });
-const clear = button("Clear", { look: "plain", acts: true, press: () => save([], "Playlist cleared.") });
+const clear = more("the playlist", [{ words: "Clear playlist", danger: true, run: () => save([], "Playlist cleared.") }]);
 const rows = table(
   "Playlist",
   [
@@ -74,7 +74,7 @@ const rows = table(
         el("span.sub", row.author),
       ],
     },
-    { head: "Actions", class: "tight", cell: rowActions },
+    { head: "Actions", class: "tight", hide: true, cell: rowActions },
   ],
   { key: "id", row: (row) => ({ draggable: "true", "data-id": row.id }) },
 );
@@ -225,13 +225,11 @@ function playlistButton(id) {
  * @returns {HTMLElement}
  */
 function rowActions({ id, title }) {
-  const action = (shape, label, press) => button("", { icon: shape, look: "plain", acts: true, label, press });
-  return el(
-    "span.line.order",
-    action("up", `Move ${title} up`, () => step(id, -1)),
-    action("down", `Move ${title} down`, () => step(id, 1)),
-    action("close", `Remove ${title} from the playlist`, () => save(playlist.filter((one) => one !== id))),
-  );
+  return more(title, [
+    { words: "Move up", keys: "Alt ↑", run: () => step(id, -1) },
+    { words: "Move down", keys: "Alt ↓", run: () => step(id, 1) },
+    { words: "Remove from playlist", run: () => save(playlist.filter((one) => one !== id)) },
+  ]);
 }
 
 /** @type {(id: string, by: number) => void} */

@@ -1,11 +1,11 @@
-// Machines > Software: the ComfyUI version and node packs that GPU machines install.
+// The Software card: the ComfyUI version and node packs that GPU machines install.
 import { el, parts } from "../dom.js";
 import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
-import { fill, more, row, section } from "../parts/card.js";
+import { fill, folded, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
-import { followPlan, plan, unknown } from "../plan.js";
+import { plan, unknown } from "../plan.js";
 import { listGpus } from "../status.js";
 import { view } from "../store.js";
 import { useRejectedVersion, useTestedVersion } from "../verbs/comfyui-version.js";
@@ -15,16 +15,16 @@ import { allowPack, forbidPack } from "../verbs/machines.js";
 import * as verbs from "../verbs/software.js";
 import { bytes, count, list, upper } from "../words.js";
 
-export const title = "Software";
-
 const machines = el("ul.list"), packs = el("ul.list"), environments = el("ul.list"), acts = el("div.line.wrap");
 const release = el("ul.list"), scripts = el("ul.list"), frontends = el("ul.list");
 
-const softwareCard = section("ComfyUI installations", [release, machines], acts);
+const installationsCard = section("ComfyUI installations", [release, machines], acts);
 const frontendCard = section("ComfyUI frontend", frontends);
 const scriptsCard = section("Node pack scripts", scripts);
 const packsCard = section("Node packs", [packs, environments],
   button("Add a node pack", { icon: "plus", acts: true, press: verbs.addPack }));
+
+export const softwareCard = folded("Software", "ComfyUI version and node packs", [installationsCard, frontendCard, packsCard, scriptsCard]);
 
 const phases = ["driver", "packages", "share", "download", "python", "unpack", "libraries", "starting", "models", "first job"];
 
@@ -33,7 +33,7 @@ const printed = (t) => t.failed
 
 function state(t) {
   if (t.failed) return pill("Failed", "bad", { icon: "alert" });
-  return t.phase === "ready" ? pill("Ready", "go", { icon: "check" }) : pill("Setting up", "hold");
+  return t.phase === "ready" ? pill("Ready", "go", { icon: "check" }) : pill("Setting up");
 }
 
 /** @type {(version: string, output?: string[]) => HTMLElement} */
@@ -44,7 +44,7 @@ function machine(m) {
   const words = [m.version && `ComfyUI ${m.version}`, m.words !== m.phase && upper(m.words), m.left && `about ${m.left} min left`];
   const far = (100 * phases.indexOf(m.phase)) / phases.length;
   return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI installation"),
-    !m.failed && far >= 0 && progress(far, `Setting up ${m.node}`, "hold"), printed(m), rejected && override(plan.software.trial, m.lines)), state(m));
+    !m.failed && far >= 0 && progress(far, `Setting up ${m.node}`, "go"), printed(m), rejected && override(plan.software.trial, m.lines)), state(m));
 }
 
 /**
@@ -112,14 +112,7 @@ function script(p) {
     (p.given || !p.since) && button("Block", { label: `Block ${p.name}`, acts: true, press: () => forbidPack(p) }));
 }
 
-/** @param {HTMLElement} main */
-export function mount(main) {
-  main.replaceChildren(el("div.page", softwareCard, frontendCard, packsCard, scriptsCard));
-  draw();
-  followPlan(packsCard, draw);
-}
-
-export function draw() {
+export function drawSoftware() {
   frontendCard.hidden = !view.frontend.current;
   parts(frontends, [["frontend", view.frontend.current ? view.frontend : null, frontend]]);
   fill(scripts, view.packs, "name", script, "");

@@ -1,16 +1,15 @@
 // The Standby card: what each standby could take over.
 import { el } from "../dom.js";
-import { button } from "../parts/button.js";
-import { fill, section } from "../parts/card.js";
+import { fill, more, section } from "../parts/card.js";
 import { view } from "../store.js";
-import { addStandby, removeStandby, switchSpare } from "../verbs/standby.js";
+import { removeStandby, switchSpare } from "../verbs/standby.js";
 import { bytes, clock, count, day, list } from "../words.js";
 
 /** @typedef {(typeof view.standbys)[number]} Standby */
 
 const rows = el("ul.list");
 
-export const standbyCard = section("Standby", rows, button("Add a standby", { icon: "plus", acts: true, press: addStandby }));
+export const standbyCard = section("Standby", rows);
 
 /** @type {(at: number) => string} */
 const when = (at) => `on ${day(at)} at ${clock(at)}`;
@@ -38,14 +37,14 @@ const row = (s) =>
       ),
       s.spare_address && el("p.quiet", `Spare address: ${s.spare_address}${s.spare_checked ? ` (checked ${when(s.spare_checked)})` : ""}`),
       [s.spare_problem, ...(s.lacks ?? [])].filter(Boolean).map((text) => el("p.trouble", { "data-tone": "hold" }, text)),
-      el(
-        "div.line.wrap",
-        button(`Turn ${s.spare_on ? "off" : "on"} spare address`, { acts: true, press: () => switchSpare(!s.spare_on) }),
-        button("Remove standby", { acts: true, press: () => removeStandby(s.node) }),
-      ),
     ),
+    more(`the standby ${s.name}`, [
+      { words: `Turn ${s.spare_on ? "off" : "on"} spare address`, run: () => switchSpare(!s.spare_on) },
+      { words: "Remove standby", danger: true, run: () => removeStandby(s.node) },
+    ]),
   );
 
 export function drawStandbys() {
-  fill(rows, view.standbys, "node", row, "Optional. Your Mac or a Linux computer can continue the class if the server is lost.");
+  fill(rows, view.standbys, "node", row);
+  standbyCard.hidden = !view.standbys.length;
 }

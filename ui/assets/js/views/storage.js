@@ -1,9 +1,8 @@
 // The Storage page: what uses each server's disk, who owns it, and how to free it.
 import { el, keep, parts } from "../dom.js";
 import { get } from "../feed.js";
-import { opener } from "../pages.js";
 import { button } from "../parts/button.js";
-import { fill, more, row, section } from "../parts/card.js";
+import { fill, folded, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { view } from "../store.js";
@@ -23,8 +22,18 @@ const failure = el("p.note", { role: "alert", "data-tone": "bad", hidden: true }
 const disks = el("div.stack"),
   ways = el("ul.list"),
   people = el("ul.list");
-const peopleCard = section("Usage by person", people);
-const page = el("div.page.storage", failure, disks, section("Free up space", ways), peopleCard);
+const peopleCard = folded("Usage by person", "Find and delete large files", people);
+const otherWays = more("storage", [
+  { words: "Set a storage quota", hint: "Limit how much each person can store.", run: () => limits("") },
+  { words: "Delete old results automatically", hint: "Set file retention in Workshop settings.", run: () => settings() },
+  {
+    words: "View course",
+    hint: "Archiving it moves participants' files to the backups.",
+    acts: false,
+    run: () => revealCard("plan", "Course"),
+  },
+]);
+const page = el("div.page.storage", failure, disks, section("Free up space", ways, otherWays), peopleCard);
 
 /** @type {{servers: Disk[], people: verbs.Person[], undoable: {takes: number, bytes: number}} | null} */
 let report = null;
@@ -38,6 +47,7 @@ async function load() {
     const [[why, answer], [, options]] = await Promise.all([get("api/storage"), get("api/settings")]);
     failure.textContent = why;
     failure.hidden = !why;
+    if (!why && !report) peopleCard.open = answer.servers.some((d) => d.used >= 70);
     if (!why) report = answer;
     if (options.settings)
       offloading = options.settings.some((/** @type {{key: string, value: string}} */ s) => s.key === "offload-files" && s.value === "on");
@@ -59,7 +69,7 @@ const categories = [
   ["results", "Results"],
   ["undoable", "Deleted takes"],
   ["deleted", "Deleted files"],
-  ["own_models", "Own models"],
+  ["own_models", "Participants' models"],
   ["model_cache", "Model cache"],
   ["data", "Workshop data and logs"],
   ["other", "System and other files"],
@@ -95,7 +105,7 @@ const deletedRow = (u) =>
     `When a disk is 75% full, permanently deleted files are removed within a minute. Any that an unfinished job may need are kept until it ends.${
       u.takes ? ` ${count(u.takes, "deleted take")} (${bytes(u.bytes)}) can still be restored with Undo.` : ""
     }`,
-    actions(button("Free space now", { acts: true, look: "main", press: () => verbs.freeSpace(load) })),
+    actions(button("Free space now", { acts: true, press: () => verbs.freeSpace(load) })),
   );
 
 /** @type {(o: {on: boolean, files: number, bytes: number, problem?: string, backups: boolean}) => HTMLElement} */
@@ -105,31 +115,13 @@ function offloadRow(o) {
   const explanation = o.on
     ? "Large files are moved when the disk is 75% full."
     : "Files that are moved have only one copy, in the bucket. Requires a backup bucket, such as Cloudflare R2.";
-  const change =
-    o.on || o.backups
-      ? button(o.on ? "Turn off" : "Turn on", { acts: true, press: () => verbs.setOffload(!o.on, load) })
-      : button("View backups", { press: opener("connections") });
+  const change = (o.on || o.backups) && button(o.on ? "Turn off" : "Turn on", { acts: true, press: () => verbs.setOffload(!o.on, load) });
   return row(
     "Move older files to the backup bucket",
     [stored, explanation, o.problem && el("span.sub.tone", { "data-tone": "bad" }, upper(o.problem))],
     actions(pill(o.on ? "On" : "Off", o.on ? "go" : "none"), change),
   );
 }
-
-/** @type {(c: {name: string, total: number, archives: number}) => HTMLElement} */
-const courseRow = (c) =>
-  row(
-    `Course: ${c.name}`,
-    `Using ${bytes(c.total)}. Ending and archiving the course moves participants' files to the backups.${c.archives ? " Archived courses are stored in the backups." : ""}`,
-    actions(button("View course", { press: () => revealCard("plan", "Course") })),
-  );
-
-const limitsRow = () =>
-  row(
-    "Quotas and retention",
-    "Limit how much each person can store, or delete old results automatically.",
-    actions(button("Set quota", { acts: true, press: () => limits("") }), button("Open settings", { press: () => settings() })),
-  );
 
 /** @type {(p: verbs.Person) => HTMLElement} */
 function person(p) {
@@ -153,15 +145,8 @@ function person(p) {
         },
       ];
   if (p.models) menu.unshift({ icon: "list", words: "View models", acts: false, run: () => revealCard("templates", "Models") });
-  return row(
-    `${p.title}${p.removed ? " (removed)" : ""}: ${bytes(p.total)}`,
-    sizes.join(" · "),
-    actions(
-      p.largest.length > 0 &&
-        button("Largest files", { acts: true, label: `Largest files of ${p.title}`, press: () => verbs.chooseFiles(p, load) }),
-      more(p.title, menu),
-    ),
-  );
+  if (p.largest.length) menu.unshift({ icon: "search", words: "Largest files", run: () => verbs.chooseFiles(p, load) });
+  return row(`${p.title}${p.removed ? " (removed)" : ""}: ${bytes(p.total)}`, sizes.join(" · "), more(p.title, menu));
 }
 
 export function draw() {
@@ -181,16 +166,6 @@ export function draw() {
         backups: view.backups?.length > 0,
       },
       offloadRow,
-    ],
-    ["limits", true, limitsRow],
-    [
-      "course",
-      {
-        name: view.head.course?.title || "Untitled",
-        total: report.people.reduce((n, p) => n + p.total, 0),
-        archives: view.head.course?.archives ?? 0,
-      },
-      courseRow,
     ],
   ]);
   return fill(people, report.people, "user", person, "No one has stored any files yet.");

@@ -39,7 +39,9 @@ function gpuType(gpu, display) {
           takeTime(millis),
           cost > 0 && [
             el("span.sub", money(cost, currency, 4)),
-            display?.rate > 0 && display.from === currency && el("span.sub", money((cost * display.rate) / 1e6, display.currency, 4)),
+            display?.rate > 0 &&
+              display.from === currency &&
+              el("span.sub", `(${money((cost * display.rate) / 1e6, display.currency, 4)})`),
           ],
         ];
   const name = `${gpu.device || "Unknown GPU"}${gpu.type ? ` (${gpu.type})` : ""}`;

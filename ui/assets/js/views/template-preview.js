@@ -30,7 +30,7 @@ export function download(p) {
   if (p.download) return `${bytes(p.download)} on each GPU machine`;
   const some = (/** @type {string} */ state) => p.models.some((m) => !m.optional && m.state === state);
   if (some("no_link")) return "Unknown until every model has a link";
-  return some("listed") ? "Nothing beyond the models that your workshop already uses" : "Nothing to download";
+  return some("listed") ? "Nothing extra: your workshop already uses these models" : "Nothing to download";
 }
 
 /** @type {(m: Model) => HTMLElement} */

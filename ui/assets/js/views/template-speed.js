@@ -46,7 +46,7 @@ export const fasterNotice = (s, action) =>
     "div.trouble.faster",
     { "data-tone": "hold" },
     el("p", `This is the slow version. ${fasterWords(s)} The results will look different, so compare them.`),
-    s.faster.download && el("p", `Further download: ${s.faster.download}`),
+    s.faster.download && el("p", `Extra download: ${s.faster.download}`),
     action && el("div.line.wrap", action),
   );
 

@@ -1,11 +1,11 @@
-// The Templates page, and templates' titles and thumbnails for other pages.
+// The Templates page, and templates' thumbnails for other pages.
 import { el } from "../dom.js";
+import { icon } from "../icons.js";
 import { button } from "../parts/button.js";
 import { fill, more, section } from "../parts/card.js";
-import { guidance, summary } from "../parts/condition.js";
+import { conditionTone, guidance, summary } from "../parts/condition.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
-import { order } from "../plan.js";
 import { listGpus } from "../status.js";
 import { view } from "../store.js";
 import { at, headers } from "../tab.js";
@@ -13,17 +13,16 @@ import { can } from "../verbs/do.js";
 import { field, formDialog } from "../verbs/form.js";
 import { prefetch } from "../verbs/models.js";
 import { prepareTemplates } from "../verbs/prepare.js";
-import { browseCatalogue, offerOfficial } from "../verbs/template-catalogue.js";
+import { rehearse } from "../verbs/rehearse.js";
+import { addTemplate } from "../verbs/template-catalogue.js";
 import { editForm } from "../verbs/template-form.js";
 import * as verbs from "../verbs/templates.js";
+import { joined } from "../words.js";
 import { fixButtons } from "./fixes.js";
 import { followModels, gapOf, modelsCard } from "./models.js";
 import { fasterNotice, passesHint, refreshSpeeds, speedOf, speedWords } from "./template-speed.js";
 
 /** @typedef {API.Template} Template */
-
-/** @type {(name: string) => string} */
-export const titleOf = (name) => view.templates.find((/** @type {Template} */ t) => t.name === name)?.title || name;
 
 /** @type {Map<string, Promise<string>>} Object URLs by checksum: an <img> can't send the tab's credentials. */
 const loaded = new Map();
@@ -37,7 +36,7 @@ async function download(id) {
 
 /** @type {(template: Template) => HTMLElement} An empty frame until the template has passed a rehearsal. */
 export function thumbnail({ thumbnail: id }) {
-  const frame = el("span.thumbnail", { title: id ? null : "Run a rehearsal to create a thumbnail" });
+  const frame = el("span.thumbnail", { title: id ? null : "Rehearse to create a thumbnail" });
   if (!id) return frame;
   if (!loaded.has(id)) loaded.set(id, download(id));
   loaded.get(id)?.then(
@@ -48,7 +47,7 @@ export function thumbnail({ thumbnail: id }) {
 }
 
 /** @type {(template: Template) => unknown} */
-export const editTitle = ({ name }) =>
+const editTitle = ({ name }) =>
   formDialog({
     form: "template-title",
     target: name,
@@ -67,43 +66,12 @@ export const title = "Templates";
 const list = el("ul.list", { "aria-label": "Templates" });
 const footnote = el("p.quiet.pad");
 
-const referencesHint = el(
-  "div.line.wrap.pad",
-  { "data-instructor": true },
-  el("p.grow", "To keep a character the same across shots, participants need a template that makes a new image from references."),
-  button("Suggest a template", { acts: true, press: () => offerOfficial(undefined) }),
+const card = section(
+  "Templates",
+  [list, footnote],
+  button("Add a template", { icon: "plus", look: "main", acts: true, press: addTemplate }),
 );
-
-let replacing = ""; // the template that the chosen file replaces
-const picker = el("input#template-files", {
-  type: "file",
-  hidden: true,
-  accept: ".json,.txt,.png,.webp,.mp4,.mov,.webm,.mkv,.flac",
-  onchange: () => {
-    verbs.addTemplateFiles([...picker.files], replacing);
-    picker.value = replacing = "";
-  },
-});
-
-const chooseFiles = can((replace = "") => {
-  replacing = replace;
-  picker.multiple = !replace;
-  picker.click();
-});
-
-const dropZone = el(
-  "div.drop-zone",
-  el("b", "Drop workflow files here"),
-  el("span.quiet", "A workflow exported from ComfyUI, or an image or video that ComfyUI saved."),
-  el(
-    "div.line.wrap",
-    button("Choose files", { icon: "plus", look: "main", acts: true, press: () => chooseFiles() }),
-    button("From My ComfyUI", { icon: "flow", acts: true, press: () => verbs.addFromComfyUI() }),
-    button("Browse official templates", { icon: "search", acts: true, press: browseCatalogue }),
-  ),
-  el("span.quiet.small", verbs.limits),
-  picker,
-);
+const dropZone = el("div.page.drop-zone", { ondragover: drag, ondragleave: drag, ondrop: drag }, card, modelsCard);
 
 /** @type {(e: DragEvent) => void} The whole page accepts files, so that a near miss doesn't open one in the browser. */
 function drag(e) {
@@ -115,14 +83,7 @@ function drag(e) {
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(
-    el(
-      "div.page",
-      { ondragover: drag, ondragleave: drag, ondrop: drag },
-      section("Templates", [dropZone, list, referencesHint, footnote]),
-      modelsCard,
-    ),
-  );
+  main.replaceChildren(dropZone);
   refreshSpeeds(draw, true);
   draw();
   followModels(draw);
@@ -143,13 +104,11 @@ function ordered() {
 
 const move = can((/** @type {string} */ name, /** @type {number} */ by) => {
   const names = ordered().map((t) => t.name),
-    from = names.indexOf(name),
-    focused = document.activeElement;
+    from = names.indexOf(name);
   if (!names[from + by]) return;
   names.splice(from + by, 0, ...names.splice(from, 1));
   sentOrder = names;
   draw();
-  if (focused instanceof HTMLElement && focused.isConnected) focused.focus(); // moving a row takes its focus
   sending = sending.then(async () => {
     if (await verbs.setOrder(names)) return;
     sentOrder = null;
@@ -160,22 +119,18 @@ const move = can((/** @type {string} */ name, /** @type {number} */ by) => {
 export function draw() {
   const all = ordered();
   refreshSpeeds(draw);
-  fill(
-    list,
-    all.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs), ...speedFields(t) })),
-    "name",
-    template,
-    "No templates.",
-  );
-  for (const arrow of list.querySelectorAll("[data-move]")) {
-    const at = all.findIndex((t) => t.name === arrow.closest("li").dataset.key);
-    arrow.setAttribute("aria-disabled", String(!all[at + Number(arrow.dataset.move)]));
-  }
-  referencesHint.hidden = all.some((t) => t.makes === "image" && t.loads_image && !t.hidden);
+  const rows = all.map((t, i) => ({
+    ...t,
+    ...gapOf(t.name),
+    ...speedFields(t),
+    names: listGpus(view, t.runs),
+    first: !i,
+    last: !all[i + 1],
+  }));
+  fill(list, rows, "name", template, "No templates.");
   footnote.textContent = all.some((t) => t.source === "example")
     ? "These built-in examples disappear when you add your first template."
-    : "Participants see templates in this order. The default opens on their first visit.";
-  if (all.some((t) => speedOf(t.name)?.passes > speedOf(t.name)?.steps)) footnote.append(` ${passesHint}`);
+    : "Participants see templates in this order. You can drop workflow files here.";
 }
 
 /** @type {(t: Template) => object} Omits the counterpart's file, because rows are compared as JSON at every update. */
@@ -208,12 +163,12 @@ const isFaulty = ({ problem }) => Boolean(problem?.blocks || ["rehearsal-failed"
 /** @type {(t: any) => [string, HTMLElement]} A sentence and a pill. t is a Template with its gapOf. */
 function statusOf(t) {
   const { problem } = t,
-    tone = problem?.level === "fail" ? "bad" : "hold";
+    tone = problem && conditionTone(problem);
   if (t.hidden) return ["Participants can't see this template.", pill("Hidden")];
   if (problem?.blocks) return [summary(problem), pill(t.runs.length ? "Needs attention" : "Can't run", tone)];
   if (t.percent !== undefined)
-    return [t.percent < 0 ? "Downloading its models…" : `Downloading its models: ${t.percent}%`, pill("Downloading", "hold")];
-  if (problem) return [summary(problem), pill(problem.short, isFaulty(t) ? tone : "hold")];
+    return [t.percent < 0 ? "Downloading its models…" : `Downloading its models: ${t.percent}%`, pill("Downloading")];
+  if (problem) return [summary(problem), pill(problem.short, isFaulty(t) || problem.code === "template-not-prepared" ? tone : "none")];
   if (!t.runs.length) return [t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet.", pill("Can't run", "hold")]; // from an older server
   const where = t.names ? `Runs on ${t.names}.` : "A previous GPU had everything it needs.";
   if (t.proven === "skipped") return [`${where} The rehearsal skipped this template, so try it in My ComfyUI.`, pill("Skipped")];
@@ -248,70 +203,65 @@ function preparation({ hidden, capture, problem }) {
 
 /** @type {Record<string, string>} */
 const sources = {
-  added: "Added here",
+  added: "Added by you",
   replaced: "Replaces a file in the templates folder",
   folder: "From the templates folder",
   example: "Built-in example",
 };
 
-/** @type {(t: Template) => unknown[]} */
-const actions = (t) =>
-  [
-    { words: "Edit title", run: () => editTitle(t) },
-    { words: "Edit form", run: () => editForm(t) },
-    !t.hidden && { words: "Make default", run: () => verbs.setDefault(t) },
-    t.default && { words: "Choose default automatically", run: () => verbs.setDefault() },
-    { words: t.hidden ? "Show to participants" : "Hide from participants", run: () => verbs.setHidden(t, !t.hidden) },
-    { words: "Rehearse", run: () => order({ verb: "rehearsal/begin", names: [t.name] }) },
-    "-",
-    { words: "Replace with a file", run: () => chooseFiles(t.name) },
-    { words: "Replace from My ComfyUI", run: () => verbs.addFromComfyUI(t.name) },
-    ["added", "replaced"].includes(t.source ?? "") && { words: "Remove", danger: true, run: () => verbs.removeTemplate(t) },
-  ].filter(Boolean);
+/** @type {(t: Template & { first: boolean, last: boolean }) => unknown[]} */
+const actions = (t) => [
+  { words: "Edit title", run: () => editTitle(t) },
+  { words: "Edit form", run: () => editForm(t) },
+  !t.hidden && { words: "Make default", run: () => verbs.setDefault(t) },
+  t.default && { words: "Choose default automatically", run: () => verbs.setDefault() },
+  { words: t.hidden ? "Show to participants" : "Hide from participants", run: () => verbs.setHidden(t, !t.hidden) },
+  { words: "Rehearse", run: () => rehearse([t.name]) },
+  !t.first && { words: "Move up", run: () => move(t.name, -1) },
+  !t.last && { words: "Move down", run: () => move(t.name, 1) },
+  "-",
+  { words: "Replace with a file", run: () => verbs.chooseFiles(t.name) },
+  { words: "Replace from My ComfyUI", run: () => verbs.addFromComfyUI(t.name) },
+  ["added", "replaced"].includes(t.source ?? "") && { words: "Remove", danger: true, run: () => verbs.removeTemplate(t) },
+];
 
 /** @type {(t: any) => HTMLElement} t is a Template with its gapOf. */
 function template(t) {
   const [words, state] = statusOf(t);
-  const optional = !t.hidden && t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
   const [unprepared, prepare] = preparation(t);
+  const slow = !t.hidden && t.speed.faster;
+  const purpose = t.purpose || (t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`);
+  const prepareButton = prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) });
+  const buttons = [...nextSteps(t), prepareButton].filter(Boolean);
   const facts = [
-    t.purpose || (t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`),
-    sources[t.source],
-    t.name,
-    ...(t.licences ?? []),
+    !isFaulty(t) && words,
+    unprepared,
+    t.warning,
+    speedWords(t.speed),
+    t.speed.passes > t.speed.steps && passesHint,
+    t.required.length > 0 && `Models: ${t.required.join(", ")}`,
+    t.optional.length > 0 && `Optional, not downloaded: ${t.optional.join(", ")}`,
+    joined([sources[t.source], t.name, ...(t.licences ?? [])]),
   ];
-  const arrow = (/** @type {string} */ way, /** @type {number} */ by) =>
-    button("", {
-      icon: "down",
-      look: "plain",
-      label: `Move ${t.title} ${way}`,
-      acts: true,
-      "data-move": String(by),
-      press: () => move(t.name, by),
-    });
+  const heading = el(
+    "summary",
+    icon("down"),
+    thumbnail(t),
+    el("span.grow", el("b", t.title || t.name), el("span.sub", isFaulty(t) ? words : purpose)),
+    el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Faster version available", "hold"), state),
+  );
+  const details = el(
+    "div.stack",
+    isFaulty(t) && guidance(t.problem),
+    slow && fasterNotice(t.speed, fasterButton(t)),
+    facts.map((fact) => fact && el("span.sub", fact)),
+  );
   return el(
     "li.template",
     { "data-hidden": t.hidden },
-    thumbnail(t),
-    el(
-      "div.grow",
-      el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
-      el("span.sub", facts.filter(Boolean).join(" · ")),
-      speedWords(t.speed) && el("span.sub", speedWords(t.speed)),
-      el("span.sub", words),
-      isFaulty(t) && guidance(t.problem),
-      unprepared && el("span.sub", unprepared),
-      t.warning && el("span.sub", t.warning),
-      optional,
-      t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go"),
-    ),
-    el(
-      "div.line.wrap",
-      nextSteps(t),
-      prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) }),
-      state,
-      el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t))),
-    ),
-    !t.hidden && t.speed.faster && fasterNotice(t.speed, fasterButton(t)),
+    el("details.row-fold", heading, details),
+    buttons.length > 0 && el("div.line.wrap", buttons),
+    more(t.name, actions(t)),
+    t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go"),
   );
 }

@@ -1,0 +1,126 @@
+// Rehearse: on the GPUs that are online, or on one that is rented for it at a stated price.
+import { showHourly, showSums } from "../costs.js";
+import { el } from "../dom.js";
+import { button } from "../parts/button.js";
+import { summary } from "../parts/condition.js";
+import { toast } from "../parts/toast.js";
+import { order } from "../plan.js";
+import { stepOf, workingGpus } from "../status.js";
+import { view } from "../store.js";
+import { revealCard } from "../views/reveal.js";
+import { addGpu } from "./add-gpu.js";
+import { can, operation } from "./do.js";
+import { openDialog } from "./form.js";
+import { prepareForRehearsal } from "./prepare.js";
+import { enquire } from "./renting.js";
+import { previewRenting } from "./renting-form.js";
+
+/** @type {Record<string, string>} What to do about a checklist step's missing prerequisite. */
+export const prerequisites = {
+  templates: "Add a template first.",
+  huggingface: "Add a working Hugging Face token first.",
+  civitai: "Add a working Civitai token first.",
+  gpu: "Add a GPU first.",
+  zone: "Set the time zone first.",
+  backups: "Set up backups first.",
+};
+
+const showProgress = () => document.querySelector(".checklist") || revealCard("plan", "Rehearsal");
+
+/** @type {(names?: string[]) => Promise<boolean>} */
+async function begin(names) {
+  const started = await order({ verb: "rehearsal/begin", names });
+  if (started && !names) {
+    showProgress();
+    prepareForRehearsal();
+  }
+  return started;
+}
+
+/** @type {(text: string, tone?: string) => HTMLElement} */
+const notice = (text, tone = "hold") => el("p.trouble", { "data-tone": tone }, text);
+
+/** @returns {HTMLSelectElement} Its values are the keys of the estimate. It leaves out what is certain to fail. */
+function scopeSelect() {
+  const template = view.templates.find((t) => t.default);
+  return el(
+    "select",
+    !stepOf(view, "rehearsal")?.needs && el("option", { value: "with_rehearsal" }, "Every template"),
+    el("option", { value: "basic" }, "Only the GPU, with a small test job"),
+    template && el("option", { value: "with_render" }, `Only ${template.title || template.name}`),
+  );
+}
+
+/** Shows the price, and rents once the instructor accepts it. */
+export const rehearseOnRental = operation("rental-check.start", async () => {
+  const plan = await enquire("rent-check/estimate");
+  const estimate = plan?.check_estimate;
+  if (!estimate) return;
+  if (plan.rent_check?.result === "running") return toast("A rehearsal is already running. Follow it on the Plan page.");
+  const { type, gpu, spot, price } = estimate;
+  const advice = await previewRenting({ type1: type });
+  if (document.querySelector("dialog[open]")) return;
+  const { address_failure: failure, address_warning: warning, costs } = plan;
+  const tooSmall = advice?.offers.find((offer) => offer.type === type)?.too_small;
+  const obstacle = stepOf(view, "models")?.reason;
+  const missing = prerequisites[stepOf(view, "rehearsal")?.needs];
+  const scope = scopeSelect();
+  const expected = el("p", { role: "status" });
+  const showCost = () => {
+    const { minutes, cost, limit_minutes: limit, limit_cost: most } = estimate[scope.value];
+    expected.replaceChildren(
+      el("b", `Expected cost: about ${showSums(cost, costs.display)} for ${minutes} minutes.`),
+      el("span.sub", `It stops after ${limit} minutes at most, which would cost ${showSums(most, costs.display)}. Storage is extra.`),
+    );
+  };
+  scope.addEventListener("input", showCost);
+  showCost();
+  const box = openDialog({
+    title: "Rent a GPU for the rehearsal?",
+    yes: !failure && (warning ? "Rent anyway" : "Rent and rehearse"),
+    also: workingGpus(view).length > 0 && button("Rehearse without renting", { press: async () => (await begin()) && box.close() }),
+    body: [
+      failure ? notice(failure, "bad") : warning && notice(warning),
+      el("p", "This rents the GPU that your class would get now, and deletes it afterwards. It continues if you close this page."),
+      missing && notice(`A full rehearsal isn't possible yet. ${missing}`),
+      !missing && obstacle && notice(`${summary(obstacle)} Unless you've fixed this, a template may fail.`),
+      tooSmall && notice(`${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in the renting settings.`),
+      el("label", "What to test", scope),
+      el("p", el("b", gpu.replace(" x ", " × ")), `${spot ? " (spot)" : ""} at ${showHourly(price, costs.display)}`),
+      expected,
+    ],
+    do: async () => {
+      const options = { rehearse: scope.value === "with_rehearsal", render: scope.value === "with_render", confirm: Boolean(warning) };
+      if (!(await order({ verb: "rent-check/start", name: type, spot, ...options }))) return false;
+      showProgress();
+      if (options.rehearse) prepareForRehearsal();
+      return true;
+    },
+  });
+});
+
+/** Rehearses the named templates, or all of them. It also offers to rent if the class will use another type of GPU. */
+export const rehearse = operation("rehearsal.start", async (/** @type {string[]} */ names = undefined) => {
+  const renting = (await enquire(""))?.renting;
+  if (!renting) return;
+  const canRent = renting.on && !renting.deployment;
+  const otherType = canRent && !names && stepOf(view, "rehearsal")?.reason?.code === "rehearsal-gpu-changed";
+  if (workingGpus(view).length && !otherType) return begin(names);
+  if (canRent) return rehearseOnRental();
+  if (renting.on || view.head.standby) return toast("No GPU is online. Run a job in My ComfyUI to start one, then try again.");
+  toast(prerequisites.gpu);
+  return addGpu();
+});
+
+/** Stops the rehearsal. If a machine was rented for it, it asks first. */
+export const stopRehearsal = can((/** @type {string | undefined} */ machine) => {
+  if (!machine) return order({ verb: "rehearsal/stop" });
+  return openDialog({
+    title: "Stop the rehearsal?",
+    yes: "Stop and delete",
+    no: "Keep running",
+    danger: true,
+    body: el("p", `${machine} will be deleted. You still pay for the time it has run.`),
+    do: () => order({ verb: "rent-check/cancel", name: machine }),
+  });
+});
