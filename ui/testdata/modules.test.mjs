@@ -33,7 +33,7 @@ test("numbers are short", () => {
   assert.deepEqual([512, 31_200_000_000, 3_120_000].map(words.bytes), ["512 B", "31 GB", "3.1 MB"]);
   assert.deepEqual([1, 2, 3, 11, 12, 23, 111].map(words.place), ["next", "2nd", "3rd", "11th", "12th", "23rd", "111th"]);
   assert.equal(words.left(-3000), "soon");
-  assert.equal(words.sums({ EUR: 3_200_000, USD: 1_000_000 }), "€3.20 and $1.00");
+  assert.equal(words.sums({ EUR: 3_200_000, USD: 1_000_000 }), "3.20 EUR + 1.00 USD");
 });
 
 test("a first name is found in either order", () => {
@@ -60,10 +60,10 @@ test("a tile has a colour only if somebody needs the instructor", () => {
   }
 });
 
-test("questions come first, and what a tile or the bar shows is not said twice", () => {
+test("questions come first, and what a tile shows is not said twice", () => {
   const view = workshop({
     people: [person({ error: "x", failures: 3, failed_at: now }), person({ name: "user002", title: "Bo Li", hand: now })],
-    attention: [{ level: "warn", what: "last job failed: x", user: "user001" }, { level: "warn", code: "queue-paused", what: "the queue is paused by admin" }, { level: "fail", what: "the disk of mac is full", short: "Disk of mac full", cure: "Make room." }],
+    attention: [{ level: "warn", what: "last job failed: x", user: "user001" }, { level: "fail", what: "the disk of mac is full", short: "Disk of mac full", cure: "Make room." }],
   });
   assert.deepEqual(needs(view, now).map((n) => `${n.who} ${n.short}`.trim()), ["Bo has a question", "Ann is stuck", "Disk of mac full"]);
 });
@@ -80,7 +80,7 @@ test("a deleted machine's GPU is not named", () => {
 });
 
 test("money is rounded as on the command line", () => {
-  assert.deepEqual([1_004_999, 1_005_000, 999_999].map((micro) => words.money(micro, "EUR")), ["€1.00", "€1.01", "€1.00"]);
+  assert.deepEqual([1_004_999, 1_005_000, 999_999].map((micro) => words.money(micro, "EUR")), ["1.00 EUR", "1.01 EUR", "1.00 EUR"]);
 });
 
 test("the bar says the worst thing", () => {
@@ -118,10 +118,10 @@ test("the bar says Stopped whenever no job can start, and not while a GPU is on 
   assert.equal(words({ standby: "on-demand" }, { workers: [] }), "Standing by");
 });
 
-test("a budget is shown in the currency it was entered in", () => {
+test("a budget is shown at the rate it was entered with, like any other amount", () => {
   const budget = { amount: 200e6, currency: "EUR", entered_amount: 330e6, entered_currency: "AUD" };
   const shown = showBudget({ budget, used: 2e6, currencies: ["EUR"] });
-  assert.match(`${shown.used} of ${shown.total}`, /^\D+3\.30 \(€2\.00\) of \D+330\.00 \(€200\.00\)$/);
+  assert.equal(`${shown.used} of ${shown.total}`, "2.00 EUR (3.30 AUD) of 200.00 EUR (330.00 AUD)");
   assert.equal(shown.uncounted, "");
   assert.equal(showBudget({ budget: { amount: 300e6, currency: "AUD" }, used: 0, currencies: ["EUR"] }).uncounted, "EUR");
 });
@@ -184,17 +184,23 @@ test("a tile does not report an earlier success after a job has failed", () => {
 
 test("costs are also shown in the admin's currency", () => {
   const display = { from: "EUR", currency: "AUD", rate: 1_650_000 };
-  assert.equal(showSums({ EUR: 2_000_000 }, display), "€2.00 (AUD 3.30)");
-  assert.equal(showSums({ EUR: 2_000_000, USD: 1_000_000 }, display), "€2.00 and $1.00 (€2.00 is AUD 3.30)");
-  assert.equal(showSums({ USD: 1_000_000 }, display), "$1.00");
-  assert.equal(showSums({ EUR: 2_000_000 }, { from: "", currency: "", rate: 0 }), "€2.00");
+  assert.equal(showSums({ EUR: 2_000_000 }, display), "2.00 EUR (3.30 AUD)");
+  assert.equal(showSums({ EUR: 2_000_000, USD: 1_000_000 }, display), "2.00 EUR + 1.00 USD (2.00 EUR is 3.30 AUD)");
+  assert.equal(showSums({ USD: 1_000_000 }, display), "1.00 USD");
+  assert.equal(showSums({ EUR: 2_000_000 }, { from: "", currency: "", rate: 0 }), "2.00 EUR");
 });
 
 test("a restarted machine's cost agrees with the total", () => {
   const node = { name: "mello", state: "alive", price: 700_000, spent: 240_000, currency: "EUR" };
   const costs = { spent: { EUR: 180_000 }, hour: { EUR: 700_000 }, machines: [{ name: "mello", cost: { EUR: 180_000 } }] };
-  const [total] = facts(workshop({ nodes: [node] }), now, costs);
-  assert.deepEqual([total.words, machineCost(node, costs), total.line], ["€0.18", "€0.18", "Currently €0.70 per hour"]);
-  costs.machines.push({ name: "its old name", cost: { EUR: 0 } });
-  assert.match(facts(workshop({ nodes: [node] }), now, costs)[0].line, /Cost breakdown/);
+  assert.equal(machineCost(node, costs), showSums(costs.spent));
+});
+
+test("only what needs action has a colour", () => {
+  const attention = [{ level: "warn", what: "a" }, { level: "warn", what: "b", informational: true }, { level: "fail", what: "c", next_step: true }];
+  assert.deepEqual(needs(workshop({ attention }), now).map((n) => n.tone), ["hold", "none", "none"]);
+  const view = workshop({ backups: [{ made: now, proven: now }], log: { servers: [{ node: "mello" }] } });
+  view.head.address = "https://class.example";
+  assert.deepEqual(facts(view, now).filter((f) => f.tone), []);
+  assert.deepEqual(facts({ ...view, backups: [] }, now).filter((f) => f.tone).map((f) => f.name), ["Last backup"]);
 });

@@ -17,7 +17,7 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 	instructor := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", Browser: b})
 	instructor.WaitText("Live")
 	instructor.Click("^People$")
-	instructor.Click("^Assistants$")
+	chooseFrom(instructor, "Actions for everyone", "Assistants")
 	instructor.Click("^Add an assistant$")
 	instructor.WaitText("Username (optional)")
 	instructor.Text(`document.querySelector("dialog[open] [name=title]").value = "Sam Rivera"`)
@@ -25,7 +25,7 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 	instructor.WaitText("Sign-in card for Sam Rivera")
 	password := instructor.Text(`document.querySelector("dialog[open] .card div > code").textContent`)
 	instructor.Text(`document.querySelector("dialog[open]").close(), ""`)
-	instructor.Click("^Assistants$")
+	chooseFrom(instructor, "Actions for everyone", "Assistants")
 	instructor.WaitText("Sam Rivera")
 	keep(instructor, "assistant-list")
 
@@ -65,6 +65,7 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 		}
 	}
 	waitForBanner(t, sam, "Stopped: GPUs paused")
+	showAttention(sam)
 	keep(sam, "assistant-gpu-paused")
 	if strings.Contains(sam.Text(`[...document.querySelectorAll("button")].map((b) => b.textContent).join()`), "Resume jobs") {
 		t.Error("an assistant is offered to resume a GPU")

@@ -50,7 +50,7 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 	choose := func(content string) {
 		board.Text(fmt.Sprintf(`{ const chosen = new DataTransfer(); chosen.items.add(new File([%q], "kit.env")); document.querySelector("dialog [name=kit]").files = chosen.files; "" }`, content))
 	}
-	press(board, "Test restore")
+	press(board, "Test a restore")
 	wait(board, "dialog[open] [name=kit]")
 	choose("notes")
 	board.ClickOn("dialog [data-yes]", 1)
@@ -66,7 +66,7 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 
 	board.Screen(390, 844, false)
 	look(t, board, "backups-phone")
-	press(board, "Create a new kit")
+	pressOnCard(board, "backups", "Create a new kit")
 	wait(board, "dialog[open] [name=secret]")
 	lookWhenStill(t, board, "backups-new-kit")
 

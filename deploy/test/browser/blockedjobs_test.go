@@ -35,7 +35,7 @@ func TestAGatedModelStopsTheBarAndRentingUntilATokenIsAdded(t *testing.T) {
 	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 8, model)}, nil)
 	waitForBanner(t, board, stopped)
 	look(t, board, "stopped-model")
-	press(board, "Release "+machine)
+	chooseFrom(board, "Actions for "+machine, "Release")
 	confirm(t, board)
 	board.WaitText("Deleted because it was released")
 	waitForBanner(t, board, stopped)

@@ -42,7 +42,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	board.Text(`location.hash = "templates"`)
 
 	board.Text(`{ const real = fetch; window.fetch = (to, options) => String(to).endsWith("/official") ? (window.fetch = real, Promise.reject()) : real(to, options) } ""`)
-	press(board, "Browse official templates")
+	chooseFrom(board, "Add a template", "Browse official templates")
 	board.WaitText("The server didn't respond.")
 	press(board, "Retry")
 	wait(board, ".catalogue input")
@@ -58,7 +58,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	e2e.Until(t, 2*time.Minute, "the new template's models are listed", func() bool {
 		return board.Text(`import("./js/feed.js").then((feed) => feed.get("api/models")).then(([, all]) => String(all.models?.filter((m) => m.templates && /ltx|gemma/.test(m.name) && !/camera/.test(m.name)).length))`) == "3"
 	})
-	press(board, "Browse official templates")
+	chooseFrom(board, "Add a template", "Browse official templates")
 	wait(board, `section[aria-label="Suggested"]`)
 	if barriers := board.Barriers(); len(barriers) > 0 {
 		t.Error(barriers)
@@ -66,7 +66,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	keepBoth(board, "catalogue", ".catalogue input")
 	chooseOfficial(board, "Suggested", "video_ltx2_i2v_distilled")
 	board.WaitText("A text prompt and 1 image")
-	board.WaitText("Nothing beyond the models")
+	board.WaitText("Nothing extra")
 	board.Screen(390, 844, false)
 	if overflow := board.Overflow(); overflow != "" {
 		t.Error(overflow)

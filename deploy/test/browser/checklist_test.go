@@ -63,7 +63,10 @@ func (s undoing) post(t *testing.T, path string, body map[string]any) {
 
 func pressOnCard(board *browser.Page, connection, label string) {
 	showPage(board, "connections")
-	board.When(fmt.Sprintf(`[...document.querySelectorAll("[data-connection=%s] button")].find((b) => b.innerText.trim() === %q && !b.click())`, connection, label))
+	board.When(fmt.Sprintf(`((card) => {
+		const click = (where) => [...document.querySelectorAll(where + " button")].some((b) => b.innerText.trim() === %q && !b.click());
+		return click(card) || [...document.querySelectorAll(card + " [data-square]")].some((menu) => !menu.click() && click(".menu:popover-open"));
+	})("[data-connection=%s]")`, label, connection))
 }
 
 func awaitCardStatus(board *browser.Page, connection, text string) {
@@ -79,28 +82,28 @@ func disconnectCard(t *testing.T, board *browser.Page, connection string) {
 }
 
 func (s undoing) clearTitle(t *testing.T, board *browser.Page) {
-	unfoldAll(board)
-	press(board, "Name the course")
+	showPage(board, "plan")
+	chooseFrom(board, "Manage course", "Edit title")
 	setField(board, "Title", "")
 	confirm(t, board)
-	awaitReason(t, board, "course", "no title")
+	awaitReason(t, board, "course", "course-todo")
 	s.nameCourse(t, board)
 }
 
 func (s undoing) clearZone(t *testing.T, board *browser.Page) {
 	s.post(t, "/api/settings", map[string]any{"key": "time-zone", "value": ""})
-	awaitReason(t, board, "zone", "no time zone")
+	awaitReason(t, board, "zone", "time-zone-todo")
 	s.setZone(t, board)
 }
 
 func (s undoing) removePeople(t *testing.T, board *browser.Page) {
 	showPage(board, "people")
-	press(board, "Remove people")
+	chooseFrom(board, "Actions for everyone", "Remove people")
 	wait(board, "dialog[open] label")
 	board.Text(`[...document.querySelectorAll("dialog label")].filter((l) => l.innerText.includes("Wei Example")).forEach((l) => l.click()), ""`)
 	press(board, "Remove selected")
 	waitForNoDialog(t, board)
-	awaitReason(t, board, "people", "participants")
+	awaitReason(t, board, "people", "sign-in card")
 	s.addPeople(t, board)
 }
 
@@ -111,7 +114,7 @@ func (s undoing) hideTemplates(t *testing.T, board *browser.Page) {
 		}
 	}
 	hide(true)
-	awaitReason(t, board, "templates", "no templates")
+	awaitReason(t, board, "templates", "templates-todo")
 	hide(false)
 }
 
@@ -129,7 +132,7 @@ func (s undoing) needGatedModel(t *testing.T, board *browser.Page) {
 	awaitReason(t, board, "rehearsal", "")
 	awaitReason(t, board, "huggingface", "Hugging Face")
 	s.show(t, board, "gated-model")
-	beginStep(t, board, "huggingface", "Add a token")
+	beginStep(t, board, "huggingface", "Add token")
 	setField(board, "Access token", s.hub.Token)
 	confirm(t, board)
 	awaitTick(t, board, "huggingface")
@@ -152,8 +155,8 @@ func (s undoing) revokeToken(t *testing.T, board *browser.Page) {
 
 func (s undoing) changeGPUType(t *testing.T, board *browser.Page) {
 	choose := func(first, fallback string) {
-		unfoldAll(board)
-		press(board, "Renting settings")
+		showPage(board, "machines")
+		chooseFrom(board, "Actions for renting", "Renting settings")
 		setField(board, "GPU type", first)
 		setField(board, "Fallback GPU type", fallback)
 		confirm(t, board)
@@ -170,7 +173,7 @@ func (s undoing) clearTimetable(t *testing.T, board *browser.Page) {
 	for _, step := range plan.Steps {
 		s.post(t, "/api/plan", map[string]any{"verb": "timetable/remove", "step": step.ID})
 	}
-	awaitReason(t, board, "timetable", "No class is scheduled")
+	awaitReason(t, board, "timetable", "timetable-todo")
 	s.planDay(t, board)
 }
 
@@ -178,7 +181,7 @@ func (s undoing) disconnectBackups(t *testing.T, board *browser.Page) {
 	disconnectCard(t, board, "backups")
 	awaitReason(t, board, "backups", "Nothing is being backed up")
 	awaitReason(t, board, "drill", "backups first")
-	showPage(board, "machines")
+	showPage(board, "activity")
 	board.WaitText("Set up backups on the Connections page")
 	s.enterBucket(t, board)
 }
@@ -201,7 +204,7 @@ func (s undoing) emptyBucket(t *testing.T, board *browser.Page) {
 
 func (s undoing) disconnectNotifications(t *testing.T, board *browser.Page) {
 	disconnectCard(t, board, "notifications")
-	awaitReason(t, board, "notifications", "aren't set up")
+	awaitReason(t, board, "notifications", "notifications-todo")
 	s.connectNotifications(t, board)
 }
 

@@ -22,9 +22,7 @@ func TestInstructorConnectsTestsAndDisconnects(t *testing.T) {
 	board.Screen(1280, 1100, false)
 	board.Text(`location.hash = "connections"`)
 	const card = `[data-connection=notifications]`
-	onCard := func(words string) {
-		board.When(fmt.Sprintf(`[...document.querySelectorAll("%s button")].find((b) => b.innerText.trim() === %q && !b.click())`, card, words))
-	}
+	onCard := func(words string) { pressOnCard(board, "notifications", words) }
 	enter := func(name, value string) {
 		board.Text(fmt.Sprintf(`{ const input = document.querySelector("dialog [name=%s]"); input.value = %q; input.dispatchEvent(new Event("input", { bubbles: true })); "" }`, name, value))
 	}

@@ -42,7 +42,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	admin.WaitText("attention")
 	show(admin, "0-class")
 	admin.Click("^Setup$")
-	press(admin, "Name the course")
+	beginStep(t, admin, "course", "Name the course")
 	fill(admin, "title", "AI Filmmaking, Summer 2027")
 	fill(admin, "start", "2020-01-18")
 	fill(admin, "end", "2020-02-05")
@@ -53,7 +53,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	admin.WaitText("18 January 2020 to 5 February 2020")
 	show(admin, "2-plan")
 
-	press(admin, "End course")
+	chooseFrom(admin, "Manage course", "End course")
 	show(admin, "3-end")
 	confirm(admin)
 	admin.WaitText("Download only")
@@ -73,7 +73,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	wait(desk, ".player")
 	show(desk, "7-take")
 
-	press(admin, "Archive now")
+	chooseFrom(admin, "Manage course", "Archive now")
 	admin.WaitText("it isn't checked again automatically")
 	confirm(admin)
 	admin.WaitText("Archive: AI Filmmaking, Summer 2027")

@@ -105,7 +105,7 @@ func TestDailies(t *testing.T) {
 	board.Type("12.5")
 	look(t, board, "dailies-plan")
 	board.Type(kb.Enter)
-	board.WaitText("with a budget of €12.50. 2 finished")
+	board.WaitText("with a budget of 12.50 EUR. 2 finished")
 	look(t, board, "dailies-done")
 
 	waitForTonight(p, 0)

@@ -20,6 +20,38 @@ func press(p *browser.Page, name string) {
 	})(); })`, name))
 }
 
+// chooseFrom opens a menu or a dialog of options, and picks the item that starts with a text. It
+// reopens a menu that doesn't have the item yet.
+func chooseFrom(p *browser.Page, opener, item string) {
+	p.When(fmt.Sprintf(`(() => {
+		document.querySelector(".menu:popover-open")?.hidePopover();
+		const buttons = [...document.querySelectorAll("main button")].filter((b) => b.checkVisibility());
+		if (!document.querySelector(".option")) buttons.find((b) => (b.ariaLabel ?? b.innerText).trim() === %q)?.click();
+		return [...document.querySelectorAll(".menu:popover-open button, .option")].find((b) => b.innerText.trim().startsWith(%q) && !b.click());
+	})()`, opener, item))
+}
+
+// openFold unfolds the card or row whose heading starts with a text.
+func openFold(p *browser.Page, heading string) {
+	p.When(fmt.Sprintf(`[...document.querySelectorAll("summary")].find((s) => s.checkVisibility() && s.innerText.trim().startsWith(%q) && (s.parentElement.open || !s.click()))`, heading))
+}
+
+// showAttention opens Needs attention, which stays open beside every page.
+func showAttention(p *browser.Page) {
+	p.When(`[...document.querySelectorAll("[data-attention]")].some((b) => !b.click())`)
+	wait(p, "#panel .problems")
+}
+
+func checkReadiness(p *browser.Page) {
+	showAttention(p)
+	press(p, "Check readiness")
+	p.WaitText("Checked at")
+}
+
+func closePanel(p *browser.Page) {
+	p.Text(`document.querySelector('#panel [aria-label="Close"]').click(), ""`)
+}
+
 // wait waits until a selector matches, even if the page navigates meanwhile.
 func wait(p *browser.Page, selector string) {
 	p.When(fmt.Sprintf(`document.querySelector(%q)`, selector))

@@ -21,10 +21,10 @@ func TestOnlyTheInstructorDownloadsADiagnosticFile(t *testing.T) {
 	instructor := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
 	path := filepath.Join(instructor.SaveDownloads(), "comfyume-diagnostics.json")
 	instructor.WaitText("Live")
-	showPage(instructor, "machines")
-	instructor.WaitText("All machines")
+	showAttention(instructor)
+	press(instructor, "Actions for problems")
 	keep(instructor, "diagnostics-button")
-	instructor.Click("^Diagnostic file$")
+	instructor.Click("^Download a diagnostic file$")
 	instructor.WaitText("It doesn't include")
 	keep(instructor, "diagnostics-dialog")
 	promised := instructor.Text(`document.querySelector("dialog[open]").innerText`)
@@ -48,7 +48,7 @@ func TestOnlyTheInstructorDownloadsADiagnosticFile(t *testing.T) {
 	}
 
 	instructor.Click("^People$")
-	instructor.Click("^Assistants$")
+	chooseFrom(instructor, "Actions for everyone", "Assistants")
 	instructor.Click("^Add an assistant$")
 	instructor.WaitText("Username (optional)")
 	instructor.Text(`document.querySelector("dialog[open] [name=title]").value = "Sam Rivera"`)

@@ -36,7 +36,6 @@ func TestOnlyTheInstructorIsOfferedTheDynamicVRAMSetting(t *testing.T) {
 		}
 	}, pictures(), settings)})
 	press(p, "Dynamic VRAM keeps failing on verda-1")
-	p.When(`location.hash === "#machines"`)
 	for label, value := range map[string]string{"Turn off dynamic VRAM": "off", "Turn off the compiler": "no-compiler"} {
 		p.Click("^" + label + "$")
 		e2e.Until(t, time.Minute, "the setting is sent", func() bool { return len(saved) > 0 })
@@ -49,9 +48,8 @@ func TestOnlyTheInstructorIsOfferedTheDynamicVRAMSetting(t *testing.T) {
 
 	p.Text(`history.replaceState({ assistant: "Sam Rivera" }, ""), ""`)
 	p.Reload()
-	p.WaitText("Ask the instructor.")
-	showPage(p, "class")
-	press(p, "Show details")
+	wait(p, "body[data-assistant]")
+	showAttention(p)
 	p.WaitText("Turning off dynamic VRAM should stop this")
 	keep(p, "dynamic-vram-assistant")
 	if buttons := p.Text(`[...document.querySelectorAll("button")].filter((b) => b.checkVisibility()).map((b) => b.innerText).join()`); strings.Contains(buttons, "Turn off") {

@@ -30,7 +30,7 @@ type editDialog struct {
 var editDialogs = []editDialog{
 	{"Workshop settings", "config set disk 2,5", "plan", []string{"^Settings$", "^Workshop settings"}, `^Australia/Sydney\|.*\|2\.5\|`},
 	{"budget", "cost budget 200,50€ --since 18.01.2020", "plan", []string{"^Set budget$"}, `^200\.50\|EUR\|2020-01-18\|EUR\|$`},
-	{"rate", "cost rate 1,65 NZD", "plan", []string{"^Currency$"}, `^EUR\|NZD\|1\.65$`},
+	{"rate", "cost rate 1,65 NZD", "plan", []string{"^Actions for costs$", "^Show costs"}, `^EUR\|NZD\|1\.65$`},
 	{"step", "timetable add 18.01.2099 9am demo", "plan", []string{"^Actions for the step", "^Reschedule"}, `^2099-01-18\|09:00$`},
 	{"move-day", "timetable day 19.01.2099 9am 1pm --machines=2", "plan", []string{"^Actions for the class", "^Move$"}, `^2099-01-19\|09:00\|13:00\|2$`},
 	{"price", "cost price mello 0,70_€/h", "machines", []string{"^Actions for mello$", "^Set price"}, `^0\.70\|EUR$`},
@@ -41,9 +41,9 @@ var editDialogs = []editDialog{
 	{"overnight", "class overnight --from=11pm --until=6.30 --budget=90_min", "queue", []string{"^Change schedule$"}, `^23:00\|06:30\|90\|$`},
 	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
 	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},
-	{"Course details", "course set --title=Film_lab --start=18.01.2099 --end=5_Feb_2099", "plan", []string{"^Edit details$"}, `^Film lab\|2099-01-18\|2099-02-05$`},
-	{"Class defaults", "config set time-zone Australia/Sydney", "plan", []string{"^Class defaults$"}, `^4:3\|25\|comfyui$`},
-	{"Change download access", "course end tomorrow --yes", "plan", []string{"^Change date$"}, `^\d{4}-\d\d-\d\d$`},
+	{"Course details", "course set --title=Film_lab --start=18.01.2099 --end=5_Feb_2099", "plan", []string{"^Manage course$", "^Edit title"}, `^Film lab\|2099-01-18\|2099-02-05$`},
+	{"Class defaults", "config set time-zone Australia/Sydney", "plan", []string{"^Manage course$", "^Class defaults$"}, `^4:3\|25\|comfyui$`},
+	{"Change download access", "course end tomorrow --yes", "plan", []string{"^Manage course$", "^Change download"}, `^\d{4}-\d\d-\d\d$`},
 	{"Rename ", "user rename user001 Mara", "people", []string{"^Actions for Mara$", "^Rename"}, `^Mara$`},
 	{"limits", "queue quota user001 --queued=4 --running=2 --gpu-minutes=1,5h --disk=1,25GB", "people", []string{"^Actions for Mara$", "^Limits"}, `^4\|2\|90\|1\.25$`},
 }
@@ -236,6 +236,12 @@ func TestEditDialogsShowAndKeepCurrentValues(t *testing.T) {
 		board.Text(`location.hash = "` + d.page + `"`)
 		if d.id == "Course details" { // It takes its values from the live feed, which can lag behind the command.
 			board.WaitText("18 January 2099 to 5 February 2099")
+		}
+		switch d.id {
+		case "downloads":
+			openFold(board, "Models")
+		case "Change download access":
+			board.WaitText("Download only")
 		}
 		for _, pattern := range d.buttons {
 			pressMatching(board, pattern)

@@ -41,22 +41,24 @@ func (v FirstVideo) see(screen string) {
 	}
 }
 
-// OrderFirstVideo is MakeFirstVideo up to the confirmation of Try it on a GPU.
+// OrderFirstVideo is MakeFirstVideo up to the confirmation of Rehearse.
 func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 	p.t.Helper()
 	c := countedPage{p, Effort{Clicks: 1, Values: 2}}
 	if v.Workflow != "" {
-		c.awaitNextStep("Upload a workflow")
+		c.takeNextStep("Add a template")
 		c.chooseFile(v.Workflow)
 		c.confirm()
 	}
 
-	c.takeNextStep("Connect Verda")
+	c.takeNextStep("Add a GPU")
+	p.Click("^Rent from Verda")
+	c.Clicks++
 	c.fill("Client ID", v.VerdaID)
 	c.fill("Client secret", v.VerdaSecret)
-	c.confirm()
+	p.ClickOn("dialog[open] [data-yes]", 1) // The renting form opens next.
+	c.Clicks++
 
-	c.takeNextStep("Turn on renting")
 	c.fill("Budget", v.Budget)
 	if v.GPUType != "" {
 		c.setField("GPU type", v.GPUType)
@@ -64,14 +66,14 @@ func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 	}
 	c.confirm()
 
-	c.takeNextStep("Try it on a GPU")
+	c.takeNextStep("Rehearse")
 	p.WaitText("Expected cost: about")
 	v.see("price")
 	c.confirm()
 	return c.Effort
 }
 
-// WaitRehearsalVideo waits on the checklist until Try it on a GPU has ended and its video is playing.
+// WaitRehearsalVideo waits on the checklist until Rehearse has ended and its video is playing.
 func (p *Page) WaitRehearsalVideo(timeout time.Duration) {
 	p.t.Helper()
 	deadline := time.Now().Add(timeout)
@@ -93,14 +95,10 @@ type countedPage struct {
 	Effort
 }
 
-// awaitNextStep waits until the checklist highlights a button.
-func (c *countedPage) awaitNextStep(label string) {
-	c.When(fmt.Sprintf(`document.querySelector(".checklist [data-look=main]")?.innerText === %q`, label))
-}
-
+// takeNextStep waits until the checklist highlights a button, and presses it.
 func (c *countedPage) takeNextStep(label string) {
-	c.awaitNextStep(label)
-	c.Click("^" + label + "$")
+	c.When(fmt.Sprintf(`document.querySelector(".checklist [data-look=main]")?.innerText === %q`, label))
+	c.ClickOn(".checklist [data-look=main]", 1)
 	c.Clicks++
 }
 
@@ -130,7 +128,9 @@ func (c *countedPage) chooseFile(path string) {
 	}
 	c.Text(fmt.Sprintf(`((transfer) => {
 		transfer.items.add(new File([%q], %q));
-		Object.assign(document.querySelector("main input[type=file]"), { files: transfer.files }).dispatchEvent(new Event("change"));
+		const picker = Object.assign(document.getElementById("template-files"), { click() {} });
+		[...document.querySelectorAll(".option")].find((b) => b.innerText.startsWith("Upload")).click();
+		Object.assign(picker, { files: transfer.files }).dispatchEvent(new Event("change"));
 		return "";
 	})(new DataTransfer())`, content, filepath.Base(path)))
 	c.Clicks++

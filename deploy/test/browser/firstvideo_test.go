@@ -20,19 +20,19 @@ func TestChecklistLeadsToAFirstVideo(t *testing.T) {
 	board.WaitText("Set up your course")
 	waitForBanner(t, board, "Setting up")
 	s.show(t, board, "new-server")
-	showPage(board, "plan")
-	board.WaitText("Next step")
-	press(board, "Rehearse")
-	wait(board, ".drop-zone")
-	for _, c := range []struct{ step, button, opens string }{
-		{"timetable", "Plan class days", "[data-form=connection-verda]"},
-		{"drill", "Test a restore", "[data-form=connection-backups]"},
-		{"gpu", "Set up renting", "[data-form=connection-verda]"},
-	} {
-		beginStep(t, board, c.step, c.button)
-		wait(board, c.opens)
-		closeDialog(t, board)
+	const offered = `[".checklist-stage[open] > summary b", "[data-look=main]"].flatMap((s) => [...document.querySelectorAll(s)]).map((e) => e.textContent).join()`
+	if got := board.Text(offered); got != "Make your first video,Add a template" {
+		t.Errorf("the open stages and primary buttons are %q", got)
 	}
+	awaitReason(t, board, "timetable", "Add a GPU first.")
+	awaitReason(t, board, "drill", "Set up backups first.")
+	awaitReason(t, board, "rehearsal", "Add a template first.")
+	showPage(board, "plan")
+	press(board, "Rehearse")
+	board.WaitText("Connect your own")
+	lookWhenStill(t, board, "add-gpu")
+	closeDialog(t, board)
+	showPage(board, "checklist")
 
 	workflow := filepath.Join(t.TempDir(), "harbour_video.json")
 	lay(t, workflow, []byte(sketchWorkflow(t, "harbour_video")))
@@ -67,15 +67,15 @@ func TestChecklistTriesAnOwnGPUAndOffersImageToVideo(t *testing.T) {
 	board := instructor(t, start(t, usual, "--templates", dir, "--huggingface-url", hubtest.New(t).URL))
 	awaitTick(t, board, "templates")
 	awaitTick(t, board, "gpu")
-	board.Click("^Try it on a GPU$") // Autoplay needs a real click.
+	board.Click("^Rehearse$") // Autoplay needs a real click.
 	board.WaitRehearsalVideo(classTimeout)
 	closeDialog(t, board)
 
 	wait(board, "[data-stage=video][data-done]")
-	unfoldAll(board)
+	openFold(board, "Make your first video")
 	press(board, "Add image to video")
 	board.WaitText("A text prompt and 1 image")
 	confirm(t, board)
 	awaitReason(t, board, "rehearsal", "")
-	board.When(`!document.querySelector(".offer")`)
+	board.When(`!document.body.textContent.includes("Add image to video")`)
 }

@@ -74,7 +74,7 @@ func frontendIndex(t *testing.T) (o e2e.Options, publish func()) {
 
 // tryUnpublishedFrontend presses the warning's button, and leaves its dialog open.
 func tryUnpublishedFrontend(board *browser.Page) {
-	showPage(board, "machines")
+	showAttention(board)
 	board.WaitText("ComfyUI asks for frontend " + futureFrontend + ", and participants are using " + usual)
 	press(board, "Switch frontend")
 	board.WaitText("hasn't been tested")

@@ -100,7 +100,7 @@ func TestReplacingASilentMachineByHand(t *testing.T) {
 	board.Screen(390, 2600, true)
 	look(t, board, "machines-replacing-phone")
 
-	press(board, "Release "+second)
+	chooseFrom(board, "Actions for "+second, "Release")
 	board.WaitText("any result that hasn't reached the server")
 	confirm(t, board)
 	awaitMachineState(board, second, "deleted")
@@ -133,13 +133,13 @@ func TestRevokedVerdaCredentialsReopenTheChecklist(t *testing.T) {
 	board := instructor(t, a)
 	board.Screen(1440, 1500, false)
 	enter := func(button, secret string) {
-		beginStep(t, board, "gpu", button)
+		press(board, button)
 		setField(board, "Client ID", verdamock.ClientID)
 		setField(board, "Client secret", secret)
 		confirm(t, board)
 	}
-	enter("Connect Verda", oldSecret)
 	showPage(board, "machines")
+	enter("Connect Verda", oldSecret)
 	turnOnRenting(t, board)
 	awaitMachineState(board, rentOnDashboard(t, board, account), "idle")
 	awaitTick(t, board, "gpu")

@@ -22,6 +22,7 @@ func TestGatedModelAsksForATokenAndThenItsLicence(t *testing.T) {
 	board := instructor(t, e2e.Start(t, e2e.Options{Args: []string{"--templates", dir, "--models-dir", t.TempDir(), "--huggingface-url", hub.URL}}))
 	board.Screen(1440, 1200, false)
 	showPage(board, "templates")
+	openFold(board, "Models")
 	board.WaitText("A Hugging Face token is needed to download the model flux.safetensors.")
 	press(board, "Add token for flux.safetensors")
 	setField(board, "Access token", hub.Token)
@@ -33,8 +34,9 @@ func TestGatedModelAsksForATokenAndThenItsLicence(t *testing.T) {
 	look(t, board, "models-licence")
 
 	board.ClickOn(`a[href="#plan"]`, 1)
+	showAttention(board)
 	board.WaitText("Not ready for class")
-	if rows := board.Text(`String([...document.querySelectorAll("main li")].filter((row) => row.innerText.includes("flux.safetensors")).length)`); rows != "1" {
+	if rows := board.Text(`String([...document.querySelectorAll("#panel li")].filter((row) => row.innerText.includes("flux.safetensors")).length)`); rows != "1" {
 		t.Errorf("one licence makes %s rows", rows)
 	}
 	press(board, "Rehearse")

@@ -75,9 +75,11 @@ func TestModelsOnThePages(t *testing.T) {
 
 	board := instructor(t, a)
 	board.Screen(1440, 2000, false)
-	showPage(board, "machines")
+	showAttention(board)
 	board.WaitText("is corrupt or incomplete")
+	closePanel(board)
 	showPage(board, "templates")
+	openFold(board, "Models")
 	board.WaitText("Download 60 MB")
 	push := func(label string) {
 		t.Helper()

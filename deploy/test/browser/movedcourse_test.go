@@ -28,7 +28,7 @@ func TestTimetableFollowsTheCourse(t *testing.T) {
 	}
 	setDates := func(start, end string) {
 		showPage(board, "plan")
-		press(board, "Edit details")
+		chooseFrom(board, "Manage course", "Edit title")
 		setField(board, "Start date", start)
 		setField(board, "End date", end)
 		press(board, "Save")
@@ -52,8 +52,8 @@ func TestTimetableFollowsTheCourse(t *testing.T) {
 	board.WaitText("Fri 9 Jan, 09:00 to 17:00: remove, because it doesn't fit in the course")
 	look(t, board, "move-days-offer")
 	decline()
-	waitFor(t, board, "the readiness check gives the cost of the old days",
-		`[...document.querySelectorAll(".card")].some((card) => /Readiness check[^]*5 class days outside.*will cost about/.test(card.innerText))`)
+	waitFor(t, board, "the timetable gives the cost of the old days",
+		`[...document.querySelectorAll(".card")].some((card) => /^Timetable[^]*5 class days outside.*will cost about/.test(card.innerText))`)
 	look(t, board, "days-outside-course")
 	awaitReason(t, board, "timetable", "5 class days outside the course's dates")
 	press(board, "Move class days")
@@ -96,7 +96,7 @@ func TestUnattendedClassHasAButtonThatEndsIt(t *testing.T) {
 	board := browser.Open(t, browser.Options{FrontendLabel: "unattended", URL: serveLesson(t, func(v *status.View) {
 		v.Attention = []status.Problem{condition.ClassUnattended.New(condition.Args{Name: "1-2", Detail: "nobody has signed in"})}
 	}, pictures(), plan)})
-	press(board, "Show details")
+	showAttention(board)
 	press(board, "End class")
 	board.WaitText("End this class now?")
 	board.ClickOn("dialog[open] [data-yes]", 1)

@@ -23,6 +23,9 @@ import (
 // showPage opens a page of the dashboard by its address.
 func showPage(p *browser.Page, key string) {
 	p.Text(fmt.Sprintf(`location.hash = %q`, key))
+	if key == "software" { // It is part of Machines.
+		key = "machines"
+	}
 	if key != "help" {
 		wait(p, fmt.Sprintf(`nav a[href="#%s"][aria-current]`, key))
 	}
@@ -73,7 +76,7 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	waitTicked(p, "gpu") // neither the numbered accounts nor the example templates count
 	look(t, p, "first-visit")
 
-	p.Click("^Add people$")
+	beginStep(t, p, "people", "Add people")
 	wait(p, "dialog textarea")
 	p.Text(`(() => { const list = document.querySelector("dialog textarea"); list.value = "Mara Lindqvist"; list.dispatchEvent(new Event("input")); return ""; })()`)
 	p.WaitText("1 person to add")
@@ -82,15 +85,15 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	closeDialog(t, p)
 	waitTicked(p, "gpu people")
 
-	for _, page := range []string{"checklist", "templates", "machines", "software", "connections", "storage", "activity", "class", "queue", "people", "plan", "screening", "help"} {
+	for _, page := range []string{"checklist", "templates", "machines", "connections", "storage", "activity", "class", "queue", "people", "plan", "screening", "help"} {
 		p.Screen(1440, 900, false)
 		p.ClickOn(fmt.Sprintf(`:is(#subnav, header) a[href="#%s"]:not(.brand)`, page), 1)
 		p.When(fmt.Sprintf(`document.title.toLowerCase().startsWith(%q)`, page))
 		if page == "plan" {
-			p.WaitText("Checked at")
+			p.WaitText("spent so far")
 			p.Text(`document.querySelectorAll("details.card").forEach((d) => { d.open = true }), ""`)
 		}
-		if !strings.Contains("templates machines software connections storage activity", page) {
+		if !strings.Contains("templates machines connections storage activity", page) {
 			wantPlainWords(t, p, page)
 		}
 		look(t, p, "page-"+page) // opens every fold
@@ -172,12 +175,13 @@ func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 		last := len(v.Queue) - 1
 		v.Queue[last].Reason, v.Queue[last-1].Reason = jobs.Because(jobs.WhyDrained, "admin").Say(), jobs.Because(jobs.WhyWorkerPaused).Say()
 	}, pictures(), doctor)})
-	press(p, "Show details")
+	showAttention(p)
 	p.WaitText("For an administrator")
 	wantPlainWords(t, p, "class")
 	showPage(p, "queue")
 	wantPlainWords(t, p, "queue")
 	showPage(p, "plan")
+	p.WaitText("Checked at")
 	p.WaitText("Ask your administrator to renew it.")
 	wantPlainWords(t, p, "plan")
 	p.Text(`document.querySelectorAll(".advice details").forEach((d) => { d.open = true }), ""`)

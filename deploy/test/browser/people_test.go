@@ -52,7 +52,7 @@ func TestAddPeopleFromAList(t *testing.T) {
 	p.WaitText("2 sign-in cards")
 	press(p, "Close")
 
-	press(p, "Remove people")
+	chooseFrom(p, "Actions for everyone", "Remove people")
 	p.Text(`[...document.querySelectorAll("dialog label")].find((l) => l.innerText.includes("user001")).click(), ""`)
 	shots("remove")
 	if columns := p.Text(`getComputedStyle(document.querySelector("dialog li")).gridTemplateColumns`); strings.Contains(columns, " ") {
@@ -83,7 +83,7 @@ func TestNeverSignedInLeavesOutFilmUsersAndTheInstructor(t *testing.T) {
 	waitFor(t, p, "the instructor has a workspace", `shown.people.some((p) => p.instructor)`)
 	waitFor(t, p, "the Film user is offline, and has signed in", `shown.people.some((p) => p.name === "user001" && p.visited && !p.online)`)
 	showPage(p, "people")
-	press(p, "Remove people")
+	chooseFrom(p, "Actions for everyone", "Remove people")
 	press(p, "Select never signed in")
 	if got := p.Text(`[...document.querySelectorAll("dialog label:has(:checked)")].map((l) => l.innerText).join()`); got != "user002" {
 		t.Errorf("selected %q, want user002", got)

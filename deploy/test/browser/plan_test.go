@@ -76,21 +76,23 @@ func TestTheEveningBefore(t *testing.T) {
 		board.Text(`String([...document.querySelectorAll("main button")].find((b) => b.textContent === "` + words + `").click())`)
 	}
 	showPage(board, "machines")
-	press("Add a GPU machine")
+	chooseFrom(board, "Add a GPU", "Connect your own")
 	look(t, board, "invite-1")
 	board.Click("^Generate setup script$")
 	board.WaitText("#!/bin/bash")
 	look(t, board, "invite-2")
 	board.Type(kb.Escape)
 	waitForNoDialog(t, board)
-	press("Add a GPU machine")
+	chooseFrom(board, "Add a GPU", "Connect your own")
 	setField(board, "Machine type", "command")
 	board.Click("^Generate setup script$")
 	board.WaitText("node packs can expose one participant's files to another")
 	board.Type(kb.Escape)
 
 	board.ClickOn(`a[href="#plan"]`, 1)
+	checkReadiness(board)
 	board.WaitText("Not ready for class")
+	closePanel(board)
 	press("Plan class days")
 	wait(board, ".estimate:not([aria-busy]) > b") // The estimate moves the buttons.
 	board.Click("^Add to timetable$")
@@ -99,12 +101,13 @@ func TestTheEveningBefore(t *testing.T) {
 	press("Set budget")
 	wait(board, `dialog [name="amount"]`)
 	board.Type("200" + kb.Enter)
-	board.WaitText("Budget of €200.00")
+	board.WaitText("Budget of 200.00 EUR")
 	press("Rehearse")
+	openFold(board, "Rehearsal report")
+	openFold(board, "Cost breakdown")
 	board.WaitText("Based on a simulation of the 20 jobs")
 	board.WaitText("Idle on paid machines")
-	press("Whole course")
-	wait(board, `.periods > :last-child[aria-pressed="true"]`)
+	board.WaitText("Whole course")
 	wait(board, `.list .split-figures`) // of a rehearsal run
 	board.Text(`String(document.querySelectorAll("details").forEach((d) => (d.open = true)))`)
 	board.Screen(1440, 2400, false)
@@ -124,19 +127,19 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	board.Screen(1440, 2200, false)
 	board.ClickOn(`a[href="#plan"]`, 1)
 	date := func(days int) string { return time.Now().AddDate(0, 0, days).Format(time.DateOnly) }
-	const total = "The timetable rents up to 8.5 machine-hours, about 17.23 EUR."
+	const total = "The timetable rents up to 8.5 hours of machine time, costing about 17.23 EUR."
 
 	press(board, "Plan class days")
 	for label, value := range map[string]string{"First day": date(3), "Start time": "09:00", "End time": "17:00", "GPU machines": "1"} {
 		setField(board, label, value)
 	}
-	board.WaitText("of your budget of €50.00.")
+	board.WaitText("of your budget of 50.00 EUR.")
 	look(t, board, "timetable-estimate")
 	confirm(t, board)
 	board.WaitText(total)
 	look(t, board, "timetable-day")
 
-	press(board, "Add a step")
+	chooseFrom(board, "Actions for the timetable", "Add a step")
 	for label, value := range map[string]string{"Step": "hands-off", "Date": date(2), "Time": "19:00"} {
 		setField(board, label, value)
 	}

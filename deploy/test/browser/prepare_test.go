@@ -100,6 +100,7 @@ func TestTemplateWithANodePackIsPreparedForTheFilmPage(t *testing.T) {
 	pressMatching(board, "^Actions for Sliders$")
 	pressMatching(board, "^Rehearse$")
 	showPage(board, "plan")
+	openFold(board, "Rehearsal report")
 	board.WaitText("hasn't been prepared")
 	showPage(board, "templates")
 
@@ -113,6 +114,7 @@ func TestTemplateWithANodePackIsPreparedForTheFilmPage(t *testing.T) {
 	tab.Goto("about:blank") // ComfyUI's page keeps a core busy.
 
 	board = b.Window(t, browser.Options{URL: a.URL + "/admin/", FrontendLabel: "dashboard"})
+	openFold(board, "Sliders")
 	board.WaitText("You haven't rehearsed “Sliders”")
 	pressMatching(board, "^Actions for Sliders$")
 	pressMatching(board, "^Rehearse$")

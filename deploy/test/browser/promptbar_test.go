@@ -120,7 +120,7 @@ func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {
 	a, ann, p := emptyFilm(t)
 	board := instructor(t, a)
 	showPage(board, "plan")
-	press(board, "Class defaults")
+	chooseFrom(board, "Manage course", "Class defaults")
 	setField(board, "Film shape", "1:1")
 	setField(board, "Frame rate", "25")
 	setField(board, "First page", "comfyui")

@@ -45,6 +45,7 @@ func (c *realClass) downloadModels(t *testing.T, board *browser.Page) {
 	showPage(board, "templates")
 	board.Screen(1440, 3000, false)
 	defer board.Screen(1440, 900, false)
+	openFold(board, "Models")
 	board.WaitText("Optional for")
 	c.screenshot(board, "models-missing")
 	for _, model := range c.requiredModels(t) {

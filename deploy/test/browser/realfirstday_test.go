@@ -135,10 +135,10 @@ func (d *firstDay) loseCUDAContext(t *testing.T, p *browser.Page) {
 
 func (d *firstDay) release(t *testing.T) {
 	showPage(d.board, "machines")
-	press(d.board, "Release "+d.machine)
+	chooseFrom(d.board, "Actions for "+d.machine, "Release")
 	confirm(t, d.board)
 	d.board.WaitText("Deleted because it was released")
-	d.board.WaitText("No GPU machines yet")
+	d.board.WaitText("No GPU is connected")
 	if all := d.account.Instances(); len(all) != 1 {
 		t.Errorf("got %d instances, want one machine for the whole day", len(all))
 	}

@@ -42,7 +42,7 @@ func TestRealFrontendRequirement(t *testing.T) {
 			if warns := strings.Contains(string(report), "asks for frontend"); warns != (required == futureFrontend) || doctor.ProcessState.ExitCode() != onlyWarnings {
 				t.Errorf("doctor reported (%v):\n%s", err, report)
 			}
-			showPage(c.board, "plan")
+			checkReadiness(c.board)
 			c.board.WaitText("Ready for class")
 			c.board.Goto("about:blank")
 

@@ -45,6 +45,7 @@ func TestMissingModelInARealComfyUI(t *testing.T) {
 			p.Click("^OK$")
 			board := instructor(t, a)
 			showPage(board, "templates")
+			openFold(board, "Models")
 			board.WaitText("grain.safetensors")
 			keep(board, "missing-3-"+version)
 		})

@@ -126,7 +126,7 @@ func (s *realScreening) screen(t *testing.T) {
 	board.ClickOn(`a[href="#screening"]`, 1)
 	board.ClickOn(`[aria-label="In playlist: storyboard.jpg"]`, 1)
 	board.ClickOn(`[aria-label="In playlist: `+screenedTitle+`"]`, 1)
-	board.ClickOn(`[aria-label="Move `+screenedTitle+` up"]`, 1)
+	chooseFrom(board, "Actions for "+screenedTitle, "Move up")
 	waitFor(t, board, "the thumbnails have loaded", `[...document.querySelectorAll(".shared-take img")].filter((i) => i.naturalWidth).length === 2`)
 	atBothWidths(t, board, "dashboard")
 

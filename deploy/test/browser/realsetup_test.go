@@ -94,7 +94,7 @@ func (s *pageSetup) addTemplates(t *testing.T, board *browser.Page) {
 	s.show(t, board, "upload-preview")
 	confirm(t, board)
 
-	press(board, "Browse official templates")
+	chooseFrom(board, "Add a template", "Browse official templates")
 	wait(board, `[aria-label=Suggested] [data-official=`+officialTemplate+`]`)
 	s.show(t, board, "catalogue")
 	board.ClickOn(`[data-official=`+officialTemplate+`]`, 1)
@@ -109,7 +109,7 @@ func (s *pageSetup) addTemplates(t *testing.T, board *browser.Page) {
 }
 
 func (s *pageSetup) addToken(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "huggingface", "Add a token")
+	beginStep(t, board, "huggingface", "Add token")
 	setField(board, "Access token", "hf_revokedrevokedrevokedrevokedrevoked")
 	testConnection(t, board, "revoked")
 	s.show(t, board, "wrong-token")
@@ -122,7 +122,7 @@ func (s *pageSetup) rehearseTemplates(t *testing.T, board *browser.Page) {
 	s.rentGPU(t, board)
 	board.Text(`location.hash = "templates"`)
 	for _, name := range []string{distilledTemplate, officialTemplate} {
-		row := `document.querySelector("[data-key=` + name + `]")?.innerText`
+		row := `document.querySelector("[data-key=` + name + `]")?.textContent`
 		e2e.Until(t, 3*classTimeout, name+" has been rehearsed", func() bool { return board.Text(`String(/rehearsal/.test(`+row+`))`) == "true" })
 		if text := board.Text(row); !strings.Contains(text, "Passed its rehearsal") {
 			t.Fatal(text)

@@ -74,7 +74,7 @@ func turnOnRenting(t *testing.T, board *browser.Page) {
 // rentOnDashboard rents the preferred type and returns the machine's name.
 func rentOnDashboard(t *testing.T, board *browser.Page, account *rented.Account) string {
 	t.Helper()
-	press(board, "Rent a GPU")
+	chooseFrom(board, "Add a GPU", "Rent from Verda")
 	board.WaitText("Minimum rental time")
 	look(t, board, "renting-rent")
 	confirm(t, board)
@@ -82,7 +82,7 @@ func rentOnDashboard(t *testing.T, board *browser.Page, account *rented.Account)
 	if len(live) != 1 || live[0].Type != rentedType || live[0].Location != "FIN-02" || len(live[0].Volumes) != 2 || !strings.Contains(live[0].Script, "verda.invalid:/models-") {
 		t.Fatalf("got %+v, want one H100 with the shared volume", live)
 	}
-	board.WaitText("Wanted at your request")
+	board.WaitText("Kept at your request")
 	return live[0].Hostname
 }
 
@@ -96,20 +96,22 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	a, board := startWithoutGPU(t, account, "--frontend-version", usual)
 
 	board.ClickOn(`a[href="#plan"]`, 1)
-	press(board, "Currency")
+	chooseFrom(board, "Actions for costs", "Show costs")
 	setField(board, "Exchange rate", "1.65")
 	confirm(t, board)
 	showPage(board, "machines")
 	press(board, "Turn on renting")
-	board.WaitText("€1.14 (AUD 1.88)")
+	board.WaitText("1.14 EUR (1.88 AUD)")
 	unfoldAll(board)
 	board.WaitText("Only as spot: FIN-02, FIN-01, FIN-03")
 	look(t, board, "renting-types")
 	closeDialog(t, board)
+	showAttention(board)
 	board.WaitText("the instance forgotten, which isn't part of the workshop")
+	closePanel(board)
 
 	turnOnRenting(t, board)
-	press(board, "Rent a GPU")
+	chooseFrom(board, "Add a GPU", "Rent from Verda")
 	press(board, "Dry run")
 	board.WaitText("POST /instances")
 	keep(board, "renting-dry-run") // look would object to the ids in the calls
@@ -129,12 +131,13 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	look(t, board, "renting-phone")
 	board.Screen(1440, 1500, false)
 
-	press(board, "Release "+name)
+	chooseFrom(board, "Actions for "+name, "Release")
 	confirm(t, board)
 	board.WaitText("Deleted because it was released")
 	account.RequireClean(t)
-	board.WaitText("No GPU machines yet")
+	board.WaitText("No GPU is connected")
 	board.WaitText("Standing by")
+	showAttention(board)
 	e2e.Until(t, time.Minute, "the page doesn't warn about the deleted machine, or about having no GPU", func() bool {
 		text := board.Text("document.body.innerText")
 		return !strings.Contains(text, "responding") && !strings.Contains(text, "GPUs are connected")
@@ -151,7 +154,7 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	requireStored(t, a, takes.Takes[0].File)
 
 	board.ClickOn(`a[href="#plan"]`, 1)
-	board.WaitText("Budget of €50.00 (AUD 82.50)")
+	board.WaitText("Budget of 50.00 EUR (82.50 AUD)")
 	unfoldAll(board)
 	for _, line := range []string{name, "forgotten", "models"} {
 		e2e.Until(t, time.Minute, "the cost breakdown lists "+line, func() bool {

@@ -27,7 +27,7 @@ func TestAdminNamesAnImageThatWasNotRecognised(t *testing.T) {
 	board.WaitText("Renting is on: up to 3 machines")
 
 	account.SetImages("gpu-standard-2")
-	board.ClickOn(`a[href="#plan"]`, 1)
+	checkReadiness(board)
 	board.WaitText("Verda has no suitable system image")
 	board.When(`[...document.querySelectorAll(".advice details")].some((d) => d.textContent.includes("gpu-standard-2") && (d.open = true))`)
 	board.WaitText("Verda lists gpu-standard-2")

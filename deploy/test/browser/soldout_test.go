@@ -44,6 +44,7 @@ func (c troubledClass) sellOutType(t *testing.T, board *browser.Page) {
 	c.order(t, status.Order{Verb: "timetable/day", At: start.UnixMilli(), Until: start.Add(3 * time.Hour).UnixMilli(), N: 1})
 	showPage(board, "machines")
 	waitForBanner(t, board, "Stopped: can't rent a GPU")
+	showAttention(board)
 	board.WaitText("In stock: 1 × ")
 	c.show(t, board, "type-sold-out")
 	if all := c.account.Instances(); len(all) > 0 {

@@ -61,15 +61,15 @@ func TestStandbyIsAddedAndRemovedOnTheDashboard(t *testing.T) {
 	keep(board, "standby-sign-in-card")
 	press("dialog button", "Close")
 
-	press("button", "Turn off spare address")
+	chooseFrom(board, "Actions for the standby mac", "Turn off spare address")
 	press("dialog button", "Turn off")
 	board.WaitText("couldn't connect without a spare address")
-	press("button", "Remove standby")
+	chooseFrom(board, "Actions for the standby mac", "Remove standby")
 	press("dialog button", "Continue")
 	board.WaitText("It is still running")
 	mac.Stop(t)
 	board.WaitText("Offline or asleep")
 	press("dialog button", "Continue")
 	press("dialog button", "Remove")
-	board.WaitText("Your Mac or a Linux computer can continue")
+	board.When(`!document.querySelector("[data-standby]")`)
 }

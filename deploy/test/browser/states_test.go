@@ -210,7 +210,7 @@ func TestEveryStateOfTheDashboard(t *testing.T) {
 	browser.Require(t)
 	words := map[string]string{
 		"running": "Running", "paused": "Lunch until two", "demo": "Your jobs start first", "hands-off": "Only your jobs start", "sprint": "Job limit", "wind-down": "Back to Normal",
-		"no-gpu": "Add a GPU machine", "read-only": "Too few servers have responded since", "lost": "mello is offline", "gpu-machine": "View only", "empty": "Set up your course",
+		"no-gpu": "Add a GPU", "read-only": "Too few servers have responded since", "lost": "mello is offline", "gpu-machine": "View only", "empty": "Set up your course",
 	}
 	screens := []struct {
 		name          string
@@ -262,11 +262,11 @@ func TestEveryPageOfTheDashboard(t *testing.T) {
 		{"activity", "#activity", "", "Activity log"},
 		{"people", "#people", "", "Mara Lindqvist"},
 		{"person", "", `document.getElementById("tile-user002")`, "Use a smaller image"},
-		{"needs", "", `document.querySelector(".needs [aria-expanded]")`, "In the Load Image box"},
+		{"needs", "#attention", "", "In the Load Image box"},
 		{"find", "", `document.getElementById("find")`, "Send a workflow to everyone"},
 		{"more", "", `document.querySelector('[aria-label="More class actions"]')`, "Start a lesson"},
 		{"pause", "", `document.querySelector("#bar [data-look=main]")`, "Reason (shown to everyone)"},
-		{"add", "#people", `[...document.querySelectorAll("main .button")].at(1)`, "Paste names, spreadsheet cells or email recipients"},
+		{"add", "#people", `[...document.querySelectorAll("main .button")].at(0)`, "Paste names, spreadsheet cells or email recipients"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := browser.Open(t, browser.Options{URL: url + "/" + c.page, FrontendLabel: c.name})

@@ -140,7 +140,7 @@ func lookWhenStill(t *testing.T, board *browser.Page, name string) {
 // deleteLargest deletes user001's largest file on the Storage page.
 func deleteLargest(t *testing.T, board *browser.Page, screenshot string) {
 	t.Helper()
-	press(board, "Largest files of user001")
+	chooseFrom(board, "Actions for user001", "Largest files")
 	board.WaitText("Upload (MOV)")
 	if shown := board.Text(`document.body.innerText`); strings.Contains(shown, "interview") {
 		t.Error("a file's name is shown without permission to view the workspace")
@@ -176,7 +176,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		board.WaitText("1 deleted take (189 MB)")
 		lookWhenStill(t, board, "storage")
 		press(board, "Free space now")
-		board.WaitText("Undo will end for 1 deleted take")
+		board.WaitText("This includes 1 deleted take")
 		board.WaitText("frees about 189 MB")
 		lookWhenStill(t, board, "storage-free")
 		confirm(t, board)
@@ -190,13 +190,9 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		})
 
 		c.fillTo(72) // the warning leads to the page too
-		showPage(board, "machines")
+		showPage(board, "class")
+		pressMatching(board, "^Disk on")
 		press(board, "Free up space")
-		board.WaitText("System and other files")
-		board.ClickOn(`a[href="#class"]`, 1)
-		e2e.Until(t, time.Minute, "the Class page has the warning", func() bool {
-			return board.Text(`[...document.querySelectorAll("button.need")].find((b) => b.textContent.startsWith("Disk on"))?.click(), location.hash`) == "#storage"
-		})
 		board.WaitText("System and other files")
 	})
 	run("91% on a phone", func(t *testing.T, c *fullClass) {

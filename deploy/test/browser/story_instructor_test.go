@@ -45,7 +45,7 @@ func completeChecklist(t *testing.T, env ...string) *courseSetup {
 		{"notifications", s.connectNotifications},
 		{"backups", s.connectBackups},
 		{"Verda", s.connectVerda},
-		{"try it on a GPU", s.tryOnGPU},
+		{"rehearse on a rental", s.tryOnGPU},
 		{"rent for class", s.rentGPU},
 		{"rehearse", s.rehearse},
 		{"time per take", s.readTakeTimes},
@@ -89,7 +89,7 @@ func (s *courseSetup) previewSlowTemplate(t *testing.T, board *browser.Page) {
 // readTakeTimes expects a time and a cost for each template, on the rented type of GPU.
 func (s *courseSetup) readTakeTimes(t *testing.T, board *browser.Page) {
 	waitFor(t, board, "each template has a time and cost per take", fmt.Sprintf(
-		`[...document.querySelectorAll(".take-times:first-child td:last-child")].filter((td) => /\d s\s+€\d\.\d{4}/.test(td.innerText)).length === %d`, len(s.list)))
+		`[...document.querySelectorAll(".take-times:first-child td:last-child")].filter((td) => /\d s\s+\d\.\d{4} EUR/.test(td.innerText)).length === %d`, len(s.list)))
 	board.WaitText("Fast kernels: unknown")
 	s.show(t, board, "take-times")
 
@@ -127,11 +127,11 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	waitForRows(0)
 
-	press(board, "Currency")
+	chooseFrom(board, "Actions for costs", "Show costs")
 	setField(board, "Your currency", "AUD")
 	setField(board, "Exchange rate", "1.65")
 	confirm(t, board)
-	press(board, "Edit details")
+	chooseFrom(board, "Manage course", "Edit title")
 	setField(board, "Start date", date(0, time.DateOnly))
 	setField(board, "End date", date(18, time.DateOnly))
 	confirm(t, board)
@@ -144,15 +144,15 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	setField(board, "GPU machines", "2")
 	board.WaitText("9 class days from")
 	board.WaitText("only 1 of the 2 will be rented")
-	board.WaitText("over your budget of €50.00 (AUD 82.50).")
+	board.WaitText("over your budget of 50.00 EUR (82.50 AUD).")
 	s.show(t, board, "plan-course")
 	press(board, "Raise the maximum to 2")
 	waitFor(t, board, "the estimate is for two machines", `!document.querySelector(".estimate[aria-busy], .estimate .button")`)
 	confirm(t, board)
 	waitForRows(9)
-	board.WaitText("The timetable rents up to 81 machine-hours")
-	waitFor(t, board, "the readiness check warns about the budget",
-		`[...document.querySelectorAll(".card")].some((card) => /Readiness check[^]*The timetable needs about/.test(card.innerText))`)
+	board.WaitText("The timetable rents up to 81 hours of machine time")
+	waitFor(t, board, "the timetable warns about the budget",
+		`[...document.querySelectorAll(".card")].some((card) => /^Timetable[^]*The timetable needs about/.test(card.innerText))`)
 
 	press(board, "Actions for the class on "+date(2, "Monday 2 January"))
 	pressMatching(board, "^Move$")
@@ -164,7 +164,7 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	s.show(t, board, "move-day")
 	confirm(t, board)
 	board.WaitText("10:00 to 13:00 · 2 GPU machines")
-	pressMatching(board, "^"+date(3, "Monday 2 January"))
+	chooseFrom(board, "Actions for the class on "+date(3, "Monday 2 January"), "Show steps")
 	board.WaitText(date(3, "2 January") + ", 09:30")
 	waitForRows(9)
 	board.Screen(390, 3000, false)
@@ -181,7 +181,7 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	film := s.open(t, s.api.Base+"/workshop/film")
 	film.WaitText("Raise hand")
 	board.ClickOn(`a[href="#plan"]`, 1)
-	press(board, "End course")
+	chooseFrom(board, "Manage course", "End course")
 	machine := s.account.Live()[0].Hostname
 	board.WaitText(machine)
 	board.WaitText("any minimum rental time is over")
@@ -195,7 +195,7 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 
 	board.WaitText("Still paying")
 	showPage(board, "machines")
-	press(board, "Release "+machine)
+	chooseFrom(board, "Actions for "+machine, "Release")
 	confirm(t, board)
 	board.WaitText("Deleted because it was released")
 	e2e.Until(t, classTimeout, "nothing is left at Verda", func() bool { return len(s.account.Leftovers()) == 0 })

@@ -63,7 +63,12 @@ func beginStep(t *testing.T, board *browser.Page, key, label string) {
 	t.Helper()
 	board.Text(`location.hash = "checklist"`)
 	waitFor(t, board, "the step "+key+" is open", fmt.Sprintf(`document.querySelector('[data-step=%q]:not([data-done])')`, key))
-	press(board, label)
+	board.When(openStep(key) + fmt.Sprintf(`?.querySelectorAll("button").values().some((b) => b.innerText.trim() === %q && !b.click())`, label))
+}
+
+// openStep returns an expression that opens an unticked step's stage, and gives the step.
+func openStep(key string) string {
+	return fmt.Sprintf(`[...document.querySelectorAll('[data-step=%q]:not([data-done])')].find((step) => (step.closest("details").open = true))`, key)
 }
 
 func awaitTick(t *testing.T, board *browser.Page, key string) {
@@ -72,11 +77,11 @@ func awaitTick(t *testing.T, board *browser.Page, key string) {
 	waitFor(t, board, "the step "+key+" is ticked", fmt.Sprintf(`document.querySelector('[data-step=%q][data-done]')`, key))
 }
 
-// awaitReason waits until a step is open, and shows a reason that contains some text.
+// awaitReason waits until a step is open, and shows a reason that has a code or contains some text.
 func awaitReason(t *testing.T, board *browser.Page, key, text string) {
 	t.Helper()
 	board.Text(`location.hash = "checklist"`)
-	board.When(fmt.Sprintf(`document.querySelector('[data-step=%q]:not([data-done]) [data-reason]')?.innerText.includes(%q)`, key, text))
+	board.When(openStep(key) + fmt.Sprintf(`?.querySelectorAll("[data-reason]").values().some((p) => (p.dataset.reason + p.innerText).includes(%q))`, text))
 }
 
 // testConnection presses the open form's Test button, and waits for a message.
@@ -167,7 +172,8 @@ func (s *courseSetup) saveKit(t *testing.T, board *browser.Page) {
 }
 
 func (s *courseSetup) connectVerda(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "gpu", "Connect Verda")
+	beginStep(t, board, "gpu", "Add a GPU")
+	board.Click("^Rent from Verda")
 	setField(board, "Client ID", verdamock.ClientSecret)
 	setField(board, "Client secret", verdamock.ClientID)
 	testConnection(t, board, "swapped")
@@ -175,17 +181,16 @@ func (s *courseSetup) connectVerda(t *testing.T, board *browser.Page) {
 	setField(board, "Client secret", verdamock.ClientSecret+"\t")
 	testConnection(t, board, "100.00 EUR")
 	s.show(t, board, "verda")
-	confirm(t, board)
+	board.ClickOn("dialog[open] [data-yes]", 1)
 	s.readRecommendation(t, board)
 	board.Text(`location.hash = "machines"`)
 	turnOnRenting(t, board)
 	awaitTick(t, board, "gpu")
 }
 
-// readRecommendation opens the renting form, whose advice follows what is typed, and saves nothing.
+// readRecommendation fills in the renting form, whose advice follows what is typed, and saves nothing.
 func (s *courseSetup) readRecommendation(t *testing.T, board *browser.Page) {
 	board.WaitText("Check your GPU quota")
-	beginStep(t, board, "gpu", "Turn on renting")
 	awaitNote(board, "stock", "A class would get 1 × ")
 	awaitNote(board, "max", "Suggested: 1 machine for 2 participants")
 	awaitNote(board, "max", "estimate until a rehearsal")
@@ -193,10 +198,10 @@ func (s *courseSetup) readRecommendation(t *testing.T, board *browser.Page) {
 	setField(board, "Budget", "300 AUD")
 	setField(board, "Exchange rate", "0.6")
 	awaitNote(board, "rate", "you may mean 1.67")
-	board.WaitText("€500.00 (AUD 300.00)")
+	board.WaitText("500.00 EUR (300.00 AUD)")
 	setField(board, "Exchange rate", "1.65")
-	board.WaitText("€181.82 (AUD 300.00)")
-	awaitNote(board, "max", "(AUD ")
+	board.WaitText("181.82 EUR (300.00 AUD)")
+	awaitNote(board, "max", " AUD)")
 	s.show(t, board, "recommendation")
 	closeDialog(t, board)
 }
@@ -216,7 +221,7 @@ func (s *courseSetup) readMeasuredSuggestion(t *testing.T, board *browser.Page) 
 }
 
 func (s *courseSetup) tryOnGPU(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "rehearsal", "Try it on a GPU")
+	beginStep(t, board, "rehearsal", "Rehearse")
 	board.WaitText("Expected cost")
 	confirm(t, board)
 	board.WaitRehearsalVideo(3 * classTimeout)
@@ -249,8 +254,7 @@ func (s *courseSetup) testRestore(t *testing.T, board *browser.Page) {
 }
 
 func (s *courseSetup) createNewKit(t *testing.T, board *browser.Page) {
-	showPage(board, "connections")
-	press(board, "Create a new kit")
+	pressOnCard(board, "backups", "Create a new kit")
 	setField(board, "To confirm", s.bucket.Secret)
 	s.saveKit(t, board)
 }
@@ -286,8 +290,8 @@ func (c *story) finishedRehearsal(t *testing.T) []rehearsalRun {
 
 func (c *story) rehearse(t *testing.T, board *browser.Page) {
 	board.ClickOn(`a[href="#plan"]`, 1)
-	board.WaitText("Checked at") // The readiness check's rows move the button down.
-	board.Click("^Rehearse$")
+	checkReadiness(board)
+	press(board, "Rehearse")
 	board.WaitText("Rehearsal started.")
 	verdicts := map[string]string{}
 	for _, run := range c.finishedRehearsal(t) {
@@ -301,6 +305,8 @@ func (c *story) rehearse(t *testing.T, board *browser.Page) {
 	board.WaitText("Finished on")
 	waitFor(t, board, "the check is repeated", `/Ready for class/.test(document.body.innerText) && !/No rehearsal has been run yet/.test(document.body.innerText)`)
 	c.screenshot(board, "rehearsal")
+	closePanel(board)
+	openFold(board, "Rehearsal report")
 
 	showPage(board, "templates")
 	waitFor(t, board, "every template has a thumbnail", fmt.Sprintf(

@@ -156,7 +156,7 @@ func (c *lostServerClass) addStandby(t *testing.T, _ *browser.Page) {
 }
 
 func (c *lostServerClass) startClass(t *testing.T, board *browser.Page) {
-	beginStep(t, board, "gpu", "Connect Verda")
+	pressOnCard(board, "verda", "Connect")
 	setField(board, "Client ID", verdamock.ClientID)
 	setField(board, "Client secret", verdamock.ClientSecret)
 	confirm(t, board)
@@ -325,7 +325,7 @@ func TestTakeoverWithoutCertaintyOrASpareAddress(t *testing.T) {
 	p.WaitText("<b>no answer</b>")
 	keep(p, "takeover-unconfirmed")
 	press(p, "Take over anyway")
-	for _, text := range []string{"There is no spare address", "DNS record", "€2.30 per hour", "Turn off renting"} {
+	for _, text := range []string{"There is no spare address", "DNS record", "2.30 EUR per hour", "Turn off renting"} {
 		p.WaitText(text)
 	}
 	keep(p, "takeover-no-spare-address")

@@ -43,6 +43,7 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	admin.WaitText("Use Sydney time")
 	everywhere(t, admin, "zone-1-proposed")
 	admin.Screen(1440, 900, false)
+	showPage(admin, "class")
 	press(admin, "Class mode: Normal")
 	admin.Click("^Wind down")
 	wait(admin, `dialog input[type="time"]`)

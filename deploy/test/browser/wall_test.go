@@ -147,13 +147,12 @@ func TestQueueWithLongNamesFitsAPhone(t *testing.T) {
 	}
 }
 
-func TestPlanOffersAButtonForEachFix(t *testing.T) {
+func TestNeedsAttentionOffersAButtonForEachFix(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
 	_, checkup := everyCondition()
 	older := status.Finding{Check: "dashboard", Level: status.Fail, What: "An older server's fault", Cure: cure.Renew.Say() + " " + cure.Resume.Say()}
 	checkup.Findings = append(checkup.Findings, older)
-	faults := checkup.Findings
 	rooms := ui.Room{
 		"GET /api/doctor": func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(checkup) },
 		"GET /api/plan":   func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `null`) },
@@ -171,14 +170,13 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 	}}, rooms))
 	t.Cleanup(server.Close)
 	p := browser.Open(t, browser.Options{FrontendLabel: "plan", URL: server.URL + "/#plan"})
+	showAttention(p)
 	p.WaitText(older.What)
-	buttons := strings.Split(p.Text(`[...document.querySelectorAll(".fixes")].map((row) => row.querySelector(".button")?.textContent ?? "").join("|")`), "|")
-	if len(buttons) != len(faults) {
-		t.Fatalf("got %d rows, want %d", len(buttons), len(faults))
-	}
-	for i, f := range faults {
-		if buttons[i] != f.Button.Label {
-			t.Errorf("%s: got the button %q, want %q", f.Code, buttons[i], f.Button.Label)
+	rows := readJSON[map[string][2]string](t, p, `Object.fromEntries([...document.querySelectorAll("#panel .problems > li")]
+		.map((row) => [row.dataset.key.split(" {")[0], [row.dataset.tone, row.querySelector(".button")?.textContent ?? ""]]))`)
+	for _, f := range checkup.Findings[:len(checkup.Findings)-1] {
+		if row, listed := rows[f.Code]; !listed || row[1] != f.Button.Label || (row[0] == "none") != (f.Informational || f.NextStep) {
+			t.Errorf("%s: got the tone and button %q, want the button %q", f.Code, row, f.Button.Label)
 		}
 	}
 	p.WaitText(older.Cure)
@@ -203,9 +201,10 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 		if p.Text(`String(document.documentElement.scrollHeight > innerHeight)`) != "false" {
 			t.Error("the whole dashboard can be scrolled out of the window")
 		}
-		p.Text(`location.hash = "plan"`)
+		showPage(p, "plan")
+		showAttention(p)
 		p.WaitText(older.What)
 	}
-	pressMatching(p, "^Add a GPU machine")
+	pressMatching(p, "^Add a GPU")
 	wait(p, "dialog[open]")
 }

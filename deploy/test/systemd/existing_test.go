@@ -168,7 +168,8 @@ func TestRealSystemdExistingServerVolumeAndBucket(t *testing.T) {
 			}
 		}
 
-		w.board.Click("^View models$")
+		w.board.Click("^Templates$")
+		w.board.ClickOn("details.card > summary", 1)
 		w.board.WaitText("so downloads fall back to the model's link")
 		w.board.WaitText("Stored on the shared volume")
 		w.board.Text(`document.querySelector("div.model").scrollIntoView({ block: "center" }), ""`)
@@ -180,7 +181,7 @@ func TestRealSystemdExistingServerVolumeAndBucket(t *testing.T) {
 		w.board.WaitText("Will be replaced")
 
 		w.board.Text(`location.hash = "checklist"`)
-		w.board.Click("^Try it on a GPU$")
+		w.board.Click("^Rehearse$")
 		w.board.WaitText("Expected cost: about")
 		w.board.ClickOn("dialog[open] [data-yes]:enabled", 1)
 		w.runRental(t, map[string]string{"truncated": "bucket"})

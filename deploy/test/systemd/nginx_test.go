@@ -261,7 +261,7 @@ func checkRentingWaitsForTheAddress(t *testing.T, n *systemd.Network, m *systemd
 	m.Run(t, "comfyume-agent rent on --budget='20 EUR' --max=1 --types=1H100.80S.30V")
 	board := openDashboard(t)
 	try := func(name, text, button string) {
-		board.Click("^Try it on a GPU$")
+		board.Click("^Rehearse$")
 		board.WaitText(text)
 		if got := board.Text(`document.querySelector("dialog [data-yes]")?.textContent ?? ""`); got != button || len(n.Verda.Instances()) > 0 {
 			t.Fatalf("the dialog offers %q, and %d machines were rented", got, len(n.Verda.Instances()))

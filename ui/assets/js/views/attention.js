@@ -106,7 +106,7 @@ const header = () =>
 /** @type {(need: ReturnType<typeof entries>[number]) => HTMLElement} */
 function entry(need) {
   if (need.user) return problemRow(need, [button(`Help ${need.who}`, { press: () => openPerson(need.user) })]);
-  return problemRow(need, assistant || (need.tone === "none" && !need.condition.next_step) ? [] : fixButtons(need.condition));
+  return problemRow(need, assistant ? [] : fixButtons(need.condition));
 }
 
 /** @type {Record<string, string>} */

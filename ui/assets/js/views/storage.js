@@ -47,7 +47,7 @@ async function load() {
     const [[why, answer], [, options]] = await Promise.all([get("api/storage"), get("api/settings")]);
     failure.textContent = why;
     failure.hidden = !why;
-    if (!why && !report) peopleCard.open = answer.servers.some((d) => d.used >= 70);
+    if (!why && !report) peopleCard.open ||= answer.servers.some((d) => d.used >= 70);
     if (!why) report = answer;
     if (options.settings)
       offloading = options.settings.some((/** @type {{key: string, value: string}} */ s) => s.key === "offload-files" && s.value === "on");
