@@ -22,6 +22,7 @@ func TestGatedModelAsksForATokenAndThenItsLicence(t *testing.T) {
 	board := instructor(t, e2e.Start(t, e2e.Options{Args: []string{"--templates", dir, "--models-dir", t.TempDir(), "--huggingface-url", hub.URL}}))
 	board.Screen(1440, 1200, false)
 	showPage(board, "templates")
+	openFold(board, "Portrait")
 	openFold(board, "Models")
 	board.WaitText("A Hugging Face token is needed to download the model flux.safetensors.")
 	press(board, "Add token for flux.safetensors")

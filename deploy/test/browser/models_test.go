@@ -80,6 +80,7 @@ func TestModelsOnThePages(t *testing.T) {
 	closePanel(board)
 	showPage(board, "templates")
 	openFold(board, "Models")
+	openFold(board, "Text to Video")
 	board.WaitText("Download 60 MB")
 	push := func(label string) {
 		t.Helper()

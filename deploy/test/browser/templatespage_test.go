@@ -174,7 +174,7 @@ func TestSlowTemplateLeadsToItsFasterVersion(t *testing.T) {
 	board.Text(`location.hash = "templates"`)
 	dropTemplateFiles(t, board, [2]string{"dawn.json", fileText(t, slowTemplate)})
 	confirmTemplate(t, board)
-	board.WaitText("Faster version available")
+	board.WaitText("Slow version")
 	openFold(board, "Dawn")
 	waitFor(t, board, "the row offers a download", `document.querySelector("[data-key=dawn] .faster")?.innerText.includes("Extra download")`)
 	press(board, "Add the faster version: Dawn")

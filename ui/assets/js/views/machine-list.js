@@ -18,7 +18,7 @@ import { bytes, clock, joined, since, span, upper } from "../words.js";
 export const machineList = el("ul.machines");
 
 /** @type {Record<string, string>} */
-const roles = { gateway: "web server", queue: "queue", gpu: "GPU", backup: "backups" };
+const roles = { gateway: "web server", queue: "queue", gpu: "GPU machine", backup: "backups" };
 
 /** @type {(log: string | undefined) => HTMLElement | undefined} */
 export const logLines = (log) => (log ? el("details", el("summary", "Last log lines"), el("pre.printed", log)) : undefined);

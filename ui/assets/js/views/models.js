@@ -10,7 +10,7 @@ import { table } from "../parts/table.js";
 import { workflowTitle } from "../status.js";
 import { view } from "../store.js";
 import * as verbs from "../verbs/models.js";
-import { bytes, count, list, span, upper } from "../words.js";
+import { bytes, count, joined, list, span, upper } from "../words.js";
 import { fixButtons } from "./fixes.js";
 
 let known = { models: [], terms: {} }, turn = 0;
@@ -114,7 +114,7 @@ const total = (models) => bytes(models.reduce((n, m) => n + m.size, 0));
 function inAll(all) {
   if (!all.length) return "None yet";
   const spare = all.filter(unused);
-  return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Unused: ${total(spare)}.` : ""}`;
+  return joined([count(all.length, "model"), all.some((m) => m.size) && total(all), spare.length && `${total(spare)} unused`]);
 }
 
 /** @type {(models: any[]) => number | undefined} How much of a template's models has arrived: -1 if unknown, undefined unless one is downloading. */

@@ -77,6 +77,7 @@ export function drawPerson() {
   const pieces = [
     ["header", { title: p.title, flag: s.flag, tone: s.tone, icon: s.icon }, header],
     ["picture", { name: p.name, there: hasPicture(p.name), live: Boolean(s.runs), placeholder: placeholderOf(p.name) }, hero],
+    ["question", p.hand > 0 && question(p), help],
     ["trouble", trouble(p, s, ended), help],
     ["deeds", { name: p.name, disabled: p.disabled, paused, look: p.look }, deeds],
     ["work", jobs.length > 0 && { jobs, paused: view.head.paused }, work],
@@ -101,9 +102,10 @@ const header = (p) =>
 const hero = ({ name, there, live, placeholder }) =>
   there ? el("section.hero", picture(name, { alt: live ? "Live preview or latest result" : "Latest result" })) : el("section", el("p.quiet", `${placeholder}.`));
 
+const question = (p) => ({ name: p.name, tone: "call", what: p.hand_text || "Has a question", cure: `Hand raised for ${span(Math.max(60_000, now() - p.hand))}.` });
+
 /** trouble is what is wrong in plain words, and the cure; null when all is well. */
 function trouble(p, s, ended) {
-  if (p.hand) return { name: p.name, tone: "call", what: p.hand_text || "Has a question", cure: `Hand raised for ${span(Math.max(60_000, now() - p.hand))}.` };
   if (!p.error || s.runs) return null;
   const what = p.failures > 1 ? `${p.error} (${p.failures} times)` : p.error;
   return { name: p.name, tone: "bad", what, advice: p.advice, cure: p.cure ?? "", job: ended.find((j) => j.state === "failed") };

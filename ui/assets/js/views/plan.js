@@ -140,7 +140,7 @@ export function draw() {
   const hours = plan?.steps.length ? plan.rented_hours : null;
   rented.hidden = !hours?.words;
   rented.textContent = hours?.words ?? "";
-  fill(steps, timetableRows(), "key", (item) => (item.steps ? classDay(item) : step(item)), unknown || "Nothing scheduled.");
+  fill(steps, timetableRows(), "key", (item) => (item.steps ? classDay(item) : step(item)), unknown || "Nothing scheduled. Plan your class days to have GPUs ready on time, and to see what they will cost.");
   fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown);
   for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]).map((l) => ({ ...l, shown: showSums(l.cost, plan.costs.display) })));
 }

@@ -232,7 +232,7 @@ function template(t) {
   const slow = !t.hidden && t.speed.faster;
   const purpose = t.purpose || (t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`);
   const prepareButton = prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) });
-  const buttons = [...nextSteps(t), prepareButton].filter(Boolean);
+  const [nextStep, ...laterSteps] = [...nextSteps(t), prepareButton].filter(Boolean);
   const facts = [
     !isFaulty(t) && words,
     unprepared,
@@ -248,11 +248,12 @@ function template(t) {
     icon("down"),
     thumbnail(t),
     el("span.grow", el("b", t.title || t.name), el("span.sub", isFaulty(t) ? words : purpose)),
-    el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Faster version available", "hold"), state),
+    el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Slow version", "hold"), state),
   );
   const details = el(
     "div.stack",
     isFaulty(t) && guidance(t.problem),
+    laterSteps.length > 0 && el("div.line.wrap", laterSteps),
     slow && fasterNotice(t.speed, fasterButton(t)),
     facts.map((fact) => fact && el("span.sub", fact)),
   );
@@ -260,7 +261,7 @@ function template(t) {
     "li.template",
     { "data-hidden": t.hidden },
     el("details.row-fold", heading, details),
-    buttons.length > 0 && el("div.line.wrap", buttons),
+    nextStep && el("div.line", nextStep),
     more(t.name, actions(t)),
     t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go"),
   );
