@@ -49,7 +49,7 @@ func buildServices(a *clusterStage) (*serviceStage, error) {
 	op := operator.NewWith(&a.cfg, a.node, modelFiles.Do, operator.Services{
 		// The dashboard's own view depends on the operator, which only needs participants and templates.
 		Viewer:  &dashboard.Core{Node: a.node, Now: time.Now, Instructor: config.OwnName(a.instructor())},
-		Address: addressProber{a, spare}, Invite: invites.RentedScript, Connections: a.connections, VerdaTransport: &a.diagnostics.Verda,
+		Address: addressProber{a, spare}, Invite: invites.RentedScript, Replicas: invites, Connections: a.connections, VerdaTransport: &a.diagnostics.Verda,
 	})
 	actions := admin.NewActions(&a.cfg, a.node, sign, a.anyWebAddress)
 	source := a.newSource(op, actions)

@@ -85,7 +85,7 @@ func (h host) activity(seen status.View) (status.Activity, []status.MachineGPU) 
 // reported. It is the zero value for any other machine.
 func (h host) unavailable() status.Activity {
 	absent := h.node.Name == "" || slices.Contains([]string{reports.StateDead, reports.StateSilent, reports.StateLeft}, h.node.State)
-	released := h.node.Drained == status.DrainedByRenting || h.rented() && !h.rental.Stage.Active()
+	released := h.node.Drained == status.DrainedByRenting && !h.rental.Container || h.rented() && !h.rental.Stage.Active()
 	switch {
 	case h.rental.Stage == operations.StageDeleted:
 		return newActivity(status.MachineDeleted)

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -57,7 +58,7 @@ func (v *Core) addOverdueGPU(out *status.View) {
 func rentedNames(r operations.Renting, match func(operations.Rented) bool) (names []string) {
 	for _, row := range r.Machines {
 		if match(row) {
-			names = append(names, row.Name)
+			names = append(names, cmp.Or(row.Member, row.Name))
 		}
 	}
 	return names

@@ -97,7 +97,12 @@ func (f verdaForm) missing(ctx context.Context, client *verda.Client) (names []s
 		}
 	}
 	for _, m := range renting.Machines {
-		if m.Stage.Billable() && m.Instance != "" {
+		switch {
+		case !m.Stage.Billable() || m.Instance == "":
+		case m.Container:
+			_, failed := client.Deployment(ctx, m.Instance)
+			check(m.Name, failed)
+		default:
 			_, failed := client.Instance(ctx, m.Instance)
 			check(m.Name, failed)
 		}

@@ -99,6 +99,7 @@ type Services struct {
 	Viewer         Viewer               // the templates and participants that GPU types are chosen for
 	Address        publicaddress.Prober // tested before a rental check
 	Invite         Inviter
+	Replicas       capacity.ReplicaInviter
 	Connections    *connections.Service // holds Verda's credentials
 	VerdaTransport http.RoundTripper
 }
@@ -117,6 +118,7 @@ func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, stat
 	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines, FullDisks: n.FullDisks, WakeDeployment: verda.DeploymentAt(cfg.Wake)}
 	stage := rehearsal.Remote(n.AtGateway)
 	o.capacity = o.newCapacity(cfg, w, &workloads{viewer: with.Viewer, world: w, models: models})
+	o.capacity.Replicas = with.Replicas
 	o.SetInviter(with.Invite)
 	if with.VerdaTransport != nil {
 		o.SetVerdaTransport(with.VerdaTransport)

@@ -254,7 +254,7 @@ var (
 		Code: "containers-paused", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "renting paused",
 		Title:   "Containers are paused",
 		Summary: "{Detail}",
-		Advice:  "Check the deployment in the Verda console, then save the renting settings to try again.",
+		Advice:  "Check the deployment in the Verda console, or choose Machines in the renting settings.",
 		Admin:   cure.CheckScaling, Button: editRenting,
 	})
 	ContainersNotScaled = declare(Kind{

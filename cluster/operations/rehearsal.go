@@ -46,7 +46,7 @@ type RunSetup struct {
 func (r Renting) TypeOf(machine string) string {
 	for _, row := range slices.Backward(r.Machines) {
 		rejoined := !row.Adopted && strings.HasPrefix(machine, row.Name+"-") // The tailnet then adds a number.
-		if rejoined || strings.EqualFold(machine, row.Name) || strings.EqualFold(machine, "comfyume-"+row.Name) {
+		if rejoined || row.Hosts(machine) {
 			return row.Type
 		}
 	}

@@ -22,22 +22,24 @@ import (
 
 // Rent is the group of commands that rent GPU machines at Verda.
 type Rent struct {
-	Ls      rentList    `cmd:"" default:"1" help:"Show the rental settings, needed and rented machines, and other resources in the Verda account."`
-	Types   rentTypes   `cmd:"" help:"List Verda's GPU types with their hourly price and stock."`
-	On      rentOn      `cmd:"" help:"Turn on automatic renting and deletion of machines, or change the rental settings. Omitted settings are unchanged."`
-	Off     rentOff     `cmd:"" help:"Stop renting. Rented machines finish their jobs and are then deleted. Adopted machines are kept until the time you chose."`
-	Machine rentMachine `cmd:"" help:"Rent one machine now."`
-	Release rentRelease `cmd:"" help:"Let a rented machine finish its jobs, then delete it and its OS volume."`
-	Replace rentReplace `cmd:"" help:"Replace a rented machine that isn't responding."`
-	Adopt   rentAdopt   `cmd:"" help:"Let the workshop manage an instance that you rented yourself. The instance and its OS volume are permanently deleted when no longer needed."`
-	Check   rentCheck   `cmd:"" help:"Rent one machine of the type that the class will use, check its GPU, run a test job, then delete the machine and confirm that no resources remain. This incurs charges."`
+	Ls               rentList    `cmd:"" default:"1" help:"Show the rental settings, needed and rented machines, and other resources in the Verda account."`
+	Types            rentTypes   `cmd:"" help:"List Verda's GPU types with their hourly price and stock."`
+	On               rentOn      `cmd:"" help:"Turn on automatic renting and deletion of machines, or change the rental settings. Omitted settings are unchanged."`
+	Off              rentOff     `cmd:"" help:"Stop renting. Rented machines finish their jobs and are then deleted. Adopted machines are kept until the time you chose."`
+	Machine          rentMachine `cmd:"" help:"Rent one machine now."`
+	Release          rentRelease `cmd:"" help:"Let a rented machine finish its jobs, then delete it and its OS volume."`
+	Replace          rentReplace `cmd:"" help:"Replace a rented machine that isn't responding."`
+	Adopt            rentAdopt   `cmd:"" help:"Let the workshop manage an instance that you rented yourself. The instance and its OS volume are permanently deleted when no longer needed."`
+	RemoveDeployment rentRemove  `cmd:"" help:"Permanently delete the workshop's own container deployment, with the models and software on its disk, its secret and its key. A shared volume is kept."`
+	Check            rentCheck   `cmd:"" help:"Rent one machine of the type that the class will use, check its GPU, run a test job, then delete the machine and confirm that no resources remain. This incurs charges."`
 }
 
 type (
-	rentList  struct{}
-	rentTypes struct{}
-	rentOff   struct{}
-	rentOn    struct {
+	rentList   struct{}
+	rentTypes  struct{}
+	rentOff    struct{}
+	rentRemove struct{}
+	rentOn     struct {
 		Budget     string         `placeholder:"AMOUNT" help:"Budget, e.g. \"200 EUR\". Required unless one is already set."`
 		Rate       string         `placeholder:"NUMBER" help:"Exchange rate for a budget in another currency than Verda's, e.g. 1.65 if 1 EUR costs you 1.65 AUD."`
 		Max        *int64         `placeholder:"N" help:"Maximum number of machines to rent at once. Required the first time you turn on renting."`
@@ -50,6 +52,9 @@ type (
 		Image      *string        `placeholder:"NAME" help:"Verda image to rent, e.g. 24.04.cuda13.0. Default: an Ubuntu image with CUDA, chosen for each type. Use --image= to restore the default."`
 		Deployment string         `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances. The budget doesn't count other deployments."`
 		Set        []string       `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Can be repeated. Use --set= to clear these settings."`
+
+		Containers     *bool   `help:"Rent serverless containers in a deployment that the workshop creates. Use --containers=false to rent machines."`
+		ContainerImage *string `placeholder:"IMAGE" help:"Public Debian image for --containers, with a version tag or digest. Use --container-image= to restore the default."`
 	}
 	rentMachine struct {
 		Type   string        `arg:"" optional:"" help:"Machine type from 'rent types'. Default: the best type in stock that your settings allow."`
@@ -92,6 +97,13 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	override(&s.Spot, c.Spot)
 	override(&s.DiskGB, c.Disk)
 	override(&s.Image, c.Image)
+	override(&s.ContainerImage, c.ContainerImage)
+	if c.Containers != nil {
+		if *c.Containers && c.Deployment != "" {
+			return errors.New("--containers creates its own deployment, so it can't be used with --deployment")
+		}
+		s.Containers, s.Deployment = *c.Containers, ""
+	}
 	if c.TargetWait != nil {
 		s.TargetWait = int64(math.Ceil(c.TargetWait.Seconds()))
 	}
@@ -125,10 +137,18 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	if s.MaxPrice.Hour > 0 && s.Deployment == "" && p.Renting.MaxPrice.Hour == 0 {
 		return fmt.Errorf("renting is on, but the highest price wasn't saved. %s", cure.UpgradeForMaxPrice.Say())
 	}
+	if s.Containers && s.Deployment == "" && !p.Renting.Containers {
+		return errors.New("renting is on, but for machines, because containers need every server to be upgraded")
+	}
 	if s.TargetWait != 0 && p.Renting.TargetWait == 0 {
 		return fmt.Errorf("renting is on, but the target wait wasn't saved. %s", cure.UpgradeForTargetWait.Say())
 	}
 	return a.Told(p, "%s\nRenting has only been tested with a simulated Verda service, and can't delete machines while your server is down. Check the Verda console after class.", p.Words)
+}
+
+// Run removes the deployment.
+func (*rentRemove) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "renting/remove-deployment"})
 }
 
 // parseMaxPrice reads a price, whose currency defaults to the one that the workshop is billed in.
@@ -293,7 +313,9 @@ func describeRenting(r status.Renting) string {
 	if r.Spot {
 		words += " (spot)"
 	}
-	if r.Image != "" {
+	if r.Containers {
+		words += ", as containers"
+	} else if r.Image != "" {
 		words += ", with the image " + r.Image
 	}
 	if i := slices.IndexFunc(r.Account, func(item status.AccountItem) bool { return item.ID == r.Volume }); i >= 0 {

@@ -66,7 +66,7 @@ func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 var (
 	knownParameters = wordSet(`currency instance_type is_spot page location_code`)
 	uuid            = regexp.MustCompile(`[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}`)
-	deploymentName  = regexp.MustCompile(`(/container-deployments/)[^/]+`)
+	deploymentName  = regexp.MustCompile(`(/container-deployments/|/secrets/)[^/]+`)
 	ourName         = regexp.MustCompile(`^(comfyume(-gpu-[0-9a-f]{8}(-os)?)?|ComfyuME GPU machine)$`)
 	filePath        = regexp.MustCompile(`/\S+`)
 )
@@ -88,7 +88,7 @@ func (r *Reply) collection() string {
 
 // isPublic reports whether it is part of Verda's catalogue, which is the same for every customer.
 func (r *Reply) isPublic() bool {
-	return r.Status == http.StatusOK && slices.Contains([]string{"instance-types", "instance-availability", "images", "locations", "container-types"}, r.collection())
+	return r.Status == http.StatusOK && slices.Contains([]string{"instance-types", "instance-availability", "images", "locations", "container-types", "serverless-compute-resources"}, r.collection())
 }
 
 const verdaFields = `id status statusCode code action instanceId type contract pricing currency amount expires_in token_type created_at started_at
@@ -96,7 +96,7 @@ const verdaFields = `id status statusCode code action instanceId type contract p
 	price_per_hour spot_price location_prices serverless_price serverless_spot_price base_hourly_cost monthly_price
 	gpu gpu_memory cpu memory storage number_of_gpus number_of_cores size_in_gigabytes size model manufacturer
 	is_os_volume is_permanently_deleted availabilities supported_os is_cluster is_default category country_code
-	tags list compute min_replica_count max_replica_count queue_message_ttl_seconds scale_down_policy delay_seconds`
+	tags list is_available compute min_replica_count max_replica_count queue_message_ttl_seconds scale_down_policy delay_seconds`
 
 func (r *Reply) rules(authorization string) fieldRules {
 	if r.isPublic() {
@@ -110,7 +110,7 @@ func (r *Reply) rules(authorization string) fieldRules {
 		rules.rewrite[field] = func(text string) string { return filePath.ReplaceAllString(text, "/path") }
 	}
 	// Elsewhere an error could quote credentials, a script, a key or a container's environment.
-	if !slices.Contains([]string{"oauth2", "scripts", "ssh-keys", "container-deployments"}, r.collection()) {
+	if !slices.Contains([]string{"oauth2", "scripts", "ssh-keys", "secrets", "container-deployments"}, r.collection()) {
 		var token scrubber
 		token.addSecret(strings.TrimPrefix(authorization, "Bearer "))
 		rules.rewrite["message"], rules.rewrite["error"] = token.removeKnown, token.removeKnown

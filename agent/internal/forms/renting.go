@@ -22,6 +22,12 @@ import (
 // minTypeFields is how many GPU types the dialog offers to choose, in order of preference.
 const minTypeFields = 3
 
+// The values of the field "kind".
+const (
+	kindMachines   = "machines"
+	kindContainers = "containers"
+)
+
 func typeField(i int) string { return fmt.Sprint("type", i+1) }
 
 // rentingCurrencies returns the currency of the Verda account, and the one that the budget was entered in.
@@ -39,7 +45,10 @@ func rentingFields(plan status.Plan) fields {
 		"budget": budgetText(plan.Costs.Budget), "rate": budgetRate(plan.Costs, billing, currency),
 		"max": unlessZero(was.MaxMachines, 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume,
 		"disk": unlessZero(was.DiskGB, 1), "image": was.Image, "target": unlessZero(was.TargetWait*100/60, 100),
-		"price": priceText(was.MaxPrice.Hour),
+		"price": priceText(was.MaxPrice.Hour), "kind": kindMachines, "container_image": was.ContainerImage,
+	}
+	if was.Containers {
+		values["kind"] = kindContainers
 	}
 	shares := slices.DeleteFunc(slices.Clone(was.Account), func(item status.AccountItem) bool { return item.Kind != status.AccountSharedVolume })
 	if was.MaxMachines == 0 && len(shares) == 1 {
@@ -72,7 +81,14 @@ func (s *session) renting(ctx context.Context) (form, error) {
 		if next.MaxPrice.Hour > 0 && s.view.Head.Level < operations.MaxPriceLevel { // an older leader would ignore it
 			in.note(cluster.Errorf(cluster.Conflict, upgradeForPrice))
 		}
-		if len(next.Types) > 0 || next.MaxPrice.Hour > 0 {
+		next.Containers, next.ContainerImage = in.text["kind"] == kindContainers, in.text["container_image"]
+		if !next.Containers && in.text["kind"] != kindMachines {
+			in.note(cluster.Errorf(cluster.Invalid, "Choose machines or containers."))
+		}
+		if next.Containers && s.view.Head.Level < operations.ContainersLevel {
+			in.note(cluster.Errorf(cluster.Conflict, "Containers need every server to be upgraded. Until then, rent machines."))
+		}
+		if len(next.Types) > 0 || next.MaxPrice.Hour > 0 || next.Containers {
 			next.Deployment = ""
 		}
 		if volume := in.text["volume"]; volume != was.Volume {
@@ -98,7 +114,7 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	}}, err
 }
 
-const upgradeForPrice = "A highest hourly price needs every server to be upgraded. Until then, choose a GPU type under Advanced."
+const upgradeForPrice = "A highest hourly price needs every server to be upgraded. Until then, choose a GPU type."
 
 func priceText(hourly int64) string {
 	if hourly == 0 {

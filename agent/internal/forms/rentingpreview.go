@@ -33,6 +33,8 @@ type RentingPreview struct {
 	Display operations.DisplayRate `json:"display"`
 	// Ceiling is what the maximum number of machines may cost together.
 	Ceiling jobs.Price `json:"ceiling,omitzero"`
+	// Kinds holds the offer of the GPU that would be rented now, under "machines" and "containers".
+	Kinds map[string]status.Offer `json:"kinds,omitempty"`
 }
 
 // RatedOffer is a GPU type with the estimate of how it suits the templates.
@@ -76,14 +78,25 @@ type rentingAdvice struct {
 func (s *session) advise(ctx context.Context, plan status.Plan, edits fields) (RentingPreview, error) {
 	a := rentingAdvice{plan: plan, text: rentingFields(plan), edits: edits}
 	maps.Copy(a.text, edits)
-	a.Notes, a.Offers, a.choice.Offers = map[string][]recommend.Note{}, []RatedOffer{}, plan.Renting.Offers
+	a.Notes, a.Offers = map[string][]recommend.Note{}, []RatedOffer{}
 	a.choice.Settings = operations.RentingSettings{Spot: a.text["spot"] == "true", Types: chosenTypes(a.text), Volume: a.text["volume"], Location: plan.Renting.Location}
 	if a.text["volume"] != plan.Renting.Volume {
-		there, err := s.Planner.Do(ctx, status.Order{Renting: &operations.RentingSettings{Volume: a.text["volume"]}})
+		a.choice.Settings.Location = a.volume().Location
+	}
+	offers := map[string][]status.Offer{}
+	for _, kind := range []string{kindMachines, kindContainers} {
+		settings := a.choice.Settings
+		settings.Containers = kind == kindContainers
+		there, err := s.Planner.Do(ctx, status.Order{Renting: &settings})
 		if err != nil {
 			return RentingPreview{}, err
 		}
-		a.choice.Offers, a.choice.Settings.Location = there.Renting.Offers, a.volume().Location
+		offers[kind] = there.Renting.Offers
+	}
+	a.choice.Offers = offers[a.text["kind"]]
+	if a.text["kind"] == kindContainers {
+		a.choice.Settings.Volume, a.choice.Settings.Location = "", "" // Verda chooses their location.
+		a.adviseContainers()
 	}
 	models, err := s.Library.Do(ctx, status.ModelAction{Verb: "show"})
 	if err != nil {
@@ -100,6 +113,7 @@ func (s *session) advise(ctx context.Context, plan status.Plan, edits fields) (R
 	a.Notes["type1"] = []recommend.Note{why}
 	a.adviseMachines()
 	a.rateOffers(best.Type)
+	a.compareKinds(offers)
 	a.adviseBudget(s.now)
 	a.Fields = fields{"budget": a.text["budget"], "max": a.text["max"], "price": a.text["price"], "type1": a.text["type1"]}
 	return a.RentingPreview, nil
@@ -130,6 +144,29 @@ func (a *rentingAdvice) volume() status.AccountItem {
 	return status.AccountItem{}
 }
 
+func (a *rentingAdvice) adviseContainers() {
+	a.warn("kind", "Verda doesn't say whether containers allow direct connections or the sandbox that separates participants' files, so they may be slower or less private. Rehearse before class: the report tells you.")
+	storage := "a disk at Verda, until you remove the deployment"
+	if a.text["volume"] != "" {
+		storage = "your shared volume, if Verda can mount it from its location"
+	}
+	a.note("kind", "ComfyUI and the models are kept on %s. Time is billed in 10-minute intervals. Stopping one container pauses the others for a few minutes.", storage)
+}
+
+func (a *rentingAdvice) compareKinds(offers map[string][]status.Offer) {
+	a.Kinds = map[string]status.Offer{}
+	expected := a.choice.Expected()
+	for kind, all := range offers {
+		other := a.choice
+		other.Offers = all
+		if i := slices.IndexFunc(all, func(o status.Offer) bool { return o.GPU == expected.GPU && o.GPUs == expected.GPUs }); i >= 0 {
+			a.Kinds[kind] = all[i]
+		} else if best := other.Expected(); best.Type != "" {
+			a.Kinds[kind] = best
+		}
+	}
+}
+
 func (a *rentingAdvice) advisePrice(level uint32) {
 	billing, _ := rentingCurrencies(a.plan)
 	switch suggested := a.choice.SuggestedPrice(); {
@@ -138,7 +175,7 @@ func (a *rentingAdvice) advisePrice(level uint32) {
 		a.warn("price", upgradeForPrice)
 	case suggested > 0:
 		a.suggest("price", priceText(suggested))
-		a.note("price", "Suggested: %s, which allows for alternatives and a 10%% price rise. You pay Verda's actual price. If this is empty, only the types you choose under Advanced are rented.", status.Money(suggested, billing))
+		a.note("price", "Suggested: %s, which allows for alternatives and a 10%% price rise. You pay Verda's actual price. If this is empty, only the types you choose are rented.", status.Money(suggested, billing))
 	}
 	var err error
 	if a.choice.Settings.MaxPrice, err = readMaxPrice(a.text["price"], billing); err != nil {

@@ -126,7 +126,7 @@ func (c Choice) Notes() []Note {
 	case expected.Type == "" && c.hasPrice():
 		return []Note{warning("No type that fits your templates is within this price. %s", w.describeStock(c.Offers, c.Settings.Spot))}
 	case expected.Type == "":
-		return []Note{warning("Enter a highest hourly price, or choose a GPU type under Advanced.")}
+		return []Note{warning("Enter a highest hourly price, or choose a GPU type.")}
 	case c.inStock(expected):
 		notes = append(notes, note("A class would get %s now.", label(expected)))
 	default:

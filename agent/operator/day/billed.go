@@ -56,7 +56,7 @@ func billedCharges(t operations.Table, b bills) (out []status.Billed) {
 		item := status.Billed{Name: c.Name, Kind: status.BilledMachine, Price: c.Price, Console: verdaConsole, Automatic: isRented(t.Renting, c.Name)}
 		switch c.Kind {
 		case capacity.ReplicaCharge:
-			item.Kind, item.Automatic = status.BilledContainer, t.Renting.Scaled != ""
+			item.Kind, item.Automatic = status.BilledContainer, t.Renting.Scaled != "" || c.Name == t.Renting.Managed.Name
 		case capacity.VolumeCharge:
 			item.Kind, item.Automatic = status.BilledVolume, slices.ContainsFunc(t.Renting.Machines, func(r operations.Rented) bool {
 				return r.Stage != operations.StageDeleted && r.OSVolume == c.ID || capacity.IsOSVolumeName(r, c.Name)

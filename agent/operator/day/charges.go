@@ -47,7 +47,7 @@ type bills struct {
 
 // listsReplica reports whether a machine is metered as a charge, and so must not be metered by its own price.
 func (b bills) listsReplica(m world.Machine) bool {
-	return m.Replica && !m.Core() && b.replicaPrice.Hour > 0
+	return m.Replica && !m.Core() && (b.replicaPrice.Hour > 0 || strings.HasPrefix(m.Name, operations.ReplicaPrefix))
 }
 
 func (d *Money) bills() bills {
@@ -125,7 +125,7 @@ func chargeRental(t operations.Table, c capacity.Charge, until int64) operations
 	default:
 		r.From = max(r.From, last.From+1)
 	}
-	r.Until = max(r.From, until)
+	r.Until = max(r.From, until, c.PaidUntil)
 	return r
 }
 

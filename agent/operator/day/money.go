@@ -55,7 +55,7 @@ func (d *Money) Round(ctx context.Context) error {
 		}
 	}
 	for _, c := range b.other {
-		if last := ledger.Last(chargeKey(c)); c.Seen > last.Until {
+		if max(c.Seen, c.PaidUntil) > ledger.Last(chargeKey(c)).Until {
 			due = append(due, chargeRental(table, c, c.Seen))
 		}
 	}
@@ -211,6 +211,6 @@ func (d *Money) Concerns() (out []status.Problem) {
 // isRented reports whether the workshop will delete a machine itself.
 func isRented(r operations.Renting, name string) bool {
 	return slices.ContainsFunc(r.Machines, func(row operations.Rented) bool {
-		return row.Stage != operations.StageDeleted && capacity.IsHost(name, row.Name)
+		return row.Stage != operations.StageDeleted && row.Hosts(name)
 	})
 }

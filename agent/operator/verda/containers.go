@@ -33,38 +33,79 @@ func DeploymentAt(address string) string {
 
 // Deployment reads a deployment.
 func (c *Client) Deployment(ctx context.Context, name string) (Deployment, error) {
-	d, err := getItem[struct {
-		Spot     bool   `json:"is_spot"`
-		Endpoint string `json:"endpoint_base_url"`
-		Compute  struct {
-			Name string
-			Size int
-		}
-	}](ctx, c, deployments, name, "")
+	d, err := c.Definition(ctx, name)
 	if err != nil {
 		return Deployment{}, err
 	}
 	return Deployment{Name: name, Compute: d.Compute.Name, GPUs: d.Compute.Size, Spot: d.Spot, Endpoint: d.Endpoint}, nil
 }
 
+// Compute is the hardware of one replica.
+type Compute struct {
+	Name string `json:"name"` // the GPU model
+	Size int    `json:"size"` // the number of GPUs
+}
+
+type containerType struct {
+	Model, Name string
+	Type        string `json:"instance_type"`
+	GPU         gpuJSON
+	VRAM        sizeJSON `json:"gpu_memory"`
+	RAM         sizeJSON `json:"memory"`
+	OnDemand    amount   `json:"serverless_price"`
+	Spot        amount   `json:"serverless_spot_price"`
+}
+
+func (t containerType) price() listPrice { return listPrice{OnDemand: t.OnDemand, Spot: t.Spot} }
+
+func (c Compute) matches(t containerType) bool {
+	return (strings.EqualFold(t.Model, c.Name) || strings.EqualFold(t.Name, c.Name)) && t.GPU.Count == c.Size
+}
+
+func (c *Client) containerPrices(ctx context.Context, currency string) ([]containerType, error) {
+	return get[[]containerType](ctx, c, "/container-types?currency="+strings.ToLower(PriceCurrency(currency)))
+}
+
 // ReplicaPrice is the hourly price of one replica, in USD or else in EUR.
 func (c *Client) ReplicaPrice(ctx context.Context, d Deployment, currency string) (int64, error) {
-	rows, err := get[[]struct {
-		Model, Name string
-		GPU         gpuJSON
-		OnDemand    amount `json:"serverless_price"`
-		Spot        amount `json:"serverless_spot_price"`
-	}](ctx, c, "/container-types?currency="+strings.ToLower(PriceCurrency(currency)))
+	rows, err := c.containerPrices(ctx, currency)
 	if err != nil {
 		return 0, err
 	}
 	for _, r := range rows {
-		price := listPrice{OnDemand: r.OnDemand, Spot: r.Spot}.hourly(d.Spot)
-		if (strings.EqualFold(r.Model, d.Compute) || strings.EqualFold(r.Name, d.Compute)) && r.GPU.Count == d.GPUs && price > 0 {
+		if price := r.price().hourly(d.Spot); price > 0 && (Compute{d.Compute, d.GPUs}).matches(r) {
 			return price, nil
 		}
 	}
 	return 0, fmt.Errorf("no price for %d x %s in Verda's container price list", d.GPUs, d.Compute)
+}
+
+// ContainerLocation stands in for the location of containers, which Verda chooses.
+const ContainerLocation = "Verda Containers"
+
+// ContainerTypes lists the hardware that replicas can have, and its stock. Each Model is a Compute's name.
+func (c *Client) ContainerTypes(ctx context.Context, currency string) (types []Type, _ Stock, err error) {
+	prices, err := c.containerPrices(ctx, currency)
+	if err != nil {
+		return nil, nil, err
+	}
+	resources, err := get[[]struct {
+		Compute
+		Available bool `json:"is_available"`
+	}](ctx, c, "/serverless-compute-resources")
+	var available []string
+	for _, r := range resources {
+		i := slices.IndexFunc(prices, r.matches)
+		if i < 0 {
+			continue
+		}
+		t := prices[i]
+		types = append(types, Type{Name: t.Type, Model: r.Name, GPUs: r.Size, VRAM: int(t.VRAM.GB), RAM: int(t.RAM.GB), Currency: PriceCurrency(currency), headline: t.price()})
+		if r.Available {
+			available = append(available, t.Type)
+		}
+	}
+	return types, Stock{ContainerLocation: available}, err
 }
 
 // Replica is one container of a deployment.
@@ -75,7 +116,7 @@ type Replica struct {
 
 // KnownStatus reports whether this version knows the replica's state. A listed replica is billed in any state.
 func (r Replica) KnownStatus() bool {
-	return slices.Contains([]string{"initializing", "running", "terminating"}, r.Status)
+	return slices.Contains([]string{"unavailable", "imagepulling", "initializing", "running", "terminating", "error"}, r.Status)
 }
 
 // Replicas lists a deployment's containers.

@@ -33,10 +33,5 @@ func (c *Client) CreateScript(ctx context.Context, name, text string) (string, e
 
 // DeleteScript deletes a startup script. It succeeds if the script is already gone.
 func (c *Client) DeleteScript(ctx context.Context, id string) error {
-	path, err := itemPath("/scripts", id)
-	if err != nil {
-		return err
-	}
-	_, err = c.call(ctx, "DELETE "+path, nil)
-	return ignoreNotFound(err)
+	return c.deleteItem(ctx, "/scripts", id, "")
 }

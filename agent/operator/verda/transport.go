@@ -23,6 +23,7 @@ const (
 	routeToken  = "POST /oauth2/token"
 	routeCreate = "POST /instances"
 	routeScript = "POST /scripts"
+	routeSecret = "POST /secrets"
 
 	callTimeout       = 20 * time.Second
 	maxReplyBytes     = 8 << 20
@@ -179,8 +180,8 @@ func (c *Client) send(ctx context.Context, route, token string, body []byte) ([]
 	}
 	var said struct{ Code, Message string }
 	_ = json.Unmarshal(reply, &said) // a proxy's page has neither field
-	if route == routeScript {
-		said.Message = "" // it could quote the script, which holds an invitation
+	if route == routeScript || route == routeSecret {
+		said.Message = "" // it could quote the request, which holds an auth key
 	}
 	failure := refusal(route, resp.StatusCode, said.Code, c.sanitise(said.Message, token))
 	if resp.StatusCode == http.StatusTooManyRequests {
@@ -279,6 +280,16 @@ func getItem[T any](ctx context.Context, c *Client, collection, id, suffix strin
 		return out, err
 	}
 	return get[T](ctx, c, path+suffix)
+}
+
+// deleteItem succeeds if the item is already gone.
+func (c *Client) deleteItem(ctx context.Context, collection, id, query string) error {
+	path, err := itemPath(collection, id)
+	if err != nil {
+		return err
+	}
+	_, err = c.call(ctx, "DELETE "+path+query, nil)
+	return ignoreNotFound(err)
 }
 
 // create posts a new thing and returns its id, which arrives bare, quoted or in an object.

@@ -62,7 +62,7 @@ func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 	c.fill("Budget", v.Budget)
 	if v.GPUType != "" {
 		c.setField("GPU type", v.GPUType)
-		c.Clicks += 3 // It is under Advanced.
+		c.Clicks += 2
 	}
 	c.confirm()
 

@@ -69,6 +69,7 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 	setField(board, "Budget", "300 AUD")
 	setField(board, "Exchange rate", "0.6")
 	awaitNote(board, "rate", "you may mean 1.67")
+	unfoldAll(board)
 	awaitNote(board, "price", "Suggested: 2.30 EUR")
 	awaitNote(board, "stock", "A class would get 1 × H100 now.")
 	awaitNote(board, "stock", "about 11 min to download 61 GB")

@@ -73,9 +73,22 @@ func (m *Mock) rate() (b Bill) {
 		}
 	}
 	for _, d := range m.deployments {
-		b.Replicas += d.price * float64(len(d.replicas))
+		if d.container == nil {
+			b.Replicas += d.price * float64(len(d.replicas))
+		}
 	}
 	return b
+}
+
+// billIntervals charges for each ten minutes that a replica begins, without a refund. Verda's "10-minute
+// intervals" could also mean prorated usage, which is how AddDeployment's replicas are billed.
+func (m *Mock) billIntervals(d *deployment) {
+	for _, r := range d.replicas {
+		if d.container != nil && !r.paidUntil.After(m.now) {
+			r.paidUntil = m.now.Add(prepaidPeriod)
+			m.bill.Replicas += d.price * prepaidPeriod.Hours()
+		}
+	}
 }
 
 // balance excludes the unused part of each instance's prepaid period, which is refunded on deletion.

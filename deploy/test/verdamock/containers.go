@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -24,6 +25,12 @@ type Replica struct {
 	ID      string
 	State   string // "starting", "running", "terminating" (after SIGTERM) or "gone"
 	Started time.Time
+
+	// These are set if the deployment was created through the API.
+	Image   string
+	Command []string          // the entrypoint and its arguments
+	Env     []string          // NAME=value, with secrets resolved
+	Mounts  map[string]string // the ID of the persistent storage at each path
 }
 
 // WorkFunc serves one request on a replica. ctx ends when the replica is killed or the request expires.
@@ -34,18 +41,22 @@ const gracePeriod = 30 * time.Second
 
 type deployment struct {
 	Deployment
-	price    float64
-	created  time.Time
-	paused   bool
-	replicas []*replica
-	waiting  []*request
-	downAt   time.Time // when the surplus replicas are stopped; zero if there are none
+	container *container // nil unless it was created through the API
+	gpus      int
+	disk      string // ID
+	price     float64
+	created   time.Time
+	paused    bool
+	replicas  []*replica
+	waiting   []*request
+	downAt    time.Time // when the surplus replicas are stopped; zero if there are none
 }
 
 type replica struct {
 	Replica
-	due     time.Time // of its next state change
-	serving *request
+	due       time.Time // of its next state change
+	serving   *request
+	paidUntil time.Time // see billIntervals
 }
 
 type request struct {
@@ -64,7 +75,7 @@ func (m *Mock) AddDeployment(d Deployment) {
 	}
 	m.do(func() {
 		price := types[i].hourly(m.cfg.Currency, d.Spot) * serverlessMarkup
-		m.deployments = append(m.deployments, &deployment{Deployment: d, price: price, created: m.now})
+		m.deployments = append(m.deployments, &deployment{Deployment: d, gpus: 1, price: price, created: m.now})
 		m.settle()
 	})
 }
@@ -80,7 +91,7 @@ func (m *Mock) endpoint(name string) string { return m.base + "/containers/" + n
 // Replicas returns the replicas of a deployment that are not gone, oldest first.
 func (m *Mock) Replicas(name string) (out []Replica) {
 	m.do(func() {
-		for _, r := range m.findDeployment(name).replicas {
+		for _, r := range cmp.Or(m.findDeployment(name), &deployment{}).replicas {
 			out = append(out, r.Replica)
 		}
 	})
@@ -99,6 +110,7 @@ func (d *deployment) events(consider func(time.Time)) {
 	consider(d.downAt)
 	for _, r := range d.replicas {
 		consider(r.due)
+		consider(r.paidUntil)
 	}
 }
 
@@ -148,18 +160,20 @@ func (m *Mock) scale(d *deployment) {
 	}
 	for range wanted - len(live) {
 		r := &replica{Replica: Replica{ID: m.newID(), State: "starting", Started: m.now}, due: m.now.Add(d.StartTime)}
+		m.configure(d, &r.Replica)
 		d.replicas = append(d.replicas, r)
 	}
+	m.billIntervals(d)
 	switch {
 	case wanted >= len(live):
 		d.downAt = time.Time{}
 	case stopped || !d.downAt.IsZero() && !d.downAt.After(m.now):
 		d.downAt = time.Time{}
 		for _, r := range live[wanted:] {
-			m.setState(d, r, "terminating", gracePeriod)
+			m.setState(d, r, "terminating", cmp.Or(m.cfg.StopTime, gracePeriod))
 		}
 	case d.downAt.IsZero():
-		d.downAt = m.now.Add(d.DownDelay)
+		d.downAt = m.now.Add(cmp.Or(m.cfg.StopTime, d.DownDelay))
 	}
 }
 
@@ -223,8 +237,8 @@ func (m *Mock) onDeployment(handler func(*deployment, *call) reply) func(*call) 
 
 func (m *Mock) getDeployment(d *deployment, _ *call) reply {
 	return reply{200, object{
-		"name": d.Name, "is_spot": d.Spot, "compute": object{"name": d.Compute, "size": 1},
-		"containers":        []object{{"name": d.Name + "-0", "image": object{"image": "comfyume"}, "exposed_port": 8080}},
+		"name": d.Name, "is_spot": d.Spot, "compute": object{"name": d.Compute, "size": d.gpus},
+		"containers":        []object{d.viewContainer()},
 		"endpoint_base_url": m.endpoint(d.Name), "created_at": timestamp(d.created),
 
 		"container_registry_settings": object{"is_private": false},
@@ -250,7 +264,7 @@ func listReplicas(d *deployment, c *call) reply {
 	out := []object{}
 	for _, r := range d.replicas {
 		if c.fault != EmptyList {
-			out = append(out, object{"id": r.ID, "status": r.State, "started_at": timestamp(r.Started)})
+			out = append(out, object{"id": r.ID, "status": strings.Replace(r.State, "starting", "initializing", 1), "started_at": timestamp(r.Started)})
 		}
 	}
 	return reply{200, object{"list": out}}

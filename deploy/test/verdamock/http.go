@@ -105,6 +105,14 @@ func (m *Mock) routes() {
 		"POST /container-deployments/{id}/resume":   m.onDeployment(setPaused(false)),
 
 		"POST /container-deployments/{id}/purge-queue": m.onDeployment(purgeQueue),
+
+		"POST /container-deployments":        m.createDeployment,
+		"PATCH /container-deployments/{id}":  m.onDeployment(m.patchDeployment),
+		"DELETE /container-deployments/{id}": m.onDeployment(m.deleteDeployment),
+		"GET /serverless-compute-resources":  m.listCompute,
+		"GET /secrets":                       m.listSecrets,
+		"POST /secrets":                      m.createSecret,
+		"DELETE /secrets/{id}":               m.deleteSecret,
 	}
 	maps.Copy(routes, m.documentRoutes("/scripts", "script", &m.scripts))
 	maps.Copy(routes, m.documentRoutes("/ssh-keys", "key", &m.keys)) // the Go SDK's spelling

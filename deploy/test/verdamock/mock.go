@@ -31,6 +31,7 @@ type Config struct {
 	Currency  string        // "eur" (the default) or "usd"
 	Balance   float64       // prepaid; 0 means one million
 	BootTime  time.Duration // from the order to "running"; 0 means two minutes
+	StopTime  time.Duration // if set, replaces both the scale-down delay and the grace period of replicas
 	TokenLife time.Duration // 0 means one hour
 	PageSize  int           // of a list that was requested without one; 0 means the whole list
 	NoSSHKey  bool          // the account starts without a key
@@ -73,6 +74,7 @@ type Mock struct {
 	scripts     []document
 	keys        []document
 	deployments []*deployment
+	secrets     map[string]string
 	violations  []string
 }
 
@@ -85,7 +87,7 @@ func New(cfg Config) *Mock {
 		cfg: cfg, mux: http.NewServeMux(), now: time.Now(), base: "http://verda.invalid",
 		random: rand.New(rand.NewPCG(cfg.Seed, 1)), funds: cmp.Or(cfg.Balance, 1e6),
 		injected: map[string][]Fault{}, calls: map[string]int{}, tokens: map[string]time.Time{},
-		soldOut: map[stockKey]bool{}, prices: map[priceKey]float64{}, byID: map[string]*instance{},
+		soldOut: map[stockKey]bool{}, prices: map[priceKey]float64{}, byID: map[string]*instance{}, secrets: map[string]string{},
 	}
 	if !cfg.NoSSHKey {
 		m.keys = []document{{id: m.newID(), name: "owner", text: "ssh-ed25519 AAAA owner", created: m.now, foreign: true}}

@@ -33,8 +33,12 @@ type account struct {
 
 	workload   recommend.Workload
 	workloadAt int64
-	containers containers
 	dryRun     dryRunResult
+
+	containers     containers // the deployment that the admin named
+	managed        containers
+	containerTypes []verda.Type
+	containerStock verda.Stock
 }
 
 type seenInstance struct {
@@ -51,10 +55,13 @@ const (
 	readScripts   = "read scripts"
 	readStock     = "read stock"
 	readReplicas  = "read replicas"
+	readManaged   = "read containers"
+
+	readContainerTypes = "read container prices"
 )
 
 func readTasks() []string {
-	return []string{readInstances, readBalance, readTypes, readVolumes, readScripts, readStock, readReplicas}
+	return []string{readInstances, readBalance, readTypes, readVolumes, readScripts, readStock, readReplicas, readManaged, readContainerTypes}
 }
 
 // readAccount reads the parts of the account that are due, or all of them.
@@ -69,8 +76,8 @@ func (c *Controller) readAccount(ctx context.Context, all bool) {
 		currency = own
 	}
 	if currency != a.currency {
-		a.currency, a.types = currency, nil
-		c.expire(readTypes)
+		a.currency, a.types, a.containerTypes = currency, nil, nil
+		c.expire(readTypes, readContainerTypes)
 	}
 	priceInterval, stockInterval := int64(hour), int64(30*minute)
 	if c.watchesMarket(table) {
@@ -84,7 +91,11 @@ func (c *Controller) readAccount(ctx context.Context, all bool) {
 	}
 	c.try(readInstances, interval, func() error { return c.readInstances(ctx, rows) })
 	c.try(readVolumes, 10*minute, func() error { return c.readVolumes(ctx) })
-	c.readContainers(ctx, table.Renting)
+	c.followDeployment(ctx, readReplicas, &a.containers, containers{name: followedDeployment(c.World, table.Renting)})
+	c.readManaged(ctx)
+	if all || table.Renting.Settings.Containers {
+		c.try(readContainerTypes, stockInterval, func() error { return c.readContainerTypes(ctx) })
+	}
 
 	recent := slices.ContainsFunc(rows, func(r operations.Rented) bool {
 		return r.Stage != operations.StageDeleted || world.Now()-r.Released < 24*hour
@@ -117,6 +128,14 @@ func (c *Controller) watchesMarket(table operations.Table) bool {
 
 func (c *Controller) readTypes(ctx context.Context) error {
 	return update(&c.account.types)(c.Verda.Types(ctx, c.account.currency))
+}
+
+func (c *Controller) readContainerTypes(ctx context.Context) error {
+	types, stock, err := c.Verda.ContainerTypes(ctx, c.account.currency)
+	if err == nil {
+		c.account.containerTypes, c.account.containerStock = types, stock
+	}
+	return err
 }
 
 // update returns a function that stores the result of a call, unless the call failed.
@@ -170,7 +189,7 @@ func (c *Controller) readInstances(ctx context.Context, rows []operations.Rented
 		}
 	}
 	for _, row := range rows {
-		if row.Stage.Billable() && row.Instance != "" {
+		if row.Stage.Billable() && row.Instance != "" && !row.Container {
 			lookUp(row.Instance, now-row.Requested < creationLag)
 		}
 	}
@@ -203,17 +222,29 @@ func (a *account) instance(id string) (seenInstance, bool) {
 	return seenInstance{}, false
 }
 
-func (a *account) instanceType(name string) (verda.Type, bool) {
-	if i := slices.IndexFunc(a.types, func(t verda.Type) bool { return t.Name == name }); i >= 0 {
-		return a.types[i], true
+func findType(types []verda.Type, name string) (verda.Type, bool) {
+	if i := slices.IndexFunc(types, func(t verda.Type) bool { return t.Name == name }); i >= 0 {
+		return types[i], true
 	}
 	return verda.Type{}, false
 }
 
+// typesFor lists the types of machines or of containers, whichever the settings rent.
+func (a *account) typesFor(s operations.RentingSettings) []verda.Type {
+	if s.Containers {
+		return a.containerTypes
+	}
+	return a.types
+}
+
+func (a *account) typeFor(s operations.RentingSettings, name string) (verda.Type, bool) {
+	return findType(a.typesFor(s), name)
+}
+
 // typeNames lists the types that can be rented, for an error message.
-func (a *account) typeNames() string {
+func (a *account) typeNames(s operations.RentingSettings) string {
 	var names []string
-	for _, t := range a.types {
+	for _, t := range a.typesFor(s) {
 		if t.Rentable() {
 			names = append(names, t.Name)
 		}
@@ -247,11 +278,14 @@ func (a *account) price(in verda.Instance) jobs.Price {
 	if in.Price > 0 && a.balance.Currency == a.currency {
 		return jobs.Price{Hour: in.Price, Currency: a.currency}
 	}
-	t, _ := a.instanceType(in.Type)
+	t, _ := findType(a.types, in.Type)
 	return jobs.Price{Hour: t.Price(in.Location, in.Spot), Currency: cmp.Or(t.Currency, a.currency)}
 }
 
-func (a *account) stockOf(spot bool) verda.Stock {
+func (a *account) stockOf(s operations.RentingSettings, spot bool) verda.Stock {
+	if s.Containers {
+		return a.containerStock
+	}
 	if spot {
 		return a.spotStock
 	}
@@ -261,7 +295,7 @@ func (a *account) stockOf(spot bool) verda.Stock {
 // locations lists where a type is in stock, within the settings' location and outside it.
 func (a *account) locations(s operations.RentingSettings, name string, spot bool) (home, elsewhere []string) {
 	home = []string{}
-	for _, location := range a.stockOf(spot).Locations(name) {
+	for _, location := range a.stockOf(s, spot).Locations(name) {
 		if a.isHome(s, location) {
 			home = append(home, location)
 		} else {
@@ -279,6 +313,9 @@ func (a *account) isHome(s operations.RentingSettings, location string) bool {
 
 // onlyLocation is where machines are rented first, or "". It follows the shared volume if Verda renames its location.
 func (a *account) onlyLocation(s operations.RentingSettings) string {
+	if s.Containers {
+		return ""
+	}
 	share, _ := a.volume(s.Volume)
 	return cmp.Or(share.Location, s.Location)
 }
@@ -289,6 +326,7 @@ type Charge struct {
 	Kind        ChargeKind
 	Price       jobs.Price
 	Since, Seen int64
+	PaidUntil   int64 // the end of its current billing interval, if that is charged in full
 }
 
 // ChargeKind says what a Charge is for.
@@ -311,6 +349,12 @@ func (a *account) charges() (out []Charge) {
 			from = min(since.UnixMilli(), seen)
 		}
 		out = append(out, Charge{ID: id, Name: name, Kind: kind, Price: price, Since: from, Seen: seen})
+	}
+	for _, r := range a.managed.replicas {
+		add(ReplicaCharge, r.ID, a.managed.name, a.managed.price, r.Started, a.managed.at)
+	}
+	for i, replica := range out {
+		out[i].PaidUntil = replica.Seen + billingInterval - (replica.Seen-replica.Since)%billingInterval
 	}
 	for _, in := range a.instances {
 		if in.Billed() {
@@ -351,7 +395,7 @@ func (a *account) unitPrice(s operations.RentingSettings) jobs.Price {
 		return next.Price
 	}
 	for _, name := range a.allowedTypes(s, s.Spot) {
-		t, known := a.instanceType(name)
+		t, known := a.typeFor(s, name)
 		if hourly := t.Price(s.Location, s.Spot); known && !exceedsMaxPrice(s, hourly) {
 			return jobs.Price{Hour: hourly, Currency: t.Currency}
 		}
@@ -366,7 +410,7 @@ const usualStoragePrice = 274
 // storage, or from the usual price if there is no volume yet. Containers have none.
 func (c *Controller) DiskPrice() int64 {
 	settings := c.Operations().Renting.Settings
-	if !rentsMachines(settings) {
+	if !rentsMachines(settings) || settings.Containers {
 		return 0
 	}
 	return c.snapshot().account.diskPrice(c.diskGB(settings))

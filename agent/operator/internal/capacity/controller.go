@@ -84,6 +84,8 @@ type Controller struct {
 	WakeLimit int
 
 	Verda *verda.Client
+	// Replicas is needed to rent containers.
+	Replicas ReplicaInviter
 	// Workshop is recorded on each instance, so that a restored server recognises it.
 	Workshop Workshop
 	// Workloads ranks the GPU types. Without it, they are ranked for a class without templates.
@@ -112,6 +114,7 @@ type term struct {
 	silent           []string         // see findSilent
 	searches         map[string]int   // complete lists in which a requested machine was missing
 	surplusSince     int64            // since when fewer replicas have been wanted than are held
+	managedSurplusAt int64            // when the managed deployment last had more replicas than rows
 	replicasWorked   int64            // when a replica last answered, or none was held
 	replicasFailed   int64            // when scaling up was paused because no replica joined
 }
@@ -145,12 +148,13 @@ func (c *Controller) Round(ctx context.Context) error {
 		c.readAccount(ctx, false)
 		c.followConnectivity(world.Now())
 	}
+	err := c.bindReplicas(ctx)
 	o, d := c.decide()
-	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o), c.requeueOverdue(ctx, o), c.storeRefusals(ctx))
+	err = errors.Join(err, applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o), c.requeueOverdue(ctx, o), c.storeRefusals(ctx))
 	if !c.connected() {
 		return err
 	}
-	err = errors.Join(err, c.reconcileInstances(ctx, o, d))
+	err = errors.Join(err, c.reconcileInstances(ctx, o, d), c.scaleManaged(ctx))
 	c.silent = c.findSilent(o)
 	if c.connectivity.cutOff(o.Now) { // replicas that seem to have ended may be working
 		return err

@@ -85,7 +85,7 @@ func (c *Controller) tryOrders(ctx context.Context, s operations.RentingSettings
 func (a *account) whyNoType(s operations.RentingSettings) error {
 	var cheapest int64
 	for _, offer := range a.workload.Rank(a.offers(s), s.Spot, s.MaxMachines) {
-		t, _ := a.instanceType(offer.Type)
+		t, _ := a.typeFor(s, offer.Type)
 		if hourly := a.lowestPrice(t, s.Spot); cheapest == 0 || hourly < cheapest {
 			cheapest = hourly
 		}
@@ -98,7 +98,7 @@ func (a *account) whyNoType(s operations.RentingSettings) error {
 
 // typeLabel names a GPU type as the renting settings do.
 func (a *account) typeLabel(name string) string {
-	if t, known := a.instanceType(name); known {
+	if t, known := findType(slices.Concat(a.types, a.containerTypes), name); known {
 		return fmt.Sprintf("%d × %s", t.GPUs, t.Model)
 	}
 	return "one of your GPU types"
@@ -114,16 +114,21 @@ func (c *Controller) tryAnyOrder(ctx context.Context, s operations.RentingSettin
 		return err
 	}
 	in.CheckOnly = true
-	if _, err := c.Host.Invite(ctx, in); err != nil {
+	if s.Containers {
+		_, err = c.containerSpec(ctx, s, operations.Rented{})
+	} else {
+		_, err = c.Host.Invite(ctx, in)
+	}
+	if err != nil {
 		return fmt.Errorf("it wouldn't be able to join: %w", err)
 	}
 	return nil
 }
 
 func (c *Controller) tryType(ctx context.Context, s operations.RentingSettings, name string) (image string, err error) {
-	switch t, known := c.account.instanceType(name); {
+	switch t, known := c.account.typeFor(s, name); {
 	case !known || !t.Rentable():
-		return "", fmt.Errorf("it isn't a GPU type that Verda offers for rent. Verda offers %s", c.account.typeNames())
+		return "", fmt.Errorf("it isn't a GPU type that Verda offers for rent. Verda offers %s", c.account.typeNames(s))
 	case t.Price(s.Location, s.Spot) <= 0:
 		return "", errors.New("there is no price for it in Verda's list, so the budget couldn't limit it")
 	}
@@ -139,7 +144,7 @@ func (c *Controller) repeatDryRun(ctx context.Context, s operations.RentingSetti
 	if len(last.problems) > 0 {
 		interval = 5 * minute
 	}
-	if !rentsMachines(s) || c.account.types == nil || now-c.began < reportTime || now-last.at < interval {
+	if !rentsMachines(s) || c.account.typesFor(s) == nil || now-c.began < reportTime || now-last.at < interval {
 		return
 	}
 	last.at = now
@@ -168,7 +173,7 @@ func (c *Controller) dryRunSettings(ctx context.Context, s operations.RentingSet
 		return dryRunResult{}, "", nil
 	}
 	was := c.Operations().Renting.Settings
-	same := was.On && slices.Equal(was.Types, s.Types) && was.Image == s.Image && was.Volume == s.Volume && was.DiskGB == s.DiskGB
+	same := was.On && was.Containers == s.Containers && slices.Equal(was.Types, s.Types) && was.Image == s.Image && was.Volume == s.Volume && was.DiskGB == s.DiskGB
 	result, err := c.tryOrders(ctx, s)
 	problems := slices.Concat(result.problems, c.spaceProblems(s, &c.account))
 	switch {
@@ -190,6 +195,9 @@ func (c *Controller) describeOrders(s operations.RentingSettings, result dryRunR
 	}
 	space := c.Catalogue().Space()
 	storage := fmt.Sprintf("Each machine gets a %d GB disk for %s.", c.diskGB(s), space)
+	if s.Containers {
+		storage = fmt.Sprintf("The containers share a %d GB disk for %s.", c.diskGB(s), space)
+	}
 	if share, ok := c.account.volume(s.Volume); ok {
 		storage = fmt.Sprintf("The shared volume has %d GB, and %s need %d GB, including software and free space.", share.GB, space, space.VolumeGB())
 	}
@@ -252,6 +260,8 @@ func (c *Controller) freeSpaceProblems(s operations.RentingSettings, a *account)
 // diskGB is the size of the next machine's OS volume. Unless the admin chose one, it follows the templates.
 func (c *Controller) diskGB(s operations.RentingSettings) int64 {
 	switch {
+	case s.Containers:
+		return verda.ContainerDiskGB
 	case s.DiskGB != 0:
 		return max(s.DiskGB, minDiskGB) // Stored settings may have less.
 	case s.Volume != "":

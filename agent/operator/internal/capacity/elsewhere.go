@@ -23,7 +23,7 @@ const (
 // downloadLead is how much earlier a machine must start if it lacks the shared volume. It is 0 if the
 // settings allow no such machine.
 func (a *account) downloadLead(s operations.RentingSettings) int64 {
-	if !rentsMachines(s) || !hasMaxPrice(s) || s.Volume == "" {
+	if !rentsMachines(s) || s.Containers || !hasMaxPrice(s) || s.Volume == "" {
 		return 0
 	}
 	return min(a.workload.WithoutVolume().Time.Milliseconds(), maxDownloadLead)
@@ -110,7 +110,7 @@ func stockProblems(o *observation, a *account) []status.Problem {
 		return []status.Problem{condition.RentingElsewhere.New(condition.Args{Since: rows[i].Requested, Value: advice, Detail: detail})}
 	}
 	_, soon := upcomingClass(o.table.Timetable, o.Now, stockNotice)
-	if !soon || !rentsMachines(s) || a.stockOf(s.Spot) == nil || a.types == nil {
+	if !soon || !rentsMachines(s) || a.stockOf(s, s.Spot) == nil || a.types == nil {
 		return nil
 	}
 	switch next, found := a.classPlacement(o.table.Renting); {

@@ -36,6 +36,9 @@ const (
 
 // failure returns why an active machine must be released, or "".
 func (c *Controller) failure(o *observation, row operations.Rented, member world.Machine) operations.Reason {
+	if row.Container && member.Host.KeyExposed != "" {
+		return releasedKeyExposed
+	}
 	if _, failed := failedGPUCheck(member); failed && !row.Adopted {
 		return operations.ReleasedGPUCheck
 	}
@@ -80,7 +83,9 @@ func failedGPUCheck(m world.Machine) (operations.GPUCheck, bool) {
 func (o *observation) recordFailure(row *operations.Rented) {
 	member, _ := o.member(row.Name)
 	setup := member.Report.Tasks[operations.SetUp]
-	if check, failed := failedGPUCheck(member); failed {
+	if row.Reason == releasedKeyExposed {
+		row.Failure = "It can't run jobs safely, so rent machines instead. " + member.Host.KeyExposed
+	} else if check, failed := failedGPUCheck(member); failed {
 		row.Failure, row.Log = strings.TrimSpace(check.Cause+" "+check.Fix), strings.Join(check.Lines, "\n")
 	} else if setup.Failed && row.Ready == 0 { // a machine that was never ready has seen no participant's job
 		row.Failure, row.Log = fmt.Sprintf("Setup failed at the %s step.", setup.Phase), strings.Join(setup.Lines, "\n")
@@ -104,7 +109,7 @@ func (o *observation) whyUnusable(row operations.Rented) string {
 
 // rentingPaused reports whether recent failures forbid another automatic rental now.
 func (o *observation) rentingPaused() bool {
-	if pending, failed := o.probes(); pending > 0 || failed >= maxProbes {
+	if pending, failed := o.probes(); pending > 0 || failed >= maxProbes || o.keyExposed() {
 		return true
 	}
 	rows := o.rowsWithSilentReleased()
@@ -116,10 +121,26 @@ func (o *observation) rentingPaused() bool {
 	})
 }
 
+// rowsOfKind returns the machines or the containers, whichever are rented now. The failures of one kind
+// must not pause the other.
+func (o *observation) rowsOfKind() []operations.Rented {
+	return slices.DeleteFunc(slices.Clone(o.table.Renting.Machines), func(row operations.Rented) bool { return row.Container != o.Renting.Containers })
+}
+
+// keyExposed reports whether the last container couldn't hide its key, as the next wouldn't either.
+func (o *observation) keyExposed() bool {
+	for _, row := range slices.Backward(o.rowsOfKind()) {
+		if row.Joined != 0 {
+			return row.Reason == releasedKeyExposed && o.Now-row.Released < failurePause
+		}
+	}
+	return false
+}
+
 // rowsWithSilentReleased returns the rows as they will be if the silent machines stay silent, so that
 // replacing them early can't outrun the count of failures.
 func (o *observation) rowsWithSilentReleased() []operations.Rented {
-	rows := slices.Clone(o.table.Renting.Machines)
+	rows := o.rowsOfKind()
 	for i, row := range rows {
 		if slices.ContainsFunc(o.Machines, func(m Machine) bool { return m.Name == row.Name && m.Silent }) {
 			member, _ := o.member(row.Name)
@@ -158,7 +179,7 @@ func keepsFailing(rows []operations.Rented, now int64) bool {
 // failed reports whether a machine was released through its own fault, or Verda's.
 func failed(row operations.Rented) bool {
 	switch row.Reason {
-	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed, operations.ReleasedGPUCheck, releasedOwnDiskFull:
+	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed, operations.ReleasedGPUCheck, releasedOwnDiskFull, releasedKeyExposed:
 		return true
 	}
 	return row.Reason == operations.ReleasedReclaimed && row.Joined == 0
@@ -225,10 +246,15 @@ func quoteFailure(row operations.Rented) string {
 
 // pauseProblems reports that repeated failures have paused automatic renting.
 func pauseProblems(o *observation, s *snapshot) (out []status.Problem) {
-	if o.Renting.On && o.Now-s.replicasFailed < failurePause {
+	if o.Renting.On && o.Now-s.replicasFailed < o.replicaPause() {
 		out = append(out, condition.ContainersPaused.New(condition.Args{
 			Since:  s.replicasFailed,
-			Detail: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours or until you save the renting settings again", joinLimit/minute, failurePause/hour),
+			Detail: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours (%d minutes during a class) or until you save the renting settings again", joinLimit/minute, failurePause/hour, classRetryPause/minute),
+		}))
+	}
+	if o.Renting.On && o.keyExposed() {
+		return append(out, condition.ContainersPaused.New(condition.Args{
+			Detail: "a container couldn't hide its Tailscale key from ComfyUI, so it took no jobs and containers are paused. Choose Machines in the renting settings",
 		}))
 	}
 	if o.Renting.On && o.networkProblems() == nil && keepsFailing(o.rowsWithSilentReleased(), o.Now) {

@@ -56,6 +56,11 @@ func (c *Controller) describeEffects() (words string) {
 	if len(released) > 0 {
 		words = fmt.Sprintf(" %s will be deleted once any running jobs have finished.", english.WordSeries(released, "and"))
 	}
+	if slices.ContainsFunc(o.table.Renting.Machines, func(row operations.Rented) bool {
+		return rentsMachines(o.Renting) && row.Stage.Active() && (row.Container || o.Renting.Containers)
+	}) {
+		words += " GPUs that are already running keep their old settings until they are released."
+	}
 	allowed := int(o.Renting.MaxMachines)
 	if !o.Renting.On || o.Renting.Deployment != "" {
 		allowed = 0
@@ -71,7 +76,7 @@ func (c *Controller) describeEffects() (words string) {
 // findRented returns the row of a machine that has not been deleted, by its hostname or its name in the workshop.
 func findRented(renting operations.Renting, name string) (operations.Rented, error) {
 	i := slices.IndexFunc(renting.Machines, func(row operations.Rented) bool {
-		return row.Stage != operations.StageDeleted && IsHost(name, row.Name)
+		return row.Stage != operations.StageDeleted && row.Hosts(name)
 	})
 	if i < 0 {
 		return operations.Rented{}, cluster.Errorf(cluster.NotFound, "This workshop has no rented or adopted machine named %.60q.", name)

@@ -85,6 +85,8 @@ func (c *Controller) follow(o *observation, row *operations.Rented) {
 	member, isMember := o.member(row.Name)
 	in, known := c.account.instance(row.Instance)
 	switch {
+	case row.Container:
+		c.followContainer(o, row)
 	case row.Instance == "":
 		if o.Now-row.Requested >= searchTime && c.searches[row.Name] >= minSearches && !member.Here {
 			release(row, operations.ReleasedNotCreated)
@@ -147,7 +149,7 @@ func (c *Controller) identify(o *observation, row *operations.Rented) {
 func (c *Controller) remove(ctx context.Context, o *observation, row operations.Rented) error {
 	settled := true
 	for _, member := range o.members {
-		if !IsHost(member.Name, row.Name) {
+		if !row.Hosts(member.Name) {
 			continue
 		}
 		if current, _ := c.Node(member.ID); current.Drain == nil {
@@ -167,6 +169,9 @@ func (c *Controller) remove(ctx context.Context, o *observation, row operations.
 		if err := c.put(cluster.ActedBy(ctx, ""), &row); err != nil {
 			return err
 		}
+	}
+	if row.Container {
+		return nil // scaleManaged stops it.
 	}
 	c.try(deleteTask(row.Name), 30*second, func() error {
 		if c.hostsServer(row.Name) {
@@ -190,7 +195,7 @@ func (c *Controller) clean(ctx context.Context, o *observation, row operations.R
 		return c.put(ctx, &row)
 	}
 	for _, member := range o.members {
-		if !IsHost(member.Name, row.Name) || member.Core() {
+		if !row.Hosts(member.Name) || member.Core() {
 			continue
 		}
 		if err := c.Commit(ctx, &state.LeaveNode{ID: member.ID}); err != nil {

@@ -101,7 +101,7 @@ func (c *Controller) followMachines(o *observation) (freeSince int64) {
 			m := &o.Machines[i]
 			m.SettingUp = m.SettingUp || settingUp && o.names(m.Name, member)
 			switch {
-			case m.Kind == Rented && IsHost(member.Name, m.Name):
+			case m.Kind == Rented && o.host(m.Name).Hosts(member.Name):
 				m.Busy, m.IdleSince = m.Busy || busy, max(m.IdleSince, h.lastJob)
 			case m.Name == member.Name && !member.Here && member.Drain == nil && o.Now-cmp.Or(member.Seen, c.memory.since) < reportTime:
 				m.Available = true

@@ -71,14 +71,14 @@ func observe(w *world.World) *observation {
 		if member, ok := o.member(row.Name); ok {
 			m.Available, m.Busy = len(member.Ready()) > 0, o.holdsJobs(row.Name)
 			m.Overdue = o.resultsOverdue(member.Name)
-			if member.Drain != nil && !m.Leaving {
+			if member.Drain != nil && !m.Leaving && (!row.Container || member.Drain.Actor != byRenting) { // drainManaged resumes a container
 				m.DrainedBy = member.Drain.Actor
 			}
 		}
 		o.Machines = append(o.Machines, m)
 	}
 	for _, member := range o.members {
-		if o.isRented(member) {
+		if o.isRented(member) || isManaged(member) {
 			continue
 		}
 		m := Machine{Name: member.Name, Available: len(member.Available()) > 0, Busy: o.held[member.Name] > 0, Unreported: member.Seen == 0}
@@ -156,10 +156,18 @@ func OvernightSoon(w *world.World) bool {
 // IsHost reports whether a workshop machine's name is one that it gets on a host.
 func IsHost(member, hostname string) bool { return operations.Rented{Name: hostname}.Hosts(member) }
 
+// host returns the row with a name, or one that has only the name.
+func (o *observation) host(name string) operations.Rented {
+	row, _ := o.table.Renting.Machine(name)
+	row.Name = name
+	return row
+}
+
 // member finds the workshop machine on a host. Of several, it is the newest that is online.
 func (o *observation) member(hostname string) (found world.Machine, ok bool) {
+	host := o.host(hostname)
 	for _, m := range o.members {
-		if IsHost(m.Name, hostname) && (!ok || m.Here && !found.Here || m.Here == found.Here && m.Joined > found.Joined) {
+		if host.Hosts(m.Name) && (!ok || m.Here && !found.Here || m.Here == found.Here && m.Joined > found.Joined) {
 			found, ok = m, true
 		}
 	}
@@ -169,7 +177,7 @@ func (o *observation) member(hostname string) (found world.Machine, ok bool) {
 // holdsJobs reports whether any workshop machine on a host has a job whose results are not stored yet.
 func (o *observation) holdsJobs(hostname string) bool {
 	for name := range o.held {
-		if IsHost(name, hostname) {
+		if o.host(hostname).Hosts(name) {
 			return true
 		}
 	}
@@ -178,23 +186,23 @@ func (o *observation) holdsJobs(hostname string) bool {
 
 func (o *observation) isLeaving(member string) bool {
 	return slices.ContainsFunc(o.table.Renting.Machines, func(row operations.Rented) bool {
-		return row.Stage != operations.StageDeleted && !row.Stage.Active() && IsHost(member, row.Name)
+		return row.Stage != operations.StageDeleted && !row.Stage.Active() && row.Hosts(member)
 	})
 }
 
 // names reports whether a name in a Decision means a workshop machine.
 func (o *observation) names(name string, m world.Machine) bool {
-	return name == m.Name || IsHost(m.Name, name) && o.isRented(m)
+	return name == m.Name || o.host(name).Hosts(m.Name) && o.isRented(m)
 }
 
 func (o *observation) isRented(m world.Machine) bool {
 	return slices.ContainsFunc(o.table.Renting.Machines, func(row operations.Rented) bool {
-		return row.Stage != operations.StageDeleted && IsHost(m.Name, row.Name)
+		return row.Stage != operations.StageDeleted && row.Hosts(m.Name)
 	})
 }
 
 func (o *observation) isReplica(m world.Machine) bool {
-	return m.Replica && !m.Core() && (o.table.Renting.Scaled != "" || o.Renting.On && o.Renting.Deployment != "")
+	return m.Replica && !m.Core() && !isManaged(m) && (o.table.Renting.Scaled != "" || o.Renting.On && o.Renting.Deployment != "")
 }
 
 // allReported reports whether every machine has reported to a leader, or has had time to.

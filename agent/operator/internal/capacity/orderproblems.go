@@ -64,6 +64,8 @@ func priceProblems(o *observation, a *account) (out []status.Problem) {
 		price := row.Price
 		if in, known := a.instance(row.Instance); known {
 			price = a.price(in.Instance)
+		} else if row.Container && a.managed.price.Hour > 0 {
+			price = a.managed.price
 		}
 		if row.Stage.Active() && !row.Adopted && exceedsMaxPrice(o.Renting, price.Hour) {
 			detail := fmt.Sprintf("%s costs %s per hour, which is %v", row.Name, status.Money(price.Hour, price.Currency), errOverPrice)
@@ -92,7 +94,7 @@ func explainRefusal(err error) string {
 		return "your Verda account has no SSH key"
 	case errors.Is(err, verda.ErrNoImage):
 		return "Verda has no suitable system image"
-	case errors.Is(err, errOverPrice):
+	case errors.Is(err, errOverPrice), errors.Is(err, errOtherContainerType), errors.Is(err, errDeploymentPaused):
 		return err.Error()
 	case isQuotaError(err):
 		return "your Verda quota doesn't allow another machine"

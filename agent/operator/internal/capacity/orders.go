@@ -49,6 +49,8 @@ func (c *Controller) Verbs() api.Table {
 		orders.Op("renting.turn-on", "renting/on", withAccount(c, c.turnOn), "Replace the renting settings, and the budget if there is an amount.",
 			&operations.SetBudget{}, &operations.SetZeroBudget{}, &operations.SetDisplayRate{}, &operations.SetRenting{}).Needs("renting"),
 		orders.Op("renting.turn-off", "renting/off", c.turnOff, "Stop renting.", &operations.SetRenting{}),
+		orders.Op("renting.remove-deployment", "renting/remove-deployment", withAccount(c, c.removeDeployment),
+			"Delete the workshop's own container deployment, with its disk, secret and key.", &operations.SetManagedDeployment{}),
 		orders.Op("renting.refresh", "renting/refresh", c.Refresh, "Read the Verda account now."),
 		orders.Op("renting.dry-run", VerbDryRun, withAccount(c, c.dryRunNow), "List the calls to Verda that renting would make now."),
 		orders.Op("renting.rent", "renting/rent", c.Rent, "Rent one machine.", rented),
@@ -99,7 +101,8 @@ func refused(what string, err error) error {
 func (c *Controller) refresh(ctx context.Context) error {
 	c.readAccount(ctx, true)
 	for _, task := range readTasks() {
-		if err := c.attempts[task].err; err != nil && task != readReplicas { // a wrong deployment must not block its correction
+		optional := task == readReplicas || task == readManaged || task == readContainerTypes // They must not block a change of settings.
+		if err := c.attempts[task].err; err != nil && !optional {
 			return refused("Couldn't read the Verda account", err)
 		}
 	}
@@ -133,9 +136,13 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 	}
 	before := c.Operations()
 	c.replicasFailed, c.replicasWorked = 0, 0
-	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), describeBudget(before.Ledger))
+	unit := "machine"
+	if s.Containers {
+		unit = "container"
+	}
+	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), unit, ""), describeBudget(before.Ledger))
 	if hasMaxPrice(s) {
-		words += fmt.Sprintf(" Each machine costs up to %s per hour.", world.InBothCurrencies(s.MaxPrice.Hour, s.MaxPrice.Currency, before.Ledger.Display))
+		words += fmt.Sprintf(" Each %s costs up to %s per hour.", unit, world.InBothCurrencies(s.MaxPrice.Hour, s.MaxPrice.Currency, before.Ledger.Display))
 	}
 	if question := recommend.QuestionRate(before.Ledger.Display); question != "" {
 		words += " " + question
@@ -169,14 +176,17 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 		return invalid("Enter the highest hourly price, or choose either GPU types or a container deployment.")
 	case s.Deployment != "" && len(s.Types) > 0:
 		return invalid("Choose either GPU types or a container deployment.")
+	case s.Deployment != "" && s.Deployment == c.Operations().Renting.Managed.Name:
+		return invalid("%s is the workshop's own deployment. To use it, choose Containers.", s.Deployment)
 	case s.Deployment != "":
-		*s = operations.RentingSettings{On: true, MaxMachines: s.MaxMachines, Deployment: s.Deployment}
+		was := c.Operations().Renting.Settings // The volume is kept for a return to machines.
+		*s = operations.RentingSettings{On: true, MaxMachines: s.MaxMachines, Deployment: s.Deployment, Volume: was.Volume, Location: was.Location}
 		if _, err := c.replicaPrice(ctx, s.Deployment); err != nil {
 			return invalid("Couldn't read the container deployment %.60q: %v.", s.Deployment, err)
 		}
 		return nil
 	}
-	if err := c.checkMaxPrice(&s.MaxPrice); err != nil {
+	if err := cmp.Or(c.checkContainerSettings(s), c.checkMaxPrice(&s.MaxPrice)); err != nil {
 		return err
 	}
 	s.Image = strings.TrimSpace(s.Image)
@@ -311,14 +321,16 @@ func (c *Controller) dryRun(ctx context.Context, table operations.Table, r reque
 	var calls []string
 	client := c.Verda.WithDryRun(func(call string) { calls = append(calls, call) })
 	row, order, invitation, err := c.prepare(ctx, table, r)
-	if err == nil {
+	if err == nil && row.Container {
+		err = c.dryRunContainer(ctx, client, table.Renting.Settings, row)
+	} else if err == nil {
 		invitation.CheckOnly = true
 		var script string
 		if script, err = c.Host.Invite(ctx, invitation); err == nil {
 			err = place(ctx, client, &row, order, script)
 		}
 	}
-	if err == nil {
+	if err == nil && !row.Container {
 		err = errors.Join(client.Delete(ctx, row.Instance), deleteRemains(ctx, client, row))
 	}
 	if err != nil {

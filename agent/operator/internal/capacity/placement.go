@@ -31,7 +31,10 @@ type Placement struct {
 	WithoutVolume bool
 }
 
-var errOverPrice = errors.New("more than your highest hourly price")
+var (
+	errOverPrice          = errors.New("more than your highest hourly price")
+	errOtherContainerType = errors.New("a new container must have the same GPU type and spot setting as the running ones")
+)
 
 // hasMaxPrice reports whether the admin has approved a price, and with it any suitable type and location.
 func hasMaxPrice(s operations.RentingSettings) bool { return s.MaxPrice.Hour > 0 }
@@ -68,7 +71,7 @@ func (a *account) allowedTypes(s operations.RentingSettings, spot bool) []string
 		return s.Types
 	}
 	others := slices.DeleteFunc(a.offers(s), func(offer status.Offer) bool {
-		t, _ := a.instanceType(offer.Type)
+		t, _ := a.typeFor(s, offer.Type)
 		return slices.Contains(s.Types, t.Name) || exceedsMaxPrice(s, a.lowestPrice(t, spot))
 	})
 	types := slices.Clone(s.Types)
@@ -91,9 +94,15 @@ func (a *account) requestedTypes(renting operations.Renting, r request) []string
 func (a *account) placements(renting operations.Renting, r request) []Placement {
 	s := renting.Settings
 	mayMove := r.forClass && hasMaxPrice(s) && (s.Volume == "" || !a.workload.NeedsVolume())
+	if running := containerRows(renting, operations.StageRunning); s.Containers && len(running) > 0 { // Replicas share one definition.
+		if r.typeName != "" && (r.typeName != running[0].Type || r.spot != running[0].Spot) {
+			return nil
+		}
+		r.typeName, r.spot = running[0].Type, running[0].Spot
+	}
 	var home, elsewhere []Placement
 	for _, name := range a.requestedTypes(renting, r) {
-		t, _ := a.instanceType(name) // an unknown type is not rentable
+		t, _ := a.typeFor(s, name) // an unknown type is not rentable
 		for _, p := range a.inStock(s, t, r.spot) {
 			switch {
 			case exceedsMaxPrice(s, p.Price.Hour):
@@ -112,7 +121,7 @@ func (a *account) inStock(s operations.RentingSettings, t verda.Type, spot bool)
 	if !t.Rentable() {
 		return nil
 	}
-	for _, location := range a.stockOf(spot).Locations(t.Name) {
+	for _, location := range a.stockOf(s, spot).Locations(t.Name) {
 		out = append(out, Placement{
 			Type: t, Location: location, Spot: spot, Price: jobs.Price{Hour: t.Price(location, spot), Currency: t.Currency},
 			WithoutVolume: s.Volume != "" && !a.isHome(s, location),
@@ -126,9 +135,9 @@ func byPrice(a, b Placement) int { return cmp.Compare(a.Price.Hour, b.Price.Hour
 
 // checkType says why a type can't be rented even if it is in stock, or returns nil.
 func (a *account) checkType(s operations.RentingSettings, name string, spot bool) error {
-	t, _ := a.instanceType(name)
+	t, _ := a.typeFor(s, name)
 	if !t.Rentable() {
-		return fmt.Errorf("the GPU type %.40q is not offered by Verda, which offers %s", name, a.typeNames())
+		return fmt.Errorf("the GPU type %.40q is not offered by Verda, which offers %s", name, a.typeNames(s))
 	}
 	if hourly := a.lowestPrice(t, spot); exceedsMaxPrice(s, hourly) {
 		return fmt.Errorf("%s costs %s per hour, which is %w", a.typeLabel(name), status.Money(hourly, t.Currency), errOverPrice)
@@ -137,7 +146,11 @@ func (a *account) checkType(s operations.RentingSettings, name string, spot bool
 }
 
 // whyNoPlacement explains why a request has no placement.
-func (a *account) whyNoPlacement(s operations.RentingSettings, r request) error {
+func (a *account) whyNoPlacement(renting operations.Renting, r request) error {
+	s := renting.Settings
+	if running := containerRows(renting, operations.StageRunning); s.Containers && len(running) > 0 {
+		return fmt.Errorf("%w (%s), and be in stock within your price. To change type, release them first", errOtherContainerType, a.typeLabel(running[0].Type))
+	}
 	if r.typeName != "" {
 		if err := a.checkType(s, r.typeName, r.spot); err != nil {
 			return err
@@ -183,7 +196,7 @@ func (a *account) alternatives(s operations.RentingSettings) (out []Placement) {
 	var home, elsewhere, otherTerms []Placement
 	isHome := func(p Placement) bool { return a.isHome(s, p.Location) }
 	for _, offer := range a.workload.Rank(a.offers(s), false, s.MaxMachines) {
-		t, _ := a.instanceType(offer.Type)
+		t, _ := a.typeFor(s, offer.Type)
 		stock := a.inStock(s, t, s.Spot)
 		if i := slices.IndexFunc(stock, isHome); i >= 0 {
 			home = append(home, stock[i])
@@ -228,5 +241,5 @@ func (c *Controller) NextPlacement(o orders.Offer) (Placement, error) {
 			return p, nil
 		}
 	}
-	return Placement{}, refused("Can't rent a machine", a.whyNoPlacement(*s, r))
+	return Placement{}, refused("Can't rent a machine", a.whyNoPlacement(table.Renting, r))
 }

@@ -12,6 +12,6 @@ func OrderedMachine(orderID string) string { return machineName(orderID) }
 // IsBeingDeleted reports whether a workshop machine is a rented one that has been released.
 func IsBeingDeleted(r operations.Renting, member string) bool {
 	return slices.ContainsFunc(r.Machines, func(row operations.Rented) bool {
-		return !row.Stage.Active() && row.Stage != operations.StageDeleted && IsHost(member, row.Name)
+		return !row.Stage.Active() && row.Stage != operations.StageDeleted && row.Hosts(member)
 	})
 }

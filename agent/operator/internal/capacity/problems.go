@@ -73,6 +73,9 @@ func unknownValues(a *account) (out []status.Problem) {
 // callProblems reports the calls to Verda that are failing.
 func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 	for _, task := range readTasks() {
+		if task == readContainerTypes && !o.Renting.Containers {
+			continue
+		}
 		if a := s.attempts[task]; a.err != nil && (o.Now-a.failingSince >= tolerance || errors.Is(a.err, verda.ErrUnauthorized)) {
 			kind, args := condition.VerdaUnreadable, condition.Args{Since: a.failingSince, Detail: fmt.Sprintf("cannot %s from Verda: %v", task, a.err)}
 			if errors.Is(a.err, verda.ErrUnauthorized) && o.usesVerda() {
@@ -83,7 +86,11 @@ func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 		}
 	}
 	out = append(out, orderProblems(o, s)...)
-	if a := s.attempts[taskScale]; a.err != nil {
+	scaling := s.attempts[taskScale]
+	if scaling.err == nil && s.account.managed.name != "" && s.account.managed.missingSince == 0 {
+		scaling = s.attempts[taskScaleManaged]
+	}
+	if a := scaling; a.err != nil {
 		out = append(out, condition.ContainersNotScaled.New(condition.Args{
 			Since:  a.failingSince,
 			Detail: "the number of container replicas couldn't be changed: " + a.err.Error(),
@@ -101,7 +108,7 @@ func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 // strangers reports GPU instances that are billed but are not part of the workshop.
 func (c *Controller) strangers(o *observation, a *account) (out []status.Problem) {
 	for _, in := range a.instances {
-		t, _ := a.instanceType(in.Type)
+		t, _ := findType(a.types, in.Type)
 		if !in.Billed() || max(in.GPUs, t.GPUs) == 0 {
 			continue
 		}

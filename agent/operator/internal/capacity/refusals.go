@@ -47,6 +47,9 @@ func (o *observation) nightStamp(table *catalogue.Table) string {
 func (o *observation) equipment() string {
 	s := o.Renting
 	parts := []any{o.table.Software.Revision, s.On, s.Types, s.Deployment, s.Volume, s.DiskGB, s.Image, s.Flags}
+	if s.Containers {
+		parts = append(parts, "containers", s.ContainerImage)
+	}
 	if hasMaxPrice(s) { // A model that one machine couldn't download may be on the next one's shared volume.
 		parts = append(parts, s.MaxPrice.Hour, slices.ContainsFunc(o.table.Renting.Machines, func(row operations.Rented) bool {
 			return row.WithoutVolume && row.Stage.Billable()

@@ -57,11 +57,11 @@ func machineName(seed string) string {
 // rentWanted rents at most one machine. The next round sees its row and decides again.
 func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision) {
 	i := slices.IndexFunc(d.Wanted, func(w Choice) bool { return w.Name == "" })
-	if i < 0 || o.Renting.Deployment != "" || o.rentingPaused() {
+	if i < 0 || o.Renting.Deployment != "" || o.rentingPaused() || c.containersChanging(o.table.Renting) {
 		delete(c.attempts, taskRent)
 		return
 	}
-	if o.Now < nextOrder(o.table.Renting.Machines) {
+	if o.Now < nextOrder(o.rowsOfKind()) {
 		return
 	}
 	if last := c.attempts[taskRent]; (errors.Is(last.err, verda.ErrNoImage) || errors.Is(last.err, verda.ErrNoFunds)) && o.Now-last.at < minute {
@@ -96,6 +96,9 @@ func nextOrder(rows []operations.Rented) int64 {
 // rent records the intent and then orders one machine. table is the state on which the decision was
 // based: if another row has been added since, the commit is refused and nothing is ordered.
 func (c *Controller) rent(ctx context.Context, table operations.Table, r request) (operations.Rented, error) {
+	if c.containersChanging(table.Renting) {
+		return operations.Rented{}, errContainersChanging
+	}
 	row, order, invitation, err := c.prepare(ctx, table, r)
 	if err != nil {
 		return row, err
@@ -103,7 +106,13 @@ func (c *Controller) rent(ctx context.Context, table operations.Table, r request
 	if err := c.checkBudget(table, row); err != nil {
 		return row, err
 	}
-	script, err := c.Host.Invite(ctx, invitation)
+	var script string
+	var spec verda.ContainerSpec
+	if row.Container {
+		spec, err = c.containerSpec(ctx, table.Renting.Settings, row)
+	} else {
+		script, err = c.Host.Invite(ctx, invitation)
+	}
 	if err != nil {
 		return row, fmt.Errorf("could not generate the machine's setup script: %w", err)
 	}
@@ -115,7 +124,12 @@ func (c *Controller) rent(ctx context.Context, table operations.Table, r request
 		return row, err
 	}
 	c.expire(readInstances, readVolumes, readScripts, readBalance)
-	refusal := place(ordering, c.Verda, &row, order, script)
+	var refusal error
+	if row.Container {
+		refusal = c.placeContainer(ordering, &row, spec)
+	} else {
+		refusal = place(ordering, c.Verda, &row, order, script)
+	}
 	// Record the answer even if whoever asked has gone.
 	return row, errors.Join(refusal, c.put(cluster.ActedBy(context.WithoutCancel(ctx), ""), &row))
 }
@@ -148,10 +162,15 @@ func place(ctx context.Context, client *verda.Client, row *operations.Rented, or
 
 // prepare chooses a type and reads everything that the order needs. It changes nothing.
 func (c *Controller) prepare(ctx context.Context, table operations.Table, r request) (row operations.Rented, order verda.Order, in Invitation, err error) {
-	if err := c.readStock(ctx, r.spot); err != nil {
+	settings := table.Renting.Settings
+	if settings.Containers {
+		err = c.readContainerTypes(ctx)
+	} else {
+		err = c.readStock(ctx, r.spot)
+	}
+	if err != nil {
 		return row, order, in, err
 	}
-	settings := table.Renting.Settings
 	if hasMaxPrice(settings) { // An order names no price, so the list must be current.
 		if err := c.readTypes(ctx); err != nil {
 			return row, order, in, err
@@ -181,10 +200,13 @@ func (c *Controller) baseOrder(ctx context.Context, s operations.RentingSettings
 			return order, in, fmt.Errorf("could not read the shared volume: %w", err)
 		case share.Status == "deleted":
 			return order, in, fmt.Errorf("the shared volume %s has been deleted", share.Name)
-		case share.Export == "":
+		case share.Export == "" && !s.Containers:
 			return order, in, fmt.Errorf("the shared volume %s cannot be mounted, because Verda gives no NFS address for it (its state is %.40q)", share.Name, share.Status)
 		}
 		order.Volumes, in.NFS = []string{share.ID}, share.Export
+	}
+	if s.Containers {
+		return order, in, nil
 	}
 	keys, err := c.Verda.SSHKeys(ctx)
 	if err == nil && len(keys) == 0 {
@@ -197,6 +219,9 @@ func (c *Controller) baseOrder(ctx context.Context, s operations.RentingSettings
 }
 
 func (c *Controller) image(ctx context.Context, s operations.RentingSettings, typeName string) (string, error) {
+	if s.Containers {
+		return cmp.Or(s.ContainerImage, defaultContainerImage), nil
+	}
 	if s.Image != "" {
 		return c.Verda.NamedImage(ctx, typeName, s.Image)
 	}
@@ -215,7 +240,7 @@ func (c *Controller) choose(ctx context.Context, table operations.Table, r reque
 	for _, p := range c.account.placements(renting, r) {
 		row := operations.Rented{
 			Name: r.name, Stage: operations.StageRequested, Reason: r.reason, KeepUntil: r.keepUntil, Replaces: r.replaces,
-			Type: p.Type.Name, Location: p.Location, Spot: p.Spot, Price: p.Price, WithoutVolume: p.WithoutVolume,
+			Type: p.Type.Name, Location: p.Location, Spot: p.Spot, Price: p.Price, WithoutVolume: p.WithoutVolume, Container: renting.Settings.Containers,
 		}
 		if r.keepUntil == 0 && refusedLately(renting.Machines, row) {
 			why = cmp.Or(c.attempts[taskRent].err, why, verda.ErrNoCapacity) // keep showing Verda's own reason
@@ -230,7 +255,7 @@ func (c *Controller) choose(ctx context.Context, table operations.Table, r reque
 		}
 		withoutImage[row.Type] = true
 	}
-	return operations.Rented{}, "", cmp.Or(why, c.account.whyNoPlacement(renting.Settings, r))
+	return operations.Rented{}, "", cmp.Or(why, c.account.whyNoPlacement(renting, r))
 }
 
 // refusedLately reports whether Verda has just refused the same order. A refusal for another reason than

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
+	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
@@ -55,8 +56,12 @@ func (c *Controller) findSilent(o *observation) (names []string) {
 		}
 		member, _ := o.member(row.Name)
 		since := member.Seen
-		if member.Here {
+		if member.Here || row.Container && member.Seen == 0 {
 			since = cmp.Or(c.lastWorked[row.Name], o.Now)
+		}
+		restarting := func(r verda.Replica) bool { return r.Started.UnixMilli() >= since-minute }
+		if row.Container && slices.ContainsFunc(c.account.managed.replicas, restarting) {
+			continue // Verda is already replacing it.
 		}
 		if o.Now-max(since, c.began, c.connectivity.outageEnded, c.connectivity.offTailnetAt) >= replaceAfter {
 			names = append(names, row.Name)
@@ -113,7 +118,7 @@ func (o *observation) probes() (pending, failed int) {
 		return 0, 0
 	}
 	var lastJoin, lastLoss, firstTimeout int64
-	for _, row := range o.table.Renting.Machines {
+	for _, row := range o.rowsOfKind() {
 		lastJoin = max(lastJoin, row.Joined)
 		switch {
 		case o.unresponsive(row):

@@ -16,6 +16,7 @@ import (
 // containers caches the latest data about a container deployment.
 type containers struct {
 	name     string
+	managed  bool       // the workshop created it
 	price    jobs.Price // of one replica
 	pricedAt int64
 	scaling  verda.Scaling
@@ -47,49 +48,74 @@ func (c *Controller) ReplicaPrice() (price jobs.Price, listedAt int64) {
 	return known.price, known.at
 }
 
-func (c *Controller) readContainers(ctx context.Context, renting operations.Renting) {
-	name, known := followedDeployment(c.World, renting), &c.account.containers
-	if name != known.name {
-		*known = containers{name: name}
-		delete(c.attempts, readReplicas)
+// size is the number of replicas that exist or have been asked for.
+func (k containers) size() int { return max(k.scaling.Min, len(k.replicas)) }
+
+// live counts the replicas that Verda isn't stopping.
+func (k containers) live() (n int) {
+	for _, r := range k.replicas {
+		if r.Status != "terminating" {
+			n++
+		}
 	}
-	if name == "" {
+	return n
+}
+
+// followDeployment keeps a cache current. It starts again from blank if that names another deployment.
+func (c *Controller) followDeployment(ctx context.Context, task string, known *containers, blank containers) {
+	if blank.name != known.name {
+		*known = blank
+		delete(c.attempts, task)
+	}
+	if known.name == "" {
 		return
 	}
 	interval := int64(minute)
-	if len(known.replicas) != known.scaling.Min {
+	if len(known.replicas) != known.scaling.Min || known.managed && known.size() > 0 {
 		interval = 10 * second
 	}
-	c.try(readReplicas, interval, func() error {
-		scaling, err := c.Verda.Scaling(ctx, name)
-		if errors.Is(err, verda.ErrNotFound) {
-			known.missingSince = cmp.Or(known.missingSince, world.Now())
-		} else {
-			known.missingSince = 0
-		}
-		if known.missingSince != 0 && world.Now()-known.missingSince >= tolerance { // deleted, so there is nothing left to scale down
-			*known = containers{name: name, current: true, missingSince: known.missingSince}
-		}
-		if err != nil {
-			return err
-		}
-		replicas, err := c.Verda.Replicas(ctx, name)
-		if err != nil {
-			return err
-		}
-		known.scaling, known.current = scaling, true
-		if len(replicas) > 0 || scaling.Min == 0 { // with a minimum, an empty list proves nothing
-			known.replicas, known.at = replicas, world.Now()
-		}
-		if world.Now()-known.pricedAt < hour && known.price.Currency == verda.PriceCurrency(c.account.currency) {
-			return nil
-		}
-		price, err := c.replicaPrice(ctx, name)
-		if err == nil {
-			known.price, known.pricedAt = price, world.Now()
+	c.try(task, interval, func() error {
+		err := c.readDeployment(ctx, known)
+		if known.managed && known.missingSince != 0 {
+			return nil // The next order creates it again.
 		}
 		return err
 	})
+}
+
+func (c *Controller) readDeployment(ctx context.Context, known *containers) error {
+	scaling, err := c.Verda.Scaling(ctx, known.name)
+	if err == nil && known.managed {
+		err = c.checkOwned(ctx, known.name)
+	}
+	if errors.Is(err, verda.ErrNotFound) {
+		known.missingSince = cmp.Or(known.missingSince, world.Now())
+	} else {
+		known.current = known.current && (!known.managed || known.missingSince == 0) // It may be another's now.
+		known.missingSince = 0
+	}
+	if known.missingSince != 0 && world.Now()-known.missingSince >= tolerance { // deleted, so there is nothing left to scale down
+		*known = containers{name: known.name, managed: known.managed, current: true, missingSince: known.missingSince}
+	}
+	if err != nil {
+		return err
+	}
+	replicas, err := c.Verda.Replicas(ctx, known.name)
+	if err != nil {
+		return err
+	}
+	known.scaling, known.current = scaling, true
+	if len(replicas) > 0 || scaling.Min == 0 { // with a minimum, an empty list proves nothing
+		known.replicas, known.at = replicas, world.Now()
+	}
+	if world.Now()-known.pricedAt < hour && known.price.Currency == verda.PriceCurrency(c.account.currency) {
+		return nil
+	}
+	price, err := c.replicaPrice(ctx, known.name)
+	if err == nil {
+		known.price, known.pricedAt = price, world.Now()
+	}
+	return err
 }
 
 func (c *Controller) replicaPrice(ctx context.Context, name string) (jobs.Price, error) {
@@ -119,7 +145,8 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 		if o.isReplica(m) && m.Here {
 			online++
 		}
-		if o.isReplica(m) && (works(m) || o.held[m.Name] > 0) {
+		installing := m.Here && o.Now-m.Joined < readyLimit && c.Host != nil && c.Host.SettingUp(m.Name)
+		if o.isReplica(m) && (works(m) || installing || o.held[m.Name] > 0) {
 			c.replicasWorked = o.Now
 		}
 	}
@@ -129,7 +156,7 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 	if o.Now-c.replicasWorked >= joinLimit {
 		c.replicasFailed = o.Now
 	}
-	if o.Now-c.replicasFailed >= failurePause {
+	if o.Now-c.replicasFailed >= o.replicaPause() {
 		for _, w := range d.Wanted {
 			if w.Name == "" {
 				want++
@@ -162,6 +189,14 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 		return c.setMinimum(ctx, want)
 	})
 	return nil
+}
+
+// replicaPause is how long scaling up stops after no replica became ready.
+func (o *observation) replicaPause() int64 {
+	if o.InClass {
+		return classRetryPause
+	}
+	return failurePause
 }
 
 // shouldLower reports whether a minimum that is too high has been so for long enough.

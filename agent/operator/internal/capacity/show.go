@@ -17,7 +17,8 @@ func (c *Controller) Show(p *status.Plan, order status.Order) {
 	s := c.snapshot()
 	a := &s.account
 	r := status.Renting{
-		RentingSettings: o.Renting, Connected: c.connected(), Checked: a.listedAt, Replicas: len(a.containers.replicas),
+		RentingSettings: o.Renting, Connected: c.connected(), Checked: a.listedAt,
+		Replicas: len(a.containers.replicas) + len(a.managed.replicas), ManagedDeployment: o.table.Renting.Managed.Name,
 		Wanted: []status.WantedMachine{}, Machines: []status.RentedMachine{}, Balance: status.Sums{},
 		Offers: a.offers(o.Renting), Account: a.items(o.table.Renting.Machines), Problems: append([]status.Problem{}, c.problems(o, s)...),
 	}
@@ -86,6 +87,8 @@ func describe(row operations.Rented) string {
 		return "Ready"
 	case row.Stage == operations.StageDraining && !timedOut(row):
 		return "Finishing its jobs. It will then be deleted because " + cause(row.Reason)
+	case row.Container && row.Stage == operations.StageDeleting:
+		return "Stopping, once no container has a job, because " + cause(row.Reason)
 	case keepsOSVolume(row, world.Now()):
 		return cause(row.Reason) + ". Its OS volume is kept, and billed, until the time you chose"
 	case row.Instance == "":
@@ -112,6 +115,8 @@ func cause(why operations.Reason) string {
 		operations.ReleasedFewerPlanned: "the timetable asks for fewer machines",
 		operations.ReleasedDiskFull:     "a full disk kept it from working",
 		releasedRecovered:               "the machine that it replaced responded again",
+		releasedKeyExposed:              "it couldn't hide its Tailscale key from ComfyUI",
+		releasedRestart:                 "the containers had to restart, to renew their key or stop a faulty one",
 		releasedOwnDiskFull:             "its own disk stayed full",
 		operations.ReleasedSilent:       "it stopped responding",
 		operations.ReleasedFailed:       "Verda couldn't start it",
@@ -124,7 +129,7 @@ func cause(why operations.Reason) string {
 
 func (a *account) offers(s operations.RentingSettings) []status.Offer {
 	out, location := []status.Offer{}, a.onlyLocation(s)
-	for _, t := range a.types {
+	for _, t := range a.typesFor(s) {
 		if !t.Rentable() {
 			continue
 		}

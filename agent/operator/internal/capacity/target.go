@@ -142,7 +142,7 @@ func (c *Controller) spareHours(o *observation, a *account) float64 {
 // without the shared volume is taken to be incomplete.
 func (a *account) costsKnown(s operations.RentingSettings) bool {
 	_, listed := a.volume(s.Volume)
-	return a.types != nil && a.listedAt != 0 && a.volumesAt != 0 && (listed || s.Volume == "")
+	return a.typesFor(s) != nil && a.listedAt != 0 && a.volumesAt != 0 && (listed || s.Volume == "")
 }
 
 // targetNote says why the target can't add machines, unless that is plain from the queue.
@@ -224,7 +224,7 @@ func (a *account) targetPrice(s operations.RentingSettings) (price jobs.Price) {
 		locations = []string{only}
 	}
 	for _, name := range s.Types {
-		t, _ := a.instanceType(name) // an unknown type has no price
+		t, _ := a.typeFor(s, name) // an unknown type has no price
 		for _, location := range locations {
 			if hourly := t.Price(location, s.Spot); hourly > price.Hour {
 				price = jobs.Price{Hour: hourly, Currency: t.Currency}

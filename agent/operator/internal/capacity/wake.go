@@ -59,13 +59,7 @@ func (c *Controller) wakeMinimum(o *observation, d Decision) int {
 	}
 	need := min(d.Wake, c.WakeLimit)
 	if need > 0 && o.startingJobs() > 0 {
-		running := 0
-		for _, r := range known.replicas {
-			if r.Status != "terminating" {
-				running++
-			}
-		}
-		need = max(need, running)
+		need = max(need, known.live())
 		if o.table.Renting.Scaled != "" {
 			need = max(need, known.scaling.Min)
 		}

@@ -66,6 +66,10 @@ type workshop struct {
 	// Until this time no machine reaches the server, which sees nothing wrong with its own connection.
 	partitionedUntil time.Time
 
+	keys         map[string]time.Time // the expiry of the replicas' keys, until they are revoked
+	agentVersion string
+	replicaHost  world.Host
+
 	wakeDeployment string
 	wakeLimit      int
 
@@ -163,7 +167,7 @@ func newWorkshop(t *testing.T, seed uint64, level uint32) *workshop {
 	time.Sleep(time.Until(at("08:00")))
 	w := &workshop{t: t, tables: state.New(slog.New(slog.DiscardHandler)), jobTime: 4 * time.Minute, joinTime: 2 * time.Minute}
 	w.mock = verdamock.New(verdamock.Config{Seed: seed, OnBoot: w.booted, OnEnd: func(in verdamock.Instance) { w.stopped(in.ID) }, OnReplica: w.scaled})
-	w.transport = w.mock
+	w.transport, w.keys = w.mock, map[string]time.Time{}
 	w.commit(&state.SetLevel{Level: level})
 	w.leader = w.newLeader()
 	return w
@@ -202,7 +206,7 @@ func (w *workshop) newLeader() *leader {
 	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines, WakeDeployment: w.wakeDeployment}
 	view.FullDisks = func() string { return w.fullDisk }
 	l.controller = &capacity.Controller{
-		World: view, Workshop: workshopID("ours"), Host: l, WakeLimit: w.wakeLimit,
+		World: view, Workshop: workshopID("ours"), Host: l, Replicas: l, WakeLimit: w.wakeLimit,
 		Verda: &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: l}},
 		Release: func(_ context.Context, id cluster.NodeID) error {
 			w.hooksRun = append(w.hooksRun, time.Now().UTC().Format("15:04 ")+string(id))
@@ -319,7 +323,11 @@ func (w *workshop) scaled(_ string, r verdamock.Replica) {
 		if w.neverJoins != nil && w.neverJoins() {
 			return
 		}
-		w.gpus = append(w.gpus, &gpu{name: "replica-" + r.ID[len(r.ID)-4:], id: r.ID, replica: true})
+		g := &gpu{name: "replica-" + r.ID[len(r.ID)-4:], id: r.ID, replica: true}
+		if r.Command != nil {
+			g.name, g.off = "comfyume-"+g.name, !w.hasValidKey(r)
+		}
+		w.gpus = append(w.gpus, g)
 	case "terminating":
 		w.stopped(r.ID)
 	}
@@ -361,6 +369,9 @@ func (w *workshop) machines() (out []world.Machine) {
 			m := world.Machine{Node: n, Here: !g.off && !time.Now().Before(g.lateUntil) && !w.inOutage(), Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica}
 			if (w.fullDisk != "" || w.tooLarge) && g.busy && !time.Now().Before(g.ends) {
 				m.ResultsWaiting = g.ends.UnixMilli()
+			}
+			if g.replica {
+				m.Host = w.replicaHost
 			}
 			if w.gpusFull {
 				workers[0].State, m.DiskFull = string(gpurole.Cordoned), true

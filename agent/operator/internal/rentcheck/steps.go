@@ -261,6 +261,9 @@ func (r *round) delete(ctx context.Context) (outcome, error) {
 	if r.rental.Stage != operations.StageDeleted {
 		return running(r.rental.Words), err
 	}
+	if r.rental.Container {
+		return passed("The container has stopped. ComfyUI and the models are kept for the next start."), err
+	}
 	if world.Now()-r.attempt.accountRead >= accountPoll {
 		r.attempt.accountRead, r.attempt.account = world.Now(), r.readAccount(ctx)
 	}

@@ -49,7 +49,7 @@ func NewAccount(t testing.TB, comfyUI ...string) *Account {
 	t.Helper()
 	a := &Account{t: t, binary: e2e.Binary(t), Dir: readableTempDir(t), comfyUI: comfyUI, machines: map[string]*machine{}}
 	t.Cleanup(a.close)
-	a.Mock = verdamock.New(verdamock.Config{Balance: 100, BootTime: 200 * time.Millisecond, OnBoot: a.boot, OnEnd: a.end})
+	a.Mock = verdamock.New(verdamock.Config{Balance: 100, BootTime: 200 * time.Millisecond, OnBoot: a.boot, OnEnd: a.end, StopTime: time.Second, OnReplica: a.scale})
 	a.URL = a.Serve(t)
 	a.Env = []string{
 		"COMFYUME_VERDA_URL=" + a.URL,
@@ -103,15 +103,47 @@ func (a *Account) boot(in verdamock.Instance) {
 		a.t.Error(err)
 		return
 	}
+	a.start(in.ID, flags, keyLine.FindAllString(in.Script, 1))
+}
+
+var (
+	packedScript = regexp.MustCompile(`echo [\w+/=]+ \| base64 -d \| gzip -d`)
+	networkFlag  = regexp.MustCompile(`--(network|loopback-dir|control-url)=[^\s']+`)
+)
+
+// scale runs a replica's agent with its environment, and the network that its start command names.
+func (a *Account) scale(_ string, r verdamock.Replica) {
+	if r.State != "running" {
+		a.end(verdamock.Instance{ID: r.ID})
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.machines == nil || len(a.comfyUI) == 0 || r.Command == nil {
+		return
+	}
+	script, err := exec.Command("bash", "-c", packedScript.FindString(strings.Join(r.Command, " "))).Output()
+	network := networkFlag.FindAllString(string(script), -1)
+	if err != nil || network == nil {
+		a.t.Errorf("the start command names no test network: %v", err)
+		return
+	}
+	name := "comfyume-replica-" + r.ID[len(r.ID)-8:]
+	flags := []string{"run", "--roles=gpu", "--hostname=" + name, "--state-dir=" + filepath.Join(a.Dir, name), "--probe-listen=" + e2e.FreeAddr(a.t)}
+	a.start(r.ID, append(flags, network...), r.Env)
+}
+
+// start requires a.mu.
+func (a *Account) start(id string, flags, env []string) {
 	m := &machine{cmd: exec.Command(a.binary, slices.Concat(flags, a.comfyUI, []string{"--site-listen", e2e.FreeAddr(a.t)})...)}
 	m.cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "COMFYUME_") })
-	m.cmd.Env = append(m.cmd.Env, keyLine.FindAllString(in.Script, 1)...)
+	m.cmd.Env = append(m.cmd.Env, env...)
 	m.cmd.Stdout, m.cmd.Stderr, m.cmd.WaitDelay = &m.output, &m.output, time.Second
 	if err := m.cmd.Start(); err != nil {
 		a.t.Error(err)
 		return
 	}
-	a.machines[in.ID] = m
+	a.machines[id] = m
 }
 
 // SetStalling decides whether instances that boot from now on never join the workshop.

@@ -11,6 +11,8 @@ import { field } from "./form.js";
 /** @typedef {import("../costs.js").DisplayRate} DisplayRate */
 /** @typedef {import("./form.js").Fields} Fields */
 
+const kinds = { machines: "Machines", containers: "Containers" };
+
 export const spotLabel = "Spot (cheaper, but Verda can reclaim it during a job)";
 
 /** @type {(fields: Fields) => Promise<Preview | null>} Asks for advice on the renting settings with some edits. Null if there is none. */
@@ -117,7 +119,7 @@ function advancedFields(renting, fields) {
   const volume = el(
     "select",
     { name: "volume" },
-    el("option", { value: "" }, "None (each machine downloads its own models)"),
+    el("option", { value: "" }, "None (machines download the models each time)"),
     shares.map((share) => el("option", { value: share.id }, `${share.name} (${share.location})`)),
   );
   if (fields.volume && !shares.some((share) => share.id === fields.volume))
@@ -129,12 +131,12 @@ function advancedFields(renting, fields) {
       "The timetable's machines stay on for the whole class. While jobs would wait longer than this, more are rented, up to the maximum, and released when it's quiet.",
     ),
   );
-  const labels = ["GPU type to try first", "Fallback GPU type (optional)"];
   const types = Object.keys(fields)
     .filter((name) => name.startsWith("type"))
+    .slice(1)
     .map((_, i) => [
-      el("label", labels[i] ?? "Next fallback GPU type (optional)", typeSelect(`type${i + 1}`, i ? "None" : "The best within your price")),
-      notesFor(`type${i + 1}`),
+      el("label", `${i ? "Next fallback" : "Fallback"} GPU type (optional)`, typeSelect(`type${i + 2}`, "None")),
+      notesFor(`type${i + 2}`),
     ]);
   return [
     types,
@@ -142,6 +144,7 @@ function advancedFields(renting, fields) {
     el("label", "Shared volume", volume),
     field("Disk size in GB (optional)", "disk", { placeholder: "Automatic" }),
     field("Verda image (optional)", "image", { placeholder: "Automatic (Ubuntu with CUDA)" }),
+    field("Container image (optional)", "container_image", { placeholder: "Automatic (Python on Debian)" }),
     target,
   ];
 }
@@ -154,6 +157,7 @@ export class RentingForm {
   #tried = el("div", { "data-types": "tried" });
   #others = el("div", { "data-types": "others" });
   #converted = el("span.sub");
+  #comparison = el("span.sub");
   #ceiling = el("p");
   /** @type {HTMLInputElement} */
   #widen = el("input", { type: "checkbox" });
@@ -174,21 +178,21 @@ export class RentingForm {
     amount.append(this.#converted);
     this.body = el(
       "div.renting-form",
-      el("p", "Machines are rented automatically for scheduled classes, queued jobs and overnight renders, and deleted afterwards."),
-      el(
-        "p.quiet",
-        "Renting has only been tested with a simulated Verda service. After your first class, check in the Verda console that the machines were deleted. ",
-        "While your server is down, machines keep billing unless you delete them there.",
-      ),
       renting.deployment &&
         el(
           "p",
-          `Renting is set to scale the container deployment ${renting.deployment}. With a price or a GPU type, it rents machines instead.`,
+          `Renting is set to scale the container deployment ${renting.deployment}. With a price or a GPU type, it uses the settings below instead.`,
         ),
       amount,
       notesFor("budget"),
       field(`Exchange rate (the value of 1 ${this.currency} in your budget's currency)`, "rate", { placeholder: "For example, 1.65" }),
       notesFor("rate"),
+      el("label", "Rent as", el("select", { name: "kind" }, Object.entries(kinds).map(([value, text]) => el("option", { value }, text)))),
+      el("div.notes", this.#comparison),
+      notesFor("kind"),
+      el("label", "GPU type", typeSelect("type1", "The best within your price")),
+      notesFor("type1"),
+      notesFor("stock"),
       field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
       notesFor("max"),
       restricted &&
@@ -202,17 +206,17 @@ export class RentingForm {
               `Without this, a class gets no GPU if your chosen types sell out${renting.location ? ` in ${renting.location}` : ""}.`,
             ),
         ),
-      price,
-      notesFor("price"),
       this.#ceiling,
-      el("b", "GPU types, in the order they are tried"),
-      notesFor("stock"),
-      this.#tried,
-      el("details", el("summary", "Other GPU types"), this.#others),
-      el("details", el("summary", "Advanced"), el("div.renting-form", advancedFields(renting, fields))),
+      el(
+        "p.quiet",
+        "Renting has only been tested with a simulated Verda service, so check the Verda console after your first class. ",
+        "While your server is down, machines keep billing until you stop them there, and so do containers.",
+      ),
+      el("details", el("summary", "Prices and stock"), el("div.renting-form", el("b", "Tried in this order"), this.#tried, el("b", "Not tried"), this.#others)),
+      el("details", el("summary", "Advanced"), el("div.renting-form", price, notesFor("price"), advancedFields(renting, fields))),
     );
     for (const select of this.#typeSelects()) listTypes(select, fields[select.name], preview, fields.spot === "true");
-    this.watched = [...["budget", "rate", "max", "price", "volume", "spot"].map((name) => this.#control(name)), ...this.#typeSelects()];
+    this.watched = [...["budget", "rate", "kind", "max", "price", "volume", "spot"].map((name) => this.#control(name)), ...this.#typeSelects()];
     for (const control of this.watched) {
       control.addEventListener("input", () => this.#following.delete(control.name));
       for (const event of ["input", "change"]) control.addEventListener(event, () => this.#update());
@@ -224,6 +228,7 @@ export class RentingForm {
   opened(widen) {
     if (widen && !this.#widen.checked) this.#setWidened(true);
     const first = this.#control(widen ? "price" : "budget");
+    if (widen) first.closest("details").open = true;
     first.focus();
     first.select();
   }
@@ -242,6 +247,7 @@ export class RentingForm {
   #setWidened(widened) {
     this.#widen.checked = widened;
     this.#control("price").value = widened ? this.offeredPrice : "";
+    if (widened) this.#control("price").closest("details").open = true;
     this.#following.add("price");
     this.#update();
   }
@@ -250,6 +256,9 @@ export class RentingForm {
   async #update() {
     this.#control("rate").parentElement.hidden = this.entered === this.currency && /^[\d., ]*$/.test(this.#control("budget").value);
     this.#control("price").parentElement.hidden = !this.#widen.checked;
+    const containers = this.#control("kind").value === "containers";
+    for (const name of ["disk", "image"]) this.#control(name).parentElement.hidden = containers;
+    this.#control("container_image").parentElement.hidden = !containers;
     this.#outdated = true;
     if (this.#asking) return;
     this.#asking = true;
@@ -284,7 +293,13 @@ export class RentingForm {
       preview.budget && display.rate && display.from === this.currency
         ? showSums(preview.budget, display)
         : "To use another currency, type it after the amount, such as 300 AUD.";
-    const basis = preview.fields.price ? "" : " at today's prices";
+    this.#comparison.textContent = Object.entries(kinds)
+      .map(([kind, label]) => {
+        const offer = preview.kinds?.[kind];
+        return offer ? `${label}: ${showHourly(termsOf(offer, spot).price, display)} for ${gpuName(offer)}.` : "";
+      })
+      .join(" ");
+    const basis = preview.fields.price ? " at the highest price under Advanced" : " at today's prices";
     this.#ceiling.textContent =
       ceiling?.hour > 0 ? `Together, your machines cost up to ${showHourly(ceiling, display)}${basis}, plus storage.` : "";
     const others = offers.filter((offer) => !offer.position);

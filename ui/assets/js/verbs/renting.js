@@ -55,8 +55,23 @@ export const turnOffRenting = can(() =>
     do: () => order({ verb: "renting/off" }),
     body: el(
       "p",
+      plan?.renting?.containers ? "Containers will finish their current jobs and stop. Their deployment and models are kept. " : "",
       "Rented machines will finish their current jobs and then be deleted. Adopted machines are kept, and billed, until the time you chose for them. Nothing will be rented for scheduled classes or overnight renders.",
     ),
+  }),
+);
+
+/** Deletes the container deployment that the workshop created, after asking. */
+export const removeDeployment = operation("renting.remove-deployment", () =>
+  openDialog({
+    title: "Remove the container deployment?",
+    yes: "Remove",
+    danger: true,
+    do: () => order({ verb: "renting/remove-deployment" }),
+    body: [
+      el("p", `This permanently deletes ${plan.renting.managed_deployment} at Verda, with the models and ComfyUI on its own disk, its secret and its Tailscale key.`),
+      el("p", "Takes, uploads and your shared volume are kept. If you choose Containers again, the deleted files are downloaded on paid time."),
+    ],
   }),
 );
 
@@ -138,7 +153,9 @@ export const releaseMachine = can((/** @type {{ name: string }} */ machine) =>
     body: [
       el(
         "p",
-        "The machine will finish its current jobs and store their results. It will then be permanently deleted, along with its OS volume. The shared volume is kept.",
+        plan?.renting?.machines.some((row) => row.container && [row.name, row.node].includes(machine.name))
+          ? "Verda chooses which container stops, so all of them finish their current jobs first. The others then resume. ComfyUI and the models are kept."
+          : "The machine will finish its current jobs and store their results. It will then be permanently deleted, along with its OS volume. The shared volume is kept.",
       ),
       el(
         "p.quiet",

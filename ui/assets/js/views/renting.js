@@ -37,10 +37,11 @@ function summarise(renting, costs) {
   if (!renting.connected) return "Connect your Verda account to rent GPUs automatically.";
   const balance = showSums(renting.balance, costs.display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
-  if (!renting.on) return `Renting is off.${prepaid}`;
+  const kept = renting.managed_deployment ? " Your container deployment is kept at Verda." : "";
+  if (!renting.on) return `Renting is off.${kept}${prepaid}`;
   const limit = renting.deployment
     ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})`
-    : `up to ${count(renting.max_machines, "machine")}`;
+    : `up to ${count(renting.max_machines, renting.containers ? "container" : "machine")}`;
   const spent = costs.budget.currency ? ` ${used} of ${total} spent.` : "";
   const target = renting.target_wait_seconds ? `, with a target wait of ${Number((renting.target_wait_seconds / 60).toFixed(1))} min` : "";
   return `Renting is on: ${limit}${target}.${spent}${prepaid} ${renting.target_note ?? ""}`.trim();
@@ -96,18 +97,18 @@ export function drawRenting() {
     costs = plan?.costs;
   const off = renting?.connected && !renting.on,
     on = renting?.connected && renting.on;
+  const removable = renting?.connected && renting.managed_deployment && !(on && renting.containers);
   summary.textContent = renting ? summarise(renting, costs) : unknown;
   parts(actions, [
     ["connect", (renting && !renting.connected) || null, () => action("Connect Verda", () => editConnection("verda"))],
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
     [
       "more",
-      on || null,
+      on || removable ? `${on} ${removable}` : null,
       () =>
         more("renting", [
-          { words: "Renting settings", run: () => verbs.rentingSettings() },
-          "-",
-          { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
+          ...(on ? [{ words: "Renting settings", run: () => verbs.rentingSettings() }, "-", { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() }] : []),
+          ...(removable ? [{ words: "Remove container deployment", danger: true, run: () => verbs.removeDeployment() }] : []),
         ]),
     ],
   ]);
