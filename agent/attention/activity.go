@@ -144,7 +144,7 @@ func pauseReason(drainedBy string) string {
 	case status.DrainedByTimetable:
 		return "class ended"
 	case status.DrainedByRenting:
-		return "no longer needed"
+		return "scaling down"
 	}
 	return ""
 }

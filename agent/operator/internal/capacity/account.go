@@ -354,7 +354,11 @@ func (a *account) charges() (out []Charge) {
 		add(ReplicaCharge, r.ID, a.managed.name, a.managed.price, r.Started, a.managed.at)
 	}
 	for i, replica := range out {
-		out[i].PaidUntil = replica.Seen + billingInterval - (replica.Seen-replica.Since)%billingInterval
+		end := replica.Seen
+		if a.managed.replicas[i].Status != "terminating" {
+			end += stopTime
+		}
+		out[i].PaidUntil = end + billingInterval - (end-replica.Since)%billingInterval
 	}
 	for _, in := range a.instances {
 		if in.Billed() {

@@ -24,6 +24,8 @@ const (
 	releasedKeyExposed operations.Reason = "key-exposed"
 	// offlineLag is how long a stopped replica may still appear to be online.
 	offlineLag = 15 * second
+	// stopTime is the least time that Verda takes to stop a running replica.
+	stopTime = 30 * second
 	// saveLimit is how long a released replica may take to save its installation for the next start.
 	saveLimit = 10 * minute
 	// billingInterval is assumed to be charged in full once a replica has begun it.
