@@ -3,6 +3,7 @@ package attention
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/reports"
@@ -95,10 +96,17 @@ func hosts(seen status.View, rentals []operations.Rented) []host {
 		}
 		all[i].workers = append(all[i].workers, w)
 	}
+	unboundReplica := func(h host) bool {
+		return strings.HasPrefix(h.node.Name, operations.ReplicaPrefix) && h.node.State == reports.StateAlive &&
+			!slices.ContainsFunc(rentals, func(row operations.Rented) bool { return row.Member == h.node.Name })
+	}
 	for _, row := range rentals {
 		deleted, age := row.Stage == operations.StageDeleted, time.Duration(seen.Now-row.Released)*time.Millisecond
 		if deleted && (age > failedShownFor || age > deletedShownFor && row.Failure == "") {
 			continue
+		}
+		if i := slices.IndexFunc(all, unboundReplica); i >= 0 && row.Container && row.Stage.Active() && row.Member == "" {
+			row.Member = all[i].node.Name // The leader is about to record this.
 		}
 		var h host
 		onRental := func(h host) bool { return row.Hosts(h.node.Name) }

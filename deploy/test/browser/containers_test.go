@@ -30,6 +30,9 @@ func TestContainersAreChosenCheckedAndRemoved(t *testing.T) {
 
 	board.Text(`import("./js/plan.js").then((plan) => plan.order({ verb: "` + status.VerbStartCheck + `" })).then(() => "")`)
 	wait(board, "[data-machine^=comfyume-replica]")
+	if rows := board.Text(`String(document.querySelectorAll("[data-machine^=comfyume-]").length)`); rows != "1" {
+		t.Errorf("the container has %s rows", rows)
+	}
 	keepBoth(board, "containers-running", "[data-machine^=comfyume-replica]")
 	var plan status.Plan
 	e2e.Until(t, classTimeout, "the check has ended", func() bool {

@@ -110,7 +110,7 @@ func (c *Controller) bindReplicas(ctx context.Context) (err error) {
 		case !isManaged(m) || o.isRented(m):
 		case m.Here && len(vacant) > 0:
 			row := vacant[0]
-			vacant, row.Member, c.lastWorked[row.Name] = vacant[1:], m.Name, o.Now
+			vacant, row.Member = vacant[1:], m.Name
 			err = errors.Join(err, c.put(ctx, &row))
 		case gone(m) && o.held[m.Name] == 0 && o.Now-m.Joined >= reportTime && !c.connectivity.cutOff(o.Now):
 			err = errors.Join(err, c.Commit(cluster.ActedBy(ctx, byRenting), &state.LeaveNode{ID: m.ID}))
@@ -161,6 +161,9 @@ func (c *Controller) scaleManaged(ctx context.Context) error {
 		return err
 	case want > held, want < held && (quiet || !surplus):
 		c.try(taskScaleManaged, retryAfter, func() error {
+			if o.Now-known.at < tolerance {
+				known.at = o.Now // The old minimum kept them running, and they may be gone by the next read.
+			}
 			known.current = false // Whatever the answer, the change may have been made.
 			c.expire(readManaged)
 			return c.Verda.SetMinReplicas(ctx, known.name, want)

@@ -86,7 +86,7 @@ func (w *workshop) wantCleanEnd(clock string) {
 		w.t.Errorf("got %+v, want %d jobs done", c, w.submitted)
 	}
 	if off := w.costError(); math.Abs(off) > 0.02 {
-		w.t.Errorf("the costs are %.1f%% from the bill of %.2f", 100*off, w.mock.Bill().Total())
+		w.t.Errorf("the costs are %.1f%% from the bill of %.2f: %+v", 100*off, w.mock.Bill().Total(), w.tables.Operations().Ledger.Rentals)
 	}
 }
 

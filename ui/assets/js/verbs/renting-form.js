@@ -185,6 +185,7 @@ export class RentingForm {
         ),
       amount,
       notesFor("budget"),
+      this.#ceiling,
       field(`Exchange rate (the value of 1 ${this.currency} in your budget's currency)`, "rate", { placeholder: "For example, 1.65" }),
       notesFor("rate"),
       el("label", "Rent as", el("select", { name: "kind" }, Object.entries(kinds).map(([value, text]) => el("option", { value }, text)))),
@@ -206,7 +207,6 @@ export class RentingForm {
               `Without this, a class gets no GPU if your chosen types sell out${renting.location ? ` in ${renting.location}` : ""}.`,
             ),
         ),
-      this.#ceiling,
       el(
         "p.quiet",
         "Renting has only been tested with a simulated Verda service, so check the Verda console after your first class. ",
