@@ -73,9 +73,9 @@ func TestChecklistTriesAnOwnGPUAndOffersImageToVideo(t *testing.T) {
 
 	wait(board, "[data-stage=video][data-done]")
 	openFold(board, "Make your first video")
-	press(board, "Add image to video")
+	press(board, "Add an image-to-video template")
 	board.WaitText("A text prompt and 1 image")
 	confirm(t, board)
 	awaitReason(t, board, "rehearsal", "")
-	board.When(`!document.body.textContent.includes("Add image to video")`)
+	board.When(`!document.body.textContent.includes("Add an image-to-video template")`)
 }

@@ -195,7 +195,11 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 
 	board.WaitText("Still paying")
 	showPage(board, "machines")
-	chooseFrom(board, "Actions for "+machine, "Release")
+	press(board, "Review costs")
+	board.WaitText("Until the rented GPUs are deleted, you're paying")
+	s.screenshot(board, "review-costs")
+	press(board, "Release now: "+machine)
+	board.WaitText("Release " + machine + "?")
 	confirm(t, board)
 	board.WaitText("Deleted because it was released")
 	e2e.Until(t, classTimeout, "nothing is left at Verda", func() bool { return len(s.account.Leftovers()) == 0 })

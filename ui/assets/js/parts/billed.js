@@ -18,26 +18,29 @@ function costOf(items, millis) {
 /**
  * @param {{ billed?: Billed[], display?: import("../costs.js").DisplayRate }} costs
  * @param {number} [millis] The time left until the last day of download access.
+ * @param {(item: Billed) => unknown} [action] The button for an item.
  * @returns {HTMLElement}
  */
-export function billedList({ billed = [], display }, millis) {
+export function billedList({ billed = [], display }, millis, action) {
   if (!billed.length)
     return el("p.quiet", "No running costs were found. Machines without a price aren't included, so check your provider's console too.");
   const staying = billed.filter((item) => !item.automatic);
+  const daily = (/** @type {Billed[]} */ items) => showSums(costOf(items, 24 * hour), display);
   const href = staying.find((item) => item.console)?.console;
   const until = millis > 0 ? `, or about ${showSums(costOf(staying, millis), display)} by the last day of download access` : "";
   return el(
     "div.stack",
+    staying.length < billed.length && el("p", `Until the rented GPUs are deleted, you're paying ${daily(billed)} a day in total.`),
     staying.length > 0 &&
       el(
         "div.trouble",
         { "data-tone": "hold" },
-        el("b", `You'll keep paying ${showSums(costOf(staying, 24 * hour), display)} a day${until}`),
+        el("b", `${staying.length < billed.length ? "After that, you'll" : "You'll"} keep paying ${daily(staying)} a day${until}`),
         "Participants don't need a GPU machine to download their work.",
       ),
     el(
       "ul.list",
-      billed.map((item) => row(`${item.name} (${item.kind}): ${showHourly(item.price, display)}`, item.advice)),
+      billed.map((item) => row(`${item.name} (${item.kind}): ${showHourly(item.price, display)}`, item.advice, action?.(item))),
     ),
     href && el("p", el("a.button", { href, target: "_blank", rel: "noreferrer" }, "Open the Verda console")),
   );

@@ -33,13 +33,13 @@ export function costLines({ forecast, forecast_at_max_price: atPrice, max_foreca
       extra && extra !== total && `, of which this change adds ${extra}`,
       ".",
     ),
-    atPrice && el("p", `Up to ${showSums(atPrice, display)} at your highest hourly price.`),
-    highest && el("p", `Up to ${showSums(highest, display)} if the target wait rents extra machines.`),
     left >= 0 && el("p", `That leaves ${amounts.used} of your budget of ${amounts.total}.`),
     left < 0 &&
       warning(
         `That is ${amounts.used} over your budget of ${amounts.total}. GPUs stop when the budget is spent, so raise it or plan less.`,
       ),
+    atPrice && el("p", `If cheaper GPUs sell out, it could reach ${showSums(atPrice, display)} at your highest hourly price.`),
+    highest && el("p", `Up to ${showSums(highest, display)} if the target wait rents extra machines.`),
   ];
 }
 
@@ -123,6 +123,7 @@ function planFields() {
   const weekdays = el(
     "div.weekdays",
     { role: "group", "aria-label": "Weekdays" },
+    el("b", "Repeat on"),
     weekdayNames.map((name) =>
       el("label.inline", el("input", { type: "checkbox", name: name.toLowerCase(), "aria-label": name }), name.slice(0, 3)),
     ),

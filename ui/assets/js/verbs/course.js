@@ -2,6 +2,7 @@
 import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { billedList } from "../parts/billed.js";
+import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { participants } from "../status.js";
@@ -11,6 +12,7 @@ import { addDays, calendarDay, isoDate } from "../zone.js";
 import { ask, operation } from "./do.js";
 import { offerMove } from "./follow-course.js";
 import { openDialog } from "./form.js";
+import { releaseRental } from "./replace.js";
 
 /** @typedef {Partial<API.Course> & Pick<API.Course, "title" | "start" | "end">} Course */
 
@@ -104,6 +106,16 @@ const noBackupWarning = () =>
     "Until they are, the course won't be archived, and participants will keep download access.",
   );
 
+/** @type {(item: API.Billed, list: HTMLElement) => HTMLElement | undefined} */
+function releaseButton({ name }, list) {
+  const machine = view.machines.find((m) => m.rental?.active && [m.name, m.rental.name].includes(name));
+  const press = () => {
+    list.closest("dialog").close();
+    releaseRental(machine);
+  };
+  return machine && button("Release now", { label: `Release now: ${name}`, acts: true, press });
+}
+
 /**
  * Returns a list of what is being billed, which is filled in when the leader answers.
  * @param {() => number} [until] The time up to which to add up the cost.
@@ -121,7 +133,7 @@ function billedSection(until) {
               el("b", "Couldn't check what you're still paying for"),
               `${why} Check your provider's console.`,
             )
-          : billedList(plan.costs, until && until() - now()),
+          : billedList(plan.costs, until && until() - now(), until ? undefined : (item) => releaseButton(item, box)),
       );
     box.redraw();
   });
@@ -152,8 +164,8 @@ export const endCourse = operation("course.end", () => {
         "Until then, you can reopen the course or change the date. Afterwards, participants and their work are archived to a verified backup. " +
           "Machines, models, templates, settings and your own workspace stay.",
       ),
-      billed,
       noBackupWarning(),
+      billed,
     ],
     do: async () => {
       if (!lastDay.reportValidity() || !(await ask({ last_day: lastDay.value }, "api/course/end"))) return false;

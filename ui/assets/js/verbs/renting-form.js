@@ -135,7 +135,7 @@ function advancedFields(renting, fields) {
     .filter((name) => name.startsWith("type"))
     .slice(1)
     .map((_, i) => [
-      el("label", `${i ? "Next fallback" : "Fallback"} GPU type (optional)`, typeSelect(`type${i + 2}`, "None")),
+      el("label", `Fallback GPU type ${i + 1} (optional)`, typeSelect(`type${i + 2}`, "None")),
       notesFor(`type${i + 2}`),
     ]);
   return [
@@ -188,7 +188,15 @@ export class RentingForm {
       this.#ceiling,
       field(`Exchange rate (the value of 1 ${this.currency} in your budget's currency)`, "rate", { placeholder: "For example, 1.65" }),
       notesFor("rate"),
-      el("label", "Rent as", el("select", { name: "kind" }, Object.entries(kinds).map(([value, text]) => el("option", { value }, text)))),
+      el(
+        "label",
+        "Rent as",
+        el(
+          "select",
+          { name: "kind" },
+          Object.entries(kinds).map(([value, text]) => el("option", { value }, text)),
+        ),
+      ),
       el("div.notes", this.#comparison),
       notesFor("kind"),
       el("label", "GPU type", typeSelect("type1", "The best within your price")),
@@ -212,11 +220,18 @@ export class RentingForm {
         "Renting has only been tested with a simulated Verda service, so check the Verda console after your first class. ",
         "While your server is down, machines keep billing until you stop them there, and so do containers.",
       ),
-      el("details", el("summary", "Prices and stock"), el("div.renting-form", el("b", "Tried in this order"), this.#tried, el("b", "Not tried"), this.#others)),
+      el(
+        "details",
+        el("summary", "Prices and stock"),
+        el("div.renting-form", el("b", "Tried in this order"), this.#tried, el("b", "Not tried"), this.#others),
+      ),
       el("details", el("summary", "Advanced"), el("div.renting-form", price, notesFor("price"), advancedFields(renting, fields))),
     );
     for (const select of this.#typeSelects()) listTypes(select, fields[select.name], preview, fields.spot === "true");
-    this.watched = [...["budget", "rate", "kind", "max", "price", "volume", "spot"].map((name) => this.#control(name)), ...this.#typeSelects()];
+    this.watched = [
+      ...["budget", "rate", "kind", "max", "price", "volume", "spot"].map((name) => this.#control(name)),
+      ...this.#typeSelects(),
+    ];
     for (const control of this.watched) {
       control.addEventListener("input", () => this.#following.delete(control.name));
       for (const event of ["input", "change"]) control.addEventListener(event, () => this.#update());

@@ -69,8 +69,14 @@ export const removeDeployment = operation("renting.remove-deployment", () =>
     danger: true,
     do: () => order({ verb: "renting/remove-deployment" }),
     body: [
-      el("p", `This permanently deletes ${plan.renting.managed_deployment} at Verda, with the models and ComfyUI on its own disk, its secret and its Tailscale key.`),
-      el("p", "Takes, uploads and your shared volume are kept. If you choose Containers again, the deleted files are downloaded on paid time."),
+      el(
+        "p",
+        `This permanently deletes ${plan.renting.managed_deployment} at Verda, with the models and ComfyUI on its own disk, its secret and its Tailscale key.`,
+      ),
+      el(
+        "p",
+        "Takes, uploads and your shared volume are kept. If you choose Containers again, the deleted files are downloaded on paid time.",
+      ),
     ],
   }),
 );

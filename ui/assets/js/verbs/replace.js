@@ -1,9 +1,10 @@
-// Replacing or releasing a rented machine that isn't responding.
+// Replacing or releasing a rented machine.
 import { el } from "../dom.js";
 import { post } from "../feed.js";
 import { order } from "../plan.js";
 import { operation } from "./do.js";
 import { openDialog } from "./form.js";
+import { releaseMachine } from "./renting.js";
 
 const verb = "renting/replace";
 
@@ -32,7 +33,7 @@ export const replaceMachine = operation("renting.replace", (/** @type {string} *
 });
 
 /** Releases a machine that can't finish its jobs or store their results first, after asking. */
-export const releaseSilentMachine = operation("renting.release", (/** @type {{ name: string }} */ { name }) =>
+const releaseSilentMachine = operation("renting.release", (/** @type {{ name: string }} */ { name }) =>
   openDialog({
     title: `Release ${name}?`,
     yes: "Release",
@@ -44,3 +45,6 @@ export const releaseSilentMachine = operation("renting.release", (/** @type {{ n
     do: () => order({ verb: "renting/release", name }),
   }),
 );
+
+/** @type {(machine: API.Machine) => unknown} */
+export const releaseRental = ({ state, rental }) => (state === "not-responding" ? releaseSilentMachine : releaseMachine)(rental);

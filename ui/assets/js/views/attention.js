@@ -43,6 +43,7 @@ export async function checkReadiness() {
 
 /** Repeats the check if the workshop's problems have changed since. */
 export function refreshReadiness() {
+  if (check?.at < view.head.course?.ended) check = undefined; // There is no class to be ready for.
   if (check && String(check.known) !== String(reportedIds())) checkReadiness();
 }
 

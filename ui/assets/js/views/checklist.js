@@ -79,7 +79,9 @@ function row(s) {
   if (!s.done && !s.waiting && !buttons.length) buttons.push(button(label, { acts: true, press: () => press() }));
   if (s.next) buttons[0].dataset.look = "main";
   if (s.done && s.offer)
-    buttons.push(button("Add image to video", { look: "plain", icon: "plus", acts: true, press: () => offerOfficial(s.offer) }));
+    buttons.push(
+      button("Add an image-to-video template", { look: "plain", icon: "plus", acts: true, press: () => offerOfficial(s.offer) }),
+    );
   return el(
     "li",
     { "data-step": s.key, "data-done": s.done, "data-tone": s.failing ? conditionTone(s.reason) : s.done && "go" },

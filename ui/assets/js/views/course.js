@@ -38,20 +38,23 @@ function describe(c) {
   const name = c.title || "Untitled course";
   if (!c.ended)
     return row(name, [
-      dates(c) || "No dates set",
+      dates(c),
       c.shape &&
-        el("span.sub", `Films are ${c.shape} at ${c.fps} fps by default. Participants start in ${verbs.firstPages[c.first_page]}.`),
+        el(
+          "span.sub",
+          `Films are ${c.shape} at ${c.fps} fps by default. Participants start on the ${verbs.firstPages[c.first_page]} page.`,
+        ),
     ]);
   const access = c.due
     ? "Participants keep download access until a new backup has been verified."
-    : `Participants can download their work until the end of ${calendarDay(c.last_day)}. The course will then be archived.`;
+    : `Participants can download their work until the end of ${calendarDay(c.last_day)}.${c.problem ? "" : " The course will then be archived."}`;
   const state = !c.due ? pill("Download only") : c.problem ? pill("Not archived", "bad") : pill("Archiving…");
   return row(name, [access, c.problem && el("span.sub.tone", { "data-tone": "bad" }, `Can't archive the course: ${c.problem}`)], state);
 }
 
 /** @type {(warning: {short: string}) => HTMLElement} */
 const billingWarning = (warning) =>
-  row(warning.short, "Ending a course doesn't delete machines or volumes that you set up yourself.", act("Review costs", verbs.showBilled));
+  row(warning.short, "Some machines or volumes haven't been deleted yet.", act("Review costs", verbs.showBilled));
 
 function actions() {
   const { ended, due, problem } = verbs.course();

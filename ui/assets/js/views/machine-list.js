@@ -11,8 +11,7 @@ import { gpuState, pauseOf, short, toneOf } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/machines.js";
 import { setPrice } from "../verbs/plan.js";
-import { releaseMachine } from "../verbs/renting.js";
-import { releaseSilentMachine, replaceMachine } from "../verbs/replace.js";
+import { releaseRental, replaceMachine } from "../verbs/replace.js";
 import { bytes, clock, joined, since, span, upper } from "../words.js";
 
 export const machineList = el("ul.machines");
@@ -115,13 +114,18 @@ function rowData(machine) {
 function machineMenu(machine, node) {
   const { rental } = machine;
   if (rental && !rental.active) return [];
-  const release = machine.state === "not-responding" ? releaseSilentMachine : releaseMachine;
   return [
     node?.drained && { icon: "play", words: "Resume jobs", run: () => verbs.drain(node) },
     node && !node.drained && { icon: "pause", words: "Pause new jobs", hint: "Running jobs will finish.", run: () => verbs.drain(node) },
     node?.roles.includes("gpu") && { icon: "gauge", words: "Set price", run: () => setPrice(node) },
     node && "-",
-    rental && { icon: "close", words: "Release", hint: "Deletes the machine and ends its bill.", danger: true, run: () => release(rental) },
+    rental && {
+      icon: "close",
+      words: "Release",
+      hint: "Deletes the machine and ends its bill.",
+      danger: true,
+      run: () => releaseRental(machine),
+    },
     node && isAbsent(machine) && !rental && { icon: "close", words: "Remove permanently", danger: true, run: () => verbs.forget(node) },
   ];
 }

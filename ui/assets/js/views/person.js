@@ -44,6 +44,8 @@ export function openPerson(name) {
   return changed();
 }
 
+addEventListener("hashchange", () => shown && closePanel());
+
 /** loadTroubles asks all gateways what they refused this person, while the panel is open. */
 async function loadTroubles() {
   const name = shown;
@@ -102,7 +104,7 @@ const header = (p) =>
 const hero = ({ name, there, live, placeholder }) =>
   there ? el("section.hero", picture(name, { alt: live ? "Live preview or latest result" : "Latest result" })) : el("section", el("p.quiet", `${placeholder}.`));
 
-const question = (p) => ({ name: p.name, tone: "call", what: p.hand_text || "Has a question", cure: `Hand raised for ${span(Math.max(60_000, now() - p.hand))}.` });
+const question = (p) => ({ name: p.name, tone: "call", what: p.hand_text || "Has a question", cure: `Hand raised for ${span(Math.max(60_000, now() - p.hand))}.${p.online ? "" : " They're offline at the moment."}` });
 
 /** trouble is what is wrong in plain words, and the cure; null when all is well. */
 function trouble(p, s, ended) {

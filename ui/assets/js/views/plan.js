@@ -51,7 +51,7 @@ const page = el("div.page",
 export function mount(main) {
   main.replaceChildren(page);
   rehearsalReport.before(attemptPanel); // The checklist shows it too.
-  checkReadiness();
+  if (!view.head.course?.ended) checkReadiness();
   draw();
   followPlan(page, draw);
 }
@@ -102,8 +102,8 @@ function totalsOf(c) {
     sums(c.spent)
       ? { name: `${show(c.spent)} spent so far`, line: sums(c.idle) && `Includes ${show(c.idle)} for idle time` }
       : { name: "Nothing spent so far", line: "Your own machines only count if you set their price on the Machines page." },
-    sums(c.hour) && { name: `Currently ${show(c.hour)} per hour` },
-    sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `Projected cost by the end of the timetable (${when(c.until)})` },
+    sums(c.hour) && { name: `Currently ${show(c.hour)} per hour`, line: c.billed?.every((item) => item.kind === "volume") && "For storage, which is billed even when no GPU is running" },
+    sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `By ${when(c.until)}, including the timetable, storage and what you have already spent` },
     c.forecast_at_max_price && {
       name: `Up to ${show(c.forecast_at_max_price)} at your highest price`,
       line: "If cheaper GPUs are sold out for every class. Renting still stops when the budget is spent.",

@@ -107,7 +107,13 @@ export function drawRenting() {
       on || removable ? `${on} ${removable}` : null,
       () =>
         more("renting", [
-          ...(on ? [{ words: "Renting settings", run: () => verbs.rentingSettings() }, "-", { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() }] : []),
+          ...(on
+            ? [
+                { words: "Renting settings", run: () => verbs.rentingSettings() },
+                "-",
+                { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
+              ]
+            : []),
           ...(removable ? [{ words: "Remove container deployment", danger: true, run: () => verbs.removeDeployment() }] : []),
         ]),
     ],

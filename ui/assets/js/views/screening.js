@@ -84,7 +84,11 @@ const root = el(
   "div.page.screening",
   el("div.tools", filter, el("span.grow"), button("Open projector", { icon: "full", look: "main", press: openProjector })),
   warning,
-  el("div.screening-columns", section("Shared takes", [grid, noTakes], addAll), section("Playlist", [rows, noPlaylist], summary, clear)),
+  el(
+    "div.screening-columns",
+    section("Shared films and takes", [grid, noTakes], addAll),
+    section("Playlist", [rows, noPlaylist], summary, clear),
+  ),
 );
 
 /** @param {HTMLElement} main */
@@ -200,7 +204,7 @@ function tile(take) {
     "li",
     el("button.shared-take", { type: "button", onclick: () => watch(take.id, matching) }, thumbnail, el("b.cut", take.title)),
     el("span.sub.cut", take.owner_name, take.comments > 0 && ` · ${count(take.comments, "comment")}`),
-    el("div.line", pill(take.to.class ? "Class" : "Instructor"), el("span.grow"), playlistButton(take.id)),
+    el("div.line", pill(take.to.class ? "For the class" : "For you"), el("span.grow"), playlistButton(take.id)),
   );
 }
 
