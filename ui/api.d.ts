@@ -156,6 +156,7 @@ declare namespace API {
     | "packs.request"
     | "renting.turn-on"
     | "renting.turn-off"
+    | "renting.remove-deployment"
     | "renting.refresh"
     | "renting.dry-run"
     | "renting.rent"
@@ -955,6 +956,8 @@ declare namespace API {
             hour?: number;
             currency?: string;
           };
+          containers?: boolean;
+          container_image?: string;
         };
         verb?: "";
       } | {
@@ -984,11 +987,16 @@ declare namespace API {
             hour?: number;
             currency?: string;
           };
+          containers?: boolean;
+          container_image?: string;
         };
         verb: "renting/on";
       } | {
         zone?: number;
         verb: "renting/off";
+      } | {
+        zone?: number;
+        verb: "renting/remove-deployment";
       } | {
         zone?: number;
         verb: "renting/refresh";
@@ -1891,6 +1899,7 @@ declare namespace API {
     button?: Button;
     alternative?: Button;
     next_step?: boolean;
+    informational?: boolean;
   };
   type FormsRatedOffer = {
     type: string;
@@ -1917,6 +1926,7 @@ declare namespace API {
     budget?: Record<string, number>;
     display: OperationsDisplayRate;
     ceiling?: JobsPrice;
+    kinds?: Record<string, Offer>;
   };
   type FormsResult = {
     words: string;
@@ -2481,6 +2491,7 @@ declare namespace API {
     button?: Button;
     alternative?: Button;
     next_step?: boolean;
+    informational?: boolean;
   };
   type RecommendNote = {
     text: string;
@@ -2576,6 +2587,7 @@ declare namespace API {
     log?: string;
     without_volume?: boolean;
     replaces?: string;
+    container?: boolean;
     node: string;
     words: string;
   };
@@ -2598,6 +2610,8 @@ declare namespace API {
     image: string;
     target_wait_seconds: number;
     max_price?: JobsPrice;
+    containers?: boolean;
+    container_image?: string;
     connected: boolean;
     wanted: Array<WantedMachine> | null;
     machines: Array<RentedMachine> | null;
@@ -2609,6 +2623,7 @@ declare namespace API {
     problems: Array<Problem> | null;
     target_note?: string;
     extra?: ExtraMachine;
+    managed_deployment?: string;
   };
   type Request = {
     at: number;
@@ -2840,6 +2855,7 @@ declare namespace API {
     button?: Button;
     alternative?: Button;
     next_step?: boolean;
+    informational?: boolean;
   };
   type StorageDeleted = {
     files: number;
