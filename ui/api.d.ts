@@ -626,8 +626,10 @@ declare namespace API {
         zone?: string;
         fields?: {
           budget?: string;
+          container_image?: string;
           disk?: string;
           image?: string;
+          kind?: string;
           max?: string;
           price?: string;
           rate?: string;

@@ -144,6 +144,7 @@ var descriptions = map[string]fields{
 	"renting": {
 		"budget": "such as 200 EUR", "rate": "the value of one unit of the billing currency", "max": "the maximum number of machines", "price": "the highest hourly price",
 		"type1": "the instance type to try first", "type2": "a fallback type", "type3": "the next fallback type", "spot": aChoice,
+		"kind": "machines or containers", "container_image": "a public Debian image with a version tag or digest",
 		"volume": "the shared volume's ID", "disk": "the disk size in GB", "image": "the Verda image", "target": "the target wait in minutes",
 	},
 	"rent":           {"type": "an instance type, or blank for one from the settings", "spot": aChoice, "hours": "the minimum rental time", "dry_run": aChoice},

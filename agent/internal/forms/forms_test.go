@@ -152,7 +152,7 @@ func TestTimesAreInTheBrowsersZoneUntilTheWorkshopHasOne(t *testing.T) {
 
 func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
 	advice := regexp.MustCompile(`^".*" .*: use \S`)
-	checkedLater := regexp.MustCompile(`^(type\d*|volume|image|kind|country|title)$`) // by the operator or a table
+	checkedLater := regexp.MustCompile(`^(type\d*|volume|(container_)?image|kind|country|title)$`) // by the operator or a table
 	for _, d := range declarations {
 		name := d.name
 		s, sent := workshop()

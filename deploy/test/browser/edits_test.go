@@ -37,7 +37,7 @@ var editDialogs = []editDialog{
 	{"downloads", "model settings --country=AU --purpose=commercial --limit=2,5", "templates", []string{"^Download settings$"}, `^AU\|true\|2\.5$`},
 	{"template-title", "config set time-zone Australia/Sydney", "templates", []string{"^Actions for first_picture$", "^Edit title"}, `^First Picture$`},
 	{"Edit the form for ", "config set time-zone Australia/Sydney", "templates", []string{"^Actions for first_picture$", "^Edit form"}, `^\|Width\|Height\|.*\|graph\|form$`},
-	{"renting", "rent on --max=2 --target-wait=90s --spot --disk=90GB --types=" + rentedType, "machines", []string{"^Actions for renting$", "^Renting settings"}, `^200\.50\|\|2\|false\|\|1H100\.80S\.30V\|\|\|true\|\|90\|\|1\.5$`},
+	{"renting", "rent on --max=2 --target-wait=90s --spot --disk=90GB --types=" + rentedType, "machines", []string{"^Actions for renting$", "^Renting settings"}, `^200\.50\|\|machines\|1H100\.80S\.30V\|2\|false\|\|\|\|true\|\|90\|\|\|1\.5$`},
 	{"overnight", "class overnight --from=11pm --until=6.30 --budget=90_min", "queue", []string{"^Change schedule$"}, `^23:00\|06:30\|90\|$`},
 	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
 	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},

@@ -134,10 +134,7 @@ function advancedFields(renting, fields) {
   const types = Object.keys(fields)
     .filter((name) => name.startsWith("type"))
     .slice(1)
-    .map((_, i) => [
-      el("label", `Fallback GPU type ${i + 1} (optional)`, typeSelect(`type${i + 2}`, "None")),
-      notesFor(`type${i + 2}`),
-    ]);
+    .map((_, i) => [el("label", `Fallback GPU type ${i + 1} (optional)`, typeSelect(`type${i + 2}`, "None")), notesFor(`type${i + 2}`)]);
   return [
     types,
     el("label.inline", el("input", { type: "checkbox", name: "spot" }), spotLabel),
