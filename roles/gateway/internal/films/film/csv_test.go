@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/shotlist"
 )
 
 func TestExportedShotListIsReadBackExactly(t *testing.T) {
@@ -18,9 +20,9 @@ func TestExportedShotListIsReadBackExactly(t *testing.T) {
 	}
 	for _, shots := range []int{1, 2, maxShots} {
 		var f Film
-		var want []entry
+		var want []shotlist.Shot
 		for i := range shots {
-			e := entry{text(), text(), i%3 == 1, i%2 == 1}
+			e := shotlist.Shot{Title: text(), Prompt: text(), Aside: i%3 == 1, FromPrompt: i%2 == 1}
 			want, f.Shots = append(want, e), append(f.Shots, Shot{Title: e.Title, Prompt: e.Prompt, Aside: e.Aside, FromPrompt: e.FromPrompt})
 		}
 		if got, err := parseList(string(f.CSV())); err != nil || !slices.Equal(got, want) {
@@ -31,7 +33,7 @@ func TestExportedShotListIsReadBackExactly(t *testing.T) {
 
 func TestEditedShotListIsReadByColumnName(t *testing.T) {
 	const list = "Shot number,Title,Prompt,Set aside,Title from prompt\n1,Door,,,\n,Pier,\"Boats; dawn\",yes,\n"
-	want := []entry{{Title: "Door"}, {Title: "Pier", Prompt: "Boats; dawn", Aside: true}}
+	want := []shotlist.Shot{{Title: "Door"}, {Title: "Pier", Prompt: "Boats; dawn", Aside: true}}
 	for _, text := range []string{
 		"sep=,\n" + list, "My film,,,,\n\n" + list, list + "  \n",
 		strings.ReplaceAll(list, "\n", ",\r"), strings.ReplaceAll(list, ",", ", "),
@@ -46,4 +48,22 @@ func TestEditedShotListIsReadByColumnName(t *testing.T) {
 			t.Errorf("%q gives %v", text, err)
 		}
 	}
+}
+
+func TestListLimits(t *testing.T) {
+	for text, want := range map[string]string{
+		" \n\t\n":          "one line for each shot",
+		"#\tPrompt\n1\t\n": "one line for each shot",
+		strings.Repeat("A boat\n", shotlist.MaxShots+1): "up to 100 at a time",
+		strings.Repeat("x", maxPrompt+1):                "Shot 1 is too long",
+	} {
+		if _, err := parseList(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.20q gives %v, want %q", text, err, want)
+		}
+	}
+}
+
+func parseList(text string) ([]shotlist.Shot, error) {
+	list, err := readList(text, nil)
+	return list.Shots, err
 }

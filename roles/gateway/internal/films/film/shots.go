@@ -8,20 +8,25 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/shotlist"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
+
+// MaxList limits a request that holds a shot list, in bytes.
+const MaxList = 2 << 20
 
 var errNoShot = cluster.Errorf(cluster.NotFound, "This shot no longer exists. Reload the page.")
 
 var errTooManyShots = invalid("A film can have up to %d shots. Delete some that have no takes.", maxShots)
 
-// ReadList is POST /workshop/film/list with {"text"}. It returns the shots in a shot list, and saves nothing.
+// ReadList is POST /workshop/film/list with {"text", "choices"}. It returns the shots in a shot list, and saves nothing.
 // With {"file"} instead, it returns the file's text.
 func (s *Service) ReadList(c *web.Call) {
 	var r struct {
-		Text string `json:"text"`
-		File []byte `json:"file"`
+		Text    string            `json:"text"`
+		File    []byte            `json:"file"`
+		Choices *shotlist.Choices `json:"choices"`
 	}
 	if !c.Read(&r) {
 		return
@@ -34,33 +39,69 @@ func (s *Service) ReadList(c *web.Call) {
 		}
 		return
 	}
-	entries, err := parseList(r.Text)
+	list, err := readList(r.Text, r.Choices)
 	if err != nil {
 		c.Fail(err)
 		return
 	}
-	c.Answer(map[string][]entry{"shots": entries})
+	c.Answer(list)
+}
+
+// readList refuses a list that can't be added whole, unless the caller offers choices that could correct it.
+func readList(text string, choices *shotlist.Choices) (shotlist.List, error) {
+	list, err := shotlist.Parse(text, *cmp.Or(choices, &shotlist.Choices{}))
+	if err == nil && list.Exported {
+		err = checkEntries(list.Shots, maxShots)
+	} else if err == nil && choices == nil {
+		err = checkEntries(list.Shots, shotlist.MaxShots)
+	}
+	return list, err
+}
+
+func checkEntries(entries []shotlist.Shot, limit int) error {
+	switch {
+	case len(entries) == 0:
+		return invalid("Enter one line for each shot, or paste a table from a spreadsheet.")
+	case len(entries) > limit:
+		return invalid("This list has %d shots. You can add up to %d at a time.", len(entries), limit)
+	}
+	for i, e := range entries {
+		if len(e.Prompt) > maxPrompt {
+			return invalid("Shot %d is too long. A prompt in a shot list can be up to %d bytes long.", i+1, maxPrompt)
+		}
+	}
+	return nil
 }
 
 // AddShots is POST /workshop/film/shots with {"shots": [{"title", "prompt"}], "after"}. Without the ID of a shot
-// to follow, they are appended.
+// to follow, they are appended. With {"remove": IDs} instead, it undoes that, except for shots that have takes or jobs.
 func (s *Service) AddShots(c *web.Call) {
 	var r struct {
-		Shots []entry `json:"shots"`
-		After string  `json:"after"`
+		Shots  []shotlist.Shot `json:"shots"`
+		After  string          `json:"after"`
+		Remove []string        `json:"remove"`
 	}
 	if !c.Read(&r) {
 		return
 	}
+	if len(r.Remove) > maxShots {
+		c.Fail(invalid("You can remove up to %d shots at a time.", maxShots))
+		return
+	}
 	var added []string
 	err := s.Update(c, c.User, SelectedID(c), func(f *Film, list *shots.List) (err error) {
+		if r.Remove != nil {
+			inUse := list.InUse()
+			f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return slices.Contains(r.Remove, s.ID) && !slices.Contains(inUse, s.ID) })
+			return nil
+		}
 		added, err = f.add(list, r.Shots, r.After)
 		return err
 	})
 	s.answer(c, added, err)
 }
 
-func (f *Film) add(list *shots.List, entries []entry, after string) (ids []string, _ error) {
+func (f *Film) add(list *shots.List, entries []shotlist.Shot, after string) (ids []string, _ error) {
 	if err := checkEntries(entries, maxShots); err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package film
+package shotlist
 
 import (
 	"fmt"
@@ -40,13 +40,13 @@ func TestEveryListStyleGivesTheSameShots(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	words := strings.Fields("harbour boats, 35mm 2.39:1 keeper's lamp 灯台 dusk. <b> =SUM(A1) 3 storm")
 	for range 50 {
-		var want []entry
+		var want []Shot
 		for i := range 2 + random.IntN(8) {
 			prompt := []string{"Slowly,", "the", "sea"}
 			for range 2 + random.IntN(20) {
 				prompt = append(prompt, words[random.IntN(len(words))])
 			}
-			want = append(want, entry{Title: "The door " + string(rune('A'+i)), Prompt: strings.Join(prompt, " ")})
+			want = append(want, Shot{Title: "The door " + string(rune('A'+i)), Prompt: strings.Join(prompt, " ")})
 		}
 		for name, style := range listStyles {
 			text := style.head
@@ -61,7 +61,7 @@ func TestEveryListStyleGivesTheSameShots(t *testing.T) {
 }
 
 func TestListsKeepWhatBelongsToAPrompt(t *testing.T) {
-	for text, want := range map[string][]entry{
+	for text, want := range map[string][]Shot{
 		"3 boats at dawn\n35mm film of a gull\n2.39:1 view of the pier": {{Prompt: "3 boats at dawn"}, {Prompt: "35mm film of a gull"}, {Prompt: "2.39:1 view of the pier"}},
 		"Close-up: a match flares\nThe clock says 12:30 sharp":          {{Prompt: "Close-up: a match flares"}, {Prompt: "The clock says 12:30 sharp"}},
 		"1. The keeper climbs\nwith a lantern\nScene 2\n2. The lamp":    {{Prompt: "The keeper climbs with a lantern"}, {Prompt: "The lamp"}},
@@ -78,19 +78,6 @@ func TestListsKeepWhatBelongsToAPrompt(t *testing.T) {
 	}
 }
 
-func TestListLimits(t *testing.T) {
-	for text, want := range map[string]string{
-		" \n\t\n":                               "one line for each shot",
-		"#\tPrompt\n1\t\n":                      "one line for each shot",
-		strings.Repeat("A boat\n", maxListed+1): "up to 100 at a time",
-		strings.Repeat("x", maxPrompt+1):        "Shot 1 is too long",
-	} {
-		if _, err := parseList(text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%.20q gives %v, want %q", text, err, want)
-		}
-	}
-}
-
 func TestAnyTextGivesPromptsOrAnError(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	pieces := []string{"\t", "\n", "\r", `"`, "|", ",", ";", "1", ". ", "- ", ":", " ", "Prompt", "Shot", "boat", "\xff", "é", "**", "#"}
@@ -100,8 +87,13 @@ func TestAnyTextGivesPromptsOrAnError(t *testing.T) {
 			text.WriteString(pieces[random.IntN(len(pieces))])
 		}
 		entries, err := parseList(text.String())
-		if err == nil && slices.ContainsFunc(entries, func(e entry) bool { return e.Prompt == "" || !utf8.ValidString(e.Title+e.Prompt) }) {
+		if err == nil && slices.ContainsFunc(entries, func(e Shot) bool { return e.Prompt == "" || !utf8.ValidString(e.Title+e.Prompt) }) {
 			t.Fatalf("%q gives %v", text.String(), entries)
 		}
 	}
+}
+
+func parseList(text string) ([]Shot, error) {
+	list, err := Parse(text, Choices{})
+	return list.Shots, err
 }

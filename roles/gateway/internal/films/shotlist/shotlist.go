@@ -1,0 +1,128 @@
+// Package shotlist reads shots from pasted text. Every line that isn't blank is either part of a shot or
+// reported as left out.
+//
+// Each kind of table and each repeating marker gives one way to split the text into records with named
+// fields. The split that accounts for the most text wins, weighted by how likely its kind is to mark shots,
+// so an outer marker beats those inside it. The caller can choose another split, and other fields.
+package shotlist
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+)
+
+// Limits of a list, unless it is an exported Shots.csv.
+const (
+	MaxShots = 100
+
+	maxBytes   = 128 << 10
+	maxLines   = 5000
+	maxColumns = 50
+	maxSplits  = 12
+)
+
+// Shot is one shot of a list. Without a title, it is named after its prompt.
+type Shot struct {
+	Title      string `json:"title"`
+	Prompt     string `json:"prompt"`
+	Aside      bool   `json:"aside,omitempty"`
+	FromPrompt bool   `json:"title_is_prompt,omitempty"`
+}
+
+// Choices override the parser's own. Names that the text doesn't have are ignored.
+type Choices struct {
+	Split  string   `json:"split"`  // one of List.Splits
+	Prompt []string `json:"prompt"` // of List.Columns: the prompt, and those that are appended to it
+}
+
+// Line is a line of the text, numbered from 1.
+type Line struct {
+	Number int    `json:"line"`
+	Text   string `json:"text"`
+}
+
+// List is the result of Parse.
+type List struct {
+	Shots    []Shot   `json:"shots"`
+	LeftOut  []Line   `json:"left_out,omitempty"`
+	Splits   []string `json:"splits,omitempty"`
+	Columns  []string `json:"columns,omitempty"` // of a table, or the labels of fields
+	Choices  Choices  `json:"choices,omitzero"`  // those in effect
+	Exported bool     `json:"exported,omitempty"`
+}
+
+// field is a cell or a labelled value, from the lines with the indexes first to last.
+type field struct {
+	name, text  string
+	first, last int
+}
+
+// record holds the fields of one possible shot.
+type record []field
+
+// split is one way to divide the text into shots.
+type split struct {
+	name    string
+	records []record
+	score   float64
+}
+
+func invalid(format string, args ...any) error {
+	return cluster.Errorf(cluster.Invalid, format, args...)
+}
+
+var errTooLong = invalid("This list is too long. Paste up to %d lines, or 100 kB of text, at a time.", maxLines)
+
+// Parse takes time in proportion to the text. The caller checks the number of shots and their length.
+func Parse(text string, choices Choices) (List, error) {
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(text, "\ufeff"))
+	const maxSeparators = maxBytes // Each row and cell costs far more memory than its text.
+	if strings.Count(text, "\n")+strings.Count(text, ",")+strings.Count(text, ";")+strings.Count(text, "\t") > maxSeparators {
+		return List{}, errTooLong
+	}
+	if exported := findExported(text); exported != nil {
+		return exported.read(text)
+	}
+	text = strings.NewReplacer("\u2028", "\n", "\u2029", "\n", "\v", "\n", "\u00a0", " ", "\ufeff", "", "\u200b", "", "\x00", "", "\x1a", "").Replace(strings.ToValidUTF8(text, ""))
+	if len(text) > maxBytes || strings.Count(text, "\n") > maxLines {
+		return List{}, errTooLong
+	}
+	lines := readLines(text)
+	splits := tableSplits(text, lines)
+	splits = slices.DeleteFunc(append(splits, outlineSplits(lines)...), func(s split) bool { return len(s.records) == 0 })
+	slices.SortStableFunc(splits, func(a, b split) int { return cmp.Compare(b.score, a.score) })
+	list, used := List{Shots: []Shot{}}, map[int]bool{}
+	for _, s := range splits[:min(len(splits), maxSplits)] {
+		list.Splits = append(list.Splits, s.name)
+	}
+	if len(splits) > 0 {
+		chosen := splits[max(0, slices.Index(list.Splits, choices.Split))]
+		columns := chooseColumns(chosen.records, choices.Prompt)
+		list.Columns, list.Choices = namesOf(columns.all), Choices{chosen.name, namesOf(columns.prompt)}
+		for _, r := range chosen.records {
+			if shot, ok := columns.shot(r, used); ok {
+				list.Shots = append(list.Shots, shot)
+			}
+		}
+	}
+	list.LeftOut = leftOut(text, used)
+	return list, nil
+}
+
+func (f field) markUsed(used map[int]bool) {
+	for i := f.first; i <= f.last; i++ {
+		used[i] = true
+	}
+}
+
+func leftOut(text string, used map[int]bool) (lines []Line) {
+	for i, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line != "" && !used[i] {
+			lines = append(lines, Line{i + 1, line})
+		}
+	}
+	return lines
+}

@@ -1,0 +1,176 @@
+package shotlist
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func parse(t testing.TB, text string, choices Choices) List {
+	t.Helper()
+	list, err := Parse(text, choices)
+	if err != nil {
+		t.Fatalf("%.200q: %v", text, err)
+	}
+	return list
+}
+
+func sample(t testing.TB, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// summary lists the shots as "title=prompt", with the samples' four sentences shortened.
+func summary(list List) string {
+	var shots []string
+	for _, s := range list.Shots {
+		shots = append(shots, strings.TrimPrefix(s.Title+"="+s.Prompt, "="))
+	}
+	return strings.NewReplacer("Boats sit at their moorings in thick fog.", "①", "The keeper climbs the spiral stairs with a lamp.", "②",
+		"A brass key turns in a rusty lock.", "③", "The beam sweeps across black water.", "④").Replace(strings.Join(shots, " / "))
+}
+
+func TestSampleLists(t *testing.T) {
+	const bare, sized = "① / ② / ③ / ④", "① Wide / ② Medium / ③ Close-up / ④ Aerial"
+	for name, want := range map[string]string{
+		"bold-shot-and-prompt.md":       bare,
+		"cell-per-line.txt":             sized,
+		"fenced.csv":                    "Harbour=① Wide / Stairs=The keeper climbs the stairs, lamp in hand. Handheld / Key=③ Static",
+		"heading-and-bullets.md":        "Harbour=① Wide. Slow push in / Stairs=② Medium. Handheld / Key=③ Close-up. Static / Beam=④ Aerial. Orbit",
+		"negative-prompt.tsv":           bare,
+		"prompt-columns.csv":            "① Slow push in / ② Handheld / ③ Static / ④ Orbit",
+		"scene-dash-shot.txt":           bare,
+		"table-per-scene.md":            sized,
+		"table-slash-header.md":         "① Wind, gulls. / ② Wind, gulls. / ③ Wind, gulls. / ④ Wind, gulls.",
+		"table-with-notes.md":           sized,
+		"word-table-two-paragraphs.tsv": "① Wide / ② Rain starts to fall. Medium / ③ Close-up / ④ Aerial",
+		"title-block.tsv": "① Keeper. Wide. Eye level. Slow push in. 35mm. Boom / ② Keeper. Medium. Eye level. Handheld. 35mm. Boom / " +
+			"③ Keeper. Close-up. Eye level. Static. 35mm. Boom / ④ Keeper. Aerial. Eye level. Orbit. 35mm. Boom",
+	} {
+		if got := summary(parse(t, sample(t, name), Choices{})); got != want {
+			t.Errorf("%s gives %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestLayouts(t *testing.T) {
+	const bare, titled = "① / ②", "Harbour=① / Stairs=②"
+	expand := strings.NewReplacer("①", "Boats sit at their moorings in thick fog.", "②", "The keeper climbs the spiral stairs with a lamp.")
+	for _, c := range [][2]string{
+		{"Here is your list:\n\n1. ①\n2. ②\n\nLet me know what you think!", bare},
+		{"## Morning\n- ①\n- ②\n## Night\n- ①\n- ②", bare + " / " + bare},
+		{"Scene 1\n①\n②\nScene 2\n①\n②", bare + " / " + bare},
+		{"## Harbour\n①\n## Stairs\n②", titled},
+		{"Scene 1: Harbour\n①\n\nScene 2: Stairs\n②", titled},
+		{"1. **Harbour** (5s) – ①\n2. **Stairs** (4s) – ②", titled},
+		{"1. Harbour\n   - ①\n2. Stairs\n   - ②", titled},
+		{"•\tHarbour\n\t◦\t①\n•\tStairs\n\t◦\t②", titled},
+		{"Title: Harbour\nPrompt: ①\nTitle: Stairs\nPrompt: ②", titled},
+		{"[\n{\n\"title\": \"Harbour\",\n\"prompt\": \"①\"\n},\n{\n\"title\": \"Stairs\",\n\"prompt\": \"②\"\n}\n]", titled},
+		{"## Shot 1: Harbour\n**Prompt:**\n\n```\n①\n```\nNegative prompt: blur\n## Shot 2: Stairs\n**Prompt:**\n> ②", titled},
+		{"## Shot 1\n| Field | Value |\n|-|-|\n| Action | ① |\n## Shot 2\n| Field | Value |\n|-|-|\n| Action | ② |", bare},
+		{"### Shot 1: Harbour\n- Duration: 5 s\n- Description: ①", "Harbour=①"},
+		{"0:00–0:05 ①\n0:05–0:09 ②", bare},
+		{"Nr;Bild\n1;①\n2;②", bare},
+		{"1,Harbour,①\n2,Stairs,②", titled},
+		{"My film\nShot,Description\nOutside\n1,①\nInside,\n2,②\nTotal,two shots", bare},
+		{"| Prop | Description |\n|-|-|\n| Key | Brass |\n\n| # | Action |\n|-|-|\n| 1 | ① |\n\nLater\n\n| 2 | ② | | 3 | ① |", bare + " / ①"},
+		{"Keeper: ①\nKeeper: ②\nThe light: ①", "Keeper=① / Keeper=② / The light=①"},
+		{"wide shot, soft light, slow motion\nlow angle, hard light, action scene", "wide shot, soft light, slow motion / low angle, hard light, action scene"},
+	} {
+		if list := parse(t, expand.Replace(c[0]), Choices{}); summary(list) != c[1] {
+			t.Errorf("%q gives %s with %v, want %s", c[0], summary(list), list.Choices, c[1])
+		}
+	}
+}
+
+func TestChoicesOverrideTheParser(t *testing.T) {
+	list := parse(t, sample(t, "heading-and-bullets.md"), Choices{Prompt: []string{"Movement", "gone", "Size", "Size"}})
+	if list.Shots[0] != (Shot{Title: "Harbour", Prompt: "Slow push in. Wide"}) || len(list.LeftOut) != 8 || list.LeftOut[1].Number != 5 {
+		t.Errorf("other fields give %+v", list)
+	}
+	text := sample(t, "table-with-notes.md")
+	if list = parse(t, text, Choices{Split: "Bullets, such as “- Start slowly.”"}); len(list.Shots) != 4 || list.Shots[0].Prompt != "Start slowly." {
+		t.Errorf("another split gives %+v", list)
+	}
+}
+
+// Each @ becomes a word that only its line has, so the check doesn't rely on the parser's own accounting.
+func TestEveryLineIsInAShotOrLeftOut(t *testing.T) {
+	random, word := rand.New(rand.NewPCG(8, 1)), regexp.MustCompile(`word\d+x`)
+	forms := []string{
+		"", "", "@", "The @ drifts.", "# @", "### Shot 2: @", "**Shot 1.1** @", "Scene 3: @", "- @", "  - @", "4. @", "1-2 @", "**@**", "@:", "> @", "0:05 @",
+		"Prompt: @", "- **Camera:** @", "Notes: @", "Negative prompt: @", "| # | Description |\n|--|--|", "| 1 | @ |", "| @ | @ | @ |", "```", "---",
+		"Shot,Prompt,Notes", "1,@,@", "2,,@", "3,\"@\n@\",", "4,@,\"@\n@\"", "Shot\tAction\tNotes", "1\t@", "@\t@", "\"@", "Shot\nNotes\nAction\n1\n@\n@",
+	}
+	for round := range 1500 {
+		text, some := "", random.Perm(len(forms))[:2+random.IntN(8)]
+		for range random.IntN(25) {
+			text += forms[some[random.IntN(len(some))]] + "\n"
+		}
+		if round%50 == 0 {
+			text = "@\nTitle,Prompt,Set aside,Notes\n@,\"@\n@\",,\n\n,,,@\n@,,yes,"
+		}
+		lines := strings.Split(text, "\n")
+		for i := range lines {
+			lines[i] = strings.ReplaceAll(lines[i], "@", fmt.Sprintf("word%dx", i))
+		}
+		text = strings.Join(lines, "\n")
+		first := parse(t, text, Choices{})
+		lists := []List{first}
+		if len(first.Columns) > 0 {
+			lists = append(lists, parse(t, text, Choices{Split: first.Splits[random.IntN(len(first.Splits))]}), parse(t, text, Choices{Prompt: first.Columns[random.IntN(len(first.Columns)):]}))
+		}
+		for _, list := range lists {
+			shots := summary(list)
+			for i, line := range lines {
+				own, isLeftOut := word.FindString(line), slices.Contains(list.LeftOut, Line{i + 1, strings.TrimSpace(line)})
+				isLabel := strings.Contains(strings.Join(list.Choices.Prompt, " "), own)
+				label, _ := cutLabel(readLine(line).text)
+				isTitle := !isLeftOut && label != "" && strings.Contains(shots, label) // The rest is in a column that isn't chosen.
+				if own != "" && !isLabel && !isTitle && strings.Contains(shots, own) == isLeftOut {
+					t.Fatalf("line %d of %q must be in a shot or left out, and not both: %+v", i+1, text, list)
+				}
+			}
+		}
+	}
+}
+
+// BenchmarkParse reports the same MB/s at each size if the time is linear.
+func BenchmarkParse(b *testing.B) {
+	for name, form := range map[string][2]string{
+		"headings":        {"", sample(b, "heading-and-bullets.md")},
+		"tables":          {"", sample(b, "table-per-scene.md")},
+		"one line":        {"", "*a (1 "},
+		"one row":         {"Shot,Prompt\n", "ab,"},
+		"one shot":        {"Shot 1\nShot 2\n", "And then the boat drifts away\n"},
+		"pipes":           {"|#|Prompt|\n|-|-|\n", "|1|ab|"},
+		"open quotes":     {"Shot,Prompt\n", "1,\"a boat \"\" drifts far away\n"},
+		"tall row":        {"Shot,Prompt\n", "\"a boat drifts\nfar away from here\","},
+		"tall prose":      {"", "a boat drifts far away\",\"b\",\"c\n"},
+		"distinct labels": {"Shot 1\nShot 2\n", "**Label @:** a boat drifts away\n"},
+		"distinct tables": {"", "|ab@|cd|\n|-|-|\n|a boat|drifts away|\n"},
+		"exported":        {"Title,Prompt,Set aside\n", "Boat,\"It drifts, far away\",\n"},
+	} {
+		for _, part := range []int{16, 4, 1} {
+			text := form[0]
+			for i := range min(maxBytes/(len(form[1])+3*strings.Count(form[1], "@")), maxLines*100/max(1, 100*strings.Count(form[1], "\n"))) / part * 99 / 100 {
+				text += strings.ReplaceAll(form[1], "@", fmt.Sprint(i))
+			}
+			b.Run(fmt.Sprintf("%s/%dkB", name, len(text)>>10), func(b *testing.B) {
+				b.SetBytes(int64(len(text)))
+				for b.Loop() {
+					parse(b, text, Choices{})
+				}
+			})
+		}
+	}
+}
