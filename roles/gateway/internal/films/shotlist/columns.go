@@ -42,7 +42,7 @@ var roles = []struct {
 	{prompt, strings.Fields("prompt positive 提示词")},
 	{description, strings.Fields("description desc action visual content see happen descripción descrição descrizione beschreibung 画面 画面描述 内容")},
 	{counter, strings.Fields("# no nr number id duration length time timecode timestamp second sec")},
-	{note, strings.Fields("note comment status file filename equipment gear rate fps date priority seed transition")},
+	{note, strings.Fields("note settings comment status file filename equipment gear rate fps date priority seed transition")},
 	{detail, strings.Fields("camera size type framing composition angle move movement motion lens light lighting location setting subject sound audio dialogue style mood")},
 	{title, strings.Fields("title name shot")},
 	{counter, strings.Fields("scene frame panel clip")},
@@ -52,12 +52,12 @@ var (
 	// framing matches a shot size, which belongs in the prompt.
 	framing = regexp.MustCompile(`(?i)^(?:(?:extreme |medium |very )?(?:close[- ]?up|close|wide|long|medium|mid|aerial|establishing|tracking|insert|over[- ]the[- ]shoulder)(?: shot)?|two[- ]shot|e?cu|mcu|ms|e?ws|e?ls|pov|ots|int|ext)$`)
 	// notText matches a cell with only a number, a duration or a placeholder.
-	notText   = regexp.MustCompile(`(?i)^(?:n/a|none|(?:(?:shot|scene|s[ch]|[a-z])[ _-]?\d)?[\d\s\pP\pS\x{f0b7}]*(?:[a-z]|secs?|seconds)?\.?)$`)
+	notText   = regexp.MustCompile(`(?i)^(?:n/a|none|nan|#[a-z/0]+[!?]|[\d.]+e[+-]\d+|(?:(?:shot|scene|s[ch]|[a-z])[ _-]?\d)?[\pN\s\pP\pS\x{f0b7}]*(?:[a-z]|secs?|seconds)?\.?)$`)
 	camelCase = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
 )
 
 func isNumber(cell string) bool {
-	return strings.ContainsAny(cell, "0123456789") && notText.MatchString(cell)
+	return strings.ContainsFunc(cell, unicode.IsDigit) && notText.MatchString(cell)
 }
 
 func (f field) hasText() bool {
@@ -176,8 +176,8 @@ func measure(records []record) (all []*column) {
 // chooseColumns takes the prompt from the column with the best role, or else the most text, unless some are wanted.
 func chooseColumns(records []record, wanted []string) columns {
 	cs := columns{all: measure(records)}
-	if len(cs.all) == 0 {
-		return cs
+	if !slices.ContainsFunc(cs.all, func(c *column) bool { return c.role != negative }) {
+		return columns{}
 	}
 	rank := func(c *column) role {
 		if c.role == title || c.role > title && 3*c.records < len(records) {

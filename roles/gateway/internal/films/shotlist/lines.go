@@ -21,6 +21,7 @@ const (
 	numberMarker  = "Numbers"
 	letterMarker  = "Letters"
 	timeMarker    = "Times"
+	bracketMarker = "Brackets"
 	bulletMarker  = "Bullets"
 	headingMarker = "Headings"
 )
@@ -49,6 +50,7 @@ var (
 	emoji           = regexp.MustCompile(`^[\p{So}\x{fe0f}\x{200d} ]+`)
 	timing          = regexp.MustCompile(`(?i) ?[(\[][~\d][\d:.,–— -]*(?:s|secs?|seconds)?[)\]]`)
 	rule            = regexp.MustCompile("^(?:[-=_*─━═ ]{3,}|(?:```|~~~)\\w*|[\\[\\]{}, ]+)$")
+	bracketed       = regexp.MustCompile(`^(?:<([^/].*)>|\[([^\]]*)\])$`)
 	listTitle       = regexp.MustCompile(`(?i)^(?:shot ?list|shots?|prompts?|description):?$`)
 	labelled        = regexp.MustCompile(`^((?:[^\s:：,.|]+ ){0,4}[^\s:：,.|]+) ?(?:: |:$|：)`)
 	jsonMember      = regexp.MustCompile(`^"(\w+)": "?(.*?)"?,?$`)
@@ -68,7 +70,7 @@ var numberings = []struct {
 	{numberMarker, regexp.MustCompile(`(?i)^(?:#\d+[a-z]?(?:` + markerEnd + `| )|[(\[]?\d{1,3}(?:[.-]\d{1,2}|[a-z])?(?:[.):\]]| [-–—])(?: |$)|\d{1,3}[)．、] ?|\d{1,3}\.(\pL))`)},
 	{letterMarker, regexp.MustCompile(`^\(?[a-zA-Z][.)] `)},
 	{sceneMarker, regexp.MustCompile(`(?i)^\[?(?:sc[eè]ne|escena|szene|act|s[eé]quence|part|day)(?:` + shotID + `| [ivx]+| one| two| three| four| five)(?:` + markerEnd + `|,? (shot|\())`)},
-	{shotMarker, regexp.MustCompile(`(?i)^\[?(?:shots?` + shotID + `(?:` + markerEnd + `| )|(?:sh?|clip|cut|frame|panel|prompt|plan[os]?|toma|einstellung|镜头|カット)` + shotID + `(?:` + markerEnd + `| (\()))`)},
+	{shotMarker, regexp.MustCompile(`(?i)^\[?(?:(?:shots?` + shotID + `|sh?\d\d+)(?:` + markerEnd + `| )|(?:sh?|clip|cut|frame|panel|prompt|plan[os]?|toma|einstellung|镜头|カット)` + shotID + `(?:` + markerEnd + `| (\()))`)},
 	{timeMarker, regexp.MustCompile(`^[(\[]?` + timecode + `[)\]]?(?:` + markerEnd + `| )`)},
 }
 
@@ -113,10 +115,13 @@ func readLine(raw string) line {
 	if l.kind == "" && l.bold != "" && l.bold == rest && roleOf(rest) == unknown {
 		l.kind = headingMarker
 	}
+	if m := bracketed.FindStringSubmatch(rest); m != nil && l.kind == "" {
+		l.kind, l.text = bracketMarker, strings.TrimSpace(m[1]+m[2])
+	}
 	if l.kind == headingMarker && numberedWord.MatchString(rest) {
 		l.kind = sceneMarker
 	}
-	if l.isItem() {
+	if l.isItem() && l.kind != bracketMarker {
 		margin := raw[:len(raw)-len(strings.TrimLeft(raw, " \t"))]
 		l.indent = (len(margin) + 3*strings.Count(margin, "\t")) / 2
 	}
@@ -142,7 +147,9 @@ func readLines(text string) (lines []*line) {
 	markBareNumbers(lines)
 	labels := map[string]int{}
 	for _, l := range lines {
-		l.label, l.value = cutLabel(l.text)
+		if l.kind != bracketMarker {
+			l.label, l.value = cutLabel(l.text)
+		}
 		labels[l.label]++
 	}
 	delete(labels, "")

@@ -12,7 +12,7 @@ import (
 )
 
 // weights say how likely a marker is to begin a shot, rather than a group of shots or a note.
-var weights = map[string]float64{shotMarker: 12, numberMarker: 3, timeMarker: 3, letterMarker: 2, bulletMarker: 2, sceneMarker: 1.1, headingMarker: 0.9}
+var weights = map[string]float64{shotMarker: 12, numberMarker: 3, timeMarker: 8, bracketMarker: 2, letterMarker: 2, bulletMarker: 2, sceneMarker: 1.1, headingMarker: 0.9}
 
 // Weights of the splits that have no marker.
 const (
@@ -103,7 +103,7 @@ func (m marker) contains(l *line) bool {
 	case m.level > 0:
 		return true
 	case m.isItem() && l.isItem():
-		return l.indent > m.indent || l.indent == m.indent && m.kind != bulletMarker
+		return l.kind == bracketMarker || l.indent > m.indent || l.indent == m.indent && m.kind != bulletMarker
 	case l.kind == headingMarker:
 		return !l.detached
 	}
@@ -188,7 +188,7 @@ func (b block) record() record {
 		add(head, textField, text)
 		r = slices.DeleteFunc(r, func(f field) bool { return f.text == "" })
 	}
-	name, awaitsValue := textField, false
+	name, awaitsValue, labelIsItem := textField, false, false
 	for _, l := range body {
 		text := l.text
 		switch cells := pipeCells(l.raw); {
@@ -196,6 +196,9 @@ func (b block) record() record {
 			continue
 		case l.inTable && len(cells) == 2:
 			name, text = strings.TrimSuffix(cells[0], ":"), cells[1]
+		case awaitsValue && l.kind == bulletMarker && !labelIsItem && roleOf(name) <= note:
+			add(l, name, text)
+			continue
 		case l.label != "" && (l.repeats > 1 || l.isField() || l.bold != ""):
 			name, text = l.label, l.value
 		case l.level > 0 || l.bold == text && roleOf(text) != unknown:
@@ -207,7 +210,7 @@ func (b block) record() record {
 			name = textField
 		}
 		add(l, name, text)
-		awaitsValue = text == ""
+		awaitsValue, labelIsItem = text == "", l.isItem()
 	}
 	return r
 }
@@ -222,9 +225,9 @@ func (b block) heading() (title, text string) {
 	bold := strings.Trim(timing.ReplaceAllString(head.bold, ""), separators)
 	rest, isBold := strings.CutPrefix(text, bold)
 	switch {
-	case framing.MatchString(cmp.Or(bold, text)):
+	case framing.MatchString(cmp.Or(bold, text)), head.kind == bracketMarker:
 		return "", text
-	case len(b) > 1 && (head.level > 0 || rest == "" || strings.HasSuffix(head.text, ":")):
+	case len(b) > 1 && (head.level > 0 || rest == "" || b[1].raw[0] == '>' || strings.HasSuffix(head.text, ":")):
 		return strings.TrimSuffix(text, ":"), ""
 	case bold != "" && isBold && rest != "" && !startsLower(strings.TrimSpace(rest)):
 		return bold, strings.TrimLeft(rest, separators)

@@ -8,6 +8,7 @@ package shotlist
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -74,6 +75,8 @@ func invalid(format string, args ...any) error {
 	return cluster.Errorf(cluster.Invalid, format, args...)
 }
 
+var terminalColour = regexp.MustCompile(`\x1b\[[\d;]*m`)
+
 var errTooLong = invalid("This list is too long. Paste up to %d lines, or 100 kB of text, at a time.", maxLines)
 
 // Parse takes time in proportion to the text. The caller checks the number of shots and their length.
@@ -86,13 +89,13 @@ func Parse(text string, choices Choices) (List, error) {
 	if exported := findExported(text); exported != nil {
 		return exported.read(text)
 	}
-	text = strings.NewReplacer("\u2028", "\n", "\u2029", "\n", "\v", "\n", "\u00a0", " ", "\ufeff", "", "\u200b", "", "\x00", "", "\x1a", "").Replace(strings.ToValidUTF8(text, ""))
+	text = strings.NewReplacer("\u2028", "\n", "\u2029", "\n", "\v", "\n", "\u00a0", " ", "\ufeff", "", "\u200b", "", "\x00", "", "\x1a", "").Replace(terminalColour.ReplaceAllString(strings.ToValidUTF8(text, ""), ""))
 	if len(text) > maxBytes || strings.Count(text, "\n") > maxLines {
 		return List{}, errTooLong
 	}
 	lines := readLines(text)
 	splits := tableSplits(text, lines)
-	splits = slices.DeleteFunc(append(splits, outlineSplits(lines)...), func(s split) bool { return len(s.records) == 0 })
+	splits = slices.DeleteFunc(append(splits, outlineSplits(lines)...), func(s split) bool { return s.score == 0 })
 	slices.SortStableFunc(splits, func(a, b split) int { return cmp.Compare(b.score, a.score) })
 	list, used := List{Shots: []Shot{}}, map[int]bool{}
 	for _, s := range splits[:min(len(splits), maxSplits)] {

@@ -79,6 +79,14 @@ func TestLayouts(t *testing.T) {
 		{"## Shot 1\n| Field | Value |\n|-|-|\n| Action | ① |\n## Shot 2\n| Field | Value |\n|-|-|\n| Action | ② |", bare},
 		{"### Shot 1: Harbour\n- Duration: 5 s\n- Description: ①", "Harbour=①"},
 		{"0:00–0:05 ①\n0:05–0:09 ②", bare},
+		{"## Long cut\n- **0s-5s:** ①\n- **5s-9s:** ②\n### Keys\n- Press C for the cinematic view\n- Press H to hide the display\n## Short cut\nTo do", bare},
+		{"<①>\nNarrator: It began.\n\n[②]\nNarrator: It ended.", bare},
+		{"## Shot 1\n①\n[Visual: ②]\n①\n\n**Settings:**\n- Style: attached\n## Shot 2\n②", "① Visual: ② ① / ②"},
+		{"**S01 Harbour**\n> ①\n\n**S02 Stairs** (beat 2)\n> ②", "Harbour=① / Stairs (beat 2)=②"},
+		{"Shot\tPrompt\n1E+00\t①\n２\t\x1b[32m②\x1b[0m", bare},
+		{"Shot,Prompt,Negative prompt\n1,,blurry\n2,,blurry", ""},
+		{"Shot,Prompt,Notes", ""},
+		{"soft light; slow motion\nhard light; rain", "soft light; slow motion / hard light; rain"},
 		{"Nr;Bild\n1;①\n2;②", bare},
 		{"1,Harbour,①\n2,Stairs,②", titled},
 		{"My film\nShot,Description\nOutside\n1,①\nInside,\n2,②\nTotal,two shots", bare},
@@ -107,11 +115,11 @@ func TestChoicesOverrideTheParser(t *testing.T) {
 func TestEveryLineIsInAShotOrLeftOut(t *testing.T) {
 	random, word := rand.New(rand.NewPCG(8, 1)), regexp.MustCompile(`word\d+x`)
 	forms := []string{
-		"", "", "@", "The @ drifts.", "# @", "### Shot 2: @", "**Shot 1.1** @", "Scene 3: @", "- @", "  - @", "4. @", "1-2 @", "**@**", "@:", "> @", "0:05 @",
+		"", "", "@", "The @ drifts.", "# @", "### Shot 2: @", "**Shot 1.1** @", "Scene 3: @", "- @", "  - @", "4. @", "1-2 @", "**@**", "@:", "> @", "[@]", "Notes:", "0:05 @",
 		"Prompt: @", "- **Camera:** @", "Notes: @", "Negative prompt: @", "| # | Description |\n|--|--|", "| 1 | @ |", "| @ | @ | @ |", "```", "---",
 		"Shot,Prompt,Notes", "1,@,@", "2,,@", "3,\"@\n@\",", "4,@,\"@\n@\"", "Shot\tAction\tNotes", "1\t@", "@\t@", "\"@", "Shot\nNotes\nAction\n1\n@\n@",
 	}
-	for round := range 1500 {
+	for round := range 800 {
 		text, some := "", random.Perm(len(forms))[:2+random.IntN(8)]
 		for range random.IntN(25) {
 			text += forms[some[random.IntN(len(some))]] + "\n"

@@ -42,6 +42,7 @@ func tableSplits(text string, lines []*line) (splits []split) {
 			byName[name], splits = len(splits), append(splits, split{name: name})
 		}
 		s, names := &splits[byName[name]], t.columnNames()
+		s.score += weight * float64(len(strings.Join(t.header, ""))) // An empty table has no shots, however else its header could be read.
 		for _, r := range t.rows {
 			var fields record
 			for n, cell := range r.cells {
@@ -150,8 +151,8 @@ func findSeparator(text string, lines []*line) byte {
 		}
 		next := readRow(text, lines[len(r.lines):], separator).cells
 		aligned := len(next) == len(r.cells) && (separator == '|' && lines[0].repeats < 2 || isNumber(r.cells[0]) && isNumber(next[0]))
-		isProse := separator == ',' && strings.Contains(raw, ", ") && (len(next) != len(r.cells) || lines[0].kind != "" || !listsShots(r.cells))
-		if raw[0] == '|' || aligned || !isProse && len(next) > 0 && isHeader(r.cells, next) {
+		isProse := separator != '|' && strings.Contains(raw, string(separator)+" ") && (len(next) != len(r.cells) || lines[0].kind != "" || !listsShots(r.cells))
+		if raw[0] == '|' || aligned || !isProse && (len(next) > 0 || listsShots(r.cells)) && isHeader(r.cells, next) {
 			return separator
 		}
 	}
