@@ -225,3 +225,19 @@ func TestImageThatFeedsNoOutputIsNotRequired(t *testing.T) {
 	}
 	w.create(200, fromTemplate)
 }
+
+func TestUndoingAShotListKeepsShotsWithJobs(t *testing.T) {
+	w := openDesk(t, nil)
+	w.planShots(bob, "Earlier")
+	added := w.planShots(bob, "Boats\nGulls\nFog").Added
+	w.create(200, fromTemplate+fmt.Sprintf(`,"shot":{"id":%q}`, added[1]))
+	w.editFilm(ann, "/shots", map[string]any{"remove": added})
+	if got := w.readFilm(bob).titles(); got != "Earlier | Boats | Gulls | Fog" {
+		t.Errorf("another user left %q", got)
+	}
+	for range 2 {
+		if got := w.editFilm(bob, "/shots", map[string]any{"remove": added}).titles(); got != "Earlier | Gulls" {
+			t.Errorf("the shots are %q", got)
+		}
+	}
+}

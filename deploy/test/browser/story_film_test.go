@@ -199,7 +199,8 @@ func (f *filmStory) pasteShotList(t *testing.T, p *browser.Page) {
 	f.show(t, p, "first-visit")
 	defer f.countClicks(t, p, "list")()
 	p.Click("^Paste a shot list$")
-	p.Type("1. The keeper: A portrait of the old keeper\r2. Boats drift: A harbour at dawn\r\r3. The ferry arrives\r4. Night falls")
+	p.Type("## Shot 1: The keeper\r- Prompt: A portrait of the old keeper\r- Duration: 5 s\r## Shot 2: Boats drift\r- Prompt: A harbour at dawn\r" +
+		"## Shot 3\r- Prompt: The ferry arrives\r## Shot 4\r- Prompt: Night falls")
 	p.WaitText("Add 4 shots")
 	f.show(t, p, "shot-list")
 	p.Click("^Add 4 shots$")
@@ -331,6 +332,12 @@ func (f *filmStory) makeVideoDuringPause(t *testing.T, p *browser.Page) {
 	confirm(t, board)
 
 	chooseTemplate(p, f.templates.textToVideo)
+	p.ClickOn(`[aria-label="Film actions"]`, 1)
+	p.Click("^Queue several shots")
+	p.Click("^Queue 1 take$")
+	wait(p, "[data-job=waiting]")
+	undoMessage(p, "Queued 1 take.")
+	p.When(`!document.querySelector("[data-job=waiting]")`)
 	p.ClickOn(`[aria-label="Film actions"]`, 1)
 	p.Click("^Queue several shots")
 	p.WaitText("Each shot gets one take")

@@ -10,7 +10,7 @@ import { still } from "../parts/still.js";
 import { count, size } from "../parts/words.js";
 import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visibleTakes } from "./filter.js";
 import { needsFullRender, renderCutInFull } from "./full-render.js";
-import { progressLine } from "./job-tiles.js";
+import { cancelWaiting, progressLine, waitingJobs } from "./job-tiles.js";
 import { allTakesZIP } from "./selection-bar.js";
 import { acceptDrops, draggable } from "./shot-actions.js";
 import { editFilm, load, state } from "./state.js";
@@ -86,10 +86,12 @@ export class FilmHead {
   /** @param {HTMLElement} opener */
   #menu(opener) {
     const { used, limit } = state.storage,
+      waiting = waitingJobs().length,
       hasTakes = state.takes.length > 0;
     menu(opener, [
       !document.body.hasAttribute("data-download-only") &&
         state.shots.some((shot) => shot.number) && { icon: "play", words: "Queue several shots…", run: this.actions.queueShots },
+      waiting > 0 && { icon: "close", words: "Cancel all waiting", hint: `${count(waiting, "take")} in this film`, run: cancelWaiting },
       !document.body.hasAttribute("data-download-only") &&
         state.takes.some(needsFullRender) && {
           icon: "clock",

@@ -5,7 +5,7 @@ import { get, post } from "../parts/gate.js";
 import { called } from "../parts/take-names.js";
 import { about, count, place, upper } from "../parts/words.js";
 import { nightSchedule } from "./full-render.js";
-import { refresh } from "./state.js";
+import { refresh, state } from "./state.js";
 
 /**
  * @typedef {object} Progress The data of a workshop_progress message.
@@ -88,7 +88,7 @@ export const progressLine = (id) => showLive(el("span.bar", { "data-running": id
  */
 async function cancel(jobs, message) {
   const workflows = await Promise.all(jobs.map(async ({ prompt_id: id }) => (await get(`../jobs/${id}`)).workflow));
-  for (const { prompt_id: id } of jobs.toReversed()) await post(`../jobs/${id}/cancel`, {});
+  await post("../jobs/cancel", { job_ids: jobs.map((job) => job.prompt_id) });
   toast(message, () =>
     act(
       (async () => {
@@ -97,6 +97,14 @@ async function cancel(jobs, message) {
       })(),
     ),
   );
+}
+
+/** @type {() => any[]} This film's. */
+export const waitingJobs = () => state.shots.flatMap((shot) => shot.jobs).filter((job) => job.state !== "running");
+
+export function cancelWaiting() {
+  const jobs = waitingJobs();
+  act(cancel(jobs, `Cancelled ${count(jobs.length, "waiting take")}.`));
 }
 
 /** @type {(label: string, press: () => unknown) => HTMLElement} */
@@ -195,9 +203,9 @@ function failed(failures, title, edit, named) {
 }
 
 /** @type {(render: any) => HTMLElement} An overnight render that is waiting or has failed. */
-function overnight({ id, take, state, changes, why }) {
+function overnight({ id, take, state: status, changes, why }) {
   const name = take ? called(take) : "Deleted take",
-    hasFailed = state === "failed";
+    hasFailed = status === "failed";
   return el(
     "div.tile",
     { "data-job": hasFailed ? "failed" : "tonight", "data-wide": hasFailed },

@@ -1,23 +1,17 @@
 // Pasting a shot list, and queueing a take for several shots.
-import { $, dialog, el, toast } from "../parts/dom.js";
+import { $, act, dialog, el, toast } from "../parts/dom.js";
 import { post } from "../parts/gate.js";
 import { inputOf } from "../parts/input-picker.js";
 import { queueJobs } from "../parts/take-form.js";
 import { count } from "../parts/words.js";
-import { editFilm, isStill, state } from "./state.js";
+import { textWithTables } from "./clipboard-table.js";
+import { ListPreview, maxRequestBytes } from "./list-preview.js";
+import { editFilm, isStill, refresh, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
 const previewDelay = 250; // milliseconds
 const maxListBytes = 100_000; // kept as a draft
-const maxRequestBytes = 2_000_000;
-
-/** @type {(text: string) => Promise<{title: string, prompt: string}[]>} */
-async function readList(text) {
-  if (new Blob([JSON.stringify(text)]).size > maxRequestBytes)
-    throw new Error("This list is too long. Paste up to 100 shots, or 100 kB of text, at a time.");
-  return (await post("film/list", { text })).shots;
-}
 
 /** @type {(file: Blob) => Promise<string>} The server decodes a file that isn't UTF-8. */
 async function readFile(file) {
@@ -27,36 +21,46 @@ async function readFile(file) {
   return (await post("film/list", { file: btoa(bytes.join("")) })).text;
 }
 
+/** @param {ClipboardEvent} e */
+function pasteTables(e) {
+  const isExported = /set aside|title from prompt/i.test(e.clipboardData.getData("text/plain").split("\n", 1)[0]), // Its line breaks matter.
+    text = !isExported && textWithTables(e.clipboardData.getData("text/html"));
+  if (text && document.execCommand("insertText", false, text)) e.preventDefault(); // Unlike setRangeText, Ctrl+Z undoes this.
+}
+
+/** @param {string[]} ids */
+async function removeShots(ids) {
+  const { shots } = await editFilm("film/shots", { remove: ids }),
+    kept = shots.filter((/** @type {Shot} */ { id }) => ids.includes(id)).length;
+  toast(`Removed ${count(ids.length - kept, "shot")}.${kept ? ` Kept ${kept} with takes or jobs.` : ""}`);
+}
+
+/** @param {string[]} ids */
+async function cancelJobs(ids) {
+  const { cancelled } = await post("../jobs/cancel", { job_ids: ids });
+  toast(cancelled ? "Cancelled the takes that hadn't finished." : "These takes have already finished.");
+  await refresh();
+}
+
 /**
  * @param {import("./drafts.js").Drafts} drafts
  * @param {(ids: string[]) => void} added
  */
 export function addShots(drafts, added) {
   let timer = 0;
-  const preview = el("div.list-preview", { role: "status", tabindex: 0, "aria-label": "Shots to add" });
-  const show = async () => {
-    const text = field.value,
-      shots = text.trim() ? await readList(text).catch((error) => error) : [];
-    if (text !== field.value) return;
-    const failed = shots instanceof Error;
-    preview.hidden = !text.trim();
-    preview.replaceChildren(
-      failed
-        ? el("p", shots.message)
-        : el(
-            "ol",
-            shots.map(({ title, prompt }) => el("li", title && el("b", `${title} `), prompt)),
-          ),
-    );
-    $("[data-yes]", box).textContent = failed || !shots.length ? "Add shots" : `Add ${count(shots.length, "shot")}`;
-  };
+  const preview = new ListPreview(() => {
+    const n = preview.shots.length;
+    $("[data-yes]", box).textContent = n ? `Add ${count(n, "shot")}` : "Add shots";
+  });
+  const show = () => preview.show(field.value);
   const field = el(
     "textarea",
     {
       name: "shots",
-      rows: 7,
+      rows: 5,
       autofocus: true,
       placeholder: "The harbour: Boats at their moorings, early light.\nThe keeper locks the door and walks away.",
+      onpaste: pasteTables,
       oninput: () => {
         drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
         clearTimeout(timer);
@@ -73,19 +77,25 @@ export function addShots(drafts, added) {
     }
     show();
   };
-  const file = el("input", { type: "file", accept: ".csv,.txt", onchange: openFile });
+  const file = el("input", { type: "file", accept: ".csv,.tsv,.txt,.md,.json", onchange: openFile });
   const box = dialog({
     title: "Add shots",
     yes: "Add shots",
     body: [
-      el("label", "One line for each shot, or a table from a spreadsheet", field),
+      el("label", "Paste a list, an outline or a table", field),
       el("p.quiet.small", "Words before a colon become the shot's name. You can paste up to 100 shots at a time. Nothing is queued yet."),
       el("label", "Or open a file, such as Shots.csv from Download all", file),
-      preview,
+      preview.node,
     ],
     do: async () => {
       try {
-        const film = await editFilm("film/shots", { shots: await readList(field.value) });
+        await show();
+        if (preview.problem) throw new Error(preview.problem);
+        const film = await editFilm("film/shots", { shots: preview.shots });
+        toast(`Added ${count(film.added.length, "shot")}.`, () => {
+          drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
+          act(removeShots(film.added));
+        });
         drafts.set("shot list", undefined);
         box.addEventListener("close", () => added(film.added));
         return true;
@@ -95,6 +105,7 @@ export function addShots(drafts, added) {
       }
     },
   });
+  box.classList.add("new-take");
   box.addEventListener("keydown", (e) => e.key === "Enter" && (e.ctrlKey || e.metaKey) && $("[data-yes]", box).click());
   show();
 }
@@ -134,6 +145,9 @@ export function queueShots(form, summary, draftOf, promptOf) {
       ),
     };
   });
+  /** @type {string[]} The IDs of the jobs that this dialog has queued. */
+  const jobs = [];
+  const offerUndo = () => jobs.length && toast(`Queued ${count(jobs.length, "take")}.`, () => act(cancelJobs(jobs)));
   const checked = () => rows.filter(({ box }) => box.checked);
   const update = () => {
     const n = checked().length;
@@ -148,7 +162,7 @@ export function queueShots(form, summary, draftOf, promptOf) {
       [startImage, startImage && (await startImage.fileOf(inputOf(stillOf(shot)))).value],
     ];
     const values = own.filter(([control]) => control).map(([{ field }, value]) => ({ node: field.node, widget: field.widget, value }));
-    await queueJobs({ ...request, values: [...request.values, ...values], count: 1, shot: { id: shot.id } });
+    jobs.push(...(await queueJobs({ ...request, values: [...request.values, ...values], count: 1, shot: { id: shot.id } })));
   };
   const view = dialog({
     title: "Queue several shots",
@@ -178,7 +192,7 @@ export function queueShots(form, summary, draftOf, promptOf) {
           box.checked = false;
           estimate.replaceChildren(`Queued ${++queued} of ${wanted.length}…`);
         }
-        toast(`Queued ${count(queued, "take")}.`);
+        if (!view.open) offerUndo(); // It was closed while a job was being queued.
         return true;
       } catch (error) {
         update();
@@ -187,6 +201,7 @@ export function queueShots(form, summary, draftOf, promptOf) {
       }
     },
   });
+  view.addEventListener("close", offerUndo);
   view.classList.add("new-take");
   update();
   form.refreshEstimate().then(update);

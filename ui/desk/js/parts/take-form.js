@@ -21,15 +21,17 @@ const unconfirmed = new Map();
 /**
  * Sends POST new.
  * @param {object} body
+ * @returns {Promise<string[]>} The IDs of the jobs.
  */
 export async function queueJobs(body) {
   const key = JSON.stringify(body);
   if (!unconfirmed.has(key)) unconfirmed.set(key, crypto.getRandomValues(new Uint32Array(4)).join("-"));
-  await post("new", { ...body, request: unconfirmed.get(key) }).catch((error) => {
+  const { jobs } = await post("new", { ...body, request: unconfirmed.get(key) }).catch((error) => {
     if (error.status === 400 && !error.said?.jobs) unconfirmed.delete(key); // the same ID would get the same refusal
     throw error;
   });
   unconfirmed.delete(key);
+  return jobs;
 }
 
 /**

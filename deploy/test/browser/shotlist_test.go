@@ -1,0 +1,76 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+)
+
+// undoMessage selects Undo beside a message, because an earlier one may still be shown.
+func undoMessage(p *browser.Page, message string) {
+	button := fmt.Sprintf(`[...document.querySelectorAll(".toast")].findLast((e) => e.textContent.includes(%q))?.querySelector("button")`, message)
+	p.When("!!" + button)
+	p.Text(button + `.click(), ""`)
+}
+
+func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
+	t.Parallel()
+	a, _, p := emptyFilm(t)
+	instruct(t, a, "queue", "pause")
+	p.WaitText("Your jobs keep their position") // The banner moves the page down.
+	p.Click("^Paste a shot list$")
+	p.Text(fmt.Sprintf(`{
+		const clipboardData = new DataTransfer();
+		clipboardData.setData("text/html", %q);
+		String(document.activeElement.dispatchEvent(new ClipboardEvent("paste", { clipboardData })));
+	}`, `<style>td { color: red }</style><h1>The Light</h1><table style="width: 100%">
+		<tr><th>#<th>Size<th>Description<th>Voice-over
+		<tr><td>1<td rowspan=2>Wide<td><p>Boats drift.</p><p>Rain falls.</p><td>It began
+		<tr><td>2<td>"Gulls" &lt;b&gt;rise<td>They left
+		<tr><td colspan=4>Night
+		<tr><td>3<td><td>Fog rolls in<td>It ended</table><p>Bring a coat.</p>`))
+	const rows = `[...document.querySelectorAll(".list-preview .rows label:has(:checked)")].map((e) => e.textContent).join("|")`
+	becomes(t, p, rows, `Boats drift. Rain falls. Wide|"Gulls" <b>rise. Wide|Fog rolls in`)
+	becomes(t, p, `[...document.querySelectorAll(".list-preview li")].map((e) => e.textContent).join("|")`, "# The Light|#\tSize\tDescription\tVoice-over|Night|Bring a coat.")
+	p.ClickOn(".list-preview .rows label:nth-child(2) input", 1)
+	for _, width := range []int64{390, 1440} {
+		p.Screen(width, 900, false)
+		keep(p, fmt.Sprint("shot-list-", width))
+		if overflow, barriers := p.Overflow(), p.Barriers(); overflow != "" || len(barriers) > 0 {
+			t.Errorf("at %d px: %s %v", width, overflow, barriers)
+		}
+	}
+	p.Text(`String(Object.assign(document.querySelector("[name='Prompt column']"), { value: "Voice-over" }).dispatchEvent(new Event("change")))`)
+	becomes(t, p, rows, "It began. Wide|It ended")
+	p.ClickOn(".list-preview [name=Size]", 1)
+	becomes(t, p, rows, "It began|It ended")
+	p.Click("^Add 2 shots$")
+	becomes(t, p, barPrompt, "It began")
+	undoMessage(p, "Added 2 shots.")
+	p.WaitText("Removed 2 shots.")
+
+	pasteShots(p, "", 3) // Undo kept the text.
+	chooseTemplate(p, "sketch_text_to_image")
+	const waiting = `document.querySelectorAll("[data-job=waiting]").length`
+	queue := func() {
+		p.Click("^Queue shots$")
+		p.Click("^Queue 3 takes$")
+		becomes(t, p, waiting, "3")
+		waitForNoDialog(t, p)
+	}
+	queue()
+	undoMessage(p, "Queued 3 takes.")
+	becomes(t, p, waiting, "0")
+	queue()
+	p.ClickOn(`[aria-label="Film actions"]`, 1)
+	p.Click("^Cancel all waiting")
+	becomes(t, p, waiting, "0")
+	undoMessage(p, "Cancelled 3 waiting takes.")
+	becomes(t, p, waiting, "3")
+	if errors := p.ConsoleErrors(); len(errors) > 0 {
+		t.Errorf("the console has %v", errors)
+	}
+}
