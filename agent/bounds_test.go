@@ -62,6 +62,7 @@ var bounds = map[string][]string{
 	"JPEG scans":                                             {"roles/picture.MaxScans", "roles/picture.MaxPassed"},
 	"Image file size":                                        {"roles/picture.MaxBytes"},
 	"Conversion time":                                        {"roles/picture.MaxWork", "roles/picture.Within", "roles/picture.maxSlowWork", "roles/picture.slowWithin"},
+	"Converted photos kept on disk":                          {"roles/gateway/media.maxPhotos", "roles/gateway/media.maxPhotoBytes"},
 	"Conversion memory":                                      {"roles/picture.MaxMemory"},
 	"Concurrent conversions":                                 {"roles/picture.AtOnce", "roles/picture.OfOne", "roles/picture.Waits"},
 	"Requests from one machine":                              {"cluster/peer.maxOpen", "cluster/peer.everySecond"},

@@ -120,7 +120,7 @@ func (g *core) buildStorage() {
 	g.converter = ffmpeg.New(cfg.Blobs)
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.sys.Quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
-		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Runner: g.converter, Logger: g.log, Now: cfg.Now,
+		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Runner: g.converter, TempDir: cfg.UploadDir, Logger: g.log, Now: cfg.Now,
 		Starred: retention{g.filmStore, cfg, g.life}.exempts, InCut: cut.Usage{Films: g.filmStore}.Contains,
 	})
 	g.models = &ownmodels.Desk{

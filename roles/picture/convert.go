@@ -29,7 +29,11 @@ func convert(op, how string, raws [][]byte) ([]byte, error) {
 			return inJPEG(onWhite(p.display(number)), smallQuality)
 		}
 		var out bytes.Buffer
-		err = (&png.Encoder{CompressionLevel: png.NoCompression}).Encode(&out, p.display(number))
+		encoder := png.Encoder{CompressionLevel: png.NoCompression}
+		if p.IsHEIF() { // Compressing costs little beside decoding, and makes the copy fit to store.
+			encoder.CompressionLevel = png.BestSpeed
+		}
+		err = encoder.Encode(&out, p.display(number))
 		return out.Bytes(), err
 	}
 	pic := plain(p.pixels)

@@ -93,8 +93,8 @@ func (r *Readers) Preview(ctx context.Context, who string, quality int, out io.W
 	return r.read(ctx, who, out, []string{opPreview, strconv.Itoa(quality)}, from)
 }
 
-// Display writes an uncompressed PNG of an image as a browser shows it: upright and in sRGB. Neither
-// side is longer than most pixels.
+// Display writes a PNG of an image as a browser shows it: upright and in sRGB. Neither
+// side is longer than most pixels. It is compressed only for HEIC and AVIF.
 func (r *Readers) Display(ctx context.Context, who string, most int, out io.Writer, from Source) error {
 	return r.read(ctx, who, out, []string{opDisplay, strconv.Itoa(most)}, from)
 }

@@ -26,7 +26,7 @@ func TestHEICPhotoStartsATakeAndJoinsTheCut(t *testing.T) {
 	p.Text(recordFrames)
 	p.Text(fmt.Sprintf(`{
 		const input = document.querySelector(".picker [type=file]"), transfer = new DataTransfer();
-		transfer.items.add(new File([Uint8Array.from(atob(%q), (c) => c.charCodeAt(0))], "IMG_0412.HEIC"));
+		transfer.items.add(new File([Uint8Array.from(atob(%q), (c) => c.charCodeAt(0))], "IMG_0412.HIF"));
 		input.files = transfer.files;
 		String(input.dispatchEvent(new Event("change")));
 	}`, base64.StdEncoding.EncodeToString(heic)))
@@ -34,15 +34,15 @@ func TestHEICPhotoStartsATakeAndJoinsTheCut(t *testing.T) {
 	queueFromBar(p)
 	waitForTakes(t, ann, 1)
 	mediatest.CheckPhoto(t, "the start image", mediatest.PNG(t, download(t, ann, e2e.Image{Filename: p.Text("extracted"), Type: "input"})))
-	if string(download(t, ann, e2e.Image{Filename: "IMG_0412.HEIC", Type: "input"})) != string(heic) {
+	if string(download(t, ann, e2e.Image{Filename: "IMG_0412.HIF", Type: "input"})) != string(heic) {
 		t.Error("the original was changed")
 	}
 
 	p = deskPage(t, a, "cut")
 	p.ClickOn(".bin [value=Uploads]", 1)
-	p.ClickOn(`[title="Add IMG_0412.HEIC"]`, 1)
-	p.When(`document.querySelector('.clip[title="IMG_0412.HEIC"] img')?.naturalWidth > 0`)
-	p.ClickOn(`.clip[title="IMG_0412.HEIC"]`, 1)
+	p.ClickOn(`[title="Add IMG_0412.HIF"]`, 1)
+	p.When(`document.querySelector('.clip[title="IMG_0412.HIF"] img')?.naturalWidth > 0`)
+	p.ClickOn(`.clip[title="IMG_0412.HIF"]`, 1)
 	waitForNumberedFrame(t, p, mediatest.PhotoNumber)
 	screen := func(what string) {
 		path := filepath.Join(t.TempDir(), "screen.png")

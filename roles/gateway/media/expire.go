@@ -19,6 +19,7 @@ const expireEvery = 10 * time.Minute
 func (m *Store) Expire(ctx context.Context) {
 	tick := time.NewTicker(expireEvery)
 	defer tick.Stop()
+	defer m.photos.evict(0)
 	for {
 		select {
 		case <-ctx.Done():
@@ -26,6 +27,7 @@ func (m *Store) Expire(ctx context.Context) {
 		case <-tick.C:
 			m.ExpireTemp(ctx)
 			m.ExpireOutputs(ctx)
+			m.photos.evict(maxPhotoBytes)
 		}
 	}
 }

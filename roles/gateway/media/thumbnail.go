@@ -3,6 +3,7 @@ package media
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/picture"
 )
 
 // ThumbnailVersion returns the value of v that lets a browser cache a file's poster and thumbnails.
@@ -53,11 +55,14 @@ func (m *Store) small(c *web.Call, f files.File, most int) {
 }
 
 func (m *Store) smallCopy(c *web.Call, f files.File, most int) ([]byte, error) {
-	from := m.source(c, f)
-	if !from.Slow && f.Place.Area == files.Input { // A HEIC photo is often named .jpg.
-		d, _ := m.clips.Describe(c.Life, f) // Reading the image reports any failure.
-		from.Slow = d.IsHEIF()
+	if kept, err := m.shelf.Kept(string(f.Ref), most); err == nil {
+		return kept, nil
 	}
+	if _, err := m.shelf.Kept(string(f.Ref), widest); errors.Is(err, picture.ErrUnreadable) || errors.Is(err, picture.ErrTooMuch) {
+		return nil, err
+	}
+	from, release := m.displaySource(c, f)
+	defer release()
 	if from.Slow {
 		return m.shelf.SmallFromLarge(c, string(c.User), string(f.Ref), most, widest, from)
 	}

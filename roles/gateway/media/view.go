@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path"
 	"strconv"
 	"strings"
@@ -30,6 +31,7 @@ type Store struct {
 	cfg      Config
 	pictures picture.Readers
 	shelf    picture.Shelf // of small ones
+	photos   *photoCache
 	clips    *clipinfo.Cache
 	prober   *clipinfo.Prober
 }
@@ -49,16 +51,18 @@ type Config struct {
 	// UploadProxy serves the proxy of an uploaded video. Nil: none
 	UploadProxy func(*web.Call, files.File)
 	// InCut returns a test for the files in a user's cut. Nil: none
-	InCut  func(context.Context, cluster.User) func(*files.File) bool
-	Runner *ffmpeg.Runner // for ffprobe. Nil: one with its own limits
-	Logger *slog.Logger
-	Now    func() time.Time
+	InCut   func(context.Context, cluster.User) func(*files.File) bool
+	Runner  *ffmpeg.Runner // for ffprobe. Nil: one with its own limits
+	TempDir string         // for converted photos; "" is the system's
+	Logger  *slog.Logger
+	Now     func() time.Time
 }
 
 // New makes a Store. Expire must run for old files to go.
 func New(cfg Config) *Store {
 	open := func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return cfg.Blobs.Open(ctx, ref) }
-	return &Store{cfg: cfg, clips: clipinfo.New(open), prober: clipinfo.NewProber(cmp.Or(cfg.Runner, ffmpeg.New(cfg.Blobs)))}
+	photos := &photoCache{dir: cmp.Or(cfg.TempDir, os.TempDir()), files: cfg.Files, maxBytes: maxPhotoBytes, entries: map[photoKey]*cachedPhoto{}}
+	return &Store{cfg: cfg, photos: photos, clips: clipinfo.New(open), prober: clipinfo.NewProber(cmp.Or(cfg.Runner, ffmpeg.New(cfg.Blobs)))}
 }
 
 // placeOf reads a graph's or a page's way of naming a file: base may hold a
@@ -261,7 +265,9 @@ func (m *Store) preview(c *web.Call, f files.File, spec string) {
 		}
 	}
 	out := c.Hold()
-	if err := m.pictures.Preview(c, string(c.User), quality, out, m.source(c, f)); err != nil {
+	from, release := m.displaySource(c, f)
+	defer release()
+	if err := m.pictures.Preview(c, string(c.User), quality, out, from); err != nil {
 		_ = out.Close()
 		m.cfg.Logger.Debug("could not resize the image; serving the original", "user", c.User, "err", err)
 		m.Whole(c, f)

@@ -37,20 +37,22 @@ type storedFile struct {
 	ID        string      `json:"id"`
 	File      files.Place `json:"file"`
 	Kind      string      `json:"kind"`
+	Misnamed  bool        `json:"misnamed,omitempty"`
 	Version   string      `json:"v"`
 	Thumbnail string      `json:"thumbnail,omitempty"` // relative to the Film page
 	Frame     bool        `json:"frame,omitempty"`     // it was extracted from another file
 }
 
-func describe(owner cluster.User, f *files.File) storedFile {
+func (d *Desk) describe(c *web.Call, f *files.File) storedFile {
 	sum := sha256.Sum256([]byte(f.Place.Path() + "\x00" + string(f.Ref)))
 	out := storedFile{
 		Name: f.Place.Path(), Size: f.Size, At: f.Created,
-		ID: "upload-" + hex.EncodeToString(sum[:8]), File: f.Place, Kind: takes.KindOf(f.Place.Name), Version: media.ThumbnailVersion(owner, f),
+		ID: "upload-" + hex.EncodeToString(sum[:8]), File: f.Place, Version: media.ThumbnailVersion(c.User, f),
 	}
+	out.Kind, out.Misnamed = d.Media.KindByContent(c.Life, *f, takes.KindOf(f.Place.Name))
 	query := url.Values{"type": {string(files.Input)}, "subfolder": {f.Place.Subfolder}, "filename": {f.Place.Name}, "v": {out.Version}}
 	switch ext := extension(f); {
-	case slices.Contains([]string{".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".heic", ".heif"}, ext):
+	case out.Kind == "picture" && (out.Misnamed || slices.Contains([]string{".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".heic", ".heif"}, ext)):
 		query.Set("small", strconv.Itoa(thumbnailSide))
 		out.Thumbnail = "../view?" + query.Encode()
 	case out.Kind == "film" || ffmpeg.IsImage(ext):

@@ -69,7 +69,7 @@ func (d *Desk) List(c *web.Call) {
 	for _, f := range all {
 		isFrame := d.IsFrame != nil && d.IsFrame(c.User, f.Ref)
 		if listed[isFrame]++; listed[isFrame] <= maxListed {
-			file := describe(c.User, &f)
+			file := d.describe(c, &f)
 			file.Frame = isFrame
 			list = append(list, file)
 		}

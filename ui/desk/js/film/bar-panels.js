@@ -60,7 +60,7 @@ export function referenceTiles(use) {
     status = el("span.quiet", { role: "status" });
   const file = el("input", {
     type: "file",
-    accept: "image/*,.heic,.heif",
+    accept: "image/*,.heic,.heif,.hif,.jfif",
     hidden: true,
     onchange: () => {
       if (file.files.length) uploadReference(file.files[0], status);

@@ -225,7 +225,7 @@ export class PromptBar {
   async #receive(e) {
     const { view } = this,
       { files, types } = e.clipboardData ?? e.dataTransfer,
-      images = [...files].filter(({ type, name }) => type.startsWith("image/") || /\.hei[cf]$/i.test(name));
+      images = [...files].filter(({ type }) => /^(image\/|application\/octet-stream|$)/.test(type)); // The server identifies the unknown.
     if (!files.length || types.includes("text/rtf")) return; // Word adds an image of copied text.
     e.preventDefault();
     view.focus();

@@ -66,7 +66,7 @@ const shows = /^(png|jpe?g|webp|gif|avif)$/, plays = /^(mp4|m4v|mov|webm|mkv|wav
 /** way is how a browser shows it: "img", "video" (a sound too), or "" if it does not. */
 export function way(take) {
   if (take.proxy) return take.length_ms ? "video" : "img";
-  if (take.misnamed) return take.kind === "film" ? "video" : "img";
+  if (take.misnamed) return take.kind === "picture" ? "img" : "video";
   if (shows.test(ending(take)) || isConverted(take)) return "img";
   return plays.test(ending(take)) ? "video" : "";
 }

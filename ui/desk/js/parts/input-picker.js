@@ -28,7 +28,7 @@ const fieldKinds = {
     noun: "an image",
     convertTo: "PNG or JPEG",
     icon: "picture",
-    accept: "image/*,.heic,.heif,video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts",
+    accept: "image/*,.heic,.heif,.hif,.jfif,video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts",
   },
   video: { noun: "a video", convertTo: "H.264 MP4", icon: "film", accept: "video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
   audio: { noun: "an audio file", convertTo: "WAV or MP3", icon: "sound", accept: "audio/*" },
@@ -51,7 +51,7 @@ export function inputOf(media, frame) {
   if (frame !== undefined)
     return { kind: "image", value, media, frame, label: `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}` };
   const kind = { picture: "image", film: "video", sound: "audio" }[media.kind];
-  return { kind, value, media, label: name, frame: kind === "image" && !loadsDirectly.test(media.file.filename) ? 0 : undefined };
+  return { kind, value, media, label: name, frame: kind === "image" && (media.misnamed || !loadsDirectly.test(media.file.filename)) ? 0 : undefined };
 }
 
 /** @type {(reference: Reference) => Input} */
@@ -77,7 +77,7 @@ export async function listInputs(takes, references = []) {
 
 /** @type {(media: any[], references: Reference[]) => Input[]} */
 function inputsOf(media, references) {
-  const usable = media.filter(({ file, sequence }) => file && !sequence && !unloadable.test(file.filename));
+  const usable = media.filter(({ file, sequence, misnamed }) => file && !sequence && (misnamed || !unloadable.test(file.filename)));
   const others = usable
     .sort((a, b) => b.at - a.at)
     .map((one) => inputOf(one))

@@ -30,6 +30,8 @@ type sourceView struct {
 	Shot    string      `json:"shot_id,omitempty"`
 	Starred bool        `json:"starred,omitempty"`
 	FinalOf string      `json:"final_of,omitempty"`
+	// Misnamed means that the extension doesn't match the content.
+	Misnamed bool `json:"misnamed,omitempty"`
 	// The parts of a numbered take's Name.
 	ShotTitle string `json:"shot_title,omitempty"`
 	Number    int64  `json:"n,omitempty"`
@@ -130,6 +132,7 @@ func (s *Service) Get(c *web.Call) {
 			Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Version: media.ThumbnailVersion(c.User, f),
 			Starred: src.starred(), FinalOf: src.finalOf,
 		}
+		view.Kind, view.Misnamed = s.Media.KindByContent(c.Life, *f, view.Kind)
 		if src.take != nil {
 			view.ShotTitle, view.Number = src.shotTitle, src.take.Number
 		}

@@ -152,7 +152,7 @@ func (s *Service) frameOf(c *web.Call, all []files.File, frame int64, area *crop
 	if clip.Frames > 1 {
 		at.Millis = int64(math.Ceil(float64(at.Frame) * 1000 / clip.Rate.Float()))
 	}
-	image, err = s.extract(c.Life, c.User, clip, frame, area)
+	image, err = s.extractCached(c.Life, c.User, clip, frame, area)
 	if err == nil && (len(image) < pngHeaderEnd || !bytes.HasPrefix(image, []byte(mediafile.PNGSignature))) {
 		err = errors.New("ffmpeg's output is not a PNG")
 	}

@@ -32,12 +32,12 @@ func TestMain(m *testing.M) {
 // fixture extracts frames for ann.
 type fixture struct {
 	*handlertest.Workshop
-	t       *testing.T
+	t       testing.TB
 	service *Service
 	takes   map[string]lineage.Take
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t testing.TB) *fixture {
 	w := handlertest.New(t)
 	f := &fixture{Workshop: w, t: t, takes: map[string]lineage.Take{}}
 	f.service = &Service{

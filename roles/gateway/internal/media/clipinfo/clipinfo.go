@@ -57,6 +57,11 @@ func (c *Cache) Describe(ctx context.Context, f files.File) (mediafile.Descripti
 	return d, err
 }
 
+// Header describes a blob without scanning it.
+func (c *Cache) Header(ctx context.Context, ref cluster.Ref) (mediafile.Description, error) {
+	return c.headers.load(ctx, ref)
+}
+
 // WithColourTags returns content with any missing colour tags, and whether there were any. content is the
 // blob ref, with or without its metadata.
 func (c *Cache) WithColourTags(ctx context.Context, ref cluster.Ref, content io.ReaderAt, size int64) (_ *io.SectionReader, added bool, _ error) {
