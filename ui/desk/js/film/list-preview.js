@@ -13,7 +13,9 @@ const checkbox = (label, checked, change, name) =>
 /** @type {(label: string, options: string[], chosen: string, change: (value: string) => void) => HTMLElement | false} */
 function select(label, options, chosen, change) {
   const items = options.map((value) => el("option", { value, selected: value === chosen }, value));
-  return items.length > 1 && el("label", label, el("select", { name: label, onchange: (/** @type {any} */ e) => change(e.target.value) }, items));
+  return (
+    items.length > 1 && el("label", label, el("select", { name: label, onchange: (/** @type {any} */ e) => change(e.target.value) }, items))
+  );
 }
 
 export class ListPreview {
@@ -86,7 +88,13 @@ export class ListPreview {
     const lines = leftOut.map((/** @type {any} */ { line, text }) => el("li", { value: line }, text));
     const parts = [
       ...this.#controls(),
-      el("p", { role: "status" }, error ?? `Found ${count(shots.length, "shot")}.`, limit, lines.length > 0 && ` Left out ${count(lines.length, "line")}.`),
+      el(
+        "p",
+        { role: "status" },
+        error ?? `Found ${count(shots.length, "shot")}.`,
+        limit,
+        lines.length > 0 && ` Left out ${count(lines.length, "line")}.`,
+      ),
       shots.length > 0 && el("div.rows", { role: "group", "aria-label": "Shots to add" }, shots.map(row)),
       lines.length > 0 && el("details", { open: true }, el("summary", "Lines left out"), el("ol.quiet", { tabindex: 0 }, lines)),
     ];

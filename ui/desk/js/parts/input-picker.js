@@ -51,7 +51,13 @@ export function inputOf(media, frame) {
   if (frame !== undefined)
     return { kind: "image", value, media, frame, label: `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}` };
   const kind = { picture: "image", film: "video", sound: "audio" }[media.kind];
-  return { kind, value, media, label: name, frame: kind === "image" && (media.misnamed || !loadsDirectly.test(media.file.filename)) ? 0 : undefined };
+  return {
+    kind,
+    value,
+    media,
+    label: name,
+    frame: kind === "image" && (media.misnamed || !loadsDirectly.test(media.file.filename)) ? 0 : undefined,
+  };
 }
 
 /** @type {(reference: Reference) => Input} */

@@ -13,7 +13,7 @@ import (
 var (
 	tableRule = regexp.MustCompile(`^[ :+-]*\|[ :|+]*-[ :|+-]*$`)
 	// tabbedItem matches a list item from a word processor, which has a tab after its marker.
-	tabbedItem = regexp.MustCompile(`^\s*(?:[^\pL\d\s#]|o|\w{1,3}[.)])\t[^\t]*$`)
+	tabbedItem = regexp.MustCompile(`^\s*(?:[^\pL\pN\s#]|o|\w{1,3}[.)])\t[^\t]*$`)
 	total      = regexp.MustCompile(`(?i)^(?:sub|grand )?totals?(?: \w*time| duration)?:?$`)
 )
 
