@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -27,24 +28,53 @@ func ServeView(s *peer.Server, source ui.Source) {
 // ServeViewWithArchives is ServeView that also sends the result of node.Node.Archived.
 func ServeViewWithArchives(s *peer.Server, source ui.Source, archived func() map[cluster.User]int) {
 	var mu sync.Mutex
-	var guests node.Shown // what they are shown, made once a second however often it is asked for
-	var made time.Time
-	peer.Handle(s, node.VerbView, peer.Workers, func(_ context.Context, who peer.Who, _ struct{}) (out node.Shown, err error) {
-		if who.Believed(peer.OfOthers) {
+	// Each kind of response is built at most twice a second, however many machines ask.
+	responses, made := map[node.ViewRequest]node.Shown{}, map[node.ViewRequest]time.Time{}
+	peer.Handle(s, node.VerbView, peer.Workers, func(_ context.Context, who peer.Who, in node.ViewRequest) (out node.Shown, err error) {
+		if who.Believed(peer.OfOthers) && !in.Brief {
 			out.Archived = archived()
 			out.JSON, err = json.Marshal(source.View())
 			return out, err
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if time.Since(made) >= node.GuestTick/2 {
-			if guests.JSON, err = json.Marshal(forGPUOnly(source.View())); err != nil {
-				return node.Shown{}, err
-			}
-			guests.Archived, made = archived(), time.Now()
+		if time.Since(made[in]) < node.GuestTick/2 {
+			return responses[in], nil
 		}
-		return guests, nil
+		if core, ok := source.(*Core); ok && in.Brief {
+			out.JSON, err = json.Marshal(core.brief())
+		} else {
+			out.JSON, err = json.Marshal(forGPUOnly(source.View()))
+		}
+		if err == nil {
+			out.Archived = archived()
+			responses[in], made[in] = out, time.Now()
+		}
+		return out, err
 	})
+}
+
+// briefView is the part of a status.View that a GPU machine needs while nobody is looking at it.
+type briefView struct {
+	Head   status.Head   `json:"head"`
+	Nodes  []status.Node `json:"nodes"`
+	People []username    `json:"people"` // which it removes from a diagnostic file
+}
+
+type username struct {
+	Name cluster.User `json:"name"`
+}
+
+func (v *Core) brief() briefView {
+	all := v.Node.Reports.List()
+	log := v.logStatus(all)
+	out := briefView{Head: v.head(log, all), Nodes: v.nodes(log, all)}
+	v.Node.Core.Machine.People(func(t *people.Table) {
+		for _, p := range t.People() {
+			out.People = append(out.People, username{p.Name})
+		}
+	})
+	return out
 }
 
 // forGPUOnly leaves out what people write, and what went wrong for them: it is nobody's
@@ -86,12 +116,11 @@ func withoutPeople(all []status.Problem) (out []status.Problem) {
 // showed last, with its age, and this node's own health.
 type GPUOnly struct{ Node *node.Node }
 
-// View is the last view that was fetched.
+// View adds this machine's own state to a server's view.
 func (g *GPUOnly) View() status.View {
 	s := g.Node
-	s.Said()
-	v, via, at := s.GPUOnly.Last()
-	own := s.Report()
+	v, via, at := s.GPUOnly.Dashboard()
+	own := s.RefreshReport()
 	v.Schema, v.Now = status.SchemaVersion, time.Now().UnixMilli()
 	v.Head.Node, v.Head.Version, v.Head.Ready, v.Head.Degraded = s.Self.Name, s.Self.Version, own.Health.Ready, own.Health.Degraded
 	v.Head.Via, v.Head.ReadOnly = via, g.readOnly(v)
@@ -100,8 +129,10 @@ func (g *GPUOnly) View() status.View {
 	for i := range workers {
 		workers[i].Node = s.Self.Name
 	}
-	if at.IsZero() {
+	if v.Workers == nil && v.Machines == nil {
 		v.Workers = workers
+	}
+	if at.IsZero() {
 		v.Nodes = []status.Node{{ID: s.Self.ID, Name: s.Self.Name, Roles: s.Self.Roles, Version: s.Self.Version, Level: s.Self.Level, State: "alive", Disk: own.Disk, Space: own.Space}}
 	} else {
 		v.Head.Seen = at.UnixMilli()

@@ -19,16 +19,33 @@ type Ledger struct {
 
 	counted time.Time
 	disk    map[cluster.User]int64
+
+	revision uint64
+	changed  time.Time // when the totals last may have changed; zero if unknown
 }
 
 // ledgerEvery is how often it is made: it reads all rows.
 const ledgerEvery = 5 * time.Second
 
+func (l *Ledger) observe(revision uint64, jobsRunning bool, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if revision != l.revision || jobsRunning {
+		l.revision, l.changed = revision, now
+	}
+}
+
+// isCurrent reports whether totals can be reused. Even unchanged ones expire, because one covers the last 24 hours.
+func (l *Ledger) isCurrent(made, now time.Time) bool {
+	unchanged := !l.changed.IsZero() && made.After(l.changed)
+	return now.Sub(made) < ledgerEvery || unchanged && now.Sub(made) < 10*time.Minute
+}
+
 // disks is what everybody's files take.
 func (l *Ledger) disks(table func(func(*files.Table)), all []status.Person, now time.Time) map[cluster.User]int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.counted) < ledgerEvery {
+	if l.isCurrent(l.counted, now) {
 		return l.disk
 	}
 	l.counted, l.disk = now, map[cluster.User]int64{}
@@ -58,7 +75,7 @@ func gpuTime(j *jobs.Job, now int64) time.Duration {
 func (l *Ledger) People(each func(func(*jobs.Job) bool), now time.Time) map[cluster.User]status.Used {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.made) < ledgerEvery {
+	if l.isCurrent(l.made, now) {
 		return l.used
 	}
 	l.made, l.used, l.paid = now, map[cluster.User]status.Used{}, status.PaidUse{}

@@ -17,3 +17,18 @@ func TestRestoredJobsUseNoGPUTime(t *testing.T) {
 		t.Errorf("used: %+v", used)
 	}
 }
+
+func TestLedgerIsOnlyRebuiltAfterAChange(t *testing.T) {
+	ledger, now := new(Ledger), time.Now()
+	for i, step := range []struct {
+		revision       uint64
+		running, reads bool
+	}{{1, false, true}, {1, false, true}, {1, false, false}, {2, false, true}, {2, true, true}, {2, true, true}} {
+		now = now.Add(ledgerEvery)
+		ledger.observe(step.revision, step.running, now)
+		read := false
+		if ledger.People(func(func(*jobs.Job) bool) { read = true }, now); read != step.reads {
+			t.Errorf("step %d: read every job: %t", i, read)
+		}
+	}
+}

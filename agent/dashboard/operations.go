@@ -101,6 +101,9 @@ type (
 		Worker cluster.WorkerID `json:"worker"`
 		Lines  int              `json:"lines"` // 0 for all
 	}
+	followRequest struct {
+		Patches bool `query:"patches"` // for the dashboard's own page, whose format may change
+	}
 	troublesRequest struct {
 		Of string `query:"of"` // a username or error ID
 	}
@@ -195,7 +198,7 @@ func Operations(source ui.Source) api.Table {
 	}
 	return append(api.Verbs("POST /api/do", "verb", readAction, do, new(Core).actions()),
 		builtIn[api.None, status.View](routes, "status.get", "GET /api/status", api.Staff, "", "Get everything that the dashboard shows."),
-		builtIn[api.None, string](routes, "status.follow", "GET /api/events", api.Staff, "text/event-stream",
+		builtIn[followRequest, string](routes, "status.follow", "GET /api/events", api.Staff, "text/event-stream",
 			"Follow the status: a snapshot, then changes, at most four times a second."),
 		builtIn[troublesRequest, status.Troubles](routes, "status.errors", "GET /api/troubles", api.Staff, "", "List rejected requests and failed jobs.").Needs("of"),
 		builtIn[logRequest, status.Printed](routes, "gpus.log", "POST /api/log", api.Machines, "", "Get the end of a ComfyUI's log.").Needs("worker"),

@@ -115,7 +115,6 @@ func Row(j *jobs.Job) status.Job {
 type streak struct {
 	failures int
 	last     status.Job
-	over     bool  // an earlier one went well
 	oldest   int64 // when their oldest job ended
 }
 
@@ -123,26 +122,30 @@ type streak struct {
 const longest = 50
 
 // streaks are everybody's. What was cancelled says nothing.
-func streaks(t *jobs.Table) map[cluster.User]*streak {
-	out := map[cluster.User]*streak{}
-	t.Recent(longest, func(j *jobs.Job) bool {
-		s := out[j.ID.User]
-		if s == nil {
-			s = &streak{}
-			out[j.ID.User] = s
-		}
-		s.oldest = j.Ended
-		switch {
-		case s.over || j.State == jobs.Cancelled:
-		case j.State != jobs.Failed:
-			s.over = true
-		default:
-			if s.failures++; s.failures == 1 {
-				s.last = Row(j)
+func streaks(t *jobs.Table, known []people.Person) map[cluster.User]*streak {
+	out := make(map[cluster.User]*streak, len(known))
+	for _, p := range known {
+		s, over, seen := &streak{}, false, 0
+		out[p.Name] = s
+		for _, j := range t.Ended(p.Name) {
+			if seen++; seen > longest || over && p.FirstSeen() != 0 {
+				break
+			}
+			if j.Restored {
+				continue
+			}
+			s.oldest = j.Ended
+			switch {
+			case over || j.State == jobs.Cancelled:
+			case j.State != jobs.Failed:
+				over = true
+			default:
+				if s.failures++; s.failures == 1 {
+					s.last = Row(j)
+				}
 			}
 		}
-		return false
-	})
+	}
 	return out
 }
 

@@ -30,7 +30,7 @@ func TestFailuresInARowAreCounted(t *testing.T) {
 		}
 	}
 	known := []people.Person{{Name: "ann", Title: "Ann Lee"}, {Name: "bob"}, {Name: "eve"}}
-	got := grid(known, nil, nil, streaks(jobs.Restore(jobs.Snapshot{Rows: rows})))
+	got := grid(known, nil, nil, streaks(jobs.Restore(jobs.Snapshot{Rows: rows}), known))
 	if a := got[0]; a.Failures != 2 || a.FailedAt != 5000 || a.Error == "" || a.Cure == "" || a.Title != "Ann Lee" {
 		t.Errorf("ann, who failed twice: %+v", a)
 	}
@@ -54,7 +54,7 @@ func TestGPUsAreCalledByTheirNumbers(t *testing.T) {
 func TestAnyPageOrJobCountsAsSigningIn(t *testing.T) {
 	job := jobs.Job{ID: jobs.ID{User: "api", Prompt: "a"}, Seq: 1, EndNumber: 1, State: jobs.Done, Ended: 3}
 	known := []people.Person{{Name: "never"}, {Name: "desk", SignedIn: 1}, {Name: "comfyui", Visited: 2}, {Name: "api"}}
-	for i, p := range grid(known, nil, nil, streaks(jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{job}}))) {
+	for i, p := range grid(known, nil, nil, streaks(jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{job}}), known)) {
 		if p.Visited != int64(i) {
 			t.Errorf("%s was first seen at %d, want %d", p.Name, p.Visited, i)
 		}
@@ -71,7 +71,7 @@ func TestFailedJobsHaveAdviceForTheInstructorButNotForGPUMachines(t *testing.T) 
 		{Type: "input_refused", Message: jobs.Because(jobs.WhySays, "verda", tooLarge)},
 	} {
 		job := jobs.Job{ID: jobs.ID{User: "ann", Prompt: "a"}, Seq: 1, EndNumber: 1, State: jobs.Failed, Failure: &failure}
-		last := streaks(jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{job}}))
+		last := streaks(jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{job}}), []people.Person{{Name: "ann"}})
 		v := status.View{Recent: []status.Job{Row(&job)}, People: grid([]people.Person{{Name: "ann"}}, nil, nil, last)}
 		if advice := v.Recent[0].Advice; advice == "" || advice != v.People[0].Advice {
 			t.Errorf("%+v: got %+v and %+v", failure, v.Recent, v.People)

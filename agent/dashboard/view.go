@@ -52,7 +52,7 @@ var _ ui.Source = (*Core)(nil)
 func (v *Core) View() status.View {
 	now := v.Now()
 	out := status.View{Schema: status.SchemaVersion, Now: now.UnixMilli()}
-	v.Node.Said() // this node's own report, as it is now
+	v.Node.RefreshReport()
 	all := v.Node.Reports.List()
 	log := v.logStatus(all)
 	m := v.Node.Core.Machine
@@ -94,10 +94,11 @@ func (v *Core) View() status.View {
 		for _, j := range t.Recent(status.MaxRecent, nil) {
 			out.Recent = append(out.Recent, Row(&j))
 		}
-		last = streaks(t)
+		last = streaks(t, known)
 	})
 	v.copies(log, out.Queue, out.Recent)
 	out.People = grid(known, online, load, last)
+	v.ledger.observe(v.Revision(), out.Counts.Running > 0, now)
 	used := v.ledger.People(func(f func(*jobs.Job) bool) { m.Jobs(func(t *jobs.Table) { t.Rows(f) }) }, now)
 	out.PaidOnGPUs = v.ledger.paidOnGPUs()
 	disks := v.ledger.disks(m.Files, out.People, now)
@@ -134,6 +135,12 @@ func (v *Core) View() status.View {
 	out.Attention = templatecheck.GroupModels(out.Attention)
 	out.Audit = v.audit()
 	return out
+}
+
+// Revision changes whenever the stored data does.
+func (v *Core) Revision() uint64 {
+	applied, _ := v.Node.Core.Machine.Applied()
+	return applied
 }
 
 // logStatus is this node's view of the log, completed by what only the leader

@@ -38,7 +38,7 @@ func (s *Node) RefreshStaleView(ctx context.Context) {
 		return
 	}
 	// Only the wall clock advances while a machine is suspended.
-	if _, _, at := s.GPUOnly.Last(); time.Since(at.Round(0)) > 5*GuestTick {
-		s.GPUOnly.look(ctx, s.otherCores())
+	if _, _, at := s.GPUOnly.Last(); time.Since(at.Round(0)) > staleAfter {
+		s.GPUOnly.look(ctx, s.otherCores(), ViewRequest{Brief: true})
 	}
 }

@@ -31,12 +31,16 @@ type GPUOnly struct {
 	via     string
 
 	archived map[cluster.User]int // came with view
+
+	dashboard   status.View // the last whole view, which is only fetched on demand
+	dashboardAt time.Time
 }
 
 // The pace of a guest.
 const (
 	enterEvery = 15 * time.Second
 	GuestTick  = time.Second
+	staleAfter = 5 * GuestTick
 )
 
 func (g *GPUOnly) lineage() cluster.Lineage {
@@ -89,7 +93,7 @@ func (g *GPUOnly) tend(ctx context.Context) error {
 			return err
 		}
 	}
-	g.look(ctx, cores)
+	g.look(ctx, cores, ViewRequest{Brief: true})
 	g.Mu.Lock()
 	wait := g.leaving || time.Since(g.Entered) < enterEvery
 	g.Mu.Unlock()
@@ -158,11 +162,11 @@ func (g *GPUOnly) learn(ctx context.Context, cores []cluster.NodeID) error {
 }
 
 // look fetches what a core node shows.
-func (g *GPUOnly) look(ctx context.Context, cores []cluster.NodeID) {
+func (g *GPUOnly) look(ctx context.Context, cores []cluster.NodeID, request ViewRequest) {
 	for _, id := range cores {
 		var v Shown
 		one, cancel := context.WithTimeout(ctx, membership.GreetWithin)
-		err := g.s.Client.Call(one, id, VerbView, struct{}{}, &v)
+		err := g.s.Client.Call(one, id, VerbView, request, &v)
 		cancel()
 		if err != nil {
 			continue
@@ -174,6 +178,9 @@ func (g *GPUOnly) look(ctx context.Context, cores []cluster.NodeID) {
 		g.Mu.Lock()
 		g.view, g.seen, g.via = view, time.Now(), view.Head.Node
 		g.archived = v.Archived
+		if !request.Brief {
+			g.dashboard, g.dashboardAt = view, g.seen
+		}
 		g.Mu.Unlock()
 		return
 	}
@@ -186,11 +193,36 @@ func (g *GPUOnly) setLeaving(on bool) {
 	g.leaving = on
 }
 
-// Last is what was fetched last: from whom and when.
+// Last is what was fetched last: from whom and when. It may only have Head, Nodes and the names of People.
 func (g *GPUOnly) Last() (v status.View, via string, at time.Time) {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
 	return g.view, g.via, g.seen
+}
+
+// Dashboard is like Last, but fetches the whole view if a server is responding. Otherwise it returns
+// immediately, with only Head and Nodes unless the dashboard was open when contact was lost.
+func (g *GPUOnly) Dashboard() (v status.View, via string, at time.Time) {
+	g.Mu.Lock()
+	due := time.Since(g.dashboardAt) >= GuestTick && time.Since(g.seen) < staleAfter
+	g.Mu.Unlock()
+	if due {
+		ctx, cancel := context.WithTimeout(context.Background(), membership.GreetWithin)
+		defer cancel()
+		g.look(ctx, g.s.otherCores(), ViewRequest{})
+	}
+	g.Mu.Lock()
+	defer g.Mu.Unlock()
+	if g.seen.Sub(g.dashboardAt) > staleAfter {
+		return status.View{Head: g.view.Head, Nodes: g.view.Nodes}, g.via, g.seen
+	}
+	return g.dashboard, g.dashboard.Head.Node, g.dashboardAt
+}
+
+// ViewRequest is the request of VerbView. Older servers ignore it.
+type ViewRequest struct {
+	// Brief asks only for what a machine needs to run jobs.
+	Brief bool `cbor:"1,keyasint,omitempty"`
 }
 
 // VerbView asks a core node for what its dashboard shows, without what a

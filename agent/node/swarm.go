@@ -264,9 +264,7 @@ func (s *Node) isOtherHolder(n state.Node) bool {
 
 // Said is this node's report, for the others and for its own page.
 func (s *Node) Said() []byte {
-	r := s.Report()
-	s.addOffloaded(r.Space)
-	s.Reports.Put(peer.Who{Node: s.Self.ID, Name: s.Self.Name, Core: s.Core != nil, GPU: true}, r, time.Now())
+	r := s.RefreshReport()
 	raw, err := []byte(nil), error(nil)
 	if s.Core == nil {
 		raw, err = reports.OfWorker(&r)
@@ -278,6 +276,14 @@ func (s *Node) Said() []byte {
 		return nil
 	}
 	return raw
+}
+
+// RefreshReport updates this node's own entry in Reports, and returns it.
+func (s *Node) RefreshReport() reports.Report {
+	r := s.Report()
+	s.addOffloaded(r.Space)
+	s.Reports.Put(peer.Who{Node: s.Self.ID, Name: s.Self.Name, Core: s.Core != nil, GPU: true}, r, time.Now())
+	return r
 }
 
 // Store is where this node reads and keeps blobs.
