@@ -1,13 +1,19 @@
 package ui
 
 import (
-	"bytes"
+	"bufio"
+	"compress/gzip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/ahelme/comfyume/ui/static"
 )
 
 // Rates of the feed.
@@ -17,132 +23,135 @@ const (
 	slow = 20 * time.Second       // a reader that takes nothing for so long is let go
 )
 
-// feed turns Views into server-sent events. The View is worked out once per
-// tick however many pages look on, and not at all when none does.
+// feed turns Views into server-sent events. All readers share each View, and none is built
+// while there is no reader.
 type feed struct {
-	src Source
+	src     Source
+	patches bool // the page's format; other programs get whole sections and rows
 
 	mu       sync.Mutex
 	made     time.Time
-	now      int64
-	version  uint64
-	sections map[string]section
+	revision uint64
+	latest   frame
+	starts   startTimes
 }
 
-// section is one member of the View with the version at which it last changed. Of a list
-// each row has one too: while a job runs, its row alone is sent again.
-type section struct {
-	json    json.RawMessage // nil if the View now omits it
+// revisioned is a Source that can cheaply tell whether its stored data has changed. Everything
+// else in a View comes from reports that arrive once a second.
+type revisioned interface{ Revision() uint64 }
+
+// frame is an encoded View, whose time is kept separately because it always changes.
+type frame struct {
+	now     int64
 	version uint64
-	rows    []row  // nil: it is no list
-	whole   uint64 // the version at which the list was last another one than before with other rows
+	view    *value
 }
 
-type row struct {
-	json    json.RawMessage
-	version uint64
+// sections returns the parts of the View that a reader may see.
+func (f frame) sections(ctx context.Context) map[string]*value {
+	if f.view == nil {
+		return nil
+	}
+	visible := maps.Clone(f.view.parsed().fields)
+	maps.DeleteFunc(visible, func(name string, _ *value) bool { return name == "now" || isHidden(ctx, name) })
+	return visible
 }
 
-// update is what a page is told: whole sections, and rows of lists by their place.
+// update holds either a patch, or whole sections and rows of lists by their position.
 type update struct {
-	Now  int64                              `json:"now"`
-	View map[string]json.RawMessage         `json:"view,omitempty"`
-	Rows map[string]map[int]json.RawMessage `json:"rows,omitempty"`
+	Now   int64                     `json:"now"`
+	Patch patch                     `json:"patch,omitzero"`
+	View  map[string]*value         `json:"view,omitempty"`
+	Rows  map[string]map[int]*value `json:"rows,omitempty"`
 	// Removed names the sections that the View now omits. A snapshot just leaves them out.
 	Removed []string `json:"removed,omitempty"`
 }
 
-func (u *update) empty() bool { return len(u.View)+len(u.Rows)+len(u.Removed) == 0 }
+func (u *update) empty() bool {
+	return len(u.View)+len(u.Rows)+len(u.Removed)+len(u.Patch.Fields)+len(u.Patch.Removed) == 0
+}
 
-func newFeed(src Source) *feed { return &feed{src: src, sections: map[string]section{}} }
-
-// since returns what changed after version v, and the version reached.
-func (f *feed) since(ctx context.Context, v uint64) (u update, version uint64, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if time.Since(f.made) >= tick/2 {
-		if err := f.refresh(); err != nil {
-			return update{}, v, err
-		}
+func serveEvents(src Source) http.HandlerFunc {
+	feeds := map[bool]*feed{false: {src: src}, true: {src: src, patches: true}}
+	return func(w http.ResponseWriter, r *http.Request) {
+		feeds[r.URL.Query().Get("patches") == "true"].serve(w, r)
 	}
-	u = update{Now: f.now, View: map[string]json.RawMessage{}, Rows: map[string]map[int]json.RawMessage{}}
-	for name, s := range f.sections {
-		if s.version <= v || s.json == nil && v == 0 || isHidden(ctx, name) {
+}
+
+// since returns what has changed since a frame, and the current frame.
+func (f *feed) since(ctx context.Context, seen frame) (update, frame, error) {
+	latest, err := f.current()
+	u := update{Now: latest.now}
+	if err != nil || latest.view == seen.view {
+		return u, seen, err
+	}
+	old, current := seen.sections(ctx), latest.sections(ctx)
+	if f.patches && old != nil {
+		u.Patch = diffFields(old, current)
+		return u, latest, nil
+	}
+	u.View, u.Rows = map[string]*value{}, map[string]map[int]*value{}
+	for name, section := range current {
+		if section.equal(old[name]) {
 			continue
 		}
-		if s.json == nil {
-			u.Removed = append(u.Removed, name)
-		} else if rows := s.since(v); rows != nil {
+		if rows := changedRows(old[name], section); len(rows) > 0 && 2*len(rows) <= len(section.items) {
 			u.Rows[name] = rows
 		} else {
-			u.View[name] = s.json
+			u.View[name] = section
 		}
 	}
-	return u, f.version, nil
+	for name := range old {
+		if current[name] == nil {
+			u.Removed = append(u.Removed, name)
+		}
+	}
+	return u, latest, nil
 }
 
-// since are the rows that changed after version v, nil if all of the list is less to send.
-func (s *section) since(v uint64) map[int]json.RawMessage {
-	if s.rows == nil || s.whole > v {
+// changedRows compares two lists of the same length by position. It returns nothing for other values.
+func changedRows(old, current *value) map[int]*value {
+	if old == nil || len(old.parsed().items) != len(current.parsed().items) {
 		return nil
 	}
-	out := map[int]json.RawMessage{}
-	for i, r := range s.rows {
-		if r.version > v {
-			out[i] = r.json
+	rows := map[int]*value{}
+	for i, row := range current.items {
+		if !row.equal(old.items[i]) {
+			rows[i] = row
 		}
 	}
-	if 2*len(out) > len(s.rows) {
-		return nil
-	}
-	return out
+	return rows
 }
 
-// next is a member of the View as it is now, compared with what it was.
-func next(old section, now json.RawMessage, version uint64) section {
-	s := section{json: now, version: version, whole: version}
-	var rows []json.RawMessage
-	if len(now) == 0 || now[0] != '[' || json.Unmarshal(now, &rows) != nil {
-		return s
-	}
-	s.rows = make([]row, len(rows))
-	same := len(rows) == len(old.rows) && old.rows != nil
-	for i, r := range rows {
-		if s.rows[i] = (row{r, version}); same && bytes.Equal(old.rows[i].json, r) {
-			s.rows[i].version = old.rows[i].version
+func (f *feed) current() (frame, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	revision, maxAge := f.revision, tick
+	if src, ok := f.src.(revisioned); ok {
+		if revision = src.Revision(); revision == f.revision {
+			maxAge = time.Second
 		}
 	}
-	if same {
-		s.whole = old.whole
+	if age := time.Since(f.made); age < maxAge-tick/2 {
+		cached := f.latest
+		cached.now += age.Milliseconds()
+		return cached, nil
 	}
-	return s
-}
-
-func (f *feed) refresh() error {
 	view := f.src.View().Filled()
+	if f.patches {
+		view.Queue, f.starts = f.starts.steady(view.Queue, view.Now)
+	}
+	f.latest.now, view.Now = view.Now, 0
 	raw, err := json.Marshal(view)
 	if err != nil {
-		return fmt.Errorf("could not encode the dashboard data: %w", err)
+		return frame{}, fmt.Errorf("could not encode the dashboard data: %w", err)
 	}
-	var members map[string]json.RawMessage
-	if err := json.Unmarshal(raw, &members); err != nil {
-		return fmt.Errorf("could not decode the dashboard data: %w", err)
+	if encoded := (&value{raw: raw}); !encoded.equal(f.latest.view) {
+		f.latest.view = encoded
+		f.latest.version++
 	}
-	delete(members, "now") // moves by itself; it travels with every event
-	f.made, f.now = time.Now(), view.Now
-	version := f.version + 1
-	for name := range f.sections {
-		if _, present := members[name]; !present {
-			members[name] = nil
-		}
-	}
-	for name, m := range members {
-		if old, ok := f.sections[name]; !ok || !bytes.Equal(old.json, m) {
-			f.sections[name] = next(old, m, version)
-			f.version = version
-		}
-	}
-	return nil
+	f.made, f.revision = time.Now(), revision
+	return f.latest, nil
 }
 
 // serve sends "snapshot" once, "update" when something changed and "beat" when
@@ -152,28 +161,30 @@ func (f *feed) serve(w http.ResponseWriter, r *http.Request) {
 	head.Set("Content-Type", "text/event-stream")
 	head.Set("Cache-Control", "no-store")
 	head.Set("X-Accel-Buffering", "no")
+	var body io.Writer = w
+	if f.patches && static.AcceptsGzip(r.Header.Get("Accept-Encoding")) {
+		head.Set("Content-Encoding", "gzip")
+		buffer := bufio.NewWriter(w)
+		body = compressedEvents{gzip.NewWriter(buffer), buffer}
+	}
 	out := http.NewResponseController(w)
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	var seen uint64
+	var seen frame
 	var spoke time.Time
 	for name := "snapshot"; ; name = "update" {
-		changed, version, err := f.since(r.Context(), seen)
+		changed, latest, err := f.since(r.Context(), seen)
 		if err != nil {
 			return
 		}
-		switch {
-		case !changed.empty():
-		case time.Since(spoke) >= beat:
+		if seen = latest; changed.empty() {
 			name = "beat"
-		default:
-			name = ""
 		}
-		if name != "" {
-			if !send(w, out, name, version, changed) {
+		if name != "beat" || time.Since(spoke) >= beat {
+			if !send(body, out, name, seen.version, changed) {
 				return
 			}
-			seen, spoke = version, time.Now()
+			spoke = time.Now()
 		}
 		select {
 		case <-r.Context().Done():
@@ -183,7 +194,7 @@ func (f *feed) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func send(w http.ResponseWriter, out *http.ResponseController, name string, version uint64, changed update) bool {
+func send(w io.Writer, out *http.ResponseController, name string, version uint64, changed update) bool {
 	data, err := json.Marshal(changed)
 	if err != nil {
 		return false
@@ -193,4 +204,16 @@ func send(w http.ResponseWriter, out *http.ResponseController, name string, vers
 		return false
 	}
 	return out.Flush() == nil
+}
+
+// compressedEvents is one gzip stream that is flushed after each event. The buffer joins gzip's
+// small writes, each of which a gateway would send as a packet.
+type compressedEvents struct {
+	zip    *gzip.Writer
+	buffer *bufio.Writer
+}
+
+func (c compressedEvents) Write(event []byte) (int, error) {
+	n, err := c.zip.Write(event)
+	return n, errors.Join(err, c.zip.Flush(), c.buffer.Flush())
 }

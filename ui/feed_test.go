@@ -22,7 +22,7 @@ func (s *fixedSource) View() status.View { return s.view }
 func TestFeedDropsSectionsThatDisappear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &fixedSource{}
-		f, seen, one := newFeed(src), uint64(0), []status.Backup{{Place: "a"}}
+		f, seen, one := &feed{src: src}, frame{}, []status.Backup{{Place: "a"}}
 		for i, step := range []struct {
 			backups []status.Backup
 			removed []string
@@ -34,7 +34,7 @@ func TestFeedDropsSectionsThatDisappear(t *testing.T) {
 				t.Errorf("update %d: sent %t, removed %q, %v", i, sent, u.Removed, err)
 			}
 			seen = version
-			u, _, err = f.since(t.Context(), 0)
+			u, _, err = f.since(t.Context(), frame{})
 			if _, sent := u.View["backups"]; err != nil || sent != (step.backups != nil) || u.Removed != nil {
 				t.Errorf("snapshot %d: sent %t, removed %q, %v", i, sent, u.Removed, err)
 			}
@@ -48,7 +48,7 @@ func TestAssistantsGetNoReadinessOrChecklist(t *testing.T) {
 	for r, want := range map[*http.Request]bool{request: true, AsAssistant(request): false} {
 		reply := httptest.NewRecorder()
 		Handler(src).ServeHTTP(reply, r)
-		u, _, err := newFeed(src).since(r.Context(), 0)
+		u, _, err := (&feed{src: src}).since(r.Context(), frame{})
 		for _, section := range []string{"readiness", "checklist"} {
 			if _, sent := u.View[section]; err != nil || sent != want || strings.Contains(reply.Body.String(), section) != want {
 				t.Errorf("%s, want it shown: %t; in the feed: %t, %v; status: %s", section, want, sent, err, reply.Body)

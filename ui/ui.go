@@ -39,8 +39,8 @@ import (
 const maxAction = 64 << 10
 
 // Source is where the page gets its numbers and hands its buttons on. View is
-// called up to four times a second while somebody looks and must not wait for
-// anything; Do commits and audits under actor; Pass lets a participant in without
+// called up to four times a second while somebody looks, and may wait two seconds
+// at most; Do commits and audits under actor; Pass lets a participant in without
 // a password, likewise. Troubles looks for a person's name or an error id and may wait
 // for other nodes, a second at most.
 type Source interface {
@@ -104,7 +104,7 @@ func SourceRoutes(src Source) Room {
 		})
 	}
 	return Room{
-		"GET /api/events": newFeed(src).serve,
+		"GET /api/events": serveEvents(src),
 		"GET /api/status": func(w http.ResponseWriter, r *http.Request) { answer(w, viewFor(r, src.View()).Filled(), nil) },
 		"GET /api/troubles": func(w http.ResponseWriter, r *http.Request) {
 			t, err := src.Troubles(r.Context(), r.URL.Query().Get("of"))

@@ -75,7 +75,7 @@ export async function whileSeen(open) {
 export const follow = (on) =>
   whileSeen(async (signal) => {
     try {
-      const r = await fetch(at("api/events"), { headers: headers(), signal, cache: "no-store" });
+      const r = await fetch(at("api/events?patches=true"), { headers: headers(), signal, cache: "no-store" });
       if (r.status === 401 || r.status === 403) await on.refused(r);
       else if (r.ok) await read(r.body, on);
       return r.ok;

@@ -1,5 +1,6 @@
 // What the page knows, and how it hears of changes: the node's view, kept by the feed.
 import { follow } from "./feed.js";
+import { applyPatch } from "./patch.js";
 import { setZone } from "./zone.js";
 
 /** staleAfter is how long the node may say nothing before the page calls its facts old, in milliseconds. */
@@ -53,33 +54,35 @@ const still = (w) => {
 
 const arrange = { queue: apart, recent: named, workers: still, paid_workers: still };
 
-/** take puts what has come into the view: whole sections, and single rows of lists. It returns the names of what is to be drawn. */
-function take(sections = {}, rows = {}) {
-  if (sections.queue) far.clear();
-  for (const [name, section] of Object.entries(sections)) {
+/** @type {Record<string, any>} The view as the server has it, which its patches apply to. */
+let received = {};
+
+/** @type {(names: string[]) => Set<string>} Copies sections into the view, and returns those that need to be redrawn. */
+function take(names) {
+  if (names.includes("queue")) far.clear();
+  const changed = new Set();
+  for (const name of names) {
+    const section = structuredClone(received[name]) ?? emptyView()[name];
     if (name in arrange) section.forEach(arrange[name]);
+    if (JSON.stringify(section) === JSON.stringify(view[name])) continue; // Only the progress has changed.
     view[name] = section;
+    changed.add(name);
   }
   setZone(view.head?.time_zone);
-  const moved = new Set(Object.keys(sections));
-  for (const [name, changed] of Object.entries(rows)) {
-    for (const [i, row] of Object.entries(changed)) {
-      arrange[name]?.(row);
-      if (JSON.stringify(row) === JSON.stringify(view[name][i])) continue; // only how far it is has changed
-      view[name][i] = row;
-      moved.add(name);
-    }
-  }
-  return moved;
+  return changed;
 }
 
 function event(kind, data) {
   heard = Date.now();
   offset = data.now - heard;
+  const before = received;
+  if (kind === "snapshot") received = data.view;
+  // An older server sends no patch. That throws, and the feed reconnects for a new snapshot.
+  else if (kind === "update") received = applyPatch(received, data.patch);
+  const changed = take(Object.keys({ ...before, ...received }).filter((name) => received[name] !== before[name]));
+  if (silent || kind === "snapshot") changed.add("head");
   silent = false;
-  const removed = kind === "snapshot" ? Object.keys(view) : data.removed ?? [];
-  const emptied = Object.fromEntries(removed.map((name) => [name, emptyView()[name]]));
-  tell(take({ ...emptied, ...data.view }, data.rows));
+  tell(changed);
 }
 
 /** watch notices that the node is silent, whether or not it speaks. */

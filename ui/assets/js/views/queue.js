@@ -7,7 +7,7 @@ import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
 import { jobProgress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
-import { until } from "../parts/until.js";
+import { until, withCountdown } from "../parts/until.js";
 import { followPlan } from "../plan.js";
 import { held, personOf, runs, sentence, titleOf, waits, whyWaits } from "../status.js";
 import { now, view } from "../store.js";
@@ -57,7 +57,7 @@ const rows = table("Jobs", [
   { head: "Owner", class: "tight wide", cell: who },
   { head: "Time", class: "tight", cell: when },
   { head: "Duration", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
-  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), guidance({ advice: j.advice, cure: j.cure })] },
+  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", withCountdown(j.why, j.expected_start)) : el("span.quiet", "–"), guidance({ advice: j.advice, cure: j.cure })] },
   { head: "Actions", class: "tight", hide: true, cell: more },
 ], {
   key: "id",

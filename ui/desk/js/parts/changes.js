@@ -1,4 +1,5 @@
 // Keeps a page up to date: the gateway announces what has changed, and the page fetches the difference.
+import { applyPatch } from "../../../assets/js/patch.js";
 import { followChanges, get, listen } from "./gate.js";
 
 /** @typedef {"takes" | "films" | "uploads" | "queue" | "failures" | "shares"} Topic "films" includes cuts and render requests. */
@@ -45,14 +46,6 @@ export function onWorkChange(topics, refresh) {
   };
   listen(receive, () => (isAnnounced = false), false);
   followChanges();
-}
-
-/** @type {(old: any, patch: any) => any} */
-function applyPatch(old, { value, items, fields = {}, removed = [] }) {
-  if (value !== undefined) return value;
-  if (items) return items.flatMap((/** @type {any} */ item) => (item.copy ? old.slice(...item.copy) : [item.value]));
-  const changed = Object.entries(fields).map(([name, patch]) => [name, applyPatch(old[name], patch)]);
-  return Object.fromEntries([...Object.entries(old).filter(([name]) => !removed.includes(name)), ...changed]);
 }
 
 /** @type {Map<string, {version: string, value: any}>} */
