@@ -163,6 +163,11 @@ bench-classroom: require-comfyui all
 	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.lockstep=$(LOCKSTEP) -classroom.packets=$(PACKETS) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
 	@test -n '$(ROWS)' || $(MAKE) --no-print-directory bench-gpu-time
 
+# make bench-dashboard: Measure an idle server and an open dashboard, beside an earlier release
+.PHONY: bench-dashboard
+bench-dashboard: all
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^dashboard ' $(TEST) -run '^$$' -bench '^BenchmarkDashboard$$' -benchtime 1x -v ./deploy/test/e2e
+
 # make bench-screening: Play twenty clips in the projector window over the same link
 .PHONY: bench-screening
 bench-screening: all

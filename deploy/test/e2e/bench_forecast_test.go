@@ -128,7 +128,7 @@ func TestBenchForecast(t *testing.T) {
 }
 
 // comfyUI runs a small ComfyUI beside the agents until the test is over, and returns its address.
-func comfyUI(t *testing.T, speed float64) string {
+func comfyUI(t testing.TB, speed float64) string {
 	t.Helper()
 	s, err := sketch.New(sketch.Config{Dir: t.TempDir(), Speed: speed})
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 // cpu is the processor time of a process so far, in seconds.
-func cpu(t *testing.T, pid int) float64 {
+func cpu(t testing.TB, pid int) float64 {
 	t.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

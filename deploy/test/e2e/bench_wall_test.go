@@ -24,7 +24,7 @@ type dashboard struct {
 }
 
 // open asks for something of the dashboard that has no end.
-func open(t *testing.T, door *e2e.Agent, path string) io.Reader {
+func open(t testing.TB, door *e2e.Agent, path string) io.Reader {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, door.URL+"/admin/api/"+path, http.NoBody)
 	if err != nil {
