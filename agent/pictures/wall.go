@@ -147,12 +147,19 @@ func kindOf(name string) string {
 // page is an open dashboard.
 type page struct {
 	*Pictures
-	w      http.ResponseWriter
-	out    *http.ResponseController
-	sent   map[cluster.User]head
-	when   map[cluster.User]time.Time
-	spoke  time.Time
-	making sync.WaitGroup // what is not made yet
+	w       http.ResponseWriter
+	out     *http.ResponseController
+	sent    map[cluster.User]head
+	when    map[cluster.User]time.Time
+	settled map[cluster.User]sources // as they were when the page was last found to be up to date
+	spoke   time.Time
+	making  sync.WaitGroup // what is not made yet
+}
+
+// sources identifies everything that a user's picture depends on.
+type sources struct {
+	applied uint64
+	preview time.Time
 }
 
 // stream sends everybody's newest picture, and then what changes. What is written is
@@ -162,6 +169,7 @@ func (p *Pictures) stream(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(name, value)
 	}
 	to := &page{Pictures: p, w: w, out: http.NewResponseController(w), sent: map[cluster.User]head{}, when: map[cluster.User]time.Time{}}
+	to.settled = map[cluster.User]sources{}
 	defer to.making.Wait()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
@@ -190,8 +198,14 @@ func (t *page) update(ctx context.Context, u cluster.User) error {
 	if time.Since(t.when[u]) < pace-glance/2 { // ticks are not to the millisecond
 		return nil
 	}
+	applied, _ := t.node.Core.Machine.Applied()
+	from := sources{applied, t.last(u).at}
+	if t.settled[u] == from {
+		return nil
+	}
 	now := t.newest(u)
 	if now.head == t.sent[u] || now.Kind == "" && t.sent[u].Kind == "" {
+		t.settled[u] = from
 		return nil
 	}
 	raw, ready := t.picture(ctx, now)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 )
@@ -114,9 +115,7 @@ func (s *Service) Run(ctx context.Context) {
 	running.Go(func() { s.work(ctx, s.queue) })
 	running.Go(func() { s.work(ctx, s.streamed) })
 	for poll, sweep := time.Tick(time.Second), time.Tick(sweepInterval); ctx.Err() == nil; {
-		var everyone []people.Person
-		s.cfg.Tables.People(func(t *people.Table) { everyone = t.People() })
-		for _, person := range everyone {
+		for _, person := range s.peopleWithRenders() {
 			if lock := s.lockOf(person.Name); lock.TryLock() {
 				running.Go(func() {
 					defer lock.Unlock()
@@ -243,4 +242,22 @@ func (s *Service) explain(j *job, err error) string {
 		return cause
 	}
 	return "The render failed. Try again, or use Export for editing."
+}
+
+// peopleWithRenders returns those who have a saved request, or a render on this gateway.
+func (s *Service) peopleWithRenders() (found []people.Person) {
+	local := map[cluster.User]bool{}
+	s.mu.Lock()
+	for key := range s.renders {
+		local[key.user] = true
+	}
+	s.mu.Unlock()
+	s.cfg.Tables.People(func(t *people.Table) { found = t.People() })
+	s.cfg.Tables.Files(func(t *files.Table) {
+		found = slices.DeleteFunc(found, func(p people.Person) bool {
+			_, saved := t.Doc(p.Name, requestsPath)
+			return !saved && !local[p.Name]
+		})
+	})
+	return found
 }
