@@ -1,6 +1,7 @@
 # Two images; `make image` builds and tries both.
-#   docker build -t comfyume-agent .              gateway, queue, backup
-#   docker build -t comfyume-gpu --target gpu .   GPU machines and serverless containers, with ComfyUI
+#   docker build -t comfyume-agent .                                       gateway, queue, backup
+#   docker build -t comfyume-gpu:1 --target gpu --platform linux/amd64 .   GPU machines and containers, with ComfyUI
+# Rented GPUs are x86, and Verda rejects the tag "latest".
 # Try:  docker run -p 8800:8800 -v comfyume:/var/lib/comfyume comfyume-agent --dev --gateway-listen 0.0.0.0:8800
 
 # deploy/install.sh and the hosted workflows also take their version of Go from this line.

@@ -43,14 +43,15 @@ else
 fi
 
 try() { # TARGET ROLES FLAGS
-	local began=$SECONDS built
-	"${build[@]}" --build-arg "VERSION=$VERSION" --target "$1" -t "comfyume-$1" . >>"$log" 2>&1
+	local began=$SECONDS built image=comfyume-$1:$VERSION options=(--target "$1") # Verda rejects the tag "latest".
+	[ "$1" != gpu ] || options+=(--platform linux/amd64)
+	"${build[@]}" "${options[@]}" --build-arg "VERSION=$VERSION" -t "$image" -t "comfyume-$1" . >>"$log" 2>&1
 	built=$SECONDS
-	inside "comfyume-$1" "comfyume-agent --dev --roles=queue,gateway,gpu --gateway-listen=127.0.0.1:0 $3 &
+	inside "$image" "comfyume-agent --dev --roles=queue,gateway,gpu --gateway-listen=127.0.0.1:0 $3 &
 		trap 'kill \$!; wait' EXIT
 		until comfyume-agent worker ls 2>&1 | grep -q ' idle '; do [ \$SECONDS -lt 300 ]; sleep 0.5; done
 		comfyume-agent rehearse first_picture | grep 'received and verified'" >>"$log" 2>&1
-	echo "image roles=$2 built=$((built - began))s ready=$((SECONDS - built))s"
+	echo "image roles=$2 built=$((built - began))s ready=$((SECONDS - built))s tag=$image"
 }
 
 set -E
