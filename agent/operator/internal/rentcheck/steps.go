@@ -206,8 +206,6 @@ func (r *round) job(ctx context.Context) outcome {
 	switch {
 	case err != nil:
 		return r.retry(err)
-	case words == status.TestJobFinished && r.machine.Replica && r.machine.Host.Saving:
-		words = "Saving ComfyUI for the next start"
 	case words == status.TestJobFinished: // By now, a direct connection has had time to form.
 		out := passed(strings.TrimSpace(words + " " + r.machine.Host.Summary()))
 		out.Warning = strings.Join(r.machine.Host.Warnings(), " ")
