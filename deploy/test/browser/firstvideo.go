@@ -12,6 +12,7 @@ type FirstVideo struct {
 	Workflow             string // the path of a workflow that saves a video; "" if there are templates
 	VerdaID, VerdaSecret string
 	Budget               string
+	Containers           bool              // instead of machines
 	GPUType              string            // "" keeps the recommended type
 	Timeout              time.Duration     // for the whole rental
 	Seen                 func(name string) // optional; called at each screen that is worth a screenshot
@@ -60,6 +61,10 @@ func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 	c.Clicks++
 
 	c.fill("Budget", v.Budget)
+	if v.Containers {
+		c.setField("Rent as", "containers")
+		c.Clicks += 2
+	}
 	if v.GPUType != "" {
 		c.setField("GPU type", v.GPUType)
 		c.Clicks += 2

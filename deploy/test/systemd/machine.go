@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -55,6 +56,13 @@ type Machine struct {
 // of the machine's journal is logged first.
 func (n *Network) NewMachine(t testing.TB, name string, o MachineOptions) *Machine {
 	t.Helper()
+	m := n.createMachine(t, name, o)
+	m.Boot(t)
+	return m
+}
+
+func (n *Network) createMachine(t testing.TB, name string, o MachineOptions) *Machine {
+	t.Helper()
 	n.mu.Lock()
 	n.created++
 	m := &Machine{Name: name, IP: subnet + strconv.Itoa(10+n.created), network: n, id: "m" + strconv.Itoa(n.created)}
@@ -85,7 +93,6 @@ func (n *Network) NewMachine(t testing.TB, name string, o MachineOptions) *Machi
 	n.ip(t, "netns add "+m.id, "link add "+m.id+" type veth peer eth0 address "+m.mac()+" netns "+m.id, "link set "+m.id+" master br0 up",
 		inside+"address add "+m.IP+"/24 dev eth0", inside+"link set lo up", inside+"link set eth0 up", inside+"route add default via "+hubIP)
 	t.Cleanup(func() { m.remove(t) })
-	m.Boot(t)
 	return m
 }
 
@@ -101,12 +108,23 @@ func (m *Machine) Boot(t testing.TB) {
 		t.Fatalf("%s is already running", m.Name)
 	}
 	m.boots++
-	var cmd *exec.Cmd
 	if m.vmMiB > 0 {
-		cmd = m.qemu()
+		m.start(t, m.qemu())
 	} else {
-		cmd = m.nspawn(t)
+		m.start(t, m.nspawn(t, "--boot"))
 	}
+	Until(t, 10*time.Minute, m.Name+" has booted", func() error {
+		select {
+		case <-m.exited:
+			t.Fatalf("%s stopped while booting:\n%s", m.Name, readFile(t, m.root+".console"))
+		default:
+		}
+		return m.connect()
+	})
+}
+
+func (m *Machine) start(t testing.TB, cmd *exec.Cmd) {
+	t.Helper()
 	console, err := os.Create(m.root + ".console")
 	must(t, err)
 	cmd.Stdout, cmd.Stderr = console, console
@@ -117,24 +135,16 @@ func (m *Machine) Boot(t testing.TB) {
 		_ = cmd.Wait() // a power cut makes it fail
 		close(exited)
 	}()
-	Until(t, 10*time.Minute, m.Name+" has booted", func() error {
-		select {
-		case <-exited:
-			t.Fatalf("%s stopped while booting:\n%s", m.Name, readFile(t, m.root+".console"))
-		default:
-		}
-		return m.connect()
-	})
 }
 
-func (m *Machine) nspawn(t testing.TB) *exec.Cmd {
+func (m *Machine) nspawn(t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
-	nspawn := m.network.tool("usr/bin/systemd-nspawn", append([]string{
-		"--boot", "--directory=" + m.root, "--register=no", "--keep-unit", "--resolv-conf=off", "--timezone=off", "--link-journal=no",
+	nspawn := m.network.tool("usr/bin/systemd-nspawn", slices.Concat([]string{
+		"--directory=" + m.root, "--register=no", "--keep-unit", "--resolv-conf=off", "--timezone=off", "--link-journal=no",
 		"--console=read-only", "--network-namespace-path=/run/netns/" + m.id,
 		"--capability=CAP_IPC_LOCK", // ffprobe warns without it
 		"--system-call-filter=landlock_create_ruleset landlock_add_rule landlock_restrict_self",
-	}, m.binds...)...)
+	}, m.binds, args)...)
 	// systemd-nspawn takes over the cgroup that it starts in.
 	script := ""
 	for _, group := range cgroups(m.network.work) {

@@ -69,7 +69,7 @@ func (n *Network) startOutside(t *testing.T) {
 	for _, prefix := range []string{fileHost + "/", gitHost + releasePath, goHost + "/go/"} {
 		mux.Handle(prefix, http.FileServer(http.Dir(n.path("files"))))
 	}
-	n.Verda = verdamock.New(verdamock.Config{Balance: 100, BootTime: time.Second})
+	n.Verda = verdamock.New(verdamock.Config{Balance: 100, BootTime: time.Second, StopTime: 5 * time.Second})
 	mux.Handle(verdaHost+"/", n.Verda)
 	n.publishComfyUI(t)
 	if n.options.R2 {
