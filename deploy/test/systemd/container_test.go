@@ -87,9 +87,9 @@ func TestRealSystemdContainersFromTheBrowser(t *testing.T) {
 	})
 }
 
-// showPlan keeps trying, because a player that is closing goes back in the history.
+// showPlan first waits until a closed player has left the history.
 func showPlan(board *browser.Page) {
-	board.When(`!document.querySelector("dialog.player") && (location.hash = "plan") && document.body.innerText.includes("Rehearsal report")`)
+	board.When(`!history.state?.dialog && (location.hash = "plan") && document.body.innerText.includes("Rehearsal report")`)
 }
 
 func rehearseAgain(board *browser.Page) {

@@ -219,3 +219,11 @@ func (c *Controller) finishStopping(ctx context.Context, o *observation) (err er
 	}
 	return err
 }
+
+// BilledTime returns the milliseconds that are charged for a rental of some length.
+func BilledTime(millis int64, container bool) int64 {
+	if !container {
+		return millis
+	}
+	return (millis + billingInterval - 1) / billingInterval * billingInterval
+}

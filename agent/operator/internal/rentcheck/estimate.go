@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -44,20 +45,21 @@ func (c *Checker) estimate(ctx context.Context, o orders.Check) (status.CheckEst
 	}
 	return status.CheckEstimate{
 		Type: next.Type.Name, GPU: fmt.Sprintf("%d x %s", next.Type.GPUs, next.Type.Model), Spot: next.Spot, Price: price,
-		Basic: expect(price, usualTime, limit), WithRender: expect(price, usualTime+usualRenderTime, limit+renderLimit),
-		WithRehearsal: expect(price, usualTime+usualRehearsalTime, limit+rehearsalLimit),
+		Basic: c.expect(price, usualTime, limit), WithRender: c.expect(price, usualTime+usualRenderTime, limit+renderLimit),
+		WithRehearsal: c.expect(price, usualTime+usualRehearsalTime, limit+rehearsalLimit),
 	}, nil
 }
 
-func expect(price jobs.Price, usual, limit int64) status.CheckCost {
+func (c *Checker) expect(price jobs.Price, usual, limit int64) status.CheckCost {
 	limit = (limit + minute - 1) / minute * minute
 	usual = min(usual, limit)
-	return status.CheckCost{Minutes: usual / minute, Cost: cost(price, usual), LimitMinutes: limit / minute, LimitCost: cost(price, limit)}
+	container := c.Operations().Renting.Settings.Containers
+	return status.CheckCost{Minutes: usual / minute, Cost: cost(price, usual, container), LimitMinutes: limit / minute, LimitCost: cost(price, limit, container)}
 }
 
-func cost(price jobs.Price, millis int64) status.Sums {
+func cost(price jobs.Price, millis int64, container bool) status.Sums {
 	if price.Hour == 0 {
 		return status.Sums{}
 	}
-	return status.Sums{price.Currency: price.Of(time.Duration(millis) * time.Millisecond)}
+	return status.Sums{price.Currency: price.Of(time.Duration(capacity.BilledTime(millis, container)) * time.Millisecond)}
 }

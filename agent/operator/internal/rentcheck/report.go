@@ -30,12 +30,13 @@ func (c *Checker) Show(p *status.Plan, _ status.Order) {
 	}
 	current, since := check.Current()
 	r := &status.RentCheck{Machine: check.Machine, Type: check.Type, Began: check.Began, Deadline: check.Deadline, Log: check.Log}
-	r.Result, r.Words = verdict(check)
+	rental, _ := c.Operations().Renting.Machine(check.Machine)
+	r.Result, r.Words = verdict(check, rental.Container)
 	r.Millis = since - check.Began
 	if current != "" {
 		r.Millis = world.Now() - check.Began
 	}
-	r.Cost = cost(check.Price, r.Millis)
+	r.Cost = cost(check.Price, r.Millis, rental.Container)
 	if check.Run.Result == operations.Passed {
 		r.Template = check.Run.Template
 	}
@@ -58,7 +59,7 @@ func (c *Checker) Show(p *status.Plan, _ status.Order) {
 }
 
 // verdict sums a check up. What may still be billed matters most, then why the check ended early.
-func verdict(check operations.RentCheck) (status.CheckResult, string) {
+func verdict(check operations.RentCheck, container bool) (status.CheckResult, string) {
 	if step, _ := check.Current(); step != "" {
 		return status.CheckRunning, "The rehearsal is running."
 	}
@@ -68,6 +69,8 @@ func verdict(check operations.RentCheck) (status.CheckResult, string) {
 	deleted := check.Machine + " and its resources have been deleted."
 	if check.Price.Hour == 0 {
 		deleted = "No machine was rented."
+	} else if container {
+		deleted = "The container has stopped, and its storage is kept."
 	}
 	result, words := status.CheckPassed, "The rehearsal passed."
 	for _, step := range check.Finished {
