@@ -5,6 +5,7 @@ package browser_test
 import (
 	"encoding/base64"
 	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
@@ -52,8 +53,9 @@ func TestCutTakesDroppedAndPastedFiles(t *testing.T) {
 	const soundtrack = `document.querySelector(".music").textContent`
 	giveCutFile(p, "change", ".finish [type=file]", "tide.mp3", tone)
 	p.When(soundtrack + ` === "tide.mp3"`)
-	giveCutFile(p, "drop", ".stage", "wind.mp3", tone)
-	p.When(soundtrack + ` === "wind.mp3"`)
+	giveCutFile(p, "drop", ".stage", "wind.aiff", aiff(t, tone))
+	p.When(soundtrack + ` === "wind.aiff"`)
+	p.When(`(({ src, duration }) => src.includes("wind.aiff") && Math.abs(duration - 6) < 0.2)(document.querySelector(".stage audio"))`)
 	everywhere(t, p, "cut-files")
 	p.Click("^Dismiss$")
 	p.When(`!document.querySelector("#coming li")`)
@@ -73,4 +75,40 @@ func TestCutTakesDroppedAndPastedFiles(t *testing.T) {
 			t.Errorf("want peaks of 0.4 that fade, got %s", p.Text(`peaks.map((peak) => peak.toFixed(2)).join(" ")`))
 		}
 	})
+}
+
+// aiff converts audio to a format that Chromium can't play.
+func aiff(t *testing.T, audio []byte) []byte {
+	path := filepath.Join(t.TempDir(), "audio.aiff")
+	mediatest.FFmpeg(t, audio, "-i", "-", path)
+	return []byte(fileText(t, path))
+}
+
+func TestSavedCutIsOfferedToFillTheFrame(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{Width: 416, Height: 224})
+	awaitFit := func(fit string) {
+		p.When(`document.querySelector(".editor")?.dataset.state === "saved" && !document.querySelector(".clip .mismatch") &&
+			[...document.querySelectorAll("[data-front] video")].some((video) => getComputedStyle(video).objectFit === "` + fit + `")`)
+	}
+	awaitFit("cover")
+	var saved struct {
+		Revision string
+		Clips    []map[string]any
+	}
+	ann.JSON(t, "GET", "/workshop/cut", nil, &saved)
+	saved.Clips[0]["fill"] = false
+	ann.JSON(t, "POST", "/workshop/cut", map[string]any{"revision": saved.Revision, "clips": saved.Clips, "offered": []string{"fill"}}, nil)
+	for _, control := range []string{"update", "undo", "update"} {
+		if control == "update" {
+			p.Reload()
+			awaitFit("contain")
+			p.WaitText("Thin black bars")
+			look(t, p, "cut-fill-offer")
+		}
+		p.ClickOn("[data-cut="+control+"]", 1)
+		awaitFit(map[string]string{"update": "cover", "undo": "contain"}[control])
+	}
+	p.Reload()
+	awaitFit("cover")
 }

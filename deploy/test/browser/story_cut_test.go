@@ -25,11 +25,22 @@ func (f *filmStory) editingSteps() []storyStep {
 type filmClip struct {
 	ID                     string
 	In, Out, Start, Length int
+	Width, Height          float64
 }
+
+// fills reports whether the clip is within 5% of the film's shape.
+func (c filmClip) fills() bool { return math.Abs(c.Width/c.Height*9/16-1) <= 0.05 }
 
 func (f *filmStory) edit(t *testing.T, p *browser.Page) {
 	goTo(p, "cut")
 	p.WaitText("From your starred takes")
+	var whole struct{ Clips []filmClip }
+	f.api.JSON(t, "GET", "/workshop/cut", nil, &whole)
+	for _, clip := range whole.Clips {
+		if continued := clip.ID == f.shots[1].ID; (clip.In == 1) != continued {
+			t.Errorf("only the continued shot %s should skip its first frame: %+v", f.shots[1].ID, clip)
+		}
+	}
 	p.Drag(`.clip[title^="The ferry"]`, `.clip[title^="Boats drift"]`, 0.1, false)
 	wait(p, `.clip[title^="The ferry"][data-start="0"]`)
 	trim := strings.Repeat(kb.ArrowRight, 4) + "i" + strings.Repeat(kb.ArrowRight, 14) + "o" + kb.ArrowDown
@@ -89,10 +100,14 @@ func (f *filmStory) finish(t *testing.T, p *browser.Page) {
 }
 
 // greyFrames decodes a video into small grey frames, fitted into the film's shape as a render does.
-func (f *filmStory) greyFrames(t *testing.T, take filmTake) (frames []string) {
+func (f *filmStory) greyFrames(t *testing.T, take filmTake, fill bool) (frames []string) {
 	const size = 64 * 36
+	fit := "decrease,pad=640:360:-1:-1"
+	if fill {
+		fit = "increase,crop=640:360"
+	}
 	raw := runTool(t, "ffmpeg", "-v", "error", "-i", writeTemp(t, download(t, f.api, take.File)), "-fps_mode", "passthrough", "-vf",
-		"format=rgb24,scale=640:360:force_original_aspect_ratio=decrease,pad=640:360:-1:-1,scale=64:36,format=gray", "-f", "rawvideo", "-")
+		"format=rgb24,scale=640:360:force_original_aspect_ratio="+fit+",scale=64:36,format=gray", "-f", "rawvideo", "-")
 	for ; len(raw) >= size; raw = raw[size:] {
 		frames = append(frames, raw[:size])
 	}
@@ -121,15 +136,19 @@ func (f *filmStory) render(t *testing.T, p *browser.Page) {
 	f.show(t, p, "rendered")
 	p.Click("^Open render$")
 	take := f.newTakes(t, 1)[0]
-	rendered, last := f.greyFrames(t, take), f.cut[len(f.cut)-1]
+	rendered, last := f.greyFrames(t, take, false), f.cut[len(f.cut)-1]
 	if len(rendered) != last.Start+last.Length {
 		t.Fatalf("the render has %d frames, and the cut is %+v", len(rendered), f.cut)
 	}
 	for i, shot := range []int{2, 0, 1} {
-		clip, source := f.cut[i+1], f.greyFrames(t, f.shots[shot])
+		clip, source := f.cut[i+1], f.greyFrames(t, f.shots[shot], f.cut[i+1].fills())
 		first, last := closestFrame(source, rendered[clip.Start]), closestFrame(source, rendered[clip.Start+clip.Length-1])
 		if first != clip.In || last != clip.Out-1 {
 			t.Errorf("the render has frames %d to %d of %+v", first, last, clip)
+		}
+		t.Logf("shot %d is %v × %v", shot, clip.Width, clip.Height)
+		if clip.fills() && closestFrame([]string{source[clip.In], f.greyFrames(t, f.shots[shot], false)[clip.In]}, rendered[clip.Start]) != 0 {
+			t.Errorf("the render has bars around %+v", clip)
 		}
 	}
 	p.WaitText(fmt.Sprint("frame 1 of ", len(rendered)))

@@ -37,6 +37,7 @@ func (f *filmStory) updateCut(t *testing.T, p *browser.Page) {
 	p.When(`!document.querySelector(".cut-updates") && document.querySelector(".editor").dataset.state === "saved"`)
 	var saved struct{ Clips []filmClip }
 	f.api.JSON(t, "GET", "/workshop/cut", nil, &saved)
+	f.cut[1].Width, f.cut[1].Height = saved.Clips[1].Width, saved.Clips[1].Height // those of the new take
 	if f.cut[1].ID = f.shots[2].ID; !slices.Equal(saved.Clips, f.cut) {
 		t.Fatalf("the updated cut is %+v, want %+v", saved.Clips, f.cut)
 	}
@@ -54,8 +55,8 @@ func (f *filmStory) renderAndLeave(t *testing.T, p *browser.Page, renders int) f
 }
 
 func (f *filmStory) renderAgain(t *testing.T, p *browser.Page) {
-	rendered, clip := f.greyFrames(t, f.renderAndLeave(t, p, 2)), f.cut[1]
-	if first := closestFrame(f.greyFrames(t, f.shots[2]), rendered[clip.Start]); first != clip.In {
+	rendered, clip := f.greyFrames(t, f.renderAndLeave(t, p, 2), false), f.cut[1]
+	if first := closestFrame(f.greyFrames(t, f.shots[2], clip.fills()), rendered[clip.Start]); first != clip.In {
 		t.Errorf("the new take starts at its frame %d, want %d", first, clip.In)
 	}
 	f.show(t, p, "latest-render")

@@ -78,6 +78,9 @@ func (k *Carrier) Editing(c *web.Call) {
 				}
 			}
 		}
+		if slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Fill }) {
+			d.notes = append(d.notes, fillNote)
+		}
 		if d.refs == nil && e.Missing == nil {
 			return download{}, errEmptyCut
 		}

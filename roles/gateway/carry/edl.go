@@ -72,6 +72,9 @@ func (e *event) writeEDL(b *strings.Builder, number int, at mediafile.Timecode, 
 	for _, note := range footageNotes(&e.Clip, e.removedTimecode) {
 		fmt.Fprintf(b, "* COMMENT: %s\n", note)
 	}
+	if e.Fill {
+		fmt.Fprintf(b, "* COMMENT: %s\n", fillNote)
+	}
 	if e.note != "" {
 		fmt.Fprintf(b, "* COMMENT: %s\n", oneLine(e.note))
 	}

@@ -36,11 +36,13 @@ func (k *Carrier) useCameraTimecodes(c *web.Call, t *timeline) error {
 			return cut.ErrUnreadable(clip.Label())
 		}
 		if timecode != "" && t.events[i].removedTimecode == "" {
-			clip.Description.Timecode = mediafile.ParseTimecode(timecode, clip.Rate)
+			clip.Description.Timecode = mediafile.ParseTimecode(timecode, clip.Description.Rate)
 		}
 	}
 	return nil
 }
+
+const fillNote = "Render cut crops shots that nearly fit the frame. To match it, set them to fill the frame in your editor."
 
 // footageNotes tell the editor what neither timeline carries of a clip. removedTimecode may be "".
 func footageNotes(clip *cut.Clip, removedTimecode string) (notes []string) {

@@ -27,6 +27,9 @@ func (t *timeline) otio() []byte {
 			picture = t.otioClip(e)
 			picture["markers"] = e.otioMarkers(t.sourceStart(e))
 		}
+		if e.Fill {
+			picture["metadata"] = otioObject{"comfyume": otioObject{"fill": true}}
+		}
 		if !e.Gap && !e.Muted && e.Description.Audio.Channels > 0 {
 			sound, hasAudio = t.otioClip(e), true
 		}
@@ -80,7 +83,7 @@ func (e *event) otioFrame(frame float64) otioObject {
 var otioURL = strings.NewReplacer("%", "%25", "#", "%23", ";", "%3B")
 
 func (e *event) otioMedia() otioObject {
-	available := otioRange(e.otioFrame(0), otioTime(max(e.Description.Frames, e.Out), e.Rate))
+	available := otioRange(e.otioFrame(0), otioTime(e.Available(), e.Rate))
 	if first, ok := sequence.ParseFrame(path.Base(e.at.Path)); ok && e.at.frames != nil {
 		return otioNamed("ImageSequenceReference.1", e.at.Clip, otioObject{
 			"available_range": available, "target_url_base": otioURL.Replace(path.Dir(e.at.Path)) + "/",

@@ -237,7 +237,7 @@ func (t *timeline) place(e *event, c shared.Comment) (m marker, used bool) {
 		return marker{Comment: c, frame: e.In}, true
 	}
 	// The position was rounded down to a millisecond. Earlier releases took comments past the last frame.
-	frame := min(int64(float64(c.Millis+1)*e.Rate.Float()/1000), max(e.Description.Frames, e.Out)-1)
+	frame := min(int64(float64(c.Millis+1)*e.Rate.Float()/1000), e.Available()-1)
 	timing := cut.Timeline{Rate: t.rate}
 	offset := sort.Search(int(e.Length-1), func(i int) bool { return timing.SourceFrame(e.Clip, int64(i)) >= frame })
 	return marker{c, frame, int64(offset)}, e.In <= frame && frame < e.Out

@@ -14,10 +14,10 @@ import (
 // Describe returns the description of a stored file, which is zero if it is not readable media.
 func (m *Store) Describe(ctx context.Context, f files.File) (mediafile.Description, error) {
 	d, err := m.clips.Describe(ctx, f)
-	if err == nil && d.Kind == mediafile.KindVideo && d.Frames == 0 {
-		return m.prober.Complete(ctx, f.Ref, d)
+	if err != nil {
+		return d, err
 	}
-	return d, err
+	return m.prober.Complete(ctx, f, d)
 }
 
 // Prober returns the source of ffprobe's reports, whose cache Describe shares.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
@@ -30,6 +31,33 @@ type links struct {
 func (d *Desk) Sources(c *web.Call, all []Take) func(context.Context, Take) []lineage.Source {
 	index := d.lineageIndex(c, d.names(c), all)
 	return func(ctx context.Context, t Take) []lineage.Source { return index.Sources(d.inputs(ctx, &t, true)) }
+}
+
+// StartFrames finds the extracted frames that one user's takes started from.
+type StartFrames struct {
+	desk     *Desk
+	user     cluster.User
+	deadline time.Time // for reading histories; zero if the user has extracted no frames
+}
+
+// StartFrames returns a StartFrames for one request.
+func (d *Desk) StartFrames(user cluster.User) *StartFrames {
+	s := &StartFrames{desk: d, user: user}
+	d.cfg.Tables.Takes(func(_ *takes.Table, t *files.Table) {
+		if len(t.Docs(user, lineage.Folder)) > 0 {
+			s.deadline = time.Now().Add(usedByBudget)
+		}
+	})
+	return s
+}
+
+// Of returns the zero value if a take has no such frame, or its history can't be read in time.
+func (s *StartFrames) Of(ctx context.Context, take *Take) (r lineage.Record) {
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), s.deadline)
+	defer cancel()
+	inputs := s.desk.inputs(ctx, take, ctx.Err() == nil)
+	s.desk.cfg.Tables.Takes(func(_ *takes.Table, t *files.Table) { r = lineage.StartFrame(t, s.user, inputs) })
+	return r
 }
 
 // UploadSource returns a function that finds where one of the caller's uploads came from.

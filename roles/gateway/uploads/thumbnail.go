@@ -56,7 +56,7 @@ func (d *Desk) describe(c *web.Call, f *files.File) storedFile {
 		query.Set("small", strconv.Itoa(thumbnailSide))
 		out.Thumbnail = "../view?" + query.Encode()
 	case out.Kind == "film" || ffmpeg.IsImage(ext):
-		query.Set("thumbnail", "1")
+		query.Set("thumbnail", "2") // Browsers cache it, so the number changes whenever its colours do.
 		out.Thumbnail = "uploads?" + query.Encode()
 	}
 	return out

@@ -88,7 +88,12 @@ func (b *bench) lay(ctx context.Context, ref blob.Ref) error {
 		return err
 	}
 	defer from.Close()
-	to, err := b.dir.Create("in")
+	return b.create("in", from)
+}
+
+// create writes a new file that ffmpeg can read.
+func (b *bench) create(name string, from io.Reader) error {
+	to, err := b.dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return err
 	}
@@ -155,6 +160,6 @@ func (b *bench) run(ctx context.Context, out io.Writer, program string, how ...s
 type beginning []byte
 
 func (b *beginning) Write(p []byte) (int, error) {
-	*b = append(*b, p[:min(len(p), 4096-len(*b))]...)
+	*b = append(*b, p[:min(len(p), 64<<10-len(*b))]...)
 	return len(p), nil
 }

@@ -18,17 +18,8 @@ import (
 // videoInfo holds ffprobe's report on its own build, and on what a description lacks: colour tags inside
 // streams other than H.264, and the size and length of AVI and MXF.
 type videoInfo struct {
-	Streams []struct {
-		Matrix    string `json:"color_space"`
-		Transfer  string `json:"color_transfer"`
-		Primaries string `json:"color_primaries"`
-		TimeBase  string `json:"time_base"`
-		Aspect    string `json:"sample_aspect_ratio"`
-		Fields    string `json:"field_order"`
-
-		Width, Height int
-	}
-	Format struct {
+	Streams []mediafile.Stream
+	Format  struct {
 		Seconds float64 `json:"duration,string"`
 	}
 	Libraries []library `json:"library_versions"`
@@ -58,27 +49,31 @@ var proxyEncoding = []string{
 }
 
 func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Description) (made files.Proxies, err error) {
-	const entries = "stream=color_space,color_transfer,color_primaries,time_base,width,height,sample_aspect_ratio,field_order:format=duration:library_version=name,major"
+	const entries = mediafile.StreamEntries + ":library_version=name,major"
 	var info videoInfo
 	var said beginning
-	err = b.run(ctx, &said, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-show_entries", entries, "-of", "json")
-	if err != nil || json.Unmarshal(said, &info) != nil || len(info.Streams) == 0 {
+	err = b.run(ctx, &said, "ffprobe", "-v", "quiet", "-show_entries", entries, "-of", "json")
+	err = cmp.Or(err, json.Unmarshal(said, &info))
+	streams := mediafile.SelectStreams(info.Streams)
+	s := &streams.Video
+	if err != nil || s.Type == "" {
 		return made, cmp.Or(err, errors.New("the file has no video stream"))
 	}
-	s := info.Streams[0]
-	toSDR := mediafile.ToneMap(s.Transfer, s.Primaries)
-	interlaced := mediafile.IsInterlaced(s.Fields) || (s.Fields == "" || b.format == "avi") && b.startsInterlaced(ctx)
-	needsProxy := !d.WebCodec || of.Size > heavy || interlaced // Browsers don't deinterlace.
-
+	streams.Interlaced = streams.Interlaced || (s.Fields == "" || b.format == "avi") && b.startsInterlaced(ctx)
+	needsProxy, toSDR := d.NeedsProxy(of.Name, &streams) || of.Size > heavy, s.ToneMap().Filters()
+	if toSDR != "" {
+		if err := b.create(s.ToneMap().TableName(), bytes.NewReader(s.ToneMap().Table())); err != nil {
+			return made, err
+		}
+	}
 	if d.Frames == 0 { // AVI and MXF
-		d.Width, d.Height, d.Seconds = s.Width, s.Height, info.Format.Seconds
-		_, _ = fmt.Sscanf(s.Aspect, "%d:%d", &d.PixelAspect.Num, &d.PixelAspect.Den) // if unknown, pixels are square
+		d.Width, d.Height, d.PixelAspect, d.Seconds = s.Width, s.Height, s.PixelAspect(), info.Format.Seconds
 	}
 	if s.Matrix == "" && d.Height >= 720 { // as players assume
 		d.Colour.Matrix = cmp.Or(d.Colour.Matrix, 1)
 	}
 	source := d.ColourFilter() + ","
-	if interlaced {
+	if streams.Interlaced {
 		source = mediafile.Deinterlace + "," + source
 	}
 	if decoder := alphaDecoders[d.Codec]; d.Alpha && decoder != "" && !needsProxy { // a proxy plays without alpha
@@ -99,7 +94,12 @@ func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Descr
 	if toSDR != "" || s.Transfer == "" {
 		filters += "," + bt709Tags
 	}
-	made.Proxy, err = b.write(ctx, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?", "-vf", filters}, info.keepFrames(b.format), proxyEncoding)...)
+	options := []string{"-map", "0:v:0", "-vf", filters}
+	if len(streams.Audio) > 0 {
+		mix := fmt.Sprintf("%s,%s,atrim=end=%.6f[mix]", mediafile.Mix(streams.Audio, 0), mediafile.Limiter, max(info.Format.Seconds, d.Seconds))
+		options = append(options, "-filter_complex", mix, "-map", "[mix]")
+	}
+	made.Proxy, err = b.write(ctx, slices.Concat(options, info.keepFrames(b.format, s.TimeBase), proxyEncoding)...)
 	return made, err
 }
 
@@ -145,7 +145,7 @@ func posterScale(d *mediafile.Description) string {
 
 // keepFrames returns the options that keep every frame and its time, so that frame 17 of the proxy
 // is frame 17 of the original. By default ffmpeg duplicates and drops frames of variable-rate video.
-func (info videoInfo) keepFrames(format string) []string {
+func (info videoInfo) keepFrames(format, timeBase string) []string {
 	option := "-vsync"
 	if slices.ContainsFunc(info.Libraries, func(l library) bool { return l.Name == "libavformat" && l.Major >= 60 }) {
 		option = "-fps_mode" // ffmpeg 6 and later; ffmpeg 4 does not have it
@@ -153,7 +153,7 @@ func (info videoInfo) keepFrames(format string) []string {
 	args := []string{option, "passthrough"}
 	// Matroska rounds times to milliseconds, so its time base would make a constant rate uneven.
 	var num, den int
-	if _, err := fmt.Sscanf(info.Streams[0].TimeBase, "%d/%d", &num, &den); err == nil && num > 0 && den > 0 && format == "mov" {
+	if _, err := fmt.Sscanf(timeBase, "%d/%d", &num, &den); err == nil && num > 0 && den > 0 && format == "mov" {
 		args = append(args, "-enc_time_base:v", fmt.Sprintf("%d:%d", num, den))
 	}
 	return args

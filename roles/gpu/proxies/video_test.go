@@ -307,3 +307,18 @@ func TestPosterWaitsForFFmpegToBeInstalled(t *testing.T) {
 		t.Error("the video has no poster")
 	}
 }
+
+func TestBrightHDRKeepsItsHue(t *testing.T) {
+	sample := mediatest.HDRSamples()[1]
+	poster, proxy := convert(t, sample.Clip().File(t))
+	sample.Check(t, "poster", poster)
+	sample.Check(t, "proxy", output(t, "ffmpeg", proxy, "-c", "copy", "-f", "matroska", "-"))
+}
+
+func TestAudioThatBrowsersCannotPlayIsMixedIntoAProxy(t *testing.T) {
+	args := strings.Fields("-filter_complex aevalsrc=0|0|0|0|0|0|0|0|0|0|0|sin(6000*t)/2:d=1 -c:a pcm_s16le")
+	_, proxy := convert(t, mediatest.Clip{Ext: ".mov", Args: args}.File(t))
+	if pcm := output(t, "ffmpeg", proxy, "-f", "u8", "-"); slices.Max(pcm) < 180 || len(pcm)/9600 != 10 {
+		t.Errorf("the proxy has %d samples, of up to %d", len(pcm), slices.Max(pcm))
+	}
+}

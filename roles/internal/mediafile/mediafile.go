@@ -65,7 +65,7 @@ type Description struct {
 
 	// For making proxies and previews.
 	WebCodec bool     `json:"-"` // H.264, VP8 or VP9, with 8 bits and 4:2:0 chroma, which all browsers play
-	PeakRate Fraction `json:"-"` // of an animation: the rate of its shortest frame
+	PeakRate Fraction `json:"-"` // of an animation, or if Variable: the rate of its shortest frame
 }
 
 // Colour holds a file's colour tags as ITU-T H.273 code points, where 1 is BT.709. A tag that is
@@ -138,6 +138,7 @@ var formats = []struct {
 	{"RIFF????AVI ", "avi", "", readAVI},
 	{"\x06\x0e\x2b\x34\x02\x05\x01\x01", "mxf", "", readMXF},
 	{"RIFF????WAVE", "wav", KindAudio, nil},
+	{"FORM????AIF?", "aiff", KindAudio, nil},
 	{"fLaC", "flac", KindAudio, nil},
 	{"ID3", "mp3", KindAudio, nil},
 	{"OggS" + strings.Repeat("?", 24) + "OpusHead", "ogg", KindAudio, nil},

@@ -108,7 +108,7 @@ func TestVideoEqualsFFprobe(t *testing.T) {
 		}
 		v := report.Streams[0]
 		want := mediafile.Description{
-			Kind: got.Kind, Format: got.Format, Codec: got.Codec, Rate: got.Rate, Variable: strings.Contains(path, "variable"), Seconds: got.Seconds,
+			Kind: got.Kind, Format: got.Format, Codec: got.Codec, Rate: got.Rate, PeakRate: got.PeakRate, Variable: strings.Contains(path, "variable"), Seconds: got.Seconds,
 			Width: v.Width, Height: v.Height, Frames: v.Frames, Timecode: got.Timecode,
 			WebCodec: slices.Contains([]string{"h264", "vp8", "vp9"}, v.Codec) && slices.Contains([]string{"yuv420p", "yuvj420p"}, v.Pixels),
 			Alpha:    strings.HasPrefix(v.Pixels, "yuva") || v.Tags.AlphaMode == "1",

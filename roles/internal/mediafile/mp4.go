@@ -12,6 +12,7 @@ const (
 	maxDepth    = 8
 	maxBoxBytes = 8 << 20
 	maxParsed   = 16 << 20 // bytes of all boxes that are decoded
+	maxEdited   = 1 << 18  // frames whose times are compared with an edit list
 )
 
 type mp4Track struct {
@@ -25,6 +26,9 @@ type mp4Track struct {
 	entry           fields // the first sample description, from its box header
 	firstChunk      int64  // its offset in the file
 	timing          timing
+	edits           int    // that show media
+	editStart       int64  // of the last of those, in the track's timescale
+	stts, ctts      fields // runs of sample durations and of presentation offsets
 }
 
 type mp4Reader struct {
@@ -64,7 +68,10 @@ func readMP4(s *source) (d Description) {
 	d.UntaggedBT601 = r.generated && d.IsH264() && d.Colour == Colour{}
 	t.timing.describe(&d)
 	// An edit list trims a clip without re-encoding it.
-	if frames := math.Round(r.editedSeconds(t) * d.Rate.Float()); frames >= 1 && frames < float64(d.Frames) {
+	if shown := t.visibleTiming(r.editedSeconds(t), d.Variable); shown.frames > 1 {
+		d.PeakRate = Fraction{}
+		shown.describe(&d)
+	} else if frames := math.Round(r.editedSeconds(t) * d.Rate.Float()); frames >= 1 && frames < float64(d.Frames) {
 		d.Frames, d.Seconds = int64(frames), frames/d.Rate.Float()
 	}
 	if t := r.first("tmcd"); t != nil && t.firstChunk > 0 {
@@ -73,6 +80,42 @@ func readMP4(s *source) (d Description) {
 		}
 	}
 	return d
+}
+
+// visibleTiming measures only the frames that an edit of the given length shows. It returns the zero value
+// unless a single edit trims a track of variable rate.
+func (t *mp4Track) visibleTiming(seconds float64, variable bool) (shown timing) {
+	if !variable || t.edits != 1 || t.timing.frames > maxEdited || seconds > t.timing.total-t.timing.shortest/2 {
+		return shown
+	}
+	var starts []float64
+	offsets, ticks := expandRuns(t.ctts, t.timing.frames), -t.editStart
+	for i, duration := range expandRuns(t.stts, t.timing.frames) {
+		if at := float64(ticks+int64(offsets[i])) / t.timescale; at >= 0 && at < seconds-0.001 { // Edits are often rounded up to a millisecond.
+			starts = append(starts, at)
+		}
+		ticks += int64(duration)
+	}
+	slices.Sort(starts)
+	starts = append(starts, seconds)
+	for i := 1; i < len(starts); i++ {
+		shown.add(1, starts[i]-starts[i-1])
+	}
+	if shown.last > 2*shown.longest { // a deliberate hold
+		shown.observe(shown.last)
+	}
+	return shown
+}
+
+// expandRuns returns the first n values of a table of counts and values. Missing ones are 0.
+func expandRuns(table fields, n int64) []int32 {
+	values := make([]int32, 0, n)
+	for ; len(table) >= 8; table = table[8:] {
+		for range min(table.number(0, 4), n-int64(len(values))) {
+			values = append(values, int32(table.number(4, 4)))
+		}
+	}
+	return values[:n]
 }
 
 // first returns the first track of a kind that has samples, or nil.
@@ -114,7 +157,7 @@ func (r *mp4Reader) children(start, end int64, depth int) {
 			r.track.firstChunk = r.body(box, 12).number(8, 4)
 		case "co64":
 			r.track.firstChunk = r.body(box, 16).number(8, 8)
-		case "mvhd", "tkhd", "elst", "mdhd", "hdlr", "stsd", "stts", "trex", "tfhd", "trun":
+		case "mvhd", "tkhd", "elst", "mdhd", "hdlr", "stsd", "stts", "ctts", "trex", "tfhd", "trun":
 			if r.require(box.Size <= maxBoxBytes && r.parsed <= maxParsed) {
 				r.parsed += box.Size
 				r.decode(box.Type, r.body(box, box.Size))
@@ -145,17 +188,21 @@ func (r *mp4Reader) decode(kind string, p fields) {
 	case "hdlr":
 		t.handler = cmp.Or(t.handler, p.text(8, 4)) // QuickTime has a second one, for the data reference
 	case "elst":
-		t.edited, t.delay = 0, 0
+		t.edited, t.delay, t.edits = 0, 0, 0
 		for at := 8; at+2*wide+4 <= len(p); at += 2*wide + 4 {
 			if p[at+wide]&0x80 == 0 { // an edit with a negative media time is a delay
 				t.edited += float64(uint64(p.number(at, wide)))
+				t.edits, t.editStart = t.edits+1, p.number(at+wide, wide)
 			} else if t.edited == 0 {
 				t.delay += float64(uint64(p.number(at, wide)))
 			}
 		}
 	case "stsd":
 		t.entry = p.from(8)
+	case "ctts":
+		t.ctts = p.from(8)
 	case "stts":
+		t.stts = p.from(8)
 		for at := 8; at+8 <= len(p); at += 8 {
 			t.timing.add(p.number(at, 4), float64(p.number(at+4, 4))/t.timescale)
 		}

@@ -1,6 +1,7 @@
 package mediafile
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 )
@@ -108,6 +109,7 @@ type timing struct {
 	frames            int64
 	total, last       float64
 	shortest, longest float64 // of all but the last frame, whose duration muxers often guess
+	low, high         float64 // the steady durations that would start every frame within half a frame of its time
 }
 
 func (t *timing) add(count int64, each float64) {
@@ -116,6 +118,8 @@ func (t *timing) add(count int64, each float64) {
 	}
 	if t.frames > 0 {
 		t.observe(t.last)
+		t.low = max(t.low, t.total/(float64(t.frames)+0.5))
+		t.high = min(cmp.Or(t.high, math.Inf(1)), t.total/(float64(t.frames)-0.5))
 	}
 	if count > 1 {
 		t.observe(each)
@@ -133,11 +137,14 @@ func (t *timing) observe(duration float64) {
 }
 
 // describe sets the frames, length and rate. It treats small differences between frames as rounding
-// by a coarse time base.
+// by a coarse time base, unless they add up.
 func (t *timing) describe(d *Description) {
 	d.Frames, d.Seconds, d.Rate = t.frames, t.total, fractionOf(float64(t.frames)/t.total)
-	d.Variable = t.longest-t.shortest > max(t.shortest/10, 0.0011)
-	if !d.Variable && t.frames > 1 {
+	mean := (t.total - t.last) / float64(t.frames-1)
+	d.Variable = t.longest-t.shortest > max(t.shortest/10, 0.0011) || t.high > 0 && (mean < t.low || mean > t.high)
+	if d.Variable {
+		d.PeakRate = fractionOf(1 / t.shortest)
+	} else if t.frames > 1 {
 		d.setRate(nominalRate(float64(t.frames-1), t.total-t.last, t.longest-t.shortest))
 	}
 }

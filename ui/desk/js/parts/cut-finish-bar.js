@@ -1,6 +1,8 @@
 // The controls under the timeline: the soundtrack, the fades and adding a title card.
-import { measure } from "./cut-soundtrack.js";
 import { act, button, el } from "./dom.js";
+import { address } from "./file.js";
+import { get } from "./gate.js";
+import { isPending, proxyChanges, proxyStatus } from "./upload-proxy.js";
 import { fileButton } from "./upload-queue.js";
 
 /** @typedef {import("./cut-finish.js").Finish} Finish */
@@ -18,6 +20,7 @@ export class FinishBar {
   #fields = [];
   #listed = "";
   #change;
+  #proxyNote = el("span.quiet.small", { role: "status" });
   #select = el("select", { "data-cut": "soundtrack", onchange: () => act(this.#choose(this.#select.value)).then(() => this.#fill(true)) });
 
   /**
@@ -27,6 +30,7 @@ export class FinishBar {
    */
   constructor(change, addCard, upload) {
     this.#change = change;
+    proxyChanges.addEventListener("change", () => this.#drawProxy());
     /** @type {(label: string, key: string, min: number, max: number, unit?: string) => HTMLElement} */
     const sound = (label, key, min, max, unit = "s") =>
       this.#number(
@@ -55,6 +59,7 @@ export class FinishBar {
       sound("Level", "level", minLevel, 0, "dB"),
       sound("Fade in", "fade_in", 0, maxFade),
       sound("Fade out", "fade_out", 0, maxFade),
+      this.#proxyNote,
     );
     this.node = el(
       "div.finish",
@@ -63,7 +68,7 @@ export class FinishBar {
         "div.line.wrap",
         { role: "group", "aria-label": "Soundtrack" },
         el("label", "Soundtrack", this.#select),
-        fileButton("Upload audio", { look: "plain" }, upload, { accept: "audio/*,.mp3,.m4a,.wav" }),
+        fileButton("Upload audio", { look: "plain" }, upload, { accept: "audio/*,.mp3,.m4a,.wav,.aif,.aiff" }),
         this.settings,
       ),
       el(
@@ -103,7 +108,9 @@ export class FinishBar {
 
   /** @param {import("./cut-timeline.js").Source} source Becomes the soundtrack, with the settings of the one that it replaces. */
   async useSound(source) {
-    const seconds = await measure(source),
+    const { kind, audio } = await get(address(source, { info: 1 }));
+    if (kind !== "audio" && !audio) throw new Error(`Can't read ${source.name}. It may be corrupt. Upload it as a WAV or MP3 file.`);
+    const seconds = audio?.seconds ?? 0,
       settings = this.#finish.soundtrack ?? { offset: 0, level: 0, fade_in: 0, fade_out: 0 };
     this.#change({ soundtrack: { ...settings, id: source.id, name: source.name, seconds } });
   }
@@ -119,6 +126,14 @@ export class FinishBar {
     if (relisted) this.#select.replaceChildren(...options.map(([value, name]) => new Option(name, value)));
     this.settings.hidden = !soundtrack;
     this.#fill(changed || relisted);
+    this.#drawProxy();
+  }
+
+  #drawProxy() {
+    const source = this.#sounds.find(({ id }) => id === this.#finish.soundtrack?.id),
+      status = source && proxyStatus(source);
+    const failure = status?.error ? `The soundtrack may not play on this page. ${status.error}` : "";
+    this.#proxyNote.textContent = isPending(status) && status.state !== "checking" ? "Preparing the soundtrack for playback…" : failure;
   }
 
   /** @param {boolean} selection Also reset the list, which otherwise keeps a choice that is still loading. */

@@ -1,12 +1,9 @@
 // Choosing the cut's frame rate and shape, and describing shots that differ from them.
-import { fps } from "./cut-timeline.js";
+import { fps, nearlyFits } from "./cut-timeline.js";
 import { editFormat } from "./film-format.js";
-import { distance } from "./format-presets.js";
 import { get, post } from "./gate.js";
 
 /** @typedef {import("./cut-timeline.js").Format} Format */
-
-const shapeTolerance = 0.04; // Models round their sizes.
 
 /** @type {(rate: import("./cut-timeline.js").Rate) => string} */
 export const rateLabel = (rate) => `${Number(fps(rate).toFixed(3))} fps`;
@@ -21,10 +18,7 @@ export function mismatch(clip, { rate, width, height }) {
     !clip.still &&
       Math.abs(extra) > 0.005 &&
       `This shot is ${rateLabel(clip.rate)} and the cut is ${rateLabel(rate)}, so some frames are ${extra > 0 ? "skipped" : "repeated"}.`,
-    clip.width > 0 &&
-      !clip.card &&
-      distance(clip.width / clip.height, width / height) > shapeTolerance &&
-      "This shot has a different shape, so it gets black bars.",
+    clip.width > 0 && !clip.card && !nearlyFits(clip, { rate, width, height }) && "This shot has a different shape, so it gets black bars.",
   ]
     .filter(Boolean)
     .join(" ");

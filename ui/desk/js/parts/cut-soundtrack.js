@@ -1,23 +1,12 @@
 // Plays a cut's soundtrack in step with its picture.
 import { faded } from "./cut-finish.js";
 import { address } from "./file.js";
+import { isPending, proxyStatus, withProxy } from "./upload-proxy.js";
 
 const maxDrift = 0.12; // seconds; correcting less would be audible at every cut
-const metadataTimeout = 20_000; // milliseconds
 
 /** @type {(source: import("./cut-timeline.js").Source) => string} */
-const urlOf = (source) => address(source, { v: source.v });
-
-/** @type {(source: import("./cut-timeline.js").Source) => Promise<number>} Resolves to an audio file's length in seconds, or 0 if it states none. */
-export function measure(source) {
-  const audio = Object.assign(new Audio(), { preload: "metadata", src: urlOf(source) });
-  return new Promise((resolve, reject) => {
-    const fail = () => reject(new Error(`Can't play ${source.name}. Check your connection, or upload it as a WAV or MP3 file.`));
-    audio.onloadedmetadata = () => resolve(Number.isFinite(audio.duration) ? audio.duration : 0);
-    audio.onerror = fail;
-    setTimeout(fail, metadataTimeout);
-  });
-}
+const urlOf = (source) => address(source, { v: source.v, ...(withProxy(source).proxy && { proxy: 1 }) });
 
 export class SoundtrackPlayer {
   element = Object.assign(document.createElement("audio"), { preload: "auto" });
@@ -37,7 +26,7 @@ export class SoundtrackPlayer {
 
   /** @type {(sound: import("./cut-finish.js").PlacedSound | undefined, fps: number) => void} */
   load(sound, fps) {
-    this.#sound = sound?.source && sound;
+    this.#sound = sound?.source && !isPending(proxyStatus(sound.source)) ? sound : undefined;
     this.#fps = fps;
     if (!this.#sound) this.pause();
     else if (this.element.getAttribute("src") !== urlOf(sound.source)) this.element.src = urlOf(sound.source);

@@ -24,7 +24,7 @@ function fingerprint({ title, clips, soundtrack: sound, fade_in: fadeIn = 0, fad
     fadeIn,
     fadeOut,
     sound ? [sound.id, sound.offset, sound.level, sound.fade_in, sound.fade_out] : null,
-    clips.map((clip) => [clip.id, clip.in, clip.out, Boolean(clip.muted), clip.card ?? ""]),
+    clips.map((clip) => [clip.id, clip.in, clip.out, Boolean(clip.muted), Boolean(clip.fill), clip.card ?? ""]),
   ]);
 }
 
@@ -105,12 +105,13 @@ export class CutStore {
     const saved = await getLatest("cut");
     if (load !== this.#loads && !discard) return false;
     this.sources = new Map(saved.sources.map((source) => [source.id, source]));
+    const recounted = fps(saved.rate) !== fps(this.format.rate); // Clips of variable rate count at the cut's.
     if (idle || discard) this.#savedOutline.format = formatOf(saved);
     this.#shotNumbers = new Map(Object.entries(saved.shot_numbers ?? {}));
     this.sounds = saved.sounds;
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
     const adopt = discard || (idle && this.state === "saved" && this.version === before);
-    const changed = adopt && (discard || !saved.revision || saved.revision !== this.revision) && !same(before, saved);
+    const changed = adopt && (discard || recounted || !saved.revision || saved.revision !== this.revision) && !same(before, saved);
     if (adopt) [this.revision, this.state, this.#unconfirmed, this.comments] = [saved.revision, "saved", null, saved.comments];
     if (adopt) this.#savedTitle = saved.title;
     if (changed) {
@@ -232,7 +233,7 @@ export class CutStore {
         sent = this.#unconfirmed ??= this.#committed;
         const keep = this.#keepPrevious;
         const title = sent.title === this.#savedTitle ? undefined : sent.title; // The film may have been renamed meanwhile.
-        const clips = sent.clips.map((clip) => ({ ...clip, muted: Boolean(clip.muted), card: clip.card ?? "" })); // An omitted field keeps its stored value.
+        const clips = sent.clips.map((clip) => ({ ...clip, muted: Boolean(clip.muted), fill: Boolean(clip.fill), card: clip.card ?? "" })); // An omitted field keeps its stored value.
         const { outline = this.#firstOutline, ...fields } = sent;
         const restore = outline === this.#savedOutline ? undefined : outline.id;
         const result = await post("cut", { ...fields, title, clips, restore, revision: this.revision, keep_previous: keep });

@@ -15,6 +15,7 @@
  * @property {boolean} [variable]
  * @property {boolean} [still]
  * @property {boolean} [muted]
+ * @property {boolean} [fill] It fills the frame if it nearly fits.
  * @property {string} [card] The text of a title card.
  * @property {number} width
  * @property {number} height
@@ -71,6 +72,12 @@ export function layOut(clips, sources, { rate, width, height } = defaultFormat) 
   return { rate, frames, width, height, clips: placed };
 }
 
+/** @type {(clip: Clip, format: Format) => boolean} Reports whether the shapes differ by about 5% or less. */
+export function nearlyFits(clip, { width, height }) {
+  const ratio = (clip.width * height) / (clip.height * width);
+  return Math.max(ratio, 1 / ratio) <= 1.055;
+}
+
 /** @type {(clip: Placed) => string} */
 export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\s+/g, " ")}` : (clip.source?.name ?? clip.name));
 
@@ -115,7 +122,7 @@ export function trimmed(clip, from, to) {
 /** @type {(old: Clip, whole: Clip) => Clip} Replaces a clip with another take, keeping its trim in time where that take is long enough. */
 export function swapped(old, whole) {
   const next = { ...whole, key: old.key, muted: old.muted },
-    from = rescale(old.in, old.rate, whole.rate),
+    from = Math.max(whole.in, rescale(old.in, old.rate, whole.rate)),
     to = rescale(old.out, old.rate, whole.rate);
   if (whole.still) return trimmed(next, from, to);
   if (old.still || from >= whole.out) return next;

@@ -1,20 +1,22 @@
 // The Update cut offer: where the cut is behind its film.
 import { withKey } from "./cut-store.js";
-import { swapped } from "./cut-timeline.js";
+import { swapped, trimmed } from "./cut-timeline.js";
 import { $, act, button, dialog, el } from "./dom.js";
 import { updateWarning } from "./exports.js";
 import { count } from "./words.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
 /** @typedef {import("./cut-store.js").CutStore} CutStore */
-/** @typedef {{key: string, reason: string, from?: string, to?: string}} Update The take `from` leaves the cut, and `to` enters it. */
+/** @typedef {{key: string, reason: string, from?: string, to?: string}} Update The take `from` leaves the cut, and `to` enters it. If they are equal, it is only a suggestion. */
 
 /** @type {(cut: CutStore, updates: Update[], takes: Clip[]) => Clip[]} A new shot follows the one before it on Film. */
 export function updatedClips(cut, updates, takes) {
   let { clips } = cut.version;
-  for (const { from, to } of updates) {
+  for (const { reason, from, to } of updates) {
     const take = takes.find(({ id }) => id === to);
-    if (from) clips = clips.flatMap((clip) => (clip.id !== from ? clip : take ? swapped(clip, take) : []));
+    if (reason === "fill") clips = clips.map((clip) => ({ ...clip, fill: true }));
+    else if (reason === "repeat") clips = clips.map((clip) => (clip.id === from ? trimmed(clip, clip.in || 1, clip.out) : clip));
+    else if (from) clips = clips.flatMap((clip) => (clip.id !== from ? clip : take ? swapped(clip, take) : []));
     else {
       const numbers = clips.map((clip) => cut.shotNumber(clip)),
         number = cut.shotNumber(take),
@@ -30,6 +32,7 @@ export function updatedClips(cut, updates, takes) {
 
 /** @type {(cut: CutStore, update: Update) => Line} */
 export function describeUpdate(cut, { key, reason, from, to }) {
+  if (reason === "fill") return { key, shot: "Thin black bars", change: "Crop shots that nearly fit, so that they fill the frame" };
   const [old, next] = [from, to].map((id) => (cut.sources.get(id)?.n ? `take ${cut.sources.get(id).n}` : "this take"));
   /** @type {any} */
   const take = cut.sources.get(to ?? from) ?? cut.version.clips.find(({ id }) => id === from) ?? {};
@@ -39,6 +42,7 @@ export function describeUpdate(cut, { key, reason, from, to }) {
     new: `Add this new shot, using ${next}`,
     rejected: to ? `Use ${next} instead of ${old}, which you rejected` : `Remove ${old}, which you rejected`,
     aside: `Remove ${old}, because you set this shot aside`,
+    repeat: "Skip its first frame, which repeats the end of the previous shot",
   }[reason];
   return {
     key,
@@ -56,10 +60,11 @@ export function updateOffer(lines, apply, decline) {
       el("p", el("strong", shot), " ", change),
       button("Decline", { look: "plain", title: "Don't offer this update again", press: (event) => event.detail < 2 && decline(key) }),
     );
+  const origin = lines.some(({ key }) => /^(fill|repeat)/.test(key)) ? "available" : "from Film";
   return el(
     "section.notice.cut-updates",
     { "data-tone": "go", "aria-label": "Updates from Film" },
-    el("p", { role: "status" }, el("b", `${count(lines.length, "update")} from Film.`), " Your trims and comments are kept."),
+    el("p", { role: "status" }, el("b", `${count(lines.length, "update")} ${origin}.`), " Your trims and comments are kept."),
     button("Update cut", { look: "main", "data-cut": "update", press: apply }),
     el("ul", lines.map(row)),
   );
@@ -69,11 +74,12 @@ export function updateOffer(lines, apply, decline) {
 export async function confirmRender(cut, start) {
   await cut.load();
   if ($("dialog[open]")) return; // a double click
-  if (!cut.updates.length) return start();
+  const missing = cut.updates.filter(({ from, to }) => from !== to).length;
+  if (!missing) return start();
   const box = dialog({
     title: "Render without updating?",
     yes: "Render anyway",
-    body: el("p", updateWarning(cut.updates.length)),
+    body: el("p", updateWarning(missing)),
     do: () => box.addEventListener("close", () => act(start())),
   });
 }

@@ -1,7 +1,7 @@
 // A whole cut with the interface of one video element, so that the ordinary player can play it.
 import { faded } from "./cut-finish.js";
 import { SoundtrackPlayer } from "./cut-soundtrack.js";
-import { fps, indexAt, layOut, sourceFrame } from "./cut-timeline.js";
+import { fps, indexAt, layOut, nearlyFits, sourceFrame } from "./cut-timeline.js";
 import { el } from "./dom.js";
 import { shown } from "./file.js";
 import { awaitsFirstFrame, isWebKit, repaintLater, startOf } from "./film.js";
@@ -72,6 +72,7 @@ export class CutVideo {
     stage.append(this.#soundtrack.element);
     proxyChanges.addEventListener("change", () => {
       this.#preloading = undefined;
+      this.#soundtrack.load(this.#timeline.finish?.sound, fps(this.#timeline.rate));
       this.#schedule();
     });
   }
@@ -165,6 +166,7 @@ export class CutVideo {
     if (!clip) return;
     const layer = this.#layerOf(clip),
       running = !this.paused && this.#clock !== undefined && layer === this.#front;
+    layer.node.toggleAttribute("data-fill", Boolean(clip.fill) && nearlyFits(clip, timeline));
     if (this.#preloading !== clip) this.#preload(index);
     this.#preloading = clip;
     const downloading = next?.source && /waiting|loading/.test(this.#preloader.get(urlOf(next))?.state ?? "");

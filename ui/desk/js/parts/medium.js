@@ -44,7 +44,7 @@ export class Medium {
     if (take.sequence) {
       const first = take.proxy ? "an 8-bit proxy of the first frame" : "the first frame";
       this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames. Showing ${first}. The download includes every original frame.`));
-    } else if (take.proxy) this.node.append(el("p.proxy", `Showing an 8-bit proxy. ${untouched}`));
+    } else if (take.proxy) this.node.append(el("p.proxy", `${take.kind === "sound" ? "Playing a stereo" : "Showing an 8-bit"} proxy. ${untouched}`));
     else if (upload?.error) this.node.append(el("p.proxy", `Couldn't make a proxy, so this may not play correctly. ${upload.error}`));
   }
 

@@ -115,7 +115,7 @@ function withoutServer(host, take, told) {
 function upload(host, take, told) {
   const img = el("img", { alt: "", decoding: "async", draggable: "false" });
   films.want(host, () => {
-    img.src = `uploads?${new URLSearchParams({ ...take.file, thumbnail: "1", v: take.v ?? "" })}`;
+    img.src = `uploads?${new URLSearchParams({ ...take.file, thumbnail: "2", v: take.v ?? "" })}`;
     return img.decode().then(() => host.prepend(img), () => withoutServer(host, take, told));
   });
 }

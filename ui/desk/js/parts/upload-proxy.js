@@ -1,4 +1,4 @@
-// The server makes a proxy of an uploaded video that browsers can't play correctly, when a page first needs it.
+// The server makes a proxy of uploaded video or audio that browsers can't play correctly, when a page first needs it.
 import { address } from "./file.js";
 import { retryLater } from "./outage.js";
 import { about } from "./words.js";
@@ -24,9 +24,9 @@ export const proxyChanges = new EventTarget();
 /** @type {(status?: Status) => boolean} */
 export const isPending = (status) => /checking|waiting|rendering/.test(status?.state ?? "");
 
-/** @type {(take: any) => Status | undefined} Asks the server the first time. It is undefined unless take is an uploaded video. */
+/** @type {(take: any) => Status | undefined} Asks the server the first time. It is undefined unless take is uploaded video or audio. */
 export function proxyStatus(take) {
-  if (take.kind !== "film" || take.file.type !== "input" || take.route) return undefined;
+  if (!["film", "sound"].includes(take.kind) || take.file.type !== "input" || take.route) return undefined;
   const url = address(take, { proxy: "status", v: take.v ?? "" });
   if (!known.has(url)) {
     known.set(url, { state: "checking" });

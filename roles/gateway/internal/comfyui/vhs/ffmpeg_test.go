@@ -139,3 +139,9 @@ func TestPlayableOrUnreadableVideoIsServedAsItIs(t *testing.T) {
 		}
 	}
 }
+
+func TestPreviewOfHDRKeepsItsHue(t *testing.T) {
+	f, sample := withFFmpeg(t), mediatest.HDRSamples()[1]
+	f.store("ann", "input/hdr.mp4", sample.Clip().Bytes(t))
+	sample.Check(t, "preview", []byte(f.get("ann", "/viewvideo?type=input&filename=hdr.mp4")))
+}

@@ -117,6 +117,9 @@ func (s selection) videoCommand(f files.File, info videoInfo) (ffmpeg.Input, []s
 		seconds = min(seconds, float64(s.limit)/rate)
 		filters = append(filters, "trim=end_frame="+strconv.Itoa(s.limit))
 	}
+	if in.ToneMap = info.clip.Colour.ToneMap(); in.ToneMap.Needed() { // Shrinking first saves time.
+		filters = append(filters, fmt.Sprintf("scale='min(%d,iw)':-2", maxWidth), in.ToneMap.Filters())
+	}
 	return in, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?", "-t", decimal(seconds)}, s.videoOptions(filters), audioOptions())
 }
 

@@ -62,7 +62,7 @@ func (s *Service) export(c *web.Call, lib *library) (Export, error) {
 	})
 	if err = cmp.Or(err, lib.filmErr, t.checkReadable()); err == nil {
 		e.Timeline, e.Saved, e.Comments = t, revision != "", s.comments(c, lib, &t)
-		e.Updates = lib.updates(c, &t)
+		e.Updates = slices.DeleteFunc(lib.updates(c, &t), func(u Update) bool { return u.From == u.To })
 	}
 	return e, err
 }

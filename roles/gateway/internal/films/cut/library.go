@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/lineage"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -39,12 +40,14 @@ type library struct {
 	filmErr  error
 	blobs    blob.Store
 	describe func(context.Context, files.File) (mediafile.Description, error)
+	starts   *takes.StartFrames
 }
 
 func (s *Service) library(c *web.Call) *library { return s.libraryOf(c, film.SelectedID(c)) }
 
 func (s *Service) libraryOf(c *web.Call, filmID string) *library {
 	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, blobs: s.Blobs, describe: s.Media.Describe}
+	lib.starts = s.Takes.StartFrames(c.User)
 	names := s.Shots.Of(c, c.User)
 	lib.film, lib.filmErr = s.Film.Current(c, c.User, filmID)
 	for _, t := range s.Takes.All(c) {
@@ -132,6 +135,23 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 	return c, nil
 }
 
+// newClip returns a take or an upload as it enters a cut. A continued shot skips the frame that it started from.
+func (l *library) newClip(ctx context.Context, id string) (Clip, error) {
+	c, err := l.clip(ctx, id)
+	if c.saved.Fill = true; err == nil && l.continuedFrom(ctx, &c).Frame > 0 {
+		c.In, c.saved.In = 1, 1
+	}
+	return c, err
+}
+
+// continuedFrom returns the frame that a video take was generated from, or the zero value.
+func (l *library) continuedFrom(ctx context.Context, c *Clip) lineage.Record {
+	if c.Take == "" || c.Still || c.Out < 2 {
+		return lineage.Record{}
+	}
+	return l.starts.Of(ctx, l.sources[c.Take].take)
+}
+
 // leaveGaps turns the clips whose files are missing into gaps, and returns those files. The saved cut
 // still names them, so they return if a copy reappears.
 func (l *library) leaveGaps(t *Timeline, missing func(*Clip, cluster.Ref) bool) (gaps []files.File) {
@@ -154,7 +174,7 @@ func clipOf(s shot) Clip {
 	return Clip{Name: s.Name, Rate: s.Rate, In: s.In, Out: s.Out, Still: s.Still, saved: s}
 }
 
-// resolve finds a document's files. Of a file that exists, only the trim, mute and card text are taken from the document.
+// resolve finds a document's files. Of a file that exists, only the trim, mute, fill and card text are taken from the document.
 // A shot whose file can't be read stays as it was saved.
 func (l *library) resolve(ctx context.Context, d *document) Timeline {
 	clips := make([]Clip, len(d.Shots))
@@ -168,6 +188,10 @@ func (l *library) resolve(ctx context.Context, d *document) Timeline {
 			c = clipOf(s)
 			c.Name, c.unreadable = l.sources[s.ID].name, true
 		case !s.Still && s.In == 0 && s.Out == s.Frames: // untrimmed, so a placeholder gets its real length
+		case c.Description.Variable && !s.Still:
+			c.recount(s, s.Rate)
+		case s.Variable && !c.Still: // Earlier releases also measured the frames that an edit list hides.
+			c.recount(s, c.Rate)
 		default:
 			out := max(1, rescale(s.Out, s.Rate, c.Rate))
 			if !c.Still {
@@ -180,6 +204,7 @@ func (l *library) resolve(ctx context.Context, d *document) Timeline {
 			c.Name, c.saved.Card = oneLine("Title card: "+s.Card), s.Card
 			c.saved.Name = c.Name
 		}
+		c.saved.Fill = s.Fill
 		clips[i] = c
 	}
 	t := l.layOut(d.Title, clips, d.Format)

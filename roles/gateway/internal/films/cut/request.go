@@ -31,6 +31,7 @@ type saveResult struct {
 type requestedClip struct {
 	shot
 	Muted *bool   `json:"muted"`
+	Fill  *bool   `json:"fill"`
 	Card  *string `json:"card"`
 }
 
@@ -48,6 +49,8 @@ func (r *saveRequest) applyTo(stored *document) (*document, error) {
 		c := &r.Clips[i]
 		d.Shots[i] = c.shot
 		d.Shots[i].Muted, d.Shots[i].Card = *cmp.Or(c.Muted, &was.Muted), *cmp.Or(c.Card, &was.Card)
+		fill := was.Fill || was.ID == ""
+		d.Shots[i].Fill = *cmp.Or(c.Fill, &fill)
 	}
 	if stored.Soundtrack != nil {
 		copied := *stored.Soundtrack

@@ -151,14 +151,25 @@ func (s *Service) Get(c *web.Call) {
 	}
 }
 
-// UploadClip returns the whole of one of the caller's uploads.
+// UploadClip returns the whole of one of the caller's uploads, at a rate that has room for its pictures.
 func (s *Service) UploadClip(c *web.Call, f files.File) (Clip, error) {
-	return s.library(c).clip(c, sourceID(&f))
+	clip, err := s.library(c).clip(c, sourceID(&f))
+	if rate := standardRate(clip.Description.PeakRate); clip.Description.Variable && rate.Float() > clip.Rate.Float() {
+		clip.recount(clip.saved, rate)
+	}
+	return clip, err
 }
 
-// Clip is GET /workshop/cut/clips/{id}: the whole of a take or an upload as a clip, or why it can't be one.
+// Clip is GET /workshop/cut/clips/{id}: a take or an upload as a new clip, or why it can't be one.
 func (s *Service) Clip(c *web.Call) {
-	clip, err := s.library(c).clip(c, c.Params["id"])
+	lib := s.library(c)
+	clip, err := lib.newClip(c, c.Params["id"])
+	if clip.Description.Variable {
+		var t Timeline
+		if t, _, err = s.current(c, lib); err == nil {
+			clip.recount(clip.saved, t.Rate)
+		}
+	}
 	if err != nil {
 		c.Fail(err)
 		return
@@ -236,7 +247,7 @@ func (s *Service) add(c *web.Call, ids []string) (added int, _ error) {
 		return 0, err
 	}
 	for _, id := range ids {
-		clip, err := lib.clip(c, id)
+		clip, err := lib.newClip(c, id)
 		if err != nil {
 			return 0, err
 		}

@@ -81,7 +81,7 @@ func (l *library) newShots(ctx context.Context, t *Timeline) []string {
 // best returns the first video, or else the first still, or nil.
 func (l *library) best(ctx context.Context, candidates []*source) (still *Clip) {
 	for _, src := range candidates {
-		c, err := l.clip(ctx, src.id)
+		c, err := l.newClip(ctx, src.id)
 		if kind := gatewaytakes.KindOf(src.file.Place.Name); err != nil {
 			if unusable(err) || kind != "film" && kind != "picture" {
 				continue
@@ -99,7 +99,7 @@ func (l *library) best(ctx context.Context, candidates []*source) (still *Clip) 
 // placeholder keeps the place of a starred take whose file, and so whose length, can't be read now.
 func (s *source) placeholder(still bool) Clip {
 	frames := stillSeconds * stillRate.Num
-	c := clipOf(shot{ID: s.id, Name: oneLine(s.name), Shot: s.shot, Frames: frames, Out: frames, Rate: stillRate, Still: still})
+	c := clipOf(shot{ID: s.id, Name: oneLine(s.name), Shot: s.shot, Frames: frames, Out: frames, Rate: stillRate, Still: still, Fill: true})
 	c.unreadable = true
 	return c
 }

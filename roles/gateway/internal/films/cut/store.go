@@ -67,6 +67,7 @@ type shot struct {
 	Width    int                `json:"width"`
 	Height   int                `json:"height"`
 	Muted    bool               `json:"muted,omitempty"`
+	Fill     bool               `json:"fill,omitempty"` // the frame, if it nearly fits
 	Card     string             `json:"card,omitempty"` // the text of a title card, which the page drew into this still
 }
 

@@ -6,7 +6,9 @@
 package cut
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -50,12 +52,13 @@ type Clip struct {
 	Description mediafile.Description // zero for a gap
 
 	// Rate is the unit of In and Out: the video's own rate, or 24 fps for a still. A video with a
-	// variable rate is counted as if it had been resampled to its average rate.
+	// variable rate is counted at its timeline's, so that it is resampled only once.
 	Rate          mediafile.Fraction
 	In, Out       int64 // source frames; Out is exclusive
 	Start, Length int64 // timeline frames
 	Still         bool  // one image, held for Length
 	Muted         bool
+	Fill          bool // it is cropped slightly, to avoid thin bars
 	Gap           bool // the file was deleted, replaced or lost; the clip keeps its length
 
 	saved      shot
@@ -69,6 +72,12 @@ func (c *Clip) Label() string {
 	}
 	return fmt.Sprintf("Shot %d (%s)", c.Number, c.Name)
 }
+
+// Available returns the length of the clip's file at the clip's Rate. It is at least Out.
+func (c *Clip) Available() int64 { return max(c.Out, cmp.Or(c.saved.Frames, c.Description.Frames)) }
+
+// FileOut returns Out as the clip's Description counts frames.
+func (c *Clip) FileOut() int64 { return c.Out * c.Description.Frames / max(1, c.Available()) }
 
 // checkReadable returns an error that names the first shot whose file can't be read.
 func (t Timeline) checkReadable() error {
@@ -144,10 +153,33 @@ func layOutIn(f format, title string, clips []Clip) Timeline {
 	var start int64
 	for i := range clips {
 		c := &clips[i]
+		if c.Description.Variable {
+			c.recount(c.saved, t.Rate)
+		}
+		c.Fill = c.saved.Fill && t.nearlyFits(c)
 		c.Start, c.Length = start, max(1, rescale(c.Out-c.In, c.Rate, t.Rate))
 		start += c.Length
 	}
 	return t
+}
+
+// nearlyFits reports whether a clip would have bars that cropping it by about 5% removes.
+func (t *Timeline) nearlyFits(c *Clip) bool {
+	ratio := float64(c.saved.Width*t.Height) / float64(c.saved.Height*t.Width)
+	bars := max(float64(t.Width)*(1-ratio), float64(t.Height)*(1-1/ratio)) // pixels
+	return !c.Gap && bars > 1 && max(ratio, 1/ratio) <= 1.055
+}
+
+// recount counts a video at another rate, with a trim's start and length to the nearest frame.
+func (c *Clip) recount(trim shot, rate mediafile.Fraction) {
+	frames := max(1, int64(math.Round(c.Description.Seconds*rate.Float())))
+	length := min(frames, max(1, rescale(trim.Out-trim.In, trim.Rate, rate)))
+	if trim.In == 0 && trim.Out == trim.Frames {
+		length = frames
+	}
+	c.In = min(rescale(trim.In, trim.Rate, rate), frames-1)
+	c.Rate, c.Out = rate, min(frames, c.In+length)
+	c.saved.Rate, c.saved.Frames, c.saved.In, c.saved.Out = rate, frames, c.In, c.Out
 }
 
 // rescale converts a number of frames to another rate, rounding to the nearest frame.

@@ -8,10 +8,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
-// Update is one way in which a cut is behind its film.
+// Update is one way in which a cut is behind its film. If From equals To, it is only a suggested adjustment.
 type Update struct {
 	Key    string `json:"key"`
-	Reason string `json:"reason"`         // chosen, final, new, rejected or aside
+	Reason string `json:"reason"`         // chosen, final, new, rejected, aside, fill or repeat
 	From   string `json:"from,omitempty"` // the take that leaves the cut
 	To     string `json:"to,omitempty"`   // the take that enters it
 }
@@ -56,14 +56,29 @@ func (l *library) differences(ctx context.Context, t *Timeline) (all []Update) {
 	for _, id := range l.newShots(ctx, t) {
 		add("new", "", id)
 	}
+	for i := 1; i < len(t.Clips); i++ {
+		if c := &t.Clips[i]; l.repeats(ctx, &t.Clips[i-1], c) {
+			add("repeat", c.Take, c.Take)
+		}
+	}
+	if i := slices.IndexFunc(t.Clips, func(c Clip) bool { return !c.saved.Fill && t.nearlyFits(&c) }); i >= 0 {
+		all = append(all, Update{"fill", "fill", t.Clips[i].saved.ID, t.Clips[i].saved.ID}) // one for all clips
+	}
 	return all
+}
+
+// repeats reports whether a clip begins with the frame on which the previous one ends.
+func (l *library) repeats(ctx context.Context, previous, c *Clip) bool {
+	from := l.continuedFrom(ctx, c)
+	sameFile := from.Take == previous.Take && from.Upload == previous.Upload || from.Take != "" && from.Take == l.drafts[previous.Take]
+	return c.In == 0 && from.Frame > 0 && sameFile && from.Frame == previous.FileOut()-1
 }
 
 // updates returns the updates on offer in the film's order, with at most one for each take in the cut.
 func (l *library) updates(ctx context.Context, t *Timeline) []Update {
 	out, listed := []Update{}, map[string]bool{}
 	for _, u := range l.differences(ctx, t) {
-		if take := cmp.Or(u.From, u.To); !listed[take] && !slices.Contains(t.declined, u.Key) {
+		if take := cmp.Or(u.From, u.To); (!listed[take] || u.Reason == "fill") && !slices.Contains(t.declined, u.Key) {
 			out, listed[take] = append(out, u), true
 		}
 	}

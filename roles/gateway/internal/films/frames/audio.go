@@ -1,41 +1,36 @@
 package frames
 
 import (
-	"fmt"
-	"strings"
+	"context"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/clipinfo"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
-// Audio returns a filter graph that mixes all decodable audio tracks of a file to stereo, from the range's
-// first frame onwards and then silence without end. It returns "" if there are no such tracks.
-func (r *Range) Audio(sampleRate int) string {
-	if len(r.tracks) == 0 {
-		return ""
+// Audio returns the input and the mediafile.Mix of a video or audio file, from offset seconds after its first
+// picture or sample. The graph is "" for a video without decodable audio.
+func (s *Service) Audio(ctx context.Context, user cluster.User, f files.File, offset float64) (in ffmpeg.Input, graph string, err error) {
+	c, err := s.inspectPlayable(ctx, user, f)
+	if err != nil || len(c.probed.Audio) == 0 {
+		return in, "", err
 	}
-	var graph, labels strings.Builder
-	for i := range r.tracks {
-		track := &r.tracks[i]
-		fmt.Fprintf(&graph, "[0:%d]asetpts=PTS-(%.6f)/TB,%s,aresample=%d:async=1:min_hard_comp=0.02:first_pts=0,aformat=sample_fmts=s16:channel_layouts=stereo,apad",
-			track.Index, r.audioStart, pairChannels(track), sampleRate)
-		if len(r.tracks) == 1 {
-			return graph.String()
-		}
-		fmt.Fprintf(&graph, "[track%d];", i)
-		fmt.Fprintf(&labels, "[track%d]", i)
-	}
-	return fmt.Sprintf("%s%samix=inputs=%d:normalize=0", &graph, &labels, len(r.tracks))
+	in, err = s.inputAt(ctx, user, c, c.probed.Start+offset)
+	return in, mediafile.Mix(c.probed.Audio, c.probed.AudioStart+offset), err
 }
 
-// pairChannels returns a filter that adds up discrete channels as stereo pairs. ffmpeg would refuse them, or
-// guess a layout and drop the microphone that it takes for a subwoofer.
-func pairChannels(track *clipinfo.Stream) string {
-	if !track.Discrete() {
-		return "anull"
+// inspectPlayable is like inspect, but also accepts an audio file.
+func (s *Service) inspectPlayable(ctx context.Context, user cluster.User, f files.File) (*clip, error) {
+	d, err := s.Media.Describe(ctx, f)
+	if err != nil {
+		return nil, err
 	}
-	var sides [2][]string
-	for i := range track.Channels {
-		sides[i%2] = append(sides[i%2], fmt.Sprint("c", i))
+	if d.Kind != mediafile.KindAudio {
+		return s.inspect(ctx, user, f)
 	}
-	return "pan=stereo|c0=" + strings.Join(sides[0], "+") + "|c1=" + strings.Join(sides[1], "+")
+	c := &clip{Description: d, input: clipinfo.InputOf(f, &d)}
+	c.probed, err = s.Media.Prober().Probe(ctx, user, c.input, d.Kind)
+	return c, err
 }

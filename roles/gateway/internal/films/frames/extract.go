@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"path"
 	"slices"
 	"strings"
 
@@ -24,7 +23,7 @@ const Last = -1
 type clip struct {
 	mediafile.Description
 	probed clipinfo.Report
-	stream clipinfo.Stream // its video
+	stream mediafile.Stream // its video
 	input  ffmpeg.Input
 }
 
@@ -33,7 +32,7 @@ func (s *Service) inspect(ctx context.Context, user cluster.User, f files.File) 
 	if err != nil {
 		return nil, err
 	}
-	c := &clip{Description: d, input: ffmpeg.Input{Files: []cluster.Ref{f.Ref}, Ext: extension(&d, f.Place.Name)}}
+	c := &clip{Description: d, input: clipinfo.InputOf(f, &d)}
 	animatedWebP := d.Kind == mediafile.KindAnimation && d.Format == "webp"
 	switch {
 	case d.Kind == mediafile.KindAudio:
@@ -65,19 +64,6 @@ func (s *Service) inspect(ctx context.Context, user cluster.User, f files.File) 
 		return nil, cluster.Errorf(cluster.TooLarge, "This file's frames are too large to extract (%d × %d).", width, height)
 	}
 	return c, nil
-}
-
-// extension selects ffmpeg's reader by content where that is known, as a browser does.
-func extension(d *mediafile.Description, name string) string {
-	switch {
-	case d.Format == "":
-		return strings.ToLower(path.Ext(name))
-	case d.Format == "matroska":
-		return ".mkv"
-	case d.Format == "png" && d.Kind == mediafile.KindAnimation:
-		return ".apng"
-	}
-	return "." + d.Format
 }
 
 // extract returns the image that the player shows for a frame number: the last one that starts
@@ -130,8 +116,6 @@ func (c *clip) frameFilters() (filters []string) {
 	return filters
 }
 
-func (c *clip) toneMap() string { return mediafile.ToneMap(c.stream.Transfer, c.stream.Primaries) }
-
 // uprightFilters label a decoded frame's colours, and apply any rotation that ffmpeg doesn't.
 func (c *clip) uprightFilters() []string {
 	filters := []string{c.ColourFilter()}
@@ -145,7 +129,7 @@ func (c *clip) uprightFilters() []string {
 func (c *clip) displayFilters(size string) []string {
 	return append(c.uprightFilters(),
 		"scale="+size+":flags=bicubic+accurate_rnd+full_chroma_int",
-		cmp.Or(c.toneMap(), "null"),
+		cmp.Or(c.stream.ToneMap().Filters(), "null"),
 		"format=rgb24|rgba", "setsar=1",
 		// ComfyUI ignores a PNG's colour tags, so browsers must not see any either.
 		"setparams=color_primaries=unknown:color_trc=unknown", "sidedata=mode=delete")

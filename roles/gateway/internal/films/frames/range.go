@@ -8,7 +8,6 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/media/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
@@ -21,30 +20,44 @@ type Range struct {
 	Video []string
 	// YUV is set if these frames are limited-range BT.709 in yuv420p. Otherwise they are RGB.
 	YUV bool
-
-	tracks     []clipinfo.Stream
-	audioStart float64 // the timestamp of the first frame's sound
 }
 
-// From returns the Range that starts at frame first, counted at rate, and fits into width by height.
-func (s *Service) From(ctx context.Context, user cluster.User, f files.File, first int64, rate mediafile.Fraction, width, height int) (Range, error) {
+// Output is the rate and size of a Range.
+type Output struct {
+	Rate          mediafile.Fraction
+	Width, Height int
+	Fill          bool // crop the picture to this size, instead of fitting it inside
+}
+
+// tieBreak, in seconds, moves every picture that starts exactly between two frames to the later one.
+const tieBreak = 5e-6
+
+// From returns the Range that starts at frame first, counted at the output's rate.
+func (s *Service) From(ctx context.Context, user cluster.User, f files.File, first int64, out Output) (Range, error) {
 	c, err := s.inspect(ctx, user, f)
 	if err != nil {
 		return Range{}, err
 	}
-	offset := float64(first) / rate.Float()
-	start, shift := c.probed.Start+offset, "PTS-STARTPTS"
+	start, shift := c.probed.Start+float64(first)/out.Rate.Float(), "PTS-STARTPTS"
 	if c.Frames > 1 {
-		shift = fmt.Sprintf("PTS-(%.6f)/TB", start)
+		// Earlier pictures move into the first frame, where fps keeps the latest, even if the file has no more.
+		shift = fmt.Sprintf("'max(1,PTS-(%.6f)/TB)'", start-tieBreak)
 	}
-	r := Range{YUV: c.isPlainBT709(), tracks: c.probed.Audio, audioStart: c.probed.AudioStart + offset}
-	size := fmt.Sprintf("'max(2,round(min(%d,%d*dar)/2)*2)':'max(2,round(min(%[2]d,%[1]d/dar)/2)*2)'", width, height)
-	timing := []string{"settb=AVTB", "setpts=" + shift, fmt.Sprintf("fps=fps=%d/%d:start_time=0:eof_action=pass", rate.Num, rate.Den)}
-	picture := c.displayFilters(size)
+	timing := []string{"settb=AVTB", "setpts=" + shift, fmt.Sprintf("fps=fps=%d/%d:start_time=0:eof_action=pass", out.Rate.Num, out.Rate.Den)}
+	bound, crop := "min", "null"
+	if out.Fill {
+		bound, crop = "max", fmt.Sprintf("crop=%d:%d", out.Width, out.Height)
+	}
+	size := fmt.Sprintf("'max(2,round(%s(%d,%d*dar)/2)*2)':'max(2,round(%[1]s(%[3]d,%[2]d/dar)/2)*2)'", bound, out.Width, out.Height)
+	r, picture := Range{YUV: c.isPlainBT709()}, c.displayFilters(size)
 	if r.YUV {
 		picture = c.yuvFilters(size)
 	}
-	r.Video = slices.Concat(c.frameFilters(), timing, picture)
+	filters := slices.Concat(timing, picture)
+	if c.Variable && c.Rate.Float() < 0.8*out.Rate.Float() { // Convert each picture once, however often it is repeated.
+		filters = slices.Concat(picture, timing)
+	}
+	r.Video = slices.Concat(c.frameFilters(), filters, []string{crop})
 	r.Input, err = s.inputAt(ctx, user, c, start)
 	return r, err
 }
@@ -54,7 +67,7 @@ var opaque8BitYUV = regexp.MustCompile(`^yuvj?4(20|22|44)p$`)
 // isPlainBT709 reports whether the clip's colours need no conversion for a BT.709 video.
 func (c *clip) isPlainBT709() bool {
 	bt709 := c.Colour.Matrix == 1 || c.Colour.Matrix == 0 && c.stream.Matrix == "bt709"
-	return c.Kind == mediafile.KindVideo && bt709 && !c.UntaggedBT601 && !c.Alpha && c.toneMap() == "" && opaque8BitYUV.MatchString(c.stream.Pixels)
+	return c.Kind == mediafile.KindVideo && bt709 && !c.UntaggedBT601 && !c.Alpha && !c.stream.ToneMap().Needed() && opaque8BitYUV.MatchString(c.stream.Pixels)
 }
 
 // yuvFilters are displayFilters without the conversion to RGB. Frames that already fit pass through unchanged.

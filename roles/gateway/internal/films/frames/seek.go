@@ -19,7 +19,7 @@ const seekMargin = 1
 // inputAt returns the input that keeps the file's timestamps and starts somewhat before a time in seconds.
 func (s *Service) inputAt(ctx context.Context, user cluster.User, c *clip, at float64) (in ffmpeg.Input, err error) {
 	in = c.input
-	in.Options = []string{"-copyts"}
+	in.Options, in.ToneMap = []string{"-copyts"}, c.stream.ToneMap()
 	from := at - seekMargin
 	if in.IsTransportStream() {
 		if from, err = s.keyFrameBefore(ctx, user, c, from); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/films/frames"
 )
 
 // encodePart appends a part's frames. The last part adds the whole clip's audio, which so has no joins.
@@ -26,40 +27,16 @@ func (e *encoder) encodeVideo(ctx context.Context, clip *cut.Clip, first, count 
 		black := []string{"-f", "lavfi", "-i", fmt.Sprintf("color=black:size=%dx%d:rate=%s", e.width, e.height, e.rate())}
 		return e.workspace.Run(ctx, nil, append(black, e.videoOptions(e.fitFilters(clip, false), count)...), out)
 	}
-	if err := e.frames.CheckComplete(ctx, e.user, clip.File, clip.Out); err != nil {
+	if err := e.frames.CheckComplete(ctx, e.user, clip.File, clip.FileOut()); err != nil {
 		return err
 	}
 	from := e.SourceFrame(*clip, first)
-	source, err := e.frames.From(ctx, e.user, clip.File, from, clip.Rate, e.width, e.height)
+	source, err := e.frames.From(ctx, e.user, clip.File, from, frames.Output{Rate: clip.Rate, Width: e.width, Height: e.height, Fill: clip.Fill})
 	if err != nil {
 		return err
 	}
 	filters := slices.Concat(source.Video, e.fitFilters(clip, source.YUV), e.timingFilters(clip, from-e.SourceFrame(*clip, 0), first))
 	return e.workspace.Run(ctx, &source.Input, e.videoOptions(filters, count), out)
-}
-
-// encodeAudio writes a whole clip's PCM.
-func (e *encoder) encodeAudio(ctx context.Context, clip *cut.Clip, out io.Writer) error {
-	samples := e.sampleAt(clip.Start+clip.Length) - e.sampleAt(clip.Start)
-	sound := &boundedWriter{to: out, left: samples * bytesPerSample}
-	if d := &clip.Description; clip.Gap || clip.Muted || d.Audio.Codec == "" && d.Audio.Channels == 0 {
-		return sound.fill()
-	}
-	source, err := e.frames.From(ctx, e.user, clip.File, clip.In, clip.Rate, e.width, e.height)
-	if err != nil {
-		return err
-	}
-	if graph := source.Audio(sampleRate); graph != "" {
-		graph += fmt.Sprintf(",atrim=end_sample=%d", samples)
-		options := []string{"-nostdin", "-filter_complex", graph, "-filter_complex_threads", "1", "-f", "s16le", "pipe:1"}
-		if clip.Description.AudioTracks > 1 { // A corrupt track must not silence the others.
-			options = slices.Insert(options, 0, "-max_error_rate", "1")
-		}
-		if err := e.workspace.Run(ctx, &source.Input, options, sound); err != nil {
-			return err
-		}
-	}
-	return sound.fill()
 }
 
 // fitFilters centre frames in the output's size and pixel format. They take RGB unless yuv is set.

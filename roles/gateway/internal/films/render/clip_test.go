@@ -18,7 +18,7 @@ func TestPartsOfAClipJoinUp(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
 	// The sound is a ramp, so each sample shows its time.
-	ramp := []string{"-filter_complex", "aevalsrc=t/2|t/2:s=48000:d=2[a]", "-map", "0:v", "-map", "[a]", "-c:a", "pcm_s16le"}
+	ramp := []string{"-filter_complex", "aevalsrc=(t-1)/2|(t-1)/2:s=48000:d=2[a]", "-map", "0:v", "-map", "[a]", "-c:a", "pcm_s16le"}
 	f.add("clip", mediatest.Clip{Rate: "16", Frames: 32, BT709: true, Ext: ".mov", Args: ramp}.Bytes(t), 16, 28)
 	workspace, err := f.service.cfg.Runner.NewWorkspace(t.TempDir())
 	handlertest.Check(t, err)
@@ -40,7 +40,7 @@ func TestPartsOfAClipJoinUp(t *testing.T) {
 		t.Errorf("the frames are %v, want %v", got, want)
 	}
 	for i := range int(e.sampleAt(clip.Length)) {
-		got, want := int(binary.LittleEndian.Uint16(audio.Bytes()[i*bytesPerSample:])), (sampleRate+i)*(1<<14)/sampleRate
+		got, want := int(binary.LittleEndian.Uint16(audio.Bytes()[i*bytesPerSample:])), i*(1<<14)/sampleRate
 		if max(got-want, want-got) > 2 {
 			t.Fatalf("sample %d is %d, want %d", i, got, want)
 		}
@@ -80,5 +80,19 @@ func TestFullRangeBT709KeepsItsColoursAndBlackBars(t *testing.T) {
 	}
 	if corner := mediatest.FFmpeg(t, nil, "-i", path, "-vf", "crop=2:2:0:0", "-frames:v", "1", "-f", "rawvideo", "-"); !bytes.Equal(corner, []byte{16, 16, 16, 16, 128, 128}) {
 		t.Errorf("the bars are %v in YUV", corner)
+	}
+}
+
+func TestBrightHDRKeepsItsHue(t *testing.T) {
+	t.Parallel()
+	for _, sample := range mediatest.HDRSamples() {
+		f, content := newFixture(t, mediafile.Fraction{Num: 24, Den: 1}), sample.Clip().Bytes(t)
+		f.add("hdr.mp4", content, 0, 1)
+		f.add("hdr.mp4", content, 1, 2) // This one finds the table in the workspace.
+		_, path := f.render()
+		sample.Check(t, "render", readFile(t, path))
+		frame, err := f.service.cfg.Frames.Poster(t.Context(), "ann", f.timeline.Clips[0].File, 64)
+		handlertest.Check(t, err)
+		sample.Check(t, "frame", frame)
 	}
 }

@@ -24,7 +24,7 @@ const (
 	bitsPerPixel              = 0.25
 	minBitRate, maxBitRate    = 1_000_000, 12_000_000
 	audioBitRate              = 192_000
-	sampleRate                = 48_000
+	sampleRate                = mediafile.MixRate
 	bytesPerSample            = 4 // two channels of 16 bits
 	maxPoster                 = 1 << 20
 )
@@ -164,7 +164,7 @@ func pcmInput(name string) []string {
 
 // clipError names the clip that could not be rendered.
 type clipError struct {
-	number int
+	number int // 0 for the soundtrack
 	name   string
 	err    error
 }

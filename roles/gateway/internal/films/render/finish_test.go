@@ -14,7 +14,7 @@ import (
 
 func (f *fixture) setSoundtrack(name string, content []byte, s cut.Soundtrack) {
 	s.File = files.File{Place: files.PlaceOf(files.Input, name), Ref: f.Store(content), Size: int64(len(content))}
-	f.timeline.Soundtrack = &s
+	s.Rate, f.timeline.Soundtrack = f.timeline.Rate, &s
 }
 
 func TestSoundtrackAndMute(t *testing.T) {

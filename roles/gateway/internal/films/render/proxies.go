@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // Limits of the proxies of uploads.
@@ -30,7 +31,7 @@ const (
 	sweepInterval                 = time.Minute
 )
 
-var errNoProxy = cluster.Errorf(cluster.Unavailable, "This video's proxy isn't ready. Try again in a minute.")
+var errNoProxy = cluster.Errorf(cluster.Unavailable, "This file's proxy isn't ready. Try again in a minute.")
 
 type proxyKey struct {
 	user    cluster.User
@@ -117,16 +118,12 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 	if _, err := s.cfg.Runner.CheckInputs(c, []cluster.Ref{f.Ref}); err != nil { // A page retries this, but not a failed job.
 		return nil, err
 	}
-	clip, err := s.cfg.Cuts.UploadClip(c, f)
+	t, err := s.proxyTimeline(c, f)
 	if err != nil {
 		return nil, err
 	}
-	clip.Length = clip.Out
-	width, height := clip.Description.DisplaySize()
-	scale := min(1, proxyLongSide/float64(max(width, height)), proxyShortSide/float64(min(width, height)))
-	t := &cut.Timeline{Rate: clip.Rate, Width: int(math.Round(float64(width) * scale)), Height: int(math.Round(float64(height) * scale)), Clips: []cut.Clip{clip}}
 	if seconds(t) > maxProxyMinutes*60 {
-		return nil, cluster.Errorf(cluster.TooLarge, "Proxies are made for clips of up to %d minutes. Upload a shorter clip, or an H.264 MP4.", maxProxyMinutes)
+		return nil, cluster.Errorf(cluster.TooLarge, "Proxies are made for clips of up to %d minutes. Upload a shorter clip, an H.264 MP4 or an MP3.", maxProxyMinutes)
 	}
 	p := &proxy{job: s.newJob(c, c.User, t), place: f.Place}
 	e := p.job.encoder
@@ -155,6 +152,27 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 	})
 	p.job.wanted = func() bool { return s.uploadExists(proxyKey{p.job.user, f.Ref}, f.Place) }
 	return p, nil
+}
+
+// proxyTimeline returns a cut of one whole upload. Audio plays under a tiny black picture.
+func (s *Service) proxyTimeline(c *web.Call, f files.File) (*cut.Timeline, error) {
+	d, err := s.cfg.Frames.Media.Describe(c, f)
+	if err != nil {
+		return nil, err
+	}
+	if d.Kind == mediafile.KindAudio {
+		rate := mediafile.Fraction{Num: 10, Den: 1}
+		sound := cut.Clip{File: f, Description: d, Rate: rate, Length: int64(math.Ceil(d.Audio.Seconds * rate.Float()))}
+		if sound.Length <= 0 {
+			return nil, cluster.Errorf(cluster.Invalid, "This file doesn't state its length. Upload it as a WAV or MP3 file.")
+		}
+		return &cut.Timeline{Rate: rate, Width: 64, Height: 64, Clips: []cut.Clip{{Gap: true, Length: sound.Length}}, Soundtrack: &cut.Soundtrack{Clip: sound}}, nil
+	}
+	clip, err := s.cfg.Cuts.UploadClip(c, f)
+	clip.Length = clip.Out
+	width, height := d.DisplaySize()
+	scale := min(1, proxyLongSide/float64(max(width, height)), proxyShortSide/float64(min(width, height)))
+	return &cut.Timeline{Rate: clip.Rate, Width: int(math.Round(float64(width) * scale)), Height: int(math.Round(float64(height) * scale)), Clips: []cut.Clip{clip}}, err
 }
 
 func (s *Service) uploadExists(key proxyKey, place files.Place) bool {

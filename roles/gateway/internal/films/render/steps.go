@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -36,7 +37,7 @@ func startCostOf(clip *cut.Clip) float64 {
 func (e *encoder) frameCost(clip *cut.Clip) float64 {
 	pixels := float64(e.width * e.height)
 	if !clip.Still && !clip.Gap {
-		pixels += decodeCost * float64(clip.Description.Width) * float64(clip.Description.Height) * clip.Rate.Float() / e.Rate.Float()
+		pixels += decodeCost * float64(clip.Description.Width) * float64(clip.Description.Height) * cmp.Or(clip.Description.Rate, clip.Rate).Float() / e.Rate.Float()
 	}
 	return pixels / 1e6
 }

@@ -6,6 +6,7 @@ package lineage
 import (
 	"encoding/json"
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -40,6 +41,7 @@ type Source struct {
 type Input struct {
 	Value string
 	Ref   cluster.Ref
+	Start bool // if it is an image and the result a video, it is that video's first frame
 }
 
 // maxInputs bounds the sources of one take, because a job can load whole folders.
@@ -52,16 +54,18 @@ func Inputs(g *workflow.Graph, outputs []string, loaded map[string]string) (inpu
 		return nil
 	}
 	used, feeds := g.Usage(outputs...).Nodes, map[string]bool{}
+	startNodes, starts := startImageNodes(g, used), map[string]bool{}
 	for _, n := range g.Nodes {
 		for _, in := range n.Inputs {
 			if value, ok := rawjson.Text(in.Raw); ok {
 				feeds[value] = feeds[value] || used[n.ID]
+				starts[value] = starts[value] || startNodes[n.ID]
 			}
 		}
 	}
 	var indirect []Input // in a folder, or named by a path
 	for _, value := range slices.Sorted(maps.Keys(loaded)) {
-		in := Input{value, cluster.Ref(loaded[value])}
+		in := Input{value, cluster.Ref(loaded[value]), starts[value]}
 		if feeding, named := feeds[value]; feeding {
 			inputs = append(inputs, in)
 		} else if !named {
@@ -70,6 +74,39 @@ func Inputs(g *workflow.Graph, outputs []string, loaded map[string]string) (inpu
 	}
 	inputs = append(inputs, indirect...)
 	return slices.Clone(inputs[:min(len(inputs), maxInputs)])
+}
+
+var (
+	startInput   = regexp.MustCompile(`(start|first)_?(image|frame)`)
+	imageInput   = regexp.MustCompile(`(^|\.)(images?|input|on_true|on_false)$`)
+	imageToVideo = regexp.MustCompile(`(?i)(img|image)(to|2)vid|i2v`)
+)
+
+// startImageNodes returns the nodes whose image reaches a video model as its first frame, rather than as
+// its last frame or a reference.
+func startImageNodes(g *workflow.Graph, used map[string]bool) map[string]bool {
+	var queue []string
+	follow := func(n *workflow.Node, names *regexp.Regexp) {
+		for _, in := range n.Inputs {
+			if in.Link != nil && used[n.ID] && names.MatchString(in.Name) {
+				queue = append(queue, in.Link.Node)
+			}
+		}
+	}
+	for _, n := range g.Nodes {
+		follow(n, startInput)
+		if at, _ := n.Input("frame_idx"); string(at.Raw) == "0" || imageToVideo.MatchString(n.ClassType) {
+			follow(n, imageInput)
+		}
+	}
+	found := map[string]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if n, ok := g.Node(queue[0]); ok && !found[n.ID] {
+			found[n.ID] = true
+			follow(n, imageInput)
+		}
+	}
+	return found
 }
 
 // Take is a take as a possible source.

@@ -47,6 +47,16 @@ func (r Record) Save(t *files.Table, user cluster.User, frame cluster.Ref) ([]cl
 	return []cluster.Command{&files.DeleteDoc{User: user, Path: oldest.Path}, put}, nil
 }
 
+// StartFrame returns the record of the extracted frame that is a job's start image, or the zero value.
+func StartFrame(t *files.Table, user cluster.User, inputs []Input) (r Record) {
+	for _, in := range inputs {
+		if doc, ok := t.Doc(user, recordPath(in.Ref)); ok && in.Start && json.Unmarshal(doc.Data, &r) == nil {
+			return r
+		}
+	}
+	return Record{}
+}
+
 // IsFrame reports whether one of a user's images was extracted from a video or another image.
 func IsFrame(t *files.Table, user cluster.User, content cluster.Ref) bool {
 	_, ok := t.Doc(user, recordPath(content))

@@ -1,12 +1,16 @@
 package clipinfo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
+	"path"
 	"regexp"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
@@ -16,26 +20,56 @@ const describeQueue cluster.User = ""
 
 var alphaPixels = regexp.MustCompile(`^(yuva|gbrap|rgba|bgra|argb|abgr|ya)`)
 
-// Complete describes a video whose container mediafile only recognises: AVI, MXF or an MPEG transport stream.
-// It returns d unchanged if ffprobe can't read the file, and also together with any error.
-func (p *Prober) Complete(ctx context.Context, ref cluster.Ref, d mediafile.Description) (mediafile.Description, error) {
-	r, err := p.Probe(ctx, describeQueue, ffmpeg.Input{Files: []cluster.Ref{ref}, Ext: "." + d.Format}, d.Kind)
-	if errors.Is(err, mediafile.ErrUnreadable) {
+// InputOf selects ffmpeg's reader by content where that is known, as a browser does.
+func InputOf(f files.File, d *mediafile.Description) ffmpeg.Input {
+	ext := strings.ToLower(path.Ext(f.Place.Name))
+	switch {
+	case d.Format == "", d.Format == "mp3" && (ext == ".aac" || ext == ".flac"): // These can begin with an ID3 tag too.
+	case d.Format == "matroska":
+		ext = ".mkv"
+	case d.Format == "png" && d.Kind == mediafile.KindAnimation:
+		ext = ".apng"
+	default:
+		ext = "." + d.Format
+	}
+	return ffmpeg.Input{Files: []cluster.Ref{f.Ref}, Ext: ext}
+}
+
+// Complete describes a file whose container mediafile only recognises: audio, AVI, MXF or an MPEG transport stream.
+// If ffprobe can't read it, a video's d is unchanged and an audio file's is zero. Any error comes with d.
+func (p *Prober) Complete(ctx context.Context, f files.File, d mediafile.Description) (mediafile.Description, error) {
+	in := InputOf(f, &d)
+	if d.Kind == "" && in.IsAudio() { // MP3 and AAC need no header.
+		d.Kind = mediafile.KindAudio
+	}
+	audio := d.Kind == mediafile.KindAudio && d.Audio.Channels == 0
+	if !audio && (d.Kind != mediafile.KindVideo || d.Frames > 0) {
 		return d, nil
-	} else if err != nil {
+	}
+	r, err := p.Probe(ctx, describeQueue, in, d.Kind)
+	switch {
+	case audio && errors.Is(err, mediafile.ErrUnreadable):
+		return mediafile.Description{}, nil
+	case audio && errors.Is(err, ffmpeg.ErrUnavailable), errors.Is(err, mediafile.ErrUnreadable):
+		return d, nil
+	case err != nil:
 		return d, err
 	}
 	full, v := d, &r.Video
-	full.Codec, full.Width, full.Height, full.PixelAspect, full.Alpha = v.Codec, v.Width, v.Height, v.PixelAspect(), alphaPixels.MatchString(v.Pixels)
-	full.Rate = v.Rate()
-	full.Frames = int64(math.Round(r.Seconds * full.Rate.Float()))
-	full.Seconds = float64(full.Frames) / full.Rate.Float()
-	full.Timecode = mediafile.ParseTimecode(r.Timecode, full.Rate)
 	if len(r.Audio) > 0 {
 		a := &r.Audio[0]
 		full.Audio = mediafile.Audio{Codec: a.Codec, Channels: a.Channels, SampleRate: a.SampleRate}
 		full.AudioTracks = len(r.Audio)
 	}
+	if audio {
+		full.Format, full.Audio.Seconds = cmp.Or(d.Format, in.Ext[1:]), max(0, r.Seconds)
+		return full, nil
+	}
+	full.Codec, full.Width, full.Height, full.PixelAspect, full.Alpha = v.Codec, v.Width, v.Height, v.PixelAspect(), alphaPixels.MatchString(v.Pixels)
+	full.Rate = v.Rate()
+	full.Frames = int64(math.Round(r.Seconds * full.Rate.Float()))
+	full.Seconds = float64(full.Frames) / full.Rate.Float()
+	full.Timecode = mediafile.ParseTimecode(r.Timecode, full.Rate)
 	if full.Frames <= 0 || full.Width <= 0 || !full.Valid() {
 		return d, nil
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // Input is one media file, or the frames of an image sequence.
@@ -24,7 +25,8 @@ type Input struct {
 	Ext     string   // of every file, in lower case with its dot
 	Options []string // ffmpeg's input options, such as -ss
 
-	Converter Converter // if set, Workspace.Run reads its copy of a still image
+	Converter Converter         // if set, Workspace.Run reads its copy of a still image
+	ToneMap   mediafile.ToneMap // the filters may use it
 }
 
 // IsImage reports whether files with a lower-case extension can be the frames of an Input.
@@ -54,6 +56,11 @@ func demuxer(ext string) string {
 		return ext[1:]
 	}
 	return ""
+}
+
+// IsAudio reports whether the input's reader is one for audio files.
+func (in Input) IsAudio() bool {
+	return slices.Contains([]string{"ogg", "aiff", "wav", "mp3", "flac", "aac"}, demuxer(in.Ext))
 }
 
 // IsTransportStream reports whether the input is an MPEG transport stream.

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 	"github.com/ahelme/comfyume/roles/picture"
 )
 
@@ -80,6 +81,21 @@ func (w *Workspace) Create(name string) (*os.File, error) {
 	return f, nil
 }
 
+// writeTable creates a tone map's lookup table, unless an earlier run did.
+func (w *Workspace) writeTable(m mediafile.ToneMap) error {
+	if !m.Needed() {
+		return nil
+	}
+	f, err := w.Create(m.TableName())
+	if errors.Is(err, os.ErrExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	_, err = f.Write(m.Table())
+	return errors.Join(err, f.Close())
+}
+
 // Open opens a file of 1 to maxSize bytes that the program wrote.
 func (w *Workspace) Open(name string, maxSize int64) (_ *os.File, size int64, err error) {
 	return openOutput(w.cfg.Dir, name, maxSize)
@@ -101,6 +117,9 @@ func (w *Workspace) run(ctx context.Context, in *Input, options []string, out io
 	var files []blob.Ref
 	if in != nil {
 		if input, err = in.arguments(); err != nil {
+			return err
+		}
+		if err := w.writeTable(in.ToneMap); err != nil {
 			return err
 		}
 		files = in.Files
