@@ -21,10 +21,11 @@ function tableText(table) {
 /** @type {(html: string) => string} Returns the text with its tables, or "" if it has none. */
 export function textWithTables(html) {
   if (!/<table/i.test(html)) return "";
-  // The page's policy would report each style, even in a document that is never shown.
-  const unstyled = html.replace(/<style.*?<\/style>/gis, "").replace(/<[^<>]*>/g, (tag) => tag.replace(/\sstyle=/gi, " data-style="));
-  const { body } = new DOMParser().parseFromString(unstyled.replace(/\s+/g, " "), "text/html");
-  for (const node of body.querySelectorAll("script")) node.remove();
+  // Only the structure is kept: the page's policy would report each style, even in a document that is never shown.
+  const structure = html
+    .replace(/<(style|script)\b.*?<\/\1>/gis, "")
+    .replace(/<(\w+)\s[^<>]*>/g, (tag, name) => `<${name} ${tag.match(/(row|col)span=("\d+"|'\d+'|\d+)/gi)?.join(" ") ?? ""}>`);
+  const { body } = new DOMParser().parseFromString(structure.replace(/\s+/g, " "), "text/html");
   for (const node of body.querySelectorAll("p, div, br, li, h1, h2, h3, h4, h5, h6")) {
     node.after("\n");
     if (node.closest("table")) node.before("\n");

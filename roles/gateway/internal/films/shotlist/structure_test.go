@@ -41,16 +41,16 @@ func summary(list List) string {
 func TestSampleLists(t *testing.T) {
 	const bare, sized = "① / ② / ③ / ④", "① Wide / ② Medium / ③ Close-up / ④ Aerial"
 	for name, want := range map[string]string{
-		"bold-shot-and-prompt.md":       bare,
+		"bold-shot-and-prompt.txt":      bare,
 		"cell-per-line.txt":             sized,
 		"fenced.csv":                    "Harbour=① Wide / Stairs=The keeper climbs the stairs, lamp in hand. Handheld / Key=③ Static",
-		"heading-and-bullets.md":        "Harbour=① Wide. Slow push in / Stairs=② Medium. Handheld / Key=③ Close-up. Static / Beam=④ Aerial. Orbit",
+		"heading-and-bullets.txt":       "Harbour=① Wide. Slow push in / Stairs=② Medium. Handheld / Key=③ Close-up. Static / Beam=④ Aerial. Orbit",
 		"negative-prompt.tsv":           bare,
 		"prompt-columns.csv":            "① Slow push in / ② Handheld / ③ Static / ④ Orbit",
 		"scene-dash-shot.txt":           bare,
-		"table-per-scene.md":            sized,
-		"table-slash-header.md":         "① Wind, gulls. / ② Wind, gulls. / ③ Wind, gulls. / ④ Wind, gulls.",
-		"table-with-notes.md":           sized,
+		"table-per-scene.txt":           sized,
+		"table-slash-header.txt":        "① Wind, gulls. / ② Wind, gulls. / ③ Wind, gulls. / ④ Wind, gulls.",
+		"table-with-notes.txt":          sized,
 		"word-table-two-paragraphs.tsv": "① Wide / ② Rain starts to fall. Medium / ③ Close-up / ④ Aerial",
 		"title-block.tsv": "① Keeper. Wide. Eye level. Slow push in. 35mm. Boom / ② Keeper. Medium. Eye level. Handheld. 35mm. Boom / " +
 			"③ Keeper. Close-up. Eye level. Static. 35mm. Boom / ④ Keeper. Aerial. Eye level. Orbit. 35mm. Boom",
@@ -101,11 +101,11 @@ func TestLayouts(t *testing.T) {
 }
 
 func TestChoicesOverrideTheParser(t *testing.T) {
-	list := parse(t, sample(t, "heading-and-bullets.md"), Choices{Prompt: []string{"Movement", "gone", "Size", "Size"}})
+	list := parse(t, sample(t, "heading-and-bullets.txt"), Choices{Prompt: []string{"Movement", "gone", "Size", "Size"}})
 	if list.Shots[0] != (Shot{Title: "Harbour", Prompt: "Slow push in. Wide"}) || len(list.LeftOut) != 8 || list.LeftOut[1].Number != 5 {
 		t.Errorf("other fields give %+v", list)
 	}
-	text := sample(t, "table-with-notes.md")
+	text := sample(t, "table-with-notes.txt")
 	if list = parse(t, text, Choices{Split: "Bullets, such as “- Start slowly.”"}); len(list.Shots) != 4 || list.Shots[0].Prompt != "Start slowly." {
 		t.Errorf("another split gives %+v", list)
 	}
@@ -155,8 +155,8 @@ func TestEveryLineIsInAShotOrLeftOut(t *testing.T) {
 // BenchmarkParse reports the same MB/s at each size if the time is linear.
 func BenchmarkParse(b *testing.B) {
 	for name, form := range map[string][2]string{
-		"headings":        {"", sample(b, "heading-and-bullets.md")},
-		"tables":          {"", sample(b, "table-per-scene.md")},
+		"headings":        {"", sample(b, "heading-and-bullets.txt")},
+		"tables":          {"", sample(b, "table-per-scene.txt")},
 		"one line":        {"", "*a (1 "},
 		"one row":         {"Shot,Prompt\n", "ab,"},
 		"one shot":        {"Shot 1\nShot 2\n", "And then the boat drifts away\n"},
