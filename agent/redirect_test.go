@@ -57,10 +57,10 @@ func TestRedirectReleasesItsPortDuringARenewal(t *testing.T) {
 
 func TestOnlyAnAttachedComfyUIGetsAdviceAboutItsURL(t *testing.T) {
 	for want, workers := range map[string][]status.Worker{
-		"node invite":       nil,
-		"Add a GPU machine": {{ID: "a/0", State: reports.WorkerGone}},
-		"worker log b/0":    {{ID: "a/0", State: reports.WorkerSilent}, {ID: "b/0", State: "unreachable", Ours: true}},
-		"--comfyui-url":     {{ID: "a/0", State: "unreachable"}},
+		"node invite":    nil,
+		"Add a GPU":      {{ID: "a/0", State: reports.WorkerGone}},
+		"worker log b/0": {{ID: "a/0", State: reports.WorkerSilent}, {ID: "b/0", State: "unreachable", Ours: true}},
+		"--comfyui-url":  {{ID: "a/0", State: "unreachable"}},
 	} {
 		if got := adviceWithoutGPU(workers); !strings.Contains(got, want) {
 			t.Errorf("%+v: got %q, want %q", workers, got, want)

@@ -39,7 +39,7 @@ func TestReadinessCheckRefreshesNeedsAttention(t *testing.T) {
 	}
 	awaitRows("2", "user001 disk-filling")
 	press(p, "Check readiness")
-	awaitRows("3", "user001 disk-filling clock-wrong gpu-starting")
+	awaitRows("3", "user001 clock-wrong disk-filling gpu-starting")
 	fixed.Store(true)
 	press(p, "Check readiness")
 	awaitRows("2", "user001 disk-filling gpu-starting")

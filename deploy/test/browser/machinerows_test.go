@@ -151,6 +151,7 @@ func TestRevokedVerdaCredentialsReopenTheChecklist(t *testing.T) {
 	awaitReason(t, board, "gpu", "credentials")
 	look(t, board, "verda-rejected")
 
+	openFold(board, "Make your first video") // look opens every stage in turn.
 	enter("Replace credentials", verdamock.ClientSecret)
 	awaitCardStatus(board, "verda", "Connected")
 	awaitTick(t, board, "gpu")

@@ -112,11 +112,11 @@ function statusPill({ override, problem, connected, failure: failed, outcome, wa
   return connected ? pill("Connected", "go") : pill("Not connected");
 }
 
-/** @type {(c: Connection) => string[]} Secrets are never sent to the page. */
+/** @type {(c: Connection) => string[]} Web addresses are long, so they are only shown in the form. */
 const savedValues = ({ fields, values }) =>
-  fields.map(
-    ({ name, label, choices }) => values[name] && `${label}: ${choices?.find((c) => c.value === values[name])?.label ?? values[name]}`,
-  );
+  fields
+    .filter(({ name }) => values[name] && !/^https?:/.test(values[name]))
+    .map(({ name, label, choices }) => `${label}: ${choices?.find((c) => c.value === values[name])?.label ?? values[name]}`);
 
 /** @type {(c: Connection & { outcome?: Outcome, age?: string }) => HTMLElement} */
 function card(c) {
