@@ -32,3 +32,13 @@ func TestUploadsAreOfferedByTheirContent(t *testing.T) {
 		}
 	}
 }
+
+func TestAudioWithoutAnExtensionIsOfferedAsASoundtrack(t *testing.T) {
+	w := openDesk(t, nil)
+	w.upload(bob, "/upload/image", part{"image", "tide", string(mediatest.FFmpeg(t, nil, "-f", "lavfi", "-i", "sine=d=0.1", "-f", "wav", "-"))}).want(t, 200)
+	var got struct{ Sounds []struct{ Name string } }
+	w.get(bob, "/workshop/cut").want(t, 200).json(t, &got)
+	if len(got.Sounds) != 1 {
+		t.Errorf("the sounds are %v", got.Sounds)
+	}
+}

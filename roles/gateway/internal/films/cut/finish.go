@@ -56,7 +56,7 @@ type Soundtrack struct {
 	FadeIn, FadeOut int64   // frames; linear, and never overlapping
 }
 
-func (s *source) isSound() bool { return takes.KindOf(s.file.Place.Name) == "sound" }
+func (s *source) isSound() bool { return s.unnamedSound || takes.KindOf(s.file.Place.Name) == "sound" }
 
 // applyFinish adds the fades and the soundtrack to a timeline whose clips are placed.
 func (l *library) applyFinish(ctx context.Context, t *Timeline, f finish) {

@@ -29,6 +29,8 @@ type source struct {
 	take      *takes.Take // nil for an upload
 	shot      string      // the take's shot ID
 	finalOf   string      // the ID of the draft that it is the newest overnight final of
+
+	unnamedSound bool // an audio upload without a familiar extension
 }
 
 // library holds one participant's takes and uploads at one moment.
@@ -62,6 +64,10 @@ func (s *Service) libraryOf(c *web.Call, filmID string) *library {
 	for _, f := range s.Media.Uploads(c.User) {
 		id := sourceID(&f)
 		lib.sources[id] = &source{id: id, name: f.Place.Name, file: f}
+		if kind := takes.KindOf(f.Place.Name); kind == "other" {
+			kind, _ = s.Media.KindByContent(c.Life, f, kind)
+			lib.sources[id].unnamedSound = kind == "sound"
+		}
 	}
 	return lib
 }
