@@ -79,6 +79,7 @@ func (f *filmStory) finish(t *testing.T, p *browser.Page) {
 		wait(p, `.clip[title="`+name+`"]`)
 	}
 	setCutField(p, "soundtrack", p.Text(`document.querySelector("[data-cut=soundtrack]").options[1].value`))
+	p.When(`document.querySelector(".music")?.textContent === "tide.mp3" && document.querySelector(".editor").dataset.state === "saved"`)
 	p.ClickOn(".film-title", 1)
 	p.Click("^Rename")
 	wait(p, "dialog [name=title]:focus")
