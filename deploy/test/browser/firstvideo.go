@@ -84,7 +84,8 @@ func (p *Page) WaitRehearsalVideo(timeout time.Duration) {
 	deadline := time.Now().Add(timeout)
 	for p.Text(`String(Boolean(document.querySelector("dialog.player")))`) != "true" {
 		if time.Now().After(deadline) || p.Text(`String(Boolean(document.querySelector(".attempt[data-failed]")))`) == "true" {
-			p.t.Fatalf("no video was played: %s", p.Text(`import("./js/plan.js").then(({ plan }) => JSON.stringify([plan?.rent_check, plan?.rehearsal]))`))
+			p.Explain()
+			p.t.Fatalf("no video was played: %s", p.Text(`import(new URL("plan.js", document.querySelector("script[src$='app.js']").src)).then(({ plan }) => JSON.stringify([plan?.rent_check, plan?.rehearsal]))`))
 		}
 		p.When(fmt.Sprintf(`document.querySelector("dialog.player, .attempt[data-failed]") || Date.now() > %d`, time.Now().Add(5*time.Second).UnixMilli()))
 	}

@@ -68,11 +68,14 @@ export const stopWatching = () => (watching = false);
 const playableRuns = ({ rehearsed, running }) =>
   rehearsed && !running ? plan.rehearsal.runs.filter((run) => run.result === "passed" && run.files) : [];
 
+/** @type {(run: { template: string, job: any }) => { user: string, prompt_id: string, title: string }} */
+const jobOf = ({ job, template }) => ({ ...job, title: `Rehearsal: ${template}` });
+
 /** Plays the result of an attempt that has just passed. Call it whenever the plan has been read. */
 export function playWhenFinished() {
   const attempt = latestAttempt();
   if (!attempt) return;
-  const jobs = playableRuns(attempt).map((run) => run.job);
+  const jobs = playableRuns(attempt).map(jobOf);
   if (watching && jobs.length && !attempt.failed && plan.rehearsal.passed) playJobs(jobs);
   watching = attempt.running;
 }
@@ -94,7 +97,7 @@ export function drawAttempt() {
   if (!attempt) return;
   const { running, failed, machine, deleting } = attempt,
     runs = playableRuns(attempt);
-  const jobs = runs.map((run) => run.job),
+  const jobs = runs.map(jobOf),
     video = runs.some((run) => view.templates.some((t) => t.name === run.template && t.makes === "video"));
   const offer = plan.release?.offer;
   attemptPanel.toggleAttribute("data-failed", failed);

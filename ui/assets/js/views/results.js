@@ -154,7 +154,7 @@ const requests = (user, take, isPrivate) => [
 
 /**
  * Opens the player with the results of some of one person's jobs, starting with a video.
- * @param {{ user: string, prompt_id: string }[]} wanted
+ * @param {{ user: string, prompt_id: string, title: string }[]} wanted
  */
 export async function playJobs(wanted) {
   const [{ user }] = wanted, ticket = new Ticket({ user });
@@ -162,7 +162,9 @@ export async function playJobs(wanted) {
     ticket.renew(), get(`api/results?of=${encodeURIComponent(user)}`), importDesk().catch(() => "The player couldn't be loaded. Reload the page."),
   ]);
   const error = ticketError || listError || importError;
-  const found = error ? [] : jobs.filter((job) => wanted.some((one) => one.prompt_id === job.prompt_id));
+  // A file that is identical to an earlier one stays listed under the earlier job.
+  const resultOf = (one) => jobs.find((job) => job.prompt_id === one.prompt_id) ?? jobs.find((job) => job.title === one.title);
+  const found = error ? [] : jobs.filter((job) => wanted.some((one) => resultOf(one) === job));
   const all = found.flatMap((job) => job.files.map((file) => asTake(job, file, ticket.value)));
   if (!all.length) toast(error || "These files are no longer among your latest results. Look for them in My ComfyUI.", { bad: true });
   if (!all.length || document.querySelector("dialog[open]")) ticket.revoke();
