@@ -28,7 +28,7 @@ export function costLines({ forecast, forecast_at_max_price: atPrice, max_foreca
   return [
     el(
       "p",
-      "Total for the timetable: ",
+      "Total, including storage: ",
       el("b", `about ${total}`),
       extra && extra !== total && `, of which this change adds ${extra}`,
       ".",
@@ -165,7 +165,7 @@ export const moveDay = operation("forms.move-day.save", (/** @type {ClassDay} */
         "machines" in fields && machinesField(),
       ),
     ],
-    hint: classDay.started ? "This class has started, so its date and start time can't change." : "The day's steps move with it.",
+    hint: classDay.started ? "This class has started, so its date and start time can't change." : "Its warm-up and class modes move too.",
   }),
 );
 

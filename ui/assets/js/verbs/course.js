@@ -162,7 +162,7 @@ export const endCourse = operation("course.end", () => {
       el(
         "p.quiet",
         "Until then, you can reopen the course or change the date. Afterwards, participants and their work are archived to a verified backup. " +
-          "Machines, models, templates, settings and your own workspace stay.",
+          "Your own machines, models, templates, settings and your own workspace stay.",
       ),
       noBackupWarning(),
       billed,

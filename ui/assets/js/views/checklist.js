@@ -50,7 +50,7 @@ const steps = {
     "Runs each template and plays your first video. If it needs to rent a GPU, it asks first.",
   ],
   course: ["Course title", "Name the course", editCourse, "Shown on the sign-in page and cards."],
-  zone: ["Time zone", "Set the time zone", setZone, `Uses your browser's time zone (${browserZone}).`],
+  zone: ["Time zone", "Set the time zone", setZone, `Not set yet. Your browser's is ${browserZone}.`],
   people: ["Participants", "Add people", addPeople, "Paste their names to create a sign-in card for each person."],
   timetable: ["Timetable", "Plan class days", planDay, "GPUs warm up before each class, and rented ones are deleted afterwards."],
   backups: ["Backups", "Set up backups", setUpBackups, "Keeps a copy of everyone's work outside the server."],

@@ -49,7 +49,8 @@ function describe(c) {
     ? "Participants keep download access until a new backup has been verified."
     : `Participants can download their work until the end of ${calendarDay(c.last_day)}.${c.problem ? "" : " The course will then be archived."}`;
   const state = !c.due ? pill("Download only") : c.problem ? pill("Not archived", "bad") : pill("Archiving…");
-  return row(name, [access, c.problem && el("span.sub.tone", { "data-tone": "bad" }, `Can't archive the course: ${c.problem}`)], state);
+  const problem = c.problem && el("span.sub.tone", { "data-tone": "bad" }, `Can't archive the course: ${c.problem}`);
+  return row(name, [access, problem, problem && el("a.button", { href: "#connections" }, "View backups")], state);
 }
 
 /** @type {(warning: {short: string}) => HTMLElement} */

@@ -112,6 +112,7 @@ function totalsOf(c) {
       name: `Up to ${show(c.max_forecast)} with extra machines`,
       line: "If the target wait keeps your maximum number of machines running in every class. Renting still stops when the budget is spent.",
     },
+    plan.renting?.on && sums(plan.renting.balance) && { name: `Verda balance of ${show(plan.renting.balance)}`, line: "Prepaid, and separate from your budget. Top it up in the Verda console." },
     budget.uncounted && { name: `Budget of ${budget.total}`, line: `It isn't counting your costs in ${budget.uncounted}. Choose Set budget and enter an exchange rate.` },
     !budget.uncounted && (b.amount || b.zero) && {
       name: `Budget of ${budget.total}`, line: `${budget.used} spent since ${day(b.from)}${lasts}`,

@@ -65,7 +65,7 @@ function licenceRow(l) {
 /** @type {(p: Preview) => string} */
 function version({ comfyui: v }) {
   const needs = v.needed ? `Needs ${v.needed} or later.` : `No minimum version is stated.${v.saved_with && ` Made with ${v.saved_with}.`}`;
-  return `${needs} ${v.running ? `Your GPUs run ${v.running}.` : "No GPU has reported its version yet."}`;
+  return `${needs} ${v.running ? `Your GPUs run ${v.running}.` : "No GPU is reporting its version now."}`;
 }
 
 /** @type {(p: Preview) => [string, string][]} Each warning with its tone. */
