@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/comfyume-agent/people"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
@@ -38,8 +39,10 @@ type (
 	rentList   struct{}
 	rentTypes  struct{}
 	rentOff    struct{}
-	rentRemove struct{}
-	rentOn     struct {
+	rentRemove struct {
+		Yes bool `short:"y" help:"Skip the confirmation prompt. Required in scripts."`
+	}
+	rentOn struct {
 		Budget     string         `placeholder:"AMOUNT" help:"Budget, e.g. \"200 EUR\". Required unless one is already set."`
 		Rate       string         `placeholder:"NUMBER" help:"Exchange rate for a budget in another currency than Verda's, e.g. 1.65 if 1 EUR costs you 1.65 AUD."`
 		Max        *int64         `placeholder:"N" help:"Maximum number of machines to rent at once. Required the first time you turn on renting."`
@@ -147,7 +150,12 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 }
 
 // Run removes the deployment.
-func (*rentRemove) Run(ctx context.Context, a Agent) error {
+func (c *rentRemove) Run(ctx context.Context, a Agent, prompt people.Agent) error {
+	if !c.Yes {
+		if err := prompt.Sure("Permanently delete the deployment, with the models and software on its disk? A shared volume is kept."); err != nil {
+			return err
+		}
+	}
 	return tell(ctx, a, status.Order{Verb: "renting/remove-deployment"})
 }
 

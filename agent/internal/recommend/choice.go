@@ -128,7 +128,11 @@ func (c Choice) Notes() []Note {
 	case expected.Type == "":
 		return []Note{warning("Enter a highest hourly price, or choose a GPU type.")}
 	case c.inStock(expected):
-		notes = append(notes, note("A class would get %s now.", label(expected)))
+		text := "A class would get %s now."
+		if !slices.Contains(c.Settings.Types, expected.Type) {
+			text += " Unless you choose a type, this changes with stock, class size and rehearsal times."
+		}
+		notes = append(notes, note(text, label(expected)))
 	default:
 		notes = append(notes, warning("These types are sold out in %s. %s", cmp.Or(c.Settings.Location, "every location"), w.describeStock(c.Offers, c.Settings.Spot)))
 	}

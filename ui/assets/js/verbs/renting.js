@@ -116,6 +116,7 @@ export const rentMachine = operation("forms.rent.save", async () => {
     also: button("Dry run", { press: dryRun }),
     body: [
       el("label", "GPU type", type),
+      !account.renting.types?.length && el("p.quiet", "The suggested type is the best value for your class size and rehearsal times."),
       el("label.inline", spot, spotLabel),
       hoursField(),
       el(
