@@ -13,6 +13,7 @@ import (
 const (
 	titleField    = "Title"
 	textField     = "Unlabelled text"
+	remarkField   = "Other notes"
 	unnamedPrefix = "Column "
 )
 
@@ -38,12 +39,14 @@ var roles = []struct {
 	role  role
 	words []string
 }{
-	{negative, strings.Fields("negative neg avoid")},
-	{prompt, strings.Fields("prompt positive 提示词")},
+	{negative, strings.Fields("negative neg avoid negativ negativo négatif негативный")},
+	{prompt, strings.Fields("prompt positive промпт 提示词 プロンプト 프롬프트")},
 	{description, strings.Fields("description desc action visual content see happen descripción descrição descrizione beschreibung 画面 画面描述 内容")},
+	{description, strings.Fields("acción ação azione handlung inhalt bildinhalt beschrijving opis описание действие 画面内容 映像 내용 화면")},
 	{counter, strings.Fields("# no nr number id duration length time timecode timestamp second sec")},
 	{note, strings.Fields("note settings comment status file filename equipment gear rate fps date priority seed transition")},
 	{detail, strings.Fields("camera size type framing composition angle move movement motion lens light lighting location setting subject sound audio dialogue style mood")},
+	{detail, strings.Fields("kamera caméra cámara câmera камера größe einstellungsgröße cadrage encuadre ton sonido звук 景别 运镜 カメラ 카메라")},
 	{title, strings.Fields("title name shot")},
 	{counter, strings.Fields("scene frame panel clip")},
 }

@@ -18,6 +18,7 @@ type marker struct {
 const (
 	shotMarker    = "Shot numbers"
 	sceneMarker   = "Scenes"
+	slugMarker    = "Scene headings"
 	numberMarker  = "Numbers"
 	letterMarker  = "Letters"
 	timeMarker    = "Times"
@@ -36,10 +37,12 @@ type line struct {
 	repeats       int    // how many lines have this label
 	detached      bool   // it follows a blank line, and isn't indented
 	inTable       bool
+	fenced        bool // in a code block of plain text
 }
 
 const (
-	shotID    = `[ _-]?#?[a-z]?\d+(?:[._–-]\d+)*[a-z]?`
+	shotID    = `(?:[ _-]?#?[a-z]?\d+(?:[._–-]\d+)*[a-z]?|[一二三四五六七八九十]+)`
+	spelledID = ` (?:[ivx]+|(?:twenty[ -])?(?:one|two|three|four|five|six|seven|eight|nine)|ten|eleven|twelve|\w+teen|twenty)`
 	timecode  = `(?:\d+:\d\d[\d:.]*(?: ?[-–—] ?\d+:\d\d[\d:.]*)?|[\d.]+s? ?[-–—] ?[\d.]+ ?s\b)`
 	markerEnd = `(?: ?[-–—.:：)\]|·/] ?|$)`
 )
@@ -49,17 +52,18 @@ var (
 	bullet          = regexp.MustCompile(`^(?:[-*+–—](?: |$)(?:\[[ xX]?\] ?)?|[•◦▪▫●○■□‣·☐\x{f0b7}\x{f0a7}] ?)`)
 	emoji           = regexp.MustCompile(`^[\p{So}\x{fe0f}\x{200d} ]+`)
 	timing          = regexp.MustCompile(`(?i) ?[(\[][~\d][\d:.,–— -]*(?:s|secs?|seconds)?[)\]]`)
-	rule            = regexp.MustCompile("^(?:[-=_*─━═ ]{3,}|(?:```|~~~)\\w*|[\\[\\]{}, ]+)$")
+	rule            = regexp.MustCompile("^(?:[-=_*─━═ ]{3,}|(?:```|~~~)\\w*|[\\[\\]{}, ]+|(?:[A-Z]+ )?(?:CUT|FADE|DISSOLVE) (?:IN|OUT|TO)[:.]?)$")
+	slugline        = regexp.MustCompile(`^(?:INT|EXT|I/E)[./ ]\P{Ll}+$`)
 	bracketed       = regexp.MustCompile(`^(?:<([^/].*)>|\[([^\]]*)\])$`)
 	listTitle       = regexp.MustCompile(`(?i)^(?:shot ?list|shots?|prompts?|description):?$`)
 	labelled        = regexp.MustCompile(`^((?:[^\s:：,.|]+ ){0,4}[^\s:：,.|]+) ?(?:: |:$|：)`)
-	jsonMember      = regexp.MustCompile(`^"(\w+)": "?(.*?)"?,?$`)
+	jsonMember      = regexp.MustCompile(`^"(\w+)": "?(.*?)["{[]?,?$`)
 	italic          = regexp.MustCompile(`(^|[ (])\*([^* ][^*]*)\*`)
 	markup          = strings.NewReplacer("**", "", "`", "", "<br>", " ", "<br/>", " ", "<br />", " ")
 	// bareNumber is a marker only in a sequence, unlike the number in "3 boats".
 	bareNumber = regexp.MustCompile(`^(\d{1,3})(?:[.-]\d{1,3})?[A-Za-z]?(?: |$)`)
 	// numberedWord is a marker only in a heading, as in "Beat 2".
-	numberedWord = regexp.MustCompile(`^\pL+ \d\d?` + markerEnd)
+	numberedWord = regexp.MustCompile(`^\pL+ ?\d\d?` + markerEnd)
 )
 
 // numberings are removed in this order, as in "1. Shot 1: Harbour". A pattern's group is kept.
@@ -69,8 +73,8 @@ var numberings = []struct {
 }{
 	{numberMarker, regexp.MustCompile(`(?i)^(?:#\d+[a-z]?(?:` + markerEnd + `| )|[(\[]?\d{1,3}(?:[.-]\d{1,2}|[a-z])?(?:[.):\]]| [-–—])(?: |$)|\d{1,3}[)．、] ?|\d{1,3}\.(\pL))`)},
 	{letterMarker, regexp.MustCompile(`^\(?[a-zA-Z][.)] `)},
-	{sceneMarker, regexp.MustCompile(`(?i)^\[?(?:sc[eè]ne|escena|szene|act|s[eé]quence|part|day)(?:` + shotID + `| [ivx]+| one| two| three| four| five)(?:` + markerEnd + `|,? (shot|\())`)},
-	{shotMarker, regexp.MustCompile(`(?i)^\[?(?:(?:shots?` + shotID + `|sh?\d\d+)(?:` + markerEnd + `| )|(?:sh?|clip|cut|frame|panel|prompt|plan[os]?|toma|einstellung|镜头|カット)` + shotID + `(?:` + markerEnd + `| (\()))`)},
+	{sceneMarker, regexp.MustCompile(`(?i)^\[?(?:sc[eè]ne|(?:e?s)?cena|szene|сцена|场景|場景|シーン|장면|act|s[eé]quence|part|day)(?:` + shotID + `|` + spelledID + `)(?:` + markerEnd + `|,? (shot|\())`)},
+	{shotMarker, regexp.MustCompile(`(?i)^\[?(?:(?:shots?` + shotID + `|sh?\d\d+)(?:` + markerEnd + `| )|shot` + spelledID + `(?:[.:] ?| [-–—] |$)|(?:sh?|clip|cut|frame|panel|prompt|plan[os]?|toma|einstellung|inquadratura|ujęcie|кадр|镜头|鏡頭|分镜|カット|ショット|컷|샷)` + shotID + `(?:` + markerEnd + `| (\()))`)},
 	{timeMarker, regexp.MustCompile(`^[(\[]?` + timecode + `[)\]]?(?:` + markerEnd + `| )`)},
 }
 
@@ -104,6 +108,8 @@ func readLine(raw string) line {
 		l.kind, l.level, text = headingMarker, len(m[1]), text[len(m[0]):]
 	} else if m := bullet.FindString(text); m != "" {
 		l.kind, text = bulletMarker, text[len(m):]
+	} else if strings.HasPrefix(strings.TrimSpace(raw), "o\t") { // Word's second level
+		l.kind, text, raw = bulletMarker, text[1:], "\t"+raw
 	}
 	rest, kind := withoutNumber(plain(jsonMember.ReplaceAllString(text, "$1: $2")))
 	if parts := strings.SplitN(text, "**", 3); len(parts) == 3 {
@@ -129,22 +135,27 @@ func readLine(raw string) line {
 }
 
 func (m marker) isItem() bool {
-	return m.level == 0 && m.kind != "" && m.kind != shotMarker && m.kind != sceneMarker && m.kind != headingMarker
+	return m.level == 0 && m.kind != "" && m.kind != shotMarker && m.kind != sceneMarker && m.kind != slugMarker && m.kind != headingMarker
 }
 
 // readLines returns the lines that aren't blank.
 func readLines(text string) (lines []*line) {
-	offset, afterBlank := 0, false
+	offset, afterBlank, inCode, isProse := 0, false, false, false
 	for i, raw := range strings.Split(text, "\n") {
 		blank := strings.TrimSpace(raw) == ""
+		if language, ok := strings.CutPrefix(strings.TrimSpace(raw), "```"); ok && !strings.Contains(language, "`") {
+			inCode, isProse = !inCode, language == "" || language == "prompt" || strings.HasSuffix(language, "text")
+		}
 		if !blank {
 			l := readLine(raw)
+			l.fenced = inCode && isProse
 			l.index, l.offset, l.detached = i, offset, afterBlank && raw[0] != ' ' && raw[0] != '\t'
 			lines = append(lines, &l)
 		}
 		offset, afterBlank = offset+len(raw)+1, blank
 	}
 	markBareNumbers(lines)
+	markSluglines(lines)
 	labels := map[string]int{}
 	for _, l := range lines {
 		if l.kind != bracketMarker {
@@ -165,6 +176,27 @@ func cutLabel(text string) (label, rest string) {
 		return m[1], text[len(m[0]):]
 	}
 	return "", text
+}
+
+// markSluglines makes markers of a screenplay's scene headings, unless they are inside numbered shots.
+// Above a list, they only group its shots.
+func markSluglines(lines []*line) {
+	kind := ""
+	for i, l := range lines {
+		isSlugline := slugline.MatchString(l.text) && l.level == 0 && l.kind != shotMarker
+		switch next := lines[min(i+1, len(lines)-1)]; {
+		case kind != "":
+		case isSlugline && next.kind != "" && (l.kind == "" || next.kind != bulletMarker) && !slugline.MatchString(next.text):
+			kind = sceneMarker
+		case l.kind == shotMarker || l.kind == numberMarker || l.kind == sceneMarker || l.kind == timeMarker:
+			return
+		case isSlugline:
+			kind = slugMarker
+		}
+		if isSlugline {
+			l.marker = marker{kind: kind}
+		}
+	}
 }
 
 // markBareNumbers makes markers of numbers without punctuation, if most of them count upwards.

@@ -12,7 +12,7 @@ import (
 )
 
 // weights say how likely a marker is to begin a shot, rather than a group of shots or a note.
-var weights = map[string]float64{shotMarker: 12, numberMarker: 3, timeMarker: 8, bracketMarker: 2, letterMarker: 2, bulletMarker: 2, sceneMarker: 1.1, headingMarker: 0.9}
+var weights = map[string]float64{shotMarker: 12, numberMarker: 3, timeMarker: 8, bracketMarker: 2, letterMarker: 2, bulletMarker: 2, slugMarker: 1.6, sceneMarker: 1.1, headingMarker: 0.9}
 
 // Weights of the splits that have no marker.
 const (
@@ -107,7 +107,7 @@ func (m marker) contains(l *line) bool {
 	case l.kind == headingMarker:
 		return !l.detached
 	}
-	return l.kind != sceneMarker
+	return l.kind != sceneMarker && l.kind != slugMarker
 }
 
 func (m marker) blocks(lines []*line) (blocks []block) {
@@ -119,7 +119,7 @@ func (m marker) blocks(lines []*line) (blocks []block) {
 			blocks[len(blocks)-1] = append(blocks[len(blocks)-1], l)
 		}
 	}
-	if m.level == 0 && len(blocks) > 1 {
+	if m.level == 0 && m.kind != slugMarker && len(blocks) > 1 {
 		trimRemarks(blocks)
 	}
 	return blocks
@@ -178,7 +178,16 @@ func (b block) score() float64 {
 func (b block) record() record {
 	head, body := b[0], b[1:]
 	var r record
-	add := func(l *line, name, text string) { r = append(r, field{name, text, l.index, l.index}) }
+	var remarks []int // the unlabelled fields outside code blocks
+	hasCode := false
+	add := func(l *line, name, text string) {
+		if name == textField && l.fenced {
+			hasCode = true
+		} else if name == textField && l != head {
+			remarks = append(remarks, len(r))
+		}
+		r = append(r, field{name, text, l.index, l.index})
+	}
 	if head.isField() && head.repeats > 1 {
 		body = b
 	} else if title, text := b.heading(); title+text == "" {
@@ -212,6 +221,11 @@ func (b block) record() record {
 		add(l, name, text)
 		awaitsValue, labelIsItem = text == "", l.isItem()
 	}
+	if hasCode { // A chat assistant puts the prompt in a code block, and explains it outside.
+		for _, i := range remarks {
+			r[i].name = remarkField
+		}
+	}
 	return r
 }
 
@@ -225,7 +239,7 @@ func (b block) heading() (title, text string) {
 	bold := strings.Trim(timing.ReplaceAllString(head.bold, ""), separators)
 	rest, isBold := strings.CutPrefix(text, bold)
 	switch {
-	case framing.MatchString(cmp.Or(bold, text)), head.kind == bracketMarker:
+	case framing.MatchString(cmp.Or(bold, text)), head.kind == bracketMarker, head.kind == slugMarker:
 		return "", text
 	case len(b) > 1 && (head.level > 0 || rest == "" || b[1].raw[0] == '>' || strings.HasSuffix(head.text, ":")):
 		return strings.TrimSuffix(text, ":"), ""

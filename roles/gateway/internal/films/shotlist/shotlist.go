@@ -7,7 +7,9 @@
 package shotlist
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -90,7 +92,7 @@ func Parse(text string, choices Choices) (List, error) {
 		return exported.read(text)
 	}
 	text = strings.NewReplacer("\u2028", "\n", "\u2029", "\n", "\v", "\n", "\u00a0", " ", "\ufeff", "", "\u200b", "", "\x00", "", "\x1a", "").Replace(terminalColour.ReplaceAllString(strings.ToValidUTF8(text, ""), ""))
-	if len(text) > maxBytes || strings.Count(text, "\n") > maxLines {
+	if text = unfold(text); len(text) > maxBytes || strings.Count(text, "\n") > maxLines {
 		return List{}, errTooLong
 	}
 	lines := readLines(text)
@@ -113,6 +115,21 @@ func Parse(text string, choices Choices) (List, error) {
 	}
 	list.LeftOut = leftOut(text, used)
 	return list, nil
+}
+
+var inlineShot = regexp.MustCompile(`(?i)([.!?;:]) +(shot \d+ ?[:–—])`)
+
+// unfold adds line breaks to compact JSON, and to numbered shots that are all on one line.
+func unfold(text string) string {
+	var members bytes.Buffer
+	start, end := strings.IndexAny(text, "[{"), strings.LastIndexAny(text, "]}")+1
+	if n := strings.Count(text, "{"); n > 1 && n+strings.Count(text, "[") < maxLines && start < end && json.Indent(&members, []byte(text[start:end]), "", "") == nil {
+		return text[:start] + members.String() + text[end:]
+	}
+	if !strings.Contains(strings.TrimSpace(text), "\n") {
+		return inlineShot.ReplaceAllString(text, "$1\n$2")
+	}
+	return text
 }
 
 func (f field) markUsed(used map[int]bool) {
