@@ -16,23 +16,34 @@ func undoMessage(p *browser.Page, message string) {
 	p.Text(button + `.click(), ""`)
 }
 
+// pasteHTML replaces the text of the focused field.
+func pasteHTML(p *browser.Page, html string) {
+	p.Text(fmt.Sprintf(`{
+		const clipboardData = new DataTransfer();
+		clipboardData.setData("text/html", %q);
+		document.activeElement.select();
+		String(document.activeElement.dispatchEvent(new ClipboardEvent("paste", { clipboardData })));
+	}`, html))
+}
+
 func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 	t.Parallel()
 	a, _, p := emptyFilm(t)
 	instruct(t, a, "queue", "pause")
 	p.WaitText("Your jobs keep their position") // The banner moves the page down.
 	p.Click("^Paste a shot list$")
-	p.Text(fmt.Sprintf(`{
-		const clipboardData = new DataTransfer();
-		clipboardData.setData("text/html", %q);
-		String(document.activeElement.dispatchEvent(new ClipboardEvent("paste", { clipboardData })));
-	}`, `<style>td { color: red }</style><h1>The Light</h1><table style="width: 100%">
+	const rows = `[...document.querySelectorAll(".list-preview .rows label:has(:checked)")].map((e) => e.textContent).join("|")`
+	pasteHTML(p, `<table><tr><td>#<td>Description<td>Sound<tr><td rowspan=2>1<td rowspan=2>Boats drift<td>Wind<tr><td>Horn
+		<tr><td>2<td rowspan=2>Gulls rise<td>Cries<tr><td>3<td>Waves</table>`)
+	becomes(t, p, rows, "Boats drift. Wind; Horn|Gulls rise. Cries|Gulls rise. Waves")
+	pasteHTML(p, `<table><tr><td>Draft<td>2</table><ol><li>Boats drift.<ul><li>Slow pan</ul><li>Gulls rise.<ul><li>Static</ul></ol>`)
+	becomes(t, p, rows, "Boats drift. Slow pan|Gulls rise. Static")
+	pasteHTML(p, `<style>td { color: red }</style><h1>The Light</h1><table style="width: 100%">
 		<tr><th>#<th>Size<th>Description<th>Voice-over
 		<tr><td>1<td rowspan=2>Wide<td><p>Boats drift.</p><p>Rain falls.</p><td>It began
 		<tr><td>2<td>"Gulls" &lt;b&gt;rise<td>They left
 		<tr><td colspan=4>Night
-		<tr><td>3<td><td>Fog rolls in<td>It ended</table><p>Bring a coat.</p>`))
-	const rows = `[...document.querySelectorAll(".list-preview .rows label:has(:checked)")].map((e) => e.textContent).join("|")`
+		<tr><td>3<td><td>Fog rolls in<td>It ended</table><p>Bring a coat.</p>`)
 	becomes(t, p, rows, `Boats drift. Rain falls. Wide|"Gulls" <b>rise. Wide|Fog rolls in`)
 	becomes(t, p, `[...document.querySelectorAll(".list-preview li")].map((e) => e.textContent).join("|")`, "# The Light|#\tSize\tDescription\tVoice-over|Night|Bring a coat.")
 	p.ClickOn(".list-preview .rows label:nth-child(2) input", 1)
@@ -70,6 +81,23 @@ func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 	becomes(t, p, waiting, "0")
 	undoMessage(p, "Cancelled 3 waiting takes.")
 	becomes(t, p, waiting, "3")
+
+	// The jobs run while the request to cancel them is on its way. Undo would render them twice.
+	p.Text(`{
+		const send = fetch;
+		window.fetch = async (url, options) => {
+			if (options?.method === "POST" && /queue|cancel/.test(url)) await new Promise((resolve) => (window.deliver = resolve));
+			return send(url, options);
+		};
+		"";
+	}`)
+	p.ClickOn(`[aria-label="Film actions"]`, 1)
+	p.Click("^Cancel all waiting")
+	p.When("!!window.deliver")
+	instruct(t, a, "queue", "resume")
+	becomes(t, p, waiting, "0")
+	p.Text(`deliver(), ""`)
+	p.WaitText("These takes are no longer waiting.")
 	if errors := p.ConsoleErrors(); len(errors) > 0 {
 		t.Errorf("the console has %v", errors)
 	}

@@ -83,16 +83,23 @@ export const progressLine = (id) => showLive(el("span.bar", { "data-running": id
 
 /**
  * Cancels jobs. Undo queues the same again, with the same seeds.
+ * A job that was shown as waiting may have started since, and is then left to finish.
  * @param {any[]} jobs
  * @param {string} message
  */
 async function cancel(jobs, message) {
-  const workflows = await Promise.all(jobs.map(async ({ prompt_id: id }) => (await get(`../jobs/${id}`)).workflow));
-  await post("../jobs/cancel", { job_ids: jobs.map((job) => job.prompt_id) });
-  toast(message, () =>
+  const ids = jobs.map((job) => job.prompt_id),
+    stopping = jobs[0]?.state === "running",
+    before = await Promise.all(ids.map((id) => get(`../jobs/${id}`)));
+  await (stopping ? post("../jobs/cancel", { job_ids: ids }) : post("../queue", { delete: ids }));
+  const { jobs: kept } = await get(`../jobs?status=completed,failed${stopping ? "" : ",in_progress"}`),
+    cancelled = before.filter(({ id }) => !kept.some((/** @type {any} */ job) => job.id === id));
+  if (!cancelled.length) return toast(stopping ? "This job has already ended." : "These takes are no longer waiting.");
+  const partly = `Cancelled ${cancelled.length} of ${ids.length} takes. The rest were no longer waiting.`;
+  toast(cancelled.length < ids.length ? partly : message, () =>
     act(
       (async () => {
-        for (const { prompt, extra_data: extra } of workflows)
+        for (const { prompt, extra_data: extra } of cancelled.map((job) => job.workflow))
           await post("../prompt", { prompt, extra_data: extra, client_id: extra?.client_id });
       })(),
     ),

@@ -38,7 +38,7 @@ async function removeShots(ids) {
 /** @param {string[]} ids */
 async function cancelJobs(ids) {
   const { cancelled } = await post("../jobs/cancel", { job_ids: ids });
-  toast(cancelled ? "Cancelled the takes that hadn't finished." : "These takes have already finished.");
+  toast(cancelled ? "Cancelled the takes that hadn't finished." : "These takes have already finished or been cancelled.");
   await refresh();
 }
 
