@@ -218,7 +218,7 @@ func KindOf(name string) string {
 		return "picture"
 	case ".mp4", ".m4v", ".webm", ".mov", ".mkv", ".avi", ".mxf", ".mts", ".m2ts", ".ts":
 		return "film"
-	case ".wav", ".mp3", ".flac", ".ogg", ".opus", ".m4a", ".aac", ".aif", ".aiff":
+	case ".wav", ".mp3", ".flac", ".ogg", ".opus", ".m4a", ".aac", ".aif", ".aiff", ".caf":
 		return "sound"
 	case ".glb", ".gltf", ".obj", ".fbx", ".stl", ".ply", ".usd", ".usdz", ".splat", ".spz", ".ksplat":
 		return "model"

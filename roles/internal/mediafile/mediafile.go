@@ -139,6 +139,7 @@ var formats = []struct {
 	{"\x06\x0e\x2b\x34\x02\x05\x01\x01", "mxf", "", readMXF},
 	{"RIFF????WAVE", "wav", KindAudio, nil},
 	{"FORM????AIF?", "aiff", KindAudio, nil},
+	{"caff\x00\x01", "caf", KindAudio, nil},
 	{"fLaC", "flac", KindAudio, nil},
 	{"ID3", "mp3", KindAudio, nil},
 	{"OggS" + strings.Repeat("?", 24) + "OpusHead", "ogg", KindAudio, nil},

@@ -68,7 +68,7 @@ export class FinishBar {
         "div.line.wrap",
         { role: "group", "aria-label": "Soundtrack" },
         el("label", "Soundtrack", this.#select),
-        fileButton("Upload audio", { look: "plain" }, upload, { accept: "audio/*,.mp3,.m4a,.wav,.aif,.aiff" }),
+        fileButton("Upload audio", { look: "plain" }, upload, { accept: "audio/*,.mp3,.m4a,.wav,.aif,.aiff,.caf" }),
         this.settings,
       ),
       el(

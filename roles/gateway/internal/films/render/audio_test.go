@@ -36,6 +36,7 @@ func TestSoundtracksOfEveryKindRenderAndPlay(t *testing.T) {
 		proxy   bool
 	}{
 		"mono.aiff":     {"-ar 11025", true},
+		"loop.caf":      {"-c:a alac", true},
 		"lossless.m4a":  {"-c:a alac -ar 192000", true},
 		"fourteen.wav":  {"-af pan=14C|c13=c0", true},
 		"surround.flac": {"-af pan=5.1|FC=c0", true},

@@ -52,7 +52,7 @@ func demuxer(ext string) string {
 		return "ogg"
 	case ".aif", ".aiff":
 		return "aiff"
-	case ".avi", ".mxf", ".gif", ".apng", ".wav", ".mp3", ".flac", ".aac":
+	case ".avi", ".mxf", ".gif", ".apng", ".wav", ".mp3", ".flac", ".aac", ".caf":
 		return ext[1:]
 	}
 	return ""
@@ -60,7 +60,7 @@ func demuxer(ext string) string {
 
 // IsAudio reports whether the input's reader is one for audio files.
 func (in Input) IsAudio() bool {
-	return slices.Contains([]string{"ogg", "aiff", "wav", "mp3", "flac", "aac"}, demuxer(in.Ext))
+	return slices.Contains([]string{"ogg", "aiff", "wav", "mp3", "flac", "aac", "caf"}, demuxer(in.Ext))
 }
 
 // IsTransportStream reports whether the input is an MPEG transport stream.
