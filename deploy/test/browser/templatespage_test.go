@@ -96,6 +96,7 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 	until("Night has lost its pass and thumbnail", `!/Default|Passed/.test(document.querySelector("[data-key=Night]").textContent) && !document.querySelector("[data-key=Night] img")`)
 	board.WaitText("You changed “Night” after the last rehearsal.")
 
+	board.Text(`String(document.querySelector('[aria-label="Actions for Colour_field"]').focus())`)
 	chooseFrom(board, "Actions for Colour_field", "Move down")
 	listed("Night,Colour field")
 	until("the moved row keeps the focus", `document.activeElement.ariaLabel === "Actions for Colour_field"`)

@@ -4,7 +4,8 @@
  */
 export function applyPatch(old, { value, items, fields = {}, removed = [] }) {
   if (value !== undefined) return value;
-  if (items) return items.flatMap((/** @type {any} */ item) => (item.copy ? old.slice(...item.copy) : [applyPatch(old[item.from ?? 0], item)]));
+  if (items)
+    return items.flatMap((/** @type {any} */ item) => (item.copy ? old.slice(...item.copy) : [applyPatch(old[item.from ?? 0], item)]));
   const changed = Object.entries(fields).map(([name, patch]) => [name, applyPatch(old[name], patch)]);
   return Object.fromEntries([...Object.entries(old).filter(([name]) => !removed.includes(name)), ...changed]);
 }

@@ -36,7 +36,7 @@ func Hours(table operations.Table, price jobs.Price, zone cluster.TimeZone) stat
 	if price.Hour > 0 && hours.Millis > 0 {
 		hours.Cost[price.Currency] = operations.Rental{Until: hours.Millis, Price: price}.Cost(0, hours.Millis)
 	}
-	hours.Words = strings.Join(append(describeTotal(table, hours, price.Currency), missingEnds(table.Timetable, zone)...), " ")
+	hours.Words = strings.Join(append(describeTotal(table, hours, price), missingEnds(table.Timetable, zone)...), " ")
 	return hours
 }
 
@@ -48,7 +48,8 @@ func describePeriod(zone cluster.TimeZone, from, until int64) string {
 	return "from " + zone.In(start).Format("Mon 2 Jan 15:04") + " to " + zone.Stamp(end, layout)
 }
 
-func describeTotal(table operations.Table, hours status.RentedHours, currency string) []string {
+func describeTotal(table operations.Table, hours status.RentedHours, price jobs.Price) []string {
+	currency := price.Currency
 	if hours.Millis == 0 {
 		return []string{"The timetable rents no machines."}
 	}
@@ -67,6 +68,9 @@ func describeTotal(table operations.Table, hours status.RentedHours, currency st
 		sentences = append(sentences, "Verda's price isn't available yet.")
 	case budget.IsSet() && budget.Currency == currency && cost > left:
 		sentences = append(sentences, "That is more than the "+status.Money(budget.AsEntered(left))+" left in the budget.")
+	}
+	if priced {
+		sentences = append(sentences, "That assumes "+status.Money(price.Hour, currency)+" per machine per hour, without storage.")
 	}
 	return sentences
 }
