@@ -53,6 +53,10 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 	}
 	forecast.Each(t, func(j *jobs.Job, turn jobs.Turn) {
 		person(j.ID.User).Waiting++
+		if len(rows) == status.MaxQueue {
+			more++
+			return
+		}
 		r := Row(j)
 		r.Position, r.Start, r.Load, r.Run = turn.Position, turn.Start, turn.Load, turn.Run
 		r.Blocked = turn.Worker == "" && turn.Reason != ""

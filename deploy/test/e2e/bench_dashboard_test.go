@@ -53,6 +53,9 @@ func BenchmarkDashboard(b *testing.B) {
 			}
 			time.Sleep(time.Minute) // Servers check their files after starting.
 			compareCourses(b, "idle", pair)
+			if size.takes == size.people { // This size only shows whether idle CPU depends on the number of takes.
+				return
+			}
 			for _, c := range pair {
 				c.openDashboard(b)
 			}
@@ -61,7 +64,7 @@ func BenchmarkDashboard(b *testing.B) {
 			for i := range 4 * size.people {
 				graph := e2e.Slow(i, 16, 30+60*random.Float64(), 20)
 				for _, c := range pair {
-					c.queue(b, i, graph)
+					c.queue(b, i/4, graph) // Consecutive requests share one password check.
 				}
 			}
 			time.Sleep(40 * time.Second) // Until jobs begin to finish.
@@ -181,9 +184,8 @@ func startBenchCourse(b *testing.B, binary, dir string, size courseSize) *benchC
 	return c
 }
 
-// queue submits a job for each user in turn.
-func (c *benchCourse) queue(b *testing.B, turn int, graph e2e.Graph) {
-	c.users[turn%len(c.users)].JSON(b, "POST", "/prompt", map[string]any{"prompt": graph}, nil)
+func (c *benchCourse) queue(b *testing.B, user int, graph e2e.Graph) {
+	c.users[user].JSON(b, "POST", "/prompt", map[string]any{"prompt": graph}, nil)
 }
 
 func (c *benchCourse) finishedJobs(b *testing.B) int {
