@@ -125,7 +125,7 @@ func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {
 	setField(board, "Frame rate", "25")
 	setField(board, "First page", "comfyui")
 	confirm(t, board)
-	board.WaitText("Films are 1:1 at 25 fps by default. A first visit opens ComfyUI.")
+	board.WaitText("Films are 1:1 at 25 fps by default. Participants start on the ComfyUI page.")
 	board.Goto(link(t, a, "user002"))
 	board.WaitText("Open my ComfyUI")
 
