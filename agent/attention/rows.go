@@ -97,7 +97,8 @@ func hosts(seen status.View, rentals []operations.Rented) []host {
 		all[i].workers = append(all[i].workers, w)
 	}
 	unboundReplica := func(h host) bool {
-		return strings.HasPrefix(h.node.Name, operations.ReplicaPrefix) && h.node.State == reports.StateAlive &&
+		starting := h.node.State == reports.StateSilent // It can join before its first report arrives.
+		return strings.HasPrefix(h.node.Name, operations.ReplicaPrefix) && (starting || h.node.State == reports.StateAlive) &&
 			!slices.ContainsFunc(rentals, func(row operations.Rented) bool { return row.Member == h.node.Name })
 	}
 	for _, row := range rentals {

@@ -143,3 +143,13 @@ func TestTheBarStopsWhenJobsLoseTheirLastGPU(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplicaHasOneRowFromTheMomentItJoins(t *testing.T) {
+	facts := attention.Facts{Rentals: []operations.Rented{{Name: first, Container: true, Stage: operations.StageRunning}}}
+	for _, state := range []string{"silent", "alive"} {
+		rows := attention.Machines(facts, status.View{Nodes: []status.Node{{ID: "n", Name: operations.ReplicaPrefix + "a", State: state}}})
+		if len(rows) != 1 || rows[0].Rental == nil || rows[0].Node != "n" {
+			t.Errorf("a replica that is %s has the rows %+v", state, rows)
+		}
+	}
+}
