@@ -20,7 +20,7 @@ func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
 			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
 		} {
 			words := w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: step.amount, Rate: step.rate})
-			if !strings.Contains(words, "a budget of "+step.entered) || !strings.Contains(words, step.counted) {
+			if !strings.Contains(words, "a budget of "+step.counted) || !strings.Contains(words, step.entered) {
 				w.t.Errorf("%+v: the confirmation is %q", step, words)
 			}
 			if b := w.plan().Costs.Budget; status.Money(b.Entered()) != step.entered || status.Money(b.Amount, b.Currency) != step.counted {
