@@ -193,7 +193,7 @@ func (g *GPUOnly) setLeaving(on bool) {
 	g.leaving = on
 }
 
-// Last is what was fetched last: from whom and when. It may only have Head, Nodes and the names of People.
+// Last returns the most recent view, its server and when it was fetched. It may only have Head, Nodes and the names of People.
 func (g *GPUOnly) Last() (v status.View, via string, at time.Time) {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()

@@ -150,7 +150,7 @@ func (a *rentingAdvice) adviseContainers() {
 	if a.text["volume"] != "" {
 		storage = "your shared volume, if Verda can mount it from its location"
 	}
-	a.note("kind", "ComfyUI and the models are kept on %s. Time is billed in 10-minute intervals. Stopping one container pauses the others for a few minutes.", storage)
+	a.note("kind", "ComfyUI and the models are kept on %s. Time is billed in 10-minute intervals. Stopping one container pauses the others for a few minutes. The budget doesn't count any charge for the deployment's own disk.", storage)
 }
 
 func (a *rentingAdvice) compareKinds(offers map[string][]status.Offer) {

@@ -80,7 +80,7 @@ func (c *Client) ReplicaPrice(ctx context.Context, d Deployment, currency string
 	return 0, fmt.Errorf("no price for %d x %s in Verda's container price list", d.GPUs, d.Compute)
 }
 
-// ContainerLocation stands in for the location of containers, which Verda chooses.
+// ContainerLocation is a placeholder for the location of containers, which Verda chooses.
 const ContainerLocation = "Verda Containers"
 
 // ContainerTypes lists the hardware that replicas can have, and its stock. Each Model is a Compute's name.

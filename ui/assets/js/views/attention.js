@@ -14,7 +14,7 @@ import { clock, upper } from "../words.js";
 import { fixButtons, problemRow } from "./fixes.js";
 import { openPerson } from "./person.js";
 
-/** @type {{ at: number, error: string, verdict: string, findings: API.Finding[], known: string[] } | undefined} known is what the feed listed when the check began. */
+/** @type {{ at: number, error: string, verdict: string, findings: API.Finding[], known: string[] } | undefined} known holds the feed's problem IDs at the start of the check. */
 let check;
 let checking = false;
 let isOpen = false;

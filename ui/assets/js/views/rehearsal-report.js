@@ -45,7 +45,7 @@ export const rehearsalReport = folded("Rehearsal report", "Results, and the time
   sizing,
 ]);
 
-/** @type {(run: API.Rehearsal["runs"][number] & { title: string, cause?: API.Problem }) => HTMLElement} cause is what still stops its template. */
+/** @type {(run: API.Rehearsal["runs"][number] & { title: string, cause?: API.Problem }) => HTMLElement} cause is the problem that still blocks its template. */
 function drawRun(r) {
   const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, peak GPU memory ${bytes(r.vram)}`;
   const texts = { ...(r.cause || r), what: r.words, cure: r.cure };

@@ -19,7 +19,7 @@ const (
 
 const maxName = 60 // bytes, of a title or a column's name
 
-// role is what a column holds. A later one makes a better prompt.
+// role classifies a column's content. Higher values are preferred as the prompt.
 type role int
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// marker is what a line begins with. Lines with equal markers are siblings.
+// marker describes a line's prefix, such as a bullet or number. Lines with equal markers are siblings.
 type marker struct {
 	kind   string // empty for plain text
 	level  int    // of a Markdown heading
