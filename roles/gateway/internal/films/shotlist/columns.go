@@ -199,13 +199,15 @@ func chooseColumns(records []record, wanted []string) columns {
 			cs.prompt = append(cs.prompt, cs.all[at])
 		}
 	}
-	usual := []*column{best}
+	usual, titled := []*column{best}, 0
 	for n, c := range cs.all {
 		unnamed, isFraming := strings.HasPrefix(c.name, unnamedPrefix), 3*c.framings > c.records
 		switch {
 		case c == best && (cs.prompt == nil || c == cs.prompt[0]):
 		case cs.title == "" && !isFraming && (c.role == title || unnamed && n < slices.Index(cs.all, best)):
-			cs.title = c.name
+			cs.title, titled = c.name, c.records
+		case c.role == title && !isFraming && c.records > titled: // A stray word in a column of numbers must not displace the titles.
+			cs.title, titled = c.name, c.records
 		case unnamed || isFraming || c.role == detail || c.role > title && (c.role == prompt || best.role != prompt):
 			usual = append(usual, c)
 		}
