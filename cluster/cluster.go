@@ -1,10 +1,6 @@
 // Package cluster holds the words every node shares: who a node is, what it
 // does, how a row changes and how an error travels. It knows no table and no
 // library but the encoder; everything else may import it.
-//
-//	cluster.go  nodes, workers, users, roles, blobs   command.go  changes to the table; CBOR
-//	errors.go   codes, and what people read           lineage.go  workshops and their generations
-//	digest.go   a number that replicas compare        plain.go    foreign text in a line of ours
 package cluster
 
 import (

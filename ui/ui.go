@@ -4,8 +4,6 @@
 // shows is old. It refuses to decide who may look or act: whoever serves the
 // Handler has checked that and says who it is with As.
 //
-//	ui.go  its requests    files.go  the page and its files    feed.go  what keeps it live
-//
 // The pages of participants stand in desk and are made of the same parts; who serves them
 // takes them from DeskFiles. The dashboard in turn uses their player, which it serves below ./desk/.
 //

@@ -2,9 +2,6 @@
 // each problem comes with what to do about it, and with a few words for where there is no
 // room for more; a person's own stand at their tile and need none. It is pure: the same
 // facts give the same list.
-//
-//	attention.go  the list             machines.go  what is wrong with machines
-//	held.go       what people hold up  gpus.go      what is wrong with ComfyUIs and templates
 package attention
 
 import (

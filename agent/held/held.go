@@ -1,8 +1,6 @@
 // Package held is what people have done to the queue, in words for the participants who
 // wait for it: who paused it and why, and what the class does. It promises that nobody
 // reads of what is paused for others. It refuses to know how it is shown.
-//
-//	held.go  all of it
 package held
 
 import (

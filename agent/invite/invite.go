@@ -1,8 +1,6 @@
 // Package invite is how a blank machine becomes a GPU machine: one script for the provider's console, and the
 // agent's own binary, which gateways serve by its digest. It promises that the script's one secret opens once,
 // and that running it again does no harm. It refuses to rent anything.
-//
-//	invite.go  the key and the script (first-boot.sh)     binaries.go  the agent, for each platform
 package invite
 
 import (

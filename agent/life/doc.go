@@ -3,6 +3,4 @@
 // hears how it goes (service.go). It promises that stopping ends in time and names what is
 // late, that a check which hangs delays no other, and that a node is only called alive if it
 // is. What is started and checked it does not know.
-//
-//	hooks.go    the admin's own commands
 package life

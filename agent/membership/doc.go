@@ -3,9 +3,4 @@
 // the right nodes vote, that all agree on a level and that the replicas are the same. It
 // promises that two nodes which start at once begin one history, not two, and that no table
 // is set aside for a mere word.
-//
-//	forming.go     joins a history, or begins one
-//	membership.go  members of the log, votes, levels
-//	level_this.go  what a new level brings
-//	level_next.go  the same, to prove upgrades
 package membership

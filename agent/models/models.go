@@ -2,17 +2,6 @@
 // library, a gateway's templates and store. It promises that whichever node is asked, the leader answers,
 // and that a machine which only runs jobs speaks of itself alone. It refuses to decide who fetches what
 // (roles/library/dispatch), and to touch a model's folder (roles/library).
-//
-//	models.go  the verbs between nodes         do.go       what the instructor may ask
-//	leader.go  the leader's rounds             gateway.go  templates into the catalogue, models into backups
-//	fetch.go   asking for a model, without losing the one that is there
-//	notes.go   download links from the templates' notes and page links
-//	resolve.go the file, name and folder that a pasted link means
-//	sources.go the links and checksums that templates give
-//	compare.go settling whether two links give the same file
-//	signing.go signed addresses for machines without a token
-//	tokens.go  the hubs' tokens: where they come from, testing them, and retrying when they change
-//	bucket.go  signed addresses for the model bucket
 package models
 
 import (

@@ -2,9 +2,6 @@
 // with its cure, and one when it is over, also across a restart; and that a target which is down delays
 // nothing but its own messages. It reads the dashboard's view and touches nothing else, so it works without
 // a leader, and no job can notice it.
-//
-//	notify.go  what to say, and when      targets.go  webhook, ntfy      mail.go  email
-//	connection.go  the form on the Connections page
 package notify
 
 import (

@@ -1,12 +1,6 @@
 // Package operator runs the workshop between classes: it joins the leader's desks to a node. It promises that
 // whichever node is asked, the leader answers; that a new leader goes on from the table; and that no desk
 // waits for another, nor any job for a desk. It refuses to decide: the desks do.
-//
-//	operator.go  orders and rounds                 machines.go  what GPU machines say, and are told
-//	setup/       first jobs, ComfyUI's version     rehearsal/   every template on every machine
-//	packs/       custom nodes                      day/         the timetable and money
-//	capacity.go  the capacity controller's inputs  failures.go  tasks that keep failing
-//	operations.go  the admin API's operations
 package operator
 
 import (

@@ -2,12 +2,6 @@
 // instructor sets on the page holds at once and everywhere, and goes over what a node was
 // started with until it is taken back. It promises that a value which makes no sense is
 // refused in a sentence, and that one which only a newer version understands changes nothing.
-//
-//	options.go  what holds now          list.go   the settings, with their words
-//	values.go   what people may type    room.go   what the page and the command line ask
-//	gateways.go what the gateways have and can read
-//	timezone.go time zone names         offload.go moving older files to the backup bucket
-//	frontend.go switching ComfyUI's frontend
 package options
 
 import (

@@ -5,13 +5,6 @@
 // memory: no file, no log and no other machine's table has them. It refuses to show
 // anything on a machine that only runs jobs.
 //
-//	pictures.go  who answers: this node's gateway, or another's
-//	wall.go      everybody's newest picture, as one stream
-//	results.go   what somebody's jobs have made, and who has looked at it
-//	series.go    a long image sequence as one of those results
-//	playback.go  tickets, with which the player streams those files
-//	shared.go    the files of shared takes
-//
 // Gateways hear what all jobs say and keep the files, so they answer; other nodes that
 // hold the table ask one of them.
 package pictures

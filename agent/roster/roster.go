@@ -3,9 +3,6 @@
 // be done for one is said for them and the rest goes on, that a password or a link is told
 // once, to whoever asked, and that who is new never gets what somebody removed had stored. It
 // refuses to know how a card looks.
-//
-//	roster.go  the requests    list.go  who gets which account    accounts.go  which accounts exist
-//	assistants.go  the instructor's assistants
 package roster
 
 import (

@@ -2,11 +2,6 @@
 // Put returned is on the disk, that what Open hands out was verified against
 // its name, and that space is reserved before bytes are taken. It refuses to
 // hand out a blob that is not what its name says.
-//
-//	blob.go     what every store can do                 dir.go      a store in a folder: put, open, remove
-//	space.go    room, set aside before bytes come       verify.go   bytes compared with their name
-//	chunks.go   checksums of a large blob's parts       partial.go  large blobs of which a part is here
-//	expire.go   partial ones that nobody went on with   trash.go    what was discarded, until it is purged
 package blob
 
 import (

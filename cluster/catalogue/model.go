@@ -2,14 +2,6 @@
 // and which machines hold it. It promises that no name in it leads out of its folder, and that what a
 // machine says of its files stands apart from what the workshop holds for true. It refuses to know how
 // far a download is: that changes each second, and is the leader's memory.
-//
-//	model.go    a row                       table.go    all rows, and what changes them
-//	holding.go  what one machine has        trouble.go  what is wrong with a file, in words
-//	licence.go  what a licence does not allow this workshop
-//	templates.go  which templates use a model, and whether it needs a link
-//	conflict.go   two files that claim one name
-//	jobnames.go   one name in several folders, as jobs tell them apart
-//	volume.go     the shared volume between rentals      bucket.go  the model bucket
 package catalogue
 
 import (

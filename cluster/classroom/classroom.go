@@ -3,15 +3,6 @@
 // up, and who may be looked at. It promises that nothing here touches what people have
 // made: a handout is read from here until somebody saves their own. It refuses to know how
 // any of it is shown.
-//
-//	classroom.go  the table         handouts.go  workflows for everybody, and lessons
-//	said.go       sentences, hands  looks.go     who may be looked at, and who was
-//	templates.go  what gateways' templates folders have
-//	listings.go   templates' titles and thumbnails
-//	stored.go     templates added from the dashboard
-//	arrangement.go  templates' order, visibility and rehearsal results
-//	form.go       the instructor's changes to templates' forms
-//	digest.go     the table as a number
 package classroom
 
 import (

@@ -4,17 +4,6 @@
 // several commands of one call stand in one entry, and that a full disk causes
 // no panic, loses no entry and leaves room for deletions. It refuses to know what a
 // command means and who should be a member. It alone imports raft and its store.
-//
-//	log.go        what others see                       batch.go      proposals into entries
-//	engine.go     raft, started and stopped             fsm.go        entries into the table
-//	store.go      the log's file                        seal.go       entries with checksums
-//	earlier.go    the legacy log format                 disk.go       a full disk
-//	identity.go   who this log is                       transport.go  what followers confirmed
-//	members.go    who takes part                        plan.go       who should (pure)
-//	fork.go       recover, rejoin                       image.go      snapshots, in and out
-//	written.go    a snapshot as a file                  alone.go      a node without a network
-//	hclog.go      what raft logs                        format.go     format versions
-//	migrate.go    from the legacy format, and back                     reserve.go    space for deletions
 package consensus
 
 import (

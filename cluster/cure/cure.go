@@ -3,8 +3,6 @@
 // such a command works as it is printed: a test brings about what each is for and types
 // it, and another finds advice that stands elsewhere. It refuses to know who says it,
 // and when.
-//
-//	cure.go     how advice is said     cures.go    all of it
 package cure
 
 import (

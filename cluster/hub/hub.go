@@ -2,13 +2,6 @@
 // promises that a token goes to its own host alone, that no redirect and no participant's link leads
 // to a private address, and that no error repeats an address, which may be signed. The errors of Look
 // and Range are catalogue.Trouble.
-//
-//	link.go         cleaning a pasted link           resolve.go   from a page to its file
-//	huggingface.go  repositories and their API       civitai.go   model versions and their API
-//	look.go         size, digest and licence         hub.go       requests, and the guards on them
-//	route.go        reusing a signed address         throttle.go  rate limits
-//	account.go      tokens and mirrors               sign.go      addresses for machines without a token
-//	checksum.go     hashing a file at its source
 package hub
 
 import (

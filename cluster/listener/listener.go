@@ -4,14 +4,6 @@
 // address, and that those which ask nothing go first, so that the next one who
 // comes is heard. It refuses to know what is spoken on a connection: who serves it
 // says when it is at work and when somebody has signed in.
-//
-//	open.go       ports opened, and how many connections there may be
-//	listener.go   accepting
-//	patience.go   waiting out what passes
-//	crowd.go      who is connected, and who goes first
-//	conn.go       one connection
-//	borrow.go     several requests at once on one connection
-//	http.go       net/http's servers
 package listener
 
 import (

@@ -2,11 +2,6 @@
 // GPU machines, the last rehearsal, the timetable, and money. It promises that of two changes made from the
 // same revision one is refused, and that what was spent outlives machines and jobs. It refuses to act:
 // package agent/operator does.
-//
-//	table.go     the table and its commands      software.go   ComfyUI's version, packs, environments
-//	ledger.go    rentals, jobs' costs, budget    rehearsal.go  each template on each machine
-//	timetable.go steps by the clock              orders.go     what the leader and a GPU machine tell each other
-//	renting.go   rented machines and settings    release.go    the pinned ComfyUI and its libraries
 package operations
 
 import (

@@ -4,27 +4,6 @@
 // to the gateways. It promises that a proposal that returned has been applied
 // here, and that nobody is answered who is not a node of this workshop and of
 // this history of it. It refuses to decide anything.
-//
-// Who may say what:
-//
-//	gate.go       each stream, checked: who, what for, of which history
-//	trust.go      who is believed about what
-//	bounds.go     rows and files that a machine brings
-//	words.go      versions and GPU names that it gives
-//	allowance.go  how much a GPU-only node may ask
-//
-// Questions and answers:
-//
-//	client.go   asks another node, in CBOR      server.go   answers POST /peer/VERB
-//	leader.go   finds whoever leads             propose.go  commits commands there
-//	work.go     claims and reports of workers   stream.go   the streams of the log and of gossip
-//
-// Pictures, progress and reports:
-//
-//	link.go      out, to the other nodes
-//	distance.go  which of them are near
-//	receiver.go  in, from their links
-//	events.go    on, to this node's pages
 package peer
 
 import (

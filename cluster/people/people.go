@@ -3,10 +3,6 @@
 // passes that stand for a password count. It never holds a password, nor what
 // could be shown in place of one. It refuses names that could not be a folder of
 // the site.
-//
-//	people.go  who may sign in              cards.go   sign-in cards
-//	passes.go  sessions, links and tokens   gone.go    who was removed
-//	digest.go  the table as a number        assistants.go  the instructor's assistants
 package people
 
 import (

@@ -5,21 +5,6 @@
 // other idle worker is kept from a job that it could run, except for lack of GPU
 // memory. It refuses to know the log, leases and the clock: replicas agree on
 // results, never on policy, so it may change freely.
-//
-//	policy.go    what a decision depends on; Decide
-//	round.go     one decision, in every mode: whose turn, on which worker
-//	mode.go      only the names of the modes
-//	fair.go      whose turn it is in the order fair
-//	bounds.go    how far fair groups jobs by model, given the load
-//	class.go     what the class does, limits of a user, running jobs to stop
-//	stage.go     the next job, given while the worker still runs one
-//	vram.go      which jobs fit together on a GPU that several workers share
-//	memory.go    since when jobs have been passed over
-//	forecast.go  when each job will begin, or why it will not
-//	obstacle.go  why a job has no turn, as data
-//	nextstart.go when a job queued now would start
-//	estimate.go  how long a job will run
-//	order.go     what waits as pages show it, and moves within that
 package policy
 
 import (

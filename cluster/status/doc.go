@@ -2,10 +2,4 @@
 // shape for the dashboard, the command line's JSON and what nodes tell each other. It
 // promises that a field which somebody reads stays where it is while the schema's number
 // stays. It holds no decisions; sentences are made by who shows them.
-//
-// view.go has the view of everything and the verbs of the buttons, classroom.go what is
-// between the instructor and the class, space.go the disk of a node, money.go what jobs
-// have used, models.go the model files.
-//
-//	plan.go       software, rehearsal, timetable, costs, and the doctor's list
 package status

@@ -3,14 +3,6 @@
 // that WhoIs names the node behind a connection. It refuses to know what is
 // said over the wire. It alone imports tailscale.com.
 //
-//	tailnet.go  what every network can do
-//	tsnet.go    a node of a tailnet     join.go       how it gets in
-//	invite.go   keys for others         approval.go   what a person must do
-//	loopback.go one machine alone       loopbacknet.go    several nodes on it
-//	registry.go     who they are            seat.go       one node's place there
-//	packet.go   their datagrams         handshake.go  how they prove who they are
-//	opened.go   what Close ends
-//
 // tailnettest is the same network in memory, for tests in virtual time;
 // controltest is a control server on this machine; networktest is the suite
 // that all of them pass.

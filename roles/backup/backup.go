@@ -17,18 +17,6 @@
 //	drills/last.json        the last proven restore
 //	verification.json       progress of background verification
 //	running.json            who makes a backup just now
-//
-//	backup.go  what a backup is; a place, prepared   run.go     makes one
-//	read.go    lists, reads and verifies them        plain.go   files under their own names; drills
-//	thin.go    forgets those that are not kept       seal.go    what is secret, encrypted
-//	target.go  where, as --backup-to names it             shelf.go   what every place can do
-//	folder.go  a place in a folder                   bucket.go  a place in S3
-//	parts.go   large files in S3                     retry.go   retries, and resumed reads
-//	scrub.go   background verification               archive.go what archived courses need
-//	courses.go archived courses' keys, for the recovery kit
-//	address.go targets that are entered in a form    probe.go   tests a target
-//	offload.go files that servers drop               stream.go  reads them, with seeking
-//	outage.go  fails those reads quickly while the target is down
 package backup
 
 import (

@@ -16,19 +16,6 @@
 // ComfyUI: the next job is brought meanwhile and sent when ComfyUI is done with
 // the one before, whose results may still be on their way home.
 //
-//	worker.go      Run, and what it needs of others     attempt.go   one try at one job
-//	turn.go        whose job has ComfyUI                connection.go  to ComfyUI, made and made anew
-//	stage.go       the prompt, made ready               follow.go    sent and watched
-//	relay.go       messages on their way to pages       search.go    a job that is silent or makes no progress
-//	finish.go      how a job ended                      memory.go    jobs that ran out of memory
-//	keep.go        leases renewed, cancels heard        cordon.go     why a worker takes no jobs
-//	backend.go     how users' files are kept apart      workspaces.go  at a ComfyUI that the agent started
-//	proxying.go    posters and proxies, which never hold up the next job
-//	status.go      what a worker does, for pages        probe.go     when it is looked at what ComfyUI can do
-//	vram.go        a job's share of the GPU's memory    render.go    the running job, for reading ahead
-//	broken.go      GPU errors, and a ComfyUI that runs nothing any more     deadlines.go  limits on staging and storing
-//	awaitspace.go  results that wait for disk space     owndisk.go   this machine's own full disk
-//
 // What needs no worker is in packages beside: names (what files are called there), transfer
 // (files up and down), wire (events), outcome (how a try ends) and survey (what a ComfyUI
 // can do); comfyui, sandbox and sensors are the process and its machine.

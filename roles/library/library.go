@@ -2,11 +2,6 @@
 // its name only when it is verified, that a damaged one is known to the machine's workers from their
 // start, and that a model which somebody put there is never deleted unasked. It refuses to decide what to
 // fetch, and from where: that is dispatch, at the leader.
-//
-//	library.go  report, and do as ordered       wire.go   what the two say to each other
-//	files.go    what lies in the folders        digest.go reading it, beside the renders
-//	fetch.go    one model on its way, and handing it on
-//	protected.go  files that may be the owner's originals
 package library
 
 import (

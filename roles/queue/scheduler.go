@@ -3,15 +3,6 @@
 // away from a worker that stopped answering. It promises that what it decides
 // is only a hint until it is committed, so a scheduler that dies loses nothing
 // but the time of a lease. It refuses to know the graph, ComfyUI and the pages.
-//
-//	scheduler.go   one pass after the other         claims.go    workers that wait, and their jobs
-//	admit.go     a new job that begins at once    reports.go   what workers say of their jobs
-//	leases.go    jobs of workers that are gone     held.go      which worker has which jobs
-//	ahead.go     jobs given early, taken back     urgent.go    jobs stopped for urgent ones
-//	forecast.go  when waiting jobs will begin     workers.go   what is known of each worker
-//	night.go     dailies, when a GPU has nothing else to do
-//	next.go      the models that a worker will probably need next
-//	fulldisk.go  the hold while no server has room for results
 package queue
 
 import (

@@ -1,9 +1,5 @@
 // Package plan is the commands with which a workshop is prepared. It promises that each does what a button
 // does. It refuses to know how an agent is reached.
-//
-//	plan.go   doctor's list, rehearse, notify     machines.go  node invite, comfyui
-//	packs.go  pack                                day.go       timetable, cost
-//	rent.go   rent                                rentcheck.go rent check
 package plan
 
 import (

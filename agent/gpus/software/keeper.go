@@ -1,13 +1,6 @@
 // Package software keeps a GPU machine's software as the workshop wants it: ComfyUI's version, one on trial,
 // environments of custom nodes. It promises that what runs goes on until what replaces it has started, and
 // that what failed is tried again and reported with its last lines. It refuses to decide what is wanted.
-//
-//	keeper.go  reports and orders      setup.go  from a blank machine to a ComfyUI that can be started
-//	tasks.go   orders, carried out     extra.go  a further ComfyUI, and whether it started
-//	choose.go  the first version: the workshop's, or else the result of
-//	fallback.go  the search for the newest release that passes its check (also coreimports.go)
-//	models.go  the models folder, on the share or else on the local disk
-//	environment.go  running an environment     diagnose.go  which packs keep it from starting
 package software
 
 import (

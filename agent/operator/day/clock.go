@@ -1,11 +1,6 @@
 // Package day carries out the timetable's steps, and meters what machines cost. A step that was
 // missed is made up for only if it still matters. Which machines should run is decided by package
 // capacity, from the timetable and the ledger that this package keeps.
-//
-//	clock.go    steps, when they are due       steps.go     the timetable, edited and shown
-//	money.go    the meter and its warnings     charges.go   what Verda bills beside workshop machines
-//	budget.go   the budget and display rate    costs.go     sums
-//	forecast.go the expected cost              history.go   what Verda billed before it was metered
 package day
 
 import (

@@ -1,11 +1,6 @@
 // Package packs takes a pack of custom nodes from somebody's wish into an environment. It promises that only
 // the commit which the instructor saw is installed, that nothing of a pack runs before that, and that one
 // which breaks its environment everywhere is taken out. It refuses to call a pack safe.
-//
-//	packs.go     asking, approving, rolling back     rounds.go  what machines are told, and what they found
-//	registry.go  from a name to a repository         read.go    what is in a commit
-//	routes.go    the web routes in its source       sources.go its submodules and Git requirements
-//	machines.go  older machines; install.py's warnings
 package packs
 
 import (

@@ -1,10 +1,6 @@
 // Package rehearsal runs every template on every GPU machine, as jobs of the instructor's own: the way that
 // the class's jobs will go. It promises that a template passes only when its files have arrived and were
 // read, and that one which fails holds up no other. The queue learns their durations as it does any job's.
-//
-//	rehearsal.go  the runs, one after the other on each GPU     stage.go   the gateway's part
-//	report.go     what came of them                             replay.go  how many GPUs the last class needed
-//	downloads.go  when to stop waiting for a model            thumbnail.go  a passed run's result as its template's image
 package rehearsal
 
 import (

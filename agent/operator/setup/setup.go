@@ -1,10 +1,6 @@
 // Package setup follows each GPU machine to its first job, and moves the workshop to another version of
 // ComfyUI. It promises that a machine is called ready only when a picture has come back from it, and that
 // an update which fails its rehearsal changes nothing.
-//
-//	setup.go  a machine's phases      version.go  trial and switch
-//	pin.go    a new workshop's version; pinning commits and libraries
-//	fallback.go  why the workshop is behind the newest release
 package setup
 
 import (

@@ -1,7 +1,5 @@
 // Package world is what the leader's desks work with: the tables, and the GPU machines as they are now. It
 // promises that an edit is made anew when another came between. It refuses to know the network.
-//
-//	world.go  tables and machines      task.go  an installation, for people
 package world
 
 import (

@@ -3,13 +3,6 @@
 // It promises that what it clicks is the frontend's own button, that no test adds a script to the page, and that every failed
 // request and every console error of the visit is kept for the test to judge. It refuses to look outside 127.0.0.1: every
 // other host name fails to resolve, so a test can never depend on the internet.
-//
-//	browsertest.go  browsers and pages                        signin.go       signing in
-//	comfy.go        the frontend: open, queue, look           acts.go         drag, paste, interrupt; workflows
-//	cells.go        what a page says, and to whom             collect.go       requests and errors of a visit
-//	baseline.go     what a real ComfyUI's page complains of
-//	axe.go          axe-core, from its package                measure.go      a browser for benchmarks
-//	waterfall.go    the timing of a page's requests
 package browser
 
 import (

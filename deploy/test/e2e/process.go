@@ -1,14 +1,6 @@
 // Package e2e drives the built agent from outside, as its users do: a
 // process, a port, HTTP and a WebSocket. It promises that nothing in it shares
 // code with the agent, so a mistake cannot cancel itself out. It is for tests.
-//
-//	process.go      an agent, and a user's requests
-//	frontend.go     unpacked once for all agents
-//	certificate.go  a certificate that the test trusts
-//	socket.go       a page's WebSocket
-//	graph.go        workflows, and what they must give
-//	projector.go    a ComfyUI that only sends previews
-//	packs*.go       node packs in a real ComfyUI, with and without the agent
 package e2e
 
 import (

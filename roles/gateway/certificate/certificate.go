@@ -2,8 +2,6 @@
 // renews, read again when they change. It promises that a pair which cannot be
 // used never replaces one that can, that what is wrong is said in a sentence,
 // and that nothing has to be restarted. NewManaged serves one that has no files.
-//
-//	certificate.go  what is served, and how long it is good   chain.go  the files as others write them
 package certificate
 
 import (

@@ -1,6 +1,4 @@
 // Package jobview shows a job of the table as a ComfyUI shows it: its place in the queue
 // or its entry in the history, and the message with which it ended. It promises the
 // user's own prompt to the byte. It refuses to know who asks.
-//
-//	jobview.go  all of it
 package jobview

@@ -2,8 +2,6 @@
 // nothing there. It promises that the page has no part in anything else of that browser.
 // It refuses to say who may look: the participant does, or the class was told.
 //
-//	looks.go  requests of who looks       page.go  the page that they get
-//
 // A look is an address, /look/TEXT/, below which stands what that participant has below
 // theirs. TEXT is signed as sessions are, and names who looks, at whom and until when. No
 // cookie is given or read, so the instructor's own ComfyUI goes on in the same browser.

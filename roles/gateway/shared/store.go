@@ -1,11 +1,6 @@
 // Package shared serves takes that participants share, to the desk and to the dashboard. Who may see
 // what is decided by cluster/sharing. A share reveals its title, its owner and its media, and nothing else
 // of the take: no file or shot name, prompt, seed or note.
-//
-//	store.go     shares as JSON                media.go    their files, without metadata
-//	comments.go  reading and writing comments  markers.go  comments as EDL markers and CSV
-//	handler.go   a participant's routes        share.go    sharing a take
-//	copy.go      copying a shared workflow     index.go    lists, their versions and changes
 package shared
 
 import (

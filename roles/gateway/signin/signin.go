@@ -5,14 +5,6 @@
 // a pass of one gateway is good at every other, and that a person who was shut
 // out or given a new password is noticed at the next request. It refuses to keep
 // a password, and what it signs with never leaves the node.
-//
-//	signin.go memo.go            passwords: known, wrong, being hashed
-//	limits.go turns.go           how many are looked at, and whose is next
-//	pass.go session.go tab.go    passes: written, read, checked against the table
-//	card.go password.go          short links on cards; hashes
-//	assistant.go                 assistants, who sign in to the dashboard
-//	username.go                  usernames in any letter case
-//	look.go                      the instructor's leave to see a participant's ComfyUI
 package signin
 
 import (

@@ -1,11 +1,6 @@
 // Package takes answers people's page of takes: everything that their jobs made, with what
 // made it and what they think of it. It promises that a take is only ever its owner's. It
 // refuses to hold any of it: results and facts are rows, graphs are blobs.
-//
-//	takes.go  the list                shots.go  rename a shot, move takes
-//	marks.go  star, reject, remove    job.go    what made a take, and once more
-//	all.go    all of them, with image sequences grouped
-//	facts.go  prompt and seeds        nodes.go  the graph, for Compare
 package takes
 
 import (

@@ -2,17 +2,6 @@
 // promises that a folder is whole or counts as not there, whenever the machine is killed; that what one
 // machine made is unpacked from the share by the next; and that builds and install.py scripts run only
 // after approval, confined and offline. It does not start ComfyUI.
-//
-//	install.go      ComfyUI, and what makes a folder whole     tools.go  running git and uv; uv itself
-//	environment.go  packs, and their libraries over ComfyUI's  share.go  is it mounted; archives on it
-//	flush_linux.go, flush_other.go  onto the disk before the mark
-//	requirements.go  what a pack declares                      opencv.go  one OpenCV build for all packs
-//	startup.go, startup.py  logging each pack's import, and reading that log
-//	release.go  finding the newest release; installing a pinned one
-//	previous.go  keeping library versions when a pack is added
-//	resolve.go  choosing library versions                      torch.go  PyTorch stays ComfyUI's; torchaudio
-//	wheels.go, build_wheel.py  building missing wheels         gitrequirement.go  parsing git+ lines
-//	installscript.go, offline_pip.py  running install.py       confine.go  isolating both
 package install
 
 import (
