@@ -127,24 +127,14 @@ func (p *Page) FillStorage(entries string) {
 // and the element has stopped moving.
 func (p *Page) ClickOn(selector string, n int) {
 	p.t.Helper()
-	var at []float64
-	last := ""
-	p.until("something to click at "+selector, func() bool {
-		text := look[string](p, "find "+selector, fmt.Sprintf(`(() => {
-			const r = [...document.querySelectorAll(%q)].map(e => e.getBoundingClientRect()).filter(r => r.width > 0).pop();
+	p.click(selector, n, func() (x, y float64) {
+		p.t.Helper()
+		return p.settledPoint("something to click at "+selector, fmt.Sprintf(`(() => {
+			window.located = [...document.querySelectorAll(%q)].findLast(e => e.getBoundingClientRect().width > 0);
+			const r = window.located?.getBoundingClientRect();
 			return r && document.readyState === 'complete' ? JSON.stringify([r.x + r.width / 2, r.y + r.height / 2]) : '';
 		})()`, selector))
-		still := text == last
-		last = text
-		return still && text != "" && json.Unmarshal([]byte(text), &at) == nil
 	})
-	p.do("click "+selector, chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(n)))
-}
-
-// Type presses keys one after the other wherever the focus is, with others held.
-func (p *Page) Type(keys string, held ...chromedp.Modifier) {
-	p.t.Helper()
-	p.do(fmt.Sprintf("type %q", keys), chromedp.KeyEvent(keys, chromedp.KeyModifiers(held...)))
 }
 
 // Workflow is what the frontend says about its open tab.

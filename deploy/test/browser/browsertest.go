@@ -313,7 +313,7 @@ func (p *Page) Explain() {
 	for _, r := range p.seen.pending() {
 		p.t.Logf("still under way: %s", r)
 	}
-	if says, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](`location.href + " says: " + document.body.innerText.slice(0, 1500)`)); err == nil {
+	if says, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](`location.href + " says: " + document.body.innerText.slice(0, 1500).replace(/\n+/g, " | ")`)); err == nil {
 		p.t.Log(says)
 	}
 	for _, f := range p.seen.failed() {

@@ -74,3 +74,41 @@ func TestLiveUpdateDoesNotLoseAClick(t *testing.T) {
 		wait(p, `[aria-label="Actions for SketchSlow by user001"]`)
 	})
 }
+
+// The harness's own clicks and keys must not depend on how fast the machine is.
+func TestHarnessInputReachesItsTarget(t *testing.T) {
+	t.Parallel()
+	p := deskPage(t, start(t, usual), "help")
+	p.WaitText("Search help")
+	const setUp = `((event) => {
+		document.body.replaceChildren(...["Wrong", "Right"].map((name) => {
+			const button = Object.assign(document.createElement("button"), {textContent: name, id: name, onclick: () => clicks.push(name)});
+			button.style.cssText = "display: block; height: 40px; margin: 0";
+			return button;
+		}));
+		window.clicks = [];
+		const banner = document.createElement("input");
+		banner.style.cssText = "display: block; height: 40px; margin: 0";
+		(event === "before" ? window : Right).addEventListener("pointerdown", () => document.body.prepend(banner), {capture: true, once: true});
+		return "";
+	})(%q)`
+	for _, moment := range []string{"before", "during"} {
+		for _, click := range []func(){func() { p.Click("^Right$") }, func() { p.ClickOn("#Right", 1) }} {
+			p.Text(fmt.Sprintf(setUp, moment))
+			click()
+			if got := p.Text("String(clicks)"); got != "Right" {
+				t.Errorf("with a banner that appears %s the press, the clicks were %q, want Right", moment, got)
+			}
+		}
+	}
+
+	p.Text(`((field) => {
+		field.addEventListener("keydown", (event) => event.key === "Enter" && (event.preventDefault(), Wrong.focus()));
+		field.focus();
+		return "";
+	})(document.querySelector("input"))`)
+	p.Type("Café 1\r")
+	if got := p.Text(`document.querySelector("input").value + "," + clicks`); got != "Café 1,Right" {
+		t.Errorf("the field and the clicks are %q: a cancelled Enter must not press the button that has the focus next", got)
+	}
+}

@@ -271,7 +271,10 @@ func (p *Page) Reload() {
 // JavaScript, letter case ignored, once it stands still and nothing is over it.
 func (p *Page) Click(pattern string) {
 	p.t.Helper()
-	p.do("click "+pattern, chromedp.MouseClickXY(p.locate(pattern)))
+	p.click(pattern, 1, func() (x, y float64) {
+		p.t.Helper()
+		return p.locate(pattern)
+	})
 }
 
 // ClickDuring is Click with the mouse button held down while action runs.
@@ -307,6 +310,7 @@ func (p *Page) locate(pattern string) (x, y float64) {
 			if (!new RegExp(%[1]q, 'i').test(e.innerText || '')) continue;
 			const r = e.getBoundingClientRect();
 			if (r.width === 0) continue;
+			window.located = e;
 			const x = r.x + r.width / 2, y = r.y + r.height / 2, top = document.elementFromPoint(x, y);
 			if (top && (e === top || e.contains(top) || top.contains(e))) return JSON.stringify([x, y]);
 			e.scrollIntoView({block: 'center'});
@@ -314,10 +318,16 @@ func (p *Page) locate(pattern string) (x, y float64) {
 		}
 		return '';
 	})()`, pattern)
+	return p.settledPoint("something to click that says "+pattern, find)
+}
+
+// settledPoint waits until a script returns the same coordinates, as JSON, twice in a row.
+func (p *Page) settledPoint(what, script string) (x, y float64) {
+	p.t.Helper()
 	var at []float64
 	last := ""
-	p.until("something to click that says "+pattern, func() bool {
-		text := look[string](p, "find "+pattern, find)
+	p.until(what, func() bool {
+		text := look[string](p, "find "+what, script)
 		still := text == last
 		last = text
 		return still && text != "" && json.Unmarshal([]byte(text), &at) == nil && len(at) == 2
