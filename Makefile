@@ -24,6 +24,8 @@ CHECK       := env CGO_ENABLED=0 $(GO) run $(COMPILE) -tags nodynamic ./deploy/c
 BATCH        = $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
+# Without this, as in a plain `go test`, the tests that build an S3 server or repeat others are skipped.
+export COMFYUME_TEST_SLOW := 1
 
 .PHONY: all help run check test test-all test-extra test-real drill bench bench-takes bench-transfer sim sim-renting chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
 ## make: Build bin/comfyume-agent and download the ComfyUI frontend
@@ -67,7 +69,9 @@ check: all browser-wheels
 	@BASE='$(BASE)' PYTHON='$(PYTHON)' $(BATCH) $(CHECK) stories changed lint-scripts lint
 
 ## make test: Unit, virtual-time and isolation tests, and one whole-process job
-test: all
+test:
+	@echo "...  downloading the frontend and building the test runner"
+	@$(MAKE) --no-print-directory wheels
 	@$(BATCH) $(CHECK) unit smoke
 
 ## make test-all: make test, make test-extra, race, arm64, chaos and make dist
@@ -76,7 +80,7 @@ test-all: test
 	@$(MAKE) --no-print-directory dist
 
 ## make test-extra [STAGES=e2e]: Processes, browsers, S3, earlier releases, lint and more
-STAGES ?= e2e browser compat lint-scripts s3 http2 new-ffmpeg fuzz lint
+STAGES ?= e2e browser compat lint-scripts s3 http2 untagged new-ffmpeg fuzz lint
 test-extra: all browser-wheels bin/versitygw
 	@PYTHON='$(PYTHON)' $(BATCH) $(CHECK) $(STAGES)
 

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
@@ -77,18 +79,33 @@ func goList(args ...string) ([][]string, error) {
 	return rows, err
 }
 
-// unitPackages lists the packages with untagged tests. The slowest come first, so that none is left
-// running alone at the end.
+// unitPackages lists the packages with untagged tests, in the order to test them.
 func unitPackages() ([]string, error) {
-	rows, err := goList("-f", `{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}`,
-		"./roles/gateway", "./agent", "./roles/gpu/...", "./roles/backup", "./cluster/tailnet", "./...")
-	var packages []string
+	rows, err := goList("-test", "-f", `{{if eq .Name "main"}}{{.ImportPath}} {{join .Deps " "}}{{end}}`, "./...")
+	imports := map[string][]string{}
 	for _, row := range rows {
-		if row[0] != module+"deploy/test/smoke" {
-			packages = append(packages, row[0])
+		if name, isTest := strings.CutSuffix(row[0], ".test"); isTest && name != module+"deploy/test/smoke" {
+			imports[name] = row[1:]
 		}
 	}
-	return packages, err
+	return inTestOrder(imports), err
+}
+
+// inTestOrder takes everything that each package's tests link. Those without a network stack come
+// first, because they compile and finish in seconds. The slowest are next, so that none is left
+// running alone at the end.
+func inTestOrder(imports map[string][]string) []string {
+	slowest := []string{"roles/gateway", "agent", "roles/gpu", "roles/backup", "cluster/tailnet"}
+	rank := func(name string) int {
+		if !slices.Contains(imports[name], "net/http") {
+			return -1
+		}
+		if i := slices.Index(slowest, strings.TrimPrefix(name, module)); i >= 0 {
+			return i
+		}
+		return len(slowest)
+	}
+	return slices.SortedFunc(maps.Keys(imports), func(a, b string) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b)) })
 }
 
 // s3Packages lists the unit packages with a test that starts the S3 server.

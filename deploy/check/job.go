@@ -41,8 +41,9 @@ func goTestCommand(args ...string) []string {
 	return append([]string{"go", "test", "-toolexec", "env GOGC=400 GOMEMLIMIT=1GiB", "-vet=off", "-ldflags=-s"}, args...)
 }
 
-func (j job) goTest(flags []string, args ...string) error {
-	return j.execute(goTestCommand(slices.Concat([]string{"-json"}, flags, args)...), j.report.eventReader())
+func (j job) goTest(flags []string, packages ...string) error {
+	j.report.expectPackages(len(packages))
+	return j.execute(goTestCommand(slices.Concat([]string{"-json"}, flags, packages)...), j.report.eventReader())
 }
 
 // taggedTests runs the tests that have a build tag and whose names match filter.

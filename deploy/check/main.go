@@ -1,5 +1,5 @@
 // Check runs the stages of `make check`, `make test`, `make test-all`, `make test-real`, `make lint`
-// and `make dist`, and prints one result for each. Run it from the repository's root:
+// and `make dist`, and prints the progress and result of each. Run it from the repository's root:
 //
 //	go run ./deploy/check STAGE...
 //	go run ./deploy/check figures PATTERN COMMAND...
@@ -60,6 +60,7 @@ func setEnvironment(root string) error {
 		os.Setenv("CGO_ENABLED", "0"),
 		os.Setenv("GOFLAGS", strings.TrimSpace(flags)+" -trimpath -gcflags=all=-dwarf=false -tags=nodynamic"),
 		os.Setenv("COMFYUME_AGENT_BIN", filepath.Join(root, "bin", "comfyume-agent")),
+		os.Setenv("COMFYUME_TEST_SLOW", "1"),
 		os.Setenv("RAPID_SEED", cmp.Or(os.Getenv("RAPID_SEED"), defaultSeed)),
 	)
 }

@@ -51,10 +51,13 @@ type report struct {
 	figures  []string
 	timings  []timing
 	failures []failure
+	progress progress
 	text     strings.Builder // output that is not from a test
 }
 
-func newReport(log io.Writer) *report { return &report{log: log, skipped: map[string]int{}} }
+func newReport(log io.Writer) *report {
+	return &report{log: log, skipped: map[string]int{}, progress: progress{running: map[testID]time.Time{}}}
+}
 
 func (r *report) writeLog(text string) {
 	if _, err := io.WriteString(r.log, text); err != nil {
@@ -121,6 +124,7 @@ func (tests runningTests) get(name string) *runningTest {
 }
 
 func (r *report) addEvent(e event, tests runningTests) {
+	r.progress.addEvent(e)
 	test := tests.get(e.Test)
 	switch e.Action {
 	case "output", "build-output":

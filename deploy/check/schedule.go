@@ -57,7 +57,7 @@ func together(first, second func() error) error {
 	return errors.Join(second(), <-result)
 }
 
-// runStages prints each stage's result as it ends, then a summary. Logs are written to cache.
+// runStages prints each stage's progress and result, then a summary. Logs are written to cache.
 func runStages(out io.Writer, cache string, stages []stage) error {
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return err
@@ -68,8 +68,15 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 		timings        []timing
 		printErr       error
 	)
+	show := func(text string) {
+		mu.Lock()
+		defer mu.Unlock()
+		_, err := io.WriteString(out, text)
+		printErr = errors.Join(printErr, err)
+	}
 	schedule(stages, func(s stage) {
-		text, tests, err := runStage(cache, s)
+		text, tests, err := runStage(cache, s, show)
+		show(text)
 		mu.Lock()
 		defer mu.Unlock()
 		if err == nil {
@@ -78,8 +85,6 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 			failed++
 		}
 		timings = append(timings, tests...)
-		_, err = io.WriteString(out, text)
-		printErr = errors.Join(printErr, err)
 	})
 	_, err := fmt.Fprintf(out, "%s%d passed, %d failed\n", slowest(timings), passed, failed)
 	if failed > 0 {
@@ -89,7 +94,7 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 }
 
 // runStage returns the text to print for a stage, the times of its tests, and why it failed.
-func runStage(cache string, s stage) (string, []timing, error) {
+func runStage(cache string, s stage, show func(text string)) (string, []timing, error) {
 	logPath := filepath.Join(cache, "stage-"+s.name+".log")
 	log, err := os.Create(logPath)
 	if err != nil {
@@ -97,7 +102,10 @@ func runStage(cache string, s stage) (string, []timing, error) {
 	}
 	r := newReport(log)
 	began := time.Now()
+	show("...  " + s.name + ": started\n")
+	stop := showProgress(s.name, r, show)
 	err = s.run(&job{report: r, cache: cache})
+	stop()
 	err = errors.Join(err, r.logErr, log.Close())
 	title := fmt.Sprintf("%s %.0fs", s.name, time.Since(began).Seconds())
 	switch {

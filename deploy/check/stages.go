@@ -34,6 +34,7 @@ func allStages() []stage {
 		{name: "systemd", run: systemd},
 		{name: "s3", run: s3},
 		{name: "http2", run: http2},
+		{name: "untagged", run: untagged},
 		{name: "new-ffmpeg", run: newFFmpeg},
 		{name: "fuzz", run: fuzz},
 		{name: "chaos", run: chaos},
@@ -67,12 +68,12 @@ const (
 	// needBrowser makes a missing browser a failure instead of a skip.
 	needBrowser = "CI=true"
 	// quick skips the tests that the s3 and http2 stages run.
-	quick = "COMFYUME_TEST_QUICK=1"
+	quick = "COMFYUME_TEST_SLOW="
 )
 
 // unitTests runs untagged tests.
-func unitTests(j *job, args ...string) error {
-	return lessGC(j).with(shortBench, "COMFYUME_STORM=10000").goTest([]string{"-short", "-p", testsPerStage(), "-timeout", "30m"}, args...)
+func unitTests(j *job, packages []string, flags ...string) error {
+	return lessGC(j).with(shortBench, "COMFYUME_STORM=10000").goTest(append([]string{"-short", "-p", testsPerStage(), "-timeout", "30m"}, flags...), packages...)
 }
 
 func unit(j *job) error {
@@ -80,7 +81,7 @@ func unit(j *job) error {
 	if err != nil {
 		return err
 	}
-	return unitTests(j.with(quick), packages...)
+	return unitTests(j.with(quick), packages)
 }
 
 // changed runs the unit tests of the packages that differ from the commit BASE.
@@ -93,7 +94,7 @@ func changed(j *job) error {
 	if err != nil {
 		return err
 	}
-	return unitTests(j.with(quick), packagesContaining(files, all)...)
+	return unitTests(j.with(quick), packagesContaining(files, all))
 }
 
 func s3(j *job) error {
@@ -101,14 +102,31 @@ func s3(j *job) error {
 	if err != nil {
 		return err
 	}
-	return unitTests(j, packages...)
+	return unitTests(j, packages)
 }
 
 func http2(j *job) error {
-	return unitTests(j, "-run", "^(TestOverHTTP2|TestIsolationOnTheSpareAddress)$", "./roles/gateway")
+	return unitTests(j, []string{"./roles/gateway"}, "-run", "^(TestOverHTTP2|TestIsolationOnTheSpareAddress)$")
 }
 
-func smoke(j *job) error { return j.goTest([]string{"-count=1"}, "./deploy/test/smoke") }
+// untagged checks that a build without the tag nodynamic, such as a plain `go install`, says what it lacks.
+func untagged(j *job) error {
+	if err := unitTests(j, []string{"./roles/picture", "./agent/doctor"}, "-tags=", "-run", "^TestMissingBuildTagIsNamed$"); err != nil {
+		return err
+	}
+	return j.report.requireTestsRan()
+}
+
+// smoke builds the agent first, so that the unit stage needn't wait for it.
+func smoke(j *job) error {
+	if err := j.command("make", "--no-print-directory", "bin/comfyume-agent"); err != nil {
+		return err
+	}
+	if err := j.goTest([]string{"-count=1"}, "./deploy/test/smoke"); err != nil {
+		return err
+	}
+	return j.report.requireTestsRan()
+}
 
 func e2e(j *job) error {
 	return j.with(shortBench).taggedTests("e2e", "", "-short", "-p", "1", "-parallel", testsPerStage(), "-timeout", "40m")

@@ -18,8 +18,8 @@ import (
 // TestOverHTTP2 repeats the limit and isolation tests, and those of streamed responses, over HTTP/2.
 // Add a test here if its result could depend on the protocol.
 func TestOverHTTP2(t *testing.T) {
-	if race.Enabled || os.Getenv("COMFYUME_TEST_QUICK") != "" {
-		t.Skip("repeats other tests over HTTP/2; the http2 stage of `make test-all` runs it")
+	if race.Enabled || os.Getenv("COMFYUME_TEST_SLOW") == "" {
+		t.Skip("slowly repeats other tests over HTTP/2; the http2 stage of `make test-all` runs it, as does COMFYUME_TEST_SLOW=1")
 	}
 	runEach(t, isolationTests()...)
 	runEach(t,

@@ -34,8 +34,8 @@ func startSpareProxy(t testing.TB, target string, standby takenOver) (addr strin
 }
 
 func TestIsolationOnTheSpareAddress(t *testing.T) {
-	if race.Enabled || os.Getenv("COMFYUME_TEST_QUICK") != "" {
-		t.Skip("repeats other tests; the http2 stage of `make test-all` runs it")
+	if race.Enabled || os.Getenv("COMFYUME_TEST_SLOW") == "" {
+		t.Skip("slowly repeats other tests; the http2 stage of `make test-all` runs it, as does COMFYUME_TEST_SLOW=1")
 	}
 	runEach(t, isolationTests()...)
 }

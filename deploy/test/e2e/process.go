@@ -77,7 +77,7 @@ func Binary(t testing.TB) string {
 			return
 		}
 		build.path = filepath.Join(dir, "comfyume-agent")
-		cmd := exec.Command("go", "build", "-o", build.path, "github.com/ahelme/comfyume/agent/comfyume-agent")
+		cmd := exec.Command("go", "build", "-tags", "nodynamic", "-o", build.path, "github.com/ahelme/comfyume/agent/comfyume-agent")
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			build.err = fmt.Errorf("build the agent: %w\n%s", err, out)

@@ -2,6 +2,7 @@
 package smoke_test
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -10,6 +11,9 @@ import (
 
 // TestOneJob starts the built agent as `make run` does, loads the page and renders one image.
 func TestOneJob(t *testing.T) {
+	if os.Getenv("COMFYUME_AGENT_BIN") == "" {
+		t.Skip("needs the built agent and its frontend; the smoke stage of `make test` runs it")
+	}
 	t.Cleanup(e2e.Clean)
 	const colour, size = 0x102030, 32
 	client := e2e.Start(t, e2e.Options{}).Client("user001")

@@ -69,12 +69,12 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Start runs a server until the test ends. Under `make test`, which does not build the server, it
-// skips the test.
+// Start runs a server until the test ends. Building the server takes minutes, so `make test` and a
+// plain `go test` skip the test.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	if os.Getenv("COMFYUME_TEST_QUICK") != "" {
-		t.Skip("needs an S3 server; the s3 stage of `make test-all` runs it")
+	if os.Getenv("COMFYUME_TEST_SLOW") == "" {
+		t.Skip("needs an S3 server; the s3 stage of `make test-all` runs it, as does COMFYUME_TEST_SLOW=1")
 	}
 	s := &Server{ID: rand.Text(), Secret: rand.Text(), t: t, root: t.TempDir()}
 	s.Bucket = filepath.Join(s.root, "films")
