@@ -21,12 +21,35 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ffmpeg nftables prometheus rclone
       - run: sudo --preserve-env env "PATH=$PATH" make test # The isolation tests need root.
 
+  # As an ordinary user, without make and with only the programs that the runner has.
+  plain-go:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/setup-go
+      - run: go vet ./...
+      - run: go test ./...
+
+  # A release does not wait for this job.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/setup-go
+        with: {cache: true}
+      - run: brew install ffmpeg
+      - run: make test
+
   vulnerabilities:
     uses: ./.github/workflows/vulnerabilities.yml
 
   release:
     if: github.ref_type == 'tag'
-    needs: [test, vulnerabilities]
+    needs: [test, plain-go, vulnerabilities]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
