@@ -89,6 +89,7 @@ func faultKinds() map[fault]*condition.Kind {
 		"model-access":        condition.ModelFileUnreadable,
 		faultNoFFmpeg:         condition.FFmpegMissing,
 		faultUnisolatedFFmpeg: condition.FFmpegUnisolated,
+		faultNoPhotoDecoders:  condition.PhotoDecodersMissing,
 		faultUnchecked:        condition.CheckSkipped,
 		faultUnreached:        condition.AddressUnconfirmed,
 		faultSlowDriver:       condition.DriverSlow,
@@ -136,6 +137,7 @@ func checks() []check {
 		{"ComfyUI", (*patient).comfyUI},
 		{"leftovers", (*patient).leftovers},
 		{"ffmpeg", (*patient).ffmpeg},
+		{"photos", (*patient).photoDecoders},
 		{checkWake, (*patient).wake},
 	}
 }

@@ -84,6 +84,13 @@ var (
 		Advice:  "Ask your administrator to update that machine's operating system.",
 		Admin:   cure.GetLandlock, Button: viewMachine,
 	})
+	PhotoDecodersMissing = declare(Kind{
+		Code: "photo-decoders-missing", Level: status.Warn,
+		Title:   "{node} can't read iPhone photos",
+		Summary: "ComfyuME on {node} was built without its HEIC and AVIF decoders, so those photos can't be shown or used.",
+		Advice:  "Ask your administrator to rebuild it. Until then, upload JPEG or PNG images.",
+		Admin:   cure.BuildWithDecoders, Button: viewMachine,
+	})
 	ServiceDown = declare(Kind{
 		Code: "service-down", Level: status.Fail, Check: "service", Blocks: status.BlocksAccess,
 		Title:   "ComfyuME isn't working",

@@ -9,6 +9,9 @@ import (
 	"github.com/gen2brain/heic"
 )
 
+// ReadsHEIF reports whether this build decodes HEIC and AVIF images.
+const ReadsHEIF = true
+
 // decodeHEIC returns an upright image. Like the AVIF decoder, it needs the build tag to stay static.
 func decodeHEIC(file []byte) (image.Image, error) {
 	img, err := heic.Decode(bytes.NewReader(file))

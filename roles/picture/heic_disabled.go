@@ -4,4 +4,7 @@ package picture
 
 import "image"
 
-func decodeHEIC([]byte) (image.Image, error) { return nil, ErrUnreadable }
+// ReadsHEIF reports whether this build decodes HEIC and AVIF images.
+const ReadsHEIF = false
+
+func decodeHEIC([]byte) (image.Image, error) { return nil, ErrNoHEIF }

@@ -2,12 +2,16 @@ package picture
 
 import (
 	"bytes"
+	"fmt"
 	"image"
 
 	"golang.org/x/image/draw"
 
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
+
+// ErrNoHEIF is the ErrUnreadable of a HEIC or AVIF image in a build that has no decoder for them.
+var ErrNoHEIF = fmt.Errorf("%w: reading HEIC and AVIF needs a build with -tags nodynamic", ErrUnreadable)
 
 // photo is a decoded image with its metadata. Orientation is 0 if the decoder has already applied it.
 type photo struct {
@@ -18,6 +22,9 @@ type photo struct {
 // decode checks an image's limits, and decodes it.
 func decode(file []byte) (p photo, err error) {
 	p.Photo = mediafile.ReadPhoto(file)
+	if p.IsHEIF() && !ReadsHEIF {
+		return p, ErrNoHEIF
+	}
 	if p.Format == "heif" { // Check would give the decoder too little of the header of a phone's photo.
 		if p.Width*p.Height > mediafile.MaxHEICPixels {
 			return p, ErrTooMuch

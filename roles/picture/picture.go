@@ -185,6 +185,8 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 		return ErrUnreadable
 	case exit.ExitCode() == codeSizes:
 		return ErrSizes
+	case exit.ExitCode() == codeNoHEIF:
+		return ErrNoHEIF
 	}
 	return ErrTooMuch // it said so, or was ended at a bound
 }

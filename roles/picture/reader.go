@@ -27,6 +27,7 @@ const (
 	codeUnreadable = 10
 	codeTooMuch    = 11
 	codeSizes      = 12
+	codeNoHEIF     = 13
 )
 
 // Main must be called first of all by every binary that has pictures read here. In a
@@ -47,6 +48,8 @@ func Main() {
 		os.Exit(codeTooMuch)
 	case errors.Is(err, ErrSizes):
 		os.Exit(codeSizes)
+	case errors.Is(err, ErrNoHEIF):
+		os.Exit(codeNoHEIF)
 	}
 	os.Exit(codeUnreadable)
 }

@@ -222,6 +222,8 @@ func (m *Store) source(ctx context.Context, f files.File) picture.Source {
 // unread is why a picture was not read, for who wanted it.
 func unread(err error) error {
 	switch {
+	case errors.Is(err, picture.ErrNoHEIF):
+		return cluster.Errorf(cluster.Invalid, "This server can't read HEIC or AVIF photos, because it was built without -tags nodynamic. Upload a JPEG or PNG instead, or tell your instructor.")
 	case errors.Is(err, picture.ErrUnreadable):
 		return cluster.Errorf(cluster.Invalid, "This image can't be read.")
 	case errors.Is(err, picture.ErrTooMuch):

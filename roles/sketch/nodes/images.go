@@ -123,6 +123,8 @@ func load(ctx context.Context, readers *picture.Readers, path string, limit int)
 	switch {
 	case ctx.Err() != nil:
 		return nil, nil, ErrInterrupted
+	case errors.Is(err, picture.ErrNoHEIF):
+		return nil, nil, Raise("PIL.UnidentifiedImageError", "%v", err)
 	case errors.Is(err, picture.ErrUnreadable):
 		return nil, nil, Raise("PIL.UnidentifiedImageError", "the file is corrupt or is not in an image format that Sketch supports")
 	case errors.Is(err, picture.ErrTooMuch):
