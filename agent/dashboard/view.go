@@ -209,10 +209,12 @@ func (v *Core) copies(s consensus.Status, lists ...[]status.Job) {
 	if s.Copied == 0 {
 		return
 	}
+	// Several voters commit a change only once two of them have it, which a follower hears about later.
+	soleVoter := s.Voters() < 2
 	for _, list := range lists {
 		for i := range list {
 			list[i].Copies = 2
-			if v.Node.Core.Machine.Touched(jobs.ID{User: list[i].User, Prompt: list[i].Prompt}) > s.Copied {
+			if soleVoter && v.Node.Core.Machine.Touched(jobs.ID{User: list[i].User, Prompt: list[i].Prompt}) > s.Copied {
 				list[i].Copies = 1
 			}
 		}
