@@ -93,7 +93,7 @@ func (n *Node) environment() (out []string) {
 		out = append(out, "USER_CREDENTIALS_"+strings.ToUpper(name)+"="+name+":"+pass)
 	}
 	out = append(out, "ADMIN_USERNAME="+Instructor, "ADMIN_PASSWORD="+InstructorPass)
-	return append(out, n.env...)
+	return slices.Concat(out, n.env, n.w.cfg.Env)
 }
 
 // Launch starts the process; it does not wait until it is ready.

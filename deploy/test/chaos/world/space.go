@@ -3,6 +3,8 @@ package world
 import (
 	"fmt"
 	"net"
+	"os"
+	"sync/atomic"
 )
 
 // Space says how much this program has to itself.
@@ -14,16 +16,23 @@ type Space struct {
 	Why string
 }
 
-// addr is where a node listens: a fixed port where nobody else is, else a free
-// one.
+// portsTried counts the ports that addr has tried, so that no two nodes get the same one.
+var portsTried atomic.Int64
+
+// addr is where a node listens: a fixed port where nobody else is, else a free one. A free port
+// is below the range of outgoing connections, so that it is still free when the node restarts.
 func (s Space) addr(port int) (string, error) {
 	if s.Apart {
 		return fmt.Sprintf("127.0.0.1:%d", port), nil
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", fmt.Errorf("find a free port: %w", err)
+	const first, count = 10100, 22000 // Chromium refuses port 10080.
+	var err error
+	for range 1000 {
+		var l net.Listener
+		l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+(os.Getpid()*131+int(portsTried.Add(1)))%count))
+		if err == nil {
+			return l.Addr().String(), l.Close()
+		}
 	}
-	defer l.Close()
-	return l.Addr().String(), nil
+	return "", fmt.Errorf("find a free port: %w", err)
 }

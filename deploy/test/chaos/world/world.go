@@ -34,6 +34,7 @@ type Config struct {
 	Profile string // of raft: wan or site; "" = wan
 	Users   map[string]string
 	Talk    io.Writer // what is done, for people; nil discards
+	Env     []string  // KEY=value pairs that override every node's environment
 }
 
 // Pass of the instructor, in every world.
