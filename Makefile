@@ -59,6 +59,15 @@ run:
 	@mkdir -p $(STATE)
 	@exec bin/comfyume-agent --dev --state-dir $(STATE) $(RUN_ARGS)
 
+## make demo [DEMO_MINUTES=15]: Run a simulated class on three servers and two GPU machines
+DEMO_MINUTES ?= 15
+.PHONY: demo
+demo:
+	@echo "Building the demo. The first build takes several minutes."
+	@$(MAKE) --no-print-directory all
+	@$(BUILD) -o bin/demo ./deploy/test/demo
+	@exec bin/demo -minutes='$(DEMO_MINUTES)'
+
 # The S3 server that the s3, race and e2e stages use. deploy/s3test pins its version.
 bin/versitygw: deploy/s3test/go.mod deploy/s3test/go.sum
 	@mkdir -p bin
