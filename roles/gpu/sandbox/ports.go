@@ -10,7 +10,7 @@ import (
 
 // Wary reports whether the user's program can be told from others at a port: it has
 // a user of its own, and the system says whose program listens.
-func (u *User) Wary() bool { return u != nil && u.own && u.tells }
+func (u *User) Wary() bool { return u != nil && u.own && u.tells() }
 
 // Holds is an error unless the user's program is the one that listens at a port of
 // this machine. A neighbour's could do so while it is away, to be given what was

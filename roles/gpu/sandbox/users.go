@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -35,9 +36,9 @@ type User struct {
 	uid    uint32
 	gid    uint32
 	groups []uint32
-	own    bool      // only one program runs as it
-	tells  bool      // the system says whose program listens at a port
-	hold   io.Closer // keeps other agents of this machine from it
+	own    bool        // only one program runs as it
+	tells  func() bool // whether the system shows who listens on a port; checked on first use, which is slow
+	hold   io.Closer   // keeps other agents of this machine from it
 }
 
 // Users finds a user for each program.
@@ -133,7 +134,7 @@ func (u Users) For(home string) (*User, error) {
 			continue
 		}
 		if hold, err := reserve(id); err == nil {
-			return &User{uid: id, gid: id, groups: gpuGroups("/dev"), own: true, tells: tellsListeners(), hold: hold}, nil
+			return &User{uid: id, gid: id, groups: gpuGroups("/dev"), own: true, tells: sync.OnceValue(tellsListeners), hold: hold}, nil
 		}
 	}
 	return nil, errors.New("all sandbox user IDs are in use: specify a user with --comfyui-user")

@@ -3,6 +3,7 @@ package vhs_test
 import (
 	"bytes"
 	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"image/color"
@@ -103,6 +104,22 @@ func TestAudioPreviewIsTrimmed(t *testing.T) {
 		samples := runFFmpeg(t, []byte(preview), "-i", "-", "-ac", "1", "-ar", "8000", "-f", "u8", "-")
 		if tenths := (len(samples) + 400) / 800; tenths != want {
 			t.Errorf("%q: got %d tenths of a second, want %d", query, tenths, want)
+		}
+	}
+}
+
+func TestAudioOfASilentVideoStartsNoFFmpeg(t *testing.T) {
+	withFFmpeg(t)
+	f := newFixture(t, func(blob.Store) vhs.Converter {
+		return fakeConverter(func(context.Context, ffmpeg.Input, []string) ([]byte, error) { return []byte("encoded"), nil })
+	})
+	for _, ext := range []string{".mp4", ".webm"} {
+		f.storeGenerated("silent"+ext, "-f", "lavfi", "-i", numbered)
+		f.storeGenerated("voiced"+ext, "-f", "lavfi", "-i", numbered, "-f", "lavfi", "-i", "sine=d=2")
+		for name, want := range map[string]bool{"silent": false, "voiced": true} {
+			if got := f.get("ann", "/viewaudio?type=path&start_time=1&filename=input/"+name+ext) == "encoded"; got != want {
+				t.Errorf("%s%s: encoded is %t, want %t", name, ext, got, want)
+			}
 		}
 	}
 }

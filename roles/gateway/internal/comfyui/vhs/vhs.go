@@ -108,13 +108,20 @@ func (h *Handler) ViewAudio(c *web.Call) {
 	ctx, stop := c.WhileConnected()
 	defer stop()
 	sel, file := parseSelection(c.QueryArgs()), src.files[0]
-	if sel.startTime > 0 || sel.duration > 0 || !isBrowserAudio(file) {
+	if (sel.startTime > 0 || sel.duration > 0 || !isBrowserAudio(file)) && !h.isSilentVideo(ctx, file) {
 		in, options := sel.audioCommand(file)
 		if h.serveEncoded(ctx, c, "audio/webm", in, options) {
 			return
 		}
 	}
 	h.cfg.Media.Whole(c, h.playable(file))
+}
+
+// isSilentVideo reports whether a video's headers list no audio. ffmpeg would fail on every request,
+// because failures aren't cached.
+func (h *Handler) isSilentVideo(ctx context.Context, f files.File) bool {
+	info, err := h.readHeaders(ctx, f)
+	return err == nil && (info.clip.Format == "mp4" || info.clip.Format == "matroska") && info.clip.AudioTracks == 0
 }
 
 // serveEncoded responds with ffmpeg's output and reports whether there was any. The output is
