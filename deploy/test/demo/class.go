@@ -40,25 +40,29 @@ type class struct {
 }
 
 // startClass prepares the guest's film, then starts the test accounts.
-func startClass(ctx context.Context, gatewayURL, password string, pace pace) *class {
+func startClass(ctx context.Context, gatewayURL, password string, cfg config) *class {
 	c := &class{}
 	ctx, c.cancel = context.WithCancel(ctx)
 	lesson, endLesson := context.WithCancel(ctx)
 	c.endLesson = endLesson
 	// The harness records its findings in a book. The demo has its own audit, and never reads it.
 	book, gateway := oracle.NewBook(), oracle.Door{Name: "the gateway", URL: gatewayURL}
+	setUp, cancel := context.WithTimeout(ctx, cfg.timeout)
+	defer cancel()
 	for i, name := range usernames() {
-		a := &account{number: i, pace: pace, session: oracle.NewSession(book, name, password, gateway)}
+		a := &account{number: i, pace: cfg.pace, session: oracle.NewSession(book, name, password, gateway)}
 		if name == guest {
-			a.prepareFilm(ctx)
+			a.prepareFilm(setUp)
 			continue
 		}
 		// Signing in one at a time avoids the gateway's limit on simultaneous password checks.
-		a.try(ctx, "/workshop/class", nil, nil)
+		a.try(setUp, "/workshop/class", nil, nil)
 		c.accounts = append(c.accounts, a)
+	}
+	for _, a := range c.accounts {
 		c.scripts.Go(func() { a.attend(ctx, lesson) })
 		// An open WebSocket makes the dashboard show the account as online.
-		c.others.Go(func() { oracle.NewPage(book, name, password, gateway).Open(ctx) })
+		c.others.Go(func() { oracle.NewPage(book, a.session.User, password, gateway).Open(ctx) })
 	}
 	return c
 }

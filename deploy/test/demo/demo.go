@@ -74,7 +74,7 @@ func (d *demo) holdClass(ctx context.Context) (tally, error) {
 		return tally{}, err
 	}
 	d.screen.printf("Signing in twenty test accounts…")
-	d.class = startClass(ctx, d.workshop.gateway.Door(), d.password, d.pace)
+	d.class = startClass(ctx, d.workshop.gateway.Door(), d.password, d.config)
 	defer d.class.close()
 	if err := d.printLinks(ctx); err != nil {
 		return tally{}, err

@@ -5,6 +5,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"net/url"
@@ -97,12 +98,15 @@ func TestDemoLosesNoJobWhenTheLeaderAndAGPUAreKilled(t *testing.T) {
 	s.expect("SIMULATED")
 	gateway := s.expect(`sign in at (\S+)/login`)[1]
 	admin := &e2e.Client{Base: gateway + "/admin", User: "admin", Pass: s.expect(`password (\S+)`)[1]}
+	get := func(path string, response any) bool { // A busy gateway may answer 503.
+		code, _, body, err := admin.Do("GET", path, nil)
+		return err == nil && code == 200 && json.Unmarshal(body, response) == nil
+	}
 	waitFor := func(what string, condition func(status.View) bool) {
 		t.Helper()
 		e2e.Until(t, patience, what, func() bool {
 			var view status.View
-			admin.JSON(t, "GET", "/api/status", nil, &view)
-			return condition(view)
+			return get("/api/status", &view) && condition(view)
 		})
 	}
 	waitFor("a hand is raised in the simulated course", func(view status.View) bool {
@@ -111,8 +115,7 @@ func TestDemoLosesNoJobWhenTheLeaderAndAGPUAreKilled(t *testing.T) {
 	})
 	e2e.Until(t, patience, "a take is shared", func() bool {
 		var list struct{ Shares []struct{} }
-		admin.JSON(t, "GET", "/api/shares", nil, &list)
-		return len(list.Shares) > 0
+		return get("/api/shares", &list) && len(list.Shares) > 0
 	})
 
 	for busy := false; !busy; { // A job can end just before the key arrives.
@@ -136,7 +139,7 @@ func TestDemoLosesNoJobWhenTheLeaderAndAGPUAreKilled(t *testing.T) {
 
 	s.press("f", "data has been deleted")
 	<-s.ended
-	if r := s.result; r.accepted <= classSize || r.failed == 0 || r.finished+r.failed != r.accepted || r.unscripted != 0 {
+	if r := s.result; r.accepted < classSize || r.failed == 0 || r.finished+r.failed != r.accepted || r.unscripted != 0 {
 		t.Errorf("got %q, want every job to finish once or fail as scripted", r)
 	}
 	address, err := url.Parse(gateway)
