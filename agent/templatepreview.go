@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"runtime"
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/internal/api"
@@ -10,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/templatespeed"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/cluster"
+	workers "github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/roles/gateway"
@@ -17,6 +19,9 @@ import (
 )
 
 const verbInstalled peer.Verb = "preview/installed"
+
+// appleDevice is ComfyUI's name for a Mac's GPU.
+const appleDevice = "mps"
 
 // templateSource implements preview.Source and templatespeed.Workshop.
 type templateSource struct {
@@ -29,6 +34,10 @@ func (a templateSource) Workshop(ctx context.Context) (w preview.Workshop, err e
 		return w, err
 	}
 	w.Library = a.node.Core.Machine.Catalogue()
+	w.MacGPU = runtime.GOOS == "darwin" && a.cfg.Starts() && !a.cfg.OnCPU() // Its ComfyUI may still be installing.
+	a.node.Core.Machine.Models(func(t *workers.Table) {
+		w.MacGPU = w.MacGPU || slices.ContainsFunc(t.Workers(), func(row workers.Worker) bool { return row.Device == appleDevice })
+	})
 	return w, nil
 }
 

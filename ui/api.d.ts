@@ -2274,6 +2274,7 @@ declare namespace API {
     templates: Array<OfficialtemplatesEntry> | null;
     skipped: number;
     for_references: string;
+    starter: string;
   };
   type OperationsBudget = {
     amount: number;
@@ -2465,6 +2466,7 @@ declare namespace API {
     nodes_checked: boolean;
     missing_nodes: Array<string> | null;
     paid: boolean;
+    fp8_on_mac: boolean;
     listed_size?: number;
   };
   type PreviewVersion = {

@@ -44,6 +44,8 @@ type Listing struct {
 	Skipped   int     `json:"skipped"` // entries that couldn't be read
 	// ForReferences names the template to suggest for making an image from references, or is "".
 	ForReferences string `json:"for_references"`
+	// Starter names a small template for a first image on a personal computer's GPU, or is "".
+	Starter string `json:"starter"`
 }
 
 // List returns the templates, and marks those that the workshop has the models for.
@@ -65,7 +67,7 @@ func (c *Catalogue) List(ctx context.Context) (Listing, error) {
 			entries[i].Suggested = missing == 0
 		}
 	}
-	return Listing{entries, x.skipped, x.forReferences}, nil
+	return Listing{entries, x.skipped, x.forReferences, x.starter(workshop.Version)}, nil
 }
 
 // Choice answers POST /api/templates/official/preview.

@@ -126,6 +126,9 @@ func TestPreviewsAgreeWithTheRealIndex(t *testing.T) {
 		t.Errorf("for references, it suggests %q", l.ForReferences)
 	}
 	checkReferences(t, c.index)
+	if l.Starter != "sdxlturbo_example" {
+		t.Errorf("the starter is %q; check that it runs, and update Getting started", l.Starter)
+	}
 
 	var groups []struct{ Templates []indexed }
 	raw, _, err := c.index.files.Read("index.json")

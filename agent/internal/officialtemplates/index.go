@@ -27,7 +27,8 @@ type Entry struct {
 	// Suggested is set if the workshop has all the models that it requires.
 	Suggested bool `json:"suggested"`
 
-	usage float64
+	usage      float64
+	loadsFiles bool
 }
 
 const maxName = 150
@@ -72,6 +73,7 @@ func parseEntry(raw json.RawMessage, kind string) Entry {
 		OpenSource               any
 		Size, Usage              float64
 		MinComfyUIVersion        string
+		IO                       struct{ Inputs []any }
 	}
 	_ = json.Unmarshal(raw, &e) // fields of the expected type are still read
 	version, err := operations.ParseVersion(e.MinComfyUIVersion)
@@ -85,6 +87,8 @@ func parseEntry(raw json.RawMessage, kind string) Entry {
 		Name: e.Name, Title: cmp.Or(cluster.Plain(e.Title, 80), cluster.Plain(e.Name, 80)), Description: cluster.Plain(e.Description, 600),
 		Kind: cluster.Plain(kind, 20), Tags: labels(e.Tags), Families: labels(e.Models), Size: int64(e.Size), MinVersion: version, usage: e.Usage,
 		Paid: e.OpenSource == false || slices.Contains(e.Tags, "API") || strings.HasPrefix(e.Name, "api_"),
+
+		loadsFiles: len(e.IO.Inputs) > 0,
 	}
 }
 

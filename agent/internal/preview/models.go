@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -53,6 +54,11 @@ type Licence struct {
 	catalogue.Licence
 	Models []string `json:"models"`
 }
+
+var fp8Name = regexp.MustCompile(`(?i)fp8|e4m3|e5m2`)
+
+// IsFP8 reports whether a model's file name says that it has 8-bit floating-point weights.
+func IsFP8(name string) bool { return fp8Name.MatchString(name) }
 
 // Has reports whether using a model would cause no further download.
 func (w Workshop) Has(id catalogue.ID) bool { return w.state(id) != "" }

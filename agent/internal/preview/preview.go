@@ -25,6 +25,8 @@ type Preview struct {
 	NodesChecked bool     `json:"nodes_checked"`
 	MissingNodes []string `json:"missing_nodes"`
 	Paid         bool     `json:"paid"` // it calls a paid service
+	// FP8OnMac is set if it requires an FP8 model and one of the workshop's GPUs is a Mac's.
+	FP8OnMac bool `json:"fp8_on_mac"`
 	// ListedSize is the size of all its models according to the official catalogue, or 0.
 	ListedSize int64 `json:"listed_size,omitempty"`
 }
@@ -41,6 +43,7 @@ type Version struct {
 type Workshop struct {
 	gateway.Installed
 	Library *catalogue.Table
+	MacGPU  bool // one of its GPUs is Apple's
 }
 
 // Service creates previews. It is safe for concurrent use.
@@ -94,6 +97,7 @@ func (s *Service) Describe(ctx context.Context, workflow []byte, listed Listed) 
 		slices.ContainsFunc(p.MissingNodes, func(class string) bool { return stated.BuiltIn[class] }))
 
 	p.Models = s.describeModels(ctx, set, workshop)
+	p.FP8OnMac = workshop.MacGPU && slices.ContainsFunc(p.Models, func(m Model) bool { return !m.Optional && IsFP8(m.Name) })
 	p.Licences = licencesOf(p.Models)
 	for _, m := range p.Models {
 		if m.State == ToDownload && !m.Optional {

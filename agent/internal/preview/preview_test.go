@@ -151,3 +151,22 @@ func (source) Inspect(ctx context.Context, id catalogue.ID, link string, _ bool)
 	}
 	return link, catalogue.Facts{Size: 100, SHA256: cluster.Ref(strings.Repeat("1", 64)), Licence: licence}, nil
 }
+
+func TestFP8IsOnlyFlaggedForAMac(t *testing.T) {
+	for _, c := range []struct {
+		model     string
+		mode      int
+		mac, want bool
+	}{
+		{"ltx-2-19b-dev-fp8.sft", 0, true, true},
+		{"umt5_E4M3FN.sft", 0, true, true},
+		{"ltx-2-19b-dev-fp8.sft", 0, false, false},
+		{"bypassed-fp8.sft", 4, true, false},
+		{"turbo_bf16.sft", 0, true, false},
+	} {
+		s := &preview.Service{Source: source{Library: &catalogue.Table{}, MacGPU: c.mac}}
+		if p := describe(t, s, preview.Listed{}, loader(c.model, "", c.mode)); p.FP8OnMac != c.want {
+			t.Errorf("%+v: got %t", c, p.FP8OnMac)
+		}
+	}
+}

@@ -74,6 +74,28 @@ func TestOfficialCatalogue(t *testing.T) {
 	keep(board, "catalogue-suggested-phone")
 }
 
+func TestMacIsOfferedAStarterAndWarnedAboutFP8(t *testing.T) {
+	t.Parallel()
+	const warning = "FP8 models reportedly fail on a Mac"
+	mac := sketchWithStats(t, `{"system":{"os":"darwin","comfyui_version":"0.33.0"},"devices":[{"name":"mps","type":"mps"}]}`)
+	board := instructor(t, start(t, usual, "--comfyui-url", mac, "--huggingface-url", hubtest.New(t).URL))
+	awaitTick(t, board, "gpu")
+	press(board, "Try a small template")
+	board.WaitText("The catalogue lists 6.9 GB")
+	if strings.Contains(board.Text("document.body.innerText"), warning) {
+		t.Error("the starter has the FP8 warning")
+	}
+	closeDialog(t, board)
+
+	board.Text(`location.hash = "templates"`)
+	chooseFrom(board, "Add a template", "Browse official templates")
+	wait(board, ".catalogue input")
+	board.Type("flux_schnell")
+	chooseOfficial(board, "Image", "flux_schnell")
+	board.WaitText(warning)
+	keep(board, "catalogue-fp8-on-mac")
+}
+
 // Like the official image-to-video templates, this one names a sample image that the workshop doesn't have.
 func TestTemplateWithAMissingSampleImage(t *testing.T) {
 	t.Parallel()

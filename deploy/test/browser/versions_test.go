@@ -22,6 +22,12 @@ import (
 // sketchOfVersion starts a sketch that reports a ComfyUI release number and the frontend that it requires, and returns its address.
 func sketchOfVersion(t *testing.T, version, frontend string) string {
 	t.Helper()
+	return sketchWithStats(t, fmt.Sprintf(`{"system":{"os":"posix","comfyui_version":%q,"required_frontend_version":%q},"devices":[{"name":"cpu","type":"cpu"}]}`, version, frontend))
+}
+
+// sketchWithStats starts a sketch that answers GET /system_stats with stats, and returns its address.
+func sketchWithStats(t *testing.T, stats string) string {
+	t.Helper()
 	s, err := sketch.New(sketch.Config{Dir: t.TempDir(), Addr: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +46,7 @@ func sketchOfVersion(t *testing.T, version, frontend string) string {
 	mux := http.NewServeMux()
 	mux.Handle("/", httputil.NewSingleHostReverseProxy(target))
 	mux.HandleFunc("GET /system_stats", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprintf(w, `{"system":{"os":"posix","comfyui_version":%q,"required_frontend_version":%q},"devices":[{"name":"cpu","type":"cpu"}]}`, version, frontend) // The agent may have gone.
+		_, _ = fmt.Fprint(w, stats) // The agent may have gone.
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)

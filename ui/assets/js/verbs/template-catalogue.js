@@ -153,16 +153,18 @@ const browseCatalogue = operation("catalogue.list", () => {
   );
 });
 
-/** Previews one official template by its name, and offers to add it. Without a name, it is the one suggested for references. */
-export const offerOfficial = operation("catalogue.preview", (/** @type {string | undefined} */ name) => {
+/** @typedef {(listing: API.OfficialtemplatesListing) => string} Selector Returns the name of a template. */
+
+/** Previews one official template, and offers to add it. */
+export const offerOfficial = operation("catalogue.preview", (/** @type {Selector} */ select) => {
   const place = el("div"),
     box = openDialog({ title: "Official template", body: place });
   load(
     place,
     "Loading the catalogue… The first time can take a minute.",
     () => get("api/templates/official"),
-    ({ templates, for_references: suggested }) => {
-      const entry = templates.find((/** @type {Entry} */ e) => e.name === (name ?? suggested));
+    (listing) => {
+      const entry = listing.templates.find((/** @type {Entry} */ e) => e.name === select(listing));
       if (!entry)
         return place.replaceChildren(
           el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."),
@@ -182,7 +184,7 @@ export const addTemplate = operation("templates.add", () =>
     !view.templates.some((t) => t.makes === "image" && t.loads_image && !t.hidden) && {
       words: "Suggested: image from references",
       hint: "Lets participants keep a character the same across shots.",
-      run: () => offerOfficial(undefined),
+      run: () => offerOfficial((listing) => listing.for_references),
     },
   ]),
 );

@@ -64,23 +64,38 @@ const steps = {
   standby: ["Standby", "Add a standby", addStandby, "Your Mac or a Linux computer can continue the class if the server is lost."],
 };
 
+/** @type {(typeof steps)[string]} Replaces the GPU step while a machine is installing ComfyUI. */
+const installing = [
+  "GPU",
+  "View progress",
+  () => revealCard("machines", "Software"),
+  "ComfyUI is being installed. You can add a template in the meantime.",
+];
+
+/** @type {(key: string) => (typeof steps)[string]} */
+const describe = (key) => (key === "gpu" && view.workers.some((w) => w.state === "being set up") ? installing : steps[key]);
+
+/** Sketch, the built-in simulator, can't run an official template. */
+const hasRealGpu = () => view.workers.some((w) => !w.device?.startsWith("sketch"));
+
 /** @type {(step: Step & { failing: boolean }) => unknown} Says why a step is open. */
 function explanation({ key, reason, needs, failing }) {
   const text = (/** @type {string} */ words) => el("p.quiet", { "data-reason": reason.code }, words);
   if (failing) return [text(summary(reason)), guidance(reason)];
   if (needs) return text(prerequisites[needs]);
-  return text(reason.level === "todo" || reason.code === "rehearsal-missing" ? steps[key][3] : `${summary(reason)} ${reason.advice}`);
+  return text(reason.level === "todo" || reason.code === "rehearsal-missing" ? describe(key)[3] : `${summary(reason)} ${reason.advice}`);
 }
 
-/** @type {(step: Step & { next: boolean, failing: boolean, waiting: boolean }) => HTMLElement} */
+/** @type {(step: Step & { next: boolean, failing: boolean, waiting: boolean, starter: boolean }) => HTMLElement} */
 function row(s) {
-  const [name, label, press] = steps[s.key];
+  const [name, label, press] = describe(s.key);
   const buttons = s.failing ? fixButtons(s.reason) : [];
   if (!s.done && !s.waiting && !buttons.length) buttons.push(button(label, { acts: true, press: () => press() }));
+  if (s.starter) buttons.unshift(button("Try a small template", { acts: true, press: () => offerOfficial((listing) => listing.starter) }));
   if (s.next) buttons[0].dataset.look = "main";
   if (s.done && s.offer)
     buttons.push(
-      button("Add an image-to-video template", { look: "plain", icon: "plus", acts: true, press: () => offerOfficial(s.offer) }),
+      button("Add an image-to-video template", { look: "plain", icon: "plus", acts: true, press: () => offerOfficial(() => s.offer) }),
     );
   return el(
     "li",
@@ -140,6 +155,8 @@ export function draw() {
   const all = known.map((s) => ({
     ...s,
     failing: isFailing(s, known),
+    starter: s.key === "templates" && s.reason?.code === "templates-todo" && hasRealGpu(),
+    label: describe(s.key)[1], // A row is only redrawn when its data changes.
     waiting: Boolean(s.needs) || (s.key === "rehearsal" && isRehearsing()),
   }));
   const next = all.find((s) => !s.done && !s.optional && !s.waiting);

@@ -88,6 +88,10 @@ function warnings(p) {
         "A model is gated. Accept its licence on the model's page, and check that Hugging Face or Civitai is connected under Connections.",
         "hold",
       ],
+      p.fp8_on_mac && [
+        "This template uses an FP8 model, and FP8 models reportedly fail on a Mac's GPU. Choose an FP16 or BF16 template to run on your Mac.",
+        "hold",
+      ],
       p.paid && [
         "This template calls a paid service. Each participant needs Comfy credits, and their prompts and files are sent to that service.",
         "hold",
