@@ -15,7 +15,9 @@ WHEELS      := $(CURDIR)/bin/wheels
 FRONTENDS   := 1.59.1
 NODE_DOCS   := 0.5.20
 CATALOGUE   := 0.1.123
-STATE       ?= $(CACHE)/run
+# A real ComfyUI gets a workshop of its own, because its templates don't run on sketch.
+COMFYUI     :=
+STATE       ?= $(CACHE)/$(if $(COMFYUI),real,run)
 RUN_ARGS    ?=
 # The test runner. Its stages are defined in deploy/check/stages.go.
 CHECK       := env CGO_ENABLED=0 $(GO) run $(COMPILE) -tags nodynamic ./deploy/check
@@ -51,13 +53,13 @@ wheels:
 browser-wheels:
 	@$(MAKE) --no-print-directory wheels FRONTENDS="1.37.11 1.58.1 1.59.1 1.62.3" AXE=axe-playwright-python==0.1.8
 
-## make run: Start a whole workshop on this machine
+## make run [COMFYUI=latest]: Start a whole workshop on this machine, simulated or with a real ComfyUI
 run:
 	@echo "building bin/comfyume-agent; the first time this takes some minutes"
 	@$(MAKE) --no-print-directory all
 	@command -v ffmpeg >/dev/null || echo "To continue from a frame or render a cut, install ffmpeg: apt-get install ffmpeg, or brew install ffmpeg on a Mac." >&2
 	@mkdir -p $(STATE)
-	@exec bin/comfyume-agent --dev --state-dir $(STATE) $(RUN_ARGS)
+	@exec bin/comfyume-agent --dev --state-dir $(STATE) $(if $(COMFYUI),--comfyui-version=$(COMFYUI) --log-level=warn) $(RUN_ARGS)
 
 ## make demo [DEMO_MINUTES=15]: Run a simulated class on three servers and two GPU machines
 DEMO_MINUTES ?= 15

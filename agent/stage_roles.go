@@ -84,7 +84,7 @@ func (a *nodeStage) startGateway(docs, official *wheels.Shelf) {
 
 		// ComfyUI's frontend, templates, models and node packs.
 		Frontend: a.frontend.Files, Online: a.cfg.FrontendOnline, NodeDocs: docs, OfficialTemplates: official,
-		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, OmitSketchExamples: !a.cfg.Dev,
+		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, OmitSketchExamples: !a.cfg.Dev || a.cfg.Installs(),
 		Models: a.models.All, Packs: a.operator.Do, NodeWeb: a.cfg.NodeWeb, Machine: a.machineOf,
 
 		// The queue.

@@ -41,7 +41,10 @@ const settleWithin = 10 * time.Second
 // when the node has said all that there is to say of its start, so that they stand below it.
 func (a *Agent) Welcome(ctx context.Context, links bool) Welcome {
 	if links {
-		await(ctx, settleWithin, func() bool { r := a.health.Report(); return r.Ready && len(r.Degraded) == 0 })
+		await(ctx, settleWithin, func() bool {
+			r := a.health.Report()
+			return r.Ready && (len(r.Degraded) == 0 || a.cfg.Installs()) // An installation takes minutes.
+		})
 	}
 	w := Welcome{
 		Node: a.self.Name, Roles: config.JoinRoles(a.cfg.Roles), Site: "http://" + reachable(a.site.Ln.Addr()) + "/",
@@ -62,7 +65,9 @@ func whichComfyUI(c *config.Config) string {
 		return "not on this machine; jobs run on the workshop's GPU machines"
 	}
 	var all []string
-	if c.Installs() {
+	if c.Installs() && c.Dev {
+		all = append(all, "stored with its models in "+c.Rooms())
+	} else if c.Installs() {
 		all = append(all, "installing and starting on this machine, which may take a few minutes; "+cure.SeeSoftware.Say())
 	}
 	if c.ComfyUIDir != "" {

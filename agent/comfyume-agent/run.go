@@ -3,13 +3,16 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"runtime"
 	"syscall"
+	"time"
 
 	"github.com/ahelme/comfyume/agent"
+	"github.com/ahelme/comfyume/agent/comfyume-agent/internal/localsetup"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
@@ -62,8 +65,17 @@ func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 		return a.Run(ctx)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- a.Run(ctx) }()
+	running, finish := context.WithCancel(ctx)
+	go func() {
+		defer finish()
+		ended <- a.Run(ctx)
+	}()
 	welcome(t, a.Welcome(ctx, true))
+	if cfg.Dev && cfg.Installs() {
+		addr, token := a.Site()
+		site := &client{terminal: t, base: "http://" + addr.String(), token: string(token), http: &http.Client{Timeout: time.Minute}}
+		localsetup.Follow(running, t.out, asked{site}, &cfg)
+	}
 	return <-ended
 }
 
