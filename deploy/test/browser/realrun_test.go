@@ -70,8 +70,9 @@ func TestRealMakeRun(t *testing.T) {
 	board.When(`/MB on each GPU machine|The catalogue lists 6.9 GB/.test(document.querySelector(".template-preview")?.textContent)`)
 	keep(board, "run-5-offer")
 	press(board, "Add template")
-	awaitTick(t, board, "templates")
-	keep(board, "run-6-added")
+	board.WaitText("Added SDXL Turbo")
+	board.When(`location.hash === "#templates" && document.querySelector("main").innerText.includes("sd_xl_turbo")`)
+	keep(board, "run-6-downloading")
 	queueStarter(t, film, 1)
 	keep(film, "run-7-take")
 	run.interrupt(t)
@@ -245,5 +246,5 @@ func queueStarter(t *testing.T, film *browser.Page, nth int) {
 	film.ClickOn(".prompt-bar [name=prompt]", 1)
 	film.Type("A red boat")
 	queueFromBar(film)
-	waitFor(t, film, fmt.Sprint("take ", nth, " is shown"), fmt.Sprintf(`[...document.querySelectorAll(".tile .picture img")].filter((img) => img.naturalWidth).length === %d`, nth))
+	waitFor(t, film, fmt.Sprint("take ", nth, " is shown"), fmt.Sprintf(`[...document.querySelectorAll("[data-take] .picture img")].filter((img) => img.naturalWidth).length === %d`, nth))
 }

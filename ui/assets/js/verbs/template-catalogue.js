@@ -34,19 +34,25 @@ async function load(place, waiting, request, show) {
   return place.replaceChildren(el("div.trouble", { "data-tone": "bad" }, el("p", { "aria-live": "polite" }, why), el("div.line", retry)));
 }
 
-/** @type {(entry: Entry, added?: () => void) => void} `added` is given if the catalogue is open behind it. */
-function choose(entry, added) {
+/**
+ * @param {Entry} entry
+ * @param {object} [options]
+ * @param {() => void} [options.closeCatalogue] Given if the catalogue is open behind the preview.
+ * @param {() => void} [options.added]
+ */
+function choose(entry, { closeCatalogue, added } = {}) {
   const place = el("div"),
     { name, title } = entry;
   let addition; // the body of POST api/templates/add, once the preview has loaded
   const box = openDialog({
     title,
     yes: isAdded(entry) ? undefined : "Add template",
-    no: added ? "Back" : "Cancel",
+    no: closeCatalogue ? "Back" : "Cancel",
     body: [el("p", entry.description), place],
     do: async () => {
       const answer = await ask(addition, "api/templates/add");
       if (!answer) return false;
+      closeCatalogue?.();
       added?.();
       toast(answer.duplicate ? `You already have this template, as ${answer.title}.` : `Added ${answer.title}.`);
       return true;
@@ -64,7 +70,7 @@ function choose(entry, added) {
         await previewWithSpeed(preview, file, (faster) => {
           box.addEventListener("close", () => addFaster(faster, { name, title }));
           box.close();
-          added?.();
+          closeCatalogue?.();
         }),
       );
       add?.toggleAttribute("disabled", false);
@@ -135,7 +141,8 @@ const browseCatalogue = operation("catalogue.list", () => {
     () => get("api/templates/official"),
     ({ templates, skipped }) => {
       const results = el("div.stack");
-      const draw = () => results.replaceChildren(...sections(templates, search.value, (entry) => choose(entry, () => box.close())));
+      const draw = () =>
+        results.replaceChildren(...sections(templates, search.value, (entry) => choose(entry, { closeCatalogue: () => box.close() })));
       const search = el("input", {
         type: "search",
         "aria-label": "Search templates",
@@ -156,24 +163,27 @@ const browseCatalogue = operation("catalogue.list", () => {
 /** @typedef {(listing: API.OfficialtemplatesListing) => string} Selector Returns the name of a template. */
 
 /** Previews one official template, and offers to add it. */
-export const offerOfficial = operation("catalogue.preview", (/** @type {Selector} */ select) => {
-  const place = el("div"),
-    box = openDialog({ title: "Official template", body: place });
-  load(
-    place,
-    "Loading the catalogue… The first time can take a minute.",
-    () => get("api/templates/official"),
-    (listing) => {
-      const entry = listing.templates.find((/** @type {Entry} */ e) => e.name === select(listing));
-      if (!entry)
-        return place.replaceChildren(
-          el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."),
-        );
-      box.addEventListener("close", () => choose(entry));
-      return box.close();
-    },
-  );
-});
+export const offerOfficial = operation(
+  "catalogue.preview",
+  (/** @type {Selector} */ select, /** @type {() => void} */ added = undefined) => {
+    const place = el("div"),
+      box = openDialog({ title: "Official template", body: place });
+    load(
+      place,
+      "Loading the catalogue… The first time can take a minute.",
+      () => get("api/templates/official"),
+      (listing) => {
+        const entry = listing.templates.find((/** @type {Entry} */ e) => e.name === select(listing));
+        if (!entry)
+          return place.replaceChildren(
+            el("p", "This template is no longer in ComfyUI's catalogue. You can choose another on the Templates page."),
+          );
+        box.addEventListener("close", () => choose(entry, { added }));
+        return box.close();
+      },
+    );
+  },
+);
 
 /** Asks where a new template comes from. */
 export const addTemplate = operation("templates.add", () =>

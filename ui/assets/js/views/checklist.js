@@ -34,6 +34,7 @@ const connect = (name) => () => editConnection(name);
 /** Once backups are connected, what remains to be done is on their card. */
 const setUpBackups = () =>
   view.connections.some((c) => c.name === "backups" && c.connected) ? opener("connections")() : editConnection("backups");
+const viewModels = () => revealCard("templates", "Models");
 const setZone = () => (browserZone ? useBrowserZone() : settings("time-zone"));
 
 /** @type {Record<string, [title: string, label: string, press: () => unknown, hint: string]>} */
@@ -42,7 +43,7 @@ const steps = {
   huggingface: ["Hugging Face token", "Add a token", connect("huggingface"), "Gated models can't be downloaded without one."],
   civitai: ["Civitai token", "Add a token", connect("civitai"), "Gated models can't be downloaded without one."],
   gpu: ["GPU", "Add a GPU", addGpu, "Rent or connect one. Check your GPU quota at Verda early: an increase takes about a business day."],
-  models: ["Models", "View models", () => revealCard("templates", "Models"), "Every template needs its models on the GPU machines."],
+  models: ["Models", "View models", viewModels, "Every template needs its models on the GPU machines."],
   rehearsal: [
     "Rehearsal",
     "Rehearse",
@@ -75,6 +76,8 @@ const installing = [
 /** @type {(key: string) => (typeof steps)[string]} */
 const describe = (key) => (key === "gpu" && view.workers.some((w) => w.state === "being set up") ? installing : steps[key]);
 
+const offerStarter = () => offerOfficial((listing) => listing.starter, viewModels);
+
 /** Sketch, the built-in simulator, can't run an official template. */
 const hasRealGpu = () => view.workers.some((w) => !w.device?.startsWith("sketch"));
 
@@ -91,7 +94,7 @@ function row(s) {
   const [name, label, press] = describe(s.key);
   const buttons = s.failing ? fixButtons(s.reason) : [];
   if (!s.done && !s.waiting && !buttons.length) buttons.push(button(label, { acts: true, press: () => press() }));
-  if (s.starter) buttons.unshift(button("Try a small template", { acts: true, press: () => offerOfficial((listing) => listing.starter) }));
+  if (s.starter) buttons.unshift(button("Try a small template", { acts: true, press: offerStarter }));
   if (s.next) buttons[0].dataset.look = "main";
   if (s.done && s.offer)
     buttons.push(
