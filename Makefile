@@ -26,8 +26,6 @@ CHECK       := env CGO_ENABLED=0 $(GO) run $(COMPILE) -tags nodynamic ./deploy/c
 BATCH        = $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
-# Without this, as in a plain `go test`, the tests that build an S3 server or repeat others are skipped.
-export COMFYUME_TEST_SLOW := 1
 
 .PHONY: all help run check test test-all test-extra test-real drill bench bench-takes bench-transfer sim sim-renting chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
 ## make: Build bin/comfyume-agent and download the ComfyUI frontend
@@ -59,7 +57,7 @@ run:
 	@$(MAKE) --no-print-directory all
 	@command -v ffmpeg >/dev/null || echo "To continue from a frame or render a cut, install ffmpeg: apt-get install ffmpeg, or brew install ffmpeg on a Mac." >&2
 	@mkdir -p $(STATE)
-	@exec env -u COMFYUME_TEST_SLOW bin/comfyume-agent --dev --state-dir $(STATE) $(if $(COMFYUI),--comfyui-version=$(COMFYUI) --log-level=warn) $(RUN_ARGS)
+	@exec bin/comfyume-agent --dev --state-dir $(STATE) $(if $(COMFYUI),--comfyui-version=$(COMFYUI) --log-level=warn) $(RUN_ARGS)
 
 ## make demo [DEMO_MINUTES=15]: Run a simulated class on three servers and two GPU machines
 DEMO_MINUTES ?= 15
@@ -144,7 +142,7 @@ dist:
 
 # make drill [DRILL_GIB=10]: Back up a workshop, wipe it, restore it and compare
 drill: all bin/versitygw
-	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(TEST) -count=1 -timeout 90m -run '^TestDrill$$|^TestOffloadedFilesSurvive' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|bucket_faults|--- FAIL|FAIL)'
+	@DRILL_GIB=$(DRILL_GIB) COMFYUME_TEST_SLOW=1 COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(TEST) -count=1 -timeout 90m -run '^TestDrill$$|^TestOffloadedFilesSurvive' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|bucket_faults|--- FAIL|FAIL)'
 
 # A participant's day and all that we ask of the page, with each of the frontends; `make test-all` has it with one, and short visits in the others.
 # make browser-matrix: Play a participant's day in all three frontend versions
