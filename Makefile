@@ -57,7 +57,7 @@ run:
 	@$(MAKE) --no-print-directory all
 	@command -v ffmpeg >/dev/null || echo "To continue from a frame or render a cut, install ffmpeg: apt-get install ffmpeg, or brew install ffmpeg on a Mac." >&2
 	@mkdir -p $(STATE)
-	@exec bin/comfyume-agent --dev --state-dir $(STATE) $(if $(COMFYUI),--comfyui-version=$(COMFYUI) --log-level=warn) $(RUN_ARGS)
+	@exec bin/comfyume-agent --dev --state-dir $(STATE) --log-level=warn $(if $(COMFYUI),--comfyui-version=$(COMFYUI)) $(RUN_ARGS)
 
 ## make demo [DEMO_MINUTES=15]: Run a simulated class on three servers and two GPU machines
 DEMO_MINUTES ?= 15

@@ -209,7 +209,7 @@ func placeholders(line, it string) string {
 		{`/tmp/`, "$$HOME/tmp/"},
 		{`/var/lib/comfyume|/etc/systemd/system`, "$$HOME"},
 		{`:443|:8000`, "127.0.0.1:0"},
-		{`^bin/`, ""},
+		{`^bin/| --state-dir=\.cache/run`, ""},
 		{`^(comfyume-agent config set default-template) postcard.app$`, `$1 first_picture`},
 		{`^(comfyume-agent connect) https://comfy.example.net$`, `COMFYUME_TOKEN=$$(comfyume-agent user token user007) timeout 2 $1 $$(comfyume-agent node ls | grep -o 'http://[0-9.:]*' | head -n 1) --listen=127.0.0.1:0; [ $$? = 124 ]`},
 	} {

@@ -88,7 +88,7 @@ func (d *demo) holdClass(ctx context.Context) (tally, error) {
 // interact obeys keys and updates the status line until the class is over.
 func (d *demo) interact(ctx context.Context) error {
 	end := time.Now().Add(d.length)
-	d.screen.printf("The class ends at %s.", end.Format("15:04"))
+	d.screen.printf("The class ends at %s. Some jobs fail on purpose.", end.Format("15:04"))
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for time.Now().Before(end) {
