@@ -35,10 +35,11 @@ type API interface {
 
 // Follow prints each phase and failure of the setup. It returns once ComfyUI is ready or ctx ends.
 func Follow(ctx context.Context, out io.Writer, api API, cfg *config.Config) {
-	fmt.Fprintln(out)
+	show := func(text string) { _, _ = io.WriteString(out, text) } // A closed terminal must not stop the agent.
+	show("\n")
 	if !software.Installer(cfg).HasRelease() {
 		capacity, spare := folder.Space(cfg.StateDir)
-		fmt.Fprint(out, introduction(capacity, spare))
+		show(introduction(capacity, spare))
 	}
 	var shown string
 	var began, printed time.Time
@@ -49,7 +50,7 @@ func Follow(ctx context.Context, out io.Writer, api API, cfg *config.Config) {
 		}
 		machine := plan.Machines[0]
 		if machine.Phase == operations.Ready {
-			fmt.Fprintf(out, "ComfyUI %s is ready.\n%s", machine.Version, nextStep(ctx, api))
+			show(fmt.Sprintf("ComfyUI %s is ready.\n%s", machine.Version, nextStep(ctx, api)))
 			return
 		}
 		switch current := fmt.Sprint(machine.Phase, machine.Failed, machine.Lines); {
@@ -57,10 +58,10 @@ func Follow(ctx context.Context, out io.Writer, api API, cfg *config.Config) {
 			// Every start passes through this phase, but only a download reports "1 GB of 7 GB".
 		case current != shown:
 			shown, began, printed = current, time.Now(), time.Now()
-			fmt.Fprint(out, describe(machine.Task))
+			show(describe(machine.Task))
 		case !machine.Failed && time.Since(printed) >= reminderInterval:
 			printed = time.Now()
-			fmt.Fprintf(out, "  Still %s (%.0f min)\n", activity(machine.Task), time.Since(began).Minutes())
+			show(fmt.Sprintf("  Still %s (%.0f min)\n", activity(machine.Task), time.Since(began).Minutes()))
 		}
 	}
 }
