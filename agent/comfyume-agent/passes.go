@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 )
 
@@ -48,7 +49,7 @@ func (u *userLink) Run(ctx context.Context, c *client) error {
 		}
 	}
 	if !c.json {
-		fmt.Fprintf(c.err, "each link works once and expires in %s; the user's earlier links no longer work\n", u.TTL)
+		fmt.Fprintf(c.err, "each link works once and expires in %s; the user's earlier links no longer work\n", typed.FormatDuration(u.TTL))
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func hours(n status.Night, now time.Time, zone cluster.TimeZone) string {
 
 func amount(n int64, currency string) string {
 	if currency == "" {
-		return fmt.Sprintf("%s of GPU time", (time.Duration(n) * time.Millisecond).Round(time.Second))
+		return typed.FormatDuration((time.Duration(n) * time.Millisecond).Round(time.Second)) + " of GPU time"
 	}
 	return status.Money(n, currency)
 }

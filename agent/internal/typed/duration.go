@@ -90,3 +90,15 @@ func Minutes(text string) (int64, error) {
 	}
 	return int64(d / time.Minute), err
 }
+
+// FormatDuration writes d as people type it, without trailing zero units: 24h, 1h30m or 45s.
+func FormatDuration(d time.Duration) string {
+	switch text := d.String(); {
+	case d == 0 || d%time.Minute != 0:
+		return text
+	case d%time.Hour != 0:
+		return strings.TrimSuffix(text, "0s")
+	default:
+		return strings.TrimSuffix(text, "0m0s")
+	}
+}

@@ -166,3 +166,12 @@ func TestJunkIsRefusedWithAnExample(t *testing.T) {
 		}
 	}
 }
+
+func TestDurationsAreShownAsTheyAreTyped(t *testing.T) {
+	for _, want := range []string{"0s", "500ms", "30s", "10m", "1m30s", "1h30m", "1h0m10s", "20h", "720h"} {
+		d, err := Duration(want, 0)
+		if got := FormatDuration(d); err != nil || got != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+}
