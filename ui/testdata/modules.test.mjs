@@ -204,3 +204,11 @@ test("only what needs action has a colour", () => {
   assert.deepEqual(facts(view, now).filter((f) => f.tone), []);
   assert.deepEqual(facts({ ...view, backups: [] }, now).filter((f) => f.tone).map((f) => f.name), ["Last backup"]);
 });
+
+test("the bar names every GPU machine that isn't responding", () => {
+  const stopped = { cause: "gpus-offline", code: "gpu-machine-offline", summary: "The GPU machine a isn't responding." };
+  const line = (...machines) => classState({ head: { leader: "s", pauses: [], stopped }, counts: {}, queue: [], machines }, 0, 0).line;
+  const silent = (name, gpus = [{}]) => ({ name, gpus, state: "not-responding" });
+  assert.equal(line(silent("a"), silent("server", [])), stopped.summary);
+  assert.equal(line(silent("a"), silent("b")), "The GPU machines a and b aren't responding.");
+});

@@ -51,7 +51,7 @@ export function classState(view, now, quiet) {
   const stop = h.stopped;
   const stopped = () => {
     const running = view.queue.filter(runs).length;
-    const line = `${summary(stop).replace(/[.!]$/, "")}.${waiting ? ` ${kept}.` : ""}${running ? ` ${upper(count(running, "job"))} still running.` : ""}`;
+    const line = `${stopSummary(stop, view.machines).replace(/[.!]$/, "")}.${waiting ? ` ${kept}.` : ""}${running ? ` ${upper(count(running, "job"))} still running.` : ""}`;
     return { ...is("stopped", `Stopped: ${stop.short}`, line), ...(deliberate.includes(stop.cause) && { tone: "hold", icon: "pause" }) };
   };
   if (["disk-full", "no-gateway", "no-storage"].includes(stop?.cause)) return stopped();
@@ -102,4 +102,15 @@ function nextStart(head, now) {
   const when = head.next_start > now ? `at about ${clock(head.next_start)}` : "within a minute";
   const whose = ["fair", "round-robin"].includes(head.mode) ? " for someone with no other jobs queued" : "";
   return ` A new job would start ${when}${whose}.`;
+}
+
+/**
+ * Says why jobs have stopped. The stop itself names one machine, even if several aren't responding.
+ * @param {API.Stop} stop
+ * @param {API.Machine[]} [machines]
+ * @returns {string}
+ */
+function stopSummary(stop, machines) {
+  const names = (machines ?? []).filter((m) => m.gpus?.length && m.state === "not-responding").map((m) => m.name);
+  return stop.code === "gpu-machine-offline" && names.length > 1 ? `The GPU machines ${list(names)} aren't responding.` : summary(stop);
 }
