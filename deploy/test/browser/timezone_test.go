@@ -42,6 +42,12 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	admin := open("/admin/", "admin", "secret-admin", "Australia/Sydney")
 	admin.WaitText("Use Sydney time")
 	everywhere(t, admin, "zone-1-proposed")
+	for _, width := range []int64{1101, 1280, 1361} {
+		admin.Screen(width, 900, false)
+		if admin.Text(`{ const box = document.querySelector("#find"); String(box.scrollWidth <= box.clientWidth) }`) != "true" {
+			t.Errorf("at %d pixels, the search box's text overflows it", width)
+		}
+	}
 	admin.Screen(1440, 900, false)
 	showPage(admin, "class")
 	press(admin, "Class mode: Normal")

@@ -56,7 +56,7 @@ const choices = (e) =>
   ]);
 
 $("find").setAttribute("aria-label", "Search or run a command Ctrl K");
-$("find").append(icon("search"), el("span", "Search or run a command"), " ", el("kbd", "Ctrl K"));
+$("find").append(icon("search"), el("span.cut", "Search or run a command"), " ", el("kbd", "Ctrl K"));
 $("help").append(icon("help"), el("span", "Help"));
 $("settings").append(icon("settings"));
 $("settings").addEventListener("click", choices);
