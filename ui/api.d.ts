@@ -2443,6 +2443,7 @@ declare namespace API {
     gated: boolean;
     not_in_eu: boolean;
     models: Array<string> | null;
+    restricted: boolean;
   };
   type PreviewModel = {
     folder: string;

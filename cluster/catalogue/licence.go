@@ -24,6 +24,9 @@ type Terms struct {
 
 var nonCommercial = regexp.MustCompile(`(?i)non-?commercial|\bnc\b|research`)
 
+// NonCommercial reports whether the licence's name suggests that it restricts commercial use.
+func (l Licence) NonCommercial() bool { return nonCommercial.MatchString(l.Name) }
+
 const eu = "AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MT NL PL PT RO SE SI SK"
 
 // Warning says that a model's page names a limit which this workshop is outside of, and which templates
@@ -51,7 +54,7 @@ func (t Terms) against(l Licence) string {
 	switch {
 	case l.NotInEU && slices.Contains(strings.Fields(eu), t.Country):
 		return "is not licensed for use in the EU, according to its publisher, and this workshop is in " + t.Country
-	case t.Commercial && nonCommercial.MatchString(l.Name):
+	case t.Commercial && l.NonCommercial():
 		return fmt.Sprintf("has the licence %q, but this workshop is set to commercial use", l.Name)
 	}
 	return ""

@@ -52,7 +52,8 @@ type Model struct {
 // Licence groups the models that are published on one page. Name is "" if the licence is unknown.
 type Licence struct {
 	catalogue.Licence
-	Models []string `json:"models"`
+	Models     []string `json:"models"`
+	Restricted bool     `json:"restricted"` // its name suggests that it restricts commercial use
 }
 
 var fp8Name = regexp.MustCompile(`(?i)fp8|e4m3|e5m2`)
@@ -170,7 +171,7 @@ func licencesOf(models []Model) []Licence {
 		if i := slices.IndexFunc(all, func(l Licence) bool { return l.Licence == m.licence }); i >= 0 {
 			all[i].Models = append(all[i].Models, m.Name)
 		} else {
-			all = append(all, Licence{m.licence, []string{m.Name}})
+			all = append(all, Licence{Licence: m.licence, Models: []string{m.Name}, Restricted: m.licence.NonCommercial()})
 		}
 	}
 	return all

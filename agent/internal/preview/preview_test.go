@@ -134,6 +134,13 @@ func TestMediaOfNodePacks(t *testing.T) {
 	}
 }
 
+func TestANonCommercialLicenceIsFlaggedBeforeTheDownload(t *testing.T) {
+	p := describe(t, service(t, gateway.Installed{}), preview.Listed{}, loader("turbo.sft", linkOf("turbo.sft"), 0))
+	if len(p.Licences) != 1 || !p.Licences[0].Restricted {
+		t.Errorf("licences = %+v, want one that is restricted", p.Licences)
+	}
+}
+
 var licence = catalogue.Licence{Name: "apache-2.0", Link: repository}
 
 // source is a workshop whose hub answers according to the model's name.
@@ -145,6 +152,8 @@ func (source) Inspect(ctx context.Context, id catalogue.ID, link string, _ bool)
 	switch id.Name {
 	case "f-gated.sft":
 		return link, catalogue.Facts{Licence: catalogue.Licence{Name: "other", Link: "javascript:alert(1)"}}, catalogue.Gated
+	case "turbo.sft":
+		return link, catalogue.Facts{Licence: catalogue.Licence{Name: "sai-nc-community", Link: repository}}, nil
 	case "g-silent.sft":
 		<-ctx.Done()
 		return link, catalogue.Facts{}, catalogue.NoAnswer

@@ -22,6 +22,7 @@ type Repository struct {
 	Gated     bool
 	Revisions map[string]map[string][]byte // files by revision and path
 	NoLFS     bool                         // its files are stored in Git, so the hub serves them itself, with no SHA-256 checksum
+	Licence   string                       // the name of a custom licence; "" for Apache 2.0
 	RenamedTo string                       // the repository that its links redirect to
 }
 
@@ -89,6 +90,9 @@ func (s *Server) listRepository(w http.ResponseWriter, r *http.Request) {
 		siblings = append(siblings, object{"rfilename": file})
 	}
 	body := object{"id": name, "sha": commit, "gated": false, "tags": s.Repositories[name].Tags, "siblings": siblings, "cardData": object{"license": "apache-2.0"}}
+	if licence := s.Repositories[name].Licence; licence != "" {
+		body["cardData"] = object{"license": "other", "license_name": licence}
+	}
 	if s.Repositories[name].Gated {
 		body["gated"] = "auto"
 	}

@@ -33,9 +33,11 @@ func TestOfficialCatalogue(t *testing.T) {
 		}
 		return hubtest.Repository{Gated: gated, Revisions: map[string]map[string][]byte{"main": content}}
 	}
+	restricted := repository(false, "ltx-2-19b-distilled.safetensors", "ltx-2-spatial-upscaler-x2-1.0.safetensors")
+	restricted.Licence = "research-only"
 	hub := hubtest.New(t)
 	hub.Repositories = map[string]hubtest.Repository{
-		"Lightricks/LTX-2": repository(false, "ltx-2-19b-distilled.safetensors", "ltx-2-spatial-upscaler-x2-1.0.safetensors"),
+		"Lightricks/LTX-2": restricted,
 		"Comfy-Org/ltx-2":  repository(true, "split_files/text_encoders/gemma_3_12B_it_fp4_mixed.safetensors"),
 	}
 	board := instructor(t, start(t, usual, "--huggingface-url", hub.URL))
@@ -48,7 +50,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	wait(board, ".catalogue input")
 	board.Type("ltx-2 distilled")
 	chooseOfficial(board, "Video", "video_ltx2_t2v_distilled")
-	for _, text := range []string{"A text prompt", "4.0 kB, plus 1 model of unknown size", "A model is gated.", "apache-2.0", "Needs 0.8.0 or later.", "Some exclude regions"} {
+	for _, text := range []string{"A text prompt", "4.0 kB, plus 1 model of unknown size", "A model is gated.", "apache-2.0", "May restrict commercial use", "Needs 0.8.0 or later.", "Some exclude regions"} {
 		board.WaitText(text)
 	}
 	keepBoth(board, "catalogue-preview", ".template-preview")

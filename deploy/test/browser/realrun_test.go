@@ -116,7 +116,7 @@ func newCheckout(t *testing.T) *checkout {
 
 	runTool(t, filepath.Join(comfyUI, ".venv/bin/python"), "../e2e/testdata/packs/write_checkpoint.py", models)
 	hub := hubtest.New(t)
-	hub.Repositories = map[string]hubtest.Repository{"stabilityai/sdxl-turbo": {Revisions: map[string]map[string][]byte{
+	hub.Repositories = map[string]hubtest.Repository{"stabilityai/sdxl-turbo": {Licence: "sai-nc-community", Revisions: map[string]map[string][]byte{
 		"main": {"sd_xl_turbo_1.0_fp16.safetensors": []byte(fileText(t, filepath.Join(models, "checkpoints/tiny.safetensors")))},
 	}}}
 	c.runArgs = fmt.Sprintf("--gateway-listen=%s --site-listen=%s --huggingface-url=%s --comfyui-source=file://%s --comfyui-port=%s --comfyui-args=--cpu",

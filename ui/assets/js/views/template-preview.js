@@ -59,7 +59,12 @@ function licenceRow(l) {
   const name = l.link.startsWith("https://")
     ? el("a", { href: l.link, target: "_blank", rel: "noreferrer" }, l.name || "See the model's page")
     : l.name || "Unknown";
-  return el("li", el("span.grow", name, el("span.sub", l.models.join(", "))), l.not_in_eu && pill("Not licensed in the EU", "bad"));
+  return el(
+    "li",
+    el("span.grow", name, el("span.sub", l.models.join(", "))),
+    l.restricted && pill("May restrict commercial use", "hold"),
+    l.not_in_eu && pill("Not licensed in the EU", "bad"),
+  );
 }
 
 /** @type {(p: Preview) => string} */
