@@ -57,6 +57,7 @@ func TestRealWorkspaces(t *testing.T) {
 			t.Run("unchanged saver", w.checkUnchangedSaver)
 			t.Run("3D preview", w.check3DPreview)
 			t.Run("personal weights", func(t *testing.T) { w.checkPersonalWeights(t, fixture) })
+			t.Run("quick downloads", func(t *testing.T) { w.checkQuickDownloads(t, fixture) })
 			t.Run("follow-on prompts", w.checkFollowOnPrompts)
 			t.Run("cancelled follow-on prompts", w.checkCancelledFollowOnPrompts)
 			t.Run("after saving to computed paths", func(t *testing.T) {

@@ -54,6 +54,23 @@ func (w *workspaceTest) checkPersonalWeights(t *testing.T, fixture *e2e.PackFixt
 	}
 }
 
+// checkQuickDownloads makes downloads that can finish within one tick of the file system's clock.
+func (w *workspaceTest) checkQuickDownloads(t *testing.T, fixture *e2e.PackFixture) {
+	if err := os.WriteFile(fixture.DownloadPath("base.pth"), weightstest.Noise(20, 1<<10), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	before := fixture.Downloads("base.pth")
+	const files = 20
+	for i := range files {
+		for _, client := range []*e2e.Client{w.first.Client, w.second.Client} {
+			runSuccessfully(t, client, probeGraph(e2e.Graph{}, "TrainWeights", nodeInputs{"number": 100 + i, "attempt": w.attempt()}))
+		}
+	}
+	if n := fixture.Downloads("base.pth") - before; n != files {
+		t.Errorf("two users needed %d downloads for the same %d files", n, files)
+	}
+}
+
 // check3DPreview runs a core node that names its file in temp with a bare string.
 func (w *workspaceTest) check3DPreview(t *testing.T) {
 	mesh := []byte("# " + w.first.marker + "\nv 0 0 0\nv 1 0 0\nv 0 1 0\nf 1 2 3\n")

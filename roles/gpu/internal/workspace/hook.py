@@ -81,6 +81,7 @@ job: Job | None = None
 ended_jobs: collections.deque[str] = collections.deque(maxlen=100)
 expired: dict[int, str] = {}  # result signature -> the job that made its cached value unusable
 network_calls = 0
+node_started = 0.0  # on the monotonic clock
 after_job = contextlib.ExitStack()
 frame_limit = FrameLimit(lambda: psutil.virtual_memory())  # The memory node replaces that function.
 socket_folder: str | None = None  # the job's, if its own temporary folder's path is too long
@@ -229,8 +230,10 @@ def receives_user_content(current: Job, prompt: Any, node_id: str) -> bool:
 
 
 async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *args: Any, **kwargs: Any) -> Any:
+    global node_started
     frame_limit.before_node(caches)
     current, calls, started = job, network_calls, time.time_ns()
+    node_started = time.monotonic()
     result = await plain_execute(prompt_server, prompt, caches, node_id, *args, **kwargs)
     if current is None:
         return result
@@ -281,6 +284,8 @@ def count_network_call(connection: socket.socket) -> None:
     global network_calls
     if connection.family != socket.AF_UNIX:  # A trainer reaches its data loaders that way, and its weights are private.
         network_calls += 1
+        if (lag := node_started + FILE_CLOCK_TICK - time.monotonic()) > 0:
+            time.sleep(lag)  # Otherwise, a quick download's file could appear older than its node.
 
 
 plain_execute = patch("execution.execute", execution, execute)
