@@ -77,6 +77,7 @@ func TestRealPackTemplate(t *testing.T) {
 		})
 	}
 	board.WaitText("absent.safetensors")
+	openFold(board, "Pier")
 	board.WaitText("Passed its rehearsal")
 	keep(board, "pack-templates")
 	board.Goto("about:blank")

@@ -63,7 +63,7 @@ func startBucketClass(t *testing.T, gpuArgs ...string) *bucketClass {
 	c.startServer(hall, "--offload-files")
 	c.kit = c.keeping.kit(t, c.server)
 	c.gpu = e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "gpu", Args: gpuArgs})
-	awaitIdleGPU(t, c.server)
+	awaitIdleGPUs(t, c.server, 1)
 	return c
 }
 

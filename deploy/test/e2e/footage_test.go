@@ -4,6 +4,7 @@ package e2e_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -16,9 +17,21 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-func awaitIdleGPU(t *testing.T, a *e2e.Agent) {
+func awaitIdleGPUs(t *testing.T, a *e2e.Agent, want int) {
 	t.Helper()
-	e2e.Until(t, 5*time.Minute, "a GPU is idle", func() bool { return strings.Contains(site(t, a, "/api/status"), `"state":"idle"`) })
+	e2e.Until(t, 5*time.Minute, fmt.Sprintf("at least %d GPUs are idle", want), func() bool {
+		var view struct{ Workers []struct{ State string } }
+		if err := json.Unmarshal([]byte(site(t, a, "/api/status")), &view); err != nil {
+			t.Fatal(err)
+		}
+		idle := 0
+		for _, w := range view.Workers {
+			if w.State == "idle" {
+				idle++
+			}
+		}
+		return idle >= want
+	})
 }
 
 // uploadLargeClip uploads a valid video just over ComfyUI's default limit as large.mp4, and returns its size.
@@ -54,7 +67,7 @@ func largeFiles(t *testing.T, dir string) (found []string) {
 func TestFootageOver100MiBReachesTheJob(t *testing.T) {
 	t.Parallel()
 	a := e2e.Start(t, e2e.Options{})
-	awaitIdleGPU(t, a)
+	awaitIdleGPUs(t, a, 1)
 	c := a.Client("user001")
 	size := uploadLargeClip(t, c)
 	if _, saved := savedVideo(t, c, loadAndSave("large.mp4")); len(saved) != size {
@@ -71,7 +84,7 @@ func TestFootageOfAnInterruptedJobLeavesTheGPUMachine(t *testing.T) {
 	hall := e2e.Hall(t)
 	gateway := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "gateway"})
 	gpu := e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "gpu", Args: []string{"--comfyui-url=sketch"}})
-	awaitIdleGPU(t, gateway)
+	awaitIdleGPUs(t, gateway, 1)
 	c := gateway.Client("user001")
 	uploadLargeClip(t, c)
 	graph := e2e.Slow(0, 64, 600, 600)
@@ -110,7 +123,7 @@ func TestFootageOfAnInterruptedJobLeavesTheGPUMachine(t *testing.T) {
 func TestAttachedComfyUIsUploadLimitIsNamed(t *testing.T) {
 	t.Parallel()
 	a := e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", startPlainSketch(t).Base}})
-	awaitIdleGPU(t, a)
+	awaitIdleGPUs(t, a, 1)
 	c := a.Client("user001")
 	uploadLargeClip(t, c)
 	id, _ := runToEnd(t, c, loadAndSave("large.mp4"), nil)

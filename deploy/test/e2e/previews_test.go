@@ -33,7 +33,7 @@ func TestLivePreviewsAreOnUnlessTurnedOff(t *testing.T) {
 
 func checkPreviewsArrive(t *testing.T, a *e2e.Agent, want map[string]bool) {
 	t.Helper()
-	awaitIdleGPU(t, a)
+	awaitIdleGPUs(t, a, 1)
 	colour := 0
 	for method, arrive := range want {
 		colour++

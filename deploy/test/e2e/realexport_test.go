@@ -138,7 +138,7 @@ func TestRealExport(t *testing.T) {
 	dir := e2e.RequireComfyUI(t)
 	a := e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", startPlainComfyUI(t, "--disable-api-nodes").Base}})
 	c := a.Client("user001")
-	e2e.Until(t, 5*time.Minute, "the GPU is idle", func() bool { return strings.Contains(site(t, a, "/api/status"), `"state":"idle"`) })
+	awaitIdleGPUs(t, a, 1)
 
 	inputs := []string{
 		"Screenshot 2027-01-04 at 9.41.07\u202fAM.png", "雨\u3000夜.png", "Regen\u00adbogen.png", "what?.png", "what_.png", "12:30.png",

@@ -48,7 +48,7 @@ func TestRealFootageOf2GBIsStreamed(t *testing.T) {
 		Roles: "gpu", Hall: hall, Name: "gpu", StateDir: filepath.Join(gpuDir, "state"),
 		Args: []string{"--comfyui-dir", dir, "--comfyui-args=--cpu", "--comfyui-user=" + me.Username, "--comfyui-port", port},
 	})
-	awaitIdleGPU(t, gateway)
+	awaitIdleGPUs(t, gateway, 1)
 	c := gateway.Client("user001")
 	savedVideo(t, c, e2e.Video(0, 64, 12, 24, "warm-up"))
 

@@ -29,7 +29,7 @@ func TestRealComfyUIStaysWithinItsMemoryLimit(t *testing.T) {
 	a := e2e.Start(t, e2e.Options{Args: []string{
 		"--comfyui-dir", e2e.RequireComfyUI(t), "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t), "--comfyui-user=" + me.Username, "--comfyui-memory=2GiB",
 	}})
-	e2e.Until(t, 5*time.Minute, "ComfyUI is idle", func() bool { return strings.Contains(site(t, a, "/api/status"), `"state":"idle"`) })
+	awaitIdleGPUs(t, a, 1)
 	c := a.Client("user001")
 	finish := func(g e2e.Graph) e2e.Entry {
 		var accepted struct {

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"os/user"
-	"strings"
 	"testing"
 	"time"
 
@@ -26,7 +25,7 @@ func TestModelsInARealComfyUI(t *testing.T) {
 	for i, name := range []string{"verda-1", "verda-2", "verda-3"} {
 		s.gpu(t, name, "--comfyui-dir", dir, "--comfyui-args=--cpu", "--comfyui-user="+me.Username, "--comfyui-port", fmt.Sprint(18300+10*i))
 	}
-	e2e.Until(t, 5*time.Minute, "three are idle", func() bool { return strings.Count(site(t, s.Agent, "/api/status"), `"state":"idle"`) == 3 })
+	awaitIdleGPUs(t, s.Agent, 3)
 	gives := func(c *e2e.Client, model string, rgb int) {
 		t.Helper()
 		entry, _ := run(t, c, upscale(model), "tab")
@@ -95,7 +94,7 @@ func TestWindowsModelPathInARealComfyUI(t *testing.T) {
 	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: "verda-1", Args: []string{
 		"--models-dir", models, "--comfyui-dir", dir, "--comfyui-args=--cpu", "--comfyui-user=" + me.Username, "--comfyui-port=18340",
 	}})
-	e2e.Until(t, 5*time.Minute, "the GPU is idle", func() bool { return strings.Contains(site(t, s.Agent, "/api/status"), `"state":"idle"`) })
+	awaitIdleGPUs(t, s.Agent, 1)
 	ann := s.Client("user001")
 	for model, rgb := range map[string]int{`Film\warm.safetensors`: 0x406080, "warm.safetensors": 0x507090} {
 		entry, _ := run(t, ann, upscale(model), "tab")

@@ -91,7 +91,7 @@ func TestRealJobsShareAGPUOnlyIfTheyFit(t *testing.T) {
 	fixture := newGPUTimeFixture(t)
 	gpu := installFakeGPU(t, fixture)
 	workshop := fixture.StartWorkshop(t, e2e.PackWorkshopOptions{Preinstalled: true, GPUArgs: []string{"--comfyui-args=--disable-api-nodes", "--workers-per-gpu=2"}})
-	e2e.Until(t, jobDeadline, "both workers are idle", func() bool { return strings.Count(site(t, workshop.Agent, "/api/status"), `"state":"idle"`) >= 2 })
+	awaitIdleGPUs(t, workshop.Agent, 2)
 	c, seed := workshop.Client("user001"), 0
 	run := func(reason string, sizes ...int) {
 		var ids []string
