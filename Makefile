@@ -292,6 +292,8 @@ $(PROMPTS):
 attack: all
 	@COMFYUME_ATTACK_MINUTES=$(MINUTES) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(TEST) -count=1 -timeout 90m -run '^TestAttack$$' -v ./deploy/test/e2e | grep -E '^(attack|--- FAIL|FAIL)'
 
-## make clean: Delete everything that was built or downloaded
+## make clean: Delete builds and test files, but keep the workshops of make run
+WORKSHOPS := $(foreach name,run real,.cache/$(name) .cache/$(name)-comfyui)
 clean:
-	@rm -rf bin dist .cache
+	@rm -rf bin dist
+	@test ! -d .cache || find .cache -mindepth 1 -maxdepth 1 $(addprefix ! -path ,$(WORKSHOPS)) -exec rm -rf {} +
