@@ -155,7 +155,7 @@ function waiting(jobs, title) {
       "div.picture.note",
       { title: "Start times are estimates. Your jobs keep running if you close your laptop." },
       el("b", at ? `Starts about ${at}` : "No start time yet"),
-      el("span.place", line, run > 0 && ` · will take ${about(run)}`),
+      el("span.place", line, run > 0 && ` · ${about(run)} to render`),
       el("span.quiet", why),
     ),
     el(
