@@ -13,7 +13,6 @@ import (
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/live"
@@ -87,7 +86,7 @@ func workshopOf(c *node.Core) *backups.Workshop {
 	if c == nil {
 		return nil
 	}
-	return &backups.Workshop{Machine: c.Machine, Log: c.Raft, Newest: c.CaughtUp, Open: func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return c.Mirror.Open(ctx, ref) }}
+	return &backups.Workshop{Machine: c.Machine, Log: c.Raft, Newest: c.CaughtUp, Open: c.Mirror.OpenForBackup}
 }
 
 // kept is a file of the backups, for a machine that lost its own. NotFound when

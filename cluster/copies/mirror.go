@@ -87,7 +87,16 @@ func (m *Mirror) Has(ctx context.Context, ref blob.Ref) (int64, bool) {
 // Open returns a verified blob, fetched from another holder if it is not here
 // or damaged. An offloaded one is streamed.
 func (m *Mirror) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
-	f, err := m.openLocal(ctx, ref)
+	return m.open(ctx, ref, m.openLocal)
+}
+
+// OpenForBackup is like Open, but doesn't change LastRead, because a backup also reads files that nobody uses.
+func (m *Mirror) OpenForBackup(ctx context.Context, ref blob.Ref) (blob.File, error) {
+	return m.open(ctx, ref, m.cfg.Local.Open)
+}
+
+func (m *Mirror) open(ctx context.Context, ref blob.Ref, openLocal func(context.Context, blob.Ref) (blob.File, error)) (blob.File, error) {
+	f, err := openLocal(ctx, ref)
 	if !ref.Valid() || !absentOrCorrupt(err) {
 		return f, err
 	}

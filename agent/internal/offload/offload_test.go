@@ -42,6 +42,9 @@ func TestLeastRecentlyUsedMediaLeavesFirst(t *testing.T) {
 				{Place: files.Place{Area: files.Temp, Name: "a.png"}, Ref: staying[2], Size: clipSize},
 			}}, submit("waiting", clips[0]))
 		s.expectIntact(clips[2:3])
+		backedUp, err := s.Core.Mirror.OpenForBackup(t.Context(), clips[1]) // doesn't count as use
+		s.check(err)
+		s.check(backedUp.Close())
 		s.expectLayout(clips, "LLLLLLLLLLL") // the setting is off
 
 		s.enabled.Store(true)
