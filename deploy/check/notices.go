@@ -40,7 +40,8 @@ func thirdPartyNotices(root string) (string, error) {
 	for _, target := range [][3]string{
 		{"linux", "amd64", agentSource}, {"linux", "arm64", agentSource}, {"darwin", "arm64", agentSource}, {"windows", "amd64", connectSource},
 	} {
-		list, err := output("env", "GOOS="+target[0], "GOARCH="+target[1], "go", "list", "-C", root, "-buildvcs=false", "-deps", "-f", format, target[2])
+		list, err := output("env", "CGO_ENABLED=0", "GOOS="+target[0], "GOARCH="+target[1],
+			"go", "list", "-C", root, "-tags=nodynamic", "-buildvcs=false", "-deps", "-f", format, target[2])
 		if err != nil {
 			return "", err
 		}

@@ -9,6 +9,7 @@ import (
 )
 
 func TestNoticesCoverShippedModules(t *testing.T) {
+	t.Setenv("GOFLAGS", "") // as in a plain go test
 	text, err := thirdPartyNotices("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +31,8 @@ func TestModuleWithoutALicenceIsRefused(t *testing.T) {
 }
 
 func TestLGPLNoticeNamesTheSourcesOfTheModuleInUse(t *testing.T) {
-	listed, err := output("go", "list", "-m", "-f", "{{.Path}}@{{.Version}} {{.Dir}}", "github.com/gen2brain/heic")
+	// Listing the package downloads its module, which a build without tags doesn't need.
+	listed, err := output("go", "list", "-tags=nodynamic", "-f", "{{with .Module}}{{.Path}}@{{.Version}} {{.Dir}}{{end}}", "github.com/gen2brain/heic")
 	if err != nil {
 		t.Fatal(err)
 	}
