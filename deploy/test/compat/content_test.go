@@ -109,6 +109,15 @@ func (w *workshop) setUpClass() {
 // addWork stores one round of participants' and instructor's work.
 func (w *workshop) addWork(round string) {
 	w.t.Helper()
+	w.addClassWork(round)
+	if w.hasFilm() {
+		w.addFilmWork(round)
+	}
+}
+
+// addClassWork is the part of addWork that leaves films and cuts unchanged.
+func (w *workshop) addClassWork(round string) {
+	w.t.Helper()
 	w.call("kim", "POST /settings", `{"Comfy.Round.`+round+`":{"zoom":1.25,"tags":["é",null]}}`)
 	w.call("kim", "POST /userdata/"+url.PathEscape("workflows/Scene "+round+"/café.json"), savedWorkflow("finished-"+round))
 	w.call("lee", "POST /userdata/workflows%2F"+round+".json", savedWorkflow(strings.Repeat(round, 30_000)))
@@ -137,7 +146,4 @@ func (w *workshop) addWork(round string) {
 	w.write(round+".json", savedWorkflow("Handout "+round))
 	w.run("class handout " + round + ".json --note=Open-this")
 	w.run("class say Starting the " + round + " round")
-	if w.hasFilm() {
-		w.addFilmWork(round)
-	}
 }

@@ -331,7 +331,12 @@ func TestUpgradeRolledBack(t *testing.T) {
 			s.await(command, seen)
 			s.connect()
 			s.run("raft snapshot save trial.snapshot")
-			s.addWork("third")
+			s.addClassWork("third")
+			if s.hasFilm() { // The release couldn't read the edit after a rollback.
+				if got := s.send("kim", "POST /workshop/film", `{"title":"Trial"}`).status; got != http.StatusServiceUnavailable {
+					t.Errorf("editing a film during the trial returned %d, want 503", got)
+				}
+			}
 			s.rounds, s.stored = append(s.rounds, "third"), s.observe()
 			// The new build's JSON has fields that the release lacks, so only compare the downloads.
 			maps.DeleteFunc(s.stored, func(label string, _ any) bool {
