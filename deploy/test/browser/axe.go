@@ -32,3 +32,15 @@ func axeScript() (string, error) {
 	script, err := fs.ReadFile(z, "axe_playwright_python/axe.min.js")
 	return string(script), err
 }
+
+// StopAnimations skips the page's current and future CSS animations to their end, until it is reloaded.
+// Text that is fading in has low contrast, and a panel that is sliding in is partly off the screen.
+func (p *Page) StopAnimations() {
+	p.t.Helper()
+	// The content security policy blocks a style element, but not a constructed sheet.
+	p.Text(`if (!window.noAnimations) {
+		window.noAnimations = new CSSStyleSheet();
+		noAnimations.replaceSync("*, ::before, ::after { animation-duration: 0s !important; transition: none !important; }");
+		document.adoptedStyleSheets.push(noAnimations);
+	} ""`)
+}

@@ -26,7 +26,7 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 	for name, value := range map[string]string{"address": account.Address(false) + "/films", "key_id": account.KeyID, "secret": account.Secret} {
 		board.Text(fmt.Sprintf(`document.querySelector("dialog [name=%s]").value = %q`, name, value))
 	}
-	lookWhenStill(t, board, "backups-form")
+	look(t, board, "backups-form")
 	confirm(t, board)
 	board.WaitText("Not backing up yet")
 	board.WaitText("Backups will start once")
@@ -55,7 +55,7 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 	choose("notes")
 	board.ClickOn("dialog [data-yes]", 1)
 	board.WaitText("This file isn't a recovery kit")
-	lookWhenStill(t, board, "backups-wrong-kit")
+	look(t, board, "backups-wrong-kit")
 	choose(string(kit))
 	confirm(t, board)
 	board.WaitText("Your recovery kit works")
@@ -68,7 +68,7 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 	look(t, board, "backups-phone")
 	pressOnCard(board, "backups", "Create a new kit")
 	wait(board, "dialog[open] [name=secret]")
-	lookWhenStill(t, board, "backups-new-kit")
+	look(t, board, "backups-new-kit")
 
 	// A warning that comes with a kit stays on the page after the dialog has closed.
 	board.Text(`{ const send = fetch; window.fetch = async (...request) => { const reply = await send(...request); return reply.url.endsWith("/backups/kit") ? Response.json({ ...await reply.json(), warning: "Keep this recovery kit" }) : reply; }; "" }`)

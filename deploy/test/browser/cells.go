@@ -102,6 +102,7 @@ func (c Cell) doubt() string {
 // sees little, or has no mouse.
 func (p *Page) Barriers() (out []string) {
 	p.t.Helper()
+	p.StopAnimations()
 	if p.Text(`typeof window.axe`) == "undefined" {
 		script, err := axeScript()
 		if err != nil {

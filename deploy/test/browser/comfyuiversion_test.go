@@ -85,7 +85,6 @@ func TestARejectedComfyUICanBeUsedAfterAWarning(t *testing.T) {
 		},
 	}) + "#software"})
 	for version, reason := range map[string]string{"9.0.0": "<b>models</b> are reloaded", "9.1.0": "it needs strict mode"} {
-		p.Reload() // The previous toast may still be fading in, which fails the accessibility check.
 		openFold(p, "Software")
 		press(p, "Use "+version+" anyway")
 		p.WaitText("paid GPU time")

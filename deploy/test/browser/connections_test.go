@@ -40,7 +40,7 @@ func TestInstructorConnectsTestsAndDisconnects(t *testing.T) {
 	board.ClickOn("dialog [data-yes]", 1)
 	wait(board, "dialog [data-outcome=bad]")
 	board.WaitText("check that you copied the whole address")
-	lookWhenStill(t, board, "connection-refused")
+	look(t, board, "connection-refused")
 
 	enter("webhook", " “"+hook.URL+"/planted-secret” ")
 	board.ClickOn("dialog [data-test]", 1)
@@ -54,7 +54,7 @@ func TestInstructorConnectsTestsAndDisconnects(t *testing.T) {
 	wait(board, `dialog [name=webhook][placeholder^="Saved"]`)
 	board.ClickOn("dialog [data-test]", 1)
 	wait(board, "dialog [data-outcome=go]")
-	lookWhenStill(t, board, "connection-phone")
+	look(t, board, "connection-phone")
 	if page := board.Text(`document.body.innerHTML + document.querySelector("dialog [name=webhook]").value`); strings.Contains(page, "planted") {
 		t.Error("the page contains the secret")
 	}

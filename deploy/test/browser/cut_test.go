@@ -205,7 +205,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	chooseFrom(board, "Actions for user001", "Largest files")
 	board.WaitText("In their cut")
 	board.ClickOn("dialog[open] li:first-child input", 1)
-	lookWhenStill(t, board, "storage-in-cut")
+	look(t, board, "storage-in-cut")
 	press(board, "Delete selected")
 	board.WaitText("This includes footage in their cut")
 	keep(board, "storage-in-cut-delete")

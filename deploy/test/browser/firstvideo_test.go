@@ -30,7 +30,7 @@ func TestChecklistLeadsToAFirstVideo(t *testing.T) {
 	showPage(board, "plan")
 	press(board, "Rehearse")
 	board.WaitText("Connect your own")
-	lookWhenStill(t, board, "add-gpu")
+	look(t, board, "add-gpu")
 	closeDialog(t, board)
 	showPage(board, "checklist")
 

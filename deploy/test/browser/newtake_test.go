@@ -73,7 +73,6 @@ func onPhoneAndLaptop(t *testing.T, p *browser.Page, name string) {
 	t.Helper()
 	for _, width := range []int64{390, 1440} {
 		p.Screen(width, 844, false)
-		p.When(`document.getAnimations().every((a) => a.playState !== "running" || a.effect.getTiming().iterations === Infinity)`)
 		if width == 390 || os.Getenv("COMFYUME_SCREENSHOTS") != "" {
 			look(t, p, fmt.Sprintf("new-take-%s-%d", name, width))
 		}

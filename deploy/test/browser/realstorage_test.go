@@ -58,7 +58,7 @@ func TestRealTakePlaysFromTheBucket(t *testing.T) {
 		_, err := os.Stat(filepath.Join(c.StateDir, "blobs", "blobs", name[:2], name))
 		return errors.Is(err, fs.ErrNotExist)
 	})
-	lookWhenStill(t, board, "storage-offloaded")
+	look(t, board, "storage-offloaded")
 
 	p := openAs(t, author, "/workshop/film")
 	clickInView(p, ".tile button.picture")

@@ -238,6 +238,7 @@ func TestEveryStateOfTheDashboard(t *testing.T) {
 // look judges what the page shows now.
 func look(t *testing.T, p *browser.Page, name string) {
 	t.Helper()
+	p.StopAnimations()
 	keep(p, "class-"+name)
 	for _, barrier := range p.Barriers() {
 		t.Errorf("%s: %s", name, barrier)

@@ -128,15 +128,6 @@ func (c *fullClass) runsAgain(board *browser.Page) {
 	}
 }
 
-// lookWhenStill is look once dialogs have faded in, which would otherwise lower their contrast.
-func lookWhenStill(t *testing.T, board *browser.Page, name string) {
-	t.Helper()
-	e2e.Until(t, time.Minute, "dialogs have faded in", func() bool {
-		return board.Text(`String(document.querySelector("dialog[open]")?.getAnimations().length ?? 0)`) == "0"
-	})
-	look(t, board, name)
-}
-
 // deleteLargest deletes user001's largest file on the Storage page.
 func deleteLargest(t *testing.T, board *browser.Page, screenshot string) {
 	t.Helper()
@@ -146,7 +137,7 @@ func deleteLargest(t *testing.T, board *browser.Page, screenshot string) {
 		t.Error("a file's name is shown without permission to view the workspace")
 	}
 	board.ClickOn("dialog[open] li:first-child input", 1)
-	lookWhenStill(t, board, screenshot)
+	look(t, board, screenshot)
 	press(board, "Delete selected")
 	board.WaitText("This deletes 189 MB")
 	confirm(t, board)
@@ -174,11 +165,11 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		c.fillTo(86)
 		board := c.openStorage()
 		board.WaitText("1 deleted take (189 MB)")
-		lookWhenStill(t, board, "storage")
+		look(t, board, "storage")
 		press(board, "Free space now")
 		board.WaitText("This includes 1 deleted take")
 		board.WaitText("frees about 189 MB")
-		lookWhenStill(t, board, "storage-free")
+		look(t, board, "storage-free")
 		confirm(t, board)
 		c.runsAgain(board)
 		if code, _, _, err := c.Client("user001").Do("POST", "/workshop/takes/restore", ids); err != nil || code != 404 {
@@ -200,7 +191,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		c.fillTo(91)
 		board := c.openStorage()
 		board.Screen(390, 1500, true)
-		lookWhenStill(t, board, "storage-phone")
+		look(t, board, "storage-phone")
 		deleteLargest(t, board, "storage-files-phone")
 		c.runsAgain(board)
 	})
@@ -212,7 +203,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		c.Launch(t)
 		c.Ready(t, 2*time.Minute)
 		board := c.openStorage()
-		lookWhenStill(t, board, "storage-full")
+		look(t, board, "storage-full")
 		deleteLargest(t, board, "storage-files")
 		c.runsAgain(board)
 	})
@@ -232,7 +223,7 @@ func TestStoragePageWarnsBeforeFilesMoveToTheBucket(t *testing.T) {
 	showPage(board, "storage")
 	press(board, "Turn on")
 	board.WaitText("These files will then have only one copy, in the bucket.")
-	lookWhenStill(t, board, "storage-bucket")
+	look(t, board, "storage-bucket")
 	confirm(t, board)
 	board.WaitText("No files stored only in the bucket")
 	press(board, "Turn off")
