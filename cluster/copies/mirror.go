@@ -135,8 +135,8 @@ func (m *Mirror) noteRead(ref cluster.Ref) {
 	m.lastRead[ref] = time.Now()
 }
 
-// LastRead returns when this server's copy of a blob was last opened. It is zero if that was
-// before the agent started.
+// LastRead returns when this server's copy of a blob was last opened, except to back it up or
+// replicate it. It is zero if that was before the agent started.
 func (m *Mirror) LastRead(ref cluster.Ref) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()

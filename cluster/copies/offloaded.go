@@ -205,12 +205,15 @@ func (s *peerStream) Close() error {
 }
 
 // Direct returns a view of the mirror that reads only this server's disk and bucket.
-func (m *Mirror) Direct() blob.Store { return direct{m} }
+func (m *Mirror) Direct() blob.Store { return direct{m, m.openLocal} }
 
-type direct struct{ *Mirror }
+type direct struct {
+	*Mirror
+	openOnDisk func(context.Context, blob.Ref) (blob.File, error)
+}
 
 func (d direct) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
-	f, err := d.openLocal(ctx, ref)
+	f, err := d.openOnDisk(ctx, ref)
 	if absentOrCorrupt(err) && d.IsLost(ref) {
 		return nil, blob.ErrLost
 	}

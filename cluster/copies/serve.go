@@ -36,7 +36,10 @@ func Serve(s *peer.Server, store *blob.Dir, table Table, named func(cluster.Ref)
 
 // Serve is like the function Serve, but also streams offloaded blobs from this server's bucket.
 func (m *Mirror) Serve(s *peer.Server, table Table) {
-	serve(s, &holder{store: m.cfg.Local, readable: m.Direct(), table: table, catchUp: m.cfg.CatchUp, lent: lent{named: m.Holds}})
+	serve(s, &holder{
+		store: m.cfg.Local, readable: direct{m, m.cfg.Local.Open}, table: table,
+		catchUp: m.cfg.CatchUp, noteRead: m.noteRead, lent: lent{named: m.Holds},
+	})
 }
 
 func serve(s *peer.Server, h *holder) {
@@ -61,6 +64,7 @@ type holder struct {
 	readable blob.Store // store, and the offloaded blobs
 	table    Table
 	catchUp  func(context.Context, jobs.Lease) error // may be nil
+	noteRead func(cluster.Ref)                       // may be nil
 	lent     lent
 }
 
@@ -125,7 +129,13 @@ func (h *holder) get(w http.ResponseWriter, r *http.Request, who peer.Who) error
 	if err := h.mayRead(who, l, ref, !asks); err != nil {
 		return err
 	}
-	switch size, here := h.store.Has(r.Context(), ref); {
+	size, here := h.store.Has(r.Context(), ref)
+	// Jobs and streams use a file. Any other download is a server replicating it.
+	used := !asks && (l.Worker != "" || q.Has("verified"))
+	if used && here && h.noteRead != nil {
+		h.noteRead(ref)
+	}
+	switch {
 	case r.Method == http.MethodHead:
 	case q.Has("part"):
 		return h.part(r.Context(), w, ref, q)

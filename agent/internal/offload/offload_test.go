@@ -186,7 +186,6 @@ func TestServerWithoutABucketUsesAnother(t *testing.T) {
 		all := strings.Repeat("L", 16)
 		large.expectLayout(clips, all)
 		small.check(small.Core.Offload.Check(t.Context()))
-		small.expectIntact(clips[3:]) // more recently than the other server read them
 
 		// Only one server has the setting on. The other neither drops its copies nor deletes the records.
 		small.enabled.Store(true)
