@@ -57,7 +57,7 @@ function actions(takes) {
       button("Compare", {
         icon: "compare",
         look: "main",
-        press: () => (takes.length === 2 ? show(first, takes[1]) : together(takes.toReversed())),
+        press: () => (takes.length === 2 ? show(first, takes[1]) : together(comparisonOrder(takes))),
       }),
     button("Star", { icon: "star", acts: true, press: () => mark(takes, "star").then(clearSelection) }),
     isOne && shareTakeButton(first),
@@ -76,4 +76,14 @@ export function drawSelection() {
   parts(selectionBar, [["actions", takes.length > 0 && [ids(takes), shareOf(takes[0])?.to, state.takes.length], () => actions(takes)]]);
   if (hadFocus && !takes.length && document.activeElement === document.body && byKeyboard) page.focus(newest);
   [newest] = takes;
+}
+
+/**
+ * Orders one shot's takes by number, because they can finish out of order.
+ * @param {any[]} takes Newest first.
+ * @returns {any[]}
+ */
+function comparisonOrder(takes) {
+  const oneShot = takes.every((take) => take.shot_id === takes[0].shot_id);
+  return oneShot ? takes.toReversed().sort((a, b) => a.n - b.n) : takes.toReversed();
 }
