@@ -37,7 +37,8 @@ import (
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 //	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs; class defaults
 //	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files; conditional writes; former class defaults
-const baseLevel = 15
+//	16 one deployment for each container; when the renting settings changed
+const baseLevel = 16
 
 // ConditionalWritesLevel is the level from which every server checks files.PutDoc's IfRevision.
 const ConditionalWritesLevel = 15
