@@ -49,5 +49,6 @@ if [ "$(id -u)" = 0 ]; then
   # A subshell would still show the key in /proc, so this starts a new shell.
   bash -c "$(declare -p cache; declare -f); prepare $state/prepare.log $state/prepare-media.log" &
 fi
-name={{.NamePrefix}}$(od -An -N4 -tx4 /dev/urandom | tr -d ' ')
+prefix=${WORKSHOP_REPLICA_NAME:+$WORKSHOP_REPLICA_NAME-}
+name=${prefix:-{{.NamePrefix}}}$(od -An -N4 -tx4 /dev/urandom | tr -d ' ')
 COMFYUME_TS_AUTHKEY=$key exec "$agent" run --state-dir="$state" --hostname="$name"{{range .Flags}} {{word .}}{{end}}

@@ -33,8 +33,8 @@ func (c *Client) Definition(ctx context.Context, name string) (Definition, error
 
 // Paused reports whether a deployment starts no replicas because its owner has paused it.
 func (c *Client) Paused(ctx context.Context, name string) (bool, error) {
-	reply, err := getItem[struct{ Status string }](ctx, c, deployments, name, "/status")
-	return reply.Status == "paused", err
+	status, err := c.DeploymentStatus(ctx, name)
+	return status == "paused", err
 }
 
 // Where a replica's persistent storage is mounted, and the size of the deployment's own disk.

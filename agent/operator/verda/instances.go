@@ -25,6 +25,7 @@ type Instance struct {
 	OSVolume string // id
 	Script   string // id of its startup script
 	Tags     map[string]string
+	IP       string // "" until it has an address
 }
 
 // Gone reports whether the instance no longer exists.
@@ -65,6 +66,7 @@ type tagJSON struct {
 type instanceJSON struct {
 	ID, Hostname, Description, Location, Status string
 
+	IP       any // another format must not keep a machine from being deleted
 	GPU      gpuJSON
 	Tags     []tagJSON
 	Type     string    `json:"instance_type"`
@@ -81,6 +83,7 @@ func (j instanceJSON) instance() Instance {
 		GPUs: j.GPU.Count, Spot: j.Spot, Price: int64(j.Price), Created: time.Time(j.Created), OSVolume: j.OSVolume, Script: j.Script,
 		Tags: map[string]string{},
 	}
+	in.IP, _ = j.IP.(string)
 	for _, tag := range j.Tags {
 		in.Tags[tag.Key] = tag.Value
 	}
@@ -116,7 +119,7 @@ func (c *Client) listInstances(ctx context.Context, query url.Values) (out []Ins
 // Instance reads one instance. A deleted one is either Gone or ErrNotFound.
 func (c *Client) Instance(ctx context.Context, id string) (Instance, error) {
 	if c.DryRun != nil && id == placeholderID {
-		return Instance{ID: id, Status: "running", OSVolume: placeholderID + "-os-volume"}, nil
+		return Instance{ID: id, Status: "running", IP: "192.0.2.1", OSVolume: placeholderID + "-os-volume"}, nil
 	}
 	row, err := getItem[instanceJSON](ctx, c, "/instances", id, "")
 	if err != nil {

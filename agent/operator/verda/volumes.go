@@ -3,9 +3,11 @@ package verda
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -100,6 +102,43 @@ func (c *Client) Volume(ctx context.Context, id string) (Volume, error) {
 		return Volume{}, fmt.Errorf("volume %s: %w", id, ErrNotFound)
 	}
 	return row.volume(), nil
+}
+
+// AttachedInstances returns the sorted ids of the instances that a volume is attached to.
+func (c *Client) AttachedInstances(ctx context.Context, volumeID string) (ids []string, err error) {
+	row, err := getItem[struct {
+		ID        string
+		Instance  string `json:"instance_id"`
+		Instances []any  // ids in the specification, objects in the Go SDK
+	}](ctx, c, "/volumes", volumeID, "")
+	if err != nil {
+		return nil, err
+	}
+	if row.Instance != "" {
+		ids = append(ids, row.Instance)
+	}
+	for _, item := range row.Instances {
+		if fields, ok := item.(object); ok {
+			item = fields["id"]
+		}
+		id, _ := item.(string)
+		ids = append(ids, id)
+	}
+	if row.ID != volumeID || slices.Contains(ids, "") { // A partial list would look like a lost attachment.
+		return nil, unreadable("GET /volumes/" + volumeID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
+}
+
+// AttachVolume attaches a shared volume to one more instance, which must have an address. Deleting the
+// instance undoes it. It avoids instance_ids, which might replace the volume's other instances.
+func (c *Client) AttachVolume(ctx context.Context, volumeID, instanceID string) error {
+	if volumeID == "" || instanceID == "" {
+		return errors.New("attaching needs a volume and an instance")
+	}
+	_, err := c.call(ctx, "PUT /volumes", object{"action": "attach", "id": volumeID, "instance_id": instanceID})
+	return err
 }
 
 // DeleteOSVolume permanently deletes an OS volume, also from the trash. It succeeds if the volume is

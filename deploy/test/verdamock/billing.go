@@ -74,7 +74,7 @@ func (m *Mock) rate() (b Bill) {
 	}
 	for _, d := range m.deployments {
 		if d.container == nil {
-			b.Replicas += d.price * float64(len(d.replicas))
+			b.Replicas += d.price * float64(len(d.listed()))
 		}
 	}
 	return b
@@ -83,7 +83,7 @@ func (m *Mock) rate() (b Bill) {
 // billIntervals charges for each ten minutes that a replica begins, without a refund. Verda's "10-minute
 // intervals" could also mean prorated usage, which is how AddDeployment's replicas are billed.
 func (m *Mock) billIntervals(d *deployment) {
-	for _, r := range d.replicas {
+	for _, r := range d.listed() {
 		if d.container != nil && !r.paidUntil.After(m.now) {
 			r.paidUntil = m.now.Add(prepaidPeriod)
 			m.bill.Replicas += d.price * prepaidPeriod.Hours()

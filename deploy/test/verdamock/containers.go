@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -49,6 +48,7 @@ type deployment struct {
 	paused    bool
 	replicas  []*replica
 	waiting   []*request
+	log       []logEntry
 	downAt    time.Time // when the surplus replicas are stopped; zero if there are none
 }
 
@@ -57,6 +57,7 @@ type replica struct {
 	due       time.Time // of its next state change
 	serving   *request
 	paidUntil time.Time // see billIntervals
+	stuck     string    // the status from Config.ReplicaOutcome
 }
 
 type request struct {
@@ -91,7 +92,7 @@ func (m *Mock) endpoint(name string) string { return m.base + "/containers/" + n
 // Replicas returns the replicas of a deployment that are not gone, oldest first.
 func (m *Mock) Replicas(name string) (out []Replica) {
 	m.do(func() {
-		for _, r := range cmp.Or(m.findDeployment(name), &deployment{}).replicas {
+		for _, r := range cmp.Or(m.findDeployment(name), &deployment{}).listed() {
 			out = append(out, r.Replica)
 		}
 	})
@@ -116,7 +117,7 @@ func (d *deployment) events(consider func(time.Time)) {
 
 func (m *Mock) setState(d *deployment, r *replica, state string, lasts time.Duration) {
 	r.State, r.due = state, m.now.Add(lasts)
-	if hook := m.cfg.OnReplica; hook != nil {
+	if hook := m.cfg.OnReplica; hook != nil && r.stuck == "" {
 		snapshot := r.Replica
 		m.hooks = append(m.hooks, func() { hook(d.Name, snapshot) })
 	}
@@ -129,7 +130,7 @@ func (m *Mock) scale(d *deployment) {
 	busy := 0
 	for _, r := range d.replicas {
 		switch due := !r.due.After(m.now); {
-		case due && r.State == "starting":
+		case due && r.State == "starting" && r.stuck == "":
 			m.setState(d, r, "running", 0)
 		case due && r.State == "terminating":
 			m.setState(d, r, "gone", 0)
@@ -161,7 +162,14 @@ func (m *Mock) scale(d *deployment) {
 	for range wanted - len(live) {
 		r := &replica{Replica: Replica{ID: m.newID(), State: "starting", Started: m.now}, due: m.now.Add(d.StartTime)}
 		m.configure(d, &r.Replica)
+		m.decideOutcome(d, r)
 		d.replicas = append(d.replicas, r)
+	}
+	for i := len(live) - 1; i >= 0 && len(live) > wanted; i-- {
+		if r := live[i]; r.stuck != "" {
+			live = slices.Delete(live, i, i+1)
+			d.replicas = slices.DeleteFunc(d.replicas, func(other *replica) bool { return other == r })
+		}
 	}
 	m.billIntervals(d)
 	switch {
@@ -251,23 +259,6 @@ func (m *Mock) listDeployments(c *call) reply {
 		out = append(out, m.getDeployment(d, c).body)
 	}
 	return reply{200, out}
-}
-
-func getDeploymentStatus(d *deployment, _ *call) reply {
-	if d.paused {
-		return reply{200, object{"status": "paused"}}
-	}
-	return reply{200, object{"status": "healthy"}}
-}
-
-func listReplicas(d *deployment, c *call) reply {
-	out := []object{}
-	for _, r := range d.replicas {
-		if c.fault != EmptyList {
-			out = append(out, object{"id": r.ID, "status": strings.Replace(r.State, "starting", "initializing", 1), "started_at": timestamp(r.Started)})
-		}
-	}
-	return reply{200, object{"list": out}}
 }
 
 func getScaling(d *deployment, _ *call) reply {

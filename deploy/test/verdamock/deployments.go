@@ -80,6 +80,8 @@ func (m *Mock) createDeployment(c *call) reply {
 		return invalid("invalid deployment")
 	case m.findDeployment(in.Name) != nil:
 		return refuse(409, "conflict", "A deployment with this name already exists")
+	case m.cfg.MaxDeployments > 0 && len(m.deployments) >= m.cfg.MaxDeployments:
+		return invalid("The project's deployment quota has been reached")
 	}
 	d := &deployment{Deployment: Deployment{Name: in.Name, StartTime: m.cfg.BootTime}, created: m.now, disk: m.newID()}
 	if why := m.define(d, in); why != "" {

@@ -105,6 +105,7 @@ func (m *Mock) routes() {
 		"POST /container-deployments/{id}/resume":   m.onDeployment(setPaused(false)),
 
 		"POST /container-deployments/{id}/purge-queue": m.onDeployment(purgeQueue),
+		"GET /container-deployments/{id}/system-logs":  m.onDeployment(m.getSystemLog),
 
 		"POST /container-deployments":        m.createDeployment,
 		"PATCH /container-deployments/{id}":  m.onDeployment(m.patchDeployment),

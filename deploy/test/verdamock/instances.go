@@ -215,6 +215,21 @@ func (m *Mock) getInstance(c *call) reply {
 	return reply{200, in.view()}
 }
 
+// Order is what Config.Outcome knows about a request for an instance.
+type Order struct {
+	Type, Location string
+	Spot, Volume   bool // Volume: it has existing_volumes
+}
+
+// The results of Config.Outcome. The wording and status codes of the refusals are assumed.
+const (
+	Unavailable    = "unavailable"    // 503 without a code
+	OverQuota      = "over_quota"     // 400 about a quota
+	VolumeRefused  = "volume_refused" // 400 about existing_volumes
+	LateNoCapacity = "no_capacity"    // accepted, and has this status after BootTime
+	LateFailure    = "error"          // likewise
+)
+
 type order struct {
 	Type        string   `json:"instance_type"`
 	Image       string   `json:"image"`
@@ -292,13 +307,25 @@ func (m *Mock) createInstance(c *call) reply {
 	if c.fault == NoCapacity || m.soldOut[stockKey{o.Type, o.Location, o.Spot}] {
 		return refuse(503, "service_unavailable", "Not enough resources to deploy")
 	}
+	var outcome string
+	if m.cfg.Outcome != nil {
+		outcome = m.cfg.Outcome(Order{Type: o.Type, Location: o.Location, Spot: o.Spot, Volume: len(o.Existing) > 0})
+	}
+	switch outcome {
+	case Unavailable:
+		return reply{503, object{"message": "Service Unavailable"}}
+	case OverQuota:
+		return invalid("This order exceeds the project's GPU quota")
+	case VolumeRefused:
+		return invalid("existing_volumes must be detached volumes")
+	}
 	in := &instance{
 		Instance: Instance{
 			Hostname: o.Hostname, Type: o.Type, Image: o.Image, Location: o.Location, Status: "ordered", Spot: o.Spot,
 			Price: price, Created: m.now, Tags: map[string]string{},
 		},
 		description: o.Description, scriptID: o.Script, keys: o.Keys,
-		outcome: "running", due: m.now.Add(m.cfg.BootTime / 10),
+		outcome: cmp.Or(outcome, "running"), due: m.now.Add(m.cfg.BootTime / 10),
 	}
 	for _, tag := range o.Tags {
 		in.Tags[strings.ToLower(tag.Key)] = tag.Value
@@ -315,7 +342,9 @@ func (m *Mock) createInstance(c *call) reply {
 	}
 	m.addInstance(in, diskName, diskGB)
 	for _, id := range o.Existing {
-		m.attach(m.findVolume(id), in)
+		if v := m.findVolume(id); !v.shared() || !m.cfg.IgnoreExistingVolumes {
+			m.attach(v, in)
+		}
 	}
 	return reply{202, plain(in.ID)}
 }

@@ -36,6 +36,18 @@ type Config struct {
 	PageSize  int           // of a list that was requested without one; 0 means the whole list
 	NoSSHKey  bool          // the account starts without a key
 
+	IgnoreExistingVolumes bool // an order's shared volume is not attached until PUT /volumes asks for it
+	AttachReplaces        bool // attaching with PUT /volumes drops the volume's other instances
+	MaxDeployments        int  // including the owner's; 0 means no limit
+
+	// Outcome decides each valid order that is in stock and affordable: "" or one of Unavailable,
+	// OverQuota, VolumeRefused, LateNoCapacity and LateFailure. It must not call the Mock.
+	Outcome func(Order) string
+	// ReplicaOutcome decides each new replica. With a status, the replica never starts or reaches
+	// OnReplica, and it goes as soon as it is not wanted. It is listed and billed unless the status is
+	// "quota_reached". The lines of log are added to the system log. It must not call the Mock.
+	ReplicaOutcome func(deployment, compute string) (status, log string)
+
 	OnBoot    func(Instance) // the instance is running and executes its Script
 	OnEnd     func(Instance) // the instance was deleted or reclaimed, whether or not it had booted
 	OnReplica func(deployment string, r Replica)
@@ -195,8 +207,8 @@ func (m *Mock) violate(format string, args ...any) {
 	m.violations = append(m.violations, fmt.Sprintf(format, args...))
 }
 
-// Violations lists every attempt to change a foreign instance, volume or key, or to delete a shared
-// volume. The Mock carries such requests out, as Verda would.
+// Violations lists every attempt to change a foreign instance, volume or key, to delete or detach
+// a shared volume, or to send instance_ids. The Mock carries such requests out, as Verda would.
 func (m *Mock) Violations() (out []string) {
 	m.do(func() { out = slices.Clone(m.violations) })
 	return out

@@ -42,8 +42,26 @@ func (v *volume) attachable(location string) bool {
 }
 
 func (m *Mock) attach(v *volume, in *instance) {
-	v.instances = append(v.instances, in.ID)
-	in.Volumes = append(in.Volumes, v.id)
+	if !slices.Contains(v.instances, in.ID) {
+		v.instances = append(v.instances, in.ID)
+	}
+	if !slices.Contains(in.Volumes, v.id) {
+		in.Volumes = append(in.Volumes, v.id)
+	}
+}
+
+// Attach attaches a volume to an instance, as its owner would in the console.
+func (m *Mock) Attach(volumeID, instanceID string) {
+	m.do(func() { m.attach(m.findVolume(volumeID), m.byID[instanceID]) })
+}
+
+// Attached reports whether an instance can mount a volume now.
+func (m *Mock) Attached(volumeID, instanceID string) (attached bool) {
+	m.do(func() {
+		v := m.findVolume(volumeID)
+		attached = v != nil && slices.Contains(v.instances, instanceID)
+	})
+	return attached
 }
 
 func (v *volume) detach(instance string) {
@@ -151,6 +169,7 @@ type volumeAction struct {
 	Action    string `json:"action"`
 	IDs       idList `json:"id"`
 	Instance  string `json:"instance_id"`
+	Instances idList `json:"instance_ids"`
 	Permanent bool   `json:"is_permanent"`
 }
 
@@ -181,6 +200,9 @@ func (m *Mock) actOnVolume(a volumeAction, id string) reply {
 	if v == nil {
 		return notFound("volume")
 	}
+	if a.Instances != nil {
+		m.violate("instance_ids, which may replace the instances of the volume %s", v.name)
+	}
 	switch a.Action {
 	case "attach":
 		in := m.byID[a.Instance]
@@ -190,8 +212,17 @@ func (m *Mock) actOnVolume(a volumeAction, id string) reply {
 		if in.Foreign {
 			m.violate("attach to the foreign instance %s", in.Hostname)
 		}
+		if in.Status != "running" && in.Status != "offline" { // Verda's Terraform provider waits for an address.
+			return refuse(403, "forbidden_action", "Cannot attach a volume to an instance that is "+in.Status)
+		}
+		if m.cfg.AttachReplaces {
+			v.instances = nil
+		}
 		m.attach(v, in)
 	case "detach":
+		if v.shared() {
+			m.violate("detach of the shared volume %s", v.name)
+		}
 		for _, id := range slices.Clone(v.instances) {
 			if a.Instance != "" && a.Instance != id {
 				continue
