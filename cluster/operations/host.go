@@ -11,7 +11,7 @@ var rejoinedName = regexp.MustCompile(`^(comfyume-gpu-[0-9a-f]{8})-[0-9]+$`)
 // adds a number if a machine joins again with a new identity. That is only recognised for generated
 // names, where it can't be another host's name.
 func (r Rented) Hosts(member string) bool {
-	if r.Member != "" && member == r.Member {
+	if r.Member != "" && member == r.Member || r.Container && strings.HasPrefix(member, r.ReplicaName()+"-") {
 		return true
 	}
 	if strings.HasPrefix(member, r.Name+"-") {

@@ -87,6 +87,8 @@ type Progress struct {
 	Warnings []Fault `cbor:",omitempty" json:",omitempty"`
 	// Unwritable says that it failed because the agent cannot write to the shared volume.
 	Unwritable bool `cbor:",omitempty" json:",omitempty"`
+	// FailingSeconds is the time from this phase's first failure to its latest. It doesn't grow during a retry.
+	FailingSeconds int64 `cbor:",omitempty" json:",omitempty"`
 }
 
 // Fault is a pack that keeps its environment from being installed or started.
@@ -139,6 +141,7 @@ func (r Report) Bounded() Report {
 			continue
 		}
 		q := Progress{Phase: p.Phase, Seconds: max(0, min(p.Seconds, 1e7)), Failed: p.Failed, Unwritable: p.Unwritable, Blames: cluster.Plain(p.Blames, 100)}
+		q.FailingSeconds = max(0, min(p.FailingSeconds, 1e7))
 		for _, line := range p.Lines[:min(len(p.Lines), MaxLines)] {
 			q.Lines = append(q.Lines, strings.Clone(cluster.Plain(line, 240)))
 		}

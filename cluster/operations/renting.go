@@ -47,11 +47,17 @@ type RentingSettings struct {
 	// MaxPrice is the highest hourly price of one machine. With it, Types and Location are tried first,
 	// then any type that fits and, for a class, any location. Without it, nothing else is rented.
 	MaxPrice jobs.Price `cbor:"12,keyasint,omitzero" json:"max_price,omitzero"`
-	// Containers rents replicas of the workshop's own container deployment instead of instances.
+	// Containers rents replicas of the workshop's own container deployments instead of instances.
 	Containers bool `cbor:"13,keyasint,omitempty" json:"containers,omitempty"`
 	// ContainerImage replaces the public image that they start from.
 	ContainerImage string `cbor:"14,keyasint,omitempty" json:"container_image,omitempty"`
+	// Saved is when the admin last saved these settings.
+	Saved int64 `cbor:"15,keyasint,omitempty" json:"-"`
 }
+
+// RentalHistoryLevel is the level from which every server stores Saved, Proven and KeyExpires, and
+// can manage several container deployments.
+const RentalHistoryLevel = 16
 
 // MaxPriceLevel is the level from which every server stores MaxPrice, WithoutVolume and Replaces.
 const MaxPriceLevel = 15
@@ -92,15 +98,20 @@ type Rented struct {
 	Failure string `cbor:"19,keyasint,omitempty" json:"failure,omitempty"`
 	Log     string `cbor:"20,keyasint,omitempty" json:"log,omitempty"`
 
-	// WithoutVolume is set if the machine is in another location than the shared volume.
+	// WithoutVolume is set if the machine is in another location than the shared volume, or that didn't mount.
 	WithoutVolume bool `cbor:"21,keyasint,omitempty" json:"without_volume,omitempty"`
 	// Replaces names the unresponsive machine in whose place this one was rented.
 	Replaces string `cbor:"22,keyasint,omitempty" json:"replaces,omitempty"`
 
-	// Container is set for a replica of the managed deployment, whose name is then in Instance.
+	// Container is set for the replica of one of the workshop's deployments, whose name is then in Instance.
 	Container bool `cbor:"23,keyasint,omitempty" json:"container,omitempty"`
 	// Member is that replica's name in the workshop. It changes if the provider restarts the replica.
 	Member string `cbor:"24,keyasint,omitempty" json:"-"`
+	// KeyExpires is when that replica's tailnet key expires.
+	KeyExpires int64 `cbor:"25,keyasint,omitempty" json:"-"`
+
+	// Proven is set once it has worked for long enough that earlier failures no longer count.
+	Proven bool `cbor:"26,keyasint,omitempty" json:"-"`
 }
 
 // Stage is how far a rented machine is through its life.

@@ -218,8 +218,8 @@ func rows() []command {
 		row[operations.SetBudget](7, planOperations, Instructor, below(RentalDetailsLevel, withoutEnteredAmount), audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
 		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),
 
-		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), below(operations.MaxPriceLevel, withoutMaxPrice), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
-		row[operations.PutRented](9, planOperations, Core, below(RentalDetailsLevel, withoutFailure), below(operations.MaxPriceLevel, withoutPlacement), audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
+		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), below(operations.MaxPriceLevel, withoutMaxPrice), below(operations.RentalHistoryLevel, withoutSaved), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
+		row[operations.PutRented](9, planOperations, Core, below(RentalDetailsLevel, withoutFailure), below(operations.MaxPriceLevel, withoutPlacement), below(operations.RentalHistoryLevel, withoutProven), audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
 		row[operations.SetBlockedJobs](operations.BlockedJobsLevel, planOperations, Core, harmless),
 		row[operations.SetManagedDeployment](operations.ContainersLevel, planOperations, Core, audited(func(*Machine, *operations.SetManagedDeployment) note { return note{} }, "removed the container deployment")),
 		row[operations.SetScaled](9, planOperations, Core, harmless),

@@ -26,6 +26,9 @@ type CheckEstimate struct {
 	WithRender CheckCost  `json:"with_render"`
 
 	WithRehearsal CheckCost `json:"with_rehearsal"`
+
+	Location      string `json:"location,omitempty"`
+	WithoutVolume bool   `json:"without_volume,omitempty"` // it has to download the models
 }
 
 // CheckCost is the expected time and cost of a check, and those at which it gives up.

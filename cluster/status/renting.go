@@ -23,7 +23,9 @@ type Renting struct {
 	TargetNote string `json:"target_note,omitempty"`
 	// Extra is set while waits are long, no target wait is set, and another machine would help.
 	Extra *ExtraMachine `json:"extra,omitempty"`
-	// ManagedDeployment names the container deployment that the workshop created, until it is removed.
+	// Deployments names the container deployments that the workshop created, until they are removed.
+	Deployments []string `json:"deployments,omitempty"`
+	// ManagedDeployment names the first of them.
 	ManagedDeployment string `json:"managed_deployment,omitempty"`
 }
 
@@ -68,6 +70,9 @@ type Offer struct {
 	// StockElsewhere and SpotStockElsewhere are the other locations that have it.
 	StockElsewhere     []string `json:"stock_elsewhere,omitempty"`
 	SpotStockElsewhere []string `json:"spot_stock_elsewhere,omitempty"`
+	// Prices and SpotPrices hold the hourly price in each location, in the unit and currency of Price.
+	Prices     map[string]int64 `json:"prices,omitempty"`
+	SpotPrices map[string]int64 `json:"spot_prices,omitempty"`
 }
 
 // The kinds of AccountItem.
@@ -76,6 +81,7 @@ const (
 	AccountVolume       = "volume"
 	AccountSharedVolume = "shared-volume"
 	AccountScript       = "script"
+	AccountDeployment   = "deployment" // only the workshop's own are listed
 )
 
 // AccountItem is something that exists in the Verda account, whoever created it.

@@ -35,6 +35,7 @@ type Keeper struct {
 	orders    *operations.Orders // nil until the leader has answered
 	report    operations.Report
 	since     map[string]time.Time // of each task's phase
+	failedAt  map[string]time.Time // when that phase first failed
 	base      install.Base
 	installed install.Installed                   // what base is, if the agent installed it
 	folders   map[string]string                   // that tasks use
@@ -56,8 +57,8 @@ func New(cfg *config.Config, leader func(context.Context, operations.Report) (op
 	in := Installer(cfg)
 	return &Keeper{
 		cfg: cfg, log: cfg.Logger.With("component", "software"), in: in, releases: in, leader: leader, since: map[string]time.Time{}, folders: map[string]string{},
-		working: map[install.Base][][]operations.Pin{},
-		report:  operations.Report{Installs: cfg.Installs(), FetchesSources: true, Tasks: map[string]operations.Progress{}},
+		working: map[install.Base][][]operations.Pin{}, failedAt: map[string]time.Time{},
+		report: operations.Report{Installs: cfg.Installs(), FetchesSources: true, Tasks: map[string]operations.Progress{}},
 	}
 }
 
@@ -117,6 +118,10 @@ func (k *Keeper) failed(key string, err error) (passes bool) {
 	defer k.mu.Unlock()
 	was := k.report.Tasks[key]
 	p := operations.Progress{Phase: cmp.Or(was.Phase, operations.Libraries), Failed: true, Lines: install.Last(err.Error())}
+	if !was.Failed {
+		k.failedAt[key] = time.Now()
+	}
+	p.FailingSeconds = int64(time.Since(k.failedAt[key]).Seconds())
 	p.Unwritable = errors.Is(err, errUnwritableShare)
 	if f, ok := errors.AsType[*install.Failure](err); ok {
 		p.Blames, p.Faults = f.Blames, f.Faults
