@@ -16,11 +16,11 @@ var commentLine = regexp.MustCompile(`(?m)^ *# .*\n`)
 // containerCommand packs the setup script into one line. It is compressed because Vast limits a
 // start command to 4,048 characters.
 func containerCommand(script string) (string, error) {
-	printScript, err := pack(script)
-	return fmt.Sprintf(`bash -c 'umask 077; %s >/root/first-boot && exec bash /root/first-boot'`, printScript), err
+	packed, err := pack(script)
+	return fmt.Sprintf(`bash -c 'umask 077; echo %s | base64 -d | gzip -d >/root/first-boot && exec bash /root/first-boot'`, packed), err
 }
 
-// pack returns a pipeline that prints a script. It has no quotes or dollar signs for a platform to interpret.
+// pack returns a script as gzip in base64, which has no quotes or dollar signs for a platform to interpret.
 func pack(script string) (string, error) {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
@@ -28,5 +28,5 @@ func pack(script string) (string, error) {
 	if err = errors.Join(err, w.Close()); err != nil {
 		return "", fmt.Errorf("compress the setup script: %w", err)
 	}
-	return "echo " + base64.StdEncoding.EncodeToString(packed.Bytes()) + " | base64 -d | gzip -d", nil
+	return base64.StdEncoding.EncodeToString(packed.Bytes()), nil
 }

@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster/operations"
 )
@@ -17,6 +18,10 @@ const (
 	ReplicaNameVariable = "WORKSHOP_REPLICA_NAME"
 	// ReplicaPort is where a replica answers health checks.
 	ReplicaPort = 8000
+
+	argumentLength = 250 // Verda refuses more than 253 characters.
+	// joinArguments runs the packed script. It avoids "$(" and "$$", which Kubernetes rewrites.
+	joinArguments = `source <(printf %s "$@" | base64 -d | gzip -d)`
 )
 
 //go:embed replica.sh
@@ -49,6 +54,10 @@ func (s *script) replicaCommand(share string, settings map[string]string) ([]str
 	if err != nil {
 		return nil, err
 	}
-	printScript, err := pack(text)
-	return []string{"bash", "-c", "source <(" + printScript + ")"}, err
+	packed, err := pack(text)
+	command := []string{"bash", "-c", joinArguments, "replica"}
+	for part := range slices.Chunk([]byte(packed), argumentLength) {
+		command = append(command, string(part))
+	}
+	return command, err
 }

@@ -1,6 +1,7 @@
 package invite
 
 import (
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,11 +14,11 @@ import (
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
 )
 
-const echoAgent = "#!/bin/sh\necho \"key=$COMFYUME_TS_AUTHKEY $*\"\n"
+const echoAgent = "#!/bin/sh\nprintf '%s\\n' \"key=$COMFYUME_TS_AUTHKEY $*\"\n"
 
 // runReplica runs the start command as if without root, so that it only writes to a temporary folder.
 // The workshop's usual and spare addresses serve the given agents.
-func runReplica(t *testing.T, usual, spare string) (string, error) {
+func runReplica(t *testing.T, usual, spare, idleHook string, env ...string) (string, error) {
 	t.Helper()
 	serve := func(agent string) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -30,10 +31,16 @@ func runReplica(t *testing.T, usual, spare string) (string, error) {
 	}
 	sum, dir := weightstest.Sum([]byte(echoAgent)), t.TempDir()
 	s := script{offer: offer{serve(usual), map[string]string{"x86_64": sum, "aarch64": sum}}, OtherDoor: serve(spare)}
-	command, err := s.replicaCommand("/data", map[string]string{"protect-key": "false"})
+	command, err := s.replicaCommand("/data", map[string]string{"protect-key": "false", "idle-hook": idleHook})
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, argument := range command {
+		if len(argument) > 253 || strings.Contains(argument, "$(") || strings.Contains(argument, "$$") {
+			t.Fatalf("Verda would refuse or rewrite %q", argument)
+		}
+	}
+	t.Logf("%d arguments", len(command))
 	for name, body := range map[string]string{"id": "echo 1000", "sleep": "env"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+body), 0o700); err != nil {
 			t.Fatal(err)
@@ -41,27 +48,69 @@ func runReplica(t *testing.T, usual, spare string) (string, error) {
 	}
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "TMPDIR=" + dir, ReplicaKeyVariable + "=tskey-test"}
+	cmd.Env = append(cmd.Env, env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 
 func TestReplicaFallsBackToTheSpareAddress(t *testing.T) {
-	out, err := runReplica(t, "a parking page", echoAgent)
+	out, err := runReplica(t, "a parking page", echoAgent, "")
 	want := regexp.MustCompile(`^key=tskey-test run --state-dir=\S+ --hostname=comfyume-replica-[0-9a-f]{8} --probe-listen=:8000 --protect-key=true --roles=gpu --share=/data\n$`)
 	if err != nil || !want.MatchString(out) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
+func TestReplicaGetsLongSettingsAndAFreshName(t *testing.T) {
+	const characters = "abcdefXYZ0189 $()'\"`\\#%*;"
+	random, names := rand.New(rand.NewPCG(1, 2)), map[string]bool{}
+	hostname := regexp.MustCompile(`--hostname=comfyume-replica-abc1234-[0-9a-f]{8} `)
+	for length := 0; length <= 4000; length += 500 {
+		hook := []byte("echo $(PATH) $$")
+		for range length {
+			hook = append(hook, characters[random.IntN(len(characters))])
+		}
+		out, err := runReplica(t, echoAgent, "", string(hook), ReplicaNameVariable+"=comfyume-replica-abc1234")
+		name := hostname.FindString(out)
+		if err != nil || name == "" || names[name] || !strings.Contains(out, " --idle-hook="+string(hook)+" --") {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		names[name] = true
+	}
+}
+
+var cachedPackages = regexp.MustCompile(`(?ms)^cached_packages\(\) \{$.*?^\}$`).FindString(replicaScript)
+
+func TestReplicasThatSaveTogetherLeaveOneWholeArchive(t *testing.T) {
+	// Each replica's package repeats its own number, and none saves before all have installed.
+	const script = `
+		dpkg-query() { echo bash; }
+		dpkg() { uniq -c "$4" | awk '{ print $1 }'; }
+		packages() {
+			yes $i | head -n 500000 >"$(dirname "$APT_CONFIG")/a.deb"
+			touch ready$i
+			until ls ready{1..6} &>/dev/null; do sleep 0.01; done
+		}
+		umask 022; cache=$PWD/software TMPDIR=$PWD; export TMPDIR
+		for i in {1..6}; do cached_packages ffmpeg && cached_packages ffmpeg & done
+		wait
+		ls software | wc -l
+	`
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", cachedPackages+script)
+	cmd.Dir = t.TempDir()
+	if out, err := cmd.Output(); err != nil || string(out) != strings.Repeat("500000\n", 6)+"1\n" {
+		t.Errorf("got %q, %v", out, err)
+	}
+}
+
 func TestReplicaGivesUpWithoutPassingOnItsKey(t *testing.T) {
-	out, err := runReplica(t, echoAgent+"# altered", "")
+	out, err := runReplica(t, echoAgent+"# altered", "", "")
 	if err == nil || strings.Count(out, "Could not download") != 10 || strings.Contains(out, "tskey-test") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
 func TestReplicaReusesOnlyItsOwnPackages(t *testing.T) {
-	function := regexp.MustCompile(`(?ms)^cached_packages\(\) \{$.*?^\}$`).FindString(replicaScript)
 	const stubs = `
 		dpkg-query() { echo bash; }
 		dpkg() { cat "$4"; }
@@ -76,7 +125,7 @@ func TestReplicaReusesOnlyItsOwnPackages(t *testing.T) {
 		"truncate -s 514 software/*":      "apt",
 		"dpkg-query() { echo newer; }":    "apt",
 	} {
-		cmd := exec.CommandContext(t.Context(), "bash", "-c", function+stubs+"cached_packages ffmpeg; "+change+"; cached_packages ffmpeg")
+		cmd := exec.CommandContext(t.Context(), "bash", "-c", cachedPackages+stubs+"cached_packages ffmpeg; "+change+"; cached_packages ffmpeg")
 		cmd.Dir = t.TempDir()
 		if out, err := cmd.Output(); err != nil || string(out) != "apt\n"+want+"\n" {
 			t.Errorf("after %s: got %q, %v; want %s", change, out, err, want)

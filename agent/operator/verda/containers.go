@@ -143,7 +143,7 @@ type Scaling struct {
 	TTL       time.Duration // of a request, waiting and running together
 }
 
-// Scaling reads a deployment's scaling options.
+// Scaling reads a deployment's scaling options. They can be 20 seconds out of date after a change.
 func (c *Client) Scaling(ctx context.Context, name string) (Scaling, error) {
 	s, err := getItem[struct {
 		Min  int `json:"min_replica_count"`

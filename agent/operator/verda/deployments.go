@@ -65,8 +65,9 @@ func (s ContainerSpec) body(containerName string) object {
 	}
 	container := object{
 		"image": s.Image, "exposed_port": s.Port, "env": s.Env, "volume_mounts": mounts,
-		"healthcheck":          object{"enabled": true, "port": s.Port, "path": "/health"},
-		"entrypoint_overrides": object{"enabled": true, "entrypoint": s.Command[:1], "cmd": s.Command[1:]},
+		"should_use_cached_image": true, // avoids Docker Hub's limit on anonymous pulls
+		"healthcheck":             object{"enabled": true, "port": s.Port, "path": "/health"},
+		"entrypoint_overrides":    object{"enabled": true, "entrypoint": s.Command[:1], "cmd": s.Command[1:]},
 	}
 	if containerName != "" {
 		container["name"] = containerName
@@ -76,6 +77,9 @@ func (s ContainerSpec) body(containerName string) object {
 
 // CreateDeployment creates a deployment without replicas, which only SetMinReplicas scales.
 func (c *Client) CreateDeployment(ctx context.Context, name string, s ContainerSpec) error {
+	if err := s.check(name); err != nil {
+		return err
+	}
 	body, off := s.body(""), object{"enabled": false, "threshold": 100}
 	body["name"], body["container_registry_settings"] = name, object{"is_private": false, "credentials": nil}
 	body["scaling"] = object{
@@ -89,9 +93,9 @@ func (c *Client) CreateDeployment(ctx context.Context, name string, s ContainerS
 
 // UpdateDeployment replaces a deployment's hardware and container. Assume that it restarts any replicas.
 func (c *Client) UpdateDeployment(ctx context.Context, name, container string, s ContainerSpec) error {
-	path, err := itemPath(deployments, name)
+	err := s.check(name)
 	if err == nil {
-		_, err = c.call(ctx, "PATCH "+path, s.body(container))
+		_, err = c.call(ctx, "PATCH "+deployments+"/"+name, s.body(container))
 	}
 	return err
 }

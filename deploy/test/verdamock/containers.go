@@ -49,7 +49,9 @@ type deployment struct {
 	replicas  []*replica
 	waiting   []*request
 	log       []logEntry
-	downAt    time.Time // when the surplus replicas are stopped; zero if there are none
+	stale     []staleScaling // oldest first
+	goneAt    time.Time      // zero unless it is being deleted
+	downAt    time.Time      // when the surplus replicas are stopped; zero if there are none
 }
 
 type replica struct {
@@ -109,6 +111,7 @@ func (m *Mock) findDeployment(name string) *deployment {
 
 func (d *deployment) events(consider func(time.Time)) {
 	consider(d.downAt)
+	consider(d.goneAt)
 	for _, r := range d.replicas {
 		consider(r.due)
 		consider(r.paidUntil)
@@ -261,6 +264,25 @@ func (m *Mock) listDeployments(c *call) reply {
 	return reply{200, out}
 }
 
+// staleScaling is what reads still return after a change.
+type staleScaling struct {
+	reply reply
+	until time.Time
+}
+
+func (m *Mock) readScaling(d *deployment, c *call) reply {
+	d.stale = slices.DeleteFunc(d.stale, func(s staleScaling) bool { return !s.until.After(m.now) })
+	if len(d.stale) > 0 {
+		return d.stale[0].reply
+	}
+	return getScaling(d, c)
+}
+
+func (m *Mock) changeScaling(d *deployment, c *call) reply {
+	d.stale = append(d.stale, staleScaling{getScaling(d, c), m.now.Add(m.cfg.ScalingLag)})
+	return patchScaling(d, c)
+}
+
 func getScaling(d *deployment, _ *call) reply {
 	return reply{200, object{
 		"min_replica_count": d.Min, "max_replica_count": d.Max, "concurrent_requests_per_replica": 1,
@@ -282,6 +304,9 @@ func patchScaling(d *deployment, c *call) reply {
 	in.Min, in.Max, in.TTL, in.Down.Delay = d.Min, d.Max, int(d.TTL.Seconds()), int(d.DownDelay.Seconds())
 	if !c.decode(&in) || in.Min < 0 || in.Max < max(in.Min, 1) || in.TTL < 1 || in.Down.Delay < 1 {
 		return invalid("invalid scaling options")
+	}
+	if in.Max > 1000 || in.TTL > 86400 || in.Down.Delay > 3600 { // from Verda's CLI
+		return invalid("a scaling option is too large")
 	}
 	d.Min, d.Max = in.Min, in.Max
 	d.TTL, d.DownDelay = time.Duration(in.TTL)*time.Second, time.Duration(in.Down.Delay)*time.Second

@@ -10,14 +10,21 @@ import (
 )
 
 // The required fields follow Verda's OpenAPI specification, as copied in openapi/ of
-// github.com/api-evangelist/datacrunch at 039dfa97. The rule on "latest" is the Go SDK's. The form of
-// names and the status codes of refusals are assumed.
+// github.com/api-evangelist/datacrunch at 039dfa97. The rule on "latest" is the Go SDK's. The forms of
+// deployment and variable names are from Verda's CLI. Secrets' names and the refusals' wording are assumed.
+
+// maxText limits each argument and variable. It is undocumented, but 3nd3r1/polku,
+// Arpan-206/HackJunction2026 and BaseIntelligence/base on GitHub all work around it.
+const maxText = 253
+
+var variableName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`)
 
 var resourceName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 type container struct {
 	Name, Image string
-	Port        int `json:"exposed_port"`
+	Port        int  `json:"exposed_port"`
+	Cached      bool `json:"should_use_cached_image"`
 	Healthcheck object
 	Overrides   struct {
 		Enabled    bool     `json:"enabled"`
@@ -105,7 +112,15 @@ func (m *Mock) define(d *deployment, in deploymentRequest) string {
 	if next.Port < 1 || !strings.Contains(next.Image, ":") || strings.HasSuffix(next.Image, ":latest") {
 		return "a port and an image with a specific tag are required"
 	}
+	for _, argument := range slices.Concat(next.Overrides.Entrypoint, next.Overrides.Cmd) {
+		if len([]rune(argument)) > maxText {
+			return "each argument must be at most 253 characters"
+		}
+	}
 	for _, v := range next.Env {
+		if !variableName.MatchString(v.Name) || len([]rune(v.Value)) > maxText {
+			return "each variable needs an upper-case name and a value of at most 253 characters"
+		}
 		if v.Type != "plain" && (v.Type != "secret" || m.secrets[v.Value] == "") {
 			return "invalid environment variable " + v.Name
 		}
@@ -142,6 +157,10 @@ func (m *Mock) patchDeployment(d *deployment, c *call) reply {
 func (m *Mock) deleteDeployment(d *deployment, _ *call) reply {
 	if d.container == nil {
 		m.violate("deleted the foreign deployment %s", d.Name)
+	}
+	if m.cfg.DeleteTime > 0 {
+		d.paused, d.goneAt = true, cmp.Or(d.goneAt, m.now.Add(m.cfg.DeleteTime))
+		return refuse(504, "server_error", "Timed out waiting for the deletion")
 	}
 	m.removeDeployment(d)
 	return reply{200, nil}
@@ -202,6 +221,7 @@ func (d *deployment) viewContainer() object {
 	return object{
 		"name": containerName, "image": object{"image": c.Image, "last_updated_at": timestamp(d.created)}, "exposed_port": c.Port,
 		"healthcheck": c.Healthcheck, "entrypoint_overrides": c.Overrides, "env": c.Env, "volume_mounts": c.Mounts,
+		"should_use_cached_image": c.Cached,
 	}
 }
 
@@ -212,14 +232,18 @@ func (m *Mock) configure(d *deployment, r *Replica) {
 		return
 	}
 	r.Image, r.Mounts = c.Image, map[string]string{}
-	if c.Overrides.Enabled {
-		r.Command = slices.Concat(c.Overrides.Entrypoint, c.Overrides.Cmd)
-	}
+	references := []string{"$$", "$"} // as Kubernetes expands them
 	for _, v := range c.Env {
 		if v.Type == "secret" {
 			v.Value = m.secrets[v.Value]
 		}
 		r.Env = append(r.Env, v.Name+"="+v.Value)
+		references = append(references, "$("+v.Name+")", v.Value)
+	}
+	if c.Overrides.Enabled {
+		for _, argument := range slices.Concat(c.Overrides.Entrypoint, c.Overrides.Cmd) {
+			r.Command = append(r.Command, strings.NewReplacer(references...).Replace(argument))
+		}
 	}
 	for _, mount := range c.Mounts {
 		r.Mounts[mount.Path] = cmp.Or(mount.Volume, d.disk)

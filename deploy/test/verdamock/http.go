@@ -99,8 +99,8 @@ func (m *Mock) routes() {
 		"GET /container-deployments/{id}":           m.onDeployment(m.getDeployment),
 		"GET /container-deployments/{id}/status":    m.onDeployment(getDeploymentStatus),
 		"GET /container-deployments/{id}/replicas":  m.onDeployment(listReplicas),
-		"GET /container-deployments/{id}/scaling":   m.onDeployment(getScaling),
-		"PATCH /container-deployments/{id}/scaling": m.onDeployment(patchScaling),
+		"GET /container-deployments/{id}/scaling":   m.onDeployment(m.readScaling),
+		"PATCH /container-deployments/{id}/scaling": m.onDeployment(m.changeScaling),
 		"POST /container-deployments/{id}/pause":    m.onDeployment(setPaused(true)),
 		"POST /container-deployments/{id}/resume":   m.onDeployment(setPaused(false)),
 

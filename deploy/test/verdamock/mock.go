@@ -40,6 +40,9 @@ type Config struct {
 	AttachReplaces        bool // attaching with PUT /volumes drops the volume's other instances
 	MaxDeployments        int  // including the owner's; 0 means no limit
 
+	ScalingLag time.Duration // before a scaling change shows in reads; Verda's CLI reports 5 to 20 seconds
+	DeleteTime time.Duration // if set, deleting a deployment times out, and it is "terminating" for this long
+
 	// Outcome decides each valid order that is in stock and affordable: "" or one of Unavailable,
 	// OverQuota, VolumeRefused, LateNoCapacity and LateFailure. It must not call the Mock.
 	Outcome func(Order) string
@@ -193,8 +196,11 @@ func (m *Mock) settle() {
 	}
 	m.active = slices.DeleteFunc(m.active, func(in *instance) bool { return in.Status == "discontinued" })
 	m.volumes = slices.DeleteFunc(m.volumes, func(v *volume) bool { return v.inTrash() && m.now.Sub(v.trashed) >= trashLife })
-	for _, d := range m.deployments {
+	for _, d := range slices.Clone(m.deployments) {
 		m.scale(d)
+		if !d.goneAt.IsZero() && !d.goneAt.After(m.now) {
+			m.removeDeployment(d)
+		}
 	}
 }
 

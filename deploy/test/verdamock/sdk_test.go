@@ -85,7 +85,7 @@ func TestDeploymentRequestsEqualTheSDKs(t *testing.T) {
 	defer server.Close()
 	ctx, client := t.Context(), &verda.Client{URL: server.URL + "/v1", ID: verdamock.ClientID, Secret: verdamock.ClientSecret}
 	spec := verda.ContainerSpec{
-		Compute: verda.Compute{Name: "H100", Size: 1}, Spot: true, Image: "python:3.12.12-bookworm", Command: []string{"bash", "-c", "start"}, Port: 8000, Volume: volume,
+		Compute: verda.Compute{Name: "H100", Size: 1}, Spot: true, Image: "python:3.12.12-bookworm", Command: []string{"bash", "-c", "start", strings.Repeat("a", 253)}, Port: 8000, Volume: volume,
 		Env: []verda.Variable{{Name: "OWNER", Value: "us", Type: "plain"}, {Name: "KEY", Value: "key", Type: "secret"}},
 	}
 	if err := errors.Join(client.CreateSecret(ctx, "key", "tskey-1"), client.CreateDeployment(ctx, "class", spec), client.UpdateDeployment(ctx, "class", "image-0", spec)); err != nil {
@@ -105,6 +105,13 @@ func TestDeploymentRequestsEqualTheSDKs(t *testing.T) {
 		ours, theirs := sent[0], sent[len(sent)-1]
 		if strings.HasPrefix(route, "PATCH") { // The SDK always sends the whole deployment.
 			maps.DeleteFunc(theirs, func(name string, _ any) bool { return ours[name] == nil })
+		}
+		if containers, ok := ours["containers"].([]any); ok { // The specification has this field, but the SDK doesn't.
+			container := containers[0].(map[string]any)
+			if container["should_use_cached_image"] != true {
+				t.Errorf("%s doesn't use the image cache", route)
+			}
+			delete(container, "should_use_cached_image")
 		}
 		if !reflect.DeepEqual(withoutNulls(ours), withoutNulls(theirs)) {
 			t.Errorf("%s:\n ours: %v\nSDK's: %v", route, ours, theirs)

@@ -54,6 +54,9 @@ func (r *replica) statuses() (own, deployment string) {
 }
 
 func getDeploymentStatus(d *deployment, _ *call) reply {
+	if !d.goneAt.IsZero() {
+		return reply{200, object{"status": "terminating"}}
+	}
 	if d.paused {
 		return reply{200, object{"status": "paused"}}
 	}

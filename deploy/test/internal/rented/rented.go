@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
 )
@@ -106,10 +107,7 @@ func (a *Account) boot(in verdamock.Instance) {
 	a.start(in.ID, flags, keyLine.FindAllString(in.Script, 1))
 }
 
-var (
-	packedScript = regexp.MustCompile(`echo [\w+/=]+ \| base64 -d \| gzip -d`)
-	networkFlag  = regexp.MustCompile(`--(network|loopback-dir|control-url)=[^\s']+`)
-)
+var networkFlag = regexp.MustCompile(`--(network|loopback-dir|control-url)=[^\s']+`)
 
 // scale runs a replica's agent with its environment, and the network that its start command names.
 func (a *Account) scale(_ string, r verdamock.Replica) {
@@ -122,13 +120,22 @@ func (a *Account) scale(_ string, r verdamock.Replica) {
 	if a.machines == nil || len(a.comfyUI) == 0 || r.Command == nil {
 		return
 	}
-	script, err := exec.Command("bash", "-c", packedScript.FindString(strings.Join(r.Command, " "))).Output()
+	// The script needs a whole container, so it is only unpacked.
+	unpack := exec.Command("bash", "-c", "base64 -d | gzip -d")
+	unpack.Stdin = strings.NewReader(strings.Join(r.Command[4:], ""))
+	script, err := unpack.Output()
 	network := networkFlag.FindAllString(string(script), -1)
 	if err != nil || network == nil {
 		a.t.Errorf("the start command names no test network: %v", err)
 		return
 	}
-	name := "comfyume-replica-" + r.ID[len(r.ID)-8:]
+	name := "comfyume-replica"
+	for _, variable := range r.Env {
+		if value, ok := strings.CutPrefix(variable, invite.ReplicaNameVariable+"="); ok {
+			name = value
+		}
+	}
+	name += "-" + r.ID[len(r.ID)-8:]
 	flags := []string{"run", "--roles=gpu", "--hostname=" + name, "--state-dir=" + filepath.Join(a.Dir, name), "--probe-listen=" + e2e.FreeAddr(a.t)}
 	a.start(r.ID, append(flags, network...), r.Env)
 }

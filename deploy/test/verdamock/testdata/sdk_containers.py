@@ -13,7 +13,7 @@ container = c.Container(
     image="python:3.12.12-bookworm",
     exposed_port=8000,
     healthcheck=c.HealthcheckSettings(True, 8000, "/health"),
-    entrypoint_overrides=c.EntrypointOverridesSettings(True, ["bash"], ["-c", "start"]),
+    entrypoint_overrides=c.EntrypointOverridesSettings(True, ["bash"], ["-c", "start", "a" * 253]),
     env=[c.EnvVar("OWNER", "us", c.EnvVarType.PLAIN), c.EnvVar("KEY", "key", c.EnvVarType.SECRET)],
     volume_mounts=[c.GeneralStorageMount("/data"), c.SharedFileSystemMount("/mnt/share", sys.argv[2])],
 )
