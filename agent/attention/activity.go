@@ -85,7 +85,7 @@ func (h host) activity(seen status.View) (status.Activity, []status.MachineGPU) 
 // reported. It is the zero value for any other machine.
 func (h host) unavailable() status.Activity {
 	absent := h.node.Name == "" || slices.Contains([]string{reports.StateDead, reports.StateSilent, reports.StateLeft}, h.node.State)
-	released := h.node.Drained == status.DrainedByRenting && !h.rental.Container || h.rented() && !h.rental.Stage.Active()
+	released := h.node.Drained == status.DrainedByRenting || h.rented() && !h.rental.Stage.Active()
 	switch {
 	case h.rental.Stage == operations.StageDeleted:
 		return newActivity(status.MachineDeleted)
@@ -123,6 +123,8 @@ func (h host) gpuActivity(w status.Worker, seen status.View) status.Activity {
 		return newActivity(status.MachineIdle, phase)
 	case setupFailure(seen, w) >= 0:
 		return newActivity(status.MachineNotWorking, "setup failed")
+	case h.replaced && h.stoppedAnswering(), overdueProblem(seen, w.Node) >= 0: // Starting again isn't progress.
+		return newActivity(status.MachineNotWorking, phase, w.Detail)
 	case w.State == reports.WorkerSetUp:
 		return newActivity(status.MachineSettingUp, w.Detail)
 	case !condition.GPUStarting.Is(workerProblem(w, seen, firstStart)):
@@ -131,6 +133,14 @@ func (h host) gpuActivity(w status.Worker, seen status.View) status.Activity {
 		return newActivity(status.MachineStarting, phase)
 	}
 	return newActivity(status.MachineStarting, phase, w.Detail)
+}
+
+// overdueProblem returns the position in Attention of the leader's verdict that a rental's ComfyUI has
+// stopped answering, or -1.
+func overdueProblem(seen status.View, node string) int {
+	return slices.IndexFunc(seen.Attention, func(p status.Problem) bool {
+		return p.Subject.Node == node && (condition.RentalNotResponding.Is(p) || condition.RentalReplaced.Is(p))
+	})
 }
 
 func isBusy(w status.Worker) bool {

@@ -85,8 +85,11 @@ func jobsLostTheirGPU(seen status.View, s Supply, arriving func(node string) boo
 
 // lostStop says what is being done for jobs that have lost their last GPU.
 func lostStop(seen status.View) *stop {
-	if i := slices.IndexFunc(seen.Machines, isOnItsWay); i >= 0 {
-		return &stop{status.StopGPUsOffline, "replacing a GPU", condition.ReplacementStarting.New(condition.Args{Node: seen.Machines[i].Name})}
+	for _, m := range slices.Backward(seen.Machines) { // An older machine may only be restarting.
+		if !isOnItsWay(m) {
+			continue
+		}
+		return &stop{status.StopGPUsOffline, "replacing a GPU", condition.ReplacementStarting.New(condition.Args{Node: m.Name})}
 	}
 	return &stop{status.StopGPUsOffline, "GPUs offline", condition.LastGPULost.New(condition.Args{})}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -20,23 +21,33 @@ const (
 
 // host holds everything that is known about one machine. Any part may be empty.
 type host struct {
-	node    status.Node
-	workers []status.Worker
-	rental  operations.Rented
+	node     status.Node
+	workers  []status.Worker
+	rental   operations.Rented
+	replaced bool // another machine was rented in its place
 }
 
 func (h host) rented() bool { return h.rental.Name != "" }
 
+// stoppedAnswering applies to a rental that is online.
+func (h host) stoppedAnswering() bool {
+	return health.StateOf(h.rental, true, slices.ContainsFunc(h.workers, reports.Answers)) == health.Unresponsive
+}
+
 // Machines returns one row for each machine: those with GPUs, then other servers, then deleted rentals.
 func Machines(f Facts, seen status.View) []status.Machine {
 	for _, h := range f.Heard {
-		if h.Member.Name == seen.Head.Leader { // Only the leader reports failed setups.
+		if h.Member.Name == seen.Head.Leader { // Only the leader reports failed setups and overdue rentals.
 			seen.Attention = slices.Concat(seen.Attention, h.Concerns)
 		}
 	}
 	var out []status.Machine
 	for _, h := range hosts(seen, f.Rentals) {
 		m := status.Machine{Name: cmp.Or(h.node.Name, h.rental.Name), Node: h.node.ID}
+		if h.rented() {
+			m.Rental = describeRental(h.rental, f.Rentals)
+			h.replaced = m.Rental.ReplacedBy != ""
+		}
 		m.Activity, m.GPUs = h.activity(seen)
 		m.Replica = slices.ContainsFunc(f.Heard, func(r reports.Heard) bool { return r.Member.ID == m.Node && r.Replica })
 		if m.State == status.MachineNotResponding && h.node.Standby && !h.node.Voter {
@@ -46,8 +57,8 @@ func Machines(f Facts, seen status.View) []status.Machine {
 			m.Since = cmp.Or(h.node.Since, h.node.Seen)
 		}
 		if h.rented() {
-			m.Rental = describeRental(h.rental, f.Rentals)
-			m.Rental.Replaceable = seen.Head.Renting && m.State == status.MachineNotResponding && m.Rental.ReplacedBy == ""
+			stopped := m.State == status.MachineNotResponding || m.State == status.MachineNotWorking && h.stoppedAnswering()
+			m.Rental.Replaceable = seen.Head.Renting && stopped && !h.replaced
 		}
 		out = append(out, m)
 	}
@@ -99,15 +110,15 @@ func hosts(seen status.View, rentals []operations.Rented) []host {
 	unboundReplica := func(h host) bool {
 		starting := h.node.State == reports.StateSilent // It can join before its first report arrives.
 		return strings.HasPrefix(h.node.Name, operations.ReplicaPrefix) && (starting || h.node.State == reports.StateAlive) &&
-			!slices.ContainsFunc(rentals, func(row operations.Rented) bool { return row.Member == h.node.Name })
+			!slices.ContainsFunc(rentals, func(row operations.Rented) bool { return row.Hosts(h.node.Name) })
 	}
 	for _, row := range rentals {
 		deleted, age := row.Stage == operations.StageDeleted, time.Duration(seen.Now-row.Released)*time.Millisecond
 		if deleted && (age > failedShownFor || age > deletedShownFor && row.Failure == "") {
 			continue
 		}
-		if i := slices.IndexFunc(all, unboundReplica); i >= 0 && row.Container && row.Stage.Active() && row.Member == "" {
-			row.Member = all[i].node.Name // The leader is about to record this.
+		if i := slices.IndexFunc(all, unboundReplica); i >= 0 && row.Container && row.Stage.Active() && row.Member == "" && row.KeyExpires == 0 {
+			row.Member = all[i].node.Name // In older data formats, its name doesn't say which row it has.
 		}
 		var h host
 		onRental := func(h host) bool { return row.Hosts(h.node.Name) }

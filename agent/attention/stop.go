@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
+	gpurole "github.com/ahelme/comfyume/roles/gpu"
 )
 
 // Supply holds what Stopped needs to know and a view doesn't say.
@@ -146,7 +147,7 @@ func surveyGPUs(seen status.View, arriving func(node string) bool) (g gpuSurvey)
 	for _, w := range seen.Workers {
 		state, actor := gpuState(seen, w), drainedBy(seen, w.Node)
 		offline := state == status.MachineNotResponding || state == status.MachineOffline
-		pause, setup := gpuPause(seen, w), setupFailure(seen, w)
+		pause, setup, overdue := gpuPause(seen, w), setupFailure(seen, w), overdueProblem(seen, w.Node)
 		var found *stop
 		switch {
 		case state == status.MachineIdle, state == status.MachineRendering:
@@ -169,6 +170,9 @@ func surveyGPUs(seen status.View, arriving func(node string) bool) (g gpuSurvey)
 			g.setupFailed, found = true, &stop{status.StopGPUFailed, "GPU setup failed", seen.Attention[setup]}
 		default:
 			found = workerStop(workerProblem(w, seen, arriving), seen)
+			if overdue >= 0 && w.State != string(gpurole.Cordoned) { // That state has a fix of its own.
+				found = &stop{status.StopGPUFailed, "GPU not working", seen.Attention[overdue]}
+			}
 			g.starting = g.starting || found == nil
 		}
 		if found != nil && (g.stop == nil || slices.Index(easiest, found.cause) < slices.Index(easiest, g.stop.cause)) {

@@ -22,6 +22,7 @@ func Workers(seen status.View, arriving func(node string) bool) (faults, passing
 		p := workerProblem(w, seen, arriving)
 		attached := !w.Ours && (arriving == nil || !arriving(w.Node))
 		switch {
+		case condition.GPUStarting.Is(p) && overdueProblem(seen, w.Node) >= 0:
 		case condition.GPUStarting.Is(p) && attached && w.State == string(gpurole.Waiting):
 			// Its owner may be restarting it, but nothing shows that it will come back.
 			passing = append(passing, condition.ComfyUIUnreachable.New(condition.Args{Node: w.Node, Worker: w.ID, Since: w.Since, Detail: p.What}))

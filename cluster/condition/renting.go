@@ -97,9 +97,9 @@ var (
 var (
 	RentingPaused = declare(Kind{
 		Code: "renting-paused", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "renting paused",
-		Title:   "Automatic renting is paused",
+		Title:   "Rented machines keep failing",
 		Summary: "{Detail}",
-		Advice:  "Rent one machine yourself and watch its setup on the Machines page, or choose another GPU type.",
+		Advice:  "The Machines page shows why each one failed. To try again now, add a GPU or change the renting settings.",
 		Admin:   cure.TryOneMachine, Button: viewRented,
 	})
 	RentingFailing = declare(Kind{
@@ -133,8 +133,8 @@ var (
 	RentalsUnreachable = declare(Kind{
 		Code: "rentals-unreachable", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "renting paused",
 		Title:   "Rented machines can't connect",
-		Summary: "Several rented machines in a row couldn't reach the workshop, so no more are rented automatically for this class.",
-		Advice:  "Check Tailscale and the workshop's web address. Once they are working, rent a GPU to resume automatic renting.",
+		Summary: "{Detail}",
+		Advice:  "Check Tailscale and the workshop's web address. The workshop will keep trying. To try again now, add a GPU.",
 		Button:  action("rent-machine", "renting.rent", "Add a GPU"),
 	})
 	RentingElsewhere = declare(Kind{
@@ -143,6 +143,27 @@ var (
 		Summary: "{Detail}",
 		Advice:  "{value}",
 		Button:  editRenting, Alternative: viewRented,
+	})
+	RentingWithoutVolume = declare(Kind{
+		Code: "renting-without-volume", Level: status.Warn, Notify: "stock",
+		Title:   "Renting without the shared volume",
+		Summary: "{Detail}",
+		Advice:  "The Machines page shows what failed. Once that is fixed, save the renting settings, and the next machine will try the volume again.",
+		Button:  viewRented, Alternative: editRenting,
+	})
+	VolumeDetached = declare(Kind{
+		Code: "volume-detached", Level: status.Fail, Notify: "detached {name}",
+		Title:   "{name} lost the shared volume",
+		Summary: "Verda stopped listing {name} on the shared volume after the workshop attached it to another machine.",
+		Advice:  "Share the volume with {name} again in the Verda console.",
+		Button:  openVerdaConsole,
+	})
+	LessMemoryThanRehearsed = declare(Kind{
+		Code: "less-memory-than-rehearsed", Level: status.Warn,
+		Title:   "Less GPU memory than you rehearsed with",
+		Summary: "The GPU for your class may run out of memory: {value}.",
+		Advice:  "Rehearse again on this GPU, or allow the larger one in the renting settings.",
+		Button:  editRenting,
 	})
 	RentalOverPrice = declare(Kind{
 		Code: "rental-over-price", Level: status.Warn, Notify: "price {name}",
@@ -169,7 +190,7 @@ var (
 		Code: "rental-failed", Level: status.Warn, Notify: "rental {name}",
 		Title:   "{name} failed and was released",
 		Summary: "The rented machine {name} was released because {value}.",
-		Advice:  "If this happens again, choose another GPU type in the renting settings.",
+		Advice:  "If another machine is needed, the workshop tries the other GPU types and locations that your settings allow.",
 		Admin:   cure.TryOneMachine, Button: viewRented,
 	})
 	RentalNotDeleted = declare(Kind{
@@ -257,6 +278,20 @@ var (
 		Advice:  "Check the deployment in the Verda console, or choose Machines in the renting settings.",
 		Admin:   cure.CheckScaling, Button: editRenting,
 	})
+	ContainersLimited = declare(Kind{
+		Code: "containers-limited", Level: status.Warn, Blocks: status.BlocksRenting, Notify: "renting",
+		Title:   "Can't add another container",
+		Summary: "The workshop is using fewer containers than it needs, because {value}.",
+		Advice:  "It will keep trying. To get more GPUs now, choose Machines in the renting settings.",
+		Button:  editRenting, Alternative: openVerdaConsole,
+	})
+	ContainerNotStarting = declare(Kind{
+		Code: "container-not-starting", Level: status.Warn,
+		Title:   "{name} hasn't started yet",
+		Summary: "The container {name} hasn't started yet. {value}",
+		Advice:  "The Machines page shows the end of its system log. It will be released if it doesn't start in time.",
+		Button:  viewRented, Alternative: openVerdaConsole,
+	})
 	ContainersNotScaled = declare(Kind{
 		Code: "containers-not-scaled", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "replicas",
 		Title:   "Can't scale the containers",
@@ -318,7 +353,7 @@ var (
 		Button:  viewRented,
 		CausedBy: []*Kind{
 			VerdaDisconnected, VerdaRejected, RentingPaused, RentalsUnreachable, RentingFailing, RentingSoldOut, RentingNoFunds,
-			RentingOverQuota, RentingUnaffordable, DryRunFailed, ContainersPaused, ContainersNotScaled,
+			RentingOverQuota, RentingUnaffordable, DryRunFailed, ContainersPaused, ContainersNotScaled, ContainersLimited,
 		},
 	})
 	MaximumBelowTimetable = declare(Kind{

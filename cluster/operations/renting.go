@@ -53,10 +53,12 @@ type RentingSettings struct {
 	ContainerImage string `cbor:"14,keyasint,omitempty" json:"container_image,omitempty"`
 	// Saved is when the admin last saved these settings.
 	Saved int64 `cbor:"15,keyasint,omitempty" json:"-"`
+	// Retried is when she last did so in order to try again whatever had failed.
+	Retried int64 `cbor:"16,keyasint,omitempty" json:"-"`
 }
 
-// RentalHistoryLevel is the level from which every server stores Saved, Proven and KeyExpires, and
-// can manage several container deployments.
+// RentalHistoryLevel is the level from which every server stores Saved, Retried, Proven and KeyExpires,
+// and can manage several container deployments.
 const RentalHistoryLevel = 16
 
 // MaxPriceLevel is the level from which every server stores MaxPrice, WithoutVolume and Replaces.

@@ -9,7 +9,7 @@ import (
 
 func withoutSaved(c *operations.SetRenting) cluster.Command {
 	older := *c
-	older.Saved = 0
+	older.Saved, older.Retried = 0, 0
 	return &older
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -95,24 +96,26 @@ func (s *session) advise(ctx context.Context, plan status.Plan, edits fields) (R
 	}
 	a.choice.Offers = offers[a.text["kind"]]
 	if a.text["kind"] == kindContainers {
-		a.choice.Settings.Volume, a.choice.Settings.Location = "", "" // Verda chooses their location.
+		a.choice.Settings.Containers, a.choice.Settings.Location = true, "" // Verda chooses their location.
 		a.adviseContainers()
 	}
 	models, err := s.Library.Do(ctx, status.ModelAction{Verb: "show"})
 	if err != nil {
 		return RentingPreview{}, err
 	}
-	a.choice.Workload = recommend.NewWorkload(s.view, models.Models, s.Tables.Operations())
+	table := s.Tables.Operations()
+	a.choice.Workload = recommend.NewWorkload(s.view, models.Models, table)
+	table.Renting.Settings.Containers = a.choice.Settings.Containers
+	a.choice.History = history.New(table.Renting, s.now.UnixMilli())
 
 	a.advisePrice(s.view.Head.Level)
-	best, why := a.choice.Workload.Best(a.choice.Offers, a.choice.Settings.Spot)
+	a.choice.Settings.MaxMachines = a.machines()
 	if a.text["price"] == "" && plan.Renting.MaxMachines == 0 {
-		a.suggest("type1", best.Type)
+		a.suggest("type1", a.choice.Automatic())
 		a.choice.Settings.Types = chosenTypes(a.text)
 	}
-	a.Notes["type1"] = []recommend.Note{why}
 	a.adviseMachines()
-	a.rateOffers(best.Type)
+	a.rateOffers(a.choice.Automatic())
 	a.compareKinds(offers)
 	a.adviseBudget(s.now)
 	a.Fields = fields{"budget": a.text["budget"], "max": a.text["max"], "price": a.text["price"], "type1": a.text["type1"]}
@@ -146,11 +149,11 @@ func (a *rentingAdvice) volume() status.AccountItem {
 
 func (a *rentingAdvice) adviseContainers() {
 	a.warn("kind", "Verda doesn't say whether containers allow direct connections or the sandbox that separates participants' files, so they may be slower or less private. Rehearse before class: the report tells you.")
-	storage := "a disk at Verda, until you remove the deployment"
+	storage := "a separate disk for each container, so each downloads them once"
 	if a.text["volume"] != "" {
 		storage = "your shared volume, if Verda can mount it from its location"
 	}
-	a.note("kind", "ComfyUI and the models are kept on %s. Time is billed in 10-minute intervals. Stopping one container pauses the others for a few minutes. The budget doesn't count any charge for the deployment's own disk.", storage)
+	a.note("kind", "ComfyUI and the models are kept on %s. Time is billed in 10-minute intervals. Each container's disk stays until you remove the deployments. The price of these disks is unknown, so the budget doesn't count them.", storage)
 }
 
 func (a *rentingAdvice) compareKinds(offers map[string][]status.Offer) {
@@ -183,12 +186,18 @@ func (a *rentingAdvice) advisePrice(level uint32) {
 	}
 }
 
-func (a *rentingAdvice) adviseMachines() {
-	a.suggest("max", strconv.FormatInt(a.choice.Workload.Sizing(a.choice.Expected()).Machines(), 10))
+// machines returns the entered maximum, or 0 if it isn't valid.
+func (a *rentingAdvice) machines() int64 {
 	machines, err := typed.Count(a.text["max"])
 	if err != nil || machines > operations.MaxRentedAtOnce {
-		machines = 0
+		return 0
 	}
+	return machines
+}
+
+func (a *rentingAdvice) adviseMachines() {
+	a.suggest("max", strconv.FormatInt(a.choice.Workload.Sizing(a.choice.Expected()).Machines(), 10))
+	machines := a.machines()
 	a.choice.Settings.MaxMachines = machines // This can change the expected type.
 	a.Notes["max"] = a.choice.Workload.Sizing(a.choice.Expected()).Notes(machines, a.choice.Settings.Spot)
 	if machines > 0 {

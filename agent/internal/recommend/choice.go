@@ -3,11 +3,13 @@ package recommend
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -19,11 +21,12 @@ const (
 	maxNamed        = 3       // types in one sentence
 )
 
-// Choice explains what some renting settings would rent at the current prices and stock.
+// Choice decides and explains what some renting settings rent at the current prices and stock.
 type Choice struct {
 	Workload Workload
 	Offers   []status.Offer
 	Settings operations.RentingSettings
+	History  history.History
 }
 
 func (c Choice) price(o status.Offer) jobs.Price {
@@ -31,45 +34,64 @@ func (c Choice) price(o status.Offer) jobs.Price {
 	return price
 }
 
-func (c Choice) inStock(o status.Offer) bool {
-	_, inStock := terms(o, c.Settings.Spot)
-	return inStock
-}
-
 func (c Choice) hasPrice() bool { return c.Settings.MaxPrice.Hour > 0 }
 
 // OverPrice reports whether a type costs more than the highest hourly price, if there is one.
 func (c Choice) OverPrice(o status.Offer) bool {
-	return c.hasPrice() && c.price(o).Hour > c.Settings.MaxPrice.Hour
+	return c.hasPrice() && c.LowestPrice(o) > c.Settings.MaxPrice.Hour
 }
 
 func (c Choice) preferred() (out []status.Offer) {
 	for _, name := range c.Settings.Types {
-		if i := slices.IndexFunc(c.Offers, func(o status.Offer) bool { return o.Type == name }); i >= 0 {
-			out = append(out, c.Offers[i])
+		if o := c.Offer(name); o.Type != "" {
+			out = append(out, o)
 		}
 	}
 	return out
 }
 
-// Order returns the types that the settings allow, in the order in which they would be tried.
+// Order returns the types that the settings allow, whatever their stock: the admin's own and, if she has
+// approved a price, the rehearsed ones and then any others that fit.
 func (c Choice) Order() []status.Offer {
 	order := c.preferred()
-	for _, o := range c.Workload.Rank(c.Offers, c.Settings.Spot, c.Settings.MaxMachines) {
-		if c.hasPrice() && !slices.Contains(c.Settings.Types, o.Type) {
+	if !c.hasPrice() {
+		return order
+	}
+	for _, o := range append(c.rehearsed(), c.Workload.Rank(c.Offers, c.Settings.Spot, c.Settings.MaxMachines)...) {
+		if !slices.ContainsFunc(order, func(earlier status.Offer) bool { return earlier.Type == o.Type }) {
 			order = append(order, o)
 		}
 	}
 	return slices.DeleteFunc(order, c.OverPrice)
 }
 
-// Expected returns the first allowed type that is in stock, or else the first, or else the zero value.
+// Expected returns the type that a class would get, at its price there. If all are sold out, it returns
+// the first that is allowed, or else the zero value.
 func (c Choice) Expected() status.Offer {
-	order := c.Order()
-	if len(order) == 0 {
-		return status.Offer{}
+	if next, found := c.Next(); found {
+		o := c.Offer(next.Type)
+		if next.Spot {
+			o.SpotPrice = next.Price
+		} else {
+			o.Price = next.Price
+		}
+		return o
 	}
-	return order[max(0, slices.IndexFunc(order, c.inStock))]
+	if order := c.Order(); len(order) > 0 {
+		return order[0]
+	}
+	return status.Offer{}
+}
+
+// Automatic names the type that would be rented in the settings' location if the admin listed none. It is
+// "" without such stock, and until the templates' needs are known.
+func (c Choice) Automatic() string {
+	c.Settings.Types, c.Settings.MaxPrice.Hour = nil, cmp.Or(c.Settings.MaxPrice.Hour, math.MaxInt64)
+	all := c.Placements("", false)
+	if len(all) == 0 || len(c.Workload.templates) == 0 || c.Workload.unknownMainModel != "" {
+		return ""
+	}
+	return all[0].Type
 }
 
 // HighestPrice returns the approved price, or else that of the most expensive preferred type.
@@ -83,11 +105,12 @@ func (c Choice) HighestPrice() jobs.Price {
 	return highest
 }
 
-// SuggestedPrice covers the preferred types, the best single-GPU type, and the cheapest of three GPU
+// SuggestedPrice covers the preferred and rehearsed types, the best single-GPU type, and the cheapest of three GPU
 // models that are in stock somewhere. It adds 10% for price rises, and is 0 if no type qualifies.
 func (c Choice) SuggestedPrice() (hourly int64) {
 	singles := slices.DeleteFunc(c.Workload.Rank(c.Offers, c.Settings.Spot, 0), func(o status.Offer) bool { return o.GPUs > 1 })
-	for _, o := range append(c.preferred(), singles[:min(1, len(singles))]...) {
+	rehearsed := c.rehearsed()
+	for _, o := range slices.Concat(c.preferred(), rehearsed[:min(1, len(rehearsed))], singles[:min(1, len(singles))]) {
 		hourly = max(hourly, c.price(o).Hour)
 	}
 	slices.SortStableFunc(singles, func(a, b status.Offer) int { return cmp.Compare(c.price(a).Hour, c.price(b).Hour) })
@@ -127,14 +150,11 @@ func (c Choice) Notes() []Note {
 		return []Note{warning("No type that fits your templates is within this price. %s", w.describeStock(c.Offers, c.Settings.Spot))}
 	case expected.Type == "":
 		return []Note{warning("Enter a highest hourly price, or choose a GPU type.")}
-	case c.inStock(expected):
-		text := "A class would get %s now."
-		if !slices.Contains(c.Settings.Types, expected.Type) {
-			text += " Unless you choose a type, this changes with stock, class size and rehearsal times."
-		}
-		notes = append(notes, note(text, label(expected)))
-	default:
+	case len(c.Placements("", false)) == 0:
 		notes = append(notes, warning("These types are sold out in %s. %s", cmp.Or(c.Settings.Location, "every location"), w.describeStock(c.Offers, c.Settings.Spot)))
+	}
+	if next, found := c.Next(); found {
+		notes = append(notes, c.nextNotes(next)...)
 	}
 	if c.hasPrice() && len(c.Order()) == 1 {
 		notes = append(notes, warning("This price leaves no alternative to %s.", label(expected)))
@@ -143,14 +163,14 @@ func (c Choice) Notes() []Note {
 }
 
 func (c Choice) elsewhereNotes() []Note {
-	if !c.hasPrice() || c.Settings.Volume == "" {
+	if !c.hasPrice() || c.Settings.Volume == "" || c.Settings.Containers {
 		return nil
 	}
 	order, download, home := c.Order(), c.Workload.WithoutVolume(), cmp.Or(c.Settings.Location, "your volume's location")
 	if c.Workload.NeedsVolume() {
 		return []Note{warning("If %s has none of these, nothing is rented elsewhere, because every template has a model that can't be downloaded. Check their links and tokens on the Templates page.", home)}
 	}
-	notes := []Note{note("If %s has none of these, a scheduled class rents elsewhere, without the shared volume.", home)}
+	notes := []Note{note("If %s has none of these, a scheduled class rents elsewhere, without the shared volume. It also goes without a volume that won't mount.", home)}
 	if download.Bytes > 0 {
 		first := slices.IndexFunc(order, func(o status.Offer) bool { return len(elsewhere(o, c.Settings.Spot)) > 0 })
 		price := c.price(order[max(0, first)])

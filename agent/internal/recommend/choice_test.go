@@ -57,8 +57,8 @@ func TestNotesSayWhatElseIsInStockAndWhatItCosts(t *testing.T) {
 	if got := notes[len(notes)-2].PerMachine.String(); got != "0.38 EUR" {
 		t.Errorf("ten minutes cost %s", got)
 	}
-	if _, why := c.Workload.Best(c.Offers, false); !strings.HasSuffix(why.Text, stock) {
-		t.Errorf("got %q", why.Text)
+	if want := "A class would get 1 × H100 in FIN-03 now, without the shared volume."; !strings.Contains(text(notes...), want) {
+		t.Errorf("no %q in\n%s", want, text(notes...))
 	}
 	for _, c.Settings = range []operations.RentingSettings{upTo(0, "H100"), upTo(100)} {
 		if got := text(c.Notes()...); !strings.Contains(got, stock) || strings.Contains(got, "rents elsewhere") {

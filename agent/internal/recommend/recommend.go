@@ -1,5 +1,5 @@
-// Package recommend estimates which GPU type suits a workshop's templates and how many machines its
-// class needs, and recognises an inverted exchange rate. It only advises: nothing here refuses a choice.
+// Package recommend chooses which GPU to rent for a workshop's templates, estimates how many machines its
+// class needs, and recognises an inverted exchange rate. It never refuses the admin's own choice.
 package recommend
 
 import (
@@ -55,6 +55,7 @@ type template struct {
 	fp8          bool                // its diffusion model has FP8 weights, judging by the file name
 	needsVolume  bool                // one of its models has no other source
 	timings      []operations.Timing // of its current version, oldest first
+	passed       map[string]int64    // see passedOn
 }
 
 var (
@@ -89,7 +90,7 @@ func NewWorkload(v status.View, models []status.Model, ops operations.Table) Wor
 }
 
 func newTemplate(listed status.Template, models []status.Model, ops operations.Table) template {
-	t := template{title: cmp.Or(listed.Title, listed.Name), makes: listed.Makes}
+	t := template{title: cmp.Or(listed.Title, listed.Name), makes: listed.Makes, passed: passedOn(listed.Name, ops)}
 	for _, m := range models {
 		if slices.Contains(m.Templates, listed.Name) {
 			t.size += sizeOf(m)
@@ -179,25 +180,6 @@ func (w Workload) Shortfall(o status.Offer) string {
 			label(o), w.largestTemplate, size(w.largestTotal), size(ramPerGPU(o)), perGPU(o))
 	}
 	return ""
-}
-
-// Best returns the best type that is in stock, at any price. If there is none, the note says why.
-func (w Workload) Best(offers []status.Offer, spot bool) (status.Offer, Note) {
-	fitting := w.Rank(offers, spot, 0)
-	switch {
-	case len(w.templates) == 0:
-		return status.Offer{}, note("Add your templates to get a recommendation.")
-	case len(fitting) == 0:
-		return status.Offer{}, w.whyNothingFits(offers)
-	case w.unknownMainModel != "":
-		return status.Offer{}, w.unknownSizeNote()
-	}
-	for _, o := range fitting {
-		if _, inStock := terms(o, spot); inStock {
-			return o, note("Recommended: %s. Of the types in stock, it is estimated to be the cheapest for your class at an acceptable wait.", label(o))
-		}
-	}
-	return status.Offer{}, warning("Nothing that fits your templates is in stock with these settings. %s", w.describeStock(offers, spot))
 }
 
 func (w Workload) whyNothingFits(offers []status.Offer) Note {

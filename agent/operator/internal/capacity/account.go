@@ -26,17 +26,18 @@ type account struct {
 	spotStock verda.Stock
 	scripts   []verda.Script
 
-	instances []seenInstance
-	listedAt  int64 // when the list of instances was last read
-	volumes   []verda.Volume
-	volumesAt int64
+	instances   []seenInstance
+	listedAt    int64 // when the list of instances was last read
+	volumes     []verda.Volume
+	volumesAt   int64
+	attachments attachments
 
 	workload   recommend.Workload
 	workloadAt int64
 	dryRun     dryRunResult
 
-	containers     containers // the deployment that the admin named
-	managed        containers
+	containers     containers   // the deployment that the admin named
+	managed        []deployment // changed in place, so a snapshot copies it
 	containerTypes []verda.Type
 	containerStock verda.Stock
 }
@@ -91,7 +92,8 @@ func (c *Controller) readAccount(ctx context.Context, all bool) {
 	}
 	c.try(readInstances, interval, func() error { return c.readInstances(ctx, rows) })
 	c.try(readVolumes, 10*minute, func() error { return c.readVolumes(ctx) })
-	c.followDeployment(ctx, readReplicas, &a.containers, containers{name: followedDeployment(c.World, table.Renting)})
+	c.watchAttachments(ctx)
+	c.followDeployment(ctx, followedDeployment(c.World, table.Renting))
 	c.readManaged(ctx)
 	if all || table.Renting.Settings.Containers {
 		c.try(readContainerTypes, stockInterval, func() error { return c.readContainerTypes(ctx) })
@@ -350,14 +352,17 @@ func (a *account) charges() (out []Charge) {
 		}
 		out = append(out, Charge{ID: id, Name: name, Kind: kind, Price: price, Since: from, Seen: seen})
 	}
-	for _, r := range a.managed.replicas {
-		add(ReplicaCharge, r.ID, a.managed.name, a.managed.price, r.Started, a.managed.at)
+	ends := map[string]int64{} // the earliest, by replica
+	for _, d := range a.managed {
+		for _, r := range d.replicas {
+			add(ReplicaCharge, r.ID, d.name, d.price, r.Started, d.at)
+			if r.Status != "terminating" {
+				ends[r.ID] = d.at + stopTime
+			}
+		}
 	}
 	for i, replica := range out {
-		end := replica.Seen
-		if a.managed.replicas[i].Status != "terminating" {
-			end += stopTime
-		}
+		end := cmp.Or(ends[replica.ID], replica.Seen)
 		out[i].PaidUntil = end + billingInterval - (end-replica.Since)%billingInterval
 	}
 	for _, in := range a.instances {
@@ -385,26 +390,25 @@ func (c *Controller) Charges() (all []Charge, ready bool) {
 
 // UnitPrice is the hourly price of the machine or replica that would be rented next, or zero.
 func (c *Controller) UnitPrice() jobs.Price {
-	return c.snapshot().account.unitPrice(c.Operations().Renting.Settings)
+	return c.snapshot().account.unitPrice(c.Operations().Renting)
 }
 
-func (a *account) unitPrice(s operations.RentingSettings) jobs.Price {
+func (a *account) unitPrice(renting operations.Renting) jobs.Price {
+	s := renting.Settings
 	if !s.On {
 		return jobs.Price{}
 	}
 	if s.Deployment != "" {
 		return a.containers.price
 	}
-	if next, found := a.classPlacement(operations.Renting{Settings: s}); found {
-		return next.Price
+	expected := a.choice(renting).Expected()
+	if s.Spot {
+		expected.Price = expected.SpotPrice
 	}
-	for _, name := range a.allowedTypes(s, s.Spot) {
-		t, known := a.typeFor(s, name)
-		if hourly := t.Price(s.Location, s.Spot); known && !exceedsMaxPrice(s, hourly) {
-			return jobs.Price{Hour: hourly, Currency: t.Currency}
-		}
+	if expected.Type == "" || exceedsMaxPrice(s, expected.Price.Hour) {
+		return s.MaxPrice
 	}
-	return s.MaxPrice
+	return expected.Price
 }
 
 // usualStoragePrice is the hourly price of 1 GB, in millionths, at 0.20 EUR or USD a month.

@@ -1,10 +1,12 @@
 // Package capacity decides which GPU machines the workshop should have, and reconciles towards that
-// on the leader. Decide is the only place that chooses; the rest observes or carries out.
+// on the leader. Decide is the only place that counts them; the rest observes or carries out.
+// Package health judges each rental, history ranks and paces orders, and recommend lists the offers.
 //
 // Four rules keep renting safe:
 //
 //  1. A machine's row is committed before Verda is asked for it, and only the call that committed
-//     the row sends the order, once. Everyone else can only look for the result (rent.go).
+//     the row sends the order. It repeats it only after a definite refusal, and everyone else can
+//     only look for the result (rent.go).
 //  2. An instance is deleted only by the ID in a row, and only after its jobs have ended, which
 //     happens once their results are stored, or after drainLimit (lifecycle.go), or when a full
 //     disk has kept the results waiting for too long (fulldisk.go).
@@ -16,9 +18,11 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -110,13 +114,12 @@ type term struct {
 	account          account
 	attempts         map[string]attempt
 	hooks            map[string]int64 // when shutdown commands were requested, and machines went off
-	lastWorked       map[string]int64 // when each rented machine's ComfyUI last answered
-	silent           []string         // see findSilent
-	searches         map[string]int   // complete lists in which a requested machine was missing
-	surplusSince     int64            // since when fewer replicas have been wanted than are held
-	managedSurplusAt int64            // when the managed deployment last had more replicas than rows
-	replicasWorked   int64            // when a replica last answered, or none was held
-	replicasFailed   int64            // when scaling up was paused because no replica joined
+	answers          map[string]lastAnswer
+	verdicts         map[string]health.Health // of the active rentals; replaced in each round
+	searches         map[string]int           // complete lists in which a requested machine was missing
+	surplusSince     int64                    // since when fewer replicas have been wanted than are held
+	replicasWorked   int64                    // when a replica last answered, or none was held
+	replicasFailed   int64                    // when scaling up was paused because no replica joined
 }
 
 // attempt is the latest try of a task that calls Verda.
@@ -129,7 +132,7 @@ type attempt struct {
 // snapshot lets pages and the cost meter read the state without waiting for a round.
 type snapshot struct {
 	at, began int64
-	silent    []string
+	verdicts  map[string]health.Health
 	account   account
 	attempts  map[string]attempt
 
@@ -148,14 +151,12 @@ func (c *Controller) Round(ctx context.Context) error {
 		c.readAccount(ctx, false)
 		c.followConnectivity(world.Now())
 	}
-	err := c.bindReplicas(ctx)
 	o, d := c.decide()
-	err = errors.Join(err, applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o), c.requeueOverdue(ctx, o), c.storeRefusals(ctx))
+	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o), c.requeueOverdue(ctx, o), c.storeRefusals(ctx))
 	if !c.connected() {
 		return err
 	}
-	err = errors.Join(err, c.reconcileInstances(ctx, o, d), c.scaleManaged(ctx))
-	c.silent = c.findSilent(o)
+	err = errors.Join(err, c.reconcileInstances(ctx, o, d), c.sweepContainers(ctx, o))
 	if c.connectivity.cutOff(o.Now) { // replicas that seem to have ended may be working
 		return err
 	}
@@ -166,7 +167,7 @@ func (c *Controller) Round(ctx context.Context) error {
 func (c *Controller) lock() (unlock func()) {
 	c.work.Lock()
 	if now := world.Now(); now-c.lastRound > termGap {
-		c.term = term{began: now, attempts: map[string]attempt{}, hooks: map[string]int64{}, lastWorked: map[string]int64{}, searches: map[string]int{}}
+		c.term = term{began: now, attempts: map[string]attempt{}, hooks: map[string]int64{}, answers: map[string]lastAnswer{}, searches: map[string]int{}}
 		c.mu.Lock()
 		c.memory = memory{}
 		c.mu.Unlock()
@@ -176,7 +177,9 @@ func (c *Controller) lock() (unlock func()) {
 	}
 	return func() {
 		c.lastRound = world.Now()
-		c.published.Store(&snapshot{at: c.lastRound, began: c.began, silent: c.silent, account: c.account, attempts: maps.Clone(c.attempts), replicasFailed: c.replicasFailed})
+		s := &snapshot{at: c.lastRound, began: c.began, verdicts: c.verdicts, account: c.account, attempts: maps.Clone(c.attempts), replicasFailed: c.replicasFailed}
+		s.account.managed = slices.Clone(s.account.managed)
+		c.published.Store(s)
 		c.work.Unlock()
 	}
 }
@@ -186,9 +189,7 @@ func (c *Controller) connected() bool { return c.Verda != nil && c.Verda.Configu
 func (c *Controller) decide() (*observation, Decision) {
 	o := observe(c.World)
 	c.complete(o)
-	last := c.snapshot()
-	o.markSilent(last.silent)
-	o.EarlyMachines = o.earlyMachines(last)
+	o.addSnapshot(c.snapshot())
 	return o, Decide(o.Situation)
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
@@ -23,9 +24,18 @@ import (
 // defaultContainerImage is Docker's official Python image, which has git and a compiler.
 const defaultContainerImage = "docker.io/library/python:3.12.12-bookworm"
 
+const (
+	// reuseWait is how long an order waits for a container that is stopping, whose disk has the models.
+	reuseWait = 3 * minute
+	// deploymentPause is how long no deployment is created after Verda has refused one.
+	deploymentPause = 30 * minute
+)
+
 var (
-	pinnedImage         = regexp.MustCompile(`^[a-z0-9][\w./:@-]{0,250}:\w[\w.-]{0,127}$`)
-	errDeploymentPaused = errors.New("the container deployment is paused, so resume it in the Verda console")
+	pinnedImage           = regexp.MustCompile(`^[a-z0-9][\w./:@-]{0,250}:\w[\w.-]{0,127}$`)
+	errDeploymentPaused   = errors.New("the container deployment is paused, so resume it in the Verda console")
+	errContainersChanging = errors.New("another container is still being ordered or stopped, so try again in a few minutes")
+	errNoDeployment       = errors.New("each container needs a deployment of its own")
 )
 
 // ReplicaInviter lets replicas join the workshop. It is implemented by invite.Desk.
@@ -41,7 +51,7 @@ func deploymentName(seed string) string {
 	return fmt.Sprintf("comfyume-%.5x", sha256.Sum256([]byte(seed)))
 }
 
-// ownerMark is the deployment's usual name. It also starts the names of the workshop's secrets, which
+// ownerMark is the first deployment's usual name. It also starts the names of the workshop's secrets, which
 // end with their key's ID, so a restored server can find and revoke everything without a record.
 func (c *Controller) ownerMark() string { return deploymentName(c.tags("")[workshopTag]) }
 
@@ -60,32 +70,80 @@ func (c *Controller) ownValues(d verda.Definition) (values []string) {
 func (c *Controller) owns(d verda.Definition) bool { return len(c.ownValues(d)) > 0 }
 
 // checkOwned returns verda.ErrNotFound if a deployment is gone, or its name now belongs to another.
-func (c *Controller) checkOwned(ctx context.Context, name string) error {
-	d, err := c.Verda.Definition(ctx, name)
-	if err == nil && !c.owns(d) {
-		return verda.ErrNotFound
+func (c *Controller) checkOwned(ctx context.Context, known *containers) error {
+	d, err := c.Verda.Definition(ctx, known.name)
+	if err != nil || !c.owns(d) {
+		return cmp.Or(err, verda.ErrNotFound)
 	}
-	return err
+	known.replicaName = ""
+	for _, variable := range d.Containers[0].Env {
+		if variable.Name == invite.ReplicaNameVariable {
+			known.replicaName = variable.Value
+		}
+	}
+	return nil
 }
 
 func (c *Controller) recordDeployment(ctx context.Context, d operations.ManagedDeployment) error {
 	return c.Commit(cluster.ActedBy(ctx, ""), &operations.SetManagedDeployment{ManagedDeployment: d})
 }
 
-// findDeployment returns the workshop's deployment, or else only a name that is free.
-func (c *Controller) findDeployment(ctx context.Context) (verda.Definition, error) {
-	all, err := c.Verda.Definitions(ctx)
-	for name := c.ownerMark(); ; name = deploymentName(name) {
-		i := slices.IndexFunc(all, func(d verda.Definition) bool { return d.Name == name })
-		if i >= 0 && c.owns(all[i]) {
-			return all[i], err
-		}
-		// The deployment that once had this name may have been deleted since.
-		later := slices.ContainsFunc(all, func(d verda.Definition) bool { return d.Name == deploymentName(name) })
-		if i < 0 && !later {
-			return verda.Definition{Name: name}, err
+// chooseDeployment names an unused deployment, or else one to create. Names follow a fixed series, so
+// repeating an order whose reply was lost can't create a second.
+func (c *Controller) chooseDeployment(ctx context.Context) (string, error) {
+	renting := c.Operations().Renting
+	if len(rowsIn(renting, "")) > 0 { // Its leader may still be preparing any of them.
+		return "", errContainersChanging
+	}
+	all, err := c.listDeployments(ctx)
+	if err != nil {
+		return "", err
+	}
+	own := slices.DeleteFunc(slices.Clone(all), func(d verda.Definition) bool { return !c.owns(d) })
+	failedAt := map[string]int64{} // The fault may be on the deployment's disk.
+	for _, row := range renting.Machines {
+		delete(failedAt, row.Instance)
+		if health.Failed(row) {
+			failedAt[row.Instance] = row.Released
 		}
 	}
+	slices.SortStableFunc(own, func(a, b verda.Definition) int { return cmp.Compare(failedAt[a.Name], failedAt[b.Name]) })
+	var obstacle error
+	for _, d := range own {
+		if rows := rowsIn(renting, d.Name); len(rows) == 0 {
+			if obstacle = c.checkUpdatable(ctx, d.Name); obstacle == nil {
+				return d.Name, nil
+			}
+		} else if world.Now()-rows[0].Released < reuseWait {
+			obstacle = cmp.Or(obstacle, errContainersChanging)
+		}
+	}
+	name := c.ownerMark()
+	for findDefinition(all, name).Name != "" || len(rowsIn(renting, name)) > 0 {
+		name = deploymentName(name)
+	}
+	return name, cmp.Or(obstacle, c.checkDeploymentRoom(renting, len(own)))
+}
+
+func (c *Controller) checkDeploymentRoom(renting operations.Renting, existing int) error {
+	switch {
+	case existing == 0:
+		return nil
+	case c.Level() < operations.RentalHistoryLevel:
+		return fmt.Errorf("%w, and a second one needs every server to be upgraded", errNoDeployment)
+	case existing >= int(renting.Settings.MaxMachines):
+		return fmt.Errorf("%w, and you're at your maximum", errNoDeployment)
+	}
+	for _, row := range renting.Machines {
+		if row.Reason == releasedNoDeployment && row.Released > max(world.Now()-deploymentPause, renting.Settings.Saved) {
+			return refusedDeployment(row)
+		}
+	}
+	return nil
+}
+
+func refusedDeployment(row operations.Rented) error {
+	return fmt.Errorf("%w, and Verda refused another: %s", errNoDeployment, row.Log)
 }
 
 func (c *Controller) checkContainerSettings(s *operations.RentingSettings) error {
@@ -112,34 +170,36 @@ func (c *Controller) containerSpec(ctx context.Context, s operations.RentingSett
 	}
 	command, err := c.Replicas.ReplicaCommand(ctx, share, parseFlags(s.Flags))
 	t, _ := c.account.typeFor(s, row.Type)
-	return verda.ContainerSpec{
+	spec := verda.ContainerSpec{
 		Compute: verda.Compute{Name: t.Model, Size: t.GPUs}, Spot: row.Spot, Volume: s.Volume,
 		Image: cmp.Or(s.ContainerImage, defaultContainerImage), Command: command, Port: invite.ReplicaPort,
 		Env: []verda.Variable{
 			{Name: "WORKSHOP_OWNER", Value: c.ownerMark(), Type: "plain"},
 			{Name: "NVIDIA_DRIVER_CAPABILITIES", Value: "compute,utility,video", Type: "plain"},
 		},
-	}, err
+	}
+	if c.Level() >= operations.RentalHistoryLevel { // An older leader could add replicas, which must not share the name.
+		spec.Env = append(spec.Env, verda.Variable{Name: invite.ReplicaNameVariable, Value: row.ReplicaName(), Type: "plain"})
+	}
+	return spec, err
 }
 
-// deploy creates or updates the deployment, with a new key, before it is scaled up from zero. It
-// starts nothing, so it can be repeated after any failure.
-func (c *Controller) deploy(ctx context.Context, spec verda.ContainerSpec) error {
-	found, err := c.findDeployment(ctx)
+// deploy creates or updates a stopped deployment, with a new key. It starts nothing, so it can be
+// repeated after any failure.
+func (c *Controller) deploy(ctx context.Context, p *purchase) error {
+	all, err := c.listDeployments(ctx)
 	if err != nil {
 		return err
 	}
-	record := operations.ManagedDeployment{Name: found.Name}
-	if err := c.recordDeployment(ctx, record); err != nil {
-		return err
-	}
-	if c.owns(found) {
-		if err := c.checkUpdatable(ctx, found.Name); err != nil {
+	first := c.Operations().Renting.Managed
+	if !c.owns(findDefinition(all, first.Name)) {
+		first = operations.ManagedDeployment{Name: p.deployment}
+		if err := c.recordDeployment(ctx, first); err != nil {
 			return err
 		}
 	}
 	// An old key is no reason to leave a class without a GPU. The next start tries again, and so does removal.
-	_ = c.removeKeys(ctx, c.ownValues(found)...)
+	_ = c.removeKeys(ctx, all)
 	key, err := c.Replicas.CreateReplicaKey(ctx)
 	if err != nil {
 		return err
@@ -148,19 +208,30 @@ func (c *Controller) deploy(ctx context.Context, spec verda.ContainerSpec) error
 	if err := c.Verda.CreateSecret(ctx, secret, key.Secret); err != nil {
 		return errors.Join(err, c.Replicas.RevokeReplicaKey(ctx, key.ID))
 	}
+	spec, found := p.spec, findDefinition(all, p.deployment)
 	spec.Env = append(slices.Clip(spec.Env), verda.Variable{Name: invite.ReplicaKeyVariable, Value: secret, Type: "secret"})
 	if c.owns(found) {
-		err = c.Verda.UpdateDeployment(ctx, found.Name, found.Containers[0].Name, spec)
+		err = c.Verda.UpdateDeployment(ctx, p.deployment, found.Containers[0].Name, spec)
 	} else {
-		err = c.Verda.CreateDeployment(ctx, found.Name, spec)
+		err = c.Verda.CreateDeployment(ctx, p.deployment, spec)
 	}
 	if err != nil {
+		if !verda.Uncertain(err) {
+			_ = c.removeKey(ctx, secret)
+		}
 		return err
 	}
-	c.account.managed = containers{}
-	_ = c.removeKeys(ctx, secret)
-	record.KeyExpires = key.Expires.UnixMilli()
-	return c.recordDeployment(ctx, record)
+	for _, previous := range c.ownValues(found) {
+		_ = c.removeKey(ctx, previous)
+	}
+	c.account.trackDeployment(p.deployment)
+	*c.account.deployment(p.deployment) = newDeployment(p.deployment, secret)
+	p.row.KeyExpires = key.Expires.UnixMilli()
+	if first.Name != p.deployment {
+		return nil
+	}
+	first.KeyExpires = p.row.KeyExpires // for data formats whose rows lack it
+	return c.recordDeployment(ctx, first)
 }
 
 func (c *Controller) checkUpdatable(ctx context.Context, name string) error {
@@ -178,22 +249,30 @@ func (c *Controller) checkUpdatable(ctx context.Context, name string) error {
 	return err
 }
 
-// removeKeys revokes the workshop's keys and then deletes their secrets, except for the named secrets.
-func (c *Controller) removeKeys(ctx context.Context, keep ...string) error {
+// removeKeys removes the workshop's keys, except those that some deployments use or were just given.
+func (c *Controller) removeKeys(ctx context.Context, deployments []verda.Definition) error {
 	secrets, err := c.Verda.Secrets(ctx)
 	for _, secret := range secrets {
-		encoded, ours := strings.CutPrefix(secret.Name, c.ownerMark()+"-")
-		id, malformed := hex.DecodeString(encoded)
-		if !ours || malformed != nil || slices.Contains(keep, secret.Name) {
-			continue
+		uses := func(d verda.Definition) bool { return slices.Contains(c.ownValues(d), secret.Name) }
+		given := func(d deployment) bool { return d.secret == secret.Name }
+		if !slices.ContainsFunc(deployments, uses) && !slices.ContainsFunc(c.account.managed, given) {
+			err = cmp.Or(err, c.removeKey(ctx, secret.Name))
 		}
-		failure := c.Replicas.RevokeReplicaKey(ctx, string(id))
-		if failure == nil {
-			failure = c.Verda.DeleteSecret(ctx, secret.Name)
-		}
-		err = cmp.Or(err, failure)
 	}
 	return err
+}
+
+// removeKey revokes a key and then deletes its secret. It ignores a name that isn't one of the workshop's secrets.
+func (c *Controller) removeKey(ctx context.Context, secret string) error {
+	encoded, ours := strings.CutPrefix(secret, c.ownerMark()+"-")
+	id, malformed := hex.DecodeString(encoded)
+	if !ours || malformed != nil {
+		return nil
+	}
+	if err := c.Replicas.RevokeReplicaKey(ctx, string(id)); err != nil {
+		return err
+	}
+	return c.Verda.DeleteSecret(ctx, secret)
 }
 
 // removeDeployment keeps the record until everything is gone, so it can be repeated.
@@ -204,26 +283,31 @@ func (c *Controller) removeDeployment(ctx context.Context, _ orders.Base) (strin
 	case renting.Managed.Name == "" || c.Replicas == nil:
 		return "The workshop has no container deployment of its own.", nil
 	case renting.Settings.On && renting.Settings.Containers:
-		return "", cluster.Errorf(cluster.Conflict, "Turn off renting or switch to machines first. Otherwise the deployment would be created again.")
-	case slices.ContainsFunc(observe(c.World).members, func(m world.Machine) bool { return isManaged(m) && m.Here }):
+		return "", cluster.Errorf(cluster.Conflict, "Turn off renting or switch to machines first. Otherwise the deployments would be created again.")
+	case slices.ContainsFunc(observe(c.World).members, func(m world.Machine) bool { return isManaged(m) && m.Here }),
+		slices.ContainsFunc(renting.Machines, func(row operations.Rented) bool { return row.Container && row.Stage.Active() }):
 		return "", cluster.Errorf(cluster.Conflict, "A container is still running. Try again once it has finished its jobs and stopped.")
 	}
-	err := c.checkOwned(ctx, renting.Managed.Name)
-	if err == nil {
-		err = c.Verda.DeleteDeployment(ctx, renting.Managed.Name)
+	c.account.trackDeployment(renting.Managed.Name)
+	all, err := c.listDeployments(ctx)
+	for _, d := range all {
+		if c.owns(d) && err == nil {
+			err = c.Verda.DeleteDeployment(ctx, d.Name)
+		}
 	}
-	if err == nil || errors.Is(err, verda.ErrNotFound) {
-		err = c.removeKeys(ctx)
+	if err == nil {
+		c.account.managed = nil
+		err = c.removeKeys(ctx, nil)
 	}
 	if err != nil {
 		return "", refused("The removal didn't finish, so try again", err)
 	}
-	return "Removed the container deployment with its disk, secret and key.", c.Commit(ctx, &operations.SetManagedDeployment{})
+	return "Removed the container deployments with their disks, secrets and keys.", c.Commit(ctx, &operations.SetManagedDeployment{})
 }
 
 // dryRunContainer makes the calls of a first start and stop on a client that doesn't send them.
-func (c *Controller) dryRunContainer(ctx context.Context, client *verda.Client, s operations.RentingSettings, row operations.Rented) error {
-	spec, err := c.containerSpec(ctx, s, row)
+func (c *Controller) dryRunContainer(ctx context.Context, client *verda.Client, p purchase) error {
+	spec, err := c.containerSpec(ctx, p.settings, p.row)
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,12 @@ func (c *Controller) tryOrders(ctx context.Context, s operations.RentingSettings
 		return result, err
 	}
 	var failures []condition.Args
-	types := c.account.allowedTypes(s, s.Spot)
+	types := slices.Clone(s.Types)
+	for _, offer := range c.account.choice(operations.Renting{Settings: s}).Order() {
+		if !slices.Contains(s.Types, offer.Type) {
+			types = append(types, offer.Type)
+		}
+	}
 	if len(types) == 0 {
 		failures = append(failures, describe("a machine", "", c.account.whyNoType(s)))
 	}
@@ -84,9 +89,9 @@ func (c *Controller) tryOrders(ctx context.Context, s operations.RentingSettings
 // whyNoType explains why no type is within the highest price.
 func (a *account) whyNoType(s operations.RentingSettings) error {
 	var cheapest int64
-	for _, offer := range a.workload.Rank(a.offers(s), s.Spot, s.MaxMachines) {
-		t, _ := a.typeFor(s, offer.Type)
-		if hourly := a.lowestPrice(t, s.Spot); cheapest == 0 || hourly < cheapest {
+	choice := a.choice(operations.Renting{Settings: s})
+	for _, offer := range a.workload.Rank(choice.Offers, s.Spot, s.MaxMachines) {
+		if hourly := choice.LowestPrice(offer); cheapest == 0 || hourly < cheapest {
 			cheapest = hourly
 		}
 	}
@@ -115,7 +120,7 @@ func (c *Controller) tryAnyOrder(ctx context.Context, s operations.RentingSettin
 	}
 	in.CheckOnly = true
 	if s.Containers {
-		_, err = c.containerSpec(ctx, s, operations.Rented{})
+		err = c.dryRunContainer(ctx, c.Verda.WithDryRun(func(string) {}), purchase{settings: s})
 	} else {
 		_, err = c.Host.Invite(ctx, in)
 	}
@@ -196,7 +201,7 @@ func (c *Controller) describeOrders(s operations.RentingSettings, result dryRunR
 	space := c.Catalogue().Space()
 	storage := fmt.Sprintf("Each machine gets a %d GB disk for %s.", c.diskGB(s), space)
 	if s.Containers {
-		storage = fmt.Sprintf("The containers share a %d GB disk for %s.", c.diskGB(s), space)
+		storage = fmt.Sprintf("Each container gets a %d GB disk for %s.", c.diskGB(s), space)
 	}
 	if share, ok := c.account.volume(s.Volume); ok {
 		storage = fmt.Sprintf("The shared volume has %d GB, and %s need %d GB, including software and free space.", share.GB, space, space.VolumeGB())

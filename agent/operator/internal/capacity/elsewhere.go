@@ -41,15 +41,6 @@ func upcomingClass(t operations.Timetable, now, within int64) (operations.Class,
 
 func activeWithoutVolume(row operations.Rented) bool { return row.WithoutVolume && row.Stage.Active() }
 
-// classPlacement returns the machine that a class would get now.
-func (a *account) classPlacement(renting operations.Renting) (Placement, bool) {
-	all := a.placements(renting, request{spot: renting.Settings.Spot, forClass: true})
-	if len(all) == 0 {
-		return Placement{}, false
-	}
-	return all[0], true
-}
-
 // earlyMachines returns Situation.EarlyMachines.
 func (o *observation) earlyMachines(s *snapshot) int {
 	class, soon := upcomingClass(o.table.Timetable, o.Now, maxDownloadLead)
@@ -65,7 +56,7 @@ func (o *observation) earlyMachines(s *snapshot) int {
 	if left > lead {
 		return 0
 	}
-	if next, _ := s.account.classPlacement(o.table.Renting); next.WithoutVolume {
+	if next, _ := s.account.choice(o.table.Renting).Next(); next.WithoutVolume {
 		return int(class.Machines)
 	}
 	return 0
@@ -97,31 +88,37 @@ func (c *Controller) withoutVolume(s operations.RentingSettings) operations.Rent
 	return s
 }
 
-// stockProblems says that a class has, or is about to have, no machine in the usual location.
+// stockProblems says that a class has, or is about to have, no machine with the shared volume.
 func stockProblems(o *observation, a *account) []status.Problem {
 	s, rows := o.Renting, o.table.Renting.Machines
-	advice := "A higher hourly price allows more GPU types beside the shared volume."
-	if i := slices.IndexFunc(rows, activeWithoutVolume); i >= 0 && s.Volume != "" {
-		if next, found := a.classPlacement(o.table.Renting); found && !next.WithoutVolume {
-			advice = fmt.Sprintf("%s has stock again. To get a machine with the shared volume, release %s.", next.Location, rows[i].Name)
-		}
-		detail := fmt.Sprintf("%s had nothing suitable within your price, so the class is using %s in %s, without the shared volume%s",
-			a.onlyLocation(s), a.typeLabel(rows[i].Type), rows[i].Location, a.describeDownload(rows[i].Price))
-		return []status.Problem{condition.RentingElsewhere.New(condition.Args{Since: rows[i].Requested, Value: advice, Detail: detail})}
-	}
-	_, soon := upcomingClass(o.table.Timetable, o.Now, stockNotice)
-	if !soon || !rentsMachines(s) || a.stockOf(s, s.Spot) == nil || a.types == nil {
+	i := slices.IndexFunc(rows, activeWithoutVolume)
+	inUse := i >= 0 && s.Volume != ""
+	if _, soon := upcomingClass(o.table.Timetable, o.Now, stockNotice); !inUse && (!soon || !rentsMachines(s) || a.stockOf(s, s.Spot) == nil || a.types == nil) {
 		return nil
 	}
-	switch next, found := a.classPlacement(o.table.Renting); {
+	choice := a.choice(o.table.Renting)
+	next, found := choice.Next()
+	row, uses := operations.Rented{Type: next.Type, Location: next.Location, Price: next.Price}, ". Unless that changes, the class will use"
+	switch {
+	case inUse:
+		row, uses = rows[i], ", so the class is using"
 	case !found:
 		return soldOut(condition.NoStockForClass, s, 0, a.describeStock(s, true))
-	case next.WithoutVolume:
-		detail := fmt.Sprintf("%s has nothing suitable within your price. Unless that changes, the class will use %s in %s, without the shared volume%s",
-			a.onlyLocation(s), a.typeLabel(next.Type.Name), next.Location, a.describeDownload(next.Price))
-		return []status.Problem{condition.RentingElsewhere.New(condition.Args{Value: advice, Detail: detail})}
+	case !next.WithoutVolume:
+		return nil
 	}
-	return nil
+	kind, why := condition.RentingElsewhere, a.onlyLocation(s)+" had nothing suitable within your price"
+	advice := "A higher hourly price allows more GPU types beside the shared volume."
+	switch {
+	case choice.History.MountFailed(), a.isHome(s, row.Location) && !s.Containers:
+		kind, why = condition.RentingWithoutVolume, "the shared volume couldn't be mounted"
+	case next.WithoutVolume && len(choice.Placements("", false)) > 0, s.Containers:
+		kind, why = condition.RentingWithoutVolume, "the last rentals with the shared volume failed"
+	case found && !next.WithoutVolume:
+		advice = fmt.Sprintf("%s has stock again. To get a machine with the shared volume, release %s.", next.Location, row.Name)
+	}
+	detail := fmt.Sprintf("%s%s %s in %s, without the shared volume%s", why, uses, a.typeLabel(row.Type), row.Location, a.describeDownload(row.Price))
+	return []status.Problem{kind.New(condition.Args{Since: row.Requested, Value: advice, Detail: detail})}
 }
 
 // describeDownload says what lacking the shared volume costs. Each sentence begins with a full stop.

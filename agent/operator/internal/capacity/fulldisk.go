@@ -13,7 +13,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu"
 )
@@ -59,9 +58,6 @@ func (o *observation) hasDeadline(m world.Machine) bool {
 	promised := slices.ContainsFunc(o.Machines, func(own Machine) bool { return IsHost(m.Name, own.Name) && o.promised(own) })
 	return m.ResultsWaiting != 0 && !promised && (o.isRented(m) || o.isReplica(m))
 }
-
-// releasedOwnDiskFull is the failure of a machine whose own disk stays full.
-const releasedOwnDiskFull operations.Reason = "own-disk-full"
 
 // ownDiskFull reports whether all of a machine's workers are out of service because its disk is full.
 func ownDiskFull(m world.Machine) bool {

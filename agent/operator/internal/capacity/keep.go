@@ -97,7 +97,7 @@ func (c *Controller) releaseByHand(ctx context.Context, name string) (string, er
 		return row.Name + " is already being deleted.", nil
 	}
 	release(&row, operations.ReleasedByAdmin)
-	observe(c.World).recordFailure(&row)
+	observe(c.World).recordFailure(&row, c.snapshot())
 	if err := c.put(ctx, &row); err != nil {
 		return "", err
 	}

@@ -1,11 +1,11 @@
 package capacity
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -35,14 +35,15 @@ func deleteTask(name string) string { return "delete " + name }
 
 func (c *Controller) reconcileInstances(ctx context.Context, o *observation, d Decision) (err error) {
 	changed := false
+	c.verdicts = map[string]health.Health{}
 	for _, row := range o.table.Renting.Machines {
 		before := row
 		if i := slices.IndexFunc(d.Release, func(r Choice) bool { return r.Name == row.Name }); i >= 0 {
 			release(&row, d.Release[i].Reason)
 		}
-		c.follow(o, &row)
+		c.follow(ctx, o, &row)
 		if before.Stage.Active() && !row.Stage.Active() {
-			o.recordFailure(&row)
+			o.recordFailure(&row, c.snapshot())
 		}
 		if row != before {
 			changed = true
@@ -77,50 +78,24 @@ func release(row *operations.Rented, why operations.Reason) {
 }
 
 // follow updates a row with what Verda and the machine itself have reported.
-func (c *Controller) follow(o *observation, row *operations.Rented) {
+func (c *Controller) follow(ctx context.Context, o *observation, row *operations.Rented) {
 	c.identify(o, row)
 	if !row.Stage.Billable() {
 		return
 	}
-	member, isMember := o.member(row.Name)
-	in, known := c.account.instance(row.Instance)
-	switch {
-	case row.Container:
-		c.followContainer(o, row)
-	case row.Instance == "":
-		if o.Now-row.Requested >= searchTime && c.searches[row.Name] >= minSearches && !member.Here {
-			release(row, operations.ReleasedNotCreated)
-			row.Stage = operations.StageCleaning
-		}
-	case known && in.Gone():
-		release(row, operations.ReleasedReclaimed)
-		row.Stage = operations.StageCleaning
-	case row.Adopted && row.KeepUntil > o.Now:
-	case known && in.Status == "no_capacity":
-		release(row, operations.ReleasedNoStock)
-	case known && in.Failed():
-		release(row, operations.ReleasedFailed)
-	}
-	row.OSVolume = cmp.Or(row.OSVolume, in.OSVolume)
-	if row.Stage == operations.StageDraining && timedOut(*row) && works(member) { // it came back in time
+	c.providerOf(*row).status(ctx, o, row)
+	member, _ := o.member(row.Name)
+	if row.Stage == operations.StageDraining && health.TimedOut(*row) && works(member) { // it came back in time
 		row.Stage, row.Released, row.Failure, row.Log = operations.StageRunning, 0, "", ""
 		_, row.Reason = o.demand()
 	}
 	if !row.Stage.Active() {
 		return
 	}
-
-	if isMember && member.Here {
-		row.Joined = cmp.Or(row.Joined, o.Now)
-	}
-	if works(member) {
-		row.Ready = cmp.Or(row.Ready, o.Now)
-	}
-	if works(member) || o.holdsJobs(row.Name) || c.lastWorked[row.Name] == 0 {
-		c.lastWorked[row.Name] = o.Now
-	}
-	if why := c.failure(o, *row, member); why != "" {
-		release(row, why)
+	verdict := c.assess(o, row)
+	c.verdicts[row.Name] = verdict
+	if promised := row.Adopted && row.KeepUntil > o.Now; verdict.Failure != "" && !promised {
+		release(row, verdict.Failure)
 	}
 }
 
@@ -170,17 +145,7 @@ func (c *Controller) remove(ctx context.Context, o *observation, row operations.
 			return err
 		}
 	}
-	if row.Container {
-		return nil // scaleManaged stops it.
-	}
-	c.try(deleteTask(row.Name), 30*second, func() error {
-		if c.hostsServer(row.Name) {
-			return errors.New("this machine is a server that stores workshop data")
-		}
-		defer c.expire(readInstances)
-		return c.Verda.Delete(ctx, row.Instance)
-	})
-	return nil
+	return c.providerOf(row).stop(ctx, o, row)
 }
 
 func (c *Controller) hostsServer(hostname string) bool {
@@ -223,7 +188,8 @@ func (c *Controller) clean(ctx context.Context, o *observation, row operations.R
 	}
 	delete(c.attempts, task)
 	delete(c.searches, row.Name)
-	delete(c.lastWorked, row.Name)
+	delete(c.answers, row.Name)
+	delete(c.attempts, attachTask(row.Name))
 	c.expire(readVolumes, readScripts)
 	return nil
 }

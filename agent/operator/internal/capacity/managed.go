@@ -1,221 +1,185 @@
 package capacity
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
-// Each replica of the managed deployment has an ordinary row, so the rules for machines apply to it.
-// The deployment's minimum replica count follows the rows. Verda chooses which replica stops and
-// restarts those that end, so a row stands for one unit of that count, and its Member can change.
+// Verda can't stop a chosen replica, so each container has a deployment of its own, which is scaled to
+// 0 or 1 and then reused. A deployment from an earlier release may have several replicas and rows. It
+// keeps them all until every row is released.
 
 const (
-	// releasedRestart is the end of a replica that had to stop with all the others.
+	// releasedRestart is the end of a container whose key is about to expire.
 	releasedRestart operations.Reason = "restart"
-	// releasedKeyExposed is the end of a replica that refused to start ComfyUI.
-	releasedKeyExposed operations.Reason = "key-exposed"
-	// offlineLag is how long a stopped replica may still appear to be online.
-	offlineLag = 15 * second
+	// releasedNoDeployment is the end of an order for which Verda refused a further deployment.
+	releasedNoDeployment operations.Reason = "no-deployment"
 	// stopTime is the least time that Verda takes to stop a running replica.
 	stopTime = 30 * second
 	// saveLimit is how long a released replica may take to save its installation for the next start.
 	saveLimit = 10 * minute
 	// billingInterval is assumed to be charged in full once a replica has begun it.
 	billingInterval = 10 * minute
-
-	taskScaleManaged = "scale containers"
-	taskDiscover     = "find deployment"
 )
 
-var errContainersChanging = errors.New("another container is still being ordered or stopped, so try again in a few minutes")
+func scaleTask(deployment string) string { return "scale " + deployment }
 
 func isManaged(m world.Machine) bool {
 	return !m.Core() && strings.HasPrefix(m.Name, operations.ReplicaPrefix)
 }
 
-// containerRows returns the containers that are in one of some stages.
-func containerRows(r operations.Renting, stages ...operations.Stage) (rows []operations.Rented) {
+// rowsIn returns a deployment's billable rows.
+func rowsIn(r operations.Renting, deployment string) (rows []operations.Rented) {
 	for _, row := range r.Machines {
-		if row.Container && slices.Contains(stages, row.Stage) {
+		if row.Container && row.Instance == deployment && row.Stage.Billable() {
 			rows = append(rows, row)
 		}
 	}
 	return rows
 }
 
-// readManaged also finds a deployment whose record was lost in a restore or a takeover.
-func (c *Controller) readManaged(ctx context.Context) {
-	if c.Operations().Renting.Managed.Name == "" && c.Level() >= operations.ContainersLevel {
-		c.try(taskDiscover, hour, func() error {
-			found, err := c.findDeployment(ctx)
-			switch {
-			case c.owns(found):
-				return c.recordDeployment(ctx, operations.ManagedDeployment{Name: found.Name})
-			case verda.Temporary(err):
-				return err
-			}
-			return nil
-		})
-	}
-	c.followDeployment(ctx, readManaged, &c.account.managed, containers{name: c.Operations().Renting.Managed.Name, managed: true})
-}
+// containerProvider rents serverless containers.
+type containerProvider struct{ c *Controller }
 
-// containersChanging reports whether a new container must wait. Raising the count during a
-// scale-down would keep the replica that was released.
-func (c *Controller) containersChanging(r operations.Renting) bool {
-	running, known := len(containerRows(r, operations.StageRunning)), c.account.managed
-	changing := containerRows(r, operations.StageRequested, operations.StageDraining, operations.StageDeleting)
-	return r.Settings.Containers && (len(changing) > 0 || known.size() > running || running > 0 && known.missingSince != 0)
-}
-
-// placeContainer prepares the deployment unless it is running, and enters the outcome in the row.
-func (c *Controller) placeContainer(ctx context.Context, row *operations.Rented, spec verda.ContainerSpec) (err error) {
-	if len(containerRows(c.Operations().Renting, operations.StageRunning)) == 0 {
-		if err = c.deploy(ctx, spec); verda.Uncertain(err) {
-			err = c.deploy(ctx, spec)
-		}
+func (k containerProvider) prepare(ctx context.Context, p *purchase) (err error) {
+	if p.spec, err = k.c.containerSpec(ctx, p.settings, p.row); err != nil {
+		return fmt.Errorf("could not generate the container's start command: %w", err)
 	}
-	if err != nil {
-		release(row, operations.ReleasedNotCreated)
-		row.Stage = operations.StageCleaning
-		return err
-	}
-	row.Stage, row.Instance = operations.StageRunning, c.Operations().Renting.Managed.Name
-	return nil
-}
-
-// bindReplicas gives each replica that has joined a row, and removes those that have ended without one.
-func (c *Controller) bindReplicas(ctx context.Context) (err error) {
-	if c.Operations().Renting.Managed.Name == "" {
-		return nil
-	}
-	ctx = cluster.ActedBy(ctx, "")
-	o := observe(c.World)
-	gone := func(m world.Machine) bool { return !m.Here && (m.ID == "" || m.Seen != 0 || o.allReported(c.began)) }
-	vacant := slices.DeleteFunc(containerRows(o.table.Renting, operations.StageRunning), func(row operations.Rented) bool {
-		member, _ := o.member(row.Name)
-		return !gone(member)
-	})
-	slices.SortStableFunc(vacant, func(a, b operations.Rented) int { return strings.Compare(a.Member, b.Member) }) // unused rows first
-	for _, m := range o.members {
-		switch {
-		case !isManaged(m) || o.isRented(m):
-		case m.Here && len(vacant) > 0:
-			row := vacant[0]
-			vacant, row.Member = vacant[1:], m.Name
-			err = errors.Join(err, c.put(ctx, &row))
-		case gone(m) && o.held[m.Name] == 0 && o.Now-m.Joined >= reportTime && !c.connectivity.cutOff(o.Now):
-			err = errors.Join(err, c.Commit(cluster.ActedBy(ctx, byRenting), &state.LeaveNode{ID: m.ID}))
-		}
-	}
+	p.deployment, err = k.c.chooseDeployment(ctx)
 	return err
 }
 
-// followContainer updates a row with the state of the deployment.
-func (c *Controller) followContainer(o *observation, row *operations.Rented) {
-	known, record := c.account.managed, o.table.Renting.Managed
-	keyMargin := int64(24 * hour)
+// start leaves scaling up to status, so that nothing is billed before the row names its deployment.
+func (k containerProvider) start(ctx context.Context, p *purchase) error {
+	existing := k.c.account.deploymentNames()
+	err := k.c.deploy(ctx, p)
+	if verda.Uncertain(err) {
+		err = k.c.deploy(ctx, p)
+	}
+	if err == nil {
+		p.row.Stage, p.row.Instance = operations.StageRunning, p.deployment
+		return nil
+	}
+	why := refusalReason(err)
+	typeAccepted := slices.ContainsFunc(k.c.Operations().Renting.Machines, func(row operations.Rented) bool {
+		return row.Container && row.Stage == operations.StageRunning && row.Type == p.row.Type
+	})
+	further := len(existing) > 0 && !slices.Contains(existing, p.deployment)
+	if further && (isQuotaError(err) || why == operations.ReleasedRefused && typeAccepted) {
+		why, p.row.Log = releasedNoDeployment, err.Error()
+		err = refusedDeployment(p.row)
+	}
+	markGone(&p.row, why)
+	return err
+}
+
+func (k containerProvider) status(ctx context.Context, o *observation, row *operations.Rented) {
+	d, keyExpires, keyMargin := k.c.account.deployment(row.Instance), row.KeyExpires, int64(24*hour)
+	if first := o.table.Renting.Managed; first.Name == row.Instance {
+		keyExpires = cmp.Or(keyExpires, first.KeyExpires)
+	}
 	if o.InClass {
-		keyMargin = 0 // Running replicas don't need the key.
+		keyMargin = 0 // A running replica doesn't need its key.
 	}
 	switch {
 	case row.Instance == "":
 		if o.Now-row.Requested > orderDeadline.Milliseconds() { // Its leader stopped, and nothing was scaled up for it.
-			release(row, operations.ReleasedNotCreated)
-			row.Stage = operations.StageCleaning
+			markGone(row, operations.ReleasedNotCreated)
 		}
-	case row.Instance != record.Name, known.missingSince != 0 && o.Now-known.missingSince >= tolerance && known.size() == 0:
-		release(row, operations.ReleasedReclaimed)
-		row.Stage = operations.StageCleaning
-	case record.KeyExpires != 0 && record.KeyExpires-o.Now <= keyMargin:
+	case d.deleted(), row.Stage == operations.StageDeleting && d.stopped():
+		markGone(row, operations.ReleasedReclaimed)
+	case keyExpires != 0 && keyExpires-o.Now <= keyMargin:
 		release(row, releasedRestart)
+	case row.Stage == operations.StageRunning && d.readable():
+		k.c.bindReplica(o, d, row)
+		k.c.scale(ctx, d, max(1, d.scaling.Min))
 	}
 }
 
-// scaleManaged makes the minimum replica count follow the rows.
-func (c *Controller) scaleManaged(ctx context.Context) error {
-	known := &c.account.managed
-	if !known.current || known.missingSince != 0 {
-		return nil
-	}
-	o := observe(c.World) // This round may have changed rows and drains.
-	renting := o.table.Renting
-	running, held := len(containerRows(renting, operations.StageRunning)), known.scaling.Min
-	want := min(max(held, running), running+len(containerRows(renting, operations.StageDraining)))
-	online := slices.DeleteFunc(slices.Clone(o.members), func(m world.Machine) bool { return !isManaged(m) || !m.Here && o.held[m.Name] == 0 })
-	surplus := known.live() > want || want < held && len(online) > want
-	quiet, err := c.drainManaged(ctx, o, surplus)
-	if len(known.replicas) > want {
-		c.managedSurplusAt = o.Now
-	}
-	switch {
-	case err != nil:
-		return err
-	case want > held, want < held && (quiet || !surplus):
-		c.try(taskScaleManaged, retryAfter, func() error {
-			if o.Now-known.at < tolerance {
-				known.at = o.Now // The old minimum kept them running, and they may be gone by the next read.
-			}
-			known.current = false // Whatever the answer, the change may have been made.
-			c.expire(readManaged)
-			return c.Verda.SetMinReplicas(ctx, known.name, want)
-		})
-		return nil
-	}
-	delete(c.attempts, taskScaleManaged)
-	if known.size() > want || want > 0 && (o.Now-c.managedSurplusAt < offlineLag || !o.allReported(c.began)) {
-		return nil
-	}
-	return c.finishStopping(ctx, o)
+func (k containerProvider) stop(ctx context.Context, o *observation, row operations.Rented) error {
+	return k.c.stopDeployment(ctx, o, k.c.account.deployment(row.Instance))
 }
 
-// drainManaged drains or resumes every replica. quiet reports whether any of them can be stopped.
-func (c *Controller) drainManaged(ctx context.Context, o *observation, drain bool) (quiet bool, err error) {
-	quiet = true
+// bindReplica records the name under which a container last joined. Verda restarts a replica that ends.
+func (c *Controller) bindReplica(o *observation, d *deployment, row *operations.Rented) {
+	member, joined := o.member(row.Name)
+	if member.Here {
+		row.Member = member.Name
+	}
+	if member.Here || joined && member.Seen == 0 && !o.allReported(c.began) {
+		return
+	}
+	rows := rowsIn(c.Operations().Renting, d.name) // Another row may have been bound in this round.
 	for _, m := range o.members {
-		switch {
-		case !isManaged(m):
-		case drain && m.Drain == nil:
-			quiet = false
-			err = errors.Join(err, c.Commit(ctx, &state.DrainNode{ID: m.ID}))
-		case drain:
-			age := o.Now - m.Drain.At
-			saving := m.Host.Saving && works(m) && age < saveLimit && !o.BudgetSpent
-			quiet = quiet && age >= drainTime && !saving && (o.held[m.Name] == 0 || age >= drainLimit)
-		case m.Drain != nil && m.Drain.Actor == byRenting && o.isRented(m) && !o.isLeaving(m.Name):
-			err = errors.Join(err, c.Commit(ctx, &state.DrainNode{ID: m.ID, Undo: true}))
+		if m.Here && d.hosts(m) && !slices.ContainsFunc(rows, func(other operations.Rented) bool { return other.Hosts(m.Name) }) {
+			row.Member = m.Name
 		}
 	}
-	return quiet, err
 }
 
-// finishStopping ends the released rows once the surplus has gone. If Verda stopped a healthy replica
-// in place of a faulty one, only scaling to zero is sure to end the faulty one.
-func (c *Controller) finishStopping(ctx context.Context, o *observation) (err error) {
-	renting := o.table.Renting
-	running, restart := containerRows(renting, operations.StageRunning), false
-	for _, row := range containerRows(renting, operations.StageDeleting) {
-		restart = restart || (failed(row) || timedOut(row)) && slices.ContainsFunc(running, o.unresponsive)
-		if member, _ := o.member(row.Name); member.Here && len(running) > 0 {
-			row.Member = "" // It takes the row of the replica that was stopped.
+// stopDeployment scales a deployment to zero once no row needs it and its replicas have finished their work.
+func (c *Controller) stopDeployment(ctx context.Context, o *observation, d *deployment) error {
+	rows := rowsIn(c.Operations().Renting, d.name)
+	if !d.readable() || slices.ContainsFunc(rows, func(row operations.Rented) bool { return row.Stage != operations.StageDeleting }) {
+		return nil
+	}
+	for _, m := range o.members {
+		if !d.hosts(m) || d.scaling.Min == 0 {
+			continue
 		}
-		row.Stage = operations.StageCleaning
-		err = errors.Join(err, c.put(cluster.ActedBy(ctx, ""), &row))
+		if m.Drain == nil {
+			return c.Commit(ctx, &state.DrainNode{ID: m.ID})
+		}
+		age := o.Now - m.Drain.At
+		saving := m.Host.Saving && works(m) && age < saveLimit && !o.BudgetSpent
+		if age < drainTime || saving || o.held[m.Name] > 0 && age < drainLimit {
+			return nil
+		}
 	}
-	if !restart {
-		return err
+	c.scale(ctx, d, 0)
+	return nil
+}
+
+func (c *Controller) scale(ctx context.Context, d *deployment, replicas int) {
+	if d.scaling.Min == replicas {
+		delete(c.attempts, scaleTask(d.name))
+		return
 	}
-	for _, row := range running {
-		release(&row, releasedRestart)
-		err = errors.Join(err, c.put(ctx, &row))
+	c.try(scaleTask(d.name), retryAfter, func() error {
+		if now := world.Now(); now-d.at < tolerance {
+			d.at = now // The old minimum kept them running, and they may be gone by the next read.
+		}
+		d.current, d.readAt = false, 0 // Whatever the answer, the change may have been made.
+		return c.Verda.SetMinReplicas(ctx, d.name, replicas)
+	})
+}
+
+// sweepContainers stops the deployments that have no row, as after a restore, and removes replicas that
+// have ended from the workshop.
+func (c *Controller) sweepContainers(ctx context.Context, o *observation) (err error) {
+	renting := c.Operations().Renting
+	for i := range c.account.managed {
+		if d := &c.account.managed[i]; len(rowsIn(renting, d.name)) == 0 {
+			err = errors.Join(err, c.stopDeployment(ctx, o, d))
+		}
+	}
+	for _, m := range o.members {
+		ended := isManaged(m) && !m.Here && o.held[m.Name] == 0 && o.Now-m.Joined >= reportTime && o.allReported(c.began) && !c.connectivity.cutOff(o.Now)
+		if ended && !slices.ContainsFunc(o.table.Renting.Machines, func(row operations.Rented) bool {
+			newest, _ := o.member(row.Name)
+			return row.Stage != operations.StageDeleted && newest.ID == m.ID
+		}) {
+			err = errors.Join(err, c.Commit(ctx, &state.LeaveNode{ID: m.ID}))
+		}
 	}
 	return err
 }

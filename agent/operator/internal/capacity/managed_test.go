@@ -38,6 +38,11 @@ func (l *leader) CreateReplicaKey(context.Context) (tailnet.AuthKey, error) {
 }
 
 func (l *leader) RevokeReplicaKey(_ context.Context, id string) error {
+	for _, r := range l.w.replicas() {
+		if slices.Contains(r.Env, "COMFYUME_TS_AUTHKEY=tskey-"+id) {
+			l.w.t.Errorf("the key of replica %s was revoked while it was running", r.ID)
+		}
+	}
 	delete(l.w.keys, id)
 	return nil
 }
@@ -53,7 +58,7 @@ func (w *workshop) deployment() string { return w.tables.Operations().Renting.Ma
 // wantReplicas checks that this many exist, work and have a row, and returns them.
 func (w *workshop) wantReplicas(n int) []verdamock.Replica {
 	w.t.Helper()
-	all, rows := w.mock.Replicas(w.deployment()), w.plan().Renting.Machines
+	all, rows := w.replicas(), w.plan().Renting.Machines
 	ready := slices.DeleteFunc(slices.Clone(rows), func(m status.RentedMachine) bool { return !m.Container || m.Words != "Ready" })
 	if len(all) != n || len(ready) != n {
 		w.t.Fatalf("at %s, got %d replicas, want %d: %+v\n%+v", time.Now().UTC().Format("15:04"), len(all), n, rows, w.problems())
@@ -99,7 +104,7 @@ func (w *workshop) wantOrderRefused(o status.Order, text string) {
 
 // Each run loses the reply to another write, and every second run loses the leader with it.
 func TestContainersSurviveFaults(t *testing.T) {
-	for run := range 24 {
+	for run := range 30 {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			inWorkshop(t, func(w *workshop) {
 				writes := 0
@@ -110,14 +115,14 @@ func TestContainersSurviveFaults(t *testing.T) {
 						return reply, err
 					}
 					writes++
-					if writes != run/2%9+1 {
+					if writes != run/2%13+1 {
 						return reply, err
 					}
 					w.leader.dead = run%2 == 1
 					return nil, errDead
 				})
 				w.turnOn(operations.RentingSettings{Containers: true})
-				if run >= 18 {
+				if run >= 26 {
 					w.mock.SetFaults(verdamock.Faults{LostReply: 0.03, ServerError: 0.03, LateError: 0.02})
 				}
 				w.submit()
@@ -136,7 +141,7 @@ func TestContainersSurviveFaults(t *testing.T) {
 				w.until("09:50")
 				w.wantReplicas(2)
 				w.wantCleanEnd("11:06")
-				if len(w.mock.Deployments()) != 1 || writes < 9 || run < 18 && len(w.keys)+len(w.mock.Secrets()) != 2 {
+				if len(w.mock.Deployments()) != 2 || writes < 13 || run < 26 && len(w.keys)+len(w.mock.Secrets()) != 4 {
 					w.t.Errorf("after %d writes: deployments %v, keys %v, secrets %v", writes, w.mock.Deployments(), w.keys, w.mock.Secrets())
 				}
 			})
@@ -150,10 +155,11 @@ func TestDeploymentChangesOnlyWithoutReplicas(t *testing.T) {
 		first := w.startContainerClass(1)[0]
 		w.agentVersion = "2"
 		w.turnOn(operations.RentingSettings{Containers: true, Types: []string{h100}, Volume: "models", ContainerImage: "debian:12.9"})
-		w.wantOrderRefused(status.Order{Verb: "renting/rent", Name: h100}, "same GPU type")
 		w.order(status.Order{Verb: "renting/rent"})
 		w.until("09:20")
-		w.wantReplicas(2)
+		if both := w.wantReplicas(2); both[0].ID != first.ID || both[1].Image != "debian:12.9" {
+			t.Errorf("got %+v after %+v", both, first)
+		}
 		w.wantCleanEnd("12:10")
 		w.order(status.Order{Verb: "renting/rent"})
 		w.until("12:20")
@@ -320,7 +326,9 @@ func TestContainersKeepToPriceStockAndBudget(t *testing.T) {
 		if bill := w.mock.Bill().Total(); bill > 6.75 {
 			t.Errorf("billed %.2f, which is over one interval beyond the budget", bill)
 		}
-		w.mock.PauseDeployment(w.deployment(), true)
+for _, name := range w.mock.Deployments() {
+ w.mock.PauseDeployment(name, true)
+}
 		w.order(status.Order{Verb: "cost/budget", Amount: "60 EUR"})
 		w.wantOrderRefused(status.Order{Verb: "renting/rent"}, "resume it")
 	})
@@ -360,4 +368,13 @@ func TestNamedDeploymentOutlastsASlowOrFailedStart(t *testing.T) {
 			t.Errorf("an installation counted as a failure: %s", problems)
 		}
 	})
+}
+
+// replicas returns those of all the workshop's deployments, oldest first.
+func (w *workshop) replicas() (all []verdamock.Replica) {
+	for _, name := range w.mock.Deployments() {
+		all = append(all, w.mock.Replicas(name)...)
+	}
+	slices.SortFunc(all, func(a, b verdamock.Replica) int { return strings.Compare(a.ID, b.ID) })
+	return slices.DeleteFunc(all, func(r verdamock.Replica) bool { return r.Command == nil })
 }

@@ -19,8 +19,6 @@ type observation struct {
 	reserved []world.Machine // left out of members, because they only call paid services
 	held     map[string]int  // jobs by machine name, until their results are stored or overdue
 	night    nightState
-
-	classFrom int64 // the start of the class in progress, or 0
 }
 
 // nightState describes the remaining overnight renders. It changes whenever one ends.
@@ -61,7 +59,7 @@ func observe(w *world.World) *observation {
 		}
 		m := Machine{
 			Name: row.Name, Kind: Rented, Leaving: !row.Stage.Active(),
-			Adopted: row.Adopted, ForClass: row.Reason == operations.ForClass, Unusable: row.Adopted && o.whyUnusable(row) != "",
+			Adopted: row.Adopted, ForClass: row.Reason == operations.ForClass,
 			ForWait: IsExtra(row), Ready: row.Ready,
 			Requested: row.Requested, IdleSince: max(row.Requested, row.Ready), KeepUntil: row.KeepUntil,
 		}
@@ -71,7 +69,7 @@ func observe(w *world.World) *observation {
 		if member, ok := o.member(row.Name); ok {
 			m.Available, m.Busy = len(member.Ready()) > 0, o.holdsJobs(row.Name)
 			m.Overdue = o.resultsOverdue(member.Name)
-			if member.Drain != nil && !m.Leaving && (!row.Container || member.Drain.Actor != byRenting) { // drainManaged resumes a container
+			if member.Drain != nil && !m.Leaving {
 				m.DrainedBy = member.Drain.Actor
 			}
 		}
@@ -106,7 +104,7 @@ func (o *observation) countJob(leftOver bool) {
 func (o *observation) readTimetable() {
 	class, on := ClassAt(o.table.Timetable, o.Now)
 	o.InClass, o.InUnwarmedClass, o.ClassMachines = class.Machines > 0, on && class.Machines == 0, int(class.Machines)
-	o.classFrom, o.ClassUntil = class.From, class.Until
+	o.ClassUntil = class.Until
 	last := o.table.Timetable.LastStep(o.Now)
 	o.Reopened = last.At != 0 && last.Do != operations.End
 	if last.Do != operations.End {

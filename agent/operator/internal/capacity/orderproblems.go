@@ -20,6 +20,10 @@ func orderProblems(o *observation, s *snapshot) []status.Problem {
 	const prefix = "a GPU machine is needed but couldn't be rented: "
 	kind, args := condition.RentingFailing, condition.Args{Value: explainRefusal(last.err), Since: last.failingSince, Detail: prefix + last.err.Error()}
 	switch {
+	case errors.Is(last.err, errContainersChanging) && o.Now-last.failingSince < 2*reuseWait:
+		return nil
+	case errors.Is(last.err, errNoDeployment):
+		kind = condition.ContainersLimited
 	case errors.Is(last.err, errNoStock):
 		return soldOut(condition.RentingSoldOut, o.Renting, last.failingSince, s.account.describeStock(o.Renting, o.InClass))
 	case errors.Is(last.err, verda.ErrNoCapacity):
@@ -64,8 +68,8 @@ func priceProblems(o *observation, a *account) (out []status.Problem) {
 		price := row.Price
 		if in, known := a.instance(row.Instance); known {
 			price = a.price(in.Instance)
-		} else if row.Container && a.managed.price.Hour > 0 {
-			price = a.managed.price
+		} else if d := a.deployment(row.Instance); d.price.Hour > 0 {
+			price = d.price
 		}
 		if row.Stage.Active() && !row.Adopted && exceedsMaxPrice(o.Renting, price.Hour) {
 			detail := fmt.Sprintf("%s costs %s per hour, which is %v", row.Name, status.Money(price.Hour, price.Currency), errOverPrice)
@@ -94,7 +98,7 @@ func explainRefusal(err error) string {
 		return "your Verda account has no SSH key"
 	case errors.Is(err, verda.ErrNoImage):
 		return "Verda has no suitable system image"
-	case errors.Is(err, errOverPrice), errors.Is(err, errOtherContainerType), errors.Is(err, errDeploymentPaused):
+	case errors.Is(err, errOverPrice), errors.Is(err, errNoDeployment), errors.Is(err, errContainersChanging), errors.Is(err, errDeploymentPaused):
 		return err.Error()
 	case isQuotaError(err):
 		return "your Verda quota doesn't allow another machine"

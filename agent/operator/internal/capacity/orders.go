@@ -10,8 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -20,7 +23,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
-	"github.com/dustin/go-humanize/english"
 )
 
 // Limits of the settings.
@@ -50,7 +52,7 @@ func (c *Controller) Verbs() api.Table {
 			&operations.SetBudget{}, &operations.SetZeroBudget{}, &operations.SetDisplayRate{}, &operations.SetRenting{}).Needs("renting"),
 		orders.Op("renting.turn-off", "renting/off", c.turnOff, "Stop renting.", &operations.SetRenting{}),
 		orders.Op("renting.remove-deployment", "renting/remove-deployment", withAccount(c, c.removeDeployment),
-			"Delete the workshop's own container deployment, with its disk, secret and key.", &operations.SetManagedDeployment{}),
+			"Delete the workshop's own container deployments, with their disks, secrets and keys.", &operations.SetManagedDeployment{}),
 		orders.Op("renting.refresh", "renting/refresh", c.Refresh, "Read the Verda account now."),
 		orders.Op("renting.dry-run", VerbDryRun, withAccount(c, c.dryRunNow), "List the calls to Verda that renting would make now."),
 		orders.Op("renting.rent", "renting/rent", c.Rent, "Rent one machine.", rented),
@@ -135,6 +137,7 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 		return "", err
 	}
 	before := c.Operations()
+	s = history.Save(before.Renting.Settings, s, world.Now())
 	c.replicasFailed, c.replicasWorked = 0, 0
 	unit := "machine"
 	if s.Containers {
@@ -154,7 +157,7 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 		return "", err
 	}
 	c.account.dryRun = dryRun
-	if hours := Hours(c.Operations(), c.account.unitPrice(s), c.TimeZone()); hours.Millis > 0 {
+	if hours := Hours(c.Operations(), c.account.unitPrice(c.Operations().Renting), c.TimeZone()); hours.Millis > 0 {
 		words += " " + hours.Words
 	}
 	for _, p := range priceProblems(observe(c.World), &c.account) {
@@ -176,7 +179,7 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 		return invalid("Enter the highest hourly price, or choose either GPU types or a container deployment.")
 	case s.Deployment != "" && len(s.Types) > 0:
 		return invalid("Choose either GPU types or a container deployment.")
-	case s.Deployment != "" && s.Deployment == c.Operations().Renting.Managed.Name:
+	case s.Deployment != "" && slices.Contains(c.account.deploymentNames(), s.Deployment):
 		return invalid("%s is the workshop's own deployment. To use it, choose Containers.", s.Deployment)
 	case s.Deployment != "":
 		was := c.Operations().Renting.Settings // The volume is kept for a return to machines.
@@ -273,7 +276,8 @@ func OrderID(ctx context.Context) string {
 // manualRequest returns what the admin's order asks for, without a name or a minimum rental time.
 func manualRequest(table operations.Table, o orders.Rent) request {
 	class, _ := ClassAt(table.Timetable, world.Now())
-	r := request{typeName: o.Type, spot: o.Spot || o.Type == "" && table.Renting.Settings.Spot, reason: operations.ForAdmin, forClass: class.Machines > 0}
+	r := request{typeName: o.Type, spot: o.Spot || o.Type == "" && table.Renting.Settings.Spot, reason: operations.ForAdmin}
+	r.forClass, r.rehearsal, r.history = class.Machines > 0 || o.Rehearsal, o.Rehearsal, history.New(table.Renting, world.Now())
 	if o.Extra {
 		r.reason, r.forClass = operations.ForWait, false
 	}
@@ -320,18 +324,17 @@ func (c *Controller) dryRun(ctx context.Context, table operations.Table, r reque
 	}
 	var calls []string
 	client := c.Verda.WithDryRun(func(call string) { calls = append(calls, call) })
-	row, order, invitation, err := c.prepare(ctx, table, r)
-	if err == nil && row.Container {
-		err = c.dryRunContainer(ctx, client, table.Renting.Settings, row)
+	r.checkOnly = true
+	p, err := c.prepare(ctx, table, r)
+	if err == nil && p.row.Container {
+		err = c.dryRunContainer(ctx, client, p)
 	} else if err == nil {
-		invitation.CheckOnly = true
-		var script string
-		if script, err = c.Host.Invite(ctx, invitation); err == nil {
-			err = place(ctx, client, &row, order, script)
+		if p.script, err = c.Host.Invite(ctx, p.invitation); err == nil {
+			err = orderInstance(ctx, client, &p)
 		}
 	}
-	if err == nil && !row.Container {
-		err = errors.Join(client.Delete(ctx, row.Instance), deleteRemains(ctx, client, row))
+	if err == nil && !p.row.Container {
+		err = errors.Join(client.Delete(ctx, p.row.Instance), deleteRemains(ctx, client, p.row))
 	}
 	if err != nil {
 		return "", refused("Dry run failed", err)

@@ -45,11 +45,6 @@ func (n connectivity) cutOff(now int64) bool {
 	return n.unreachableSince != 0 || now-n.outageEnded < reportTime
 }
 
-// interrupted reports whether the server was not running, or not connected, at some time since then.
-func (c *Controller) interrupted(since int64) bool {
-	return max(c.began, c.connectivity.outageEnded, c.connectivity.offTailnetAt) > since
-}
-
 // canRent is false while a new machine could not join, and while the admin's own GPUs may be about to
 // report again after an outage.
 func (c *Controller) canRent(o *observation) bool {

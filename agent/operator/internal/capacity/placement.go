@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +8,11 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
-	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -24,17 +24,12 @@ type WorkloadSource interface {
 
 // Placement is a machine that is in stock and that the settings allow.
 type Placement struct {
-	Type          verda.Type
-	Location      string
-	Spot          bool
-	Price         jobs.Price
-	WithoutVolume bool
+	history.Offer
+	Type     verda.Type
+	Download int64 // the milliseconds that it needs for the models, if it lacks the shared volume
 }
 
-var (
-	errOverPrice          = errors.New("more than your highest hourly price")
-	errOtherContainerType = errors.New("a new container must have the same GPU type and spot setting as the running ones")
-)
+var errOverPrice = errors.New("more than your highest hourly price")
 
 // hasMaxPrice reports whether the admin has approved a price, and with it any suitable type and location.
 func hasMaxPrice(s operations.RentingSettings) bool { return s.MaxPrice.Hour > 0 }
@@ -54,84 +49,17 @@ func (c *Controller) readWorkload(ctx context.Context) {
 	}
 }
 
-// lowestPrice is a type's hourly price in its cheapest location.
-func (a *account) lowestPrice(t verda.Type, spot bool) (lowest int64) {
-	for location := range a.stock {
-		if hourly := t.Price(location, spot); lowest == 0 || hourly < lowest {
-			lowest = hourly
-		}
-	}
-	return cmp.Or(lowest, t.Price("", spot))
+// choice returns the chooser, with the last known stock and prices.
+func (a *account) choice(renting operations.Renting) recommend.Choice {
+	return recommend.Choice{Workload: a.workload, Offers: a.offers(renting.Settings), Settings: renting.Settings, History: history.New(renting, world.Now())}
 }
 
-// allowedTypes lists the admin's own types and, if she approved a price, the others that fit within
-// it, best first. It ignores stock.
-func (a *account) allowedTypes(s operations.RentingSettings, spot bool) []string {
-	if !hasMaxPrice(s) {
-		return s.Types
-	}
-	others := slices.DeleteFunc(a.offers(s), func(offer status.Offer) bool {
-		t, _ := a.typeFor(s, offer.Type)
-		return slices.Contains(s.Types, t.Name) || exceedsMaxPrice(s, a.lowestPrice(t, spot))
-	})
-	types := slices.Clone(s.Types)
-	for _, offer := range a.workload.Rank(others, spot, s.MaxMachines) {
-		types = append(types, offer.Type)
-	}
-	return types
+// placements lists the machines that could be ordered for a request, best first.
+func (a *account) placements(renting operations.Renting, r request) []history.Offer {
+	choice := a.choice(renting)
+	choice.Settings.Spot, choice.History = r.spot, r.history
+	return choice.Placements(r.typeName, r.forClass)
 }
-
-// requestedTypes lists the types to try for a request, in order.
-func (a *account) requestedTypes(renting operations.Renting, r request) []string {
-	if r.typeName != "" {
-		return []string{r.typeName}
-	}
-	return preferWorking(a.allowedTypes(renting.Settings, r.spot), renting.Machines, world.Now())
-}
-
-// placements lists the machines that could be ordered for a request, best first: every type in the
-// settings' location, and then, for a class, every type in the other locations.
-func (a *account) placements(renting operations.Renting, r request) []Placement {
-	s := renting.Settings
-	mayMove := r.forClass && hasMaxPrice(s) && (s.Volume == "" || !a.workload.NeedsVolume())
-	if running := containerRows(renting, operations.StageRunning); s.Containers && len(running) > 0 { // Replicas share one definition.
-		if r.typeName != "" && (r.typeName != running[0].Type || r.spot != running[0].Spot) {
-			return nil
-		}
-		r.typeName, r.spot = running[0].Type, running[0].Spot
-	}
-	var home, elsewhere []Placement
-	for _, name := range a.requestedTypes(renting, r) {
-		t, _ := a.typeFor(s, name) // an unknown type is not rentable
-		for _, p := range a.inStock(s, t, r.spot) {
-			switch {
-			case exceedsMaxPrice(s, p.Price.Hour):
-			case a.isHome(s, p.Location):
-				home = append(home, p)
-			case mayMove:
-				elsewhere = append(elsewhere, p)
-			}
-		}
-	}
-	return append(home, elsewhere...)
-}
-
-// inStock returns a placement for each location that has a type, cheapest first, whatever the settings allow.
-func (a *account) inStock(s operations.RentingSettings, t verda.Type, spot bool) (out []Placement) {
-	if !t.Rentable() {
-		return nil
-	}
-	for _, location := range a.stockOf(s, spot).Locations(t.Name) {
-		out = append(out, Placement{
-			Type: t, Location: location, Spot: spot, Price: jobs.Price{Hour: t.Price(location, spot), Currency: t.Currency},
-			WithoutVolume: s.Volume != "" && !a.isHome(s, location),
-		})
-	}
-	slices.SortStableFunc(out, byPrice)
-	return out
-}
-
-func byPrice(a, b Placement) int { return cmp.Compare(a.Price.Hour, b.Price.Hour) }
 
 // checkType says why a type can't be rented even if it is in stock, or returns nil.
 func (a *account) checkType(s operations.RentingSettings, name string, spot bool) error {
@@ -139,7 +67,9 @@ func (a *account) checkType(s operations.RentingSettings, name string, spot bool
 	if !t.Rentable() {
 		return fmt.Errorf("the GPU type %.40q is not offered by Verda, which offers %s", name, a.typeNames(s))
 	}
-	if hourly := a.lowestPrice(t, spot); exceedsMaxPrice(s, hourly) {
+	s.Spot = spot
+	choice := a.choice(operations.Renting{Settings: s})
+	if hourly := choice.LowestPrice(choice.Offer(name)); exceedsMaxPrice(s, hourly) {
 		return fmt.Errorf("%s costs %s per hour, which is %w", a.typeLabel(name), status.Money(hourly, t.Currency), errOverPrice)
 	}
 	return nil
@@ -148,9 +78,6 @@ func (a *account) checkType(s operations.RentingSettings, name string, spot bool
 // whyNoPlacement explains why a request has no placement.
 func (a *account) whyNoPlacement(renting operations.Renting, r request) error {
 	s := renting.Settings
-	if running := containerRows(renting, operations.StageRunning); s.Containers && len(running) > 0 {
-		return fmt.Errorf("%w (%s), and be in stock within your price. To change type, release them first", errOtherContainerType, a.typeLabel(running[0].Type))
-	}
 	if r.typeName != "" {
 		if err := a.checkType(s, r.typeName, r.spot); err != nil {
 			return err
@@ -167,7 +94,7 @@ const maxAlternatives = 3
 func (a *account) describeStock(s operations.RentingSettings, forClass bool) string {
 	var listed []string
 	for _, p := range a.alternatives(s) {
-		text := fmt.Sprintf("%s in %s at %s per hour", a.typeLabel(p.Type.Name), p.Location, status.Money(p.Price.Hour, p.Price.Currency))
+		text := fmt.Sprintf("%s in %s at %s per hour", a.typeLabel(p.Type), p.Location, status.Money(p.Price.Hour, p.Price.Currency))
 		switch {
 		case p.Spot && !s.Spot:
 			text += " (spot)"
@@ -192,24 +119,22 @@ func (a *account) describeStock(s operations.RentingSettings, forClass bool) str
 
 // alternatives returns the cheapest fitting machines of each kind in turn: in the settings' location,
 // elsewhere, and with spot switched on or off.
-func (a *account) alternatives(s operations.RentingSettings) (out []Placement) {
-	var home, elsewhere, otherTerms []Placement
-	isHome := func(p Placement) bool { return a.isHome(s, p.Location) }
-	for _, offer := range a.workload.Rank(a.offers(s), false, s.MaxMachines) {
-		t, _ := a.typeFor(s, offer.Type)
-		stock := a.inStock(s, t, s.Spot)
-		if i := slices.IndexFunc(stock, isHome); i >= 0 {
-			home = append(home, stock[i])
-		} else if len(stock) > 0 {
-			elsewhere = append(elsewhere, stock[0])
+func (a *account) alternatives(s operations.RentingSettings) (out []history.Offer) {
+	var home, elsewhere, otherTerms []history.Offer
+	choice := a.choice(operations.Renting{Settings: s})
+	for _, offer := range a.workload.Rank(choice.Offers, false, s.MaxMachines) {
+		if near, far := choice.InStock(offer, s.Spot); len(near) > 0 {
+			home = append(home, near[0])
+		} else if len(far) > 0 {
+			elsewhere = append(elsewhere, far[0])
 		}
-		if other := a.inStock(s, t, !s.Spot); len(other) > 0 {
-			otherTerms = append(otherTerms, other[max(0, slices.IndexFunc(other, isHome))])
+		if other := slices.Concat(choice.InStock(offer, !s.Spot)); len(other) > 0 {
+			otherTerms = append(otherTerms, other[0])
 		}
 	}
-	kinds := [][]Placement{home, elsewhere, otherTerms}
+	kinds := [][]history.Offer{home, elsewhere, otherTerms}
 	for _, kind := range kinds {
-		slices.SortStableFunc(kind, byPrice)
+		slices.SortStableFunc(kind, recommend.ByPrice)
 	}
 	for i := range maxAlternatives {
 		for _, kind := range kinds {
@@ -221,7 +146,7 @@ func (a *account) alternatives(s operations.RentingSettings) (out []Placement) {
 	return out
 }
 
-// NextPlacement returns the machine that a renting/rent order would get, at the last known stock and
+// NextPlacement returns the machine that a class or a rehearsal would get, at the last known stock and
 // prices. Before any settings have been saved, it returns the cheapest.
 func (c *Controller) NextPlacement(o orders.Offer) (Placement, error) {
 	a, table := &c.snapshot().account, c.Operations()
@@ -235,11 +160,39 @@ func (c *Controller) NextPlacement(o orders.Offer) (Placement, error) {
 			o.Type = offer.Type
 		}
 	}
-	r := manualRequest(table, orders.Rent{Offer: o})
+	r := manualRequest(table, orders.Rent{Offer: o, Rehearsal: true})
 	for _, p := range a.placements(table.Renting, r) {
 		if p.Price.Hour > 0 {
-			return p, nil
+			next := Placement{Offer: p}
+			next.Type, _ = a.typeFor(*s, p.Type)
+			if p.WithoutVolume {
+				next.Download = a.workload.WithoutVolume().Time.Milliseconds()
+			}
+			return next, nil
 		}
 	}
 	return Placement{}, refused("Can't rent a machine", a.whyNoPlacement(table.Renting, r))
+}
+
+// memoryProblems warns if a class has, or would get, less GPU memory than its templates were rehearsed with.
+func memoryProblems(o *observation, a *account) []status.Problem {
+	if !rentsMachines(o.Renting) || o.table.Rehearsal.Began == 0 {
+		return nil
+	}
+	var types []string
+	for _, row := range o.table.Renting.Machines {
+		if o.InClass && row.Stage.Active() {
+			types = append(types, row.Type)
+		}
+	}
+	choice := a.choice(o.table.Renting)
+	if types == nil {
+		types = []string{choice.Expected().Type}
+	}
+	for _, name := range types {
+		if less := choice.LessMemory(name); less != "" {
+			return []status.Problem{condition.LessMemoryThanRehearsed.New(condition.Args{Value: less})}
+		}
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -24,7 +25,7 @@ const (
 // Concerns lists what could cost money or leave the class without GPUs.
 func (c *Controller) Concerns() []status.Problem {
 	o, s := observe(c.World), c.snapshot()
-	o.markSilent(s.silent)
+	o.addSnapshot(s)
 	return slices.Concat(c.problems(o, s), c.wakeProblems(o, s), o.deadlineProblems(c.TimeZone()))
 }
 
@@ -37,8 +38,9 @@ func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {
 			Detail: "Verda isn't connected, so the workshop can't rent machines or delete the ones you're paying for",
 		})}
 	}
-	return slices.Concat(o.networkProblems(), pauseProblems(o, s), callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account),
-		stockProblems(o, &s.account), priceProblems(o, &s.account), c.dryRunProblems(o.Renting, &s.account), unknownValues(&s.account))
+	return slices.Concat(pauseProblems(o, s, c.TimeZone()), callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account),
+		stockProblems(o, &s.account), priceProblems(o, &s.account), c.dryRunProblems(o.Renting, &s.account), unknownValues(&s.account),
+		attachmentProblems(&s.account), memoryProblems(o, &s.account))
 }
 
 // usesVerda reports whether the workshop rents, or has something left to delete.
@@ -87,8 +89,10 @@ func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 	}
 	out = append(out, orderProblems(o, s)...)
 	scaling := s.attempts[taskScale]
-	if scaling.err == nil && s.account.managed.name != "" && s.account.managed.missingSince == 0 {
-		scaling = s.attempts[taskScaleManaged]
+	for _, name := range s.account.deploymentNames() {
+		if scaling.err == nil {
+			scaling = s.attempts[scaleTask(name)]
+		}
 	}
 	if a := scaling; a.err != nil {
 		out = append(out, condition.ContainersNotScaled.New(condition.Args{
@@ -131,7 +135,7 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 			continue
 		}
 		nodes := slices.DeleteFunc(c.Nodes(), func(n state.Node) bool { return !IsHost(n.Name, in.Hostname) })
-		starting := len(nodes) == 0 && o.Now-in.Created.UnixMilli() < joinLimit
+		starting := len(nodes) == 0 && o.Now-in.Created.UnixMilli() < health.JoinLimit
 		if starting || slices.ContainsFunc(nodes, func(n state.Node) bool { return n.Left == 0 }) {
 			continue
 		}
@@ -183,7 +187,7 @@ func (a *account) fundsNeeded(o *observation, class operations.Class) (expected,
 			running += charge.Price.Hour
 		}
 	}
-	planned := min(max(1, class.Machines), o.Renting.MaxMachines) * a.unitPrice(o.Renting).Hour
+	planned := min(max(1, class.Machines), o.Renting.MaxMachines) * a.unitPrice(o.table.Renting).Hour
 	minutes := max(0, class.Until-max(o.Now, class.From)) / minute
 	machines := max(2*running, max(running, planned)*minutes/60)
 	atLimit := o.Renting.MaxMachines * a.targetPrice(o.Renting).Hour * minutes / 60

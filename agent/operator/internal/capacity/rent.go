@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -25,9 +26,6 @@ const (
 	// orderDeadline limits the time from committing a row to the end of its order. It must be well
 	// below searchTime, after which a leader concludes that the order had no effect.
 	orderDeadline = time.Minute
-	// refusalPause is how long a type is skipped after Verda has refused it.
-	refusalPause = 5 * minute
-	longestPause = 15 * minute
 	// shortestRental is how long the remaining budget must last for a machine to be worth starting.
 	shortestRental = 15 * minute
 
@@ -48,6 +46,9 @@ type request struct {
 	spot      bool
 	reason    operations.Reason
 	keepUntil int64
+	rehearsal bool // it gets what a whole class would
+	checkOnly bool // see Invitation
+	history   history.History
 }
 
 func machineName(seed string) string {
@@ -57,11 +58,14 @@ func machineName(seed string) string {
 // rentWanted rents at most one machine. The next round sees its row and decides again.
 func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision) {
 	i := slices.IndexFunc(d.Wanted, func(w Choice) bool { return w.Name == "" })
-	if i < 0 || o.Renting.Deployment != "" || o.rentingPaused() || c.containersChanging(o.table.Renting) {
+	if i < 0 || o.Renting.Deployment != "" || o.history().KeyExposed() {
 		delete(c.attempts, taskRent)
 		return
 	}
-	if o.Now < nextOrder(o.rowsOfKind()) {
+	if brake := o.brake(); !brake.Allows(o.Now) {
+		if brake.Engaged() || brake.Trial.Name != "" {
+			delete(c.attempts, taskRent)
+		}
 		return
 	}
 	if last := c.attempts[taskRent]; (errors.Is(last.err, verda.ErrNoImage) || errors.Is(last.err, verda.ErrNoFunds)) && o.Now-last.at < minute {
@@ -74,120 +78,86 @@ func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision)
 	c.try(taskRent, interval, func() error {
 		_, err := c.rent(ctx, o.table, request{
 			name: machineName(rand.Text()), spot: o.Renting.Spot, reason: d.Wanted[i].Reason,
-			forClass: d.Wanted[i].Reason == operations.ForClass, replaces: o.nextToReplace(),
+			forClass: d.Wanted[i].Reason == operations.ForClass, replaces: o.nextToReplace(), history: o.history(),
 		})
 		return err
 	})
 }
 
-// nextOrder is the earliest time for another order. The pause doubles with each order in a row that
-// did not go through, since every one creates an auth key and a row.
-func nextOrder(rows []operations.Rented) int64 {
-	var last, pause int64
-	for _, row := range slices.Backward(rows) {
-		if row.Reason != operations.ReleasedNotCreated {
-			break
-		}
-		last, pause = max(last, row.Released), min(max(retryAfter, 2*pause), longestPause)
-	}
-	return last + pause
-}
-
 // rent records the intent and then orders one machine. table is the state on which the decision was
 // based: if another row has been added since, the commit is refused and nothing is ordered.
 func (c *Controller) rent(ctx context.Context, table operations.Table, r request) (operations.Rented, error) {
-	if c.containersChanging(table.Renting) {
-		return operations.Rented{}, errContainersChanging
-	}
-	row, order, invitation, err := c.prepare(ctx, table, r)
+	p, err := c.prepareOrder(ctx, table, r)
 	if err != nil {
-		return row, err
+		return p.row, err
 	}
-	if err := c.checkBudget(table, row); err != nil {
-		return row, err
-	}
-	var script string
-	var spec verda.ContainerSpec
-	if row.Container {
-		spec, err = c.containerSpec(ctx, table.Renting.Settings, row)
-	} else {
-		script, err = c.Host.Invite(ctx, invitation)
-	}
-	if err != nil {
-		return row, fmt.Errorf("could not generate the machine's setup script: %w", err)
-	}
-
 	ordering, cancel := context.WithTimeout(ctx, orderDeadline)
 	defer cancel()
-	row.Requested, row.After = world.Now(), table.Renting.Newest()
-	if err := c.put(ordering, &row); err != nil {
-		return row, err
+	p.row.Requested, p.row.After = world.Now(), table.Renting.Newest()
+	if err := c.put(ordering, &p.row); err != nil {
+		return p.row, err
 	}
 	c.expire(readInstances, readVolumes, readScripts, readBalance)
-	var refusal error
-	if row.Container {
-		refusal = c.placeContainer(ordering, &row, spec)
-	} else {
-		refusal = place(ordering, c.Verda, &row, order, script)
-	}
+	refusal := c.providerOf(p.row).start(ordering, &p)
 	// Record the answer even if whoever asked has gone.
-	return row, errors.Join(refusal, c.put(cluster.ActedBy(context.WithoutCancel(ctx), ""), &row))
+	err = c.put(cluster.ActedBy(context.WithoutCancel(ctx), ""), &p.row)
+	return p.row, errors.Join(refusal, err)
 }
 
-// place sends the order and enters its outcome in the row. The row stays requested if the outcome
-// is unknown.
-func place(ctx context.Context, client *verda.Client, row *operations.Rented, order verda.Order, script string) (err error) {
-	giveUp := func(why operations.Reason) {
-		row.Stage, row.Reason, row.Released = operations.StageCleaning, why, world.Now()
+// prepareOrder does everything that precedes the commit of an order's row.
+func (c *Controller) prepareOrder(ctx context.Context, table operations.Table, r request) (purchase, error) {
+	p, err := c.prepare(ctx, table, r)
+	if err == nil {
+		err = c.checkBudget(table, p.row)
 	}
-	if row.Script, err = client.CreateScript(ctx, row.Name, script); err != nil {
-		giveUp(operations.ReleasedNotCreated)
-		return err
+	if err == nil {
+		err = c.providerOf(p.row).prepare(ctx, &p)
 	}
-	order.Script = row.Script
-	row.Instance, err = client.Create(ctx, order)
-	switch {
-	case err == nil:
-		row.Stage = operations.StageRunning
-	case verda.Uncertain(err):
-	case errors.Is(err, verda.ErrNoCapacity):
-		giveUp(operations.ReleasedNoStock)
-	case errors.Is(err, verda.ErrNoFunds), errors.Is(err, verda.ErrInvalid), errors.Is(err, verda.ErrBusy), errors.Is(err, verda.ErrNotFound):
-		giveUp(operations.ReleasedRefused)
-	default:
-		giveUp(operations.ReleasedNotCreated)
-	}
-	return err
+	return p, err
 }
 
 // prepare chooses a type and reads everything that the order needs. It changes nothing.
-func (c *Controller) prepare(ctx context.Context, table operations.Table, r request) (row operations.Rented, order verda.Order, in Invitation, err error) {
-	settings := table.Renting.Settings
-	if settings.Containers {
+func (c *Controller) prepare(ctx context.Context, table operations.Table, r request) (p purchase, err error) {
+	p.settings = table.Renting.Settings
+	if p.settings.Containers {
 		err = c.readContainerTypes(ctx)
 	} else {
 		err = c.readStock(ctx, r.spot)
 	}
 	if err != nil {
-		return row, order, in, err
+		return p, err
 	}
-	if hasMaxPrice(settings) { // An order names no price, so the list must be current.
+	if hasMaxPrice(p.settings) { // An order names no price, so the list must be current.
 		if err := c.readTypes(ctx); err != nil {
-			return row, order, in, err
+			return p, err
 		}
 		c.readWorkload(ctx)
 	}
-	row, image, err := c.choose(ctx, table, r)
-	if err != nil {
-		return row, order, in, err
+	// A machine that would still be downloading at the end of class is of no use to it.
+	lead := c.account.downloadLead(p.settings)
+	if class, on := ClassAt(table.Timetable, world.Now()); on && class.Until-world.Now() < lead && !r.rehearsal {
+		_, continues := upcomingClass(table.Timetable, world.Now(), lead)
+		r.forClass = r.forClass && continues
 	}
-	if row.WithoutVolume {
-		settings = c.withoutVolume(settings)
+	var image string
+	if p.row, image, err = c.choose(ctx, table.Renting, r); err != nil {
+		return p, err
 	}
-	order, in, err = c.baseOrder(ctx, settings, row.Name)
-	order.Type, order.Image, order.Location, order.Spot = row.Type, image, row.Location, row.Spot
-	return row, order, in, err
+	if !p.row.WithoutVolume {
+		p.order, p.invitation, err = c.baseOrder(ctx, p.settings, p.row.Name)
+		p.row.WithoutVolume = errors.As(err, new(unusableVolume)) && r.forClass && c.account.choice(table.Renting).MayFallBack()
+	}
+	if p.row.WithoutVolume {
+		p.settings = c.withoutVolume(p.settings)
+		p.order, p.invitation, err = c.baseOrder(ctx, p.settings, p.row.Name)
+	}
+	p.order.Type, p.order.Image, p.order.Location, p.order.Spot = p.row.Type, image, p.row.Location, p.row.Spot
+	p.invitation.CheckOnly = r.checkOnly
+	return p, err
 }
+
+// unusableVolume says why no machine could mount the shared volume.
+type unusableVolume struct{ error }
 
 // baseOrder returns the parts of an order that don't depend on the type.
 func (c *Controller) baseOrder(ctx context.Context, s operations.RentingSettings, name string) (verda.Order, Invitation, error) {
@@ -196,12 +166,14 @@ func (c *Controller) baseOrder(ctx context.Context, s operations.RentingSettings
 	if s.Volume != "" {
 		share, err := c.Verda.Volume(ctx, s.Volume)
 		switch {
+		case errors.Is(err, verda.ErrNotFound):
+			return order, in, unusableVolume{errors.New("the shared volume has been deleted")}
 		case err != nil:
 			return order, in, fmt.Errorf("could not read the shared volume: %w", err)
 		case share.Status == "deleted":
-			return order, in, fmt.Errorf("the shared volume %s has been deleted", share.Name)
+			return order, in, unusableVolume{fmt.Errorf("the shared volume %s has been deleted", share.Name)}
 		case share.Export == "" && !s.Containers:
-			return order, in, fmt.Errorf("the shared volume %s cannot be mounted, because Verda gives no NFS address for it (its state is %.40q)", share.Name, share.Status)
+			return order, in, unusableVolume{fmt.Errorf("the shared volume %s cannot be mounted, because Verda gives no NFS address for it (its state is %.40q)", share.Name, share.Status)}
 		}
 		order.Volumes, in.NFS = []string{share.ID}, share.Export
 	}
@@ -229,20 +201,14 @@ func (c *Controller) image(ctx context.Context, s operations.RentingSettings, ty
 }
 
 // choose returns the row and image for the first placement that has an image and was not refused just now.
-func (c *Controller) choose(ctx context.Context, table operations.Table, r request) (_ operations.Rented, image string, why error) {
-	renting, withoutImage := table.Renting, map[string]bool{}
-	lead := c.account.downloadLead(renting.Settings)
-	// A machine that would still be downloading at the end of class is of no use to it.
-	if class, on := ClassAt(table.Timetable, world.Now()); on && class.Until-world.Now() < lead {
-		_, continues := upcomingClass(table.Timetable, world.Now(), lead)
-		r.forClass = r.forClass && continues
-	}
+func (c *Controller) choose(ctx context.Context, renting operations.Renting, r request) (_ operations.Rented, image string, why error) {
+	withoutImage := map[string]bool{}
 	for _, p := range c.account.placements(renting, r) {
 		row := operations.Rented{
 			Name: r.name, Stage: operations.StageRequested, Reason: r.reason, KeepUntil: r.keepUntil, Replaces: r.replaces,
-			Type: p.Type.Name, Location: p.Location, Spot: p.Spot, Price: p.Price, WithoutVolume: p.WithoutVolume, Container: renting.Settings.Containers,
+			Type: p.Type, Location: p.Location, Spot: p.Spot, Price: p.Price, WithoutVolume: p.WithoutVolume, Container: renting.Settings.Containers,
 		}
-		if r.keepUntil == 0 && refusedLately(renting.Machines, row) {
+		if r.keepUntil == 0 && r.history.RefusedLately(p) {
 			why = cmp.Or(c.attempts[taskRent].err, why, verda.ErrNoCapacity) // keep showing Verda's own reason
 			continue
 		}
@@ -256,17 +222,6 @@ func (c *Controller) choose(ctx context.Context, table operations.Table, r reque
 		withoutImage[row.Type] = true
 	}
 	return operations.Rented{}, "", cmp.Or(why, c.account.whyNoPlacement(renting, r))
-}
-
-// refusedLately reports whether Verda has just refused the same order. A refusal for another reason than
-// stock, such as the balance or a quota, is no reason to give up the shared volume.
-func refusedLately(rows []operations.Rented, next operations.Rented) bool {
-	now := world.Now()
-	return slices.ContainsFunc(rows, func(row operations.Rented) bool {
-		refused := row.Reason == operations.ReleasedNoStock || row.Reason == operations.ReleasedRefused
-		applies := row.Location == next.Location || row.Reason == operations.ReleasedRefused && next.WithoutVolume
-		return refused && applies && now-row.Released < refusalPause && row.Type == next.Type && row.Spot == next.Spot
-	})
 }
 
 // checkBudget refuses a machine that the budget can't pay for. For a replacement, or a machine that must

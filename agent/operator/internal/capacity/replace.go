@@ -1,19 +1,16 @@
 package capacity
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
-	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
-	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // VerbReplace replaces a rented machine that isn't responding. Without room for another machine, it is
@@ -21,11 +18,6 @@ import (
 const VerbReplace = "renting/replace"
 
 const (
-	// replaceAfter is how long a machine may be silent during a class before another is ordered.
-	replaceAfter = 2 * minute
-	// maxProbes is how many machines in a row may fail to join, while no other can be reached,
-	// before renting stops. One could be bad luck, and three outlast an outage of about an hour.
-	maxProbes = 3
 	// falseAlarmPause is how long early replacements stop for once one has proved unnecessary, so that an
 	// unstable network can't cause a rental each time that it drops.
 	falseAlarmPause = 3 * hour
@@ -33,42 +25,6 @@ const (
 	// releasedRecovered is the end of a replacement whose original responded again.
 	releasedRecovered operations.Reason = "recovered"
 )
-
-// unresponsive reports whether a machine that had joined is offline, or its ComfyUI has stopped
-// answering and isn't restarting.
-func (o *observation) unresponsive(row operations.Rented) bool {
-	member, _ := o.member(row.Name)
-	if !row.Stage.Active() || row.Joined == 0 {
-		return false
-	}
-	return !member.Here || row.Ready != 0 && !works(member) && len(member.Available()) == 0
-}
-
-// findSilent names the machines that have been unresponsive for replaceAfter while this server could
-// have heard them.
-func (c *Controller) findSilent(o *observation) (names []string) {
-	if c.connectivity.cutOff(o.Now) {
-		return nil
-	}
-	for _, row := range o.table.Renting.Machines {
-		if !o.unresponsive(row) {
-			continue
-		}
-		member, _ := o.member(row.Name)
-		since := member.Seen
-		if member.Here || row.Container && member.Seen == 0 {
-			since = cmp.Or(c.lastWorked[row.Name], o.Now)
-		}
-		restarting := func(r verda.Replica) bool { return r.Started.UnixMilli() >= since-minute }
-		if row.Container && slices.ContainsFunc(c.account.managed.replicas, restarting) {
-			continue // Verda is already replacing it.
-		}
-		if o.Now-max(since, c.began, c.connectivity.outageEnded, c.connectivity.offTailnetAt) >= replaceAfter {
-			names = append(names, row.Name)
-		}
-	}
-	return names
-}
 
 // replacementOf returns the active machine that was rented in another's place.
 func (o *observation) replacementOf(name string) (operations.Rented, bool) {
@@ -80,8 +36,9 @@ func (o *observation) replacementOf(name string) (operations.Rented, bool) {
 	return operations.Rented{}, false
 }
 
-// markSilent sets each machine's Silent and Redundant.
-func (o *observation) markSilent(silent []string) {
+// addSnapshot sets what depends on the last round: EarlyMachines, and each machine's Silent, Redundant and Unusable.
+func (o *observation) addSnapshot(s *snapshot) {
+	o.EarlyMachines = o.earlyMachines(s)
 	renting := o.table.Renting
 	falseAlarm := slices.ContainsFunc(renting.Machines, func(row operations.Rented) bool {
 		return row.Reason == releasedRecovered && o.Now-row.Released < falseAlarmPause
@@ -93,7 +50,8 @@ func (o *observation) markSilent(silent []string) {
 			continue
 		}
 		_, replaced := o.replacementOf(m.Name)
-		due := o.InClass && !falseAlarm && !m.SettingUp && slices.Contains(silent, m.Name)
+		due := o.InClass && !falseAlarm && s.verdicts[m.Name].Overdue
+		m.Unusable = row.Adopted && s.verdicts[m.Name].Failure != ""
 		m.Silent = o.unresponsive(row) && (replaced || due)
 		original, _ := renting.Machine(row.Replaces)
 		m.Redundant = original.Stage.Active() && !o.unresponsive(original)
@@ -108,50 +66,6 @@ func (o *observation) nextToReplace() string {
 		}
 	}
 	return ""
-}
-
-// probes counts the machines that were ordered since all of a class's machines went silent or
-// failed to join, and that have not joined either. A tailnet outage looks the same as dead machines, so
-// they are ordered one at a time. A machine that the admin rents by hand starts the count again.
-func (o *observation) probes() (pending, failed int) {
-	if !o.InClass || slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Here && o.isRented(m) }) {
-		return 0, 0
-	}
-	var lastJoin, lastLoss, firstTimeout int64
-	for _, row := range o.rowsOfKind() {
-		lastJoin = max(lastJoin, row.Joined)
-		switch {
-		case o.unresponsive(row):
-			lastLoss = o.Now
-		case row.Reason == operations.ReleasedSilent && row.Released >= o.classFrom:
-			lastLoss = max(lastLoss, row.Released)
-		}
-		if row.Joined != 0 || row.KeepUntil != 0 {
-			failed, firstTimeout = 0, 0
-		}
-		switch {
-		case row.Joined != 0, row.Adopted:
-		case row.Stage.Active():
-			pending++
-		case row.Reason != operations.ReleasedNotJoined, row.Released < o.classFrom:
-		case lastLoss > lastJoin, firstTimeout != 0 && row.Requested >= firstTimeout:
-			failed++
-		default: // one of the class's first machines
-			firstTimeout = cmp.Or(firstTimeout, row.Released)
-		}
-	}
-	if max(lastLoss, firstTimeout) <= lastJoin {
-		return 0, 0
-	}
-	return pending, failed
-}
-
-// networkProblems reports that renting has stopped because no machine can reach the workshop.
-func (o *observation) networkProblems() []status.Problem {
-	if _, failed := o.probes(); failed < maxProbes || !o.Renting.On {
-		return nil
-	}
-	return []status.Problem{condition.RentalsUnreachable.New(condition.Args{})}
 }
 
 // replaceByHand carries out VerbReplace.
@@ -172,6 +86,7 @@ func (c *Controller) replaceByHand(ctx context.Context, order orders.Replace) (s
 	}
 
 	r := manualRequest(o.table, orders.Rent{})
+	r.history = history.New(o.table.Renting, o.Now, row.Name)
 	needed, reason := o.demand()
 	r.name, r.replaces, r.reason = machineName(OrderID(ctx)), row.Name, reason
 	if row.KeepUntil > o.Now {
@@ -184,7 +99,7 @@ func (c *Controller) replaceByHand(ctx context.Context, order orders.Replace) (s
 		if r.keepUntil != 0 {
 			why += " Unless the class or waiting jobs need it, you'll have to rent that one yourself."
 		}
-		if _, _, _, err := c.prepare(ctx, o.table, r); err != nil {
+		if _, err := c.prepare(ctx, o.table, r); err != nil {
 			why += " At present, renting would fail, because " + explainRefusal(err) + "."
 		}
 		return c.deleteSilent(ctx, o, row, order, why)
@@ -194,15 +109,18 @@ func (c *Controller) replaceByHand(ctx context.Context, order orders.Replace) (s
 
 	var next operations.Rented
 	if order.DryRun {
-		if next, _, _, err = c.prepare(ctx, o.table, r); err == nil {
-			err = c.checkBudget(o.table, next)
-		}
+		var p purchase
+		r.checkOnly = true
+		p, err = c.prepareOrder(ctx, o.table, r)
+		next = p.row
 	} else {
 		next, err = c.rent(ctx, o.table, r)
 	}
 	switch ordered := next.Revision != 0 && next.Stage.Active(); {
 	case errors.Is(err, errBudgetTooLow):
 		return c.deleteSilent(ctx, o, row, order, "The remaining budget doesn't cover another machine while this one is billed.")
+	case errors.Is(err, errNoDeployment):
+		return c.deleteSilent(ctx, o, row, order, "No other deployment is available, so this container must stop before another can start.")
 	case err != nil && !ordered:
 		return "", refused("Couldn't rent a replacement", err)
 	}
@@ -225,9 +143,12 @@ func (c *Controller) deleteSilent(ctx context.Context, o *observation, row opera
 		if row.Adopted {
 			loss = "any of your own files on it, and " + loss
 		}
-		return "", cluster.Errorf(cluster.Quota, "%s Deleting %s permanently erases its disk, with %s. Stored takes and the shared volume are kept.", why, row.Name, loss)
+		if !row.Container { // A deployment's disk is reused.
+			loss = "its disk, with " + loss
+		}
+		return "", cluster.Errorf(cluster.Quota, "%s Deleting %s permanently erases %s. Stored takes and the shared volume are kept.", why, row.Name, loss)
 	}
 	release(&row, operations.ReleasedSilent)
-	o.recordFailure(&row)
+	o.recordFailure(&row, c.snapshot())
 	return "Deleting " + row.Name + ". Another machine will then be rented if the class or waiting jobs need one.", c.put(ctx, &row)
 }

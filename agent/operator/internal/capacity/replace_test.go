@@ -60,13 +60,13 @@ func TestMachinesThatKeepDyingAreNotRentedInALoop(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.turnOn(operations.RentingSettings{})
 		w.planClass("08:40", "17:00", 1)
-		for time.Now().Before(at("08:45")) {
+		for time.Now().Before(at("09:00")) {
 			w.tick(step)
 			if w.working() > 0 {
 				w.killAll()
 			}
 		}
-		w.wantMachines(3, 0)
+		w.wantMachines(4, 0)
 		w.wantCondition(condition.RentingPaused)
 	})
 }
@@ -139,7 +139,7 @@ func TestReplaceAsksBeforeDeleting(t *testing.T) {
 	})
 }
 
-func TestTailnetOutageCausesNoSeriesOfRentals(t *testing.T) {
+func TestTailnetOutageRentsOneMachineAtATime(t *testing.T) {
 	t.Run("noticed by the server", func(t *testing.T) {
 		inRunningClass(t, 6, func(w *workshop) {
 			w.offTailnetUntil = at("09:08")
@@ -174,29 +174,63 @@ func TestTailnetOutageCausesNoSeriesOfRentals(t *testing.T) {
 			w.planClass("09:00", "17:00", 2)
 			w.partitionedUntil = at("17:00")
 			w.until("16:00")
-			w.wantMachines(5, 0)
+			w.wantMachines(12, 0) // about one every 50 minutes
 			w.wantCondition(condition.RentalsUnreachable)
 		})
 	})
 	t.Run("for hours", func(t *testing.T) {
 		inRunningClass(t, 6, func(w *workshop) {
-			w.partitionedUntil = at("15:00")
-			w.until("12:00")
+			w.partitionedUntil = at("11:00")
+			w.until("10:59")
 			w.leader.dead = true
-			w.until("15:00")
-			w.wantMachines(5, 0)
+			w.until("11:00")
+			w.wantMachines(7, 1)
 			w.wantCondition(condition.RentalsUnreachable)
-			w.order(status.Order{Verb: "renting/rent"})
-			w.until("15:15")
-			w.wantMachines(7, 2)
+			w.until("11:15")
+			w.wantMachines(8, 2)
 		})
 	})
 	t.Run("the next class starts afresh", func(t *testing.T) {
 		inRunningClass(t, 6, func(w *workshop) {
 			w.planClass("+09:00", "+10:00", 2)
-			w.partitionedUntil = at("15:00")
-			w.until("+09:00")
-			w.wantMachines(7, 2)
+			w.partitionedUntil = at("17:00")
+			w.until("+08:35")
+			if w.working() != 2 {
+				t.Errorf("%d GPUs are working:%s", w.working(), w.describeRows())
+			}
 		})
+	})
+}
+
+func TestCrashingComfyUIKeepsItsReplacement(t *testing.T) {
+	inRunningClass(t, 4, func(w *workshop) {
+		w.gpus[0].crashedAt = time.Now()
+		w.until("09:04")
+		w.wantMachines(3, 3)
+		w.wantCondition(condition.RentalReplaced)
+		if words := w.plan().Renting.Machines[0].Words; words != "Not responding" {
+			t.Errorf("the crashing machine is shown as %q", words)
+		}
+		w.until("09:15")
+		w.wantMachines(3, 2)
+		w.gpus[1].off = true // The first replacement was no false alarm, so this one comes early too.
+		w.until("09:19")
+		w.wantMachines(4, 3)
+	})
+	inRunningClass(t, 2, func(w *workshop) {
+		w.gpus[0].crashedAt = time.Now()
+		w.until("09:03")
+		w.wantCondition(condition.RentalNotResponding)
+		w.order(status.Order{Verb: capacity.VerbReplace, Name: w.gpus[0].name, Confirm: true})
+		w.until("09:07")
+		w.wantMachines(3, 2)
+	})
+}
+
+func TestOneSlowRestartIsNotReplaced(t *testing.T) {
+	inRunningClass(t, 4, func(w *workshop) {
+		w.gpus[0].restarts, w.gpus[0].restartedUntil = 1, at("09:04")
+		w.until("09:10")
+		w.wantMachines(2, 2)
 	})
 }

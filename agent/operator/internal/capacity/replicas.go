@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -24,7 +26,8 @@ type containers struct {
 	at       int64
 	current  bool // scaling has been read since it was last changed
 
-	missingSince int64 // start of an unbroken series of 404 replies
+	missingSince int64  // start of an unbroken series of 404 replies
+	replicaName  string // see invite.ReplicaNameVariable
 }
 
 const (
@@ -61,32 +64,27 @@ func (k containers) live() (n int) {
 	return n
 }
 
-// followDeployment keeps a cache current. It starts again from blank if that names another deployment.
-func (c *Controller) followDeployment(ctx context.Context, task string, known *containers, blank containers) {
-	if blank.name != known.name {
-		*known = blank
-		delete(c.attempts, task)
+// followDeployment keeps the cache of the admin's own deployment current.
+func (c *Controller) followDeployment(ctx context.Context, name string) {
+	known := &c.account.containers
+	if name != known.name {
+		*known = containers{name: name}
+		delete(c.attempts, readReplicas)
 	}
-	if known.name == "" {
+	if name == "" {
 		return
 	}
 	interval := int64(minute)
-	if len(known.replicas) != known.scaling.Min || known.managed && known.size() > 0 {
+	if len(known.replicas) != known.scaling.Min {
 		interval = 10 * second
 	}
-	c.try(task, interval, func() error {
-		err := c.readDeployment(ctx, known)
-		if known.managed && known.missingSince != 0 {
-			return nil // The next order creates it again.
-		}
-		return err
-	})
+	c.try(readReplicas, interval, func() error { return c.readDeployment(ctx, known) })
 }
 
 func (c *Controller) readDeployment(ctx context.Context, known *containers) error {
 	scaling, err := c.Verda.Scaling(ctx, known.name)
 	if err == nil && known.managed {
-		err = c.checkOwned(ctx, known.name)
+		err = c.checkOwned(ctx, known)
 	}
 	if errors.Is(err, verda.ErrNotFound) {
 		known.missingSince = cmp.Or(known.missingSince, world.Now())
@@ -145,7 +143,7 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 		if o.isReplica(m) && m.Here {
 			online++
 		}
-		installing := m.Here && o.Now-m.Joined < readyLimit && c.Host != nil && c.Host.SettingUp(m.Name)
+		installing := m.Here && o.Now-m.Joined < health.ReadyLimit && c.Host != nil && c.Host.SettingUp(m.Name)
 		if o.isReplica(m) && (works(m) || installing || o.held[m.Name] > 0) {
 			c.replicasWorked = o.Now
 		}
@@ -153,7 +151,7 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 	if held == 0 || c.replicasWorked == 0 {
 		c.replicasWorked = o.Now
 	}
-	if o.Now-c.replicasWorked >= joinLimit {
+	if o.Now-c.replicasWorked >= health.JoinLimit {
 		c.replicasFailed = o.Now
 	}
 	if o.Now-c.replicasFailed >= o.replicaPause() {
@@ -194,9 +192,9 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 // replicaPause is how long scaling up stops after no replica became ready.
 func (o *observation) replicaPause() int64 {
 	if o.InClass {
-		return classRetryPause
+		return history.ClassPause
 	}
-	return failurePause
+	return history.Memory
 }
 
 // shouldLower reports whether a minimum that is too high has been so for long enough.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -18,9 +20,12 @@ func (c *Controller) Show(p *status.Plan, order status.Order) {
 	a := &s.account
 	r := status.Renting{
 		RentingSettings: o.Renting, Connected: c.connected(), Checked: a.listedAt,
-		Replicas: len(a.containers.replicas) + len(a.managed.replicas), ManagedDeployment: o.table.Renting.Managed.Name,
+		Replicas: len(a.containers.replicas), Deployments: a.deploymentNames(), ManagedDeployment: o.table.Renting.Managed.Name,
 		Wanted: []status.WantedMachine{}, Machines: []status.RentedMachine{}, Balance: status.Sums{},
 		Offers: a.offers(o.Renting), Account: a.items(o.table.Renting.Machines), Problems: append([]status.Problem{}, c.problems(o, s)...),
+	}
+	for _, d := range a.managed {
+		r.Replicas += len(d.replicas)
 	}
 	if order.Verb == "" && order.Renting != nil {
 		r.Offers = a.offers(*order.Renting)
@@ -47,13 +52,18 @@ func (c *Controller) Show(p *status.Plan, order status.Order) {
 		shown := status.RentedMachine{Rented: row, Words: describe(row)}
 		if member, ok := o.member(row.Name); ok && row.Stage.Billable() {
 			shown.Node = member.Name
-			if row.Stage.Active() && !member.Here {
-				shown.Words = "Not responding"
-			}
 		}
-		if why := o.whyUnusable(row); row.Adopted && row.Stage.Active() && why != "" {
-			shown.Words = "Can't run jobs because " + why
-			o.recordFailure(&shown.Rented)
+		switch failure := s.verdicts[row.Name].Failure; {
+		case row.Stage == operations.StageDeleting && len(rowsIn(o.table.Renting, row.Instance)) > 1:
+			shown.Words = "Released, but billed until the other containers of its deployment are released too"
+		case !row.Stage.Active():
+		case row.Adopted && failure != "":
+			shown.Words = "Can't run jobs because " + cause(failure)
+			o.recordFailure(&shown.Rented, s)
+		case o.unresponsive(row):
+			shown.Words = "Not responding"
+		case a.deployment(row.Instance).late(row, o.Now):
+			o.recordFailure(&shown.Rented, s)
 		}
 		r.Machines = append(r.Machines, shown)
 	}
@@ -85,10 +95,10 @@ func describe(row operations.Rented) string {
 		return "Setting up"
 	case row.Stage == operations.StageRunning:
 		return "Ready"
-	case row.Stage == operations.StageDraining && !timedOut(row):
+	case row.Stage == operations.StageDraining && !health.TimedOut(row):
 		return "Finishing its jobs. It will then be deleted because " + cause(row.Reason)
 	case row.Container && row.Stage == operations.StageDeleting:
-		return "Stopping, once no container has a job, because " + cause(row.Reason)
+		return "Stopping because " + cause(row.Reason)
 	case keepsOSVolume(row, world.Now()):
 		return cause(row.Reason) + ". Its OS volume is kept, and billed, until the time you chose"
 	case row.Instance == "":
@@ -108,16 +118,20 @@ func cause(why operations.Reason) string {
 		operations.ReleasedByAdmin:      "it was released",
 		operations.ReleasedRentingOff:   "renting was turned off",
 		operations.ReleasedOverLimit:    "the maximum number of machines was lowered",
-		operations.ReleasedNotJoined:    fmt.Sprintf("it didn't join the workshop within %d minutes", joinLimit/minute),
-		operations.ReleasedNotReady:     fmt.Sprintf("its setup didn't finish within %d minutes", readyLimit/minute),
+		operations.ReleasedNotJoined:    fmt.Sprintf("it didn't join the workshop within %d minutes", health.JoinLimit/minute),
+		operations.ReleasedNotReady:     fmt.Sprintf("its setup didn't finish within %d minutes", health.ReadyLimit/minute),
 		operations.ReleasedGPUCheck:     "its GPU check failed",
 		operations.ReleasedInterrupted:  "it didn't respond after the server was offline or restarted",
 		operations.ReleasedFewerPlanned: "the timetable asks for fewer machines",
 		operations.ReleasedDiskFull:     "a full disk kept it from working",
 		releasedRecovered:               "the machine that it replaced responded again",
-		releasedKeyExposed:              "it couldn't hide its Tailscale key from ComfyUI",
-		releasedRestart:                 "the containers had to restart, to renew their key or stop a faulty one",
-		releasedOwnDiskFull:             "its own disk stayed full",
+		health.KeyExposed:               "it couldn't hide its Tailscale key from ComfyUI",
+		releasedRestart:                 "it had to restart to renew its key",
+		releasedNoDeployment:            "Verda refused another deployment",
+		history.AccountLimit:            "your Verda balance or quota didn't allow it",
+		health.MountFailed:              "it couldn't use the shared volume",
+		health.SetupFailed:              "a setup step kept failing",
+		health.DiskFull:                 "its own disk stayed full",
 		operations.ReleasedSilent:       "it stopped responding",
 		operations.ReleasedFailed:       "Verda couldn't start it",
 		operations.ReleasedReclaimed:    "Verda reclaimed it or it was removed from your Verda account",
@@ -137,6 +151,13 @@ func (a *account) offers(s operations.RentingSettings) []status.Offer {
 			Type: t.Name, GPU: t.Model, GPUs: t.GPUs, VRAMGB: t.VRAM, RAMGB: t.RAM,
 			Price:     jobs.Price{Hour: t.Price(location, false), Currency: t.Currency},
 			SpotPrice: jobs.Price{Hour: t.Price(location, true), Currency: t.Currency},
+		}
+		offer.Prices, offer.SpotPrices = map[string]int64{}, map[string]int64{}
+		for place := range a.stockOf(s, false) {
+			offer.Prices[place] = t.Price(place, false)
+		}
+		for place := range a.stockOf(s, true) {
+			offer.SpotPrices[place] = t.Price(place, true)
 		}
 		offer.Stock, offer.StockElsewhere = a.locations(s, t.Name, false)
 		offer.SpotStock, offer.SpotStockElsewhere = a.locations(s, t.Name, true)
@@ -173,6 +194,9 @@ func (a *account) items(rows []operations.Rented) []status.AccountItem {
 			item.Kind, item.Machine = status.AccountSharedVolume, ""
 		}
 		out = append(out, item)
+	}
+	for _, name := range a.deploymentNames() {
+		out = append(out, status.AccountItem{Kind: status.AccountDeployment, ID: name, Name: name})
 	}
 	for _, script := range a.scripts {
 		out = append(out, status.AccountItem{

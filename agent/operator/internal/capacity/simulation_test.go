@@ -131,6 +131,9 @@ func (d *classDay) setUp() {
 		}
 	}
 	d.setUpSurprises(settings)
+	if settings.Deployment == "" { // The admin's own deployment has no deadlines for each replica.
+		d.judge = newJudge(d.workshop, d.fail)
+	}
 	d.jobTime, d.joinTime = d.minutes(2, 12), d.minutes(1, 8)
 	d.neverJoins = func() bool {
 		never := d.chance(0.04)
@@ -197,6 +200,9 @@ func (d *classDay) play() {
 		d.tick(step)
 		d.checkSurprises()
 		d.checkNow()
+		if ledger := d.tables.Operations().Ledger; d.judge != nil {
+			d.judge.check(d.shownMachines(now) > 0 && d.promised(now) == 0 && ledger.Budget.Amount-ledger.Used() > 3e6, true)
+		}
 	}
 }
 
@@ -308,12 +314,11 @@ func (d *classDay) checkAfterwards() {
 	if d.costError = d.meteringError(); math.Abs(d.costError) > 0.02 {
 		d.fail(costWrong, "costs are off by %.1f%% of %+v", 100*d.costError, d.mock.Bill())
 	}
-	paused := slices.ContainsFunc(d.problems(), func(p status.Problem) bool { return p.Cause == "renting paused" })
-	ledger := d.tables.Operations().Ledger
-	if paused || ledger.Budget.Amount-ledger.Used() < 1e6 { // renting has rightly stopped
+	if ledger := d.tables.Operations().Ledger; ledger.Budget.Amount-ledger.Used() < 1e6 { // renting has rightly stopped
 		return
 	}
-	if unrendered > 0 && !d.heldBack && d.lastJob.Before(d.night.Add(7*time.Hour)) { // other jobs go first, and can fill a night
+	paused := slices.ContainsFunc(d.problems(), func(p status.Problem) bool { return p.Cause == "renting paused" })
+	if unrendered > 0 && !paused && !d.heldBack && d.lastJob.Before(d.night.Add(7*time.Hour)) { // other jobs go first, and can fill a night
 		d.fail(nightMissed, "%d overnight renders never started", unrendered)
 	}
 	if d.counts().Done == 0 && !d.heldBack {
@@ -352,7 +357,7 @@ func simulateDays(t *testing.T) {
 		*simDays, instances, calls, done, leaders, interrupted, reclaims, 100*worstCost, worstIdle)
 	fmt.Printf(" outages=%d timetable_edits=%d adoptions=%d failed_gpu_checks=%d longest_idle_outside_hours=%s", outages, edits, adoptions, failedChecks, worstMachineIdle)
 	fmt.Printf(" target=%s extra_orders=%d days_with_blocked_jobs=%d", *simTarget, extras, blocked)
-	for _, kind := range []string{leaked, rentedTwice, overspent, touched, jobsLost, costWrong, billedLate, nightMissed, noService, idled, lostGPUs, brokenWord, keptBroken, rentedBlocked, notResumed} {
+	for _, kind := range []string{leaked, rentedTwice, overspent, touched, jobsLost, costWrong, billedLate, nightMissed, noService, idled, lostGPUs, brokenWord, keptBroken, rentedBlocked, notResumed, gpuLate, gpuIdle, overLimit, notBraked} {
 		fmt.Printf(" %s=%d", kind, failed[kind])
 	}
 	fmt.Println()

@@ -163,14 +163,14 @@ func (o *observation) extraMachine(a *account) *status.ExtraMachine {
 	if settings.TargetWait != 0 || !o.anotherWouldHelp() || len(l.Starting) > 0 || checkRoom(o.table.Renting) != nil {
 		return nil
 	}
-	available := a.placements(o.table.Renting, request{spot: settings.Spot})
+	available := a.choice(o.table.Renting).Placements("", false)
 	if len(available) == 0 {
 		return nil
 	}
 	price, horizon := available[0].Price, l.Setup+usefulTime
 	minutes := func(millis int64) int64 { return max(1, (millis+minute/2)/minute) }
 	extra := &status.ExtraMachine{
-		Type: available[0].Type.Name, Spot: settings.Spot, Price: price, Setup: minutes(l.Setup), KeepUntil: o.Now + l.Setup + offeredKeep,
+		Type: available[0].Type, Spot: settings.Spot, Price: price, Setup: minutes(l.Setup), KeepUntil: o.Now + l.Setup + offeredKeep,
 		WaitWithout: minutes(l.waitAt(horizon, 0)), WaitWith: minutes(l.waitAt(horizon, 1)),
 	}
 	if o.ClassUntil != 0 { // so that the end of class releases it

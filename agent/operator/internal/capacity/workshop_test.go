@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
@@ -61,6 +62,10 @@ type workshop struct {
 	beforeCommit, afterCommit func(*leader, cluster.Command)
 	transport                 http.RoundTripper // between the leader and the mock
 
+	fault    fault
+	computes map[string]string // the type of each deployment's newest replica
+	judge    *judge
+
 	workload     recommend.Workload
 	downloadTime time.Duration // after joining, of a machine without the shared volume
 	// Until this time no machine reaches the server, which sees nothing wrong with its own connection.
@@ -95,17 +100,22 @@ type workshop struct {
 
 // gpu is a machine with one worker.
 type gpu struct {
-	name, id    string // id is the mock's
-	joinAt      time.Time
-	modelsAt    time.Time // it takes no job before then
-	lateUntil   time.Time // its reports do not arrive
-	joined, off bool
-	replica     bool
-	reclaimed   bool
-	broken      bool // its GPU check fails
-	seen        int64
-	classes     map[string]bool // nil = all
-	bill        *reports.Bill
+	name, id       string // id is the mock's
+	joinAt         time.Time
+	modelsAt       time.Time // it takes no job before then
+	lateUntil      time.Time // its reports do not arrive
+	joined, off    bool
+	replica        bool
+	reclaimed      bool
+	broken         bool // its GPU check fails
+	symptom        symptom
+	crashedAt      time.Time // from then on, its ComfyUI crashes at every start
+	restartedUntil time.Time // the end of one slow restart
+	restarts       int
+	volume         string // that it must mount
+	seen           int64
+	classes        map[string]bool // nil = all
+	bill           *reports.Bill
 
 	modelTrouble catalogue.Trouble // as last reported
 
@@ -163,11 +173,18 @@ func inWorkshop(t *testing.T, test func(*workshop)) {
 	synctest.Test(t, func(t *testing.T) { test(newWorkshop(t, 1, state.Level)) })
 }
 
-func newWorkshop(t *testing.T, seed uint64, level uint32) *workshop {
+func newWorkshop(t *testing.T, seed uint64, level uint32, quirks ...func(*verdamock.Config)) *workshop {
 	time.Sleep(time.Until(at("08:00")))
 	w := &workshop{t: t, tables: state.New(slog.New(slog.DiscardHandler)), jobTime: 4 * time.Minute, joinTime: 2 * time.Minute}
-	w.mock = verdamock.New(verdamock.Config{Seed: seed, OnBoot: w.booted, OnEnd: func(in verdamock.Instance) { w.stopped(in.ID) }, OnReplica: w.scaled})
-	w.transport, w.keys = w.mock, map[string]time.Time{}
+	cfg := verdamock.Config{
+		Seed: seed, OnBoot: w.booted, OnEnd: func(in verdamock.Instance) { w.stopped(in.ID) }, OnReplica: w.scaled,
+		Outcome: w.orderOutcome, ReplicaOutcome: w.replicaOutcome,
+	}
+	for _, quirk := range quirks {
+		quirk(&cfg)
+	}
+	w.mock = verdamock.New(cfg)
+	w.transport, w.keys, w.computes = w.mock, map[string]time.Time{}, map[string]string{}
 	w.commit(&state.SetLevel{Level: level})
 	w.leader = w.newLeader()
 	return w
@@ -188,7 +205,12 @@ func at(clock string) time.Time {
 
 func (l *leader) Runnable() []jobs.ID        { return l.w.runnable() }
 func (l *leader) Forecast() *policy.Forecast { return l.w.forecast() }
-func (l *leader) SettingUp(name string) bool { return l.settingUp != nil && l.settingUp(name) }
+func (l *leader) SettingUp(name string) bool {
+	if l.settingUp != nil {
+		return l.settingUp(name)
+	}
+	return slices.ContainsFunc(l.w.gpus, func(g *gpu) bool { return g.name == name && l.w.answers(g) && time.Now().Before(g.modelsAt) })
+}
 
 func (l *leader) TailnetProblem() error {
 	if time.Now().Before(l.w.offTailnetUntil) {
@@ -309,25 +331,46 @@ func (w *workshop) planNight(from, until time.Time) {
 }
 
 func (w *workshop) booted(in verdamock.Instance) {
-	if strings.Contains(in.Script, "--hostname="+in.Hostname) && (w.neverJoins == nil || !w.neverJoins()) {
-		w.gpus = append(w.gpus, &gpu{name: in.Hostname, id: in.ID, joinAt: time.Now().Add(w.joinTime), broken: w.failsCheck != nil && w.failsCheck()})
-		if len(in.Volumes) == 1 {
-			w.gpus[len(w.gpus)-1].modelsAt = time.Now().Add(w.joinTime + w.downloadTime)
-		}
+	if !strings.Contains(in.Script, "--hostname="+in.Hostname) || w.neverJoins != nil && w.neverJoins() {
+		return
+	}
+	g := &gpu{name: in.Hostname, id: in.ID, joinAt: time.Now().Add(w.joinTime), broken: w.failsCheck != nil && w.failsCheck()}
+	if instanceOffer(in).volume {
+		g.volume = w.tables.Operations().Renting.Settings.Volume
+	}
+	w.addGPU(g, instanceOffer(in), in.Created)
+}
+
+func (w *workshop) addGPU(g *gpu, o offer, ordered time.Time) {
+	if !o.volume {
+		g.modelsAt = g.joinAt.Add(w.downloadTime)
+	}
+	g.symptom = w.fault.symptomOf(o, ordered)
+	g.broken = g.broken || g.symptom == failsGPUCheck
+	if g.symptom == crashesSoon {
+		g.crashedAt = g.joinAt.Add(shortLife)
+	}
+	if g.symptom != neverJoins {
+		w.gpus = append(w.gpus, g)
 	}
 }
 
-func (w *workshop) scaled(_ string, r verdamock.Replica) {
+func (w *workshop) scaled(deployment string, r verdamock.Replica) {
 	switch r.State {
 	case "running":
 		if w.neverJoins != nil && w.neverJoins() {
 			return
 		}
-		g := &gpu{name: "replica-" + r.ID[len(r.ID)-4:], id: r.ID, replica: true}
+		g := &gpu{name: "replica-" + r.ID[len(r.ID)-4:], id: r.ID, replica: true, joinAt: time.Now()}
 		if r.Command != nil {
 			g.name, g.off = "comfyume-"+g.name, !w.hasValidKey(r)
 		}
-		w.gpus = append(w.gpus, g)
+		for _, pair := range r.Env {
+			if name, ok := strings.CutPrefix(pair, invite.ReplicaNameVariable+"="); ok {
+				g.name = name + "-" + r.ID[len(r.ID)-4:]
+			}
+		}
+		w.addGPU(g, w.replicaOffer(deployment, r), r.Started)
 	case "terminating":
 		w.stopped(r.ID)
 	}
@@ -376,6 +419,7 @@ func (w *workshop) machines() (out []world.Machine) {
 			if w.gpusFull {
 				workers[0].State, m.DiskFull = string(gpurole.Cordoned), true
 			}
+			w.reportSymptoms(g, &m)
 			if g.broken {
 				workers[0].State = reports.WorkerSetUp
 			}
@@ -421,7 +465,7 @@ func (w *workshop) forecast() (f *policy.Forecast) {
 	for _, g := range w.gpus {
 		claim := w.claim(g)
 		switch n, _ := w.tables.Node(claim.Node); {
-		case !g.joined || g.off || g.broken || n.Drain != nil || w.inOutage():
+		case !w.answers(g) || n.Drain != nil:
 		case g.busy:
 			v.Busy = append(v.Busy, claim)
 		default:
@@ -457,8 +501,9 @@ func (w *workshop) work() {
 		if g.busy && g.id != "" {
 			w.lastJob, g.lastJob = now, now
 		}
+		g.off = g.off || g.symptom == diesSoon && now.Sub(g.joinAt) >= shortLife
 		switch {
-		case (g.off || w.inOutage()) && g.busy:
+		case (g.off || w.inOutage() || g.restarting()) && g.busy:
 			g.busy = false
 			w.commit(&jobs.Requeue{Lease: g.lease})
 			continue
@@ -479,7 +524,7 @@ func (w *workshop) work() {
 		}
 		g.seen = now.UnixMilli()
 		w.reportModels(g)
-		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && !g.broken && !w.gpusFull && !now.Before(g.modelsAt) && n.Drain == nil && n.Left == 0 {
+		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && w.answers(g) && !w.gpusFull && !now.Before(g.modelsAt) && n.Drain == nil && n.Left == 0 {
 			w.assign(g)
 		}
 	}
@@ -631,7 +676,7 @@ func (w *workshop) killAll() {
 // working counts the machines that could run a job now.
 func (w *workshop) working() (n int) {
 	for _, g := range w.gpus {
-		if g.joined && !g.off && !g.broken && !w.inOutage() && !time.Now().Before(g.modelsAt) {
+		if w.answers(g) && !time.Now().Before(g.modelsAt) {
 			n++
 		}
 	}

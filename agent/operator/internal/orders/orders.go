@@ -159,6 +159,8 @@ type (
 		Offer
 		Extra  bool `json:"extra"`   // releases it at the end of class
 		DryRun bool `json:"dry_run"` // only lists the calls to Verda
+		// Rehearsal allows whatever a class would get, such as another location.
+		Rehearsal bool `json:"-"`
 	}
 	// Check starts a rental check.
 	Check struct {

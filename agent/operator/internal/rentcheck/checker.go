@@ -148,7 +148,7 @@ func (c *Checker) Start(ctx context.Context, o orders.Check) (string, error) {
 	} else if check.Rehearse {
 		rent.Until += rehearsalLimit
 	}
-	_, refusal := c.Renting.Rent(capacity.WithOrderID(ctx, orderID), orders.Rent{Offer: rent})
+	_, refusal := c.Renting.Rent(capacity.WithOrderID(ctx, orderID), orders.Rent{Offer: rent, Rehearsal: true})
 	if refusal == nil {
 		return started(check), nil
 	}

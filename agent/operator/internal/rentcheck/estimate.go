@@ -46,7 +46,8 @@ func (c *Checker) estimate(ctx context.Context, o orders.Check) (status.CheckEst
 	return status.CheckEstimate{
 		Type: next.Type.Name, GPU: fmt.Sprintf("%d x %s", next.Type.GPUs, next.Type.Model), Spot: next.Spot, Price: price,
 		Basic: c.expect(price, usualTime, limit), WithRender: c.expect(price, usualTime+usualRenderTime, limit+renderLimit),
-		WithRehearsal: c.expect(price, usualTime+usualRehearsalTime, limit+rehearsalLimit),
+		WithRehearsal: c.expect(price, usualTime+next.Download+usualRehearsalTime, limit+rehearsalLimit),
+		Location:      next.Location, WithoutVolume: next.WithoutVolume,
 	}, nil
 }
 
