@@ -54,6 +54,10 @@ func nodeOf(m status.Machine, seen status.View) status.Node {
 
 func isReplaceable(m status.Machine) bool { return m.Rental != nil && m.Rental.Replaceable }
 
+func isBrokenRental(m status.Machine) bool {
+	return m.Rental != nil && m.State == status.MachineNotWorking
+}
+
 func isOnItsWay(m status.Machine) bool {
 	return m.State == status.MachineOrdered || m.State == status.MachineSettingUp || m.State == status.MachineStarting
 }
@@ -84,12 +88,12 @@ func jobsLostTheirGPU(seen status.View, s Supply, arriving func(node string) boo
 }
 
 // lostStop says what is being done for jobs that have lost their last GPU.
-func lostStop(seen status.View) *stop {
-	for _, m := range slices.Backward(seen.Machines) { // An older machine may only be restarting.
-		if !isOnItsWay(m) {
-			continue
+func lostStop(seen status.View, arriving func(node string) bool) *stop {
+	for _, m := range seen.Machines {
+		restarting := m.Rental != nil && m.State == status.MachineStarting && arriving != nil && !arriving(m.Name)
+		if isOnItsWay(m) && !restarting {
+			return &stop{status.StopGPUsOffline, "replacing a GPU", condition.ReplacementStarting.New(condition.Args{Node: m.Name})}
 		}
-		return &stop{status.StopGPUsOffline, "replacing a GPU", condition.ReplacementStarting.New(condition.Args{Node: m.Name})}
 	}
 	return &stop{status.StopGPUsOffline, "GPUs offline", condition.LastGPULost.New(condition.Args{})}
 }

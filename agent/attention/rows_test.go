@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 )
 
 const (
@@ -151,5 +153,30 @@ func TestAReplicaHasOneRowFromTheMomentItJoins(t *testing.T) {
 		if len(rows) != 1 || rows[0].Rental == nil || rows[0].Node != "n" {
 			t.Errorf("a replica that is %s has the rows %+v", state, rows)
 		}
+	}
+}
+
+func TestRestartingAgainIsNotShownAsProgress(t *testing.T) {
+	for _, phase := range []comfyui.Phase{comfyui.Booting, comfyui.Importing, comfyui.Again, comfyui.Looping} {
+		f := fleet{}.node(first, "alive", string(phase)).rent(operations.Rented{Name: first, Stage: operations.StageRunning, Joined: 1, Ready: 1}).jobQueuedAt(1)
+		f.view.Attention = []status.Problem{condition.RentalNotResponding.New(condition.Args{Node: first, Name: first})}
+		v := f.resolve(attention.Supply{AtLimit: true})
+		if row := v.Machines[0]; row.State != status.MachineNotWorking || !row.Rental.Replaceable || v.Head.Stopped.Code != condition.RentalNotResponding.Code {
+			t.Errorf("%s: the row is %+v, and the bar shows %+v", phase, row, v.Head.Stopped)
+		}
+
+		f.view.Attention = nil // The leader's verdict can arrive after the replacement's row.
+		v = f.rent(operations.Rented{Name: second, Stage: operations.StageRunning, Requested: 2, Replaces: first}).resolve(attention.Supply{Arriving: true})
+		if row := v.Machines[0]; row.State != status.MachineNotWorking || row.Rental.Replaceable || v.Head.Stopped.Node != second {
+			t.Errorf("%s, replaced: the row is %+v, and the bar shows %+v", phase, row, v.Head.Stopped)
+		}
+	}
+}
+
+func TestFailingSetupIsNotShownAsStandingBy(t *testing.T) {
+	f := fleet{}.node(first, "alive", reports.WorkerSetUp).rent(operations.Rented{Name: first, Stage: operations.StageRunning, Joined: 1}).jobQueuedAt(1)
+	f.view.Attention = []status.Problem{condition.SetupFailed.New(condition.Args{Node: first})}
+	if head := f.resolve(attention.Supply{}).Head; head.Stopped == nil || head.Stopped.Code != condition.SetupFailed.Code {
+		t.Errorf("the bar shows %+v %q", head.Stopped, head.Standby)
 	}
 }

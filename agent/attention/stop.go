@@ -65,7 +65,7 @@ func gpuStop(seen status.View, s Supply, arriving func(node string) bool) (*stop
 	case g.accepting:
 		return nil, ""
 	case lost && (g.starting || ordered && !s.BudgetSpent):
-		return lostStop(seen), ""
+		return lostStop(seen, arriving), ""
 	case g.starting:
 		return nil, status.StandbyStarting
 	case s.BudgetSpent && (g.byBudget || s.OnDemand || g.stop == nil || g.stop.cause == status.StopGPUsOffline):
@@ -83,7 +83,9 @@ func gpuStop(seen status.View, s Supply, arriving func(node string) bool) (*stop
 	case replaceable >= 0 && (g.stop == nil || g.stop.cause == status.StopGPUsOffline):
 		return &stop{status.StopGPUsOffline, "GPUs not responding", notResponding(seen.Machines[replaceable], seen)}, ""
 	case lost && s.OnDemand:
-		return cmp.Or(g.stop, lostStop(seen)), ""
+		return cmp.Or(g.stop, lostStop(seen, arriving)), ""
+	case g.stop != nil && slices.ContainsFunc(seen.Machines, isBrokenRental): // No other is rented before its deadline.
+		return g.stop, ""
 	case canAdd && !s.AfterClass, g.stop == nil && s.OnDemand:
 		return nil, status.StandbyOnDemand
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -192,8 +193,19 @@ func (d *Desk) Concerns() (out []status.Problem) {
 	}
 	for _, m := range p.Machines {
 		if m.Failed && !failedCheck[m.Node] && m.Phase != operations.Driver && m.Phase != operations.Models && (m.Phase != operations.Starting || m.Version != "") {
-			out = append(out, condition.SetupFailed.New(condition.Args{Node: m.Node, Detail: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)}))
+			out = append(out, d.setupProblem(m))
 		}
 	}
 	return append(out, d.releaseConcerns()...)
+}
+
+func (d *Desk) setupProblem(m status.SetUp) status.Problem {
+	p := condition.SetupFailed.New(condition.Args{Node: m.Node, Detail: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)})
+	if m.Purpose == status.PurposeSetUp && slices.ContainsFunc(d.Operations().Renting.Machines, func(row operations.Rented) bool {
+		return row.Hosts(m.Node) && row.Ready == 0 && !row.Adopted
+	}) {
+		p.Summary += " It " + m.Words + "."
+		p.Advice += fmt.Sprintf(" If it keeps failing for %d minutes, the machine is released, and replaced if needed.", health.StepLimit/time.Minute.Milliseconds())
+	}
+	return p
 }

@@ -29,6 +29,9 @@ const (
 	diskFullLimit    = 5 * minute
 )
 
+// usefulRestarts allows for switching to another version of ComfyUI, and back.
+const usefulRestarts = 2
+
 // Reasons for a failure, in addition to those in package operations.
 const (
 	MountFailed operations.Reason = "mount-failed"
@@ -81,9 +84,10 @@ const (
 
 // Health is the verdict on a rental.
 type Health struct {
-	State   State
-	Overdue bool              // it has been Unresponsive for long enough to be replaced
-	Failure operations.Reason // why it should be released, or ""
+	State    State
+	Crashing bool              // it is Unresponsive, and another restart is no sign of recovery
+	Overdue  bool              // it has been Unresponsive for long enough to be replaced
+	Failure  operations.Reason // why it should be released, or ""
 }
 
 // Assess returns a rental's health.
@@ -92,6 +96,7 @@ func Assess(f Facts) Health {
 	if f.Observer.Unsure || h.State == Working {
 		return h
 	}
+	h.Crashing = h.State == Unresponsive && f.Restarts > usefulRestarts
 	h.Overdue = h.State == Unresponsive && f.overdue()
 	h.Failure = cmp.Or(h.Failure, f.missedDeadline())
 	return h
@@ -114,7 +119,7 @@ func (f Facts) overdue() bool {
 		since = cmp.Or(f.LastSeen, since)
 	}
 	switch {
-	case f.Installing && f.Restarts <= 2: // Switching versions can restart ComfyUI, and so can going back.
+	case f.Installing && f.Restarts <= usefulRestarts:
 		limit = SilenceLimit
 	case f.Starting && f.Restarts <= 1:
 		limit = RestartLimit

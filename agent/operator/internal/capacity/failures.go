@@ -118,7 +118,7 @@ func (o *observation) activeProblems(row operations.Rented, s *snapshot) (out []
 	case !member.Here || !o.unresponsive(row):
 	case replaced:
 		out = append(out, condition.RentalReplaced.New(condition.Args{Node: member.Name, Value: replacement.Name}))
-	case verdict.Overdue && o.Renting.On:
+	case (verdict.Overdue || verdict.Crashing) && o.Renting.On:
 		out = append(out, condition.RentalNotResponding.New(condition.Args{Node: member.Name, Name: row.Name}))
 	}
 	return out

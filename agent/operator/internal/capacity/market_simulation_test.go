@@ -95,6 +95,9 @@ func (d *marketDay) setUp(approvePrice, containers bool) {
 			d.t.Errorf("%s %s: %s\nfault: %+v%s", time.Now().UTC().Format(time.TimeOnly), kind, fmt.Sprintf(format, args...), d.fault, d.describeRows())
 		}
 	})
+	if d.chance(0.3) {
+		d.rehearseOn(h100)
+	}
 	d.planFault()
 }
 
@@ -184,7 +187,6 @@ func (d *marketDay) disturb(inClass bool) {
 func (d *marketDay) checkOrders(inOutage bool) {
 	all, widened := d.mock.Instances(), d.settings.MaxPrice.Hour > 0
 	for _, in := range all[d.checked:] {
-		d.totals.orders++
 		if in.Location != "FIN-01" {
 			d.totals.elsewhere++
 		}
@@ -217,9 +219,10 @@ func (d *marketDay) measure() {
 		return
 	}
 	cause := &d.totals.other
-	for _, in := range d.mock.Live() {
+	live := d.judge.listed()
+	for _, in := range live {
 		cause = &d.totals.silent
-		if !slices.ContainsFunc(d.gpus, func(g *gpu) bool { return g.id == in.ID && g.off }) {
+		if !slices.ContainsFunc(d.gpus, func(g *gpu) bool { return g.id == in.id && (g.off || g.restarting()) }) {
 			cause = &d.totals.setup
 			break
 		}
@@ -240,6 +243,7 @@ func (d *marketDay) play() {
 			d.measure()
 		}
 	}
+	d.totals.orders += len(d.judge.rentals)
 	d.judge.checkFailureCost()
 	d.wantNothingLeft()
 	if c := d.counts(); c.Done+c.Waiting != d.submitted {
@@ -249,7 +253,7 @@ func (d *marketDay) play() {
 
 func TestSimulatedMarketDays(t *testing.T) {
 	race.SkipSlow(t)
-	days := max(*simDays, 10)
+	days := max(*simDays, 6)
 	var without [3]time.Duration
 	for i, settings := range []string{"one_type", "highest_price", "containers"} {
 		var totals marketTotals

@@ -136,11 +136,11 @@ func (j *judge) add(r *rental) {
 	j.rentals = append(j.rentals, r)
 }
 
-// listed returns what exists at Verda and isn't being stopped, and the number of rentals that are billed.
-func (j *judge) listed() (all []rental, billed int) {
+// listed returns the workshop's instances and replicas at Verda.
+func (j *judge) listed() (all []rental) {
 	for _, in := range j.w.mock.Live() {
 		if in.Script != "" {
-			all, billed = append(all, rental{offer: instanceOffer(in), id: in.ID, price: in.Price, created: in.Created}), billed+1
+			all = append(all, rental{offer: instanceOffer(in), id: in.ID, price: in.Price, created: in.Created})
 		}
 	}
 	for _, name := range j.w.mock.Deployments() {
@@ -151,10 +151,10 @@ func (j *judge) listed() (all []rental, billed int) {
 					r.price = known.price
 				}
 			}
-			all, billed = append(all, r), billed+1
+			all = append(all, r)
 		}
 	}
-	return all, billed
+	return all
 }
 
 // check runs after each round. needed is set during a class whose budget allows a machine.
@@ -168,7 +168,7 @@ func (j *judge) check(needed, offerWorks bool) {
 		j.saved, j.certainFailures = saved, 0
 	}
 	j.leader, j.offerWorked = w.leader, j.offerWorked && offerWorks
-	all, billed := j.listed()
+	all := j.listed()
 	for _, r := range j.rentals {
 		if r.ended.IsZero() {
 			r.disturbed = r.disturbed || disturbed
@@ -179,7 +179,7 @@ func (j *judge) check(needed, offerWorks bool) {
 		if !slices.ContainsFunc(j.rentals, func(known *rental) bool { return known.id == r.id }) {
 			r.symptom, r.disturbed = w.fault.symptomOf(r.offer, r.created), disturbed
 			j.sawFailure = j.sawFailure || r.symptom.fails()
-			j.checkOrder(r, billed)
+			j.checkOrder(r, len(all))
 			j.add(&r)
 		}
 	}

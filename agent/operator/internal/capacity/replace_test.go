@@ -194,7 +194,7 @@ func TestTailnetOutageRentsOneMachineAtATime(t *testing.T) {
 		inRunningClass(t, 6, func(w *workshop) {
 			w.planClass("+09:00", "+10:00", 2)
 			w.partitionedUntil = at("17:00")
-			w.until("+08:35")
+			w.until("+08:36")
 			if w.working() != 2 {
 				t.Errorf("%d GPUs are working:%s", w.working(), w.describeRows())
 			}

@@ -650,6 +650,10 @@ func (w *workshop) Workload(context.Context) (recommend.Workload, error) { retur
 // download for 20 minutes elsewhere. The models of the named templates have no link.
 func (w *workshop) useTemplates(unlinked ...string) {
 	w.mock.AddSharedVolume("models", "FIN-01", 220)
+	w.readTemplates(unlinked...)
+}
+
+func (w *workshop) readTemplates(unlinked ...string) {
 	view := status.View{Templates: []status.Template{{Name: "Harbour", Makes: "video"}, {Name: "Storm", Makes: "video"}, {Name: "Still", Makes: "image"}}}
 	var models []status.Model
 	for i, template := range view.Templates {
@@ -660,7 +664,7 @@ func (w *workshop) useTemplates(unlinked ...string) {
 		}
 		models = append(models, status.Model{Model: m})
 	}
-	w.workload = recommend.NewWorkload(view, models, operations.Table{})
+	w.workload = recommend.NewWorkload(view, models, operations.Table{Rehearsal: w.tables.Operations().Rehearsal})
 	w.downloadTime = w.workload.WithoutVolume().Time
 }
 
