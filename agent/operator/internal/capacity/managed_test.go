@@ -326,9 +326,9 @@ func TestContainersKeepToPriceStockAndBudget(t *testing.T) {
 		if bill := w.mock.Bill().Total(); bill > 6.75 {
 			t.Errorf("billed %.2f, which is over one interval beyond the budget", bill)
 		}
-for _, name := range w.mock.Deployments() {
- w.mock.PauseDeployment(name, true)
-}
+		for _, name := range w.mock.Deployments() {
+			w.mock.PauseDeployment(name, true)
+		}
 		w.order(status.Order{Verb: "cost/budget", Amount: "60 EUR"})
 		w.wantOrderRefused(status.Order{Verb: "renting/rent"}, "resume it")
 	})

@@ -50,6 +50,7 @@ type rental struct {
 	symptom                  symptom
 	price                    float64
 	created, answered, ended time.Time
+	died                     bool // before its ComfyUI answered
 	answering, disturbed     bool
 	worked                   time.Duration
 }
@@ -75,6 +76,9 @@ func (j *judge) settings() operations.RentingSettings {
 // deadline is how long a rental may take to work or to be given up.
 func (j *judge) deadline(r *rental) time.Duration {
 	start := 2*time.Minute + j.w.joinTime
+	if r.died {
+		start += 10 * time.Minute
+	}
 	switch r.symptom {
 	case answers503, neverJoins:
 		if r.id == "" {
@@ -200,6 +204,10 @@ func (j *judge) follow(r *rental, listed bool) {
 		r.worked = now.Sub(r.answered)
 	} else if wasAnswering {
 		j.allow(10 * time.Minute)
+	}
+	if !r.died && r.answered.IsZero() && slices.ContainsFunc(j.w.gpus, func(g *gpu) bool { return g.id == r.id && g.off && !g.stopped }) {
+		r.died, j.otherFailures = true, j.otherFailures+1
+		j.allow(max(10*time.Minute, time.Until(r.created.Add(20*time.Minute))))
 	}
 	if r.worked > before && r.worked >= 9*time.Minute && before < 12*time.Minute {
 		j.certainFailures = 0

@@ -46,8 +46,8 @@ func TestPersistentFaultGivesWayToAnotherOffer(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		for _, kind := range []string{"machines", "containers"} {
 			if kind == "containers" && name == "location" { // Verda chooses theirs.
- continue
-}
+				continue
+			}
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				inWorkshop(t, func(w *workshop) {
 					w.fault = faults[name]

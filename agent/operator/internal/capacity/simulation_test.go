@@ -76,7 +76,7 @@ type classDay struct {
 func simulate(t *testing.T, seed uint64, plant func(*classDay)) (d *classDay) {
 	synctest.Test(t, func(t *testing.T) {
 		d = &classDay{workshop: newWorkshop(t, seed, state.Level), random: rand.New(rand.NewPCG(seed, 2)), faults: map[string]string{}}
-		d.setUp()
+		d.setUp(seed%4 == 2)
 		if seed%3 == 0 {
 			d.planRevocation(d.chance(0.75))
 		}
@@ -101,13 +101,14 @@ func (d *classDay) fail(kind, format string, args ...any) {
 	}
 }
 
-func (d *classDay) setUp() {
+func (d *classDay) setUp(containers bool) {
 	d.share = d.mock.AddSharedVolume("models", "FIN-01", 500)
 	if d.chance(0.5) { // named like one of the workshop's
 		d.mock.AddForeign("comfyume-gpu-0a1b2c3d", "1V100.6V", time.Hour)
 	}
 	d.machines = 1 + d.random.IntN(3)
 	settings := operations.RentingSettings{MaxMachines: int64(d.machines + d.random.IntN(3)), Spot: d.chance(0.5), Volume: "models", TargetWait: int64(simTarget.Seconds())}
+	settings.Containers = containers
 	if d.chance(0.15) {
 		d.mock.AddDeployment(verdamock.Deployment{Name: "class"})
 		settings = operations.RentingSettings{MaxMachines: settings.MaxMachines, Deployment: "class"}

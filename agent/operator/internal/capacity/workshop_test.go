@@ -106,6 +106,7 @@ type gpu struct {
 	lateUntil      time.Time // its reports do not arrive
 	joined, off    bool
 	replica        bool
+	stopped        bool // by Verda
 	reclaimed      bool
 	broken         bool // its GPU check fails
 	symptom        symptom
@@ -379,7 +380,7 @@ func (w *workshop) scaled(deployment string, r verdamock.Replica) {
 func (w *workshop) stopped(id string) {
 	for _, g := range w.gpus {
 		if g.id == id && !g.off {
-			g.off = true
+			g.off, g.stopped = true, true
 			if g.busy && !g.reclaimed {
 				w.cutOff = append(w.cutOff, g.lease.Job.String())
 			}
