@@ -92,7 +92,7 @@ func (h History) rememberedFor(row operations.Rented) int64 {
 	case h.paidFailure(row):
 		return Memory
 	case row.Reason == operations.ReleasedNoStock && row.Instance != "",
-		row.Reason == operations.ReleasedNotCreated && (row.Script != "" || row.Container): // These took minutes to fail.
+		row.Reason == operations.ReleasedNotCreated && (row.Script != "" || row.Log != ""): // Verda was asked, and gave no clear answer.
 		return hour
 	case row.Reason == operations.ReleasedNoStock, row.Reason == operations.ReleasedRefused, row.Reason == AccountLimit:
 		return longestPause

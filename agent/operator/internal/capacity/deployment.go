@@ -75,6 +75,9 @@ func (c *Controller) checkOwned(ctx context.Context, known *containers) error {
 	if err != nil || !c.owns(d) {
 		return cmp.Or(err, verda.ErrNotFound)
 	}
+	if d.Compute != known.compute || d.Spot != known.spot { // Another leader may have reused it.
+		known.compute, known.spot, known.pricedAt = d.Compute, d.Spot, 0
+	}
 	known.replicaName = ""
 	for _, variable := range d.Containers[0].Env {
 		if variable.Name == invite.ReplicaNameVariable {

@@ -154,3 +154,16 @@ func TestDeploymentWithSeveralReplicasSurvivesTheUpgrade(t *testing.T) {
 		w.wantCleanEnd("10:06")
 	})
 }
+
+func TestDeploymentThatAnotherLeaderReusedIsMeteredAtItsNewPrice(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Containers: true})
+		w.submit()
+		w.wantCleanEnd("08:20")
+		first := w.leader
+		w.leader = w.newLeader()
+		w.order(status.Order{Verb: "renting/rent", Name: h100, Until: at("08:45").UnixMilli()})
+		w.leader = first
+		w.wantCleanEnd("09:00")
+	})
+}

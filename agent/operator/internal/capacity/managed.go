@@ -70,13 +70,15 @@ func (k containerProvider) start(ctx context.Context, p *purchase) error {
 		return nil
 	}
 	why := refusalReason(err)
+	if _, fromVerda := errors.AsType[*verda.Error](err); fromVerda {
+		p.row.Log = err.Error()
+	}
 	typeAccepted := slices.ContainsFunc(k.c.Operations().Renting.Machines, func(row operations.Rented) bool {
 		return row.Container && row.Stage == operations.StageRunning && row.Type == p.row.Type
 	})
 	further := len(existing) > 0 && !slices.Contains(existing, p.deployment)
 	if further && (isQuotaError(err) || why == operations.ReleasedRefused && typeAccepted) {
-		why, p.row.Log = releasedNoDeployment, err.Error()
-		err = refusedDeployment(p.row)
+		why, err = releasedNoDeployment, refusedDeployment(p.row)
 	}
 	markGone(&p.row, why)
 	return err

@@ -26,8 +26,12 @@ type containers struct {
 	at       int64
 	current  bool // scaling has been read since it was last changed
 
-	missingSince int64  // start of an unbroken series of 404 replies
-	replicaName  string // see invite.ReplicaNameVariable
+	missingSince int64 // start of an unbroken series of 404 replies
+
+	// These are only read for the workshop's own deployments.
+	compute     verda.Compute
+	spot        bool
+	replicaName string // see invite.ReplicaNameVariable
 }
 
 const (

@@ -179,7 +179,7 @@ func newWorkshop(t *testing.T, seed uint64, level uint32, quirks ...func(*verdam
 	w := &workshop{t: t, tables: state.New(slog.New(slog.DiscardHandler)), jobTime: 4 * time.Minute, joinTime: 2 * time.Minute}
 	cfg := verdamock.Config{
 		Seed: seed, OnBoot: w.booted, OnEnd: func(in verdamock.Instance) { w.stopped(in.ID) }, OnReplica: w.scaled,
-		Outcome: w.orderOutcome, ReplicaOutcome: w.replicaOutcome,
+		Outcome: w.orderOutcome, ReplicaOutcome: w.replicaOutcome, ScalingLag: 20 * time.Second,
 	}
 	for _, quirk := range quirks {
 		quirk(&cfg)
