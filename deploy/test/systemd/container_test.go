@@ -20,10 +20,11 @@ import (
 )
 
 // With only a browser, the instructor chooses containers and gets a video from a real ComfyUI. The
-// next replica has no source for ComfyUI, the model or system packages. A third has no root.
+// next replica has a shared volume and long settings. The third is back on the deployment's own disk,
+// with no source for ComfyUI, the model or system packages. The last has no root.
 func TestRealSystemdContainersFromTheBrowser(t *testing.T) {
 	systemd.Run(t, systemd.Options{RealComfyUI: true}, func(n *systemd.Network) {
-		n.StartServer(t)
+		server := n.StartServer(t)
 		video := firstVideo(filepath.Join(t.TempDir(), "first.json"))
 		if err := os.WriteFile(video.Workflow, []byte(videoTemplate(n.Publish(t, "tint.safetensors", weightstest.Upscaler(0x10)))), 0o600); err != nil {
 			t.Fatal(err)
@@ -36,17 +37,21 @@ func TestRealSystemdContainersFromTheBrowser(t *testing.T) {
 				board.Screenshot(filepath.Join(dir, "containers-"+screen+".png"))
 			}
 		}
+		share, setting := "/data", "--roles=gpu"
 		render := func(name string, o systemd.ContainerOptions) (log string) {
 			replica, began := awaitReplica(t, n), time.Now()
 			container := n.StartContainer(t, replica, o)
-			checkKeyIsHidden(t, container, replica)
+			checkKeyIsHidden(t, container, replica, share)
+			if got := container.Run(t, "cat /proc/1/cmdline"); !slices.Contains(strings.Split(got, "\x00"), setting) {
+				t.Errorf("the agent's arguments %q lack %q", got, setting)
+			}
 			video.Seen(name + "-starting")
 			container.Run(t, "until grep -q '^== ' /var/lib/comfyume/prepare-media.log; do sleep 1; done; ffmpeg -version")
 			awaitScaleToZero(t, n, container)
 			board.WaitRehearsalVideo(patience)
 			video.Seen(name + "-video")
 			board.ClickOn(`dialog[open] [aria-label="Close"]`, 1)
-			systemd.Report("containers start=%s seconds=%.0f", name, time.Since(began).Seconds())
+			systemd.Report("containers start=%s arguments=%d seconds=%.0f", name, len(replica.Command), time.Since(began).Seconds())
 			if log = container.Log(t); strings.Contains(log, replicaKey(t, replica)) {
 				t.Error("the key is in the container's log")
 			}
@@ -61,13 +66,21 @@ func TestRealSystemdContainersFromTheBrowser(t *testing.T) {
 		board.WaitText("Model storage:")
 		video.Seen("report")
 
+		n.Verda.AddSharedVolume("models", "FIN-02", 200)
+		share, setting = "/mnt/share", "--"+longSetting()
+		server.Run(t, "comfyume-agent rent on --volume=models --set='"+longSetting()+"'")
+		rehearseAgain(board)
+		render("volume", systemd.ContainerOptions{})
+
+		share, setting = "/data", "--roles=gpu"
+		server.Run(t, "comfyume-agent rent on --volume= --set=")
 		n.Publish(t, "tint.safetensors", nil)
 		if err := os.RemoveAll(n.ComfyUIRepository()); err != nil {
 			t.Fatal(err)
 		}
 		rehearseAgain(board)
-		if log := render("second", systemd.ContainerOptions{NoApt: true}); !strings.Contains(log, "unpack") || strings.Contains(log, "libraries") {
-			t.Errorf("the second replica did not reuse ComfyUI")
+		if log := render("reuse", systemd.ContainerOptions{NoApt: true}); !strings.Contains(log, "unpack") || strings.Contains(log, "libraries") {
+			t.Errorf("the third replica did not reuse ComfyUI")
 		}
 
 		rehearseAgain(board)
@@ -85,6 +98,15 @@ func TestRealSystemdContainersFromTheBrowser(t *testing.T) {
 			t.Errorf("Verda has %d instances and the deployments %q; violations: %q", len(n.Verda.Instances()), n.Verda.Deployments(), violations)
 		}
 	})
+}
+
+// longSetting nearly fills the 4,000 characters allowed, compresses badly, and has text that Kubernetes would expand.
+func longSetting() string {
+	setting := `idle-hook=true # "$(WORKSHOP_OWNER)" $$`
+	for len(setting) < 3900 {
+		setting += " " + weightstest.Sum([]byte(setting))
+	}
+	return setting
 }
 
 // showPlan first waits until a closed player has left the history.
@@ -145,7 +167,7 @@ func replicaKey(t *testing.T, r verdamock.Replica) string {
 
 // checkKeyIsHidden waits until ComfyUI runs, and then looks for the key as its user, without Landlock's
 // help. A decoy shows that the search works.
-func checkKeyIsHidden(t *testing.T, c *systemd.Container, r verdamock.Replica) {
+func checkKeyIsHidden(t *testing.T, c *systemd.Container, r verdamock.Replica, share string) {
 	t.Helper()
 	var uid string
 	systemd.Until(t, 30*time.Minute, "ComfyUI runs", func() error {
@@ -163,9 +185,9 @@ func checkKeyIsHidden(t *testing.T, c *systemd.Container, r verdamock.Replica) {
 	got := c.Run(t, fmt.Sprintf(`comfyui() { setpriv --reuid=%[1]s --regid=%[1]s --clear-groups "$@" || true; }
 		cat /proc/1/comm
 		comfyui grep -ls '%[2]s' /proc/[0-9]*/{environ,cmdline} /tmp/decoy
-		grep -rls '%[2]s' /proc/1/{environ,cmdline} /etc /root /run /tmp /var/lib/comfyume* /var/log /data || true
-		comfyui find /data /var/lib/comfyume-comfyui/software /usr/local/bin -mindepth 1 ! -type l ! -name .lock -writable 2>/dev/null
-		ls /data`, uid, "["+key[:1]+"]"+key[1:]))
+		grep -rls '%[2]s' /proc/1/{environ,cmdline} /etc /root /run /tmp /var/lib/comfyume* /var/log %[3]s || true
+		comfyui find %[3]s /var/lib/comfyume-comfyui/software /usr/local/bin -mindepth 1 ! -type l ! -name .lock -writable 2>/dev/null
+		ls %[3]s`, uid, "["+key[:1]+"]"+key[1:], share))
 	if want := "comfyume-agent\n/tmp/decoy\n/tmp/decoy\nmodels\npack-downloads\nsoftware"; got != want {
 		t.Errorf("as user %s, got:\n%s\nwant:\n%s", uid, got, want)
 	}
