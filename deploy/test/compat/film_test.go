@@ -7,6 +7,9 @@ import "fmt"
 // hasFilm reports whether the release stores films, cut versions and captured templates.
 func (w *workshop) hasFilm() bool { return w.release.format >= 14 }
 
+// hasSeveralFilms reports whether the release stores its films in films.json.
+func (w *workshop) hasSeveralFilms() bool { return w.release.format >= 15 }
+
 // addFilmWork plans a shot, names a reference, and replaces the cut so that an earlier version is kept.
 func (w *workshop) addFilmWork(round string) {
 	w.t.Helper()
@@ -18,6 +21,38 @@ func (w *workshop) addFilmWork(round string) {
 	w.call("kim", "POST /workshop/cut", w.encode(map[string]any{
 		"revision": field(cut, "revision"), "title": "The " + round + " cut", "clips": field(cut, "clips"), "keep_previous": true,
 	}))
+	if w.hasSeveralFilms() {
+		w.addOtherFilms(round)
+	}
+}
+
+// addOtherFilms adds a film with its own format, shot and cut, and a deleted film.
+func (w *workshop) addOtherFilms(round string) {
+	w.t.Helper()
+	w.keep("film", w.call("kim", "POST /workshop/films", `{"title":"Exercise `+round+`","shape":"4:3","fps":24}`), "id")
+	w.call("kim", "POST /workshop/film/shots?film={film}", `{"shots":[{"title":"Pier","prompt":"Gulls in fog"}]}`)
+	w.call("kim", "POST /workshop/cut/add?film={film}", w.expand(`{"ids":["{take}"]}`))
+	w.keep("deleted-film", w.call("kim", "POST /workshop/films", `{"title":"Abandoned `+round+`"}`), "id")
+	w.call("kim", "POST /workshop/films/delete", w.expand(`{"id":"{deleted-film}"}`))
+}
+
+// observeOtherFilms adds the list of films, and each film with its cut.
+func (w *workshop) observeOtherFilms(seen map[string]any) {
+	w.t.Helper()
+	seen["films"] = w.call("kim", "GET /workshop/films", "")
+	films := list(field(seen["films"], "films"))
+	if len(films) < 2 {
+		w.t.Errorf("%s: the films are %v, want several", w.binary, seen["films"])
+	}
+	for _, film := range films {
+		if field(film, "deleted") != nil {
+			continue
+		}
+		for _, route := range []string{"film", "cut"} {
+			path := "/workshop/" + route + "?film=" + text(film, "id")
+			seen[path] = w.call("kim", "GET "+path, "")
+		}
+	}
 }
 
 // observeFilm adds the film, the cut with its versions, and the captured template.
@@ -33,6 +68,9 @@ func (w *workshop) observeFilm(seen map[string]any) {
 	}
 	seen["class defaults"] = field(w.call("site", "GET /api/course", ""), "fps")
 	seen["capture"] = field(w.awaitCapture("done"), "templates")
+	if w.hasSeveralFilms() {
+		w.observeOtherFilms(seen)
+	}
 }
 
 // pageOnlyWorkflow has a file name that only ComfyUI's page can fill in, so its prompt has to be captured.

@@ -105,7 +105,7 @@ type schema map[string]map[string]bool
 var enumeratedFields = strings.Fields("schema_version state status status_str mode class kind type code origin level check roles scope mark as step act verb phase")
 
 // generatedID matches object keys that differ between runs.
-var generatedID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}.*`)
+var generatedID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}.*|shot-[A-Z2-7]{10}.*`)
 
 func schemaOf(document any) schema {
 	s := schema{}

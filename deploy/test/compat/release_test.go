@@ -32,6 +32,7 @@ var releases = []*release{
 	newRelease(released.Third),
 	newRelease(released.Fourth),
 	newRelease(released.Fifth),
+	newRelease(released.Sixth),
 }
 
 // release is a released commit. Each part is loaded on first use.

@@ -45,3 +45,26 @@ func TestSavedRentingPlan(t *testing.T) {
 		}
 	})
 }
+
+// TestSavedHighestPrice checks that an upgrade keeps the limit on what a machine may cost.
+func TestSavedHighestPrice(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases[5:] {
+		t.Run(r.name, func(t *testing.T) {
+			w := newWorkshop(t, r, need(t, r.binary))
+			w.loopback, w.env = true, rented.NewAccount(t).Env
+			w.start("state", "")
+			w.run("rent on --max=2 --budget=200EUR --types=1H100.80S.30V --max-price=4.50EUR")
+			price := func() any { return field(w.call("site", "GET /api/plan", ""), "renting.max_price") }
+			want := price()
+			w.agent.Kill()
+
+			w.binary = e2e.Binary(t)
+			w.start("state", "")
+			w.run("rent on --max=3")
+			if lost := lostValues("", want, price(), nil); want == nil || len(lost) > 0 {
+				t.Errorf("the highest price was %v: %q", want, lost)
+			}
+		})
+	}
+}

@@ -61,6 +61,14 @@ func (w *workshop) runScenario() {
 // useCoursesAndRenting comes last because it ends the course. There is no Verda account to rent from.
 func (w *workshop) useCoursesAndRenting() {
 	w.t.Helper()
+	if w.has("rent replace") {
+		w.tryAll(`
+			dashboard --no-browser
+			rent replace unknown
+			rent remove-deployment --yes
+			timetable follow --yes
+			timetable end`)
+	}
 	w.tryAll(`
 		completion bash
 		cost rate 1.65 AUD

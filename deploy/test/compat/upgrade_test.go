@@ -313,7 +313,10 @@ func (s *server) expectDownload(script string) {
 // TestUpgradeRolledBack crashes the new build after it has acknowledged work and taken a snapshot.
 func TestUpgradeRolledBack(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases[:min(len(releases), killsPerRelease(t))] { // the oldest is the hardest
+	for i, r := range releases {
+		if i >= killsPerRelease(t) && i < len(releases)-1 {
+			continue // The oldest is the hardest, and the newest is the usual one.
+		}
 		t.Run(r.name, func(t *testing.T) {
 			s := newServer(t, r)
 			old, format := s.service.current(), s.dataFormat()
@@ -332,7 +335,9 @@ func TestUpgradeRolledBack(t *testing.T) {
 			s.connect()
 			s.run("raft snapshot save trial.snapshot")
 			s.addClassWork("third")
-			if s.hasFilm() { // The release couldn't read the edit after a rollback.
+			if s.hasSeveralFilms() {
+				s.addFilmWork("third")
+			} else if s.hasFilm() { // The release couldn't read the edit after a rollback.
 				if got := s.send("kim", "POST /workshop/film", `{"title":"Trial"}`).status; got != http.StatusServiceUnavailable {
 					t.Errorf("editing a film during the trial returned %d, want 503", got)
 				}
@@ -359,6 +364,9 @@ func TestUpgradeRolledBack(t *testing.T) {
 				t.Errorf("after the rollback, %s is installed with this unit (%v):\n%s", version, err, unit)
 			}
 			s.expectEverything()
+			if s.hasSeveralFilms() && text(s.call("kim", "GET /workshop/film?film={film}", ""), "title") != "Exercise third" {
+				t.Error("the film that was made during the trial is missing")
+			}
 			s.finishWaitingJobs(s.rounds...)
 		})
 	}

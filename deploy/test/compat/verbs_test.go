@@ -39,7 +39,7 @@ func (w *workshop) probeVerbs() {
 		switch verb := stringLiteral(literal); {
 		case planVerb.MatchString(verb):
 			add(`POST /api/plan {"verb":%q,"names":["unknown"],"step":99}`, verb)
-		case file == "agent/models/do.go" && modelVerb.MatchString(verb):
+		case (file == "agent/models/do.go" || file == "agent/models/operations.go") && modelVerb.MatchString(verb):
 			add(`POST /api/models {"verb":%q,"names":["unknown"]}`, verb)
 		}
 	})

@@ -21,11 +21,12 @@ const (
 	Third  = "33311a837d6b5eed92e4b6b105f8628144ae6ae4"
 	Fourth = "d3902208d51f175e386968968d1bbb800131e998"
 	Fifth  = "3fa7a0d7a5dd4b8b0615a40d11714d08f689166d"
+	Sixth  = "972dcad38437f307d1b45ea451d42e7940f9d02b"
 )
 
 // DataFormat is the highest command level of each released commit. First reports that it is ready
 // before a new workshop has reached that level.
-var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14}
+var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14, Sixth: 15}
 
 // repository is the root of the checkout, relative to the calling test's package.
 const repository = "../../.."
