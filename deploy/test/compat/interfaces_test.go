@@ -17,11 +17,12 @@ import (
 // codes, HTTP statuses, JSON fields and metrics.
 func TestInterfaces(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r *release) {
+		binary := need(t, r.binary)
 		var old, current *workshop
 		finished := t.Run("scenario", func(t *testing.T) {
 			t.Run("release", func(t *testing.T) {
 				t.Parallel()
-				old = newWorkshop(t, r, need(t, r.binary))
+				old = newWorkshop(t, r, binary)
 				old.runScenario()
 			})
 			t.Run("current", func(t *testing.T) {

@@ -7,9 +7,11 @@
 //	go test -tags nodynamic,compat ./deploy/test/compat
 //
 // To add a release, append it to releases. Accepted differences are listed in exceptions.
+// With COMFYUME_TEST_RELEASES=newest, tests are skipped if they would build any but the two newest.
 package compat
 
 import (
+	"errors"
 	"os"
 	"sync"
 	"testing"
@@ -17,8 +19,15 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/internal/released"
 )
 
+var errNotBuilt = errors.New("optional: needs an older release, which `make test-all` builds")
+
 func TestMain(m *testing.M) {
 	actAsSystemctl()
+	if os.Getenv("COMFYUME_TEST_RELEASES") == "newest" {
+		for _, r := range releases[:len(releases)-2] {
+			r.binary = func() (string, error) { return "", errNotBuilt }
+		}
+	}
 	os.Exit(m.Run())
 }
 
@@ -77,10 +86,13 @@ func forEachRelease(t *testing.T, check func(*testing.T, *release)) {
 	}
 }
 
-// need returns a lazily loaded value, or fails the test.
+// need returns a lazily loaded value, or fails the test. It skips the test if that release isn't built.
 func need[T any](t *testing.T, load func() (T, error)) T {
 	t.Helper()
 	v, err := load()
+	if errors.Is(err, errNotBuilt) {
+		t.Skip(err)
+	}
 	must(t, err)
 	return v
 }

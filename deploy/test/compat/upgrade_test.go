@@ -219,6 +219,7 @@ func killMoment(r *release, seed int) (after string, delay time.Duration) {
 // have everything or refuse the folder. A second upgrade must lose nothing.
 func TestUpgradeKilled(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r *release) {
+		need(t, r.binary) // A skipped release must print no figures.
 		var started, refused, files atomic.Int64
 		t.Cleanup(func() {
 			if !t.Failed() {
@@ -323,7 +324,9 @@ func TestUpgradeRolledBack(t *testing.T) {
 			const dropIn = "etc/systemd/system/comfyume.service.d/accounts.conf"
 			s.write(dropIn, "[Service]\nEnvironment=COMFYUME_HTPASSWD=/missing\n")
 			s.expectExit(s.upgrade(), 1, "left as it is: cannot read the htpasswd file")
-			s.expectExit(s.upgrade(need(t, releases[0].binary)), 1, "is an older release")
+			if i == 0 {
+				s.expectExit(s.upgrade(need(t, r.binary)), 1, "is an older release")
+			}
 			if !old.running() {
 				t.Fatal("a refused upgrade stopped the service")
 			}
