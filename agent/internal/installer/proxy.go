@@ -82,9 +82,20 @@ func (in *Installer) ProxySteps(ctx context.Context, cfg *config.Config) (string
   - forward every request to http://%s, without decoding %%2F in its path
   - keep the Host header, and set X-Forwarded-Proto and X-Forwarded-For
   - pass WebSockets, accept uploads of any size, and not buffer responses
+  - allow 3 MB of an HTTP/2 upload in flight (in nginx: client_body_buffer_size 3m;)
 %sThen check it with: %s
-%s
-`, cfg.Domain, cfg.GatewayListen, note, cure.CheckProxy.Say(), cure.ServeDirectly.Say()), nil
+%s%s
+`, cfg.Domain, cfg.GatewayListen, note, cure.CheckProxy.Say(), in.bbrAdvice(cfg), cure.ServeDirectly.Say()), nil
+}
+
+// bbrAdvice says how to make BBR the default, because the gateway can't select it for a proxy's connections.
+func (in *Installer) bbrAdvice(cfg *config.Config) string {
+	current, err := os.ReadFile(in.System.Path("/proc/sys/net/ipv4/tcp_congestion_control"))
+	if cfg.DisableBBR || err == nil && strings.TrimSpace(string(current)) == "bbr" {
+		return ""
+	}
+	return "To start videos sooner for distant participants, switch this whole server to BBR congestion control (optional):\n" +
+		"  sudo sysctl net.ipv4.tcp_congestion_control=bbr | sudo tee /etc/sysctl.d/90-comfyume.conf\n"
 }
 
 func (in *Installer) nginxSteps(host *nginx.Config, cfg *config.Config) (string, error) {
@@ -131,8 +142,8 @@ func (in *Installer) nginxSteps(host *nginx.Config, cfg *config.Config) (string,
 	if _, err := in.writeFiles([]file{{nginxSiteFile, []byte(text), 0o644}}); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("This nginx server block is saved in %s:\n\n%s\nnginx was not changed. To finish, run these commands one at a time, and stop if one fails.\n%s%s\n%s\n",
-		nginxSiteFile, text, &steps, note, cure.ServeDirectly.Say()), nil
+	return fmt.Sprintf("This nginx server block is saved in %s:\n\n%s\nnginx was not changed. To finish, run these commands one at a time, and stop if one fails.\n%s%s\n%s%s\n",
+		nginxSiteFile, text, &steps, note, in.bbrAdvice(cfg), cure.ServeDirectly.Say()), nil
 }
 
 // canKeepCertificate reports whether browsers will accept a certificate for at least two weeks.

@@ -29,7 +29,11 @@ func TestGuideRunsBehindAnotherProgram(t *testing.T) {
 		if saved := m.read(nginxSiteFile); err != nil || (saved != "") != (program == "nginx") || !strings.Contains(steps, saved) {
 			t.Errorf("%s: saved %q, %v", program, saved, err)
 		}
-		expectTexts(t, steps, want, "http://127.0.0.1:", m.settings().Text("gateway-listen"))
+		expectTexts(t, steps, want, "http://127.0.0.1:", m.settings().Text("gateway-listen"), "client_body_buffer_size 3m;", "tcp_congestion_control=bbr")
+		write(t, m.system.Path("/proc/sys/net/ipv4/tcp_congestion_control"), "bbr\n")
+		if steps, err := g.ProxySteps(t.Context(), &result.Config); err != nil || strings.Contains(steps, "BBR") {
+			t.Errorf("%s: with BBR already on, got %v and:\n%s", program, err, steps)
+		}
 	}
 }
 

@@ -32,6 +32,7 @@ server {
     add_header Strict-Transport-Security max-age=2592000;
     access_log off; # Sign-in links are secret.
     client_max_body_size 0; # ComfyuME has its own limits.
+    client_body_buffer_size 3m; # Over HTTP/2, an upload sends this much per round trip.
     location / {
         proxy_pass http://%[6]s; # A trailing slash would break saving workflows.
         proxy_http_version 1.1;

@@ -8,6 +8,8 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +20,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -147,6 +150,7 @@ func checkThroughProxy(t *testing.T, m *systemd.Machine) {
 	}
 	checkLiveUpdates(t, m)
 	checkLargeUpload(t, participant)
+	checkUploadWindow(t)
 	checkSignInLimit(t, m)
 	checkOtherSites(t, m)
 }
@@ -190,6 +194,46 @@ func checkLargeUpload(t *testing.T, c *e2e.Client) {
 	}
 	if got, err := request(c, "GET", "/view?type=input&filename=footage.mp4", nil, nil); err != nil || sha256.Sum256(got) != [32]byte(sum.Sum(nil)) {
 		t.Errorf("the upload came back changed, with %d bytes: %v", len(got), err)
+	}
+}
+
+// checkUploadWindow checks how much of an HTTP/2 upload nginx accepts per round trip.
+func checkUploadWindow(t *testing.T) {
+	t.Helper()
+	conn, err := tls.Dial("tcp", systemd.Domain+":443", &tls.Config{NextProtos: []string{"h2"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	// Go's client hides the window, so this writes the frames of RFC 9113 itself.
+	type frameHeader struct {
+		_           byte // Frames are smaller than 64 kB.
+		Length      uint16
+		Type, Flags byte
+		Stream      uint32
+	}
+	const headers, settings, windowUpdate, endHeaders = 1, 4, 8, 4
+	var fields []byte
+	for _, f := range [][2]string{{":method", "POST"}, {":scheme", "https"}, {":authority", systemd.Domain}, {":path", "/upload/image"}, {"content-length", "8000000"}} {
+		fields = fmt.Appendf(fields, "\x00%c%s%c%s", len(f[0]), f[0], len(f[1]), f[1])
+	}
+	send := func(data any) error { return binary.Write(conn, binary.BigEndian, data) }
+	err = errors.Join(conn.SetDeadline(time.Now().Add(patience)), send([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")), send(frameHeader{Type: settings}),
+		send(frameHeader{Length: uint16(len(fields)), Type: headers, Flags: endHeaders, Stream: 1}), send(fields))
+	window := uint32(64 << 10) // nginx's initial window
+	for err == nil && window < 3<<20 {
+		var frame frameHeader
+		if err = binary.Read(conn, binary.BigEndian, &frame); err != nil {
+			break
+		}
+		payload := make([]byte, frame.Length)
+		_, err = io.ReadFull(conn, payload)
+		if frame.Type == windowUpdate && frame.Stream == 1 {
+			window += binary.BigEndian.Uint32(payload)
+		}
+	}
+	if err != nil {
+		t.Errorf("nginx accepts %d bytes per round trip, want 3 MB: %v", window, err)
 	}
 }
 
