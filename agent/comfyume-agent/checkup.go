@@ -45,6 +45,11 @@ func checkup(ctx context.Context, t *terminal, g *grammar, given map[string]stri
 		if silent != nil {
 			return checkSilentService(ctx, t, unit, given, silent), nil
 		}
+		for i, f := range found.Findings {
+			if f.Code == condition.SignInUnavailable.Code && installer.ImportPending(t.systemd) {
+				found.Findings[i].Cure = cure.ResumeImport.Say() // New accounts wouldn't get their v1 passwords.
+			}
+		}
 		finding := t.systemd.Diagnose(ctx, unit, nil)
 		finding.Node = doctor.ThisMachine
 		return doctor.With(found, finding), nil

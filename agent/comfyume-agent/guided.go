@@ -20,8 +20,8 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// runGuided connects the guided installation to the terminal, and to the upgrade and import commands.
-func (c *installCommand) runGuided(ctx context.Context, t *terminal, g *grammar, in *installer.Installer) (installer.Result, error) {
+// runOnLinux connects the installation to the terminal, and to the upgrade and import commands.
+func (c *installCommand) runOnLinux(ctx context.Context, t *terminal, g *grammar, in *installer.Installer) (installer.Result, error) {
 	writingTo := func(w io.Writer) *terminal {
 		other := *t
 		other.out, other.err, other.json = w, w, false
@@ -52,7 +52,11 @@ func (c *installCommand) runGuided(ctx context.Context, t *terminal, g *grammar,
 			return strings.TrimSpace(line), nil
 		}
 	}
-	result, err := guide.Run(ctx)
+	install := guide.RunUnguided
+	if c.Guided {
+		install = guide.Run
+	}
+	result, err := install(ctx)
 	if err != nil {
 		return result, err
 	}

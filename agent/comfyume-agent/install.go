@@ -78,13 +78,14 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 		return &exit{exitUsage, "installing the service requires root: run this command again with sudo"}
 	case !t.systemd.Available():
 		return &exit{exitUsage, "cannot install the service because this machine doesn't run systemd. In a container, start the agent directly with the same flags"}
-	case c.Guided:
-		result, err = c.runGuided(ctx, t, g, in)
+	default:
+		result, err = c.runOnLinux(ctx, t, g, in)
 		if explained, ok := errors.AsType[*exit](err); ok {
 			return explained
 		}
-	default:
-		result, err = in.Systemd(ctx)
+		if err != nil && t.installedService() == nil { // No settings were saved, and the binary may be missing.
+			fix = cure.RepeatInstall
+		}
 	}
 	if cluster.CodeOf(err) == cluster.Invalid {
 		return &exit{exitUsage, cluster.MessageOf(err)}

@@ -8,6 +8,8 @@ const (
 	EnableService    Cure = "To start it at boot: `sudo systemctl enable comfyume`"
 	FixService       Cure = "Fix that problem, then run `sudo comfyume-agent install` with any flags or secrets that need to change. For the full log: `sudo journalctl -u comfyume`"
 	FixLaunchd       Cure = "Fix that problem, then run `comfyume-agent install` with any flags or secrets that need to change. The full log is in ~/Library/Logs/comfyume.log."
+	RepeatInstall    Cure = "Fix that problem, then run the same command again."
+	ResumeImport     Cure = "The import from v1 hasn't finished. To resume it, run: `sudo comfyume-agent install`"
 	ServiceLog       Cure = "For the full log: `sudo journalctl -u comfyume`"
 	RestartAgent     Cure = "Check the agent's log, and restart the agent if this continues."
 	InstallService   Cure = "Only this machine was checked. Start the agent, or set it up as a service with `comfyume-agent install`"

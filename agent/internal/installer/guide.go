@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"os"
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/backups"
@@ -73,6 +74,19 @@ func (g *Guide) Run(ctx context.Context) (Result, error) {
 		return g.installNew(ctx, given, stateDir)
 	}
 	return g.update(ctx, given, unit)
+}
+
+// RunUnguided is Systemd, and resumes the import of a guided run that installed the service but
+// didn't finish. Call FinishImport afterwards.
+func (g *Guide) RunUnguided(ctx context.Context) (Result, error) {
+	if _, err := g.System.Installed(); errors.Is(err, systemd.ErrNotInstalled) && ImportPending(g.System) {
+		// That run was abandoned during its questions.
+		if err := os.Remove(g.System.Path(pendingImport)); err != nil {
+			return Result{}, err
+		}
+	}
+	g.whileStarting = g.importAccounts
+	return g.Systemd(ctx)
 }
 
 func (g *Guide) askPurpose() (replacing bool, err error) {

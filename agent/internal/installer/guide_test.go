@@ -151,3 +151,40 @@ func TestGuideResumesAnImportAndKeepsAnEditedUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestPlainInstallResumesTheImportAfterAFailedFirstStart(t *testing.T) {
+	v1 := t.TempDir()
+	write(t, v1+"/.env", "USER_CREDENTIALS_USER001=user001:old-password\n")
+	answers := []string{"2", "comfy.example.net", v1, "", goodSecret, goodPassword, goodPassword}
+	for name, tt := range map[string]struct {
+		answers []string
+		want    string
+	}{
+		"failed start":        {answers, "accounts everything "},
+		"cancelled questions": {answers[:4], ""},
+	} {
+		m := newMachine(t)
+		m.failsWith = "comfy.example.net"
+		if _, err := m.guide(tt.answers...).Run(t.Context()); err == nil || !ImportPending(m.system) {
+			t.Fatalf("%s: got %v, want a failure with an import pending", name, err)
+		}
+		m.failsWith = ""
+		imported := ""
+		for range 2 {
+			g := m.guide()
+			g.Flags["roles"] = "gateway,queue"
+			g.Import = func(_ context.Context, _ string, _ importv1.Sources, report io.Writer) error {
+				if report == nil {
+					imported += "accounts "
+				} else {
+					imported += "everything "
+				}
+				return nil
+			}
+			_, err := g.RunUnguided(t.Context())
+			if err := errors.Join(err, g.FinishImport(t.Context(), m.state)); err != nil || imported != tt.want {
+				t.Errorf("%s: imported %q, want %q: %v", name, imported, tt.want, err)
+			}
+		}
+	}
+}

@@ -20,6 +20,9 @@ import (
 // pendingImport holds the paths to import until that has succeeded, so that an interrupted run resumes.
 const pendingImport = "/etc/comfyume/pending-import.json"
 
+// ImportPending reports whether an installation has yet to finish its import from v1.
+func ImportPending(system systemd.Manager) bool { return exists(system.Path(pendingImport)) }
+
 func (g *Guide) offerImport(_ context.Context, _ *config.Values) error {
 	if g.V1 == "" && !g.importing {
 		return os.RemoveAll(g.System.Path(pendingImport))

@@ -297,6 +297,36 @@ func TestSystemdBehindNginx(t *testing.T) {
 	})
 }
 
+// TestSystemdFailedFirstStartResumes fails the frontend's download during an import, and follows the printed advice.
+func TestSystemdFailedFirstStartResumes(t *testing.T) {
+	systemd.Run(t, systemd.Options{LetsEncrypt: true}, func(n *systemd.Network) {
+		n.PublishRelease(t)
+		m, usual := newNginxHost(t, n), newServerReplies(n)
+		m.WriteFile(t, "/root/v1/.env", "USER_CREDENTIALS_USER001=user001:the-old-password\n", 0o600)
+		m.WriteFile(t, "/root/v1/data/user_data/user001/default/workflows/film.json", `{"nodes": []}`, 0o600)
+		m.Run(t, "cp /etc/hosts hosts; { echo 127.0.0.1 pypi.org; sed s/pypi.org/unused.invalid/ hosts; } >/etc/hosts")
+		replies := []systemd.Reply{
+			{After: usual[0].After, Line: "2"}, {After: "Run behind it?", Line: "y"}, usual[1], {After: "Enter to skip", Line: "v1"}, {After: "htpasswd file"},
+		}
+		const advice = "sudo comfyume-agent install"
+		expectUpgradeOutput(t, m.Converse(t, deploymentScript(t, fromRelease), append(replies, usual[3:]...)...), 1, advice)
+
+		m.Run(t, "cat hosts >/etc/hosts; systemctl restart --no-block comfyume")
+		systemd.Until(t, patience, "doctor advises resuming the import", func() error {
+			if said := m.Try("comfyume-agent doctor").Output; !strings.Contains(said, "import from v1") || strings.Contains(said, "user add") {
+				return errors.New(said)
+			}
+			return nil
+		})
+		resumed := m.Try(withSudo + advice)
+		expectUpgradeOutput(t, resumed, 0, "Importing from v1")
+		followPrintedSteps(t, m, resumed.Output)
+		participant := &e2e.Client{Base: systemd.URL + "/user001", User: "user001", Pass: "the-old-password"}
+		participant.JSON(t, "GET", "/userdata/workflows%2Ffilm.json", nil, nil)
+		checkUploadWindow(t)
+	})
+}
+
 // checkRentingWaitsForTheAddress starts with a proxy that blocks WebSockets, and repairs it.
 func checkRentingWaitsForTheAddress(t *testing.T, n *systemd.Network, m *systemd.Machine) {
 	t.Helper()
