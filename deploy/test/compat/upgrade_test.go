@@ -219,6 +219,7 @@ func killMoment(r *release, seed int) (after string, delay time.Duration) {
 // have everything or refuse the folder. A second upgrade must lose nothing.
 func TestUpgradeKilled(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r *release) {
+		need(t, r.binary) // A skipped release must print no figures.
 		var started, refused, files atomic.Int64
 		t.Cleanup(func() {
 			if !t.Failed() {
@@ -313,14 +314,19 @@ func (s *server) expectDownload(script string) {
 // TestUpgradeRolledBack crashes the new build after it has acknowledged work and taken a snapshot.
 func TestUpgradeRolledBack(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases[:min(len(releases), killsPerRelease(t))] { // the oldest is the hardest
+	for i, r := range releases {
+		if i >= killsPerRelease(t) && i < len(releases)-1 {
+			continue // The oldest is the hardest, and the newest is the usual one.
+		}
 		t.Run(r.name, func(t *testing.T) {
 			s := newServer(t, r)
 			old, format := s.service.current(), s.dataFormat()
 			const dropIn = "etc/systemd/system/comfyume.service.d/accounts.conf"
 			s.write(dropIn, "[Service]\nEnvironment=COMFYUME_HTPASSWD=/missing\n")
 			s.expectExit(s.upgrade(), 1, "left as it is: cannot read the htpasswd file")
-			s.expectExit(s.upgrade(need(t, releases[0].binary)), 1, "is an older release")
+			if i == 0 {
+				s.expectExit(s.upgrade(need(t, r.binary)), 1, "is an older release")
+			}
 			if !old.running() {
 				t.Fatal("a refused upgrade stopped the service")
 			}
@@ -332,7 +338,9 @@ func TestUpgradeRolledBack(t *testing.T) {
 			s.connect()
 			s.run("raft snapshot save trial.snapshot")
 			s.addClassWork("third")
-			if s.hasFilm() { // The release couldn't read the edit after a rollback.
+			if s.hasSeveralFilms() {
+				s.addFilmWork("third")
+			} else if s.hasFilm() { // The release couldn't read the edit after a rollback.
 				if got := s.send("kim", "POST /workshop/film", `{"title":"Trial"}`).status; got != http.StatusServiceUnavailable {
 					t.Errorf("editing a film during the trial returned %d, want 503", got)
 				}
@@ -359,6 +367,9 @@ func TestUpgradeRolledBack(t *testing.T) {
 				t.Errorf("after the rollback, %s is installed with this unit (%v):\n%s", version, err, unit)
 			}
 			s.expectEverything()
+			if s.hasSeveralFilms() && text(s.call("kim", "GET /workshop/film?film={film}", ""), "title") != "Exercise third" {
+				t.Error("the film that was made during the trial is missing")
+			}
 			s.finishWaitingJobs(s.rounds...)
 		})
 	}
