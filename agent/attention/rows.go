@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/rental/health"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -114,7 +115,7 @@ func hosts(seen status.View, rentals []operations.Rented) []host {
 	}
 	for _, row := range rentals {
 		deleted, age := row.Stage == operations.StageDeleted, time.Duration(seen.Now-row.Released)*time.Millisecond
-		if deleted && (age > failedShownFor || age > deletedShownFor && row.Failure == "") {
+		if deleted && (age > failedShownFor || age > deletedShownFor && (row.Failure == "" || row.Reason == history.AccountLimit)) {
 			continue
 		}
 		if i := slices.IndexFunc(all, unboundReplica); i >= 0 && row.Container && row.Stage.Active() && row.Member == "" && row.KeyExpires == 0 {

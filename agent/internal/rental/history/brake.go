@@ -64,7 +64,9 @@ func (h History) Brake(inClass, reachable bool) Brake {
 func (h History) failuresInARow() []operations.Rented {
 	reset := h.saved
 	for _, row := range h.rows {
-		reset = max(reset, h.provenAt(row))
+		if at := h.provenAt(row); at != 0 { // Its own replacement must not wait for the failures beside it.
+			reset = max(reset, at, row.Released)
+		}
 		if row.KeepUntil != 0 {
 			reset = max(reset, row.Requested)
 		}

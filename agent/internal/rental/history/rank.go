@@ -63,7 +63,7 @@ func (h History) Rank(offers []Offer) []Offer {
 			add(row, fullBlame, sameType)
 			add(row, fullBlame, sameOffer)
 		default:
-			if onlyWith(failed.samePlace) {
+			if onlyWith(failed.samePlace) && h.now-row.Released < placeMemory {
 				add(row, fullBlame, failed.samePlace)
 			}
 			add(row, ownBlame(row), sameOffer)
@@ -72,8 +72,12 @@ func (h History) Rank(offers []Offer) []Offer {
 	return slices.SortedStableFunc(slices.Values(offers), func(a, b Offer) int { return blame[a]/fullBlame - blame[b]/fullBlame })
 }
 
-// fullBlame moves an offer back by one rank.
-const fullBlame = 3
+const (
+	// fullBlame moves an offer back by one rank.
+	fullBlame = 3
+	// placeMemory is short, because blaming a location is a guess that can cost the shared volume.
+	placeMemory = 2 * hour
+)
 
 // ownBlame is the weight of a failure that other types share. If the cause may be the workshop's network
 // or software, a dearer type is unlikely to help, so it is only tried after several such failures.
@@ -91,8 +95,8 @@ func (h History) rememberedFor(row operations.Rented) int64 {
 		return 0
 	case h.paidFailure(row):
 		return Memory
-	case row.Reason == operations.ReleasedNoStock && row.Instance != "",
-		row.Reason == operations.ReleasedNotCreated && (row.Script != "" || row.Log != ""): // Verda was asked, and gave no clear answer.
+	case (row.Reason == operations.ReleasedNoStock || row.Reason == AccountLimit) && row.Instance != "",
+		row.Reason == operations.ReleasedNotCreated && (row.Script != "" || row.Log != ""): // Verda didn't refuse these outright.
 		return hour
 	case row.Reason == operations.ReleasedNoStock, row.Reason == operations.ReleasedRefused, row.Reason == AccountLimit:
 		return longestPause
@@ -100,10 +104,12 @@ func (h History) rememberedFor(row operations.Rented) int64 {
 	return 0
 }
 
-// workedSince reports whether a later order has cleared the suspects of a failure.
+// workedSince reports whether a success has cleared the suspects of a failure. A machine that was ordered
+// well before says little about new orders, so it only counts once it has done all its work.
 func (h History) workedSince(failure operations.Rented, suspect func(Offer) bool) bool {
 	return slices.ContainsFunc(h.rows, func(row operations.Rented) bool {
-		return row.Requested > failure.Requested && row.Ready != 0 && suspect(offerOf(row)) && h.provenAt(row) != 0
+		later := row.Requested > failure.Requested-2*minute || row.Released > failure.Released && !endedBadly(row)
+		return later && h.provenAt(row) != 0 && suspect(offerOf(row))
 	})
 }
 

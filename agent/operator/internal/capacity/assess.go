@@ -59,6 +59,9 @@ func (c *Controller) assess(o *observation, row *operations.Rented) health.Healt
 	if row.Container && !f.Online {
 		c.account.deployment(row.Instance).addFacts(&f)
 	}
+	if f.Failing == health.MountFailed && (row.WithoutVolume || o.Renting.Volume == "") { // It was a container's own disk.
+		f.Failing = health.SetupFailed
+	}
 	return health.Assess(f)
 }
 
@@ -74,7 +77,7 @@ func addReportedFaults(f *health.Facts, member world.Machine) {
 	case !setup.Failed:
 	case setup.Phase == operations.Driver:
 		f.Failing, f.FailingFor = operations.ReleasedGPUCheck, setup.Seconds*second
-	case setup.Phase == operations.Share && !f.Row.WithoutVolume && (member.Report.Share == "" || setup.Unwritable):
+	case setup.Phase == operations.Share && (member.Report.Share == "" || setup.Unwritable):
 		f.Failing, f.FailingFor = health.MountFailed, setup.Seconds*second
 	default:
 		f.Failing, f.FailingFor = health.SetupFailed, setup.FailingSeconds*second

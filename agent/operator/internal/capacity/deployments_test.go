@@ -167,3 +167,18 @@ func TestDeploymentThatAnotherLeaderReusedIsMeteredAtItsNewPrice(t *testing.T) {
 		w.wantCleanEnd("09:00")
 	})
 }
+
+func TestKeysStayListedAfterAnUnfinishedRemoval(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Containers: true})
+		w.submit()
+		w.wantCleanEnd("08:20")
+		w.order(status.Order{Verb: "renting/off"})
+		w.mock.Inject("DELETE /secrets/{id}", verdamock.ServerError)
+		w.wantOrderRefused(status.Order{Verb: "renting/remove-deployment"}, "try again")
+		w.until("08:30")
+		if len(w.plan().Renting.Deployments) == 0 {
+			t.Errorf("nothing is listed, although %v remain", w.mock.Secrets())
+		}
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/rental/health"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -58,8 +59,15 @@ func (a *account) deploymentNames() (names []string) {
 	return names
 }
 
-// Deployments names the workshop's container deployments, whether or not they are running.
-func (c *Controller) Deployments() []string { return c.snapshot().account.deploymentNames() }
+// Deployments names the workshop's container deployments, whether or not they are running. The first is
+// listed until its removal has finished, because secrets and keys can outlast it.
+func (c *Controller) Deployments() []string {
+	names := c.snapshot().account.deploymentNames()
+	if first := c.Operations().Renting.Managed.Name; len(names) == 0 && first != "" {
+		return []string{first}
+	}
+	return names
+}
 
 func (d *deployment) readable() bool { return d.current && d.missingSince == 0 }
 func (d *deployment) stopped() bool  { return d.readable() && d.size() == 0 }
@@ -181,7 +189,9 @@ func (d *deployment) addFacts(f *health.Facts) {
 		return
 	}
 	f.Failing, f.FailingFor = operations.ReleasedFailed, d.readAt-d.stuckSince
-	if !f.Row.WithoutVolume && len(d.log) > 0 && mountError.MatchString(d.log[len(d.log)-1]) {
+	if d.state == "quota_reached" {
+		f.Failing = history.AccountLimit
+	} else if len(d.log) > 0 && mountError.MatchString(d.log[len(d.log)-1]) {
 		f.Failing = health.MountFailed
 	}
 }

@@ -4,15 +4,30 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
+// quotaNotice lasts from one container that exceeds the quota to the next.
+const quotaNotice = 15 * minute
+
 // orderProblems reports why a machine that is needed couldn't be rented. Each reason has its own fix.
 func orderProblems(o *observation, s *snapshot) []status.Problem {
+	for _, row := range slices.Backward(o.table.Renting.Machines) { // A container's quota only shows after its order.
+		if row.Reason == history.AccountLimit && row.Failure != "" && o.Now-row.Released < quotaNotice {
+			p := condition.RentingOverQuota.New(condition.Args{})
+			p.Summary += " " + row.Failure
+			return []status.Problem{p}
+		}
+		if row.Ready != 0 {
+			break
+		}
+	}
 	last := s.attempts[taskRent]
 	if last.err == nil || o.Now-last.failingSince < tolerance && mayPass(last.err) {
 		return nil

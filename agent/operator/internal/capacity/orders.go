@@ -157,6 +157,9 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 		return "", err
 	}
 	c.account.dryRun = dryRun
+	if past := history.New(c.Operations().Renting, world.Now()); c.Level() < operations.RentalHistoryLevel && (past.MountFailed() || past.Brake(true, true).Engaged()) {
+		words += " Saving doesn't clear earlier failures until every server is upgraded. To try again now, add a GPU."
+	}
 	if hours := Hours(c.Operations(), c.account.unitPrice(c.Operations().Renting), c.TimeZone()); hours.Millis > 0 {
 		words += " " + hours.Words
 	}

@@ -116,9 +116,8 @@ func (j *judge) noteUnlisted(o offer, s symptom) {
 	r := &rental{offer: o, symptom: s, created: time.Now()}
 	r.ended, j.sawFailure = r.created.Add(j.deadline(r)), true
 	j.add(r)
-	if j.settings().Containers { // Verda accepted it, so it counts for the brake.
-		j.possibleFailures++
-		j.allow(j.deadline(r) + j.pause())
+	if j.settings().Containers {
+		j.allow(j.deadline(r) + 5*time.Minute) // The type is then skipped for a while.
 	} else if s == answers503 && !j.offerWorked {
 		j.allow(j.deadline(r) + 15*time.Minute) // The pacing of orders that don't go through.
 	}
@@ -210,6 +209,9 @@ func (j *judge) follow(r *rental, listed bool) {
 		j.allow(max(10*time.Minute, time.Until(r.created.Add(20*time.Minute))))
 	}
 	if r.worked > before && r.worked >= 9*time.Minute && before < 12*time.Minute {
+		j.certainFailures = 0
+	}
+	if r.worked >= 9*time.Minute && !r.answering {
 		j.certainFailures = 0
 	}
 	if r.worked >= 10*time.Minute && before < 10*time.Minute && !r.disturbed {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/deploy/test/race"
 )
@@ -83,5 +84,36 @@ func TestPersistentFaultOfEveryOfferIsCheap(t *testing.T) {
 				t.Errorf("the class had no GPU for %.0f minutes:%s", lost, w.describeRows())
 			}
 		})
+	})
+}
+
+func TestFailuresBesideAWorkingGPUDoNotDelayItsReplacement(t *testing.T) {
+	for _, s := range []symptom{overQuota, installFails} {
+		inWorkshop(t, func(w *workshop) {
+			w.fault = fault{symptom: s, from: at("08:31"), until: at("09:40")}
+			w.turnOn(operations.RentingSettings{Containers: true})
+			w.planClass("09:00", "12:00", 2)
+			w.until("09:40")
+			w.wantJobRuns("09:45")
+			w.gpus[0].off = true
+			w.until("09:51")
+			if w.working() == 0 {
+				t.Errorf("%s: the class has no GPU:%s", s, w.describeRows())
+			}
+		})
+	}
+}
+
+func TestOneFailedMountBesideAGoodOneKeepsTheVolume(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.useTemplates()
+		w.fault = fault{symptom: mountFails, offer: offer{volume: true}, from: at("08:31"), until: at("08:32")}
+		w.turnOn(operations.RentingSettings{Volume: "models", MaxPrice: euros(3)})
+		w.planClass("09:00", "10:00", 2)
+		w.until("08:50")
+		w.wantMachines(3, 2)
+		if next, err := w.leader.controller.NextPlacement(orders.Offer{}); err != nil || next.WithoutVolume {
+			t.Errorf("the next class would get %+v, %v", next, err)
+		}
 	})
 }

@@ -20,9 +20,12 @@ func (c *Controller) Show(p *status.Plan, order status.Order) {
 	a := &s.account
 	r := status.Renting{
 		RentingSettings: o.Renting, Connected: c.connected(), Checked: a.listedAt,
-		Replicas: len(a.containers.replicas), Deployments: a.deploymentNames(), ManagedDeployment: o.table.Renting.Managed.Name,
+		Replicas: len(a.containers.replicas), Deployments: c.Deployments(), ManagedDeployment: o.table.Renting.Managed.Name,
 		Wanted: []status.WantedMachine{}, Machines: []status.RentedMachine{}, Balance: status.Sums{},
 		Offers: a.offers(o.Renting), Account: a.items(o.table.Renting.Machines), Problems: append([]status.Problem{}, c.problems(o, s)...),
+	}
+	for _, name := range r.Deployments {
+		r.Account = append(r.Account, status.AccountItem{Kind: status.AccountDeployment, ID: name, Name: name})
 	}
 	for _, d := range a.managed {
 		r.Replicas += len(d.replicas)
@@ -194,9 +197,6 @@ func (a *account) items(rows []operations.Rented) []status.AccountItem {
 			item.Kind, item.Machine = status.AccountSharedVolume, ""
 		}
 		out = append(out, item)
-	}
-	for _, name := range a.deploymentNames() {
-		out = append(out, status.AccountItem{Kind: status.AccountDeployment, ID: name, Name: name})
 	}
 	for _, script := range a.scripts {
 		out = append(out, status.AccountItem{
