@@ -190,7 +190,7 @@ func (d *marketDay) checkOrders(inOutage bool) {
 		if in.Location != "FIN-01" {
 			d.totals.elsewhere++
 		}
-		if inOutage {
+		if inOutage && !d.fault.symptomOf(instanceOffer(in), in.Created).fails() { // Verda's own failures are replaced sooner.
 			d.duringOutage++
 		}
 		fits := slices.ContainsFunc(d.listings, func(l *listing) bool { return l.name == in.Type && l.fits })

@@ -5,10 +5,12 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/policy"
 )
 
 // The outcomes that a judge rejects.
@@ -273,7 +275,7 @@ func (j *judge) checkIdle(disturbed bool) {
 	w, now := j.w, time.Now()
 	for _, g := range w.gpus {
 		idle := g.id != "" && !g.busy && !disturbed && w.answers(g) && !now.Before(g.modelsAt) && w.modelTrouble == ""
-		if !idle || capacity.IsBeingDeleted(w.tables.Operations().Renting, g.name) || len(w.runnable()) == 0 {
+		if !idle || capacity.IsBeingDeleted(w.tables.Operations().Renting, g.name) || !w.hasJobToStart() {
 			delete(j.idleSince, g)
 			continue
 		}
@@ -307,4 +309,9 @@ func (j *judge) checkFailureCost() {
 	if bound := highest * (float64(j.settings().MaxMachines+2)*longest.Hours() + last.Sub(first).Hours()); cost > bound {
 		j.fail(notBraked, "failures cost %.2f, and the bound is %.2f", cost, bound)
 	}
+}
+
+// hasJobToStart leaves out the jobs that wouldn't finish before the end of class.
+func (w *workshop) hasJobToStart() bool {
+	return len(w.runnable()) > 0 && slices.ContainsFunc(w.forecast().Told, func(t policy.Told) bool { return !strings.HasPrefix(t.Reason, "On hold") })
 }

@@ -1,6 +1,7 @@
 package capacity_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -141,6 +142,11 @@ func (d *classDay) meteringError() float64 {
 			if !in.Ended.Before(outage[0]) && in.Ended.Before(outage[1].Add(time.Minute)) {
 				unknowable += in.Price * in.Ended.Sub(outage[0]).Hours()
 			}
+		}
+	}
+	for _, r := range cmp.Or(d.judge, &judge{}).rentals { // A container can begin its last interval between two reads.
+		if r.location == "" && (r.ended.Sub(r.created)+step)%(10*time.Minute) <= 3*step {
+			unknowable, lastRounds = unknowable+r.price/6, lastRounds+r.price/6
 		}
 	}
 	excess := float64(d.plan().Costs.Spent["EUR"])/1e6 - bill
