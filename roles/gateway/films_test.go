@@ -189,7 +189,7 @@ func TestVersionRestoresTheWholeFilm(t *testing.T) {
 	w.planShots(ann, "Bottle: It turns")
 	later := restore(earlier)
 	w.wantFilm(ann, "", "Lighthouse 16:9 24 street (Bottle) Pier")
-	if got := w.readFilm(ann).Shots[2].Prompt; got != "Boats at dawn" {
+	if got := w.readFilm(ann).Shots[2].Prompt; got != "Pier: Boats at dawn" {
 		t.Errorf("the restored prompt is %q", got)
 	}
 	restore(later)

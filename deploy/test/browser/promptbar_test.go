@@ -40,7 +40,7 @@ func TestUnsentPromptIsKeptUntilSignOut(t *testing.T) {
 	waitForBar(p)
 	becomes(t, p, barPrompt, "Unsent fog")
 	selectShot(p, "Pier")
-	becomes(t, p, barPrompt, "Gulls take off")
+	becomes(t, p, barPrompt, "Pier: Gulls take off")
 	selectShot(p, "Harbour")
 	becomes(t, p, barPrompt, "Unsent fog")
 
@@ -54,7 +54,7 @@ func TestUnsentPromptIsKeptUntilSignOut(t *testing.T) {
 	p.FillSignIn()
 	waitForBar(p) // Film was used last.
 	selectShot(p, "Harbour")
-	becomes(t, p, barPrompt, "Boats drift")
+	becomes(t, p, barPrompt, "Harbour: Boats drift")
 }
 
 // Browsers obey Clear-Site-Data on 127.0.0.1, so a proxy removes it, as if this were any other plain HTTP address.
@@ -112,7 +112,7 @@ func TestEachShotKeepsItsUnsentSettingsAndItsPlan(t *testing.T) {
 	becomes(t, p, `document.querySelector(".dialog li:last-child p")?.textContent ?? ""`, "An empty jetty")
 	p.Click("^Cancel$")
 	queueFromBar(p)
-	wait(p, `.shot-prompt[title="Planned as: Gulls take off"]`)
+	wait(p, `.shot-prompt[title="Planned as: Pier: Gulls take off"]`)
 }
 
 func TestNewTakesFollowTheFormatAndTheNextShotKeepsItsSettings(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/ahelme/comfyume/deploy/test/browser"
 )
 
@@ -26,6 +28,51 @@ func pasteHTML(p *browser.Page, html string) {
 	}`, html))
 }
 
+func TestCopiedShotListKeepsItsStructure(t *testing.T) {
+	t.Parallel()
+	_, _, p := emptyFilm(t)
+	p.Click("^Paste a shot list$")
+	wait(p, "[name=shots]:focus")
+	const (
+		text    = `document.querySelector("[name=shots]").value`
+		prompts = `[...document.querySelectorAll(".list-preview .rows span")].map((e) => e.lastChild.textContent).join("|")`
+		outline = "1. **Drone shot**\n    - Boats drift.\n2. Gulls rise.\n\nMore?"
+	)
+	wordItem := func(level int, symbol, html string) string {
+		return fmt.Sprintf("<p class=MsoListParagraph style='mso-list:l0 level%d lfo1'><![if !supportLists]><span\nstyle='mso-list:Ignore'>%s<span>&nbsp; </span></span><![endif]>%s<o:p></o:p></p>\n", level, symbol, html)
+	}
+	for _, html := range []string{
+		wordItem(1, "1.", "<b>Drone </b><b>shot</b>") + wordItem(2, "o", "Boats\ndrift.") + wordItem(1, "2.", "Gulls rise.") + "<p class=MsoNormal>More?</p>",
+		`<b style="font-weight:normal" id="docs-internal-guid-1"><ol><li><p><span style="font-weight:700">Drone shot</span></p></li>
+			<ul><li><p>Boats drift.</p></li></ul><li><p>Gulls rise.</p></li></ol><p>More?<img src="missing" onerror="console.error(1)"></p></b>`,
+	} {
+		pasteHTML(p, html)
+		becomes(t, p, text, outline)
+		becomes(t, p, prompts, "Drone shot. Boats drift.|Gulls rise.")
+		p.Type("z", chromedp.ModifierCtrl)
+		becomes(t, p, text, "")
+	}
+	p.Text(`window.inputs = 0, document.activeElement.addEventListener("input", () => inputs++), ""`)
+	for i, c := range [][2]string{
+		{"<h3>Shot 1</h3><pre><code>Fog rolls in.\nA horn sounds.</code></pre><h3>Shot 2</h3><pre>Night falls.</pre><p>More?", "Fog rolls in. A horn sounds.|Night falls."},
+		{"<h2>Shot 1</h2><p><strong>Action:</strong> Rain\n<strong>Length:</strong> 2s<h2>Shot 2</h2><p><strong>Action</strong>: Snow<br>Length: 3s", "Rain|Snow"},
+		{"<table><tr><td>VIDEO<td>AUDIO<tr><td>A baker opens up.<td>Keys | bell<tr><td>Flour falls.<td></table>", "A baker opens up. AUDIO: Keys | bell|Flour falls."},
+		{
+			"<p>Here is your list.<ol><li><p><b>Drone Shot:</b> A ferry docks. (8s)<ul><li>Camera: Slow drift</ul><li><p><b>The rope</b> (3s)<ul><li>It tightens.<li>Camera: Handheld</ul></ol><p>More?",
+			"Drone Shot: A ferry docks. Camera: Slow drift|The rope. It tightens. Camera: Handheld",
+		},
+	} {
+		p.CopyAndPaste(c[0])
+		becomes(t, p, prompts, c[1])
+		becomes(t, p, "inputs", fmt.Sprint(i+1))
+	}
+	becomes(t, p, `[...document.querySelectorAll(".list-preview li")].map((e) => e.textContent).join("|")`, "Here is your list.|Shot time: 8s|Shot time: 3s|More?")
+	keep(p, "shot-list-copied")
+	if errors := p.ConsoleErrors(); len(errors) > 0 {
+		t.Errorf("the console has %v", errors)
+	}
+}
+
 func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 	t.Parallel()
 	a, _, p := emptyFilm(t)
@@ -35,7 +82,7 @@ func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 	const rows = `[...document.querySelectorAll(".list-preview .rows label:has(:checked)")].map((e) => e.textContent).join("|")`
 	pasteHTML(p, `<table><tr><td>#<td>Description<td>Sound<tr><td rowspan=2>1<td rowspan=2>Boats drift<td>Wind<tr><td>Horn
 		<tr><td>2<td rowspan=2>Gulls rise<td>Cries<tr><td>3<td>Waves</table>`)
-	becomes(t, p, rows, "Boats drift. Wind; Horn|Gulls rise. Cries|Gulls rise. Waves")
+	becomes(t, p, rows, "Boats drift. Sound: Wind; Horn|Gulls rise. Sound: Cries|Gulls rise. Sound: Waves")
 	pasteHTML(p, `<table><tr><td>Draft<td>2</table><ol><li>Boats drift.<ul><li>Slow pan</ul><li>Gulls rise.<ul><li>Static</ul></ol>`)
 	becomes(t, p, rows, "Boats drift. Slow pan|Gulls rise. Static")
 	pasteHTML(p, `<style>td { color: red }</style><h1>The Light</h1><table style="width: 100%">
@@ -44,8 +91,9 @@ func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 		<tr><td>2<td>"Gulls" &lt;b&gt;rise<td>They left
 		<tr><td colspan=4>Night
 		<tr><td>3<td><td>Fog rolls in<td>It ended</table><p>Bring a coat.</p>`)
-	becomes(t, p, rows, `Boats drift. Rain falls. Wide|"Gulls" <b>rise. Wide|Fog rolls in`)
-	becomes(t, p, `[...document.querySelectorAll(".list-preview li")].map((e) => e.textContent).join("|")`, "# The Light|#\tSize\tDescription\tVoice-over|Night|Bring a coat.")
+	becomes(t, p, rows, `Boats drift. Rain falls. Size: Wide. Voice-over: It began|"Gulls" <b>rise. Size: Wide. Voice-over: They left|Fog rolls in. Voice-over: It ended`)
+	becomes(t, p, `[...document.querySelectorAll(".list-preview li")].map((e) => e.textContent).join(" / ")`,
+		"# The Light / | # | Size | Description | Voice-over | / | Night |  |  |  | / Bring a coat.")
 	p.ClickOn(".list-preview .rows label:nth-child(2) input", 1)
 	for _, width := range []int64{390, 1440} {
 		p.Screen(width, 900, false)
@@ -55,7 +103,7 @@ func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 		}
 	}
 	p.Text(`String(Object.assign(document.querySelector("[name='Prompt column']"), { value: "Voice-over" }).dispatchEvent(new Event("change")))`)
-	becomes(t, p, rows, "It began. Wide|It ended")
+	becomes(t, p, rows, "It began. Size: Wide|It ended")
 	p.ClickOn(".list-preview [name=Size]", 1)
 	becomes(t, p, rows, "It began|It ended")
 	p.Click("^Add 2 shots$")

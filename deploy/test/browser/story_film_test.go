@@ -199,8 +199,11 @@ func (f *filmStory) pasteShotList(t *testing.T, p *browser.Page) {
 	f.show(t, p, "first-visit")
 	defer f.countClicks(t, p, "list")()
 	p.Click("^Paste a shot list$")
-	p.Type("## Shot 1: The keeper\r- Prompt: A portrait of the old keeper\r- Duration: 5 s\r## Shot 2: Boats drift\r- Prompt: A harbour at dawn\r" +
-		"## Shot 3\r- Prompt: The ferry arrives\r## Shot 4\r- Prompt: Night falls")
+	p.CopyAndPaste(`<p>Here is your shot list.</p><ol>
+		<li><strong>The keeper</strong><ul><li><strong>Prompt:</strong> A portrait of the old keeper<li>Duration: 5 s</ul>
+		<li><strong>Boats drift</strong><ul><li><strong>Prompt:</strong> A harbour at dawn<li>Duration: 4 s</ul>
+		<li><strong>Prompt:</strong> The ferry arrives<ul><li>Duration: 3 s</ul>
+		<li><strong>Prompt:</strong> Night falls</ol><p>Would you like me to add lenses?</p>`)
 	p.WaitText("Add 4 shots")
 	f.show(t, p, "shot-list")
 	p.Click("^Add 4 shots$")

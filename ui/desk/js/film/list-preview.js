@@ -85,7 +85,9 @@ export class ListPreview {
         this.#unticked[on ? "delete" : "add"](shot);
         this.changed();
       });
-    const lines = leftOut.map((/** @type {any} */ { line, text }) => el("li", { value: line }, text));
+    const lines = leftOut
+      .filter((/** @type {any} */ { text }) => !/^[-=|:`~\s]+$/.test(text))
+      .map((/** @type {any} */ { line, text }) => el("li", { value: line }, text));
     const parts = [
       ...this.#controls(),
       el(
@@ -93,10 +95,10 @@ export class ListPreview {
         { role: "status" },
         error ?? `Found ${count(shots.length, "shot")}.`,
         limit,
-        lines.length > 0 && ` Left out ${count(lines.length, "line")}.`,
+        lines.length > 0 && ` Left out text from ${count(lines.length, "line")}.`,
       ),
       shots.length > 0 && el("div.rows", { role: "group", "aria-label": "Shots to add" }, shots.map(row)),
-      lines.length > 0 && el("details", { open: true }, el("summary", "Lines left out"), el("ol.quiet", { tabindex: 0 }, lines)),
+      lines.length > 0 && el("details", { open: true }, el("summary", "Left out of the prompts"), el("ol.quiet", { tabindex: 0 }, lines)),
     ];
     this.node.hidden = !this.#text.trim();
     this.node.replaceChildren(...parts.filter(Boolean));

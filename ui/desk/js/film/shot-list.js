@@ -4,7 +4,7 @@ import { post } from "../parts/gate.js";
 import { inputOf } from "../parts/input-picker.js";
 import { queueJobs } from "../parts/take-form.js";
 import { count } from "../parts/words.js";
-import { textWithTables } from "./clipboard-table.js";
+import { markdownOf } from "./clipboard.js";
 import { ListPreview, maxRequestBytes } from "./list-preview.js";
 import { editFilm, isStill, refresh, state } from "./state.js";
 
@@ -22,10 +22,23 @@ async function readFile(file) {
 }
 
 /** @param {ClipboardEvent} e */
-function pasteTables(e) {
+function pasteAsMarkdown(e) {
   const isExported = /set aside|title from prompt/i.test(e.clipboardData.getData("text/plain").split("\n", 1)[0]), // Its line breaks matter.
-    text = !isExported && textWithTables(e.clipboardData.getData("text/html"));
-  if (text && document.execCommand("insertText", false, text)) e.preventDefault(); // Unlike setRangeText, Ctrl+Z undoes this.
+    text = !isExported && markdownOf(e.clipboardData.getData("text/html"));
+  if (!text) return;
+  e.preventDefault();
+  const field = /** @type {HTMLTextAreaElement} */ (e.target),
+    before = field.value;
+  field.setRangeText(text, field.selectionStart, field.selectionEnd, "end"); // insertText would lay out the page for each line.
+  field.dispatchEvent(new Event("input"));
+  const after = field.value;
+  // The browser's own undo doesn't cover setRangeText.
+  field.onkeydown = (key) => {
+    if (key.key !== "z" || !(key.ctrlKey || key.metaKey) || key.shiftKey || field.value !== after) return;
+    key.preventDefault();
+    field.value = before;
+    field.dispatchEvent(new Event("input"));
+  };
 }
 
 /** @param {string[]} ids */
@@ -60,7 +73,7 @@ export function addShots(drafts, added) {
       rows: 5,
       autofocus: true,
       placeholder: "The harbour: Boats at their moorings, early light.\nThe keeper locks the door and walks away.",
-      onpaste: pasteTables,
+      onpaste: pasteAsMarkdown,
       oninput: () => {
         drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
         clearTimeout(timer);
@@ -83,7 +96,7 @@ export function addShots(drafts, added) {
     yes: "Add shots",
     body: [
       el("label", "Paste a list, an outline or a table", field),
-      el("p.quiet.small", "Words before a colon become the shot's name. You can paste up to 100 shots at a time. Nothing is queued yet."),
+      el("p.quiet.small", "Paste up to 100 shots. Each take's length comes from the prompt bar, not from the list. Nothing is queued yet."),
       el("label", "Or open a file, such as Shots.csv from Download all", file),
       preview.node,
     ],

@@ -11,13 +11,18 @@ import (
 
 // Names of fields that have none in the text.
 const (
-	titleField    = "Title"
+	headingField  = "Shot heading"
+	timingField   = "Shot time"
 	textField     = "Unlabelled text"
-	remarkField   = "Other notes"
+	extraField    = "Other details"
+	codeField     = "Prompt block"
 	unnamedPrefix = "Column "
 )
 
-const maxName = 60 // bytes, of a title or a column's name
+const (
+	maxName     = 60 // bytes, of a title or a column's name
+	minSentence = 20 // bytes
+)
 
 // role classifies a column's content. Higher values are preferred as the prompt.
 type role int
@@ -28,6 +33,7 @@ const (
 	counter
 	detail
 	unknown
+	heading // gives the title, but may describe the picture too
 	title
 	unlabelled
 	description
@@ -47,15 +53,18 @@ var roles = []struct {
 	{note, strings.Fields("note settings comment status file filename equipment gear rate fps date priority seed transition")},
 	{detail, strings.Fields("camera size type framing composition angle move movement motion lens light lighting location setting subject sound audio dialogue style mood")},
 	{detail, strings.Fields("kamera caméra cámara câmera камера größe einstellungsgröße cadrage encuadre ton sonido звук 景别 运镜 カメラ 카메라")},
-	{title, strings.Fields("title name shot")},
+	{title, strings.Fields("title name")},
+	{heading, []string{"shot"}},
 	{counter, strings.Fields("scene frame panel clip")},
 }
 
 var (
-	// framing matches a shot size, which belongs in the prompt.
-	framing = regexp.MustCompile(`(?i)^(?:(?:extreme |medium |very )?(?:close[- ]?up|close|wide|long|medium|mid|aerial|establishing|tracking|insert|over[- ]the[- ]shoulder)(?: shot)?|two[- ]shot|e?cu|mcu|ms|e?ws|e?ls|pov|ots|int|ext)$`)
+	// framing matches a kind of shot, which isn't the name of a column however often it repeats.
+	framing = regexp.MustCompile(`(?i)^(?:(?:extreme |medium |very )?(?:close[- ]?up|close|wide|long|medium|mid|aerial|establishing|tracking|insert|over[- ]the[- ]shoulder)|.+[- ]shot(?: \(.*\))?|e?cu|mcu|ms|e?ws|e?ls|pov|ots|int|ext)$`)
 	// notText matches a cell with only a number, a duration or a placeholder.
-	notText   = regexp.MustCompile(`(?i)^(?:n/a|none|nan|#[a-z/0]+[!?]|[\d.]+e[+-]\d+|(?:(?:shot|scene|s[ch]|[a-z])[ _-]?\d)?[\pN\s\pP\pS\x{f0b7}]*(?:[a-z]|secs?|seconds)?\.?)$`)
+	notText = regexp.MustCompile(`(?i)^(?:n/a|none|nan|#[a-z/0]+[!?]|[\d.]+e[+-]\d+|(?:(?:shot|scene|s[ch]|[a-z])[ _-]?\d)?[\pN\s\pP\pS\x{f0b7}]*(?:[a-z]|secs?|seconds)?\.?)$`)
+	// quantity matches a short value that begins with a number, in any language.
+	quantity  = regexp.MustCompile(`^[^\pL\pN]*\pN\PL*\pL{0,8}\PL*$`)
 	camelCase = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
 )
 
@@ -64,7 +73,16 @@ func isNumber(cell string) bool {
 }
 
 func (f field) hasText() bool {
-	return f.text != "" && (f.name == textField || !notText.MatchString(f.text))
+	return f.text != "" && (f.name == textField || f.name == headingField || !notText.MatchString(f.text))
+}
+
+func (f field) hasValue() bool {
+	return f.name != "" && (f.hasText() || strings.ContainsFunc(f.text, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) }))
+}
+
+// hasName reports whether the column's name comes from the text.
+func hasName(name string) bool {
+	return !slices.Contains([]string{headingField, textField, extraField, codeField}, name) && !strings.HasPrefix(name, unnamedPrefix)
 }
 
 func isName(text string) bool {
@@ -101,9 +119,9 @@ func roleOf(name string) role {
 	return unknown
 }
 
-// isHeader reports whether the cells are names, of which several are familiar or one has a number below it.
+// isHeader reports whether the cells are names, of which several are familiar or are above sentences, or one is above a number.
 func isHeader(cells, next []string) bool {
-	known, filled, aboveNumber := 0, 0, false
+	known, filled, aboveText, aboveNumber, areWords := 0, 0, 0, false, true
 	for n, cell := range cells {
 		if isNumber(cell) || len(cell) > maxName {
 			return false
@@ -111,12 +129,16 @@ func isHeader(cells, next []string) bool {
 		if isColumnName(cell) {
 			known++
 		}
+		areWords = areWords && !strings.Contains(cell, " ") && !framing.MatchString(cell)
+		if n < len(next) && cell != "" && (strings.Count(next[n], " ") > 1 || len(next[n]) > minSentence) {
+			aboveText++
+		}
 		if cell != "" {
 			filled++
 			aboveNumber = aboveNumber || len(next) == len(cells) && isNumber(next[n])
 		}
 	}
-	return filled > 1 && (aboveNumber || known > 1 || next != nil && listsShots(cells))
+	return filled > 1 && (aboveNumber || known > 1 || areWords && known+aboveText > 1 || next != nil && listsShots(cells))
 }
 
 // listsShots tells a table of shots from one of props or people.
@@ -132,17 +154,18 @@ func listsShots(header []string) bool {
 }
 
 type column struct {
-	name          string
-	role          role
-	size, records int // of its text, and with text
-	framings      int
+	name             string
+	role             role
+	size             int // of its text, without numbers and placeholders
+	records, numbers int // how many records have a value, and how many of those are only a number or a placeholder
 }
 
 // columns says how records become shots.
 type columns struct {
-	all    []*column
-	prompt []*column
-	title  string
+	all       []*column
+	prompt    []*column
+	title     string
+	isOutline bool // its names are labels, which may describe the picture
 }
 
 func namesOf(columns []*column) (names []string) {
@@ -152,12 +175,12 @@ func namesOf(columns []*column) (names []string) {
 	return names
 }
 
-// measure returns the columns that have text.
+// measure returns the columns that have values. The values decide whether a column such as Time holds numbers.
 func measure(records []record) (all []*column) {
 	byName := map[string]*column{}
 	for _, r := range records {
 		for i, f := range r {
-			if !f.hasText() {
+			if !f.hasValue() {
 				continue
 			}
 			c := byName[f.name]
@@ -165,32 +188,48 @@ func measure(records []record) (all []*column) {
 				c = &column{name: f.name, role: roleOf(f.name)}
 				byName[f.name], all = c, append(all, c)
 			}
-			if c.size += len(f.text); i == 0 || r[i-1].name != f.name || r[i-1].text == "" {
+			if f.hasText() {
+				c.size += len(f.text)
+			}
+			if i == 0 || r[i-1].name != f.name || r[i-1].text == "" {
 				c.records++
+				if !f.hasText() || quantity.MatchString(f.text) || c.role == counter && len(f.text) < maxName/2 && strings.ContainsFunc(f.text, unicode.IsDigit) {
+					c.numbers++
+				}
 			}
-			if framing.MatchString(f.text) {
-				c.framings++
-			}
+		}
+	}
+	for _, c := range all {
+		switch {
+		case c.role <= note, c.role == detail, c.role > title:
+		case 2*c.numbers >= c.records:
+			c.role = counter
+		case c.name == extraField, c.role == counter && c.size < minSentence*c.records:
+			c.role = detail
+		case c.role == counter:
+			c.role = unknown
 		}
 	}
 	return all[:min(len(all), maxColumns)]
 }
 
-// chooseColumns takes the prompt from the column with the best role, or else the most text, unless some are wanted.
+// chooseColumns takes the prompt from the column with the best role, and adds all but notes and numbers, unless
+// some are wanted. A ready-made prompt gets only details.
 func chooseColumns(records []record, wanted []string) columns {
 	cs := columns{all: measure(records)}
-	if !slices.ContainsFunc(cs.all, func(c *column) bool { return c.role != negative }) {
+	candidates := slices.DeleteFunc(slices.Clone(cs.all), func(c *column) bool { return c.role == negative || c.size == 0 })
+	if len(candidates) == 0 {
 		return columns{}
 	}
 	rank := func(c *column) role {
-		if c.role == title || c.role > title && 3*c.records < len(records) {
-			return unknown
+		if c.role <= title || 3*c.records < len(records) {
+			return min(c.role, unknown)
 		}
 		return c.role
 	}
-	best := slices.MaxFunc(cs.all, func(a, b *column) int {
-		if rank(a) == prompt && rank(b) == prompt {
-			return 0 // An image prompt comes before its motion prompt.
+	best := slices.MaxFunc(candidates, func(a, b *column) int {
+		if a.role == b.role && rank(a) == rank(b) && (a.role == prompt || a.role == unknown && hasName(a.name) && min(a.size, b.size) > minSentence*len(records)) {
+			return 0 // An image prompt comes before its motion prompt, and a script's picture before its narration.
 		}
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), a.size-b.size)
 	})
@@ -199,16 +238,13 @@ func chooseColumns(records []record, wanted []string) columns {
 			cs.prompt = append(cs.prompt, cs.all[at])
 		}
 	}
-	usual, titled := []*column{best}, 0
-	for n, c := range cs.all {
-		unnamed, isFraming := strings.HasPrefix(c.name, unnamedPrefix), 3*c.framings > c.records
-		switch {
-		case c == best && (cs.prompt == nil || c == cs.prompt[0]):
-		case cs.title == "" && !isFraming && (c.role == title || unnamed && n < slices.Index(cs.all, best)):
-			cs.title, titled = c.name, c.records
-		case c.role == title && !isFraming && c.records > titled: // A stray word in a column of numbers must not displace the titles.
-			cs.title, titled = c.name, c.records
-		case unnamed || isFraming || c.role == detail || c.role > title && (c.role == prompt || best.role != prompt):
+	usual, titleRole := []*column{best}, counter
+	for n, c := range candidates {
+		isTitle := c.role == title || c.name == headingField || strings.EqualFold(c.name, "shot") || strings.HasPrefix(c.name, unnamedPrefix) && n < slices.Index(candidates, best)
+		if isTitle && c.role > titleRole && (c != best || c.name == headingField || cs.prompt != nil && c != cs.prompt[0]) {
+			cs.title, titleRole = c.name, c.role
+		}
+		if c != best && (c.role == detail || c.role == prompt || rank(best) != prompt && c.role > detail && (c.role != title || c.name != cs.title)) {
 			usual = append(usual, c)
 		}
 	}
@@ -216,58 +252,4 @@ func chooseColumns(records []record, wanted []string) columns {
 		cs.prompt = usual
 	}
 	return cs
-}
-
-// text joins the fields with this name. The items of a list become sentences.
-func (r record) text(name string) string {
-	var parts []string
-	for _, f := range r {
-		if f.name == name && f.hasText() {
-			if last := len(parts) - 1; last >= 0 && !startsLower(f.text) && !endsSentence(parts[last]) {
-				parts[last] += "."
-			}
-			parts = append(parts, f.text)
-		}
-	}
-	return strings.Join(parts, " ")
-}
-
-// shot marks the lines that it uses. A record without a prompt falls back on its other text.
-func (cs *columns) shot(r record, used map[int]bool) (shot Shot, ok bool) {
-	if len(cs.prompt) == 0 || len(r) == 0 {
-		return shot, false
-	}
-	names := namesOf(cs.prompt)
-	isSection := len(r) > 1 && !slices.ContainsFunc(r[1:], func(f field) bool { return f.text != "" })
-	if r.text(names[0]) == "" && !isSection {
-		best := unknown
-		for _, c := range cs.all {
-			if c.role > best && r.text(c.name) != "" {
-				names[0], best = c.name, c.role
-			}
-		}
-	}
-	if shot.Prompt = r.text(names[0]); shot.Prompt == "" {
-		return shot, false
-	}
-	if cs.title != names[0] {
-		shot.Title, _ = withoutNumber(r.text(cs.title))
-	}
-	if label, rest := cutLabel(shot.Prompt); cs.title == "" && rest != "" && strings.HasPrefix(names[0], unnamedPrefix) {
-		shot.Title, shot.Prompt = label, rest
-	}
-	for _, name := range names[1:] {
-		if text := r.text(name); text != "" && name != names[0] {
-			if !endsSentence(shot.Prompt) {
-				shot.Prompt += "."
-			}
-			shot.Prompt += " " + text
-		}
-	}
-	for _, f := range r {
-		if (f.name == "" || f.name == cs.title || slices.Contains(names, f.name)) && (f.text == "" || f.hasText()) {
-			f.markUsed(used)
-		}
-	}
-	return shot, true
 }

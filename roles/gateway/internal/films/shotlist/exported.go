@@ -91,7 +91,7 @@ func (l *exportedList) read(text string) (List, error) {
 	if bad, ok := errors.AsType[*csv.ParseError](err); ok {
 		return List{}, invalid("Line %d below the header has a misplaced quotation mark.", bad.StartLine)
 	}
-	list, used, above := List{Shots: []Shot{}, Exported: true}, map[int]bool{}, strings.Count(strings.TrimSuffix(text, l.body), "\n")
+	list, used, above := List{Shots: []Shot{}, Exported: true}, usage{}, strings.Count(strings.TrimSuffix(text, l.body), "\n")
 	starts = append(starts, strings.Count(l.body, "\n")+1)
 	for i, row := range rows {
 		e := Shot{Title: l.cell(row, "Title"), Prompt: l.cell(row, "Prompt")}

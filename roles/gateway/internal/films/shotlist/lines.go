@@ -32,9 +32,10 @@ type line struct {
 	index, offset int
 	raw           string
 	text          string // without its marker and Markdown
+	prefix        string // the numbers and times before text
 	bold          string // the start of text, if that was bold
 	label, value  string // of "Label: value"
-	repeats       int    // how many lines have this label
+	repeats       int    // how many lines have this label, unless it is a kind of shot
 	detached      bool   // it follows a blank line, and isn't indented
 	inTable       bool
 	fenced        bool // in a code block of plain text
@@ -51,14 +52,15 @@ var (
 	markdownHeading = regexp.MustCompile(`^(#{1,6}) `)
 	bullet          = regexp.MustCompile(`^(?:[-*+–—](?: |$)(?:\[[ xX]?\] ?)?|[•◦▪▫●○■□‣·☐\x{f0b7}\x{f0a7}] ?)`)
 	emoji           = regexp.MustCompile(`^[\p{So}\x{fe0f}\x{200d} ]+`)
-	timing          = regexp.MustCompile(`(?i) ?[(\[][~\d][\d:.,–— -]*(?:s|secs?|seconds)?[)\]]`)
+	timing          = regexp.MustCompile(`(?i) ?[(\[](` + timecode + `|[~\d][\d:.,–— -]*(?:s|secs?|seconds))[)\]]`)
+	timeRange       = regexp.MustCompile(timecode)
 	rule            = regexp.MustCompile("^(?:[-=_*─━═ ]{3,}|(?:```|~~~)\\w*|[\\[\\]{}, ]+|(?:[A-Z]+ )?(?:CUT|FADE|DISSOLVE) (?:IN|OUT|TO)[:.]?)$")
 	slugline        = regexp.MustCompile(`^(?:INT|EXT|I/E)[./ ]\P{Ll}+$`)
 	bracketed       = regexp.MustCompile(`^(?:<([^/].*)>|\[([^\]]*)\])$`)
 	listTitle       = regexp.MustCompile(`(?i)^(?:shot ?list|shots?|prompts?|description):?$`)
 	labelled        = regexp.MustCompile(`^((?:[^\s:：,.|]+ ){0,4}[^\s:：,.|]+) ?(?:: |:$|：)`)
 	jsonMember      = regexp.MustCompile(`^"(\w+)": "?(.*?)["{[]?,?$`)
-	italic          = regexp.MustCompile(`(^|[ (])\*([^* ][^*]*)\*`)
+	italic          = regexp.MustCompile(`(^|[ (])(?:\*([^* ][^*]*)\*|_([^_ ][^_]*)_\b)`)
 	markup          = strings.NewReplacer("**", "", "`", "", "<br>", " ", "<br/>", " ", "<br />", " ")
 	// bareNumber is a marker only in a sequence, unlike the number in "3 boats".
 	bareNumber = regexp.MustCompile(`^(\d{1,3})(?:[.-]\d{1,3})?[A-Za-z]?(?: |$)`)
@@ -80,8 +82,8 @@ var numberings = []struct {
 
 // plain removes Markdown emphasis and extra spaces.
 func plain(text string) string {
-	if text = markup.Replace(text); strings.Contains(text, "*") {
-		text = italic.ReplaceAllString(text, "$1$2")
+	if text = markup.Replace(text); strings.ContainsAny(text, "*_") {
+		text = italic.ReplaceAllString(text, "$1$2$3")
 	}
 	return strings.Join(strings.Fields(text), " ")
 }
@@ -111,7 +113,9 @@ func readLine(raw string) line {
 	} else if strings.HasPrefix(strings.TrimSpace(raw), "o\t") { // Word's second level
 		l.kind, text, raw = bulletMarker, text[1:], "\t"+raw
 	}
-	rest, kind := withoutNumber(plain(jsonMember.ReplaceAllString(text, "$1: $2")))
+	whole := plain(jsonMember.ReplaceAllString(text, "$1: $2"))
+	rest, kind := withoutNumber(whole)
+	l.prefix = strings.TrimSuffix(whole, rest)
 	if parts := strings.SplitN(text, "**", 3); len(parts) == 3 {
 		if bold, _ := withoutNumber(plain(parts[1])); strings.HasPrefix(rest, bold) {
 			l.bold = bold
@@ -161,18 +165,19 @@ func readLines(text string) (lines []*line) {
 		if l.kind != bracketMarker {
 			l.label, l.value = cutLabel(l.text)
 		}
-		labels[l.label]++
+		if l.label != "" && !framing.MatchString(l.label) {
+			labels[l.label]++
+		}
 	}
-	delete(labels, "")
 	for _, l := range lines {
 		l.repeats = labels[l.label]
 	}
 	return lines
 }
 
-// cutLabel returns up to five words before a colon, unless they are a shot size, and the rest of the text.
+// cutLabel returns up to five words before a colon, and the rest of the text.
 func cutLabel(text string) (label, rest string) {
-	if m := labelled.FindStringSubmatch(text); m != nil && len(m[1]) <= maxName && !framing.MatchString(m[1]) {
+	if m := labelled.FindStringSubmatch(text); m != nil && len(m[1]) <= maxName {
 		return m[1], text[len(m[0]):]
 	}
 	return "", text
@@ -214,6 +219,7 @@ func markBareNumbers(lines []*line) {
 	}
 	if inOrder > 1 && 2*inOrder > len(numbered) {
 		for _, l := range numbered {
+			l.prefix = bareNumber.FindString(l.text)
 			l.kind, l.text = numberMarker, bareNumber.ReplaceAllString(l.text, "")
 		}
 	}

@@ -1,7 +1,6 @@
 package shotlist
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,7 +45,11 @@ func outlineSplits(lines []*line) (splits []split) {
 	}
 	if at := slices.IndexFunc(lines, (*line).isField); at >= 0 && lines[at].repeats > 1 {
 		label := lines[at].label
-		splits = append(splits, splitOf("Each “"+label+"”", labelWeight, group(lines[at:], func(_ block, l *line) bool { return l.label != label })))
+		blocks, weight := group(lines[at:], func(_ block, l *line) bool { return l.label != label }), labelWeight
+		if !isRegular(blocks) && !slices.ContainsFunc(lines, func(l *line) bool { return l.repeats > 1 && roleOf(l.label) >= title }) {
+			weight = paragraphWeight / 2 // The label is probably a camera direction that happens to repeat.
+		}
+		splits = append(splits, splitOf("Each “"+label+"”", weight, blocks))
 	}
 	single := group(lines, block.isUnfinished)
 	each := splitOf("Each line", 0, single)
@@ -64,7 +67,7 @@ func outlineSplits(lines []*line) (splits []split) {
 
 // isField reports whether the line has a label such as "Camera", rather than a shot's title.
 func (l *line) isField() bool {
-	return l.label != "" && (l.kind == "" || l.kind == bulletMarker) && roleOf(l.label) != unknown
+	return l.repeats > 0 && (l.kind == "" || l.kind == bulletMarker) && roleOf(l.label) != unknown
 }
 
 // group divides the text between headings into blocks.
@@ -110,45 +113,61 @@ func (m marker) contains(l *line) bool {
 	return l.kind != sceneMarker && l.kind != slugMarker
 }
 
+// isRegular reports whether there are several blocks, whose second lines have the same label.
+func isRegular(blocks []block) bool {
+	return len(blocks) > 1 && !slices.ContainsFunc(blocks, func(b block) bool { return len(b) < 2 || b[1].repeats < 2 || b[1].label != blocks[0][1].label })
+}
+
 func (m marker) blocks(lines []*line) (blocks []block) {
-	open := false
+	isDetail := func(_ block, l *line) bool { return l.marker == m && l.repeats > 1 && l.isField() }
+	siblings := slices.DeleteFunc(slices.Clone(lines), func(l *line) bool { return l.marker != m })
+	open, isFlat := false, isRegular(group(siblings, isDetail)) && siblings[0].label == "" // Each item has fields without indentation.
 	for _, l := range lines {
-		if l.marker == m && !l.inTable && (l.repeats < 2 || !l.isField()) {
+		if l.marker == m && !l.inTable && (!isFlat || !isDetail(nil, l)) {
 			blocks, open = append(blocks, block{l}), true
-		} else if open = open && m.contains(l); open {
+		} else if open = open && (l.marker == m || m.contains(l)); open {
 			blocks[len(blocks)-1] = append(blocks[len(blocks)-1], l)
 		}
 	}
-	if m.level == 0 && m.kind != slugMarker && len(blocks) > 1 {
+	if m.kind != slugMarker && len(blocks) > 1 {
 		trimRemarks(blocks)
 	}
 	return blocks
 }
 
-// trimRemarks ends each block after as many paragraphs as most have, which leaves out remarks between and after shots.
+// trimRemarks leaves out remarks between and after shots. A list item ends after as many closing paragraphs as most
+// have, and any other last shot after as many as the longest before it.
 func trimRemarks(blocks []block) {
 	starts, counts := make([][]int, len(blocks)), make([]int, len(blocks))
 	for i, b := range blocks {
 		for n, l := range b {
-			if n > 0 && l.detached && l.kind == "" && l.repeats < 2 {
+			switch {
+			case n == 0, n == 1 && !b[0].isItem(), l.text == "":
+			case l.repeats > 1 && !l.isItem(), l.fenced && !b[0].fenced:
+				starts[i] = nil
+			case l.detached && (l.kind == "" || l.kind == headingMarker) && (l.value == "" || roleOf(l.label) != detail):
 				starts[i] = append(starts[i], n)
-				counts[i]++
 			}
 		}
+		counts[i] = len(starts[i])
 	}
-	slices.Sort(counts)
-	usual := counts[(len(counts)-1)/2]
+	last, isList := len(blocks)-1, blocks[0][0].isItem()
+	usual := slices.Max(counts[:last])
+	if isList {
+		slices.Sort(counts)
+		usual = counts[last/2]
+	}
 	for i, b := range blocks {
-		if len(starts[i]) > usual && (b[0].isItem() || i == len(blocks)-1) {
+		if len(starts[i]) > usual {
 			blocks[i] = b[:starts[i][usual]]
 		}
 	}
 }
 
 func splitOf(name string, weight float64, blocks []block) split {
-	s := split{name: name}
+	s := split{name: name, records: recordsOf(blocks), isOutline: true}
 	for _, b := range blocks {
-		s.records, s.score = append(s.records, b.record()), s.score+weight*b.score()
+		s.score += weight * b.score()
 	}
 	return s
 }
@@ -172,81 +191,4 @@ func (b block) score() float64 {
 		return size * 2
 	}
 	return size
-}
-
-// record names each line after its label, or after the label that it continues.
-func (b block) record() record {
-	head, body := b[0], b[1:]
-	var r record
-	var remarks []int // the unlabelled fields outside code blocks
-	hasCode := false
-	add := func(l *line, name, text string) {
-		if name == textField && l.fenced {
-			hasCode = true
-		} else if name == textField && l != head {
-			remarks = append(remarks, len(r))
-		}
-		r = append(r, field{name, text, l.index, l.index})
-	}
-	if head.isField() && head.repeats > 1 {
-		body = b
-	} else if title, text := b.heading(); title+text == "" {
-		add(head, "", "")
-	} else {
-		add(head, titleField, title)
-		add(head, textField, text)
-		r = slices.DeleteFunc(r, func(f field) bool { return f.text == "" })
-	}
-	name, awaitsValue, labelIsItem := textField, false, false
-	for _, l := range body {
-		text := l.text
-		switch cells := pipeCells(l.raw); {
-		case text == "" || tableRule.MatchString(text):
-			continue
-		case l.inTable && len(cells) == 2:
-			name, text = strings.TrimSuffix(cells[0], ":"), cells[1]
-		case awaitsValue && l.kind == bulletMarker && !labelIsItem && roleOf(name) <= note:
-			add(l, name, text)
-			continue
-		case l.label != "" && (l.repeats > 1 || l.isField() || l.bold != ""):
-			name, text = l.label, l.value
-		case l.level > 0 || l.bold == text && roleOf(text) != unknown:
-			name, text = text, ""
-		case awaitsValue && (!l.detached || r[len(r)-1].text == ""), startsLower(text) && l.kind == "", l.indent > head.indent+1:
-			add(l, name, text)
-			continue
-		default:
-			name = textField
-		}
-		add(l, name, text)
-		awaitsValue, labelIsItem = text == "", l.isItem()
-	}
-	if hasCode { // A chat assistant puts the prompt in a code block, and explains it outside.
-		for _, i := range remarks {
-			r[i].name = remarkField
-		}
-	}
-	return r
-}
-
-// heading divides the block's first line into a title and the start of the prompt.
-func (b block) heading() (title, text string) {
-	const separators = " -–—:|·"
-	head := b[0]
-	if text = head.text; head.kind != "" {
-		text = strings.Trim(timing.ReplaceAllString(text, ""), separators)
-	}
-	bold := strings.Trim(timing.ReplaceAllString(head.bold, ""), separators)
-	rest, isBold := strings.CutPrefix(text, bold)
-	switch {
-	case framing.MatchString(cmp.Or(bold, text)), head.kind == bracketMarker, head.kind == slugMarker:
-		return "", text
-	case len(b) > 1 && (head.level > 0 || rest == "" || b[1].raw[0] == '>' || strings.HasSuffix(head.text, ":")):
-		return strings.TrimSuffix(text, ":"), ""
-	case bold != "" && isBold && rest != "" && !startsLower(strings.TrimSpace(rest)):
-		return bold, strings.TrimLeft(rest, separators)
-	case len(b) > 1 && head.label == "" && isName(text) && !startsLower(b[1].text):
-		return text, ""
-	}
-	return cutLabel(text)
 }

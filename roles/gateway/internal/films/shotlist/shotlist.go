@@ -1,4 +1,4 @@
-// Package shotlist reads shots from pasted text. Every line that isn't blank is either part of a shot or
+// Package shotlist reads shots from pasted text. Apart from numbering, every word is either part of a shot or
 // reported as left out.
 //
 // Each kind of table and each repeating marker gives one way to split the text into records with named
@@ -38,13 +38,14 @@ type Shot struct {
 // Choices override the parser's own. Names that the text doesn't have are ignored.
 type Choices struct {
 	Split  string   `json:"split"`  // one of List.Splits
-	Prompt []string `json:"prompt"` // of List.Columns: the prompt, and those that are appended to it
+	Prompt []string `json:"prompt"` // of List.Columns: the prompt, and those that are added to it
 }
 
 // Line is a line of the text, numbered from 1.
 type Line struct {
-	Number int    `json:"line"`
-	Text   string `json:"text"`
+	Number  int    `json:"line"`
+	Text    string `json:"text"`
+	Partial bool   `json:"partial,omitempty"` // Text has only the fields that its shot doesn't use
 }
 
 // List is the result of Parse.
@@ -68,9 +69,10 @@ type record []field
 
 // split is one way to divide the text into shots.
 type split struct {
-	name    string
-	records []record
-	score   float64
+	name      string
+	records   []record
+	score     float64
+	isOutline bool
 }
 
 func invalid(format string, args ...any) error {
@@ -99,13 +101,14 @@ func Parse(text string, choices Choices) (List, error) {
 	splits := tableSplits(text, lines)
 	splits = slices.DeleteFunc(append(splits, outlineSplits(lines)...), func(s split) bool { return s.score == 0 })
 	slices.SortStableFunc(splits, func(a, b split) int { return cmp.Compare(b.score, a.score) })
-	list, used := List{Shots: []Shot{}}, map[int]bool{}
+	list, used := List{Shots: []Shot{}}, usage{}
 	for _, s := range splits[:min(len(splits), maxSplits)] {
 		list.Splits = append(list.Splits, s.name)
 	}
 	if len(splits) > 0 {
 		chosen := splits[max(0, slices.Index(list.Splits, choices.Split))]
 		columns := chooseColumns(chosen.records, choices.Prompt)
+		columns.isOutline = chosen.isOutline
 		list.Columns, list.Choices = namesOf(columns.all), Choices{chosen.name, namesOf(columns.prompt)}
 		for _, r := range chosen.records {
 			if shot, ok := columns.shot(r, used); ok {
@@ -132,16 +135,22 @@ func unfold(text string) string {
 	return text
 }
 
-func (f field) markUsed(used map[int]bool) {
+// usage has an entry for the index of each line that a shot uses, which lists the line's unused fields.
+type usage map[int][]string
+
+func (f field) markUsed(used usage) {
 	for i := f.first; i <= f.last; i++ {
-		used[i] = true
+		used[i] = nil
 	}
 }
 
-func leftOut(text string, used map[int]bool) (lines []Line) {
+func leftOut(text string, used usage) (lines []Line) {
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line != "" && !used[i] {
-			lines = append(lines, Line{i + 1, line})
+		line = strings.TrimSpace(line)
+		if rest, isUsed := used[i]; len(rest) > 0 {
+			lines = append(lines, Line{i + 1, strings.Join(rest, " · "), true})
+		} else if line != "" && !isUsed {
+			lines = append(lines, Line{i + 1, line, false})
 		}
 	}
 	return lines

@@ -50,7 +50,13 @@ func TestEveryListStyleGivesTheSameShots(t *testing.T) {
 		}
 		for name, style := range listStyles {
 			text := style.head
+			want := slices.Clone(want)
 			for i, e := range want {
+				if strings.Contains(style.row, "s:") {
+					want[i].Prompt = e.Title + ": " + e.Prompt
+				} else if !strings.Contains(style.head, "Name") && !strings.Contains(style.head, "Prompt") {
+					want[i].Prompt = e.Title + ". " + e.Prompt
+				}
 				text += fmt.Sprintf(style.row, i+1, e.Title, e.Prompt)
 			}
 			if got, err := parseList(text); err != nil || !slices.Equal(got, want) {
@@ -63,12 +69,12 @@ func TestEveryListStyleGivesTheSameShots(t *testing.T) {
 func TestListsKeepWhatBelongsToAPrompt(t *testing.T) {
 	for text, want := range map[string][]Shot{
 		"3 boats at dawn\n35mm film of a gull\n2.39:1 view of the pier": {{Prompt: "3 boats at dawn"}, {Prompt: "35mm film of a gull"}, {Prompt: "2.39:1 view of the pier"}},
-		"Close-up: a match flares\nThe clock says 12:30 sharp":          {{Prompt: "Close-up: a match flares"}, {Prompt: "The clock says 12:30 sharp"}},
+		"Close-up: a match flares\nThe clock says 12:30 sharp":          {{Title: "Close-up", Prompt: "Close-up: a match flares"}, {Prompt: "The clock says 12:30 sharp"}},
 		"1. The keeper climbs\nwith a lantern\nScene 2\n2. The lamp":    {{Prompt: "The keeper climbs with a lantern"}, {Prompt: "The lamp"}},
 		"Shot 1:\nA boat\nShot 2:\nA gull":                              {{Prompt: "A boat"}, {Prompt: "A gull"}},
-		"The boat:\nIt drifts\n\nThe gull:\nIt dives":                   {{Title: "The boat", Prompt: "It drifts"}, {Title: "The gull", Prompt: "It dives"}},
-		"Shot\tDescription\tCamera\n1A\tA boat\tSlow push in":           {{Prompt: "A boat. Slow push in"}},
-		"1\tWS\tA boat at sea\n2\tCU\t\"Stop\", he says":                {{Prompt: "A boat at sea. WS"}, {Prompt: `"Stop", he says. CU`}},
+		"The boat:\nIt drifts\n\nThe gull:\nIt dives":                   {{Title: "The boat", Prompt: "The boat: It drifts"}, {Title: "The gull", Prompt: "The gull: It dives"}},
+		"Shot\tDescription\tCamera\n1A\tA boat\tSlow push in":           {{Prompt: "A boat. Camera: Slow push in"}},
+		"1\tWS\tA boat at sea\n2\tCU\t\"Stop\", he says":                {{Title: "WS", Prompt: "WS. A boat at sea"}, {Title: "CU", Prompt: `CU. "Stop", he says`}},
 		"A boat, a gull, the sea\nA door, a key, a lock":                {{Prompt: "A boat, a gull, the sea"}, {Prompt: "A door, a key, a lock"}},
 		"- A boat\nA gull\nA door":                                      {{Prompt: "A boat"}, {Prompt: "A gull"}, {Prompt: "A door"}},
 	} {

@@ -39,21 +39,21 @@ func summary(list List) string {
 }
 
 func TestSampleLists(t *testing.T) {
-	const bare, sized = "① / ② / ③ / ④", "① Wide / ② Medium / ③ Close-up / ④ Aerial"
+	const bare, sized = "① / ② / ③ / ④", "① Size: Wide / ② Size: Medium / ③ Size: Close-up / ④ Size: Aerial"
 	for name, want := range map[string]string{
 		"bold-shot-and-prompt.txt":      bare,
 		"cell-per-line.txt":             sized,
-		"fenced.csv":                    "Harbour=① Wide / Stairs=The keeper climbs the stairs, lamp in hand. Handheld / Key=③ Static",
-		"heading-and-bullets.txt":       "Harbour=① Wide. Slow push in / Stairs=② Medium. Handheld / Key=③ Close-up. Static / Beam=④ Aerial. Orbit",
+		"fenced.csv":                    "Harbour=① Camera: Wide / Stairs=The keeper climbs the stairs, lamp in hand. Camera: Handheld / Key=③ Camera: Static",
+		"heading-and-bullets.txt":       "Harbour=Harbour. ① Size: Wide. Movement: Slow push in / Stairs=Stairs. ② Size: Medium. Movement: Handheld / Key=Key. ③ Size: Close-up. Movement: Static / Beam=Beam. ④ Size: Aerial. Movement: Orbit",
 		"negative-prompt.tsv":           bare,
 		"prompt-columns.csv":            "① Slow push in / ② Handheld / ③ Static / ④ Orbit",
 		"scene-dash-shot.txt":           bare,
-		"table-per-scene.txt":           sized,
-		"table-slash-header.txt":        "① Wind, gulls. / ② Wind, gulls. / ③ Wind, gulls. / ④ Wind, gulls.",
-		"table-with-notes.txt":          sized,
-		"word-table-two-paragraphs.tsv": "① Wide / ② Rain starts to fall. Medium / ③ Close-up / ④ Aerial",
-		"title-block.tsv": "① Keeper. Wide. Eye level. Slow push in. 35mm. Boom / ② Keeper. Medium. Eye level. Handheld. 35mm. Boom / " +
-			"③ Keeper. Close-up. Eye level. Static. 35mm. Boom / ④ Keeper. Aerial. Eye level. Orbit. 35mm. Boom",
+		"table-per-scene.txt":           strings.ReplaceAll(sized, "Size", "Shot Type"),
+		"table-slash-header.txt":        "① Dialogue / audio: Wind, gulls. / ② Dialogue / audio: Wind, gulls. / ③ Dialogue / audio: Wind, gulls. / ④ Dialogue / audio: Wind, gulls.",
+		"table-with-notes.txt":          strings.ReplaceAll(sized, "Size", "Shot Type"),
+		"word-table-two-paragraphs.tsv": "① Size: Wide / ② Rain starts to fall. Size: Medium / ③ Size: Close-up / ④ Size: Aerial",
+		"title-block.tsv": "① Subject: Keeper. Shot Size: Wide. Shot Type: Eye level. Movement: Slow push in. Lens: 35mm. Sound: Boom / ② Subject: Keeper. Shot Size: Medium. Shot Type: Eye level. Movement: Handheld. Lens: 35mm. Sound: Boom / " +
+			"③ Subject: Keeper. Shot Size: Close-up. Shot Type: Eye level. Movement: Static. Lens: 35mm. Sound: Boom / ④ Subject: Keeper. Shot Size: Aerial. Shot Type: Eye level. Movement: Orbit. Lens: 35mm. Sound: Boom",
 	} {
 		if got := summary(parse(t, sample(t, name), Choices{})); got != want {
 			t.Errorf("%s gives %s, want %s", name, got, want)
@@ -62,27 +62,27 @@ func TestSampleLists(t *testing.T) {
 }
 
 func TestLayouts(t *testing.T) {
-	const bare, titled = "① / ②", "Harbour=① / Stairs=②"
+	const bare, titled, headed = "① / ②", "Harbour=① / Stairs=②", "Harbour=Harbour. ① / Stairs=Stairs. ②"
 	expand := strings.NewReplacer("①", "Boats sit at their moorings in thick fog.", "②", "The keeper climbs the spiral stairs with a lamp.")
 	for _, c := range [][2]string{
 		{"Here is your list:\n\n1. ①\n2. ②\n\nLet me know what you think!", bare},
 		{"## Morning\n- ①\n- ②\n## Night\n- ①\n- ②", bare + " / " + bare},
 		{"Scene 1\n①\n②\nScene 2\n①\n②", bare + " / " + bare},
-		{"## Harbour\n①\n## Stairs\n②", titled},
-		{"Scene 1: Harbour\n①\n\nScene 2: Stairs\n②", titled},
-		{"1. **Harbour** (5s) – ①\n2. **Stairs** (4s) – ②", titled},
-		{"1. Harbour\n   - ①\n2. Stairs\n   - ②", titled},
-		{"•\tHarbour\n\t◦\t①\n•\tStairs\n\t◦\t②", titled},
+		{"## Harbour\n①\n## Stairs\n②", headed},
+		{"Scene 1: Harbour\n①\n\nScene 2: Stairs\n②", headed},
+		{"1. **Harbour** (5s) – ①\n2. **Stairs** (4s) – ②", "Harbour=Harbour – ① / Stairs=Stairs – ②"},
+		{"1. Harbour\n   - ①\n2. Stairs\n   - ②", headed},
+		{"•\tHarbour\n\t◦\t①\n•\tStairs\n\t◦\t②", headed},
 		{"Title: Harbour\nPrompt: ①\nTitle: Stairs\nPrompt: ②", titled},
 		{"[\n{\n\"title\": \"Harbour\",\n\"prompt\": \"①\"\n},\n{\n\"title\": \"Stairs\",\n\"prompt\": \"②\"\n}\n]", titled},
 		{"## Shot 1: Harbour\n**Prompt:**\n\n```\n①\n```\nNegative prompt: blur\n## Shot 2: Stairs\n**Prompt:**\n> ②", titled},
 		{"## Shot 1\n| Field | Value |\n|-|-|\n| Action | ① |\n## Shot 2\n| Field | Value |\n|-|-|\n| Action | ② |", bare},
-		{"### Shot 1: Harbour\n- Duration: 5 s\n- Description: ①", "Harbour=①"},
+		{"### Shot 1: Harbour\n- Duration: 5 s\n- Description: ①", "Harbour=Harbour. ①"},
 		{"0:00–0:05 ①\n0:05–0:09 ②", bare},
 		{"## Long cut\n- **0s-5s:** ①\n- **5s-9s:** ②\n### Keys\n- Press C for the cinematic view\n- Press H to hide the display\n## Short cut\nTo do", bare},
-		{"<①>\nNarrator: It began.\n\n[②]\nNarrator: It ended.", bare},
-		{"## Shot 1\n①\n[Visual: ②]\n①\n\n**Settings:**\n- Style: attached\n## Shot 2\n②", "① Visual: ② ① / ②"},
-		{"**S01 Harbour**\n> ①\n\n**S02 Stairs** (beat 2)\n> ②", "Harbour=① / Stairs (beat 2)=②"},
+		{"<①>\nNarrator: It began.\n\n[②]\nNarrator: It ended.", "① Narrator: It began. / ② Narrator: It ended."},
+		{"## Shot 1\n①\n[Visual: ②]\n①\n\n**Settings:**\n- Style: attached\n## Shot 2\n②", "① Visual: ② ① Settings: Style: attached / ②"},
+		{"**S01 Harbour**\n> ①\n\n**S02 Stairs** (beat 2)\n> ②", "Harbour=Harbour. ① / Stairs (beat 2)=Stairs (beat 2). ②"},
 		{"Shot\tPrompt\n1E+00\t①\n２\t\x1b[32m②\x1b[0m", bare},
 		{"Shot,Prompt,Negative prompt\n1,,blurry\n2,,blurry", ""},
 		{"Shot,Prompt,Notes", ""},
@@ -92,22 +92,28 @@ func TestLayouts(t *testing.T) {
 		{"EXT. PIER - DAY\nShot 1: ①\nINT. TOWER\nShot 2: ②", bare},
 		{"EXT. PIER - DAY\n- ①\n- ②\nINT. TOWER\n- ①", bare + " / ①"},
 		{"Shot 1\nEXT. PIER\n①\nShot 2\nINT. TOWER\n②", "EXT. PIER. ① / INT. TOWER. ②"},
-		{"1. EXT. PIER\n①\n2. ②", "EXT. PIER=① / ②"},
+		{"1. EXT. PIER\n①\n2. ②", "EXT. PIER=EXT. PIER. ① / ②"},
 		{"### Shot 1: Harbour\n*Sets the mood.*\n```text\n①\n```\n### Shot 2: Stairs\n```\n②\n```\nWould you like more?", titled},
-		{"### Shot 1: Harbour\n①\n```sh\nls\n```\n### Shot 2: Stairs\n②", "Harbour=① ls / Stairs=②"},
+		{"### Shot 1: Harbour\n①\n```sh\nls\n```\n### Shot 2: Stairs\n②", "Harbour=Harbour. ① ls / Stairs=Stairs. ②"},
 		{"SHOT ONE\n①\nSHOT TWO\n②", bare},
 		{"Сцена 1. Порт\nКадр 1. ①\nСцена 2. Маяк\nКадр 2. ②", bare},
-		{"## 视频1：港\n①\n## 视频2：塔\n②\n## 步骤\n打开网站", "视频1：港=① / 视频2：塔=②"},
-		{"Nr;Bildinhalt;Anmerkung\n1;Boote;①\n2;Treppe;②", "Boote / Treppe"},
-		{"•\tHarbour\no\t①\n•\tStairs\no\t②", titled},
+		{"## 视频1：港\n①\n## 视频2：塔\n②\n## 步骤\n打开网站", "视频1：港=视频1：港. ① / 视频2：塔=视频2：塔. ②"},
+		{"Nr;Bildinhalt;Anmerkung\n1;Boote;①\n2;Treppe;②", "Boote. Anmerkung: ① / Treppe. Anmerkung: ②"},
+		{"•\tHarbour\no\t①\n•\tStairs\no\t②", headed},
+		{"- ①\n- Camera: Pan\n- ②\n- Camera: Tilt", "① Camera: Pan / ② Camera: Tilt"},
+		{"## Scene 1\n- Wide shot: ①\n- Drone shot: ②\n## Scene 2\n- Wide shot: ②", "Wide shot=Wide shot: ① / Drone shot=Drone shot: ② / Wide shot=Wide shot: ②"},
+		{"Shot 1\n①\nAvoid: blur\nShot 2\nNegative space: ②\nShot 3\n①", "① / Negative space: ② / ①"},
+		{"Shot 1\n- 0-2s: ①\n- 2-4s: ②\nShot 2\n- 0-2s: ②", "0-2s: ① 2-4s: ② / 0-2s: ②"},
+		{"VIDEO\tNARRATION\n①\t② ②\n②\t① ①", "① NARRATION: ② ② / ② NARRATION: ① ①"},
+		{"VIDEO\tAUDIO\tCast\n港\t②\tAll", "港. AUDIO: ② Cast: All"},
 		{"Shot 1: ① Shot 2: ②", bare},
 		{`[{"shot": 1, "prompt": "①", "duration": 5}, {"shot": 2, "prompt": "②", "duration": 5}]`, bare},
 		{`{"1": {"action": "①"}, "2": {"action": "②"}}`, bare},
 		{"Nr;Bild\n1;①\n2;②", bare},
-		{"1,Harbour,①\n2,Stairs,②", titled},
+		{"1,Harbour,①\n2,Stairs,②", headed},
 		{"My film\nShot,Description\nOutside\n1,①\nInside,\n2,②\nTotal,two shots", bare},
 		{"| Prop | Description |\n|-|-|\n| Key | Brass |\n\n| # | Action |\n|-|-|\n| 1 | ① |\n\nLater\n\n| 2 | ② | | 3 | ① |", bare + " / ①"},
-		{"Keeper: ①\nKeeper: ②\nThe light: ①", "Keeper=① / Keeper=② / The light=①"},
+		{"Keeper: ①\nKeeper: ②\nThe light: ①", "Keeper=Keeper: ① / Keeper=Keeper: ② / The light=The light: ①"},
 		{"wide shot, soft light, slow motion\nlow angle, hard light, action scene", "wide shot, soft light, slow motion / low angle, hard light, action scene"},
 	} {
 		if list := parse(t, expand.Replace(c[0]), Choices{}); summary(list) != c[1] {
@@ -118,7 +124,7 @@ func TestLayouts(t *testing.T) {
 
 func TestChoicesOverrideTheParser(t *testing.T) {
 	list := parse(t, sample(t, "heading-and-bullets.txt"), Choices{Prompt: []string{"Movement", "gone", "Size", "Size"}})
-	if list.Shots[0] != (Shot{Title: "Harbour", Prompt: "Slow push in. Wide"}) || len(list.LeftOut) != 8 || list.LeftOut[1].Number != 5 {
+	if list.Shots[0] != (Shot{Title: "Harbour", Prompt: "Movement: Slow push in. Size: Wide"}) || len(list.LeftOut) != 8 || list.LeftOut[1].Number != 5 {
 		t.Errorf("other fields give %+v", list)
 	}
 	text := sample(t, "table-with-notes.txt")
@@ -156,11 +162,10 @@ func TestEveryLineIsInAShotOrLeftOut(t *testing.T) {
 		for _, list := range lists {
 			shots := summary(list)
 			for i, line := range lines {
-				own, isLeftOut := word.FindString(line), slices.Contains(list.LeftOut, Line{i + 1, strings.TrimSpace(line)})
-				isLabel := strings.Contains(strings.Join(list.Choices.Prompt, " "), own)
-				label, _ := cutLabel(readLine(line).text)
-				isTitle := !isLeftOut && label != "" && strings.Contains(shots, label) // The rest is in a column that isn't chosen.
-				if own != "" && !isLabel && !isTitle && strings.Contains(shots, own) == isLeftOut {
+				own, isLeftOut := word.FindString(line), slices.Contains(list.LeftOut, Line{i + 1, strings.TrimSpace(line), false})
+				isLabel := strings.Contains(strings.Join(list.Columns, " "), own)
+				isPartial := slices.ContainsFunc(list.LeftOut, func(l Line) bool { return l.Partial && strings.Contains(l.Text, own) })
+				if own != "" && !isLabel && !isPartial && strings.Contains(shots, own) == isLeftOut {
 					t.Fatalf("line %d of %q must be in a shot or left out, and not both: %+v", i+1, text, list)
 				}
 			}

@@ -1,0 +1,41 @@
+package browser
+
+import (
+	"net/url"
+	"sync"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+)
+
+// clipboard is held from a copy until its paste, because parallel tests share the browser's clipboard.
+var clipboard sync.Mutex
+
+// CopyAndPaste shows HTML in another tab, selects and copies it, and pastes it over the text of the focused field.
+func (p *Page) CopyAndPaste(html string) {
+	p.t.Helper()
+	clipboard.Lock()
+	defer clipboard.Unlock()
+	ctx, closeTab := chromedp.NewContext(p.ctx)
+	defer closeTab()
+	if err := chromedp.Do(ctx, chromedp.Navigate("data:text/html;charset=utf-8,"+url.PathEscape(html))); err != nil {
+		p.t.Fatalf("open the page to copy: %v", err)
+	}
+	source := &Page{t: p.t, ctx: ctx}
+	source.edit("selectAll", "copy")
+	p.edit("selectAll", "paste")
+}
+
+// edit runs commands of the browser's Edit menu, whose shortcuts differ between systems.
+func (p *Page) edit(commands ...string) {
+	p.t.Helper()
+	if _, err := chromedp.Call(p.ctx, page.BringToFront, cdp.Empty{}); err != nil {
+		p.t.Fatalf("switch tabs: %v", err)
+	}
+	if _, err := chromedp.Call(p.ctx, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: kb.KeyDown, Commands: commands}); err != nil {
+		p.t.Fatalf("%v: %v", commands, err)
+	}
+}
