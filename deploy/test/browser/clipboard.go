@@ -25,17 +25,25 @@ func (p *Page) CopyAndPaste(html string) {
 		p.t.Fatalf("open the page to copy: %v", err)
 	}
 	source := &Page{t: p.t, ctx: ctx}
-	source.edit("selectAll", "copy")
-	p.edit("selectAll", "paste")
+	source.Text(`addEventListener("copy", () => (window.copied = String(getSelection()))), ""`)
+	p.until("the page is copied", func() bool { // A new tab ignores keys until it is painted.
+		source.edit("selectAll")
+		source.edit("copy")
+		return source.Text(`window.copied ?? ""`) != ""
+	})
+	p.edit("selectAll")
+	p.edit("paste")
 }
 
-// edit runs commands of the browser's Edit menu, whose shortcuts differ between systems.
-func (p *Page) edit(commands ...string) {
+// edit runs a command of the browser's Edit menu, whose shortcuts differ between systems.
+func (p *Page) edit(command string) {
 	p.t.Helper()
 	if _, err := chromedp.Call(p.ctx, page.BringToFront, cdp.Empty{}); err != nil {
 		p.t.Fatalf("switch tabs: %v", err)
 	}
-	if _, err := chromedp.Call(p.ctx, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: kb.KeyDown, Commands: commands}); err != nil {
-		p.t.Fatalf("%v: %v", commands, err)
+	key := kb.Encode([]rune(kb.F9)[0])[0] // A command needs a key, and the pages don't use this one.
+	key.Commands = []string{command}
+	if _, err := chromedp.Call(p.ctx, input.DispatchKeyEvent, *key); err != nil {
+		p.t.Fatalf("%v: %v", command, err)
 	}
 }

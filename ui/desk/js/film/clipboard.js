@@ -115,10 +115,10 @@ class Markdown {
 
 /** @type {(html: string) => string} Returns "" if the HTML has no more structure than its plain text. */
 export function markdownOf(html) {
-  // The page's policy would report each style, even in a document that is never shown.
+  // The page's policy would report each style and event handler, even in a document that is never shown.
   const unstyled = html
     .replace(/<(style|script)\b.*?<\/\1>/gis, "")
-    .replace(/<\w[^<>]*>/g, (tag) => tag.replace(/\sstyle=/gi, " data-style="));
+    .replace(/<\w[^<>]*>/g, (tag) => tag.replace(/\s(style|on\w+)=/gi, " data-$1="));
   const { body } = new DOMParser().parseFromString(unstyled, "text/html");
   if (!body.querySelector(structure)) return "";
   const markdown = new Markdown(/docs-internal-guid|class="?Mso|mso-list/.test(html));

@@ -3,6 +3,8 @@ package shotlist
 import (
 	"slices"
 	"strings"
+
+	"github.com/ahelme/comfyume/cluster/takes"
 )
 
 // addSentence appends text, after a full stop if there is no other punctuation.
@@ -90,7 +92,7 @@ func (cs *columns) shot(r record, used usage) (shot Shot, ok bool) {
 	if shot.Prompt == "" {
 		return shot, false
 	}
-	if r.hasText(cs.title) {
+	if r.hasText(cs.title) && len(r.text(cs.title)) <= takes.MaxShotTitle {
 		shot.Title = strings.Trim(r.text(cs.title), separators)
 		if rest, _ := withoutNumber(shot.Title); !timeRange.MatchString(shot.Title) {
 			shot.Title = rest

@@ -106,6 +106,7 @@ func TestLayouts(t *testing.T) {
 		{"Shot 1\n- 0-2s: ①\n- 2-4s: ②\nShot 2\n- 0-2s: ②", "0-2s: ① 2-4s: ② / 0-2s: ②"},
 		{"VIDEO\tNARRATION\n①\t② ②\n②\t① ①", "① NARRATION: ② ② / ② NARRATION: ① ①"},
 		{"VIDEO\tAUDIO\tCast\n港\t②\tAll", "港. AUDIO: ② Cast: All"},
+		{"## Shot 1: ② ② ②\n①\n## Shot 2\n②", "② ② ② ① / ②"},
 		{"Shot 1: ① Shot 2: ②", bare},
 		{`[{"shot": 1, "prompt": "①", "duration": 5}, {"shot": 2, "prompt": "②", "duration": 5}]`, bare},
 		{`{"1": {"action": "①"}, "2": {"action": "②"}}`, bare},
