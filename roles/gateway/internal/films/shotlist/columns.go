@@ -244,6 +244,9 @@ func chooseColumns(records []record, wanted []string) columns {
 		if isTitle && c.role > titleRole && (c != best || c.name == headingField || cs.prompt != nil && c != cs.prompt[0]) {
 			cs.title, titleRole = c.name, c.role
 		}
+		if c.role == prompt && slices.ContainsFunc(usual[1:], func(c *column) bool { return c.role == prompt }) {
+			continue // After an image's prompt and its motion's, more are alternatives.
+		}
 		if c != best && (c.role == detail || c.role == prompt || rank(best) != prompt && c.role > detail && (c.role != title || c.name != cs.title)) {
 			usual = append(usual, c)
 		}

@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -111,6 +112,9 @@ func Parse(text string, choices Choices) (List, error) {
 		columns.isOutline = chosen.isOutline
 		list.Columns, list.Choices = namesOf(columns.all), Choices{chosen.name, namesOf(columns.prompt)}
 		for _, r := range chosen.records {
+			if !chosen.isOutline && r[0].text == strconv.Itoa(len(list.Shots)+1) && !slices.Contains(list.Choices.Prompt, r[0].name) {
+				r[0].name = "" // The row's number is used, as its position.
+			}
 			if shot, ok := columns.shot(r, used); ok {
 				list.Shots = append(list.Shots, shot)
 			}

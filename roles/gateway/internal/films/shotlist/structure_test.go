@@ -107,6 +107,8 @@ func TestLayouts(t *testing.T) {
 		{"VIDEO\tNARRATION\n①\t② ②\n②\t① ①", "① NARRATION: ② ② / ② NARRATION: ① ①"},
 		{"VIDEO\tAUDIO\tCast\n港\t②\tAll", "港. AUDIO: ② Cast: All"},
 		{"## Shot 1: ② ② ②\n①\n## Shot 2\n②", "② ② ② ① / ②"},
+		{"Image prompt\tVideo prompt\tOther prompt\n①\tPan\t②", "① Pan"},
+		{"#\tAction\n1\t①\nDay\t\n2\t②\nNight\t\n2A\t①", bare + " / ①"},
 		{"Shot 1: ① Shot 2: ②", bare},
 		{`[{"shot": 1, "prompt": "①", "duration": 5}, {"shot": 2, "prompt": "②", "duration": 5}]`, bare},
 		{`{"1": {"action": "①"}, "2": {"action": "②"}}`, bare},

@@ -32,7 +32,7 @@ type table struct {
 // tableSplits finds tables anywhere, and marks their lines. Those with the same columns form one split.
 func tableSplits(text string, lines []*line) (splits []split) {
 	tables := slices.Concat(delimitedTables(text, lines), stackedTable(lines))
-	byName, position := map[string]int{}, 1
+	byName := map[string]int{}
 	for _, t := range tables {
 		name, weight := "Table: "+cluster.Clip(cmp.Or(strings.Join(t.header, ", "), "no header"), maxName), float64(otherTableWeight)
 		if listsShots(t.header) {
@@ -52,10 +52,6 @@ func tableSplits(text string, lines []*line) (splits []split) {
 				}
 				fields = append(fields, field{names[min(n, len(names)-1)], cell, span[0], span[1]})
 				s.score += weight * float64(len(cell)+1)
-			}
-			if r.cells[0] == fmt.Sprint(position) {
-				position++
-				fields[0].name = "" // The row's number is used, as its position.
 			}
 			if !total.MatchString(cmp.Or(r.cells...)) {
 				s.records = append(s.records, fields)

@@ -112,7 +112,7 @@ func TestUnusedCellsAreShownAndOffered(t *testing.T) {
 	if want := []Line{{2, "Dialogue: None · Duration: 8s", true}, {3, "Duration: 2s", true}}; !slices.Equal(list.LeftOut[1:], want) {
 		t.Errorf("left out %v, want %v", list.LeftOut, want)
 	}
-	list = parse(t, text, Choices{Prompt: list.Columns})
+	list = parse(t, text, Choices{Prompt: list.Columns[1:]})
 	if got, want := summary(list), "Boats drift. Duration: 8s / Gulls rise. Dialogue: Look! Duration: 2s"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
