@@ -162,10 +162,11 @@ type column struct {
 
 // columns says how records become shots.
 type columns struct {
-	all       []*column
-	prompt    []*column
-	title     string
-	isOutline bool // its names are labels, which may describe the picture
+	all        []*column
+	prompt     []*column
+	title      string
+	serialWord string
+	isOutline  bool // its names are labels, which may describe the picture
 }
 
 func namesOf(columns []*column) (names []string) {
@@ -193,7 +194,8 @@ func measure(records []record) (all []*column) {
 			}
 			if i == 0 || r[i-1].name != f.name || r[i-1].text == "" {
 				c.records++
-				if !f.hasText() || quantity.MatchString(f.text) || c.role == counter && len(f.text) < maxName/2 && strings.ContainsFunc(f.text, unicode.IsDigit) {
+				rest, _ := withoutNumber(strings.TrimPrefix(f.text, f.name))
+				if !f.hasText() || rest == "" || quantity.MatchString(rest) || c.role == counter && len(f.text) < maxName/2 && strings.ContainsFunc(f.text, unicode.IsDigit) {
 					c.numbers++
 				}
 			}
@@ -254,5 +256,6 @@ func chooseColumns(records []record, wanted []string) columns {
 	if cs.prompt == nil {
 		cs.prompt = usual
 	}
+	cs.serialWord = serialWord(records, cs.title)
 	return cs
 }

@@ -76,7 +76,7 @@ var numberings = []struct {
 	{numberMarker, regexp.MustCompile(`(?i)^(?:#\d+[a-z]?(?:` + markerEnd + `| )|[(\[]?\d{1,3}(?:[.-]\d{1,2}|[a-z])?(?:[.):\]]| [-–—])(?: |$)|\d{1,3}[)．、] ?|\d{1,3}\.(\pL))`)},
 	{letterMarker, regexp.MustCompile(`^\(?[a-zA-Z][.)] `)},
 	{sceneMarker, regexp.MustCompile(`(?i)^\[?(?:sc[eè]ne|(?:e?s)?cena|szene|сцена|场景|場景|シーン|장면|act|s[eé]quence|part|day)(?:` + shotID + `|` + spelledID + `)(?:` + markerEnd + `|,? (shot|\())`)},
-	{shotMarker, regexp.MustCompile(`(?i)^\[?(?:(?:shots?` + shotID + `|sh?\d\d+)(?:` + markerEnd + `| )|shot` + spelledID + `(?:[.:] ?| [-–—] |$)|(?:sh?|clip|cut|frame|panel|prompt|plan[os]?|toma|einstellung|inquadratura|ujęcie|кадр|镜头|鏡頭|分镜|カット|ショット|컷|샷)` + shotID + `(?:` + markerEnd + `| (\()))`)},
+	{shotMarker, regexp.MustCompile(`(?i)^\[?(?:shot \d+(?: of |/)\d+` + markerEnd + `|(?:shots?` + shotID + `|sh?\d\d+)(?:` + markerEnd + `| )|shot` + spelledID + `(?:[.:] ?| [-–—] |$)|(?:sh?|clip|cut|frame|panel|prompt|plan[os]?|toma|einstellung|inquadratura|ujęcie|кадр|镜头|鏡頭|分镜|カット|ショット|컷|샷)` + shotID + `(?:` + markerEnd + `| (\()))`)},
 	{timeMarker, regexp.MustCompile(`^[(\[]?` + timecode + `[)\]]?(?:` + markerEnd + `| )`)},
 }
 

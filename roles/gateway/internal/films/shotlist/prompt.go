@@ -1,6 +1,7 @@
 package shotlist
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -71,6 +72,38 @@ func (cs *columns) promptFields(r record) []string {
 	return append(others, names[1:]...)
 }
 
+// serial matches a word and a number at the start of a title, such as "Beat 2" or "SC01_SH020", in any language.
+var serial = regexp.MustCompile(`^(\pL+) ?#?\d{1,3}(?:[._-]\pL*\d+)*\pL?` + markerEnd)
+
+// serialWord returns the word that numbers most titles, or "".
+func serialWord(records []record, title string) string {
+	counts := map[string]int{}
+	for _, r := range records {
+		if m := serial.FindStringSubmatch(r.text(title)); m != nil {
+			if counts[m[1]]++; counts[m[1]] > max(1, len(records)/2) {
+				return m[1]
+			}
+		}
+	}
+	return ""
+}
+
+// bareTitle removes a title's number, but not its times.
+func bareTitle(title string) string {
+	if !timeRange.MatchString(title) {
+		title, _ = withoutNumber(title)
+	}
+	return title
+}
+
+// withoutSerial returns the part of a title that belongs in the prompt.
+func (cs *columns) withoutSerial(title string) string {
+	if m := serial.FindStringSubmatch(title); m != nil && m[1] == cs.serialWord {
+		title = title[len(m[0]):]
+	}
+	return bareTitle(title)
+}
+
 // shot records which lines it uses, and what it leaves out of them.
 func (cs *columns) shot(r record, used usage) (shot Shot, ok bool) {
 	names := cs.promptFields(r)
@@ -79,7 +112,7 @@ func (cs *columns) shot(r record, used usage) (shot Shot, ok bool) {
 		f := field{name: name, text: r.text(name)}
 		switch {
 		case name == cs.title, name == headingField:
-			opening = addSentence(f.text, opening)
+			opening = addSentence(cs.withoutSerial(f.text), opening)
 		case name == textField && slices.ContainsFunc(r, func(f field) bool { return f.name == name && f.first == r[0].first }):
 			opening = addSentence(opening, f.text)
 		case name == cs.prompt[0].name && (cs.prompt[0].role > title || !cs.isOutline), roleOf(name) == prompt:
@@ -93,10 +126,7 @@ func (cs *columns) shot(r record, used usage) (shot Shot, ok bool) {
 		return shot, false
 	}
 	if r.hasText(cs.title) && len(r.text(cs.title)) <= takes.MaxShotTitle {
-		shot.Title = strings.Trim(r.text(cs.title), separators)
-		if rest, _ := withoutNumber(shot.Title); !timeRange.MatchString(shot.Title) {
-			shot.Title = rest
-		}
+		shot.Title = strings.Trim(bareTitle(r.text(cs.title)), separators)
 		names = append(names, cs.title)
 	} else if strings.HasPrefix(names[0], unnamedPrefix) {
 		shot.Title, _ = cutLabel(shot.Prompt)
