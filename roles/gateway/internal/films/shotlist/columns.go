@@ -61,8 +61,8 @@ var roles = []struct {
 var (
 	// framing matches a kind of shot, which isn't the name of a column however often it repeats.
 	framing = regexp.MustCompile(`(?i)^(?:(?:extreme |medium |very )?(?:close[- ]?up|close|wide|long|medium|mid|aerial|establishing|tracking|insert|over[- ]the[- ]shoulder)|.+[- ]shot(?: \(.*\))?|e?cu|mcu|ms|e?ws|e?ls|pov|ots|int|ext)$`)
-	// notText matches a cell with only a number, a duration or a placeholder.
-	notText = regexp.MustCompile(`(?i)^(?:n/a|none|nan|#[a-z/0]+[!?]|[\d.]+e[+-]\d+|(?:(?:shot|scene|s[ch]|[a-z])[ _-]?\d)?[\pN\s\pP\pS\x{f0b7}]*(?:[a-z]|secs?|seconds)?\.?)$`)
+	// notText matches a cell with only a number, a duration, a link or a placeholder.
+	notText = regexp.MustCompile(`(?i)^(?:n/a|\(?none[.)]?|nan|true|false|https?://\S+|#[a-z/0]+[!?]|[\d.]+e[+-]\d+|(?:(?:shot|scene|s[ch]|[a-z])[ _-]?\d)?[\pN\s\pP\pS\x{f0b7}]*(?:[a-z]|secs?|seconds)?\.?)$`)
 	// quantity matches a short value that begins with a number, in any language.
 	quantity  = regexp.MustCompile(`^[^\pL\pN]*\pN\PL*\pL{0,8}\PL*$`)
 	camelCase = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)

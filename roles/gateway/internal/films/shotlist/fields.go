@@ -9,19 +9,20 @@ import (
 // separators come between a title and the text after it.
 const separators = " -–—:：|·"
 
-// recordsOf divides each block into fields. A label names a field only if most blocks have it.
+// recordsOf divides each block into fields. A label names a field only if most blocks have it, or if it
+// marks a negative prompt or a number such as a duration.
 func recordsOf(blocks []block) (records []record) {
 	counts, fields, rare := map[string]int{}, map[string]bool{}, textField
 	for _, b := range blocks {
 		seen := map[string]bool{"": true}
 		for _, l := range b {
-			label, _ := b.labelOf(l)
+			label, value := b.labelOf(l)
 			if seen[label] {
 				continue
 			}
 			seen[label] = true
 			counts[label]++
-			if 2*counts[label] > len(blocks) || isNegativePrompt(label) {
+			if 2*counts[label] > len(blocks) || isNegativePrompt(label) || roleOf(label) == counter && isNumber(value) {
 				fields[label] = true
 				if roleOf(label) == prompt {
 					rare = extraField // Unlabelled text isn't added to a ready-made prompt.
@@ -102,18 +103,33 @@ func (b block) record(fields map[string]bool, rare string) (r record) {
 			name, start, awaitsValue = textField, l, false
 		}
 		add(l, name, text)
+		if fields[label] && roleOf(name) <= detail {
+			r = append(r[:len(r)-1], r[len(r)-1].divide()...)
+		}
 	}
 	return r
+}
+
+// divide separates the fields of a line such as "Duration: 5s | Camera: Pan".
+func (f field) divide() (fields []field) {
+	for i, text := range strings.Split(f.text, " | ") {
+		if label, value := cutLabel(text); i > 0 && label != "" {
+			f.name, text = label, value
+		}
+		f.text = text
+		fields = append(fields, f)
+	}
+	return fields
 }
 
 // heading divides the block's first line into a title with its separator, the text after it, and a duration.
 func (b block) heading() (title, text, duration string) {
 	head := b[0]
 	text, bold := head.text, head.bold
-	for _, at := range timing.FindAllStringSubmatchIndex(text, -1) {
+	for _, at := range timing.FindAllStringIndex(text, -1) {
 		before, after := text[:at[0]], text[at[1]:]
 		if head.kind != "" && (before == "" || !startsLower(strings.TrimLeft(after, ", "))) { // It isn't inside a sentence.
-			bold, duration = strings.Replace(bold, text[at[0]:at[1]], "", 1), text[at[2]:at[3]]
+			bold, duration = strings.Replace(bold, text[at[0]:at[1]], "", 1), strings.Trim(text[at[0]:at[1]], separators+"()[]（）")
 			text = strings.TrimLeft(before+after, separators)
 			break
 		}

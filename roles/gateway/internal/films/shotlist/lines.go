@@ -45,6 +45,7 @@ const (
 	shotID    = `(?:[ _-]?#?[a-z]?\d+(?:[._–-]\d+)*[a-z]?|[一二三四五六七八九十]+)`
 	spelledID = ` (?:[ivx]+|(?:twenty[ -])?(?:one|two|three|four|five|six|seven|eight|nine)|ten|eleven|twelve|\w+teen|twenty)`
 	timecode  = `(?:\d+:\d\d[\d:.]*(?: ?[-–—] ?\d+:\d\d[\d:.]*)?|[\d.]+s? ?[-–—] ?[\d.]+ ?s\b)`
+	timeSpan  = `(?:` + timecode + `|~?\d{1,3}(?:[:.,–— -]+\d+)* ?(?:s|secs?|se[ckg][ou]nd\pL*|сек\pL*|秒))`
 	markerEnd = `(?: ?[-–—.:：)\]|·/] ?|$)`
 )
 
@@ -52,9 +53,9 @@ var (
 	markdownHeading = regexp.MustCompile(`^(#{1,6}) `)
 	bullet          = regexp.MustCompile(`^(?:[-*+–—](?: |$)(?:\[[ xX]?\] ?)?|[•◦▪▫●○■□‣·☐\x{f0b7}\x{f0a7}] ?)`)
 	emoji           = regexp.MustCompile(`^[\p{So}\x{fe0f}\x{200d} ]+`)
-	timing          = regexp.MustCompile(`(?i) ?[(\[](` + timecode + `|[~\d][\d:.,–— -]*(?:s|secs?|seconds))[)\]]`)
+	timing          = regexp.MustCompile(`(?i) ?[(\[（]` + timeSpan + `[)\]）]| [-–—|·] ` + timeSpan + `$`)
 	timeRange       = regexp.MustCompile(timecode)
-	rule            = regexp.MustCompile("^(?:[-=_*─━═ ]{3,}|(?:```|~~~)\\w*|[\\[\\]{}, ]+|(?:[A-Z]+ )?(?:CUT|FADE|DISSOLVE) (?:IN|OUT|TO)[:.]?)$")
+	rule            = regexp.MustCompile("^(?:[-=_*─━═ ]{3,}|!\\[[^\\]]*\\]\\(\\S*\\)|(?:```|~~~)\\w*|[\\[\\]{}, ]+|(?:[A-Z]+ )?(?:CUT|FADE|DISSOLVE) (?:IN|OUT|TO)[:.]?)$")
 	slugline        = regexp.MustCompile(`^(?:INT|EXT|I/E)[./ ]\P{Ll}+$`)
 	bracketed       = regexp.MustCompile(`^(?:<([^/].*)>|\[([^\]]*)\])$`)
 	listTitle       = regexp.MustCompile(`(?i)^(?:shot ?list|shots?|prompts?|description):?$`)
