@@ -176,6 +176,22 @@ func namesOf(columns []*column) (names []string) {
 	return names
 }
 
+// choiceNames returns the columns' names in the API, where programs rely on those of unnamed fields.
+func (cs *columns) choiceNames(columns []*column) []string {
+	names, all := namesOf(columns), namesOf(cs.all)
+	for i, name := range names {
+		switch {
+		case name == headingField && !slices.Contains(all, "Title"):
+			names[i] = "Title"
+		case name == codeField:
+			names[i] = textField
+		case name == textField && slices.Contains(all, codeField):
+			names[i] = "Other notes"
+		}
+	}
+	return names
+}
+
 // measure returns the columns that have values. The values decide whether a column such as Time holds numbers.
 func measure(records []record) (all []*column) {
 	byName := map[string]*column{}
@@ -236,7 +252,7 @@ func chooseColumns(records []record, wanted []string) columns {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), a.size-b.size)
 	})
 	for _, name := range wanted[:min(len(wanted), maxColumns)] {
-		if at := slices.Index(namesOf(cs.all), name); at >= 0 && !slices.Contains(cs.prompt, cs.all[at]) {
+		if at := slices.Index(cs.choiceNames(cs.all), name); at >= 0 && !slices.Contains(cs.prompt, cs.all[at]) {
 			cs.prompt = append(cs.prompt, cs.all[at])
 		}
 	}

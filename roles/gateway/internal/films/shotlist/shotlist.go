@@ -110,7 +110,7 @@ func Parse(text string, choices Choices) (List, error) {
 		chosen := splits[max(0, slices.Index(list.Splits, choices.Split))]
 		columns := chooseColumns(chosen.records, choices.Prompt)
 		columns.isOutline = chosen.isOutline
-		list.Columns, list.Choices = namesOf(columns.all), Choices{chosen.name, namesOf(columns.prompt)}
+		list.Columns, list.Choices = columns.choiceNames(columns.all), Choices{chosen.name, columns.choiceNames(columns.prompt)}
 		for _, r := range chosen.records {
 			if !chosen.isOutline && r[0].text == strconv.Itoa(len(list.Shots)+1) && !slices.Contains(list.Choices.Prompt, r[0].name) {
 				r[0].name = "" // The row's number is used, as its position.

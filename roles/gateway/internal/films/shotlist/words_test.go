@@ -117,3 +117,13 @@ func TestUnusedCellsAreShownAndOffered(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestUnnamedFieldsKeepTheirReleasedNames(t *testing.T) {
+	const text = "## Shot 1: Harbour\nSets the mood\n```\nBoats drift\n```\n## Shot 2: Pier\nEnds it\n```\nGulls rise\n```"
+	for name, want := range map[string]string{"Title": "Harbour", "Other notes": "Sets the mood", "Unlabelled text": "Boats drift"} {
+		list := parse(t, text, Choices{Prompt: []string{name}})
+		if list.Shots[0].Prompt != want || !slices.Contains(list.Columns, name) || list.Choices.Prompt[0] != name {
+			t.Errorf("choosing %s gives %+v, want %q", name, list, want)
+		}
+	}
+}
