@@ -103,7 +103,7 @@ func (b block) record(fields map[string]bool, rare string) (r record) {
 			name, start, awaitsValue = textField, l, false
 		}
 		add(l, name, text)
-		if fields[label] && roleOf(name) <= detail {
+		if role := roleOf(name); fields[label] && role > negative && role <= detail {
 			r = append(r[:len(r)-1], r[len(r)-1].divide()...)
 		}
 	}

@@ -75,12 +75,13 @@ func (cs *columns) promptFields(r record) []string {
 // serial matches a word and a number at the start of a title, such as "Beat 2" or "SC01_SH020", in any language.
 var serial = regexp.MustCompile(`^(\pL+) ?#?\d{1,3}(?:[._-]\pL*\d+)*\pL?` + markerEnd)
 
-// serialWord returns the word that numbers most titles, or "".
+// serialWord returns the word that has a different number in many titles, or "".
 func serialWord(records []record, title string) string {
-	counts := map[string]int{}
+	counts, seen := map[string]int{}, map[string]bool{}
 	for _, r := range records {
-		if m := serial.FindStringSubmatch(r.text(title)); m != nil {
-			if counts[m[1]]++; counts[m[1]] > max(1, len(records)/2) {
+		if m := serial.FindStringSubmatch(r.text(title)); m != nil && !seen[m[0]] {
+			seen[m[0]] = true
+			if counts[m[1]]++; counts[m[1]] > max(1, len(records)/3) {
 				return m[1]
 			}
 		}
