@@ -89,6 +89,7 @@ func (b block) record(fields map[string]bool, rare string) (r record) {
 			text = l.prefix + text
 		}
 		isNested := start != head && l.isItem() && (start.isItem() && l.indent > start.indent || !start.isItem() && awaitsValue)
+		wraps := startsLower(text) && (len(start.text) > maxName || roleOf(name) == negative) || i > 0 && strings.HasSuffix(body[i-1].text, ",")
 		switch {
 		case isNested && (!fields[label] || roleOf(name) <= note):
 		case fields[label]:
@@ -96,7 +97,7 @@ func (b block) record(fields map[string]bool, rare string) (r record) {
 		case awaitsValue && (isCode || !l.isItem() && (r[len(r)-1].text == "" || !l.detached && label == "")):
 		case isCode:
 			name = codeField
-		case l.kind == "" && l.label == "" && !l.detached && name != codeField && (roleOf(name) > title || startsLower(text) && len(start.text) > maxName):
+		case l.kind == "" && l.label == "" && !l.detached && name != codeField && (roleOf(name) > title || wraps):
 		case l.label != "":
 			name, start, awaitsValue = rare, l, false
 		default:

@@ -123,6 +123,7 @@ func TestLayouts(t *testing.T) {
 		{"Shot 1\nLength: 5s | Camera: Pan\n①\nShot 2\nLength: 3s | Camera: Tilt\n②", "① Camera: Pan / ② Camera: Tilt"},
 		{"#\tAction\tDone\tLink\n1\t①\tTRUE\thttps://example.com/1\n2\t②\tFALSE\t", bare},
 		{"Room 9: ①\nRoom 9: ②", "Room 9=Room 9: ① / Room 9=Room 9: ②"},
+		{"Shot 1\n①\nNegative prompt: blur\nextra fingers\nShot 2\n②\nNegative prompt: text,\nCGI", bare},
 		{"Shot 1: ① Shot 2: ②", bare},
 		{`[{"shot": 1, "prompt": "①", "duration": 5}, {"shot": 2, "prompt": "②", "duration": 5}]`, bare},
 		{`{"1": {"action": "①"}, "2": {"action": "②"}}`, bare},
