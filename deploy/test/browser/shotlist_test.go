@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -50,6 +51,15 @@ func TestCopiedShotListKeepsItsStructure(t *testing.T) {
 		becomes(t, p, text, outline)
 		becomes(t, p, prompts, "Drone shot. Boats drift.|Gulls rise.")
 		p.Type("z", chromedp.ModifierCtrl)
+		becomes(t, p, text, "")
+	}
+	for _, html := range []string{
+		strings.Repeat("<ul><li>Boats", 60),
+		strings.Repeat("<li>Boats", 30_000),
+		"<table><tr>" + strings.Repeat("<td rowspan=0 colspan=50>Boats", 5000) + strings.Repeat("<tr>", 5000),
+	} {
+		pasteHTML(p, html)
+		p.WaitText("Pasted as plain text")
 		becomes(t, p, text, "")
 	}
 	p.Text(`window.inputs = 0, document.activeElement.addEventListener("input", () => inputs++), ""`)

@@ -1,6 +1,12 @@
 // Reads tables from the clipboard's HTML, because its plain text loses the boundaries of cells.
 
 const maxColumns = 50;
+const maxTextLength = 500_000;
+
+/** @param {number} length Merged cells and indentation can make the text far longer than its HTML. */
+export function checkLength(length) {
+  if (length > maxTextLength) throw new RangeError("The text is too long.");
+}
 
 /** @type {(table: HTMLTableElement) => string} A Markdown table. A cell that spans shots is repeated in each. */
 export function tableText(table) {
@@ -9,13 +15,17 @@ export function tableText(table) {
     node.after(" ");
   }
   const rows = Array.from(table.rows, () => /** @type {string[]} */ ([]));
+  let length = 0;
   for (const [y, row] of [...table.rows].entries()) {
     let x = 0;
     for (const cell of row.cells) {
       const text = cell.textContent.replace(/\s+/g, " ").trim();
       while (rows[y][x] !== undefined) x++;
-      for (const cells of rows.slice(y, y + (cell.rowSpan || rows.length)))
+      for (const cells of rows.slice(y, y + (cell.rowSpan || rows.length))) {
+        length += text.length + Math.max(x - cells.length, 0) + cell.colSpan;
+        checkLength(length);
         for (let n = 0; n < Math.min(cell.colSpan, maxColumns); n++) cells[x + n] = n ? "" : text;
+      }
     }
   }
   const lines = joinSplitRows(rows, table).map((cells) => `| ${cells.map((text) => text.replaceAll("|", "\\|")).join(" | ")} |`);

@@ -1,11 +1,14 @@
 // Converts the clipboard's HTML to Markdown, because its plain text has no list markers, headings or cell boundaries.
 // The HTML is parsed in an inert document, and only text leaves this module.
-import { tableText } from "./clipboard-table.js";
+import { checkLength, tableText } from "./clipboard-table.js";
 
 const structure = "li, h1, h2, h3, h4, h5, h6, table, strong, b:not([id]), [data-style*='mso-list']";
 const paragraphs = "p, h1, h2, h3, h4, h5, h6, ol, ul, table, pre, hr, blockquote";
 const otherBlocks = "div, li, tr, caption, dt, dd, section, article, header, footer, summary, figcaption";
 const indentation = "    ";
+const maxHTMLLength = 4_000_000;
+const maxElements = 20_000;
+const maxDepth = 100;
 
 /** @type {(node: Element | null, property: string) => string} */
 const styleOf = (node, property) => node?.getAttribute("data-style")?.match(`(?:^|[;\\s])${property}:\\s*([^;]*)`)?.[1] ?? "";
@@ -46,6 +49,7 @@ class Markdown {
       [this.#breaks, this.#marker] = [0, ""];
       if (!keepsSpace) text = text.replace(/^ /, "");
     }
+    checkLength(this.text.length + text.length + text.split("\n").length * margin.length);
     if (text.trim()) this.#setBold(bold);
     this.text += text.replaceAll("\n", `\n${margin}`);
   }
@@ -61,8 +65,7 @@ class Markdown {
     const context = { ...outer },
       weight = styleOf(node, "font-weight"),
       space = styleOf(node, "white-space");
-    if (weight || node.matches("b, strong"))
-      context.bold = !/normal|[1-4]00/.test(weight) && (node.matches("b, strong") || weight !== "500");
+    if (weight || node.matches("b, strong")) context.bold = node.matches("strong") || !/normal|[1-5]00/.test(weight);
     if (space) context.keepsSpace = space.startsWith("pre");
     if (node.matches("blockquote")) context.margin += "> ";
     if (node.matches("ol, ul")) {
@@ -113,14 +116,16 @@ class Markdown {
   }
 }
 
-/** @type {(html: string) => string} Returns "" if the HTML has no more structure than its plain text. */
+/** @type {(html: string) => string} Returns "" if the HTML has no more structure than its plain text. Throws if it is too large. */
 export function markdownOf(html) {
+  if (html.length > maxHTMLLength || html.split(/<\w/).length > maxElements) throw new RangeError("The HTML is too large.");
   // The page's policy would report each style and event handler, even in a document that is never shown.
   const unstyled = html
-    .replace(/<(style|script)\b.*?<\/\1>/gis, "")
+    .replace(/<(style|script)\b.*?(<\/\1\s*>|$)/gis, "")
     .replace(/<\w[^<>]*>/g, (tag) => tag.replace(/\s(style|on\w+)=/gi, " data-$1="));
   const { body } = new DOMParser().parseFromString(unstyled, "text/html");
   if (!body.querySelector(structure)) return "";
+  if (body.querySelector(`*${" > *".repeat(maxDepth)}`)) throw new RangeError("The HTML is nested too deeply.");
   const markdown = new Markdown(/docs-internal-guid|class="?Mso|mso-list/.test(html));
   markdown.add(body, { margin: "" });
   markdown.endLine(0);

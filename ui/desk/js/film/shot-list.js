@@ -23,8 +23,13 @@ async function readFile(file) {
 
 /** @param {ClipboardEvent} e */
 function pasteAsMarkdown(e) {
-  const isExported = /set aside|title from prompt/i.test(e.clipboardData.getData("text/plain").split("\n", 1)[0]), // Its line breaks matter.
-    text = !isExported && markdownOf(e.clipboardData.getData("text/html"));
+  if (/^.*(set aside|title from prompt)/i.test(e.clipboardData.getData("text/plain"))) return; // The line breaks in Shots.csv matter.
+  let text = "";
+  try {
+    text = markdownOf(e.clipboardData.getData("text/html"));
+  } catch {
+    toast("Pasted as plain text, because the formatting is too complex. Check the preview, or copy fewer shots.", null, "bad");
+  }
   if (!text) return;
   e.preventDefault();
   const field = /** @type {HTMLTextAreaElement} */ (e.target),
