@@ -48,7 +48,7 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 			}
 			p := condition.RentalFailed.New(args)
 			if row.Reason == health.MountFailed {
-				p.Advice, p.Cure = adviceForVolume, cure.MountShare.Say()
+				p.Advice, p.Cure = adviceForVolume, adviceForVolume
 			}
 			if row.Container && row.Joined == 0 && row.Failure != "" {
 				p.Summary += " " + row.Failure
