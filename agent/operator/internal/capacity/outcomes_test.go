@@ -5,10 +5,10 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/policy"
 )
@@ -275,7 +275,7 @@ func (j *judge) checkIdle(disturbed bool) {
 	w, now := j.w, time.Now()
 	for _, g := range w.gpus {
 		idle := g.id != "" && !g.busy && !disturbed && w.answers(g) && !now.Before(g.modelsAt) && w.modelTrouble == ""
-		if !idle || capacity.IsBeingDeleted(w.tables.Operations().Renting, g.name) || !w.hasJobToStart() {
+		if !idle || capacity.IsBeingDeleted(w.tables.Operations().Renting, g.name) || !w.hasJobFor(g) {
 			delete(j.idleSince, g)
 			continue
 		}
@@ -311,7 +311,16 @@ func (j *judge) checkFailureCost() {
 	}
 }
 
-// hasJobToStart leaves out the jobs that wouldn't finish before the end of class.
-func (w *workshop) hasJobToStart() bool {
-	return len(w.runnable()) > 0 && slices.ContainsFunc(w.forecast().Told, func(t policy.Told) bool { return !strings.HasPrefix(t.Reason, "On hold") })
+// hasJobFor leaves out the jobs that a GPU wouldn't finish before the end of class.
+func (w *workshop) hasJobFor(g *gpu) (found bool) {
+	v := w.view()
+	if v.Class.Mode != policy.WindDown {
+		return len(w.runnable()) > 0
+	}
+	v.Idle = []jobs.Claim{w.claim(g)}
+	w.tables.Jobs(func(t *jobs.Table) {
+		v.Jobs = t
+		found = len(policy.Decide(v).Assign) > 0
+	})
+	return found
 }
