@@ -81,4 +81,11 @@ var (
 		Advice:  "Delete what you no longer need in your provider's console. A machine that is only shut down may still be billed.",
 		Admin:   cure.StopBilling, Button: action("review-costs", "plan.get", "Review costs"),
 	})
+	DeploymentsAfterCourse = declare(Kind{
+		Code: "deployments-after-course", Level: status.Warn, Notify: "course-deployments",
+		Title:   "{value} not removed",
+		Summary: "The course has ended, but you still have {value} at Verda.",
+		Advice:  "Each deployment has a disk, whose price is unknown. You can remove deployments once their containers have stopped.",
+		Button:  action("remove-deployments", "renting.remove-deployment", "Remove deployments"),
+	})
 )

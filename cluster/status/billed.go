@@ -2,7 +2,7 @@ package status
 
 import "github.com/ahelme/comfyume/cluster/jobs"
 
-// Billed is a machine, container or volume that is being paid for now.
+// Billed is a machine, container, deployment or volume that is being paid for now.
 type Billed struct {
 	Name  string     `json:"name"`
 	Kind  BilledKind `json:"kind"`
@@ -22,4 +22,6 @@ const (
 	BilledServer    BilledKind = "server" // runs the workshop, and has no GPU role
 	BilledContainer BilledKind = "container"
 	BilledVolume    BilledKind = "volume"
+	// BilledDeployment is a container deployment with its disk, secret and key. Its price is unknown, and left empty.
+	BilledDeployment BilledKind = "deployment"
 )

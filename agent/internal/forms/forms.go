@@ -233,7 +233,8 @@ func (s *Service) Save(ctx context.Context, r Request) (Result, error) {
 		}
 		in.text[name] = text
 	}
-	if f.Stored && maps.Equal(in.text, f.Fields) {
+	retries := r.Form == "renting" // Saving it ends any pause after failed rentals.
+	if f.Stored && !retries && maps.Equal(in.text, f.Fields) {
 		return Result{Words: "No changes to save."}, nil
 	}
 	words, err := f.save(in)

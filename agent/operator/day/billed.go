@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -21,9 +23,9 @@ const lateReport = minute
 
 const verdaConsole = "https://console.verda.com"
 
-// billed lists everything that is being paid for now.
+// billed lists everything that is being paid for now at a known price.
 func (d *Money) billed(t operations.Table, b bills) []status.Billed {
-	return append(append([]status.Billed{}, d.billedMachines(t, b)...), billedCharges(t, b)...) // never null in JSON
+	return append(append([]status.Billed{}, d.billedMachines(t, b)...), d.billedCharges(t, b)...) // never null in JSON
 }
 
 func (d *Money) billedMachines(t operations.Table, b bills) (out []status.Billed) {
@@ -51,12 +53,30 @@ func (d *Money) billedMachines(t operations.Table, b bills) (out []status.Billed
 	return out
 }
 
-func billedCharges(t operations.Table, b bills) (out []status.Billed) {
+func (d *Money) deployments() []string {
+	if d.Capacity == nil {
+		return nil
+	}
+	return d.Capacity.Deployments()
+}
+
+// billedDeployments lists the workshop's container deployments, whose disks have no known price.
+func (d *Money) billedDeployments() (out []status.Billed) {
+	for _, name := range d.deployments() {
+		out = append(out, status.Billed{
+			Name: name, Kind: status.BilledDeployment, Console: verdaConsole,
+			Advice: "Kept with its disk, secret and key until you remove it. Verda may charge for the disk.",
+		})
+	}
+	return out
+}
+
+func (d *Money) billedCharges(t operations.Table, b bills) (out []status.Billed) {
 	for _, c := range b.other {
 		item := status.Billed{Name: c.Name, Kind: status.BilledMachine, Price: c.Price, Console: verdaConsole, Automatic: isRented(t.Renting, c.Name)}
 		switch c.Kind {
 		case capacity.ReplicaCharge:
-			item.Kind, item.Automatic = status.BilledContainer, t.Renting.Scaled != "" || c.Name == t.Renting.Managed.Name
+			item.Kind, item.Automatic = status.BilledContainer, t.Renting.Scaled != "" || slices.Contains(d.deployments(), c.Name)
 		case capacity.VolumeCharge:
 			item.Kind, item.Automatic = status.BilledVolume, slices.ContainsFunc(t.Renting.Machines, func(r operations.Rented) bool {
 				return r.Stage != operations.StageDeleted && r.OSVolume == c.ID || capacity.IsOSVolumeName(r, c.Name)
@@ -76,6 +96,8 @@ func withAdvice(item status.Billed) status.Billed {
 	switch {
 	case item.Automatic && item.Kind == status.BilledVolume:
 		item.Advice = "Deleted automatically with its machine."
+	case item.Automatic && item.Kind == status.BilledContainer:
+		item.Advice = "Stops automatically once it's idle and any minimum rental time is over. Its deployment is kept."
 	case item.Automatic:
 		item.Advice = "Deleted automatically once it's idle and any minimum rental time is over."
 	case item.Kind == status.BilledServer:
@@ -108,11 +130,18 @@ func (d *Money) billingCurrencies(t operations.Table, b bills) (out []string) {
 }
 
 // billedAfterCourse warns of bills from the end of a course until the next one has participants.
-func (d *Money) billedAfterCourse(t operations.Table, b bills) []status.Problem {
+func (d *Money) billedAfterCourse(t operations.Table, b bills) (out []status.Problem) {
 	course, accounts := d.Course(), 0
 	d.People(func(t *people.Table) { accounts = len(t.People()) })
 	if betweenCourses := len(course.Archives) > 0 && accounts <= 1; !course.HasEnded() && !betweenCourses { // one is the instructor's workspace
 		return nil
+	}
+	since := cmp.Or(course.Ending.At, course.Since)
+	if left := d.deployments(); len(left) > 0 {
+		out = append(out, condition.DeploymentsAfterCourse.New(condition.Args{
+			Value: english.Plural(len(left), "container deployment", ""), Since: since,
+			Detail: "the course has ended, but these container deployments haven't been removed: " + strings.Join(left, ", "),
+		}))
 	}
 	daily := status.Sums{}
 	var names []string
@@ -124,10 +153,10 @@ func (d *Money) billedAfterCourse(t operations.Table, b bills) []status.Problem 
 		}
 	}
 	if len(names) == 0 {
-		return nil
+		return out
 	}
-	return []status.Problem{condition.BilledAfterCourse.New(condition.Args{
-		Value: daily.String(), Since: cmp.Or(course.Ending.At, course.Since),
+	return append(out, condition.BilledAfterCourse.New(condition.Args{
+		Value: daily.String(), Since: since,
 		Detail: fmt.Sprintf("the course has ended, but you are still paying %s a day for: %s", daily, strings.Join(slices.Compact(names), ", ")),
-	})}
+	}))
 }

@@ -61,7 +61,7 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	t, b, now := d.Operations(), d.bills(), world.Now()
 	t.Ledger = d.meteredToNow(t, b)
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: storedBudget(t.Ledger), Used: t.Ledger.Used(), Display: t.Ledger.Display}
-	c.Billed, c.Currencies = d.billed(t, b), slices.Compact(d.billingCurrencies(t, b))
+	c.Billed, c.Currencies = append(d.billed(t, b), d.billedDeployments()...), slices.Compact(d.billingCurrencies(t, b))
 	machines, days, users := lines{}, lines{}, lines{}
 	zone := zoneOfDays(d.World, o.Zone)
 	began := d.Course().Since
@@ -118,7 +118,7 @@ func (d *Money) addForecast(c *status.Costs, t operations.Table, assumed outlook
 func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook {
 	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(d.World, t.Ledger), rented: keptMachines(t)}
 	machines, reserved := d.billedMachines(t, b), reservedMachines(d.World)
-	for i, item := range append(machines, billedCharges(t, b)...) {
+	for i, item := range append(machines, d.billedCharges(t, b)...) {
 		hourly[item.Price.Currency] += item.Price.Hour
 		if item.Automatic {
 			continue

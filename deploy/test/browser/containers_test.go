@@ -3,7 +3,9 @@
 package browser_test
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
@@ -44,17 +46,95 @@ func TestContainersAreChosenCheckedAndRemoved(t *testing.T) {
 	}
 	account.RequireClean(t)
 
-	press(board, "Actions for renting")
-	board.Click("^Turn off renting")
+	board.WaitText("Disk price unknown")
+	showPage(board, "plan")
+	endCourseAndRemove(t, board, account)
+	board.WaitText("Course ended. Participants")
+	requireNoDeployments(t, account)
+	quiet(t, board)
+}
+
+func endCourseAndRemove(t *testing.T, board *browser.Page, account *rented.Account) {
+	t.Helper()
+	chooseFrom(board, "Manage course", "End course")
+	awaitDeploymentCosts(board, account)
+	board.WaitText("This turns off renting and permanently deletes")
+	board.ClickOn("dialog[open] .choice input", 1)
+	look(t, board, fmt.Sprint("containers-end-course-", len(account.Deployments())))
 	confirm(t, board)
-	board.WaitText("Your container deployment is kept")
-	press(board, "Actions for renting")
-	board.Click("^Remove container deployment")
-	board.WaitText("the models and ComfyUI on its own disk")
-	look(t, board, "containers-remove")
-	confirm(t, board)
+}
+
+func awaitDeploymentCosts(board *browser.Page, account *rented.Account) {
+	for _, name := range account.Deployments() {
+		board.WaitText(name + " (deployment): price unknown")
+	}
+	board.When(`!/Deleted automatically/.test(document.querySelector("dialog[open]").innerText)`)
+}
+
+func requireNoDeployments(t *testing.T, account *rented.Account) {
+	t.Helper()
 	if len(account.Deployments())+len(account.Secrets()) > 0 {
 		t.Errorf("left at Verda: %v and %d secrets", account.Deployments(), len(account.Secrets()))
 	}
-	quiet(t, board)
+	account.RequireClean(t)
+}
+
+func TestDeploymentsAreRemovedAfterACourseThatEndedWithContainersRunning(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	account := rented.NewAccount(t, "--comfyui-url=sketch")
+	a, board := startWithoutGPU(t, account)
+	admin := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	press(board, "Turn on renting")
+	setField(board, "Rent as", "containers")
+	setField(board, "Maximum number of machines", "3")
+	confirm(t, board)
+	rent := func() {
+		admin.JSON(t, "POST", "/api/plan", status.Order{Verb: "renting/rent", Until: time.Now().Add(time.Hour).UnixMilli()}, nil)
+	}
+	const idle = `document.querySelectorAll("[data-machine^=comfyume-replica][data-state=idle]")`
+	rent()
+	rent()
+	board.When(idle + ".length === 2")
+	first, second := board.Text(idle+"[0].dataset.machine"), board.Text(idle+"[1].dataset.machine")
+
+	account.FailReplicas("error", "pull access denied for <i>python</i>")
+	rent()
+	wait(board, "[data-machine] details")
+	board.When(`[...document.querySelectorAll("[data-machine] details")].some((log) => (log.open = true) && log.innerText.includes("<i>python</i>"))`)
+	board.When(`document.querySelector("[data-machine] .sub[data-tone=bad]")?.innerText.includes("error")`)
+	look(t, board, "containers-not-starting")
+
+	chooseFrom(board, "Actions for renting", "Renting settings")
+	setField(board, "Rent as", "machines")
+	board.WaitText("Running containers are kept")
+	look(t, board, "containers-switching")
+	closeDialog(t, board)
+
+	chooseFrom(board, "Actions for "+first, "Release")
+	board.WaitText("Release " + first + "?")
+	board.WaitText("Other containers keep running")
+	confirm(t, board)
+	wait(board, "[data-machine][data-state=deleted]")
+	awaitMachineState(board, second, "idle")
+
+	showPage(board, "plan")
+	endCourseAndRemove(t, board, account)
+	board.WaitText("the deployments weren't removed")
+	press(board, "Review costs")
+	awaitDeploymentCosts(board, account)
+	look(t, board, "containers-review-costs")
+	press(board, "Remove deployments")
+	board.WaitText("Remove 3 container deployments?")
+	closeDialog(t, board)
+	showPage(board, "machines")
+	board.When(`!document.querySelector("[data-machine^=comfyume-]:not([data-state=deleted])")`)
+	showAttention(board)
+	board.WaitText("you still have 3 container deployments")
+	look(t, board, "containers-left")
+	board.When(`[...document.querySelectorAll("#panel button")].some((b) => b.innerText === "Remove deployments" && !b.click())`)
+	board.WaitText("Remove 3 container deployments?")
+	confirm(t, board)
+	requireNoDeployments(t, account)
+	board.When(`!/you still have|Disk price unknown/.test(document.body.innerText)`)
 }

@@ -265,7 +265,13 @@ func TestEditDialogsShowAndKeepCurrentValues(t *testing.T) {
 			keep(board, "edit-"+strings.TrimSpace(d.id))
 		}
 		confirm(t, board)
-		if after := activity(); after != before {
+		if d.id == "renting" { // An unchanged save retries failed rentals.
+			board.WaitText("Renting is on, with a limit of 2 machines")
+			if shown := open(d); !regexp.MustCompile(d.shows).MatchString(shown) {
+				t.Errorf("after saving %s unchanged, it shows %q", d.id, shown)
+			}
+			closeDialog(t, board)
+		} else if after := activity(); after != before {
 			t.Errorf("saving %s unchanged did this: %s", d.id, after)
 		}
 	}

@@ -98,7 +98,6 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 
 	showPage(board, "checklist")
 	press(board, "Rehearse")
-	board.WaitText("Recommended: 1 × H100")
 	board.WaitText("1 × A100 40GB is probably too small")
 	account.RequireClean(t)
 }

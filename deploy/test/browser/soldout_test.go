@@ -70,6 +70,12 @@ func (c troubledClass) sellOutLocation(t *testing.T, board *browser.Page) {
 	c.awaitTake(t, board, 2)
 	board.WaitText("FIN-02 had nothing suitable within your price")
 	c.show(t, board, "location-sold-out")
+	showPage(board, "plan")
+	chooseFrom(board, "Actions for the rehearsal", "Rehearse on a newly rented GPU")
+	board.WaitText("It will run without your shared volume")
+	c.show(t, board, "rehearsal-elsewhere")
+	closeDialog(t, board)
+	showPage(board, "machines")
 	if live := c.account.Live(); len(live) != 1 || live[0].Location == "FIN-02" || len(live[0].Volumes) != 1 || live[0].Spot {
 		t.Fatalf("got %+v, want one on-demand machine without the shared volume", live)
 	}

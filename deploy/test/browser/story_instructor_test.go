@@ -196,7 +196,7 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	board.WaitText("Still paying")
 	showPage(board, "machines")
 	press(board, "Review costs")
-	board.WaitText("Until the rented GPUs are deleted, you're paying")
+	board.WaitText("Until the rented GPUs are released, you're paying")
 	s.screenshot(board, "review-costs")
 	press(board, "Release now: "+machine)
 	board.WaitText("Release " + machine + "?")

@@ -68,7 +68,11 @@ func printBilled(w io.Writer, info courses.Info) {
 	rows := [][]any{{"STILL BILLING", "TYPE", "PER HOUR", "PER DAY", "NOTE"}}
 	for _, item := range info.Billed {
 		p := item.Price
-		rows = append(rows, []any{item.Name, item.Kind, status.Money(p.Hour, p.Currency), status.Money(24*p.Hour, p.Currency), item.Advice})
+		hourly, daily := status.Money(p.Hour, p.Currency), status.Money(24*p.Hour, p.Currency)
+		if p.Hour == 0 {
+			hourly, daily = "unknown", "unknown"
+		}
+		rows = append(rows, []any{item.Name, item.Kind, hourly, daily, item.Advice})
 	}
 	_, _ = fmt.Fprintln(w)
 	table(w, rows)

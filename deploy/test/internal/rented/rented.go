@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,10 +33,15 @@ type Account struct {
 	binary  string
 	comfyUI []string
 
-	mu       sync.Mutex
-	machines map[string]*machine // by instance id; nil once the test has ended
-	stalls   bool                // instances that boot now start no agent
+	mu         sync.Mutex
+	machines   map[string]*machine // by instance id; nil once the test has ended
+	stalls     bool                // instances that boot now start no agent
+	mountError string              // what mounting the shared volume prints; "" if it succeeds
+
+	replicaFault atomic.Pointer[replicaFault] // read while the mock is locked
 }
+
+type replicaFault struct{ status, log string }
 
 type machine struct {
 	cmd    *exec.Cmd
@@ -50,7 +56,10 @@ func NewAccount(t testing.TB, comfyUI ...string) *Account {
 	t.Helper()
 	a := &Account{t: t, binary: e2e.Binary(t), Dir: readableTempDir(t), comfyUI: comfyUI, machines: map[string]*machine{}}
 	t.Cleanup(a.close)
-	a.Mock = verdamock.New(verdamock.Config{Balance: 100, BootTime: 200 * time.Millisecond, OnBoot: a.boot, OnEnd: a.end, StopTime: time.Second, OnReplica: a.scale})
+	a.Mock = verdamock.New(verdamock.Config{
+		Balance: 100, BootTime: 200 * time.Millisecond, OnBoot: a.boot, OnEnd: a.end, StopTime: time.Second,
+		OnReplica: a.scale, ReplicaOutcome: a.replicaOutcome,
+	})
 	a.URL = a.Serve(t)
 	a.Env = []string{
 		"COMFYUME_VERDA_URL=" + a.URL,
@@ -99,7 +108,12 @@ func (a *Account) boot(in verdamock.Instance) {
 	if a.machines == nil || len(a.comfyUI) == 0 || a.stalls {
 		return
 	}
-	flags, err := scriptFlags(in.Script, filepath.Join(a.Dir, in.Hostname))
+	stateDir := filepath.Join(a.Dir, in.Hostname)
+	flags, err := scriptFlags(in.Script, stateDir)
+	if a.mountError != "" && strings.Contains(in.Script, "mount -t nfs") {
+		log := []byte("== share\n" + a.mountError + "\n== failed\n")
+		err = errors.Join(err, os.MkdirAll(stateDir, 0o700), os.WriteFile(filepath.Join(stateDir, "prepare.log"), log, 0o600))
+	}
 	if err != nil {
 		a.t.Error(err)
 		return
@@ -158,6 +172,30 @@ func (a *Account) SetStalling(stalls bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.stalls = stalls
+}
+
+// SetComfyUI replaces NewAccount's flags for instances that boot from now on.
+func (a *Account) SetComfyUI(flags ...string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.comfyUI = flags
+}
+
+// FailMounts makes instances that boot from now on report that mounting the shared volume failed with a message.
+func (a *Account) FailMounts(message string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mountError = message
+}
+
+// FailReplicas keeps new replicas from starting, with Verda's status and system log.
+func (a *Account) FailReplicas(status, log string) { a.replicaFault.Store(&replicaFault{status, log}) }
+
+func (a *Account) replicaOutcome(_, _ string) (status, log string) {
+	if fault := a.replicaFault.Load(); fault != nil {
+		return fault.status, fault.log
+	}
+	return "", ""
 }
 
 // end kills the agent without warning, as deleting an instance does.

@@ -1,4 +1,4 @@
-// The machines, containers and volumes that are being billed.
+// The machines, containers, deployments and volumes that are being billed.
 import { showHourly, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { row } from "./card.js";
@@ -24,23 +24,26 @@ function costOf(items, millis) {
 export function billedList({ billed = [], display }, millis, action) {
   if (!billed.length)
     return el("p.quiet", "No running costs were found. Machines without a price aren't included, so check your provider's console too.");
-  const staying = billed.filter((item) => !item.automatic);
+  const priced = billed.filter((item) => item.price.hour);
+  const staying = priced.filter((item) => !item.automatic);
   const daily = (/** @type {Billed[]} */ items) => showSums(costOf(items, 24 * hour), display);
-  const href = staying.find((item) => item.console)?.console;
+  const href = billed.find((item) => !item.automatic && item.console)?.console;
   const until = millis > 0 ? `, or about ${showSums(costOf(staying, millis), display)} by the last day of download access` : "";
   return el(
     "div.stack",
-    staying.length < billed.length && el("p", `Until the rented GPUs are deleted, you're paying ${daily(billed)} a day in total.`),
+    staying.length < priced.length && el("p", `Until the rented GPUs are released, you're paying ${daily(priced)} a day in total.`),
     staying.length > 0 &&
       el(
         "div.trouble",
         { "data-tone": "hold" },
-        el("b", `${staying.length < billed.length ? "After that, you'll" : "You'll"} keep paying ${daily(staying)} a day${until}`),
+        el("b", `${staying.length < priced.length ? "After that, you'll" : "You'll"} keep paying ${daily(staying)} a day${until}`),
         "Participants don't need a GPU machine to download their work.",
       ),
     el(
       "ul.list",
-      billed.map((item) => row(`${item.name} (${item.kind}): ${showHourly(item.price, display)}`, item.advice, action?.(item))),
+      billed.map((item) =>
+        row(`${item.name} (${item.kind}): ${showHourly(item.price, display) || "price unknown"}`, item.advice, action?.(item)),
+      ),
     ),
     href && el("p", el("a.button", { href, target: "_blank", rel: "noreferrer" }, "Open the Verda console")),
   );

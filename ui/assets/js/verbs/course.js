@@ -12,6 +12,7 @@ import { addDays, calendarDay, isoDate } from "../zone.js";
 import { ask, operation } from "./do.js";
 import { offerMove } from "./follow-course.js";
 import { openDialog } from "./form.js";
+import { deleteDeployments, removalEffects, removeDeployments } from "./renting.js";
 import { releaseRental } from "./replace.js";
 
 /** @typedef {Partial<API.Course> & Pick<API.Course, "title" | "start" | "end">} Course */
@@ -107,21 +108,24 @@ const noBackupWarning = () =>
   );
 
 /** @type {(item: API.Billed, list: HTMLElement) => HTMLElement | undefined} */
-function releaseButton({ name }, list) {
+function releaseButton({ name, kind }, list) {
   const machine = view.machines.find((m) => m.rental?.active && [m.name, m.rental.name].includes(name));
   const press = () => {
     list.closest("dialog").close();
-    releaseRental(machine);
+    if (machine) releaseRental(machine);
+    else removeDeployments();
   };
+  if (kind === "deployment") return button("Remove deployments", { acts: true, press });
   return machine && button("Release now", { label: `Release now: ${name}`, acts: true, press });
 }
 
 /**
  * Returns a list of what is being billed, which is filled in when the leader answers.
  * @param {() => number} [until] The time up to which to add up the cost.
+ * @param {(plan: API.Plan) => void} [loaded]
  * @returns {HTMLElement & { redraw?: () => void }}
  */
-function billedSection(until) {
+function billedSection(until, loaded) {
   const box = el("div.billed", el("p.quiet", "Checking what you're still paying for…"));
   get("api/plan").then(([why, plan]) => {
     box.redraw = () =>
@@ -136,6 +140,7 @@ function billedSection(until) {
           : billedList(plan.costs, until && until() - now(), until ? undefined : (item) => releaseButton(item, box)),
       );
     box.redraw();
+    if (!why) loaded?.(plan);
   });
   return box;
 }
@@ -145,10 +150,19 @@ export const showBilled = operation("plan.get", () => openDialog({ title: "What 
 
 export const endCourse = operation("course.end", () => {
   const lastDay = lastDayField(addDays(isoDate(now()), defaultAccessDays));
-  const billed = billedSection(() => now() + Date.parse(lastDay.value) - Date.parse(isoDate(now())));
+  const remove = el("input", { type: "checkbox" });
+  /** @type {API.Renting | undefined} */
+  let renting;
+  /** @param {API.Plan} plan */
+  const offerRemoval = (plan) => {
+    renting = plan.renting;
+    if (renting?.deployments?.length)
+      billed.before(el("label.choice", remove, "Also remove the container deployments", el("small", removalEffects(renting))));
+  };
+  const billed = billedSection(() => now() + Date.parse(lastDay.value) - Date.parse(isoDate(now())), offerRemoval);
   lastDay.addEventListener("change", () => billed.redraw?.());
   const jobs = participants(view).reduce((sum, p) => sum + p.waiting + p.running, 0);
-  dialog({
+  const box = dialog({
     title: "End the course?",
     yes: "End course",
     danger: true,
@@ -169,6 +183,9 @@ export const endCourse = operation("course.end", () => {
     ],
     do: async () => {
       if (!lastDay.reportValidity() || !(await ask({ last_day: lastDay.value }, "api/course/end"))) return false;
+      box.close();
+      const why = remove.checked && (await deleteDeployments(renting));
+      if (why) return toast(`Course ended, but the deployments weren't removed (see Needs attention). ${why}`, { bad: true });
       return toast(`Course ended. Participants can download their work until ${calendarDay(lastDay.value)}.`, { undo: reopenCourse });
     },
   });

@@ -55,10 +55,11 @@ export function reportSaved(answer, announce = toast) {
  * @param {string} [options.target] The user, machine or step that the form is about.
  * @param {string} options.title
  * @param {string} [options.create] The main button's text while nothing is stored.
+ * @param {boolean} [options.saveUnchanged] Saves even if nothing was edited.
  * @param {(values: Values) => unknown} options.body Controls are filled in by their names.
  * @param {(words: string, values: Values) => void} [options.saved] Replaces the usual confirmation.
  */
-export async function formDialog({ form, target = "", title, create, body, saved }) {
+export async function formDialog({ form, target = "", title, create, saveUnchanged, body, saved }) {
   const [why, values] = await get(`api/form?${new URLSearchParams({ form, target, zone: browserZone })}`);
   if (why) return toast(why, { bad: true });
   if (document.querySelector(`dialog[open][data-form="${form}"]`)) return undefined; // a double click
@@ -68,7 +69,7 @@ export async function formDialog({ form, target = "", title, create, body, saved
     body: body(values),
     do: async () => {
       const edited = Object.entries(readFields(box)).filter(([name, text]) => !values.stored || text !== shown[name]);
-      if (!edited.length) return true;
+      if (!edited.length && !saveUnchanged) return true;
       return complete(box) && reportSaved(await send(form, target, Object.fromEntries(edited)), saved && ((words) => saved(words, values)));
     },
   });

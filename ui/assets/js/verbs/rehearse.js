@@ -57,7 +57,7 @@ export const rehearseOnRental = operation("rental-check.start", async () => {
   const estimate = plan?.check_estimate;
   if (!estimate) return;
   if (plan.rent_check?.result === "running") return toast("A rehearsal is already running. Follow it on the Plan page.");
-  const { type, gpu, spot, price } = estimate;
+  const { type, gpu, spot, price, location } = estimate;
   const advice = await previewRenting({ type1: type });
   if (document.querySelector("dialog[open]")) return;
   const { address_failure: failure, address_warning: warning, costs } = plan;
@@ -81,12 +81,18 @@ export const rehearseOnRental = operation("rental-check.start", async () => {
     also: workingGpus(view).length > 0 && button("Rehearse without renting", { press: async () => (await begin()) && box.close() }),
     body: [
       failure ? notice(failure, "bad") : warning && notice(warning),
-      el("p", "This rents the GPU that your class would get now, and deletes it afterwards. It continues if you close this page."),
+      el("p", "This rents the GPU that your class would get now, and releases it afterwards. It continues if you close this page."),
       missing && notice(`A full rehearsal isn't possible yet. ${missing}`),
       !missing && obstacle && notice(`${summary(obstacle)} Unless you've fixed this, a template may fail.`),
       tooSmall && notice(`${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in the renting settings.`),
       el("label", "What to test", scope),
-      el("p", el("b", gpu.replace(" x ", " × ")), `${spot ? " (spot)" : ""} at ${showHourly(price, costs.display)}`),
+      el(
+        "p",
+        el("b", gpu.replace(" x ", " × ")),
+        `${spot ? " (spot)" : ""} at ${showHourly(price, costs.display)}`,
+        location && ` in ${location}`,
+      ),
+      estimate.without_volume && notice("It will run without your shared volume, so it downloads the models on paid time."),
       expected,
     ],
     do: async () => {

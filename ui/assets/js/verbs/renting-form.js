@@ -155,6 +155,7 @@ export class RentingForm {
   #others = el("div", { "data-types": "others" });
   #converted = el("span.sub");
   #comparison = el("span.sub");
+  #switching = el("span.sub.tone", { "data-tone": "hold" });
   #ceiling = el("p");
   /** @type {HTMLInputElement} */
   #widen = el("input", { type: "checkbox" });
@@ -167,6 +168,7 @@ export class RentingForm {
   constructor({ renting, costs: { budget } }, fields, preview) {
     this.currency = Object.keys(renting.balance ?? {})[0] ?? (budget.currency || "EUR");
     this.entered = budget.entered_currency || budget.currency || this.currency;
+    this.running = renting.machines.filter((row) => ["requested", "running"].includes(row.stage));
     this.offeredPrice = preview.fields.price;
     const restricted = renting.max_machines > 0 && !fields.price;
     this.#widen.checked = !restricted;
@@ -194,9 +196,9 @@ export class RentingForm {
           Object.entries(kinds).map(([value, text]) => el("option", { value }, text)),
         ),
       ),
-      el("div.notes", this.#comparison),
+      el("div.notes", this.#comparison, this.#switching),
       notesFor("kind"),
-      el("label", "GPU type", typeSelect("type1", "The best within your price")),
+      el("label", "GPU type", typeSelect("type1", "Automatic, within your price")),
       notesFor("type1"),
       notesFor("stock"),
       field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
@@ -271,6 +273,9 @@ export class RentingForm {
     const containers = this.#control("kind").value === "containers";
     for (const name of ["disk", "image"]) this.#control(name).parentElement.hidden = containers;
     this.#control("container_image").parentElement.hidden = !containers;
+    this.#switching.textContent = this.running.some((row) => Boolean(row.container) !== containers)
+      ? `This applies to new rentals. Running ${containers ? "machines" : "containers"} are kept until they are no longer needed, or you release them.`
+      : "";
     this.#outdated = true;
     if (this.#asking) return;
     this.#asking = true;

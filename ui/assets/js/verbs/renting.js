@@ -1,11 +1,12 @@
 // Renting GPU machines at Verda: the settings, and renting, adopting and releasing one machine.
 import { showHourly } from "../costs.js";
 import { el } from "../dom.js";
+import { post } from "../feed.js";
 import { button } from "../parts/button.js";
 import { copyable } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { order, plan } from "../plan.js";
-import { clock } from "../words.js";
+import { clock, count, list } from "../words.js";
 import { ask, can, operation } from "./do.js";
 import { field, formDialog, openDialog, reportSaved, submit } from "./form.js";
 import { inOrder, listTypes, RentingForm, spotLabel, termsOf, typeSelect } from "./renting-form.js";
@@ -36,7 +37,13 @@ async function openSettings(widen) {
     form = new RentingForm(account, fields, preview);
     return form.body;
   };
-  await formDialog({ form: "renting", title: was.on ? "Renting settings" : "Turn on renting", create: "Turn on", body });
+  await formDialog({
+    form: "renting",
+    title: was.on ? "Renting settings" : "Turn on renting",
+    create: "Turn on",
+    saveUnchanged: true,
+    body,
+  });
   form?.opened(widen);
 }
 
@@ -55,31 +62,43 @@ export const turnOffRenting = can(() =>
     do: () => order({ verb: "renting/off" }),
     body: el(
       "p",
-      plan?.renting?.containers ? "Containers will finish their current jobs and stop. Their deployment and models are kept. " : "",
+      plan?.renting?.deployments?.length
+        ? "Containers will finish their current jobs and stop. Their deployments and disks are kept until you remove them. "
+        : "",
       "Rented machines will finish their current jobs and then be deleted. Adopted machines are kept, and billed, until the time you chose for them. Nothing will be rented for scheduled classes or overnight renders.",
     ),
   }),
 );
 
-/** Deletes the container deployment that the workshop created, after asking. */
-export const removeDeployment = operation("renting.remove-deployment", () =>
+/** @type {(renting: API.Renting) => string} Says what deleteDeployments does. */
+export const removalEffects = ({ on, containers, deployments }) =>
+  `This ${on && containers ? "turns off renting and " : ""}permanently deletes ${list(deployments)} at Verda, with each deployment's disk, secret and Tailscale key. ` +
+  "Takes, uploads and your shared volume are kept. If you choose Containers again, ComfyUI and the deleted models are downloaded on paid time.";
+
+/** @type {(renting: API.Renting) => Promise<string>} Returns why it failed, or "". Renting containers would create them again. */
+export async function deleteDeployments({ on, containers }) {
+  const [why] = on && containers ? await post({ verb: "renting/off" }, "api/plan") : [""];
+  return why || (await post({ verb: "renting/remove-deployment" }, "api/plan"))[0];
+}
+
+/** Deletes the container deployments that the workshop created, after asking. */
+export const removeDeployments = operation("renting.remove-deployment", async () => {
+  const renting = (await enquire(""))?.renting;
+  if (!renting || document.querySelector("dialog[open]")) return;
+  if (!renting.deployments?.length) return toast("The container deployments have already been removed.");
+  const all = count(renting.deployments.length, "container deployment");
   openDialog({
-    title: "Remove the container deployment?",
+    title: `Remove ${all}?`,
     yes: "Remove",
     danger: true,
-    do: () => order({ verb: "renting/remove-deployment" }),
-    body: [
-      el(
-        "p",
-        `This permanently deletes ${plan.renting.managed_deployment} at Verda, with the models and ComfyUI on its own disk, its secret and its Tailscale key.`,
-      ),
-      el(
-        "p",
-        "Takes, uploads and your shared volume are kept. If you choose Containers again, the deleted files are downloaded on paid time.",
-      ),
-    ],
-  }),
-);
+    body: el("p", removalEffects(renting)),
+    do: async () => {
+      const why = await deleteDeployments(renting);
+      toast(why || `Removed ${all}.`, { bad: Boolean(why) });
+      return !why;
+    },
+  });
+});
 
 /** Rents one machine, or shows the calls that would. */
 export const rentMachine = operation("forms.rent.save", async () => {
@@ -116,7 +135,7 @@ export const rentMachine = operation("forms.rent.save", async () => {
     also: button("Dry run", { press: dryRun }),
     body: [
       el("label", "GPU type", type),
-      !account.renting.types?.length && el("p.quiet", "The suggested type is the best value for your class size and rehearsal times."),
+      !account.renting.types?.length && el("p.quiet", "The suggested type is the one that a class would try first."),
       el("label.inline", spot, spotLabel),
       hoursField(),
       el(
@@ -150,18 +169,22 @@ export const addGPU = operation("renting.rent", () => {
   });
 });
 
+/** @type {(machine: API.Machine) => boolean} */
+export const isContainer = ({ replica, rental }) =>
+  replica || plan?.renting?.machines.some((row) => row.container && row.name === rental.name);
+
 /** Releases a rented machine, after asking. */
-export const releaseMachine = can((/** @type {{ name: string }} */ machine) =>
+export const releaseMachine = can((/** @type {API.Machine} */ machine) =>
   openDialog({
     title: `Release ${machine.name}?`,
     yes: "Release",
     danger: true,
-    do: () => order({ verb: "renting/release", name: machine.name }),
+    do: () => order({ verb: "renting/release", name: machine.rental.name }),
     body: [
       el(
         "p",
-        plan?.renting?.machines.some((row) => row.container && [row.name, row.node].includes(machine.name))
-          ? "Verda chooses which container stops, so all of them finish their current jobs first. The others then resume. ComfyUI and the models are kept."
+        isContainer(machine)
+          ? "The container will finish its current jobs, store their results and stop. Other containers keep running. Its deployment is kept, with ComfyUI and the models."
           : "The machine will finish its current jobs and store their results. It will then be permanently deleted, along with its OS volume. The shared volume is kept.",
       ),
       el(

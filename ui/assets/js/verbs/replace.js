@@ -2,21 +2,25 @@
 import { el } from "../dom.js";
 import { post } from "../feed.js";
 import { order } from "../plan.js";
+import { view } from "../store.js";
 import { operation } from "./do.js";
 import { openDialog } from "./form.js";
-import { releaseMachine } from "./renting.js";
+import { isContainer, releaseMachine } from "./renting.js";
 
 const verb = "renting/replace";
 
 /** @type {Set<string>} The machines with a request under way, so that a double click sends only one. */
 const pending = new Set();
 
+/** @type {(name: string) => string} Returns a rental's name in the list of machines, which differs for a container. */
+export const rowName = (name) => view.machines.find((m) => m.rental?.name === name)?.name ?? name;
+
 /** @param {string} name */
 async function replace(name) {
   const [question, , code] = await post({ verb, name, dry_run: true }, "api/plan");
   if (code !== "quota") return order({ verb, name }); // which also reports any other refusal
   return openDialog({
-    title: `Replace ${name}?`,
+    title: `Replace ${rowName(name)}?`,
     yes: "Delete machine",
     no: "Keep waiting",
     danger: true,
@@ -25,7 +29,7 @@ async function replace(name) {
   });
 }
 
-/** Orders a replacement. If the silent machine must be deleted first, it says what could be lost, and asks. */
+/** Orders a replacement. If the faulty machine must be deleted first, it says what could be lost, and asks. */
 export const replaceMachine = operation("renting.replace", (/** @type {string} */ name) => {
   if (pending.has(name)) return;
   pending.add(name);
@@ -33,18 +37,21 @@ export const replaceMachine = operation("renting.replace", (/** @type {string} *
 });
 
 /** Releases a machine that can't finish its jobs or store their results first, after asking. */
-const releaseSilentMachine = operation("renting.release", (/** @type {{ name: string }} */ { name }) =>
+const releaseSilentMachine = operation("renting.release", (/** @type {API.Machine} */ machine) =>
   openDialog({
-    title: `Release ${name}?`,
+    title: `Release ${machine.name}?`,
     yes: "Release",
     danger: true,
     body: el(
       "p",
-      "This machine isn't responding. It will be permanently deleted with everything on its disk, including any result that hasn't reached the server. Those jobs will run again, on a new rental if necessary. Stored takes and the shared volume are kept.",
+      isContainer(machine)
+        ? "This container isn't responding. Stopping it loses "
+        : "This machine isn't responding. It will be permanently deleted with everything on its disk, including ",
+      "any result that hasn't reached the server. Those jobs will run again, on a new rental if necessary. Stored takes and the shared volume are kept.",
     ),
-    do: () => order({ verb: "renting/release", name }),
+    do: () => order({ verb: "renting/release", name: machine.rental.name }),
   }),
 );
 
 /** @type {(machine: API.Machine) => unknown} */
-export const releaseRental = ({ state, rental }) => (state === "not-responding" ? releaseSilentMachine : releaseMachine)(rental);
+export const releaseRental = (machine) => (machine.state === "not-responding" ? releaseSilentMachine : releaseMachine)(machine);

@@ -23,7 +23,7 @@ import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
 import { rehearse } from "../verbs/rehearse.js";
-import { manageAgain, rentingSettings, widenRenting } from "../verbs/renting.js";
+import { manageAgain, removeDeployments, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
@@ -93,6 +93,7 @@ const actions = {
   "replace-model": ({ model }) => replaceModel(modelOf(model)),
   "model-link": ({ model }) => byLink(modelOf(model)),
   "prepare-templates": () => prepareTemplates(),
+  "remove-deployments": () => removeDeployments(),
   "remove-outside-days": () => removeOutsideDays(),
   "rehearse": () => rehearse(),
   "release-worker": onWorker(release),

@@ -11,7 +11,8 @@ import { gpuState, pauseOf, short, toneOf } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/machines.js";
 import { setPrice } from "../verbs/plan.js";
-import { releaseRental, replaceMachine } from "../verbs/replace.js";
+import { isContainer } from "../verbs/renting.js";
+import { releaseRental, replaceMachine, rowName } from "../verbs/replace.js";
 import { bytes, clock, joined, since, span, upper } from "../words.js";
 
 export const machineList = el("ul.machines");
@@ -28,7 +29,7 @@ const isAbsent = ({ state }) => ["not-responding", "offline", "deleting", "delet
 /** @type {(machine: API.Machine, rented: API.RentedMachine | undefined) => unknown[]} Says why a rental is kept, or why it was released. */
 function rentalReasons({ name, rental, state }, rented) {
   if (!rental.active) return [rented?.released && rented.words];
-  if (state === "not-responding") return ["Still being billed"];
+  if (state === "not-responding" || rental.replaceable || rental.replaced_by) return ["Still being billed"];
   if (plan?.rent_check?.result === "running" && plan.rent_check.machine === rental.name) return ["Will be deleted after the rehearsal"];
   return [
     plan?.renting?.wanted?.find((w) => [name, rental.name].includes(w.name))?.words,
@@ -94,8 +95,8 @@ function rowData(machine) {
       node?.seen && `Last seen ${since(now() - node.seen)}`,
       node?.waits && upper(node.waits),
       ...(rental ? rentalReasons(machine, rented) : []),
-      rental?.replaces && `Replaces ${rental.replaces}`,
-      rental?.replaced_by && `Replaced by ${rental.replaced_by}`,
+      rental?.replaces && `Replaces ${rowName(rental.replaces)}`,
+      rental?.replaced_by && `Replaced by ${rowName(rental.replaced_by)}`,
     ]),
     facts: joined([
       kindOf(machine, node),
@@ -122,7 +123,7 @@ function machineMenu(machine, node) {
     rental && {
       icon: "close",
       words: "Release",
-      hint: "Deletes the machine and ends its bill.",
+      hint: isContainer(machine) ? "Stops this container." : "Deletes the machine and ends its bill.",
       danger: true,
       run: () => releaseRental(machine),
     },

@@ -102,7 +102,7 @@ function totalsOf(c) {
     sums(c.spent)
       ? { name: `${show(c.spent)} spent so far`, line: sums(c.idle) && `Includes ${show(c.idle)} for idle time` }
       : { name: "Nothing spent so far", line: "Your own machines only count if you set their price on the Machines page." },
-    sums(c.hour) && { name: `Currently ${show(c.hour)} per hour`, line: c.billed?.every((item) => item.kind === "volume") && "For storage, which is billed even when no GPU is running" },
+    sums(c.hour) && { name: `Currently ${show(c.hour)} per hour`, line: c.billed?.every((item) => ["volume", "deployment"].includes(item.kind)) && "For storage, which is billed even when no GPU is running" },
     sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `By ${when(c.until)}, including the timetable, storage and what you have already spent` },
     c.forecast_at_max_price && {
       name: `Up to ${show(c.forecast_at_max_price)} at your highest price`,

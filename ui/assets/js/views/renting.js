@@ -12,7 +12,7 @@ import * as verbs from "../verbs/renting.js";
 import { count, upper } from "../words.js";
 import { fixButtons } from "./fixes.js";
 
-/** @typedef {{ key: string, name: string, line: string, problem?: API.Problem, state?: [string, string], act?: "adopt" }} Row */
+/** @typedef {{ key: string, name: string, line: string, problem?: API.Problem, state?: [string, string], act?: "adopt" | "remove" }} Row */
 
 const summary = el("p.verdict"),
   pending = el("ul.list"),
@@ -37,8 +37,7 @@ function summarise(renting, costs) {
   if (!renting.connected) return "Connect your Verda account to rent GPUs automatically.";
   const balance = showSums(renting.balance, costs.display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
-  const kept = renting.managed_deployment ? " Your container deployment is kept at Verda." : "";
-  if (!renting.on) return `Renting is off.${kept}${prepaid}`;
+  if (!renting.on) return `Renting is off.${prepaid}`;
   const limit = renting.deployment
     ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})`
     : `up to ${count(renting.max_machines, renting.containers ? "container" : "machine")}`;
@@ -78,6 +77,15 @@ const otherRows = (renting, { display }) =>
       line: joined([kinds[item.kind], item.location, item.kind !== "shared-volume" && upper(item.status), showHourly(item.price, display)]),
     }));
 
+/** @type {(renting: API.Renting) => Row[]} */
+const deploymentRows = ({ deployments, connected, on, containers }) =>
+  (deployments ?? []).map((name) => ({
+    key: name,
+    name,
+    act: connected && !(on && containers) ? "remove" : undefined,
+    line: "Container deployment, with its disk, secret and key · Disk price unknown",
+  }));
+
 /** @type {(item: Row) => HTMLElement} */
 const drawRow = (item) =>
   row(
@@ -86,6 +94,7 @@ const drawRow = (item) =>
     item.state && pill(...item.state),
     ...(item.problem ? fixButtons(item.problem) : []),
     item.act === "adopt" && button("Adopt", { label: `Adopt ${item.name}`, acts: true, press: () => verbs.adoptMachine(item) }),
+    item.act === "remove" && action("Remove deployments", verbs.removeDeployments),
   );
 
 /** @type {(words: string, press: () => unknown, icon?: string) => HTMLElement} */
@@ -97,29 +106,23 @@ export function drawRenting() {
     costs = plan?.costs;
   const off = renting?.connected && !renting.on,
     on = renting?.connected && renting.on;
-  const removable = renting?.connected && renting.managed_deployment && !(on && renting.containers);
   summary.textContent = renting ? summarise(renting, costs) : unknown;
   parts(actions, [
     ["connect", (renting && !renting.connected) || null, () => action("Connect Verda", () => editConnection("verda"))],
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
     [
       "more",
-      on || removable ? `${on} ${removable}` : null,
+      on || null,
       () =>
         more("renting", [
-          ...(on
-            ? [
-                { words: "Renting settings", run: () => verbs.rentingSettings() },
-                "-",
-                { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
-              ]
-            : []),
-          ...(removable ? [{ words: "Remove container deployment", danger: true, run: () => verbs.removeDeployment() }] : []),
+          { words: "Renting settings", run: () => verbs.rentingSettings() },
+          "-",
+          { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
         ]),
     ],
   ]);
   fill(pending, renting ? pendingRows(renting) : [], "key", drawRow, "");
-  const unmanaged = renting ? otherRows(renting, costs) : [];
+  const unmanaged = renting ? [...deploymentRows(renting), ...otherRows(renting, costs)] : [];
   fill(others, unmanaged, "key", drawRow, "");
   othersHead.hidden = !unmanaged.length;
 }
