@@ -1487,6 +1487,8 @@ declare namespace API {
     basic: CheckCost;
     with_render: CheckCost;
     with_rehearsal: CheckCost;
+    location?: string;
+    without_volume?: boolean;
   };
   type CheckStep = {
     step: string;
@@ -1915,6 +1917,8 @@ declare namespace API {
     ram_gb?: number;
     stock_elsewhere?: Array<string>;
     spot_stock_elsewhere?: Array<string>;
+    prices?: Record<string, number>;
+    spot_prices?: Record<string, number>;
     recommended?: boolean;
     too_small?: boolean;
     over_price?: boolean;
@@ -2253,6 +2257,8 @@ declare namespace API {
     ram_gb?: number;
     stock_elsewhere?: Array<string>;
     spot_stock_elsewhere?: Array<string>;
+    prices?: Record<string, number>;
+    spot_prices?: Record<string, number>;
   };
   type OfficialtemplatesChoice = {
     preview: PreviewPreview;
@@ -2628,6 +2634,7 @@ declare namespace API {
     problems: Array<Problem> | null;
     target_note?: string;
     extra?: ExtraMachine;
+    deployments?: Array<string>;
     managed_deployment?: string;
   };
   type Request = {
