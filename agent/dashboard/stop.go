@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -80,13 +81,15 @@ func rentedMachines(r operations.Renting) (arriving, atLimit bool) {
 	return arriving, r.Settings.On && r.Settings.Deployment == "" && active >= r.Settings.MaxMachines
 }
 
-// lastRentalLost returns when the last working rental was released, if it had failed or been reclaimed, or else 0.
+// lastRentalLost returns when a rental last failed or was reclaimed, or 0 if another has worked since.
 func lastRentalLost(r operations.Renting) int64 {
 	var lost, worked int64
 	for _, row := range r.Machines {
 		switch {
+		case health.Failed(row):
+			lost = max(lost, row.Released)
 		case row.Ready == 0:
-		case slices.Contains([]operations.Reason{operations.ReleasedSilent, operations.ReleasedInterrupted, operations.ReleasedReclaimed}, row.Reason):
+		case row.Reason == operations.ReleasedInterrupted, row.Reason == operations.ReleasedReclaimed:
 			lost = max(lost, row.Released)
 		case row.Stage.Active():
 			return 0

@@ -73,14 +73,14 @@ var (
 	LastGPULost = declare(Kind{
 		Code: "last-gpu-lost", Level: status.Fail, Blocks: status.BlocksJobs, Check: "GPUs", Notify: "no-gpu",
 		Title:   "No GPU available",
-		Summary: "The last GPU went offline, and its replacement hasn't started yet.",
+		Summary: "The last GPU failed or went offline, and its replacement hasn't started yet.",
 		Advice:  "Another machine will be started automatically. Jobs keep their positions in the queue.",
 		Button:  viewMachines,
 	})
 	ReplacementStarting = declare(Kind{
 		Code: "replacement-starting", Level: status.Fail, Blocks: status.BlocksJobs, Check: "GPUs", Notify: "no-gpu",
 		Title:   "No GPU available",
-		Summary: "The last GPU went offline. A replacement is starting.",
+		Summary: "The last GPU failed or went offline. A replacement is starting.",
 		Advice:  "Jobs keep their positions in the queue, and will resume as soon as {node} is ready.",
 		Button:  viewMachine,
 	})
