@@ -170,6 +170,12 @@ func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
 				}
 			}
 		}
+		if name == "renting" { // An unchanged save retries failed rentals.
+			if len(*sent) != 2 {
+				t.Errorf("two unchanged saves of %s sent %+v", name, *sent)
+			}
+			*sent = nil
+		}
 		for field := range values.Fields {
 			for _, junk := range []string{"junk", "-1", "1e999", "1.000", "01/02/2027", "\xff", strings.Repeat("9", 5000)} {
 				if checkedLater.MatchString(field) {
