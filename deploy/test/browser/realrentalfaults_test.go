@@ -27,7 +27,7 @@ import (
 
 const mountError = "mount.nfs: access denied by server"
 
-// crashSwitch goes before main.py. It ends ComfyUI if there is a file named after its port. The
+// crashSwitch goes before main.py. It ends ComfyUI if a folder has a file named after its port. The
 // delay makes every restart look like a healthy one at first.
 const crashSwitch = `import os, sys, threading, time
 def crash_on_request(path: str) -> None:
@@ -37,7 +37,7 @@ def crash_on_request(path: str) -> None:
     print("RuntimeError: planted crash", flush=True)
     os._exit(1)
 if "--port" in sys.argv:
-    switch = os.path.join(os.path.dirname(os.path.abspath(__file__)), "crash-" + sys.argv[sys.argv.index("--port") + 1])
+    switch = os.path.join(%q, "crash-" + sys.argv[sys.argv.index("--port") + 1])
     threading.Thread(target=crash_on_request, args=[switch], daemon=True).start()
 `
 
@@ -80,7 +80,7 @@ type faultyClass struct {
 // the dashboard with the Verda account throughout. It waits for the real deadlines.
 func TestRealRentalFaults(t *testing.T) {
 	c := &faultyClass{pageSetup: &pageSetup{classFixture: newClassFixture(t)}}
-	c.writeSource(t, "main.py", crashSwitch+fileText(t, filepath.Join(c.comfyUI, "main.py")))
+	c.writeSource(t, "main.py", fmt.Sprintf(crashSwitch, c.comfyUI)+fileText(t, filepath.Join(c.comfyUI, "main.py")))
 	webhook := httptest.NewServer(http.HandlerFunc(c.recordNotification))
 	t.Cleanup(webhook.Close)
 	account := rented.NewAccount(t, c.machineFlags(t)...)
@@ -270,6 +270,8 @@ func falseClaims(p pageSample, messages []string, faulty, next string, failed bo
 		"Needs attention leaves out the faulty machine":  p.is(faulty, "not-working") && !strings.Contains(attention, faulty),
 		"Replace is offered although it has been done":   listed && p.Rows[faulty].Replace,
 		"the replacement is shown as faulty":             p.Rows[next].Replace || p.is(next, "not-working", "not-responding"),
+		"the outage is called resolved too early":        strings.Contains(text, "Resolved: No GPU") && !p.is(next, "idle", "rendering"),
+		"the bar ignores the replacement":                listed && p.Title == "Standing by",
 		"the replacement was released":                   p.is(next, "finishing", "deleting", "deleted"),
 	}
 }
