@@ -180,3 +180,10 @@ func TestFailingSetupIsNotShownAsStandingBy(t *testing.T) {
 		t.Errorf("the bar shows %+v %q", head.Stopped, head.Standby)
 	}
 }
+
+func TestRentalIsNotFaultyBeforeItsFirstReport(t *testing.T) {
+	v := fleet{}.node(first, reports.StateSilent).rent(operations.Rented{Name: first, Stage: operations.StageRunning}).resolve(attention.Supply{Arriving: true})
+	if row := v.Machines[0]; row.State != status.MachineOrdered || row.Rental.Replaceable {
+		t.Errorf("got %+v", row)
+	}
+}

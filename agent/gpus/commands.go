@@ -330,8 +330,8 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	out = append(out, f.dog.idleFor(f.meter)...)
 	for _, w := range f.everyone() {
 		if w.process != nil {
-			if s := w.process.State(); s.Phase == comfyui.Looping && (!s.GPUCheck.Failed || w.extra != nil) {
-				out = append(out, reports.Wrong{Kind: reports.WrongLoops, Worker: w.id, Text: w.label() + s.Problem, Since: s.Since.UnixMilli()})
+			if s := w.process.State(); s.LoopProblem != "" && (!s.GPUCheck.Failed || w.extra != nil) {
+				out = append(out, reports.Wrong{Kind: reports.WrongLoops, Worker: w.id, Text: w.label() + s.LoopProblem, Since: s.Since.UnixMilli()})
 			} else if s.Unlisted != "" {
 				out = append(out, reports.Wrong{Kind: reports.WrongUnlisted, Worker: w.id, Text: s.Unlisted})
 			}

@@ -272,6 +272,7 @@ func falseClaims(p pageSample, messages []string, faulty, next string, failed bo
 		"the replacement is shown as faulty":             p.Rows[next].Replace || p.is(next, "not-working", "not-responding"),
 		"the outage is called resolved too early":        strings.Contains(text, "Resolved: No GPU") && !p.is(next, "idle", "rendering"),
 		"the bar ignores the replacement":                listed && p.Title == "Standing by",
+		"the crashes are said to be over":                p.is(faulty, "not-working") && strings.Contains(text, `"loops@`+faulty+`","over":true`),
 		"the replacement was released":                   p.is(next, "finishing", "deleting", "deleted"),
 	}
 }

@@ -51,6 +51,8 @@ type State struct {
 	GPUCheck GPUCheck
 	// OptionalArg is the Config.OptionalArg that it was last started with, or "".
 	OptionalArg string
+	// LoopProblem is the Problem of a crash loop. It is kept through further starts, until one succeeds.
+	LoopProblem string
 }
 
 // Config of a Process.
@@ -264,6 +266,12 @@ func (p *Process) note(change func(*State)) {
 	defer p.mu.Unlock()
 	before := p.state.Phase
 	change(&p.state)
+	switch p.state.Phase {
+	case Looping:
+		p.state.LoopProblem = p.state.Problem
+	case Ready, Stopped:
+		p.state.LoopProblem = ""
+	}
 	if p.state.Phase != before {
 		p.state.Since = time.Now()
 	}

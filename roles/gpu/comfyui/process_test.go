@@ -278,6 +278,9 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 			if !strings.Contains(s.Problem, c.want) {
 				t.Errorf("it says %q, want %q", s.Problem, c.want)
 			}
+			if kept := p.State().LoopProblem; !strings.Contains(kept, c.want) {
+				t.Errorf("it keeps %q for the next start, want %q", kept, c.want)
+			}
 		})
 	}
 }
