@@ -3,6 +3,7 @@ package agent
 import (
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/internal/api"
+	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -28,3 +29,10 @@ func (a *Agent) DashboardRoutes() []string { return ui.Routes(a.dashboard) }
 
 // Operations is the table of the admin API.
 func (a *Agent) Operations() api.Table { return a.operations }
+
+// AssumeAddressIsDown keeps Take over from connecting to the usual address.
+func (a *Agent) AssumeAddressIsDown() {
+	down := &failover{}
+	down.answer(publicaddress.Absent)
+	a.admin.Address = down
+}

@@ -37,7 +37,9 @@ func (a *clusterStage) openEndpoint() error {
 	connections := listener.ForGateway()
 	connections.BBR = !a.cfg.DisableBBR
 	var ln net.Listener
-	if ln, err = listener.Open(a.cfg.Logger, "gateway-listen", a.cfg.GatewayListen, connections); err != nil {
+	if a.cfg.GatewayListener != nil {
+		ln = listener.New(a.cfg.GatewayListener, connections)
+	} else if ln, err = listener.Open(a.cfg.Logger, "gateway-listen", a.cfg.GatewayListen, connections); err != nil {
 		return err
 	}
 	if manager != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/internal/connections"
+	"github.com/ahelme/comfyume/agent/internal/forks"
 	"github.com/ahelme/comfyume/agent/internal/frontends"
 	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/node"
@@ -20,6 +21,7 @@ type clusterStage struct {
 	startup       *startup.Gate       // open once the node can answer ordinary requests
 	connections   *connections.Service
 	backupManager *backups.Manager
+	guard         *forks.Guard // nil on a GPU-only machine
 }
 
 // openCluster opens the file store and, on a server, the replicated log.
@@ -41,9 +43,14 @@ func openCluster(ctx context.Context, a *networkStage) (*clusterStage, error) {
 	a.site.DelayRequests(gate.WaitForRoute)
 	a.options.Switcher = switcher // The released Join has no parameter for it.
 	a.options.Join(n)
+	manager := backups.NewManager(&a.cfg, saved)
+	var guard *forks.Guard
+	if n.Core != nil {
+		guard = forks.NewGuard(&a.cfg, n, manager)
+	}
 	return &clusterStage{
 		networkStage: a, node: n, opened: time.Now(), frontend: switcher, startup: gate,
-		connections: saved, backupManager: backups.NewManager(&a.cfg, saved),
+		connections: saved, backupManager: manager, guard: guard,
 	}, nil
 }
 

@@ -50,6 +50,9 @@ func startNode(a *serviceStage) (*nodeStage, error) {
 		return nil, err
 	}
 	a.stack.Run("connections", a.connections.Run)
+	if a.guard != nil {
+		a.stack.Run("takeover markers", a.guard.Run)
+	}
 	return &nodeStage{serviceStage: a, operations: table, dashboard: board, replacement: replacing}, nil
 }
 

@@ -60,7 +60,7 @@ func buildServices(a *clusterStage) (*serviceStage, error) {
 	notifier.Connect(a.connections, a.node.Reports.List) // The released New has no parameters for these.
 	leave, reviews := make(chan struct{}), review.New(a.node, a.instructor())
 	commands := admin.NewWith(actions, source, admin.Services{
-		Site: a.site, Options: a.options, Accounts: users, Backups: a.backupManager, Gateway: &a.roles.gateway, Left: leave,
+		Site: a.site, Options: a.options, Accounts: users, Backups: a.backupManager, Gateway: &a.roles.gateway, Left: leave, Guard: a.guard,
 	})
 	return &serviceStage{
 		clusterStage: a, accounts: users, sign: sign, models: modelFiles, invites: invites, standby: spare, operator: op,

@@ -90,6 +90,7 @@ declare namespace API {
     | "machines.only-copies"
     | "recovery.preview"
     | "recovery.start"
+    | "recovery.continue"
     | "instructor.change-password"
     | "recovery.status"
     | "recovery.hand-back"
@@ -1156,6 +1157,10 @@ declare namespace API {
       reply: StorageReport;
     };
     "api/takeover": {
+      request: unknown;
+      reply: AdminForecast;
+    };
+    "api/takeover/continue": {
       request: unknown;
       reply: AdminForecast;
     };

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
+	"github.com/ahelme/comfyume/agent/internal/forks"
 	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/options"
@@ -35,7 +36,8 @@ type API struct {
 	node     *node.Node
 	source   ui.Source
 	archives archiveReview
-	taking   sync.Mutex // two requests must not start two generations
+	guard    *forks.Guard // may be nil
+	taking   sync.Mutex   // two requests must not start two generations
 
 	Site    *site.Site
 	Address publicaddress.Checker // asks the usual address before a takeover
@@ -64,6 +66,7 @@ type Services struct {
 	Options  *options.Options
 	Accounts *accounts.Accounts // nil without a gateway
 	Backups  *backups.Manager
+	Guard    *forks.Guard                     // nil on a GPU-only machine
 	Gateway  *atomic.Pointer[gateway.Gateway] // empty unless this node's gateway is running
 	Left     chan<- struct{}                  // the API closes it when the node has left the workshop
 }
@@ -71,7 +74,7 @@ type Services struct {
 // NewWith returns a complete API. New leaves the exported fields to its caller.
 func NewWith(actions *Actions, source ui.Source, with Services) *API {
 	return &API{
-		cfg: actions.cfg, node: actions.node, Sign: actions.sign, Door: actions.address, source: source,
+		cfg: actions.cfg, node: actions.node, Sign: actions.sign, Door: actions.address, source: source, guard: with.Guard,
 		Site: with.Site, Address: publicaddress.Member{Key: actions.node.Key}, Accounts: with.Accounts, Shown: with.Options.Shown,
 		Gateway: with.Gateway.Load, Backups: with.Backups.Current, Left: sync.OnceFunc(func() { close(with.Left) }),
 	}

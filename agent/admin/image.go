@@ -82,6 +82,9 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	if err != nil {
 		return "", err
 	}
+	if err := c.Raft.Held(ctx); err != nil {
+		return "", err
+	}
 	if archives := c.Machine.Course().Archives; len(archives) > 0 {
 		if body, _, err = backups.AddArchives(bytes.NewReader(body), archives); err != nil {
 			return "", err

@@ -30,6 +30,7 @@ func (a *API) Operations() api.Table {
 		api.Op("machines.only-copies", "GET /api/node/only-copies", api.Machines, api.JSON(a.onlyCopies), "Count the files that would be lost with the machine that has this ID."),
 		api.Op("recovery.preview", "GET /api/takeover", api.Machines, api.Get(a.previewTakeover), "Say what making this server the leader would do."),
 		api.Op("recovery.start", "POST /api/takeover", api.Machines, api.Get(a.takeOver), "Make this server the leader, when there is none.", state.TookOver("")),
+		api.Op("recovery.continue", "POST /api/takeover/continue", api.Machines, api.Get(a.continueHere), "Continue on a superseded leader, without the other server's newer work.", state.TookOver("")),
 		api.Op("instructor.change-password", "POST /api/password", api.Instructor("change the instructor's password"), api.JSON(a.changeInstructorPassword),
 			"Change the instructor's password, and end their sessions.", &state.SetInstructor{}).Needs("current", "password"),
 	})

@@ -48,6 +48,9 @@ func (a *API) takeoverRisks() (risks []string) {
 		risks = append(risks, fmt.Sprintf("%s has the workshop's data up to %s.", name, at))
 	}
 	risks = append(risks, "Changes that never reached this machine will be missing. If the main server returns, your administrator can salvage that work.")
+	if a.Backups == nil || a.Backups() == nil {
+		risks = append(risks, name+" shares no backups with the main server. If that server returns while "+name+" is offline, it will continue from its old data.")
+	}
 	if !a.cfg.Has(cluster.Gateway) {
 		risks = append(risks, name+" can't serve participants, so they will need another server to connect to.")
 	}
@@ -67,4 +70,14 @@ func (a *API) takeOver(ctx context.Context) (Forecast, error) {
 		return f, err
 	}
 	return a.lead(ctx, f)
+}
+
+// continueHere starts a generation after the one that superseded this server.
+func (a *API) continueHere(ctx context.Context) (Forecast, error) {
+	a.taking.Lock()
+	defer a.taking.Unlock()
+	if len(a.guard.Problems()) == 0 {
+		return Forecast{}, cluster.Errorf(cluster.Conflict, "%s isn't waiting for another server. If the warning is still shown, open the leader's own dashboard.", a.node.Self.Name)
+	}
+	return a.lead(ctx, Forecast{Verb: "recover", Allowed: true})
 }

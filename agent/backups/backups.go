@@ -188,6 +188,9 @@ const unreachableRetry = time.Minute
 // turn makes a backup in each place if one is due, and returns the time until the next turn.
 func (b *Backups) turn(ctx context.Context) time.Duration {
 	next := b.cfg.BackupEvery
+	if b.core.Log.Held(ctx) != nil {
+		return time.Second
+	}
 	b.goOn(ctx)
 	for _, p := range b.places {
 		p.mu.Lock()
@@ -252,6 +255,9 @@ func (b *Backups) covered(p *backupPlace, at time.Time) {
 // make makes a backup now. Another machine that makes one in the same place is no
 // failure, and its backup counts, for what it has.
 func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, error) {
+	if err := b.core.Log.Held(ctx); err != nil {
+		return nil, err
+	}
 	begin := time.Now()
 	p.mu.Lock()
 	repaired := p.damaged // damage that is found during this backup needs another one

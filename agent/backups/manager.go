@@ -307,3 +307,23 @@ func (m *Manager) Checks() []life.Check {
 	offloaded.Do = func(ctx context.Context) (string, error) { return OffloadedCheck(m.current.Load().Backups).Do(ctx) }
 	return []life.Check{made, offloaded}
 }
+
+// Vaults returns the workshop's targets, even before this server has started to use them.
+func (m *Manager) Vaults() (vaults []*backup.Vault) {
+	if b := m.Current(); b != nil {
+		for _, p := range b.places {
+			vaults = append(vaults, p.vault)
+		}
+		return vaults
+	}
+	targets := m.cfg.BackupTo
+	if target, _, ok := m.storedTarget(); ok {
+		targets = []backup.Target{target}
+	}
+	for _, t := range targets {
+		if v, err := backup.New(backup.Config{Target: t, Logger: logger(m.cfg)}); err == nil { // Run reports an invalid target.
+			vaults = append(vaults, v)
+		}
+	}
+	return vaults
+}

@@ -59,6 +59,8 @@ type Config struct {
 	// Joined is a network to use in place of a new one, for tests. It is closed
 	// with the agent.
 	Joined netapi.Network
+	// SiteListener and GatewayListener replace the TCP ports, for tests in virtual time.
+	SiteListener, GatewayListener net.Listener
 
 	SiteListen     string // host:port, port 0 takes a free one; "" = 127.0.0.1:7180 or the next free one
 	SiteFixed      bool   // SiteListen was chosen by somebody: a taken port is an error

@@ -260,7 +260,7 @@ func (c *Core) rules() queue.Rules {
 		Models:   *c.Machine.Catalogue(),
 		PaidOnly: c.Machine.PaidOnly(),
 		Mode:     cmp.Or(policy.Mode(set.Mode), policy.Default),
-		Paused:   policy.Pause{Users: map[cluster.User]bool{}, Workers: map[cluster.WorkerID]bool{}, Inputs: c.inputs.Unreachable()},
+		Paused:   policy.Pause{All: c.Raft.IsHeld(), Users: map[cluster.User]bool{}, Workers: map[cluster.WorkerID]bool{}, Inputs: c.inputs.Unreachable()},
 		Draining: map[cluster.NodeID]bool{}, Kinds: map[cluster.WorkerID]string{}, Boosted: map[cluster.User]bool{},
 	}
 	for _, p := range set.Pauses {

@@ -92,6 +92,9 @@ func (c *Core) NamedNow(ctx context.Context) (map[cluster.Ref]bool, error) {
 // a history that was left behind can still be brought back, and those that another
 // workshop stored are not ours to judge.
 func (c *Core) AgainstSweeping(dir string) (string, error) {
+	if c.Raft.IsHeld() {
+		return "another server may have newer workshop data", nil
+	}
 	asides, err := c.Raft.Asides()
 	if err != nil {
 		return "", err

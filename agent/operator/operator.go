@@ -182,6 +182,11 @@ func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) ([]byte, erro
 	if err := checkIgnored(op, in.Order); err != nil {
 		return nil, err
 	}
+	if in.Verb != "" {
+		if err := o.node.Core.Raft.Held(ctx); err != nil {
+			return nil, err
+		}
+	}
 	plan, err := o.once(capacity.WithOrderID(cluster.ActedBy(ctx, in.Actor), in.ID), op, in)
 	if err != nil {
 		return nil, err
@@ -231,7 +236,7 @@ func (o *Operator) Run(ctx context.Context) error {
 					return
 				case <-time.After(time.Second):
 				}
-				if c := o.node.Core; !c.Raft.Leads() || c.Machine.Level() < state.Since(operations.KindMeter) {
+				if c := o.node.Core; !c.Raft.Leads() || c.Raft.IsHeld() || c.Machine.Level() < state.Since(operations.KindMeter) {
 					followed = time.Now()
 				} else if time.Since(followed) >= settle {
 					if err := round(ctx); o.failures.record(name, err) && ctx.Err() == nil {

@@ -99,6 +99,9 @@ func New(cfg *config.Config, names sitename.Names) (*Site, error) {
 const siteTries = 100
 
 func listenSite(cfg *config.Config) (*listener.Listener, error) {
+	if cfg.SiteListener != nil {
+		return listener.New(cfg.SiteListener, listener.Usual()), nil
+	}
 	addr := cfg.SiteListen
 	if addr == "" {
 		addr = config.DefaultSite

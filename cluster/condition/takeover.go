@@ -23,6 +23,25 @@ var (
 	})
 )
 
+// A leader whose backups show a later generation. The label is when that began.
+var (
+	Superseded = declare(Kind{
+		Code: "superseded", Level: status.Fail, Blocks: status.BlocksJobs, Notify: "superseded",
+		Title:   "Read-only: {name} has newer work",
+		Summary: "{name} took over on {label}, so {node} is read-only and can't rent or delete GPUs. These may still be billing: {value}.",
+		Advice:  "Wake {name} and connect it to the internet. If you can't, choose Continue here, and check Verda's console for running GPUs.",
+		Button:  continueHere,
+	})
+	OtherCopy = declare(Kind{
+		Code: "other-copy", Level: status.Warn, Notify: "other-copy",
+		Title:   "Another copy of the workshop was started",
+		Summary: "The backups show that a server named {name} started another copy of this workshop on {label}. Both can rent GPUs, and that copy will replace this one if they meet.",
+		Advice:  "If it replaced this server, switch this one off or connect both to the tailnet. If it was a trial, delete it and choose Continue here.",
+		Button:  continueHere,
+	})
+	continueHere = action("continue-here", "recovery.continue", "Continue here")
+)
+
 // WorkToSalvage is reported by a server that rejoined after a takeover or a restore.
 var WorkToSalvage = declare(Kind{
 	Code: "work-to-salvage", Level: status.Warn, HealthCheck: "salvage",

@@ -31,8 +31,9 @@ func (l *Log) Recover() error {
 	if who.Cluster == "" || l.cfg.Fresh == nil {
 		return errEmpty
 	}
+	parent := who.Generation
 	if left, ok := l.Left(); ok {
-		who.Aside = left.Name
+		who.Aside, parent = left.Name, left.Lineage.Generation
 	}
 	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is taking over as leader; try again in a moment")); err != nil {
 		l.log.Warn("could not stop replication cleanly", "err", err)
@@ -40,6 +41,8 @@ func (l *Log) Recover() error {
 	before := who.Generation
 	who.Generation = l.nextGeneration(before)
 	who.Pending = pendingRecover
+	fork := cluster.Fork{Generation: who.Generation, Parent: parent, Made: l.cfg.Now().UnixMilli()}
+	who.Forks = append(slices.Clone(who.Forks[max(0, len(who.Forks)-keptForks+1):]), fork)
 	// The generation first: a node alone in its configuration but still of the
 	// old generation would fork the log without anybody noticing.
 	if err := l.keep(who); err != nil {
@@ -97,7 +100,7 @@ func (l *Log) finishPending() error {
 		if err := l.takeBack(who.Aside); err != nil {
 			return err
 		}
-		if err := l.recoverAlone(); err != nil {
+		if err := l.recoverAlone(&who); err != nil {
 			return err
 		}
 	case pendingSeed:
@@ -141,18 +144,46 @@ func (l *Log) takeBack(name string) error {
 }
 
 // recoverAlone writes the configuration of this node alone behind everything
-// in the log. Doing it twice does no harm.
-func (l *Log) recoverAlone() error {
+// in the log, and completes who's record of the fork. Doing it twice does no harm.
+func (l *Log) recoverAlone(who *identity) error {
 	p, err := l.open()
 	if err != nil {
 		return err
 	}
 	self := raft.Configuration{Servers: []raft.Server{{ID: p.conf.LocalID, Address: raft.ServerAddress(p.conf.LocalID)}}}
-	err = raft.RecoverCluster(p.conf, &fsm{m: l.cfg.Fresh()}, p.store, p.store, p.snaps, p.trans, self)
+	m := l.cfg.Fresh()
+	last, err := p.store.LastIndex()
+	if err == nil {
+		err = raft.RecoverCluster(p.conf, &fsm{m: m}, p.store, p.store, p.snaps, p.trans, self)
+	}
 	if err != nil {
 		err = fmt.Errorf("could not recover from this server's replicated log: %w", err)
+	} else if n := len(who.Forks) - 1; n >= 0 { // An earlier release may have begun this recovery.
+		who.Forks = append(slices.Clone(who.Forks[:n]), l.withInherited(who.Forks[n], m, last))
 	}
 	return errors.Join(err, p.close())
+}
+
+// keptForks limits the forks in a log's identity.
+const keptForks = 4
+
+// Forks returns the latest takeovers and restores that this server made, oldest first.
+func (l *Log) Forks() []cluster.Fork {
+	who := l.who.Load()
+	if who.Pending != "" {
+		return nil
+	}
+	return who.Forks
+}
+
+// withInherited completes a fork whose generation begins with m.
+func (l *Log) withInherited(f cluster.Fork, m Machine, lastIndex uint64) cluster.Fork {
+	applied, at := m.Applied()
+	f.Index, f.At = max(applied, lastIndex), at
+	if l.cfg.Fingerprints != nil {
+		f.Rows = l.cfg.Fingerprints(m)
+	}
+	return f
 }
 
 // Aside is a history that this node left behind.

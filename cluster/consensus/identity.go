@@ -34,6 +34,8 @@ type identity struct {
 	Level       uint32 `json:"level"` // of the table, as far as this node has applied it
 	Pending     string `json:"pending,omitempty"`
 	Aside       string `json:"aside,omitempty"` // folder that pendingAside fills, or pendingRecover takes back
+
+	Forks []cluster.Fork `json:"forks,omitempty"` // the latest that this server made, oldest first
 }
 
 // What may be half done.

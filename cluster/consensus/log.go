@@ -85,6 +85,8 @@ type Config struct {
 	Free             func(dir string) (int64, error) // free bytes; nil asks the system
 	// Preload applies the stored entries at start-up, if they are known to be committed.
 	Preload bool
+	// Fingerprints returns cluster.Fork.Rows for a machine from Fresh. It may be nil.
+	Fingerprints func(Machine) []byte
 }
 
 // Log is this node's copy of the replicated log.
@@ -92,6 +94,7 @@ type Log struct {
 	cfg     Config
 	log     *slog.Logger
 	batcher *batcher
+	guard   Guard         // may be nil
 	leading chan bool     // one token: leadership may have changed
 	full    chan struct{} // one token: a write found no space
 
@@ -268,6 +271,9 @@ func (l *Log) Run(ctx context.Context) error {
 // proposed again. NoSpace: the disk of this node is full, and the commands include a
 // save or the reserve is used up.
 func (l *Log) Propose(ctx context.Context, cmds ...[]byte) (answers [][]byte, index uint64, err error) {
+	if err := l.checkHold(ctx, cmds); err != nil {
+		return nil, 0, err
+	}
 	if err := l.admit(cmds); err != nil {
 		return nil, 0, err
 	}

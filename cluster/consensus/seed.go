@@ -14,6 +14,9 @@ import (
 // nextGeneration returns a generation that follows another. Its number is the time where possible, so
 // that the most recent of two forks wins, even if the other has been through more recoveries.
 func (l *Log) nextGeneration(after cluster.Generation) cluster.Generation {
+	if l.guard != nil {
+		after.Number = max(after.Number, l.guard.Latest().Number)
+	}
 	return cluster.Generation{Number: max(after.Number+1, uint64(max(l.cfg.Now().Unix(), 0))), Mark: randomName(4)}
 }
 
@@ -63,10 +66,19 @@ func (l *Log) Seed(im Image, body io.Reader, after cluster.Generation) error {
 	// Terms start again, and Raft would prefer a snapshot with a higher term to every later one.
 	im.Term, im.SnapshotShape = 1, int(raft.SnapshotVersionMax)
 	im.Servers, im.ServersIndex = []Server{{Node: l.cfg.Node, Incarnation: who.Incarnation, Voter: true}}, 1
-	if err := l.install(im, body); err != nil {
+	var copied bytes.Buffer
+	if err := l.install(im, io.TeeReader(body, &copied)); err != nil {
 		return errors.Join(err, l.finishPending())
 	}
 	who.Cluster, who.Generation, who.Level, who.Pending = im.Lineage.Cluster, l.nextGeneration(after), im.Level, ""
+	if l.cfg.Fresh != nil {
+		m := l.cfg.Fresh()
+		if err := m.Restore(&copied); err != nil {
+			return errors.Join(err, l.finishPending())
+		}
+		fork := cluster.Fork{Generation: who.Generation, Parent: im.Lineage.Generation, Made: l.cfg.Now().UnixMilli(), Restore: true}
+		who.Forks = []cluster.Fork{l.withInherited(fork, m, im.Index)}
+	}
 	if err := l.keep(who); err != nil {
 		return errors.Join(err, l.finishPending())
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
@@ -29,6 +30,21 @@ func (*Machine) IsSave(raw []byte) bool {
 		*sharing.Put, *sharing.AddComment, *sharing.MarkRead,
 		*classroom.HandOut, *classroom.Opened, *course.Restore, *course.RestorePart:
 		return true
+	}
+	return false
+}
+
+// AllowedWhileHeld reports whether a superseded server needs an encoded command to start, or to sign people in or out.
+func (*Machine) AllowedWhileHeld(raw []byte) bool {
+	envelope, cmd, err := Decode(raw)
+	if err != nil {
+		return false
+	}
+	switch cmd.(type) {
+	case *Noop, *Checkpoint, *SetLevel, *PutNode, *SetStandby, *people.Redeem, *people.SignIn:
+		return true
+	case *people.Put, *people.Given, *people.EndPass, *SetInstructor: // Without an actor, passwords come from the server's settings.
+		return envelope.Actor == ""
 	}
 	return false
 }

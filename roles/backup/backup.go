@@ -14,6 +14,7 @@
 //	secrets/DIGEST.age      a machine's own files, encrypted
 //	manifests/TIME-N.json   what belongs together; written last
 //	archives/               pinned backups, participants' records and descriptions of archived courses
+//	generations/ID.json     marks a takeover or a restore
 //	drills/last.json        the last proven restore
 //	verification.json       progress of background verification
 //	running.json            who makes a backup just now

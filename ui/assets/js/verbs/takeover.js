@@ -72,6 +72,25 @@ export const takeOver = Object.assign(async () => {
   });
 }, markFor("recovery.start"));
 
+/** Makes a superseded server the workshop's current one. */
+export const continueHere = operation("recovery.continue", (/** @type {API.Subject} */ { node, name }) =>
+  dialog({
+    title: `Continue on ${node}?`,
+    yes: "Continue here",
+    no: "Not now",
+    danger: true,
+    body: [
+      el("p", `Work that was done on the other server, ${name}, will be missing until you recover it.`),
+      el(
+        "p",
+        "Changes to accounts, sharing, the budget and the timetable must be made again. Check Verda's console for GPUs that it rented.",
+      ),
+      warning(`If the class is still using ${name}, reconnect the two servers instead.`),
+    ],
+    do: async () => Boolean(await ask({}, "api/takeover/continue")),
+  }),
+);
+
 /** @type {(status: API.HandbackStatus) => any[]} */
 function accessSteps({ taken_over, standby }) {
   const { spare_address, address } = view.head;
@@ -82,7 +101,7 @@ function accessSteps({ taken_over, standby }) {
       addressCard(spare_address),
       el(
         "p",
-        `Participants sign in here with their usual passwords. Keep ${standby} awake, plugged in and online. Once the main server is back or replaced, choose Hand back.`,
+        `Participants sign in here with their usual passwords. Keep ${standby} plugged in and online, with its lid open. Once the main server is back or replaced, choose Hand back.`,
       ),
     ];
   }
@@ -148,7 +167,7 @@ function followHandBack(first) {
     if (status.pending) {
       return [
         el("p", el("b", status.waiting || "Checking the main server…")),
-        el("p", `Keep ${status.standby} awake and online. The hand-back continues if you close this dialog.`),
+        el("p", `Keep ${status.standby} online, with its lid open. The hand-back continues if you close this dialog.`),
         status.address_failed &&
           el(
             "p",

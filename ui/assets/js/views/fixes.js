@@ -28,7 +28,7 @@ import { replaceMachine } from "../verbs/replace.js";
 import { setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
 import { addStandby } from "../verbs/standby.js";
-import { handBack, showTakeover, takeOver } from "../verbs/takeover.js";
+import { continueHere, handBack, showTakeover, takeOver } from "../verbs/takeover.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
 /** @typedef {API.Subject} Subject */
@@ -62,6 +62,7 @@ const onWorker =
 
 /** @type {Record<string, Action>} These also work while the workshop is read-only. */
 const readers = {
+  "continue-here": (subject) => continueHere(subject),
   "open": (_, { page, card }) => revealCard(page, card),
   "open-link": (_, { link }) => isWebLink(link) && open(link, "_blank", "noreferrer"),
   "recover": () => takeOver(),

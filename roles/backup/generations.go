@@ -1,0 +1,36 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+)
+
+const (
+	generations   = "generations/"
+	maxGeneration = 4 << 10 // bytes
+)
+
+// PutGeneration stores the marker of a takeover or a restore, in a target that has been prepared.
+func (v *Vault) PutGeneration(ctx context.Context, g cluster.Generation, marker []byte) error {
+	if _, err := v.marker(ctx); err != nil {
+		return err
+	}
+	return v.putVerified(ctx, generations+g.String()+".json", marker)
+}
+
+// GenerationsAfter returns the markers of the generations after g, without checking them.
+func (v *Vault) GenerationsAfter(ctx context.Context, g cluster.Generation) (markers [][]byte, _ error) {
+	objects, failed := v.shelf.List(ctx, generations)
+	for name, size := range objects {
+		other, err := cluster.ParseGeneration(strings.TrimSuffix(path.Base(name), ".json"))
+		if err == nil && other.Compare(g) > 0 && size <= maxGeneration {
+			raw, err := small(ctx, v.shelf, name)
+			markers, failed = append(markers, raw), errors.Join(failed, err)
+		}
+	}
+	return markers, failed
+}
