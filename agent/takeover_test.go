@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/state"
 )
 
 // failover is a server and its standby. The test decides what the usual address answers.
@@ -215,4 +216,18 @@ func TestHandBackSurvivesLosingTheServerDuringTheSwitch(t *testing.T) {
 			s.until("the hand-back", time.Minute, f.handedBack)
 		})
 	}
+}
+
+func TestServerRemovedWhileOfflineRejoins(t *testing.T) {
+	inVirtualTime(t, func(s *shop) {
+		f := newFailover(s)
+		f.standby.kill()
+		f.must(cluster.Commit(s.t.Context(), f.server.Core.Propose, &state.LeaveNode{ID: f.standby.Self.ID}))
+		s.settled(1, 1)
+		time.Sleep(time.Minute)
+		f.must(f.server.submit("later"))
+		f.startStandby()
+		s.until("the standby to catch up", time.Minute, func() bool { return f.standby.job("later").State.Waiting() })
+		s.settled(1, 2)
+	})
 }

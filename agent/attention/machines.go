@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -46,8 +47,10 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 		detail := english.Plural(files, "file is", "files are") + " at risk: only one online machine has a copy"
 		out = append(out, condition.FilesAtRisk.New(condition.Args{Value: english.Plural(files, "file", ""), Detail: detail}))
 	}
+	locked := filmsLocked(seen)
+	out = append(out, locked...)
 	for _, n := range seen.Nodes {
-		if n.Level > seen.Head.Level && (f.Log.Lineage.Cluster != "" || n.ID != f.Self) { // A server that is waiting to join has no format yet.
+		if locked == nil && n.Level > seen.Head.Level && (f.Log.Lineage.Cluster != "" || n.ID != f.Self) { // A server that is waiting to join has no format yet.
 			detail := fmt.Sprintf("machine %s is running a newer version (%s) that supports data format %d, but the workshop still uses format %d", n.Name, n.Version, n.Level, seen.Head.Level)
 			out = append(out, condition.NewerVersion.New(condition.Args{Node: n.Name, Detail: detail}))
 		}
@@ -58,6 +61,25 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 		}
 	}
 	return append(out, skew(seen.Nodes)...)
+}
+
+// filmsLocked names the servers whose release keeps upgraded gateways from saving films.
+func filmsLocked(seen status.View) []status.Problem {
+	var outdated []string
+	upgraded := false
+	for _, n := range seen.Nodes {
+		server := slices.ContainsFunc(n.Roles, func(r cluster.Role) bool { return r != cluster.GPU })
+		if n.Level >= state.ConditionalWritesLevel {
+			upgraded = upgraded || slices.Contains(n.Roles, cluster.Gateway)
+		} else if server && n.Level > 0 {
+			outdated = append(outdated, n.Name)
+		}
+	}
+	if !upgraded || outdated == nil || seen.Head.Level >= state.ConditionalWritesLevel {
+		return nil
+	}
+	names := english.WordSeries(outdated, "and") + english.PluralWord(len(outdated), " is", " are")
+	return []status.Problem{condition.FilmsLocked.New(condition.Args{Value: names})}
 }
 
 func (f Facts) isReleased(n status.Node) bool {

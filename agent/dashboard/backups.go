@@ -68,9 +68,13 @@ func backupServer(v *status.View) string {
 func (v *Core) addStoppedBackups(out *status.View) {
 	written := slices.ContainsFunc(out.Backups, func(b status.Backup) bool { return !b.Offline })
 	switch since := v.backupsFine.Load(); {
-	case !connection(out, "backups").Connected || written || since == 0:
+	case !connection(out, "backups").Connected || written || since == 0 || out.Head.ReadOnly != "":
 		v.backupsFine.Store(out.Now)
 	case out.Now-since >= backupsGrace.Milliseconds():
-		out.Attention = append(out.Attention, condition.BackupsStopped.New(condition.Args{Since: since}))
+		kind := condition.BackupsStopped
+		if len(out.Backups) > 0 || out.Head.TakenOver {
+			kind = condition.BackupsInterrupted
+		}
+		out.Attention = append(out.Attention, kind.New(condition.Args{Since: since}))
 	}
 }

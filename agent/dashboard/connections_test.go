@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -59,5 +60,17 @@ func TestGPUOnlyMachineIsNotToldWhyABucketFailed(t *testing.T) {
 	v.Checklist = checklist(&v)
 	if raw, err := json.Marshal(forGPUOnly(v)); err != nil || strings.Contains(string(raw), "private-films") {
 		t.Errorf("%s, %v", raw, err)
+	}
+}
+
+func TestNoNewKitIsAdvisedDuringAnOutage(t *testing.T) {
+	for _, out := range []status.View{{Backups: []status.Backup{{Offline: true}}}, {Head: status.Head{ReadOnly: "no leader"}}, {Head: status.Head{TakenOver: true}}} {
+		v := Core{Connections: func() []status.Connection { return []status.Connection{{Name: "backups", Connected: true}} }}
+		v.backupsFine.Store(1)
+		out.Now = time.Hour.Milliseconds()
+		v.addConnections(&out)
+		if slices.ContainsFunc(out.Attention, condition.BackupsStopped.Is) {
+			t.Errorf("got %+v", out.Attention)
+		}
 	}
 }

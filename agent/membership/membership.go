@@ -37,8 +37,9 @@ type Member struct {
 	Cores   func() []cluster.NodeID      // other core nodes that may be there
 	Believe func(id cluster.NodeID) bool // what a node says of the table
 	Refetch func(ctx context.Context) error
-	Standby bool   // see config.Config.Standby
-	caught  uint64 // the term in which this table was known to be whole; for run alone
+	Standby bool      // see config.Config.Standby
+	caught  uint64    // the term in which this table was known to be whole; for run alone
+	led     time.Time // when a leader was last known or asked for; for run alone
 
 	Mu      sync.Mutex
 	later   cluster.Lineage // a later generation that was met; zero = none
@@ -52,8 +53,9 @@ type Member struct {
 
 // The pace of membership.
 const (
-	tendEvery  = 250 * time.Millisecond
-	TendWithin = 10 * time.Second
+	tendEvery   = 250 * time.Millisecond
+	TendWithin  = 10 * time.Second
+	rejoinEvery = 5 * time.Second
 )
 
 // Meet notes that a node of this table is of a later generation.
@@ -185,6 +187,14 @@ func (m *Member) join(ctx context.Context) error {
 	}
 	if !m.isMember(node) {
 		return m.askToJoin(ctx, node)
+	}
+	if m.Raft.Leader() != "" || m.led.IsZero() {
+		m.led = time.Now()
+	} else if time.Since(m.led) >= rejoinEvery { // It may have been removed while it was offline.
+		if err := m.askToJoin(ctx, node); err != nil {
+			m.Log.Debug("found no leader to rejoin; will retry", "err", err)
+		}
+		m.led = time.Now()
 	}
 	if row, ok := m.Machine.Node(node.ID); ok && same(row, node) {
 		return nil

@@ -13,7 +13,7 @@ var (
 		Summary: "Nothing is being backed up.",
 		Advice:  "Connect a bucket or folder, then download its recovery kit.",
 		Admin:   cure.SetUpBackups,
-		Button:  viewBackups, CausedBy: []*Kind{BackupsStopped},
+		Button:  viewBackups, CausedBy: []*Kind{BackupsStopped, BackupsInterrupted},
 	})
 	BackupsStopped = declare(Kind{
 		Code: "backups-stopped", Level: status.Fail, Blocks: status.BlocksBackups, Steps: []string{"backups"}, Notify: "backups-stopped",
@@ -23,13 +23,20 @@ var (
 		Admin:   cure.SetUpBackups,
 		Button:  viewBackups,
 	})
+	BackupsInterrupted = declare(Kind{
+		Code: "backups-interrupted", Level: status.Fail, Blocks: status.BlocksBackups, Steps: []string{"backups"}, Notify: "backups-stopped",
+		Title:   "Backups aren't running",
+		Summary: "Nothing is being backed up, because the server that made the backups is offline and no other can reach them.",
+		Advice:  "Restart or replace that server. Keep your recovery kit, which is the only way to open those backups.",
+		Button:  viewBackups,
+	})
 	BackupServerOffline = declare(Kind{
 		Code: "backup-server-offline", Level: status.Fail, Blocks: status.BlocksBackups, Steps: []string{"backups"}, Check: "backups",
 		Title:   "Backup server is offline",
 		Summary: "The server that makes the backups, {node}, isn't responding.",
 		Advice:  "Check that it is switched on and connected to the internet.",
 		Admin:   cure.BackUpNow,
-		Button:  viewMachine, CausedBy: []*Kind{BackupsStopped},
+		Button:  viewMachine, CausedBy: []*Kind{BackupsStopped, BackupsInterrupted},
 	})
 	// BackupLocationFailed explains BackupFailing, and shares its notification.
 	BackupLocationFailed = declare(Kind{
@@ -37,7 +44,7 @@ var (
 		Title:   "Backups connection failed",
 		Summary: "The backup location failed its last test. {value}",
 		Advice:  "Fix the cause, then choose Test on the Connections page.",
-		Button:  viewBackups, CausedBy: []*Kind{BackupsStopped},
+		Button:  viewBackups, CausedBy: []*Kind{BackupsStopped, BackupsInterrupted},
 	})
 	NoBackupYet = declare(Kind{
 		Code: "no-backup-yet", Informational: true, Level: status.Warn, Steps: []string{"backups"}, Check: "backups",

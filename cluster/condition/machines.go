@@ -25,7 +25,14 @@ var (
 		Code: "newer-version", Level: status.Warn,
 		Title:   "{node} has a newer version",
 		Summary: "{node} runs a newer version of ComfyuME than the rest of the workshop.",
-		Advice:  "Ask your administrator to upgrade the other machines. Until every server is upgraded, new features are unavailable, and participants may be unable to edit their films.",
+		Advice:  "Ask your administrator to upgrade the other machines. Until every server is upgraded, new features are unavailable.",
+		Admin:   cure.UpgradeOthers, Button: viewMachines,
+	})
+	FilmsLocked = declare(Kind{
+		Code: "films-locked", Level: status.Fail, Blocks: status.BlocksAccess,
+		Title:   "Films can't be edited",
+		Summary: "Films are locked until {value} upgraded or removed.",
+		Advice:  "Switch each of those servers on and upgrade it, or choose Remove permanently from its menu.",
 		Admin:   cure.UpgradeOthers, Button: viewMachines,
 	})
 	MixedVersions = declare(Kind{
@@ -33,7 +40,7 @@ var (
 		Title:   "Version mismatch",
 		Summary: "The machines run different versions of ComfyuME.",
 		Advice:  "Ask your administrator to upgrade the older ones.",
-		Admin:   cure.UpgradeOlder, Button: viewMachines, CausedBy: []*Kind{NewerVersion},
+		Admin:   cure.UpgradeOlder, Button: viewMachines, CausedBy: []*Kind{NewerVersion, FilmsLocked},
 	})
 	TailscaleUnreachable = declare(Kind{
 		Code: "tailscale-unreachable", Level: status.Fail, HealthCheck: "tailnet", Check: "tailnet",
