@@ -3,12 +3,14 @@ package agent
 import (
 	"context"
 	"path/filepath"
+	"runtime"
 
 	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/standby"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
@@ -140,6 +142,12 @@ func (a *nodeStage) startMaintenance() error {
 	}
 	if a.node.Core != nil {
 		a.stack.Run("archived logs", a.admin.ReviewArchives)
+	}
+	if a.node.Core != nil && runtime.GOOS == "darwin" && !a.cfg.Dev {
+		a.stack.Run("keep awake", func(ctx context.Context) error {
+			standby.KeepAwake(ctx, a.node.Core.Raft, "/usr/bin/caffeinate", a.log)
+			return nil
+		})
 	}
 	if a.replacement != nil {
 		a.stack.Run("restore", a.replacement.run)

@@ -11,14 +11,14 @@ var (
 		Code: "on-standby", Level: status.Warn,
 		Title:   "{node} has taken over",
 		Summary: "The standby {node} has taken over from the main server.",
-		Advice:  "Keep it awake, plugged in and online. Restart or replace the main server, then hand the class back.",
+		Advice:  "Keep it plugged in and online, with its lid open. Restart or replace the main server, then hand the class back.",
 		Button:  action("show-takeover", "recovery.status", "Next steps"),
 	})
 	ServerBack = declare(Kind{
 		Code: "server-back", Level: status.Warn,
 		Title:   "{name} is back online",
 		Summary: "{name} is back online, but the standby {node} is still running the class.",
-		Advice:  "Hand the class back during a break. Until then, keep the standby awake and online.",
+		Advice:  "Hand the class back during a break. Until then, keep the standby online, with its lid open.",
 		Button:  action("hand-back", "recovery.hand-back", "Hand back"), Alternative: action("show-takeover", "recovery.status", "Show address"),
 	})
 )

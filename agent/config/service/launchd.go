@@ -35,6 +35,7 @@ func Launchd(v *config.Values, binary, home string) (Written, error) {
 	}
 	w.line("</array>\n<key>RunAtLoad</key><true/>\n<key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>")
 	w.line("<key>EnvironmentVariables</key><dict><key>PATH</key><string>%s</string></dict>", launchdPath)
+	w.line("<key>ProcessType</key><string>Interactive</string>") // Otherwise launchd throttles its CPU and disk.
 	w.line("<key>ThrottleInterval</key><integer>%d</integer>", launchdThrottleSeconds)
 	w.line("<key>ExitTimeOut</key><integer>%.0f</integer>", (c.Grace + stopSlack).Seconds())
 	for _, key := range []string{"StandardOutPath", "StandardErrorPath"} {

@@ -53,6 +53,7 @@ func (g *Guide) replaceServer(ctx context.Context, given *config.Values, unit *s
 		}
 		return g.update(ctx, given, unit)
 	}
+	g.say("This is a real restore, not a trial: this server will run the workshop, rent GPUs and write to your backups. To check a backup instead, press Ctrl+C and choose Test a restore on the dashboard.")
 	g.say("The newest backup was made %s (%s UTC). Later changes will be lost, unless another server has them. %s",
 		humanize.Time(r.backup.Made), r.backup.Made.UTC().Format(time.DateTime), r.backup.Warning)
 	if unit != nil {

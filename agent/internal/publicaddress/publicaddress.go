@@ -56,6 +56,9 @@ type Target struct {
 	Token string         // from signin.NewProbeToken
 	Roots *x509.CertPool // nil = this machine's
 
+	// Proxy is used by CheckHealth only. It may be nil.
+	Proxy func(*http.Request) (*url.URL, error)
+
 	// Dialer connects to the address. Nil: a net.Dialer, without any HTTP proxy.
 	Dialer interface {
 		DialContext(ctx context.Context, network, address string) (net.Conn, error)

@@ -134,10 +134,10 @@ func (s *Service) serveCheck(ctx context.Context, who peer.Who, _ struct{}) (pro
 	if address == "" {
 		return "", cluster.Errorf(cluster.NotFound, "that server has no spare address")
 	}
-	private, err := publicaddress.Target{URL: address}.CheckHealth(ctx)
+	private, err := publicaddress.Target{URL: address, Proxy: http.ProxyFromEnvironment}.CheckHealth(ctx, net.DefaultResolver, publicaddress.PublicDNS())
 	switch {
 	case private:
-		return "", cluster.Errorf(cluster.Conflict, "this server reaches that address through the tailnet, which doesn't test Funnel")
+		return "", cluster.Errorf(cluster.Conflict, "this server can't reach public DNS, and the tailnet's address doesn't test Funnel")
 	case err != nil:
 		return fmt.Sprintf("The check from %s failed: %v. A new address can take ten minutes to work.", s.node.Self.Name, err), nil
 	}
