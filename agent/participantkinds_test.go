@@ -52,15 +52,16 @@ type outcome struct {
 func lost(reason string) outcome { return outcome{reason: reason} }
 
 var (
-	kept        = outcome{present: true, reason: "nothing says that it is lost"}
-	logged      = outcome{present: true, reason: "sign-in.md: removal leaves the activity log and costs"}
-	erased      = lost("sign-in.md: Delete their files too leaves nothing for the next holder of the username")
-	revoked     = lost("sign-in.md: removal ends their access, jobs, uploads and shares")
-	archived    = lost("reference/archives.md: what is removed")
-	notRestored = lost("reference/archives.md: what is restored")
-	onlyFiles   = lost("backup.md: restoring one participant returns only their files")
-	oneGateway  = lost("reference/http-api.md: gateways don't share unfinished uploads")
-	notExported = lost("export.md: what is in the ZIP")
+	kept         = outcome{present: true, reason: "nothing says that it is lost"}
+	logged       = outcome{present: true, reason: "sign-in.md: removal leaves the activity log and costs"}
+	erased       = lost("sign-in.md: Delete their files too leaves nothing for the next holder of the username")
+	revoked      = lost("sign-in.md: removal ends their access, jobs, uploads and shares")
+	archived     = lost("reference/archives.md: what is removed")
+	notRestored  = lost("reference/archives.md: what is restored")
+	onlyFiles    = lost("backup.md: restoring one participant returns only their files")
+	oneGateway   = lost("reference/http-api.md: gateways don't share unfinished uploads")
+	staysDeleted = lost("backup.md: a deleted film stays deleted until its owner restores it")
+	notExported  = lost("export.md: what is in the ZIP")
 
 	likeFiles       = outcomes{kept, kept, kept, kept, kept, erased, archived, kept, kept}
 	likeDetails     = outcomes{kept, kept, kept, onlyFiles, kept, erased, archived, kept, kept}
@@ -316,12 +317,12 @@ func takeData() []dataKind {
 		},
 		discard: func(p *participant) { p.post("/workshop/film/shot", object{"id": p.plannedShot, "delete": true}) },
 		present: func(p *participant) bool {
-			return p.sees("/workshop/film", p.private("film")) && p.sees("/workshop/film", p.private("plan"))
+			return p.sees("/workshop/film", p.private("film")) && (p.sees("/workshop/film", p.private("plan")) || p.versionHas("", "backup", p.plannedShot))
 		},
 	}, {
 		name:     "second film",
 		sources:  []string{"POST /workshop/films", "POST /workshop/films/delete", ".workshop/films.json", ".workshop/cut-versions-"},
-		after:    likeFiles,
+		after:    outcomes{kept, kept, staysDeleted, kept, kept, erased, archived, kept, kept},
 		exported: privateIn("Advert/Shots.csv", "sequel"),
 		create: func(p *participant) {
 			var film struct{ ID string }

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/importv1"
@@ -23,7 +24,7 @@ type BackupFiles struct {
 }
 
 // Bring puts one person's files of a backup back, or some of them, beside what they have
-// now: nothing is replaced.
+// now: only lost documents are replaced.
 func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (BackupFiles, error) {
 	out := BackupFiles{Schema: 1, Renamed: []string{}, Failed: []string{}}
 	if in.User == "" {
@@ -43,6 +44,16 @@ func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (Bac
 		return out, err
 	}
 	out.Backup, out.Lost = m.Name, m.LostPaths(in.User, in.Path)
+	replaced, err := replaceLostDocuments(ctx, im, p.vault, m, in)
+	if err != nil {
+		return out, err
+	}
+	out.Taken = len(replaced)
+	isReplaced := func(name string) bool {
+		return slices.Contains(replaced, strings.TrimPrefix(name, string(in.User)+"/documents/"))
+	}
+	out.Lost = slices.DeleteFunc(out.Lost, isReplaced)
+	list = slices.DeleteFunc(list, func(f backup.File) bool { return isReplaced(f.Path) })
 	size := map[cluster.Ref]int64{}
 	for _, one := range m.Blobs {
 		size[one.Ref] = one.Bytes

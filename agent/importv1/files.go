@@ -85,23 +85,6 @@ type Import struct {
 // maxNames is under how many names a file is tried.
 const maxNames = 10
 
-// otherName is the n-th name under which a file is tried.
-func otherName(p, word string, n int) string {
-	if n == 0 {
-		return p
-	}
-	mark := " (" + word + ")"
-	if n > 1 {
-		mark = fmt.Sprintf(" (%s %d)", word, n)
-	}
-	dir, name := path.Split(p)
-	ext := path.Ext(name)
-	if ext == name { // ".name" has no other part
-		ext = ""
-	}
-	return dir + strings.TrimSuffix(name, ext) + mark + ext
-}
-
 // Look finds the place of a file: where it stands already, under whichever of its
 // names, else the first name that is free. Nothing of the person's is replaced.
 func (im *Import) Look(f File) (Place, error) {
@@ -111,9 +94,12 @@ func (im *Import) Look(f File) (Place, error) {
 	if err := im.known(f.User); err != nil {
 		return Place{}, err
 	}
-	free := ""
+	free, mark := "", im.Mark
+	if original, _ := files.CopyOf(f.Path); f.Area == Document && original == files.FilmsPath {
+		mark = files.MarkBackup
+	}
 	for n := range maxNames {
-		p := otherName(f.Path, im.Mark, n)
+		p := files.CopyName(f.Path, mark, n)
 		switch ref := im.at(f, p); {
 		case ref == f.Ref:
 			return Place{Path: p, Already: true}, nil

@@ -61,7 +61,7 @@ func (m *Machine) IsLost(ref cluster.Ref) bool {
 
 // LostItem is a lost file as its owner knows it.
 type LostItem struct {
-	Kind string `json:"kind"` // take, upload, workflow or model
+	Kind string `json:"kind"` // take, upload, workflow, film or model
 	Name string `json:"name"`
 	At   int64  `json:"at"`
 }
@@ -84,7 +84,8 @@ func (m *Machine) LostItems(u cluster.User) (items []LostItem) {
 		add("upload", f.Place.Path(), f.Ref)
 	}
 	for _, d := range m.files.Docs(u, "") {
-		add("workflow", d.Path, d.Ref)
+		kind, name := files.DescribeDoc(d.Path)
+		add(kind, name, d.Ref)
 	}
 	for _, model := range m.catalogue.Models() {
 		if model.Kept && model.Owner == u {

@@ -46,6 +46,7 @@ const accessScope =
 const lostAdvice = {
   take: "Select Run again on a lost take.",
   upload: "To restore an upload, upload the same file again.",
+  film: "Ask your instructor to restore your files from a backup. You can keep working in the meantime.",
   model: "To restore a model, upload it again.",
   workflow: "To restore a workflow, open it from one of its takes and save it.",
 };

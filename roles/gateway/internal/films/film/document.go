@@ -100,8 +100,9 @@ type Reference struct {
 type collection struct {
 	Films      []*Film     `json:"films"` // the oldest first; at least one isn't deleted
 	References []Reference `json:"references"`
-	Opened     string      `json:"opened,omitempty"` // the ID of the film last opened
-	Merged     []string    `json:"merged,omitempty"` // see source.stamp
+	Opened     string      `json:"opened,omitempty"`  // the ID of the film last opened
+	Merged     []string    `json:"merged,omitempty"`  // see source.stamp
+	Removed    []uint32    `json:"removed,omitempty"` // see itemKey; the latest last
 
 	owners map[string]*Film // by shot ID
 	known  map[string]bool  // the shots that are planned or have takes or jobs; set by arrange

@@ -20,7 +20,7 @@ import (
 // files adds beside documents that have changed.
 var sourcePath = regexp.MustCompile(`^\.workshop/(films|film|cut)` + copySuffix)
 
-const copySuffix = `( \((?:restored|salvaged)(?: \d+)?\))?\.json$`
+const copySuffix = `( \((?:restored|salvaged|backup|replaced|lost)(?: \d+)?\))?\.json$`
 
 // source is a copy of a collection, or an earlier release's film and cut. It is merged once, is never changed, and
 // remains available as a version.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
@@ -17,7 +18,7 @@ import (
 )
 
 // documentPath starts with a dot, so ComfyUI's page doesn't list it. The Storage page also reads the cuts in it.
-const documentPath = ".workshop/films.json"
+const documentPath = files.FilmsPath
 
 // errUpgrading refuses edits while a server of an earlier release could neither see them nor check their revision.
 var errUpgrading = cluster.Errorf(cluster.Unavailable, "Films and cuts can't be edited until your instructor has upgraded all of the workshop's servers. You can still make takes.")
@@ -70,10 +71,10 @@ func Fits(raw []byte) bool {
 	return len(raw) <= maxDocument && bytes.Count(raw, []byte(",")) <= maxDocument/16
 }
 
-// decode reads a document into value, and returns nil if there is none.
+// decode reads a document into value, and returns nil if there is none or it is lost.
 func (s Store) decode(ctx context.Context, u cluster.User, path string, value any) ([]byte, error) {
 	raw, err := s.Documents.Contents(ctx, u, path, maxDocument)
-	if err != nil {
+	if err != nil && s.lostDocument(u, path) == nil {
 		return nil, cluster.Errorf(cluster.Unavailable, "Your film can't be loaded right now. Try again in a minute.")
 	}
 	if Fits(raw) {
@@ -88,18 +89,20 @@ func (s Store) load(ctx context.Context, u cluster.User) (*collection, error) {
 	if err != nil {
 		return &collection{}, err
 	}
-	all := &collection{Opened: saved.Opened, owners: map[string]*Film{}, saved: saved.saved}
+	all := &collection{Opened: saved.Opened, Removed: saved.Removed[max(0, len(saved.Removed)-maxRemoved):], owners: map[string]*Film{}, saved: saved.saved}
 	all.merge(saved)
 	for _, src := range s.sources(u) {
+		if !slices.Contains(saved.Merged, src.stamp()) {
+			other, err := s.readSource(ctx, u, src)
+			if err != nil {
+				return &collection{}, err
+			}
+			if src.films != "" && other.saved == nil { // It is lost, and is merged if it reappears.
+				continue
+			}
+			all.mergeCopy(other, src)
+		}
 		all.Merged = append(all.Merged, src.stamp())
-		if slices.Contains(saved.Merged, src.stamp()) {
-			continue
-		}
-		other, err := s.readSource(ctx, u, src)
-		if err != nil {
-			return &collection{}, err
-		}
-		all.merge(other)
 	}
 	if len(all.live()) == 0 {
 		all.merge(&collection{Films: []*Film{{ID: FirstID, Format: s.startingFormat(u, 0)}}})
@@ -120,14 +123,16 @@ func (s Store) write(ctx context.Context, u cluster.User, change func(*collectio
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	return s.Documents.Modify(ctx, u, documentPath, func() ([]byte, error) {
+	return s.modify(ctx, u, documentPath, func() ([]byte, error) {
 		all, err := s.load(ctx, u)
 		if err != nil {
 			return nil, err
 		}
+		before := all.itemKeys()
 		if err := change(all); err != nil {
 			return nil, err
 		}
+		all.recordRemovals(before)
 		raw, err := json.Marshal(all)
 		if !Fits(raw) {
 			return nil, cluster.Errorf(cluster.TooLarge, "Your films have too much text to save. Delete some shots that have no takes.")

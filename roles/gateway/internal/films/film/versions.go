@@ -170,7 +170,7 @@ func (s Store) Keep(ctx context.Context, u cluster.User, f *Film) (string, error
 		return "", err
 	}
 	newest := Versions{}.Add(Version{At: s.Now().UnixMilli(), Reason: ReasonEdit, Cut: f.Cut, Outline: f.Outline()})
-	return newest[0].ID, s.Documents.Modify(ctx, u, versionsPath(f.ID), func() ([]byte, error) {
+	return newest[0].ID, s.modify(ctx, u, versionsPath(f.ID), func() ([]byte, error) {
 		list, err := s.addSaved(ctx, u, versionsPath(f.ID), newest)
 		if err != nil {
 			return nil, err
