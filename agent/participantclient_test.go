@@ -201,10 +201,10 @@ func (p *participant) run(name, nodes string) string {
 }
 
 type listedTake struct {
-	ID, Mark, Note string
-	File           files.Place
-	ShotID         string `json:"shot_id"`
-	ShotTitle      string `json:"shot_title"`
+	ID, Mark, Note, Job string
+	File                files.Place
+	ShotID              string `json:"shot_id"`
+	ShotTitle           string `json:"shot_title"`
 }
 
 // take finds a take by its ID or the prefix of its file name. A missing take has an unknown ID.

@@ -34,7 +34,7 @@ func notParticipantData() map[string][]string {
 			"course.End", "course.Ending.Staff", "operations.SetRehearsal", "operations.SetRentCheck",
 		},
 		"the events themselves": {
-			"people.Remove", "files.Clear", "jobs.Clear", "state.FreeSpace", "course.Archive", "course.Restore", "course.RestorePart", "course.Report",
+			"sharing.Recover", "people.Remove", "files.Clear", "jobs.Clear", "state.FreeSpace", "course.Archive", "course.Restore", "course.RestorePart", "course.Report",
 			"course.Participant.User", "course.Restoration.User", "course.Restoration.As",
 		},
 	}

@@ -101,7 +101,7 @@ func checkSalvage(api *admin.API) life.Check {
 		Name: "salvage", Every: 5 * time.Second, Fresh: time.Minute, Looks: true, When: api.HasWorkToSalvage,
 		Do: func(context.Context) (string, error) {
 			if api.HasWorkToSalvage() {
-				return "", cluster.Errorf(cluster.Unavailable, "this server has archived work that the workshop lacks")
+				return "", cluster.Errorf(cluster.Unavailable, "an archived log or a backup has work that the workshop may lack")
 			}
 			return "", nil
 		},

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -72,6 +71,7 @@ type serverPair struct {
 	base        config.Config
 	folder, kit string
 	server, mac *pairedServer
+	recovered   []admin.Left
 }
 
 type pairedServer struct {
@@ -113,8 +113,8 @@ func withVirtualPair(t *testing.T, name string, test func(*serverPair)) {
 			p := &serverPair{class: &class{peerPassword: "third"}, test: t, virtual: true}
 			p.owner = &participant{class: p.class, user: "user001", password: "secret", label: "ann"}
 			p.classmate = &participant{class: p.class, user: "user002", password: "other", label: "bob"}
-			http.DefaultTransport = &http.Transport{DialContext: p.dial, DisableKeepAlives: true}
-			t.Cleanup(func() { time.Sleep(2 * time.Minute) }) // Gossip's last probes outlive the servers.
+			http.DefaultTransport = &http.Transport{DialContext: p.dial, DisableKeepAlives: true, DisableCompression: true} // Compressing starts goroutines that never end.
+			t.Cleanup(func() { time.Sleep(2 * time.Minute) })                                                               // Gossip's last probes outlive the servers.
 			p.setUp()
 			test(p)
 		})
@@ -146,6 +146,7 @@ func (p *serverPair) setUp() {
 	p.base.Dev, p.base.Price, p.base.Profile, p.base.BackupEvery = false, jobs.Price{}, consensus.WAN, time.Hour
 	p.base.Roles = []cluster.Role{cluster.Queue, cluster.Gateway}
 	p.server, p.mac = &pairedServer{name: "mello", id: "id-mello"}, &pairedServer{name: "mac", id: "id-mac"}
+	p.base.Participants = map[cluster.User]config.Secret{p.owner.user: "unused"}
 	p.boot(p.server)
 	p.use(p.server)
 	p.base.Participants, p.base.AdminPassword = nil, "" // Every start would hash them again.
@@ -228,7 +229,7 @@ func (p *serverPair) insist(route string, body any) {
 
 func (p *serverPair) backUpNow() { p.insist("backup/run", object{}) }
 
-// takeOver returns the risks that the dialog showed.
+// takeOver returns what the dialog said about the backups.
 func (p *serverPair) takeOver() string {
 	p.t.Helper()
 	p.backupsPage = backupsPage{p.mac.running}
@@ -240,7 +241,7 @@ func (p *serverPair) takeOver() string {
 		_, err := os.Stat(filepath.Join(p.folder, "generations", p.mac.core().Raft.Lineage().Generation.String()+".json"))
 		return err == nil
 	})
-	return strings.Join(plan.Risks, " ")
+	return plan.NewerBackup
 }
 
 func (p *serverPair) handBack() {

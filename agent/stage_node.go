@@ -35,6 +35,7 @@ func startNode(a *serviceStage) (*nodeStage, error) {
 		dashboard.ServeViewWithArchives(a.node.Server, a.source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
 		dashboard.ServePacks(a.node.Server, a.roles.gateway.Load)
+		a.admin.ServeRecovery()
 		renders.Serve(a.node.Server, a.roles.gateway.Load)
 	}
 	if a.cfg.Has(cluster.GPU) {

@@ -490,7 +490,7 @@ const (
 // peerLaw is what every verb must be. A verb that stands not in it fails the
 // test: who adds one says here whose it is.
 var peerLaw = map[peer.Verb]whose{
-	"join": coreNodes, "image": coreNodes, "export": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "lacking": coreNodes, "leaving": coreNodes,
+	"join": coreNodes, "recovery": coreNodes, "image": coreNodes, "export": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "options/frontend": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "lacking": coreNodes, "leaving": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes, "connection-keys": coreNodes,
 	"offload-describe": coreNodes, "offload-file": coreNodes, "offload-store-id": coreNodes, "renders": coreNodes, "renders/stop": coreNodes,
 	"hand-back": coreNodes,
@@ -510,6 +510,7 @@ func TestVerbsAreRefusedToStrangers(t *testing.T) {
 		a := s.start("a", "queue,gateway")
 		s.settled(1, 1)
 		admin.ServeSubmits(a.Server, nil)
+		admin.New(&a.cfg, a.Node, nil).ServeRecovery()
 		handback.New(&a.cfg, a.Node, nil)
 		storage.Meter{}.Serve(a.Server)
 		(&lostfiles.Tracker{Node: a.Node}).Serve()

@@ -91,6 +91,8 @@ declare namespace API {
     | "recovery.preview"
     | "recovery.start"
     | "recovery.continue"
+    | "recovery.list-work"
+    | "recovery.recover-work"
     | "instructor.change-password"
     | "recovery.status"
     | "recovery.hand-back"
@@ -218,6 +220,7 @@ declare namespace API {
     "api/models": Models;
     "api/node/only-copies": NodeOnlyCopies;
     "api/plan": Plan;
+    "api/recovery": AdminLeftBehind;
     "api/renders": RendersRenderList;
     "api/result": PicturesFactsReply;
     "api/results": Array<PicturesResult>;
@@ -1074,6 +1077,20 @@ declare namespace API {
       request: Record<string, never>;
       reply: LooksProjectorLink;
     };
+    "api/recovery": {
+      request: {
+        name: string;
+        server?: string;
+        kit?: string;
+        key?: string;
+        dry_run?: boolean;
+        dismiss?: boolean;
+        queue_jobs?: boolean;
+        older?: boolean;
+        same_people?: Array<string>;
+      };
+      reply: AdminLeft;
+    };
     "api/remove": {
       request: {
         user: string;
@@ -1284,6 +1301,7 @@ declare namespace API {
     text: string;
     risks?: Array<string>;
     unconfirmed?: string;
+    newer_backup?: string;
   };
   type AdminJobList = {
     schema_version: number;
@@ -1308,10 +1326,14 @@ declare namespace API {
     files: number;
     accounts: Array<string> | null;
     missing_accounts?: Array<string>;
+    server?: string;
+    backup?: boolean;
+    report?: SalvageReport;
   };
   type AdminLeftBehind = {
     schema_version: number;
     left: Array<AdminLeft> | null;
+    unanswered?: Array<string>;
   };
   type AdminPass = {
     schema_version: number;
@@ -2731,6 +2753,22 @@ declare namespace API {
     actor: string;
     text: string;
     to: Array<string> | null;
+  };
+  type SalvageItem = {
+    kind: string;
+    user?: string;
+    name?: string;
+    note?: string;
+    urgent?: boolean;
+  };
+  type SalvageReport = {
+    recovered: Array<SalvageItem> | null;
+    listed: Array<SalvageItem> | null;
+    failed: Array<SalvageItem> | null;
+    unfinished: number;
+    older: number;
+    unconfirmed: Array<string> | null;
+    uncertain: boolean;
   };
   type SavedTarget = {
     node: string;

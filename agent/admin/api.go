@@ -53,7 +53,7 @@ type API struct {
 
 // New answers for a node, and for what its dashboard shows.
 func New(cfg *config.Config, n *node.Node, source ui.Source) *API {
-	a := &API{cfg: cfg, node: n, source: source}
+	a := &API{cfg: cfg, node: n, source: source, archives: archiveReview{busy: make(chan struct{}, 1)}}
 	if n != nil {
 		a.Address = publicaddress.Member{Key: n.Key}
 	}
@@ -75,7 +75,8 @@ type Services struct {
 func NewWith(actions *Actions, source ui.Source, with Services) *API {
 	return &API{
 		cfg: actions.cfg, node: actions.node, Sign: actions.sign, Door: actions.address, source: source, guard: with.Guard,
-		Site: with.Site, Address: publicaddress.Member{Key: actions.node.Key}, Accounts: with.Accounts, Shown: with.Options.Shown,
+		archives: archiveReview{busy: make(chan struct{}, 1)},
+		Site:     with.Site, Address: publicaddress.Member{Key: actions.node.Key}, Accounts: with.Accounts, Shown: with.Options.Shown,
 		Gateway: with.Gateway.Load, Backups: with.Backups.Current, Left: sync.OnceFunc(func() { close(with.Left) }),
 	}
 }

@@ -31,6 +31,8 @@ func (a *API) Operations() api.Table {
 		api.Op("recovery.preview", "GET /api/takeover", api.Machines, api.Get(a.previewTakeover), "Say what making this server the leader would do."),
 		api.Op("recovery.start", "POST /api/takeover", api.Machines, api.Get(a.takeOver), "Make this server the leader, when there is none.", state.TookOver("")),
 		api.Op("recovery.continue", "POST /api/takeover/continue", api.Machines, api.Get(a.continueHere), "Continue on a superseded leader, without the other server's newer work.", state.TookOver("")),
+		api.Op("recovery.list-work", "GET /api/recovery", api.Machines, api.Get(a.missingWork), "List the archived logs and backups that may hold missing work."),
+		api.Op("recovery.recover-work", "POST /api/recovery", api.Machines, api.JSON(a.recoverWork), "Preview, recover or dismiss the work in one of them.", &jobs.Adopt{}).Needs("name"),
 		api.Op("instructor.change-password", "POST /api/password", api.Instructor("change the instructor's password"), api.JSON(a.changeInstructorPassword),
 			"Change the instructor's password, and end their sessions.", &state.SetInstructor{}).Needs("current", "password"),
 	})

@@ -119,6 +119,8 @@ type Forecast struct {
 	Risks []string `json:"risks,omitempty"`
 	// Unconfirmed is why this server can't tell whether the usual address is still serving the workshop.
 	Unconfirmed string `json:"unconfirmed,omitempty"`
+	// NewerBackup says how much newer the backups are than this server's data, or that they couldn't be read.
+	NewerBackup string `json:"newer_backup,omitempty"`
 }
 
 type takeRequest struct {
@@ -138,6 +140,9 @@ func (a *API) forecast(ctx context.Context, in takeRequest) (Forecast, error) {
 // voter) would do here.
 func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	f := Forecast{Verb: verb}
+	if b := a.currentBackups(); b != nil && c.Raft.Leader() == "" {
+		f.NewerBackup = b.TakeoverRisk(ctx)
+	}
 	s := c.Raft.Status()
 	me := slices.IndexFunc(s.Servers, func(v consensus.Server) bool { return v.Node == a.node.Self.ID })
 	var voters, others []string
@@ -180,6 +185,7 @@ func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	}
 	if f.Allowed {
 		f.Text += fmt.Sprintf("This server has the workshop data up to log entry %d, including every change confirmed on two machines. Later changes accepted by %s may be missing. They remain on that machine's disk, and you can restore them with %s when it is back online. %s", s.Last, orNobody(voters), cure.Salvage.Say(), rejoins(others))
+		f.Text = strings.TrimSpace(f.Text + " " + f.NewerBackup)
 	}
 	return f
 }

@@ -47,8 +47,8 @@ func (a *API) takeoverRisks() (risks []string) {
 		at := c.Machine.TimeZone().Stamp(time.UnixMilli(lastChange), "2 January, 15:04")
 		risks = append(risks, fmt.Sprintf("%s has the workshop's data up to %s.", name, at))
 	}
-	risks = append(risks, "Changes that never reached this machine will be missing. If the main server returns, your administrator can salvage that work.")
-	if a.Backups == nil || a.Backups() == nil {
+	risks = append(risks, "Changes that never reached this machine will be missing. If the main server returns, you can recover that work.")
+	if a.currentBackups() == nil {
 		risks = append(risks, name+" shares no backups with the main server. If that server returns while "+name+" is offline, it will continue from its old data.")
 	}
 	if !a.cfg.Has(cluster.Gateway) {

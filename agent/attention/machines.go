@@ -19,6 +19,11 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 	name := func(id cluster.WorkerID) string { return gpu(seen.Workers, id) }
 	// A standby's problems are on its own card, because the class doesn't depend on it.
 	active := slices.DeleteFunc(slices.Clone(f.Heard), func(h reports.Heard) bool { return h.StandingBy() && h.Member.ID != f.Self })
+	for _, h := range f.Heard {
+		if h.StandingBy() && h.Member.ID != f.Self { // Missing work matters wherever it is, even while that machine sleeps.
+			out = append(out, slices.DeleteFunc(h.Say(name, f.Now), func(p status.Problem) bool { return !condition.WorkToSalvage.Is(p) })...)
+		}
+	}
 	for _, h := range active {
 		if f.Now.Sub(h.At) > reports.Fresh {
 			continue

@@ -302,7 +302,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 		b.manager.retestIfFailed(ctx)
 	}
 	// An incomplete backup is repeated at every turn, so those need pruning too.
-	if err := p.vault.Thin(ctx, time.Now()); err != nil {
+	if err := b.thin(ctx, p); err != nil {
 		b.log.Warn("could not prune old backups", "place", p.vault.Place(), "err", err)
 	}
 	return m, err
@@ -360,6 +360,9 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 	if err := b.core.Newest(ctx); err != nil {
 		return backup.Image{}, fmt.Errorf("could not confirm that this machine's workshop data is up to date: %w", err)
 	}
+	if err := b.core.Machine.RecordForks(ctx, b.core.Propose, b.core.Log.Forks()); err != nil {
+		return backup.Image{}, err
+	}
 	all := cluster.Change{Tables: map[string]uint64{"all": 1}}
 	refs := b.core.Machine.Refs(all)
 	im, body, err := b.core.Log.Snapshot()
@@ -374,7 +377,7 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 	names, docs := b.names()
 	slices.Sort(refs)
 	refs = slices.DeleteFunc(slices.Compact(refs), func(r cluster.Ref) bool { return !r.Valid() })
-	out := backup.Image{Workshop: string(im.Lineage.Cluster), Node: b.node, Index: im.Index, Made: time.UnixMilli(im.Made), Refs: refs, Files: names, Docs: docs}
+	out := backup.Image{Workshop: string(im.Lineage.Cluster), Generation: im.Lineage.Generation, Node: b.node, Index: im.Index, Made: time.UnixMilli(im.Made), Refs: refs, Files: names, Docs: docs}
 	b.core.Machine.Jobs(func(t *jobs.Table) {
 		c := t.Count()
 		out.Jobs = c.Waiting + c.Running + c.Done + c.Failed + c.Cancelled

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/agent/internal/salvage"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/ui/screen"
@@ -23,10 +25,16 @@ import (
 
 type raftSalvage struct {
 	asking
-	Name string `arg:"" optional:"" help:"Archive to restore. An archive holds changes that were left out when this server rejoined the workshop. Omit the name to list the archives."`
+	Name string `arg:"" optional:"" help:"Archive or backup to recover from. Each holds changes that a takeover or restore left out. Omit the name to list them."`
+
+	EnvFile    string   `placeholder:"KIT" help:"Recovery kit, which is needed to open a backup."`
+	SkipJobs   bool     `help:"Don't queue unfinished jobs again."`
+	Older      bool     `help:"Also recover the items listed as being from before the copies parted."`
+	SamePerson []string `placeholder:"USER" help:"Confirm that a username belongs to the same person in both copies."`
+	Dismiss    bool     `help:"Clear the warning without recovering anything."`
 }
 
-func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
+func (s *raftSalvage) Run(ctx context.Context, c *client, g *grammar, zone cluster.TimeZone) error {
 	c = c.patient()
 	var list admin.LeftBehind
 	if err := c.get(ctx, "/api/raft/salvage", nil, &list); err != nil {
@@ -39,20 +47,66 @@ func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone)
 	if i < 0 {
 		return &exit{exitNotFound, fmt.Sprintf("there is no archive %q on this server; %s", s.Name, cure.SeeSalvage.Say())}
 	}
-	found := list.Left[i]
+	if s.Dismiss {
+		return s.dismiss(ctx, c)
+	}
+	request := map[string]any{"name": s.Name, "queue_jobs": !s.SkipJobs, "older": s.Older, "same_people": s.SamePerson, "dry_run": true}
+	if list.Left[i].Backup {
+		kit, err := withKit{EnvFile: s.EnvFile}.values(c.terminal, g)
+		if err != nil {
+			return err
+		}
+		request["key"] = kit.RecoveryKey()
+	}
+	found, route, query := list.Left[i], "/api/recovery", url.Values(nil)
+	if found.Server == "" { // The running agent is from an earlier release.
+		route, query = "/api/raft/salvage", url.Values{"name": {s.Name}}
+		if s.SkipJobs {
+			return errors.New("--skip-jobs needs a newer agent: upgrade this server first")
+		}
+	} else if err := c.post(ctx, route, nil, request, &found); err != nil {
+		return err
+	}
 	describeLeft(c.err, found, zone)
-	if len(found.Jobs)+len(found.Docs)+found.Files == 0 {
-		return c.told(found, "%s has nothing to restore", s.Name)
+	if found.Report == nil || len(found.Report.Recovered) > 0 {
+		fmt.Fprintln(c.err, "Both versions of anything that changed in both copies are kept. Accounts, sharing, money and settings are only listed. Unfinished jobs will run again, unless you use --skip-jobs.")
+		if err := s.confirm(c.terminal, "Recover this work?"); err != nil {
+			return err
+		}
 	}
-	fmt.Fprintln(c.err, "Unfinished jobs will run again. Existing data and passwords will not be overwritten. If a workflow or other document with the same name exists, the restored copy is named \"NAME (salvaged)\". Files are restored to salvaged/.")
-	if err := s.confirm(c.terminal, "Restore this archive?"); err != nil {
+	delete(request, "dry_run")
+	var written admin.Left
+	if err := c.post(ctx, route, query, request, &written); err != nil {
 		return err
 	}
-	var rest admin.Left
-	if err := c.post(ctx, "/api/raft/salvage", url.Values{"name": {s.Name}}, struct{}{}, &rest); err != nil {
+	return reportRecovery(c, written)
+}
+
+func (s *raftSalvage) dismiss(ctx context.Context, c *client) error {
+	if err := s.confirm(c.terminal, "Dismiss this work? Its files may then be deleted permanently."); err != nil {
 		return err
 	}
-	return c.told(rest, "restored: %s, %s, %s", english.Plural(len(found.Jobs), "job", "jobs"), english.Plural(len(found.Docs), "document", "documents"), english.Plural(found.Files, "file", "files"))
+	var out admin.Left
+	if err := c.post(ctx, "/api/recovery", nil, map[string]any{"name": s.Name, "dismiss": true}, &out); err != nil {
+		return err
+	}
+	return c.told(out, "dismissed %s", s.Name)
+}
+
+func reportRecovery(c *client, l admin.Left) error {
+	r := cmp.Or(l.Report, &salvage.Report{})
+	renamed := slices.DeleteFunc(slices.Clone(r.Recovered), func(i salvage.Item) bool { return i.Note == "" || i.Kind == salvage.KindJob })
+	for i, items := range [][]salvage.Item{r.Listed, renamed, r.Failed} {
+		for _, item := range items {
+			fmt.Fprintf(c.err, "%s: %s\n", []string{"not applied", "recovered", "failed"}[i], cluster.Plain(item.String(), 2000))
+		}
+	}
+	counted := len(l.Jobs) + len(l.Docs) + l.Files
+	if counted+len(r.Recovered)+len(r.Failed) == 0 {
+		return c.told(l, "%s has nothing to restore", l.Name)
+	}
+	return errors.Join(c.told(l, "restored: %s, %s, %s, %s; %d not applied, %d failed", english.Plural(len(l.Jobs), "job", ""), english.Plural(len(l.Docs), "document", ""),
+		english.Plural(l.Files, "file", ""), english.Plural(max(0, len(r.Recovered)-counted), "other item", ""), len(r.Listed), len(r.Failed)), r.Err())
 }
 
 func (s *raftSalvage) list(c *client, all []admin.Left, zone cluster.TimeZone) error {
@@ -63,6 +117,11 @@ func (s *raftSalvage) list(c *client, all []admin.Left, zone cluster.TimeZone) e
 		}
 		fmt.Fprintln(w, "NAME\tGENERATION\tARCHIVED\tJOBS\tDOCUMENTS\tFILES\tPASSWORDS")
 		for _, l := range all {
+			if l.Backup {
+				fmt.Fprintf(w, "%s\t%s\t%s\t?\t?\t?\t?\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime))
+				fmt.Fprintf(c.err, "%s is a backup, so it needs --env-file=KIT.\n", l.Name)
+				continue
+			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime), len(l.Jobs), len(l.Docs), l.Files, len(l.Accounts))
 		}
 		fmt.Fprintln(c.err, cure.SalvageOne.Say("NAME"))
@@ -86,6 +145,9 @@ func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
 			}
 			fmt.Fprintf(out, "  %s %s\n", part.noun, name)
 		}
+	}
+	if l.Report != nil && l.Report.Uncertain {
+		fmt.Fprintln(out, "  it isn't known when the copies parted, so items that were deleted since may return")
 	}
 	if len(l.MissingAccounts) > 0 {
 		fmt.Fprintf(out, "  accounts not restored: %s; to give someone access to their work, %s\n", screen.Short(l.MissingAccounts, maxListed), cure.AddUser.Say("NAME"))

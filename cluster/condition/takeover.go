@@ -42,11 +42,11 @@ var (
 	continueHere = action("continue-here", "recovery.continue", "Continue here")
 )
 
-// WorkToSalvage is reported by a server that rejoined after a takeover or a restore.
+// WorkToSalvage is reported by a server that can read an abandoned history.
 var WorkToSalvage = declare(Kind{
 	Code: "work-to-salvage", Level: status.Warn, HealthCheck: "salvage",
 	Title:   "{node} has work to recover",
-	Summary: "{node} has work from before the takeover or restore that is missing from the workshop.",
-	Advice:  "Ask your administrator to salvage it. Until then, deleting files frees no space on that server.",
-	Admin:   cure.SalvageWork, Button: viewMachine,
+	Summary: "{node} has found work that was left out by a takeover or restore.",
+	Advice:  "Recover it before people continue, or dismiss it. Until then, it is kept, and deleting files may free no space.",
+	Admin:   cure.SalvageWork, Button: action("recover-work", "recovery.recover-work", "Recover missing work"),
 })

@@ -30,7 +30,7 @@ const (
 	LeaveThere    Cure = "to remove it, run `comfyume-agent node leave` on that machine"
 	FormOrForget  Cure = "start that machine. If it is permanently gone, restart this agent with --form, or run this here: `comfyume-agent node remove %s`"
 	Salvage       Cure = "`comfyume-agent raft salvage`"
-	SalvageWork   Cure = "On that server, list the work with `comfyume-agent raft salvage`, then add the archive's name to restore it. To discard it, delete raft/aside from the state folder."
+	SalvageWork   Cure = "On that server, list the work with `comfyume-agent raft salvage`, then add the archive's name to restore it. To discard it, add --dismiss too."
 	SeeSalvage    Cure = "see `comfyume-agent raft salvage`"
 	SalvageOne    Cure = "Each row counts the items in an archive that are missing from the workshop. To restore them: `comfyume-agent raft salvage %s`"
 	StartQueue    Cure = "Start a server with the queue role. Check that it is on the same tailnet as this machine, and that this machine's auth key is tagged with tag:comfyume-gpu."

@@ -64,6 +64,7 @@ func everything() snapshot {
 		},
 		Connections: []Connection{{Name: "c", Public: []ConnectionValue{{}}, Sealed: []byte{1}}},
 		Lost:        []LostFile{{Ref: "r"}},
+		Histories:   Histories{Forks: []cluster.Fork{{Rows: []byte("r")}}, Settled: []SettledHistory{{}}, Recovered: []byte("r")},
 		Offloaded:   []OffloadedFile{{Ref: "r"}},
 		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Shares: []sharing.Share{{
 			ID: 1, To: sharing.Audience{People: []cluster.User{"bob"}}, Comments: []sharing.Comment{{ID: 2}},
@@ -82,6 +83,7 @@ func digestOf(s snapshot) uint64 {
 	m.sharing, m.offloaded = sharing.Restore(s.Sharing), restoreOffloaded(s.Offloaded)
 	m.connections = restoreConnections(s.Connections)
 	m.lost.restore(s.Lost)
+	m.histories = s.Histories
 	return m.digest()
 }
 

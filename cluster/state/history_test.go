@@ -407,6 +407,15 @@ func history(level uint32) (all []cluster.Command) {
 
 	// The managed deployment is recorded and removed.
 	do(&operations.SetManagedDeployment{ManagedDeployment: operations.ManagedDeployment{Name: "d", KeyExpires: 1}}, &operations.SetManagedDeployment{})
+	if level < 16 {
+		return all
+	}
+
+	// A fork is recorded once, and so is a recovered comment.
+	forked := &state.RecordHistories{Histories: state.Histories{Forks: []cluster.Fork{{Generation: cluster.Generation{Number: 2}}}, Recovered: []byte("12345678")}}
+	do(forked, forked, &state.RecordHistories{Histories: state.Histories{Recovered: []byte("1")}})
+	comments := &sharing.Recover{Share: sharing.Share{Owner: "bob", File: clip, To: sharing.Audience{Class: true}, Comments: []sharing.Comment{{Author: staff, Text: "Cut"}}}}
+	do(&files.Adopt{User: "bob", Files: []files.File{{Place: clip.Place, Ref: clip.Ref}}}, comments, comments, &sharing.Recover{})
 	return all
 }
 

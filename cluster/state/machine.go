@@ -48,6 +48,7 @@ type Machine struct {
 	halted     error // why nothing more is applied: reads go on, marked stale
 
 	connections connectionTable
+	histories   Histories
 
 	nodes    *nodes
 	settings Settings
@@ -77,7 +78,7 @@ func (m *Machine) clear() {
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
 	m.touched, m.catalogue, m.operations = map[jobs.ID]uint64{}, &catalogue.Table{}, operations.Table{}
 	m.sharing, m.course, m.offloaded = &sharing.Table{}, course.Table{}, offloadedTable{}
-	m.connections = connectionTable{}
+	m.connections, m.histories = connectionTable{}, Histories{}
 	m.lost.restore(nil)
 	m.jobs.Spelled(m.level < codes)
 }
@@ -372,6 +373,9 @@ func (m *Machine) digest() uint64 {
 		d.Row("lost").Text(string(f.Ref)).Int(f.At)
 	}
 	m.connections.digest(&d)
+	if h := &m.histories; len(h.Forks)+len(h.Settled)+len(h.Recovered) > 0 {
+		d.Row("histories").Value(h)
+	}
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -409,6 +413,7 @@ type snapshot struct {
 	Lost       []LostFile         `cbor:"27,keyasint,omitempty"`
 
 	Connections []Connection `cbor:"30,keyasint,omitempty"`
+	Histories   Histories    `cbor:"31,keyasint,omitzero"`
 }
 
 const snapshotVersion = 1
@@ -424,6 +429,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
 		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(), Operations: m.operations,
 		Sharing: m.sharing.Snapshot(), Course: m.course, Offloaded: m.offloaded.sorted(), Connections: m.connections.sorted(), Lost: m.LostFiles(),
+		Histories: m.histories,
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -446,6 +452,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.sharing, m.course, m.offloaded = sharing.Restore(s.Sharing), s.Course, restoreOffloaded(s.Offloaded)
 	m.connections = restoreConnections(s.Connections)
 	m.lost.restore(s.Lost)
+	m.histories = s.Histories
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

@@ -37,7 +37,7 @@ import (
 //	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 //	14 removing a person with their files also removes their messages, handouts, consent, requests, limits and usage; connections' test results; first sign-ins; blocked jobs; class defaults
 //	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files; conditional writes; former class defaults
-//	16 one deployment for each container; when the renting settings changed
+//	16 one deployment for each container; when the renting settings changed; forks and recovered work
 const baseLevel = 16
 
 // ConditionalWritesLevel is the level from which every server checks files.PutDoc's IfRevision.
@@ -91,6 +91,7 @@ func rows() []command {
 		row[PutOffloaded](13, planOffloaded, Core, harmless),
 		row[ForgetOffloaded](13, planOffloaded, Core, harmless),
 		row[SweepOffloaded](13, planOffloaded, Core, harmless),
+		row[RecordHistories](16, planHistories, Core),
 		row[MarkLost](15, planLost, Core, harmless),
 
 		row[PutConnection](13, planConnections, Instructor, below(14, withoutConnectionTest), audited(noteConnection, "saved the %s connection", "created and downloaded a new recovery kit")),
@@ -190,6 +191,7 @@ func rows() []command {
 		row[sharing.SetPlaylist](11, planSharing, Instructor),
 		row[sharing.AddComment](11, planSharing, Core),
 		row[sharing.RemoveComment](11, planSharing, Core, audited(func(_ *Machine, c *sharing.RemoveComment) note { return names().with(c.Share) }, "deleted a comment on shared take %d")),
+		row[sharing.Recover](16, planSharing, Core),
 		row[sharing.MarkRead](11, planSharing, Core, harmless),
 		row[sharing.Clear](11, planSharing, Instructor, audited(func(_ *Machine, c *sharing.Clear) note { return person(c.User) }, "cleared %s's shared takes and comments", "cleared all shared takes and comments")),
 

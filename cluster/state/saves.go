@@ -27,7 +27,7 @@ func (*Machine) IsSave(raw []byte) bool {
 		return envelope.Actor == SaveProbe
 	case *files.PutDoc, *files.MoveDoc, *files.PutSettings, *files.PutInput, *files.Adopt,
 		*jobs.Submit, *jobs.Adopt, *dailies.Ask, *takes.SetMark, *takes.SetNote, *takes.RenameShot, *takes.MoveTakes,
-		*sharing.Put, *sharing.AddComment, *sharing.MarkRead,
+		*sharing.Put, *sharing.AddComment, *sharing.MarkRead, *sharing.Recover,
 		*classroom.HandOut, *classroom.Opened, *course.Restore, *course.RestorePart:
 		return true
 	}

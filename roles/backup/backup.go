@@ -58,6 +58,8 @@ type Manifest struct {
 	Missing []cluster.Ref `json:"missing,omitempty"` // named by the table, and not to be had when it was made
 	// Lost are the files that the workshop had marked as lost. The backup is complete without them.
 	Lost []File `json:"lost,omitempty"`
+	// Generation is the history that Index belongs to. Earlier releases wrote none.
+	Generation cluster.Generation `json:"generation,omitzero"`
 }
 
 // Object is an encrypted file, as it is stored.
@@ -120,6 +122,8 @@ type Image struct {
 	Files     []File
 	Docs      []Doc
 	Courses   map[string][]byte // descriptions of the archived courses, by the name of their backup
+
+	Generation cluster.Generation
 }
 
 // marker says whose backups a place holds.

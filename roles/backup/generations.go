@@ -1,9 +1,13 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -33,4 +37,32 @@ func (v *Vault) GenerationsAfter(ctx context.Context, g cluster.Generation) (mar
 		}
 	}
 	return markers, failed
+}
+
+// forkPin distinguishes these pins from those of archived courses.
+const forkPin = `{"schema_version":1,"backup":%q,"reason":"fork"}`
+
+// PinAbandoned protects an abandoned history's backup from Thin, or ends that. It leaves any other pin alone.
+func (v *Vault) PinAbandoned(ctx context.Context, name string, keep bool) error {
+	own := fmt.Appendf(nil, forkPin, name)
+	switch pin, err := small(ctx, v.shelf, pins+name+".json"); {
+	case err != nil && cluster.CodeOf(err) != cluster.NotFound:
+		return err
+	case err != nil && keep:
+		return v.putVerified(ctx, pins+name+".json", own)
+	case !keep && bytes.Equal(pin, own):
+		return v.Unpin(ctx, name)
+	}
+	return nil
+}
+
+// Newest returns the latest backup, or nil. Unlike List, it downloads only one manifest.
+func (v *Vault) Newest(ctx context.Context) (*Head, error) {
+	objects, err := v.shelf.List(ctx, manifests)
+	maps.DeleteFunc(objects, func(name string, _ int64) bool { return path.Ext(name) != ".json" })
+	if err != nil || len(objects) == 0 {
+		return nil, err
+	}
+	h, err := v.headOf(ctx, strings.TrimSuffix(path.Base(slices.Max(slices.Collect(maps.Keys(objects)))), ".json"))
+	return &h, err
 }

@@ -25,7 +25,7 @@ func TestSystemdReplaceLostServer(t *testing.T) {
 		return lines
 	}
 	systemd.Run(t, systemd.Options{LetsEncrypt: true}, func(n *systemd.Network) {
-		replace, salvage := section("recovery.md", "Replace a lost server", 2), section("recovery.md", "If a lost server returns", 1)
+		replace, salvage := section("recovery.md", "Replace a lost server", 2), section("recovery.md", "Recover missing work", 1)
 		manual := section("reference/server-edge-cases.md", "Recovery", 2)
 		n.PublishRelease(t)
 		w := newWorkshop(t, n)

@@ -87,5 +87,9 @@ func (s *Store) RemoveComment(ctx context.Context, p cluster.Proposer, by sharin
 	if _, err := web.Commit(ctx, p, &sharing.RemoveComment{Share: id, Comment: comment, By: by}); err != nil {
 		return Comments{}, err
 	}
-	return s.Comments(by, id)
+	remaining, err := s.Comments(by, id)
+	if cluster.CodeOf(err) == cluster.NotFound { // A withdrawn share goes with its last comment.
+		return Comments{s.comments(&entry{})}, nil
+	}
+	return remaining, err
 }

@@ -61,9 +61,23 @@ export const backUpNow = operation("backups.start", async (/** @type {() => void
   if (await ask({}, "api/backups/run")) done();
 });
 
+/** Returns a field for the recovery kit. `read` returns the kit in base64, or shows the problem and returns "". */
+export function kitField() {
+  const picker = el("input", { type: "file", name: "kit", required: true });
+  const read = async () => {
+    if (!picker.reportValidity()) return "";
+    const [file] = picker.files;
+    if (file.size > maxKitSize) return (toast("This file is too large to be a recovery kit.", { bad: true }), "");
+    const content = await file.arrayBuffer().catch(() => null);
+    if (!content?.byteLength) return (toast("This file is empty or couldn't be read. Choose it again.", { bad: true }), "");
+    return btoa(String.fromCharCode(...new Uint8Array(content)));
+  };
+  return { read, field: el("label", "Recovery kit", picker, el("span.quiet.small", "Its name starts with comfyume-recovery-kit.")) };
+}
+
 /** Asks for the recovery kit, and starts a restore drill with it. */
 export const testRestore = operation("backups.test-restore", (/** @type {() => void} */ done) => {
-  const picker = el("input", { type: "file", name: "kit", required: true });
+  const picker = kitField();
   return openDialog({
     title: "Test a restore",
     yes: "Start test",
@@ -72,15 +86,11 @@ export const testRestore = operation("backups.test-restore", (/** @type {() => v
         "p",
         "The server makes a backup, then reads all of it back with your recovery kit. Nothing in the workshop changes, and the kit isn't stored.",
       ),
-      el("label", "Recovery kit", picker, el("span.quiet.small", "Its name starts with comfyume-recovery-kit.")),
+      picker.field,
     ],
     do: async () => {
-      if (!picker.reportValidity()) return false;
-      const [file] = picker.files;
-      if (file.size > maxKitSize) return (toast("This file is too large to be a recovery kit.", { bad: true }), false);
-      const content = await file.arrayBuffer().catch(() => null);
-      if (!content) return (toast("This file couldn't be read. Choose it again.", { bad: true }), false);
-      if (!(await ask({ kit: btoa(String.fromCharCode(...new Uint8Array(content))) }, "api/backups/drill"))) return false;
+      const kit = await picker.read();
+      if (!kit || !(await ask({ kit }, "api/backups/drill"))) return false;
       done();
       return true;
     },

@@ -62,6 +62,7 @@ export const takeOver = Object.assign(async () => {
           ),
           el("p.small", `Details: ${plan.unconfirmed}.`),
         ),
+      plan.newer_backup && warning(el("b", `${node} may be out of date`), el("p", plan.newer_backup)),
       el("p", el("b", "What may be lost: "), plan.risks.join(" ")),
     ],
     do: async (box) => {

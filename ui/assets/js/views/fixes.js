@@ -22,6 +22,7 @@ import { byLink, fetchModel, modelOf, prefetch, prefetchAll, replaceModel } from
 import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
+import { recoverWork } from "../verbs/recover-work.js";
 import { rehearse } from "../verbs/rehearse.js";
 import { manageAgain, removeDeployments, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
@@ -96,6 +97,7 @@ const actions = {
   "prepare-templates": () => prepareTemplates(),
   "remove-deployments": () => removeDeployments(),
   "remove-outside-days": () => removeOutsideDays(),
+  "recover-work": () => recoverWork(),
   "rehearse": () => rehearse(),
   "release-worker": onWorker(release),
   "rent-machine": () => addGpu(),

@@ -1,0 +1,123 @@
+package agent_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/backup"
+	"github.com/ahelme/comfyume/roles/comfy"
+)
+
+// forkFromBackup runs work while the standby sleeps, backs it up, loses the server and takes over.
+func (p *serverPair) forkFromBackup(work func()) admin.Left {
+	p.awaitSync()
+	p.kill(p.mac)
+	work()
+	time.Sleep(time.Second)
+	p.backUpNow()
+	p.kill(p.server)
+	p.boot(p.mac)
+	p.takeOver()
+	p.await(condition.WorkToSalvage, true)
+	return p.sources()[0]
+}
+
+// survivesThinning reports whether a backup would still exist in a year.
+func (p *serverPair) survivesThinning(name string) bool {
+	p.backUpNow()
+	target, err := backup.ParseTarget("dir:"+p.folder, nil)
+	p.must(err)
+	v, err := backup.New(backup.Config{Target: target, Logger: slog.Default()})
+	p.must(err)
+	p.must(v.Thin(p.t.Context(), time.Now().AddDate(1, 0, 0)))
+	_, err = v.Find(p.t.Context(), name)
+	return err == nil
+}
+
+func TestRecoverMissingWork(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
+	withVirtualPair(t, "lists restrictions and skips other people", func(p *serverPair) {
+		finishJob(p.owner, &write{subject: subject{item: "shared"}})
+		share := p.owner.shareTake("take", object{"class": true, "title": "Rain"})
+		p.commit(&people.Put{Name: "dee", Hash: "unused"})
+		p.commit(&operations.SetBudget{Budget: operations.Budget{Amount: 90e6, Currency: "EUR"}})
+		source := p.forkFromBackup(func() {
+			for _, person := range []*participant{p.owner, p.classmate, p.peer()} {
+				person.post("/userdata/day2.json", object{"note": "day 2"})
+			}
+			p.owner.post("/workshop/shared/"+share+"/withdraw", object{})
+			p.admin("rename", object{"user": p.owner.user, "title": "Ann"})
+			p.commit(&jobs.Submit{ID: jobs.ID{User: p.owner.user, Prompt: "waiting"}, BodyHash: "h", Body: comfy.Pack([]byte(`{"prompt":{}}`))})
+			p.commit(&people.Disable{Name: "dee"})
+			p.commit(&operations.SetBudget{Budget: operations.Budget{Amount: 20e6, Currency: "EUR"}})
+		})
+		p.admin("remove", object{"user": p.peer().user, "files": true})
+		p.admin("remove", object{"user": p.classmate.user, "files": true})
+		p.addAgain(p.classmate)
+		p.post("recovery", object{"name": source.Name}, false, "recovery kit")
+		p.post("recovery", object{"name": source.Name, "kit": []byte("notes")}, false, "isn't a recovery kit")
+		before := p.contents()
+		preview := p.recoverFrom(source, object{"dry_run": true})
+		if !maps.Equal(before, p.contents()) {
+			p.t.Error("the preview changed the workshop")
+		}
+		report := p.recoverFrom(source, object{})
+		want := `[account dee: blocked in the other copy; active now budget: 20.00 EUR in the other copy; 90.00 EUR now ` +
+			`share user001/take_00001_.png: none in the other copy; shared with the class now ` +
+			`display name user001: Ann in the other copy; none now job user001/waiting: unfinished, and not queued again ` +
+			`work user003: skipped, because this person has been removed] [document user001/day2.json] [user002]`
+		if got := fmt.Sprint(report.Listed, report.Recovered, report.Unconfirmed); got != want || p.encode(preview) != p.encode(report) {
+			p.t.Errorf("got %s\nwant %s\npreviewed %v", got, want, preview)
+		}
+		if p.classmate.sees("/userdata/day2.json", "day 2") || p.view().Counts.Waiting > 0 || len(p.sources()) != 1 {
+			p.t.Error("recovery didn't wait for the instructor's choices")
+		}
+		p.recoverFrom(source, object{"same_people": []string{"user002"}, "queue_jobs": true})
+		p.await(condition.WorkToSalvage, false)
+		if !p.classmate.sees("/userdata/day2.json", "day 2") || p.view().Counts.Waiting != 1 {
+			p.t.Error("recovery ignored the instructor's choices")
+		}
+		p.stop()
+		key := []byte(kitKey.FindString(p.kit))
+		p.must(filepath.WalkDir(p.stateDir(p.mac), func(name string, _ os.DirEntry, err error) error {
+			if raw, _ := os.ReadFile(name); bytes.Contains(raw, key) || bytes.Contains(p.log.Bytes(), key) { // Folders are empty.
+				return fmt.Errorf("the kit is in the log or in %s", name)
+			}
+			return err
+		}))
+	})
+	withVirtualPair(t, "keeps the backup until it is dismissed", func(p *serverPair) {
+		source := p.forkFromBackup(func() { p.owner.post("/userdata/day2.json", object{}) })
+		if !p.survivesThinning(source.Name) {
+			p.t.Fatal("the backup isn't pinned")
+		}
+		p.fabric.Remove(p.server.id)
+		p.server.id += "-new"
+		if warning := p.restoreAs(p.server); !strings.Contains(warning, source.Name) {
+			p.t.Errorf("the restore says %q", warning)
+		}
+		p.awaitSync()
+		p.handBack()
+		p.kill(p.mac)
+		p.await(condition.WorkToSalvage, true)
+		p.admin("recovery", object{"name": p.sources()[0].Name, "dismiss": true})
+		p.await(condition.WorkToSalvage, false)
+		if p.survivesThinning(source.Name) {
+			p.t.Error("the dismissed backup is still pinned")
+		}
+	})
+}
