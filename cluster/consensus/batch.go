@@ -128,8 +128,8 @@ func (b *batcher) commit(batch []proposal) {
 		return
 	}
 	// Raft appends the entry with [guard.StoreLogs], and calls [fsm.Apply] once it is committed.
-	f := engine.raft.Apply(data, applyTimeout)
-	if err := f.Error(); err != nil {
+	f, err := engine.apply(data)
+	if err != nil {
 		b.answer(batch, nil, 0, b.l.refusal(err))
 		return
 	}

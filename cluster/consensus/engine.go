@@ -38,6 +38,7 @@ type engine struct {
 	notify chan bool     // raft's own: it waits for its reader
 	done   chan struct{} // closed by stop
 	read   chan struct{} // closed when notify's reader has ended
+	busy   chan struct{} // holds a token during apply, and once the engine is stopping
 
 	allocatedAt int64 // size of the store's file when space was last allocated for it; Log.mu guards it
 }
@@ -125,7 +126,8 @@ func (l *Log) start() error {
 		return err
 	}
 	e := &engine{
-		id: p.conf.LocalID, addr: raft.ServerAddress(p.conf.LocalID), store: p.store, snaps: p.snaps, trans: p.trans, heard: p.heard,
+		busy: make(chan struct{}, 1),
+		id:   p.conf.LocalID, addr: raft.ServerAddress(p.conf.LocalID), store: p.store, snaps: p.snaps, trans: p.trans, heard: p.heard,
 		notify: make(chan bool), done: make(chan struct{}), read: make(chan struct{}),
 	}
 	if err := l.preload(p); err != nil {
@@ -232,6 +234,10 @@ func (l *Log) stopEngine(why *cluster.Error) error {
 	if e == nil {
 		return nil
 	}
+	select {
+	case e.busy <- struct{}{}:
+	case <-time.After(250 * time.Millisecond):
+	}
 	f := e.raft.Shutdown()
 	e.store.release()
 	// Closing the transport frees calls that hang on a dead peer.
@@ -241,6 +247,30 @@ func (l *Log) stopEngine(why *cluster.Error) error {
 	<-e.read
 	l.news(false)
 	return errors.Join(err, e.store.Close())
+}
+
+// apply commits an entry. If Raft shuts down between committing and applying one, it never answers, which would
+// block every later proposal. So stopEngine waits briefly for this, and this doesn't outlast the engine.
+func (e *engine) apply(data []byte) (raft.ApplyFuture, error) {
+	select {
+	case e.busy <- struct{}{}:
+		defer func() { <-e.busy }()
+	case <-e.done:
+		return nil, raft.ErrRaftShutdown
+	}
+	f, answered := e.raft.Apply(data, applyTimeout), make(chan error, 1)
+	go func() { answered <- f.Error() }()
+	select {
+	case err := <-answered:
+		return f, err
+	case <-e.done:
+	}
+	select {
+	case err := <-answered:
+		return f, err
+	case <-time.After(time.Second):
+		return nil, raft.ErrLeadershipLost // The outcome is unknown.
+	}
 }
 
 // handOver gives leadership to another voter, if there is one. The lock is held.
