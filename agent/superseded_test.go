@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet/tailnettest"
 )
@@ -65,9 +69,13 @@ func TestSupersededServer(t *testing.T) {
 		}
 	})
 	withVirtualPair(t, "can continue and hold the standby", func(p *serverPair) {
+		p.commit(&operations.PutRented{Rented: operations.Rented{Name: "gpu-1", Stage: operations.StageRunning, Adopted: true, Price: jobs.Price{Hour: 2e6, Currency: "EUR"}}})
 		p.teachOnTheStandby()
 		p.returnServer()
 		p.await(condition.Superseded, true)
+		if stop := p.view().Head.Stopped; stop == nil || !strings.Contains(stop.Summary, "gpu-1 (2.00 EUR per hour)") {
+			p.t.Errorf("the bar says %+v", stop)
+		}
 		p.admin("takeover/continue", object{})
 		p.wantSaving(true)
 		p.await(condition.Superseded, false)
@@ -76,6 +84,12 @@ func TestSupersededServer(t *testing.T) {
 		p.boot(p.mac)
 		p.use(p.mac)
 		p.wantSaving(false)
+	})
+	withVirtualPair(t, "is held even if it stores no files", func(p *serverPair) {
+		p.teachOnTheStandby()
+		p.base.Roles = []cluster.Role{cluster.Queue}
+		p.returnServer()
+		p.await(condition.Superseded, true)
 	})
 	withVirtualPair(t, "serves until the backups can be read", func(p *serverPair) {
 		p.teachOnTheStandby()

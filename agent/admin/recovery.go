@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/salvage"
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -79,7 +81,10 @@ func (a *API) listSources(ctx context.Context, preview bool) (LeftBehind, error)
 	for _, s := range sources {
 		if preview && !s.source.Backup {
 			if err := s.readArchive(ctx); err != nil {
-				return out, err
+				if s.source.Settled {
+					continue
+				}
+				return out, fmt.Errorf("could not read the archive %s: %w", s.source.Name, err)
 			}
 			s.config.QueueJobs = true
 			s.run(ctx, nil)
@@ -165,8 +170,10 @@ func (a *API) recoverHere(ctx context.Context, in recoveryRequest) (Left, error)
 		s.run(writing, s.core.Propose.As(cluster.Actor(ctx)))
 	}
 	if s.report.Err() == nil && ctx.Err() == nil { // The warning stays until someone has received the report.
-		if err := s.settle(ctx); err != nil {
+		if err := s.settle(ctx); err != nil && in.Dismiss {
 			return Left{}, err
+		} else if err != nil {
+			s.report.Failed = append(s.report.Failed, salvage.Item{Kind: "record of this recovery", Note: life.Sentence(err)})
 		}
 		clear(a.archives.withWork)
 		if err := a.reviewArchives(ctx); err != nil {

@@ -98,6 +98,9 @@ func gpuStop(seen status.View, s Supply, arriving func(node string) bool) (*stop
 
 // workshopStop returns a cause that applies whatever the GPUs are doing.
 func workshopStop(seen status.View, s Supply) *stop {
+	if i := slices.IndexFunc(seen.Attention, condition.Superseded.Is); i >= 0 {
+		return &stop{status.StopCause(condition.Superseded.Code), seen.Attention[i].Short, seen.Attention[i]}
+	}
 	switch h := seen.Head; {
 	case s.FullDisk != "":
 		detail := fmt.Sprintf("the disk on %s is too full to accept new jobs", s.FullDisk)

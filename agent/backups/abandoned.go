@@ -140,7 +140,7 @@ func (b *Backups) TakeoverRisk(ctx context.Context) (risk string) {
 			risk = "No backup could be read, so there may be newer work in the backups. If so, Needs attention will offer to recover it."
 		case head.Lineage.Cluster != own.Lineage.Cluster || !head.Made.After(changed):
 		case head.Index > own.Last || head.Lineage.Generation.Number > 0 && head.Lineage != own.Lineage:
-			return fmt.Sprintf("The latest backup, from %s, is %s than this machine's data. It will be kept: after taking over, choose Recover missing work and select your recovery kit.",
+			return fmt.Sprintf("The latest backup, from %s, is %s than this machine's data. It will be kept: after taking over, choose Recover missing work under Needs attention. You will need your recovery kit.",
 				b.core.Machine.TimeZone().Stamp(head.Made, "2 January, 15:04"), humanize.RelTime(changed, head.Made.Add(time.Second), "newer", ""))
 		}
 	}

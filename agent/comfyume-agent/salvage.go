@@ -36,6 +36,9 @@ type raftSalvage struct {
 
 func (s *raftSalvage) Run(ctx context.Context, c *client, g *grammar, zone cluster.TimeZone) error {
 	c = c.patient()
+	if s.Dismiss && s.Name != "" {
+		return s.dismiss(ctx, c)
+	}
 	var list admin.LeftBehind
 	if err := c.get(ctx, "/api/raft/salvage", nil, &list); err != nil {
 		return err
@@ -46,9 +49,6 @@ func (s *raftSalvage) Run(ctx context.Context, c *client, g *grammar, zone clust
 	i := slices.IndexFunc(list.Left, func(l admin.Left) bool { return l.Name == s.Name })
 	if i < 0 {
 		return &exit{exitNotFound, fmt.Sprintf("there is no archive %q on this server; %s", s.Name, cure.SeeSalvage.Say())}
-	}
-	if s.Dismiss {
-		return s.dismiss(ctx, c)
 	}
 	request := map[string]any{"name": s.Name, "queue_jobs": !s.SkipJobs, "older": s.Older, "same_people": s.SamePerson, "dry_run": true}
 	if list.Left[i].Backup {

@@ -27,7 +27,7 @@ var (
 var (
 	Superseded = declare(Kind{
 		Code: "superseded", Level: status.Fail, Blocks: status.BlocksJobs, Notify: "superseded",
-		Title:   "Read-only: {name} has newer work",
+		Title:   "{name} has newer work",
 		Summary: "{name} took over on {label}, so {node} is read-only and can't rent or delete GPUs. These may still be billing: {value}.",
 		Advice:  "Wake {name} and connect it to the internet. If you can't, choose Continue here, and check Verda's console for running GPUs.",
 		Button:  continueHere,

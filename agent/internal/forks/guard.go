@@ -34,7 +34,7 @@ const (
 
 var (
 	errHeld     = cluster.Errorf(cluster.Forbidden, "This wasn't saved. The workshop is read-only, because another server has newer work. The instructor can fix this on the dashboard.")
-	errChecking = cluster.Errorf(cluster.NoLeader, "this server is still starting; try again in a moment")
+	errChecking = cluster.Errorf(cluster.NoLeader, "this server is still starting, or has no leader; try again in a moment")
 )
 
 // Targets lists a server's backup targets. backups.Manager implements it.
@@ -72,6 +72,7 @@ func (g *Guard) Held(ctx context.Context) error {
 		select {
 		case <-g.checked:
 		case <-ctx.Done():
+		case <-time.After(targetTimeout + time.Second):
 		}
 		select {
 		case <-g.checked:
@@ -187,7 +188,7 @@ func (g *Guard) consider(raw []byte) {
 	switch m := decodeMarker(raw); {
 	case !m.follows(g.node.Lineage()):
 	case !m.isTakeoverBy(g.otherKeys()):
-		if m.replaces(g.warning.Load()) {
+		if m.Generation.Number <= maxGeneration && m.replaces(g.warning.Load()) {
 			g.warning.Store(m)
 		}
 	case m.replaces(g.hold.Load()):

@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// maxGeneration is far beyond any clock, and leaves room for later generations.
+// maxGeneration limits unverified markers. It is far beyond any clock, and leaves room for later generations.
 const maxGeneration = 1 << 40
 
 // marker announces a takeover or a restore in the backups.
@@ -35,7 +35,7 @@ func encodeMarker(workshop cluster.WorkshopID, server string, f cluster.Fork, ke
 // decodeMarker returns nil for a corrupt marker.
 func decodeMarker(raw []byte) *marker {
 	var m marker
-	if json.Unmarshal(raw, &m) != nil || m.Generation.Number > maxGeneration {
+	if json.Unmarshal(raw, &m) != nil || m.Generation.Number > 2*maxGeneration {
 		return nil
 	}
 	m.Rows = nil // They aren't signed.

@@ -42,6 +42,7 @@ type restore struct {
 // replaceServer installs the lost server's settings and data. unit is nil if no service is installed.
 func (g *Guide) replaceServer(ctx context.Context, given *config.Values, unit *systemd.Unit, stateDir string) (Result, error) {
 	r := &restore{Guide: g, given: given, stateDir: stateDir}
+	g.say("This is a real restore, not a trial: this server will run the workshop, rent GPUs and write to your backups. For a trial, use Test a restore on the dashboard.")
 	err := g.resolve(question{given: g.Kit, prompt: "Recovery kit file", accept: func(path string) error { return r.openKit(ctx, path) }})
 	if err != nil {
 		return Result{}, refuse("%v\nNothing was changed.", err)
@@ -53,7 +54,6 @@ func (g *Guide) replaceServer(ctx context.Context, given *config.Values, unit *s
 		}
 		return g.update(ctx, given, unit)
 	}
-	g.say("This is a real restore, not a trial: this server will run the workshop, rent GPUs and write to your backups. To check a backup instead, press Ctrl+C and choose Test a restore on the dashboard.")
 	g.say("The newest backup was made %s (%s UTC). Later changes will be lost, unless another server has them. %s",
 		humanize.Time(r.backup.Made), r.backup.Made.UTC().Format(time.DateTime), r.backup.Warning)
 	if unit != nil {

@@ -77,8 +77,7 @@ func (p *person) followMoves(ctx context.Context, d *files.Doc, rename *strings.
 func (p *person) saveDocument(ctx context.Context, d files.Doc, item *Item) (written bool, err error) {
 	own, exists := p.currentDocument(d.Path)
 	// An earlier recovery from the same history doesn't count as a change here.
-	fromOther := func(d files.Doc) rows.Key { return rows.KeyOf(p.Generation, p.old.User, d.Path, d.Revision()) }
-	unchanged := p.inherited(p.now.DocKey(own), own.Modified) || p.recovered[fromOther(own)]
+	unchanged := p.inherited(p.now.DocKey(own), own.Modified) || p.recovered[p.contentKey(own)]
 	_, mark := files.CopyOf(d.Path)
 	put := &files.PutDoc{User: p.old.User, Path: d.Path, Data: d.Data, Ref: d.Ref, Size: d.Size, IfAbsent: !exists}
 	var name string
@@ -93,22 +92,29 @@ func (p *person) saveDocument(ctx context.Context, d files.Doc, item *Item) (wri
 			return false, err
 		}
 		put.IfRevision = own.Revision()
-		if !isHidden(d.Path) {
+		if d.Path == files.FilmsPath {
+			item.Note = "updated, including any deletions; the previous state is under Earlier versions"
+		} else if !isHidden(d.Path) {
 			item.Note = "the previous version is kept as " + name
 		}
 	default:
 		name, written, err = p.saveCopy(ctx, d, cmp.Or(mark, files.MarkSalvaged))
 		if d.Path == files.FilmsPath {
-			item.Note = "films changed in both copies, so new shots are added, and the other cuts and edits are under Earlier versions"
+			item.Note = "changed in both copies, so new films and shots are added, other edits and cuts are under Earlier versions, and deleted films stay deleted"
 		} else if !isHidden(d.Path) {
 			item.Note = "changed in both copies, so saved as " + name
 		}
 		return written, err
 	}
 	if err = p.commit(ctx, put); err == nil {
-		p.handled[fromOther(d)] = true
+		p.handled[p.contentKey(d)] = true
 	}
 	return true, err
+}
+
+// contentKey identifies contents that came from the other history.
+func (p *person) contentKey(d files.Doc) rows.Key {
+	return rows.KeyOf(p.Generation, p.old.User, d.Path, d.Revision())
 }
 
 func (p *person) currentDocument(name string) (d files.Doc, exists bool) {

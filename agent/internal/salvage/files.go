@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 
@@ -42,6 +43,7 @@ func (p *person) recoverFiles(ctx context.Context) error {
 		return fmt.Sprintf("salvaged/%.4x", rows.KeyOf(p.Generation, cmp.Or(f.Prompt, fmt.Sprint(f.Ref, f.Created))))
 	}
 	var missing []files.File
+	newClips := p.newClips(ctx)
 	collides := map[string]bool{}
 	for _, f := range p.old.Files {
 		own, present := byIdentity[p.identity(f)]
@@ -52,8 +54,15 @@ func (p *person) recoverFiles(ctx context.Context) error {
 			p.locate(f, own)
 		}
 		undeleted := present && binned[p.identity(own)] && len(p.ancestor) > 0 && p.old.FileKey(f) == p.now.FileKey(own)
+		wanted := p.wanted(fileItem(f), p.old.FileKey(f), f.Created, present && !undeleted)
+		if !wanted && (!present || undeleted) && (newClips[p.old.ClipKey(takes.FileID(&f))] || newClips[p.old.ClipKey(takes.SequenceID(&f))]) {
+			// Adding a file to a cut counts as changing it, if the cuts at the fork are known.
+			if wanted = len(p.ancestor) > 0 && !p.ancestor[p.old.ClipKey("")]; !wanted {
+				p.list(fileItem(f), "in one of the other copy's cuts, but deleted here")
+			}
+		}
 		switch {
-		case !p.wanted(fileItem(f), p.old.FileKey(f), f.Created, present && !undeleted):
+		case !wanted:
 		case undeleted:
 			err := p.commit(ctx, &files.Discard{User: p.old.User, Files: []files.Picked{{Place: own.Place, Ref: own.Ref}}, Undo: true})
 			p.report(fileItem(f), err, p.old.FileKey(f))
@@ -75,6 +84,21 @@ func (p *person) recoverFiles(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// newClips returns the clips that the other history added to cuts.
+func (p *person) newClips(ctx context.Context) rows.Keys {
+	d := p.old.Docs[files.FilmsPath]
+	if key := p.old.DocKey(d); p.inherited(key, d.Modified) || p.recovered[key] {
+		return nil
+	}
+	if d.Ref != "" && p.Blobs != nil {
+		d.Data, _ = p.read(ctx, d.Ref) // recoverDocuments reports a failure.
+	}
+	clips := p.old.ClipKeys(d.Data)
+	maps.DeleteFunc(clips, func(key rows.Key, _ bool) bool { return p.ancestor[key] || p.recovered[key] })
+	maps.Copy(p.handled, clips)
+	return clips
 }
 
 func (p *person) adoptFiles(ctx context.Context, from, to []files.File) (failed error) {

@@ -18,8 +18,9 @@ func jobItem(j jobs.Job) Item { return Item{Kind: KindJob, Name: j.ID.Prompt, No
 
 func (p *person) recoverJobs(ctx context.Context) {
 	present, rename := map[jobs.ID]bool{}, strings.NewReplacer(p.renames...).Replace
+	open := map[jobs.ID]bool{}
 	for _, j := range p.now.Jobs {
-		present[j.ID] = true
+		present[j.ID], open[j.ID] = true, !j.State.Ended()
 	}
 	var batch []jobs.Job
 	size := 0
@@ -36,6 +37,9 @@ func (p *person) recoverJobs(ctx context.Context) {
 		batch, size = nil, 0
 	}
 	for _, j := range p.old.Jobs {
+		if j.State.Ended() && open[j.ID] {
+			p.list(jobItem(j), string(j.State)+" in the other copy, but still queued here; cancel it to save GPU time")
+		}
 		switch {
 		case present[j.ID] && p.newFiles[j.ID.Prompt]: // Adopting it again only makes takes of those files.
 		case !p.wanted(jobItem(j), p.old.JobKey(j), max(j.Created, j.Ended), present[j.ID]):

@@ -71,8 +71,7 @@ func (r *recovery) listFacts() {
 	for id, f := range both {
 		old, exists := there[id]
 		now := here[id]
-		restricts := f.Kind == rows.Account && now.Value == rows.Active && old.Value != rows.Active ||
-			f.Kind == rows.Share && now.Value != "" || f.Kind == rows.Budget && r.budgetWasLower()
+		restricts := r.restricts(f.Kind, old.Value, now.Value)
 		exact := len(r.ancestor) > 0
 		if old.Key == now.Key || r.ancestor[old.Key] || !exists && !r.ancestor[id] && (exact || !restricts) {
 			continue
@@ -96,7 +95,16 @@ func (r *recovery) listFacts() {
 	slices.SortFunc(r.Listed, func(a, b Item) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.String(), b.String())) })
 }
 
-func (r *recovery) budgetWasLower() bool {
-	old, now := r.Other.Operations().Ledger.Budget, r.Current.Operations().Ledger.Budget
-	return old.IsSet() && (!now.IsSet() || old.Amount < now.Amount || old.Currency != now.Currency)
+// restricts reports whether the other history's value may allow less than the current one.
+func (r *recovery) restricts(kind, old, now string) bool {
+	switch kind {
+	case rows.Account:
+		return now == rows.Active && old != rows.Active
+	case rows.Share:
+		return now != "" && (old != rows.WithClass || now == old)
+	case rows.Budget:
+		old, now := r.Other.Operations().Ledger.Budget, r.Current.Operations().Ledger.Budget
+		return old.IsSet() && (!now.IsSet() || old.Amount < now.Amount || old.Currency != now.Currency)
+	}
+	return old == rows.Off && now != "" && now != rows.Off
 }

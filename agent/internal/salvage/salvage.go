@@ -1,6 +1,6 @@
 // Package salvage recovers the work that an abandoned history gained after it parted from the current one.
 //
-// Rows that didn't change there are left alone, so deletions stay. Nothing is deleted, no audience changes,
+// Rows that didn't change there are left alone, so deletions stay. No row is deleted, no audience changes,
 // and no row is recovered twice. Accounts, money and settings are only listed.
 package salvage
 
@@ -114,6 +114,9 @@ func (r *recovery) recoverPerson(ctx context.Context, u cluster.User) {
 	if r.Current.Permits(state.RecordHistories{}.Kind()) != nil {
 		return // Until every server is upgraded, only comparing contents prevents repeats.
 	}
+	for _, key := range slices.Collect(maps.Keys(p.handled)) { // so that a later state of this history can list their deletion
+		p.handled[rows.KeyOf(p.Generation, key)] = true
+	}
 	for keys := range slices.Chunk(p.handled.Pack(), rows.MaxPacked) {
 		if err := p.commit(ctx, &state.RecordHistories{Histories: state.Histories{Recovered: keys}}); err != nil {
 			p.report(Item{Kind: "record of this recovery"}, err)
@@ -181,7 +184,7 @@ func (p *person) listDeletions() {
 		}
 	}
 	check := func(kind, name string, key rows.Key) {
-		if p.ancestor[key] && !kept[key] {
+		if (p.ancestor[key] || p.recovered[rows.KeyOf(p.Generation, key)]) && !kept[key] {
 			kept[key] = true
 			p.list(Item{Kind: kind, Name: name}, "deleted or replaced in the other copy, and kept here")
 		}
@@ -193,7 +196,11 @@ func (p *person) listDeletions() {
 	}
 	for name, d := range p.now.Docs {
 		if p.old.Docs[name].Path == "" && !isHidden(name) {
-			check(KindDocument, name, p.now.DocKey(d))
+			key := p.now.DocKey(d)
+			if !p.ancestor[key] {
+				key = p.contentKey(d)
+			}
+			check(KindDocument, name, key)
 		}
 	}
 	for _, s := range p.now.Shares {

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/salvage/rows"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 )
@@ -66,7 +67,7 @@ func want(t *testing.T, got any, text string) {
 func frame(job string, n int) files.File {
 	return files.File{
 		Place: files.PlaceOf(files.Output, fmt.Sprintf("rain_%05d_.png", n)), Ref: cluster.Ref(strings.Repeat(fmt.Sprint(n), 64)),
-		Prompt: job, Item: fmt.Sprint("9/images/", n), Origin: files.Origin{Role: files.RoleFrame, Series: "s"},
+		Created: 1, Prompt: job, Item: fmt.Sprint("9/images/", n), Origin: files.Origin{Role: files.RoleFrame, Series: "s"},
 	}
 }
 
@@ -120,4 +121,31 @@ func TestOneFailureDoesNotStopTheRest(t *testing.T) {
 	want(t, []any{report.Recovered, report.Failed}, "[[document bob/b] [document ann/a: the disk is full]]")
 	here.refuse = ""
 	want(t, Run(t.Context(), cfg).Recovered, "[document ann/a]")
+}
+
+func TestDeletedTakeReturnsOnlyForANewClip(t *testing.T) {
+	a, b := frame("a", 1), frame("b", 2)
+	cut := fmt.Sprintf(`{"id":%q}`, takes.FileID(&a))
+	here, there, cfg := forkAfter(t, &files.Adopt{User: "ann", Files: []files.File{a, b}}, save("ann", files.FilmsPath, cut))
+	discard := &files.Discard{User: "ann", Files: []files.Picked{{Place: a.Place, Ref: a.Ref}, {Place: b.Place, Ref: b.Ref}}}
+	here.do(discard)
+	there.do(save("ann", files.FilmsPath, cut+fmt.Sprintf(`{"id":%q}`, takes.FileID(&b))))
+	Run(t.Context(), cfg)
+	if got := rows.Read(here.Machine).Of("ann").Files; len(got) != 1 || got[0].Place != b.Place {
+		t.Errorf("got %+v, want only the second take", got)
+	}
+	here.do(discard)
+	want(t, Run(t.Context(), cfg).Recovered, "[]")
+}
+
+func TestLaterStateListsWhatItEnded(t *testing.T) {
+	job := jobs.ID{User: "ann", Prompt: "job"}
+	_, there, cfg := forkAfter(t, &jobs.Submit{ID: job, BodyHash: "h", Body: []byte("body")})
+	there.do(save("ann", "a", "1"))
+	Run(t.Context(), cfg)
+	lease := jobs.Lease{Job: job, Worker: "gpu/0", Epoch: 1}
+	there.do(&files.DeleteDoc{User: "ann", Path: "a"}, &jobs.Assign{Lease: lease}, &jobs.Started{Lease: lease})
+	there.do(&jobs.Finish{Lease: lease, State: jobs.Done, History: frame("", 1).Ref})
+	want(t, Run(t.Context(), cfg).Listed, "[document ann/a: deleted or replaced in the other copy, and kept here "+
+		"job ann/job: done in the other copy, but still queued here; cancel it to save GPU time]")
 }

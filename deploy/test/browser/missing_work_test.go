@@ -67,6 +67,7 @@ func TestStaleStandbyLosesNoWork(t *testing.T) {
 	closeDialog(t, board)
 	c.standby.Ready(t, classTimeout)
 	addShot("day 3")
+	board.When(`!document.querySelector("[data-attention]").click()`)
 	press(board, "Recover missing work")
 	wait(board, "dialog[open] [name=kit]")
 	board.Text(fmt.Sprintf(`{ const chosen = new DataTransfer(); chosen.items.add(new File([%q], "kit.env")); document.querySelector("dialog [name=kit]").files = chosen.files; "" }`, c.kit))
@@ -79,12 +80,12 @@ func TestStaleStandbyLosesNoWork(t *testing.T) {
 	wantShots("day 1", "day 2", "day 3")
 	var sources struct{ Left []struct{ Name string } }
 	requireOK(t, json.Unmarshal([]byte(c.command(t, "raft", "salvage", "--json")), &sources))
-	if said := c.command(t, "raft", "salvage", sources.Left[0].Name, "--yes", "--env-file", writeTemp(t, []byte(c.kit))); !strings.Contains(said, "nothing to restore") {
+	if said := runTool(t, "env", "-i", e2e.Binary(t), "raft", "salvage", "--state-dir", c.agent.StateDir, sources.Left[0].Name, "--yes", "--env-file", writeTemp(t, []byte(c.kit))); !strings.Contains(said, "nothing to restore") {
 		t.Errorf("a second recovery said %q", said)
 	}
 
 	switchTo(c.server)
-	board.WaitText("mac took over on")
+	board.WaitText("Stopped: mac has newer work")
 	c.show(t, board, "superseded")
 	press(board, "Continue here")
 	confirm(t, board)
@@ -93,6 +94,7 @@ func TestStaleStandbyLosesNoWork(t *testing.T) {
 	c.await(t, "the standby has set its data aside", func(v status.View) bool {
 		return slices.ContainsFunc(v.Attention, func(p status.Problem) bool { return condition.WorkToSalvage.Is(p) && p.Subject.Node == "mac" })
 	})
+	board.When(`!document.querySelector("[data-attention]").click()`)
 	press(board, "Recover missing work")
 	board.WaitText("Data that mac set aside")
 	board.Text(`document.querySelector("dialog .option")?.click() ?? ""`) // It may have made a backup too.

@@ -23,10 +23,12 @@ import (
 
 // The kinds and values of Fact that recovery treats specially.
 const (
-	Account = "account"
-	Share   = "share"
-	Budget  = "budget"
-	Active  = "active"
+	Account   = "account"
+	Share     = "share"
+	Budget    = "budget"
+	Active    = "active"
+	Off       = "off"
+	WithClass = "shared with the class"
 )
 
 // Fact is something that recovery only lists, such as an account, money or a setting.
@@ -134,7 +136,7 @@ func (all Facts) addClassroom(t *classroom.Table) {
 		all.add("raised hand", h.User, "", "raised", h.At)
 	}
 	for _, l := range s.Looks {
-		value := "not allowed"
+		value := Off
 		if l.Until > 0 {
 			value = "allowed until " + utc(l.Until)
 		}
@@ -179,7 +181,7 @@ func (all Facts) addOperations(t operations.Table) {
 	for currency, sum := range costs {
 		all.add("costs", "", currency, status.Money(sum, currency))
 	}
-	all.add("renting", "", "", map[bool]string{false: "off", true: "on"}[t.Renting.Settings.On], t.Renting.Settings)
+	all.add("renting", "", "", map[bool]string{false: Off, true: "on"}[t.Renting.Settings.On], t.Renting.Settings)
 	for _, r := range t.Renting.Machines {
 		if r.Stage.Billable() {
 			all.add("rented machine", "", r.Name, "billing")

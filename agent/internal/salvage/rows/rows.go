@@ -156,6 +156,20 @@ func (w *Work) ModelKey(m catalogue.Model) Key {
 	return KeyOf("model", w.User, m.Folder, m.Name, m.SHA256, m.Wanted)
 }
 
+var clipID = regexp.MustCompile(`"id":"u?([0-9a-f]{16})"`)
+
+// ClipKey identifies the use of a take or upload in the person's cuts. The ID "" says that those are unknown.
+func (w *Work) ClipKey(id string) Key { return KeyOf("clip", w.User, id) }
+
+// ClipKeys returns the keys of the clips in a films document.
+func (w *Work) ClipKeys(films []byte) Keys {
+	keys := Keys{}
+	for _, match := range clipID.FindAllSubmatch(films, -1) {
+		keys[w.ClipKey(string(match[1]))] = true
+	}
+	return keys
+}
+
 // The kinds of Detail.
 const (
 	Setting   = "ComfyUI setting"
@@ -195,6 +209,10 @@ func (w *Work) Details() (all []Detail) {
 func Fingerprints(m *state.Machine) []byte {
 	keys := Keys{}
 	for _, w := range Read(m) {
+		maps.Copy(keys, w.ClipKeys(w.Docs[files.FilmsPath].Data))
+		if w.Docs[files.FilmsPath].Ref != "" { // Its contents aren't in the tables.
+			keys[w.ClipKey("")] = true
+		}
 		for _, d := range w.Docs {
 			keys[w.DocKey(d)] = true
 		}

@@ -33,10 +33,12 @@ const section = (heading, items, open = true) =>
 /** @type {(report: API.SalvageReport, heading: string) => any[]} */
 function sections({ recovered, listed, failed }, heading) {
   const urgent = listed.filter((item) => item.urgent);
+  const merged = recovered.filter((item) => item.kind === "document" && item.note);
   const others = listed.filter((item) => !item.urgent);
   return [
     urgent.length > 0 && el("div.trouble", { "data-tone": "hold" }, section("Restrictions to apply again yourself", urgent)),
     section("Not recovered", failed),
+    section("Tell these people", merged),
     section("Other differences, which aren't applied", others),
     section(heading, recovered, false),
   ];
@@ -88,7 +90,7 @@ function confirmRecovery(source, request) {
     no: "Not now",
     also: [dismissButton(source, () => box.close())],
     body: [
-      el("p", `${describe(source)}. Nothing is deleted. Where a workflow or film changed in both copies, both versions are kept.`),
+      el("p", `${describe(source)}. Where a workflow or film changed in both copies, both versions are kept.`),
       uncertain && el("p.trouble", { "data-tone": "hold" }, "It isn't known when the copies parted, so deleted items may return."),
       unfinished > 0 && choice("jobs", `Queue ${count(unfinished, "unfinished job")} again, which may rent GPUs`),
       older > 0 && choice("older", `Include ${count(older, "older item")} that may have been deleted on purpose`),
