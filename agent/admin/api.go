@@ -36,8 +36,9 @@ type API struct {
 	node     *node.Node
 	source   ui.Source
 	archives archiveReview
-	guard    *forks.Guard // may be nil
-	taking   sync.Mutex   // two requests must not start two generations
+	manager  *backups.Manager // may be nil
+	guard    *forks.Guard     // may be nil
+	taking   sync.Mutex       // two requests must not start two generations
 
 	Site    *site.Site
 	Address publicaddress.Checker // asks the usual address before a takeover
@@ -74,7 +75,7 @@ type Services struct {
 // NewWith returns a complete API. New leaves the exported fields to its caller.
 func NewWith(actions *Actions, source ui.Source, with Services) *API {
 	return &API{
-		cfg: actions.cfg, node: actions.node, Sign: actions.sign, Door: actions.address, source: source, guard: with.Guard,
+		cfg: actions.cfg, node: actions.node, Sign: actions.sign, Door: actions.address, source: source, guard: with.Guard, manager: with.Backups,
 		archives: archiveReview{busy: make(chan struct{}, 1)},
 		Site:     with.Site, Address: publicaddress.Member{Key: actions.node.Key}, Accounts: with.Accounts, Shown: with.Options.Shown,
 		Gateway: with.Gateway.Load, Backups: with.Backups.Current, Left: sync.OnceFunc(func() { close(with.Left) }),

@@ -140,8 +140,8 @@ func (a *API) forecast(ctx context.Context, in takeRequest) (Forecast, error) {
 // voter) would do here.
 func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	f := Forecast{Verb: verb}
-	if b := a.currentBackups(); b != nil && c.Raft.Leader() == "" {
-		f.NewerBackup = b.TakeoverRisk(ctx)
+	if c.Raft.Leader() == "" {
+		f.NewerBackup = a.newerBackup(ctx)
 	}
 	s := c.Raft.Status()
 	me := slices.IndexFunc(s.Servers, func(v consensus.Server) bool { return v.Node == a.node.Self.ID })

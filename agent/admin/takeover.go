@@ -81,3 +81,15 @@ func (a *API) continueHere(ctx context.Context) (Forecast, error) {
 	}
 	return a.lead(ctx, Forecast{Verb: "recover", Allowed: true})
 }
+
+// newerBackup returns Forecast.NewerBackup. A server that has just started may still be opening its backups.
+func (a *API) newerBackup(ctx context.Context) string {
+	const openingTime = 3 * time.Second
+	for a.manager != nil && a.currentBackups() == nil && len(a.manager.Vaults()) > 0 && time.Since(a.node.Started()) < openingTime {
+		time.Sleep(50 * time.Millisecond)
+	}
+	if b := a.currentBackups(); b != nil {
+		return b.TakeoverRisk(ctx)
+	}
+	return ""
+}
