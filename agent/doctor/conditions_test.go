@@ -72,7 +72,7 @@ func TestEveryKindOfCondition(t *testing.T) {
 			// Without this problem, the workshop would rent a GPU for the next job.
 			view, checkup := checkView(status.View{Head: status.Head{Renting: true}, Attention: []status.Problem{p}}, attention.Supply{OnDemand: true})
 			stop := view.Head.Stopped
-			if (stop != nil) != (kind.Blocks == status.BlocksRenting) || stop != nil && stop.Condition != view.Attention[0].Condition {
+			if (stop != nil) != (kind.Blocks == status.BlocksRenting || kind == condition.Superseded) || stop != nil && stop.Condition != view.Attention[0].Condition {
 				t.Errorf("the bar shows %+v", stop)
 			}
 			row := view.Attention[0]

@@ -57,7 +57,7 @@ func New(cfg *config.Config, leader func(context.Context, operations.Report) (op
 	in := Installer(cfg)
 	return &Keeper{
 		cfg: cfg, log: cfg.Logger.With("component", "software"), in: in, releases: in, leader: leader, since: map[string]time.Time{}, folders: map[string]string{},
-		working: map[install.Base][][]operations.Pin{}, failedAt: map[string]time.Time{},
+		working: map[install.Base][][]operations.Pin{},
 		report: operations.Report{Installs: cfg.Installs(), FetchesSources: true, Tasks: map[string]operations.Progress{}},
 	}
 }
@@ -118,6 +118,9 @@ func (k *Keeper) failed(key string, err error) (passes bool) {
 	defer k.mu.Unlock()
 	was := k.report.Tasks[key]
 	p := operations.Progress{Phase: cmp.Or(was.Phase, operations.Libraries), Failed: true, Lines: install.Last(err.Error())}
+	if k.failedAt == nil {
+		k.failedAt = map[string]time.Time{}
+	}
 	if !was.Failed {
 		k.failedAt[key] = time.Now()
 	}
