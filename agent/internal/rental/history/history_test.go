@@ -104,3 +104,12 @@ func TestWhatResetsTheBrake(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEarlierSuccessDoesNotClearAFailure(t *testing.T) {
+	l := newLedger()
+	l.Machines = []operations.Rented{{Stage: operations.StageDeleted, Reason: operations.ReleasedByAdmin, Requested: l.now - minute, Ready: l.now - 2, Released: l.now - 1}}
+	l.fail(1, history.Offer{}, health.MountFailed)
+	if !l.history().MountFailed() {
+		t.Error("the volume would be tried again")
+	}
+}

@@ -108,7 +108,7 @@ func (h History) rememberedFor(row operations.Rented) int64 {
 // well before says little about new orders, so it only counts once it has done all its work.
 func (h History) workedSince(failure operations.Rented, suspect func(Offer) bool) bool {
 	return slices.ContainsFunc(h.rows, func(row operations.Rented) bool {
-		later := row.Requested > failure.Requested-2*minute || row.Released > failure.Released && !endedBadly(row)
+		later := row.Requested > failure.Requested-2*minute && row.Ready > failure.Requested || row.Released > failure.Released && !endedBadly(row)
 		return later && h.provenAt(row) != 0 && suspect(offerOf(row))
 	})
 }

@@ -19,10 +19,6 @@ const adviceForVolume = "Check the shared volume in the Verda console, then save
 
 // machineProblems reports rented machines that failed or are not going away.
 func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
-	latest := map[operations.Reason]string{} // Repeats of a failure are reported once.
-	for _, row := range o.table.Renting.Machines {
-		latest[row.Reason] = row.Name
-	}
 	for _, row := range o.table.Renting.Machines {
 		if row.Stage.Active() {
 			out = append(out, o.activeProblems(row, s)...)
@@ -40,7 +36,7 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 				Name: row.Name, Since: row.Released,
 				Detail: fmt.Sprintf("machine %s was released %d minutes ago and is still being billed. %s", row.Name, age/minute, describe(row)),
 			}))
-		case health.Failed(row) && age < hour && latest[row.Reason] == row.Name:
+		case health.Failed(row) && age < hour:
 			args := condition.Args{Name: row.Name, Value: cause(row.Reason), Since: row.Released}
 			args.Detail = fmt.Sprintf("machine %s was released because %s%s", row.Name, args.Value, quoteFailure(row))
 			if row.Failure != "" {

@@ -76,7 +76,7 @@ type classDay struct {
 func simulate(t *testing.T, seed uint64, plant func(*classDay)) (d *classDay) {
 	synctest.Test(t, func(t *testing.T) {
 		d = &classDay{workshop: newWorkshop(t, seed, state.Level), random: rand.New(rand.NewPCG(seed, 2)), faults: map[string]string{}}
-		d.setUp(seed%4 == 2)
+		d.setUp(seed%4 == 2 && plant == nil) // The planted bugs are about instances.
 		if seed%3 == 0 {
 			d.planRevocation(d.chance(0.75))
 		}

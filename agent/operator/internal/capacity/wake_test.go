@@ -59,7 +59,9 @@ func TestWakeAtVerdaProtectsBusyReplicasAndRestoresTheCount(t *testing.T) {
 	for _, original := range []int{0, 1} {
 		for _, leaderChanges := range []bool{false, true} {
 			t.Run(fmt.Sprintf("from %d, leader changes %t", original, leaderChanges), func(t *testing.T) {
-				inWorkshop(t, func(w *workshop) {
+				synctest.Test(t, func(t *testing.T) {
+					// startSurplusReplicas stands in for requests by changing the minimum, which the leader must not see.
+					w := newWorkshop(t, 1, state.Level, func(c *verdamock.Config) { c.ScalingLag = 0 })
 					w.jobTime = 25 * time.Minute
 					w.mock.AddDeployment(verdamock.Deployment{Name: "woken", Min: original, Max: 5, DownDelay: 30 * time.Second})
 					w.wakeAt("woken", 3)
