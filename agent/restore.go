@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/agent/membership"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
@@ -41,10 +42,14 @@ func loadReplacement(cfg *config.Config, n *node.Node, manager *backups.Manager)
 		manager = nil
 	}
 	restore := &membership.Restore{StateDir: cfg.StateDir, Image: im, Body: body, Zone: tables.TimeZone()}
+	isMain := cfg.Has(cluster.Queue) && cfg.Vote != consensus.VoteNever
 	var joined int64
 	var lost cluster.NodeID
 	for _, row := range tables.Nodes() {
 		predecessor := row.Name == name && row.ID != n.Self.ID && ed25519.PublicKey(row.Key).Equal(n.Key.Public())
+		if canLead := row.HasRole(cluster.Queue) && consensus.Vote(row.Vote) != consensus.VoteNever; isMain && !canLead {
+			predecessor = false // Only a standby had backups. This server has its key, but doesn't replace it.
+		}
 		if predecessor && row.Joined >= joined {
 			lost, joined = row.ID, row.Joined
 		}

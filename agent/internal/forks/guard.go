@@ -157,9 +157,13 @@ func (g *Guard) Run(ctx context.Context) error {
 	}
 }
 
-// otherKeys returns the other servers' keys. A replacement of this server has this one's.
+// otherKeys returns the other servers' keys. They include this one's if it was restored from a standby's backup.
 func (g *Guard) otherKeys() []ed25519.PublicKey {
-	return slices.DeleteFunc(g.node.Core.Keys(), func(key ed25519.PublicKey) bool { return key.Equal(g.node.Key.Public()) })
+	keys := g.node.Core.Keys()
+	if own := slices.IndexFunc(keys, func(key ed25519.PublicKey) bool { return key.Equal(g.node.Key.Public()) }); own >= 0 {
+		return slices.Delete(keys, own, own+1)
+	}
+	return keys
 }
 
 // check reads all targets at once, so that a slow one can't hide another's marker.
