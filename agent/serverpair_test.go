@@ -175,7 +175,7 @@ func (p *serverPair) boot(s *pairedServer) {
 	cfg := p.base
 	cfg.Hostname, cfg.StateDir, cfg.Vote = s.name, p.stateDir(s), consensus.VoteAlways
 	if s == p.mac {
-		cfg.Vote = consensus.VoteNever
+		cfg.Vote, cfg.Given = consensus.VoteNever, "COMFYUME_VOTER=never\n" // A restore reads the saved settings.
 	}
 	if p.virtual {
 		cfg.SiteListener, cfg.GatewayListener = p.listen(), p.listen()

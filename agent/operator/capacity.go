@@ -102,10 +102,10 @@ func (h capacityHost) Invite(ctx context.Context, in capacity.Invitation) (strin
 	return invite(ctx, in.Hostname, in.NFS, in.Flags, in.CheckOnly)
 }
 
-// Wanted is how many machines --wake should ask for; 0 unless this node leads.
+// Wanted is how many machines --wake should ask for; 0 unless this node leads and is not held.
 func (o *Operator) Wanted() int {
 	wanted := 0
-	if o.node.Core != nil && o.node.Core.Raft.Leads() {
+	if o.node.Core != nil && o.node.Core.Raft.Leads() && !o.node.Core.Raft.IsHeld() {
 		wanted = o.capacity.Wake()
 	}
 	if wanted == 0 {
