@@ -246,6 +246,11 @@ func (l *ledger) outage() {
 			time.Sleep(time.Second)
 			l.backUpNow()
 			backedUp, server = server, l.work(server)
+			if partitioned { // It keeps running, so an automatic backup could add these writes at any time.
+				time.Sleep(time.Second)
+				l.backUpNow()
+				backedUp = server
+			}
 		}
 	}
 	lost := !partitioned && len(l.abandoned) == 0 && l.chance("the server is lost") // Its archives would be lost too.
