@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -56,6 +57,11 @@ func (g *Guide) replaceServer(ctx context.Context, given *config.Values, unit *s
 	}
 	g.say("The newest backup was made %s (%s UTC). Later changes will be lost, unless another server has them. %s",
 		humanize.Time(r.backup.Made), r.backup.Made.UTC().Format(time.DateTime), r.backup.Warning)
+	if g.Kit != "" && g.Ask != nil { // Otherwise, the prompt for the kit was the chance to stop, or there is no terminal.
+		if agreed, err := g.confirm("Restore the workshop on this server?"); err != nil || !agreed {
+			return Result{}, refuse("%v\nNothing was changed.", cmp.Or(err, ErrCancelled))
+		}
+	}
 	if unit != nil {
 		if values, err := g.System.Settings(unit); err == nil {
 			r.installed, _ = values.Config() // Invalid settings are only set aside.

@@ -75,6 +75,30 @@ func TestRestoreAsksOnlyForWhatItCannotReuse(t *testing.T) {
 	}
 }
 
+func TestRestoreCanBeStoppedAfterItsWarning(t *testing.T) {
+	for answer, want := range map[string]string{"n": "Nothing was changed", "y": "<nil>"} {
+		m := newMachine(t)
+		g := m.guide()
+		g.Kit = writeKit(t, "")
+		g.Ask = func(string) (string, error) {
+			expectTexts(t, &m.output, "This is a real restore")
+			return answer, nil
+		}
+		_, err := g.Run(t.Context())
+		if expectTexts(t, err, want); exists(m.state+"/tailnet") != (answer == "y") || m.active != (answer == "y") {
+			t.Errorf("the answer %q was ignored", answer)
+		}
+	}
+}
+
+func TestRestoreLeavesTheStandbyItsIdentity(t *testing.T) {
+	m := newMachine(t)
+	m.mustGuide(m.guide("3", writeKit(t, "COMFYUME_VOTER=never\n"), goodSecret))
+	if exists(m.state+"/tailnet") || m.settings().Text("ts-client-secret") != goodSecret {
+		t.Error("the server won't join the tailnet as a new machine")
+	}
+}
+
 func TestRestoreSetsAsideOnlyAnotherWorkshop(t *testing.T) {
 	for workshop, want := range map[string]string{"mistaken": "/set-aside-*/raft/identity.json", "lost": "/raft/identity.json"} {
 		m := newMachine(t)

@@ -154,6 +154,11 @@ func (r *restore) chooseIdentity(ctx context.Context) error {
 	}
 	switch {
 	case r.hasJoinedTailnet() || r.given.Given("ts-authkey"):
+	case secret == "" && !r.backup.CanLead():
+		r.say("The backup's tailnet identity belongs to %s, so this server needs its own.", r.backup.Node)
+		if err := r.askClientSecret(ctx, "", api); err != nil {
+			return err
+		}
 	case secret == "":
 		r.say("Note: there is no Tailscale client secret, so this server reuses the lost one's identity. If you recover that machine, move the tailnet folder out of its state folder before starting it.")
 		return nil
