@@ -50,4 +50,10 @@ func TestFileListsSayWhichFilesAreInACut(t *testing.T) {
 	p.must(err)
 	p.must(cluster.Commit(t.Context(), n.Core.Propose, &files.PutDoc{User: "user001", Path: doc.Path, Ref: ref, Size: size}))
 	check()
+
+	// Recovery saves the other copy's films beside the current ones.
+	salvaged := files.CopyName(doc.Path, files.MarkSalvaged, 2)
+	p.must(cluster.Commit(t.Context(), n.Core.Propose, &files.PutDoc{User: "user001", Path: salvaged, Ref: ref, Size: size}))
+	p.must(cluster.Commit(t.Context(), n.Core.Propose, &files.PutDoc{User: "user001", Path: doc.Path, Data: []byte("{}"), Size: 2}))
+	check()
 }

@@ -13,20 +13,37 @@ import (
 // maxFilms limits the document that the gateway's film package writes, in bytes.
 const maxFilms = 4 << 20
 
+// maxSalvaged limits how many salvaged copies of that document are read.
+const maxSalvaged = 10
+
 type savedCut struct {
 	Clips      []struct{ ID string }
 	Soundtrack struct{ ID string }
 }
 
-// savedCuts returns the cut of each of a person's films, or else their one cut from an earlier release.
-func (a *API) savedCuts(ctx context.Context, u cluster.User) []savedCut {
-	var doc files.Doc
+// savedCuts returns the cut of each of a person's films, or else their one cut from an earlier release,
+// and the cuts that were salvaged from another copy of the workshop.
+func (a *API) savedCuts(ctx context.Context, u cluster.User) (cuts []savedCut) {
+	var docs []files.Doc
 	a.Machine.Files(func(t *files.Table) {
-		var ok bool
-		if doc, ok = t.Doc(u, ".workshop/films.json"); !ok {
+		doc, ok := t.Doc(u, files.FilmsPath)
+		if !ok {
 			doc, _ = t.Doc(u, ".workshop/cut.json")
 		}
+		docs = append(docs, doc)
+		for n := 1; n <= maxSalvaged; n++ {
+			if doc, ok := t.Doc(u, files.CopyName(files.FilmsPath, files.MarkSalvaged, n)); ok {
+				docs = append(docs, doc)
+			}
+		}
 	})
+	for _, doc := range docs {
+		cuts = append(cuts, a.readCuts(ctx, doc)...)
+	}
+	return cuts
+}
+
+func (a *API) readCuts(ctx context.Context, doc files.Doc) []savedCut {
 	if doc.Ref != "" {
 		if f, err := a.Servers.Open(ctx, doc.Ref); err == nil {
 			doc.Data, _ = io.ReadAll(io.LimitReader(f, maxFilms)) // A part of it isn't valid JSON.
