@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -30,6 +31,9 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 		}
 		for _, p := range h.Say(name, f.Now) {
 			if condition.MachineLeaving.Is(p) && slices.Contains(f.Released, h.Member.Name) {
+				continue
+			}
+			if condition.NotJoined.Is(p) && f.isJoining(h.Member.Name) {
 				continue
 			}
 			if h.Member.ID != f.Self {
@@ -85,6 +89,13 @@ func filmsLocked(seen status.View) []status.Problem {
 	}
 	names := english.WordSeries(outdated, "and") + english.PluralWord(len(outdated), " is", " are")
 	return []status.Problem{condition.FilmsLocked.New(condition.Args{Value: names})}
+}
+
+// isJoining reports whether a rental's latest report may have been written before it joined.
+func (f Facts) isJoining(node string) bool {
+	return slices.ContainsFunc(f.Rentals, func(row operations.Rented) bool {
+		return row.Hosts(node) && row.Stage.Active() && (row.Joined == 0 || f.Now.UnixMilli()-row.Joined < reports.Fresh.Milliseconds())
+	})
 }
 
 func (f Facts) isReleased(n status.Node) bool {

@@ -252,11 +252,11 @@ func (f *Fleet) reclaimed(notice string) {
 func (f *Fleet) absent() status.Worker {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	state, why := reports.WorkerNone, "detecting GPUs"
+	state, why := reports.WorkerSetUp, "detecting GPUs"
 	if f.trouble != nil {
-		why = f.trouble.Error()
+		state, why = reports.WorkerNone, f.trouble.Error()
 	} else if f.users != nil {
-		state, why = reports.WorkerSetUp, ""
+		why = ""
 	}
 	return status.Worker{ID: cluster.WorkerID(f.node.Self.Name + "/0"), State: state, Percent: -1, Load: sensors.Unknown, Heat: sensors.Unknown, Detail: why}
 }

@@ -212,13 +212,14 @@ func (c *faultyClass) awaitVideo(t *testing.T, n int) {
 	c.screenshot(c.board, fmt.Sprintf("faults-%d-recovered", n))
 }
 
-// watch checks the page and the notifications while the nth machine is faulty, until done returns true.
+// watch checks the page and the notifications while the nth machine is faulty, until done returns true
+// and the end of the outage has been notified.
 func (c *faultyClass) watch(t *testing.T, n int, done func(pageSample) bool) {
 	t.Helper()
 	faulty, began, reported := c.machine(n), time.Now(), map[string]bool{}
 	var last string
 	var samples int
-	var notified, failed bool
+	var notified, failed, resolved bool
 	e2e.Until(t, 3*classTimeout, "another machine has taken over from "+faulty, func() bool {
 		var p pageSample
 		if err := json.Unmarshal([]byte(c.board.Text(samplePage)), &p); err != nil {
@@ -233,6 +234,7 @@ func (c *faultyClass) watch(t *testing.T, n int, done func(pageSample) bool) {
 		}
 		for _, message := range messages {
 			t.Log("notification:", message)
+			resolved = resolved || strings.Contains(message, "Resolved: No GPU")
 			notified = notified || strings.Contains(message, faulty) && !strings.Contains(message, `"over":true`)
 		}
 		failed = failed || p.is(faulty, "not-working")
@@ -242,7 +244,7 @@ func (c *faultyClass) watch(t *testing.T, n int, done func(pageSample) bool) {
 				t.Errorf("%s: %+v %s", claim, p, messages)
 			}
 		}
-		return done(p)
+		return resolved && done(p)
 	})
 	if !notified {
 		t.Errorf("no notification named %s", faulty)
@@ -269,7 +271,7 @@ func falseClaims(p pageSample, messages []string, faulty, next string, failed bo
 		"the faulty machine is named as the replacement": strings.Contains(text, "as soon as "+faulty),
 		"Needs attention leaves out the faulty machine":  p.is(faulty, "not-working") && !strings.Contains(attention, faulty),
 		"Replace is offered although it has been done":   listed && p.Rows[faulty].Replace,
-		"the replacement is shown as faulty":             p.Rows[next].Replace || p.is(next, "not-working", "not-responding"),
+		"the replacement is shown as faulty":             p.Rows[next].Replace || p.is(next, "not-working", "not-responding") || listed && strings.Contains(attention, next+" can't"),
 		"the outage is called resolved too early":        strings.Contains(text, "Resolved: No GPU") && !p.is(next, "idle", "rendering"),
 		"the bar ignores the replacement":                listed && p.Title == "Standing by",
 		"the crashes are said to be over":                p.is(faulty, "not-working") && strings.Contains(text, `"loops@`+faulty+`","over":true`),
