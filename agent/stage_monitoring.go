@@ -8,8 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/state"
 )
 
 const (
@@ -54,6 +56,7 @@ func (a *serviceStage) finishStartup(ctx context.Context) error {
 			return nil
 		}
 	}
+	a.awaitDataFormat(ctx)
 	if g := a.roles.gateway.Load(); g != nil {
 		load, cancel := context.WithTimeout(ctx, definitionsTimeout)
 		g.LoadDefinitions(load)
@@ -62,6 +65,26 @@ func (a *serviceStage) finishStartup(ctx context.Context) error {
 	a.startup.Open()
 	<-ctx.Done()
 	return nil
+}
+
+// formatTimeout limits the wait for a newer data format, which a full disk can prevent.
+const formatTimeout = 5 * time.Second
+
+// awaitDataFormat lets a lone server raise older data to its own format, so that its first requests
+// aren't refused or stored without their newer fields.
+func (a *serviceStage) awaitDataFormat(ctx context.Context) {
+	core := a.node.Core
+	if core == nil || len(core.Raft.Status().Servers) != 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, formatTimeout)
+	defer cancel()
+	for {
+		index, _ := core.Machine.Applied()
+		if core.Machine.Level() >= trial.Limit(a.cfg.StateDir, state.Level) || core.Machine.Await(ctx, index+1) != nil {
+			return
+		}
+	}
 }
 
 // tablesLoaded reports whether the log has been replayed and the configured accounts exist.
