@@ -244,7 +244,7 @@ func (c *faultyClass) watch(t *testing.T, n int, done func(pageSample) bool) {
 				t.Errorf("%s: %+v %s", claim, p, messages)
 			}
 		}
-		return resolved && done(p)
+		return done(p) && resolved
 	})
 	if !notified {
 		t.Errorf("no notification named %s", faulty)
