@@ -188,7 +188,7 @@ func (p *serverPair) boot(s *pairedServer) {
 func (p *serverPair) kill(s *pairedServer) {
 	p.fabric.Kill(s.id)
 	s.cancel()
-	<-s.done // It reports that its network has gone.
+	p.test.Logf("%s stopped: %v", s.name, <-s.done) // It reports that its network has gone.
 	s.cancel = nil
 	s.running = nil
 }
