@@ -58,7 +58,7 @@ func New(cfg *config.Config, leader func(context.Context, operations.Report) (op
 	return &Keeper{
 		cfg: cfg, log: cfg.Logger.With("component", "software"), in: in, releases: in, leader: leader, since: map[string]time.Time{}, folders: map[string]string{},
 		working: map[install.Base][][]operations.Pin{},
-		report: operations.Report{Installs: cfg.Installs(), FetchesSources: true, Tasks: map[string]operations.Progress{}},
+		report:  operations.Report{Installs: cfg.Installs(), FetchesSources: true, Tasks: map[string]operations.Progress{}},
 	}
 }
 
