@@ -16,7 +16,12 @@ func PerTake(timings []operations.Timing) (out []status.GPUTypeTimes) {
 		if i < 0 {
 			i, out = len(out), append(out, status.GPUTypeTimes{Device: t.Device, Type: t.Type, Rehearsed: t.Began, FastKernels: t.FastKernels})
 		}
-		cost := func(millis int64) int64 { return t.Price.Of(time.Duration(millis) * time.Millisecond) }
+		cost := func(millis int64) int64 {
+			if millis == 0 || t.Price.Hour == 0 {
+				return 0
+			}
+			return max(1, t.Price.Of(time.Duration(millis)*time.Millisecond)) // 0 would mean unknown.
+		}
 		out[i].VolumeSpeed = cmp.Or(out[i].VolumeSpeed, t.VolumeSpeed)
 		out[i].Takes = append(out[i].Takes, status.TakeTime{
 			Template: t.Template, Version: t.Version, FirstMillis: t.Millis, WarmMillis: t.Warm(), WarmMeasured: t.SecondMillis > 0,

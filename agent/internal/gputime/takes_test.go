@@ -44,3 +44,10 @@ func TestEarlierGPUTypesSurviveLaterRehearsals(t *testing.T) {
 		t.Errorf("kept %d timings, beginning with %+v", len(timings), timings[0])
 	}
 }
+
+func TestVeryFastTakeHasAKnownCost(t *testing.T) {
+	take := gputime.PerTake([]operations.Timing{{Millis: 5, SecondMillis: 1, Price: jobs.Price{Hour: 700_000, Currency: "EUR"}}})[0].Takes[0]
+	if take.FirstCost != 1 || take.WarmCost != 1 {
+		t.Errorf("got %+v, want the smallest cost for both takes", take)
+	}
+}
