@@ -97,7 +97,7 @@ func (a *Accounts) Passwords() map[cluster.User]config.Secret {
 
 // Run enters the accounts, trying again until it worked, and then waits.
 func (a *Accounts) Run(ctx context.Context) error {
-	begin := time.Now()
+	nextWarning := time.Now().Add(soon)
 	for {
 		try, cancel := context.WithTimeout(ctx, enterWithin+time.Duration(a.many())*hashWithin)
 		err := a.enter(try)
@@ -114,8 +114,8 @@ func (a *Accounts) Run(ctx context.Context) error {
 			return nil
 		}
 		level := slog.LevelDebug // a node that has just started has no leader yet
-		if time.Since(begin) > soon {
-			level = slog.LevelWarn
+		if time.Now().After(nextWarning) {
+			level, nextWarning = slog.LevelWarn, time.Now().Add(time.Minute)
 		}
 		a.log.Log(ctx, level, "could not set up the accounts; retrying", "err", err)
 		select {
