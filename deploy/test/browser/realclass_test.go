@@ -57,7 +57,8 @@ func checkTile(t *testing.T, template classTemplate, states []tileState) {
 	}
 	saw("the template's title", func(s tileState) bool { return strings.Contains(s.Text, gatewaytemplates.DefaultTitle(template.name)) })
 	if template.video {
-		saw("a stage over the last poster", func(s tileState) bool { return s.Stage != "" && s.Drawn == "result" })
+		// A model's first preview can arrive before the dashboard has been sent any stage.
+		saw("a live preview, or a stage over the last poster", func(s tileState) bool { return s.Drawn == "preview" || s.Stage != "" && s.Drawn == "result" })
 	} else {
 		saw("a live preview", func(s tileState) bool { return s.Drawn == "preview" })
 	}
