@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/internal/salvage"
 	"github.com/ahelme/comfyume/agent/internal/salvage/rows"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -25,7 +26,8 @@ type write struct {
 	subject
 	number          int64
 	value, take, id string
-	removes         *write
+	name            string // part of its name in a report
+	removes, edits  *write
 }
 
 type subject struct {
@@ -48,6 +50,11 @@ func (h writeLog) last(s subject) *write {
 func (h writeLog) hasTake(w *write) bool {
 	last := h.last(subject{w.who, "take", w.take})
 	return w.take == "" || last != nil && last.removes == nil
+}
+
+// cuts reports whether s is a take that has been added to a cut.
+func (h writeLog) cuts(s subject) bool {
+	return s.kind == "take" && h.last(subject{s.who, "cut", s.item}) != nil
 }
 
 // ledger records what each history acknowledged, and compares that with what recovery leaves.
@@ -87,9 +94,16 @@ func (l *ledger) work(h writeLog) writeLog {
 			}
 			return nil
 		}
-		if old := pick(kind, func(w *write) bool { return kind != "take" || w.number%3 == 0 }); old != nil && rule.remove != nil && l.random.IntN(3) == 0 {
+		old := pick(kind, func(w *write) bool { return kind != "take" || w.number%2 == 0 && !h.cuts(w.subject) })
+		switch choice := l.random.IntN(3); {
+		case old != nil && rule.remove != nil && choice == 0:
 			rule.remove(who, old)
-			w.subject, w.removes = old.subject, old
+			w.subject, w.name, w.removes = old.subject, old.name, old
+			h = append(h, w)
+			continue
+		case old != nil && rule.edit != nil && choice == 1:
+			w.subject, w.id, w.edits = old.subject, old.id, old
+			rule.edit(who, w)
 			h = append(h, w)
 			continue
 		}
@@ -98,14 +112,18 @@ func (l *ledger) work(h writeLog) writeLog {
 			w.item = w.value
 		case fewItems:
 			w.item = fmt.Sprint("item", l.random.IntN(3))
+			w.name = w.item
 		case anyTake, keptTake:
-			take := pick("take", func(w *write) bool { return rule.items == anyTake || w.number%3 != 0 })
+			take := pick("take", func(w *write) bool { return rule.items == anyTake || w.number%2 != 0 })
 			if take == nil || kind == "star" && h.last(subject{who, kind, take.item}) != nil { // A second star is no change.
 				continue
 			}
-			w.item, w.take = take.item, take.item
+			w.item, w.take, w.name = take.item, take.item, take.name
 		}
 		rule.write(who, w)
+		if kind == "take" {
+			w.name = who.takeOf(w.item).File.Name
+		}
 		h = append(h, w)
 	}
 	l.acknowledged += int64(len(h) - inherited)
@@ -113,7 +131,7 @@ func (l *ledger) work(h writeLog) writeLog {
 }
 
 // contents describes everyone's work.
-func (p *serverPair) contents() rows.Keys { return rows.Unpack(rows.Fingerprints(p.tables())) }
+func (p *serverPair) contents() rows.Keys { return rows.Unpack(rows.Fingerprints(p.tables(), nil)) }
 
 // audiences describes who can see each share.
 func (p *serverPair) audiences() (text string) {
@@ -147,6 +165,7 @@ func (p *serverPair) sources() []admin.Left {
 // recoverAll follows the dashboard's warning, if there is one, and returns what the reports only listed.
 func (p *serverPair) recoverAll() (listed []salvage.Item) {
 	p.t.Helper()
+	p.toldOfVersions = map[cluster.User]bool{}
 	if !p.shows(condition.WorkToSalvage) {
 		return nil
 	}
@@ -155,6 +174,11 @@ func (p *serverPair) recoverAll() (listed []salvage.Item) {
 		report := p.recoverFrom(source, object{"queue_jobs": true})
 		if listed = append(listed, report.Listed...); len(report.Failed) > 0 || report.Uncertain {
 			p.t.Fatalf("%s: failed %v, uncertain %t", source.Name, report.Failed, report.Uncertain)
+		}
+		for _, item := range report.Recovered {
+			if strings.Contains(item.Note, "other edits and cuts are under Earlier versions") {
+				p.toldOfVersions[item.User] = true
+			}
 		}
 		p.recovered = append(p.recovered, source)
 	}
@@ -193,13 +217,19 @@ func (l *ledger) audit() {
 	next := slices.Clone(l.current)
 	for _, s := range subjects {
 		rule := l.rules[s.kind]
-		named := slices.ContainsFunc(listed, func(i salvage.Item) bool { return i.Kind == rule.named && i.User == s.who.user })
+		cutThere := slices.ContainsFunc(l.abandoned, func(h writeLog) bool { return h.cuts(s) })
 		for _, w := range heads[s] {
-			own, contested := slices.Contains(l.current, w), len(heads[s]) > 1
+			named := slices.ContainsFunc(listed, func(i salvage.Item) bool {
+				return i.Kind == rule.named && i.User == s.who.user && strings.Contains(i.Name, w.name)
+			})
+			own, contested := slices.Contains(l.current, w), len(heads[s]) > 1 || w.removes != nil && cutThere
 			switch {
 			case w.removes != nil:
-				if own && !contested && rule.present(s.who, w.removes) {
+				remains := !contested && rule.present(s.who, w.removes)
+				if remains && own {
 					l.t.Errorf("%s's deleted %s returned: %s", s.who.label, s.kind, w.removes.value)
+				} else if remains && !named && (rule.inVersion == nil || !l.toldOfVersions[s.who.user]) {
+					l.t.Errorf("the deletion of %s's %s was neither applied nor named: %s", s.who.label, s.kind, w.removes.value)
 				}
 				contested = contested || !own
 			case rule.present(s.who, w):
@@ -209,6 +239,8 @@ func (l *ledger) audit() {
 				if !own && rule.listed {
 					l.t.Errorf("%s's %s was applied", s.who.label, s.kind)
 				}
+			case !own && w.edits != nil && l.toldOfVersions[s.who.user] && rule.inVersion(s.who, w):
+				contested = true
 			case own || !named || !rule.listed && !contested && len(l.abandoned) == 1 && l.current.hasTake(w):
 				l.t.Errorf("%s's %s is missing: %s (own %t, contested %t, named %t)", s.who.label, s.kind, w.value, own, contested, named)
 			}
@@ -354,7 +386,7 @@ func TestLedgerOfTakeovers(t *testing.T) {
 	if !inOwnProcess(t) {
 		return
 	}
-	rules, kinds := recoveryRules(), []string{"take", "take", "cut"}
+	rules, kinds := recoveryRules(), []string{"take", "take", "take", "cut", "second film"}
 	for _, kind := range participantData() {
 		if rule, ok := rules[kind.name]; !ok {
 			t.Fatalf("add %q to recoveryRules", kind.name)

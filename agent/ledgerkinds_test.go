@@ -33,6 +33,10 @@ type recoveryRule struct {
 	write   func(p *participant, w *write) // nil if only TestParticipantDataAfterRecovery makes it
 	remove  func(p *participant, w *write) // undoes an earlier write; may be nil
 	present func(p *participant, w *write) bool
+
+	// Shots have these too.
+	edit      func(p *participant, w *write)
+	inVersion func(p *participant, w *write) bool
 }
 
 // itemSource says which item a write changes.
@@ -84,7 +88,7 @@ func finishJob(p *participant, w *write) {
 func workflowRule(folder string, padding int) recoveryRule {
 	address := func(name string) string { return "/userdata/" + url.PathEscape(folder+"/"+name) }
 	return recoveryRule{
-		items: fewItems,
+		named: salvage.KindDocument, items: fewItems,
 		write: func(p *participant, w *write) {
 			p.post(address(w.item+".json"), object{"note": w.value, "padding": strings.Repeat("x", padding)})
 		},
@@ -106,6 +110,17 @@ func shotRule(film func(*participant) string) recoveryRule {
 			p.post("/workshop/film/shot?film="+film(p), object{"id": w.id, "delete": true})
 		},
 		present: func(p *participant, w *write) bool { return p.sees("/workshop/film?film="+film(p), w.value) },
+		edit: func(p *participant, w *write) {
+			p.post("/workshop/film/shot?film="+film(p), object{"id": w.id, "title": w.value, "prompt": w.value})
+		},
+		inVersion: func(p *participant, w *write) bool { // A version only shows its prompts once it is restored.
+			var docs []files.Doc
+			p.tables().Files(func(t *files.Table) { docs = t.Docs(p.user, ".workshop") })
+			return p.versionHas(film(p), "backup", w.id) && slices.ContainsFunc(docs, func(d files.Doc) bool {
+				original, _ := files.CopyOf(d.Path)
+				return original == files.FilmsPath && p.sees("/userdata/"+url.PathEscape(d.Path), w.value)
+			})
+		},
 	}
 }
 
@@ -161,7 +176,7 @@ func recoveryRules() map[string]recoveryRule {
 			},
 		},
 		"take": {
-			write: finishJob,
+			named: salvage.KindFile, write: finishJob,
 			remove: func(p *participant, w *write) {
 				p.post("/workshop/takes/remove", object{"ids": []string{p.takeOf(w.item).ID}})
 			},
@@ -197,7 +212,7 @@ func recoveryRules() map[string]recoveryRule {
 			present: func(p *participant, w *write) bool { return p.takeOf(w.take).ShotTitle == w.value },
 		},
 		"cut": {
-			items: keptTake,
+			items: anyTake,
 			write: func(p *participant, w *write) {
 				p.post("/workshop/cut/add?film="+p.secondFilm, object{"ids": []string{p.takeOf(w.take).ID}})
 			},

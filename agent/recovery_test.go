@@ -100,6 +100,39 @@ func TestRecoverMissingWork(t *testing.T) {
 			return err
 		}))
 	})
+	withVirtualPair(t, "returns only the deleted takes that a large film newly cuts", func(p *serverPair) {
+		takes := func(job string) object { return object{"ids": []string{p.owner.takeOf(job).ID}} }
+		p.owner.enlargeFilm()
+		for _, job := range []string{"earlier", "later"} {
+			finishJob(p.owner, &write{subject: subject{item: job}, value: job})
+		}
+		p.owner.post("/workshop/cut/add", takes("earlier"))
+		p.forkFromBackup(func() { p.owner.post("/workshop/cut/add", takes("later")) })
+		p.owner.post("/workshop/takes/remove", takes("earlier"))
+		p.owner.post("/workshop/takes/remove", takes("later"))
+		p.recoverAll()
+		if p.owner.takeOf("earlier").ID != "" || p.owner.takeOf("later").ID == "" {
+			p.t.Errorf("got %s, want only the later take", p.owner.read("/workshop/takes"))
+		}
+	})
+	withVirtualPair(t, "keeps both edits of a shot", func(p *serverPair) {
+		id := p.owner.addShot("", "first wording")
+		p.forkFromBackup(func() { p.owner.post("/workshop/film/shot", object{"id": id, "prompt": "on the server"}) })
+		p.owner.post("/workshop/film/shot", object{"id": id, "prompt": "on the standby"})
+		time.Sleep(time.Second) // Virtual time would otherwise give both versions the same date.
+		p.recoverAll()
+		if !p.owner.sees("/workshop/film", "on the standby") {
+			p.t.Error("recovery replaced the current prompt")
+		}
+		var earlier struct{ Versions []struct{ ID string } }
+		var cut object
+		p.decode(p.owner.read("/workshop/cut?versions=1"), &earlier)
+		p.decode(p.owner.read("/workshop/cut?version="+earlier.Versions[0].ID), &cut)
+		p.owner.post("/workshop/cut", object{"revision": cut["revision"], "clips": cut["clips"], "restore": earlier.Versions[0].ID})
+		if !p.owner.sees("/workshop/film", "on the server") || p.owner.shotCount() != 1 {
+			p.t.Errorf("restoring the newest version left %s", p.owner.read("/workshop/film"))
+		}
+	})
 	withVirtualPair(t, "keeps the backup until it is dismissed", func(p *serverPair) {
 		source := p.forkFromBackup(func() { p.owner.post("/userdata/day2.json", object{}) })
 		if !p.survivesThinning(source.Name) {

@@ -72,6 +72,8 @@ type serverPair struct {
 	folder, kit string
 	server, mac *pairedServer
 	recovered   []admin.Left
+	// toldOfVersions holds the people whose films the last recovery reported as changed in both histories.
+	toldOfVersions map[cluster.User]bool
 }
 
 type pairedServer struct {

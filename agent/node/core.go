@@ -77,7 +77,7 @@ func openCore(s *Node) error {
 		Dir: filepath.Join(s.cfg.StateDir, "raft"), Node: s.Self.ID, Level: state.Level, Machine: c.Machine,
 		Fresh: func() consensus.Machine { return state.New(s.cfg.Logger) }, Logger: s.cfg.Logger, Profile: s.cfg.Profile,
 		Holder: func(id cluster.NodeID) bool { return c.Membership.Holder(id) }, Preload: s.cfg.Standby(),
-		Fingerprints: func(m consensus.Machine) []byte { return rows.Fingerprints(m.(*state.Machine)) },
+		Fingerprints: func(m consensus.Machine) []byte { return rows.Fingerprints(m.(*state.Machine), s.Blobs) },
 	}
 	if !s.Alone {
 		conf.Stream = func(incarnation string) (consensus.Stream, error) {

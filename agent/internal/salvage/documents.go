@@ -45,15 +45,13 @@ func (p *person) recoverDocuments(ctx context.Context) {
 }
 
 // followMoves checks that a document can be read, and points films at the files that moved. Workflows stay as they are.
-func (p *person) followMoves(ctx context.Context, d *files.Doc, rename *strings.Replacer) (err error) {
-	raw := d.Data
-	if d.Ref != "" {
-		if p.Propose == nil {
-			return nil
-		}
-		if raw, err = p.read(ctx, d.Ref); err != nil {
-			return err
-		}
+func (p *person) followMoves(ctx context.Context, d *files.Doc, rename *strings.Replacer) error {
+	if d.Ref != "" && p.Propose == nil {
+		return nil
+	}
+	raw, err := rows.Contents(ctx, p.Blobs, *d)
+	if err != nil {
+		return err
 	}
 	if !isHidden(d.Path) {
 		for from, to := range p.places {

@@ -54,15 +54,11 @@ func (p *person) recoverFiles(ctx context.Context) error {
 			p.locate(f, own)
 		}
 		undeleted := present && binned[p.identity(own)] && len(p.ancestor) > 0 && p.old.FileKey(f) == p.now.FileKey(own)
-		wanted := p.wanted(fileItem(f), p.old.FileKey(f), f.Created, present && !undeleted)
-		if !wanted && (!present || undeleted) && (newClips[p.old.ClipKey(takes.FileID(&f))] || newClips[p.old.ClipKey(takes.SequenceID(&f))]) {
-			// Adding a file to a cut counts as changing it, if the cuts at the fork are known.
-			if wanted = len(p.ancestor) > 0 && !p.ancestor[p.old.ClipKey("")]; !wanted {
-				p.list(fileItem(f), "in one of the other copy's cuts, but deleted here")
-			}
-		}
+		absent := !present || undeleted
+		// Adding a file to a cut counts as changing it.
+		newlyCut := absent && (newClips[p.old.ClipKey(takes.FileID(&f))] || newClips[p.old.ClipKey(takes.SequenceID(&f))])
 		switch {
-		case !wanted:
+		case !newlyCut && !p.wanted(fileItem(f), p.old.FileKey(f), f.Created, !absent):
 		case undeleted:
 			err := p.commit(ctx, &files.Discard{User: p.old.User, Files: []files.Picked{{Place: own.Place, Ref: own.Ref}}, Undo: true})
 			p.report(fileItem(f), err, p.old.FileKey(f))
@@ -92,10 +88,8 @@ func (p *person) newClips(ctx context.Context) rows.Keys {
 	if key := p.old.DocKey(d); p.inherited(key, d.Modified) || p.recovered[key] {
 		return nil
 	}
-	if d.Ref != "" && p.Blobs != nil {
-		d.Data, _ = p.read(ctx, d.Ref) // recoverDocuments reports a failure.
-	}
-	clips := p.old.ClipKeys(d.Data)
+	raw, _ := rows.Contents(ctx, p.Blobs, d) // recoverDocuments reports a failure.
+	clips := p.old.ClipKeys(raw)
 	maps.DeleteFunc(clips, func(key rows.Key, _ bool) bool { return p.ancestor[key] || p.recovered[key] })
 	maps.Copy(p.handled, clips)
 	return clips

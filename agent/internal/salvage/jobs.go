@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/internal/salvage/rows"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -84,7 +85,7 @@ func (p *person) moveOutputs(ctx context.Context, j *jobs.Job) error {
 	if json.Unmarshal(j.Preview, &shown) == nil && moved[shown].Name != "" {
 		j.Preview = bytes.Replace(j.Preview, []byte(`"subfolder":`+quoted(shown.Subfolder)), []byte(`"subfolder":`+quoted(moved[shown].Subfolder)), 1)
 	}
-	packed, err := p.read(ctx, j.History)
+	packed, err := rows.Contents(ctx, p.Blobs, files.Doc{Ref: j.History})
 	if err != nil {
 		return err
 	}

@@ -6,8 +6,6 @@ package salvage
 
 import (
 	"context"
-	"errors"
-	"io"
 	"maps"
 	"slices"
 
@@ -208,13 +206,4 @@ func (p *person) listDeletions() {
 			check("comment", s.File.Place.Path(), p.now.CommentKey(c))
 		}
 	}
-}
-
-func (r *recovery) read(ctx context.Context, ref cluster.Ref) ([]byte, error) {
-	f, err := r.Blobs.Open(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	raw, err := io.ReadAll(f)
-	return raw, errors.Join(err, f.Close())
 }

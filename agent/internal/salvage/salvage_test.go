@@ -50,7 +50,7 @@ func forkAfter(t *testing.T, shared ...cluster.Command) (here, there *history, _
 		h.do(shared...)
 	}
 	index, at := here.Applied()
-	return here, there, Config{Current: here.Machine, Other: there.Machine, Propose: here, Fork: cluster.Fork{Index: index, At: at, Rows: rows.Fingerprints(here.Machine)}}
+	return here, there, Config{Current: here.Machine, Other: there.Machine, Propose: here, Fork: cluster.Fork{Index: index, At: at, Rows: rows.Fingerprints(here.Machine, nil)}}
 }
 
 func save(u cluster.User, name, text string) cluster.Command {

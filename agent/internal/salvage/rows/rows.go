@@ -4,13 +4,17 @@ package rows
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -158,7 +162,7 @@ func (w *Work) ModelKey(m catalogue.Model) Key {
 
 var clipID = regexp.MustCompile(`"id":"u?([0-9a-f]{16})"`)
 
-// ClipKey identifies the use of a take or upload in the person's cuts. The ID "" says that those are unknown.
+// ClipKey identifies the use of a take or upload in the person's cuts.
 func (w *Work) ClipKey(id string) Key { return KeyOf("clip", w.User, id) }
 
 // ClipKeys returns the keys of the clips in a films document.
@@ -205,14 +209,25 @@ func (w *Work) Details() (all []Detail) {
 	return all
 }
 
+// Contents returns a document's bytes. blobs may be nil, and a large document then has none.
+func Contents(ctx context.Context, blobs blob.Store, d files.Doc) ([]byte, error) {
+	if d.Ref == "" || blobs == nil {
+		return d.Data, nil
+	}
+	f, err := blobs.Open(ctx, d.Ref)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := io.ReadAll(f)
+	return raw, errors.Join(err, f.Close())
+}
+
 // Fingerprints returns the packed keys of every row, or nil if there are too many.
-func Fingerprints(m *state.Machine) []byte {
+func Fingerprints(m *state.Machine, local blob.Store) []byte {
 	keys := Keys{}
 	for _, w := range Read(m) {
-		maps.Copy(keys, w.ClipKeys(w.Docs[files.FilmsPath].Data))
-		if w.Docs[files.FilmsPath].Ref != "" { // Its contents aren't in the tables.
-			keys[w.ClipKey("")] = true
-		}
+		films, _ := Contents(context.Background(), local, w.Docs[files.FilmsPath]) // Without it, every clip counts as new.
+		maps.Copy(keys, w.ClipKeys(films))
 		for _, d := range w.Docs {
 			keys[w.DocKey(d)] = true
 		}
