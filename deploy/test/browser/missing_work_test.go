@@ -17,15 +17,59 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
 )
 
-// TestStaleStandbyLosesNoWork lets the standby sleep through day 2, and then through the server's return.
-func TestStaleStandbyLosesNoWork(t *testing.T) {
-	t.Parallel()
-	browser.Require(t)
-	hall, account := e2e.Hall(t), rented.NewAccount(t, "--comfyui-url=sketch")
+func newStaleStandbyClass(t *testing.T, hall string) *lostServerClass {
+	account := rented.NewAccount(t, "--comfyui-url=sketch")
 	c := &lostServerClass{courseSetup: newCourseSetup(t, account, "COMFYUME_LOOPBACK_DIR="+hall)}
 	c.server = c.agent
 	c.connectBackups(t, c.board)
 	c.standby = e2e.Start(t, e2e.Options{Roles: "gateway,queue", Hall: hall, Name: "mac", Args: []string{"--voter=never"}})
+	return c
+}
+
+// switchTo kills the server in use, and starts another.
+func (c *lostServerClass) switchTo(t *testing.T, a *e2e.Agent) {
+	c.agent.Kill()
+	c.agent = a
+	a.Launch(t)
+	e2e.Until(t, classTimeout, "the gateway answers", func() bool { _, _, _, err := a.Client("user001").Do("GET", "/healthz", nil); return err == nil })
+	c.board.Goto(c.command(t, "dashboard", "--no-browser"))
+}
+
+func (c *lostServerClass) sleepStandby(t *testing.T) {
+	e2e.Until(t, classTimeout, "the standby can read the backups", func() bool {
+		return exec.CommandContext(t.Context(), e2e.Binary(t), "backup", "ls", "--state-dir", c.standby.StateDir).Run() == nil
+	})
+	c.standby.Kill()
+}
+
+func (c *lostServerClass) takeOverAfterBackup(t *testing.T) {
+	c.command(t, "backup", "run")
+	c.switchTo(t, c.standby)
+	board := c.board
+	press(board, "Take over")
+	board.WaitText("newer than this machine's data")
+	c.show(t, board, "stale-take-over")
+	board.ClickOn("dialog[open] [data-yes]", 1)
+	board.WaitText("Continue the class")
+	closeDialog(t, board)
+	c.standby.Ready(t, classTimeout)
+}
+
+func (c *lostServerClass) reviewBackup(t *testing.T) {
+	board := c.board
+	board.When(`!document.querySelector("[data-attention]").click()`)
+	press(board, "Recover missing work")
+	wait(board, "dialog[open] [name=kit]")
+	board.Text(fmt.Sprintf(`{ const chosen = new DataTransfer(); chosen.items.add(new File([%q], "kit.env")); document.querySelector("dialog [name=kit]").files = chosen.files; "" }`, c.kit))
+	press(board, "Review")
+}
+
+// TestStaleStandbyLosesNoWork lets the standby sleep through day 2, and then through the server's return.
+func TestStaleStandbyLosesNoWork(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	c := newStaleStandbyClass(t, e2e.Hall(t))
+	board := c.board
 	addShot := func(prompt string) {
 		c.agent.Client("user001").JSON(t, "POST", "/workshop/film/shots", map[string]any{"shots": []map[string]string{{"prompt": prompt}}}, nil)
 	}
@@ -41,37 +85,13 @@ func TestStaleStandbyLosesNoWork(t *testing.T) {
 			t.Fatalf("the film has %q, want %q", got, want)
 		}
 	}
-	switchTo := func(a *e2e.Agent) {
-		c.agent.Kill()
-		c.agent = a
-		a.Launch(t)
-		e2e.Until(t, classTimeout, "the gateway answers", func() bool { _, _, _, err := a.Client("user001").Do("GET", "/healthz", nil); return err == nil })
-		c.board.Goto(c.command(t, "dashboard", "--no-browser"))
-	}
 	addShot("day 1")
-	e2e.Until(t, classTimeout, "the standby can read the backups", func() bool {
-		return exec.CommandContext(t.Context(), e2e.Binary(t), "backup", "ls", "--state-dir", c.standby.StateDir).Run() == nil
-	})
-	c.standby.Kill()
+	c.sleepStandby(t)
 	addShot("day 2")
 	c.command(t, "user", "disable", "user002")
-	c.command(t, "backup", "run")
-
-	switchTo(c.standby)
-	board := c.board
-	press(board, "Take over")
-	board.WaitText("newer than this machine's data")
-	c.show(t, board, "stale-take-over")
-	board.ClickOn("dialog[open] [data-yes]", 1)
-	board.WaitText("Continue the class")
-	closeDialog(t, board)
-	c.standby.Ready(t, classTimeout)
+	c.takeOverAfterBackup(t)
 	addShot("day 3")
-	board.When(`!document.querySelector("[data-attention]").click()`)
-	press(board, "Recover missing work")
-	wait(board, "dialog[open] [name=kit]")
-	board.Text(fmt.Sprintf(`{ const chosen = new DataTransfer(); chosen.items.add(new File([%q], "kit.env")); document.querySelector("dialog [name=kit]").files = chosen.files; "" }`, c.kit))
-	press(board, "Review")
+	c.reviewBackup(t)
 	board.WaitText("blocked in the other copy; active now")
 	c.show(t, board, "recover-missing-work")
 	wantShots("day 1", "day 3")
@@ -84,7 +104,7 @@ func TestStaleStandbyLosesNoWork(t *testing.T) {
 		t.Errorf("a second recovery said %q", said)
 	}
 
-	switchTo(c.server)
+	c.switchTo(t, c.server)
 	board.WaitText("Stopped: mac has newer work")
 	c.show(t, board, "superseded")
 	press(board, "Continue here")

@@ -3,10 +3,12 @@
 package browser_test
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/hub/hubtest"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
@@ -44,4 +46,53 @@ func TestRealClassOnTheStandby(t *testing.T) {
 	clickTile(class.film, "Take 5")
 	waitFor(t, class.film, "the standby's video has loaded", `document.querySelector(".player video")?.readyState >= 2`)
 	s.show(t, class.film, "take-after-hand-back")
+}
+
+// TestRealCutIsRecovered makes videos with the same file names on the server and on its stale standby.
+func TestRealCutIsRecovered(t *testing.T) {
+	comfyUI, hall := e2e.ComfyUIURL(t), e2e.Hall(t)
+	c := newStaleStandbyClass(t, hall)
+	e2e.Start(t, e2e.Options{Roles: "gpu", Name: "gpu", Hall: hall, Args: []string{"--comfyui-url=" + comfyUI}})
+	videos := map[string][]byte{} // by take ID
+	shoot := func(colours ...int) (ids []string) {
+		c.api = c.agent.Client("user001")
+		c.await(t, "the GPU is idle", func(v status.View) bool { return len(v.Workers) == 1 && v.Workers[0].State == "idle" })
+		for _, rgb := range colours {
+			c.api.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(rgb, 128, 24, 24, "take")}, nil)
+		}
+		c.await(t, "the jobs have finished", func(v status.View) bool { return v.Counts.Done == len(colours) })
+		for _, take := range c.takes(t) {
+			ids, videos[take.ID] = append(ids, take.ID), download(t, c.api, take.File)
+		}
+		return ids
+	}
+	c.sleepStandby(t)
+	ids := shoot(0xcc3311, 0x11aa44)
+	c.api.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": ids}, nil)
+	want := [][]byte{videos[ids[0]], videos[ids[1]]}
+	c.takeOverAfterBackup(t)
+	shoot(0x2244cc)
+	c.reviewBackup(t)
+	press(c.board, "Recover")
+	c.board.WaitText("Ask everyone to reload")
+	c.show(t, c.board, "videos-recovered")
+
+	takes := c.takes(t)
+	for _, take := range takes {
+		videos[take.ID] = download(t, c.api, take.File)
+	}
+	var cut struct{ Clips []struct{ ID string } }
+	if c.api.JSON(t, "GET", "/workshop/cut", nil, &cut); len(takes) != 3 || len(cut.Clips) != 2 {
+		t.Fatalf("got %d takes and %d clips, want 3 and 2", len(takes), len(cut.Clips))
+	}
+	for i, clip := range cut.Clips {
+		if !bytes.Equal(videos[clip.ID], want[i]) {
+			t.Errorf("clip %d is another video", i+1)
+		}
+	}
+	p := browser.Open(t, browser.Options{URL: c.api.Base + "/workshop/cut", User: c.api.User, Password: c.api.Pass, FrontendLabel: "participant", Browser: c.browser})
+	wait(p, "[data-front] video")
+	p.Type(" ")
+	p.When(`document.querySelector(".stage").dataset.frame === "47"`)
+	c.show(t, p, "recovered-cut")
 }
