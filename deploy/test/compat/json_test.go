@@ -139,7 +139,7 @@ func (s schema) add(path, key string, v any) {
 
 // measuredFields are durations, costs and estimates. Any reply omits them when they round to zero or
 // have not been computed yet.
-var measuredFields = regexp.MustCompile(`^((\w+_)?cost|\w+_millis|volume_speed|currency|gpu|gpu_ms|copies|expected_(start|load|run|end)|(wait|load|run)_s)$`)
+var measuredFields = strings.Fields("cost first_cost warm_cost warm_millis currency gpu gpu_ms copies expected_start expected_load expected_run expected_end wait_s load_s run_s")
 
 // lostFields lists the paths, types and enumerated values of s that current lacks. A document that
 // reports live conditions has an optional function, which says whether a key may be absent; its
@@ -149,7 +149,7 @@ func (s schema) lostFields(current schema, optional func(key string) bool) (lost
 		if current[path] == nil {
 			parent, key := splitPath(path)
 			reportedAbove := path != "" && current[parent] == nil
-			if !reportedAbove && !measuredFields.MatchString(key) && (optional == nil || !optional(key)) {
+			if !reportedAbove && !slices.Contains(measuredFields, key) && (optional == nil || !optional(key)) {
 				lost = append(lost, "field "+path+" is missing")
 			}
 			continue
