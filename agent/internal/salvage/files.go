@@ -55,8 +55,8 @@ func (p *person) recoverFiles(ctx context.Context) error {
 		}
 		undeleted := present && binned[p.identity(own)] && len(p.ancestor) > 0 && p.old.FileKey(f) == p.now.FileKey(own)
 		absent := !present || undeleted
-		// Adding a file to a cut counts as changing it.
-		newlyCut := absent && (newClips[p.old.ClipKey(takes.FileID(&f))] || newClips[p.old.ClipKey(takes.SequenceID(&f))])
+		// Adding a file to a cut counts as changing it. Without fingerprints, the Older option decides.
+		newlyCut := absent && len(p.ancestor) > 0 && (newClips[p.old.ClipKey(takes.FileID(&f))] || newClips[p.old.ClipKey(takes.SequenceID(&f))])
 		switch {
 		case !newlyCut && !p.wanted(fileItem(f), p.old.FileKey(f), f.Created, !absent):
 		case undeleted:

@@ -149,3 +149,13 @@ func TestLaterStateListsWhatItEnded(t *testing.T) {
 	want(t, Run(t.Context(), cfg).Listed, "[document ann/a: deleted or replaced in the other copy, and kept here "+
 		"job ann/job: done in the other copy, but still queued here; cancel it to save GPU time]")
 }
+
+func TestWithoutFingerprintsACutDoesNotUndelete(t *testing.T) {
+	f := frame("job", 1)
+	f.Created = 1
+	_, there, cfg := forkAfter(t, &state.Noop{})
+	there.do(&files.Adopt{User: "ann", Files: []files.File{f}}, save("ann", files.FilmsPath, `{"id":"`+takes.FileID(&f)+`"}`))
+	cfg.Propose, cfg.Fork.Rows = nil, nil
+	report := Run(t.Context(), cfg)
+	want(t, []any{report.Recovered, report.Older}, "[[document ann/.workshop/films.json] 1]")
+}
