@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/dashboard"
-	"github.com/ahelme/comfyume/agent/doctor"
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/forms"
@@ -19,7 +18,7 @@ func (a *serviceStage) declareOperations(source ui.Source) api.Table {
 	if core := a.node.Core; core != nil {
 		dialogs.Tables, dialogs.Propose = core.Machine, core.Propose
 	}
-	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
+	checkup := a.readiness.Checker(&a.cfg, source.View, a.gatewayForDoctor())
 	return slices.Concat(
 		dashboard.Operations(source), dialogs.Operations(), a.admin.Operations(), a.handBack.Operations(), a.options.Operations(),
 		a.pictures.Operations(), a.review.Operations(), handouts.Operations(a.node.AtGateway), looks.Operations(a.admin, a.node), renders.Operations(a.node),

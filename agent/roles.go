@@ -56,14 +56,6 @@ func (a *clusterStage) retention(period time.Duration) time.Duration {
 	return period
 }
 
-// nextStart is when a new job would start according to the leader's forecast, or 0.
-func (a *clusterStage) nextStart() int64 {
-	if forecast := a.node.Forecast(); forecast != nil {
-		return forecast.NextStart
-	}
-	return 0
-}
-
 // place is this node's copy of the table as a place in its history.
 type place struct{ *node.Core }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
+	"github.com/ahelme/comfyume/agent/doctor"
 	"github.com/ahelme/comfyume/agent/internal/handback"
 	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/internal/standby"
@@ -22,19 +23,20 @@ import (
 // serviceStage adds the services behind the dashboard and the command line.
 type serviceStage struct {
 	*clusterStage
-	accounts *accounts.Accounts // nil without the gateway role
-	sign     *signin.SignIn     // nil on a GPU-only machine
-	models   *models.Models
-	invites  *invite.Desk
-	standby  *standby.Service
-	operator *operator.Operator
-	source   ui.Source // what the dashboard shows
-	notifier *notify.Notifier
-	admin    *admin.API
-	review   *review.Service
-	pictures *pictures.Pictures
-	handBack *handback.Service
-	leave    chan struct{} // closed when the node has permanently left the workshop
+	accounts  *accounts.Accounts // nil without the gateway role
+	sign      *signin.SignIn     // nil on a GPU-only machine
+	models    *models.Models
+	invites   *invite.Desk
+	standby   *standby.Service
+	operator  *operator.Operator
+	source    ui.Source // what the dashboard shows
+	readiness *doctor.Readiness
+	notifier  *notify.Notifier
+	admin     *admin.API
+	review    *review.Service
+	pictures  *pictures.Pictures
+	handBack  *handback.Service
+	leave     chan struct{} // closed when the node has permanently left the workshop
 }
 
 // buildServices starts nothing. The Connections page lists outside services in the order built here.
@@ -52,7 +54,8 @@ func buildServices(a *clusterStage) (*serviceStage, error) {
 		Address: addressProber{a, spare}, Invite: invites.RentedScript, Replicas: invites, Connections: a.connections, VerdaTransport: &a.diagnostics.Verda,
 	})
 	actions := admin.NewActions(&a.cfg, a.node, sign, a.anyWebAddress)
-	source := a.newSource(op, actions)
+	readiness := &doctor.Readiness{Node: a.node}
+	source := a.newSource(op, actions, readiness)
 	notifier, err := notify.New(&a.cfg, source.View)
 	if err != nil {
 		return nil, err
@@ -64,18 +67,18 @@ func buildServices(a *clusterStage) (*serviceStage, error) {
 	})
 	return &serviceStage{
 		clusterStage: a, accounts: users, sign: sign, models: modelFiles, invites: invites, standby: spare, operator: op,
-		source: source, notifier: notifier, admin: commands, review: reviews, pictures: pictures.NewWith(a.node, reviews),
+		source: source, readiness: readiness, notifier: notifier, admin: commands, review: reviews, pictures: pictures.NewWith(a.node, reviews),
 		handBack: handback.New(&a.cfg, a.node, commands.Address), leave: leave,
 	}, nil
 }
 
 // newSource reads this node's own tables or, on a GPU-only machine, what a server sends it.
-func (a *clusterStage) newSource(op *operator.Operator, actions *admin.Actions) ui.Source {
+func (a *clusterStage) newSource(op *operator.Operator, actions *admin.Actions, readiness *doctor.Readiness) ui.Source {
 	if a.node.Core == nil {
 		return &dashboard.GPUOnly{Node: a.node}
 	}
 	return &dashboard.Core{
 		Node: a.node, Now: time.Now, Instructor: config.OwnName(a.instructor()), Connections: a.connections.Status,
-		OnDemand: op.OnDemand, RentingReadiness: op.Readiness, Retry: actions.QueueAgain, Give: actions.Give,
+		OnDemand: op.OnDemand, RentingReadiness: op.Readiness, Retry: actions.QueueAgain, Give: actions.Give, Doctor: readiness,
 	}
 }

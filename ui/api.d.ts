@@ -1534,11 +1534,13 @@ declare namespace API {
     reason?: Problem;
     needs?: string;
     offer?: string;
+    notice?: string;
   };
   type Checkup = {
     level: string;
     words: string;
     findings: Array<Finding> | null;
+    not_checked?: Array<string>;
   };
   type ClassDay = {
     at: number;
@@ -1921,6 +1923,7 @@ declare namespace API {
     level: string;
     what: string;
     cure?: string;
+    short?: string;
     unchecked?: boolean;
     code?: string;
     subject?: Subject;
@@ -2477,6 +2480,7 @@ declare namespace API {
     not_in_eu: boolean;
     models: Array<string> | null;
     restricted: boolean;
+    notice?: string;
   };
   type PreviewModel = {
     folder: string;
@@ -2742,6 +2746,7 @@ declare namespace API {
     vram: number;
     files: number;
     unplayed: number;
+    flat?: boolean;
     words: string;
     cure?: string;
     summary?: string;
@@ -3016,6 +3021,7 @@ declare namespace API {
     problem?: Problem;
     capture?: Capture;
     purpose?: string;
+    flat?: boolean;
   };
   type TemplateadminAdded = {
     name: string;
@@ -3114,6 +3120,12 @@ declare namespace API {
     modified: number;
     template?: boolean;
   };
+  type Verdict = {
+    words: string;
+    checked?: number;
+    outdated?: boolean;
+    unconfirmed?: boolean;
+  };
   type View = {
     schema_version: number;
     now: number;
@@ -3138,6 +3150,8 @@ declare namespace API {
     paid_on_gpus: PaidUse;
     readiness?: Array<Problem>;
     checklist?: Array<ChecklistStep>;
+    problems?: Array<Finding>;
+    verdict?: Verdict;
     machines?: Array<Machine>;
     standbys?: Array<StandbyServer>;
   };

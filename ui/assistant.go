@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -16,12 +17,12 @@ func AsAssistant(r *http.Request) *http.Request {
 
 func viewFor(r *http.Request, v status.View) status.View {
 	if r.Context().Value(assistantKey{}) != nil {
-		v.Readiness, v.Checklist = nil, nil
+		v.Readiness, v.Checklist, v.Problems, v.Verdict = nil, nil, nil, status.Verdict{}
 	}
 	return v
 }
 
 // isHidden reports whether viewFor leaves a section out.
 func isHidden(ctx context.Context, section string) bool {
-	return ctx.Value(assistantKey{}) != nil && (section == "readiness" || section == "checklist")
+	return ctx.Value(assistantKey{}) != nil && slices.Contains([]string{"readiness", "checklist", "problems", "verdict"}, section)
 }

@@ -43,13 +43,13 @@ func TestFeedDropsSectionsThatDisappear(t *testing.T) {
 }
 
 func TestAssistantsGetNoReadinessOrChecklist(t *testing.T) {
-	src := &fixedSource{view: status.View{Readiness: []status.Problem{{}}, Checklist: []status.ChecklistStep{{}}}}
+	src := &fixedSource{view: status.View{Readiness: []status.Problem{{}}, Checklist: []status.ChecklistStep{{}}, Problems: []status.Finding{{}}, Verdict: status.Verdict{Words: "Ready"}}}
 	request := httptest.NewRequest(http.MethodGet, "/api/status", nil)
 	for r, want := range map[*http.Request]bool{request: true, AsAssistant(request): false} {
 		reply := httptest.NewRecorder()
 		Handler(src).ServeHTTP(reply, r)
 		u, _, err := (&feed{src: src}).since(r.Context(), frame{})
-		for _, section := range []string{"readiness", "checklist"} {
+		for _, section := range []string{"readiness", "checklist", "problems", "verdict"} {
 			if _, sent := u.View[section]; err != nil || sent != want || strings.Contains(reply.Body.String(), section) != want {
 				t.Errorf("%s, want it shown: %t; in the feed: %t, %v; status: %s", section, want, sent, err, reply.Body)
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -28,6 +29,14 @@ func (v *Core) addBackupProblems(out *status.View) {
 	working := slices.ContainsFunc(out.Backups, func(b status.Backup) bool { return b.Made > 0 && b.Problem == "" })
 	if !working || isBroken(connection(out, "backups")) {
 		out.Readiness = append(out.Readiness, condition.RestoreTestToDo.New(condition.Args{}))
+	}
+}
+
+// dismissNoBackups leaves missing backups to the checklist, if the instructor has turned that warning off.
+func (v *Core) dismissNoBackups(out *status.View) {
+	warning, _ := v.Node.Core.Machine.Settings().Option(options.KeyBackupWarning)
+	if i := slices.IndexFunc(out.Readiness, condition.NoBackups.Is); i >= 0 && warning.Value == "off" {
+		out.Readiness[i].Level = status.ToDo
 	}
 }
 

@@ -32,10 +32,11 @@ const imageToVideoTemplate = "video_ltx2_i2v_distilled"
 // site only has a step if its token is needed or saved.
 func checklist(v *status.View) (steps []status.ChecklistStep) {
 	problems := slices.Concat(v.Attention, unfinishedSteps(v), v.Readiness)
+	noBackupsWanted := slices.ContainsFunc(v.Readiness, func(p status.Problem) bool { return condition.NoBackups.Is(p) && p.Level == status.ToDo })
 	for _, stage := range checklistStages {
 		for _, step := range condition.Checklist(stage.steps, problems) {
 			step.Stage, step.Needs = stage.name, missingPrerequisite(step.Key, steps)
-			step.Optional = step.Key == "notifications" || step.Key == "standby"
+			step.Optional = step.Key == "notifications" || step.Key == "standby" || noBackupsWanted && stage.name == "safety"
 			if step.Key == "templates" && !slices.ContainsFunc(v.Templates, coversImageToVideo) {
 				step.Offer = imageToVideoTemplate
 			}

@@ -15,7 +15,9 @@ func (v *Core) resolveConditions(out *status.View, log consensus.Status) {
 	v.addLostFiles(out)
 	v.addStop(out, log)
 	attention.AddBlockedJobs(out, v.Node.Forecast(), v.Node.Core.Machine.Catalogue())
+	v.dismissNoBackups(out)
 	out.Checklist = checklist(out)
+	out.Checklist[0].Notice = licenceNotice(out.Templates, v.Node.Core.Machine.Catalogue()) // The first step is Templates.
 	v.addOverdueGPU(out)
 	rows := condition.Merge(out.Attention)
 	for _, p := range out.Attention {

@@ -95,7 +95,7 @@ func forGPUOnly(v status.View) status.View {
 			list[i].Title, list[i].Reason, list[i].Cure, list[i].Advice, list[i].At = "", "", "", "", ""
 		}
 	}
-	v.Attention, v.Checklist = withoutPeople(v.Attention), nil
+	v.Attention, v.Checklist, v.Problems, v.Verdict = withoutPeople(v.Attention), nil, nil, status.Verdict{}
 	// That machine's doctor only needs the state of the GPUs.
 	v.Readiness = slices.DeleteFunc(v.Readiness, func(p status.Problem) bool {
 		return p.Subject.Worker == "" && condition.Lookup(p.Code).Check != condition.NoGPU.Check

@@ -38,3 +38,14 @@ func addTitles(all []status.Template, m *state.Machine) {
 		all[i].Purpose = cmp.Or(classroom.FindListing(listings, all[i].Name).Purpose, all[i].Purpose)
 	}
 }
+
+// licenceNotice returns the first notice about a model that one of the course's templates needs.
+func licenceNotice(all []status.Template, models *catalogue.Table) string {
+	for _, m := range models.Models() {
+		needs := func(t status.Template) bool { return t.InCourse() && slices.Contains(m.Templates, t.Name) }
+		if slices.ContainsFunc(all, needs) && m.LicenceNotice() != "" {
+			return m.LicenceNotice()
+		}
+	}
+	return ""
+}

@@ -139,6 +139,8 @@ func jobCure(f *jobs.Failure) cure.Cure {
 		return cure.ModelPermissions
 	case "odd_frame_size":
 		return cure.EvenSize
+	case "nan_values":
+		return cure.NaNValues
 	case "not_retried":
 		return cure.PaidService
 	case "input_missing", "input_refused":

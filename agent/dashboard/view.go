@@ -42,6 +42,8 @@ type Core struct {
 	RentingReadiness func() []status.Problem
 	// Connections returns the state of the connections to outside services. It may be nil.
 	Connections func() []status.Connection
+	// Doctor adds the list of problems and its verdict to an otherwise complete view. It may be nil.
+	Doctor interface{ AddProblems(*status.View) }
 	// Give makes a sign-in link or a token.
 	Give func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error)
 }
@@ -134,6 +136,9 @@ func (v *Core) View() status.View {
 	v.resolveConditions(&out, log)
 	out.Attention = templatecheck.GroupModels(out.Attention)
 	out.Audit = v.audit()
+	if v.Doctor != nil {
+		v.Doctor.AddProblems(&out)
+	}
 	return out
 }
 

@@ -201,8 +201,8 @@ func TestUncheckedIsNeverOK(t *testing.T) {
 			t.Errorf("nothing has been started or mounted, but: %+v", f)
 		}
 	}
-	got := sum([]status.Finding{{Level: status.OK}, {Level: status.Warn, Unchecked: true}}, workshopReady, workshopNotReady)
-	if got.Level != status.Warn || got.Words != "No problems found so far. 1 item could not be checked." {
+	got := sum([]status.Finding{{Check: "rehearsal", Level: status.OK}, {Check: "disk", Node: "a", Level: status.Warn, Unchecked: true}}, workshopReady, workshopNotReady)
+	if got.Level != status.Warn || got.Words != "No problems found so far. Not checked: disk on a." {
 		t.Errorf("got %s: %s", got.Level, got.Words)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -138,5 +139,22 @@ func TestAnOlderServersProblemIsKeptWhole(t *testing.T) {
 	_, checkup := checkView(status.View{Attention: []status.Problem{old}}, attention.Supply{OnDemand: true})
 	if want := (status.Finding{Check: "dashboard", Level: old.Level, What: old.What, Cure: old.Cure}); checkup.Findings[0] != want {
 		t.Errorf("got %+v", checkup.Findings[0])
+	}
+}
+
+func TestReadyNamesWhatWasNotChecked(t *testing.T) {
+	view, _ := checkView(status.View{Head: status.Head{Renting: true}}, attention.Supply{OnDemand: true})
+	view.Readiness = append(view.Readiness, condition.NoBackups.New(condition.Args{}))
+	for source, want := range map[string]string{
+		"added":   "Ready for class. 1 warning. Nothing is being backed up. Not checked: the GPUs (none is running) and “paid”.",
+		"example": "Not ready for class",
+	} {
+		view.Templates = []status.Template{{Name: "film", Source: source, Proven: operations.Passed}, {Name: "paid", Proven: operations.Skipped}}
+		w := ward{View: view}
+		w.rehearsed()
+		w.attention()
+		if got := sum(w.found, workshopReady, workshopNotReady, w.notChecked...); !strings.HasPrefix(got.Words, want) || got.Level != status.Warn {
+			t.Errorf("%s: got %s, %q", source, got.Level, got.Words)
+		}
 	}
 }

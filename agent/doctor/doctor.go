@@ -15,8 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dustin/go-humanize/english"
-
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/publicaddress"
 	"github.com/ahelme/comfyume/cluster"
@@ -191,42 +189,3 @@ func (c chart) findings(node string, believed bool) (out []status.Finding) {
 	}
 	return out
 }
-
-func sum(all []status.Finding, good, bad string) status.Checkup {
-	order := []status.Level{status.Fail, status.Warn, status.OK}
-	slices.SortStableFunc(all, func(a, b status.Finding) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
-	count, skipped := map[status.Level]int{}, 0
-	for _, f := range all {
-		if f.Unchecked {
-			skipped++
-		} else {
-			count[f.Level]++
-		}
-	}
-	out := status.Checkup{Level: status.OK, Words: good, Findings: all}
-	if len(all) > 0 {
-		out.Level = all[0].Level
-	}
-	if n := count[status.Fail]; n > 0 {
-		out.Words = fmt.Sprintf("%s: %s to fix.", bad, english.Plural(n, "problem", ""))
-	} else if skipped > 0 {
-		out.Words = incomplete
-	}
-	if n := count[status.Warn]; n > 0 {
-		out.Words += fmt.Sprintf(" %s.", english.Plural(n, "warning", ""))
-	}
-	if skipped > 0 {
-		out.Words += fmt.Sprintf(" %s could not be checked.", english.Plural(skipped, "item", ""))
-	}
-	return out
-}
-
-// The verdicts.
-const (
-	machineReady       = "This machine is ready."
-	machineNotReady    = "This machine is not ready yet"
-	gpuMachineNotReady = "This machine or its workshop is not ready yet"
-	workshopReady      = "Ready for class."
-	workshopNotReady   = "Not ready for class"
-	incomplete         = "No problems found so far."
-)

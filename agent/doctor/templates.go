@@ -1,8 +1,8 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -30,15 +30,18 @@ func (w *ward) templates() {
 	}
 }
 
-// rehearsed passes the rehearsal check unless the view has a problem for it.
+// rehearsed passes the rehearsal check if one of the course's templates gave a usable result, and notes
+// those without any result.
 func (w *ward) rehearsed() {
-	if slices.ContainsFunc(w.Readiness, func(p status.Problem) bool { return condition.Lookup(p.Code).Check == condition.CheckRehearsal }) {
+	passed, _ := w.countVisible(func(t status.Template) bool { return t.InCourse() && t.Proven == operations.Passed && !t.Flat })
+	if passed == 0 {
 		return
 	}
-	passed, all := w.countVisible(func(t status.Template) bool { return t.Proven == operations.Passed })
 	what := english.Plural(passed, "template", "") + " passed a rehearsal in the past week, with the current GPU type, ComfyUI and node packs"
-	if passed < all {
-		what += fmt.Sprintf(" (%d skipped)", all-passed)
-	}
 	w.note(status.OK, condition.CheckRehearsal, "", what, "")
+	for _, t := range w.Templates {
+		if t.InCourse() && (t.Proven == "" || t.Proven == operations.Skipped) {
+			w.notChecked = append(w.notChecked, "“"+cmp.Or(t.Title, t.Name)+"”")
+		}
+	}
 }

@@ -51,6 +51,12 @@ func (check Checker) Operations() api.Table {
 
 // NewChecker returns a running agent's Checker, and lets servers examine this machine.
 func NewChecker(cfg *config.Config, n *node.Node, view func() status.View, gateway Gateway) Checker {
+	return (&Readiness{Node: n}).Checker(cfg, view, gateway)
+}
+
+// Checker is NewChecker for an agent whose dashboard shows the results.
+func (r *Readiness) Checker(cfg *config.Config, view func() status.View, gateway Gateway) Checker {
+	n := r.Node
 	local := func(ctx context.Context) chart {
 		return examine(ctx, &patient{Config: cfg, agent: Running, gateway: gateway})
 	}
@@ -72,16 +78,21 @@ func NewChecker(cfg *config.Config, n *node.Node, view func() status.View, gatew
 			w.attention()
 			return sum(w.found, machineReady, gpuMachineNotReady)
 		}
+		before := r.begin(&w.View)
 		dryRun := w.startDryRun(ctx)
 		w.machines(ctx)
 		if slices.ContainsFunc(w.Connections, func(c status.Connection) bool { return c.Name == operator.VerdaConnection && c.Connected }) {
 			// A machine's own check only knows its environment.
 			w.found = slices.DeleteFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake })
 		}
-		for _, look := range []func(){w.workers, dryRun, w.isolation, w.templates, w.quotas, w.backups, w.rehearsed, w.attention} {
-			look()
+		dryRun()
+		if ctx.Err() == nil { // A closed tab says nothing about the machines.
+			r.remember(before, w)
 		}
-		return sum(w.found, workshopReady, workshopNotReady)
+		w.workers()
+		w.templates()
+		w.backups()
+		return w.conclude()
 	}
 }
 
@@ -100,6 +111,8 @@ type ward struct {
 	status.View
 	node  *node.Node
 	found []status.Finding
+
+	notChecked []string // besides the findings that say so
 }
 
 // note adds a finding; advice is "" for none.

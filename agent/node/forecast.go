@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -43,6 +45,19 @@ func (s *Node) Forecast() *policy.Forecast {
 		}
 	}
 	return nil
+}
+
+const verbStartOf peer.Verb = "start-of"
+
+// StartOf asks the leader when a job would start if it were queued now. It returns 0 if that is
+// unknown, as when the leader is slow to answer or runs an older release.
+func (s *Node) StartOf(ctx context.Context, j jobs.Job) (start int64) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if leader := s.Core.Raft.Leader(); leader == "" || s.Client.Call(ctx, leader, verbStartOf, j, &start) != nil {
+		return 0
+	}
+	return start
 }
 
 // Turns are what is expected of a user's waiting jobs, for their own page.

@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -46,11 +47,12 @@ type Notifier struct {
 	stored  func() (connections.Values, bool) // the form's values; nil if they don't apply
 	others  func() []reports.Heard
 
-	mu      sync.Mutex
-	form    *target              // from stored, or nil
-	sender  bool                 // see isSender
-	open    map[string]Message   // by cause, without its stage
-	changed map[string]time.Time // since when the view says otherwise
+	mu       sync.Mutex
+	form     *target              // from stored, or nil
+	sender   bool                 // see isSender
+	released []string             // the names of rented machines that have been given back
+	open     map[string]Message   // by cause, without its stage
+	changed  map[string]time.Time // since when the view says otherwise
 }
 
 // New refuses a target that cannot be read, without repeating it: it may have a password.
@@ -151,6 +153,21 @@ func (n *Notifier) look(v status.View) {
 		}
 	}
 	n.changed, n.sender = changed, n.isSender(v)
+	n.released = nil
+	for _, m := range v.Machines {
+		if m.Rental != nil && !m.Rental.Active {
+			n.released = append(n.released, m.Name)
+		}
+	}
+}
+
+// closingMessage says that a problem is over. One that only went away with its machine wasn't resolved.
+func closingMessage(m Message, released []string) Message {
+	title, text := "Resolved: "+m.Title, "This problem has been resolved: "+m.Title+"."
+	if _, machine, _ := strings.Cut(m.Cause, "@"); slices.Contains(released, machine) || m.Code == condition.RentalFailed.Code {
+		title, text = "Closed: "+m.Title, "This problem is no longer listed, because the machine has been released: "+m.Title+"."
+	}
+	return Message{Workshop: m.Workshop, Cause: m.Cause, Code: m.Code, Over: true, Level: status.OK, Title: title, Text: text}
 }
 
 // newMessage puts the instructor's text and a link to the fix before the administrator's details.
@@ -183,11 +200,11 @@ func unseen(v status.View, cause string) bool {
 // tell brings a target up to date.
 func (n *Notifier) tell(ctx context.Context, t *target) error {
 	n.mu.Lock()
-	due, standby := maps.Clone(n.open), t == n.form && !n.sender
+	due, standby, released := maps.Clone(n.open), t == n.form && !n.sender, n.released
 	n.mu.Unlock()
 	for key, m := range t.told {
 		if is, open := due[key]; !open {
-			due[key] = Message{Workshop: m.Workshop, Cause: m.Cause, Code: m.Code, Over: true, Level: status.OK, Title: "Resolved: " + m.Title, Text: "This problem has been resolved: " + m.Title + "."}
+			due[key] = closingMessage(m, released)
 		} else if is.Cause == m.Cause {
 			delete(due, key)
 		}

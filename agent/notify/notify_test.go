@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -66,6 +67,17 @@ func TestAddressesThatCannotWork(t *testing.T) {
 	for _, to := range []config.Secret{"secret", "ftp://a/secret", "smtp://me:secret@a", "smtp://me:secret@a?from=a@b.c&to=a@b.c%0ABcc:x"} {
 		if _, err := New(&config.Config{NotifyTo: []config.Secret{to}}, nil); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", string(to), err)
+		}
+	}
+}
+
+func TestDeletingAMachineDoesNotResolveItsFailure(t *testing.T) {
+	failure := newMessage(status.Head{}, condition.SetupFailed.New(condition.Args{Node: "a"}))
+	for active, want := range map[bool]string{true: "Resolved: a setup failed", false: "Closed: a setup failed"} {
+		n, _ := New(&config.Config{}, nil)
+		n.look(status.View{Machines: []status.Machine{{Name: "a", Rental: &status.Rental{Active: active}}}})
+		if got := closingMessage(failure, n.released); got.Title != want || !got.Over || got.Cause != failure.Cause {
+			t.Errorf("got %+v, want %q", got, want)
 		}
 	}
 }

@@ -86,6 +86,7 @@ func (o *Options) rows() []row {
 		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "Older results are permanently deleted, starting one hour after you change this setting. 0 keeps results forever."}, option(keyOutputs, keepOutputs), false},
 		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "How long to keep temporary images from preview nodes, and deleted takes."}, option(keyTemp, keepTemp), false},
 		o.offloadRow(),
+		o.backupWarningRow(),
 		{Setting{
 			Key: dynamicvram.Key, Title: "Dynamic VRAM", Kind: "choice", Choices: dynamicvram.Values(), Value: o.text(dynamicvram.Key, dynamicvram.On),
 			Help: "How ComfyUI loads models onto the GPU. Change this only if Needs attention suggests it. Each GPU restarts ComfyUI after its current job.",

@@ -32,13 +32,14 @@ const eu = "AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MT NL PL PT
 // Warning says that a model's page names a limit which this workshop is outside of, and which templates
 // have no such model. "" is no permission: limits that stand only in a licence's text are not seen.
 func (t *Table) Warning(m Model) string {
+	m.Licence = m.KnownLicence()
 	why := t.terms.against(m.Licence)
 	if why == "" {
 		return ""
 	}
 	var all, marked []string
 	for _, o := range t.models {
-		if all = append(all, o.RequiredBy()...); o.Licence.Name == "" || t.terms.against(o.Licence) != "" {
+		if all = append(all, o.RequiredBy()...); o.KnownLicence().Name == "" || t.terms.against(o.KnownLicence()) != "" {
 			marked = append(marked, o.RequiredBy()...)
 		}
 	}

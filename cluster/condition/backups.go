@@ -13,7 +13,7 @@ var (
 		Summary: "Nothing is being backed up.",
 		Advice:  "Connect a bucket or folder, then download its recovery kit.",
 		Admin:   cure.SetUpBackups,
-		Button:  viewBackups, CausedBy: []*Kind{BackupsStopped, BackupsInterrupted},
+		Button:  viewBackups, Alternative: action("dismiss-backups", "settings.set", "Dismiss"), CausedBy: []*Kind{BackupsStopped, BackupsInterrupted},
 	})
 	BackupsStopped = declare(Kind{
 		Code: "backups-stopped", Level: status.Fail, Blocks: status.BlocksBackups, Steps: []string{"backups"}, Notify: "backups-stopped",

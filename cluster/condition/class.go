@@ -43,14 +43,14 @@ var (
 		Admin:   cure.SeeTimetable, Button: viewTimetable,
 	})
 	BetweenClasses = declare(Kind{
-		Code: "between-classes", Level: status.Warn, Blocks: status.BlocksJobs, Check: "GPUs",
+		Code: "between-classes", Informational: true, Level: status.Warn, Blocks: status.BlocksJobs, Check: "GPUs",
 		Title:   "Class ended",
 		Summary: "The class has ended, so new jobs won't start a paid GPU.",
 		Advice:  "To run jobs now, rent a GPU or add a class to the timetable.",
 		Admin:   cure.RentForNow, Button: action("rent-machine", "renting.rent", "Add a GPU"),
 	})
 	CourseEnded = declare(Kind{
-		Code: "course-ended", Level: status.Fail, Blocks: status.BlocksJobs, Check: "course",
+		Code: "course-ended", Informational: true, Level: status.Fail, Blocks: status.BlocksJobs, Check: "course",
 		Title:   "Course ended",
 		Summary: "The course has ended, so participants can't run jobs.",
 		Advice:  "Reopen the course, or archive it to start the next one.",

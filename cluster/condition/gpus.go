@@ -64,7 +64,7 @@ var (
 		Button:  action("replace-machine", "renting.replace", "Replace"), Alternative: viewMachine,
 	})
 	RentalReplaced = declare(Kind{
-		Code: "rental-replaced", Level: status.Warn, Blocks: status.BlocksGPU,
+		Code: "rental-replaced", Informational: true, Level: status.Warn, Blocks: status.BlocksGPU,
 		Title:   "{label} not responding",
 		Summary: "The rented machine {node} isn't responding, so {value} was rented to replace it.",
 		Advice:  "Both are billed until one is deleted. Release it now if you don't expect it to reconnect.",
@@ -95,7 +95,7 @@ var (
 		Code: "gpu-check-failed", Level: status.Fail, Blocks: status.BlocksGPU, Notify: "gpu-check@{node}",
 		Title:   "{label} failed its GPU check",
 		Summary: "{label} failed its check and isn't accepting jobs.",
-		Advice:  "It is checked again automatically. If it keeps failing, use another GPU type or system image.",
+		Advice:  "It is checked again automatically. Its log shows whether ComfyUI can't start, or the GPU is at fault and needs another type or system image.",
 		Admin:   cure.GPUCheckFailed, Button: viewLog,
 	})
 	GPUCheckWarning = declare(Kind{
@@ -197,10 +197,10 @@ var (
 		Admin:   cure.OneAgent, Button: viewMachine,
 	})
 	ComfyUIDisconnects = declare(Kind{
-		Code: "comfyui-disconnects", Level: status.Warn,
-		Title:   "{label} keeps disconnecting",
-		Summary: "ComfyUI on {label} keeps dropping its progress updates.",
-		Advice:  "Jobs still finish. Close any other program that is connected to that ComfyUI.",
+		Code: "comfyui-disconnects", Informational: true, Level: status.Warn,
+		Title:   "{label} missed progress updates",
+		Summary: "Some progress updates from {label} were late or missing.",
+		Advice:  "Jobs still finish. This can happen on a busy machine, and clears automatically.",
 		Admin:   cure.OnePage, Button: viewMachine,
 	})
 	OutOfRAM = declare(Kind{

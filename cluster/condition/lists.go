@@ -90,7 +90,7 @@ func (k *Kind) Finding(check string, a Args) status.Finding {
 // Finding returns a problem as a line of the readiness check.
 func Finding(p status.Problem) status.Finding {
 	k := Lookup(p.Code)
-	f := status.Finding{Check: cmp.Or(k.Check, "dashboard"), Level: p.Level, What: p.What, Cure: p.Cure, Unchecked: k.Unchecked, Condition: p.Condition}
+	f := status.Finding{Check: cmp.Or(k.Check, "dashboard"), Level: p.Level, Short: p.Short, What: p.What, Cure: p.Cure, Unchecked: k.Unchecked, Condition: p.Condition}
 	if k.Check != "" {
 		f.Node = p.Subject.Node
 	}

@@ -13,6 +13,7 @@ var viewRehearsal = open("View rehearsal", "plan", "Rehearsal")
 func declareUnrehearsed(k Kind) *Kind {
 	k.Level, k.Steps, k.Check, k.Title = status.Warn, []string{"rehearsal"}, CheckRehearsal, "Not rehearsed"
 	k.Admin, k.Button = cure.Rehearse, rehearse
+	k.CausedBy = []*Kind{CourseEnded}
 	return declare(k)
 }
 
@@ -22,6 +23,11 @@ var (
 		Code:    "rehearsal-missing",
 		Summary: "No rehearsal has been run yet.",
 		Advice:  "Rehearse before class to check that every template works.",
+	})
+	RehearsalAborted = declareUnrehearsed(Kind{
+		Code:    "rehearsal-aborted",
+		Summary: "The last rehearsal failed before it could run a template.",
+		Advice:  "The rehearsal report shows which step failed. Fix that, then rehearse again.", Alternative: viewRehearsal,
 	})
 	RehearsalIncomplete = declareUnrehearsed(Kind{
 		Code:    "rehearsal-incomplete",
@@ -63,6 +69,18 @@ var (
 		Summary: "A rehearsal is in progress.",
 		Advice:  "Keep the GPU machines running until the rehearsal has finished.",
 		Admin:   cure.SeeRehearsal, Button: viewRehearsal,
+	})
+	RehearsalFlat = declare(Kind{
+		Code: "rehearsal-flat", Level: status.Warn, Steps: []string{"rehearsal"}, Check: CheckRehearsal, Title: "Blank result",
+		Summary: "The rehearsal of {label} produced one flat colour.",
+		Advice:  "Likely causes are fp8 weights or fast attention on this GPU, the wrong VAE, or a corrupt model. Change the model or its settings, then rehearse again.",
+		Button:  viewRehearsal, Alternative: rehearse, CausedBy: []*Kind{CourseEnded},
+	})
+	NoTemplates = declare(Kind{
+		Code: "no-templates", Level: status.Warn, Check: CheckRehearsal, Title: "No templates",
+		Summary: "You haven't added a template that participants can see.",
+		Advice:  "Upload a workflow, or choose one from ComfyUI's catalogue. Then rehearse it.",
+		Button:  viewTemplates, CausedBy: []*Kind{CourseEnded},
 	})
 	RehearsalFailed = declare(Kind{
 		Code: "rehearsal-failed", Level: status.Fail, Steps: []string{"rehearsal"}, Check: CheckRehearsal, Title: "Failed rehearsal",

@@ -111,7 +111,7 @@ const (
 const (
 	WorkerLog         Cure = "Check ComfyUI's log: `comfyume-agent worker log %s`"
 	WorkerRelease     Cure = "Check whether another program is using the GPU, then return the GPU to service: `comfyume-agent worker release %s`"
-	OnePage           Cure = "Another program may be connected to ComfyUI with the agent's client ID. Make sure only this agent can reach ComfyUI's port."
+	OnePage           Cure = "The machine may be overloaded, or another program may be connected to ComfyUI with the agent's client ID. Make sure only this agent can reach ComfyUI's port."
 	OwnUser           Cure = "Run the agent as root so that each ComfyUI process gets its own system user. To set this up as a service, see `comfyume-agent unit --help`"
 	EachUser          Cure = "Remove --comfyui-user so that each ComfyUI process gets its own system user."
 	NotWritable       Cure = "Remove the write permission with chmod -R go-w, or change the folders' owner to a user that ComfyUI doesn't run as."

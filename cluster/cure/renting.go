@@ -10,7 +10,7 @@ const (
 	DeleteAtVerda      Cure = "The workshop will keep trying. If this continues, delete the machine, its OS volume and its startup script in the Verda console. Keep the shared volume."
 	StopItsJobs        Cure = "The machine will be deleted once its jobs have finished and their results are stored, or after two hours. To delete it sooner, cancel those jobs."
 	TryOneMachine      Cure = "Rent one machine manually and watch its setup on the Machines page. Check that it can reach the workshop's address and the tailnet."
-	SeeRentalLog       Cure = "The machine's last log lines are on the Machines page. Try another GPU type or image in the renting settings."
+	SeeRentalLog       Cure = "The machine's last log lines are on the Machines page. If they show a GPU or driver fault, try another GPU type or image in the renting settings."
 	ReleaseAdopted     Cure = "Repair it, or select *Release* on the Machines page, which permanently deletes the machine and its OS volume."
 	AdoptOrDelete      Cure = "If you don't need it, delete it and its OS volume in the Verda console, or adopt it on the Machines page so that the workshop can delete it for you."
 	RentsItself        Cure = "Renting is on, so GPUs are rented automatically when needed. See Renting on the Machines page."

@@ -114,6 +114,7 @@ const (
 	WhyGPUFailed      Code = "gpu-failed"
 	WhyFillsGPUDisk   Code = "fills-gpu-disk"
 	WhyOddSize        Code = "odd-size"
+	WhyNaN            Code = "nan"
 )
 
 // sentences is how they read: the one place where they are worded. A code that was
@@ -187,6 +188,7 @@ var sentences = map[Code]string{
 	WhyGPUFailed:      "The GPU failed during this job. Try fewer frames, a lower resolution or another model, and tell your instructor. Error: %s",
 	WhyFillsGPUDisk:   "The GPU machine %s ran out of disk space twice during this job. Use smaller inputs or fewer frames, or ask your instructor to free up space on that machine.",
 	WhyOddSize:        "Width and height must be even numbers to save this video. Change the size, then try again.",
+	WhyNaN:            "The result couldn't be encoded, most likely because the model produced invalid values (NaN). Try another seed, a lower CFG or another version of the model.",
 }
 
 // Say is the reason as people read it.

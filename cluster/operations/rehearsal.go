@@ -29,6 +29,7 @@ type Proof struct {
 	Began    int64    `cbor:"2,keyasint"` // its rehearsal
 	Result   Result   `cbor:"3,keyasint"` // Passed, Failed or Skipped
 	Setup    RunSetup `cbor:"4,keyasint"`
+	Flat     bool     `cbor:"5,keyasint,omitempty"` // see Run
 }
 
 // RunSetup is what a template was rehearsed with. A field is empty if it is unknown or doesn't apply.
@@ -72,6 +73,8 @@ type Run struct {
 	Version cluster.Ref `cbor:"11,keyasint,omitempty" json:"-"` // the checksum of the template that was queued; since level 14
 	// SecondDue is set from when the run passes until its second take has been timed or given up. Since level 15.
 	SecondDue bool `cbor:"12,keyasint,omitempty" json:"-"`
+	// Flat is set if the run passed, but its image or video is one colour throughout. Since level 16.
+	Flat bool `cbor:"13,keyasint,omitempty" json:"flat,omitempty"`
 }
 
 // Result of a run; "" while there is none.

@@ -76,7 +76,7 @@ func (f *Forecast) Turn(t *jobs.Table, id jobs.ID) (jobs.Turn, bool) {
 // tell adds a turn. The lists that are walked hold a job once.
 func (f *Forecast) tell(id jobs.ID, t jobs.Turn) { f.Told = append(f.Told, Told{Job: id, Turn: t}) }
 
-// Look works out what will happen if nobody queues anything more. What is held up
+// Look works out what will happen if the class keeps working at its current pace. What is held up
 // keeps the place that it will have when it goes on.
 func Look(v View) *Forecast {
 	r := newRound(&v)
@@ -139,10 +139,11 @@ func play(v View, b Bounds) *Forecast {
 	r.begun(f)
 	r.givenNow(f)
 	r.collect()
+	r.predictFollowUps()
 	for len(f.Told) < MaxForecast && len(pool) > 0 {
 		at := earliest(r, pool)
 		c := r.offer(pool, at, f.Now)
-		h := r.first(func(h *head) bool { return r.keeps(h.person, h.job) == "" && r.may(c, h.job) })
+		h := r.firstWithFollowUps(func(h *head) bool { return r.keeps(h.person, h.job) == "" && r.may(c, h.job) })
 		if h == nil {
 			pool = slices.Delete(pool, at, at+1)
 			continue
@@ -153,8 +154,11 @@ func play(v View, b Bounds) *Forecast {
 		if r.view.Mode == Fair {
 			h = r.instead(h, passed)
 		}
-		r.foretell(f, h, c)
+		if !h.predicted {
+			r.foretell(f, h, c)
+		}
 		r.give(h, 0)
+		r.followUp(h.job, c.Worker)
 		h.untold(r)
 	}
 	r.stuck(f)

@@ -1,19 +1,26 @@
 package policy
 
 import (
+	"cmp"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
-// NextStart estimates when a job would start if a participant with no other jobs and no recent GPU
-// time queued it now. It adds such a job to the queue and simulates the policy until the job gets
-// a worker. It returns 0 if the job would be held (by a pause, the class mode or the lack of a
-// GPU) or if more than MaxForecast jobs would start first.
-func NextStart(v View) int64 {
+// NextStart is StartOf for a typical participant with no other jobs, and the workflow that the class
+// ran most recently.
+func NextStart(v View) int64 { return simulateStart(v, (*round).typicalJob) }
+
+// StartOf estimates when a job would start if its owner queued it now. It adds the job to the queue
+// and simulates the policy until the job gets a worker. It returns 0 if the job would be held (by a
+// pause, a limit, the class mode or the lack of a GPU) or if more than MaxForecast jobs would start first.
+func StartOf(v View, j jobs.Job) int64 {
+	return simulateStart(v, func(*round) jobs.Job { return j })
+}
+
+func simulateStart(v View, newJob func(*round) jobs.Job) int64 {
 	passed := map[jobs.ID]int64{}
 	maps.Copy(passed, v.Passed)
 	v.Passed = passed
@@ -32,14 +39,19 @@ func NextStart(v View) int64 {
 	r.run() // as in Admit, jobs that are already waiting get the idle workers first
 	r.heads = nil
 	r.collect()
-	probe := r.probe(pool)
-	r.heads = append(r.heads, probe)
+	j := newJob(r)
+	probe := r.hypothetical(j.ID, &j, v.Now)
+	probe.used = max(probe.used, v.Jobs.LeastUsed(v.Now))
+	r.heads, r.asking = append(r.heads, probe), j.ID.User
+	r.predictFollowUps()
 
 	for len(r.out) <= MaxForecast && len(pool) > 0 {
 		at := earliest(r, pool)
-		r.offer(pool, at, v.Now)
+		c := r.offer(pool, at, v.Now)
+		var laterEnds []int64
 		for worker, people := range owners {
 			if r.freeAt[worker] > v.Now {
+				laterEnds = append(laterEnds, r.freeAt[worker])
 				continue
 			}
 			for _, p := range people {
@@ -47,12 +59,16 @@ func NextStart(v View) int64 {
 			}
 			delete(owners, worker)
 		}
-		h := r.first(r.feasible)
+		h := r.firstWithFollowUps(r.feasible)
+		if h == nil && len(laterEnds) > 0 { // A job that ends may take its owner below their limit.
+			r.freeAt[c.Worker] = slices.Min(laterEnds)
+			continue
+		}
 		if h == nil {
 			pool = slices.Delete(pool, at, at+1)
 			continue
 		}
-		if r.postpone(r.idle[0], h.job) {
+		if r.postpone(c, h.job) {
 			continue
 		}
 		if v.Mode == Fair {
@@ -62,28 +78,38 @@ func NextStart(v View) int64 {
 			return v.Now
 		}
 		r.give(h, 0)
+		r.followUp(h.job, c.Worker)
 		h.untold(r)
 	}
 	return 0
 }
 
-// probe returns the hypothetical job of NextStart. It runs the same workflow as the class did most
-// recently, because its models and duration affect when, and whether, it starts.
-func (r *round) probe(workers []jobs.Claim) *head {
-	t := r.view.Jobs
-	j := &jobs.Job{State: jobs.Pending, Priority: jobs.Normal, Created: r.view.Now, Order: math.MaxInt64, Seq: math.MaxUint64}
+// typicalJob returns the job of NextStart. Its owner has the empty name, and the median GPU use of
+// the people who had a result recently and have nothing queued.
+func (r *round) typicalJob() jobs.Job {
+	t, workers := r.view.Jobs, slices.Concat(r.idle, r.busy)
 	typical := func(o *jobs.Job) bool {
 		return o.Priority != jobs.Overnight && !o.PaidOnly && slices.ContainsFunc(workers, func(c jobs.Claim) bool { return r.view.can(c, o) })
 	}
-	candidates := t.Recent(1, func(o *jobs.Job) bool { return o.State == jobs.Done && typical(o) })
-	for _, o := range append(candidates, t.Active()...) {
-		if typical(&o) {
-			j.Form, j.Classes, j.Models, j.Recipe = o.Form, o.Classes, o.Models, o.Recipe
+	recent := t.Recent(recentJobs, func(o *jobs.Job) bool { return o.State == jobs.Done && typical(o) })
+	slices.Reverse(recent)
+	j := jobs.Job{Priority: jobs.Normal}
+	var people []*person
+	for _, o := range append(recent, t.Active()...) {
+		if !typical(&o) {
+			continue
+		}
+		j.Form, j.Classes, j.Models, j.Recipe = o.Form, o.Classes, o.Models, o.Recipe
+		if p := r.person(o.ID.User); t.Remaining(p.name) == 0 && !slices.Contains(people, p) {
+			people = append(people, p)
 		}
 	}
-	p := r.person(j.ID.User) // nobody has the empty name
-	p.used = t.LeastUsed(r.view.Now)
-	return &head{person: p, job: j, load: j.LoadKey()}
+	if len(people) > 0 {
+		slices.SortFunc(people, func(a, b *person) int { return cmp.Or(cmp.Compare(a.had, b.had), cmp.Compare(a.used, b.used)) })
+		owner, median := r.person(""), people[(len(people)-1)/2]
+		owner.used, owner.had = median.used, median.had
+	}
+	return j
 }
 
 // freeStoppedWorkers moves up the time at which a worker is free if the scheduler will stop its

@@ -25,6 +25,9 @@ type round struct {
 	// charged: the people's use has what runs in it
 	charged bool
 	vram    vram
+
+	followUps followUps    // only in a forecast
+	asking    cluster.User // whose next job StartOf simulates
 }
 
 // person is what counts of a user when turns are compared.
@@ -47,7 +50,8 @@ type head struct {
 	job  *jobs.Job // nil: there is none in the lane
 	rank int       // worked out anew when heads are compared
 	// balance is the user's GPU time less their credit for waiting, in microseconds. It is updated with rank.
-	balance int64
+	balance   int64
+	predicted bool // it is a follow-up
 }
 
 func newRound(v *View) *round {

@@ -28,3 +28,16 @@ func withoutSecondTakes(c *operations.SetRehearsal) cluster.Command {
 	}
 	return &older
 }
+
+// withoutFlatResults removes the fields that servers below level 16 would not store.
+func withoutFlatResults(c *operations.SetRehearsal) cluster.Command {
+	older := *c
+	older.Runs, older.Proofs = slices.Clone(c.Runs), slices.Clone(c.Proofs)
+	for i := range older.Runs {
+		older.Runs[i].Flat = false
+	}
+	for i := range older.Proofs {
+		older.Proofs[i].Flat = false
+	}
+	return &older
+}

@@ -69,4 +69,6 @@ type ChecklistStep struct {
 	Needs string `json:"needs,omitempty"`
 	// Offer names an official image-to-video template, if the course has none.
 	Offer string `json:"offer,omitempty"`
+	// Notice is worth reading even if the step is done, such as a restriction in a model's licence.
+	Notice string `json:"notice,omitempty"`
 }

@@ -125,6 +125,7 @@ type Run struct {
 	Words string `json:"words"`
 	Cure  string `json:"cure,omitempty"`
 	// Summary and Advice are for the instructor, if the run failed. Words then holds the raw error.
+	// A Flat run only has Advice.
 	Summary string `json:"summary,omitempty"`
 	Advice  string `json:"advice,omitempty"`
 
@@ -218,6 +219,18 @@ type Checkup struct {
 	Level    Level     `json:"level"` // the worst
 	Words    string    `json:"words"`
 	Findings []Finding `json:"findings"` // the worst first
+	// NotChecked names what Words says could not be checked.
+	NotChecked []string `json:"not_checked,omitempty"`
+}
+
+// Verdict sums up View.Problems.
+type Verdict struct {
+	Words   string `json:"words"`             // as in Checkup
+	Checked int64  `json:"checked,omitempty"` // when GET /api/doctor last checked the machines
+	// Outdated is set if that check is missing or old, or the machines have changed.
+	Outdated bool `json:"outdated,omitempty"`
+	// Unconfirmed is set if some of the problems come from an outdated check.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // Finding is a line of it.
@@ -227,6 +240,7 @@ type Finding struct {
 	Level Level  `json:"level"`
 	What  string `json:"what"`
 	Cure  string `json:"cure,omitempty"`
+	Short string `json:"short,omitempty"` // a few words
 	// Unchecked means that the check could not be carried out. Level is then Warn.
 	Unchecked bool `json:"unchecked,omitempty"`
 

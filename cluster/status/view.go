@@ -101,6 +101,10 @@ type View struct {
 	// Readiness holds the conditions that matter before a class but need no attention now, such as a missing rehearsal.
 	Readiness []Problem       `json:"readiness,omitempty"`
 	Checklist []ChecklistStep `json:"checklist,omitempty"`
+	// Problems is doctor's list without the checks that passed: Attention, Readiness, and what the last
+	// check of the machines found. Assistants and GPU-only machines get neither it nor Verdict.
+	Problems []Finding `json:"problems,omitempty"`
+	Verdict  Verdict   `json:"verdict,omitzero"`
 	// Machines joins Nodes, Workers, PaidWorkers and the rentals. A view from an older server has none.
 	Machines []Machine `json:"machines,omitempty"`
 	// Standbys are the servers that could continue the class.
@@ -141,6 +145,8 @@ type Template struct {
 	Problem      *Problem          `json:"problem,omitempty"`       // the first thing to fix
 	Capture      Capture           `json:"capture,omitzero"`
 	Purpose      string            `json:"purpose,omitempty"` // such as "Video from an image"
+
+	Flat bool `json:"flat,omitempty"` // the rehearsal in Proven gave one flat colour
 }
 
 // Bounds of the lists.
@@ -194,7 +200,7 @@ type Head struct {
 	TimeZone string `json:"time_zone,omitempty"`
 	// DynamicVRAM is the value of the workshop setting dynamic-vram, "" = not set.
 	DynamicVRAM string `json:"dynamic_vram,omitempty"`
-	// NextStart is when a job queued now by a participant with no other jobs is expected to start,
+	// NextStart is when a job queued now by a typical participant with no other jobs is expected to start,
 	// rounded down to the minute. 0 = no estimate, for example while the queue is paused.
 	NextStart int64 `json:"next_start,omitempty"`
 	// Stopped or Standby is set while no job can start. Both are empty in a view from an older server.

@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/gateway/adminproxy"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
 	"github.com/ahelme/comfyume/roles/gateway/internal/class/capture"
@@ -10,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/ownpacks"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
+	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
 // class serves what connects participants with the instructor and each other: signing in, messages,
@@ -49,10 +53,23 @@ func newClass(core *core, films *films) *class {
 	return g
 }
 
+// help includes the terms of the models that the visible templates need, or that were downloaded for everyone.
+func (g *class) help(c *web.Call) {
+	shown := g.templates.Refresh().Shown()
+	var models []catalogue.Model
+	for _, m := range g.cfg.Tables.Catalogue().Models() {
+		needed := slices.ContainsFunc(m.RequiredBy(), func(name string) bool { return slices.Contains(shown, name) })
+		if m.Owner == "" && (needed || m.Wanted != 0) {
+			models = append(models, m)
+		}
+	}
+	desk.HelpWithLicences(c, models)
+}
+
 // routes are those of a signed-in participant. The sign-in pages and the projector are in Gateway.openTable.
 func (g *class) routes() []route {
 	return []route{
-		{"GET", "/workshop/help", reads, 0, desk.Help},
+		{"GET", "/workshop/help", reads, 0, g.help},
 		{"GET", "/workshop/class", reads, 0, g.seats.Class},
 		{"POST", "/workshop/look", housekeeping, seat.MaxHand, g.seats.Look},
 		{"POST", "/workshop/hand", writes, seat.MaxHand, g.seats.Hand},

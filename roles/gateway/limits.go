@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
 // limits presents Config's functions, many of which may be nil, to the services that queue jobs.
@@ -37,12 +38,15 @@ func (l limits) Workers() (gpus int, paid bool) {
 // AccountVersion implements submit.Limits.
 func (l limits) AccountVersion(u cluster.User) string { return l.accountVersion(u) }
 
-// NextStart implements newtake.Scheduler.
-func (l limits) NextStart() int64 {
-	if l.cfg.NextStart == nil {
-		return 0
+// StartOf implements newtake.Scheduler.
+func (l limits) StartOf(j jobs.Job) int64 {
+	switch {
+	case l.cfg.StartOf != nil:
+		return l.cfg.StartOf(l.life, j)
+	case l.cfg.NextStart != nil:
+		return l.cfg.NextStart()
 	}
-	return l.cfg.NextStart()
+	return 0
 }
 
 // StartsMachines implements newtake.Scheduler.

@@ -2,16 +2,22 @@ package gateway
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
+	"fmt"
 	"image"
 	"image/color"
 	"image/jpeg"
 	"io"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -25,6 +31,17 @@ func (g *Gateway) TemplatesTooNew(upTo string) []string {
 
 // Templates returns each template's title and thumbnail, and what the workers lack for it.
 func (g *Gateway) Templates() []templates.Status { return g.catalog.Statuses() }
+
+// ContactSheet returns one PNG of 16 frames from across a video, for judging a template's rehearsal.
+func (g *Gateway) ContactSheet(ctx context.Context, user cluster.User, video files.File) ([]byte, error) {
+	in := ffmpeg.Input{Files: []cluster.Ref{video.Ref}, Ext: strings.ToLower(path.Ext(video.Place.Name))}
+	if proxy := video.Proxies.Proxy; proxy != "" {
+		in = ffmpeg.Input{Files: []cluster.Ref{proxy}, Ext: ".mp4"}
+	}
+	// Repeating the last frame leaves no tile empty.
+	const filters = "fps=15000/%d:round=up,scale=160:160,format=rgb24,tpad=stop=16:stop_mode=clone,tile=4x4"
+	return g.converter.Still(ctx, user, in, fmt.Sprintf(filters, video.Proxies.Millis))
+}
 
 // templateReadiness ranks the templates by what the GPUs have, and else by what they can download.
 func (g *core) templateReadiness() map[string]templates.Readiness {

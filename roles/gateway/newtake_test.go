@@ -498,7 +498,12 @@ func TestInterruptedBatchSaysWhatWasQueuedAndResumes(t *testing.T) {
 func TestEstimateOfANewTake(t *testing.T) {
 	var online, rents, paused atomic.Bool
 	w := openDesk(t, func(c *gateway.Config) {
-		c.NextStart = func() int64 { return 1234 }
+		c.StartOf = func(_ context.Context, j jobs.Job) int64 {
+			if j.ID.User != bob || j.Form == "" || len(j.Classes) == 0 {
+				t.Errorf("the estimate is for %+v", j)
+			}
+			return 1234
+		}
 		c.OnDemand = func() (bool, bool) { return rents.Load(), false }
 		c.GPUs = func() int { return map[bool]int{true: 1}[online.Load()] }
 		c.Held = func(cluster.User) string {

@@ -57,3 +57,16 @@ func (a *attempt) explainOddSize(end outcome.Ending) outcome.Ending {
 	}
 	return a.Failed(jobs.Failure{Type: "odd_frame_size", Message: jobs.Because(jobs.WhyOddSize), NodeID: end.Failure.NodeID, NodeType: end.Failure.NodeType})
 }
+
+// explainNaN replaces the error of a job whose audio has NaN samples, and no longer blames the node
+// that saves it. The AAC encoder rejects them with EINVAL, and only some PyAV versions give its reason.
+func (a *attempt) explainNaN(end outcome.Ending) outcome.Ending {
+	if end.Failure == nil {
+		return end
+	}
+	message := string(end.Failure.Message)
+	if !strings.Contains(message, "Invalid argument: 'avcodec_send_frame()'") && !strings.Contains(message, "Input contains (near) NaN") {
+		return end
+	}
+	return a.Failed(jobs.Failure{Type: "nan_values", Message: jobs.Because(jobs.WhyNaN)})
+}

@@ -158,3 +158,15 @@ func TestOddFrameSizeIsExplained(t *testing.T) {
 		}
 	})
 }
+
+func TestNaNAudioBlamesTheModel(t *testing.T) {
+	onBothBackends(t, func(t *testing.T, be backend) {
+		s := newScripted(t, be)
+		s.info = `{"Thing":{"input":{"required":{"name":[["old.safetensors"]]}},"output":[],"output_node":true}}`
+		s.failWith("Invalid argument: 'avcodec_send_frame()' returned 22") // from PyAV 18
+		b := s.bench(func(*gpu.Config) {})
+		if f := b.ends(b.submit("p-1", thing, nil)).Failure; !strings.Contains(f.Message.Say(), "the model produced invalid values") || f.NodeType != "" {
+			t.Errorf("got %+v", f)
+		}
+	})
+}

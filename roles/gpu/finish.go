@@ -38,7 +38,7 @@ func (a *attempt) report(ctx context.Context) error {
 	if err := a.checkDeviceError(); err != nil {
 		return err
 	}
-	end := a.explainOddSize(a.explainUnreadableModel(a.Ending(past, false, a.w.memory())))
+	end := a.explainNaN(a.explainOddSize(a.explainUnreadableModel(a.Ending(past, false, a.w.memory()))))
 	if end.Unread != nil {
 		a.w.log.Warn("could not parse ComfyUI's error report", "err", end.Unread)
 	}

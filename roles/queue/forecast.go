@@ -29,18 +29,8 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 	}
 	workers := map[cluster.WorkerID]bool{}
 	s.jobs.Jobs(func(t *jobs.Table) {
-		v, byWorker := s.view(t, rules)
+		v := s.forecastView(t, rules)
 		v.Names = names
-		v.Coming = nil // to those who read it, a job waits until its worker is in the table
-		if len(byWorker) == 0 {
-			v.Busy = s.busy(holding(t))
-		}
-		// A worker whose claim is just being answered asks and is not idle.
-		for _, c := range s.claims {
-			if _, idle := byWorker[c.Worker]; !idle && !has(v.Busy, c.Worker) {
-				v.Busy = append(v.Busy, c.Claim)
-			}
-		}
 		s.forecast, s.forecastAt = policy.Look(v), now
 		s.forecast.NextStart = policy.NextStart(v)
 		s.nameStubborn(&v, s.forecast)
@@ -51,6 +41,34 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 	})
 	arrivals.Tell(s.forecast, s.forecast.Awaited, len(workers), s.arrival) // which reads the table itself
 	return s.forecast
+}
+
+// StartOf is policy.StartOf for the current queue. It returns 0 unless this node leads.
+func (s *Scheduler) StartOf(j jobs.Job) (start int64) {
+	if !s.leads() {
+		return 0
+	}
+	rules := s.rules()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.jobs.Jobs(func(t *jobs.Table) { start = policy.StartOf(s.forecastView(t, rules), j) })
+	return start
+}
+
+// forecastView includes every worker, whether or not it is asking for a job. The lock is held.
+func (s *Scheduler) forecastView(t *jobs.Table, rules Rules) policy.View {
+	v, byWorker := s.view(t, rules)
+	v.Coming = nil // to those who read it, a job waits until its worker is in the table
+	if len(byWorker) == 0 {
+		v.Busy = s.busy(holding(t))
+	}
+	// A worker whose claim is just being answered asks and is not idle.
+	for _, c := range s.claims {
+		if _, idle := byWorker[c.Worker]; !idle && !has(v.Busy, c.Worker) {
+			v.Busy = append(v.Busy, c.Claim)
+		}
+	}
+	return v
 }
 
 func has(list []jobs.Claim, w cluster.WorkerID) bool {

@@ -91,13 +91,13 @@ func (c *simulatedClass) run(d time.Duration) {
 	}
 }
 
-// compare reads the estimate, queues a job for the newcomer and runs the class until that job
+// compare reads the estimate, queues a job for a user and runs the class until that job
 // starts. It returns the job's wait, or -1 if the job was still waiting after 20 minutes.
-func (c *simulatedClass) compare() time.Duration {
+func (c *simulatedClass) compare(user cluster.User) time.Duration {
 	c.t.Helper()
-	c.run(time.Second) // a forecast is cached for a moment
-	estimate, queuedAt := c.s.Forecast().NextStart, time.Now().UnixMilli()
-	id := c.queue(newcomer, 1)
+	c.run(time.Second)
+	estimate, queuedAt := c.s.StartOf(jobs.Job{ID: jobs.ID{User: user}, Priority: jobs.Normal, Form: "ltx"}), time.Now().UnixMilli()
+	id := c.queue(user, 1)
 	var job jobs.Job
 	for range 20 * 60 {
 		c.machine.Jobs(func(t *jobs.Table) { job, _ = t.Job(id) })
@@ -156,7 +156,7 @@ func TestNextStartIsWhenTheSchedulerStartsANewJob(t *testing.T) {
 				rules := queue.Rules{Mode: policy.Fair}
 				tt.rules(&rules)
 				p.obey(rules)
-				if got := c.compare(); got != tt.want {
+				if got := c.compare(newcomer); got != tt.want {
 					t.Errorf("the new job waited %v, want %v", got, tt.want)
 				}
 			})
@@ -183,10 +183,29 @@ func TestNextStartInRandomClasses(t *testing.T) {
 					rules.Paused.Workers = map[cluster.WorkerID]bool{"mello/0": true}
 					p.obey(rules)
 				}
-				if c.compare() < 0 {
+				user := newcomer
+				if rules.Mode != policy.Fair { // There, others' starts aren't exact, and package sim measures them.
+					user = cluster.User(fmt.Sprint("user", random.IntN(5)))
+				}
+				if c.compare(user) < 0 {
 					t.Error("the new job never started")
 				}
 			})
 		})
 	}
+}
+
+func TestNextStartIsForATypicalParticipant(t *testing.T) {
+	play(t, func(p *stage) {
+		c := newSimulatedClass(p, 1)
+		p.obey(queue.Rules{Mode: policy.RoundRobin})
+		for _, user := range []cluster.User{"ann", "ann", "bob", "bob"} {
+			c.queue(user, 1)
+		}
+		c.run(time.Second)
+		promised := time.Until(time.UnixMilli(c.s.Forecast().NextStart)) - time.Second
+		if waited := c.compare("earlier"); waited != promised || waited < 3*renderTime {
+			t.Errorf("promised %v, and someone who had already run a job waited %v", promised, waited)
+		}
+	})
 }

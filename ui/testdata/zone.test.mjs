@@ -31,15 +31,15 @@ test("a calendar date is the same in every zone", () => {
   assert.equal(zone.dayOfDate("2027-01-18"), "18 January");
 });
 
-test("the bar shows the scheduler's estimate, not the end of the queue", () => {
+test("the bar shows the waits of the jobs that are waiting", () => {
   zone.setZone("Australia/Sydney");
   const now = at("2026-12-25T22:38:10+11:00");
-  const queue = [{ state: "pending", position: 1, expected_start: at("2026-12-25T23:03:00+11:00"), expected_run: minute }];
-  const line = (head, jobs = queue) =>
+  const job = (waited, left) => ({ state: "pending", position: 1, created: now - waited * minute, expected_start: now + left * minute });
+  const line = (...jobs) =>
     classState(
       {
-        head: { leader: "mello", doing: "free", mode: "fair", pauses: [], ...head },
-        counts: { waiting: 40 * jobs.length },
+        head: { leader: "mello", doing: "free", mode: "fair", pauses: [], next_start: now },
+        counts: { waiting: jobs.length },
         queue: jobs,
         people: [{}],
         workers: [{ id: "g" }],
@@ -48,12 +48,8 @@ test("the bar shows the scheduler's estimate, not the end of the queue", () => {
       now,
       0,
     ).line;
-  const soon = at("2026-12-25T22:39:00+11:00");
-  assert.match(line({ next_start: soon }), /A new job would start at about 22:39 for someone with no other jobs queued\.$/);
-  assert.match(line({ next_start: soon, mode: "fifo" }), /A new job would start at about 22:39\.$/);
-  assert.match(line({ next_start: soon - minute }), /would start within a minute/);
-  assert.doesNotMatch(line({}), /A new job/);
-  assert.equal(line({ next_start: soon - minute }, []), "The queue is empty.");
-  assert.equal(line({ next_start: soon }, []), "The queue is empty. A new job would start at about 22:39.");
-  assert.match(line({ doing: "wind-down", until: soon + 3 * minute }), /^Only jobs that can finish by 22:42 will start\./);
+  assert.equal(line(job(0, 12), job(2, 0), job(1, 2)), "3 jobs waiting. Typical wait: about 3 min. Longest: about 12 min.");
+  assert.equal(line(job(0, 0.5)), "1 job waiting. Typical wait: under a minute.");
+  assert.equal(line({ state: "pending", position: 1 }), "1 job waiting.");
+  assert.equal(line(), "The queue is empty.");
 });

@@ -54,6 +54,7 @@ type Licence struct {
 	catalogue.Licence
 	Models     []string `json:"models"`
 	Restricted bool     `json:"restricted"` // its name suggests that it restricts commercial use
+	Notice     string   `json:"notice,omitempty"`
 }
 
 var fp8Name = regexp.MustCompile(`(?i)fp8|e4m3|e5m2`)
@@ -162,6 +163,8 @@ func licencesOf(models []Model) []Licence {
 		if m.Optional {
 			continue
 		}
+		row := catalogue.Model{ID: catalogue.ID{Name: m.Name}, Facts: catalogue.Facts{Licence: m.licence}}
+		m.licence = row.KnownLicence()
 		if !strings.HasPrefix(m.licence.Link, "https://") {
 			m.licence.Link = ""
 		}
@@ -171,7 +174,7 @@ func licencesOf(models []Model) []Licence {
 		if i := slices.IndexFunc(all, func(l Licence) bool { return l.Licence == m.licence }); i >= 0 {
 			all[i].Models = append(all[i].Models, m.Name)
 		} else {
-			all = append(all, Licence{Licence: m.licence, Models: []string{m.Name}, Restricted: m.licence.NonCommercial()})
+			all = append(all, Licence{Licence: m.licence, Models: []string{m.Name}, Restricted: m.licence.NonCommercial(), Notice: row.LicenceNotice()})
 		}
 	}
 	return all

@@ -28,19 +28,30 @@ func AddRehearsal(v *status.View, ops operations.Table, courseSince int64) {
 		var kind *condition.Kind
 		if t.Proven, kind = now.judge(t, proofs[t.Name]); kind != nil {
 			found = append(found, finding{kind, t, ""})
+			t.Flat = kind == condition.RehearsalFlat
 		} else if t.Proven == operations.Skipped {
 			skipped++
 		}
 	}
 	rows := report(found)
+	rental := ops.Renting.Check
+	step, _ := rental.Current()
+	failed := func(o operations.CheckOutcome) bool {
+		return o.Result == operations.Failed && o.Step != operations.CheckDelete
+	}
 	switch r := ops.Rehearsal; {
-	case r.Running() && r.Trial == "":
+	case r.Running() && r.Trial == "", step != "" && step != operations.CheckDelete:
 		rows = slices.DeleteFunc(rows, func(p status.Problem) bool { return p.Level != status.Fail })
-		rows = append(rows, condition.RehearsalRunning.New(condition.Args{Since: r.Began}))
+		rows = append(rows, condition.RehearsalRunning.New(condition.Args{Since: max(r.Began, rental.Began)}))
+	case len(proofs) == 0 && rental.Began > max(r.Began, courseSince) && slices.ContainsFunc(rental.Finished, failed):
+		rows = []status.Problem{condition.RehearsalAborted.New(condition.Args{})}
 	case r.Began == 0 || len(shown)+len(proofs) == 0:
 		rows = []status.Problem{condition.RehearsalMissing.New(condition.Args{})}
 	case skipped > 0 && skipped == len(shown):
 		rows = append(rows, condition.RehearsalAllSkipped.New(condition.Args{}))
+	}
+	if !slices.ContainsFunc(v.Templates, status.Template.InCourse) {
+		v.Readiness = append(v.Readiness, condition.NoTemplates.New(condition.Args{}))
 	}
 	v.Readiness = append(v.Readiness, rows...)
 }
@@ -103,6 +114,8 @@ func (s setup) judge(t *status.Template, proofs []operations.Proof) (result oper
 			result, open = "", changed
 		case s.now-p.Began > maxAge.Milliseconds():
 			result, open = "", condition.RehearsalOld
+		case p.Flat:
+			result, open = p.Result, condition.RehearsalFlat
 		default:
 			result = p.Result
 		}
@@ -117,7 +130,7 @@ func (s setup) newestProof(t *status.Template, g gpu, proofs []operations.Proof)
 	var changedAt int64
 	for _, p := range proofs {
 		switch kind := s.change(t, g, p); {
-		case kind == nil && (p.Began > newest.Began || p.Result == operations.Failed):
+		case kind == nil && (p.Began > newest.Began || p.Result == operations.Failed || p.Flat && newest.Result != operations.Failed):
 			newest = p
 		case kind != nil && (p.Began > changedAt || changed == condition.RehearsalGPUChanged): // Prefer this GPU's own run.
 			changed, changedAt = kind, p.Began

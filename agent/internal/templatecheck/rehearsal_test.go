@@ -167,3 +167,13 @@ func TestTemplateWithNodePacksOnlyCountsWithItsCapture(t *testing.T) {
 	capture.State = status.CaptureOutdated
 	w.expect("")
 }
+
+func TestARentalForARehearsalCountsAsOne(t *testing.T) {
+	w := newWorkshop(t)
+	w.ops.Renting.Check = operations.RentCheck{Began: 1, Rehearse: true}
+	w.expect("rehearsal-running")
+	w.ops.Renting.Check.Finished = []operations.CheckOutcome{{Step: operations.CheckRent, Result: operations.Failed}}
+	w.expect("rehearsal-aborted")
+	w.rehearse(0, operations.Passed)
+	w.expect("")
+}

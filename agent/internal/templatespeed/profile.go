@@ -8,14 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
-
-// minSlowPasses is above the passes of distilled workflows, so that they aren't called slow in turn.
-const minSlowPasses = 16
 
 var (
 	precisionWord = regexp.MustCompile(`^((fp|bf|int|nvfp|mxfp)\d+(mixed)?|e\dm\d(fn)?|scaled|convrot|mixed)$`)
@@ -39,22 +35,12 @@ func savesMedia(nodeType string) bool { return templates.SavedMedia(nodeType) !=
 
 // profileOf reads a saved workflow. The result is zero if its sampling is unknown.
 func profileOf(raw []byte) profile {
-	nodes, err := saved.Prompt(raw, workflow.SamplingClasses())
-	if err != nil {
+	g, outputs := templates.SamplingGraph(raw)
+	if len(outputs) == 0 {
 		return profile{}
-	}
-	g, err := workflow.ParseGraph(rawjson.Encode(nodes))
-	if err != nil {
-		return profile{}
-	}
-	var outputs []string
-	for _, n := range g.Nodes {
-		if savesMedia(n.ClassType) || templates.ShownMedia(n.ClassType) != "" {
-			outputs = append(outputs, n.ID)
-		}
 	}
 	p := profile{Sampling: g.Sampling(outputs...)}
-	if len(outputs) == 0 || p.Steps == 0 {
+	if p.Steps == 0 {
 		return profile{}
 	}
 	for _, model := range p.Models {
@@ -107,7 +93,7 @@ func splitModelName(file string) (family, edition, precision string) {
 }
 
 // maybeSlow reports whether it is worth looking for a faster counterpart.
-func (p profile) maybeSlow() bool { return p.Passes >= minSlowPasses && p.family != "" }
+func (p profile) maybeSlow() bool { return p.Passes >= templates.MinSlowPasses && p.family != "" }
 
 // isCounterpart reports whether fast does the same task with a distilled edition of the same models,
 // in at most half the passes. Lowering the steps of the same weights only lowers the quality.

@@ -9,7 +9,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/internal/gputime"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -23,6 +25,8 @@ func describe(run operations.Run) string {
 	switch files := english.Plural(run.Files, "file", ""); {
 	case run.Result != operations.Passed:
 		return run.Said
+	case run.Flat:
+		return files + " received, but the result is one flat colour"
 	case run.Unplayed > 0:
 		return fmt.Sprintf("%s received; %d could not be verified automatically, so check the output in My ComfyUI", files, run.Unplayed)
 	default:
@@ -42,7 +46,7 @@ func (d *Desk) progress(run operations.Run) string {
 // Report puts a rehearsal into words.
 func Report(r operations.Rehearsal) status.Rehearsal {
 	out := status.Rehearsal{Rehearsal: r, Passed: passed(r), Lines: []status.Run{}, Sizes: []status.Sizing{}, PerTake: gputime.PerTake(r.Timings)}
-	var bad []string
+	var bad, flat []string
 	for _, run := range r.Runs {
 		line := status.Run{Run: run, Words: describe(run)}
 		if run.SecondDue {
@@ -55,8 +59,13 @@ func Report(r operations.Rehearsal) status.Rehearsal {
 			line.Summary = "The job didn't produce a result."
 			if run.Result == operations.Refused {
 				line.Summary = "The template couldn't be queued."
+			} else if invalid := jobs.Because(jobs.WhyNaN).Say(); strings.Contains(run.Said, invalid) {
+				line.Summary = invalid
 			}
 			line.Advice = "Try the template in My ComfyUI to see what is wrong, then rehearse again."
+		}
+		if run.Flat {
+			line.Advice, flat = condition.RehearsalFlat.Advice, append(flat, run.Template)
 		}
 		out.Lines = append(out.Lines, line)
 	}
@@ -72,6 +81,9 @@ func Report(r operations.Rehearsal) status.Rehearsal {
 		out.Words += " The rehearsal was stopped early."
 	case r.Count(operations.Skipped) > 0:
 		out.Words += " The rest were skipped."
+	}
+	if flat != nil {
+		out.Words += " Warning: the result of " + strings.Join(slices.Compact(flat), ", ") + " is one flat colour."
 	}
 	if r.Trial != "" {
 		out.Words = "Trial of ComfyUI " + r.Trial + ": " + out.Words

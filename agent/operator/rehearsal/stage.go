@@ -289,9 +289,15 @@ func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (opera
 	}
 	if run.Result = operations.Passed; err != nil {
 		run.Result, run.Said = operations.Failed, err.Error()
-	} else if err := s.keepThumbnail(ctx, run.Template, j.ID.User, entry.Prompt.ExtraData, results); err != nil && s.Logger != nil {
+		return run, ctx.Err()
+	}
+	thumbnail, err := s.keepThumbnail(ctx, run.Template, j.ID.User, entry.Prompt.ExtraData, results)
+	if err != nil && s.Logger != nil {
 		s.Logger.Warn("could not create a template's thumbnail; the next rehearsal will try again", "template", run.Template, "err", err)
 	}
+	// Some built-in examples are flat on purpose.
+	isExample := func(t templates.Status) bool { return t.Name == run.Template && t.Source == templates.SourceExample }
+	run.Flat = !slices.ContainsFunc(s.Gateway.Templates(), isExample) && s.isFlat(ctx, j.ID.User, thumbnail, results)
 	return run, ctx.Err()
 }
 

@@ -24,31 +24,31 @@ type origin struct {
 	Version cluster.Ref `json:"workshop_template_version"`
 }
 
-// keepThumbnail stores a small copy of a run's result, which outlives the result itself. A result that
+// keepThumbnail stores and returns a small copy of a run's result, which outlives the result itself. A result that
 // has no image, such as audio, leaves the template without a thumbnail.
-func (s *Stage) keepThumbnail(ctx context.Context, template string, user cluster.User, extraData []byte, results []files.File) error {
+func (s *Stage) keepThumbnail(ctx context.Context, template string, user cluster.User, extraData []byte, results []files.File) ([]byte, error) {
 	var from origin
 	source := thumbnailSource(results)
 	if source == "" || json.Unmarshal(extraData, &from) != nil || from.Version == "" {
-		return nil
+		return nil, nil
 	}
 	f, err := s.Blobs.Open(ctx, source)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	original := picture.Source{Size: f.Size(), Open: func() (io.ReadCloser, error) { return s.Blobs.Open(ctx, source) }}
 	if err := f.Close(); err != nil {
-		return err
+		return nil, err
 	}
 	var small bytes.Buffer
 	if err := s.pictures.Small(ctx, string(user), thumbnailSize, &small, original); err != nil {
-		return err
+		return nil, err
 	}
-	ref, _, err := s.Blobs.Put(ctx, &small, int64(small.Len()))
+	ref, _, err := s.Blobs.Put(ctx, bytes.NewReader(small.Bytes()), int64(small.Len()))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return cluster.Commit(ctx, s.Propose, &classroom.SetTemplateThumbnail{Name: template, Thumbnail: ref, Version: from.Version})
+	return small.Bytes(), cluster.Commit(ctx, s.Propose, &classroom.SetTemplateThumbnail{Name: template, Thumbnail: ref, Version: from.Version})
 }
 
 // thumbnailSource picks the image that best represents a job: saved files before previews, then videos

@@ -56,7 +56,8 @@ func TestPosterIsKeptAsASmallJPEGOfItsOwn(t *testing.T) {
 
 	stage, version := &Stage{Blobs: blobs, Propose: w}, poster
 	video := files.File{Place: files.Place{Area: files.Output, Name: "a.mp4"}, Proxies: files.Proxies{Poster: poster, Millis: 1000}}
-	must(stage.keepThumbnail(ctx, "video", "admin", rawjson.Encode(origin{version}), []files.File{video}))
+	_, err = stage.keepThumbnail(ctx, "video", "admin", rawjson.Encode(origin{version}), []files.File{video})
+	must(err)
 	var listings []classroom.Listing
 	w.Classroom(func(table *classroom.Table) { listings = table.Listings() })
 	if len(listings) != 1 || listings[0].Name != "video" || listings[0].Version != version {

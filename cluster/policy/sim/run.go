@@ -53,6 +53,8 @@ type world struct {
 	people []coming
 	jobs   []Job
 	byID   map[jobs.ID]int
+
+	beforeSubmit func(cluster.User, Work) // may be nil
 }
 
 type gpu struct {
@@ -72,7 +74,9 @@ type coming struct {
 }
 
 // Run plays a scenario to its end.
-func Run(c Config) []Job {
+func Run(c Config) []Job { return newWorld(c).play() }
+
+func newWorld(c Config) *world {
 	w := &world{Config: c, rand: rand.New(rand.NewPCG(c.Seed, 1)), table: jobs.New(), byID: map[jobs.ID]int{}}
 	for i := range c.Scenario.GPUs {
 		w.gpus = append(w.gpus, gpu{id: cluster.WorkerID(fmt.Sprintf("gpu%d", i)), job: -1})
@@ -80,6 +84,10 @@ func Run(c Config) []Job {
 	for _, p := range c.Scenario.People {
 		w.people = append(w.people, coming{at: p.At})
 	}
+	return w
+}
+
+func (w *world) play() []Job {
 	for w.step() {
 	}
 	return w.jobs
@@ -125,6 +133,9 @@ func (w *world) arrivals() {
 		c.at, c.open = -1, p.Batch
 		for range p.Batch {
 			work := p.Work[w.rand.IntN(len(p.Work))]
+			if w.beforeSubmit != nil {
+				w.beforeSubmit(p.Name, work)
+			}
 			n := len(w.jobs)
 			id := jobs.ID{User: p.Name, Prompt: fmt.Sprintf("j%d", n)}
 			w.jobs = append(w.jobs, Job{User: p.Name, Work: work, Arrived: w.now, Assigned: -1, Started: -1, Ended: -1, GPU: -1})

@@ -38,7 +38,7 @@ func openFold(p *browser.Page, heading string) {
 
 // showAttention opens Needs attention, which stays open beside every page.
 func showAttention(p *browser.Page) {
-	p.When(`[...document.querySelectorAll("[data-attention]")].some((b) => !b.click())`)
+	p.When(`document.querySelector("#panel .problems") || [...document.querySelectorAll("[data-attention]")].some((b) => !b.click())`)
 	wait(p, "#panel .problems")
 }
 
@@ -100,7 +100,7 @@ func TestDashboardIsLiveAndCancels(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	p := instructor(t, a)
-	p.WaitText("Nothing needs attention")
+	p.WaitText("The queue is empty")
 	id := queue(t, a, "user001", 7)
 	p.WaitText("user001: SketchSlow") // on the strip of GPUs
 	wait(p, `canvas[data-picture="user001"][data-drawn="preview"]`)

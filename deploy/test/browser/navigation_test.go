@@ -166,15 +166,14 @@ func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
 	problems, checkup := everyCondition()
-	doctor := ui.Room{
-		"GET /api/doctor": func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(checkup) },
-		"GET /api/plan":   answers(`null`),
+	plan := ui.Room{
+		"GET /api/plan": answers(`null`),
 	}
 	p := browser.Open(t, browser.Options{FrontendLabel: "words", URL: serveLesson(t, func(v *status.View) {
-		v.Attention = problems
+		v.Attention, v.Problems, v.Verdict.Words = problems, checkup.Findings, checkup.Words
 		last := len(v.Queue) - 1
 		v.Queue[last].Reason, v.Queue[last-1].Reason = jobs.Because(jobs.WhyDrained, "admin").Say(), jobs.Because(jobs.WhyWorkerPaused).Say()
-	}, pictures(), doctor)})
+	}, pictures(), plan)})
 	showAttention(p)
 	p.WaitText("For an administrator")
 	wantPlainWords(t, p, "class")

@@ -3,7 +3,6 @@
 package browser_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -24,7 +23,7 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	p := instructor(t, a)
-	p.WaitText("Nothing needs attention")
+	p.WaitText("The queue is empty")
 	becomes := func(what, expression string) {
 		t.Helper()
 		e2e.Until(t, time.Minute, what, func() bool { return p.Text("String(Boolean("+expression+"))") == "true" })
@@ -154,11 +153,11 @@ func TestNeedsAttentionOffersAButtonForEachFix(t *testing.T) {
 	older := status.Finding{Check: "dashboard", Level: status.Fail, What: "An older server's fault", Cure: cure.Renew.Say() + " " + cure.Resume.Say()}
 	checkup.Findings = append(checkup.Findings, older)
 	rooms := ui.Room{
-		"GET /api/doctor": func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(checkup) },
 		"GET /api/plan":   func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `null`) },
 		"GET /api/models": func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{"models":[],"terms":{}}`) },
 	}
 	server := httptest.NewServer(ui.Handler(lesson{change: func(v *status.View) {
+		v.Problems, v.Verdict.Words = checkup.Findings, checkup.Words
 		v.Templates = []status.Template{
 			{Name: "flux", Lacks: "flux.safetensors", Runs: []cluster.WorkerID{}},
 			{Name: "grain", Lacks: "node FilmGrain", Runs: []cluster.WorkerID{}},

@@ -52,7 +52,8 @@ func lonely(t *testing.T, dir string, days int, public bool) []string {
 func TestDoctorNamesSixteenFaults(t *testing.T) {
 	t.Parallel()
 	disk, dir, vae := smallDisk(t), t.TempDir(), weightstest.Noise(1, 999)
-	write(t, dir, map[string]string{"a/.comfyume-share": "a", "a/models/loras/ok.safetensors": string(vae), "b/.comfyume-share": "a", "b/models/loras/ok.safetensors": string(vae), "templates/ok.json": chain()})
+	landscape := strings.NewReplacer("EmptyImage", "SketchImage", "[32,32,1,99]", `["Hills",64,64,1,"fixed"]`).Replace(chain())
+	write(t, dir, map[string]string{"a/.comfyume-share": "a", "a/models/loras/ok.safetensors": string(vae), "b/.comfyume-share": "a", "b/models/loras/ok.safetensors": string(vae), "templates/ok.json": landscape})
 	shell(t, dir, "mkdir keep")
 	s := modelShop{hall: e2e.Hall(t)}
 	s.Agent = e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: s.hall, Name: "mello", Args: []string{"--templates", dir + "/templates", "--backup-to=dir:" + dir + "/keep", "--backup-every=1s"}})

@@ -71,7 +71,7 @@ func TestRealSystemdFirstDeployment(t *testing.T) {
 		server.Run(t, "comfyume-agent rehearse")
 		participant := server.Participant(t, "user001")
 		renderVideo(t, participant, gpu)
-		if c := runDoctor(t, server); c.Level == failure || !strings.Contains(c.String(), "\nOK rehearsal") {
+		if c := runDoctor(t, server); c.Level == failure || c.find(warning, "one flat colour") == "" { // It enlarges an empty image.
 			t.Errorf("after the guide, doctor said:\n%s", c)
 		}
 

@@ -80,7 +80,7 @@ func modelsTable(list []packed, model func(string) catalogue.Model) []byte {
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		m := model(name)
 		rows = append(rows, []string{
-			spreadsheet.Text(name), number(used[name]), spreadsheet.Text(m.Folder), number(m.Size), string(m.SHA256), spreadsheet.Text(cmp.Or(m.Pinned, m.Link)), spreadsheet.Text(m.Licence.Name), spreadsheet.Text(m.Licence.Link),
+			spreadsheet.Text(name), number(used[name]), spreadsheet.Text(m.Folder), number(m.Size), string(m.SHA256), spreadsheet.Text(cmp.Or(m.Pinned, m.Link)), spreadsheet.Text(m.KnownLicence().Name), spreadsheet.Text(m.KnownLicence().Link),
 		})
 	}
 	return spreadsheet.CSV(rows)

@@ -229,7 +229,8 @@ func (tr *tracer) licences(g *workflow.Graph, entry *comfy.HistoryEntry, node st
 		}
 	}
 	for _, name := range (&workflow.Graph{Nodes: upstream(g, outputs...)}).Models() {
-		licence := tr.catalogue.Loaded(tr.call.User, name).Licence
+		model := tr.catalogue.Loaded(tr.call.User, name)
+		licence := model.KnownLicence()
 		if replaced[path.Base(name)] {
 			licence = catalogue.Licence{Name: "unknown (the file has since been replaced)"}
 		}

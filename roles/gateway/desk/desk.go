@@ -135,18 +135,6 @@ func render(name string, view layoutData) []byte {
 	return body.Bytes()
 }
 
-// Help is GET /workshop/help for who is signed in: a script finds the answer to what they type.
-func Help(c *web.Call) {
-	content, err := web.Fragment("deskhelp", c.Prefix+"/")
-	if err != nil {
-		c.Fail(err)
-		return
-	}
-	helpPage()(c, content)
-}
-
-var helpPage = sync.OnceValue(func() func(*web.Call, []byte) { return Filled("help") })
-
 // File is GET /workshop/ui/…: what the pages are made of. Who asks may have it in any case.
 func File(c *web.Call) { c.Static(ui.DeskFiles(), c.Params["file"], false) }
 

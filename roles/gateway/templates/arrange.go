@@ -112,6 +112,7 @@ func (t *Set) automaticDefault(listings []classroom.Listing, readiness map[strin
 		// The built-in video examples run only on sketch.
 		result, video := one.Result(listings, name), one.Makes() == MakesVideo && one.preview == nil
 		passed := result == operations.Passed
+		unordered := classroom.FindListing(listings, name).Position == 0
 		score := 0
 		for _, met := range []bool{ // each outweighs all that follow
 			result != operations.Failed,
@@ -120,7 +121,8 @@ func (t *Set) automaticDefault(listings []classroom.Listing, readiness map[strin
 			passed || readiness[name] != Blocked,
 			video,
 			passed,
-			name == "first_picture" && classroom.FindListing(listings, name).Position == 0, // the simplest example
+			name == "first_picture" && unordered, // the simplest example
+			one.quickStart && unordered,
 		} {
 			if score *= 2; met {
 				score++

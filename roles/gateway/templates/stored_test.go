@@ -1,6 +1,7 @@
 package templates_test
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -118,5 +119,20 @@ func TestAutomaticDefault(t *testing.T) {
 	}
 	if first := newLibrary(t, nil).do().First; first != "first_picture" {
 		t.Errorf("of the examples: %q", first)
+	}
+}
+
+func TestAutomaticDefaultIsNotTheSlowVersion(t *testing.T) {
+	sampling := func(steps int) string {
+		return fmt.Sprintf(`{"nodes":[{"id":1,"type":"KSampler","inputs":[{"name":"model","link":2},{"name":"positive","link":3}],"widgets_values":[1,"fixed",%d,1,"euler","normal",1]},
+			{"id":2,"type":"SaveVideo","inputs":[{"name":"video","link":1}]},{"id":3,"type":"CheckpointLoaderSimple","widgets_values":["ltx.safetensors"]}],
+			"links":[[1,1,0,2,0,"*"],[2,3,0,1,0,"MODEL"],[3,3,1,1,1,"*"]]}`, steps)
+	}
+	l := newLibrary(t, map[string]string{"ltx.json": sampling(40), "ltx_distilled.json": sampling(8)})
+	if first := l.do().First; first != "ltx_distilled" {
+		t.Errorf("got %q", first)
+	}
+	if first := l.do(&classroom.OrderTemplates{Names: []string{"ltx", "ltx_distilled"}}).First; first != "ltx" {
+		t.Errorf("the instructor's order gave %q", first)
 	}
 }

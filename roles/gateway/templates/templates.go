@@ -59,6 +59,7 @@ type Template struct {
 	capture    *Capture
 	conversion *conversionCache
 	namesPack  bool
+	quickStart bool
 }
 
 // Preview returns the JPEG that comes with a built-in example, or nil.

@@ -170,7 +170,7 @@ func (p *Process) reviewFailedStart(ctx context.Context, exit error) error {
 	} else {
 		c.gpuFaults = 0
 		check.Failed = !c.everReady && c.exits > 2 && lasted >= p.cfg.Pace.Settle/3
-		check.Cause, check.Fix = "ComfyUI keeps exiting while it starts ("+exit.Error()+").", "Check its log. If this began with an update, roll back."
+		check.Cause, check.Fix = startFailure+" ("+exit.Error()+").", "Check its log. If this began with an update, roll back."
 	}
 	p.note(func(s *State) {
 		// A GPU that has passed stays so while something else keeps ComfyUI from restarting.

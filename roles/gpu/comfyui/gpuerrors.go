@@ -68,3 +68,9 @@ func shorten(text string) string {
 	}
 	return string(runes)
 }
+
+// startFailure is the only sign of its kind in released machines' reports and stored rentals, so it must not change.
+const startFailure = "ComfyUI keeps exiting while it starts"
+
+// IsStartFailure reports whether a failed GPU check's cause is ComfyUI itself, and not the GPU.
+func IsStartFailure(cause string) bool { return strings.Contains(cause, startFailure) }

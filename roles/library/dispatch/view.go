@@ -49,7 +49,8 @@ func (d *Dispatcher) View(w World) []status.Model {
 }
 
 func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Holding) status.Model {
-	m := status.Model{Model: row, Key: row.String(), Warning: w.Warning(row), State: status.ModelMissing, Words: "not on any machine", Copies: []status.ModelCopy{}}
+	m := status.Model{Model: row, Key: row.String(), Warning: strings.TrimSpace(row.LicenceNotice() + " " + w.Warning(row)), State: status.ModelMissing, Words: "not on any machine", Copies: []status.ModelCopy{}}
+	m.Licence = row.KnownLicence()
 	for _, h := range holdings {
 		if c, advice := d.copyAt(w, row, h); c.State != "" {
 			m.Copies, m.Cure, m.Size = append(m.Copies, c), cmp.Or(m.Cure, advice), cmp.Or(m.Size, c.Size)

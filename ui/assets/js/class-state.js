@@ -85,23 +85,22 @@ export function classState(view, now, quiet) {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };
     const until = h.until ? ` until ${clock(h.until)}` : "";
     const rule = h.until ? `Only jobs that can finish by ${clock(h.until)} will start.` : hint;
-    return { ...is("class", `${words}${until}`, `${rule} ${kept}.${waiting ? nextStart(h, now) : ""}`), icon };
+    return { ...is("class", `${words}${until}`, `${rule} ${kept}.${waitTimes(view.queue, now)}`), icon };
   }
-  if (view.queue.some(waits)) return is("running", "Running", `${kept}.${nextStart(h, now)}`);
-  return is("running", "Running", `The queue is empty.${h.next_start > now ? ` A new job would start at about ${clock(h.next_start)}.` : ""}`);
+  return is("running", "Running", view.queue.some(waits) ? `${kept}.${waitTimes(view.queue, now)}` : "The queue is empty.");
 }
 
 /**
- * Words the scheduler's estimate for a job queued now.
- * @param {{next_start?: number, mode: string}} head
+ * Sums up the waiting jobs' whole waits, from being queued to their expected start.
+ * @param {API.Job[]} queue
  * @param {number} now
- * @returns {string} A sentence with a leading space, or "" if there is no estimate.
+ * @returns {string} A sentence with a leading space, or "" if no job has an estimate.
  */
-function nextStart(head, now) {
-  if (!head.next_start) return "";
-  const when = head.next_start > now ? `at about ${clock(head.next_start)}` : "within a minute";
-  const whose = ["fair", "round-robin"].includes(head.mode) ? " for someone with no other jobs queued" : "";
-  return ` A new job would start ${when}${whose}.`;
+function waitTimes(queue, now) {
+  const times = queue.filter((j) => waits(j) && j.expected_start).map((j) => Math.max(now, j.expected_start) - j.created).sort((a, b) => a - b);
+  if (!times.length) return "";
+  const [typical, longest] = [times[Math.floor((times.length - 1) / 2)], times.at(-1)].map((ms) => (ms < 60_000 ? "under a minute" : `about ${span(Math.round(ms / 60_000) * 60_000)}`));
+  return ` Typical wait: ${typical}.${longest === typical ? "" : ` Longest: ${longest}.`}`;
 }
 
 /**

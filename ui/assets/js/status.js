@@ -137,7 +137,8 @@ export function statusOf(view, p, now) {
  * needs is everything that wants the instructor: questions first, then who is stuck, then machines. who
  * and short stand in the folded line, what and condition in the long list.
  */
-export function needs(view, now, problems = view.attention) {
+export function needs(view, now) {
+  const problems = view.verdict?.words ? view.problems : view.attention; // Assistants get only what needs attention now.
   const person = (p) => {
     const { tone, icon, line } = statusOf(view, p, now);
     const condition = p.hand ? { advice: `Hand raised for ${span(Math.max(60_000, now - p.hand))}.` } : { advice: p.advice, cure: p.cure };

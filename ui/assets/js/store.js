@@ -9,7 +9,7 @@ const staleAfter = 5000;
 const emptyView = () => ({
   head: null, counts: {}, nodes: [], workers: [], paid_workers: [], queue: [], more: 0, recent: [], attention: [], people: [], audit: [],
   log: { servers: [] }, backups: [], frontend: {}, packs: [], templates: [], classroom: { handouts: [], said: [], dailies: { until: 0 } },
-  connections: [], readiness: [], checklist: [], machines: [], standbys: [],
+  connections: [], problems: [], verdict: {}, checklist: [], machines: [], standbys: [],
 });
 
 /** @type {API.View} view is the node's, without head until the first word. */

@@ -1,9 +1,12 @@
 package capacity
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/internal/rental/health"
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
@@ -12,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 )
 
 const adviceForVolume = "Check the shared volume in the Verda console, then save the renting settings to try it again. " +
@@ -19,6 +23,7 @@ const adviceForVolume = "Check the shared volume in the Verda console, then save
 
 // machineProblems reports rented machines that failed or are not going away.
 func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
+	var failed []operations.Rented
 	for _, row := range o.table.Renting.Machines {
 		if row.Stage.Active() {
 			out = append(out, o.activeProblems(row, s)...)
@@ -36,23 +41,49 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 				Name: row.Name, Since: row.Released,
 				Detail: fmt.Sprintf("machine %s was released %d minutes ago and is still being billed. %s", row.Name, age/minute, describe(row)),
 			}))
-		case health.Failed(row) && age < hour:
-			args := condition.Args{Name: row.Name, Value: cause(row.Reason), Since: row.Released}
-			args.Detail = fmt.Sprintf("machine %s was released because %s%s", row.Name, args.Value, quoteFailure(row))
-			if row.Failure != "" {
-				args.Cure = cure.SeeRentalLog.Say()
-			}
-			p := condition.RentalFailed.New(args)
-			if row.Reason == health.MountFailed {
-				p.Advice, p.Cure = adviceForVolume, adviceForVolume
-			}
-			if row.Container && row.Joined == 0 && row.Failure != "" {
-				p.Summary += " " + row.Failure
-			}
-			out = append(out, p)
+		case health.Failed(row):
+			failed = append(failed, row)
 		}
 	}
-	return out
+	return append(out, o.failedRentals(failed)...)
+}
+
+// failedRentals reports the latest failure, for an hour. Failures that follow each other within an
+// hour share that row, and the notification of the first.
+func (o *observation) failedRentals(failed []operations.Rented) []status.Problem {
+	slices.SortStableFunc(failed, func(a, b operations.Rented) int { return cmp.Compare(b.Released, a.Released) })
+	if len(failed) == 0 || o.Now-failed[0].Released >= hour {
+		return nil
+	}
+	row, earlier := failed[0], 0
+	for earlier+1 < len(failed) && failed[earlier].Released-failed[earlier+1].Released < hour {
+		earlier++
+	}
+	args := condition.Args{Name: row.Name, Value: cause(row.Reason), Since: row.Released}
+	if comfyui.IsStartFailure(row.Failure) {
+		args.Value = "ComfyUI couldn't start"
+	}
+	args.Detail = fmt.Sprintf("machine %s was released because %s%s", row.Name, args.Value, quoteFailure(row))
+	if row.Failure != "" {
+		args.Cure = cure.SeeRentalLog.Say()
+	}
+	p := condition.RentalFailed.New(args)
+	if row.Container && row.Joined == 0 && row.Failure != "" {
+		p.Summary += " " + row.Failure
+	}
+	if earlier > 0 {
+		p.Summary += fmt.Sprintf(" %s also failed.", english.Plural(earlier, "earlier machine", ""))
+		p.Cause = condition.RentalFailed.New(condition.Args{Name: failed[earlier].Name}).Cause
+	}
+	// Nothing is left to do once a later machine works, unless the volume needs fixing.
+	p.Informational = slices.ContainsFunc(o.table.Renting.Machines, func(later operations.Rented) bool {
+		member, _ := o.member(later.Name)
+		return later.Requested > row.Requested && len(member.Ready()) > 0
+	})
+	if slices.ContainsFunc(failed[:earlier+1], func(r operations.Rented) bool { return r.Reason == health.MountFailed }) {
+		p.Advice, p.Cure, p.Informational = adviceForVolume, adviceForVolume, false
+	}
+	return []status.Problem{p}
 }
 
 // quoteFailure returns a machine's own account of its failure as a further sentence, or "".

@@ -379,3 +379,19 @@ func TestCheckWaitsUntilTheAccountListsNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestAComfyUIThatCannotStartFailsItsInstallation(t *testing.T) {
+	inWorkshop(t, "gpu-check", func(w *workshop) {
+		w.neverJoins = true
+		w.start("a", status.Order{})
+		w.runUntil(operations.CheckJoin)
+		row := w.rental()
+		row.Stage, row.Reason, row.Released = operations.StageDraining, operations.ReleasedGPUCheck, world.Now()
+		row.Failure = "ComfyUI keeps exiting while it starts (exit status 1)."
+		w.must(cluster.Commit(w.t.Context(), w, &operations.PutRented{Rented: row}))
+		w.finish(status.CheckFailed, row.Failure)
+		if step := w.report().Steps[2]; step.Step != operations.CheckInstall || step.Result != operations.Failed {
+			w.t.Errorf("got %+v", step)
+		}
+	})
+}

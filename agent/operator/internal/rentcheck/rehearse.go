@@ -10,9 +10,12 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
+
+var flatWarning = "A result is one flat colour. " + condition.RehearsalFlat.Advice
 
 // rehearse starts an ordinary rehearsal, so that it counts for the machine's GPU type. The step ends
 // with this machine's runs, so a slower machine doesn't add to the bill.
@@ -26,6 +29,9 @@ func (r *round) rehearse(ctx context.Context, since int64) outcome {
 	}
 	own.Ended = own.Began // Other machines may still be rehearsing.
 	out := passed(rehearsal.Report(own).Words)
+	if slices.ContainsFunc(own.Runs, func(run operations.Run) bool { return run.Flat }) {
+		out.Warning = flatWarning
+	}
 	switch {
 	case own.Count(operations.Failed, operations.Refused) > 0:
 		out.Result = operations.Failed

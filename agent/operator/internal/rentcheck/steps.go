@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 )
 
 const (
@@ -109,7 +110,7 @@ func (r *round) advance(ctx context.Context, step operations.RentCheckStep, sinc
 		}
 		return out, err
 	}
-	if r.rental.Reason == operations.ReleasedGPUCheck && (step == operations.CheckJoin || step == operations.CheckInstall) {
+	if r.rental.Reason == operations.ReleasedGPUCheck && (step == operations.CheckJoin || step == operations.CheckInstall && !comfyui.IsStartFailure(r.rental.Failure)) {
 		return passed(""), nil // the machine was released before a round saw it reach its GPU check
 	}
 	if r.rental.Name != "" && !r.rental.Stage.Active() {
@@ -160,6 +161,9 @@ func (r *round) join() outcome {
 func (r *round) install() outcome {
 	if why := r.machine.Host.KeyExposed; why != "" {
 		return failed("It can't run jobs safely, so rent machines instead. " + why)
+	}
+	if slices.ContainsFunc(r.machine.Report.GPUChecks, func(c operations.GPUCheck) bool { return comfyui.IsStartFailure(c.Cause) }) {
+		return r.gpu() // It fails with the cause and the log.
 	}
 	computed := slices.ContainsFunc(r.machine.Report.GPUChecks, func(c operations.GPUCheck) bool { return c.State != operations.GPUCheckPending })
 	if computed || len(r.machine.Ready()) > 0 {
@@ -234,6 +238,9 @@ func (r *round) render(ctx context.Context) (outcome, error) {
 	}
 	words, err := r.Renderer.Advance(ctx, run, "check-"+r.check.Machine, "Rehearsal")
 	out := outcome{Result: run.Result, Detail: cmp.Or(words, "Queueing the job")}
+	if run.Flat { // Unlike the field, the warning can be stored in every data format.
+		out.Warning, run.Flat = flatWarning, false
+	}
 	switch run.Result {
 	case operations.Refused:
 		out.Result = operations.Failed

@@ -78,3 +78,8 @@ export const settings = operation("settings.set", async (key) => {
 export const setDynamicVram = operation("settings.set", async (/** @type {string} */ value) => {
   if (await ask({ key: "dynamic-vram", value }, "api/settings")) toast("Saved. Each GPU will restart ComfyUI after its current job.");
 });
+
+/** dismissBackups turns off the warning that nothing is being backed up. */
+export const dismissBackups = operation("settings.set", async () => {
+  if (await ask({ key: "backup-warning", value: "off" }, "api/settings")) toast("Dismissed. You can turn this warning back on in Workshop settings.");
+});

@@ -1,4 +1,4 @@
-// Needs attention: the one list of problems, in the side panel. The readiness check adds its findings to it.
+// Needs attention: the server's one list of problems, in the side panel.
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
@@ -6,7 +6,7 @@ import { fill, folded, more, row } from "../parts/card.js";
 import { summary } from "../parts/condition.js";
 import { closePanel, fillPanel } from "../parts/panel.js";
 import { pill } from "../parts/pill.js";
-import { needs, problemKey } from "../status.js";
+import { needs } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
@@ -14,8 +14,8 @@ import { clock, upper } from "../words.js";
 import { fixButtons, problemRow } from "./fixes.js";
 import { openPerson } from "./person.js";
 
-/** @type {{ at: number, error: string, verdict: string, findings: API.Finding[], known: string[] } | undefined} known holds the feed's problem IDs at the start of the check. */
-let check;
+/** @type {{ at: number, error?: string, findings?: API.Finding[] }} This tab's last check, for its error and the checks that passed. */
+let check = { at: 0 };
 let checking = false;
 let isOpen = false;
 let redraw = () => {};
@@ -23,46 +23,30 @@ let redraw = () => {};
 /** @type {(listener: () => void) => unknown} Sets the function to call when a check starts or ends. */
 export const onAttention = (listener) => (redraw = listener);
 
-/** @type {(problem: API.Problem | API.Finding) => string} */
-const identity = (problem) => `${problemKey(problem)} ${problem.level}`;
-
-const reported = () => [...view.attention, ...view.readiness].filter((p) => !p.user && p.level !== "todo");
-const reportedIds = () => reported().map(identity).sort();
-
-/** Runs the readiness check, unless it is already running. */
-export async function checkReadiness() {
+/** Has the server check the machines. Every tab gets the result through its feed. */
+async function checkReadiness() {
   if (checking) return;
   checking = true;
   redraw();
-  const known = reportedIds();
-  const [error, { words = "", findings = [] }] = await get("api/doctor");
-  check = { at: now(), error, verdict: words.split(/[:.]/)[0], findings, known };
+  const [error, { findings }] = await get("api/doctor");
+  check = { at: now(), error, findings };
   checking = false;
   redraw();
 }
 
-/** Repeats the check if the workshop's problems have changed since. */
-export function refreshReadiness() {
-  if (check?.at < view.head.course?.ended) check = undefined; // There is no class to be ready for.
-  if (check && String(check.known) !== String(reportedIds())) checkReadiness();
+/** Renews an outdated check in a new tab, while the list is open, and to see whether its problems remain. */
+function renewCheck() {
+  const { outdated, unconfirmed } = view.verdict;
+  const pause = isOpen && !check.error ? 3000 : 30_000;
+  if (outdated && (!check.at || isOpen || unconfirmed) && now() - check.at > pause && !document.hidden) checkReadiness();
 }
 
-/** Returns the check's findings, updated from the feed, so that a problem that has been fixed disappears. */
-function problems() {
-  if (!check || check.error) return view.attention;
-  const current = new Map(reported().map((p) => [identity(p), p]));
-  const found = check.findings.filter((f) => f.level !== "ok" && !current.has(identity(f)) && !check.known.includes(identity(f)));
-  /** @type {(p: API.Problem) => boolean} A machine can report the same problem in more detail. */
-  const isCovered = (p) => found.some((f) => f.code && f.code === p.code && (!p.subject?.node || p.subject.node === f.subject?.node));
-  return [...reported().filter((p) => !isCovered(p)), ...found];
-}
+setInterval(renewCheck, 1000);
 
 const tones = ["call", "bad", "hold", "none"];
 
 const entries = () =>
-  [...new Map(needs(view, now(), problems()).map((n) => [n.key, n])).values()].sort(
-    (a, b) => tones.indexOf(a.tone) - tones.indexOf(b.tone),
-  );
+  [...new Map(needs(view, now()).map((n) => [n.key, n])).values()].sort((a, b) => tones.indexOf(a.tone) - tones.indexOf(b.tone));
 
 /** @returns {string[]} The tone of each entry that needs action, most urgent first. */
 export const attentionTones = () => entries().flatMap(({ tone }) => (tone === "none" ? [] : tone));
@@ -72,17 +56,18 @@ export function attentionButton(pending) {
   const opener = button(pending.length ? "Needs attention" : "Nothing needs attention", {
     look: "plain",
     "data-attention": true,
-    press: openAttention,
+    press: () => (isOpen ? closePanel() : openAttention()),
   });
   if (pending.length) opener.append(pill(String(pending.length), pending[0], { loud: true }));
   return opener;
 }
 
-/** @returns {string} The state or result of the readiness check. */
-function readinessVerdict() {
-  if (checking) return "Checking every machine…";
-  if (!check) return "Before class, check the machines, templates and backups.";
-  return check.error ? `Couldn't check readiness. ${upper(check.error)}` : `${check.verdict}. Checked at ${clock(check.at)}.`;
+/** @returns {string} When the machines were checked. */
+function checkState() {
+  if (checking) return "Checking…";
+  const { checked } = view.verdict;
+  if (check.error && !(checked > check.at)) return `Couldn't check readiness. ${upper(check.error)}`;
+  return checked ? `Checked at ${clock(checked)}` : "";
 }
 
 export function openAttention() {
@@ -94,7 +79,9 @@ export function openAttention() {
 
 const list = el("ul.list.problems");
 const passed = el("ul.list");
-const verdict = el("p.grow", { role: "status" });
+const [verdict, state] = [el("p", { role: "status" }), el("p.grow.quiet", { role: "status" })];
+const readiness = () =>
+  el("section.stack", verdict, el("div.line", state, button("Check readiness", { icon: "retry", press: checkReadiness })));
 
 const header = () =>
   el(
@@ -118,8 +105,7 @@ const passedRow = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node 
 
 export function drawAttention() {
   if (!isOpen) return;
-  refreshReadiness();
-  const good = check?.findings.filter((f) => f.level === "ok") ?? [];
+  const good = (!view.verdict.outdated && check.findings?.filter((f) => f.level === "ok")) || [];
   fill(list, entries(), "key", entry, "No problems.");
   fill(
     passed,
@@ -127,10 +113,11 @@ export function drawAttention() {
     "key",
     passedRow,
   );
-  parts(verdict, [["verdict", readinessVerdict(), (text) => el("span", text)]]);
+  parts(verdict, [["verdict", view.verdict.words, (text) => el("span", text)]]);
+  parts(state, [["state", checkState(), (text) => el("span", text)]]);
   const pieces = [
     ["header", true, header],
-    ["check", !assistant, () => el("section.line", verdict, button("Check readiness", { icon: "retry", press: checkReadiness }))],
+    ["check", Boolean(view.verdict.words), readiness],
     ["list", true, () => list],
     ["passed", good.length > 0, () => folded("Checks passed", "", passed)],
   ];

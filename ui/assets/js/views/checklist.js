@@ -18,6 +18,7 @@ import { prerequisites, rehearse } from "../verbs/rehearse.js";
 import { settings } from "../verbs/settings.js";
 import { addStandby } from "../verbs/standby.js";
 import { addTemplate, offerOfficial } from "../verbs/template-catalogue.js";
+import { count } from "../words.js";
 import { browserZone } from "../zone.js";
 import { fixButtons } from "./fixes.js";
 import { attemptPanel, drawAttempt, isRehearsing, playWhenFinished, stopWatching } from "./rehearsal.js";
@@ -94,6 +95,7 @@ function row(s) {
   const [name, label, press] = describe(s.key);
   const buttons = s.failing ? fixButtons(s.reason) : [];
   if (!s.done && !s.waiting && !buttons.length) buttons.push(button(label, { acts: true, press: () => press() }));
+  const notice = s.notice && el("p.tone", { "data-tone": "hold" }, s.notice);
   if (s.starter) buttons.unshift(button("Try a small template", { acts: true, press: offerStarter }));
   if (s.next) buttons[0].dataset.look = "main";
   if (s.done && s.offer)
@@ -104,7 +106,7 @@ function row(s) {
     "li",
     { "data-step": s.key, "data-done": s.done, "data-tone": s.failing ? conditionTone(s.reason) : s.done && "go" },
     el("span.tick", s.done ? [icon("check"), el("span.unseen", "Done")] : s.failing && icon("alert")),
-    el("div.grow", el("b", name, s.optional && el("span.quiet", " (optional)")), !s.done && explanation(s)),
+    el("div.grow", el("b", name, s.optional && el("span.quiet", " (optional)")), !s.done && explanation(s), notice),
     buttons.length > 0 && el("div.line.wrap", buttons),
   );
 }
@@ -117,19 +119,19 @@ const stages = Object.entries(stageTitles).map(([key, name]) => {
 });
 
 const progress = el("span.quiet", { role: "status" });
+const verdict = el("p.verdict.quiet");
 const folds = stages.map(({ key, fold }) => [fold, key === "video" && attemptPanel]);
 
-/** @type {(some: Step[]) => string} Counts the required steps, or returns "" if all are done. */
+/** @type {(some: Step[]) => string} Counts the required steps that are open, or returns "" if all are done. */
 function tally(some) {
-  const required = some.filter((s) => !s.optional),
-    done = required.filter((s) => s.done).length;
-  return done < required.length ? `${done} of ${required.length} done` : "";
+  const left = some.filter((s) => !s.optional && !s.done).length;
+  return left ? `${count(left, "step")} left` : "";
 }
 
-/** @type {(stage: [count: string, tone?: string]) => HTMLElement} */
-function stageState([count, tone]) {
+/** @type {(stage: [left: string, tone?: string]) => HTMLElement} */
+function stageState([left, tone]) {
   if (tone) return pill("Needs attention", tone, { icon: "alert" });
-  return count ? el("span.quiet", count) : pill("Done", "go", { icon: "check" });
+  return left ? el("span.quiet", left) : pill("Done", "go", { icon: "check" });
 }
 
 /** @type {(s: Step, all: Step[]) => boolean} A problem's fix is shown once, at the first step that it keeps open. */
@@ -141,7 +143,7 @@ const isFailing = (s, all) =>
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page.welcome", section("Set up your course", folds, progress)));
+  main.replaceChildren(el("div.page.welcome", section("Set up your course", [verdict, folds], progress)));
   stopWatching();
   draw();
   followPlan(progress, () => {
@@ -165,6 +167,7 @@ export function draw() {
   const next = all.find((s) => !s.done && !s.optional && !s.waiting);
   const words = all.length ? tally(all) || "All done" : "Open the dashboard at the workshop's web address to see the checklist.";
   if (progress.textContent !== words) progress.textContent = words;
+  parts(verdict, [["words", view.verdict.words, (text) => el("span", text)]]);
   for (const { key, fold, state, list } of stages) {
     const own = all.filter((s) => s.stage === key).map((s) => ({ ...s, next: s === next }));
     const problem = own.find((s) => s.failing)?.reason;

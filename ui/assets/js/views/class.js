@@ -37,7 +37,7 @@ export function draw() {
   setup.hidden = Boolean(assistant || view.head.course?.ended) || classHasBegun(view);
   const at = now();
   parts(sum, [["attention", attentionTones(), attentionButton]]);
-  keep(chips, needs(view, at).filter((n) => n.tone !== "none" && !shownInBar.includes(n.condition.code)), "key", chip);
+  keep(chips, needs(view, at).filter((n) => n.tone !== "none"), "key", chip);
   keep(gpus, view.workers.filter((w) => w.state !== "not here" && activityOf(view, w)).map((w) => gpuOf(w)), "id", gpu);
   wall.dataset.sparse = people.length <= 10;
   wall.dataset.crowded = people.length > 20;
@@ -49,8 +49,6 @@ export function draw() {
 
 /** gpuOf is what the strip shows of a GPU, without what moves all the while. */
 const gpuOf = (w) => ({ id: w.id, name: w.name || w.id, device: w.device, models: w.models ?? [], price: !assistant && priceOf(view, w), s: gpuState(view, w) });
-
-const shownInBar = ["read-only", "queue-paused"];
 
 function show(need) {
   if (!need.user) openAttention();

@@ -26,7 +26,7 @@ import { recoverWork } from "../verbs/recover-work.js";
 import { rehearse } from "../verbs/rehearse.js";
 import { manageAgain, removeDeployments, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
-import { setDynamicVram, settings } from "../verbs/settings.js";
+import { dismissBackups, setDynamicVram, settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
 import { addStandby } from "../verbs/standby.js";
 import { continueHere, handBack, showTakeover, takeOver } from "../verbs/takeover.js";
@@ -81,6 +81,7 @@ const actions = {
   "add-pack": () => addPack(),
   "add-people": () => addPeople(),
   "compiler-off": () => setDynamicVram("no-compiler"),
+  "dismiss-backups": () => dismissBackups(),
   "download-model": ({ model }) => fetchModel(modelOf(model)),
   "download-models": ({ template }) => (template ? prefetch(template) : prefetchAll()),
   "dynamic-vram-off": () => setDynamicVram("off"),

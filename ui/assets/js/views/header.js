@@ -15,7 +15,7 @@ import { drawZone } from "./zone.js";
 const $ = (id) => document.getElementById(id);
 
 export function drawHeader(page) {
-  const all = allowedPages().map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
+  const all = allowedPages().map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.queue.length + view.more }));
   const at = (place) => all.filter((p) => p.place === place);
   const setup = at("setup"), inSetup = setup.some((p) => p.here);
   const setupTab = setup.slice(0, 1).map(({ key }) => ({ key, words: "Setup", icon: "machine", here: inSetup }));

@@ -14,7 +14,6 @@ import * as verbs from "../verbs/plan.js";
 import { rehearse, rehearseOnRental } from "../verbs/rehearse.js";
 import { clock, count, day, span, sums } from "../words.js";
 import { dayOfDate } from "../zone.js";
-import { checkReadiness, refreshReadiness } from "./attention.js";
 import { archiveCards, courseCard, drawCourse } from "./course.js";
 import { fixButtons, problemRow } from "./fixes.js";
 import { drawGPUTime, gpuTimeCard } from "./gpu-time.js";
@@ -51,7 +50,6 @@ const page = el("div.page",
 export function mount(main) {
   main.replaceChildren(page);
   rehearsalReport.before(attemptPanel); // The checklist shows it too.
-  if (!view.head.course?.ended) checkReadiness();
   draw();
   followPlan(page, draw);
 }
@@ -128,7 +126,6 @@ const keyed = (all = []) => all.map((one, key) => ({ ...one, key }));
 
 export function draw() {
   drawCourse();
-  refreshReadiness();
   parts(begin, [
     ["rehearse", !isRehearsing(), () => act("Rehearse", rehearse, { icon: "play" })],
     ["more", !isRehearsing() && view.head.renting, () => more("the rehearsal", [{ words: "Rehearse on a newly rented GPU", run: rehearseOnRental }])],

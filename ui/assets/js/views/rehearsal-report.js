@@ -18,6 +18,7 @@ import { thumbnail } from "./templates.js";
 /** @type {Record<string, [string, string?]>} */
 const results = {
   passed: ["Passed", "go"],
+  flat: ["Blank result", "hold"],
   failed: ["Failed", "bad"],
   refused: ["Can't run", "bad"],
   skipped: ["Skipped"],
@@ -53,7 +54,7 @@ function drawRun(r) {
     r.title,
     [joined([listGpus(view, [r.worker]), r.device, figures, summary(texts)]), guidance(texts), r.phases && splitBar({ ...r.phases })],
     r.cause && el("span.line.wrap.fixes", fixButtons(r.cause)),
-    pill(...(results[r.result] ?? [r.job ? "Running" : "Upcoming"])),
+    pill(...(results[r.flat ? "flat" : r.result] ?? [r.job ? "Running" : "Upcoming"])),
   );
 }
 

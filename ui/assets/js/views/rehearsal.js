@@ -53,6 +53,7 @@ function latestAttempt() {
     running: !ended,
     failed: runs.some((run) => run.cure),
     rehearsed: !rehearsal.trial,
+    warnings: [...new Set(runs.flatMap((run) => (run.flat ? run.advice : [])))],
   };
 }
 

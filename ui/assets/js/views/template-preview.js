@@ -64,6 +64,7 @@ function licenceRow(l) {
     el("span.grow", name, el("span.sub", l.models.join(", "))),
     l.restricted && pill("May restrict commercial use", "hold"),
     l.not_in_eu && pill("Not licensed in the EU", "bad"),
+    l.notice && el("span.sub", l.notice),
   );
 }
 

@@ -158,7 +158,8 @@ function fasterButton(t) {
 const downloadsContinue = " Any queued downloads for it continue, unless you cancel them under Models.";
 
 /** @type {(t: any) => boolean} Whether a template has a problem to fix, rather than a step still to come. */
-const isFaulty = ({ problem }) => Boolean(problem?.blocks || ["rehearsal-failed", "template-scripts-blocked"].includes(problem?.code));
+const isFaulty = ({ problem }) =>
+  Boolean(problem?.blocks || ["rehearsal-failed", "rehearsal-flat", "template-scripts-blocked"].includes(problem?.code));
 
 /** @type {(t: any) => [string, HTMLElement]} A sentence and a pill. t is a Template with its gapOf. */
 function statusOf(t) {
@@ -172,10 +173,7 @@ function statusOf(t) {
   if (!t.runs.length) return [t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet.", pill("Can't run", "hold")]; // from an older server
   const where = t.names ? `Runs on ${t.names}.` : "A previous GPU had everything it needs.";
   if (t.proven === "skipped") return [`${where} The rehearsal skipped this template, so try it in My ComfyUI.`, pill("Skipped")];
-  return [
-    `${where}${t.proven ? " Passed its rehearsal." : ""}`,
-    t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" }),
-  ];
+  return [`${where}${t.proven ? " Passed its rehearsal." : ""}`, pill("Ready", "go", { icon: "check" })];
 }
 
 /** @type {(t: any) => HTMLElement[]} The page's own download button also shows the size. */
@@ -230,6 +228,7 @@ function template(t) {
   const [words, state] = statusOf(t);
   const [unprepared, prepare] = preparation(t);
   const slow = !t.hidden && t.speed.faster;
+  const licence = !t.hidden && t.warning && pill("Check licence", "hold");
   const purpose = t.purpose || (t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`);
   const prepareButton = prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) });
   const [nextStep, ...laterSteps] = [...nextSteps(t), prepareButton].filter(Boolean);
@@ -248,7 +247,7 @@ function template(t) {
     icon("down"),
     thumbnail(t),
     el("span.grow", el("b", t.title || t.name), el("span.sub", isFaulty(t) ? words : purpose)),
-    el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Slow version", "hold"), state),
+    el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Slow version", "hold"), licence, state),
   );
   const details = el(
     "div.stack",

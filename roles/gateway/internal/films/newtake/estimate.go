@@ -48,8 +48,8 @@ func (s *Service) estimate(user cluster.User, src *source, g *workflow.Graph) es
 	case !outlook.GPU:
 		notes = append(notes, "No GPU is online. The job will start when one connects.")
 	default:
-		if next := s.Scheduler.NextStart(); next > 0 {
-			e.StartsAt = max(next, outlook.AfterOwnJobs)
+		if j, err := s.Submissions.Outline(user, g); err == nil { // Queueing reports the error.
+			e.StartsAt = s.Scheduler.StartOf(j)
 		}
 	}
 	if paidNode != "" {

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
@@ -52,8 +53,8 @@ type Service struct {
 
 // Scheduler predicts when a new job would start.
 type Scheduler interface {
-	// NextStart returns the time in milliseconds since 1970, or 0 if it is unknown.
-	NextStart() int64
+	// StartOf returns the time in milliseconds since 1970, or 0 if it is unknown.
+	StartOf(jobs.Job) int64
 	// StartsMachines reports whether queueing a job now would start a rented machine if no GPU is online.
 	StartsMachines() bool
 }

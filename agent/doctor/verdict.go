@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// The verdicts.
+const (
+	machineReady       = "This machine is ready."
+	machineNotReady    = "This machine is not ready yet"
+	gpuMachineNotReady = "This machine or its workshop is not ready yet"
+	workshopReady      = "Ready for class."
+	workshopNotReady   = "Not ready for class"
+	incomplete         = "No problems found so far."
+)
+
+// allMachines is what hasn't been checked while the last examination is outdated.
+const allMachines = "the machines"
+
+// sum orders findings and words their verdict. Only their levels decide Level, and so the exit code.
+func sum(all []status.Finding, good, bad string, notChecked ...string) status.Checkup {
+	order := []status.Level{status.Fail, status.Warn, status.OK}
+	slices.SortStableFunc(all, func(a, b status.Finding) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
+	out := status.Checkup{Level: status.OK, Words: good, Findings: all}
+	if len(all) > 0 {
+		out.Level = all[0].Level
+	}
+	var problems, warnings int
+	partial, rehearsed := slices.Contains(notChecked, allMachines), false
+	for _, f := range all {
+		switch {
+		case f.Unchecked:
+			partial, notChecked = true, append(notChecked, strings.TrimSuffix(f.Check+" on "+f.Node, " on "))
+		case f.Code == condition.RehearsalRunning.Code:
+			partial = true
+		case f.Code == condition.GPUOnDemand.Code, f.Code == condition.BetweenClasses.Code:
+			notChecked = append(notChecked, "the GPUs (none is running)")
+		case f.Level == status.Fail, f.Blocks == status.BlocksJobs:
+			problems++
+		case f.Level == status.Warn && !f.Informational:
+			warnings++
+		case f.Level == status.OK && f.Check == condition.CheckRehearsal:
+			rehearsed = true
+		}
+	}
+	switch {
+	case problems > 0:
+		out.Words = fmt.Sprintf("%s: %s to fix.", bad, english.Plural(problems, "problem", ""))
+	case good == workshopReady && !rehearsed:
+		out.Words = bad + ": none of your templates has a current, successful rehearsal."
+	case partial:
+		out.Words = incomplete
+	}
+	if warnings > 0 {
+		out.Words += fmt.Sprintf(" %s.", english.Plural(warnings, "warning", ""))
+	}
+	if i := slices.IndexFunc(all, func(f status.Finding) bool { return f.Code == condition.NoBackups.Code }); i >= 0 {
+		out.Words += " " + all[i].Summary
+	}
+	if out.NotChecked = slices.Compact(slices.Sorted(slices.Values(notChecked))); len(notChecked) > 0 {
+		out.Words += " Not checked: " + english.WordSeries(out.NotChecked, "and") + "."
+	}
+	return out
+}
