@@ -88,6 +88,9 @@ func (v *Core) View() status.View {
 	if forecast != nil && up {
 		// Whole minutes, so that an idle workshop does not send the head again with every forecast.
 		out.Head.NextStart = forecast.NextStart - forecast.NextStart%time.Minute.Milliseconds()
+		if forecast.NextStart > forecast.Now { // Rounding down would promise too much.
+			out.Head.NextStart += time.Minute.Milliseconds()
+		}
 	}
 	m.Jobs(func(t *jobs.Table) {
 		c := t.Count()

@@ -201,7 +201,7 @@ type Head struct {
 	// DynamicVRAM is the value of the workshop setting dynamic-vram, "" = not set.
 	DynamicVRAM string `json:"dynamic_vram,omitempty"`
 	// NextStart is when a job queued now by a typical participant with no other jobs is expected to start,
-	// rounded down to the minute. 0 = no estimate, for example while the queue is paused.
+	// rounded up to the minute, or down if a GPU is free. 0 = no estimate, for example while the queue is paused.
 	NextStart int64 `json:"next_start,omitempty"`
 	// Stopped or Standby is set while no job can start. Both are empty in a view from an older server.
 	Stopped *Stop   `json:"stopped,omitempty"`
