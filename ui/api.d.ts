@@ -56,6 +56,7 @@ declare namespace API {
     | "forms.rate.open"
     | "forms.price.open"
     | "forms.renting.open"
+    | "forms.spending.open"
     | "forms.rent.open"
     | "forms.adopt.open"
     | "forms.downloads.open"
@@ -73,6 +74,7 @@ declare namespace API {
     | "forms.rate.save"
     | "forms.price.save"
     | "forms.renting.save"
+    | "forms.spending.save"
     | "forms.rent.save"
     | "forms.adopt.save"
     | "forms.downloads.save"
@@ -645,6 +647,31 @@ declare namespace API {
           volume?: string;
         };
       } | {
+        form: "spending";
+        target?: string;
+        zone?: string;
+        fields?: {
+          budget?: string;
+          confirm?: string;
+          container_image?: string;
+          currency?: string;
+          disk?: string;
+          from?: string;
+          image?: string;
+          kind?: string;
+          max?: string;
+          price?: string;
+          rate?: string;
+          rent?: string;
+          since?: string;
+          spot?: string;
+          target?: string;
+          type1?: string;
+          type2?: string;
+          type3?: string;
+          volume?: string;
+        };
+      } | {
         form: "rent";
         target?: string;
         zone?: string;
@@ -996,6 +1023,7 @@ declare namespace API {
           containers?: boolean;
           container_image?: string;
         };
+        brief?: boolean;
         verb: "renting/on";
       } | {
         zone?: number;
@@ -1960,6 +1988,9 @@ declare namespace API {
     display: OperationsDisplayRate;
     ceiling?: JobsPrice;
     kinds?: Record<string, Offer>;
+    suggested?: Record<string, string>;
+    currency?: string;
+    raises?: string;
   };
   type FormsResult = {
     words: string;
@@ -2535,6 +2566,7 @@ declare namespace API {
     text: string;
     warn?: boolean;
     cost?: JobsPrice;
+    outcome?: boolean;
     per_machine?: Record<string, number>;
   };
   type Rehearsal = {
@@ -2603,6 +2635,7 @@ declare namespace API {
     millis: number;
     cost: Record<string, number> | null;
     words: string;
+    warning?: string;
   };
   type RentedMachine = {
     name: string;
@@ -2626,6 +2659,7 @@ declare namespace API {
     without_volume?: boolean;
     replaces?: string;
     container?: boolean;
+    number?: number;
     node: string;
     words: string;
   };
@@ -3140,6 +3174,8 @@ declare namespace API {
     checklist?: Array<ChecklistStep>;
     machines?: Array<Machine>;
     standbys?: Array<StandbyServer>;
+    machine_names?: Record<string, string>;
+    display?: OperationsDisplayRate;
   };
   type WantedMachine = {
     name: string;

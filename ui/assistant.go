@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -17,11 +18,12 @@ func AsAssistant(r *http.Request) *http.Request {
 func viewFor(r *http.Request, v status.View) status.View {
 	if r.Context().Value(assistantKey{}) != nil {
 		v.Readiness, v.Checklist = nil, nil
+		v.Display = operations.DisplayRate{}
 	}
 	return v
 }
 
 // isHidden reports whether viewFor leaves a section out.
 func isHidden(ctx context.Context, section string) bool {
-	return ctx.Value(assistantKey{}) != nil && (section == "readiness" || section == "checklist")
+	return ctx.Value(assistantKey{}) != nil && (section == "readiness" || section == "checklist" || section == "display")
 }

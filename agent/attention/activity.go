@@ -96,7 +96,7 @@ func (h host) unavailable() status.Activity {
 	case h.node.Name == "" && h.rental.Stage == operations.StageRequested:
 		return newActivity(status.MachineOrdered, "waiting for Verda to confirm the order")
 	case h.rented() && h.rental.Joined == 0 && (h.node.Name == "" || h.node.State == reports.StateSilent): // Its first report follows its joining.
-		return newActivity(status.MachineOrdered, "waiting for the machine to join the workshop")
+		return newActivity(status.MachineOrdered, "waiting for it to join the workshop")
 	case absent && !h.rented() && (released || h.node.State == reports.StateLeft): // A rental is billed even if it shuts down.
 		return newActivity(status.MachineOffline)
 	case absent:

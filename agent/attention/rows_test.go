@@ -78,7 +78,7 @@ func TestEachMachineHasOneRowAndOneState(t *testing.T) {
 		{own.node("a", "left", "idle"), "Offline"},
 		{own.node("replica", "dead, automatic renting", "silent"), "Offline"},
 		{at(operations.StageRequested, 0), "Ordered: waiting for Verda to confirm the order"},
-		{fresh, "Ordered: waiting for the machine to join the workshop"},
+		{fresh, "Ordered: waiting for it to join the workshop"},
 		{fresh.node(first, "alive", "being set up"), "Setting up"},
 		{fresh.node(first, "alive", "waiting for ComfyUI, refused"), "Starting: waiting for ComfyUI"},
 		{ready.node(first, "alive", "idle"), "Idle"},

@@ -44,7 +44,7 @@ func TestFailuresInARowAreCounted(t *testing.T) {
 // GPUs stand in the order of their numbers, whatever their machines are called.
 func TestGPUsAreCalledByTheirNumbers(t *testing.T) {
 	workers := []status.Worker{{ID: "a/0"}, {ID: "a/1"}, {ID: "b/0"}, {ID: "new/0"}}
-	called(workers, []cluster.WorkerID{"b/0", "", "a/0", "a/1"}, []reports.Lack{{Template: "rain", What: "x.safetensors", Worker: "a/0"}})
+	called(workers, map[cluster.WorkerID]string{"b/0": "GPU 1", "a/0": "GPU 3", "a/1": "GPU 4"}, []reports.Lack{{Template: "rain", What: "x.safetensors", Worker: "a/0"}})
 	want := []status.Worker{{ID: "b/0", Name: "GPU 1"}, {ID: "a/0", Name: "GPU 3", Lacks: []string{"rain: x.safetensors"}}, {ID: "a/1", Name: "GPU 4"}, {ID: "new/0", Name: "new/0"}}
 	if d := cmp.Diff(want, workers); d != "" {
 		t.Error(d)

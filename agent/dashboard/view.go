@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/agent/internal/frontends"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/internal/templatecheck"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
@@ -63,7 +64,7 @@ func (v *Core) View() status.View {
 	templates, lacks := reports.TemplatesSaid(all, now)
 	out.Templates = withMissingLinks(templates, m.Catalogue())
 	addTitles(out.Templates, m)
-	called(out.Workers, v.Node.Numbers(), lacks)
+	called(out.Workers, v.Node.WorkerNames(), lacks)
 	out.Log = v.log(log)
 	out.Backups = v.backups(all)
 	out.Head.Course = courses.Status(m, out.Backups, now)
@@ -123,6 +124,7 @@ func (v *Core) View() status.View {
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
 	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)
 	renting := m.Operations().Renting
+	out.MachineNames, out.Display = naming.Names(renting.Machines, m.TimeZone(), now.UnixMilli()), m.Operations().Ledger.Display
 	facts := attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all, Released: releasedMachines(renting), Rentals: renting.Machines}
 	out.Machines = attention.Machines(facts, out)
 	out.Attention = attention.List(facts, out)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -72,18 +73,16 @@ func (v *Core) workers(all []reports.Heard) []status.Worker {
 }
 
 // called names the workers, in the order of their numbers, and says what each lacks.
-func called(workers []status.Worker, numbers []cluster.WorkerID, lacks []reports.Lack) {
-	number := func(w status.Worker) int {
-		if i := slices.Index(numbers, w.ID); i >= 0 {
-			return i + 1
+func called(workers []status.Worker, names map[cluster.WorkerID]string, lacks []reports.Lack) {
+	number := func(w status.Worker) (n int) {
+		if _, err := fmt.Sscanf(w.Name, "GPU %d", &n); err != nil {
+			return math.MaxInt // its machine is not in the table yet
 		}
-		return len(numbers) + 1 // its machine is not in the table yet
+		return n
 	}
 	for i := range workers {
 		w := &workers[i]
-		if w.Name = string(w.ID); number(*w) <= len(numbers) {
-			w.Name = fmt.Sprintf("GPU %d", number(*w))
-		}
+		w.Name = cmp.Or(names[w.ID], string(w.ID))
 		for _, l := range lacks {
 			if l.Worker == w.ID {
 				w.Lacks = append(w.Lacks, l.Template+": "+l.What)

@@ -3,12 +3,16 @@ package node
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
@@ -91,6 +95,12 @@ const numbersEvery = 2 * time.Second
 // Numbers are the workers as people call them: the first one is GPU 1. Who has just come
 // has one here before it is in the table: all nodes hear the same.
 func (s *Node) Numbers() []cluster.WorkerID {
+	numbers, _ := s.numberWorkers(s.Core.Machine.Operations().Renting.Machines)
+	return numbers
+}
+
+// numberWorkers also returns every current worker. A rental's number is reserved from its order on.
+func (s *Node) numberWorkers(rentals []operations.Rented) (numbers, here []cluster.WorkerID) {
 	machines := map[string]bool{}
 	for _, n := range s.Core.Machine.Nodes() {
 		machines[n.Name] = machines[n.Name] || n.Left == 0
@@ -100,24 +110,47 @@ func (s *Node) Numbers() []cluster.WorkerID {
 		machine, _, _ := strings.Cut(string(id), "/")
 		return !machines[machine] || models.EnvironmentOf(id) >= 0 || paid[id] != ""
 	}
-	var was, here []cluster.WorkerID
+	var was []cluster.WorkerID
 	for _, w := range s.Workers() {
 		here = append(here, w.ID)
 	}
 	s.Core.Machine.Models(func(t *models.Table) {
-		was = t.Numbers()
+		was = slices.Clone(t.Numbers())
 		for _, w := range t.Workers() {
 			here = append(here, w.ID)
 		}
 	})
-	return models.Numbered(was, slices.DeleteFunc(here, left), left)
+	here = slices.DeleteFunc(here, left)
+	slots := map[cluster.WorkerID]bool{}
+	for _, row := range rentals {
+		if !naming.HoldsNumber(row, time.Now().UnixMilli()) {
+			continue
+		}
+		candidates := slices.Concat(here, was, []cluster.WorkerID{cluster.WorkerID(row.Name + "/0")})
+		first := candidates[slices.IndexFunc(candidates, func(id cluster.WorkerID) bool { return row.Hosts(path.Dir(string(id))) })]
+		was = append(was, make([]cluster.WorkerID, max(0, row.Number-len(was)))...)
+		was[row.Number-1], slots[first] = first, true
+	}
+	rented := func(id cluster.WorkerID) bool { return naming.NumberOf(rentals, id) > 0 }
+	unused := func(id cluster.WorkerID) bool { return !slots[id] && (left(id) || rented(id)) }
+	return models.Numbered(was, slices.DeleteFunc(slices.Clone(here), rented), unused), here
 }
 
 // WorkerNames returns the name that pages use for each worker that has a number: "GPU 1".
 func (s *Node) WorkerNames() map[cluster.WorkerID]string {
-	names := map[cluster.WorkerID]string{}
-	for i, id := range s.Numbers() {
+	names, rentals := map[cluster.WorkerID]string{}, s.Core.Machine.Operations().Renting.Machines
+	numbers, here := s.numberWorkers(rentals)
+	for i, id := range numbers {
 		names[id] = fmt.Sprintf("GPU %d", i+1)
+	}
+	for _, id := range here {
+		if number := naming.NumberOf(rentals, id); number > 0 {
+			names[id] = fmt.Sprintf("GPU %d", number)
+			host, index := path.Split(string(id))
+			if card, err := strconv.Atoi(index); err == nil && slices.Contains(here, cluster.WorkerID(host+"1")) {
+				names[id] += fmt.Sprintf(" card %d", card+1)
+			}
+		}
 	}
 	return names
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/connections"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/folder"
@@ -134,7 +135,7 @@ func (n *Notifier) look(v status.View) {
 			send = v.Counts.Waiting > 0
 		}
 		if _, open := n.open[key]; key != "" && (send || open) {
-			now[key] = newMessage(v.Head, p)
+			now[key] = newMessage(v.Head, v.MachineNames, p)
 		}
 	}
 	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(now)), maps.Keys(n.open)) {
@@ -154,10 +155,10 @@ func (n *Notifier) look(v status.View) {
 }
 
 // newMessage puts the instructor's text and a link to the fix before the administrator's details.
-func newMessage(h status.Head, p status.Problem) Message {
-	m := Message{Workshop: cmp.Or(h.Address, h.Node), Cause: p.Cause, Level: p.Level, Title: p.Short, Code: p.Code}
+func newMessage(h status.Head, names map[string]string, p status.Problem) Message {
+	m := Message{Workshop: cmp.Or(h.Address, h.Node), Cause: p.Cause, Level: p.Level, Title: naming.Apply(names, p.Short), Code: p.Code}
 	details := strings.TrimSpace(p.What + "\n\n" + p.Cure)
-	paragraphs := []string{cmp.Or(strings.TrimSpace(p.Summary+" "+p.Advice), details)}
+	paragraphs := []string{cmp.Or(naming.Apply(names, strings.TrimSpace(p.Summary+" "+p.Advice)), details)}
 	if h.Address != "" {
 		// Needs attention, on the Machines page, has every button that isn't a link to another page.
 		// With ?tab, the dashboard loads first and remembers the page during sign-in.

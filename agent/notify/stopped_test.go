@@ -23,7 +23,7 @@ func TestStoppingBackupsDoesNotResolveTheirProblem(t *testing.T) {
 
 func TestMessageLinksToTheFix(t *testing.T) {
 	p := condition.StorageFilling.New(condition.Args{Node: "one", Value: "72%", Detail: "72% used"})
-	m := newMessage(status.Head{Address: "https://class.example"}, p)
+	m := newMessage(status.Head{Address: "https://class.example"}, nil, p)
 	if m.Link != "https://class.example/admin/?tab#storage" || !strings.HasPrefix(m.Text, p.Summary) || !strings.Contains(m.Text, m.Link) || !strings.HasSuffix(m.Text, p.Cure) {
 		t.Errorf("got %+v", m)
 	}

@@ -110,7 +110,7 @@ func (o *Options) choices() []string {
 // fixed is a setting that holds from the start to the end of an agent.
 func (o *Options) fixed(key, title, help string) row {
 	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "To change it, restart each gateway with --" + key + "."}
-	s.Advice = "Ask your administrator to change this."
+	s.Advice = "This can only be changed on the server."
 	for _, v := range o.cfg.Shown {
 		if v.Name == key {
 			s.Value = v.Value

@@ -28,7 +28,7 @@ var (
 	reviewScripts     = open("Review scripts", "machines", "Node pack scripts")
 	viewMachines      = open("View machines", "machines", "All machines")
 	viewRented        = open("View machines", "machines", "All machines")
-	viewRenting       = open("View renting", "machines", "Renting")
+	viewRenting       = open("View renting", "plan", "Renting")
 	viewModels        = open("View models", "templates", "Models")
 	viewTemplates     = open("View templates", "templates", "Templates")
 	viewInstallations = open("View software", "machines", "ComfyUI installations")

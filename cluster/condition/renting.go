@@ -8,7 +8,7 @@ import (
 // CheckRenting is the name of doctor's check for the results of a renting dry run.
 const CheckRenting = "renting"
 
-var editRenting = action("renting-settings", "renting.turn-on", "Renting settings")
+var editRenting = action("renting-settings", "renting.turn-on", "Budget and GPUs")
 
 var openVerdaConsole = status.Button{Action: "open-link", Label: "Open Verda console", Link: "https://console.verda.com"}
 

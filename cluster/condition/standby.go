@@ -2,7 +2,7 @@ package condition
 
 import "github.com/ahelme/comfyume/cluster/status"
 
-var viewStandby = open("View standby", "machines", "Standby")
+var viewStandby = open("View standby", "machines", "All machines")
 
 // The standby. These only affect readiness, because the class doesn't depend on it.
 var (

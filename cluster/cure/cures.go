@@ -150,7 +150,7 @@ const (
 	FreeKeepers    Cure = "Free up space on the servers that store files, then choose *Retry*."
 	UpgradeComfyUI Cure = "Upgrade ComfyUI on the GPU machine that tried to run this job."
 	CompareNodes   Cure = "ComfyUI on the GPU machine rejected the workflow. Check that the machine has the nodes and models the workflow needs."
-	NodeSays       Cure = "This error probably comes from a node in the workflow, so check that node's settings. For the full traceback, choose *View log* from the GPU's menu on the Machines page."
+	NodeSays       Cure = "Check the settings of the node that failed. For the full error, choose *View log* from the GPU's menu on the Machines page."
 )
 
 // A workflow or a request that was refused.
@@ -249,7 +249,7 @@ const (
 	FollowCourse  Cure = "To review and move the class days: `comfyume-agent timetable follow`"
 	EndClass      Cure = "To release its rented GPUs, select End class on the dashboard, or run `comfyume-agent timetable end`"
 	SeeTimetable  Cure = "To list the steps: `comfyume-agent timetable`"
-	RaiseBudget   Cure = "To raise the budget, choose *Set budget* under Plan > Costs, or run this with your own amount: `comfyume-agent cost budget 300 EUR`"
+	RaiseBudget   Cure = "To raise the budget, choose *Budget and GPUs* on the Plan page, or run this with your own amount: `comfyume-agent cost budget 300 EUR`"
 	SetPrice      Cure = "Set the machine's price in the budget's currency, for example: `comfyume-agent cost price %s 0.70 EUR`"
 	DeleteMachine Cure = "Delete the machine in your provider's console. Verda keeps billing for machines that are only shut down."
 	VerdaClient   Cure = "Test Verda on the Connections page. Until Verda responds, costs are based on the last known prices."

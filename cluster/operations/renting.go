@@ -114,6 +114,8 @@ type Rented struct {
 
 	// Proven is set once it has worked for long enough that earlier failures no longer count.
 	Proven bool `cbor:"26,keyasint,omitempty" json:"-"`
+	// Number is 1 for the machine that pages call GPU 1. It is 0 if adopted, or ordered below RentalHistoryLevel.
+	Number int `cbor:"27,keyasint,omitempty" json:"number,omitempty"`
 }
 
 // Stage is how far a rented machine is through its life.

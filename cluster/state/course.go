@@ -90,7 +90,8 @@ func (m *Machine) suspendTimetable(ch *cluster.Change) (suspended []operations.S
 	return suspended
 }
 
-// resumeTimetable puts back the suspended steps whose time hasn't passed.
+// resumeTimetable puts back the suspended steps whose time hasn't passed. A class that
+// suspendTimetable cut short continues, unless it would be over by now.
 func (m *Machine) resumeTimetable(ch *cluster.Change) {
 	steps := slices.Clone(m.operations.Timetable.Steps)
 	for _, s := range m.course.Ending.Steps {
@@ -98,9 +99,15 @@ func (m *Machine) resumeTimetable(ch *cluster.Change) {
 			steps = withStep(steps, s)
 		}
 	}
-	if len(steps) > len(m.operations.Timetable.Steps) {
-		m.setSteps(steps, ch)
+	if len(steps) == len(m.operations.Timetable.Steps) {
+		return
 	}
+	ending := m.course.Ending
+	end := slices.IndexFunc(ending.Steps, func(s operations.Step) bool { return s.Do == operations.End })
+	if m.level >= operations.RentalHistoryLevel && end >= 0 && ending.Steps[end].At > m.now {
+		steps = slices.DeleteFunc(steps, func(s operations.Step) bool { return s.Do == operations.End && s.At == ending.At })
+	}
+	m.setSteps(steps, ch)
 }
 
 // withStep appends a step under an unused ID.

@@ -15,6 +15,6 @@ func withoutSaved(c *operations.SetRenting) cluster.Command {
 
 func withoutProven(c *operations.PutRented) cluster.Command {
 	older := *c
-	older.Proven, older.KeyExpires = false, 0
+	older.Proven, older.KeyExpires, older.Number = false, 0, 0
 	return &older
 }

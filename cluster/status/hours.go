@@ -6,6 +6,8 @@ type RentedHours struct {
 	Millis  int64          `json:"millis"` // summed over all machines
 	Cost    Sums           `json:"cost"`   // empty if no price is known
 	Words   string         `json:"words"`  // the total and its cost, with any warning
+	// Warning is the part of Words about a warm-up that has no end of class.
+	Warning string `json:"warning,omitempty"`
 }
 
 // RentedPeriod is the time from a warm-up to the end of its class, or to its next warm-up.

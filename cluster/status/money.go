@@ -3,6 +3,8 @@ package status
 import (
 	"fmt"
 	"maps"
+
+	"github.com/ahelme/comfyume/cluster/operations"
 )
 
 // Used is what somebody's jobs have used: GPU time in milliseconds, and what
@@ -30,6 +32,14 @@ func (u *Used) Add(gpu, cost int64, currency string) {
 func Money(micro int64, currency string) string {
 	cents := micro/10_000 + micro%10_000/5_000
 	return fmt.Sprintf("%d.%02d %s", cents/100, cents%100, currency)
+}
+
+// MoneyAt writes an amount in the display currency if the rate applies to it, and otherwise as it is.
+func MoneyAt(micro int64, currency string, rate operations.DisplayRate) string {
+	if rate.Rate == 0 || rate.From != currency {
+		return Money(micro, currency)
+	}
+	return Money(int64(float64(micro)*float64(rate.Rate)/1e6), rate.Currency)
 }
 
 // RateNeeded ends the refusal of a budget that cannot be counted without an exchange rate.

@@ -60,6 +60,9 @@ type Order struct {
 	// applies to cost/budget, whose Name may give the billing currency, and to renting/on.
 	Rate string `json:"rate,omitempty"`
 
+	// Brief makes renting/on answer with only its warnings and its effects on running machines.
+	Brief bool `json:"brief,omitempty"`
+
 	// Days holds the classes of VerbAddDays, in order.
 	Days []ClassHours `json:"days,omitempty"`
 

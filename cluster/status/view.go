@@ -105,6 +105,10 @@ type View struct {
 	Machines []Machine `json:"machines,omitempty"`
 	// Standbys are the servers that could continue the class.
 	Standbys []StandbyServer `json:"standbys,omitempty"`
+	// MachineNames gives the name that pages use for a rented machine, such as "GPU 1", by Rental.Name.
+	MachineNames map[string]string `json:"machine_names,omitempty"`
+	// Display is Costs.Display. Assistants don't get it.
+	Display operations.DisplayRate `json:"display,omitzero"`
 	// Unlisted holds the problems that a row of Attention replaces. Metrics count them, and their notifications stay open.
 	Unlisted []Problem `json:"-"`
 }

@@ -7,7 +7,7 @@ const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`))
 const words = await load("words.js");
 const { gpuState, listGpus, needs, sentence, statusOf } = await load("status.js");
 const { classModes, classState } = await load("class-state.js");
-const { machineCost, showBudget, showSums } = await load("costs.js");
+const { machineCost, showSums } = await load("costs.js");
 const { facts } = await load("facts.js");
 const { qr } = await load("qr.js");
 
@@ -33,7 +33,7 @@ test("numbers are short", () => {
   assert.deepEqual([512, 31_200_000_000, 3_120_000].map(words.bytes), ["512 B", "31 GB", "3.1 MB"]);
   assert.deepEqual([1, 2, 3, 11, 12, 23, 111].map(words.place), ["next", "2nd", "3rd", "11th", "12th", "23rd", "111th"]);
   assert.equal(words.left(-3000), "soon");
-  assert.equal(words.sums({ EUR: 3_200_000, USD: 1_000_000 }), "3.20 EUR + 1.00 USD");
+  assert.equal(showSums({ EUR: 3_200_000, USD: 1_000_000 }), "3.20 EUR + 1.00 USD");
 });
 
 test("a first name is found in either order", () => {
@@ -118,12 +118,16 @@ test("the bar says Stopped whenever no job can start, and not while a GPU is on 
   assert.equal(words({ standby: "on-demand" }, { workers: [] }), "Standing by");
 });
 
-test("a budget is shown at the rate it was entered with, like any other amount", () => {
-  const budget = { amount: 200e6, currency: "EUR", entered_amount: 330e6, entered_currency: "AUD" };
-  const shown = showBudget({ budget, used: 2e6, currencies: ["EUR"] });
-  assert.equal(`${shown.used} of ${shown.total}`, "2.00 EUR (3.30 AUD) of 200.00 EUR (330.00 AUD)");
-  assert.equal(shown.uncounted, "");
-  assert.equal(showBudget({ budget: { amount: 300e6, currency: "AUD" }, used: 0, currencies: ["EUR"] }).uncounted, "EUR");
+test("a rented machine has one name in messages, and keeps its ID where that is needed", async () => {
+  const { named, nameMachines, setMachineNames } = await load("names.js");
+  const host = "comfyume-gpu-5d726c0a";
+  setMachineNames({ [host]: "GPU 3" });
+  for (const mention of [host, `The rented machine ${host}`, `GPU ${host}-1/0`, "machine comfyume-replica-5d726c0a-9f2c"])
+    assert.equal(named(`${mention} stopped.`), "GPU 3 stopped.");
+  for (const text of [`comfyume-agent rent release ${host}`, `GPU 3 (ID ${host})`, "machine comfyume-gpu-00000000"]) assert.equal(named(text), text);
+  const problem = { summary: host, advice: "Check the Verda console.", subject: { name: host }, what: host };
+  assert.deepEqual(nameMachines([{ ...problem }]), [{ ...problem, summary: `GPU 3 (ID ${host})` }]);
+  setMachineNames();
 });
 
 test("a GPU without a job shows the server's state, even an unknown one", () => {
@@ -182,10 +186,10 @@ test("a tile does not report an earlier success after a job has failed", () => {
   assert.equal(statusOf(view, person({ error: "x", failures: 1, failed_at: now - 1000 }), now).line, "Job failed just now");
 });
 
-test("costs are also shown in the admin's currency", () => {
+test("costs are shown in the admin's currency", () => {
   const display = { from: "EUR", currency: "AUD", rate: 1_650_000 };
-  assert.equal(showSums({ EUR: 2_000_000 }, display), "2.00 EUR (3.30 AUD)");
-  assert.equal(showSums({ EUR: 2_000_000, USD: 1_000_000 }, display), "2.00 EUR + 1.00 USD (2.00 EUR is 3.30 AUD)");
+  assert.equal(showSums({ EUR: 2_000_000 }, display), "3.30 AUD");
+  assert.equal(showSums({ EUR: 2_000_000, USD: 1_000_000 }, display), "1.00 USD + 3.30 AUD");
   assert.equal(showSums({ USD: 1_000_000 }, display), "1.00 USD");
   assert.equal(showSums({ EUR: 2_000_000 }, { from: "", currency: "", rate: 0 }), "2.00 EUR");
 });

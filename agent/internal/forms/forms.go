@@ -116,6 +116,7 @@ var declarations = []declaration{
 	{"rate", "the exchange rate", "", api.Spending, (*session).rate, logs(&operations.SetDisplayRate{})},
 	{"price", "a machine's price", "the machine", api.Spending, (*session).price, logs(&operations.Meter{})},
 	{"renting", "the renting settings", "", api.Spending, (*session).renting, append(logs(&operations.SetRenting{}), budgetLog...)},
+	{"spending", "the budget, currency and renting settings together", "", api.Spending, (*session).spending, append(logs(&operations.SetRenting{}), budgetLog...)},
 	{"rent", "renting one machine", "", api.Spending, (*session).rent, logs(&operations.PutRented{})},
 	{"adopt", "adopting an instance", "its hostname", api.Spending, (*session).adopt, logs(&operations.PutRented{})},
 	{"downloads", "the model download settings", "", api.Software, (*session).downloads, logs(&catalogue.SetTerms{})},
@@ -123,6 +124,18 @@ var declarations = []declaration{
 }
 
 const aDate, aTime, aChoice = "a date, such as 2027-01-18", "a time, such as 17:30", "true or false"
+
+const aRate = "the value of one unit of the billing currency"
+
+func withGPUFields(others fields) fields {
+	maps.Copy(others, fields{
+		"max": "the maximum number of machines", "price": "the highest hourly price",
+		"type1": "the instance type to try first", "type2": "a fallback type", "type3": "the next fallback type", "spot": aChoice,
+		"kind": "machines or containers", "container_image": "a public Debian image with a version tag or digest",
+		"volume": "the shared volume's ID", "disk": "the disk size in GB", "image": "the Verda image", "target": "the target wait in minutes",
+	})
+	return others
+}
 
 // descriptions has each form's fields, for the OpenAPI file.
 var descriptions = map[string]fields{
@@ -138,15 +151,14 @@ var descriptions = map[string]fields{
 	"move-day": {"date": "a date, unless it has started", "from": "a time, unless it has started", "until": aTime, "machines": "how many, if it has a warm-up", "dry_run": aChoice},
 	"new-step": {"kind": "warm-up, end or a class mode", "date": aDate, "time": aTime, "n": "machines for warm-up, or jobs for sprint"},
 	"step":     {"date": aDate, "time": aTime},
-	"budget":   {"amount": "blank removes it", "currency": "of the amount", "from": "the billing currency", "rate": "the value of one unit of the billing currency", "since": aDate},
+	"budget":   {"amount": "blank removes it", "currency": "of the amount", "from": "the billing currency", "rate": aRate, "since": aDate},
 	"rate":     {"from": "the billing currency", "currency": "the currency to show", "amount": "the value of one unit of the billing currency; blank removes it"},
 	"price":    {"amount": "per hour", "currency": "of the amount"},
-	"renting": {
-		"budget": "such as 200 EUR", "rate": "the value of one unit of the billing currency", "max": "the maximum number of machines", "price": "the highest hourly price",
-		"type1": "the instance type to try first", "type2": "a fallback type", "type3": "the next fallback type", "spot": aChoice,
-		"kind": "machines or containers", "container_image": "a public Debian image with a version tag or digest",
-		"volume": "the shared volume's ID", "disk": "the disk size in GB", "image": "the Verda image", "target": "the target wait in minutes",
-	},
+	"renting":  withGPUFields(fields{"budget": "such as 200 EUR", "rate": aRate}),
+	"spending": withGPUFields(fields{
+		"currency": "of the budget and the price", "from": "the billing currency", "rate": aRate, "budget": "blank removes it", "since": aDate,
+		"rent": "true also saves the renting settings, and turns renting on", "confirm": "true accepts a higher limit together with a new rate",
+	}),
 	"rent":           {"type": "an instance type, or blank for one from the settings", "spot": aChoice, "hours": "the minimum rental time", "dry_run": aChoice},
 	"adopt":          {"hours": "the minimum rental time"},
 	"downloads":      {"country": "a two-letter code", "commercial": aChoice, "limit": "the download speed in MB/s, or blank"},
@@ -233,7 +245,7 @@ func (s *Service) Save(ctx context.Context, r Request) (Result, error) {
 		}
 		in.text[name] = text
 	}
-	retries := r.Form == "renting" // Saving it ends any pause after failed rentals.
+	retries := r.Form == "renting" || r.Form == "spending" // Saving either ends any pause after failed rentals.
 	if f.Stored && !retries && maps.Equal(in.text, f.Fields) {
 		return Result{Words: "No changes to save."}, nil
 	}

@@ -45,7 +45,7 @@ func rentingFields(plan status.Plan) fields {
 		"budget": budgetText(plan.Costs.Budget), "rate": budgetRate(plan.Costs, billing, currency),
 		"max": unlessZero(was.MaxMachines, 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume,
 		"disk": unlessZero(was.DiskGB, 1), "image": was.Image, "target": unlessZero(was.TargetWait*100/60, 100),
-		"price": priceText(was.MaxPrice.Hour), "kind": kindMachines, "container_image": was.ContainerImage,
+		"price": exchange{}.priceText(was.MaxPrice.Hour), "kind": kindMachines, "container_image": was.ContainerImage,
 	}
 	if was.Containers {
 		values["kind"] = kindContainers
@@ -68,42 +68,12 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	billing, currency := rentingCurrencies(plan)
 	if err == nil && was.MaxMachines == 0 { // Nothing has been saved yet.
 		var advice RentingPreview
-		advice, err = s.advise(ctx, plan, nil)
+		advice, err = s.advise(ctx, plan, values, nil, exchange{From: billing})
 		// A budget or a price is only saved if the request has it.
 		values["type1"], values["max"] = advice.Fields["type1"], advice.Fields["max"]
 	}
 	return form{Values{values, was.On}, func(in *input) (string, error) {
-		next := was.RentingSettings
-		next.MaxMachines, next.Spot, next.Types = required(in, "max", typed.Count), required(in, "spot", checkbox), chosenTypes(in.text)
-		if in.edited("price") {
-			next.MaxPrice = required(in, "price", func(text string) (jobs.Price, error) { return readMaxPrice(text, billing) })
-		}
-		if next.MaxPrice.Hour > 0 && s.view.Head.Level < operations.MaxPriceLevel { // an older leader would ignore it
-			in.note(cluster.Errorf(cluster.Conflict, upgradeForPrice))
-		}
-		next.Containers, next.ContainerImage = in.text["kind"] == kindContainers, in.text["container_image"]
-		if !next.Containers && in.text["kind"] != kindMachines {
-			in.note(cluster.Errorf(cluster.Invalid, "Choose machines or containers."))
-		}
-		if next.Containers && s.view.Head.Level < operations.ContainersLevel {
-			in.note(cluster.Errorf(cluster.Conflict, "Containers need every server to be upgraded. Until then, rent machines."))
-		}
-		if len(next.Types) > 0 || next.MaxPrice.Hour > 0 || next.Containers {
-			next.Deployment = ""
-		}
-		if volume := in.text["volume"]; volume != was.Volume {
-			next.Volume, next.Location = volume, ""
-		}
-		next.DiskGB, next.Image = optional(in, "disk", gigabytes), strings.TrimSpace(in.text["image"])
-		if next.Image != "" && s.view.Head.Level < state.RentalDetailsLevel { // an older leader would ignore it
-			in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForImage.Say()))
-		}
-		if in.edited("target") {
-			next.TargetWait = optional(in, "target", targetSeconds)
-		}
-		if next.TargetWait != 0 && s.view.Head.Level < state.RentalDetailsLevel {
-			in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForTargetWait.Say()))
-		}
+		next := s.readRenting(in, was, exchange{From: billing})
 		o := status.Order{Verb: "renting/on", Renting: &next, Rate: editedRate(in)}
 		if in.edited("budget", "rate") {
 			amount, err := typed.Amount(in.text["budget"], typed.Currencies{Default: currency})
@@ -114,31 +84,41 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	}}, err
 }
 
+// readRenting reads the GPU fields.
+func (s *session) readRenting(in *input, was status.Renting, unit exchange) operations.RentingSettings {
+	next := was.RentingSettings
+	next.MaxMachines, next.Spot, next.Types = required(in, "max", typed.Count), required(in, "spot", checkbox), chosenTypes(in.text)
+	next.MaxPrice = required(in, "price", func(text string) (jobs.Price, error) { return unit.readPrice(text, was.MaxPrice) })
+	if next.MaxPrice.Hour > 0 && s.view.Head.Level < operations.MaxPriceLevel { // an older leader would ignore it
+		in.note(cluster.Errorf(cluster.Conflict, upgradeForPrice))
+	}
+	next.Containers, next.ContainerImage = in.text["kind"] == kindContainers, in.text["container_image"]
+	if !next.Containers && in.text["kind"] != kindMachines {
+		in.note(cluster.Errorf(cluster.Invalid, "Choose machines or containers."))
+	}
+	if next.Containers && s.view.Head.Level < operations.ContainersLevel {
+		in.note(cluster.Errorf(cluster.Conflict, "Containers need every server to be upgraded. Until then, rent machines."))
+	}
+	if len(next.Types) > 0 || next.MaxPrice.Hour > 0 || next.Containers {
+		next.Deployment = ""
+	}
+	if volume := in.text["volume"]; volume != was.Volume {
+		next.Volume, next.Location = volume, ""
+	}
+	next.DiskGB, next.Image = optional(in, "disk", gigabytes), strings.TrimSpace(in.text["image"])
+	if next.Image != "" && s.view.Head.Level < state.RentalDetailsLevel { // an older leader would ignore it
+		in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForImage.Say()))
+	}
+	if in.edited("target") {
+		next.TargetWait = optional(in, "target", targetSeconds)
+	}
+	if next.TargetWait != 0 && s.view.Head.Level < state.RentalDetailsLevel {
+		in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForTargetWait.Say()))
+	}
+	return next
+}
+
 const upgradeForPrice = "A highest hourly price needs every server to be upgraded. Until then, choose a GPU type."
-
-func priceText(hourly int64) string {
-	if hourly == 0 {
-		return ""
-	}
-	return moneyText(hourly)
-}
-
-// readMaxPrice returns the zero value for a blank field.
-func readMaxPrice(text, billing string) (jobs.Price, error) {
-	if typed.IsBlank(text) {
-		return jobs.Price{}, nil
-	}
-	amount, err := typed.Amount(text, typed.Currencies{Default: billing})
-	switch {
-	case err != nil:
-		return jobs.Price{}, err
-	case amount.Currency != billing:
-		return jobs.Price{}, cluster.Errorf(cluster.Invalid, "Enter the highest hourly price in %s, the currency of your Verda account.", billing)
-	case amount.Micros <= 0:
-		return jobs.Price{}, cluster.Errorf(cluster.Invalid, "The highest hourly price must be above zero. To rent only the types you choose, leave it empty.")
-	}
-	return jobs.Price{Hour: amount.Micros, Currency: billing}, nil
-}
 
 // chosenTypes reads the type fields in order, without blanks or repeats.
 func chosenTypes(text fields) (types []string) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -36,6 +35,12 @@ type RentingPreview struct {
 	Ceiling jobs.Price `json:"ceiling,omitzero"`
 	// Kinds holds the offer of the GPU that would be rented now, under "machines" and "containers".
 	Kinds map[string]status.Offer `json:"kinds,omitempty"`
+	// Suggested holds the suggestions for "budget", "max" and "price", as they can be typed.
+	Suggested map[string]string `json:"suggested,omitempty"`
+	// Currency is that of the amounts in the form "spending".
+	Currency string `json:"currency,omitempty"`
+	// Raises names the limits that need that form's field "confirm".
+	Raises string `json:"raises,omitempty"`
 }
 
 // RatedOffer is a GPU type with the estimate of how it suits the templates.
@@ -48,9 +53,10 @@ type RatedOffer struct {
 	JobMillis   int64 `json:"job_millis,omitempty"` // the estimated average
 }
 
-// PreviewRenting advises on the renting form with the request's edits, and changes nothing. A field
+// PreviewRenting advises on the renting or spending form with the request's edits, and changes nothing. A field
 // that can't be read gets no advice, because it may be half typed.
 func (s *Service) PreviewRenting(ctx context.Context, r Request) (RentingPreview, error) {
+	spending := r.Form == "spending"
 	r.Form = "renting"
 	current, err := s.session(r)
 	if err != nil {
@@ -60,7 +66,11 @@ func (s *Service) PreviewRenting(ctx context.Context, r Request) (RentingPreview
 	if err != nil {
 		return RentingPreview{}, err
 	}
-	p, err := current.advise(ctx, plan, r.Fields)
+	if spending {
+		return current.previewSpending(ctx, plan, r.Fields)
+	}
+	billing, _ := rentingCurrencies(plan)
+	p, err := current.advise(ctx, plan, rentingFields(plan), r.Fields, exchange{From: billing})
 	if err == nil {
 		p.addBudget(plan, r.Fields)
 	}
@@ -72,14 +82,20 @@ type rentingAdvice struct {
 	RentingPreview
 	plan        status.Plan
 	text, edits fields
+	unit        exchange
 	choice      recommend.Choice
 }
 
 // advise suggests a price, a number of machines and a budget, and lists what they would rent.
-func (s *session) advise(ctx context.Context, plan status.Plan, edits fields) (RentingPreview, error) {
-	a := rentingAdvice{plan: plan, text: rentingFields(plan), edits: edits}
+func (s *session) advise(ctx context.Context, plan status.Plan, saved, edits fields, unit exchange) (RentingPreview, error) {
+	a := rentingAdvice{plan: plan, text: maps.Clone(saved), edits: edits, unit: unit}
 	maps.Copy(a.text, edits)
-	a.Notes, a.Offers = map[string][]recommend.Note{}, []RatedOffer{}
+	a.Notes, a.Offers, a.Suggested = map[string][]recommend.Note{}, []RatedOffer{}, fields{}
+	if a.text["rent"] == "false" {
+		a.Fields = fields{"budget": a.text["budget"]} // The budget is optional, so it isn't filled in.
+		a.adviseBudget(s.now)
+		return a.RentingPreview, nil
+	}
 	a.choice.Settings = operations.RentingSettings{Spot: a.text["spot"] == "true", Types: chosenTypes(a.text), Volume: a.text["volume"], Location: plan.Renting.Location}
 	if a.text["volume"] != plan.Renting.Volume {
 		a.choice.Settings.Location = a.volume().Location
@@ -104,6 +120,7 @@ func (s *session) advise(ctx context.Context, plan status.Plan, edits fields) (R
 		return RentingPreview{}, err
 	}
 	table := s.Tables.Operations()
+	table.Ledger.Display = unit.display()
 	a.choice.Workload = recommend.NewWorkload(s.view, models.Models, table)
 	table.Renting.Settings.Containers = a.choice.Settings.Containers
 	a.choice.History = history.New(table.Renting, s.now.UnixMilli())
@@ -133,8 +150,8 @@ func (a *rentingAdvice) note(name, format string, args ...any) {
 	a.Notes[name] = append(a.Notes[name], recommend.Note{Text: fmt.Sprintf(format, args...)})
 }
 
-func (a *rentingAdvice) warn(name, text string) {
-	a.Notes[name] = append(a.Notes[name], recommend.Note{Text: text, Warn: true})
+func (p *RentingPreview) warn(name, text string) {
+	p.Notes[name] = append(p.Notes[name], recommend.Note{Text: text, Warn: true})
 }
 
 // volume returns the chosen shared volume, or the zero value.
@@ -171,17 +188,17 @@ func (a *rentingAdvice) compareKinds(offers map[string][]status.Offer) {
 }
 
 func (a *rentingAdvice) advisePrice(level uint32) {
-	billing, _ := rentingCurrencies(a.plan)
 	switch suggested := a.choice.SuggestedPrice(); {
 	case a.edits["suggest_price"] != "true":
 	case level < operations.MaxPriceLevel:
 		a.warn("price", upgradeForPrice)
 	case suggested > 0:
-		a.suggest("price", priceText(suggested))
-		a.note("price", "Suggested: %s, which allows for alternatives and a 10%% price rise. You pay Verda's actual price. If this is empty, only the types you choose are rented.", status.Money(suggested, billing))
+		a.Suggested["price"] = status.Money(a.unit.shown(suggested), a.unit.currency())
+		a.suggest("price", a.unit.priceText(suggested))
+		a.note("price", "Suggested: %s, which allows for alternatives and a 10%% price rise. You pay Verda's actual price. If this is empty, only the types you choose are rented.", a.Suggested["price"])
 	}
 	var err error
-	if a.choice.Settings.MaxPrice, err = readMaxPrice(a.text["price"], billing); err != nil {
+	if a.choice.Settings.MaxPrice, err = a.unit.readPrice(a.text["price"], a.plan.Renting.MaxPrice); err != nil {
 		a.warn("price", cluster.MessageOf(typed.Sentence(err)))
 	}
 }
@@ -199,7 +216,9 @@ func (a *rentingAdvice) adviseMachines() {
 	a.suggest("max", strconv.FormatInt(a.choice.Workload.Sizing(a.choice.Expected()).Machines(), 10))
 	machines := a.machines()
 	a.choice.Settings.MaxMachines = machines // This can change the expected type.
-	a.Notes["max"] = a.choice.Workload.Sizing(a.choice.Expected()).Notes(machines, a.choice.Settings.Spot)
+	sizing := a.choice.Workload.Sizing(a.choice.Expected())
+	a.Suggested["max"] = strconv.FormatInt(sizing.Machines(), 10)
+	a.Notes["max"] = sizing.Notes(machines, a.choice.Settings.Spot)
 	if machines > 0 {
 		a.note("max", "If you allow one more than you schedule, a dead machine is replaced after two minutes instead of ten.")
 		a.note("max", "%s", recommend.QuotaReminder(machines))
@@ -234,9 +253,7 @@ func (a *rentingAdvice) rateOffers(best string) {
 // adviseBudget covers the timetable at the highest price, or one class day in a week's time.
 func (a *rentingAdvice) adviseBudget(now time.Time) {
 	const step = 10 * micros
-	if a.Ceiling.Hour == 0 {
-		return
-	}
+	c, billing := a.plan.Costs, a.unit.From
 	cost, until, basis := a.Ceiling.Of(8*time.Hour), now.AddDate(0, 0, 7), "one eight-hour class within a week"
 	if periods := a.plan.RentedHours.Periods; len(periods) > 0 {
 		cost, basis = 0, "your timetable"
@@ -247,12 +264,22 @@ func (a *rentingAdvice) adviseBudget(now time.Time) {
 		}
 	}
 	cost += cost/5 + a.volume().Price.Of(until.Sub(now))
-	if a.plan.Costs.Budget.IsSet() && a.plan.Costs.Budget.Currency == a.Ceiling.Currency && a.plan.Costs.Used > 0 {
-		cost, basis = cost+a.plan.Costs.Used, "what you have spent and "+basis
+	basis += " at your highest price, any shared volume until then,"
+	if forecast := (c.Forecast[billing] - c.Spent[billing]) * 6 / 5; forecast > 0 && (a.Ceiling.Hour == 0 || forecast > cost && a.choice.Settings.MaxMachines >= a.plan.Renting.MaxMachines) {
+		cost, basis = forecast, "your timetable with everything that is billed until then,"
+	} else if a.Ceiling.Hour == 0 {
+		cost, basis = c.Hour[billing]*8*6/5, "eight more hours at today's cost,"
 	}
-	cost = (cost + step - 1) / step * step
+	if cost == 0 {
+		return
+	}
+	if c.Budget.IsSet() && c.Budget.Currency == billing && c.Used > 0 {
+		cost, basis = cost+c.Used, "what you have spent and "+basis
+	}
+	cost = (a.unit.shown(cost) + step - 1) / step * step
+	a.Suggested["budget"] = status.Money(cost, a.unit.currency())
 	a.suggest("budget", moneyText(cost))
-	a.note("budget", "Suggested: %s. That covers %s at your highest price, any shared volume until then, and 20%% for setup and rehearsals.", status.Money(cost, a.Ceiling.Currency), basis)
+	a.note("budget", "Suggested: %s. That covers %s and 20%% for setup and rehearsals.", a.Suggested["budget"], basis)
 }
 
 // addBudget converts the budget as saving would, and questions the exchange rate.
@@ -269,14 +296,18 @@ func (p *RentingPreview) addBudget(plan status.Plan, edits fields) {
 	if rate, err := typed.Rate(text["rate"], typed.Currencies{Default: currency}); err == nil && text["rate"] != stored["rate"] && rate.Currency != billing {
 		p.Display = operations.DisplayRate{From: billing, Currency: rate.Currency, Rate: rate.Micros}
 	}
-	switch {
-	case err != nil:
-	case currency == billing:
-		p.Budget = status.Sums{billing: amount.Micros}
-	case p.Display.Rate > 0 && p.Display.From == billing && p.Display.Currency == currency:
-		p.Budget = status.Sums{billing: int64(math.Round(float64(amount.Micros) / float64(p.Display.Rate) * micros))}
+	unit := exchange{From: billing}
+	if p.Display.From == billing && p.Display.Rate > 0 {
+		unit = exchange(p.Display)
 	}
+	if billed, unknown := unit.billed(amount); err == nil && unknown == nil {
+		p.Budget = status.Sums{billing: billed}
+	}
+	p.questionRate()
+}
+
+func (p *RentingPreview) questionRate() {
 	if question := recommend.QuestionRate(p.Display); question != "" {
-		p.Notes["rate"] = []recommend.Note{{Text: question, Warn: true}}
+		p.warn("rate", question)
 	}
 }

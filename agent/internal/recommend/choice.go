@@ -193,7 +193,7 @@ func (w Workload) describeStock(offers []status.Offer, spotFirst bool) string {
 		for _, o := range fitting {
 			if where := locations(o, spot); len(where) > 0 && len(named) < maxNamed {
 				price, _ := terms(o, spot)
-				named = append(named, fmt.Sprintf("%s in %s (%s)", label(o), english.WordSeries(where, "and"), status.Money(price.Hour, price.Currency)))
+				named = append(named, fmt.Sprintf("%s in %s (%s)", label(o), english.WordSeries(where, "and"), w.Money(price.Hour, price.Currency)))
 			}
 		}
 		kind := "on demand"

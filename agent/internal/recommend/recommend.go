@@ -21,7 +21,9 @@ import (
 type Note struct {
 	Text string     `json:"text"`
 	Warn bool       `json:"warn,omitempty"`
-	Cost jobs.Price `json:"cost,omitzero"` // of what Text suggests; the page shows it in both currencies
+	Cost jobs.Price `json:"cost,omitzero"` // of what Text suggests
+	// Outcome marks the note that says what a class would get. Its Cost is for one machine.
+	Outcome bool `json:"outcome,omitempty"`
 	// PerMachine is what the time that Text mentions costs for each machine.
 	PerMachine status.Sums `json:"per_machine,omitempty"`
 }
@@ -38,6 +40,8 @@ type Workload struct {
 	templates    []template
 	participants int   // 0 if nobody has been added yet
 	planned      int64 // see plannedMachines
+	// Display converts the amounts in advice.
+	Display operations.DisplayRate
 
 	largestModel     int64
 	largestTemplate  string // its title
@@ -66,7 +70,7 @@ var (
 
 // NewWorkload sums up a workshop's participants, its visible templates, and their models and rehearsal timings.
 func NewWorkload(v status.View, models []status.Model, ops operations.Table) Workload {
-	w, inCourse := Workload{participants: countParticipants(v.People), planned: plannedMachines(ops, v.Now)}, map[string]bool{}
+	w, inCourse := Workload{participants: countParticipants(v.People), planned: plannedMachines(ops, v.Now), Display: ops.Ledger.Display}, map[string]bool{}
 	for _, listed := range v.Templates {
 		if !listed.InCourse() {
 			continue
@@ -223,4 +227,9 @@ func (w Workload) fitNotes(o status.Offer) []Note {
 		fit.Text += fmt.Sprintf(" All your models (%s) should stay loaded in %s.", size(w.total), ram)
 	}
 	return []Note{fit}
+}
+
+// Money writes an amount in the instructor's currency.
+func (w Workload) Money(micro int64, currency string) string {
+	return status.MoneyAt(micro, currency, w.Display)
 }

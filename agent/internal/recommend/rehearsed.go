@@ -71,6 +71,7 @@ func (c Choice) nextNotes(next history.Offer) []Note {
 	if next.WithoutVolume {
 		notes[0] = warning("A class would get %s in %s now, without the shared volume.", label(c.Offer(next.Type)), next.Location)
 	}
+	notes[0].Outcome, notes[0].Cost = true, next.Price
 	unbiased := c
 	unbiased.History = history.History{}
 	switch usual, _ := unbiased.Next(); {

@@ -23,7 +23,7 @@ import (
 )
 
 // A budget is counted in a currency that the workshop is billed in. One that was entered in another
-// currency keeps that amount too, and is converted again whenever the exchange rate changes.
+// currency keeps that amount too, and is converted again if a new exchange rate makes it worth less.
 
 // SetBudget replaces the budget, or removes it if the order has no amount.
 func (d *Money) SetBudget(ctx context.Context, o orders.Budget) (string, error) {
@@ -174,7 +174,8 @@ func questionRate(r operations.DisplayRate) string {
 	return strings.TrimRight(" "+recommend.QuestionRate(r), " ")
 }
 
-// setRate sets or removes the exchange rate. A budget in the rate's currency keeps its entered amount.
+// setRate sets or removes the exchange rate. A budget in the rate's currency keeps its entered amount,
+// unless that would raise what may be spent.
 func (d *Money) setRate(ctx context.Context, o orders.Amount) (string, error) {
 	table := d.Operations()
 	billed := d.billingCurrencies(table, d.bills())
@@ -189,8 +190,13 @@ func (d *Money) setRate(ctx context.Context, o orders.Amount) (string, error) {
 	}
 	b := storedBudget(table.Ledger)
 	if amount, currency := b.Entered(); b.IsSet() && currency == rate.Currency && (len(billed) == 0 || slices.Contains(billed, rate.From)) {
-		b = converted(b, rate)
-		words += fmt.Sprintf(" Your budget of %s is now %s.", status.Money(amount, currency), status.Money(b.Amount, b.Currency))
+		if next := converted(b, rate); next.Currency == b.Currency && next.Amount > b.Amount {
+			b.EnteredAmount = world.Convert(b.Amount, rate)
+			words += fmt.Sprintf(" Your budget stays at %s, which is now %s. To spend more, set the budget again.", status.Money(b.Amount, b.Currency), status.Money(b.Entered()))
+		} else {
+			b = next
+			words += fmt.Sprintf(" Your budget of %s is now %s.", status.Money(amount, currency), status.Money(b.Amount, b.Currency))
+		}
 	} else if b.EnteredCurrency != "" {
 		words += fmt.Sprintf(" Your budget of %s stays at %s.", status.Money(amount, currency), status.Money(b.Amount, b.Currency))
 	}

@@ -112,7 +112,7 @@ func TestAnInvertedRateIsSavedButQuestioned(t *testing.T) {
 			want  string
 		}{
 			{status.Order{Verb: "cost/budget", Amount: "300 AUD", Rate: "0.6"}, "That is 500.00 EUR at 1 EUR = 0.6 AUD. Is the exchange rate the wrong way round?"},
-			{status.Order{Verb: "cost/rate", Amount: "0.5 AUD"}, "so you may mean 2.00. Your budget of 300.00 AUD is now 600.00 EUR."},
+			{status.Order{Verb: "cost/rate", Amount: "0.5 AUD"}, "so you may mean 2.00. Your budget stays at 500.00 EUR, which is now 250.00 AUD."},
 			{status.Order{Verb: "cost/rate", Amount: "1.5 AUD"}, "at 1 EUR = 1.5 AUD. Your budget"},
 			{status.Order{Verb: "cost/budget", Amount: "100 EUR"}, "That is 150.00 AUD at 1 EUR = 1.5 AUD."},
 		} {

@@ -210,3 +210,22 @@ func TestADayInProgressCanBeExtendedOrEnded(t *testing.T) {
 		s.wantRefused(status.Order{Verb: status.VerbRemoveDay, Name: today.Key}, "already finished")
 	})
 }
+
+func TestReopeningTheCourseContinuesTodaysClass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		s.order(addDays("09:00", "17:00", 1))
+		s.until("09:10")
+		s.asInstructor(&course.End{})
+		time.Sleep(time.Second)
+		s.must("", s.clock.Round(t.Context()))
+		s.asInstructor(&course.Resume{})
+		s.until("09:12")
+		s.wantDays("1 Jan 09:00-17:00 x2:" + usualSteps)
+		for _, n := range s.Nodes() {
+			if n.Drain != nil {
+				t.Errorf("%s is still paused", n.Name)
+			}
+		}
+	})
+}

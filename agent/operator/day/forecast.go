@@ -122,7 +122,7 @@ func maxForecast(c status.Costs, t operations.Table, o outlook, highest jobs.Pri
 }
 
 // forecast adds the expected cost until the timetable's last machine is deleted, and when the budget will
-// run out. Without a timetable, what is running now is assumed to keep running.
+// run out. Without a timetable, it only looks for that time, up to a week ahead.
 func forecast(c *status.Costs, t operations.Table, o outlook) {
 	now, left := world.Now(), c.Budget.Amount-c.Used
 	spend := func(from, until int64, rate status.Sums) {
@@ -140,18 +140,20 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 	}
 	c.Forecast = maps.Clone(c.Spent)
 	periods := o.periods(t)
-	if len(periods) == 0 {
-		spend(now, now+7*24*hour, c.Hour)
-		c.Forecast = status.Sums{}
-		return
-	}
 	for _, p := range periods {
 		c.Until = max(c.Until, p.Until)
 	}
-	for from, until := now, c.Until+o.overrun; from < until; {
+	until := c.Until + o.overrun
+	if len(periods) == 0 {
+		until = now + 7*24*hour
+	}
+	for from := now; from < until; {
 		rate, end := o.rateFrom(from, until, periods)
 		spend(from, end, rate)
 		from = end
+	}
+	if len(periods) == 0 {
+		c.Forecast = status.Sums{}
 	}
 }
 

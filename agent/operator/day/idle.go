@@ -32,7 +32,7 @@ func (d *Money) idleMachines(t operations.Table, b bills) (out []status.Problem)
 		if idle := world.Now() - max(d.lastBusy(m), t.Ledger.Last(m.ID).From); idle >= idleWarning {
 			out = append(out, condition.BilledWhileIdle.New(condition.Args{
 				Node:   m.Name,
-				Detail: fmt.Sprintf("machine %s has been idle for %d minutes and costs %s per hour", m.Name, idle/minute, status.Money(price.Hour, price.Currency)),
+				Detail: fmt.Sprintf("machine %s has been idle for %d minutes and costs %s per hour", m.Name, idle/minute, status.MoneyAt(price.Hour, price.Currency, t.Ledger.Display)),
 			}))
 		}
 	}

@@ -182,7 +182,7 @@ func (d *Money) Concerns() (out []status.Problem) {
 			continue // the capacity controller deletes it, and reports any trouble
 		}
 		if price := bills.byMachine[m.ID].Price; price.Hour > 0 && !m.Here {
-			what := fmt.Sprintf("machine %s is offline, but Verda is still billing %s per hour for it", m.Name, status.Money(price.Hour, price.Currency))
+			what := fmt.Sprintf("machine %s is offline, but Verda is still billing %s per hour for it", m.Name, status.MoneyAt(price.Hour, price.Currency, l.Display))
 			out = append(out, condition.BilledWhileOffline.New(condition.Args{Node: m.Name, Detail: what}))
 		}
 		if d := m.Drain; m.Here && d != nil && (d.Actor == capacity.ByTimetable || d.Actor == capacity.ByBudget) && world.Now()-d.At > 20*minute {

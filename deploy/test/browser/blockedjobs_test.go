@@ -35,9 +35,10 @@ func TestAGatedModelStopsTheBarAndRentingUntilATokenIsAdded(t *testing.T) {
 	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 8, model)}, nil)
 	waitForBanner(t, board, stopped)
 	look(t, board, "stopped-model")
-	chooseFrom(board, "Actions for "+machine, "Release")
+	chooseFrom(board, "Actions for "+rowName(board, machine), "Release")
 	confirm(t, board)
-	board.WaitText("Deleted because it was released")
+	openFold(board, "Deleted")
+	board.WaitText("Released on request")
 	waitForBanner(t, board, stopped)
 	if n := len(account.Instances()); n != 1 {
 		t.Fatalf("%d machines were rented for a job that can't run", n)

@@ -155,8 +155,7 @@ func (s undoing) revokeToken(t *testing.T, board *browser.Page) {
 
 func (s undoing) changeGPUType(t *testing.T, board *browser.Page) {
 	choose := func(first, fallback string) {
-		showPage(board, "machines")
-		chooseFrom(board, "Actions for renting", "Renting settings")
+		openBudget(board)
 		setField(board, "GPU type", first)
 		setField(board, "Fallback GPU type", fallback)
 		confirm(t, board)
@@ -212,8 +211,7 @@ func (s undoing) turnOffRenting(t *testing.T, board *browser.Page) {
 	s.post(t, "/api/plan", map[string]any{"verb": "renting/off"})
 	awaitReason(t, board, "gpu", "")
 	e2e.Until(t, classTimeout, "nothing is left at Verda", func() bool { return len(s.account.Leftovers()) == 0 })
-	showPage(board, "machines")
-	press(board, "Turn on renting")
+	openRenting(board)
 	setField(board, "GPU type", rentedType)
 	confirm(t, board)
 	awaitTick(t, board, "gpu")

@@ -29,15 +29,15 @@ type editDialog struct {
 
 var editDialogs = []editDialog{
 	{"Workshop settings", "config set disk 2,5", "plan", []string{"^Settings$", "^Workshop settings"}, `^Australia/Sydney\|.*\|2\.5\|`},
-	{"budget", "cost budget 200,50€ --since 18.01.2020", "plan", []string{"^Set budget$"}, `^200\.50\|EUR\|2020-01-18\|EUR\|$`},
-	{"rate", "cost rate 1,65 NZD", "plan", []string{"^Actions for costs$", "^Show costs"}, `^EUR\|NZD\|1\.65$`},
+	{"spending", "cost budget 200,50€ --since 18.01.2020", "plan", []string{"^Budget and GPUs$"}, `^false\|200\.50\|false\|EUR\|EUR\|\|2020-01-18$`},
+	{"spending", "cost rate 1,65 NZD", "plan", []string{"^Budget and GPUs$"}, `^false\|330\.83\|false\|NZD\|EUR\|1\.65\|2020-01-18$`},
 	{"step", "timetable add 18.01.2099 9am demo", "plan", []string{"^Actions for the step", "^Reschedule"}, `^2099-01-18\|09:00$`},
 	{"move-day", "timetable day 19.01.2099 9am 1pm --machines=2", "plan", []string{"^Actions for the class", "^Move$"}, `^2099-01-19\|09:00\|13:00\|2$`},
 	{"price", "cost price mello 0,70_€/h", "machines", []string{"^Actions for mello$", "^Set price"}, `^0\.70\|EUR$`},
 	{"downloads", "model settings --country=AU --purpose=commercial --limit=2,5", "templates", []string{"^Download settings$"}, `^AU\|true\|2\.5$`},
 	{"template-title", "config set time-zone Australia/Sydney", "templates", []string{"^Actions for first_picture$", "^Edit title"}, `^First Picture$`},
 	{"Edit the form for ", "config set time-zone Australia/Sydney", "templates", []string{"^Actions for first_picture$", "^Edit form"}, `^\|Width\|Height\|.*\|graph\|form$`},
-	{"renting", "rent on --max=2 --target-wait=90s --spot --disk=90GB --types=" + rentedType, "machines", []string{"^Actions for renting$", "^Renting settings"}, `^200\.50\|\|machines\|1H100\.80S\.30V\|2\|false\|\|\|\|true\|\|90\|\|\|1\.5$`},
+	{"spending", "rent on --max=2 --target-wait=90s --spot --disk=90GB --types=" + rentedType, "plan", []string{"^Budget and GPUs$"}, `^true\|330\.83\|2\|\|false\|false\|NZD\|EUR\|1\.65\|1H100\.80S\.30V\|\|\|machines\|\|1\.5\|90\|\|\|true\|2020-01-18$`},
 	{"overnight", "class overnight --from=11pm --until=6.30 --budget=90_min", "queue", []string{"^Change schedule$"}, `^23:00\|06:30\|90\|$`},
 	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
 	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},
@@ -265,8 +265,8 @@ func TestEditDialogsShowAndKeepCurrentValues(t *testing.T) {
 			keep(board, "edit-"+strings.TrimSpace(d.id))
 		}
 		confirm(t, board)
-		if d.id == "renting" { // An unchanged save retries failed rentals.
-			board.WaitText("Renting is on, with a limit of 2 machines")
+		if strings.HasPrefix(d.command, "rent on") { // An unchanged save retries failed rentals.
+			board.WaitText("Saved. Renting is on.")
 			if shown := open(d); !regexp.MustCompile(d.shows).MatchString(shown) {
 				t.Errorf("after saving %s unchanged, it shows %q", d.id, shown)
 			}

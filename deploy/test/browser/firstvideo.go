@@ -61,6 +61,9 @@ func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 	c.Clicks++
 
 	c.fill("Budget", v.Budget)
+	if v.Containers || v.GPUType != "" {
+		c.Clicks++ // Advanced
+	}
 	if v.Containers {
 		c.setField("Rent as", "containers")
 		c.Clicks += 2

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os/exec"
 	"regexp"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,6 +26,13 @@ import (
 // awaitMachineState waits until a machine has exactly one row, in the given state.
 func awaitMachineState(board *browser.Page, name, state string) {
 	board.When(fmt.Sprintf(`[...document.querySelectorAll('[data-machine=%q]')].map((row) => row.dataset.state).join() === %q`, name, state))
+}
+
+// rowName returns the name that pages use for the machine with a host name.
+func rowName(board *browser.Page, host string) string {
+	name := fmt.Sprintf(`document.querySelector('[data-machine=%q] .name')?.textContent`, host)
+	board.When(name)
+	return board.Text(name)
 }
 
 func TestReplacingASilentMachineByHand(t *testing.T) {
@@ -77,7 +85,7 @@ func TestReplacingASilentMachineByHand(t *testing.T) {
 	if live := account.Live(); len(live) != 1 || live[0].Hostname != first {
 		t.Fatalf("got %+v, want only the silent machine", live)
 	}
-	press(board, "Replace "+first)
+	press(board, "Replace GPU 1")
 	wait(board, "dialog[open] [data-yes]")
 	confirm(t, board)
 	awaitMachineState(board, first, "deleted")
@@ -91,16 +99,21 @@ func TestReplacingASilentMachineByHand(t *testing.T) {
 	account.KillAgents()
 	awaitMachineState(board, second, "not-responding")
 	prints("2 machines", "rent", "on", "--max=2")
-	press(board, "Replace "+second)
+	press(board, "Replace GPU 2")
 	waitForBanner(t, board, "Stopped: replacing a GPU")
-	board.WaitText("Replaces " + second)
+	board.WaitText("Replaces " + rowName(board, second))
 	awaitMachineState(board, second, "not-responding")
 	prints("gpu +ordered .*replaces "+second, "node", "ls")
+	showAttention(board)
+	if text := board.Text("document.body.innerText"); strings.Contains(text, "comfyume-gpu") || !strings.Contains(text, "GPU 3") {
+		t.Errorf("want the new order as GPU 3, and no host name, in:\n%s", text)
+	}
+	closePanel(board)
 	look(t, board, "machines-replacing")
 	board.Screen(390, 2600, true)
 	look(t, board, "machines-replacing-phone")
 
-	chooseFrom(board, "Actions for "+second, "Release")
+	chooseFrom(board, "Actions for "+rowName(board, second), "Release")
 	board.WaitText("any result that hasn't reached the server")
 	confirm(t, board)
 	awaitMachineState(board, second, "deleted")
@@ -138,7 +151,7 @@ func TestRevokedVerdaCredentialsReopenTheChecklist(t *testing.T) {
 		setField(board, "Client secret", secret)
 		confirm(t, board)
 	}
-	showPage(board, "machines")
+	showPage(board, "plan")
 	enter("Connect Verda", oldSecret)
 	turnOnRenting(t, board)
 	awaitMachineState(board, rentOnDashboard(t, board, account), "idle")

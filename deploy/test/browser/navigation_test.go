@@ -90,7 +90,7 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 		p.ClickOn(fmt.Sprintf(`:is(#subnav, header) a[href="#%s"]:not(.brand)`, page), 1)
 		p.When(fmt.Sprintf(`document.title.toLowerCase().startsWith(%q)`, page))
 		if page == "plan" {
-			p.WaitText("spent so far")
+			p.WaitText("Expected in total")
 			p.Text(`document.querySelectorAll("details.card").forEach((d) => { d.open = true }), ""`)
 		}
 		if !strings.Contains("templates machines connections storage activity", page) {
@@ -110,7 +110,7 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 		{"help", "Help"},
 		{"Verda", "How do I get a GPU?"},
 		{"token", "Why won't a model download?"},
-		{"budget", "Set budget"},
+		{"budget", "Budget and GPUs"},
 		{"time zone", "Time zone"},
 	} {
 		search(p, c[0], c[1])
@@ -176,7 +176,7 @@ func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 		v.Queue[last].Reason, v.Queue[last-1].Reason = jobs.Because(jobs.WhyDrained, "admin").Say(), jobs.Because(jobs.WhyWorkerPaused).Say()
 	}, pictures(), doctor)})
 	showAttention(p)
-	p.WaitText("For an administrator")
+	p.WaitText("Technical details")
 	wantPlainWords(t, p, "class")
 	showPage(p, "queue")
 	wantPlainWords(t, p, "queue")

@@ -25,12 +25,12 @@ func TestReservingAWorkerForPaidServices(t *testing.T) {
 		})
 		press(p, item)
 	}
-	choose("GPU 1", "Use for paid services only")
+	choose("mello", "Use for paid services only")
 	p.WaitText("mello will receive participants' Comfy.org keys")
 	press(p, "Use for paid services")
 	p.WaitText("Jobs that only call a paid service run on the machines marked")
 	p.WaitText("No GPU is connected")
 	keep(p, "paid-services")
-	choose("mello/0", "Use as a GPU")
+	choose("mello", "Use as a GPU")
 	p.WaitText("GPU 1")
 }

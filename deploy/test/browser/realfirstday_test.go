@@ -135,9 +135,10 @@ func (d *firstDay) loseCUDAContext(t *testing.T, p *browser.Page) {
 
 func (d *firstDay) release(t *testing.T) {
 	showPage(d.board, "machines")
-	chooseFrom(d.board, "Actions for "+d.machine, "Release")
+	chooseFrom(d.board, "Actions for "+rowName(d.board, d.machine), "Release")
 	confirm(t, d.board)
-	d.board.WaitText("Deleted because it was released")
+	openFold(d.board, "Deleted")
+	d.board.WaitText("Released on request")
 	d.board.WaitText("No GPU is connected")
 	if all := d.account.Instances(); len(all) != 1 {
 		t.Errorf("got %d instances, want one machine for the whole day", len(all))

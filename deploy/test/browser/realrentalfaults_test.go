@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -46,8 +47,8 @@ type pageSample struct {
 	Title, Bar string
 	Attention  []string
 	Rows       map[string]struct {
-		State, Text string
-		Replace     bool
+		Name, State, Text string
+		Replace           bool
 	}
 }
 
@@ -57,7 +58,7 @@ const samplePage = `new Promise((resolve) => setTimeout(resolve, 300)).then(() =
 	bar: document.querySelector("#bar p").textContent,
 	attention: [...document.querySelectorAll("#panel .problems li")].map((item) => item.innerText),
 	rows: Object.fromEntries([...document.querySelectorAll("[data-machine^=comfyume-gpu]")].map((row) => [row.dataset.machine, {
-		state: row.dataset.state, text: row.innerText, replace: Boolean(row.querySelector("button[aria-label^=Replace]")),
+		name: row.querySelector(".name").textContent, state: row.dataset.state, text: row.innerText, replace: Boolean(row.querySelector("button[aria-label^=Replace]")),
 	}])),
 }))`
 
@@ -200,7 +201,7 @@ func (c *faultyClass) crashComfyUI(t *testing.T) {
 		t.Error("the crashing machine never had a Replace button")
 	}
 	c.awaitVideo(t, 2)
-	c.board.WaitText("Replaces " + c.machine(2))
+	c.board.WaitText("Replaces " + rowName(c.board, c.machine(2)))
 }
 
 func (c *faultyClass) awaitVideo(t *testing.T, n int) {
@@ -235,7 +236,7 @@ func (c *faultyClass) watch(t *testing.T, n int, done func(pageSample) bool) {
 		for _, message := range messages {
 			t.Log("notification:", message)
 			resolved = resolved || strings.Contains(message, "Resolved: No GPU")
-			notified = notified || strings.Contains(message, faulty) && !strings.Contains(message, `"over":true`)
+			notified = notified || strings.Contains(message, cmp.Or(p.Rows[faulty].Name, faulty)) && !strings.Contains(message, `"over":true`)
 		}
 		failed = failed || p.is(faulty, "not-working")
 		for claim, made := range falseClaims(p, messages, faulty, next, failed) {
@@ -268,10 +269,10 @@ func falseClaims(p pageSample, messages []string, faulty, next string, failed bo
 		"the bar and the replacement's row disagree":     (p.Title == "Running") != p.is(next, "idle", "rendering"),
 		"the bar promises a GPU that wasn't ordered":     p.is(faulty, "not-working") && !ordered && (p.Title == "GPU starting" || p.Title == "Standing by"),
 		"a replacement is announced, but wasn't ordered": !ordered && strings.Contains(text, "replacement is starting"),
-		"the faulty machine is named as the replacement": strings.Contains(text, "as soon as "+faulty),
-		"Needs attention leaves out the faulty machine":  p.is(faulty, "not-working") && !strings.Contains(attention, faulty),
+		"the faulty machine is named as the replacement": strings.Contains(text, "as soon as "+cmp.Or(p.Rows[faulty].Name, faulty)),
+		"Needs attention leaves out the faulty machine":  p.is(faulty, "not-working") && !strings.Contains(attention, p.Rows[faulty].Name),
 		"Replace is offered although it has been done":   listed && p.Rows[faulty].Replace,
-		"the replacement is shown as faulty":             p.Rows[next].Replace || p.is(next, "not-working", "not-responding") || listed && strings.Contains(attention, next+" can't"),
+		"the replacement is shown as faulty":             p.Rows[next].Replace || p.is(next, "not-working", "not-responding") || listed && strings.Contains(attention, p.Rows[next].Name+" can't"),
 		"the outage is called resolved too early":        strings.Contains(text, "Resolved: No GPU") && !p.is(next, "idle", "rendering"),
 		"the bar ignores the replacement":                listed && p.Title == "Standing by",
 		"the crashes are said to be over":                p.is(faulty, "not-working") && strings.Contains(text, `"loops@`+faulty+`","over":true`),

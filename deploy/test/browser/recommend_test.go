@@ -19,7 +19,7 @@ import (
 
 // awaitNote waits for some text in the renting form's advice about a field.
 func awaitNote(board *browser.Page, field, text string) {
-	board.When(fmt.Sprintf(`document.querySelector("dialog[open] [data-notes=%s]")?.innerText.includes(%q)`, field, text))
+	board.When(fmt.Sprintf(`[...document.querySelectorAll("dialog[open] :is([data-notes=%s], .outcome)")].some((e) => e.textContent.includes(%q))`, field, text))
 }
 
 // awaitFields waits for the renting form's first GPU type and its maximum.
@@ -64,23 +64,22 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 		return len(list.Models) == 2 && list.Models[0].Size > 0 && list.Models[1].Size > 0
 	})
 
-	showPage(board, "machines")
-	press(board, "Turn on renting")
+	openRenting(board)
 	setField(board, "Budget", "300 AUD")
 	setField(board, "Exchange rate", "0.6")
 	awaitNote(board, "rate", "you may mean 1.67")
 	unfoldAll(board)
-	awaitNote(board, "price", "Suggested: 2.30 EUR")
+	awaitNote(board, "price", "Suggested: 1.38 AUD")
 	awaitNote(board, "stock", "A class would get 1 × H100 now.")
 	awaitNote(board, "stock", "about 11 min to download 61 GB")
 	awaitFields(board, "", "3")
 	setField(board, "Exchange rate", "1.65")
-	awaitNote(board, "max", "That costs 6.08 EUR (10.03 AUD) per hour.")
+	awaitNote(board, "max", "That costs 10.03 AUD per hour.")
 	keepBoth(board, "renting-recommended-type", "[data-types=tried]")
 	keepBoth(board, "renting-recommended-machines", "[data-notes=budget]")
 	look(t, board, "renting-recommended")
 
-	setField(board, "Highest hourly price", "1.60")
+	setField(board, "Highest price", "1.60 EUR")
 	awaitNote(board, "stock", "These types are sold out in FIN-02. In stock on demand: 1 × RTX 6000 Ada in FIN-03")
 	setField(board, "Shared volume", "")
 	awaitNote(board, "stock", "A class would get")
@@ -88,13 +87,13 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 
 	unfoldAll(board)
 	board.Text(`document.querySelector("dialog[open] [name=spot]").click(), ""`)
-	setField(board, "Maximum number of machines", "3")
+	setField(board, "Number of machines", "3")
 	setField(board, "GPU type", "1A100.40S.22V")
 	awaitNote(board, "type1", "your largest model is 43 GB, and it has 40 GB of GPU memory")
 	keepBoth(board, "renting-advanced", "[data-notes=type1]")
 	confirm(t, board)
-	board.WaitText("a budget of 181.82 EUR (300.00 AUD)")
-	board.WaitText("Renting is on: up to 3 machines")
+	awaitFigure(board, "Budget", "300.00 AUD")
+	awaitFigure(board, "Machines", "3")
 
 	showPage(board, "checklist")
 	press(board, "Rehearse")
@@ -123,21 +122,21 @@ func TestSettingsWithoutAPriceWidenOnlyWhenTheOfferIsAccepted(t *testing.T) {
 			t.Fatalf("got %+v, want the same type and location, and the price %d", r.RentingSettings, price)
 		}
 	}
-	const toggleOffer = `document.querySelector("dialog[open] .choice input").click(), ""`
+	const toggleOffer = `document.querySelector("dialog[open] .widen input").click(), ""`
 
 	open("rentingSettings")
 	board.WaitText("a class gets no GPU if your chosen types sell out in FIN-02")
-	keepBoth(board, "renting-offer", "dialog .choice")
+	keepBoth(board, "renting-offer", "dialog .widen")
 	board.Text(toggleOffer)
 	awaitNote(board, "stock", "rents elsewhere")
 	board.Text(toggleOffer)
-	setField(board, "Maximum number of machines", "2")
+	setField(board, "Number of machines", "2")
 	save(0)
 
 	open("widenRenting")
 	save(3_300_000)
 	open("widenRenting")
-	setField(board, "Highest hourly price", "")
+	setField(board, "Highest price", "")
 	save(0)
 	quiet(t, board)
 }

@@ -54,21 +54,22 @@ func startWithoutGPU(t *testing.T, account *rented.Account, args ...string) (*e2
 	board := instructor(t, a)
 	board.Screen(1440, 1500, false)
 	showPage(board, "machines")
-	board.WaitText("Renting is off")
+	board.WaitText("No GPU is connected")
 	return a, board
 }
 
 func turnOnRenting(t *testing.T, board *browser.Page) {
 	t.Helper()
-	press(board, "Turn on renting")
-	setField(board, "Budget (EUR)", "50")
+	openRenting(board)
+	setField(board, "Budget", "50")
 	board.WaitText("While your server is down, machines keep billing")
 	setField(board, "GPU type", rentedType)
 	setField(board, "Fallback GPU type", "1A100.22V")
-	setField(board, "Maximum number of machines", "1")
+	setField(board, "Number of machines", "1")
 	look(t, board, "renting-settings")
 	confirm(t, board)
-	board.WaitText("Renting is on: up to 1 machine")
+	awaitFigure(board, "Machines", "1")
+	showPage(board, "machines")
 }
 
 // rentOnDashboard rents the preferred type and returns the machine's name.
@@ -96,13 +97,13 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	a, board := startWithoutGPU(t, account, "--frontend-version", usual)
 
 	board.ClickOn(`a[href="#plan"]`, 1)
-	chooseFrom(board, "Actions for costs", "Show costs")
+	openBudget(board)
+	setField(board, "Your currency", "AUD")
 	setField(board, "Exchange rate", "1.65")
 	confirm(t, board)
-	showPage(board, "machines")
-	press(board, "Turn on renting")
-	board.WaitText("1.14 EUR (1.88 AUD)")
-	unfoldAll(board)
+	openRenting(board)
+	openFold(board, "Prices and stock")
+	board.WaitText("1.88 AUD")
 	board.WaitText("Only as spot: FIN-02, FIN-01, FIN-03")
 	look(t, board, "renting-types")
 	closeDialog(t, board)
@@ -112,14 +113,15 @@ func TestRentingFromTheDashboard(t *testing.T) {
 
 	turnOnRenting(t, board)
 	chooseFrom(board, "Add a GPU", "Rent from Verda")
-	press(board, "Dry run")
+	openFold(board, "Advanced")
+	press(board, "Show the API calls")
 	board.WaitText("POST /instances")
 	keep(board, "renting-dry-run") // look would object to the ids in the calls
 	closeDialog(t, board)
 	account.RequireClean(t)
 
 	name := rentOnDashboard(t, board, account)
-	board.WaitText("GPU 1")
+	awaitMachineState(board, name, "idle")
 	p := visit(t, a, "user001", "prefix", usual, nil)
 	p.CloseDialogs()
 	p.LoadGraph(smallImageWorkflow)
@@ -131,9 +133,10 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	look(t, board, "renting-phone")
 	board.Screen(1440, 1500, false)
 
-	chooseFrom(board, "Actions for "+name, "Release")
+	chooseFrom(board, "Actions for "+rowName(board, name), "Release")
 	confirm(t, board)
-	board.WaitText("Deleted because it was released")
+	openFold(board, "Deleted")
+	board.WaitText("Released on request")
 	account.RequireClean(t)
 	board.WaitText("No GPU is connected")
 	board.WaitText("Standing by")
@@ -154,9 +157,9 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	requireStored(t, a, takes.Takes[0].File)
 
 	board.ClickOn(`a[href="#plan"]`, 1)
-	board.WaitText("Budget of 50.00 EUR (82.50 AUD)")
+	awaitFigure(board, "Budget", "50.00 AUD")
 	unfoldAll(board)
-	for _, line := range []string{name, "forgotten", "models"} {
+	for _, line := range []string{"GPU 1", "forgotten", "models"} {
 		e2e.Until(t, time.Minute, "the cost breakdown lists "+line, func() bool {
 			return strings.Contains(board.Text(`[...document.querySelectorAll("details table")].map((e) => e.textContent).join()`), line)
 		})

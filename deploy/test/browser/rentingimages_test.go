@@ -16,15 +16,15 @@ func TestAdminNamesAnImageThatWasNotRecognised(t *testing.T) {
 	account.SetImages("gpu-standard", "cpu-standard")
 	_, board := startWithoutGPU(t, account)
 
-	press(board, "Turn on renting")
-	setField(board, "Budget (EUR)", "50")
+	openRenting(board)
+	setField(board, "Budget", "50")
 	setField(board, "GPU type", rentedType)
 	board.ClickOn("dialog[open] [data-yes]", 1)
 	board.WaitText("Verda lists gpu-standard, cpu-standard")
 	keep(board, "renting-image-refused")
 	setField(board, "Verda image", "gpu-standard")
 	confirm(t, board)
-	board.WaitText("Renting is on: up to 3 machines")
+	awaitFigure(board, "Machines", "3")
 
 	account.SetImages("gpu-standard-2")
 	checkReadiness(board)

@@ -89,7 +89,7 @@ func (c troubledClass) killMachines(t *testing.T, board *browser.Page) {
 	waitForBanner(t, board, "Stopped: GPUs not responding")
 	c.show(t, board, "machines-dead")
 	c.awaitTake(t, board, 3)
-	board.WaitText("Replaces " + dead)
+	board.WaitText("Replaces " + rowName(board, dead))
 	c.show(t, board, "machines-replaced")
 }
 

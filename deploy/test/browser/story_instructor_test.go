@@ -127,7 +127,7 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	waitForRows(0)
 
-	chooseFrom(board, "Actions for costs", "Show costs")
+	openBudget(board)
 	setField(board, "Your currency", "AUD")
 	setField(board, "Exchange rate", "1.65")
 	confirm(t, board)
@@ -144,15 +144,15 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	setField(board, "GPU machines", "2")
 	board.WaitText("9 class days from")
 	board.WaitText("only 1 of the 2 will be rented")
-	board.WaitText("over your budget of 50.00 EUR (82.50 AUD).")
+	board.WaitText("over your budget of 82.50 AUD.")
 	s.show(t, board, "plan-course")
 	press(board, "Raise the maximum to 2")
 	waitFor(t, board, "the estimate is for two machines", `!document.querySelector(".estimate[aria-busy], .estimate .button")`)
 	confirm(t, board)
 	waitForRows(9)
-	board.WaitText("The timetable rents up to 81 hours of machine time")
-	waitFor(t, board, "the timetable warns about the budget",
-		`[...document.querySelectorAll(".card")].some((card) => /^Timetable[^]*The timetable needs about/.test(card.innerText))`)
+	board.WaitText("Up to 81 hours of machine time")
+	waitFor(t, board, "Costs warns about the budget",
+		`[...document.querySelectorAll(".card")].some((card) => /^Costs[^]* AUD short/.test(card.innerText))`)
 
 	press(board, "Actions for the class on "+date(2, "Monday 2 January"))
 	pressMatching(board, "^Move$")
@@ -201,7 +201,8 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	press(board, "Release now: "+machine)
 	board.WaitText("Release " + machine + "?")
 	confirm(t, board)
-	board.WaitText("Deleted because it was released")
+	openFold(board, "Deleted")
+	board.WaitText("Released on request")
 	e2e.Until(t, classTimeout, "nothing is left at Verda", func() bool { return len(s.account.Leftovers()) == 0 })
 	s.account.RequireClean(t)
 	if errors := board.ConsoleErrors(); len(errors) > 0 {

@@ -190,7 +190,7 @@ func (s *courseSetup) connectVerda(t *testing.T, board *browser.Page) {
 
 // readRecommendation fills in the renting form, whose advice follows what is typed, and saves nothing.
 func (s *courseSetup) readRecommendation(t *testing.T, board *browser.Page) {
-	board.WaitText("Check your GPU quota")
+	awaitNote(board, "max", "Check your GPU quota")
 	awaitNote(board, "stock", "A class would get 1 × ")
 	awaitNote(board, "max", "Suggested: 1 machine for 2 participants")
 	awaitNote(board, "max", "estimate until a rehearsal")
@@ -198,25 +198,22 @@ func (s *courseSetup) readRecommendation(t *testing.T, board *browser.Page) {
 	setField(board, "Budget", "300 AUD")
 	setField(board, "Exchange rate", "0.6")
 	awaitNote(board, "rate", "you may mean 1.67")
-	board.WaitText("500.00 EUR (300.00 AUD)")
 	setField(board, "Exchange rate", "1.65")
-	board.WaitText("181.82 EUR (300.00 AUD)")
-	awaitNote(board, "max", " AUD)")
+	board.WaitText("1 EUR = 1.65 AUD")
+	awaitNote(board, "max", " AUD")
 	s.show(t, board, "recommendation")
 	closeDialog(t, board)
 }
 
 // readMeasuredSuggestion checks that the rehearsal's times replace the assumed ones on every type.
 func (s *courseSetup) readMeasuredSuggestion(t *testing.T, board *browser.Page) {
-	showPage(board, "machines")
-	press(board, "Actions for renting")
-	board.Click("^Renting settings")
+	openBudget(board)
 	awaitNote(board, "stock", "A class would get 1 × H100")
 	awaitFields(board, rentedType, "1")
-	board.When(`!document.querySelector("[data-notes=max]").innerText.includes("until a rehearsal")`)
+	board.When(`!document.querySelector("[data-notes=max]").textContent.includes("until a rehearsal")`)
 	setField(board, "GPU type", "1L40S.20V")
 	awaitNote(board, "stock", "A class would get 1 × L40S")
-	board.When(`!/until a rehearsal|measured/.test(document.querySelector("[data-notes=max]").innerText)`)
+	board.When(`!/until a rehearsal|measured/.test(document.querySelector("[data-notes=max]").textContent)`)
 	closeDialog(t, board)
 }
 

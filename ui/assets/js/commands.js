@@ -14,7 +14,7 @@ import { course, editCourse, endCourse, reopenCourse } from "./verbs/course.js";
 import { planDailies } from "./verbs/dailies.js";
 import { downloadDiagnostics } from "./verbs/diagnostics.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
-import { planDay, setBudget, setRate } from "./verbs/plan.js";
+import { planDay, setBudget } from "./verbs/plan.js";
 import { addPack } from "./verbs/software.js";
 import { rehearse } from "./verbs/rehearse.js";
 import { addTemplate } from "./verbs/template-catalogue.js";
@@ -76,7 +76,7 @@ export const commands = () => [
   ...group("People", view.people.map((p) => ["people", p.title, () => openPerson(p.name), statusOf(view, p, now()).line])),
   ...onRequest("Connections", assistant ? [] : (view.connections ?? []).map((c) =>
     ["link", c.title, () => editConnection(c.name), c.connected || c.override ? "Connected" : "Not connected", `connect ${connectionTerms[c.name] ?? ""}`])),
-  ...onRequest("Costs", assistant ? [] : [["gauge", "Set budget", setBudget, "", "money spending limit"], ["gauge", "Show costs in your currency", setRate, "", "exchange rate"]]),
+  ...onRequest("Costs", assistant ? [] : [["gauge", "Budget and GPUs", setBudget, "", "set money spending limit currency exchange rate renting settings price"]]),
 ];
 
 /** slowCommands are the settings, which have to be loaded, and the help topics, which come after them. */

@@ -1,4 +1,5 @@
 // How the page speaks with the node. Streams are read with fetch, because EventSource cannot show who asks.
+import { nameMachines } from "./names.js";
 import { pointerReleased } from "./pointer.js";
 import { arrived, at, headers, sentence } from "./tab.js";
 import { Watchdog } from "./watchdog.js";
@@ -15,7 +16,7 @@ export async function post(action, to = "api/do") {
     const r = await fetch(at(to), { method: "POST", headers: headers({ "Content-Type": "application/json" }), body: JSON.stringify(action) });
     const body = await r.json().catch(() => ({}));
     await pointerReleased();
-    return r.ok ? ["", body] : [sentence(r, body), {}, body.code];
+    return r.ok ? ["", nameMachines(body)] : [sentence(r, body), {}, body.code];
   } catch {
     return ["The server didn't respond, so your change may not have been saved.", {}];
   }
@@ -32,7 +33,7 @@ export async function get(path) {
     const r = await fetch(at(path), { headers: headers(), cache: "no-store" });
     const body = await r.json().catch(() => ({}));
     await pointerReleased();
-    return r.ok ? ["", body] : [sentence(r, body), {}];
+    return r.ok ? ["", nameMachines(body)] : [sentence(r, body), {}];
   } catch {
     return ["The server didn't respond.", {}];
   }

@@ -20,7 +20,7 @@ const pages = [
   { key: "screening", words: "Screening", icon: "film", place: "tab", about: "Shared takes, comments and the projector" },
   { key: "checklist", words: "Checklist", icon: "check", place: "setup", about: "What is left to set up" },
   { key: "templates", words: "Templates", icon: "flow", place: "setup", about: "Workflows for everyone, and their models" },
-  { key: "machines", words: "Machines", icon: "machine", place: "setup", about: "GPUs, servers, renting and software" },
+  { key: "machines", words: "Machines", icon: "machine", place: "setup", about: "GPUs, servers and software" },
   { key: "connections", words: "Connections", icon: "link", place: "setup", about: "Backups, Verda, tokens and notifications" },
   { key: "storage", words: "Storage", icon: "save", place: "setup", about: "See what uses the disk, and free up space" },
   { key: "activity", words: "Activity", icon: "list", place: "setup", about: "Activity log and system status" },

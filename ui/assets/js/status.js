@@ -123,7 +123,7 @@ export function statusOf(view, p, now) {
   if (next) {
     const time = next.expected_start && !view.head.paused ? clock(next.expected_start) : "";
     const turn = next.position === 1 ? "Starts next" : `${place(next.position)} in the queue`;
-    const line = cannotStart(next) && !view.head.paused ? sentence(view, next.reason) : turn;
+    const line = cannotStart(next) && !view.head.paused && workingGpus(view).length ? sentence(view, next.reason) : turn;
     return is(p.online ? "waits" : "away", line, time);
   }
   if (jobs.some(held)) return is("waits", "A job is on hold");

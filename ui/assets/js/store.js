@@ -1,5 +1,6 @@
 // What the page knows, and how it hears of changes: the node's view, kept by the feed.
 import { follow } from "./feed.js";
+import { nameMachines, setMachineNames } from "./names.js";
 import { applyPatch } from "./patch.js";
 import { setZone } from "./zone.js";
 
@@ -60,9 +61,10 @@ let received = {};
 /** @type {(names: string[]) => Set<string>} Copies sections into the view, and returns those that need to be redrawn. */
 function take(names) {
   if (names.includes("queue")) far.clear();
+  setMachineNames(received.machine_names);
   const changed = new Set();
   for (const name of names) {
-    const section = structuredClone(received[name]) ?? emptyView()[name];
+    const section = nameMachines(structuredClone(received[name])) ?? emptyView()[name];
     if (name in arrange) section.forEach(arrange[name]);
     if (JSON.stringify(section) === JSON.stringify(view[name])) continue; // Only the progress has changed.
     view[name] = section;

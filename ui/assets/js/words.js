@@ -30,9 +30,6 @@ export function bytes(n) {
 /** money is an amount of micro-units, as the server's messages write it: 0.70 EUR. */
 export const money = (micro, currency, digits = 2) => `${(Math.round(micro / 10 ** (6 - digits)) / 10 ** digits).toFixed(digits)} ${currency}`;
 
-/** sums are amounts by currency, which are never converted: "3.20 EUR + 1.00 USD". */
-export const sums = (cost) => Object.entries(cost ?? {}).map(([currency, micro]) => money(micro, currency)).join(" + ");
-
 /** joined is a line of facts, without those that are missing. */
 export const joined = (facts) => facts.filter(Boolean).join(" · ");
 

@@ -16,6 +16,8 @@ func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
 			{"300 AUD", "1.5", "300.00 AUD", "200.00 EUR"},
 			{"", "", "300.00 AUD", "200.00 EUR"},
 			{"", "2", "300.00 AUD", "150.00 EUR"},
+			{"", "1", "150.00 AUD", "150.00 EUR"},
+			{"", "2", "150.00 AUD", "75.00 EUR"},
 			{"100 AUD", "", "100.00 AUD", "50.00 EUR"},
 			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
 		} {
@@ -66,6 +68,17 @@ func TestBilledItemsSayWhetherTheWorkshopDeletesThem(t *testing.T) {
 			}) {
 				w.t.Errorf("%+v is not in %+v", want, billed)
 			}
+		}
+	})
+}
+
+func TestAShortRentalIsNotExpectedToSpendTheBudget(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.order(status.Order{Verb: "renting/on", Renting: &operations.RentingSettings{MaxMachines: 1, Types: []string{h200}}, Amount: "100 EUR"})
+		w.order(status.Order{Verb: "renting/rent"})
+		w.until("08:15")
+		if c := w.plan().Costs; c.Hour["EUR"] == 0 || c.RunsOut != 0 {
+			w.t.Errorf("at %s per hour, the budget runs out at %d", c.Hour, c.RunsOut)
 		}
 	})
 }

@@ -98,7 +98,7 @@ func (a *account) whyNoType(s operations.RentingSettings) error {
 	if cheapest == 0 {
 		return errors.New("no GPU type appears to fit your templates, so you need to choose a preferred type")
 	}
-	return fmt.Errorf("the cheapest GPU that fits your templates costs %s per hour, which is %w", status.Money(cheapest, a.currency), errOverPrice)
+	return fmt.Errorf("the cheapest GPU that fits your templates costs %s per hour, which is %w", a.workload.Money(cheapest, a.currency), errOverPrice)
 }
 
 // typeLabel names a GPU type as the renting settings do.
@@ -173,7 +173,7 @@ func (c *Controller) dryRunNow(ctx context.Context, _ orders.Base) (string, erro
 
 // dryRunSettings refuses settings with which renting would fail. While renting is on, it only warns
 // unless the machines themselves change, so that nothing keeps the admin from lowering a limit.
-func (c *Controller) dryRunSettings(ctx context.Context, s operations.RentingSettings) (dryRunResult, string, error) {
+func (c *Controller) dryRunSettings(ctx context.Context, s operations.RentingSettings, brief bool) (dryRunResult, string, error) {
 	if !rentsMachines(s) {
 		return dryRunResult{}, "", nil
 	}
@@ -186,6 +186,8 @@ func (c *Controller) dryRunSettings(ctx context.Context, s operations.RentingSet
 		return c.account.dryRun, "", nil
 	case err != nil:
 		return result, "", refused("Couldn't finish the dry run", err)
+	case len(problems) == 0 && brief:
+		return result, "", nil
 	case len(problems) == 0:
 		return result, " " + c.describeOrders(s, result), nil
 	case same:

@@ -126,7 +126,7 @@ func (a *account) describeDownload(price jobs.Price) (text string) {
 	download := a.workload.WithoutVolume()
 	if download.Bytes > 0 {
 		text = fmt.Sprintf(". Each machine downloads %s of models, which adds about %.0f min and %s",
-			humanize.Bytes(uint64(download.Bytes)), max(1, download.Time.Minutes()), status.Money(price.Of(download.Time), price.Currency))
+			humanize.Bytes(uint64(download.Bytes)), max(1, download.Time.Minutes()), a.workload.Money(price.Of(download.Time), price.Currency))
 	}
 	if len(download.Unavailable) > 0 {
 		text += ". These templates can't run there, because a model can't be downloaded: " + english.WordSeries(download.Unavailable, "and")

@@ -36,7 +36,8 @@ func Hours(table operations.Table, price jobs.Price, zone cluster.TimeZone) stat
 	if price.Hour > 0 && hours.Millis > 0 {
 		hours.Cost[price.Currency] = operations.Rental{Until: hours.Millis, Price: price}.Cost(0, hours.Millis)
 	}
-	hours.Words = strings.Join(append(describeTotal(table, hours, price), missingEnds(table.Timetable, zone)...), " ")
+	hours.Warning = strings.Join(missingEnds(table.Timetable, zone), " ")
+	hours.Words = strings.TrimSpace(strings.Join(describeTotal(table, hours, price), " ") + " " + hours.Warning)
 	return hours
 }
 
@@ -56,7 +57,7 @@ func describeTotal(table operations.Table, hours status.RentedHours, price jobs.
 	total := humanize.FtoaWithDigits(float64(hours.Millis+3*minute)/hour, 1) + " hours of machine time"
 	cost, priced := hours.Cost[currency]
 	if priced {
-		total += ", costing about " + world.InBothCurrencies(cost, currency, table.Ledger.Display)
+		total += ", costing about " + status.MoneyAt(cost, currency, table.Ledger.Display)
 	}
 	if !table.Renting.Settings.On {
 		return []string{"The timetable needs " + total + ".", "Renting is off, so the workshop won't rent them."}
@@ -70,7 +71,7 @@ func describeTotal(table operations.Table, hours status.RentedHours, price jobs.
 		sentences = append(sentences, "That is more than the "+status.Money(budget.AsEntered(left))+" left in the budget.")
 	}
 	if priced {
-		sentences = append(sentences, "That assumes "+status.Money(price.Hour, currency)+" per machine per hour, without storage.")
+		sentences = append(sentences, "That assumes "+status.MoneyAt(price.Hour, currency, table.Ledger.Display)+" per machine per hour, without storage.")
 	}
 	return sentences
 }

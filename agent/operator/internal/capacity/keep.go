@@ -104,7 +104,7 @@ func (c *Controller) releaseByHand(ctx context.Context, name string) (string, er
 	words := row.Name + " will finish its jobs and then be deleted."
 	o, _ := c.decide()
 	if _, why := o.demand(); why != "" {
-		words += " Another machine will be rented if needed " + purpose(why) + ". To prevent that, turn renting off."
+		words += " Another GPU will be rented if needed " + purpose(why) + ". To prevent that, turn renting off."
 	}
 	return words, nil
 }

@@ -87,7 +87,7 @@ func priceProblems(o *observation, a *account) (out []status.Problem) {
 			price = d.price
 		}
 		if row.Stage.Active() && !row.Adopted && exceedsMaxPrice(o.Renting, price.Hour) {
-			detail := fmt.Sprintf("%s costs %s per hour, which is %v", row.Name, status.Money(price.Hour, price.Currency), errOverPrice)
+			detail := fmt.Sprintf("%s costs %s per hour, which is %v", row.Name, status.MoneyAt(price.Hour, price.Currency, o.table.Ledger.Display), errOverPrice)
 			out = append(out, condition.RentalOverPrice.New(condition.Args{Name: row.Name, Detail: detail}))
 		}
 	}

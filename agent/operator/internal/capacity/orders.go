@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -23,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // Limits of the settings.
@@ -129,7 +131,7 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 	if err := c.checkSettings(ctx, &s); err != nil {
 		return "", err
 	}
-	dryRun, outcome, err := c.dryRunSettings(ctx, s)
+	dryRun, outcome, err := c.dryRunSettings(ctx, s, o.Brief)
 	if err != nil {
 		return "", err
 	}
@@ -147,6 +149,9 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 	if hasMaxPrice(s) {
 		words += fmt.Sprintf(" Each %s costs up to %s per hour.", unit, world.InBothCurrencies(s.MaxPrice.Hour, s.MaxPrice.Currency, before.Ledger.Display))
 	}
+	if o.Brief {
+		words = "Saved. Renting is on."
+	}
 	if question := recommend.QuestionRate(before.Ledger.Display); question != "" {
 		words += " " + question
 	}
@@ -160,7 +165,7 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 	if past := history.New(c.Operations().Renting, world.Now()); c.Level() < operations.RentalHistoryLevel && (past.MountFailed() || past.Brake(true, true).Engaged()) {
 		words += " Saving doesn't clear earlier failures until every server is upgraded. To try again now, add a GPU."
 	}
-	if hours := Hours(c.Operations(), c.account.unitPrice(c.Operations().Renting), c.TimeZone()); hours.Millis > 0 {
+	if hours := Hours(c.Operations(), c.account.unitPrice(c.Operations().Renting), c.TimeZone()); !o.Brief && hours.Millis > 0 {
 		words += " " + hours.Words
 	}
 	for _, p := range priceProblems(observe(c.World), &c.account) {
@@ -308,12 +313,12 @@ func (c *Controller) rentByHand(ctx context.Context, o orders.Rent) (string, err
 	row, err := c.rent(ctx, table, r)
 	switch {
 	case row.Revision != 0 && row.Stage == operations.StageRequested:
-		return fmt.Sprintf("Requested %s, but Verda hasn't confirmed the order yet. Don't order again. If the order went through, the machine will appear here.", row.Name), nil
+		return fmt.Sprintf("Requested %s, but Verda hasn't confirmed the order yet. Don't order again. If the order went through, the machine will appear here.", naming.Introduce(row)), nil
 	case err != nil && row.Instance == "":
 		return "", refused("Couldn't rent a machine", err)
 	}
-	return fmt.Sprintf("Renting %s (%s, %s per hour). It will be kept until %s, then deleted once it is idle.",
-		row.Name, row.Type, world.InBothCurrencies(row.Price.Hour, row.Price.Currency, table.Ledger.Display), c.clock(row.KeepUntil)), nil
+	return fmt.Sprintf("Renting %s: %s at %s per hour. It will be kept until %s, then deleted once it is idle.",
+		naming.Introduce(row), c.account.typeLabel(row.Type), status.MoneyAt(row.Price.Hour, row.Price.Currency, table.Ledger.Display), c.clock(row.KeepUntil)), nil
 }
 
 func (c *Controller) clock(at int64) string {

@@ -70,7 +70,7 @@ func (a *account) checkType(s operations.RentingSettings, name string, spot bool
 	s.Spot = spot
 	choice := a.choice(operations.Renting{Settings: s})
 	if hourly := choice.LowestPrice(choice.Offer(name)); exceedsMaxPrice(s, hourly) {
-		return fmt.Errorf("%s costs %s per hour, which is %w", a.typeLabel(name), status.Money(hourly, t.Currency), errOverPrice)
+		return fmt.Errorf("%s costs %s per hour, which is %w", a.typeLabel(name), a.workload.Money(hourly, t.Currency), errOverPrice)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ const maxAlternatives = 3
 func (a *account) describeStock(s operations.RentingSettings, forClass bool) string {
 	var listed []string
 	for _, p := range a.alternatives(s) {
-		text := fmt.Sprintf("%s in %s at %s per hour", a.typeLabel(p.Type), p.Location, status.Money(p.Price.Hour, p.Price.Currency))
+		text := fmt.Sprintf("%s in %s at %s per hour", a.typeLabel(p.Type), p.Location, a.workload.Money(p.Price.Hour, p.Price.Currency))
 		switch {
 		case p.Spot && !s.Spot:
 			text += " (spot)"

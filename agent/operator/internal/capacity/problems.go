@@ -142,7 +142,7 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 		price := a.price(in.Instance)
 		out = append(out, condition.InstanceUnused.New(condition.Args{
 			Name: strings.ToLower(in.Hostname), Label: in.Hostname,
-			Detail: fmt.Sprintf("Verda is billing %s per hour for the instance %s, which isn't part of the workshop", status.Money(price.Hour, price.Currency), in.Hostname),
+			Detail: fmt.Sprintf("Verda is billing %s per hour for the instance %s, which isn't part of the workshop", status.MoneyAt(price.Hour, price.Currency, c.Operations().Ledger.Display), in.Hostname),
 		}))
 	}
 	return out

@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -251,7 +253,7 @@ func affordable(l operations.Ledger, price jobs.Price, committed int64) error {
 	case !b.IsSet() || b.Currency != price.Currency || price.Hour <= 0:
 		return fmt.Errorf("renting requires a budget in %s and a known hourly price", price.Currency)
 	case b.Amount-l.Used()-committed < price.Hour*shortestRental/hour:
-		return fmt.Errorf("the remaining budget of %s %w", status.Money(max(0, b.Amount-l.Used()), b.Currency), errBudgetTooLow)
+		return fmt.Errorf("the remaining budget of %s %w", status.MoneyAt(max(0, b.Amount-l.Used()), b.Currency, l.Display), errBudgetTooLow)
 	}
 	return nil
 }
@@ -267,6 +269,11 @@ func parseFlags(flags []string) map[string]string {
 
 // put commits a row. It fails if somebody else has changed the row or, for a new one, added another.
 func (c *Controller) put(ctx context.Context, row *operations.Rented) error {
+	if row.Revision == 0 && !row.Adopted && c.Level() >= operations.RentalHistoryLevel {
+		var workers []cluster.WorkerID
+		c.Machine.Models(func(t *models.Table) { workers = t.Numbers() })
+		row.Number = naming.NextNumber(c.Operations().Renting.Machines, workers, world.Now())
+	}
 	if err := c.Commit(ctx, &operations.PutRented{Rented: *row}); err != nil {
 		return err
 	}

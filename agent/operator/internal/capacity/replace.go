@@ -8,9 +8,9 @@ import (
 
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
-	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // VerbReplace replaces a rented machine that isn't responding. Without room for another machine, it is
@@ -133,7 +133,7 @@ func (c *Controller) replaceByHand(ctx context.Context, order orders.Replace) (s
 		fate = "It was adopted, so it is kept, and billed, until the time you chose."
 	}
 	return fmt.Sprintf("%s %s in %s (%s per hour) to replace %s. %s", action, c.account.typeLabel(next.Type), next.Location,
-		world.InBothCurrencies(next.Price.Hour, next.Price.Currency, o.table.Ledger.Display), row.Name, fate), nil
+		status.MoneyAt(next.Price.Hour, next.Price.Currency, o.table.Ledger.Display), row.Name, fate), nil
 }
 
 // deleteSilent releases an unresponsive machine once the admin has accepted what could be lost.
@@ -150,5 +150,5 @@ func (c *Controller) deleteSilent(ctx context.Context, o *observation, row opera
 	}
 	release(&row, operations.ReleasedSilent)
 	o.recordFailure(&row, c.snapshot())
-	return "Deleting " + row.Name + ". Another machine will then be rented if the class or waiting jobs need one.", c.put(ctx, &row)
+	return "Deleting " + row.Name + ". Another GPU will then be rented if the class or waiting jobs need one.", c.put(ctx, &row)
 }

@@ -93,7 +93,7 @@ func describe(row operations.Rented) string {
 	case row.Stage == operations.StageRequested:
 		return "Waiting for Verda to confirm the order"
 	case row.Stage == operations.StageRunning && row.Joined == 0:
-		return "Waiting for the machine to join the workshop"
+		return "Waiting for it to join the workshop"
 	case row.Stage == operations.StageRunning && row.Ready == 0:
 		return "Setting up"
 	case row.Stage == operations.StageRunning:
@@ -106,6 +106,8 @@ func describe(row operations.Rented) string {
 		return cause(row.Reason) + ". Its OS volume is kept, and billed, until the time you chose"
 	case row.Instance == "":
 		return "Not rented because " + cause(row.Reason)
+	case row.Stage == operations.StageDeleted && row.Reason == operations.ReleasedByAdmin:
+		return "Released on request"
 	case row.Stage == operations.StageDeleted:
 		return "Deleted because " + cause(row.Reason)
 	}
@@ -127,7 +129,7 @@ func cause(why operations.Reason) string {
 		operations.ReleasedInterrupted:  "it didn't respond after the server was offline or restarted",
 		operations.ReleasedFewerPlanned: "the timetable asks for fewer machines",
 		operations.ReleasedDiskFull:     "a full disk kept it from working",
-		releasedRecovered:               "the machine that it replaced responded again",
+		releasedRecovered:               "the GPU that it replaced responded again",
 		health.KeyExposed:               "it couldn't hide its Tailscale key from ComfyUI",
 		releasedRestart:                 "it had to restart to renew its key",
 		releasedNoDeployment:            "Verda refused another deployment",

@@ -203,7 +203,7 @@ func (a *account) describeTarget(s operations.RentingSettings) string {
 		return ""
 	}
 	return fmt.Sprintf(" Extra machines are rented when waits exceed %.3g min. At the limit, machines cost up to %s per hour.",
-		float64(s.TargetWait*second)/minute, status.Money(a.targetPrice(s).Hour*s.MaxMachines, a.currency))
+		float64(s.TargetWait*second)/minute, a.workload.Money(a.targetPrice(s).Hour*s.MaxMachines, a.currency))
 }
 
 // TargetPrice is the highest hourly price of a machine that the target wait may add, or zero without a

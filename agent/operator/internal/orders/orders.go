@@ -135,6 +135,7 @@ type (
 	Renting struct {
 		Spending
 		Renting *operations.RentingSettings `json:"renting"`
+		Brief   bool                        `json:"brief"` // answer with only the warnings and the effects on running machines
 	}
 	// Adopt takes over a rented machine.
 	Adopt struct {

@@ -6,7 +6,6 @@ package rentcheck
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/publicaddress"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
@@ -113,7 +113,7 @@ func (c *Checker) Start(ctx context.Context, o orders.Check) (string, error) {
 	previous := renting.Check
 	switch step, _ := previous.Current(); {
 	case previous.Machine == name:
-		return started(previous), nil
+		return c.started(previous), nil
 	case step != "":
 		return "", cluster.Errorf(cluster.Conflict, "A rehearsal is already running on %s. Wait for it to finish, or cancel it.", previous.Machine)
 	case !renting.Settings.On:
@@ -150,7 +150,7 @@ func (c *Checker) Start(ctx context.Context, o orders.Check) (string, error) {
 	}
 	_, refusal := c.Renting.Rent(capacity.WithOrderID(ctx, orderID), orders.Rent{Offer: rent, Rehearsal: true})
 	if refusal == nil {
-		return started(check), nil
+		return c.started(check), nil
 	}
 	ctx = cluster.ActedBy(ctx, "")
 	row, ordered := c.Operations().Renting.Machine(name)
@@ -159,14 +159,15 @@ func (c *Checker) Start(ctx context.Context, o orders.Check) (string, error) {
 		return "", cmp.Or(c.save(ctx, &previous), refusal)
 	}
 	if row.Stage.Active() {
-		return started(check), nil // the next round learns what became of the order
+		return c.started(check), nil // the next round learns what became of the order
 	}
 	finish(&check, failed(refusal.Error()))
-	return started(check), c.save(ctx, &check)
+	return c.started(check), c.save(ctx, &check)
 }
 
-func started(check operations.RentCheck) string {
-	return fmt.Sprintf("Started the rehearsal on %s (%s).", check.Machine, check.Type)
+func (c *Checker) started(check operations.RentCheck) string {
+	row, _ := c.Operations().Renting.Machine(check.Machine)
+	return "Started the rehearsal on " + cmp.Or(naming.Introduce(row), check.Machine) + "."
 }
 
 func (c *Checker) cancel(ctx context.Context, in orders.Named) (string, error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -143,7 +142,7 @@ func (r *round) advance(ctx context.Context, step operations.RentCheckStep, sinc
 func (r *round) rent() outcome {
 	switch {
 	case r.rental.Instance != "":
-		return passed(fmt.Sprintf("%s in %s", r.rental.Type, r.rental.Location))
+		return passed(strings.TrimSuffix(r.rental.Name+" in "+r.rental.Location, " in "))
 	case r.rental.Name == "" && world.Now()-r.check.Began > orderLimit:
 		return failed("The server stopped before it had ordered the machine.")
 	}

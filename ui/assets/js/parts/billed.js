@@ -1,5 +1,6 @@
 // The machines, containers, deployments and volumes that are being billed.
 import { showHourly, showSums } from "../costs.js";
+import { named } from "../names.js";
 import { el } from "../dom.js";
 import { row } from "./card.js";
 
@@ -42,7 +43,11 @@ export function billedList({ billed = [], display }, millis, action) {
     el(
       "ul.list",
       billed.map((item) =>
-        row(`${item.name} (${item.kind}): ${showHourly(item.price, display) || "price unknown"}`, item.advice, action?.(item)),
+        row(
+          `${named(item.name, item.advice)} (${item.kind}): ${showHourly(item.price, display) || "price unknown"}`,
+          item.advice,
+          action?.(item),
+        ),
       ),
     ),
     href && el("p", el("a.button", { href, target: "_blank", rel: "noreferrer" }, "Open the Verda console")),

@@ -13,6 +13,10 @@ export const folded = (words, hint, content) =>
 /** row is a line of a list: a name, what to know of it, and something at its end. */
 export const row = (name, line, ...end) => el("li", el("div.grow", el("b", name), line && el("span.sub", line)), end);
 
+/** @type {(figure: { name: string, value: string, note?: unknown }) => HTMLElement} An entry of a dl.figures. A currency is set in small type. */
+export const figure = ({ name, value, note }) =>
+  el("div", el("dt", name), el("dd", value.split(/(?= [A-Z]{3}$)/).map((part, i) => (i ? el("small", part) : part)), el("span.sub", note)));
+
 export const more = (name, items) => items.some(Boolean)
   && button("", { icon: "more", look: "plain", label: `Actions for ${name}`, press: (e) => menu(e.currentTarget, items) });
 

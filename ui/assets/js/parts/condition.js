@@ -6,9 +6,12 @@ import { upper } from "../words.js";
 /** @type {(condition: Texts) => string} Returns what is wrong, for the instructor. */
 export const summary = (condition) => condition.summary || upper(condition.what ?? "");
 
-/** @type {(condition: { level?: string, next_step?: boolean, informational?: boolean }) => string} Only what needs action has a colour. */
-export const conditionTone = ({ level, next_step, informational }) =>
-  (!next_step && !informational && { fail: "bad", warn: "hold" }[level]) || "none";
+/** These are red, like the machine's row, even while other machines keep the class running. */
+const notResponding = ["gpu-machine-offline", "rental-not-responding", "server-offline"];
+
+/** @type {(condition: { code?: string, level?: string, next_step?: boolean, informational?: boolean }) => string} Only what needs action has a colour. */
+export const conditionTone = ({ code, level, next_step, informational }) =>
+  (!next_step && !informational && { fail: "bad", warn: notResponding.includes(code) ? "bad" : "hold" }[level]) || "none";
 
 /**
  * Draws the instructor's advice, with the administrator's details under a toggle.
@@ -24,7 +27,7 @@ export function guidance({ summary: shown = "", advice = "", what = "", cure = "
     details.length > 0 &&
     el(
       "details",
-      el("summary", "For an administrator"),
+      el("summary", "Technical details"),
       details.map((detail) => el("p", upper(detail))),
     );
   return el("div.sub.advice", text, toggle);

@@ -1,5 +1,5 @@
 // Planning, moving and removing class days. The server works out the days and their cost.
-import { showBudget, showSums } from "../costs.js";
+import { showMoney, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { post } from "../feed.js";
 import { button } from "../parts/button.js";
@@ -24,7 +24,7 @@ export function costLines({ forecast, forecast_at_max_price: atPrice, max_foreca
   if (!forecast) return [el("p", "There is no cost estimate, because no machine price is known yet.")];
   const total = showSums(forecast, display),
     extra = showSums(added, display);
-  const amounts = showBudget({ budget, used: Math.abs(left ?? 0), display });
+  const amounts = { total: showMoney(budget.amount, budget.currency, display), used: showMoney(Math.abs(left), budget.currency, display) };
   return [
     el(
       "p",
@@ -71,9 +71,10 @@ async function estimateDialog({ form, target = "", body, hint, ...options }) {
     );
 
   async function update() {
-    const request = ++latest,
-      fields = readFields(box);
+    const request = ++latest;
     outcome.setAttribute("aria-busy", "true");
+    await new Promise((done) => setTimeout(done)); // A field's own handler may change other fields.
+    const fields = readFields(box);
     const incomplete = box.querySelector("input:invalid");
     const [why, answer] = incomplete
       ? ["Complete the fields to see the cost."]
@@ -128,11 +129,20 @@ function planFields() {
       el("label.inline", el("input", { type: "checkbox", name: name.toLowerCase(), "aria-label": name }), name.slice(0, 3)),
     ),
   );
+  let chosen = false;
+  weekdays.oninput = () => (chosen = true);
+  // As on the server, a range of less than a week includes its weekend.
+  const suggestWeekend = () => {
+    const days = (last.valueAsNumber - first.valueAsNumber) / 86_400_000;
+    for (const [name, weekday] of Object.entries({ saturday: 6, sunday: 7 }))
+      weekdays.querySelector(`[name=${name}]`).checked = days < 6 && (weekday - first.valueAsDate.getUTCDay()) % 7 <= days;
+  };
   first.oninput =
     last.oninput =
     last.onchange =
       () => {
         weekdays.hidden = !last.value || last.value === first.value;
+        if (!chosen) suggestWeekend();
       };
   return [
     el("div.field-pair", el("label", "First day", first), el("label", "Last day (optional)", last)),

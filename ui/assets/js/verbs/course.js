@@ -1,6 +1,7 @@
 // Describing, ending and reopening the course, and restoring archived participants.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
+import { named } from "../names.js";
 import { billedList } from "../parts/billed.js";
 import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
@@ -116,7 +117,7 @@ function releaseButton({ name, kind }, list) {
     else removeDeployments();
   };
   if (kind === "deployment") return button("Remove deployments", { acts: true, press });
-  return machine && button("Release now", { label: `Release now: ${name}`, acts: true, press });
+  return machine && button("Release now", { label: `Release now: ${named(name)}`, acts: true, press });
 }
 
 /**

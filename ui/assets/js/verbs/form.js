@@ -55,19 +55,23 @@ export function reportSaved(answer, announce = toast) {
  * @param {string} [options.target] The user, machine or step that the form is about.
  * @param {string} options.title
  * @param {string} [options.create] The main button's text while nothing is stored.
+ * @param {string} [options.yes] The main button's text otherwise.
+ * @param {() => unknown} [options.settled] Saving waits for this, while fields are being updated.
  * @param {boolean} [options.saveUnchanged] Saves even if nothing was edited.
  * @param {(values: Values) => unknown} options.body Controls are filled in by their names.
  * @param {(words: string, values: Values) => void} [options.saved] Replaces the usual confirmation.
  */
-export async function formDialog({ form, target = "", title, create, saveUnchanged, body, saved }) {
+export async function formDialog({ form, target = "", title, create, yes = "Save", settled, saveUnchanged, body, saved }) {
   const [why, values] = await get(`api/form?${new URLSearchParams({ form, target, zone: browserZone })}`);
   if (why) return toast(why, { bad: true });
   if (document.querySelector(`dialog[open][data-form="${form}"]`)) return undefined; // a double click
   const box = openDialog({
     title,
-    yes: (!values.stored && create) || "Save",
+    yes: (!values.stored && create) || yes,
     body: body(values),
     do: async () => {
+      await settled?.();
+      if (!box.open) return true;
       const edited = Object.entries(readFields(box)).filter(([name, text]) => !values.stored || text !== shown[name]);
       if (!edited.length && !saveUnchanged) return true;
       return complete(box) && reportSaved(await send(form, target, Object.fromEntries(edited)), saved && ((words) => saved(words, values)));

@@ -1,10 +1,11 @@
-// The fields of the renting form, and the server's advice as they are filled in.
+// The fields of Budget and GPUs, and the server's advice as they are filled in.
 import { showHourly, showMoney, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { post } from "../feed.js";
+import { fold } from "../parts/dialog.js";
 import { table } from "../parts/table.js";
 import { takeTime } from "../views/template-speed.js";
-import { field } from "./form.js";
+import { field, readFields } from "./form.js";
 
 /** @typedef {API.FormsRatedOffer} Offer */
 /** @typedef {API.FormsRentingPreview} Preview */
@@ -17,7 +18,7 @@ export const spotLabel = "Spot (cheaper, but Verda can reclaim it during a job)"
 
 /** @type {(fields: Fields) => Promise<Preview | null>} Asks for advice on the renting settings with some edits. Null if there is none. */
 export async function previewRenting(fields) {
-  const [why, preview] = await post({ fields }, "api/renting/preview");
+  const [why, preview] = await post({ form: "spending", fields: { rent: "true", ...fields } }, "api/renting/preview");
   return why ? null : preview;
 }
 
@@ -76,12 +77,12 @@ export function listTypes(select, value, { offers, display }, spot) {
 export const typeSelect = (name, none) => el("select", { name }, el("option", { value: "" }, none));
 
 /** @type {(note: API.RecommendNote, display: DisplayRate) => HTMLElement} */
-const noteLine = ({ text, warn, cost, per_machine }, display) =>
+const noteLine = ({ text, warn, cost, per_machine, outcome }, display) =>
   el(
     warn ? "span.sub.tone" : "span.sub",
     { "data-tone": warn && "hold" },
     text,
-    cost?.hour > 0 && ` That costs ${showHourly(cost, display)}.`,
+    cost?.hour > 0 && ` ${outcome ? "Each machine" : "That"} costs ${showHourly(cost, display)}.`,
     per_machine && ` That time costs about ${showSums(per_machine, display)} per machine.`,
   );
 
@@ -124,69 +125,15 @@ function advancedFields(renting, fields) {
   );
   if (fields.volume && !shares.some((share) => share.id === fields.volume))
     volume.append(el("option", { value: fields.volume }, `${fields.volume} (not found)`));
-  const target = field("Target wait in minutes (optional)", "target", { placeholder: "Off" });
-  target.append(
-    el(
-      "span.sub",
-      "The timetable's machines stay on for the whole class. While jobs would wait longer than this, more are rented, up to the maximum, and released when it's quiet.",
-    ),
-  );
   const types = Object.keys(fields)
     .filter((name) => name.startsWith("type"))
-    .slice(1)
-    .map((_, i) => [el("label", `Fallback GPU type ${i + 1} (optional)`, typeSelect(`type${i + 2}`, "None")), notesFor(`type${i + 2}`)]);
+    .map((_, i) => `type${i + 1}`);
   return [
-    types,
-    el("label.inline", el("input", { type: "checkbox", name: "spot" }), spotLabel),
-    el("label", "Shared volume", volume),
-    field("Disk size in GB (optional)", "disk", { placeholder: "Automatic" }),
-    field("Verda image (optional)", "image", { placeholder: "Automatic (Ubuntu with CUDA)" }),
-    field("Container image (optional)", "container_image", { placeholder: "Automatic (Python on Debian)" }),
-    target,
-  ];
-}
-
-/** The form's body. Controls follow the server's suggestions until they are edited. */
-export class RentingForm {
-  #following = new Set(["budget", "max", "price", "type1"]);
-  #asking = false;
-  #outdated = false;
-  #tried = el("div", { "data-types": "tried" });
-  #others = el("div", { "data-types": "others" });
-  #converted = el("span.sub");
-  #comparison = el("span.sub");
-  #switching = el("span.sub.tone", { "data-tone": "hold" });
-  #ceiling = el("p");
-  /** @type {HTMLInputElement} */
-  #widen = el("input", { type: "checkbox" });
-
-  /**
-   * @param {API.Plan} account
-   * @param {Fields} fields The values that the dialog will fill in.
-   * @param {Preview} preview The advice with a suggested price.
-   */
-  constructor({ renting, costs: { budget } }, fields, preview) {
-    this.currency = Object.keys(renting.balance ?? {})[0] ?? (budget.currency || "EUR");
-    this.entered = budget.entered_currency || budget.currency || this.currency;
-    this.running = renting.machines.filter((row) => ["requested", "running"].includes(row.stage));
-    this.offeredPrice = preview.fields.price;
-    const restricted = renting.max_machines > 0 && !fields.price;
-    this.#widen.checked = !restricted;
-    const amount = field(`Budget (${this.entered})`, "budget", { required: true, autofocus: true }),
-      price = field(`Highest hourly price per machine (${this.currency})`, "price");
-    amount.append(this.#converted);
-    this.body = el(
-      "div.renting-form",
-      renting.deployment &&
-        el(
-          "p",
-          `Renting is set to scale the container deployment ${renting.deployment}. With a price or a GPU type, it uses the settings below instead.`,
-        ),
-      amount,
-      notesFor("budget"),
-      this.#ceiling,
-      field(`Exchange rate (the value of 1 ${this.currency} in your budget's currency)`, "rate", { placeholder: "For example, 1.65" }),
-      notesFor("rate"),
+    columns(
+      types.map((name, i) => el("label", i ? `Fallback GPU type ${i}` : "GPU type", typeSelect(name, i ? "None" : "Best within price"))),
+    ),
+    types.map(notesFor),
+    columns(
       el(
         "label",
         "Rent as",
@@ -196,16 +143,92 @@ export class RentingForm {
           Object.entries(kinds).map(([value, text]) => el("option", { value }, text)),
         ),
       ),
-      el("div.notes", this.#comparison, this.#switching),
-      notesFor("kind"),
-      el("label", "GPU type", typeSelect("type1", "Automatic, within your price")),
-      notesFor("type1"),
-      notesFor("stock"),
-      field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
-      notesFor("max"),
+      el("label", "Shared volume", volume),
+    ),
+    notesFor("kind"),
+    columns(
+      field("Target wait in minutes", "target", { placeholder: "Off" }),
+      field("Disk size in GB", "disk", { placeholder: "Automatic" }),
+      field("Verda image", "image", { placeholder: "Ubuntu with CUDA" }),
+      field("Container image", "container_image", { placeholder: "Python on Debian" }),
+    ),
+    el(
+      "span.sub",
+      "While jobs would wait longer than the target, more machines are rented, up to your number. The timetable's machines stay on for the whole class.",
+    ),
+    el("label.inline", el("input", { type: "checkbox", name: "spot" }), spotLabel),
+  ];
+}
+
+/** @type {(...fields: unknown[]) => HTMLElement} */
+const columns = (...fields) => el("div.field-pair", fields);
+
+/** @type {(label: string, name: string, attributes?: object) => HTMLElement} A large field, with its unit and a suggestion. */
+const mainField = (label, name, attributes) =>
+  el(
+    "label",
+    label,
+    el("span.unit", el("input", { name, autocomplete: "off", ...attributes }), el("i")),
+    el("span.sub", { "data-hint": name }),
+  );
+
+/** The form's body. Controls follow the server's suggestions and conversions until they are edited. */
+export class RentingForm {
+  #following = new Set(["budget", "currency", "max", "price", "type1"]);
+  #outdated = false;
+  #tried = el("div", { "data-types": "tried" });
+  #others = el("div", { "data-types": "others" });
+  #outcome = el("div.outcome", { role: "status" });
+  #raises = el("span");
+  #currency = el("span");
+  /** @type {HTMLInputElement} */
+  #widen = el("input", { type: "checkbox" });
+  /** @type {Promise<void> | undefined} Set while a preview is on its way. */
+  settled;
+
+  /**
+   * @param {API.Plan} account
+   * @param {Fields} fields The values that the dialog will fill in.
+   * @param {Preview} preview The advice with a suggested price.
+   * @param {boolean} rent Whether to include the GPU fields.
+   */
+  constructor({ renting, costs }, fields, preview, rent) {
+    this.rent = rent;
+    this.costs = costs;
+    this.running = (renting.machines ?? []).filter((row) => ["requested", "running"].includes(row.stage));
+    const restricted = rent && renting.max_machines > 0 && !fields.price;
+    this.#widen.checked = !restricted;
+    const currency = fold(
+      "Currency",
+      this.#currency,
+      columns(
+        field("Your currency", "currency"),
+        field("Billing currency", "from"),
+        field("Exchange rate", "rate", { placeholder: "Such as 1.65" }),
+      ),
+      notesFor("rate"),
+    );
+    currency.open = !fields.budget && !fields.rate;
+    this.body = el(
+      "div.renting-form",
+      el("input", { type: "hidden", name: "rent" }),
+      rent &&
+        renting.deployment &&
+        el(
+          "p",
+          `Renting is set to scale the container deployment ${renting.deployment}. With a price or a GPU type, it uses the settings below instead.`,
+        ),
+      el(
+        "div.main-fields",
+        mainField("Budget", "budget", { required: rent, autofocus: true, placeholder: !rent && "None" }),
+        rent && mainField("Number of machines", "max", { inputmode: "numeric", required: true }),
+        rent && mainField("Highest price per machine", "price", { placeholder: "None" }),
+      ),
+      this.#outcome,
+      el("label.choice", { hidden: true }, el("input", { type: "checkbox", name: "confirm" }), this.#raises),
       restricted &&
         el(
-          "label.choice",
+          "label.choice.widen",
           this.#widen,
           "Allow other GPU types and locations, up to a price",
           !renting.deployment &&
@@ -215,36 +238,44 @@ export class RentingForm {
             ),
         ),
       el(
-        "p.quiet",
-        "Renting has only been tested with a simulated Verda service, so check the Verda console after your first class. ",
-        "While your server is down, machines keep billing until you stop them there, and so do containers.",
+        "div",
+        rent &&
+          fold(
+            "Prices and stock",
+            "",
+            el("b", "Tried in this order"),
+            this.#tried,
+            el("b", "Not tried"),
+            this.#others,
+            ["stock", "budget", "max", "price"].map(notesFor),
+          ),
+        currency,
+        fold(
+          "Advanced",
+          rent && "GPU type, containers, storage",
+          rent && advancedFields(renting, fields),
+          field("Count spending from", "since", { type: "date" }),
+        ),
       ),
       el(
-        "details",
-        el("summary", "Prices and stock"),
-        el("div.renting-form", el("b", "Tried in this order"), this.#tried, el("b", "Not tried"), this.#others),
+        "p.sub",
+        rent
+          ? "Tested only with a simulated Verda, so check its console after class. While your server is down, machines keep billing, and so do containers."
+          : "When the budget is spent, paid machines stop accepting jobs. You keep paying for your own until you delete them.",
       ),
-      el("details", el("summary", "Advanced"), el("div.renting-form", price, notesFor("price"), advancedFields(renting, fields))),
     );
     for (const select of this.#typeSelects()) listTypes(select, fields[select.name], preview, fields.spot === "true");
-    this.watched = [
-      ...["budget", "rate", "kind", "max", "price", "volume", "spot"].map((name) => this.#control(name)),
-      ...this.#typeSelects(),
-    ];
-    for (const control of this.watched) {
-      control.addEventListener("input", () => this.#following.delete(control.name));
-      for (const event of ["input", "change"]) control.addEventListener(event, () => this.#update());
-    }
-    this.#widen.addEventListener("change", () => this.#setWidened(this.#widen.checked));
+    for (const event of ["input", "change", "toggle"])
+      this.body.addEventListener(event, (/** @type {Event} */ e) => this.#changed(e), { capture: true });
   }
 
-  /** @type {(widen: boolean) => void} Call it once the dialog has filled in the saved values, so that widening counts as an edit. */
+  /** @type {(widen: boolean) => void} Call it once the dialog has filled in the saved values, so that these count as edits. */
   opened(widen) {
-    if (widen && !this.#widen.checked) this.#setWidened(true);
-    const first = this.#control(widen ? "price" : "budget");
-    if (widen) first.closest("details").open = true;
-    first.focus();
-    first.select();
+    this.#control("rent").value = String(this.rent);
+    this.#widen.checked ||= widen;
+    this.#control(widen ? "price" : "budget").select();
+    this.#control(widen ? "price" : "budget").focus();
+    this.#outdated = true;
   }
 
   /** @type {(name: string) => HTMLInputElement} */
@@ -257,71 +288,93 @@ export class RentingForm {
     return [...this.body.querySelectorAll("select[name^=type]")];
   }
 
-  /** @param {boolean} widened */
-  #setWidened(widened) {
-    this.#widen.checked = widened;
-    this.#control("price").value = widened ? this.offeredPrice : "";
-    if (widened) this.#control("price").closest("details").open = true;
-    this.#following.add("price");
-    this.#update();
+  /** @param {Event} event */
+  #changed({ type, target }) {
+    const { name, value } = /** @type {HTMLInputElement} */ (target);
+    if (type === "input") this.#following.delete(name);
+    if (type === "input" && name === "price") this.#widen.checked = Boolean(value);
+    if (target === this.#widen) this.#following.add("price");
+    this.#outdated = true;
+    this.settled ??= this.#update();
   }
 
   /** Sends one request at a time, and only shows an answer for the current values. */
   async #update() {
-    this.#control("rate").parentElement.hidden = this.entered === this.currency && /^[\d., ]*$/.test(this.#control("budget").value);
-    this.#control("price").parentElement.hidden = !this.#widen.checked;
-    const containers = this.#control("kind").value === "containers";
-    for (const name of ["disk", "image"]) this.#control(name).parentElement.hidden = containers;
-    this.#control("container_image").parentElement.hidden = !containers;
-    this.#switching.textContent = this.running.some((row) => Boolean(row.container) !== containers)
-      ? `This applies to new rentals. Running ${containers ? "machines" : "containers"} are kept until they are no longer needed, or you release them.`
-      : "";
-    this.#outdated = true;
-    if (this.#asking) return;
-    this.#asking = true;
     this.body.setAttribute("aria-busy", "true");
     await Promise.resolve(); // The dialog fills in all of its controls first.
     while (this.#outdated) {
       this.#outdated = false;
-      const edits = this.watched.filter(({ name }) => !this.#following.has(name)).map(({ name, value }) => [name, value]);
-      const spot = this.#control("spot").checked;
-      const preview = await previewRenting({
-        ...Object.fromEntries(edits),
-        spot: String(spot),
-        suggest_price: String(this.#widen.checked),
-      });
-      if (preview && !this.#outdated) this.#show(preview, spot);
+      const edits = Object.entries(readFields(this.body)).filter(([name]) => !this.#following.has(name));
+      const preview = await previewRenting({ ...Object.fromEntries(edits), suggest_price: String(this.#widen.checked) });
+      if (preview && !this.#outdated) this.#show(preview);
     }
-    this.#asking = false;
+    this.settled = undefined;
     this.body.removeAttribute("aria-busy");
   }
 
-  /** @type {(preview: Preview, spot: boolean) => void} */
-  #show(preview, spot) {
-    const { offers, display, ceiling } = preview;
+  /** @param {Preview} preview */
+  #show(preview) {
+    const { fields, display, currency, ceiling, raises, suggested = {} } = preview;
     for (const name of this.#following) {
       const control = this.#control(name);
-      if (control.value !== preview.fields[name]) control.value = preview.fields[name];
+      if (!control || control.value === fields[name]) continue;
+      control.value = fields[name];
+      if (control.matches("input:focus")) control.select(); // Typing replaces the suggestion.
     }
-    for (const select of this.#typeSelects()) listTypes(select, select.value, preview, spot);
-    for (const box of this.body.querySelectorAll("[data-notes]"))
-      box.replaceChildren(...(preview.notes[box.dataset.notes] ?? []).map((note) => noteLine(note, display)));
-    this.#converted.textContent =
-      preview.budget && display.rate && display.from === this.currency
-        ? showSums(preview.budget, display)
-        : "To use another currency, type it after the amount, such as 300 AUD.";
-    this.#comparison.textContent = Object.entries(kinds)
-      .map(([kind, label]) => {
-        const offer = preview.kinds?.[kind];
-        return offer ? `${label}: ${showHourly(termsOf(offer, spot).price, display)} for ${gpuName(offer)}.` : "";
-      })
-      .join(" ");
-    const basis = preview.fields.price ? " at the highest price under Advanced" : " at today's prices";
-    this.#ceiling.textContent =
-      ceiling?.hour > 0 ? `Together, your machines cost up to ${showHourly(ceiling, display)}${basis}, plus storage.` : "";
+    const { used, budget } = this.costs;
+    const details = {
+      budget: [currency, used > 0 && `${showMoney(used, budget.currency, display)} spent`],
+      max: ["at most", ""],
+      price: [`${currency} an hour`, ceiling?.hour > 0 && `Up to ${showMoney(ceiling.hour, ceiling.currency, display)} for all`],
+    };
+    for (const hint of this.body.querySelectorAll("[data-hint]")) {
+      const name = hint.dataset.hint,
+        [unit, fact] = details[name];
+      this.#control(name).nextSibling.textContent = unit;
+      hint.replaceChildren(suggested[name] ? `Suggested: ${suggested[name]}` : "", el("span.sub", fact));
+    }
+    this.#currency.textContent = display.rate ? `1 ${display.from} = ${display.rate / 1e6} ${currency}` : currency;
+    const question = raises ? `At this exchange rate, raise ${raises}` : "";
+    if (question !== this.#raises.textContent) this.#control("confirm").checked = false;
+    this.#raises.textContent = question;
+    this.#raises.parentElement.hidden = !raises;
+    if (preview.notes.rate) this.#control("rate").closest("details").open = true;
+    if (this.rent) this.#showGPUs(preview);
+    this.#showNotes(preview);
+  }
+
+  /** @param {Preview} preview */
+  #showGPUs({ offers, display, notes, kinds: expected }) {
+    const spot = this.#control("spot").checked,
+      containers = this.#control("kind").value === "containers";
+    for (const name of ["disk", "image"]) this.#control(name).parentElement.hidden = containers;
+    this.#control("container_image").parentElement.hidden = !containers;
+    for (const select of this.#typeSelects()) listTypes(select, select.value, { offers, display }, spot);
+    const prices = Object.entries(kinds)
+      .filter(([kind]) => expected?.[kind])
+      .map(([kind, label]) => `${label}: ${showHourly(termsOf(expected[kind], spot).price, display)} for ${gpuName(expected[kind])}.`);
+    notes.kind = [{ text: prices.join(" ") }, ...(notes.kind ?? [])];
+    if (this.running.some((row) => Boolean(row.container) !== containers)) {
+      const text = `This applies to new rentals. Running ${containers ? "machines" : "containers"} are kept until they are no longer needed, or you release them.`;
+      notes.kind.push({ text, warn: true });
+    }
     const others = offers.filter((offer) => !offer.position);
     this.#tried.replaceChildren(typeTable("GPU types that are tried", inOrder(offers), spot, display));
     this.#others.replaceChildren(typeTable("Other GPU types", others, spot, display));
+  }
+
+  /** @param {Preview} preview Each note is shown once. A warning goes to the top, unless its field is in an open section. */
+  #showNotes({ notes, display }) {
+    const top = [],
+      seen = new Set();
+    for (const box of [...this.body.querySelectorAll("[data-notes]")].reverse()) {
+      const fresh = (notes[box.dataset.notes] ?? []).filter(({ text }) => !seen.has(text) && seen.add(text));
+      const besideField = this.#control(box.dataset.notes)?.closest("details")?.open;
+      top.unshift(...fresh.filter((note) => note.outcome || (note.warn && !besideField)));
+      box.replaceChildren(...fresh.filter((note) => !top.includes(note)).map((note) => noteLine(note, display)));
+    }
+    this.#outcome.dataset.tone = top.some((note) => note.warn) ? "hold" : "go";
+    this.#outcome.replaceChildren(...top.sort((a, b) => Number(!a.warn) - Number(!b.warn)).map((note) => noteLine(note, display)));
   }
 }
 

@@ -2,8 +2,9 @@
 import { showHourly } from "../costs.js";
 import { el } from "../dom.js";
 import { post } from "../feed.js";
+import { named } from "../names.js";
 import { button } from "../parts/button.js";
-import { copyable } from "../parts/dialog.js";
+import { copyable, fold } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { order, plan } from "../plan.js";
 import { clock, count, list } from "../words.js";
@@ -22,36 +23,34 @@ const refresh = () => enquire("renting/refresh");
 /** @type {() => HTMLElement} */
 const hoursField = () => field("Minimum rental time (hours)", "hours", { value: "1", required: true });
 
-/** @param {boolean} widen Accepts the offer of other types and locations, which still has to be saved. */
-async function openSettings(widen) {
-  const account = await refresh();
-  /** @type {API.FormsRentingPreview | null} */
-  const preview = account && (await ask({ fields: { suggest_price: "true" } }, "api/renting/preview"));
+/** @param {"budget" | "rent" | "widen"} purpose Widening accepts the offer of other types and locations, which still has to be saved. */
+async function openSettings(purpose) {
+  const account = await (purpose === "budget" ? enquire("") : refresh()); // The budget doesn't depend on Verda.
+  if (!account) return;
+  const rent = account.renting.on || purpose !== "budget";
+  const preview = await ask({ form: "spending", fields: { suggest_price: "true", rent: String(rent) } }, "api/renting/preview");
   if (!preview) return;
-  const was = account.renting;
   /** @type {RentingForm | undefined} */
   let form;
-  /** @type {(values: import("./form.js").Values) => unknown} */
-  const body = ({ fields }) => {
-    if (!was.max_machines) Object.assign(fields, preview.fields); // Nothing has been saved yet.
-    form = new RentingForm(account, fields, preview);
-    return form.body;
-  };
   await formDialog({
-    form: "renting",
-    title: was.on ? "Renting settings" : "Turn on renting",
-    create: "Turn on",
-    saveUnchanged: true,
-    body,
+    form: "spending",
+    title: "Budget and GPUs",
+    yes: rent && !account.renting.on ? "Turn on" : undefined,
+    saveUnchanged: rent,
+    body: ({ fields }) => (form = new RentingForm(account, fields, preview, rent)).body,
+    settled: () => form.settled,
   });
-  form?.opened(widen);
+  form?.opened(purpose === "widen");
 }
 
+/** Opens Budget and GPUs, without its GPU fields while renting is off. */
+export const setBudget = can(() => openSettings("budget"));
+
 /** Turns renting on, or changes its settings. */
-export const rentingSettings = can(() => openSettings(false));
+export const rentingSettings = can(() => openSettings("rent"));
 
 /** Opens the settings at the highest hourly price, with a suggestion if there is none. */
-export const widenRenting = can(() => openSettings(true));
+export const widenRenting = can(() => openSettings("widen"));
 
 /** Stops renting, after asking. */
 export const turnOffRenting = can(() =>
@@ -119,7 +118,7 @@ export const rentMachine = operation("forms.rent.save", async () => {
     if (!answer) return;
     box.addEventListener("close", () =>
       openDialog({
-        title: "Dry run",
+        title: "API calls",
         wide: true,
         body: [
           el("p", "Nothing was rented. Renting and deleting one machine would make the following Verda API calls."),
@@ -132,7 +131,6 @@ export const rentMachine = operation("forms.rent.save", async () => {
   const box = openDialog({
     title: "Rent a GPU",
     yes: "Rent",
-    also: button("Dry run", { press: dryRun }),
     body: [
       el("label", "GPU type", type),
       !account.renting.types?.length && el("p.quiet", "The suggested type is the one that a class would try first."),
@@ -142,10 +140,17 @@ export const rentMachine = operation("forms.rent.save", async () => {
         "p.quiet",
         "Billing starts now. The machine is kept for the minimum time, even if idle, and then deleted when it's no longer needed.",
       ),
+      fold("Advanced", "", el("div.line", button("Show the API calls", { press: dryRun }))),
     ],
     do: async () => reportSaved(await submit(box, { form: "rent" })),
   });
 });
+
+/** @type {(type: string) => string} Describes a Verda instance type, if it is in the price list. */
+export function typeName(type) {
+  const offer = plan?.renting?.offers?.find((o) => o.type === type);
+  return offer ? `${offer.gpus} × ${offer.gpu}` : type;
+}
 
 /** Rents the machine that the plan offers for long waits, after asking. */
 export const addGPU = operation("renting.rent", () => {
@@ -158,7 +163,7 @@ export const addGPU = operation("renting.rent", () => {
     body: [
       el(
         "p",
-        `One more machine (${extra.type}) costs ${showHourly(extra.price, plan.costs.display)}, starting now. It should be ready in about ${extra.setup_minutes} min.`,
+        `One more machine (${typeName(extra.type)}) costs ${showHourly(extra.price, plan.costs.display)}, starting now. It should be ready in about ${extra.setup_minutes} min.`,
       ),
       el(
         "p",
@@ -176,7 +181,7 @@ export const isContainer = ({ replica, rental }) =>
 /** Releases a rented machine, after asking. */
 export const releaseMachine = can((/** @type {API.Machine} */ machine) =>
   openDialog({
-    title: `Release ${machine.name}?`,
+    title: `Release ${named(machine.rental.name)}?`,
     yes: "Release",
     danger: true,
     do: () => order({ verb: "renting/release", name: machine.rental.name }),
@@ -187,10 +192,7 @@ export const releaseMachine = can((/** @type {API.Machine} */ machine) =>
           ? "The container will finish its current jobs, store their results and stop. Other containers keep running. Its deployment is kept, with ComfyUI and the models."
           : "The machine will finish its current jobs and store their results. It will then be permanently deleted, along with its OS volume. The shared volume is kept.",
       ),
-      el(
-        "p.quiet",
-        "If a GPU is still needed for a class or queued jobs, another machine will be rented. To prevent that, turn off renting.",
-      ),
+      el("p.quiet", "If a GPU is still needed for a class or queued jobs, another will be rented. To prevent that, turn off renting."),
     ],
   }),
 );

@@ -1,8 +1,8 @@
 // Replacing or releasing a rented machine.
 import { el } from "../dom.js";
 import { post } from "../feed.js";
+import { named } from "../names.js";
 import { order } from "../plan.js";
-import { view } from "../store.js";
 import { operation } from "./do.js";
 import { openDialog } from "./form.js";
 import { isContainer, releaseMachine } from "./renting.js";
@@ -12,19 +12,16 @@ const verb = "renting/replace";
 /** @type {Set<string>} The machines with a request under way, so that a double click sends only one. */
 const pending = new Set();
 
-/** @type {(name: string) => string} Returns a rental's name in the list of machines, which differs for a container. */
-export const rowName = (name) => view.machines.find((m) => m.rental?.name === name)?.name ?? name;
-
 /** @param {string} name */
 async function replace(name) {
   const [question, , code] = await post({ verb, name, dry_run: true }, "api/plan");
   if (code !== "quota") return order({ verb, name }); // which also reports any other refusal
   return openDialog({
-    title: `Replace ${rowName(name)}?`,
+    title: `Replace ${named(name)}?`,
     yes: "Delete machine",
     no: "Keep waiting",
     danger: true,
-    body: el("p", question),
+    body: el("p", named(question)),
     do: () => order({ verb, name, confirm: true }),
   });
 }
@@ -39,7 +36,7 @@ export const replaceMachine = operation("renting.replace", (/** @type {string} *
 /** Releases a machine that can't finish its jobs or store their results first, after asking. */
 const releaseSilentMachine = operation("renting.release", (/** @type {API.Machine} */ machine) =>
   openDialog({
-    title: `Release ${machine.name}?`,
+    title: `Release ${named(machine.rental.name)}?`,
     yes: "Release",
     danger: true,
     body: el(

@@ -2,7 +2,7 @@
 import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { guidance } from "../parts/condition.js";
-import { dialog } from "../parts/dialog.js";
+import { dialog, fold } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { workflowTitle } from "../status.js";
 import { view } from "../store.js";
@@ -36,8 +36,10 @@ const origins = {
   page: "This value was set on the dashboard. Clear it to restore the server's startup value.",
   "command line": "This value comes from the server's command line.",
   environment: "This value comes from an environment variable on the server.",
-  default: "Using the default.",
 };
+
+/** @type {(setting: {key: string}) => boolean} */
+const isAdvanced = ({ key }) => ["templates", "dynamic-vram", "tls-cert"].includes(key);
 
 function field(s) {
   if (s.key === "time-zone") return timeZoneField(s);
@@ -56,7 +58,8 @@ export const settings = operation("settings.set", async (key) => {
   if (why) return toast(why, { bad: true });
   const was = new Map(answer.settings.map((s) => [s.key, String(s.value)]));
   const box = dialog({
-    title: "Workshop settings", yes: "Save", body: answer.settings.map(field),
+    title: "Workshop settings", yes: "Save",
+    body: [answer.settings.filter((s) => !isAdvanced(s)).map(field), fold("Advanced", "", answer.settings.filter(isAdvanced).map(field))],
     do: async (box) => {
       for (const input of box.querySelectorAll("[name]:not(:disabled)")) {
         if (input.value === was.get(input.name)) continue;
@@ -69,6 +72,7 @@ export const settings = operation("settings.set", async (key) => {
   const zone = was.get("time-zone");
   box.addEventListener("close", () => was.get("time-zone") !== zone && offerMove());
   const wanted = [...box.querySelectorAll("[name]")].find((input) => input.name === key);
+  wanted?.closest("details")?.setAttribute("open", "");
   wanted?.scrollIntoView({ block: "center" });
   wanted?.focus();
   return box;

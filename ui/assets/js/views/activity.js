@@ -1,6 +1,7 @@
 // The Activity page: who changed what, and the state of the servers' data.
 import { el, parts } from "../dom.js";
 import { facts } from "../facts.js";
+import { named } from "../names.js";
 import { guidance } from "../parts/condition.js";
 import { fill, folded, row, section } from "../parts/card.js";
 import { withGpuNames } from "../status.js";
@@ -17,7 +18,7 @@ const survives = el("div.verdict"),
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  const replication = folded("Replication", "For an administrator", [survives, servers, expert]);
+  const replication = folded("Replication", "Technical details", [survives, servers, expert]);
   main.replaceChildren(el("div.page", section("System status", [status, replication]), section("Activity log", audit)));
   draw();
 }
@@ -26,7 +27,7 @@ export function draw() {
   fill(status, facts(view, now()), "name", fact);
   fill(
     audit,
-    view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })),
+    view.audit.map((a, i) => ({ ...a, what: named(withGpuNames(view, a.what)), key: `${a.at} ${i}` })),
     "key",
     deed,
     "No activity yet.",
@@ -44,8 +45,13 @@ export function draw() {
 /** @type {(f: {name: string, words: string, line: string, tone?: string}) => HTMLElement} */
 const fact = (f) => el("li", { "data-tone": f.tone }, el("h3", f.name), el("b.tone", f.words), el("span.sub", f.line));
 
+const actors = new Map([
+  ["local/dashboard", "the server's dashboard"],
+  ["the rehearsal", "the workshop"],
+]);
+
 /** @type {(a: {at: number, actor: string, what: string}) => HTMLElement} */
-const deed = (a) => el("li", el("span.quiet", clock(a.at)), el("span", el("b", a.actor), ` ${a.what}`));
+const deed = (a) => el("li", el("span.quiet", clock(a.at)), el("span", el("b", actors.get(a.actor) ?? a.actor), ` ${a.what}`));
 
 /** @type {Record<string, string>} */
 const replicaRoles = { "stand-by": "Standby", copy: "Read-only copy" };

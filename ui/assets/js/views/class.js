@@ -66,7 +66,7 @@ const chip = (n) =>
 /** gpu is one cell of the strip: whom it works for, how long still, what is loaded, what it costs. */
 function gpu({ id, name, device, models, price, s }) {
   const loaded = models.length > 0 && `${models.map(short).join(", ")} loaded`;
-  const facts = joined([device, loaded, price && showHourly(price)]);
+  const facts = joined([device, loaded, price && showHourly(price, view.display)]);
   return el("li.gpu", { "data-tone": s.tone },
     el("span.dot"), el("b", { title: id }, name), el("span.cut", s.words),
     s.until && until(s.until),

@@ -112,10 +112,10 @@ function statusPill({ override, problem, connected, failure: failed, outcome, wa
   return connected ? pill("Connected", "go") : pill("Not connected");
 }
 
-/** @type {(c: Connection) => string[]} Web addresses are long, so they are only shown in the form. */
+/** @type {(c: Connection) => string[]} Web addresses are long, and the other values imply the type, so only the form shows those. */
 const savedValues = ({ fields, values }) =>
   fields
-    .filter(({ name }) => values[name] && !/^https?:/.test(values[name]))
+    .filter(({ name }) => name !== "type" && values[name] && !/^https?:/.test(values[name]))
     .map(({ name, label, choices }) => `${label}: ${choices?.find((c) => c.value === values[name])?.label ?? values[name]}`);
 
 /** @type {(c: Connection & { outcome?: Outcome, age?: string }) => HTMLElement} */

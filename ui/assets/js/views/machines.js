@@ -1,4 +1,4 @@
-// The Machines page: every machine, renting, and the software that they run.
+// The Machines page: every machine, and the software that they run.
 import { showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { button } from "../parts/button.js";
@@ -9,9 +9,8 @@ import { addGpu } from "../verbs/add-gpu.js";
 import { addStandby } from "../verbs/standby.js";
 import { count, span } from "../words.js";
 import { drawMachines, machineList } from "./machine-list.js";
-import { drawRenting, rentingCard } from "./renting.js";
+import { drawRenting, othersCard } from "./renting.js";
 import { drawSoftware, softwareCard } from "./software.js";
-import { drawStandbys, standbyCard } from "./standby.js";
 
 export const title = "Machines";
 
@@ -34,16 +33,15 @@ function describePaid() {
 }
 
 export function mount(main) {
-  main.replaceChildren(el("div.page", machinesCard, rentingCard, standbyCard, paidServices, softwareCard));
+  main.replaceChildren(el("div.page", machinesCard, othersCard, paidServices, softwareCard));
   draw();
-  followPlan(rentingCard, draw);
+  followPlan(machinesCard, draw);
 }
 
 export function draw() {
   drawRenting();
   drawSoftware();
   drawMachines();
-  drawStandbys();
   noGpus.hidden = view.workers.length > 0 || view.machines.some((m) => m.rental?.active);
   paidNote.textContent = describePaid();
   paidServices.hidden = !view.paid_workers.length && !view.paid_on_gpus?.jobs;

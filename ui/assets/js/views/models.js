@@ -1,6 +1,7 @@
 // The model files, on the Templates page. They are asked of the leader while that page is open.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
+import { named } from "../names.js";
 import { button } from "../parts/button.js";
 import { folded, more } from "../parts/card.js";
 import { guidance } from "../parts/condition.js";
@@ -32,7 +33,7 @@ const kinds = {
 /** @type {(model: any, copy: any) => HTMLElement[]} */
 function downloadProgress({ name }, { name: machine, have = 0, size, left }) {
   const percent = Math.floor((100 * have) / size), remaining = left ? `, about ${span(1000 * left)} left` : "";
-  return [progress(percent, `${name} on ${machine}`, "go"), el("span.small", `Downloading to ${machine}: ${percent}%${remaining}`)];
+  return [progress(percent, `${name} on ${named(machine)}`, "go"), el("span.small", `Downloading to ${named(machine)}: ${percent}%${remaining}`)];
 }
 
 function about(m) {

@@ -1,4 +1,5 @@
 // People: who is in the workshop, how they get in, what they use.
+import { showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { picture } from "../pictures.js";
 import { button } from "../parts/button.js";
@@ -6,7 +7,7 @@ import { more } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
-import { statusOf } from "../status.js";
+import { participants, statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { manageAssistants } from "../verbs/assistants.js";
@@ -15,7 +16,7 @@ import { say } from "../verbs/class.js";
 import { forPerson } from "../verbs/do.js";
 import { addPeople } from "../verbs/add-people.js";
 import { block, limits, remove, removeSeveral, rename, signOut } from "../verbs/people.js";
-import { bytes, count, span, sums } from "../words.js";
+import { bytes, count, span } from "../words.js";
 import { openPerson } from "./person.js";
 
 export const title = "People";
@@ -26,10 +27,10 @@ const dash = () => el("span.quiet", "–");
 
 const rows = table("People", [
   { head: "Name", cell: name },
-  { head: "Activity", class: "wide", cell: (p) => el("span.quiet", p.doing) },
+  { head: "Activity", class: "wide", cell: (p) => (p.visited || p.disabled ? el("span.quiet", p.doing) : dash()) },
   { head: "Status", class: "tight", cell: here },
   { head: "GPU time", class: "tight wide", cell: (p) => (p.used.gpu ? span(p.used.gpu) : dash()) },
-  { head: "Cost", class: "tight wide", cell: (p) => sums(p.used.cost) || dash() },
+  { head: "Cost", class: "tight wide", cell: (p) => showSums(p.used.cost, view.display) || dash() },
   { head: "Storage", class: "tight wide", cell: files },
   { head: "Actions", class: "tight", hide: true, cell: actions },
 ], { key: "name" });
@@ -40,6 +41,7 @@ function name(p) {
 }
 
 function here(p) {
+  if (p.instructor) return el("span.quiet", "Instructor");
   if (p.disabled) return pill("Blocked", "bad");
   if (p.online) return pill("Online", "go");
   return el("span.quiet", p.visited ? "Offline" : "Never signed in");
@@ -87,7 +89,8 @@ export function mount(main) {
 
 export function draw() {
   const at = now();
-  total.textContent = `${count(view.people.length, "person", "people")}, ${view.counts.online} online`.replace(/^no/, "No");
+  const all = participants(view);
+  total.textContent = `${count(all.length, "participant")}, ${all.filter((p) => p.online).length} online`.replace(/^no/, "No");
   const list = view.people.filter((p) => `${p.title} ${p.name}`.toLowerCase().includes(typed));
   rows.fill(list.map((p) => ({ ...p, doing: statusOf(view, p, at).line })));
   rows.hidden = !list.length;

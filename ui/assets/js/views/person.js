@@ -1,4 +1,5 @@
 // The side panel: one person, what they do, what went wrong and how to help, and everything you can do.
+import { showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { guidance } from "../parts/condition.js";
@@ -17,7 +18,7 @@ import { forPerson } from "../verbs/do.js";
 import { push } from "../verbs/handouts.js";
 import { again, cancel, toFront } from "../verbs/jobs.js";
 import { block, boost, limits, lowerHand, pausePerson, workspace } from "../verbs/people.js";
-import { bytes, clock, count, place, span, sums, upper } from "../words.js";
+import { bytes, clock, count, place, span, upper } from "../words.js";
 import { refusedList } from "./refused.js";
 import { closeResults, resultsOf, takes } from "./results.js";
 
@@ -108,9 +109,9 @@ const question = (p) => ({ name: p.name, tone: "call", what: p.hand_text || "Has
 
 /** trouble is what is wrong in plain words, and the cure; null when all is well. */
 function trouble(p, s, ended) {
-  if (!p.error || s.runs) return null;
+  if (!p.error) return null;
   const what = p.failures > 1 ? `${p.error} (${p.failures} times)` : p.error;
-  return { name: p.name, tone: "bad", what, advice: p.advice, cure: p.cure ?? "", job: ended.find((j) => j.state === "failed") };
+  return { name: p.name, tone: "bad", what: s.runs ? `Previous job: ${what}` : what, advice: p.advice, cure: p.cure ?? "", job: ended.find((j) => j.state === "failed") };
 }
 
 function help({ name, tone, what, advice, cure, job }) {
@@ -165,7 +166,7 @@ const wrong = (list) => el("section", el("h3", "Rejected requests"), refusedList
 
 function use(p) {
   const rows = [
-    ["GPU time", [p.used.gpu ? span(p.used.gpu) : "None yet", sums(p.used.cost)].filter(Boolean).join(", ")],
+    ["GPU time", [p.used.gpu ? span(p.used.gpu) : "None yet", showSums(p.used.cost, view.display)].filter(Boolean).join(", ")],
     ["Storage", p.bound ? `${bytes(p.disk)} of ${bytes(p.bound)}` : bytes(p.disk)],
     ["Username", p.name],
   ];

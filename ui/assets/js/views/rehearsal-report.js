@@ -73,7 +73,12 @@ const drawStep = (step) =>
 /** @param {API.RentCheck} check */
 function drawRental(check) {
   const cost = showSums(check.cost, plan.costs.display);
-  rentalNote.textContent = joined([`${day(check.began)}, ${clock(check.began)}`, span(check.millis), cost && `about ${cost}`, check.words]);
+  rentalNote.textContent = joined([
+    `${day(check.began)}, ${clock(check.began)}`,
+    span(check.millis),
+    cost && `about ${cost}`,
+    check.result !== "running" && check.words,
+  ]);
   const failed = check.steps.find((step) => step.result === "failed");
   const template = view.templates.find((t) => t.name === check.template);
   const all = check.steps.map((step) => ({ ...step, log: step === failed && check.log, template: step.step === "render" && template }));

@@ -1,60 +1,53 @@
-// The Renting card on the Machines page: the limits, and what else Verda bills for.
-import { showBudget, showHourly, showSums } from "../costs.js";
+// The Renting card on the Plan page, and the Machines page's list of what else Verda bills for.
+import { showHourly, showMoney, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { button } from "../parts/button.js";
-import { fill, more, row, section } from "../parts/card.js";
+import { figure, fill, more, row, section } from "../parts/card.js";
 import { guidance, summary as problemSummary } from "../parts/condition.js";
 import { pill } from "../parts/pill.js";
 import { plan, unknown } from "../plan.js";
 import { view } from "../store.js";
 import { editConnection } from "../verbs/connections.js";
 import * as verbs from "../verbs/renting.js";
-import { count, upper } from "../words.js";
+import { count, joined, upper } from "../words.js";
 import { fixButtons } from "./fixes.js";
 
 /** @typedef {{ key: string, name: string, line: string, problem?: API.Problem, state?: [string, string], act?: "adopt" | "remove" }} Row */
 
 const summary = el("p.verdict"),
+  limits = el("dl.figures"),
   pending = el("ul.list"),
   others = el("ul.list"),
   actions = el("div.line.wrap");
-const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
 
-export const rentingCard = section("Renting", [summary, pending, othersHead, others], actions);
+export const rentingCard = section("Renting", [summary, limits, pending], actions);
+export const othersCard = section("Also at Verda", others, el("span.quiet.small", "Never deleted automatically"));
 
 /** @type {Record<string, string>} */
 const kinds = { instance: "Instance", volume: "Volume", "shared-volume": "Shared volume" };
 
-/** @type {(pieces: unknown[]) => string} */
-const joined = (pieces) => pieces.filter(Boolean).join(" · ");
-
 /** @type {(problem: API.Problem) => string} An older server sends a cause, but no code. */
 const identity = ({ code, subject, cause }) => JSON.stringify([code ?? cause, subject]);
 
-/** @type {(renting: API.Renting, costs: API.Costs) => string} */
-function summarise(renting, costs) {
-  const { total, used } = showBudget(costs);
-  if (!renting.connected) return "Connect your Verda account to rent GPUs automatically.";
-  const balance = showSums(renting.balance, costs.display);
-  const prepaid = balance && ` Prepaid balance: ${balance}.`;
-  if (!renting.on) return `Renting is off.${prepaid}`;
-  const limit = renting.deployment
-    ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})`
-    : `up to ${count(renting.max_machines, renting.containers ? "container" : "machine")}`;
-  const spent = costs.budget.currency ? ` ${used} of ${total} spent.` : "";
-  const target = renting.target_wait_seconds ? `, with a target wait of ${Number((renting.target_wait_seconds / 60).toFixed(1))} min` : "";
-  return `Renting is on: ${limit}${target}.${spent}${prepaid} ${renting.target_note ?? ""}`.trim();
+/** @type {(renting: API.Renting) => string} */
+function summarise({ connected, on, deployment, replicas, target_wait_seconds: wait, target_note: note = "" }) {
+  if (!connected) return "Connect your Verda account to rent GPUs automatically.";
+  if (!on) return "Renting is off.";
+  if (deployment) return `Renting is on: ${count(replicas, "serverless replica")} running.`;
+  return `Renting is on${wait ? `, with a target wait of ${Number((wait / 60).toFixed(1))} min` : ""}. ${note}`;
 }
 
-/** @type {(renting: API.Renting) => Row[]} Lists the machines that haven't been ordered yet, and any obstacles. */
-function pendingRows(renting) {
-  /** @type {Row[]} */
-  const missing = (renting.wanted ?? [])
-    .filter((w) => !w.name)
-    .map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "none"] }));
-  // Most problems are already under Needs attention.
-  /** @type {Row[]} */
-  const problems = (renting.problems ?? [])
+/** @type {(renting: API.Renting, costs: API.Costs) => object[]} */
+const limitsOf = ({ on, containers, deployment, max_machines, max_price: price, balance }, { display }) =>
+  [
+    on && { name: containers || deployment ? "Containers" : "Machines", value: String(max_machines), note: "At most" },
+    on && price?.hour && { name: "Highest price", value: showMoney(price.hour, price.currency, display), note: "An hour, each" },
+    { name: "Verda balance", value: showSums(balance, display) || "Unknown", note: "Prepaid" },
+  ].filter(Boolean);
+
+/** @type {(renting: API.Renting) => Row[]} Most problems are already under Needs attention. */
+const pendingRows = (renting) =>
+  (renting.problems ?? [])
     .filter((p) => !view.attention.some((a) => identity(a) === identity(p)))
     .map((p) => ({
       key: identity(p),
@@ -63,8 +56,6 @@ function pendingRows(renting) {
       problem: p,
       state: ["Problem", p.level === "fail" ? "bad" : "hold"],
     }));
-  return [...problems, ...missing];
-}
 
 /** @type {(renting: API.Renting, costs: API.Costs) => Row[]} */
 const otherRows = (renting, { display }) =>
@@ -106,23 +97,15 @@ export function drawRenting() {
     costs = plan?.costs;
   const off = renting?.connected && !renting.on,
     on = renting?.connected && renting.on;
-  summary.textContent = renting ? summarise(renting, costs) : unknown;
+  summary.textContent = renting ? summarise(renting) : unknown;
+  fill(limits, renting?.connected ? limitsOf(renting, costs) : [], "name", figure);
   parts(actions, [
     ["connect", (renting && !renting.connected) || null, () => action("Connect Verda", () => editConnection("verda"))],
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
-    [
-      "more",
-      on || null,
-      () =>
-        more("renting", [
-          { words: "Renting settings", run: () => verbs.rentingSettings() },
-          "-",
-          { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
-        ]),
-    ],
+    ["more", on || null, () => more("renting", [{ words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() }])],
   ]);
   fill(pending, renting ? pendingRows(renting) : [], "key", drawRow, "");
   const unmanaged = renting ? [...deploymentRows(renting), ...otherRows(renting, costs)] : [];
   fill(others, unmanaged, "key", drawRow, "");
-  othersHead.hidden = !unmanaged.length;
+  othersCard.hidden = !unmanaged.length;
 }

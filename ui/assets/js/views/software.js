@@ -1,5 +1,6 @@
 // The Software card: the ComfyUI version and node packs that GPU machines install.
 import { el, parts } from "../dom.js";
+import { named } from "../names.js";
 import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { fill, folded, more, row, section } from "../parts/card.js";
@@ -29,7 +30,7 @@ export const softwareCard = folded("Software", "ComfyUI version and node packs",
 const phases = ["driver", "packages", "share", "download", "python", "unpack", "libraries", "starting", "models", "first job"];
 
 const printed = (t) => t.failed
-  && [el("span.sub", `Output from ${t.node}:`), el("pre.printed", t.lines?.join("\n")), guidance(t)];
+  && [el("span.sub", `Output from ${named(t.node)}:`), el("pre.printed", t.lines?.join("\n")), guidance(t)];
 
 function state(t) {
   if (t.failed) return pill("Failed", "bad", { icon: "alert" });
@@ -43,8 +44,8 @@ function machine(m) {
   const rejected = m.failed && m.purpose === "trial" && m.phase === "starting";
   const words = [m.version && `ComfyUI ${m.version}`, m.words !== m.phase && upper(m.words), m.left && `about ${m.left} min left`];
   const far = (100 * phases.indexOf(m.phase)) / phases.length;
-  return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI installation"),
-    !m.failed && far >= 0 && progress(far, `Setting up ${m.node}`, "go"), printed(m), rejected && override(plan.software.trial, m.lines)), state(m));
+  return el("li", el("div.grow", el("b", named(m.node)), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI installation"),
+    !m.failed && far >= 0 && progress(far, `Setting up ${named(m.node)}`, "go"), printed(m), rejected && override(plan.software.trial, m.lines)), state(m));
 }
 
 /**
@@ -96,7 +97,7 @@ const pins = (all) => all?.map((p) => `${p.name} ${p.commit.slice(0, 7)}`).join(
 function environment(e) {
   const changed = pins(e.packs) !== pins(e.before);
   const words = `Node packs: ${pins(e.packs)}.${changed ? ` Previously: ${pins(e.before)}.` : ""}${e.strict ? " Restarts between participants." : ""}`;
-  return row(`Environment: ${e.name}`, [words, e.on.map((t) => [el("span.sub", `On ${t.node}: ${t.words}`), printed(t)])],
+  return row(`Environment: ${e.name}`, [words, e.on.map((t) => [el("span.sub", `On ${named(t.node)}: ${t.words}`), printed(t)])],
     e.packs && button(`Strict mode: ${e.strict ? "on" : "off"}`, { label: `Strict mode for ${e.name}`, look: "plain", acts: true, press: () => verbs.strictMode(e) }),
     changed && button("Roll back", { label: `Roll back ${e.name}`, acts: true, press: () => verbs.rollBackPacks(e) }));
 }

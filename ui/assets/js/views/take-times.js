@@ -1,9 +1,10 @@
 // The rehearsal report's time and cost per take, for each type of GPU that has been tried.
+import { showMoney } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { section } from "../parts/card.js";
 import { table } from "../parts/table.js";
 import { view } from "../store.js";
-import { bytes, day, money } from "../words.js";
+import { bytes, day } from "../words.js";
 import { fasterWords, refreshSpeeds, speedOf, takeTime } from "./template-speed.js";
 
 /**
@@ -33,18 +34,8 @@ const kernels = {
 function gpuType(gpu, display) {
   /** @type {(millis?: number, cost?: number, currency?: string) => unknown} A take can cost less than a cent. */
   const figures = (millis, cost, currency) =>
-    !millis
-      ? "Unknown"
-      : [
-          takeTime(millis),
-          cost > 0 && [
-            el("span.sub", money(cost, currency, 4)),
-            display?.rate > 0 &&
-              display.from === currency &&
-              el("span.sub", `(${money((cost * display.rate) / 1e6, display.currency, 4)})`),
-          ],
-        ];
-  const name = `${gpu.device || "Unknown GPU"}${gpu.type ? ` (${gpu.type})` : ""}`;
+    !millis ? "Unknown" : [takeTime(millis), cost > 0 && el("span.sub", showMoney(cost, currency, display, 3))];
+  const name = gpu.device || gpu.type || "Unknown GPU";
   const rows = table(
     `Time and cost per take on ${name}`,
     [

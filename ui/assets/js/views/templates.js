@@ -165,11 +165,15 @@ function statusOf(t) {
   const { problem } = t,
     tone = problem && conditionTone(problem);
   if (t.hidden) return ["Participants can't see this template.", pill("Hidden")];
-  if (problem?.blocks) return [summary(problem), pill(t.runs.length ? "Needs attention" : "Can't run", tone)];
+  if (problem?.blocks)
+    return [
+      summary(problem),
+      t.runs.length ? pill("Needs attention", tone) : tone === "none" ? pill("Not ready yet") : pill("Can't run", "bad"),
+    ];
   if (t.percent !== undefined)
     return [t.percent < 0 ? "Downloading its models…" : `Downloading its models: ${t.percent}%`, pill("Downloading")];
   if (problem) return [summary(problem), pill(problem.short, isFaulty(t) || problem.code === "template-not-prepared" ? tone : "none")];
-  if (!t.runs.length) return [t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet.", pill("Can't run", "hold")]; // from an older server
+  if (!t.runs.length) return [t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet.", pill("Can't run", "bad")]; // from an older server
   const where = t.names ? `Runs on ${t.names}.` : "A previous GPU had everything it needs.";
   if (t.proven === "skipped") return [`${where} The rehearsal skipped this template, so try it in My ComfyUI.`, pill("Skipped")];
   return [
@@ -248,7 +252,7 @@ function template(t) {
     icon("down"),
     thumbnail(t),
     el("span.grow", el("b", t.title || t.name), el("span.sub", isFaulty(t) ? words : purpose)),
-    el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Slow version", "hold"), state),
+    el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Slow version"), state),
   );
   const details = el(
     "div.stack",
