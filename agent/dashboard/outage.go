@@ -64,7 +64,7 @@ func hourlyCost(view *status.View, renting operations.Renting) string {
 	var amounts []string
 	for _, currency := range slices.Sorted(maps.Keys(totals)) {
 		if totals[currency] > 0 {
-			amounts = append(amounts, status.Money(totals[currency], currency))
+			amounts = append(amounts, status.MoneyAt(totals[currency], currency, view.Display))
 		}
 	}
 	return english.WordSeries(amounts, "and")

@@ -127,6 +127,7 @@ test("a rented machine has one name in messages, and keeps its ID where that is 
   for (const text of [`comfyume-agent rent release ${host}`, `GPU 3 (ID ${host})`, "machine comfyume-gpu-00000000"]) assert.equal(named(text), text);
   const problem = { summary: host, advice: "Check the Verda console.", subject: { name: host }, what: host };
   assert.deepEqual(nameMachines([{ ...problem }]), [{ ...problem, summary: `GPU 3 (ID ${host})` }]);
+  assert.equal(named(`${host}-os`), "GPU 3's disk");
   setMachineNames();
 });
 
@@ -161,8 +162,8 @@ test("a tile gives the reason of a job that cannot start", () => {
   const blocked = job({ position: 1, reason: "waiting for the model flux.safetensors" });
   assert.equal(line(blocked), "Waiting for the model flux.safetensors");
   assert.equal(line(job({ position: 1, blocked: true, expected_start: now, reason: "lab has 40% of flux.safetensors" })), "Lab has 40% of flux.safetensors");
-  assert.equal(line(job({ position: 1, expected_start: now, reason: "next" })), "Starts next");
-  assert.equal(line(blocked, job({ position: 2, expected_start: now, reason: "one job ahead" })), "2nd in the queue");
+  assert.equal(line(job({ position: 1, expected_start: now, reason: "next" })), `Starts next, at ${words.clock(now)}`);
+  assert.equal(line(blocked, job({ position: 2, expected_start: now, reason: "one job ahead" })), `Starts ${words.clock(now)}, 2nd in the queue`);
 });
 
 test("messages name GPUs as the page does, except in paths and commands", () => {

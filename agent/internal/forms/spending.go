@@ -39,6 +39,9 @@ func (s *session) spendingFields(plan status.Plan) fields {
 func readExchange(in *input) exchange {
 	from, currency := required(in, "from", typed.Currency), optional(in, "currency", typed.Currency)
 	if in.err != nil || currency == "" || currency == from {
+		if !in.blank("rate") && in.text["rate"] != in.current.Fields["rate"] {
+			in.note(cluster.Errorf(cluster.Invalid, "Enter the currency that this exchange rate is for, such as AUD."))
+		}
 		return exchange{From: cmp.Or(from, in.current.Fields["from"])}
 	}
 	rate := optional(in, "rate", func(text string) (typed.Money, error) { return typed.Rate(text, typed.Currencies{Default: currency}) })

@@ -28,6 +28,7 @@ func TestSpendingKeepsWhatWasNotEditedAndAsksBeforeARateRaisesIt(t *testing.T) {
 		{fields{"rate": "1.5", "price": "3.45", "confirm": "true"}, "[cost/budget 330 AUD]"},
 		{fields{"currency": "EUR"}, "your budget from 200.00 EUR to 330.00 EUR"},
 		{fields{"currency": "EUR", "budget": "200", "price": "2.30"}, "[cost/budget 200 EUR][cost/rate ]"},
+		{fields{"currency": "EUR", "rate": "2"}, "Enter the currency"},
 		{fields{"rate": ""}, "Enter the value of 1 EUR in AUD"},
 		{fields{"budget": "5 NZD"}, "no exchange rate for NZD"},
 		{fields{"budget": ""}, "Renting requires a budget"},

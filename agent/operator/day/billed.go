@@ -155,6 +155,10 @@ func (d *Money) billedAfterCourse(t operations.Table, b bills) (out []status.Pro
 	if len(names) == 0 {
 		return out
 	}
+	if rate := t.Ledger.Display; rate.Rate > 0 && daily[rate.From] > 0 {
+		daily[rate.Currency] += world.Convert(daily[rate.From], rate)
+		delete(daily, rate.From)
+	}
 	return append(out, condition.BilledAfterCourse.New(condition.Args{
 		Value: daily.String(), Since: since,
 		Detail: fmt.Sprintf("the course has ended, but you are still paying %s a day for: %s", daily, strings.Join(slices.Compact(names), ", ")),

@@ -115,7 +115,7 @@ func (d *Money) describeCost(steps []operations.Step, t operations.Table, b bill
 	var amounts []string
 	for _, currency := range slices.Sorted(maps.Keys(costs.Forecast)) {
 		const unit = 1e6 // whole amounts keep the text from changing every second
-		amounts = append(amounts, status.Money((costs.Forecast[currency]+unit-1)/unit*unit, currency))
+		amounts = append(amounts, status.MoneyAt((costs.Forecast[currency]+unit-1)/unit*unit, currency, t.Ledger.Display))
 	}
 	if len(amounts) == 0 {
 		return ""

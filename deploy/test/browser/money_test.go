@@ -40,10 +40,12 @@ func TestTypingASuggestedAmountGivesThatAmount(t *testing.T) {
 	a, board := startWithoutGPU(t, account)
 	lookTwice := func(name string) {
 		board.Text(`document.getElementById("toasts").replaceChildren(), ""`)
-		board.Screen(390, 844, false)
-		look(t, board, name+"-390")
-		board.Screen(1440, 900, false)
-		look(t, board, name+"-1440")
+		for _, width := range []int64{390, 1440} {
+			board.Screen(width, 900, false)
+			look(t, board, fmt.Sprint(name, "-", width)) // It unfolds everything.
+			board.Text(`document.querySelectorAll("details").forEach((d) => { d.open = false }), ""`)
+			board.When(`!document.querySelector("[aria-busy]")`)
+		}
 	}
 	openRenting(board)
 	lookTwice("money-first-use")
@@ -62,7 +64,7 @@ func TestTypingASuggestedAmountGivesThatAmount(t *testing.T) {
 	for _, currency := range []string{"EUR", "AUD"} {
 		openBudget(board)
 		setField(board, "Your currency", currency)
-		setField(board, "Exchange rate", "1.65")
+		setField(board, "Exchange rate", map[string]string{"AUD": "1.65"}[currency])
 		confirm(t, board)
 		for _, omitted := range []string{"", " " + currency} {
 			openBudget(board)

@@ -14,10 +14,11 @@ const mention =
  * @type {(text: string, advice?: string) => string}
  */
 export const named = (text, advice = "") =>
-  text.replace(mention, (found, id) => {
-    const host = `comfyume-gpu-${id}`;
+  text.replace(mention, (found, digits) => {
+    const host = `comfyume-gpu-${digits}`;
     if (!names[host]) return found;
-    return (text + advice).includes("console") ? `${names[host]} (ID ${host})` : names[host];
+    const [name, id] = found.endsWith("-os") ? [`${names[host]}'s disk`, `${host}-os`] : [names[host], host];
+    return (text + advice).includes("console") ? `${name} (ID ${id})` : name;
   });
 
 const messageKeys = new Set(["summary", "short", "advice", "words", "detail", "reason", "warning"]);

@@ -103,15 +103,15 @@ function isStuck(p, now, works) {
 }
 
 /**
- * statusOf is how somebody is doing: a kind with its looks, one line, a time of day if something is
- * expected, and the job that runs. The first rule that fits wins, what needs the instructor comes first.
+ * statusOf is how somebody is doing: a kind with its looks, one line,
+ * and the job that runs. The first rule that fits wins, what needs the instructor comes first.
  */
 export function statusOf(view, p, now) {
   const jobs = jobsOf(view, p.name);
   const run = jobs.find(runs);
   const next = jobs.find((j) => waits(j) && !cannotStart(j)) ?? jobs.find(waits);
   const last = view.recent.find((j) => j.user === p.name && j.state === "done");
-  const is = (kind, line, time = "") => ({ kind, line, time, runs: run, ...kinds[kind] });
+  const is = (kind, line) => ({ kind, line, runs: run, ...kinds[kind] });
 
   if (p.disabled) return is("blocked", "Can't sign in");
   if (p.hand) return is("hand", p.hand_text || "Has a question");
@@ -122,9 +122,10 @@ export function statusOf(view, p, now) {
   if (run) return is("runs", titleOf(view, run));
   if (next) {
     const time = next.expected_start && !view.head.paused ? clock(next.expected_start) : "";
-    const turn = next.position === 1 ? "Starts next" : `${place(next.position)} in the queue`;
+    const position = `${place(next.position)} in the queue`;
+    const turn = next.position === 1 ? `Starts next${time && `, at ${time}`}` : `${time && `Starts ${time}, `}${position}`;
     const line = cannotStart(next) && !view.head.paused && workingGpus(view).length ? sentence(view, next.reason) : turn;
-    return is(p.online ? "waits" : "away", line, time);
+    return is(p.online ? "waits" : "away", line);
   }
   if (jobs.some(held)) return is("waits", "A job is on hold");
   if (!p.visited && !last) return { ...is("away", "Hasn't signed in yet"), flag: "" };

@@ -72,7 +72,7 @@ func Apply(names map[string]string, text string) string {
 	return mention.ReplaceAllStringFunc(text, func(found string) string {
 		host := "comfyume-gpu-" + mention.FindStringSubmatch(found)[1]
 		switch {
-		case names[host] == "":
+		case names[host] == "", strings.HasSuffix(found, "-os"): // its disk
 			return found
 		case strings.Contains(text, "console"):
 			return names[host] + " (ID " + host + ")"

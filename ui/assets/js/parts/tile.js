@@ -10,7 +10,7 @@ import { until } from "./until.js";
  */
 export function tile({ p, s, open, placeholder }, press) {
   const job = s.runs;
-  const time = job?.expected_end ? until(job.expected_end) : s.time && [el("span.quiet.small", "starts "), s.time];
+  const time = job?.expected_end ? until(job.expected_end) : "";
   const flag = s.flag && el("span.tile-flag", pill(s.flag, s.tone, { icon: s.icon, loud: true }));
   const state = { "data-tone": s.tone, "data-away": s.away, "aria-pressed": String(open) };
   return el("li", el("button.tile", { type: "button", id: `tile-${p.name}`, ...state, onclick: press },

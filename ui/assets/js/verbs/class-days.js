@@ -64,7 +64,7 @@ async function estimateDialog({ form, target = "", body, hint, ...options }) {
           `Raise the maximum to ${machines}`,
           /** @type {object} */ ({
             press: async () =>
-              reportSaved(await ask({ form: "renting", zone: browserZone, fields: { max: machines } }, "api/form")) && update(),
+              reportSaved(await ask({ form: "spending", zone: browserZone, fields: { max: machines } }, "api/form")) && update(),
           }),
         ),
       ),

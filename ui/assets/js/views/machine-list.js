@@ -126,7 +126,7 @@ function rowData(machine) {
       Roles: purpose,
       Version: node?.version,
       "ID in the Verda console": rented?.container ? rented.instance : rental?.name,
-      "ID in commands": rental && machine.name,
+      "ID in commands": rented?.container && machine.name,
     },
     failure: rented?.failure,
     log: rented?.log,

@@ -6,6 +6,7 @@ import { more, section } from "../parts/card.js";
 import { followPlan, plan } from "../plan.js";
 import { view } from "../store.js";
 import { addGpu } from "../verbs/add-gpu.js";
+import { setBudget } from "../verbs/renting.js";
 import { addStandby } from "../verbs/standby.js";
 import { count, span } from "../words.js";
 import { drawMachines, machineList } from "./machine-list.js";
@@ -17,7 +18,7 @@ export const title = "Machines";
 const noGpus = el("p.verdict.quiet", "No GPU is connected at the moment.");
 const machinesCard = section("All machines", [noGpus, machineList],
   button("Add a GPU", { icon: "plus", look: "main", acts: true, press: addGpu }),
-  more("all machines", [{ words: "Add a standby", hint: "A computer that can continue the class if the server is lost.", run: addStandby }]));
+  more("all machines", [{ words: "Budget and GPUs", run: setBudget }, { words: "Add a standby", hint: "A computer that can continue the class if the server is lost.", run: addStandby }]));
 
 const paidNote = el("p.verdict.quiet");
 const paidServices = section("Paid services", paidNote);

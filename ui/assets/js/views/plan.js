@@ -33,8 +33,9 @@ const page = el("div.page",
     el("div.stack", costsCard,
       section("Timetable", [risks, steps, rented], act("Plan class days", verbs.planDay, { icon: "plus", look: "main" }),
         more("the timetable", [{ words: "Add a step", hint: "Schedule a class mode or a warm-up.", run: verbs.addStep }]))),
-    el("div.stack", rentingCard, courseCard)),
-  section("Rehearsal", [el("p.verdict.quiet", "Runs each template on a GPU, so that you find problems before class."), rehearsalReport], begin),
+    el("div.stack", rentingCard,
+      section("Rehearsal", [el("p.verdict.quiet", "Runs each template on a GPU, so that you find problems before class."), rehearsalReport], begin),
+      courseCard)),
   archiveCards);
 
 export function mount(main) {

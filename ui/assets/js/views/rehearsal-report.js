@@ -72,7 +72,7 @@ const drawStep = (step) =>
 
 /** @param {API.RentCheck} check */
 function drawRental(check) {
-  const cost = showSums(check.cost, plan.costs.display);
+  const cost = check.result !== "running" && showSums(check.cost, plan.costs.display);
   rentalNote.textContent = joined([
     `${day(check.began)}, ${clock(check.began)}`,
     span(check.millis),
