@@ -169,3 +169,19 @@ func TestRevokedVerdaCredentialsReopenTheChecklist(t *testing.T) {
 	awaitCardStatus(board, "verda", "Connected")
 	awaitTick(t, board, "gpu")
 }
+
+func TestTheCardsOfARentalShareItsNumber(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	account := rented.NewAccount(t, "--comfyui-url=sketch,sketch")
+	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway,gpu", Hall: e2e.Hall(t), Name: "mello", Env: account.Env, Args: []string{"--comfyui-url=sketch"}})
+	account.AddSharedVolume("models", "FIN-02", 200)
+	board := instructor(t, a)
+	board.Screen(1440, 900, false)
+	turnOnRenting(t, board)
+	awaitMachineState(board, "mello", "idle")
+	awaitMachineState(board, rentOnDashboard(t, board, account), "idle")
+	chooseFrom(board, "Actions for GPU 2 card 2", "Pause new jobs")
+	board.When(`/mello\s+GPU 1[^]*GPU 2 card 1\s+Idle\s+GPU 2 card 2\s+Paused/.test(document.querySelector(".machines").innerText)`)
+	look(t, board, "machines-cards")
+}

@@ -70,7 +70,7 @@ func (c *realClass) downloadModels(t *testing.T, board *browser.Page) {
 		c.admin(t, "/api/status", &view)
 		return len(view.Templates) > 0 && !slices.ContainsFunc(view.Templates, func(t struct{ Runs []string }) bool { return len(t.Runs) == 0 })
 	})
-	waitFor(t, board, "the page shows it", `!document.body.innerText.includes("Can't run")`)
+	waitFor(t, board, "the page shows it", `!/Can't run|Not ready yet/.test(document.body.innerText)`)
 	c.screenshot(board, "models-downloaded")
 }
 

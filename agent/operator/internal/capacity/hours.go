@@ -68,7 +68,7 @@ func describeTotal(table operations.Table, hours status.RentedHours, price jobs.
 	case !priced:
 		sentences = append(sentences, "Verda's price isn't available yet.")
 	case budget.IsSet() && budget.Currency == currency && cost > left:
-		sentences = append(sentences, "That is more than the "+status.Money(budget.AsEntered(left))+" left in the budget.")
+		sentences = append(sentences, "That is more than the "+status.MoneyAt(left, currency, table.Ledger.Display)+" left in the budget.")
 	}
 	if priced {
 		sentences = append(sentences, "That assumes "+status.MoneyAt(price.Hour, currency, table.Ledger.Display)+" per machine per hour, without storage.")

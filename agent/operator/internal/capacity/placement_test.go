@@ -239,8 +239,8 @@ func TestEachReasonForNotRentingHasItsOwnFix(t *testing.T) {
 		{condition.VerdaRejected, 401, `{"code":"unauthorized_request","message":"Invalid client"}`, "Replace credentials"},
 		{condition.RentingNoFunds, 402, `{"code":"insufficient_funds","message":"Not enough funds"}`, "Open Verda console"},
 		{condition.RentingOverQuota, 400, `{"code":"invalid_request","message":"GPU quota exceeded"}`, "Open Verda console"},
-		{condition.RentingSoldOut, 503, `{"code":"service_unavailable","message":"Not enough resources"}`, "Renting settings"},
-		{condition.RentingFailing, 400, `{"code":"something_new","message":"No"}`, "Renting settings"},
+		{condition.RentingSoldOut, 503, `{"code":"service_unavailable","message":"Not enough resources"}`, "Budget and GPUs"},
+		{condition.RentingFailing, 400, `{"code":"something_new","message":"No"}`, "Budget and GPUs"},
 	} {
 		t.Run(c.kind.Code, func(t *testing.T) {
 			inWorkshop(t, func(w *workshop) {

@@ -124,7 +124,7 @@ func TestTimetableChangesShowTheRentedHoursAndTheirCost(t *testing.T) {
 		w.wantWords(w.order(move), "3 machines from", "28.5 hours of machine time, costing about 85.50 EUR")
 		w.order(status.Order{Verb: "cost/rate", Amount: "2 AUD"})
 		w.order(status.Order{Verb: "cost/budget", Amount: "50 EUR"})
-		w.wantWords(w.order(status.Order{Verb: "timetable/skip", Step: w.stepAt("09:00")}), "no change", "(171.00 AUD)", "more than the 50.00 EUR left")
+		w.wantWords(w.order(status.Order{Verb: "timetable/skip", Step: w.stepAt("09:00")}), "no change", "about 171.00 AUD", "more than the 100.00 AUD left")
 		w.wantWords(w.order(status.Order{Verb: "timetable/skip", Step: w.stepAt("08:30")}), "rents no machines")
 	})
 }
