@@ -1562,11 +1562,13 @@ declare namespace API {
     reason?: Problem;
     needs?: string;
     offer?: string;
+    notice?: string;
   };
   type Checkup = {
     level: string;
     words: string;
     findings: Array<Finding> | null;
+    not_checked?: Array<string>;
   };
   type ClassDay = {
     at: number;
@@ -1949,6 +1951,7 @@ declare namespace API {
     level: string;
     what: string;
     cure?: string;
+    short?: string;
     unchecked?: boolean;
     code?: string;
     subject?: Subject;
@@ -2508,6 +2511,7 @@ declare namespace API {
     not_in_eu: boolean;
     models: Array<string> | null;
     restricted: boolean;
+    notice?: string;
   };
   type PreviewModel = {
     folder: string;
@@ -2776,6 +2780,7 @@ declare namespace API {
     vram: number;
     files: number;
     unplayed: number;
+    flat?: boolean;
     words: string;
     cure?: string;
     summary?: string;
@@ -3050,6 +3055,7 @@ declare namespace API {
     problem?: Problem;
     capture?: Capture;
     purpose?: string;
+    flat?: boolean;
   };
   type TemplateadminAdded = {
     name: string;
@@ -3148,6 +3154,12 @@ declare namespace API {
     modified: number;
     template?: boolean;
   };
+  type Verdict = {
+    words: string;
+    checked?: number;
+    outdated?: boolean;
+    unconfirmed?: boolean;
+  };
   type View = {
     schema_version: number;
     now: number;
@@ -3172,6 +3184,8 @@ declare namespace API {
     paid_on_gpus: PaidUse;
     readiness?: Array<Problem>;
     checklist?: Array<ChecklistStep>;
+    problems?: Array<Finding>;
+    verdict?: Verdict;
     machines?: Array<Machine>;
     standbys?: Array<StandbyServer>;
     machine_names?: Record<string, string>;

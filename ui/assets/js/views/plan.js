@@ -10,7 +10,6 @@ import { dateOf, moveDay, removeDay } from "../verbs/class-days.js";
 import * as verbs from "../verbs/plan.js";
 import { rehearse, rehearseOnRental } from "../verbs/rehearse.js";
 import { clock, count, day } from "../words.js";
-import { checkReadiness, refreshReadiness } from "./attention.js";
 import { archiveCards, courseCard, drawCourse } from "./course.js";
 import { costsCard, drawCosts } from "./costs.js";
 import { fixButtons, problemRow } from "./fixes.js";
@@ -41,7 +40,6 @@ const page = el("div.page",
 export function mount(main) {
   main.replaceChildren(page);
   rehearsalReport.before(attemptPanel); // The checklist shows it too.
-  if (!view.head.course?.ended) checkReadiness();
   draw();
   followPlan(page, draw);
 }
@@ -87,7 +85,6 @@ function timetableRows() {
 
 export function draw() {
   drawCourse();
-  refreshReadiness();
   parts(begin, [
     ["rehearse", !isRehearsing(), () => act("Rehearse", rehearse, { icon: "play" })],
     ["more", !isRehearsing() && view.head.renting, () => more("the rehearsal", [{ words: "Rehearse on a newly rented GPU", run: rehearseOnRental }])],
