@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -18,11 +19,12 @@ func AsAssistant(r *http.Request) *http.Request {
 func viewFor(r *http.Request, v status.View) status.View {
 	if r.Context().Value(assistantKey{}) != nil {
 		v.Readiness, v.Checklist, v.Problems, v.Verdict = nil, nil, nil, status.Verdict{}
+		v.Display = operations.DisplayRate{}
 	}
 	return v
 }
 
 // isHidden reports whether viewFor leaves a section out.
 func isHidden(ctx context.Context, section string) bool {
-	return ctx.Value(assistantKey{}) != nil && slices.Contains([]string{"readiness", "checklist", "problems", "verdict"}, section)
+	return ctx.Value(assistantKey{}) != nil && slices.Contains([]string{"readiness", "checklist", "problems", "verdict", "display"}, section)
 }
