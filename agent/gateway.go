@@ -196,7 +196,7 @@ func (a *clusterStage) anyWebAddress() (string, error) {
 			return spare, nil
 		}
 		if a.cfg.Standby() && !slices.ContainsFunc(a.node.Gateways(), a.node.Here) {
-			return "", cluster.Errorf(cluster.Conflict, "The standby has no public address. Turn on its spare address under Machines > Standby, or replace the server.")
+			return "", cluster.Errorf(cluster.Conflict, "The standby has no public address. Turn on its spare address under Setup > Machines, or replace the server.")
 		}
 	}
 	if url := a.publicAddress(); url != "" {

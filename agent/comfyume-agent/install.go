@@ -154,7 +154,7 @@ func currentDomain(ctx context.Context, t *terminal, g *grammar, cfg *config.Con
 // nextSteps says how to continue after an installation.
 func nextSteps(cfg *config.Config, found status.Checkup) []string {
 	if cfg.Standby() {
-		return []string{"Follow its progress on the dashboard, under Machines > Standby.", "Keep this computer awake and online during class."}
+		return []string{"Follow its progress on the dashboard, under Setup > Machines.", "Keep this computer awake and online during class."}
 	}
 	lacks, noBackups := map[string]bool{}, false
 	for _, f := range found.Findings {

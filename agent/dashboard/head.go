@@ -100,7 +100,7 @@ func (v *Core) survives(s consensus.Status) (detail, summary string) {
 				standby[0], limit = n.Name, ""
 			}
 			if v.Node.IsStandby(srv.Node) {
-				limit = " Machines > Standby shows what it could take over."
+				limit = " Setup > Machines shows what it could take over."
 			}
 		}
 	}

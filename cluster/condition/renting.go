@@ -13,12 +13,12 @@ var editRenting = action("renting-settings", "renting.turn-on", "Budget and GPUs
 var openVerdaConsole = status.Button{Action: "open-link", Label: "Open Verda console", Link: "https://console.verda.com"}
 
 // adviceForSoldOut begins with what is in stock.
-const adviceForSoldOut = "{value}. The workshop will keep trying. To use a machine that is in stock, change the highest hourly price or spot in the renting settings."
+const adviceForSoldOut = "{value}. The workshop will keep trying. To use a machine that is in stock, change the highest hourly price or spot in Budget and GPUs."
 
 // WithWideningOffer makes approving a price the fix for a lack of stock. It is for settings that
 // only allow the listed GPU types.
 func WithWideningOffer(p status.Problem, stock string) status.Problem {
-	p.Advice = stock + ". Set a highest hourly price in the renting settings. The workshop can then rent any GPU that fits and, for a class, use other locations."
+	p.Advice = stock + ". Set a highest hourly price in Budget and GPUs. The workshop can then rent any GPU that fits and, for a class, use other locations."
 	p.Cure, p.Button = p.Advice, action("widen-renting", "renting.turn-on", "Allow other GPUs")
 	return p
 }
@@ -106,7 +106,7 @@ var (
 		Code: "renting-failing", Level: status.Warn, Blocks: status.BlocksRenting, Notify: "renting",
 		Title:   "Can't rent a GPU machine",
 		Summary: "A GPU machine is needed but couldn't be rented: {value}.",
-		Advice:  "The workshop will keep trying. If this continues, check the renting settings and your account in the Verda console.",
+		Advice:  "The workshop will keep trying. If this continues, check Budget and GPUs and your account in the Verda console.",
 		Button:  editRenting, Alternative: openVerdaConsole,
 	})
 	RentingSoldOut = declare(Kind{
@@ -148,7 +148,7 @@ var (
 		Code: "renting-without-volume", Level: status.Warn, Notify: "stock",
 		Title:   "Renting without the shared volume",
 		Summary: "{Detail}",
-		Advice:  "The Machines page shows what failed. Once that is fixed, save the renting settings, and the next machine will try the volume again.",
+		Advice:  "The Machines page shows what failed. Once that is fixed, save Budget and GPUs, and the next machine will try the volume again.",
 		Button:  viewRented, Alternative: editRenting,
 	})
 	VolumeDetached = declare(Kind{
@@ -162,14 +162,14 @@ var (
 		Code: "less-memory-than-rehearsed", Level: status.Warn,
 		Title:   "Less GPU memory than you rehearsed with",
 		Summary: "The GPU for your class may run out of memory: {value}.",
-		Advice:  "Rehearse again on this GPU, or allow the larger one in the renting settings.",
+		Advice:  "Rehearse again on this GPU, or allow the larger one in Budget and GPUs.",
 		Button:  editRenting,
 	})
 	RentalOverPrice = declare(Kind{
 		Code: "rental-over-price", Level: status.Warn, Notify: "price {name}",
 		Title:   "{name} costs more than your price",
 		Summary: "{Detail}",
-		Advice:  "It is kept while it is needed. Release it to have a cheaper machine rented, or raise the price in the renting settings.",
+		Advice:  "It is kept while it is needed. Release it to have a cheaper machine rented, or raise the price in Budget and GPUs.",
 		Button:  viewRented, Alternative: editRenting,
 	})
 	RentingUnaffordable = declare(Kind{
@@ -229,28 +229,28 @@ var (
 		Code: "dry-run-failed", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "dry run {name}", Check: CheckRenting,
 		Title:   "Can't rent {label}",
 		Summary: "No GPU machine can be rented: {value}.",
-		Advice:  "Correct this in the renting settings or the Verda console.",
+		Advice:  "Correct this in Budget and GPUs or the Verda console.",
 		Admin:   cure.FixRenting, Button: editRenting,
 	})
 	DryRunTypeFailed = declare(Kind{
 		Code: "dry-run-type-failed", Level: status.Warn, Notify: "dry run {name}", Check: CheckRenting,
 		Title:   "Can't rent {label}",
 		Summary: "The workshop can't rent {label}: {value}.",
-		Advice:  "Choose another GPU type or image in the renting settings.",
+		Advice:  "Choose another GPU type or image in Budget and GPUs.",
 		Admin:   cure.FixRenting, Button: editRenting,
 	})
 	DryRunNoLocation = declare(Kind{
 		Code: "dry-run-no-location", Level: status.Warn, Notify: "dry run location", Check: CheckRenting,
 		Title:   "No machines in {name}",
 		Summary: "Verda offers no machines in the location that your renting settings require.",
-		Advice:  "Choose another location or shared volume in the renting settings.",
+		Advice:  "Choose another location or shared volume in Budget and GPUs.",
 		Admin:   cure.FixRenting, Button: editRenting,
 	})
 	DryRunSmallDisk = declare(Kind{
 		Code: "dry-run-small-disk", Level: status.Warn, Notify: "dry run space", Check: CheckRenting,
 		Title:   "The models won't fit",
 		Summary: "{Detail}",
-		Advice:  "Clear the disk size in the renting settings to have it sized for the models.",
+		Advice:  "Clear the disk size in Budget and GPUs to have it sized for the models.",
 		Admin:   cure.EnlargeDisk, Button: editRenting,
 	})
 	DryRunSmallVolume = declare(Kind{
@@ -264,7 +264,7 @@ var (
 		Code: "dry-run-unfinished", Level: status.Warn, Check: CheckRenting, Unchecked: true,
 		Title:   "Renting wasn't checked",
 		Summary: "The workshop couldn't check whether machines can be rented.",
-		Advice:  "Check again in a minute. If this continues, see Renting on the Machines page.",
+		Advice:  "Check again in a minute. If this continues, see Renting on the Plan page.",
 		Admin:   cure.RepeatTheDryRun, Button: viewRenting,
 	})
 )
@@ -275,14 +275,14 @@ var (
 		Code: "containers-paused", Level: status.Fail, Blocks: status.BlocksRenting, Notify: "renting paused",
 		Title:   "Containers are paused",
 		Summary: "{Detail}",
-		Advice:  "Check the deployment in the Verda console, or choose Machines in the renting settings.",
+		Advice:  "Check the deployment in the Verda console, or choose Machines in Budget and GPUs.",
 		Admin:   cure.CheckScaling, Button: editRenting,
 	})
 	ContainersLimited = declare(Kind{
 		Code: "containers-limited", Level: status.Warn, Blocks: status.BlocksRenting, Notify: "renting",
 		Title:   "Can't add another container",
 		Summary: "The workshop is using fewer containers than it needs, because {value}.",
-		Advice:  "It will keep trying. To get more GPUs now, choose Machines in the renting settings.",
+		Advice:  "It will keep trying. To get more GPUs now, choose Machines in Budget and GPUs.",
 		Button:  editRenting, Alternative: openVerdaConsole,
 	})
 	ContainerNotStarting = declare(Kind{
@@ -360,7 +360,7 @@ var (
 		Code: "maximum-below-timetable", Level: status.Warn,
 		Title:   "Machine limit is below the timetable",
 		Summary: "{Detail}",
-		Advice:  "Raise the maximum in the renting settings, or plan fewer machines.",
+		Advice:  "Raise the maximum in Budget and GPUs, or plan fewer machines.",
 		Button:  editRenting, Alternative: viewTimetable,
 	})
 	BackgroundTaskFailing = declare(Kind{

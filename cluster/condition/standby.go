@@ -24,14 +24,14 @@ var (
 		Code: "standby-incomplete", Level: status.Warn, Steps: []string{"standby"},
 		Title:   "The standby isn't ready",
 		Summary: "The standby, {node}, couldn't take over everything yet.",
-		Advice:  "See Machines > Standby for what is missing.",
+		Advice:  "See Setup > Machines for what is missing.",
 		Button:  viewStandby,
 	})
 	SpareAddressFailing = declare(Kind{
 		Code: "spare-address-failing", Level: status.Warn, Steps: []string{"standby"},
 		Title:   "The spare address isn't working",
 		Summary: "Participants couldn't reach {node} at its spare address.",
-		Advice:  "A new address can take ten minutes to work. See Machines > Standby for the cause.",
+		Advice:  "A new address can take ten minutes to work. See Setup > Machines for the cause.",
 		Button:  viewStandby,
 	})
 )

@@ -4,9 +4,9 @@ package cure
 const (
 	NameImage       Cure = "In the renting settings, enter an Ubuntu image with CUDA from that list, or clear the image to have one chosen."
 	UpgradeForImage Cure = "Naming an image requires this version on every machine. Upgrade the others first."
-	FixRenting      Cure = "Correct this in the renting settings or the Verda console."
+	FixRenting      Cure = "Correct this in Budget and GPUs or the Verda console."
 	EnlargeVolume   Cure = "Enlarge the shared volume in the Verda console, or remove templates that you don't need."
-	EnlargeDisk     Cure = "Clear the disk size in the renting settings (--disk=0) to have it sized for the models."
+	EnlargeDisk     Cure = "Clear the disk size in Budget and GPUs (--disk=0) to have it sized for the models."
 	CheckAtVerda    Cure = "Check it in the Verda console, and delete it there if you don't need it."
-	RepeatTheDryRun Cure = "Check again in a minute. If this continues, see Renting on the Machines page."
+	RepeatTheDryRun Cure = "Check again in a minute. If this continues, see Renting on the Plan page."
 )

@@ -56,7 +56,11 @@ func RentalState(v status.View, rental status.RentedMachine) string {
 	if !rental.Stage.Active() {
 		m.Detail = rental.Words
 	}
-	return stateName(m.Activity) + "\t" + Dash(strings.Join(machineNotes(m), "; "))
+	notes := machineNotes(m)
+	if name := v.MachineNames[rental.Name]; name != "" {
+		notes = append(notes, "shown as "+name)
+	}
+	return stateName(m.Activity) + "\t" + Dash(strings.Join(notes, "; "))
 }
 
 // WithMachineStates returns a copy of the workers with the states of the machine list, instead of their processes' phases.

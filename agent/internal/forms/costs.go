@@ -87,6 +87,14 @@ func editedRate(in *input) string {
 	})
 }
 
+// refuseRaiseByRate keeps an edit of only the rate from raising what may be spent.
+func refuseRaiseByRate(in *input, amountField string, b operations.Budget) {
+	rate, err := typed.Rate(editedRate(in), typed.Currencies{Default: b.EnteredCurrency})
+	if err == nil && in.text[amountField] == in.current.Fields[amountField] && float64(b.EnteredAmount)*micros > float64(b.Amount+1)*float64(rate.Micros) {
+		in.note(cluster.Errorf(cluster.Conflict, "This rate would raise your budget above %s. To confirm that, enter the amount as %s.", status.Money(b.Amount, b.Currency), status.Money(b.Entered())))
+	}
+}
+
 func (s *session) budget(ctx context.Context) (form, error) {
 	plan, err := s.Planner.Do(ctx, status.Order{})
 	c := plan.Costs
@@ -100,6 +108,7 @@ func (s *session) budget(ctx context.Context) (form, error) {
 	// A budget that counts nothing is only a suggestion, so that saving it unchanged converts it.
 	return form{Values{values, was.IsSet() && was.Currency == billing}, func(in *input) (string, error) {
 		o := status.Order{Verb: "cost/budget", Amount: money(in, typed.Amount), Name: required(in, "from", typed.Currency), Rate: editedRate(in)}
+		refuseRaiseByRate(in, "amount", was)
 		if in.text["since"] != values["since"] || !was.IsSet() {
 			since, err := typed.Date(in.text["since"], s.zone, s.now)
 			in.note(err)

@@ -33,6 +33,12 @@ func TestDialogsReopenInTheBudgetsCurrency(t *testing.T) {
 		if _, err := s.Save(t.Context(), request(form, fields{"rate": "1,7"})); err != nil || last.Amount != "0.2 AUD" || last.Rate != "1,7" {
 			t.Errorf("%s sent %+v, %v", form, last, err)
 		}
+		if _, err := s.Save(t.Context(), request(form, fields{"rate": "1.2"})); err == nil || last.Verb != "" {
+			t.Errorf("%s let a rate raise the budget: %+v", form, last)
+		}
+		if _, err := s.Save(t.Context(), request(form, fields{"rate": "1.2", amount: "0.20 AUD"})); err != nil {
+			t.Errorf("%s refused the confirmation: %v", form, err)
+		}
 		if _, err := s.Save(t.Context(), request(form, fields{amount: "300 NZD"})); err != nil || last.Rate != "" {
 			t.Errorf("%s applied the rate of AUD to NZD: %+v, %v", form, last, err)
 		}

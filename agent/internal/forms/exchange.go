@@ -86,3 +86,12 @@ func (e exchange) readBudget(text string, stored operations.Budget) (typed.Money
 	}
 	return typed.Amount(text, typed.Currencies{Default: e.currency()})
 }
+
+// billedBudget returns a typed budget in the billing currency, if it can be read.
+func (e exchange) billedBudget(text string, stored operations.Budget) (billed int64, known bool) {
+	amount, err := e.readBudget(text, stored)
+	if err == nil {
+		billed, err = e.billed(amount)
+	}
+	return billed, err == nil
+}

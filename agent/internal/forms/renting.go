@@ -75,6 +75,7 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	return form{Values{values, was.On}, func(in *input) (string, error) {
 		next := s.readRenting(in, was, exchange{From: billing})
 		o := status.Order{Verb: "renting/on", Renting: &next, Rate: editedRate(in)}
+		refuseRaiseByRate(in, "budget", plan.Costs.Budget)
 		if in.edited("budget", "rate") {
 			amount, err := typed.Amount(in.text["budget"], typed.Currencies{Default: currency})
 			in.note(err)

@@ -14,6 +14,13 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
+// dropOutdatedEntry forgets the amount that was entered if the budget is worth less at today's rate.
+func dropOutdatedEntry(c *status.Costs) {
+	if b := &c.Budget; b.EnteredCurrency == c.Display.Currency && exchange(c.Display).shown(b.Amount)+cent < b.EnteredAmount {
+		b.EnteredAmount, b.EnteredCurrency = 0, ""
+	}
+}
+
 // spendingFields returns the saved values of Budget and GPUs, in the instructor's currency.
 func (s *session) spendingFields(plan status.Plan) fields {
 	c, values := plan.Costs, rentingFields(plan)
@@ -63,10 +70,8 @@ func raisedLimits(plan status.Plan, text fields, unit exchange) string {
 			raised = append(raised, fmt.Sprintf("%s from %s to %s", what, status.Money(was, unit.From), status.Money(next, unit.From)))
 		}
 	}
-	if amount, err := unit.readBudget(text["budget"], plan.Costs.Budget); err == nil && plan.Costs.Budget.Currency == unit.From {
-		if next, err := unit.billed(amount); err == nil {
-			compare("your budget", plan.Costs.Budget.Amount, next)
-		}
+	if next, known := unit.billedBudget(text["budget"], plan.Costs.Budget); known && plan.Costs.Budget.Currency == unit.From {
+		compare("your budget", plan.Costs.Budget.Amount, next)
 	}
 	if price, err := unit.readPrice(text["price"], plan.Renting.MaxPrice); err == nil && text["rent"] == "true" {
 		compare("your highest price", plan.Renting.MaxPrice.Hour, price.Hour)
@@ -76,6 +81,7 @@ func raisedLimits(plan status.Plan, text fields, unit exchange) string {
 
 func (s *session) spending(ctx context.Context) (form, error) {
 	plan, err := s.Planner.Do(ctx, status.Order{})
+	dropOutdatedEntry(&plan.Costs)
 	return form{Values{s.spendingFields(plan), true}, func(in *input) (string, error) {
 		unit := readExchange(in)
 		if billed := plan.Costs.Currencies; len(billed) > 0 && !slices.Contains(billed, unit.From) {
@@ -105,6 +111,9 @@ func (s *session) spending(ctx context.Context) (form, error) {
 				rate.Amount = typed.Money{Micros: unit.Rate, Currency: unit.Currency}.String()
 			}
 			_, err = s.order(ctx, in, rate)
+			if o.Renting == nil {
+				words = "" // They give the previous rate.
+			}
 		}
 		return cmp.Or(words, "Saved."), err
 	}}, err
@@ -137,6 +146,7 @@ func (s *session) budgetOrder(in *input, c status.Costs, unit exchange) (o statu
 
 // previewSpending converts the amounts that haven't been edited at the edited rate, and adds advice.
 func (s *session) previewSpending(ctx context.Context, plan status.Plan, edits fields) (RentingPreview, error) {
+	dropOutdatedEntry(&plan.Costs)
 	saved := s.spendingFields(plan)
 	in := &input{text: maps.Clone(saved), current: Values{Fields: saved}}
 	if amount, err := typed.Amount(edits["budget"], typed.Currencies{}); err == nil && saved["currency"] == saved["from"] {
@@ -157,5 +167,14 @@ func (s *session) previewSpending(ctx context.Context, plan status.Plan, edits f
 	}
 	p.Raises = raisedLimits(plan, in.text, unit)
 	p.questionRate()
+	if billed, known := unit.billedBudget(in.text["budget"], plan.Costs.Budget); known {
+		p.Budget = status.Sums{unit.From: billed}
+		if billed <= plan.Costs.Used && !in.edited("since") {
+			p.warn("budget", "You have already spent this much, so paid machines won't accept jobs.")
+		}
+	}
+	if in.text["since"] > s.date(s.view.Now) {
+		p.warn("budget", "The budget starts on a later date, so it doesn't limit what you spend until then.")
+	}
 	return p, nil
 }

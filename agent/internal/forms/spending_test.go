@@ -3,6 +3,7 @@ package forms
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -52,6 +53,17 @@ func TestSpendingKeepsWhatWasNotEditedAndAsksBeforeARateRaisesIt(t *testing.T) {
 		_, err := s.Save(t.Context(), request("spending", c.edits))
 		if err == nil && got != c.want || err != nil && (got != "" || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%v: got %s, %v, want %s", c.edits, got, err, c.want)
+		}
+	}
+}
+
+func TestATypedPriceIsShownAgainAtAnyRate(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 2000 {
+		unit := exchange{From: "EUR", Currency: "AUD", Rate: micros/2 + random.Int64N(micros<<random.IntN(9))}
+		text := moneyText((1 + random.Int64N(100_000)) * cent)
+		if price, err := unit.readPrice(text, jobs.Price{}); err != nil || unit.priceText(price.Hour) != text {
+			t.Fatalf("%+v: %s became %s, %v", unit, text, unit.priceText(price.Hour), err)
 		}
 	}
 }

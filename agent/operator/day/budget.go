@@ -57,6 +57,9 @@ func (d *Money) SetBudget(ctx context.Context, o orders.Budget) (string, error) 
 	default:
 		return "", rateNeeded(table.Renting.Settings.On || o.FromVerda, billed[0], amount.Currency)
 	}
+	if o.OnlyRate && b.Currency == ledger.Budget.Currency {
+		b.Amount = min(b.Amount, ledger.Budget.Amount)
+	}
 	if rate.Rate > 0 && rate != ledger.Display {
 		if err := d.commitRate(ctx, rate); err != nil {
 			return "", err
@@ -148,6 +151,15 @@ func storedBudget(l operations.Ledger) operations.Budget {
 	return guess
 }
 
+// shownBudget returns the budget with the amount that the Plan page shows as its entered amount.
+func shownBudget(l operations.Ledger) operations.Budget {
+	b := storedBudget(l)
+	if l.Display.Rate > 0 && l.Display.From == b.Currency {
+		b.EnteredAmount, b.EnteredCurrency = world.Convert(b.Amount, l.Display), l.Display.Currency
+	}
+	return b
+}
+
 func (d *Money) commitBudget(ctx context.Context, b operations.Budget) error {
 	if b.Zero && (b.EnteredCurrency == "" || d.Level() < state.RentalDetailsLevel) {
 		if err := d.Agreed(ctx, operations.KindSetZeroBudget); err != nil {
@@ -191,8 +203,7 @@ func (d *Money) setRate(ctx context.Context, o orders.Amount) (string, error) {
 	b := storedBudget(table.Ledger)
 	if amount, currency := b.Entered(); b.IsSet() && currency == rate.Currency && (len(billed) == 0 || slices.Contains(billed, rate.From)) {
 		if next := converted(b, rate); next.Currency == b.Currency && next.Amount > b.Amount {
-			b.EnteredAmount = world.Convert(b.Amount, rate)
-			words += fmt.Sprintf(" Your budget stays at %s, which is now %s. To spend more, set the budget again.", status.Money(b.Amount, b.Currency), status.Money(b.Entered()))
+			words += fmt.Sprintf(" Your budget stays at %s, which is now %s. To spend more, set the budget again.", status.Money(b.Amount, b.Currency), status.MoneyAt(b.Amount, b.Currency, rate))
 		} else {
 			b = next
 			words += fmt.Sprintf(" Your budget of %s is now %s.", status.Money(amount, currency), status.Money(b.Amount, b.Currency))

@@ -162,7 +162,7 @@ func zoneOfDays(w *world.World, offset int) cluster.TimeZone {
 func (d *Money) Concerns() (out []status.Problem) {
 	t, bills := d.Operations(), d.bills()
 	l := t.Ledger
-	b, used := storedBudget(l), l.Used()
+	b, used := shownBudget(l), l.Used()
 	for _, mark := range []int64{100, 80, 50} {
 		if !b.IsSet() || used*100 < b.Amount*mark {
 			continue

@@ -65,7 +65,7 @@ func (d *Money) describeShortfall(t operations.Table, b bills, added ...keptMach
 		when = "during"
 	}
 	const unit = 1e6 // whole amounts keep the text from changing every second
-	budget := storedBudget(t.Ledger)
+	budget := shownBudget(t.Ledger)
 	missing, currency := budget.AsEntered(-left)
 	return fmt.Sprintf("the %s budget is expected to run out %s the class on %s. The timetable needs about %s more",
 		status.Money(budget.Entered()), when, d.TimeZone().In(time.UnixMilli(classes[i].From)).Format("Mon 2 Jan"), status.Money((missing+unit-1)/unit*unit, currency))

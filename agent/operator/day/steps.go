@@ -73,7 +73,7 @@ func (c *Clock) edit(ctx context.Context, offset int, change func(*draft) error)
 	}
 	notes := revised.notes
 	if limit := exceededMaximum(c.Operations().Renting.Settings, revised.machines); limit > 0 {
-		notes = append(notes, fmt.Sprintf("You planned %d machines, but the renting maximum is %d. Raise it in the renting settings.", revised.machines, limit))
+		notes = append(notes, fmt.Sprintf("You planned %d machines, but the renting maximum is %d. Raise it in Budget and GPUs.", revised.machines, limit))
 	}
 	switch {
 	case revised.dryRun:

@@ -182,6 +182,6 @@ func TestTheCardsOfARentalShareItsNumber(t *testing.T) {
 	awaitMachineState(board, "mello", "idle")
 	awaitMachineState(board, rentOnDashboard(t, board, account), "idle")
 	chooseFrom(board, "Actions for GPU 2 card 2", "Pause new jobs")
-	board.When(`/mello\s+GPU 1[^]*GPU 2 card 1\s+Idle\s+GPU 2 card 2\s+Paused/.test(document.querySelector(".machines").innerText)`)
+	board.When(`/mello\s+GPU 1[^]*GPU 2 card 1\s+Idle[\s–]+GPU 2 card 2\s+Paused/.test(document.querySelector(".machines").innerText)`)
 	look(t, board, "machines-cards")
 }

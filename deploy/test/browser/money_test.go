@@ -49,6 +49,16 @@ func TestTypingASuggestedAmountGivesThatAmount(t *testing.T) {
 	}
 	openRenting(board)
 	lookTwice("money-first-use")
+
+	// Saving before the suggested budget has followed an edit doesn't store an unseen amount.
+	board.Text(`((field) => {
+		field.value = "8";
+		field.dispatchEvent(new Event("input"));
+		document.querySelector("[data-yes]").click();
+		return "";
+	})(document.querySelector("[name=max]"))`)
+	board.WaitText("Check them, then save again")
+	setField(board, "Number of machines", "3")
 	confirm(t, board)
 
 	// A short course includes its weekend.
@@ -110,7 +120,7 @@ func TestTypingASuggestedAmountGivesThatAmount(t *testing.T) {
 	lookTwice("money-form")
 	t.Logf("the form has %d words", len(strings.Fields(board.Text(`document.querySelector("dialog").innerText`))))
 	unfoldAll(board)
-	if text := strings.ReplaceAll(board.Text("document.body.innerText"), "1 EUR = ", ""); strings.Contains(text, "EUR") {
+	if text := board.Text(`document.body.innerText.replace(/.*1 EUR (=|in) .*/g, "")`); strings.Contains(text, "EUR") {
 		t.Errorf("an amount isn't in her currency:\n%s", text)
 	}
 	keepBoth(board, "money-advanced", "[name=kind]")

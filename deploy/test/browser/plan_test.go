@@ -136,7 +136,7 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	board.WaitText("of your budget of 50.00 EUR.")
 	look(t, board, "timetable-estimate")
 	confirm(t, board)
-	board.WaitText("Up to 8.5 hours of machine time to come.")
+	board.WaitText("Up to 8.5 hours of machine time to come")
 	look(t, board, "timetable-day")
 
 	chooseFrom(board, "Actions for the timetable", "Add a step")

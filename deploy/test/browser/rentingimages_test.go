@@ -19,6 +19,7 @@ func TestAdminNamesAnImageThatWasNotRecognised(t *testing.T) {
 	openRenting(board)
 	setField(board, "Budget", "50")
 	setField(board, "GPU type", rentedType)
+	wait(board, settledForm)
 	board.ClickOn("dialog[open] [data-yes]", 1)
 	board.WaitText("Verda lists gpu-standard, cpu-standard")
 	keep(board, "renting-image-refused")

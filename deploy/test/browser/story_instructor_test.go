@@ -163,7 +163,7 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	board.WaitText("The class for " + date(3, "Mon 2 Jan") + ", 10:00 to 13:00")
 	s.show(t, board, "move-day")
 	confirm(t, board)
-	board.WaitText("10:00 to 13:00 · 2 GPU machines")
+	board.When(`/10:00 to 13:00\s+2 GPU machines/.test(document.body.innerText)`)
 	chooseFrom(board, "Actions for the class on "+date(3, "Monday 2 January"), "Show steps")
 	board.WaitText(date(3, "2 January") + ", 09:30")
 	waitForRows(9)
@@ -182,7 +182,11 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	film.WaitText("Raise hand")
 	board.ClickOn(`a[href="#plan"]`, 1)
 	chooseFrom(board, "Manage course", "End course")
-	machine := s.account.Live()[0].Hostname
+	var view struct {
+		Names map[string]string `json:"machine_names"`
+	}
+	s.admin(t, "/api/status", &view)
+	machine := view.Names[s.account.Live()[0].Hostname]
 	board.WaitText(machine)
 	board.WaitText("any minimum rental time is over")
 	s.screenshot(board, "end-course")

@@ -23,7 +23,7 @@ func TestSystemdStandbyCommand(t *testing.T) {
 			admin.JSON(t, "POST", "/standby/invite", struct{}{}, &invitation)
 			result := laptop.Try(invitation.Command)
 			t.Log(result.Output)
-			expectUpgradeOutput(t, result, 0, "Machines > Standby")
+			expectUpgradeOutput(t, result, 0, "Setup > Machines")
 		}
 		expectUpgradeOutput(t, server.Try(invitation.Command), 1, "already a web server")
 		systemd.Until(t, 2*time.Minute, "the standby is ready", func() error {

@@ -30,13 +30,10 @@ func (c *Controller) setRentingBudget(ctx context.Context, o orders.Spending) er
 		return nil
 	default:
 		amount.Micros, amount.Currency = ledger.Budget.Entered()
-		if rate, err := typed.Rate(o.Rate, typed.Currencies{Default: amount.Currency}); err == nil && ledger.Budget.EnteredCurrency != "" {
-			// A new rate alone never raises what may be spent.
-			amount.Micros = min(amount.Micros, world.Convert(ledger.Budget.Amount+1, operations.DisplayRate{Rate: rate.Micros}))
-		}
 	}
+	onlyRate := o.Amount == ""
 	o.Amount = amount.String()
-	_, err := c.Money.SetBudget(ctx, orders.Budget{Spending: o, Currency: currency, FromVerda: true})
+	_, err := c.Money.SetBudget(ctx, orders.Budget{Spending: o, Currency: currency, FromVerda: true, OnlyRate: onlyRate})
 	return err
 }
 

@@ -16,8 +16,8 @@ func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
 			{"300 AUD", "1.5", "300.00 AUD", "200.00 EUR"},
 			{"", "", "300.00 AUD", "200.00 EUR"},
 			{"", "2", "300.00 AUD", "150.00 EUR"},
-			{"", "1", "150.00 AUD", "150.00 EUR"},
-			{"", "2", "150.00 AUD", "75.00 EUR"},
+			{"", "1", "300.00 AUD", "150.00 EUR"},
+			{"", "2", "300.00 AUD", "150.00 EUR"},
 			{"100 AUD", "", "100.00 AUD", "50.00 EUR"},
 			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
 		} {
@@ -80,5 +80,6 @@ func TestAShortRentalIsNotExpectedToSpendTheBudget(t *testing.T) {
 		if c := w.plan().Costs; c.Hour["EUR"] == 0 || c.RunsOut != 0 {
 			w.t.Errorf("at %s per hour, the budget runs out at %d", c.Hour, c.RunsOut)
 		}
+		w.wantWords(w.order(status.Order{Verb: "renting/release", Name: "GPU 1"}), "then be deleted")
 	})
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 )
 
-const adviceForVolume = "Check the shared volume in the Verda console, then save the renting settings to try it again. " +
+const adviceForVolume = "Check the shared volume in the Verda console, then save Budget and GPUs to try it again. " +
 	"Only a scheduled class or a rehearsal can go without it, if you have set a highest hourly price and the models can be downloaded."
 
 // machineProblems reports rented machines that failed or are not going away.
@@ -99,12 +99,12 @@ func pauseProblems(o *observation, s *snapshot, zone cluster.TimeZone) (out []st
 	if o.Renting.On && o.Now-s.replicasFailed < o.replicaPause() {
 		out = append(out, condition.ContainersPaused.New(condition.Args{
 			Since:  s.replicasFailed,
-			Detail: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours (%d minutes during a class) or until you save the renting settings again", health.JoinLimit/minute, history.Memory/hour, history.ClassPause/minute),
+			Detail: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours (%d minutes during a class) or until you save Budget and GPUs again", health.JoinLimit/minute, history.Memory/hour, history.ClassPause/minute),
 		}))
 	}
 	if o.Renting.On && o.history().KeyExposed() {
 		return append(out, condition.ContainersPaused.New(condition.Args{
-			Detail: "a container couldn't hide its Tailscale key from ComfyUI, so it took no jobs and containers are paused. Choose Machines in the renting settings",
+			Detail: "a container couldn't hide its Tailscale key from ComfyUI, so it took no jobs and containers are paused. Choose Machines in Budget and GPUs",
 		}))
 	}
 	b := o.brake()
@@ -140,7 +140,7 @@ func (o *observation) activeProblems(row operations.Rented, s *snapshot) (out []
 	o.recordFailure(&row, s)
 	if row.Adopted && verdict.Failure != "" {
 		why := cause(verdict.Failure)
-		what := fmt.Sprintf("the adopted machine %s can't run jobs because %s, and is still billed at %s per hour", row.Name, why, status.Money(row.Price.Hour, row.Price.Currency))
+		what := fmt.Sprintf("the adopted machine %s can't run jobs because %s, and is still billed at %s per hour", row.Name, why, status.MoneyAt(row.Price.Hour, row.Price.Currency, o.table.Ledger.Display))
 		out = append(out, condition.AdoptedUnusable.New(condition.Args{Name: row.Name, Value: why, Detail: what + quoteFailure(row)}))
 	}
 	switch replacement, replaced := o.replacementOf(row.Name); {

@@ -76,7 +76,7 @@ func (c *Controller) describeEffects() (words string) {
 // findRented returns the row of a machine that has not been deleted, by its hostname or its name in the workshop.
 func findRented(renting operations.Renting, name string) (operations.Rented, error) {
 	i := slices.IndexFunc(renting.Machines, func(row operations.Rented) bool {
-		return row.Stage != operations.StageDeleted && row.Hosts(name)
+		return row.Stage != operations.StageDeleted && (row.Hosts(name) || row.Number > 0 && name == fmt.Sprint("GPU ", row.Number))
 	})
 	if i < 0 {
 		return operations.Rented{}, cluster.Errorf(cluster.NotFound, "This workshop has no rented or adopted machine named %.60q.", name)

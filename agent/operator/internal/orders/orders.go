@@ -130,6 +130,7 @@ type (
 		Spending
 		Currency  string `json:"name"` // the billing currency
 		FromVerda bool   `json:"-"`    // Currency has just been read from the account
+		OnlyRate  bool   `json:"-"`    // Amount is the stored one, so the limit must not rise
 	}
 	// Renting changes the renting settings.
 	Renting struct {

@@ -70,8 +70,13 @@ export async function formDialog({ form, target = "", title, create, yes = "Save
     yes: (!values.stored && create) || yes,
     body: body(values),
     do: async () => {
+      const seen = JSON.stringify(readFields(box));
       await settled?.();
       if (!box.open) return true;
+      if (JSON.stringify(readFields(box)) !== seen) {
+        toast("Other values changed with your last edit. Check them, then save again.", { bad: true });
+        return false;
+      }
       const edited = Object.entries(readFields(box)).filter(([name, text]) => !values.stored || text !== shown[name]);
       if (!edited.length && !saveUnchanged) return true;
       return complete(box) && reportSaved(await send(form, target, Object.fromEntries(edited)), saved && ((words) => saved(words, values)));

@@ -84,7 +84,7 @@ export const rehearseOnRental = operation("rental-check.start", async () => {
       el("p", "This rents the GPU that your class would get now, and releases it afterwards. It continues if you close this page."),
       missing && notice(`A full rehearsal isn't possible yet. ${missing}`),
       !missing && obstacle && notice(`${summary(obstacle)} Unless you've fixed this, a template may fail.`),
-      tooSmall && notice(`${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in the renting settings.`),
+      tooSmall && notice(`${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in Budget and GPUs.`),
       el("label", "What to test", scope),
       el(
         "p",

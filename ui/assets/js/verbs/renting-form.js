@@ -82,7 +82,7 @@ const noteLine = ({ text, warn, cost, per_machine, outcome }, display) =>
     warn ? "span.sub.tone" : "span.sub",
     { "data-tone": warn && "hold" },
     text,
-    cost?.hour > 0 && ` ${outcome ? "Each machine" : "That"} costs ${showHourly(cost, display)}.`,
+    cost?.hour > 0 && ` ${outcome ? "Each costs" : "That costs"} ${showHourly(cost, display)}.`,
     per_machine && ` That time costs about ${showSums(per_machine, display)} per machine.`,
   );
 
@@ -175,12 +175,14 @@ const mainField = (label, name, attributes) =>
 /** The form's body. Controls follow the server's suggestions and conversions until they are edited. */
 export class RentingForm {
   #following = new Set(["budget", "currency", "max", "price", "type1"]);
+  #rateEdited = false;
   #outdated = false;
   #tried = el("div", { "data-types": "tried" });
   #others = el("div", { "data-types": "others" });
   #outcome = el("div.outcome", { role: "status" });
   #raises = el("span");
   #currency = el("span");
+  #billed = el("span.sub");
   /** @type {HTMLInputElement} */
   #widen = el("input", { type: "checkbox" });
   /** @type {Promise<void> | undefined} Set while a preview is on its way. */
@@ -195,6 +197,7 @@ export class RentingForm {
   constructor({ renting, costs }, fields, preview, rent) {
     this.rent = rent;
     this.costs = costs;
+    this.saved = fields;
     this.running = (renting.machines ?? []).filter((row) => ["requested", "running"].includes(row.stage));
     const restricted = rent && renting.max_machines > 0 && !fields.price;
     this.#widen.checked = !restricted;
@@ -206,6 +209,7 @@ export class RentingForm {
         field("Billing currency", "from"),
         field("Exchange rate", "rate", { placeholder: "Such as 1.65" }),
       ),
+      this.#billed,
       notesFor("rate"),
     );
     currency.open = !fields.budget && !fields.rate;
@@ -255,12 +259,13 @@ export class RentingForm {
           rent && "GPU type, containers, storage",
           rent && advancedFields(renting, fields),
           field("Count spending from", "since", { type: "date" }),
+          !rent && notesFor("budget"),
         ),
       ),
       el(
         "p.sub",
         rent
-          ? "Tested only with a simulated Verda, so check its console after class. While your server is down, machines keep billing, and so do containers."
+          ? "Rentals are deleted when the budget is spent. Tested only with a simulated Verda, so check its console after class. While your server is down, machines keep billing, and so do containers."
           : "When the budget is spent, paid machines stop accepting jobs. You keep paying for your own until you delete them.",
       ),
     );
@@ -293,6 +298,9 @@ export class RentingForm {
     const { name, value } = /** @type {HTMLInputElement} */ (target);
     if (type === "input") this.#following.delete(name);
     if (type === "input" && name === "price") this.#widen.checked = Boolean(value);
+    this.#rateEdited ||= type === "input" && name === "rate";
+    if (type === "input" && name === "currency" && !this.#rateEdited)
+      this.#control("rate").value = value.toUpperCase() === this.saved.currency ? this.saved.rate : "";
     if (target === this.#widen) this.#following.add("price");
     this.#outdated = true;
     this.settled ??= this.#update();
@@ -321,11 +329,18 @@ export class RentingForm {
       control.value = fields[name];
       if (control.matches("input:focus")) control.select(); // Typing replaces the suggestion.
     }
-    const { used, budget } = this.costs;
+    const { used, budget, until } = this.costs;
     const details = {
-      budget: [currency, used > 0 && `${showMoney(used, budget.currency, display)} spent`],
+      budget: [
+        currency,
+        suggested.budget &&
+          `For ${until ? "your timetable" : "one day"}${used > 0 ? `, with ${showMoney(used, budget.currency, display)} spent` : ""}`,
+      ],
       max: ["at most", ""],
-      price: [`${currency} an hour`, ceiling?.hour > 0 && `Up to ${showMoney(ceiling.hour, ceiling.currency, display)} for all`],
+      price: [
+        `${currency} an hour`,
+        ceiling?.hour > 0 && `Up to ${showMoney(ceiling.hour, ceiling.currency, display)} for all, plus storage`,
+      ],
     };
     for (const hint of this.body.querySelectorAll("[data-hint]")) {
       const name = hint.dataset.hint,
@@ -334,6 +349,8 @@ export class RentingForm {
       hint.replaceChildren(suggested[name] ? `Suggested: ${suggested[name]}` : "", el("span.sub", fact));
     }
     this.#currency.textContent = display.rate ? `1 ${display.from} = ${display.rate / 1e6} ${currency}` : currency;
+    const billed = display.rate && preview.budget ? ` Your budget is then ${showSums(preview.budget, undefined)}.` : "";
+    this.#billed.textContent = `The rate is the value of 1 ${this.#control("from").value} in your currency.${billed}`;
     const question = raises ? `At this exchange rate, raise ${raises}` : "";
     if (question !== this.#raises.textContent) this.#control("confirm").checked = false;
     this.#raises.textContent = question;
@@ -353,6 +370,9 @@ export class RentingForm {
     const prices = Object.entries(kinds)
       .filter(([kind]) => expected?.[kind])
       .map(([kind, label]) => `${label}: ${showHourly(termsOf(expected[kind], spot).price, display)} for ${gpuName(expected[kind])}.`);
+    const outcome = notes.stock?.find((note) => note.outcome),
+      most = Number(this.#control("max").value);
+    if (outcome && most > 1) outcome.text += ` Up to ${most} of these are rented.`;
     notes.kind = [{ text: prices.join(" ") }, ...(notes.kind ?? [])];
     if (this.running.some((row) => Boolean(row.container) !== containers)) {
       const text = `This applies to new rentals. Running ${containers ? "machines" : "containers"} are kept until they are no longer needed, or you release them.`;

@@ -46,7 +46,7 @@ function showCommand(made) {
     yes: null,
     body: [
       (made.notes ?? []).map((note) => el("p.trouble", { "data-tone": "hold" }, note)),
-      el("p", "Paste it into Terminal on that computer, then follow its progress under Machines > Standby."),
+      el("p", "Paste it into Terminal on that computer, then follow its progress under Setup > Machines."),
       copyable(made.command, "Command", toast),
       el(
         "p.quiet",

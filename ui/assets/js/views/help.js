@@ -127,7 +127,7 @@ export const topics = () =>
       [
         "How do I limit what I spend?",
         "Set a budget, and plan each day so that rented GPUs are deleted after class. A machine that you rented by hand is billed until you delete it in the provider's console.",
-        ["Set budget", setBudget],
+        ["Budget and GPUs", setBudget],
         ["Plan class days", planDay],
       ],
       [

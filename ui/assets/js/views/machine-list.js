@@ -46,7 +46,7 @@ function rentalReasons({ name, rental, state }, rented) {
   if (plan?.rent_check?.result === "running" && plan.rent_check.machine === rental.name) return ["Will be deleted after the rehearsal"];
   return [
     plan?.renting?.wanted?.find((w) => [name, rental.name].includes(w.name))?.words,
-    rented?.keep_until > now() && `Kept until at least ${clock(rented.keep_until)}`,
+    rented?.keep_until > now() && `Until at least ${clock(rented.keep_until)}`,
   ];
 }
 
@@ -116,12 +116,12 @@ function rowData(machine) {
       machine.replica || rented?.container ? "Container" : rental ? `Verda ${rental.location}` : standby ? "Standby" : "Your own",
       present && node.disk >= 0 && `${node.disk}%`,
       machine.state !== "deleted" && price.hour > 0 && showMoney(price.hour, price.currency, view.display),
-      !rented?.container && // Its cost is recorded under its deployment, which is reused.
-        (price.hour > 0 || node?.spent > 0) &&
-        machineCost({ ...node, name: machine.name, currency: price.currency }, plan?.costs),
+      rented?.container
+        ? "See Plan" // Its cost is recorded under its deployment, which is reused.
+        : (price.hour > 0 || node?.spent > 0) && machineCost({ ...node, name: machine.name, currency: price.currency }, plan?.costs),
     ],
     facts: open && {
-      Disk: present && node.space && describeDisk(node.space),
+      "Disk space": present && node.space && describeDisk(node.space),
       "Disk needed": standby && bytes(standby.disk_needed),
       Roles: purpose,
       Version: node?.version,
@@ -187,8 +187,8 @@ const line = (name, state, activity, columns, menu) =>
     "tr",
     el("td", name),
     el("td.tight", pill(state.label, toneOf(state))),
-    el("td.activity", activity),
-    wideColumns.map((_, i) => el("td.extra", columns[i] || (columns.length > 0 && el("span.quiet", "–")))),
+    el("td.activity", activity.flat(Infinity).some(Boolean) ? activity : el("span.quiet.none", "–")),
+    wideColumns.map((_, i) => el("td.extra", columns[i] || el("span.quiet", "–"))),
     el("td.tight", menu),
   );
 

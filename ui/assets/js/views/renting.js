@@ -38,11 +38,17 @@ function summarise({ connected, on, deployment, replicas, target_wait_seconds: w
 }
 
 /** @type {(renting: API.Renting, costs: API.Costs) => object[]} */
-const limitsOf = ({ on, containers, deployment, max_machines, max_price: price, balance }, { display }) =>
+const limitsOf = ({ on, containers, deployment, max_machines, max_price: price, balance }, { display, forecast, spent }) =>
   [
     on && { name: containers || deployment ? "Containers" : "Machines", value: String(max_machines), note: "At most" },
     on && price?.hour && { name: "Highest price", value: showMoney(price.hour, price.currency, display), note: "An hour, each" },
-    { name: "Verda balance", value: showSums(balance, display) || "Unknown", note: "Prepaid" },
+    {
+      name: "Verda balance",
+      value: showSums(balance, display) || "Unknown",
+      note: Object.entries(balance).some(([currency, left]) => left < forecast[currency] - (spent[currency] ?? 0))
+        ? "Prepaid. Your timetable needs a top-up."
+        : "Prepaid",
+    },
   ].filter(Boolean);
 
 /** @type {(renting: API.Renting) => Row[]} Most problems are already under Needs attention. */
@@ -102,7 +108,16 @@ export function drawRenting() {
   parts(actions, [
     ["connect", (renting && !renting.connected) || null, () => action("Connect Verda", () => editConnection("verda"))],
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
-    ["more", on || null, () => more("renting", [{ words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() }])],
+    [
+      "more",
+      on || null,
+      () =>
+        more("renting", [
+          { words: "Budget and GPUs", run: verbs.rentingSettings },
+          "-",
+          { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
+        ]),
+    ],
   ]);
   fill(pending, renting ? pendingRows(renting) : [], "key", drawRow, "");
   const unmanaged = renting ? [...deploymentRows(renting), ...otherRows(renting, costs)] : [];
