@@ -3158,7 +3158,6 @@ declare namespace API {
     words: string;
     checked?: number;
     outdated?: boolean;
-    unconfirmed?: boolean;
   };
   type View = {
     schema_version: number;

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -14,8 +15,11 @@ func AddStop(v *status.View, s Supply, arriving func(node string) bool) {
 	v.Machines = machinesOf(*v)
 	faults, passing := Workers(*v, arriving)
 	v.Attention, v.Readiness = append(v.Attention, faults...), append(v.Readiness, passing...)
-	if !slices.ContainsFunc(v.People, func(p status.Person) bool { return !p.Instructor }) {
+	if !slices.ContainsFunc(v.People, func(p status.Person) bool { return !p.Instructor && !p.Disabled }) {
 		v.Readiness = append(v.Readiness, condition.EmptyClass.New(condition.Args{}))
+	}
+	if v.Head.Doing == string(policy.HandsOff) {
+		v.Readiness = append(v.Readiness, condition.InstructorOnly.New(condition.Args{}))
 	}
 	// The GPUs matter for readiness even while the whole workshop is stopped.
 	gpus, standby := gpuStop(*v, s, arriving)

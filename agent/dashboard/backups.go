@@ -34,8 +34,7 @@ func (v *Core) addBackupProblems(out *status.View) {
 
 // dismissNoBackups leaves missing backups to the checklist, if the instructor has turned that warning off.
 func (v *Core) dismissNoBackups(out *status.View) {
-	warning, _ := v.Node.Core.Machine.Settings().Option(options.KeyBackupWarning)
-	if i := slices.IndexFunc(out.Readiness, condition.NoBackups.Is); i >= 0 && warning.Value == "off" {
+	if i := slices.IndexFunc(out.Readiness, condition.NoBackups.Is); i >= 0 && options.BackupWarningDismissed(v.Node.Core.Machine) {
 		out.Readiness[i].Level = status.ToDo
 	}
 }

@@ -146,7 +146,7 @@ func TestReadyNamesWhatWasNotChecked(t *testing.T) {
 	view, _ := checkView(status.View{Head: status.Head{Renting: true}}, attention.Supply{OnDemand: true})
 	view.Readiness = append(view.Readiness, condition.NoBackups.New(condition.Args{}))
 	for source, want := range map[string]string{
-		"added":   "Ready for class. 1 warning. Nothing is being backed up. Not checked: the GPUs (none is running) and “paid”.",
+		"added":   "Ready for class. Nothing is being backed up. Not checked: the GPUs (none is running) and “paid”.",
 		"example": "Not ready for class",
 	} {
 		view.Templates = []status.Template{{Name: "film", Source: source, Proven: operations.Passed}, {Name: "paid", Proven: operations.Skipped}}
@@ -155,6 +155,21 @@ func TestReadyNamesWhatWasNotChecked(t *testing.T) {
 		w.attention()
 		if got := sum(w.found, workshopReady, workshopNotReady, w.notChecked...); !strings.HasPrefix(got.Words, want) || got.Level != status.Warn {
 			t.Errorf("%s: got %s, %q", source, got.Level, got.Words)
+		}
+	}
+}
+
+func TestNotReadyTheEveningBeforeAClassThatWouldGetNoGPU(t *testing.T) {
+	rehearsed := status.Finding{Check: condition.CheckRehearsal, Level: status.OK}
+	for kind, ready := range map[*condition.Kind]bool{
+		condition.BudgetPartlySpent: true, condition.BudgetBelowTimetable: false, condition.BudgetExhausted: false,
+		condition.NoStockForClass: false, condition.VerdaBalanceLow: false, condition.RentingNoFunds: false,
+		condition.DryRunNoLocation: false, condition.DryRunSmallDisk: false, condition.TemplateModelsMissing: false,
+	} {
+		v := status.View{Head: status.Head{Renting: true}, Attention: []status.Problem{kind.New(condition.Args{})}}
+		_, c := checkView(v, attention.Supply{OnDemand: true, AfterClass: true})
+		if c = With(c, rehearsed); strings.HasPrefix(c.Words, workshopReady) != ready || c.Level != kind.Level {
+			t.Errorf("%s: got %s, %q", kind.Code, c.Level, c.Words)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func Alone(ctx context.Context, cfg *config.Config, why string, running bool) st
 // With returns an agent's checkup with more findings, and a verdict that includes them.
 func With(c status.Checkup, more ...status.Finding) status.Checkup {
 	all := slices.Concat(more, c.Findings)
-	isWorkshop := slices.ContainsFunc(c.Findings, func(f status.Finding) bool {
+	isWorkshop := slices.ContainsFunc(all, func(f status.Finding) bool {
 		return f.Check == condition.CheckRehearsal || f.Code == condition.CourseEnded.Code
 	})
 	if isWorkshop {

@@ -26,12 +26,7 @@ type Readiness struct {
 type examination struct {
 	at     int64
 	setup  string           // see describeSetup
-	known  string           // see describeProblems
 	faults []status.Finding // those that the view didn't have
-}
-
-func (r *Readiness) begin(v *status.View) examination {
-	return examination{at: v.Now, setup: r.describeSetup(v), known: describeProblems(v)}
 }
 
 func (r *Readiness) remember(e examination, w *ward) {
@@ -42,41 +37,41 @@ func (r *Readiness) remember(e examination, w *ward) {
 			e.faults = append(e.faults, f)
 		}
 	}
-	r.last.Store(&e)
+	if last := r.last.Load(); last == nil || last.at <= e.at { // A later check may have finished first.
+		r.last.Store(&e)
+	}
 }
 
-// describeSetup changes when there is something new to check.
+// describeSetup changes when there is something new to check. A GPU machine counts once it is set up.
 func (r *Readiness) describeSetup(v *status.View) string {
 	parts := []any{v.Head.Address, r.Node.Core.Machine.Operations().Renting.Settings}
 	for _, n := range v.Nodes {
-		if n.State == reports.StateAlive {
+		if n.State == reports.StateAlive && n.Part != "" {
 			parts = append(parts, n.ID)
+		}
+	}
+	for _, w := range v.Workers {
+		if reports.Answers(w) {
+			parts = append(parts, w.ID)
 		}
 	}
 	return fmt.Sprint(parts...)
 }
 
-// describeProblems changes when a problem comes or goes, which may also have fixed a machine's fault.
-func describeProblems(v *status.View) (codes string) {
-	for _, p := range slices.Concat(v.Attention, v.Readiness) {
-		if p.User == "" {
-			codes += p.Code
-		}
-	}
-	return codes
-}
-
 // AddProblems sets a view's Problems and Verdict.
 func (r *Readiness) AddProblems(v *status.View) {
 	w, e := &ward{View: *v, node: r.Node}, cmp.Or(r.last.Load(), &examination{})
-	w.found = slices.Clone(e.faults)
-	faulty := len(w.found) > 0
-	outdated := v.Now-e.at > examinationLife.Milliseconds() || e.setup != r.describeSetup(v) || faulty && e.known != describeProblems(v)
+	for _, f := range e.faults {
+		if f.Node == "" || slices.ContainsFunc(v.Nodes, func(n status.Node) bool { return n.Name == f.Node && n.State == reports.StateAlive }) {
+			w.found = append(w.found, f)
+		}
+	}
+	outdated := v.Now-e.at > examinationLife.Milliseconds() || e.setup != r.describeSetup(v)
 	if outdated {
 		w.notChecked = []string{allMachines}
 	}
 	c := w.conclude()
-	v.Verdict = status.Verdict{Words: c.Words, Checked: e.at, Outdated: outdated, Unconfirmed: outdated && faulty}
+	v.Verdict = status.Verdict{Words: c.Words, Checked: e.at, Outdated: outdated}
 	v.Problems = slices.DeleteFunc(c.Findings, func(f status.Finding) bool { return f.Level == status.OK })
 }
 

@@ -32,6 +32,9 @@ func sum(all []status.Finding, good, bad string, notChecked ...string) status.Ch
 	if len(all) > 0 {
 		out.Level = all[0].Level
 	}
+	has := func(k *condition.Kind) bool {
+		return slices.ContainsFunc(all, func(f status.Finding) bool { return f.Code == k.Code })
+	}
 	var problems, warnings int
 	partial, rehearsed := slices.Contains(notChecked, allMachines), false
 	for _, f := range all {
@@ -42,7 +45,7 @@ func sum(all []status.Finding, good, bad string, notChecked ...string) status.Ch
 			partial = true
 		case f.Code == condition.GPUOnDemand.Code, f.Code == condition.BetweenClasses.Code:
 			notChecked = append(notChecked, "the GPUs (none is running)")
-		case f.Level == status.Fail, f.Blocks == status.BlocksJobs:
+		case endangersClass(f):
 			problems++
 		case f.Level == status.Warn && !f.Informational:
 			warnings++
@@ -51,6 +54,8 @@ func sum(all []status.Finding, good, bad string, notChecked ...string) status.Ch
 		}
 	}
 	switch {
+	case has(condition.CourseEnded):
+		out.Words = bad + ": the course has ended."
 	case problems > 0:
 		out.Words = fmt.Sprintf("%s: %s to fix.", bad, english.Plural(problems, "problem", ""))
 	case good == workshopReady && !rehearsed:
@@ -58,14 +63,25 @@ func sum(all []status.Finding, good, bad string, notChecked ...string) status.Ch
 	case partial:
 		out.Words = incomplete
 	}
-	if warnings > 0 {
+	switch backups := has(condition.NoBackups); {
+	case backups && warnings > 1:
+		out.Words += fmt.Sprintf(" %s %s.", condition.NoBackups.Summary, english.Plural(warnings-1, "other warning", ""))
+	case backups:
+		out.Words += " " + condition.NoBackups.Summary
+	case warnings > 0:
 		out.Words += fmt.Sprintf(" %s.", english.Plural(warnings, "warning", ""))
-	}
-	if i := slices.IndexFunc(all, func(f status.Finding) bool { return f.Code == condition.NoBackups.Code }); i >= 0 {
-		out.Words += " " + all[i].Summary
 	}
 	if out.NotChecked = slices.Compact(slices.Sorted(slices.Values(notChecked))); len(notChecked) > 0 {
 		out.Words += " Not checked: " + english.WordSeries(out.NotChecked, "and") + "."
 	}
 	return out
+}
+
+// endangersClass reports whether a finding is a failure, or a warning that could leave a class unable to run jobs.
+func endangersClass(f status.Finding) bool {
+	switch condition.Lookup(f.Code) {
+	case condition.NoStockForClass, condition.VerdaBalanceLow, condition.BudgetBelowTimetable, condition.DryRunNoLocation, condition.DryRunSmallDisk:
+		return true
+	}
+	return f.Level == status.Fail || f.Blocks == status.BlocksJobs || f.Blocks == status.BlocksRenting
 }

@@ -166,7 +166,7 @@ func (n *Notifier) look(v status.View) {
 func closingMessage(m Message, released []string) Message {
 	title, text := "Resolved: "+m.Title, "This problem has been resolved: "+m.Title+"."
 	if _, machine, _ := strings.Cut(m.Cause, "@"); slices.Contains(released, machine) || m.Code == condition.RentalFailed.Code {
-		title, text = "Closed: "+m.Title, "This problem is no longer listed, because the machine has been released: "+m.Title+"."
+		title, text = "Closed: "+m.Title, "The machine is gone, and this problem is no longer listed: "+m.Title+"."
 	}
 	return Message{Workshop: m.Workshop, Cause: m.Cause, Code: m.Code, Over: true, Level: status.OK, Title: title, Text: text}
 }

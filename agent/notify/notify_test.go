@@ -72,7 +72,7 @@ func TestAddressesThatCannotWork(t *testing.T) {
 }
 
 func TestDeletingAMachineDoesNotResolveItsFailure(t *testing.T) {
-	failure := newMessage(status.Head{}, condition.SetupFailed.New(condition.Args{Node: "a"}))
+	failure := newMessage(status.Head{}, nil, condition.SetupFailed.New(condition.Args{Node: "a"}))
 	for active, want := range map[bool]string{true: "Resolved: a setup failed", false: "Closed: a setup failed"} {
 		n, _ := New(&config.Config{}, nil)
 		n.look(status.View{Machines: []status.Machine{{Name: "a", Rental: &status.Rental{Active: active}}}})

@@ -14,7 +14,7 @@ type family struct {
 }
 
 var families = []family{{
-	file:    regexp.MustCompile(`(?i)klein[-_. ]?(base[-_. ]?)?9b`),
+	file:    regexp.MustCompile(`(?i)(^|/)flux[-_. ]?2[-_. ]?klein[-_. ]?(base[-_. ]?)?9b`),
 	licence: "FLUX Non-Commercial License", page: "https://huggingface.co/black-forest-labs/FLUX.2-klein-9B",
 	rule:        "FLUX.2 Klein 9B is licensed for non-commercial use.",
 	alternative: "Klein 4B is an alternative, under Apache 2.0.",
@@ -22,7 +22,7 @@ var families = []family{{
 	file:    regexp.MustCompile(`(?i)(^|/)flux-2-klein-(base-)?4b(-fp8)?\.safetensors$`),
 	licence: "apache-2.0", page: "https://huggingface.co/black-forest-labs/FLUX.2-klein-4B",
 }, {
-	file:    regexp.MustCompile(`(?i)(^|/)ltx[-_]?2[-_](19b|spatial|temporal)`),
+	file:    regexp.MustCompile(`(?i)(^|/)ltx[-_]?2(\.3)?[-_]`),
 	licence: "LTX-2 Community License", page: "https://huggingface.co/Lightricks/LTX-2",
 	rule: "LTX-2's licence requires you to state clearly that anything you share from it is machine generated. Its Attachment A lists other restrictions.",
 }}
@@ -37,11 +37,11 @@ func (m *Model) family() family {
 }
 
 // KnownLicence returns the licence on the model's page. Its family's applies instead if the page names
-// none, or leaves out a restriction on commercial use.
+// none, or leaves out a restriction on commercial use. A LoRA keeps its author's.
 func (m *Model) KnownLicence() Licence {
 	l, f := m.Licence, m.family()
 	unnamed := l.Name == "" || l.Name == "other" || l.Name == "unknown"
-	if f.licence != "" && (unnamed || f.alternative != "" && !l.NonCommercial()) {
+	if f.licence != "" && (unnamed || f.alternative != "" && m.Folder != "loras" && !l.NonCommercial()) {
 		l.Name = f.licence
 		if !l.Gated { // Access is requested on the model's own page.
 			l.Link = f.page

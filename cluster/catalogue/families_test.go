@@ -8,7 +8,7 @@ import (
 func TestKlein9BIsFlaggedWhateverItsSource(t *testing.T) {
 	for name, want := range map[string]bool{
 		"flux-2-klein-9b-fp8.safetensors": true, "flux-2-klein-base-9b-fp8.safetensors": true, "mine/FLUX2_Klein_9B-Q8_0.gguf": true,
-		"flux-2-klein-base-4b.safetensors": false, "ltx-2-19b-dev-fp8.safetensors": false, "flux2-vae.safetensors": false,
+		"flux-2-klein-base-4b.safetensors": false, "ltx-2-19b-dev-fp8.safetensors": false, "grain_klein9b.safetensors": false, "flux2-vae.safetensors": false,
 	} {
 		for _, page := range []Licence{{}, {Name: "other"}, {Name: "mit", Link: "https://example.net/mirror"}} {
 			m := Model{ID: ID{Name: name}, Facts: Facts{Licence: page}}

@@ -14,6 +14,12 @@ var (
 		Advice:  "Jobs keep their positions until you resume the queue.",
 		Admin:   cure.Resume, Button: action("resume-queue", "queue.resume", "Resume"),
 	})
+	InstructorOnly = declare(Kind{
+		Code: "instructor-only", Informational: true, Level: status.Warn, Blocks: status.BlocksJobs,
+		Title:   "Instructor only",
+		Summary: "The class mode is Instructor only, so participants' jobs won't start.",
+		Advice:  "Select Back to Normal in the top bar when they should.", NoButton: "the bar has the button",
+	})
 	PersonPaused = declare(Kind{
 		Code: "person-paused", Level: status.Warn, Blocks: status.BlocksSomeJobs,
 		Title:   "{label} paused",
@@ -59,7 +65,7 @@ var (
 	EmptyClass = declare(Kind{
 		Code: "empty-class", Level: status.Fail, Blocks: status.BlocksAccess, Check: "course",
 		Title:   "No participants",
-		Summary: "The workshop has no participants.",
+		Summary: "The workshop has no participants who can sign in.",
 		Advice:  "Paste their names to create a sign-in card for each person.",
 		Button:  action("add-people", "people.add", "Add people"), Steps: []string{"people"}, CausedBy: []*Kind{CourseEnded},
 	})

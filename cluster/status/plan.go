@@ -232,8 +232,6 @@ type Verdict struct {
 	Checked int64  `json:"checked,omitempty"` // when GET /api/doctor last checked the machines
 	// Outdated is set if that check is missing or old, or the machines have changed.
 	Outdated bool `json:"outdated,omitempty"`
-	// Unconfirmed is set if some of the problems come from an outdated check.
-	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // Finding is a line of it.

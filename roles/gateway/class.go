@@ -59,7 +59,7 @@ func (g *class) help(c *web.Call) {
 	var models []catalogue.Model
 	for _, m := range g.cfg.Tables.Catalogue().Models() {
 		needed := slices.ContainsFunc(m.RequiredBy(), func(name string) bool { return slices.Contains(shown, name) })
-		if m.Owner == "" && (needed || m.Wanted != 0) {
+		if m.Owner == "" && (needed || m.Wanted != 0 && len(m.RequiredBy()) == 0) {
 			models = append(models, m)
 		}
 	}

@@ -31,7 +31,7 @@ func (s *promiseScore) percentages() (medianError, closeShare float64) {
 }
 
 // play asks for each job's start just before it is queued, as a participant's form does.
-func (s *promiseScore) play(c Config) {
+func (s *promiseScore) play(t *testing.T, c Config) {
 	w := newWorld(c)
 	var promised []int64
 	w.beforeSubmit = func(u cluster.User, work Work) {
@@ -40,7 +40,9 @@ func (s *promiseScore) play(c Config) {
 		promised = append(promised, policy.StartOf(v, j)-v.Now)
 	}
 	for i, j := range w.play() {
-		if j.Started >= 0 {
+		if promised[i] < 0 {
+			t.Errorf("job %d had no estimate", i)
+		} else if j.Started >= 0 {
 			s.add(promised[i], j.Started-j.Arrived)
 		}
 	}
@@ -55,7 +57,7 @@ func TestPromisedStartsAreKept(t *testing.T) {
 				class := Class{Models: models, GPUs: gpus, Switch: 30}
 				var score promiseScore
 				for seed := range uint64(5) {
-					score.play(Config{Scenario: class.Scenario(), Mode: mode, Seed: 9401 + seed, Stage: policy.StageAhead.Milliseconds()})
+					score.play(t, Config{Scenario: class.Scenario(), Mode: mode, Seed: 9401 + seed, Stage: policy.StageAhead.Milliseconds()})
 				}
 				maxError, minClose := 30.0, 90.0
 				if models > 1 && gpus > 1 && (mode == policy.Fair || mode == policy.RoundRobin) {

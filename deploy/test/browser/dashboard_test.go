@@ -45,6 +45,7 @@ func showAttention(p *browser.Page) {
 func checkReadiness(p *browser.Page) {
 	showAttention(p)
 	press(p, "Check readiness")
+	p.Text(`new Promise((drawn) => setTimeout(() => requestAnimationFrame(() => drawn(""))))`)
 	p.WaitText("Checked at")
 }
 

@@ -57,7 +57,7 @@ func (c *lostServerClass) takeOverAfterBackup(t *testing.T) {
 
 func (c *lostServerClass) reviewBackup(t *testing.T) {
 	board := c.board
-	board.When(`!document.querySelector("[data-attention]").click()`)
+	showAttention(board)
 	press(board, "Recover missing work")
 	wait(board, "dialog[open] [name=kit]")
 	board.Text(fmt.Sprintf(`{ const chosen = new DataTransfer(); chosen.items.add(new File([%q], "kit.env")); document.querySelector("dialog [name=kit]").files = chosen.files; "" }`, c.kit))
@@ -114,7 +114,7 @@ func TestStaleStandbyLosesNoWork(t *testing.T) {
 	c.await(t, "the standby has set its data aside", func(v status.View) bool {
 		return slices.ContainsFunc(v.Attention, func(p status.Problem) bool { return condition.WorkToSalvage.Is(p) && p.Subject.Node == "mac" })
 	})
-	board.When(`!document.querySelector("[data-attention]").click()`)
+	showAttention(board)
 	press(board, "Recover missing work")
 	board.WaitText("Data that mac set aside")
 	board.Text(`document.querySelector("dialog .option")?.click() ?? ""`) // It may have made a backup too.

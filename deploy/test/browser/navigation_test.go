@@ -180,7 +180,7 @@ func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 	showPage(p, "queue")
 	wantPlainWords(t, p, "queue")
 	showPage(p, "plan")
-	p.WaitText("Checked at")
+	p.WaitText(checkup.Words)
 	p.WaitText("Ask your administrator to renew it.")
 	wantPlainWords(t, p, "plan")
 	p.Text(`document.querySelectorAll(".advice details").forEach((d) => { d.open = true }), ""`)

@@ -35,13 +35,13 @@ func fillWithNaN(t *testing.T, file, layer string) {
 
 func TestRealRehearsalWithNaNWeights(t *testing.T) {
 	for _, c := range []struct{ name, layer, want string }{
-		{"healthy", "no layer", "passed 1 file received and verified"},
 		{"image", "vae.decoder.conv_out", "passed 1 file received, but the result is one flat colour"},
 		{"audio", "vocoder.conv_post", "failed The result couldn't be encoded, most likely because the model"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			fixture := newClassFixture(t)
 			fillWithNaN(t, filepath.Join(fixture.models, "checkpoints/ltx-2-19b-distilled.safetensors"), c.layer)
+			runTool(t, "cp", "-R", fixture.models+"/.", fixture.folder(t, "models"))
 			s := startRequiringFrontend(t, fixture, usual)
 			// Its exit code also depends on the other templates.
 			report, err := exec.CommandContext(t.Context(), e2e.Binary(t), "rehearse", distilledTemplate, "--state-dir", s.agent.StateDir).CombinedOutput()

@@ -110,7 +110,7 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	film.WaitText("Perth time")
 }
 
-func TestBarShowsWhenANewJobWouldStart(t *testing.T) {
+func TestBarShowsHowLongJobsWait(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	p := instructor(t, a)
@@ -119,7 +119,7 @@ func TestBarShowsWhenANewJobWouldStart(t *testing.T) {
 	for colour := range 8 {
 		queue(t, a, "user001", colour)
 	}
-	p.WaitText("for someone with no other jobs queued.")
+	p.WaitText("Typical wait:")
 	p.Text(`location.hash = "queue"`) // the link is redrawn whenever its count changes
 	p.WaitText("Next on GPU ")
 	p.WaitText("jobs ahead. Starts in about")

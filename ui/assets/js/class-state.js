@@ -87,7 +87,8 @@ export function classState(view, now, quiet) {
     const rule = h.until ? `Only jobs that can finish by ${clock(h.until)} will start.` : hint;
     return { ...is("class", `${words}${until}`, `${rule} ${kept}.${waitTimes(view.queue, now)}`), icon };
   }
-  return is("running", "Running", view.queue.some(waits) ? `${kept}.${waitTimes(view.queue, now)}` : "The queue is empty.");
+  if (waiting) return is("running", "Running", `${kept}.${waitTimes(view.queue, now)}`);
+  return is("running", "Running", view.queue.length ? "No jobs waiting." : "The queue is empty.");
 }
 
 /**

@@ -85,5 +85,6 @@ export const setDynamicVram = operation("settings.set", async (/** @type {string
 
 /** dismissBackups turns off the warning that nothing is being backed up. */
 export const dismissBackups = operation("settings.set", async () => {
-  if (await ask({ key: "backup-warning", value: "off" }, "api/settings")) toast("Dismissed. You can turn this warning back on in Workshop settings.");
+  const set = (/** @type {string} */ value) => ask({ key: "backup-warning", value }, "api/settings");
+  if (await set("off")) toast("Dismissed for this course. Nothing is being backed up.", { undo: () => set("on") });
 });

@@ -16,7 +16,7 @@ import { openPerson } from "./person.js";
 
 /** @type {{ at: number, error?: string, findings?: API.Finding[] }} This tab's last check, for its error and the checks that passed. */
 let check = { at: 0 };
-let checking = false;
+let checking = 0; // requests in progress
 let isOpen = false;
 let redraw = () => {};
 
@@ -25,23 +25,20 @@ export const onAttention = (listener) => (redraw = listener);
 
 /** Has the server check the machines. Every tab gets the result through its feed. */
 async function checkReadiness() {
-  if (checking) return;
-  checking = true;
+  checking++;
   redraw();
   const [error, { findings }] = await get("api/doctor");
   check = { at: now(), error, findings };
-  checking = false;
+  checking--;
   redraw();
 }
 
-/** Renews an outdated check in a new tab, while the list is open, and to see whether its problems remain. */
-function renewCheck() {
-  const { outdated, unconfirmed } = view.verdict;
-  const pause = isOpen && !check.error ? 3000 : 30_000;
-  if (outdated && (!check.at || isOpen || unconfirmed) && now() - check.at > pause && !document.hidden) checkReadiness();
+/** @param {number} pause The least time since this tab's last check, in milliseconds. */
+function renewCheck(pause) {
+  if (!checking && !document.hidden && now() - check.at > pause) checkReadiness();
 }
 
-setInterval(renewCheck, 1000);
+setInterval(() => view.verdict.outdated && renewCheck(isOpen && !check.error ? 3000 : 30_000), 1000);
 
 const tones = ["call", "bad", "hold", "none"];
 
@@ -58,7 +55,7 @@ export function attentionButton(pending) {
     "data-attention": true,
     press: () => (isOpen ? closePanel() : openAttention()),
   });
-  if (pending.length) opener.append(pill(String(pending.length), pending[0], { loud: true }));
+  if (pending.length) opener.append(pill(String(pending.length), pending.includes("bad") ? "bad" : pending[0], { loud: true }));
   return opener;
 }
 
@@ -73,6 +70,7 @@ function checkState() {
 export function openAttention() {
   closePanel();
   isOpen = true;
+  if (view.verdict.checked) renewCheck(10_000);
   drawAttention();
   document.getElementById("panel").focus();
 }
@@ -105,7 +103,7 @@ const passedRow = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node 
 
 export function drawAttention() {
   if (!isOpen) return;
-  const good = (!view.verdict.outdated && check.findings?.filter((f) => f.level === "ok")) || [];
+  const good = check.findings?.filter((f) => f.level === "ok") ?? [];
   fill(list, entries(), "key", entry, "No problems.");
   fill(
     passed,

@@ -171,10 +171,11 @@ export function draw() {
   for (const { key, fold, state, list } of stages) {
     const own = all.filter((s) => s.stage === key).map((s) => ({ ...s, next: s === next }));
     const problem = own.find((s) => s.failing)?.reason;
+    const left = own.every((s) => s.optional) ? "Skipped" : tally(own);
     fold.hidden = !own.length;
-    fold.toggleAttribute("data-done", !tally(own));
+    fold.toggleAttribute("data-done", !left);
     if (next?.stage !== currentStage) fold.open = key === (next?.stage ?? "safety");
-    parts(state, [["state", [tally(own), problem && conditionTone(problem)], stageState]]);
+    parts(state, [["state", [left, problem && conditionTone(problem)], stageState]]);
     keep(list, own, "key", row);
   }
   currentStage = next?.stage;

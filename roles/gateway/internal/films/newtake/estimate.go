@@ -51,6 +51,9 @@ func (s *Service) estimate(user cluster.User, src *source, g *workflow.Graph) es
 		if j, err := s.Submissions.Outline(user, g); err == nil { // Queueing reports the error.
 			e.StartsAt = s.Scheduler.StartOf(j)
 		}
+		if e.StartsAt > 0 {
+			e.StartsAt = max(e.StartsAt, outlook.AfterOwnJobs)
+		}
 	}
 	if paidNode != "" {
 		notes = append(notes, "The "+paidNode+" node is a paid service. Each job uses your Comfy.org credits.")
