@@ -24,9 +24,15 @@ type Readiness struct {
 
 // examination is one check of the machines.
 type examination struct {
-	at     int64
-	setup  string           // see describeSetup
-	faults []status.Finding // those that the view didn't have
+	at      int64
+	setup   string // see describeSetup
+	workers []status.Worker
+	faults  []status.Finding // those that the view didn't have
+}
+
+// missed reports whether a GPU is working now, but wasn't during the check.
+func (e *examination) missed(w status.Worker) bool {
+	return reports.Answers(w) && !slices.ContainsFunc(e.workers, func(was status.Worker) bool { return was.ID == w.ID && reports.Answers(was) })
 }
 
 func (r *Readiness) remember(e examination, w *ward) {
@@ -42,17 +48,12 @@ func (r *Readiness) remember(e examination, w *ward) {
 	}
 }
 
-// describeSetup changes when there is something new to check. A GPU machine counts once it is set up.
+// describeSetup changes with the servers and the settings that are checked.
 func (r *Readiness) describeSetup(v *status.View) string {
 	parts := []any{v.Head.Address, r.Node.Core.Machine.Operations().Renting.Settings}
 	for _, n := range v.Nodes {
 		if n.State == reports.StateAlive && n.Part != "" {
 			parts = append(parts, n.ID)
-		}
-	}
-	for _, w := range v.Workers {
-		if reports.Answers(w) {
-			parts = append(parts, w.ID)
 		}
 	}
 	return fmt.Sprint(parts...)
@@ -66,7 +67,7 @@ func (r *Readiness) AddProblems(v *status.View) {
 			w.found = append(w.found, f)
 		}
 	}
-	outdated := v.Now-e.at > examinationLife.Milliseconds() || e.setup != r.describeSetup(v)
+	outdated := v.Now-e.at > examinationLife.Milliseconds() || e.setup != r.describeSetup(v) || slices.ContainsFunc(v.Workers, e.missed)
 	if outdated {
 		w.notChecked = []string{allMachines}
 	}

@@ -78,7 +78,7 @@ func (r *Readiness) Checker(cfg *config.Config, view func() status.View, gateway
 			w.attention()
 			return sum(w.found, machineReady, gpuMachineNotReady)
 		}
-		before := examination{at: w.Now, setup: r.describeSetup(&w.View)}
+		before := examination{at: w.Now, setup: r.describeSetup(&w.View), workers: w.Workers}
 		dryRun := w.startDryRun(ctx)
 		w.machines(ctx)
 		if slices.ContainsFunc(w.Connections, func(c status.Connection) bool { return c.Name == operator.VerdaConnection && c.Connected }) {

@@ -22,7 +22,7 @@ var families = []family{{
 	file:    regexp.MustCompile(`(?i)(^|/)flux-2-klein-(base-)?4b(-fp8)?\.safetensors$`),
 	licence: "apache-2.0", page: "https://huggingface.co/black-forest-labs/FLUX.2-klein-4B",
 }, {
-	file:    regexp.MustCompile(`(?i)(^|/)ltx[-_]?2(\.3)?[-_]`),
+	file:    regexp.MustCompile(`(?i)(^|/)ltx[-_]?2(\.3)?[-_](\d+b|dev|distilled|spatial|temporal)`),
 	licence: "LTX-2 Community License", page: "https://huggingface.co/Lightricks/LTX-2",
 	rule: "LTX-2's licence requires you to state clearly that anything you share from it is machine generated. Its Attachment A lists other restrictions.",
 }}

@@ -15,7 +15,7 @@ var (
 		Admin:   cure.Resume, Button: action("resume-queue", "queue.resume", "Resume"),
 	})
 	InstructorOnly = declare(Kind{
-		Code: "instructor-only", Informational: true, Level: status.Warn, Blocks: status.BlocksJobs,
+		Code: "instructor-only", Level: status.Warn, Blocks: status.BlocksJobs,
 		Title:   "Instructor only",
 		Summary: "The class mode is Instructor only, so participants' jobs won't start.",
 		Advice:  "Select Back to Normal in the top bar when they should.", NoButton: "the bar has the button",

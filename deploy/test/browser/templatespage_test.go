@@ -5,7 +5,6 @@ package browser_test
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -54,11 +53,7 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 		until("the list is "+want, fmt.Sprintf(`[...document.querySelectorAll(".template b")].map((b) => b.textContent).join() === %q`, want))
 	}
 
-	example, err := os.ReadFile("../../../roles/gateway/templates/workflows/first_picture.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	still := string(example)
+	still := string(exampleWorkflow(t, "sketch_text_to_image"))
 	dropTemplateFiles(t, board, [2]string{"page.json", "<!DOCTYPE html>"}, [2]string{"Colour field (1).json", still})
 	board.WaitText("Download raw file")
 	board.ClickOn("dialog[open] footer button", 1)
@@ -73,7 +68,7 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 	}
 	words := strings.Fields(string(token))
 	teacher := e2e.Client{Base: a.URL + "/instructor", Token: words[len(words)-1]}
-	teacher.JSON(t, "POST", "/userdata/workflows%2FNight.json", strings.Replace(still, `"first_picture"`, `"night"`, 1), nil)
+	teacher.JSON(t, "POST", "/userdata/workflows%2FNight.json", strings.Replace(still, "dawn", "night", 1), nil)
 	chooseFrom(board, "Add a template", "From My ComfyUI")
 	pressMatching(board, "^Continue$")
 	confirmTemplate(t, board)
@@ -88,7 +83,7 @@ func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
 	board.WaitText("You haven't rehearsed “Colour field”")
 	wait(board, "[data-key=Night] .thumbnail img")
 	keepBoth(board, "templates-page", ".drop-zone")
-	teacher.JSON(t, "POST", "/userdata/workflows%2FNight.json", strings.Replace(still, `"first_picture"`, `"dusk"`, 1), nil)
+	teacher.JSON(t, "POST", "/userdata/workflows%2FNight.json", strings.Replace(still, "dawn", "dusk", 1), nil)
 	pressMatching(board, "^Actions for Night$")
 	pressMatching(board, "^Replace from My ComfyUI$")
 	pressMatching(board, "^Continue$")
@@ -182,6 +177,8 @@ func TestSlowTemplateLeadsToItsFasterVersion(t *testing.T) {
 	board.WaitText("Dawn: 20 sampling steps (40 passes)")
 	confirmTemplate(t, board)
 	board.WaitText("Your template “Dawn Distilled” does the same job in 4 passes instead of 40.")
+	board.When(`/Default/.test(document.querySelector("[data-key=dawn_distilled]").textContent)`)
+	chooseFrom(board, "Actions for dawn", "Make default")
 	press(board, "Make the faster version the default: Dawn")
 	press(board, "Hide the slow version: Dawn")
 	board.WaitText("queued downloads for it continue")
