@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -28,6 +29,13 @@ func (v *Core) addBackupProblems(out *status.View) {
 	working := slices.ContainsFunc(out.Backups, func(b status.Backup) bool { return b.Made > 0 && b.Problem == "" })
 	if !working || isBroken(connection(out, "backups")) {
 		out.Readiness = append(out.Readiness, condition.RestoreTestToDo.New(condition.Args{}))
+	}
+}
+
+// dismissNoBackups leaves missing backups to the checklist, if the instructor has turned that warning off.
+func (v *Core) dismissNoBackups(out *status.View) {
+	if i := slices.IndexFunc(out.Readiness, condition.NoBackups.Is); i >= 0 && options.BackupWarningDismissed(v.Node.Core.Machine) {
+		out.Readiness[i].Level = status.ToDo
 	}
 }
 

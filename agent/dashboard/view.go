@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/attention"
 	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/agent/internal/frontends"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/internal/templatecheck"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
@@ -42,6 +43,8 @@ type Core struct {
 	RentingReadiness func() []status.Problem
 	// Connections returns the state of the connections to outside services. It may be nil.
 	Connections func() []status.Connection
+	// Doctor adds the list of problems and its verdict to an otherwise complete view. It may be nil.
+	Doctor interface{ AddProblems(*status.View) }
 	// Give makes a sign-in link or a token.
 	Give func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error)
 }
@@ -63,7 +66,7 @@ func (v *Core) View() status.View {
 	templates, lacks := reports.TemplatesSaid(all, now)
 	out.Templates = withMissingLinks(templates, m.Catalogue())
 	addTitles(out.Templates, m)
-	called(out.Workers, v.Node.Numbers(), lacks)
+	called(out.Workers, v.Node.WorkerNames(), lacks)
 	out.Log = v.log(log)
 	out.Backups = v.backups(all)
 	out.Head.Course = courses.Status(m, out.Backups, now)
@@ -86,6 +89,9 @@ func (v *Core) View() status.View {
 	if forecast != nil && up {
 		// Whole minutes, so that an idle workshop does not send the head again with every forecast.
 		out.Head.NextStart = forecast.NextStart - forecast.NextStart%time.Minute.Milliseconds()
+		if forecast.NextStart > forecast.Now { // Rounding down would promise too much.
+			out.Head.NextStart += time.Minute.Milliseconds()
+		}
 	}
 	m.Jobs(func(t *jobs.Table) {
 		c := t.Count()
@@ -123,6 +129,7 @@ func (v *Core) View() status.View {
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
 	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)
 	renting := m.Operations().Renting
+	out.MachineNames, out.Display = naming.Names(renting.Machines, m.TimeZone(), now.UnixMilli()), m.Operations().Ledger.Display
 	facts := attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all, Released: releasedMachines(renting), Rentals: renting.Machines}
 	out.Machines = attention.Machines(facts, out)
 	out.Attention = attention.List(facts, out)
@@ -134,6 +141,9 @@ func (v *Core) View() status.View {
 	v.resolveConditions(&out, log)
 	out.Attention = templatecheck.GroupModels(out.Attention)
 	out.Audit = v.audit()
+	if v.Doctor != nil {
+		v.Doctor.AddProblems(&out)
+	}
 	return out
 }
 

@@ -60,6 +60,9 @@ type Order struct {
 	// applies to cost/budget, whose Name may give the billing currency, and to renting/on.
 	Rate string `json:"rate,omitempty"`
 
+	// Brief makes renting/on answer with only its warnings and its effects on running machines.
+	Brief bool `json:"brief,omitempty"`
+
 	// Days holds the classes of VerbAddDays, in order.
 	Days []ClassHours `json:"days,omitempty"`
 
@@ -125,6 +128,7 @@ type Run struct {
 	Words string `json:"words"`
 	Cure  string `json:"cure,omitempty"`
 	// Summary and Advice are for the instructor, if the run failed. Words then holds the raw error.
+	// A Flat run only has Advice.
 	Summary string `json:"summary,omitempty"`
 	Advice  string `json:"advice,omitempty"`
 
@@ -218,6 +222,16 @@ type Checkup struct {
 	Level    Level     `json:"level"` // the worst
 	Words    string    `json:"words"`
 	Findings []Finding `json:"findings"` // the worst first
+	// NotChecked names what Words says could not be checked.
+	NotChecked []string `json:"not_checked,omitempty"`
+}
+
+// Verdict sums up View.Problems.
+type Verdict struct {
+	Words   string `json:"words"`             // as in Checkup
+	Checked int64  `json:"checked,omitempty"` // when GET /api/doctor last checked the machines
+	// Outdated is set if that check is missing or old, or the machines have changed.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // Finding is a line of it.
@@ -227,6 +241,7 @@ type Finding struct {
 	Level Level  `json:"level"`
 	What  string `json:"what"`
 	Cure  string `json:"cure,omitempty"`
+	Short string `json:"short,omitempty"` // a few words
 	// Unchecked means that the check could not be carried out. Level is then Warn.
 	Unchecked bool `json:"unchecked,omitempty"`
 

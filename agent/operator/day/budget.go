@@ -23,7 +23,7 @@ import (
 )
 
 // A budget is counted in a currency that the workshop is billed in. One that was entered in another
-// currency keeps that amount too, and is converted again whenever the exchange rate changes.
+// currency keeps that amount too, and is converted again if a new exchange rate makes it worth less.
 
 // SetBudget replaces the budget, or removes it if the order has no amount.
 func (d *Money) SetBudget(ctx context.Context, o orders.Budget) (string, error) {
@@ -56,6 +56,9 @@ func (d *Money) SetBudget(ctx context.Context, o orders.Budget) (string, error) 
 		b = converted(b, operations.DisplayRate{From: billed[0], Rate: 1})
 	default:
 		return "", rateNeeded(table.Renting.Settings.On || o.FromVerda, billed[0], amount.Currency)
+	}
+	if o.OnlyRate && b.Currency == ledger.Budget.Currency {
+		b.Amount = min(b.Amount, ledger.Budget.Amount)
 	}
 	if rate.Rate > 0 && rate != ledger.Display {
 		if err := d.commitRate(ctx, rate); err != nil {
@@ -148,6 +151,15 @@ func storedBudget(l operations.Ledger) operations.Budget {
 	return guess
 }
 
+// shownBudget returns the budget with the amount that the Plan page shows as its entered amount.
+func shownBudget(l operations.Ledger) operations.Budget {
+	b := storedBudget(l)
+	if l.Display.Rate > 0 && l.Display.From == b.Currency {
+		b.EnteredAmount, b.EnteredCurrency = world.Convert(b.Amount, l.Display), l.Display.Currency
+	}
+	return b
+}
+
 func (d *Money) commitBudget(ctx context.Context, b operations.Budget) error {
 	if b.Zero && (b.EnteredCurrency == "" || d.Level() < state.RentalDetailsLevel) {
 		if err := d.Agreed(ctx, operations.KindSetZeroBudget); err != nil {
@@ -174,7 +186,8 @@ func questionRate(r operations.DisplayRate) string {
 	return strings.TrimRight(" "+recommend.QuestionRate(r), " ")
 }
 
-// setRate sets or removes the exchange rate. A budget in the rate's currency keeps its entered amount.
+// setRate sets or removes the exchange rate. A budget in the rate's currency keeps its entered amount,
+// unless that would raise what may be spent.
 func (d *Money) setRate(ctx context.Context, o orders.Amount) (string, error) {
 	table := d.Operations()
 	billed := d.billingCurrencies(table, d.bills())
@@ -189,8 +202,12 @@ func (d *Money) setRate(ctx context.Context, o orders.Amount) (string, error) {
 	}
 	b := storedBudget(table.Ledger)
 	if amount, currency := b.Entered(); b.IsSet() && currency == rate.Currency && (len(billed) == 0 || slices.Contains(billed, rate.From)) {
-		b = converted(b, rate)
-		words += fmt.Sprintf(" Your budget of %s is now %s.", status.Money(amount, currency), status.Money(b.Amount, b.Currency))
+		if next := converted(b, rate); next.Currency == b.Currency && next.Amount > b.Amount {
+			words += fmt.Sprintf(" Your budget stays at %s, which is now %s. To spend more, set the budget again.", status.Money(b.Amount, b.Currency), status.MoneyAt(b.Amount, b.Currency, rate))
+		} else {
+			b = next
+			words += fmt.Sprintf(" Your budget of %s is now %s.", status.Money(amount, currency), status.Money(b.Amount, b.Currency))
+		}
 	} else if b.EnteredCurrency != "" {
 		words += fmt.Sprintf(" Your budget of %s stays at %s.", status.Money(amount, currency), status.Money(b.Amount, b.Currency))
 	}

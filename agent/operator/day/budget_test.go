@@ -90,7 +90,14 @@ func TestABudgetKeepsTheCurrencyItWasEnteredIn(t *testing.T) {
 			t.Errorf("got %q, %v; want %q", words, err, want)
 		}
 		s.order(status.Order{Verb: "cost/rate", Amount: "2 AUD"})
-		s.wantBudget("300.00 AUD", "150.00 EUR")
+		for _, rate := range []string{"1.2 AUD", "2 AUD"} { // A lower rate raises nothing, and going back loses nothing.
+			s.order(status.Order{Verb: "cost/rate", Amount: rate})
+			s.wantBudget("300.00 AUD", "150.00 EUR")
+		}
+		s.order(status.Order{Verb: "cost/budget", Amount: "2 EUR"})
+		if p := s.concern("budget#100"); !strings.Contains(p.What, "4.00 AUD budget") {
+			t.Errorf("the warning isn't in her currency: %+v", p)
+		}
 		s.order(status.Order{Verb: "cost/budget", Amount: "$4"})
 		s.wantBudget("4.00 AUD", "2.00 EUR")
 		if p := s.concern("budget#100"); !strings.Contains(p.What, "4.00 AUD budget") {
@@ -112,7 +119,7 @@ func TestAnInvertedRateIsSavedButQuestioned(t *testing.T) {
 			want  string
 		}{
 			{status.Order{Verb: "cost/budget", Amount: "300 AUD", Rate: "0.6"}, "That is 500.00 EUR at 1 EUR = 0.6 AUD. Is the exchange rate the wrong way round?"},
-			{status.Order{Verb: "cost/rate", Amount: "0.5 AUD"}, "so you may mean 2.00. Your budget of 300.00 AUD is now 600.00 EUR."},
+			{status.Order{Verb: "cost/rate", Amount: "0.5 AUD"}, "so you may mean 2.00. Your budget stays at 500.00 EUR, which is now 250.00 AUD."},
 			{status.Order{Verb: "cost/rate", Amount: "1.5 AUD"}, "at 1 EUR = 1.5 AUD. Your budget"},
 			{status.Order{Verb: "cost/budget", Amount: "100 EUR"}, "That is 150.00 AUD at 1 EUR = 1.5 AUD."},
 		} {

@@ -31,8 +31,9 @@ func (c *Controller) setRentingBudget(ctx context.Context, o orders.Spending) er
 	default:
 		amount.Micros, amount.Currency = ledger.Budget.Entered()
 	}
+	onlyRate := o.Amount == ""
 	o.Amount = amount.String()
-	_, err := c.Money.SetBudget(ctx, orders.Budget{Spending: o, Currency: currency, FromVerda: true})
+	_, err := c.Money.SetBudget(ctx, orders.Budget{Spending: o, Currency: currency, FromVerda: true, OnlyRate: onlyRate})
 	return err
 }
 

@@ -16,6 +16,8 @@ func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
 			{"300 AUD", "1.5", "300.00 AUD", "200.00 EUR"},
 			{"", "", "300.00 AUD", "200.00 EUR"},
 			{"", "2", "300.00 AUD", "150.00 EUR"},
+			{"", "1", "300.00 AUD", "150.00 EUR"},
+			{"", "2", "300.00 AUD", "150.00 EUR"},
 			{"100 AUD", "", "100.00 AUD", "50.00 EUR"},
 			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
 		} {
@@ -67,5 +69,17 @@ func TestBilledItemsSayWhetherTheWorkshopDeletesThem(t *testing.T) {
 				w.t.Errorf("%+v is not in %+v", want, billed)
 			}
 		}
+	})
+}
+
+func TestAShortRentalIsNotExpectedToSpendTheBudget(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.order(status.Order{Verb: "renting/on", Renting: &operations.RentingSettings{MaxMachines: 1, Types: []string{h200}}, Amount: "100 EUR"})
+		w.order(status.Order{Verb: "renting/rent"})
+		w.until("08:15")
+		if c := w.plan().Costs; c.Hour["EUR"] == 0 || c.RunsOut != 0 {
+			w.t.Errorf("at %s per hour, the budget runs out at %d", c.Hour, c.RunsOut)
+		}
+		w.wantWords(w.order(status.Order{Verb: "renting/release", Name: "GPU 1"}), "then be deleted")
 	})
 }

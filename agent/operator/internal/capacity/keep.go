@@ -76,7 +76,7 @@ func (c *Controller) describeEffects() (words string) {
 // findRented returns the row of a machine that has not been deleted, by its hostname or its name in the workshop.
 func findRented(renting operations.Renting, name string) (operations.Rented, error) {
 	i := slices.IndexFunc(renting.Machines, func(row operations.Rented) bool {
-		return row.Stage != operations.StageDeleted && row.Hosts(name)
+		return row.Stage != operations.StageDeleted && (row.Hosts(name) || row.Number > 0 && name == fmt.Sprint("GPU ", row.Number))
 	})
 	if i < 0 {
 		return operations.Rented{}, cluster.Errorf(cluster.NotFound, "This workshop has no rented or adopted machine named %.60q.", name)
@@ -104,7 +104,7 @@ func (c *Controller) releaseByHand(ctx context.Context, name string) (string, er
 	words := row.Name + " will finish its jobs and then be deleted."
 	o, _ := c.decide()
 	if _, why := o.demand(); why != "" {
-		words += " Another machine will be rented if needed " + purpose(why) + ". To prevent that, turn renting off."
+		words += " Another GPU will be rented if needed " + purpose(why) + ". To prevent that, turn renting off."
 	}
 	return words, nil
 }

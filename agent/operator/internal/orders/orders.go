@@ -130,11 +130,13 @@ type (
 		Spending
 		Currency  string `json:"name"` // the billing currency
 		FromVerda bool   `json:"-"`    // Currency has just been read from the account
+		OnlyRate  bool   `json:"-"`    // Amount is the stored one, so the limit must not rise
 	}
 	// Renting changes the renting settings.
 	Renting struct {
 		Spending
 		Renting *operations.RentingSettings `json:"renting"`
+		Brief   bool                        `json:"brief"` // answer with only the warnings and the effects on running machines
 	}
 	// Adopt takes over a rented machine.
 	Adopt struct {

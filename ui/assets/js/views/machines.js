@@ -1,4 +1,4 @@
-// The Machines page: every machine, renting, and the software that they run.
+// The Machines page: every machine, and the software that they run.
 import { showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { button } from "../parts/button.js";
@@ -6,19 +6,19 @@ import { more, section } from "../parts/card.js";
 import { followPlan, plan } from "../plan.js";
 import { view } from "../store.js";
 import { addGpu } from "../verbs/add-gpu.js";
+import { setBudget } from "../verbs/renting.js";
 import { addStandby } from "../verbs/standby.js";
 import { count, span } from "../words.js";
 import { drawMachines, machineList } from "./machine-list.js";
-import { drawRenting, rentingCard } from "./renting.js";
+import { drawRenting, othersCard } from "./renting.js";
 import { drawSoftware, softwareCard } from "./software.js";
-import { drawStandbys, standbyCard } from "./standby.js";
 
 export const title = "Machines";
 
 const noGpus = el("p.verdict.quiet", "No GPU is connected at the moment.");
 const machinesCard = section("All machines", [noGpus, machineList],
   button("Add a GPU", { icon: "plus", look: "main", acts: true, press: addGpu }),
-  more("all machines", [{ words: "Add a standby", hint: "A computer that can continue the class if the server is lost.", run: addStandby }]));
+  more("all machines", [{ words: "Budget and GPUs", run: setBudget }, { words: "Add a standby", hint: "A computer that can continue the class if the server is lost.", run: addStandby }]));
 
 const paidNote = el("p.verdict.quiet");
 const paidServices = section("Paid services", paidNote);
@@ -34,16 +34,15 @@ function describePaid() {
 }
 
 export function mount(main) {
-  main.replaceChildren(el("div.page", machinesCard, rentingCard, standbyCard, paidServices, softwareCard));
+  main.replaceChildren(el("div.page", machinesCard, othersCard, paidServices, softwareCard));
   draw();
-  followPlan(rentingCard, draw);
+  followPlan(machinesCard, draw);
 }
 
 export function draw() {
   drawRenting();
   drawSoftware();
   drawMachines();
-  drawStandbys();
   noGpus.hidden = view.workers.length > 0 || view.machines.some((m) => m.rental?.active);
   paidNote.textContent = describePaid();
   paidServices.hidden = !view.paid_workers.length && !view.paid_on_gpus?.jobs;

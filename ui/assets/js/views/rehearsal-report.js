@@ -18,6 +18,7 @@ import { thumbnail } from "./templates.js";
 /** @type {Record<string, [string, string?]>} */
 const results = {
   passed: ["Passed", "go"],
+  flat: ["Blank result", "hold"],
   failed: ["Failed", "bad"],
   refused: ["Can't run", "bad"],
   skipped: ["Skipped"],
@@ -53,7 +54,7 @@ function drawRun(r) {
     r.title,
     [joined([listGpus(view, [r.worker]), r.device, figures, summary(texts)]), guidance(texts), r.phases && splitBar({ ...r.phases })],
     r.cause && el("span.line.wrap.fixes", fixButtons(r.cause)),
-    pill(...(results[r.result] ?? [r.job ? "Running" : "Upcoming"])),
+    pill(...(results[r.flat ? "flat" : r.result] ?? [r.job ? "Running" : "Upcoming"])),
   );
 }
 
@@ -72,8 +73,13 @@ const drawStep = (step) =>
 
 /** @param {API.RentCheck} check */
 function drawRental(check) {
-  const cost = showSums(check.cost, plan.costs.display);
-  rentalNote.textContent = joined([`${day(check.began)}, ${clock(check.began)}`, span(check.millis), cost && `about ${cost}`, check.words]);
+  const cost = check.result !== "running" && showSums(check.cost, plan.costs.display);
+  rentalNote.textContent = joined([
+    `${day(check.began)}, ${clock(check.began)}`,
+    span(check.millis),
+    cost && `about ${cost}`,
+    check.result !== "running" && check.words,
+  ]);
   const failed = check.steps.find((step) => step.result === "failed");
   const template = view.templates.find((t) => t.name === check.template);
   const all = check.steps.map((step) => ({ ...step, log: step === failed && check.log, template: step.step === "render" && template }));
