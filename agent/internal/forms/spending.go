@@ -14,13 +14,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// dropOutdatedEntry forgets the amount that was entered if the budget is worth less at today's rate.
-func dropOutdatedEntry(c *status.Costs) {
-	if b := &c.Budget; b.EnteredCurrency == c.Display.Currency && exchange(c.Display).shown(b.Amount)+cent < b.EnteredAmount {
-		b.EnteredAmount, b.EnteredCurrency = 0, ""
-	}
-}
-
 // spendingFields returns the saved values of Budget and GPUs, in the instructor's currency.
 func (s *session) spendingFields(plan status.Plan) fields {
 	c, values := plan.Costs, rentingFields(plan)
@@ -81,7 +74,6 @@ func raisedLimits(plan status.Plan, text fields, unit exchange) string {
 
 func (s *session) spending(ctx context.Context) (form, error) {
 	plan, err := s.Planner.Do(ctx, status.Order{})
-	dropOutdatedEntry(&plan.Costs)
 	return form{Values{s.spendingFields(plan), true}, func(in *input) (string, error) {
 		unit := readExchange(in)
 		if billed := plan.Costs.Currencies; len(billed) > 0 && !slices.Contains(billed, unit.From) {
@@ -146,7 +138,6 @@ func (s *session) budgetOrder(in *input, c status.Costs, unit exchange) (o statu
 
 // previewSpending converts the amounts that haven't been edited at the edited rate, and adds advice.
 func (s *session) previewSpending(ctx context.Context, plan status.Plan, edits fields) (RentingPreview, error) {
-	dropOutdatedEntry(&plan.Costs)
 	saved := s.spendingFields(plan)
 	in := &input{text: maps.Clone(saved), current: Values{Fields: saved}}
 	if amount, err := typed.Amount(edits["budget"], typed.Currencies{}); err == nil && saved["currency"] == saved["from"] {

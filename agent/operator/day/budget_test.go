@@ -90,10 +90,11 @@ func TestABudgetKeepsTheCurrencyItWasEnteredIn(t *testing.T) {
 			t.Errorf("got %q, %v; want %q", words, err, want)
 		}
 		s.order(status.Order{Verb: "cost/rate", Amount: "2 AUD"})
-		for _, rate := range []string{"1.2 AUD", "2 AUD"} { // A lower rate raises nothing, and going back loses nothing.
-			s.order(status.Order{Verb: "cost/rate", Amount: rate})
-			s.wantBudget("300.00 AUD", "150.00 EUR")
-		}
+		// A lower rate raises nothing, and going back loses nothing.
+		s.order(status.Order{Verb: "cost/rate", Amount: "1.2 AUD"})
+		s.wantBudget("150.00 EUR", "150.00 EUR")
+		s.order(status.Order{Verb: "cost/rate", Amount: "2 AUD"})
+		s.wantBudget("300.00 AUD", "150.00 EUR")
 		s.order(status.Order{Verb: "cost/budget", Amount: "2 EUR"})
 		if p := s.concern("budget#100"); !strings.Contains(p.What, "4.00 AUD budget") {
 			t.Errorf("the warning isn't in her currency: %+v", p)

@@ -61,6 +61,10 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	t, b, now := d.Operations(), d.bills(), world.Now()
 	t.Ledger = d.meteredToNow(t, b)
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: storedBudget(t.Ledger), Used: t.Ledger.Used(), Display: t.Ledger.Display}
+	const cent = 10_000
+	if c.Budget.EnteredCurrency == c.Display.Currency && shownBudget(t.Ledger).EnteredAmount+cent < c.Budget.EnteredAmount {
+		c.Budget.EnteredAmount, c.Budget.EnteredCurrency = 0, "" // A lower rate has made it worth less than was entered.
+	}
 	c.Billed, c.Currencies = append(d.billed(t, b), d.billedDeployments()...), slices.Compact(d.billingCurrencies(t, b))
 	machines, days, users := lines{}, lines{}, lines{}
 	zone := zoneOfDays(d.World, o.Zone)

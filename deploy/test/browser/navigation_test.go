@@ -125,7 +125,7 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	p.WaitText("Set a budget, and plan each day")
 	keep(p, "help-topic")
 	p.Text(`document.querySelector(".topic[open] button").click(), ""`)
-	p.WaitText("leave blank for no budget")
+	p.WaitText("When the budget is spent")
 
 	// Once a participant has run a job, the dashboard opens on the wall.
 	a.Client("user002").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(7, 16, 0, 2)}, nil)

@@ -190,7 +190,7 @@ func (s *courseSetup) connectVerda(t *testing.T, board *browser.Page) {
 
 // readRecommendation fills in the renting form, whose advice follows what is typed, and saves nothing.
 func (s *courseSetup) readRecommendation(t *testing.T, board *browser.Page) {
-	awaitNote(board, "max", "Check your GPU quota")
+	board.WaitText("Check your GPU quota")
 	awaitNote(board, "stock", "A class would get 1 × ")
 	awaitNote(board, "max", "Suggested: 1 machine for 2 participants")
 	awaitNote(board, "max", "estimate until a rehearsal")

@@ -40,7 +40,7 @@ func (c *Controller) setRentingBudget(ctx context.Context, o orders.Spending) er
 // describeBudget gives the budget in the billing currency and, if there is one, in the instructor's own.
 func describeBudget(l operations.Ledger) string {
 	b := l.Budget
-	if b.EnteredCurrency != "" {
+	if b.EnteredCurrency != "" && b.EnteredCurrency != l.Display.Currency {
 		return status.Money(b.Amount, b.Currency) + " (" + status.Money(b.Entered()) + ")"
 	}
 	return world.InBothCurrencies(b.Amount, b.Currency, l.Display)

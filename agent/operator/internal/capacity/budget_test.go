@@ -16,8 +16,8 @@ func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
 			{"300 AUD", "1.5", "300.00 AUD", "200.00 EUR"},
 			{"", "", "300.00 AUD", "200.00 EUR"},
 			{"", "2", "300.00 AUD", "150.00 EUR"},
-			{"", "1", "300.00 AUD", "150.00 EUR"},
-			{"", "2", "300.00 AUD", "150.00 EUR"},
+			{"", "1", "150.00 EUR", "150.00 EUR"},
+			{"", "2", "300.00 AUD", "150.00 EUR"}, // Going back loses nothing.
 			{"100 AUD", "", "100.00 AUD", "50.00 EUR"},
 			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
 		} {
