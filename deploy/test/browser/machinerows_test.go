@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
+	"github.com/ahelme/comfyume/roles/sketch"
 )
 
 // awaitMachineState waits until a machine has exactly one row, in the given state.
@@ -173,7 +174,14 @@ func TestRevokedVerdaCredentialsReopenTheChecklist(t *testing.T) {
 func TestTheCardsOfARentalShareItsNumber(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
-	account := rented.NewAccount(t, "--comfyui-url=sketch,sketch")
+	second, err := sketch.New(sketch.Config{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- second.Run(t.Context()) }()
+	t.Cleanup(func() { <-ended })
+	account := rented.NewAccount(t, "--comfyui-url=sketch,"+second.URL())
 	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway,gpu", Hall: e2e.Hall(t), Name: "mello", Env: account.Env, Args: []string{"--comfyui-url=sketch"}})
 	account.AddSharedVolume("models", "FIN-02", 200)
 	board := instructor(t, a)
