@@ -106,7 +106,7 @@ var (
 		Code: "renting-failing", Level: status.Warn, Blocks: status.BlocksRenting, Notify: "renting",
 		Title:   "Can't rent a GPU machine",
 		Summary: "A GPU machine is needed but couldn't be rented: {value}.",
-		Advice:  "The workshop will keep trying. If this continues, check Budget and GPUs and your account in the Verda console.",
+		Advice:  "The workshop will keep trying. If this continues, check your account in the Verda console, and the settings in Budget and GPUs.",
 		Button:  editRenting, Alternative: openVerdaConsole,
 	})
 	RentingSoldOut = declare(Kind{
@@ -148,7 +148,7 @@ var (
 		Code: "renting-without-volume", Level: status.Warn, Notify: "stock",
 		Title:   "Renting without the shared volume",
 		Summary: "{Detail}",
-		Advice:  "The Machines page shows what failed. Once that is fixed, save Budget and GPUs, and the next machine will try the volume again.",
+		Advice:  "The Machines page shows what failed. Once that is fixed, save the Budget and GPUs form, and the next machine will try the volume again.",
 		Button:  viewRented, Alternative: editRenting,
 	})
 	VolumeDetached = declare(Kind{

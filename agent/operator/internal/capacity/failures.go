@@ -18,7 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 )
 
-const adviceForVolume = "Check the shared volume in the Verda console, then save Budget and GPUs to try it again. " +
+const adviceForVolume = "Check the shared volume in the Verda console, then save the Budget and GPUs form to try it again. " +
 	"Only a scheduled class or a rehearsal can go without it, if you have set a highest hourly price and the models can be downloaded."
 
 // machineProblems reports rented machines that failed or are not going away.
@@ -99,7 +99,7 @@ func pauseProblems(o *observation, s *snapshot, zone cluster.TimeZone) (out []st
 	if o.Renting.On && o.Now-s.replicasFailed < o.replicaPause() {
 		out = append(out, condition.ContainersPaused.New(condition.Args{
 			Since:  s.replicasFailed,
-			Detail: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours (%d minutes during a class) or until you save Budget and GPUs again", health.JoinLimit/minute, history.Memory/hour, history.ClassPause/minute),
+			Detail: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours (%d minutes during a class) or until you save the Budget and GPUs form again", health.JoinLimit/minute, history.Memory/hour, history.ClassPause/minute),
 		}))
 	}
 	if o.Renting.On && o.history().KeyExposed() {
