@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/carry"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/delta"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/failures"
@@ -57,6 +58,7 @@ func newFilms(core *core) *films {
 	g.failures = &failures.Handler{System: g.sys, Jobs: g.reader, Submissions: g.submit}
 	g.newTakes = &newtake.Service{
 		System: g.sys, Takes: g.takes, Submissions: g.submit, Known: g.caps,
+		Documents: g.userdata, CanvasRuns: cache.New[cluster.Ref, newtake.CanvasRun](2 << 20),
 		Media: g.media, Shots: g.shots, Catalog: g.catalog, Failures: g.failures, Prompts: g.prompts, Scheduler: limits{core}, Allowances: cfg.Allowances,
 	}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, NewTakes: g.newTakes, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now, History: g.reader}
@@ -70,8 +72,10 @@ func (g *films) routes() []route {
 		{"GET", "/workshop/film", reads, 0, g.usesPage(course.PageFilm, g.opensFilm(desk.Page("film", patched(g.film.Get))))},
 		{"GET", "/workshop/films", reads, 0, g.film.GetList},
 		{"POST", "/workshop/films", writes, film.MaxRequest, g.film.Create},
+		{"POST", "/workshop/films/open", writes, film.MaxRequest, g.film.Reopen},
 		{"POST", "/workshop/films/delete", writes, film.MaxRequest, g.film.Delete},
 		{"POST", "/workshop/film", writes, film.MaxRequest, g.film.Edit},
+		{"GET", "/workshop/film/destination", reads, 0, g.film.Destination},
 		{"POST", "/workshop/film/list", writes, film.MaxList, g.film.ReadList},
 		{"POST", "/workshop/film/shots", writes, film.MaxList, g.film.AddShots},
 		{"POST", "/workshop/film/shot", writes, film.MaxRequest, g.film.EditShot},
@@ -92,6 +96,7 @@ func (g *films) routes() []route {
 		{"POST", "/workshop/frames", writes, frames.MaxRequest, g.frames.Extract},
 
 		{"GET", "/workshop/new/templates", reads, 0, g.newTakes.List},
+		{"GET", "/workshop/new/workflows", reads, 0, g.newTakes.Workflows},
 		{"GET", "/workshop/new", reads, 0, g.newTakes.Form},
 		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.usesPage(course.PageFilm, g.newTakes.Create)},
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},

@@ -105,7 +105,13 @@ var law = map[string]rule{
 	"GET /workshop/takes/{take}/settings": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/settings"} }},
 	"POST /workshop/capture/next":         {acts, nil}, "POST /workshop/capture": {acts, nil},
 	"GET /workshop/new/templates": {shared, nil}, "POST /workshop/new": {acts, nil},
-	"GET /workshop/new":     {own, func(b belongings) []string { return []string{"/workshop/new?take=" + b.take} }},
+	"GET /workshop/new": {own, func(b belongings) []string {
+		return []string{"/workshop/new?take=" + b.take, "/workshop/new?template=workflows/" + b.doc}
+	}},
+	"GET /workshop/film/destination": {own, func(b belongings) []string {
+		return []string{"/workshop/film/destination?extra_data=" + encodeComponent(`{"workshop":{"shot":"`+b.wf+`"}}`)}
+	}},
+	"GET /workshop/new/workflows": {own, at("/workshop/new/workflows")}, "POST /workshop/films/open": {acts, nil},
 	"GET /workshop/dailies": {own, at("/workshop/dailies")}, "POST /workshop/takes/{take}/daily": {acts, nil}, "POST /workshop/dailies/{id}/remove": {acts, nil},
 
 	"POST /workshop/frames": {acts, nil}, // TestIsolationOfFrames names another participant's take and upload

@@ -140,7 +140,7 @@ func TestArrivingAtTheEnd(t *testing.T) {
 }
 
 // reopen starts a new door over the same tables.
-func (w *world) reopen(t *testing.T, with ...func(*gateway.Config)) {
+func (w *world) reopen(t testing.TB, with ...func(*gateway.Config)) {
 	t.Helper()
 	sign, err := signin.New(signin.Config{
 		Person: func(u cluster.User) (p people.Person, ok bool) {

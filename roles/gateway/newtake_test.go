@@ -60,7 +60,7 @@ func oneNode(class, values string) string {
 // deskWorld has the templates two_passes, plain, paid and with_pack. bob has the upload still.png.
 type deskWorld struct{ *world }
 
-func openDesk(t *testing.T, change func(*gateway.Config)) deskWorld {
+func openDesk(t testing.TB, change func(*gateway.Config)) deskWorld {
 	t.Helper()
 	dir := t.TempDir()
 	for name, flow := range map[string]string{

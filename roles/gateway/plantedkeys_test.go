@@ -195,7 +195,7 @@ func openWithKeys(t *testing.T) *keyWorld {
 		"GET /api/workflow_templates/{pack}/{file}": {"/api/workflow_templates/workshop/where_you_were.json", "/api/workflow_templates/workshop/paid.json"},
 		"GET /workshop/takes/{take}":                {"/workshop/takes/" + imported},
 		"GET /workshop/takes/{take}/workflow":       {"/workshop/takes/" + imported + "/workflow"},
-		"GET /workshop/new":                         {"/workshop/new?take=" + imported, "/workshop/new?template=paid"},
+		"GET /workshop/new":                         {"/workshop/new?take=" + imported, "/workshop/new?template=paid", "/workshop/new?template=workflows/large.json"},
 		"GET /workshop/cut":                         {"/workshop/cut", "/workshop/cut?versions=1"},
 		"GET /workshop/cut/clips/{id}":              {"/workshop/cut/clips/" + b.take},
 		"GET /workshop/ui/{file...}":                {"/workshop/ui/desk/js/pages/film.js"},

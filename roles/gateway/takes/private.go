@@ -2,6 +2,7 @@ package takes
 
 import (
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -19,6 +20,7 @@ func storedRow(c *web.Call, t *takes.Table, path string) takes.Take {
 	row, _ := t.Take(c.User, path)
 	if c.ID.LooksAt() != "" {
 		row.Note, row.Words = "", ""
+		row.Provenance.Template = saved.RemoveKeysFromText(row.Provenance.Template, nil)
 	}
 	return row
 }

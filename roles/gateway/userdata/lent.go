@@ -185,6 +185,14 @@ func (ud *Store) Workflow(ctx context.Context, u cluster.User, path string) ([]b
 	return written.UTF8(raw), err
 }
 
+// OpenHandout marks the handout at a path as opened, and gives the caller its input files. It does nothing for
+// other documents, or for a viewer.
+func (ud *Store) OpenHandout(c *web.Call, path string) {
+	if l, ok := ud.lentAt(c.User, path); ok && l.handout != nil && !l.theirs && c.ID.LooksAt() == "" {
+		ud.noteOpened(c, l.handout)
+	}
+}
+
 // noteWithin bounds how long a handout that is opened waits for its files to be entered.
 const noteWithin = 3 * time.Second
 

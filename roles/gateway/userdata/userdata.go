@@ -291,9 +291,7 @@ func (ud *Store) Read(c *web.Call) {
 		c.Fail(err)
 		return
 	}
-	if l, ok := ud.lentAt(c.User, path); ok && l.handout != nil && !l.theirs && c.ID.LooksAt() == "" {
-		ud.noteOpened(c, l.handout)
-	}
+	ud.OpenHandout(c, path)
 	c.SetContentType(documentType(path))
 	if path != userCSS {
 		c.Response.Header.Set(fasthttp.HeaderContentDisposition, "attachment")

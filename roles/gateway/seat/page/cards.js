@@ -1,8 +1,9 @@
 // The workshop's panel in ComfyUI: the inbox above a row of buttons.
+import { destination } from "./destination.js";
 import { Inbox, element } from "./inbox.js";
 
 const bar = element("div", { className: "bar" });
-const root = element("section", { id: "workshop", ariaLabel: "Workshop" }, bar);
+const root = element("section", { id: "workshop", ariaLabel: "Workshop" }, destination, bar);
 // What is typed here is no shortcut of ComfyUI.
 for (const kind of ["keydown", "keyup", "keypress", "copy", "cut", "paste"]) root.addEventListener(kind, (e) => e.stopPropagation());
 

@@ -10,6 +10,7 @@ import { app } from "../../scripts/app.js";
 import { calendarDay, clockWithZone, setZone, textWithZone } from "../../workshop/ui/assets/js/zone.js";
 import { prepareTemplates } from "./capture.js";
 import { panel } from "./cards.js";
+import { followDestination } from "./destination.js";
 import { hand } from "./hand.js";
 import { listHandouts, openHandout } from "./handouts.js";
 import { ClassMessages } from "./messages.js";
@@ -17,7 +18,7 @@ import { followInputs, inputs } from "./inputs.js";
 import { followMissingRoutes, missingRoutes } from "./missingroutes.js";
 import { followModels, models } from "./models.js";
 import { nameJobs, nameLastWork } from "./names.js";
-import { openAsked } from "./open.js";
+import { followOpenRequests } from "./open.js";
 import { followPacks, packs } from "./packs.js";
 import { repeats } from "./repeats.js";
 import { followPosters } from "./posters.js";
@@ -76,9 +77,10 @@ followVersions(show);
 followInputs(show);
 followTitles();
 followPosters();
+followDestination();
 nameJobs();
 nameLastWork();
-openAsked();
+followOpenRequests();
 prepareTemplates(ask);
 
 // The gateway tells only pages that said on their socket that they understand it: others
@@ -95,5 +97,5 @@ api.addEventListener("status", () => {
   told = socket;
   monitor.heard();
   socket.addEventListener("message", () => monitor.heard());
-  socket.send(JSON.stringify({ type: "workshop", data: { shares: "mine", heartbeat: true } }));
+  socket.send(JSON.stringify({ type: "workshop", data: { shares: "mine", heartbeat: true, changes: true } }));
 });

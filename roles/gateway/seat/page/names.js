@@ -7,9 +7,64 @@ import { app } from "../../scripts/app.js";
 
 const lastWork = "where_you_were"; // the template name under which the gateway serves the user's latest workflow
 
-/** Adds the name of the active tab to each job that this page queues. */
+const storageKey = `workshop.tabs ${location.pathname}`,
+  maxRemembered = 50;
+const layoutKeys = new Set(["pos", "size", "order", "flags", "ds", "frontendVersion"]);
+
+/** @type {WeakMap<object, {file: string, content: string}>} Each saved workflow as this frontend opened it, which may have updated it. */
+const asOpened = new WeakMap();
+
+const rootGraph = () => app.rootGraph ?? app.graph;
+const activeTab = () => app.extensionManager?.workflow?.activeWorkflow;
+
+/** @type {(workflow: object) => string} Leaves out the layout, but not a widget with one of its names. */
+const contentOf = (workflow) =>
+  JSON.stringify(workflow, (key, value) =>
+    key.startsWith("widgets_values") ? JSON.stringify({ ...value, videopreview: undefined }) : layoutKeys.has(key) ? undefined : value,
+  );
+
+/** @returns {Map<string, {shot?: string, film?: string}>} */
+const remembered = () => new Map(JSON.parse(localStorage.getItem(storageKey)));
+const tabKey = () => `${activeTab().path} ${rootGraph().id}`;
+
+/** @param {{shot?: string, film?: string}} choices Where the active tab's takes go. They outlast a reload, as the tab does. */
+export function rememberForTab(choices) {
+  const all = remembered(),
+    merged = { ...all.get(tabKey()), ...choices };
+  all.delete(tabKey());
+  localStorage.setItem(storageKey, JSON.stringify([...all.set(tabKey(), merged)].slice(-maxRemembered)));
+}
+
+/** @returns {{id: string, hint: any} | undefined} The active tab's workflow id, and the hint for its jobs. */
+export function describeTab() {
+  const tab = activeTab();
+  if (!tab) return undefined;
+  const name = tab.path.replace(/^workflows\//, "").replace(/\.json$/, "");
+  return { id: rootGraph().id, hint: { name, saved: !tab.isTemporary, ...remembered().get(tabKey()) } };
+}
+
+/** @returns {number | undefined} The FNV-1a hash of the active tab's file, unless the tab has changes. Film can then reuse its prompt. */
+function savedChecksum() {
+  const tab = activeTab(),
+    file = tab.originalContent;
+  if (tab.isTemporary || !file) return undefined;
+  const unchanged = asOpened.get(tab)?.file === file ? asOpened.get(tab).content : contentOf(JSON.parse(file));
+  if (contentOf(rootGraph().serialize()) !== unchanged) return undefined;
+  return new TextEncoder().encode(file).reduce((hash, byte) => Math.imul(hash ^ byte, 0x01000193), 0x811c9dc5) >>> 0;
+}
+
+/** Adds a description of the active tab to each job that this page queues. */
 export function nameJobs() {
-  const { fetchApi } = api;
+  const { fetchApi } = api,
+    { loadGraphData } = app;
+  app.loadGraphData = async function (/** @type {any[]} */ ...args) {
+    const [data, , , tab] = args,
+      file = tab?.originalContent,
+      isFile = file && !tab.isTemporary && contentOf(data) === contentOf(JSON.parse(file)),
+      result = await loadGraphData.apply(this, args);
+    if (isFile && activeTab()?.path === tab.path) asOpened.set(activeTab(), { file, content: contentOf(rootGraph().serialize()) });
+    return result;
+  };
   api.fetchApi = function (route, options, ...rest) {
     const isJob = route === "/prompt" && options?.method === "POST" && typeof options.body === "string";
     return fetchApi.call(this, route, isJob ? { ...options, body: withName(options.body) } : options, ...rest);
@@ -23,10 +78,10 @@ export function nameJobs() {
 function withName(body) {
   try {
     const request = JSON.parse(body),
-      tab = app.extensionManager.workflow.activeWorkflow;
-    const fromTab = request.extra_data.extra_pnginfo.workflow.id === (app.rootGraph ?? app.graph).id;
+      { id, hint } = describeTab();
+    const fromTab = request.extra_data.extra_pnginfo.workflow.id === id;
     if (!fromTab || JSON.stringify(request) !== body) return body; // parsing may have rounded a 64-bit seed
-    request.extra_data.workshop = { name: tab.path.replace(/^workflows\//, "").replace(/\.json$/, ""), saved: !tab.isTemporary };
+    request.extra_data.workshop = { ...hint, checksum: savedChecksum() };
     return JSON.stringify(request);
   } catch {
     return body; // a custom node's own request

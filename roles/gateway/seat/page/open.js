@@ -2,22 +2,58 @@
 // ?shot=NAME one that was saved under that name.
 import { api } from "../../scripts/api.js";
 import { app } from "../../scripts/app.js";
+import { rememberForTab } from "./names.js";
 
 const aMoment = 250, patience = 240; // moments until the page has opened what it opens by itself
 
-/** openAsked opens what the page's address names, once: a reload goes on with what is open then. */
-export async function openAsked() {
-  const address = new URL(location.href);
-  const take = address.searchParams.get("take"), shot = address.searchParams.get("shot");
-  if (!take && !shot) return;
-  const all = await ready();
-  for (const name of ["take", "shot"]) address.searchParams.delete(name);
-  history.replaceState(history.state, "", address);
+/** Opens what the page's address names, once, and then whatever the desk's tabs.js sends to this tab. */
+export async function followOpenRequests() {
+  const id = JSON.stringify(Math.random() + 1), key = `workshop.canvas ${location.pathname}`;
+  const channel = new BroadcastChannel(`workshop ${location.pathname}`);
+  let opening = Promise.resolve();
+  channel.onmessage = ({ data }) => {
+    if (JSON.stringify(data.to) !== id || Date.now() > data.until) return;
+    channel.postMessage({ opening: true });
+    if (data.open) opening = opening.then(() => open(new URLSearchParams(data.open), true));
+  };
+  const register = () => localStorage.setItem(key, id); // The tab that was used last gets the requests.
+  for (const type of ["focus", "pageshow"]) addEventListener(type, register);
+  addEventListener("storage", (e) => e.key === key && !e.newValue && register());
+  addEventListener("pagehide", () => localStorage.getItem(key) === id && localStorage.removeItem(key));
+
+  const address = new URL(location.href), query = new URLSearchParams(address.search);
+  if (query.get("take") || query.get("shot")) {
+    opening = ready().then(() => {
+      for (const name of ["take", "shot"]) address.searchParams.delete(name);
+      history.replaceState(history.state, "", address);
+      return open(query, false);
+    });
+  }
+  register();
+}
+
+/**
+ * @param {URLSearchParams} query
+ * @param {boolean} isLater The page's lists of files may be out of date.
+ */
+async function open(query, isLater) {
+  const all = await ready(), { take, shot, template } = Object.fromEntries(query);
+  hideTemplatesDialog();
   try {
-    await (take ? openTake(take) : openShot(all, shot));
+    if (isLater) await app.reloadNodeDefs?.();
+    if (take) await openTake(take);
+    else if (shot) await openShot(all, shot);
+    else if (template) await openUnsaved(await read(`/workflow_templates/workshop/${encodeURIComponent(template)}.json`), template);
   } catch (e) {
     app.extensionManager.toast.add({ severity: "error", summary: "Couldn't open the workflow", detail: e.message });
   }
+}
+
+/** Keeps the Templates dialog closed until the user does something. On a first visit, it can open after the workflow. */
+function hideTemplatesDialog() {
+  const dialogs = document.getElementById("vue-app")?.__vue_app__?.config.globalProperties.$pinia?._s?.get("dialog");
+  const timer = setInterval(() => dialogs?.closeDialog({ key: "global-workflow-template-selector" }), aMoment);
+  for (const type of ["pointerdown", "keydown", "click"]) addEventListener(type, () => clearInterval(timer), { once: true, capture: true });
 }
 
 /** Resolves to the workflow store once the page has opened what it opens by itself. */
@@ -32,8 +68,15 @@ export async function ready() {
 
 async function openTake(id) {
   const from = `/workshop/takes/${encodeURIComponent(id)}`;
-  const [{ shot, n }, workflow] = await Promise.all([from, `${from}/workflow`].map(read));
-  const name = `${shot || "Unsaved Workflow"} take ${n ?? ""}`.trim();
+  const [{ shot, shot_id: key, n }, workflow] = await Promise.all([from, `${from}/workflow`].map(read));
+  await openUnsaved(workflow, `${shot || "Unsaved Workflow"} take ${n ?? ""}`.trim());
+  rememberForTab({ shot: key, film: undefined });
+}
+
+/** @type {(workflow: any, title: string) => Promise<void>} The tab gets a new name, because ComfyUI may replace one with the same. */
+async function openUnsaved(workflow, title) {
+  let name = title;
+  for (let n = 2; app.extensionManager.workflow.getWorkflowByPath(`workflows/${name}.json`); n++) name = `${title} (${n})`;
   await (workflow.nodes ? app.loadGraphData(workflow, true, true, name) : app.loadApiJson(workflow, name));
 }
 
@@ -44,8 +87,14 @@ async function read(path) {
 }
 
 async function openShot(all, name) {
-  const saved = all.getWorkflowByPath(`workflows/${name}.json`);
-  if (!saved) return openLatestTake(name);
+  const path = `workflows/${name}.json`;
+  if (!all.getWorkflowByPath(path)) { // It may have been saved since this page loaded.
+    const file = (await api.listUserDataFullInfo("workflows")).find((one) => one.path === `${name}.json`);
+    if (!file) return openLatestTake(name);
+    all.attachWorkflow(new all.activeWorkflow.constructor({ ...file, path }));
+  }
+  const saved = all.getWorkflowByPath(path);
+  if (all.isActive(saved)) return;
   if (!saved.isLoaded) await saved.load();
   await app.loadGraphData(saved.activeState, true, true, saved);
 }

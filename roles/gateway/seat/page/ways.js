@@ -1,7 +1,9 @@
+import { filmAddress } from "./destination.js";
+
 /** link is a button of the panel that opens a page. */
-const link = (words, at, where = "_blank") => ({ key: at, quiet: true, buttons: [{ words, press: () => void open(at, where) }] });
+const link = (words, at, press = () => open(at)) => ({ key: at, quiet: true, buttons: [{ words, press }] });
 
 /** pages are the ways to the workshop's other pages. */
-export const pages = () => [link("My film", "workshop/film"), link("Help", "workshop/help")];
+export const pages = () => [link("My film", "workshop/film", () => open(filmAddress())), link("Help", "workshop/help")];
 
-export const signOut = () => [link("Sign out", "/logout", "_self")];
+export const signOut = () => [link("Sign out", "/logout", () => location.assign("/logout"))];

@@ -9,8 +9,16 @@ import { showFilm, state } from "./state.js";
 /** @typedef {import("./carry-over.js").Template} Template */
 /** @typedef {import("../parts/input-picker.js").Input} Input */
 
-/** @type {(template: Template | undefined) => string} */
+/** @type {(template?: Partial<Template>) => string} */
 export const templateIcon = (template) => ({ video: "film", audio: "sound", image: "picture" })[template?.makes] ?? "flow";
+
+/** @type {(template: Partial<Template>) => HTMLElement} */
+export function templateStill(template) {
+  const placeholder = el("span.plain", icon(templateIcon(template)));
+  const image =
+    template.thumbnail && el("img", { src: template.thumbnail, alt: "", loading: "lazy", onerror: () => image.replaceWith(placeholder) });
+  return el("div.still", image || placeholder);
+}
 
 /**
  * @param {Template[]} templates
@@ -23,15 +31,11 @@ export const templateTiles = (templates, current, choose) =>
     "div.tiles.templates",
     templates.map((template) => {
       const { file, title, purpose, gpu_ms: ms, declined } = template;
-      const placeholder = el("span.plain", icon(templateIcon(template)));
-      const image =
-        template.thumbnail &&
-        el("img", { src: template.thumbnail, alt: "", loading: "lazy", onerror: () => image.replaceWith(placeholder) });
       const time = declined ? "Runs in ComfyUI only" : ms > 0 && `${upper(about(ms / 1000))} per take`;
       return el(
         "button",
         { type: "button", "data-template": file, "aria-pressed": String(file === current), onclick: () => choose(template) },
-        el("div.still", image || placeholder),
+        templateStill(template),
         el("b", purpose || title),
         purpose && el("span.small", title),
         time && el("span.quiet.small", time),

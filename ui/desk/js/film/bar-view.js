@@ -1,6 +1,7 @@
 // The prompt bar's elements. prompt-bar.js decides what they show.
 import { button, el, icon, parts } from "../parts/dom.js";
 import { count } from "../parts/words.js";
+import { chooserFrame } from "./chooser.js";
 import { state } from "./state.js";
 
 /** @typedef {import("../parts/take-form.js").TakeForm} TakeForm */
@@ -12,11 +13,12 @@ export class BarView {
   estimate = el("p.estimate", { role: "status" });
   queue = button("Queue", { look: "main", title: "Queue (Ctrl+Enter)" });
   cancel = button("Cancel", { look: "plain", hidden: true });
-  templates = el("div");
+  columns = [el("div"), el("div")];
+  templates = chooserFrame(this.columns);
   references = el("div");
   more = el("div.stack");
   #folded = el("button.folded", { type: "button", onclick: () => this.focus() });
-  #template = this.#opener(button("Template", { class: "button template" }), this.templates);
+  #template = this.#opener(button("Workflow", { class: "button template" }), this.templates);
   #referencesButton = this.#opener(button("References", { icon: "people" }), this.references);
   #moreButton = this.#opener(button("More settings", { icon: "settings", square: true }), this.more);
   #files = el("div.files");
@@ -117,6 +119,7 @@ export class BarView {
   reveal(node) {
     const thumbnail = this.#thumbnails.get(this.pickerAt(node));
     if (thumbnail) this.#openPanel(thumbnail, node);
+    else if (node === this.templates) this.#openPanel(this.#template, node);
     else if (this.more.contains(node)) this.#openPanel(this.#moreButton, this.more);
   }
 
@@ -167,7 +170,7 @@ export class BarView {
   showTemplate(name, shape, model) {
     const text = el("span", el("span.cut", name), model && el("small.cut", model.replace(/^.*[\\/]|\.[a-z]+$/g, "")));
     this.#template.replaceChildren(icon(shape), text, icon("down"));
-    this.#template.title = `Change template: ${name}`;
+    this.#template.title = `Change workflow: ${name}`;
   }
 
   /** @param {TakeForm | undefined} form */
@@ -200,7 +203,7 @@ export class BarView {
     this.#template.toggleAttribute("disabled", Boolean(mode));
     this.form.dataset.mode = mode ?? "";
     this.prompt.readOnly = Boolean(form) && !prompts.length;
-    this.prompt.placeholder = this.prompt.readOnly ? "This template takes no prompt" : "Describe what we see, what moves and what we hear";
+    this.prompt.placeholder = this.prompt.readOnly ? "This workflow takes no prompt" : "Describe what we see, what moves and what we hear";
     this.queue.hidden = !form;
   }
 
@@ -214,7 +217,7 @@ export class BarView {
       !timing.adjustable &&
       timing.frame_step > 0 &&
       timing.fps !== fps &&
-      `This template always makes ${timing.fps} fps, and your film is ${fps} fps.`;
+      `This workflow always makes ${timing.fps} fps, and your film is ${fps} fps.`;
     const labels = { variations: `Queue ${count(form?.batch.count ?? 0, "take")}`, overnight: "Add to overnight renders" },
       label = labels[form?.mode] ?? "Queue";
     if (this.queue.textContent !== label) this.queue.textContent = label; // Safari drops a click whose text is replaced.

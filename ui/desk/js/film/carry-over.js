@@ -11,7 +11,8 @@ import { state } from "./state.js";
 
 /**
  * @typedef {object} Settings What a form holds, apart from its prompt and seeds.
- * @property {string} [template]
+ * @property {string} [template] The file of its workflow; see sources.js.
+ * @property {string} [version] Of a saved workflow. Values only apply to the same one.
  * @property {string} [makes]
  * @property {Choices} choices
  * @property {string} format The film's at the time.
@@ -47,6 +48,7 @@ const slotOf = ({ kind, role }) => `${kind} ${role}`;
 /** @type {(form: TakeForm, template?: Template) => Settings} */
 export const settingsOf = (form, template) => ({
   template: template?.file,
+  version: form.form.version,
   makes: template?.makes,
   choices: form.format.choices,
   format: JSON.stringify(filmFormat()),
@@ -84,7 +86,7 @@ export function applySettings(form, template, history) {
   });
   if (form.form.seeded) form.batch.counter.value = String(alike.findLast(({ count }) => count)?.count ?? 1);
   for (const { field, input } of form.extras) {
-    const value = same?.values[`${field.node} ${field.widget}`];
+    const value = same?.version === form.form.version ? same?.values[`${field.node} ${field.widget}`] : undefined;
     if (value !== undefined && (!field.choices || field.choices.includes(value))) input.value = value;
   }
 }
@@ -98,7 +100,7 @@ export function applySettings(form, template, history) {
 export function chooseFiles(form, kept, shot) {
   const unused = [...(kept?.files ?? [])],
     images = form.pickers.filter(({ field }) => field.kind === "image"),
-    suggested = stillOf(shot) && "template" in form.source && (form.startImage ?? (images.length === 1 && images[0]));
+    suggested = stillOf(shot) && (form.startImage ?? (images.length === 1 && images[0]));
   for (const picker of form.pickers) {
     const at = unused.findIndex(({ slot }) => slot === slotOf(picker.field)),
       own = "template" in form.source || /^none$/i.test(picker.field.value) ? picker.own : undefined;

@@ -7,7 +7,7 @@ import { filmID } from "../parts/gate.js";
  * @property {string} [prompt]
  * @property {string} [plan] The shot's planned prompt at the time.
  * @property {import("./carry-over.js").Settings} [settings]
- * @property {import("./carry-over.js").Settings[]} [recent] Each template's last settings, oldest first.
+ * @property {import("./carry-over.js").Settings[]} [recent] Each workflow's last settings, oldest first.
  * @property {string} [after] The shot that a new one follows.
  * @property {boolean} [sent]
  * @property {string} [target] The prompt bar's shot.
@@ -31,9 +31,10 @@ export class Drafts {
     return new Map(saved?.owner === this.owner ? saved.entries : []);
   }
 
-  /** @type {(key: string) => Draft | undefined} */
+  /** @type {(key: string) => Draft | undefined} A new film starts with the recent settings of the film used last. */
   get(key) {
-    return this.#read().get(inFilm(key));
+    const all = this.#read();
+    return all.get(inFilm(key)) ?? (key === "recent" ? [...all.values()].findLast(({ recent }) => recent) : undefined);
   }
 
   /** @type {(key: string, draft: Draft | undefined) => void} */

@@ -7,6 +7,7 @@ import { ratioIn } from "../parts/format-presets.js";
 import { get } from "../parts/gate.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
+import { openInComfyUI } from "../parts/tabs.js";
 import { count, size } from "../parts/words.js";
 import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visibleTakes } from "./filter.js";
 import { needsFullRender, renderCutInFull } from "./full-render.js";
@@ -26,7 +27,7 @@ function download(href) {
 
 async function openLastSaved() {
   const { shot } = await get("desk");
-  location.assign(shot ? workflowAddress(shot) : "../");
+  await openInComfyUI(shot ? workflowAddress(shot) : "../");
 }
 
 export class FilmHead {
@@ -96,7 +97,7 @@ export class FilmHead {
         state.takes.some(needsFullRender) && {
           icon: "clock",
           words: "Render in full…",
-          hint: "Every draft in your cut",
+          hint: "Every draft in your cut, or chosen for it",
           run: () => act(renderCutInFull()),
         },
       hasTakes && {

@@ -22,10 +22,13 @@ export function nightSchedule() {
 export const fullRenderButton = (take) =>
   button("Render in full", { class: "button again", acts: true, press: () => act(renderInFull([take])) });
 
+/** Renders the drafts that the cut will have after Update cut. */
 export async function renderCutInFull() {
-  const { clips } = await get("cut"),
+  const { clips, updates } = await get("cut"),
     takes = new Map(existingTakes().map((take) => [take.id, take]));
-  await renderInFull(clips.flatMap((/** @type {any} */ clip) => takes.get(clip.id) ?? []));
+  const ids = new Set(clips.map((/** @type {any} */ clip) => clip.id));
+  for (const { from, to } of updates.filter((/** @type {any} */ update) => update.from !== update.to)) ids.add(to).delete(from);
+  await renderInFull([...ids].flatMap((id) => takes.get(id) ?? []));
 }
 
 /** @type {(drafts: any[], overnight: boolean) => Promise<void>} One refusal doesn't hold up the others. */

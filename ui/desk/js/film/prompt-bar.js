@@ -8,8 +8,10 @@ import { count } from "../parts/words.js";
 import { referenceTiles, templateIcon, templateTiles } from "./bar-panels.js";
 import { BarView } from "./bar-view.js";
 import { applySettings, chooseFiles, filmFormat, firstTemplate, forAnotherShot, settingsOf, templateFor } from "./carry-over.js";
+import { chooserParts, chooserRows } from "./chooser.js";
 import { clearSelection } from "./filter.js";
 import { queueShots } from "./shot-list.js";
+import { fileOfTake, fullFields, isOwn, isSaved, readSource, readWorkflow, takesStartImage } from "./sources.js";
 import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
@@ -21,12 +23,14 @@ import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } f
  * @property {any} [take] Supplies the prompt and settings.
  * @property {boolean} [otherShot] The take belongs to another shot.
  * @property {string} [job] A failed job, which is loaded exactly.
- * @property {string} [template]
+ * @property {string} [template] The file of a workflow; see sources.js.
+ * @property {boolean} [continues] The input is a frame of the take, whose own workflow is preferred.
  * @property {import("./carry-over.js").Settings} [settings] They override the take's.
  * @property {Input} [input]
  * @property {boolean} [keepPrompt]
  */
 
+const maxRecent = 20; // workflows
 const maxSavedPrompt = 2000; // characters of a shot's own prompt; its takes have the whole
 
 /** @type {(shot: Shot | undefined) => any} The take whose settings a shot continues with. */
@@ -44,7 +48,10 @@ export class PromptBar {
   #task;
   #after = ""; // the shot that a new one follows
   #format = ""; // the film's, when it was last applied
-  #file = ""; // of the template
+  /** @type {import("./sources.js").Loaded | undefined} The chosen workflow. */
+  #chosen;
+  /** @type {import("./chooser.js").Saved[]} They are listed when the chooser opens. */
+  #saved = [];
   /** @type {string[]} The failed jobs that the next request replaces. */
   #failed = [];
   /** @type {{id: string, text: string} | undefined} The target's planned prompt, when it was last drawn. */
@@ -80,11 +87,7 @@ export class PromptBar {
     view.onOpen = () => {
       for (const picker of this.form?.pickers ?? []) picker.offer(existingTakes(), state.film.references);
       this.draw();
-      if (view.isOpen(view.templates))
-        this.#readTemplates().then(
-          () => this.draw(),
-          () => {},
-        );
+      if (view.isOpen(view.templates)) act(this.#readChooser());
     };
   }
 
@@ -100,8 +103,8 @@ export class PromptBar {
     const shot = id ? findShot(id) : undefined,
       draft = shot ? this.#draftOf(shot) : this.drafts.get("shot "),
       own = lastTake(shot),
-      isUsable = (/** @type {any} */ one) => one.template && one.job && !one.final_of && findShot(one.shot_id ?? ""),
-      take = own ?? (this.#recent.length ? undefined : state.takes.find(isUsable));
+      usable = this.#recent.length ? [] : state.takes.filter((one) => one.template && one.job && !one.final_of),
+      take = own ?? usable.find((one) => findShot(one.shot_id ?? "")) ?? usable[0];
     this.view.prompt.value = draft?.prompt ?? (own?.prompt || shot?.prompt || "");
     this.#after = draft?.after ?? "";
     this.#setTarget(shot ? id : "");
@@ -121,7 +124,7 @@ export class PromptBar {
     if (this.form?.mode !== "overnight") return this.view.reveal(this.form?.batch.setting && this.form.batch.values);
     const { format } = this.form;
     if (format.isDraft) format.choose({ draft: false });
-    else if (format.size && !this.template) format.size.value = "custom";
+    else if (format.size && !this.#listed(this.#file)) format.size.value = "custom";
     this.#update();
     return this.view.reveal(this.view.more);
   }
@@ -130,16 +133,43 @@ export class PromptBar {
     ({ templates: this.templates } = await get("new/templates?tests=0"));
   }
 
-  /** @returns {Template | undefined} */
-  get template() {
-    return this.#listed(this.#file);
+  async #readChooser() {
+    [{ workflows: this.#saved }] = await Promise.all([get("new/workflows"), this.#readTemplates()]);
+    this.draw();
   }
+
+  /**
+   * Reloads a saved workflow that has changed, or that can be used now that it has run in ComfyUI.
+   * @param {boolean} wasSaved Any workflow was saved, renamed or deleted.
+   */
+  async followWorkflows(wasSaved) {
+    if (wasSaved && this.view.isOpen(this.view.templates)) await this.#readChooser();
+    await this.#loading;
+    if (!isSaved(this.#file) || (this.form && !(wasSaved && "template" in this.form.source))) return;
+    const loads = this.#loads,
+      { version, declined } = this.#chosen.response,
+      { response } = await readWorkflow(this.#file);
+    if (loads === this.#loads && (response.version !== version || response.declined !== declined))
+      await this.#load({ template: this.#file, settings: this.#settings ?? this.drafts.get(`shot ${this.target}`)?.settings });
+  }
+
+  get #file() {
+    return this.#chosen?.entry.file ?? "";
+  }
+
+  /** @returns {Template | undefined} The chosen workflow. */
+  get template() {
+    return this.#listed(this.#file) ?? this.#chosen?.entry;
+  }
+
+  /** @type {(file?: string) => boolean} */
+  #offers = (file) => isOwn(file) || Boolean(this.#listed(file));
 
   /** @type {(file?: string) => Template | undefined} */
   #listed = (file) => this.templates.find((one) => one.file === file);
 
   get #recent() {
-    return (this.drafts.get("recent")?.recent ?? []).filter(({ template }) => this.#listed(template));
+    return (this.drafts.get("recent")?.recent ?? []).filter(({ template }) => this.#offers(template));
   }
 
   /** The form's settings, unless it is being replaced. */
@@ -149,9 +179,9 @@ export class PromptBar {
 
   /** Keeps the form's settings for the shots that have none. */
   #remember() {
-    const settings = !this.#task && this.template && this.#settings,
+    const settings = !this.#task && this.#file && this.#settings,
       others = this.#recent.filter(({ template }) => template !== this.#file);
-    if (settings) this.drafts.set("recent", { recent: [...others, forAnotherShot(settings)] });
+    if (settings) this.drafts.set("recent", { recent: [...others, forAnotherShot(settings)].slice(-maxRecent) });
   }
 
   /** @param {boolean} [sent] */
@@ -206,7 +236,7 @@ export class PromptBar {
     this.view.focus();
   }
 
-  /** @param {Template} template */
+  /** @param {Partial<Template>} template */
   chooseTemplate({ file }) {
     this.view.closePanel();
     this.view.focus();
@@ -216,7 +246,12 @@ export class PromptBar {
   /** @type {(kind: string, makes: string, take?: any) => Template | undefined} Prefers the take's template, and then recent ones. */
   #templateFor(kind, makes, take) {
     const own = this.templates.find(({ title }) => title === take?.template),
-      recent = this.#recent.reverse().map(({ template }) => this.#listed(template)),
+      recent = this.#recent
+        .reverse()
+        .map(
+          ({ template: file, makes: result, files }) =>
+            this.#listed(file) ?? { file, title: "", makes: result, inputs: files.map(({ slot }) => slot.split(" ")[0]) },
+        ),
       others = makes === "image" ? this.templates.toSorted((a, b) => b.inputs.length - a.inputs.length) : this.templates;
     return templateFor([own, this.template, ...recent, ...others], kind, makes);
   }
@@ -257,7 +292,8 @@ export class PromptBar {
     this.view.closePanel();
     this.view.focus();
     if (picker) return picker.choose(input);
-    if (!template)
+    const continues = Boolean(take?.job) && !isStill(take) && file.kind === "image";
+    if (!template && !continues)
       return this.view.say(`No template takes ${input.kind} input yet. Ask your instructor to add one, or build your own workflow.`, [
         link("Open ComfyUI", "../", { icon: "out" }),
       ]);
@@ -268,7 +304,14 @@ export class PromptBar {
     this.#after = shot?.id ?? "";
     this.#setTarget(staysInShot ? shot.id : "");
     const keepPrompt = Boolean(draft?.prompt);
-    return this.#loadAndSave({ take: take.job && take, otherShot: !staysInShot, template: template.file, input: file, keepPrompt });
+    return this.#loadAndSave({
+      take: take.job && take,
+      otherShot: !staysInShot,
+      template: template?.file,
+      input: file,
+      keepPrompt,
+      continues,
+    });
   }
 
   /** @param {any[]} failures Of one shot, with one cause. */
@@ -309,6 +352,7 @@ export class PromptBar {
         (show) => number === this.#loads && show(),
         (error) => {
           if (number !== this.#loads) return;
+          this.#chosen = undefined;
           this.#show(undefined);
           this.view.say(error.message, [button("Try again", { icon: "retry", press: () => this.#load(options) })], "bad");
         },
@@ -323,51 +367,73 @@ export class PromptBar {
    * @param {LoadOptions} options
    * @returns {Promise<() => void>} A function that shows the form.
    */
-  async #read({ take, otherShot, job, template, input, settings, keepPrompt }) {
-    const read = (/** @type {any} */ source) => get(`new?${new URLSearchParams(source)}`).then((response) => ({ source, response }));
+  async #read({ take, otherShot, job, template, input, settings, keepPrompt, continues }) {
     const mode = this.#task?.mode,
       isExact = Boolean(job || mode),
       inputs = listInputs(existingTakes(), state.film.references).catch(() => []),
-      reading = job ? read({ job }) : take && read({ take: take.id }),
-      earlier = reading && (await (isExact ? reading : reading.catch(() => undefined))),
-      original = this.#listed(earlier?.response?.template),
-      last = this.#listed(this.#recent.at(-1)?.template) ?? firstTemplate(this.templates),
-      chosen = this.#listed(template ?? settings?.template) ?? original ?? (earlier && !otherShot ? undefined : last);
-    const fresh = chosen && (await read({ template: chosen.file })),
-      full = original && (original === chosen ? fresh : await read({ template: original.file }));
+      reading = job ? readSource({ job }) : take ? readSource({ take: take.id }, fileOfTake(take)) : undefined,
+      earlier = await (isExact ? reading : reading?.catch(() => undefined)),
+      madeFrom = earlier?.response.template,
+      origin = this.#offers(madeFrom) ? await readWorkflow(madeFrom) : undefined,
+      isCurrent = origin && !origin.response.declined && origin.response.version === earlier.response.version,
+      own = isCurrent ? origin : earlier, // what the take ran
+      latest = origin && !origin.response.gone ? origin : !otherShot && earlier,
+      keepsOwn = isExact || (continues && earlier && takesStartImage(earlier)),
+      wanted = [template ?? settings?.template, latest?.entry?.file, this.#recent.at(-1)?.template, firstTemplate(this.templates)?.file],
+      file = wanted.find(this.#offers),
+      chosen = keepsOwn ? own : file && ([origin, earlier].find((one) => one?.entry.file === file) ?? (await readWorkflow(file)));
     const options = {
       mode,
       inputs: await inputs,
       fail: (/** @type {string} */ message) => this.view.say(message),
       changed: (/** @type {boolean} */ picked) => this.#fileChanged(picked),
     };
-    /** @type {(loaded: any, template: any) => TakeForm | undefined} */
-    const build = (loaded, its) =>
+    /** @type {(loaded: any) => TakeForm | undefined} */
+    const build = (loaded) =>
       loaded && !loaded.response.declined
-        ? new TakeForm(loaded.source, { ...loaded.response, full: its?.response.fields }, options)
+        ? new TakeForm(loaded.source, { ...loaded.response, full: fullFields(loaded, loaded === earlier ? origin : loaded) }, options)
         : undefined;
+    const entryOf = (/** @type {any} */ { entry }) => this.#listed(entry.file) ?? entry;
     return () => {
-      const previous = build(earlier, full),
-        form = isExact || !fresh ? previous : build(fresh, fresh);
+      const previous = build(earlier),
+        form = isExact || chosen === earlier ? previous : build(chosen);
       for (const picker of previous?.pickers ?? []) picker.show(picker.own);
       if (previous?.prompts.length && !keepPrompt && !this.#typed) this.view.prompt.value = previous.prompts[0].value();
       if (form && !isExact) {
-        const own = previous && { ...settingsOf(previous, original), count: 0, ...(take.at <= state.film.format_since && { format: "" }) },
-          history = [...(fresh ? this.#recent : []), own && otherShot ? forAnotherShot(own) : own, settings].filter(Boolean);
-        applySettings(form, chosen, history);
+        const otherFormat = previous && (take.at <= state.film.format_since || !findShot(take.shot_id ?? "")),
+          last = previous && {
+            ...settingsOf(previous, entryOf(chosen === earlier ? earlier : own)),
+            count: 0,
+            ...(otherFormat && { format: "" }),
+          },
+          history = [...(form === previous ? [] : this.#recent), last && otherShot ? forAnotherShot(last) : last, settings].filter(Boolean);
+        applySettings(form, entryOf(chosen), history);
         chooseFiles(form, input && !input.reference && !form.startImage ? undefined : history.at(-1), findShot(this.target || null));
         if (input) (form.pickerFor(input) ?? form.startImage)?.show(input);
       }
-      this.#file = chosen?.file ?? "";
+      this.#chosen = chosen;
       this.#show(form);
-      if (!form) this.#decline((isExact || !fresh ? earlier : fresh)?.response);
+      if (!form) this.#decline(chosen?.response);
+      else if (continues && !keepsOwn) this.#warnAboutContinuing(input, earlier);
     };
+  }
+
+  /** @type {(frame: Input, earlier?: import("./sources.js").Loaded) => void} */
+  #warnAboutContinuing(frame, earlier) {
+    const reason = earlier ? "has no start image" : "can't be loaded",
+      lost = `This take's workflow ${reason}, so your changes to it won't apply. The new shot uses ${this.template.title}.`;
+    if (!this.form.pickerFor(frame))
+      this.view.say("No template takes a start image yet. Ask your instructor to add one, or build your own workflow.");
+    else if (!this.#listed(earlier?.response.template)) this.view.say(lost, [], "hold");
   }
 
   /** @param {any} [response] */
   #decline(response) {
     const message = response?.declined ?? "There are no templates yet. Ask your instructor to add one, or build your own workflow.";
-    this.view.say(message, [link("Open in ComfyUI", response?.open ?? "../", { icon: "out" })]);
+    const action = response?.gone
+      ? button("Choose a workflow", { press: () => this.view.reveal(this.view.templates) })
+      : link("Open in ComfyUI", response?.open ?? "../", { icon: "out" });
+    this.view.say(message, [action]);
   }
 
   /** @param {TakeForm | undefined} form */
@@ -375,7 +441,7 @@ export class PromptBar {
     this.form?.close();
     this.form = form;
     this.view.showForm(form);
-    this.view.showTemplate(this.template?.title ?? (form ? "Same workflow" : "Template"), templateIcon(this.template), form?.form.model);
+    this.view.showTemplate(this.template?.title ?? "Choose a workflow", templateIcon(this.template), form?.form.model);
     this.#update();
     changed();
   }
@@ -416,7 +482,12 @@ export class PromptBar {
     view.cancel.hidden = !task;
     if (task) view.showTarget(String(findShot(task.take.shot_id)?.number ?? "–"), heading);
     else view.showTarget(String(shot ? (shot.number ?? "–") : next), shot?.title ?? "New shot");
-    if (view.isOpen(view.templates)) parts(view.templates, [["tiles", [this.templates, this.#file], () => this.tiles()]]);
+    if (view.isOpen(view.templates))
+      for (const [i, groups] of chooserRows(this.templates, this.#saved, shot).entries())
+        parts(
+          view.columns[i],
+          chooserParts(groups, this.#file, (row) => this.chooseTemplate(row)),
+        );
     if (view.isOpen(view.references))
       parts(view.references, [["tiles", state.film.references, () => referenceTiles((input) => this.use(input))]]);
     if (!this.#format || this.#format === JSON.stringify(format)) return;
@@ -436,6 +507,7 @@ export class PromptBar {
   async refresh() {
     const { form } = this;
     if (form) await form.refreshEstimate();
+    else if (isSaved(this.#file)) await this.followWorkflows(false);
     else if (!this.#task && !this.view.form.hasAttribute("aria-busy")) {
       const before = JSON.stringify(this.templates);
       await this.#readTemplates();
@@ -506,6 +578,7 @@ export class PromptBar {
       if (form && checkInputs(view.form, (input) => view.reveal(input)))
         await (this.#task ? this.#queueTask(form, overrides) : this.#queue(form, overrides));
     } catch (error) {
+      if (error.status === 409) await this.followWorkflows(true).catch(() => {}); // The first error is shown.
       const answer = (/** @type {string} */ words, /** @type {object} */ choice) => button(words, { press: () => this.#submit(choice) });
       const actions = error.said?.repeats
         ? [form.form.seeded && answer("New seeds", { new_seeds: true }), answer("Queue anyway", { allow_repeat: true })]

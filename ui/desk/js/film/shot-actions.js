@@ -4,6 +4,7 @@ import { act, dialog, el, menu, shot as workflowAddress, toast } from "../parts/
 import { filmName } from "../parts/film-list.js";
 import { filmID, get, post, withFilm } from "../parts/gate.js";
 import { renameShot } from "../parts/shot-edits.js";
+import { openInComfyUI } from "../parts/tabs.js";
 import { selectAll } from "./filter.js";
 import { editFilm, load, state } from "./state.js";
 
@@ -109,6 +110,9 @@ async function moveToFilm(opener, { id, title }) {
   ]);
 }
 
+/** @type {(take: any) => string} Opens the workflow of a take's shot, or else the take's own. Several films can have a shot of one name. */
+const addressOf = ({ id, shot, shot_id: key }) => (state.storage.shots?.[key] ? workflowAddress(shot) : `../?take=${id}`);
+
 /**
  * @param {HTMLElement} opener
  * @param {Shot} shot
@@ -133,7 +137,7 @@ export function shotMenu(opener, shot, visible) {
     listed && !number && { words: "Return to the film", run: () => act(setAside(false)) },
     listed && filmID() && { words: "Move to another film…", run: () => act(moveToFilm(opener, shot)) },
     visible.length > 0 && { words: "Select all", acts: false, run: () => selectAll(visible) },
-    takes[0]?.shot && { words: "Open in ComfyUI", acts: false, run: () => location.assign(workflowAddress(takes[0].shot)) },
+    takes[0]?.shot && { words: "Open in ComfyUI", acts: false, run: () => openInComfyUI(addressOf(takes[0])) },
     listed && !takes.length && !shot.jobs.length && { words: "Delete shot", danger: true, run: () => act(deleteShot(shot)) },
   ]);
 }

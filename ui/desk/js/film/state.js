@@ -42,7 +42,7 @@ export const state = {
   draftOf: new Map(),
   /** @type {Set<string>} The jobs whose takes have a full render, finished or queued. */
   renderedJobs: new Set(),
-  /** @type {{used?: number, limit?: number, shot_titles?: Record<string, string>}} */
+  /** @type {{used?: number, limit?: number, shots?: Record<string, string>, shot_titles?: Record<string, string>}} */
   storage: {},
   /** @type {Shot[]} */
   shots: [],

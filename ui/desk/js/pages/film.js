@@ -73,6 +73,7 @@ function build(templates) {
     updateEstimate = () => document.hidden || bar.refresh().catch(() => {});
   changed();
   onWorkChange(["queue"], updateEstimate);
+  onWorkChange(["workflows", "queue"], (topics) => bar.followWorkflows(topics.includes("workflows")));
   setInterval(updateEstimate, estimateInterval);
   return { bar, ready };
 }

@@ -1,6 +1,7 @@
 // Shared: the takes that others have shared with this participant, and their own.
 import { addToCutButton } from "../parts/cut-add.js";
 import { $, act, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
+import { openInComfyUI } from "../parts/tabs.js";
 import { frame } from "../parts/frame.js";
 import { followAllShares, get, listen, post, withFilm } from "../parts/gate.js";
 import { inputOf } from "../parts/input-picker.js";
@@ -38,7 +39,7 @@ async function copyWorkflow(share) {
         `Hidden details, such as a location, can't be removed from ${copy.uncleaned.join(", ")}. Ask ${share.owner_name} to include ${copy.uncleaned.length > 1 ? "them" : "it"}.`,
       copy.keys_removed && "API keys were removed. Enter your own to run it.",
     ].filter(Boolean);
-    const open = () => location.assign(shot(name));
+    const open = () => openInComfyUI(shot(name));
     if (!notes.length) open();
     else
       dialog({

@@ -2,7 +2,7 @@
 import { applyPatch } from "../../../assets/js/patch.js";
 import { followChanges, get, listen } from "./gate.js";
 
-/** @typedef {"takes" | "films" | "uploads" | "queue" | "failures" | "shares"} Topic "films" includes cuts and render requests. */
+/** @typedef {"takes" | "films" | "uploads" | "queue" | "failures" | "shares" | "workflows"} Topic "films" includes cuts and render requests. */
 
 const batchDelay = 250,
   retryDelay = 10_000; // milliseconds

@@ -3,6 +3,7 @@ import { onWorkChange } from "./changes.js";
 import { $, act, button, dialog, el, menu, toast } from "./dom.js";
 import { formatFields } from "./film-format.js";
 import { filmID, get, post, withFilm } from "./gate.js";
+import { count } from "./words.js";
 
 /** @typedef {{id: string, title: string, shape: string, fps: number, deleted?: number}} ListedFilm */
 /** @typedef {{films: ListedFilm[], defaults: {shape: string, fps: number}, max_films: number, max_deleted: number}} FilmList */
@@ -51,9 +52,28 @@ function rename(film, renamed) {
   title.select();
 }
 
-/** @type {(film: ListedFilm, first: ListedFilm, list: FilmList) => void} */
-function remove(film, first, list) {
-  const deleted = () => {
+/** @returns {Promise<{jobs: string[], tonight: string[]}>} The IDs of this film's jobs that haven't started. */
+async function waitingWork() {
+  const [{ jobs }, { dailies }] = await Promise.all([get("queue"), get("dailies")]),
+    { other_shots: others = {} } = await get("film"),
+    isHere = (shot = "") => !Object.hasOwn(others, shot);
+  return {
+    jobs: jobs.flatMap((/** @type {any} */ job) => (job.state !== "running" && isHere(job.workflow_id) ? job.prompt_id : [])),
+    tonight: dailies.flatMap((/** @type {any} */ render) => (render.state === "waiting" && isHere(render.shot_id) ? render.id : [])),
+  };
+}
+
+/** @type {(film: ListedFilm, first: ListedFilm, list: FilmList) => Promise<void>} */
+async function remove(film, first, list) {
+  const { jobs, tonight } = await waitingWork(),
+    waiting = [jobs.length && count(jobs.length, "waiting job"), tonight.length && count(tonight.length, "overnight render")].filter(
+      Boolean,
+    ),
+    cancel = el("input", { type: "checkbox", name: "cancel", checked: true });
+  const deleted = async () => {
+    if (cancel.checked && jobs.length) await post("../queue", { delete: jobs });
+    for (const id of cancel.checked ? tonight : [])
+      await post(`dailies/${id}/remove`, {}).catch((error) => error.status === 404 || Promise.reject(error));
     sessionStorage.setItem(deletedKey, film.id);
     open(first.id);
   };
@@ -63,6 +83,7 @@ function remove(film, first, list) {
     danger: true,
     body: [
       el("p", `No takes are deleted. You'll find them in ${filmName(first)}, under “Not in the film”.`),
+      waiting.length > 0 && el("label.inline", cancel, `Cancel its ${waiting.join(" and ")}. Restoring the film won't queue them again.`),
       el("p.quiet", `You can restore your last ${list.max_deleted} deleted films from the list of films.`),
     ],
     do: () => succeeds(post("films/delete", { id: film.id }).then(deleted)),
@@ -135,7 +156,7 @@ export class FilmTitle {
       "-",
       { icon: "plus", words: "New film…", run: () => newFilm(list) },
       current && { words: "Rename…", run: () => rename(current, renamed) },
-      current && other && { icon: "bin", words: "Delete…", danger: true, run: () => remove(current, other, list) },
+      current && other && { icon: "bin", words: "Delete…", danger: true, run: () => act(remove(current, other, list)) },
       deleted.length > 0 && "Deleted films",
       ...deleted.map((film) => ({ icon: "undo", words: `Restore ${filmName(film)}`, run: () => restore(film.id) })),
     ];

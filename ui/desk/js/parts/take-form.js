@@ -70,7 +70,7 @@ export class TakeForm {
     this.form = form;
     this.mode = mode;
     const overnight = mode === "overnight",
-      showsAll = overnight && !form.full; // Nobody has chosen the settings of a workflow from the canvas.
+      showsAll = overnight && (form.version || !form.template || !form.full); // Nobody has chosen the settings of a workflow from the canvas.
     const editable = (/** @type {Field[]} */ list) =>
       list.filter(
         (field) => field.kind !== "other" && !field.unused && !(mode && isSeed(field)) && (!overnight || changesOvernight(field)),
@@ -177,6 +177,7 @@ export class TakeForm {
     return {
       ...this.source,
       values,
+      version: this.form.version,
       full_size: this.format.fullSize,
       frame_rate: this.format.frameRate,
       count: this.batch.count,

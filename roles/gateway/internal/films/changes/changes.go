@@ -33,7 +33,7 @@ func New(sys *system.System, limits Limits) *Detector {
 
 // Versions returns a checksum of a user's rows for each topic. It reads no blobs.
 func (d *Detector) Versions(u cluster.User) map[string]uint64 {
-	var queue, failures, uploads uint64
+	var queue, failures, uploads, workflows uint64
 	results, films := d.hash(row{d.limits.StorageLimit(u)}), d.hash(row{d.Tables.Course().Defaults.Shape, d.Tables.Course().Defaults.FPS})
 	open := map[string]bool{}
 	d.Tables.Jobs(func(t *jobs.Table) {
@@ -62,6 +62,7 @@ func (d *Detector) Versions(u cluster.User) map[string]uint64 {
 				films += d.hash(row{doc.Path, doc.Ref, maphash.Bytes(d.seed, doc.Data)})
 			} else if strings.HasPrefix(listed.Path, "workflows/") { // Shots are named after workflows.
 				results += d.hash(row{listed.Path, listed.Gone})
+				workflows += d.hash(row{listed.Path, listed.Gone, listed.Modified, listed.Size})
 			}
 		}
 		for _, setting := range ft.Settings(u) {
@@ -82,7 +83,7 @@ func (d *Detector) Versions(u cluster.User) map[string]uint64 {
 			uploads += d.hash(row{model.ID, model.Version})
 		}
 	}
-	return map[string]uint64{"takes": results, "films": films, "uploads": uploads, "queue": queue, "failures": failures}
+	return map[string]uint64{"takes": results, "films": films, "uploads": uploads, "queue": queue, "failures": failures, "workflows": workflows}
 }
 
 // row holds comparable values.

@@ -156,6 +156,12 @@ func (s *Service) Open(c *web.Call) (instead string) {
 	return ""
 }
 
+// Reopen is POST /workshop/films/open?film=ID, which a film's page sends when its owner returns to it.
+func (s *Service) Reopen(c *web.Call) {
+	s.Open(c)
+	s.GetList(c)
+}
+
 // Claim puts a shot that is about to get its first job or take in a film. The ID "" selects the first.
 func (s *Service) Claim(ctx context.Context, u cluster.User, filmID, shotID string) error {
 	f, err := s.Read(ctx, u, filmID)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -66,7 +67,7 @@ func (s *Service) observations(c *web.Call, src *source, assumptions string) (ou
 			}
 		}
 	}
-	if src.draft != nil {
+	if src.isTake() {
 		if f, ok := s.Media.UserFile(c.User, src.draft.Take.Path+" [output]"); ok {
 			add(src.graph, f)
 		}
@@ -74,7 +75,8 @@ func (s *Service) observations(c *web.Call, src *source, assumptions string) (ou
 	var recent []jobs.Job
 	s.Tables.Jobs(func(t *jobs.Table) {
 		recent = t.Recent(100, func(j *jobs.Job) bool {
-			return j.State == jobs.Done && src.template != "" && (j.Recipe.Provenance.Template == src.template || j.Title == "Rehearsal: "+src.template)
+			visible := j.ID.User == c.User || !strings.HasPrefix(src.template, savedFolder)
+			return visible && j.State == jobs.Done && src.template != "" && (j.Recipe.Provenance.Template == src.template || j.Title == "Rehearsal: "+src.template)
 		})
 	})
 	for _, j := range recent[:min(len(recent), maxObserved)] {

@@ -15,7 +15,7 @@ var errAlreadyInFull = cluster.Errorf(cluster.Conflict, "This draft already has 
 
 // fullSize returns the values that render the source in full, or nil if it is not a draft.
 func (src *source) fullSize() (values []Value) {
-	if src.draft == nil || json.Unmarshal([]byte(src.draft.Take.Provenance.FullSize), &values) != nil {
+	if json.Unmarshal([]byte(src.full), &values) != nil {
 		return nil
 	}
 	return values

@@ -63,7 +63,7 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 	case variesSeed:
 		return edits, nil
 	case !varies && i > 0:
-	case r.NewSeeds, src.draft == nil && !typedSeed:
+	case r.NewSeeds, !src.isTake() && !typedSeed:
 		draw = 0 // values of one setting are compared with one seed
 	default:
 		return edits, nil

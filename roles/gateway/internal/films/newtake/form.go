@@ -89,6 +89,9 @@ type form struct {
 	Delivered delivered `json:"delivered"`
 	Template  string    `json:"template,omitempty"` // the file that it is, or was made from
 	Model     string    `json:"model,omitempty"`
+	Makes     string    `json:"makes,omitempty"`
+	Version   string    `json:"version,omitempty"`   // of a saved workflow
+	FullSize  []Value   `json:"full_size,omitempty"` // by field, if the source has a draft's size
 }
 
 func (f *form) add(one field, main bool) {
@@ -110,13 +113,13 @@ func (s *Service) Form(c *web.Call) {
 		c.Fail(err)
 		return
 	}
-	out := form{Title: src.title, Fields: []field{}, Others: []field{}, Declined: src.declined, Open: src.open}
+	out := form{Title: src.title, Fields: []field{}, Others: []field{}, Declined: src.declined, Open: src.open, Version: src.version}
 	if src.template != "" {
 		out.Template = src.template + ".json"
 	}
 	switch {
 	case src.declined != "":
-	case src.draft != nil && c.QueryArgs().GetBool("overnight"):
+	case src.isTake() && c.QueryArgs().GetBool("overnight"):
 		if s.Submissions.PaidNode(&src.request) != "" {
 			out.Declined = cluster.MessageOf(submit.ErrPaidNodes)
 			break
@@ -128,7 +131,12 @@ func (s *Service) Form(c *web.Call) {
 	default:
 		out.Estimate, out.Seeded = s.estimate(c.User, src, graph), len(src.seedGroups()) > 0
 		out.Timing, out.Delivered = src.timing(), s.delivered(c, src, graph)
-		out.Model = graph.MainModel()
+		out.Model, out.Makes = graph.MainModel(), makes(graph)
+		for _, v := range src.fullSize() {
+			if f, ok := src.find(v.Node, v.Widget); ok {
+				out.FullSize = append(out.FullSize, Value{f.Node, f.Widget, v.Value})
+			}
+		}
 		src.markListed(classroom.FindListing(s.Catalog.Listings(), src.template).Settings)
 		for i, f := range src.allFields() {
 			if f.Role == templates.RoleImageSwitch {
@@ -142,6 +150,16 @@ func (s *Service) Form(c *web.Call) {
 		}
 	}
 	c.Answer(out)
+}
+
+// makes returns the most important kind of media that a prompt saves, or "".
+func makes(g *workflow.Graph) string {
+	for _, kind := range templates.MediaKinds() {
+		if slices.ContainsFunc(g.Nodes, func(n *workflow.Node) bool { return templates.SavedMedia(n.ClassType) == kind }) {
+			return kind
+		}
+	}
+	return ""
 }
 
 // markUnusedFiles marks the file fields whose nodes ComfyUI would not run.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
@@ -43,7 +44,7 @@ func (src *source) markListed(own *classroom.TemplateForm) {
 			f := &src.others[i]
 			n, _ := src.graph.Node(f.Targets[0].Node)
 			if f.Listed == 0 && !src.unreliable(inputID(f.Targets[0])) && useful.name.MatchString(strings.ToLower(f.Label)) &&
-				(useful.class == nil || useful.class.MatchString(n.ClassType)) {
+				(useful.class == nil || useful.class.MatchString(n.ClassType)) && !src.cancelsOut(f.Targets) {
 				matches = append(matches, f)
 			}
 		}
@@ -60,6 +61,31 @@ func (src *source) markListed(own *classroom.TemplateForm) {
 			}
 		}
 	}
+}
+
+// cancelsOut reports whether these inputs only set the CFG between a prompt and itself, which costs time and changes nothing.
+func (src *source) cancelsOut(targets []saved.Target) bool {
+	return !slices.ContainsFunc(targets, func(t saved.Target) bool { return t.Input != "cfg" || !src.hasOnePrompt(t.Node) })
+}
+
+// hasOnePrompt follows a node's positive and negative inputs back through the nodes that pass both on.
+func (src *source) hasOnePrompt(id string) bool {
+	for range src.graph.Nodes { // in case of a cycle
+		n, ok := src.graph.Node(id)
+		if !ok {
+			break
+		}
+		positive, _ := n.Input("positive")
+		negative, _ := n.Input("negative")
+		if positive.Link == nil || negative.Link == nil || positive.Link.Node != negative.Link.Node {
+			break
+		}
+		if positive.Link.Slot == negative.Link.Slot {
+			return true
+		}
+		id = positive.Link.Node
+	}
+	return false
 }
 
 // markOwn reports false if the template has been replaced by one that has none of these fields.

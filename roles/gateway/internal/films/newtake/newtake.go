@@ -1,4 +1,4 @@
-// Package newtake queues jobs from the Film page: a new take from a template, variations of a take, and overnight renders.
+// Package newtake queues jobs from the Film page: a new take from a template or a saved workflow, variations of a take, and overnight renders.
 //
 // All of them take one path. A source (source.go) is a prompt with the workflow that shows it. A request becomes a
 // list of edits for each job (edits.go, seeds.go), which are made in both (build.go). The jobs then go to the
@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/catalog"
@@ -23,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -39,6 +41,8 @@ type Service struct {
 	Submissions *submit.Service
 	Known       *capabilities.Known
 
+	Documents  *userdata.Store
+	CanvasRuns *cache.Cache[cluster.Ref, CanvasRun] // by the job's history or body
 	Media      *media.Store
 	Shots      *shots.Index
 	Catalog    *catalog.Catalog
@@ -60,7 +64,8 @@ type Scheduler interface {
 
 // Request is the body of POST /workshop/new.
 type Request struct {
-	Template  string  `json:"template"`
+	Template  string  `json:"template"`          // a template's file, or the path of a saved workflow
+	Version   string  `json:"version,omitempty"` // of a saved workflow's form; any other is refused
 	Take      string  `json:"take"`
 	Job       string  `json:"job,omitempty"` // a failed job to start from
 	Values    []Value `json:"values"`

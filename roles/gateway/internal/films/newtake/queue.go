@@ -84,6 +84,9 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 	if src.declined != "" {
 		return invalid("%s", src.declined)
 	}
+	if src.saved && r.Version != "" && r.Version != src.version {
+		return cluster.Errorf(cluster.Conflict, "This workflow has just been saved again. Check its settings, then queue it.")
+	}
 	if err := s.useFullSize(c.User, src, r); err != nil {
 		return err
 	}
@@ -111,7 +114,7 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 		requests = append(requests, submit.Request{
 			Caller: submit.Film, User: c.User, Prompt: req, Shot: &result.ShotID, Source: flow, AllowRepeat: r.AllowRepeat,
 			Origin:       origin,
-			SameAsSource: src.draft != nil && !src.failed && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.graph.Bytes()),
+			SameAsSource: src.isTake() && !src.failed && len(src.draft.Changed) == 0 && bytes.Equal(req.Prompt, src.graph.Bytes()),
 		})
 	}
 	queued, err := s.Submissions.SubmitBatch(c, requests)
@@ -134,7 +137,7 @@ func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit)
 	if err != nil {
 		return "", err
 	}
-	if src.draft != nil && r.Shot.ID == "" && title == "" {
+	if src.isTake() && r.Shot.ID == "" && title == "" {
 		return src.draft.Take.CurrentShot(), nil
 	}
 	list := s.Takes.FilmShots(c)

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -22,14 +23,17 @@ import (
 // maxFields limits the work for a very large workflow.
 const maxFields = 1000
 
-// source is the template or take that jobs are made from.
+// source is the template, saved workflow or take that jobs are made from.
 type source struct {
 	title    string
 	open     string // the address that opens it in ComfyUI, relative to the Film page
 	declined string // why the Film page can't queue it; graph may then be nil
 
 	template string             // without .json; "" for a take that wasn't made from one on the Film page
-	draft    *takes.Draft       // nil for a template
+	draft    *takes.Draft       // the prompt that ran; nil if the workflow is converted
+	saved    bool               // it is a saved workflow or a handout, even if it has a draft
+	version  string             // of the saved workflow that it is, or was made from
+	full     string             // see jobs.Provenance.FullSize
 	failed   bool               // draft describes a job that made no take
 	capture  *templates.Capture // of a template that the converter can't convert exactly
 	// unreliable reports whether an input of a take may lose a new value when the workflow is reopened.
@@ -124,6 +128,8 @@ func (s *Service) load(c *web.Call, template, take, job string) (*source, error)
 		return nil, invalid("Choose either a template or a take.")
 	case take != "":
 		return s.loadTake(c, take)
+	case strings.HasPrefix(template, savedFolder):
+		return s.loadSaved(c, template)
 	}
 	for _, status := range s.Catalog.Statuses() {
 		if !status.Hidden && (status.Name+".json" == template || status.Name == template) {
@@ -158,7 +164,7 @@ func (s *Service) readTemplate(status templates.Status) *source {
 }
 
 func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo) source {
-	src := source{template: name, info: info, open: "../?shot=" + url.QueryEscape(name), unreliable: func(workflow.InputID) bool { return false }}
+	src := source{template: name, info: info, open: "../?shot=" + url.QueryEscape(name), unreliable: allReliable}
 	if templates.CanOpen(name) {
 		src.open = "../?template=" + name + "&source=" + templates.Pack
 	}
@@ -175,10 +181,21 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 		src.useCapture(c, form)
 		return src
 	}
-	flow := set.Served(name+".json", info)
-	if src.graph, err = convert(flow, info); err != nil {
+	src.useConversion(set.Served(name+".json", info), form)
+	return src
+}
+
+func allReliable(workflow.InputID) bool { return false }
+
+// isTake reports whether the source is a take or a failed job, which has a shot and seeds of its own.
+func (src *source) isTake() bool { return src.draft != nil && !src.saved }
+
+// useConversion makes the source from a workflow's exact conversion, or declines it.
+func (src *source) useConversion(flow []byte, form templates.Form) {
+	var err error
+	if src.graph, err = convert(flow, src.info); err != nil {
 		src.declined = cluster.MessageOf(err)
-		return src
+		return
 	}
 	src.request = comfy.PromptRequest{Prompt: src.graph.Bytes(), ExtraData: withWorkflow(nil, flow).Bytes()}
 	if i := slices.IndexFunc(form.Fields, func(f templates.Field) bool { return f.Kind == templates.KindOther }); i >= 0 {
@@ -186,7 +203,6 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 	}
 	src.fields, src.others = src.usable(form.Fields, src.graph), src.usable(form.Others, src.graph)
 	src.located = drawingOf(src.request.ExtraData, src.graph).widgetOf
-	return src
 }
 
 // canChange reports whether an input that may have no field can be changed. A template's workflow must change with it.
@@ -218,8 +234,19 @@ func (s *Service) loadFailedJob(c *web.Call, id string) (*source, error) {
 }
 
 func (s *Service) completeDraft(c *web.Call, src *source) (*source, error) {
+	origin := src.draft.Take.Provenance
+	extra, _ := rawjson.ParseObject(src.draft.Request.ExtraData)
+	version, _ := extra.Lookup(versionField)
+	src.version, _ = rawjson.Text(version)
+	src.template, src.full, src.info = redact.For(c).Text(origin.Template), origin.FullSize, s.Known.Info()
+	s.usePrompt(src)
+	return src, s.personalise(c.User, src)
+}
+
+// usePrompt makes the source from src.draft.
+func (s *Service) usePrompt(src *source) {
 	draft := src.draft
-	src.template, src.info, src.request, src.graph, src.outputs = draft.Take.Provenance.Template, s.Known.Info(), draft.Request, draft.Graph, draft.Outputs
+	src.request, src.graph, src.outputs = draft.Request, draft.Graph, draft.Outputs
 	if flow := comfy.Workflow(draft.Request.ExtraData); flow != nil && src.info != nil && !widgets.TooComplex(flow) {
 		flow = widgets.Reopenable(flow)
 		var form templates.Form // Without one, the prompt's own inputs are offered.
@@ -232,7 +259,6 @@ func (s *Service) completeDraft(c *web.Call, src *source) (*source, error) {
 		src.fields, src.others = src.usable(form.Fields, converted), src.usable(form.Others, converted)
 	}
 	src.unreliable = s.unreliableInputs(src)
-	return src, s.personalise(c.User, src)
 }
 
 // usable returns the fields whose inputs are literals of the prompt, with the prompt's values.

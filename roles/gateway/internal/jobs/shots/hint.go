@@ -14,22 +14,25 @@ const hintField = "workshop"
 // maxName bounds a name in a hint, in bytes.
 const maxName = 200
 
-// hint is the client's description of the workflow that it queues. Every field is optional.
-type hint struct {
+// Hint is the client's description of the workflow that it queues. Every field is optional.
+type Hint struct {
 	Name  string `json:"name,omitempty"`  // of the workflow's tab
 	Saved bool   `json:"saved,omitempty"` // the tab is a saved workflow
-	Shot  string `json:"shot,omitempty"`  // the key of the job that this one repeats
+	Shot  string `json:"shot,omitempty"`  // the key of the job that this one repeats, or of the take that was opened
+	Film  string `json:"film,omitempty"`  // the ID of the film that the user picked for it
+	// Checksum is the 32-bit FNV-1a hash of the saved file, if the tab has no changes.
+	Checksum uint32 `json:"checksum,omitempty"`
 }
 
-// hintOf ignores a malformed hint: naming must never keep a job from running.
-func hintOf(extraData json.RawMessage) hint {
+// HintOf ignores a malformed hint: naming must never keep a job from running.
+func HintOf(extraData json.RawMessage) Hint {
 	extra, err := rawjson.ParseObject(rawjson.OrEmpty(extraData))
 	if err != nil {
-		return hint{}
+		return Hint{}
 	}
-	var h hint
+	var h Hint
 	if raw, ok := extra.Lookup(hintField); !ok || json.Unmarshal(raw, &h) != nil {
-		return hint{}
+		return Hint{}
 	}
 	return h
 }
@@ -37,7 +40,7 @@ func hintOf(extraData json.RawMessage) hint {
 // Pin marks the extra_data of a repeated job so that it stays in the shot of the original.
 func Pin(extra *rawjson.Object, key string) {
 	if key != "" {
-		extra.Set(hintField, rawjson.Encode(hint{Shot: key}))
+		extra.Set(hintField, rawjson.Encode(Hint{Shot: key}))
 	}
 }
 
@@ -49,7 +52,7 @@ var (
 )
 
 // workflowName returns the name of the workflow in the tab, or "" if it has none.
-func (h hint) workflowName() string {
+func (h Hint) workflowName() string {
 	name := cluster.Plain(h.Name, maxName)
 	if h.Saved {
 		return name

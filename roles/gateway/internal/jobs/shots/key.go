@@ -2,11 +2,12 @@
 //
 // A shot is all takes of one workflow. ComfyUI sends only a workflow id with a job, and ids are not unique: handouts,
 // imported files and Save As from an unsaved tab all keep the id of their original. The shot is therefore chosen when
-// the job is queued, and stored as the job's workflow id in one of four forms:
+// the job is queued, and stored as the job's workflow id in one of five forms:
 //
 //	ID                 the first workflow that had this id, or an unnamed one that has not been saved yet
 //	ID::copy:CREATED   a later saved workflow with the same id; its creation time survives a rename
 //	ID::name:NAME      a handout, or a named workflow that is not saved, such as an official template
+//	ID::copy:film-FILM-N::name:NAME    a workflow's shot in a further film
 //	ID::copy:shot-RANDOM::name:TITLE   a shot that was created on the Film page; RANDOM starts with "auto-" if TITLE is from a prompt
 //
 // Names are looked up when takes are listed. Renaming a workflow renames its shot, and saving a copy moves no takes.

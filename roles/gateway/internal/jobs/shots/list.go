@@ -174,7 +174,7 @@ func (l *List) Assign(extraData json.RawMessage, model string) Shot {
 }
 
 func (l *List) assign(extraData json.RawMessage, model string) Shot {
-	h, id := hintOf(extraData), cluster.Clip(comfy.WorkflowID(extraData), maxKey)
+	h, id := HintOf(extraData), cluster.Clip(comfy.WorkflowID(extraData), maxKey)
 	_, known := l.used[h.Shot]
 	if h.Shot != "" && len(h.Shot) <= maxKey && (known || WorkflowID(h.Shot) == id || strings.Contains(h.Shot, newShotMark)) {
 		return Shot{h.Shot, l.Lookup(h.Shot, model).Name}

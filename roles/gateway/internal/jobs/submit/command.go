@@ -65,6 +65,9 @@ func (s *Service) buildCommand(ctx context.Context, r Request, w checked) (*jobs
 	}
 	cmd.Recipe.Prints = s.Known.Prints(cmd.Models)
 	cmd.Recipe.Provenance.Fingerprint = fingerprint(graph, w.outputs, cmd)
+	if r.Caller == Client {
+		cmd.Recipe.Provenance.FullSize = MarkedFullSize(comfy.Workflow(req.ExtraData), graph)
+	}
 	s.inheritDraft(user, &cmd.Recipe.Provenance)
 	s.assignShot(ctx, r, cmd)
 	slices.Sort(cmd.Classes)

@@ -1,11 +1,13 @@
 package submit
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -31,6 +33,9 @@ type Request struct {
 // opened. A browser may sign in with a password as programs do, but it also sends an Origin header.
 func ClientRequest(c *web.Call, prompt *comfy.PromptRequest) Request {
 	r, film := Request{Caller: Client, User: c.User, Prompt: prompt}, string(c.QueryArgs().Peek("film"))
+	if prompt != nil {
+		film = cmp.Or(shots.HintOf(prompt.ExtraData).Film, film)
+	}
 	if film != "" || c.ID.ByToken() || c.ID.ByPassword() && len(c.Request.Header.Peek("Origin")) == 0 {
 		r.Film = &film
 	}

@@ -44,7 +44,11 @@ func (s *Service) assignShot(ctx context.Context, r Request, cmd *jobs.Submit) {
 	if s.Shots != nil && len(r.Prompt.ExtraData) > 0 {
 		list := s.Shots.Of(ctx, r.User)
 		list.Film = cmp.Or(film, list.Film)
-		shot := list.Assign(r.Prompt.ExtraData, cmd.Recipe.Model)
+		assign := list.Assign
+		if r.Caller == Client && (r.Film == nil || *r.Film != "") {
+			assign = list.AssignInFilm
+		}
+		shot := assign(r.Prompt.ExtraData, cmd.Recipe.Model)
 		cmd.WorkflowID = cmp.Or(shot.Key, cmd.WorkflowID)
 		if shot.Name != "" {
 			cmd.Title = list.Title(shot.Name)

@@ -1,0 +1,247 @@
+package gateway_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+const (
+	lookDocument = "/userdata/workflows%2FLook.json"
+	lookForm     = "/workshop/new?template=workflows/Look.json"
+	fromLook     = `"template":"workflows/Look.json"`
+)
+
+// ownLook is twoPassTemplate with bob's image, and with pairs of other replacements.
+func ownLook(changes ...string) string {
+	return strings.NewReplacer(append(changes, "example.png", "still.png")...).Replace(twoPassTemplate)
+}
+
+func (w deskWorld) saveLook(flow string) {
+	w.t.Helper()
+	w.post(bob, lookDocument, flow).want(w.t, 200)
+}
+
+// runOnCanvas queues a workflow as a user's browser would, and returns the job's ID.
+func (w deskWorld) runOnCanvas(u cluster.User, flow, hint string) string {
+	w.t.Helper()
+	prompt, err := saved.Prompt([]byte(flow), w.gw.Classes())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	var job struct {
+		ID string `json:"prompt_id"`
+	}
+	body := fmt.Sprintf(`{"prompt":%s,"extra_data":{"workshop":%s,"extra_pnginfo":{"workflow":%s}}}`, rawjson.Encode(prompt), hint, flow)
+	w.ask(ask{user: u, method: "POST", target: "/prompt", body: body, header: []string{"Origin: http://workshop.test"}}).want(w.t, 200).json(w.t, &job)
+	return job.ID
+}
+
+func TestSavingAgainChangesLaterTakesOnly(t *testing.T) {
+	w := openDesk(t, nil)
+	w.saveLook(ownLook("0.5]", "0.25]"))
+	var form struct{ Version string }
+	w.get(bob, lookForm).want(t, 200).json(t, &form)
+	asShown := fromLook + `,"version":` + quoted(form.Version)
+	draft := w.finish(w.create(200, asShown+`,"full_size":`+fortySteps).Jobs[0])
+	w.saveLook(ownLook("0.5]", "0.25]", `"type":"Draw"`, `"type":"Draw","pos":[5,5]`))
+	w.create(200, asShown)
+
+	w.saveLook(ownLook("0.5]", "0.75]"))
+	w.refused(409, asShown, "saved again")
+	take := `"take":` + quoted(draft.ID)
+	for request, want := range map[string]string{fromLook: "0.75", take + `,"new_seeds":true`: "0.25", take + `,"in_full":true`: "0.25"} {
+		if got := w.inputs(w.create(200, request).Jobs[0]); got["3:7.strength"] != want || got["2.seed"] == "5" || got["has workflow"] != "true" {
+			t.Errorf("%s queued %v, want the strength %s and a new seed", request, got, want)
+		}
+	}
+	w.post(bob, lookDocument+"/move/workflows%2FOther.json", "").want(t, 200)
+	w.refused(404, fromLook, "“Look” was renamed or deleted")
+	w.ask(ask{user: bob, method: "DELETE", target: "/userdata/workflows%2FOther.json"}).want(t, 204)
+	w.refused(404, `"template":"workflows/Other.json"`, "renamed or deleted")
+	w.create(200, take+`,"overnight":true,"values":[{"node":"2","widget":"steps","value":"30"}]`)
+}
+
+func TestUnusableSavedWorkflowsAreExplained(t *testing.T) {
+	w := openDesk(t, nil)
+	for _, c := range []struct{ flow, words string }{
+		{"", "corrupt"},
+		{"null", "corrupt"},
+		{"\x89PNG\x00", "corrupt"},
+		{ownLook()[:300], "corrupt"},
+		{`{"nodes":[]}`, "empty"},
+		{`{"nodes":[null,7,{"id":{},"widgets_values":3}]}`, "ComfyUI"},
+		{strings.Repeat("[", 100_000), "corrupt"},
+		{graph("api"), "workflow format"},
+		{ownLook("an example", strings.Repeat("x", 4<<20)), "too large"},
+		{`{"nodes":[` + strings.Repeat("{},", 500_000) + `{}]}`, "too large"},
+		{oneNode("Unknown", ""), "isn't installed"},
+		{twoPassTemplate, "from your uploads"},
+	} {
+		w.saveLook(c.flow)
+		w.get(bob, lookForm).want(t, 200)
+		w.refused(400, fromLook, c.words)
+	}
+	w.saveLook(oneNode("Paid", `"a lighthouse",1,"fixed"`))
+	w.refused(409, fromLook, "Comfy.org")
+	w.saveLook("\ufeff" + strings.ReplaceAll(ownLook(), "\n", "\r\n"))
+	w.create(200, fromLook)
+	w.get(ann, lookForm).want(t, 404)
+	w.post(ann, "/workshop/new", "{"+fromLook+"}").want(t, 404)
+	w.newFilm(bob, "{}")
+	w.refused(404, `"template":"workflows/../.workshop/films.json"`, "renamed or deleted")
+}
+
+func TestInexactWorkflowUsesItsUnchangedCanvasRun(t *testing.T) {
+	w := openDesk(t, nil)
+	dated := func(values string) string { return ownLook(`["shot"]`, `["%date:yyyy%"]`, `5,"fixed",4`, values) }
+	const hint, runOnce = `{"name":"Look","saved":true}`, "Run it once in ComfyUI"
+	flow := dated(`5,"randomize",4`)
+	w.saveLook(flow)
+	w.upload(ann, "/upload/image", part{"image", "still.png", "another still"}).want(t, 200)
+	w.runOnCanvas(ann, flow, hint)
+	w.runOnCanvas(bob, flow, "{}") // as a program
+	w.runOnCanvas(bob, dated(`5,"randomize",9`), hint)
+	w.refused(400, fromLook, runOnce)
+
+	wantSteps := func(want int64) {
+		t.Helper()
+		if got := w.job(bob, w.create(200, fromLook).Jobs[0]).Recipe; got.Steps != want || got.Seed == "5" {
+			t.Errorf("the job has %+v, want %d steps and a new seed", got, want)
+		}
+	}
+	run := w.runOnCanvas(bob, flow, hint)
+	wantSteps(4)
+	w.finish(run)
+	w.post(bob, "/history", `{"clear":true}`).want(t, 200)
+	w.saveLook(dated(`6,"randomize",4`)) // The run drew another seed.
+	wantSteps(4)
+
+	flow = dated(`6,"randomize",7`)
+	w.saveLook(flow)
+	w.refused(400, fromLook, runOnce)
+	sum := fnv.New32a()
+	_, _ = sum.Write([]byte(flow))
+	updatedByFrontend := strings.Replace(flow, `"type":"Draw"`, `"type":"Draw","properties":{"ver":"2"}`, 1)
+	w.runOnCanvas(bob, updatedByFrontend, fmt.Sprintf(`{"name":"Look","saved":true,"checksum":%d}`, sum.Sum32()))
+	wantSteps(7)
+}
+
+func TestChosenHandoutBringsItsFiles(t *testing.T) {
+	w := openDesk(t, nil)
+	w.give("Rain", twoPassTemplate, []cluster.User{bob}, classroom.Input{Name: "example.png", Ref: w.put([]byte("rain")), Size: 4})
+	const file = "workflows/Class/01 Rain.json"
+	form, view := "/workshop/new?template="+url.QueryEscape(file), w.look(bob, signin.Identity{})
+	if own, other := w.get(bob, "/workshop/new/workflows").body, w.get(ann, "/workshop/new/workflows").body; !strings.Contains(own, file) || strings.Contains(other, "Rain") {
+		t.Errorf("its recipient lists %s, and a classmate %s", own, other)
+	}
+	w.get(ann, form).want(t, 404)
+	w.ask(ask{target: view + form}).want(t, 200)
+	w.ask(ask{method: "POST", target: view + "/workshop/new", body: `{"template":"` + file + `"}`}).want(t, 403)
+	w.get(bob, "/view?type=input&filename=example.png").want(t, 404)
+	if got := w.inputs(w.create(200, `"template":"`+file+`"`).Jobs[0]); got["1.image"] != "example.png" {
+		t.Errorf("the job has %v", got)
+	}
+}
+
+func TestDraftStaysADraftThroughTheCanvas(t *testing.T) {
+	w := openDesk(t, nil)
+	opened := w.get(bob, "/workshop/takes/"+w.finish(w.create(200, asDraft).Jobs[0]).ID+"/workflow").want(t, 200).body
+	edited := strings.Replace(opened, "0.5]", "0.25]", 1)
+	w.saveLook(edited)
+	for _, id := range []string{w.runOnCanvas(bob, edited, "{}"), w.create(200, fromLook).Jobs[0]} {
+		full := w.inputs(w.create(200, `"in_full":true,"take":`+quoted(w.finish(id).ID)).Jobs[0])
+		if full["2.steps"] != "40" || full["3:7.strength"] != "0.25" {
+			t.Errorf("the full render has %v", full)
+		}
+	}
+	for _, change := range [][2]string{{`"fixed",4]`, `"fixed",8]`}, {`"value":"40"`, `"value":"many"`}, {`"node":"2"`, `"node":"404"`}} {
+		flow := strings.NewReplacer(change[0], change[1], "0.5]", "0.75]").Replace(opened)
+		if w.finish(w.runOnCanvas(bob, flow, "{}")).Draft {
+			t.Errorf("it is a draft with %s", change[1])
+		}
+	}
+}
+
+func TestCanvasTakesGoWhereTheCanvasSays(t *testing.T) {
+	w := openDesk(t, nil)
+	withID := func(id string) string { return ownLook(`"id":"x"`, `"id":`+quoted(id)) }
+	template := templates.WorkflowID("two_passes")
+	w.saveLook(withID("own"))
+	w.give("Rain", withID("given"), nil)
+	run := func(id, hint, wantFilm string) string {
+		t.Helper()
+		var said struct{ Film, Shot string }
+		extra := `{"workshop":` + hint + `,"extra_pnginfo":{"workflow":{"id":"` + id + `"}}}`
+		w.get(bob, "/workshop/film/destination?extra_data="+url.QueryEscape(extra)).want(t, 200).json(t, &said)
+		take := w.finish(w.runOnCanvas(bob, withID(id), hint))
+		var film struct{ Shots json.RawMessage }
+		w.get(bob, "/workshop/film?film="+wantFilm).want(t, 200).json(t, &film)
+		if said.Film != wantFilm || said.Shot != take.ShotTitle || !strings.Contains(string(film.Shots), quoted(take.ShotID)) {
+			t.Errorf("%s: the canvas says %+v, the take is %+v, and film %s has %s", hint, said, take, wantFilm, film.Shots)
+		}
+		return take.ShotID
+	}
+	const templateTab, ownTab = `{"name":"two_passes"}`, `{"name":"Look","saved":true}`
+	second, shotsIn := w.newFilm(bob, "{}"), map[string][3]string{}
+	for _, film := range []string{"first", second, second, "first"} {
+		w.post(bob, "/workshop/films/open?film="+film, "{}").want(t, 200)
+		got := [3]string{run(template, templateTab, film), run("given", `{"name":"Class/01 Rain","saved":true}`, film), run("official", `{"name":"video_wan"}`, film)}
+		if before, ok := shotsIn[film]; ok && before != got {
+			t.Errorf("the shots were %q, and are now %q", before, got)
+		}
+		shotsIn[film] = got
+		run("own", ownTab, "first")
+		run(template, `{"name":"two_passes take 1","shot":"`+template+`"}`, "first")
+	}
+	picked := `{"name":"Look","saved":true,"film":"` + second + `"}`
+	if one, another := run("own", picked, second), run("own", picked, second); one != another {
+		t.Errorf("picking a film made the shots %s and %s", one, another)
+	}
+	run("new", `{"name":"Unsaved Workflow","film":"`+second+`"}`, second)
+	run("own", ownTab, "first")
+
+	third := w.newFilm(bob, "{}")
+	w.post(bob, "/workshop/films/open?film="+second, "{}").want(t, 200)
+	w.editFilm(bob, "/shot?film="+second, map[string]any{"id": shotsIn[second][0], "film": third})
+	run(template, templateTab, second)
+	w.post(bob, "/prompt", `{"prompt_id":"program","prompt":`+graph("p")+`,"extra_data":{"extra_pnginfo":{"workflow":{"id":"`+template+`"}}}}`).want(t, 200)
+	if got := w.job(bob, "program").WorkflowID; got != template {
+		t.Errorf("a program's job is in %s", got)
+	}
+}
+
+// BenchmarkOpenFilm makes the requests with which the Film page starts, for someone with 30 takes.
+func BenchmarkOpenFilm(b *testing.B) {
+	for _, count := range []int{5, 500} {
+		b.Run(fmt.Sprint(count, " workflows"), func(b *testing.B) {
+			w := openDesk(b, nil)
+			for i := range count {
+				data := []byte(ownLook(`"id":"x"`, fmt.Sprintf(`"id":%q`, templates.WorkflowID(fmt.Sprint(i)))))
+				w.do(&files.PutDoc{User: bob, Path: fmt.Sprintf("workflows/Look %d.json", i), Data: data, Size: int64(len(data))})
+			}
+			for range 30 {
+				w.finish(w.create(200, fromTemplate).Jobs[0])
+			}
+			sent := 0
+			for b.Loop() {
+				sent = 0
+				for _, route := range []string{"class", "films", "film?delta=", "takes?delta=", "queue", "failures?delta=", "dailies?delta=", "uploads", "new/templates", "new?template=workflows/Look+1.json"} {
+					sent += len(w.get(bob, "/workshop/"+route).want(b, 200).body)
+				}
+			}
+			b.ReportMetric(float64(sent), "bytes")
+		})
+	}
+}

@@ -1,0 +1,80 @@
+// The list of workflows that the prompt bar can use.
+import { el, icon, link } from "../parts/dom.js";
+import { still } from "../parts/still.js";
+import { called } from "../parts/take-names.js";
+import { about, day } from "../parts/words.js";
+import { templateStill } from "./bar-panels.js";
+import { fileOfTake } from "./sources.js";
+import { existingTakes } from "./state.js";
+
+/** @typedef {import("./carry-over.js").Template} Template */
+/** @typedef {{file: string, title: string, handout: boolean, modified: number}} Saved */
+/** @typedef {Partial<Template> & {detail?: string, take?: any}} Row */
+
+const maxTakes = 3;
+
+/**
+ * @param {Template[]} templates
+ * @param {Saved[]} saved
+ * @param {import("./state.js").Shot} [shot]
+ * @returns {Record<string, Row[]>[]} The class's rows and the participant's own, by heading.
+ */
+export function chooserRows(templates, saved, shot) {
+  const takesOf = Map.groupBy(existingTakes(), (take) => `${take.template || `workflows/${take.shot}`}.json`);
+  const savedRow = (/** @type {Saved} */ { file, title, modified }) => ({
+    file,
+    title: title.replace(/^Class\//, ""),
+    detail: day(modified),
+    take: takesOf.get(file)?.[0],
+  });
+  const kinds = Map.groupBy(
+    templates.map((one) => ({ ...one, title: one.purpose || one.title, detail: one.purpose && one.title })),
+    ({ makes }) => ({ video: "Video", image: "Image", audio: "Audio" })[makes] ?? "Other",
+  );
+  const fromShot = (shot?.takes ?? [])
+    .filter((take) => take.job && !take.final_of && !templates.some(({ title }) => title === take.template))
+    .filter((take, i) => i < maxTakes || take === shot.chosen)
+    .map((take) => ({ file: fileOfTake(take), title: `Same as ${called(take)}`, detail: day(take.at), take }));
+  return [
+    { ...Object.fromEntries(kinds), Handouts: saved.filter(({ handout }) => handout).map(savedRow) },
+    { "From this shot": fromShot, "Saved in ComfyUI": saved.filter(({ handout }) => !handout).map(savedRow) },
+  ];
+}
+
+/**
+ * @param {Record<string, Row[]>} groups
+ * @param {string} current A file.
+ * @param {(row: Row) => void} choose
+ * @returns {[string, any, () => HTMLElement][]} The parts of a column. A row is only redrawn when it changes.
+ */
+export function chooserParts(groups, current, choose) {
+  const draw = (/** @type {Row} */ row) => {
+    const ms = row.gpu_ms ?? row.take?.gpu_ms;
+    return el(
+      "button.workflow",
+      { type: "button", "data-template": row.file, "aria-pressed": String(row.file === current), onclick: () => choose(row) },
+      row.take ? still(row.take) : templateStill(row),
+      el("span.grow", el("b", row.title), el("span.quiet.small", row.detail)),
+      row.file === current && icon("check"),
+      el("span.quiet.small", row.declined ? "Runs in ComfyUI only" : ms > 0 && about(ms / 1000)),
+    );
+  };
+  return Object.entries(groups).flatMap(
+    ([heading, rows]) =>
+      /** @type {any} */ ([
+        [heading, rows.length > 0, () => el("h3.quiet", heading)],
+        ...rows.map((row) => [row.file, [{ ...row, take: row.take?.id }, row.file === current], () => draw(row)]),
+      ]),
+  );
+}
+
+/** @type {(columns: HTMLElement[]) => HTMLElement} */
+export function chooserFrame([ofClass, own]) {
+  const header = (/** @type {string} */ title) => el("div.line", el("h2.grow", title), el("span.quiet.small", "Time per take"));
+  const footer = el(
+    "div.line",
+    el("span.grow.quiet.small", "Workflows that you save in ComfyUI appear here."),
+    link("Open ComfyUI", "../", { icon: "out" }),
+  );
+  return el("div.chooser", el("div", header("Class templates"), ofClass), el("div", header("My workflows"), own, footer));
+}

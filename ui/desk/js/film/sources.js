@@ -1,0 +1,56 @@
+// Reads the form of a workflow, which a "file" names: a template's, workflows/NAME.json if it is saved, or takes/ID.
+import { get } from "../parts/gate.js";
+
+/**
+ * @typedef {object} Loaded
+ * @property {import("../parts/take-form.js").Source} source
+ * @property {any} response To GET new.
+ * @property {import("./carry-over.js").Template} entry
+ */
+
+/** @type {(take: any) => string} */
+export const fileOfTake = (take) => `takes/${take.id}`;
+
+/** @type {(file?: string) => boolean} Handouts count as saved. */
+export const isSaved = (file) => Boolean(file?.startsWith("workflows/"));
+
+/** @type {(file?: string) => boolean} Reports whether a workflow isn't a class template. */
+export const isOwn = (file) => isSaved(file) || Boolean(file?.startsWith("takes/"));
+
+/** @type {(source: any, file?: string) => Promise<Loaded>} */
+export async function readSource(source, file) {
+  const response = await get(`new?${new URLSearchParams(source)}`),
+    { title, makes, fields, others } = response,
+    inputs = [...fields, ...others].filter(({ unused }) => !unused).map(({ kind }) => kind);
+  return { source, response, entry: { file, title: source.take ? `Same as ${title}` : title, makes, inputs } };
+}
+
+/** @type {(file: string) => Promise<Loaded>} A workflow that is gone is declined, so that no other is used in its place. */
+export function readWorkflow(file) {
+  const source = file.startsWith("takes/") ? { take: file.slice("takes/".length) } : { template: file };
+  return readSource(source, file).catch((error) => {
+    if (error.status !== 404) throw error;
+    const declined = source.take ? "The take whose workflow you were using is gone. Choose another workflow." : error.message;
+    return { source, response: { declined, gone: true }, entry: { file, title: "Choose a workflow", makes: "" } };
+  });
+}
+
+/** @type {(loaded: Loaded) => boolean} */
+export const takesStartImage = ({ response: { fields, others } }) =>
+  [...fields, ...others].some(({ role, unused }) => role === "start_image" && !unused);
+
+/**
+ * Returns a form's fields at full size, if that is known.
+ * @param {Loaded} loaded
+ * @param {Loaded} [origin] The template or saved workflow that it is, or was made from.
+ * @returns {any[] | undefined}
+ */
+export function fullFields(loaded, origin) {
+  const isCurrent = origin?.response.fields?.length && origin.response.version === loaded.response.version,
+    { fields, full_size: values } = (isCurrent ? origin : loaded).response;
+  if (!values) return isCurrent && "template" in origin.source ? fields : undefined;
+  return fields.map((/** @type {any} */ field) => ({
+    ...field,
+    ...values.find((/** @type {any} */ { node, widget }) => node === field.node && widget === field.widget),
+  }));
+}
