@@ -27,7 +27,7 @@ func TestChangesReachOnlyTheirOwnersSubscribedPages(t *testing.T) {
 	canvas.say(onDesk)
 	for _, p := range []*page{own, viewer, classmate} {
 		p.say(`{"type":"workshop","data":{"changes":true}}`)
-		if got := changeMessages(p.waitFor("workshop_changes"))[0]; got != `{"topics":["failures","films","queue","takes","uploads"]}` {
+		if got := changeMessages(p.waitFor("workshop_changes"))[0]; got != `{"topics":["failures","films","queue","takes","uploads","workflows"]}` {
 			t.Fatalf("a new connection got %s, want every topic", got)
 		}
 	}

@@ -141,6 +141,7 @@ func TestInexactWorkflowUsesItsUnchangedCanvasRun(t *testing.T) {
 func TestChosenHandoutBringsItsFiles(t *testing.T) {
 	w := openDesk(t, nil)
 	w.give("Rain", twoPassTemplate, []cluster.User{bob}, classroom.Input{Name: "example.png", Ref: w.put([]byte("rain")), Size: 4})
+	w.post(bob, "/workshop/look", `{"minutes":60}`).want(t, 200)
 	const file = "workflows/Class/01 Rain.json"
 	form, view := "/workshop/new?template="+url.QueryEscape(file), w.look(bob, signin.Identity{})
 	if own, other := w.get(bob, "/workshop/new/workflows").body, w.get(ann, "/workshop/new/workflows").body; !strings.Contains(own, file) || strings.Contains(other, "Rain") {
@@ -216,9 +217,22 @@ func TestCanvasTakesGoWhereTheCanvasSays(t *testing.T) {
 	w.post(bob, "/workshop/films/open?film="+second, "{}").want(t, 200)
 	w.editFilm(bob, "/shot?film="+second, map[string]any{"id": shotsIn[second][0], "film": third})
 	run(template, templateTab, second)
-	w.post(bob, "/prompt", `{"prompt_id":"program","prompt":`+graph("p")+`,"extra_data":{"extra_pnginfo":{"workflow":{"id":"`+template+`"}}}}`).want(t, 200)
+	w.post(bob, "/prompt", `{"prompt_id":"program","prompt":`+graph("p")+`,"extra_data":{"workshop":{"film":"gone"},"extra_pnginfo":{"workflow":{"id":"`+template+`"}}}}`).want(t, 200)
 	if got := w.job(bob, "program").WorkflowID; got != template {
 		t.Errorf("a program's job is in %s", got)
+	}
+}
+
+func TestFilmIsNotSentTheNamesOfUnusedWorkflows(t *testing.T) {
+	w := openDesk(t, nil)
+	w.saveLook(ownLook())
+	named := func(query string) bool { return strings.Contains(w.get(bob, "/workshop/takes"+query).body, "Look") }
+	if !named("") || named("?shots=used") {
+		t.Error("only the full list should name a workflow that has never run")
+	}
+	w.runOnCanvas(bob, ownLook(), `{"name":"Look","saved":true}`)
+	if !named("?shots=used") {
+		t.Error("a workflow with a job isn't named")
 	}
 }
 
@@ -237,7 +251,7 @@ func BenchmarkOpenFilm(b *testing.B) {
 			sent := 0
 			for b.Loop() {
 				sent = 0
-				for _, route := range []string{"class", "films", "film?delta=", "takes?delta=", "queue", "failures?delta=", "dailies?delta=", "uploads", "new/templates", "new?template=workflows/Look+1.json"} {
+				for _, route := range []string{"class", "films", "film?delta=", "takes?shots=used&delta=", "queue", "failures?delta=", "dailies?delta=", "uploads", "new/templates", "new?template=workflows/Look+1.json"} {
 					sent += len(w.get(bob, "/workshop/"+route).want(b, 200).body)
 				}
 			}

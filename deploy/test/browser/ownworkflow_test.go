@@ -185,12 +185,20 @@ func TestFilmAndComfyUIShareTwoTabs(t *testing.T) {
 
 			// A tab that the participant opened stays open, and a take returns to its own film.
 			first := browser.Open(t, browser.Options{URL: address + "?film=first", Browser: b})
-			clickTile(first, "Take 1 · Boats")
-			first.Click("^Open workflow$")
-			first.WaitText("Opened in your ComfyUI tab")
-			p.BringToFront()
+			openFirstTake := func() {
+				first.BringToFront()
+				clickTile(first, "Take 1 · Boats")
+				first.Click("^Open workflow$")
+				first.WaitText("Opened in your ComfyUI tab")
+				p.BringToFront()
+			}
+			openFirstTake()
 			becomes(t, p, canvasTabName, "Boats take 1 (2)")
 			becomes(t, p, canvasFilm, "Untitled film")
+			p.ClickTab("Look")
+			becomes(t, p, canvasFilm, "Advert")
+			openFirstTake()
+			becomes(t, p, canvasTabName, "Boats take 1 (2)")
 			b.WaitTabs(t, address, 2)
 		})
 	}

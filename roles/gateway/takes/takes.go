@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -142,6 +143,15 @@ func (d *Desk) List(c *web.Call) {
 
 		FactsPending bool `json:"facts_pending,omitempty"` // request the list again for the older takes' full facts and grouping
 	}{Takes: []take{}, Shots: names.Names(), ShotTitles: names.Titles()}
+	if string(c.QueryArgs().Peek("shots")) == "used" {
+		used := slices.Sorted(slices.Values(names.Keys()))
+		unused := func(key, _ string) bool {
+			_, found := slices.BinarySearch(used, key)
+			return !found
+		}
+		maps.DeleteFunc(out.Shots, unused)
+		maps.DeleteFunc(out.ShotTitles, unused)
+	}
 	gpus := d.gpus()
 	all, groupsPending := d.forPage(c, names)
 	for _, t := range all {

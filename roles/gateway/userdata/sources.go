@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -58,7 +59,9 @@ func (ud *Store) Sources(u cluster.User) []Source {
 	}
 	var docs []files.Doc
 	ud.cfg.Files(func(t *files.Table) { docs = t.Docs(u, workflowsDir) })
-	for _, d := range docs {
+	out = slices.Grow(out, len(docs))
+	for i := range docs {
+		d := &docs[i]
 		if d.Gone || !strings.HasSuffix(d.Path, ".json") || strings.HasPrefix(path.Base(d.Path), ".") {
 			continue
 		}

@@ -19,10 +19,23 @@ export const filmAddress = () => `workshop/film${films.length > 1 ? `?film=${fil
 let asked = "",
   requests = 0;
 
-/** @param {string} [film] */
-function pick(film) {
+/** @type {(tab: {id: string, hint: object}) => Promise<any>} It is falsy after an error. */
+function read({ id, hint }) {
+  const extra = JSON.stringify({ workshop: hint, extra_pnginfo: { workflow: { id } } });
+  return api
+    .fetchApi(`/workshop/film/destination?${new URLSearchParams({ extra_data: extra })}`)
+    .then((/** @type {Response} */ response) => response.ok && response.json())
+    .catch(() => undefined);
+}
+
+/** @param {string} film It becomes the film being worked on. Only a workflow that wouldn't follow that keeps the choice. */
+async function pick(film) {
   rememberForTab({ film });
   update();
+  const tab = describeTab();
+  await api.fetchApi(`/workshop/films/open?film=${film}`, { method: "POST" }).catch(() => {});
+  const unpicked = await read({ ...tab, hint: { ...tab.hint, film: undefined } });
+  if (unpicked?.film === film && JSON.stringify(describeTab()) === JSON.stringify(tab)) rememberForTab({ film: undefined });
 }
 
 function reload() {
@@ -31,15 +44,11 @@ function reload() {
 }
 
 async function update() {
-  const tab = describeTab(),
-    extra = tab && JSON.stringify({ workshop: tab.hint, extra_pnginfo: { workflow: { id: tab.id } } });
-  if (!tab || extra === asked) return;
-  asked = extra;
+  const tab = describeTab();
+  if (!tab || JSON.stringify(tab) === asked) return;
+  asked = JSON.stringify(tab);
   const number = ++requests,
-    answer = await api
-      .fetchApi(`/workshop/film/destination?${new URLSearchParams({ extra_data: extra })}`)
-      .then((/** @type {Response} */ response) => response.ok && response.json())
-      .catch(() => undefined);
+    answer = await read(tab);
   if (number !== requests) return;
   destination.hidden = !answer;
   if (!answer) return void setTimeout(reload, retryDelay);
@@ -48,7 +57,7 @@ async function update() {
   if (options.map((option) => option.outerHTML).join("") !== films.innerHTML) films.replaceChildren(...options);
   Object.assign(films, { value: answer.film, disabled: options.length < 2 });
   shot.textContent = `› ${answer.shot || "Unsaved workflow"}${answer.aside ? " (not in the film)" : ""}`;
-  if (tab.hint.film && !options.some(({ value }) => value === tab.hint.film)) pick(undefined); // It was deleted.
+  if (tab.hint.film && !options.some(({ value }) => value === tab.hint.film)) rememberForTab({ film: undefined }); // It was deleted.
 }
 
 export function followDestination() {

@@ -23,16 +23,27 @@ const contentOf = (workflow) =>
     key.startsWith("widgets_values") ? JSON.stringify({ ...value, videopreview: undefined }) : layoutKeys.has(key) ? undefined : value,
   );
 
-/** @returns {Map<string, {shot?: string, film?: string}>} */
-const remembered = () => new Map(JSON.parse(localStorage.getItem(storageKey)));
+/** @type {<T>(work: () => T) => T | undefined} A full storage, an odd file or a node pack's error must not stop ComfyUI. */
+function attempt(work) {
+  try {
+    return work();
+  } catch {
+    return undefined;
+  }
+}
+
+/** @type {Map<string, {shot?: string, film?: string}>} */
+const remembered = attempt(() => new Map(JSON.parse(localStorage.getItem(storageKey)))) ?? new Map();
+
+/** @type {(tab: any) => string | undefined} */
+export const contentOfTab = (tab) => attempt(() => contentOf(tab === activeTab() ? rootGraph().serialize() : tab.activeState));
+
 const tabKey = () => `${activeTab().path} ${rootGraph().id}`;
 
 /** @param {{shot?: string, film?: string}} choices Where the active tab's takes go. They outlast a reload, as the tab does. */
 export function rememberForTab(choices) {
-  const all = remembered(),
-    merged = { ...all.get(tabKey()), ...choices };
-  all.delete(tabKey());
-  localStorage.setItem(storageKey, JSON.stringify([...all.set(tabKey(), merged)].slice(-maxRemembered)));
+  remembered.set(tabKey(), { ...remembered.get(tabKey()), ...choices });
+  attempt(() => localStorage.setItem(storageKey, JSON.stringify([...remembered].slice(-maxRemembered))));
 }
 
 /** @returns {{id: string, hint: any} | undefined} The active tab's workflow id, and the hint for its jobs. */
@@ -40,7 +51,7 @@ export function describeTab() {
   const tab = activeTab();
   if (!tab) return undefined;
   const name = tab.path.replace(/^workflows\//, "").replace(/\.json$/, "");
-  return { id: rootGraph().id, hint: { name, saved: !tab.isTemporary, ...remembered().get(tabKey()) } };
+  return { id: rootGraph().id, hint: { name, saved: !tab.isTemporary, ...remembered.get(tabKey()) } };
 }
 
 /** @returns {number | undefined} The FNV-1a hash of the active tab's file, unless the tab has changes. Film can then reuse its prompt. */
@@ -60,9 +71,9 @@ export function nameJobs() {
   app.loadGraphData = async function (/** @type {any[]} */ ...args) {
     const [data, , , tab] = args,
       file = tab?.originalContent,
-      isFile = file && !tab.isTemporary && contentOf(data) === contentOf(JSON.parse(file)),
+      isFile = file && !tab.isTemporary && attempt(() => contentOf(data) === contentOf(JSON.parse(file))),
       result = await loadGraphData.apply(this, args);
-    if (isFile && activeTab()?.path === tab.path) asOpened.set(activeTab(), { file, content: contentOf(rootGraph().serialize()) });
+    if (isFile && activeTab()?.path === tab.path) asOpened.set(activeTab(), { file, content: contentOfTab(activeTab()) });
     return result;
   };
   api.fetchApi = function (route, options, ...rest) {
@@ -81,7 +92,7 @@ function withName(body) {
       { id, hint } = describeTab();
     const fromTab = request.extra_data.extra_pnginfo.workflow.id === id;
     if (!fromTab || JSON.stringify(request) !== body) return body; // parsing may have rounded a 64-bit seed
-    request.extra_data.workshop = { ...hint, checksum: savedChecksum() };
+    request.extra_data.workshop = { ...hint, checksum: attempt(savedChecksum) };
     return JSON.stringify(request);
   } catch {
     return body; // a custom node's own request

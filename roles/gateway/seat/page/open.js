@@ -2,7 +2,7 @@
 // ?shot=NAME one that was saved under that name.
 import { api } from "../../scripts/api.js";
 import { app } from "../../scripts/app.js";
-import { rememberForTab } from "./names.js";
+import { contentOfTab, rememberForTab } from "./names.js";
 
 const aMoment = 250, patience = 240; // moments until the page has opened what it opens by itself
 
@@ -66,11 +66,17 @@ export async function ready() {
   return app.extensionManager.workflow;
 }
 
+/** @type {Map<string, {tab: any, content: string}>} The tab of each opened take, which is reused until it is edited. */
+const takeTabs = new Map();
+
 async function openTake(id) {
+  const all = app.extensionManager.workflow, { tab, content } = takeTabs.get(id) ?? {};
+  if (content && all.openWorkflows.includes(tab) && contentOfTab(tab) === content) return all.isActive(tab) || app.loadGraphData(tab.activeState, true, true, tab);
   const from = `/workshop/takes/${encodeURIComponent(id)}`;
   const [{ shot, shot_id: key, n }, workflow] = await Promise.all([from, `${from}/workflow`].map(read));
   await openUnsaved(workflow, `${shot || "Unsaved Workflow"} take ${n ?? ""}`.trim());
   rememberForTab({ shot: key, film: undefined });
+  takeTabs.set(id, { tab: all.activeWorkflow, content: contentOfTab(all.activeWorkflow) });
 }
 
 /** @type {(workflow: any, title: string) => Promise<void>} The tab gets a new name, because ComfyUI may replace one with the same. */

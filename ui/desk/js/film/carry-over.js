@@ -92,7 +92,8 @@ export function applySettings(form, template, history) {
 }
 
 /**
- * Chooses a form's files. The only image that it suggests is the shot's own still.
+ * Chooses a form's files. The only image that it suggests is the shot's own still. The files in a saved workflow or
+ * a take are part of its look, except for its start image.
  * @param {TakeForm} form
  * @param {Settings | undefined} kept Its files go to the fields with the same role.
  * @param {import("./state.js").Shot} [shot]
@@ -100,10 +101,11 @@ export function applySettings(form, template, history) {
 export function chooseFiles(form, kept, shot) {
   const unused = [...(kept?.files ?? [])],
     images = form.pickers.filter(({ field }) => field.kind === "image"),
-    suggested = stillOf(shot) && (form.startImage ?? (images.length === 1 && images[0]));
+    isPersonal = !("template" in form.source) || Boolean(form.form.version),
+    suggested = stillOf(shot) && (form.startImage ?? (images.length === 1 && !(isPersonal && images[0].own) && images[0]));
   for (const picker of form.pickers) {
     const at = unused.findIndex(({ slot }) => slot === slotOf(picker.field)),
-      own = "template" in form.source || /^none$/i.test(picker.field.value) ? picker.own : undefined;
+      own = !isPersonal || picker !== form.startImage || /^none$/i.test(picker.field.value) ? picker.own : undefined;
     picker.show((at >= 0 && unused.splice(at, 1)[0].input) || (picker === suggested ? inputOf(stillOf(shot)) : own));
   }
 }

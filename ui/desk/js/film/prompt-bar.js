@@ -11,7 +11,7 @@ import { applySettings, chooseFiles, filmFormat, firstTemplate, forAnotherShot, 
 import { chooserParts, chooserRows } from "./chooser.js";
 import { clearSelection } from "./filter.js";
 import { queueShots } from "./shot-list.js";
-import { fileOfTake, fullFields, isOwn, isSaved, readSource, readWorkflow, takesStartImage } from "./sources.js";
+import { fullFields, isOwn, isSaved, readEarlier, readWorkflow } from "./sources.js";
 import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
@@ -56,6 +56,8 @@ export class PromptBar {
   #failed = [];
   /** @type {{id: string, text: string} | undefined} The target's planned prompt, when it was last drawn. */
   #plan;
+  /** @type {LoadOptions} */
+  #lastLoad = {};
   #loads = 0;
   #typed = false; // the prompt changed since the last load began
   #loading = Promise.resolve();
@@ -138,20 +140,23 @@ export class PromptBar {
     this.draw();
   }
 
-  /**
-   * Reloads a saved workflow that has changed, or that can be used now that it has run in ComfyUI.
-   * @param {boolean} wasSaved Any workflow was saved, renamed or deleted.
-   */
-  async followWorkflows(wasSaved) {
-    if (wasSaved && this.view.isOpen(this.view.templates)) await this.#readChooser();
+  /** Reloads a saved workflow that has changed, or that can be used now that it has run in ComfyUI. */
+  async followWorkflows() {
+    if (this.view.isOpen(this.view.templates)) await this.#readChooser();
     await this.#loading;
-    if (!isSaved(this.#file) || (this.form && !(wasSaved && "template" in this.form.source))) return;
+    if (!isSaved(this.#file) || (this.form && !("template" in this.form.source))) return;
     const loads = this.#loads,
       { version, declined } = this.#chosen.response,
       { response } = await readWorkflow(this.#file);
     if (loads === this.#loads && (response.version !== version || response.declined !== declined))
-      await this.#load({ template: this.#file, settings: this.#settings ?? this.drafts.get(`shot ${this.target}`)?.settings });
+      await this.#load(this.#switchTo(this.#file));
   }
+
+  /** @type {(template: string) => LoadOptions} Keeps the form's settings or, without a form, the frame and settings that were meant for it. */
+  #switchTo = (template) =>
+    this.form
+      ? { template, settings: this.#settings }
+      : { ...this.#lastLoad, template, job: undefined, continues: false, keepPrompt: true };
 
   get #file() {
     return this.#chosen?.entry.file ?? "";
@@ -240,7 +245,7 @@ export class PromptBar {
   chooseTemplate({ file }) {
     this.view.closePanel();
     this.view.focus();
-    return this.#loadAndSave({ template: file, settings: this.#settings });
+    return this.#loadAndSave(this.#switchTo(file));
   }
 
   /** @type {(kind: string, makes: string, take?: any) => Template | undefined} Prefers the take's template, and then recent ones. */
@@ -343,6 +348,7 @@ export class PromptBar {
    */
   #load(options) {
     const number = ++this.#loads;
+    this.#lastLoad = options;
     this.#typed = false;
     this.view.say("");
     this.view.prompt.readOnly = false; // Typing can begin before the form arrives.
@@ -370,18 +376,17 @@ export class PromptBar {
   async #read({ take, otherShot, job, template, input, settings, keepPrompt, continues }) {
     const mode = this.#task?.mode,
       isExact = Boolean(job || mode),
-      inputs = listInputs(existingTakes(), state.film.references).catch(() => []),
-      reading = job ? readSource({ job }) : take ? readSource({ take: take.id }, fileOfTake(take)) : undefined,
-      earlier = await (isExact ? reading : reading?.catch(() => undefined)),
-      madeFrom = earlier?.response.template,
-      origin = this.#offers(madeFrom) ? await readWorkflow(madeFrom) : undefined,
-      isCurrent = origin && !origin.response.declined && origin.response.version === earlier.response.version,
-      own = isCurrent ? origin : earlier, // what the take ran
-      latest = origin && !origin.response.gone ? origin : !otherShot && earlier,
-      keepsOwn = isExact || (continues && earlier && takesStartImage(earlier)),
-      wanted = [template ?? settings?.template, latest?.entry?.file, this.#recent.at(-1)?.template, firstTemplate(this.templates)?.file],
-      file = wanted.find(this.#offers),
-      chosen = keepsOwn ? own : file && ([origin, earlier].find((one) => one?.entry.file === file) ?? (await readWorkflow(file)));
+      inputs = listInputs(existingTakes(), state.film.references).catch(() => []);
+    const reading = readEarlier({ take, job }, this.#offers),
+      { earlier, origin, own, next, isStock } = await reading.catch((error) =>
+        isExact || !error.status ? reading : readEarlier({}, this.#offers),
+      );
+    const ofShot = origin ?? (otherShot ? undefined : earlier),
+      file = [template ?? settings?.template, ofShot?.entry.file, this.#recent.at(-1)?.template, firstTemplate(this.templates)?.file].find(
+        this.#offers,
+      );
+    let chosen = isExact ? own : continues ? next : undefined;
+    if (!chosen && file) chosen = [origin, earlier].find((one) => one?.entry.file === file) ?? (await readWorkflow(file));
     const options = {
       mode,
       inputs: await inputs,
@@ -414,17 +419,12 @@ export class PromptBar {
       this.#chosen = chosen;
       this.#show(form);
       if (!form) this.#decline(chosen?.response);
-      else if (continues && !keepsOwn) this.#warnAboutContinuing(input, earlier);
+      else if (continues && !form.pickerFor(input)) this.view.say("No template takes a start image yet. Ask your instructor to add one.");
+      else if (continues && !next && !isStock) {
+        const reason = `This take's workflow ${earlier ? "has no start image" : "can't be loaded"}`;
+        this.view.say(`${reason}, so your changes to it won't apply. The new shot uses ${this.template.title}.`, [], "hold");
+      }
     };
-  }
-
-  /** @type {(frame: Input, earlier?: import("./sources.js").Loaded) => void} */
-  #warnAboutContinuing(frame, earlier) {
-    const reason = earlier ? "has no start image" : "can't be loaded",
-      lost = `This take's workflow ${reason}, so your changes to it won't apply. The new shot uses ${this.template.title}.`;
-    if (!this.form.pickerFor(frame))
-      this.view.say("No template takes a start image yet. Ask your instructor to add one, or build your own workflow.");
-    else if (!this.#listed(earlier?.response.template)) this.view.say(lost, [], "hold");
   }
 
   /** @param {any} [response] */
@@ -507,7 +507,7 @@ export class PromptBar {
   async refresh() {
     const { form } = this;
     if (form) await form.refreshEstimate();
-    else if (isSaved(this.#file)) await this.followWorkflows(false);
+    else if (isSaved(this.#file)) await this.followWorkflows();
     else if (!this.#task && !this.view.form.hasAttribute("aria-busy")) {
       const before = JSON.stringify(this.templates);
       await this.#readTemplates();
@@ -578,7 +578,7 @@ export class PromptBar {
       if (form && checkInputs(view.form, (input) => view.reveal(input)))
         await (this.#task ? this.#queueTask(form, overrides) : this.#queue(form, overrides));
     } catch (error) {
-      if (error.status === 409) await this.followWorkflows(true).catch(() => {}); // The first error is shown.
+      if (error.status === 409) await this.followWorkflows().catch(() => {}); // The first error is shown.
       const answer = (/** @type {string} */ words, /** @type {object} */ choice) => button(words, { press: () => this.#submit(choice) });
       const actions = error.said?.repeats
         ? [form.form.seeded && answer("New seeds", { new_seeds: true }), answer("Queue anyway", { allow_repeat: true })]

@@ -214,7 +214,9 @@ export function queueShots(form, summary, draftOf, promptOf) {
         return true;
       } catch (error) {
         update();
-        toast(queued ? `Queued ${queued} of ${wanted.length}. ${error.message} The rest are still selected.` : error.message, null, "bad");
+        if (error.status === 409 && form.form.version) view.close(); // The workflow was saved again, so this form is out of date.
+        const rest = view.open ? " The rest are still selected." : "";
+        toast(queued ? `Queued ${queued} of ${wanted.length}. ${error.message}${rest}` : error.message, null, "bad");
         return false;
       }
     },

@@ -18,7 +18,7 @@ export const isSaved = (file) => Boolean(file?.startsWith("workflows/"));
 export const isOwn = (file) => isSaved(file) || Boolean(file?.startsWith("takes/"));
 
 /** @type {(source: any, file?: string) => Promise<Loaded>} */
-export async function readSource(source, file) {
+async function readSource(source, file) {
   const response = await get(`new?${new URLSearchParams(source)}`),
     { title, makes, fields, others } = response,
     inputs = [...fields, ...others].filter(({ unused }) => !unused).map(({ kind }) => kind);
@@ -36,8 +36,41 @@ export function readWorkflow(file) {
 }
 
 /** @type {(loaded: Loaded) => boolean} */
-export const takesStartImage = ({ response: { fields, others } }) =>
+const takesStartImage = ({ response: { fields, others } }) =>
   [...fields, ...others].some(({ role, unused }) => role === "start_image" && !unused);
+
+/** @type {(take: Loaded, origin: Loaded) => any[]} The further settings in which a take differs from its workflow, apart from seeds and rates. */
+const changedSettings = (take, origin) =>
+  origin.response.others.filter((/** @type {any} */ { node, widget, kind, label, listed, value }) => {
+    const ran = take.response.others.find((/** @type {any} */ field) => field.node === node && field.widget === widget)?.value ?? value,
+      counts = listed || (["choice", "integer", "number"].includes(kind) && !/seed|fps|rate/i.test(`${label} ${widget}`));
+    return counts && ran !== value && Number(ran) !== Number(value);
+  });
+
+/**
+ * Reads a take or a failed job, and what it was made from.
+ * @param {{take?: any, job?: string}} wanted
+ * @param {(file?: string) => boolean} isOffered
+ * @returns {Promise<{earlier?: Loaded, origin?: Loaded, own?: Loaded, next?: Loaded, isStock?: boolean}>} earlier is what ran, and
+ *   origin its template or saved workflow today. own is origin unless that was saved again. next can continue the take with all of
+ *   its settings. isStock reports an unchanged class template.
+ */
+export async function readEarlier({ take, job }, isOffered) {
+  if (!job && !take) return {};
+  const earlier = await (job ? readSource({ job }) : readSource({ take: take.id }, fileOfTake(take))),
+    { template, version } = earlier.response,
+    origin = isOffered(template) ? await readWorkflow(template) : undefined;
+  const isCurrent = origin && !origin.response.declined && origin.response.version === version,
+    own = isCurrent ? origin : earlier,
+    changed = isCurrent ? changedSettings(earlier, origin) : [];
+  return {
+    earlier,
+    own,
+    origin: origin?.response.gone ? undefined : origin,
+    next: [changed.every(({ listed }) => listed) ? own : earlier, earlier].find(takesStartImage),
+    isStock: isCurrent && !version && !changed.length,
+  };
+}
 
 /**
  * Returns a form's fields at full size, if that is known.

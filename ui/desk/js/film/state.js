@@ -224,7 +224,7 @@ export async function load() {
     saving = new Set(state.unsaved);
   const [film, list, queue, { failures }, night] = await Promise.all([
     getLatest("film"),
-    getLatest("takes"),
+    getLatest("takes?shots=used"),
     get("queue"),
     getLatest("failures"),
     getLatest("dailies"),

@@ -73,7 +73,8 @@ function build(templates) {
     updateEstimate = () => document.hidden || bar.refresh().catch(() => {});
   changed();
   onWorkChange(["queue"], updateEstimate);
-  onWorkChange(["workflows", "queue"], (topics) => bar.followWorkflows(topics.includes("workflows")));
+  onWorkChange(["workflows"], () => bar.followWorkflows());
+  document.addEventListener("visibilitychange", updateEstimate);
   setInterval(updateEstimate, estimateInterval);
   return { bar, ready };
 }

@@ -53,12 +53,12 @@ const latest = new Map();
 
 /**
  * Like get, but it downloads only what differs from the previous response.
- * @param {string} route Without a query.
+ * @param {string} route
  * @returns {Promise<any>} The whole response, which the caller may modify.
  */
 export async function getLatest(route) {
   const base = latest.get(route),
-    response = await get(`${route}?delta=${base?.version ?? ""}`);
+    response = await get(`${route}${route.includes("?") ? "&" : "?"}delta=${base?.version ?? ""}`);
   if (!response.patch) return response; // from an older gateway
   const value = applyPatch(base?.value, response.patch);
   latest.set(route, { version: response.version, value });

@@ -56,7 +56,7 @@ function rename(film, renamed) {
 async function waitingWork() {
   const [{ jobs }, { dailies }] = await Promise.all([get("queue"), get("dailies")]),
     { other_shots: others = {} } = await get("film"),
-    isHere = (shot = "") => !Object.hasOwn(others, shot);
+    isHere = (shot = "") => shot && !Object.hasOwn(others, shot);
   return {
     jobs: jobs.flatMap((/** @type {any} */ job) => (job.state !== "running" && isHere(job.workflow_id) ? job.prompt_id : [])),
     tonight: dailies.flatMap((/** @type {any} */ render) => (render.state === "waiting" && isHere(render.shot_id) ? render.id : [])),

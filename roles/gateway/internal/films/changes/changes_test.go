@@ -2,6 +2,7 @@ package changes_test
 
 import (
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -31,8 +32,8 @@ func TestCommandChangesOnlyItsOwnersTopic(t *testing.T) {
 	}{
 		{document(".workshop/any/name.json", "1"), "films"},
 		{document(".workshop/any/name.json", "2"), "films"},
-		{document("workflows/Roof.json", "1"), "takes"},
-		{document("workflows/Roof.json", "2"), ""},
+		{document("workflows/Roof.json", "1"), "takes workflows"},
+		{document("workflows/Roof.json", "22"), "workflows"},
 		{setting("Comfy.Zoom"), ""},
 		{setting(jobs.DismissedSetting), "failures"},
 		{&files.PutInput{User: "ann", Place: files.PlaceOf(files.Input, "a.png"), Ref: w.Store([]byte("a")), Size: 1}, "uploads"},
@@ -40,7 +41,7 @@ func TestCommandChangesOnlyItsOwnersTopic(t *testing.T) {
 		before := d.Versions("ann")
 		w.Commit(step.command)
 		for topic, version := range d.Versions("ann") {
-			if changed := version != before[topic]; changed != (topic == step.topic) {
+			if changed := version != before[topic]; changed != strings.Contains(step.topic, topic) {
 				t.Errorf("%+v: %s changed = %t", step.command, topic, changed)
 			}
 		}

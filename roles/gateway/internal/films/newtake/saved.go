@@ -98,8 +98,7 @@ func (s *Service) convertSaved(c *web.Call, src *source, raw []byte) {
 	if src.declined != "" {
 		run := s.lastCanvasRun(c, src, raw)
 		if run == nil {
-			reason := strings.Replace(src.declined, "Only ComfyUI can queue this workflow", "Film can't convert this workflow", 1)
-			src.declined = reason + " Run it once in ComfyUI, and save any changes."
+			src.declined += " Run it once in ComfyUI and save any changes. If it works there, Film can use it too."
 			return
 		}
 		src.declined, src.draft = "", run

@@ -114,7 +114,7 @@ func (x *Index) workflows(ctx context.Context, u cluster.User) []*workflow {
 	x.mu.Unlock()
 
 	var out []*workflow
-	current, size := map[revision]outline{}, 0
+	current, size := make(map[revision]outline, len(cached)), 0
 	for _, s := range x.cfg.Workflows.Sources(u) {
 		rev := revision{s.Name, s.Created, s.Modified, s.Size}
 		o, ok := cached[rev]

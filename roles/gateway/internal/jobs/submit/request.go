@@ -1,7 +1,6 @@
 package submit
 
 import (
-	"cmp"
 	"encoding/json"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -33,10 +32,11 @@ type Request struct {
 // opened. A browser may sign in with a password as programs do, but it also sends an Origin header.
 func ClientRequest(c *web.Call, prompt *comfy.PromptRequest) Request {
 	r, film := Request{Caller: Client, User: c.User, Prompt: prompt}, string(c.QueryArgs().Peek("film"))
-	if prompt != nil {
-		film = cmp.Or(shots.HintOf(prompt.ExtraData).Film, film)
+	isProgram := c.ID.ByToken() || c.ID.ByPassword() && len(c.Request.Header.Peek("Origin")) == 0
+	if film == "" && !isProgram && prompt != nil {
+		film = shots.HintOf(prompt.ExtraData).Film
 	}
-	if film != "" || c.ID.ByToken() || c.ID.ByPassword() && len(c.Request.Header.Peek("Origin")) == 0 {
+	if film != "" || isProgram {
 		r.Film = &film
 	}
 	return r
