@@ -141,7 +141,6 @@ func TestInexactWorkflowUsesItsUnchangedCanvasRun(t *testing.T) {
 func TestChosenHandoutBringsItsFiles(t *testing.T) {
 	w := openDesk(t, nil)
 	w.give("Rain", twoPassTemplate, []cluster.User{bob}, classroom.Input{Name: "example.png", Ref: w.put([]byte("rain")), Size: 4})
-	w.post(bob, "/workshop/look", `{"minutes":60}`).want(t, 200)
 	const file = "workflows/Class/01 Rain.json"
 	form, view := "/workshop/new?template="+url.QueryEscape(file), w.look(bob, signin.Identity{})
 	if own, other := w.get(bob, "/workshop/new/workflows").body, w.get(ann, "/workshop/new/workflows").body; !strings.Contains(own, file) || strings.Contains(other, "Rain") {

@@ -77,6 +77,7 @@ func openDesk(t testing.TB, change func(*gateway.Config)) deskWorld {
 	w.worker("gpu/0", caps)
 	w.reopen(t, func(c *gateway.Config) {
 		c.TemplateDir, c.Course = func() string { return dir }, w.machine.Course
+		c.SignIn = w.sign // It makes the viewing links.
 		if change != nil {
 			change(c)
 		}

@@ -31,6 +31,7 @@ func presets() map[string]json.RawMessage {
 	return map[string]json.RawMessage{
 		"Comfy.Notification.ShowVersionUpdates": json.RawMessage("false"),
 		"Comfy.Assets.UseAssetAPI":              json.RawMessage("false"),
+		"Comfy.Graph.CanvasInfo":                json.RawMessage("false"), // The workshop's panel is in its corner.
 		minFontSize:                             json.RawMessage("3"),
 	}
 }

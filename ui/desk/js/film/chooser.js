@@ -15,7 +15,7 @@ const maxTakes = 3;
 
 /**
  * @param {Template[]} templates
- * @param {Saved[]} saved
+ * @param {Saved[]} saved Newest first, so that a new handout leads the list.
  * @param {import("./state.js").Shot} [shot]
  * @returns {Record<string, Row[]>[]} The class's rows and the participant's own, by heading.
  */
@@ -35,10 +35,8 @@ export function chooserRows(templates, saved, shot) {
     .filter((take) => take.job && !take.final_of && !templates.some(({ title }) => title === take.template))
     .filter((take, i) => i < maxTakes || take === shot.chosen)
     .map((take) => ({ file: fileOfTake(take), title: `Same as ${called(take)}`, detail: day(take.at), take }));
-  return [
-    { ...Object.fromEntries(kinds), Handouts: saved.filter(({ handout }) => handout).map(savedRow) },
-    { "From this shot": fromShot, "Saved in ComfyUI": saved.filter(({ handout }) => !handout).map(savedRow) },
-  ];
+  const groups = Map.groupBy(saved.map(savedRow), (_, i) => (saved[i].handout ? "Handouts" : "Saved in ComfyUI"));
+  return [Object.fromEntries(kinds), { "From this shot": fromShot, ...Object.fromEntries(groups) }];
 }
 
 /**
