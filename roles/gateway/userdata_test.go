@@ -225,7 +225,7 @@ func TestSettings(t *testing.T) {
 	}
 	var bobs map[string]any
 	w.get(bob, "/api/settings").json(t, &bobs)
-	if len(bobs) != 3 { // the presets
+	if len(bobs) != 4 { // the presets
 		t.Errorf("bob has %v", bobs)
 	}
 	before := w.log.commits()
