@@ -76,10 +76,10 @@ func TestSavingAgainChangesLaterTakesOnly(t *testing.T) {
 func TestUnusableSavedWorkflowsAreExplained(t *testing.T) {
 	w := openDesk(t, nil)
 	for _, c := range []struct{ flow, words string }{
-		{"", "corrupt"},
-		{"null", "corrupt"},
+		{"", "empty"},
+		{"null", "empty"},
 		{"\x89PNG\x00", "corrupt"},
-		{ownLook()[:300], "corrupt"},
+		{ownLook()[:300], "line 3 isn't valid JSON"},
 		{`{"nodes":[]}`, "empty"},
 		{`{"nodes":[null,7,{"id":{},"widgets_values":3}]}`, "ComfyUI"},
 		{strings.Repeat("[", 100_000), "corrupt"},

@@ -1,7 +1,11 @@
 package newtake
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -86,7 +90,11 @@ func (s *Service) loadSaved(c *web.Call, file string) (*source, error) {
 // convertSaved uses the exact conversion of a workflow, or else the prompt that the canvas sent for it.
 func (s *Service) convertSaved(c *web.Call, src *source, raw []byte) {
 	if src.version = versionOf(raw); src.version == "" {
-		src.declined = "This file is corrupt, empty or not in ComfyUI's workflow format. Open it in ComfyUI and save it again."
+		src.declined = "This file is empty or not in ComfyUI's workflow format. Open it in ComfyUI and save it again."
+		if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(raw, &struct{}{})); ok && len(raw) > 0 {
+			line := 1 + bytes.Count(raw[:min(int(syntax.Offset), len(raw))], []byte("\n"))
+			src.declined = fmt.Sprintf("This file is corrupt: line %d isn't valid JSON. Open the workflow from one of its takes, and save it again.", line)
+		}
 		return
 	}
 	flow, _ := saved.Repair(widgets.Reopenable(raw)) // The conversion reports the problems.
