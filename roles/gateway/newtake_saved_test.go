@@ -86,7 +86,7 @@ func TestUnusableSavedWorkflowsAreExplained(t *testing.T) {
 		{graph("api"), "workflow format"},
 		{ownLook("an example", strings.Repeat("x", 4<<20)), "too large"},
 		{`{"nodes":[` + strings.Repeat("{},", 500_000) + `{}]}`, "too large"},
-		{oneNode("Unknown", ""), "isn't installed"},
+		{oneNode("Unknown", ""), "Run it once in ComfyUI"},
 		{twoPassTemplate, "from your uploads"},
 	} {
 		w.saveLook(c.flow)

@@ -200,6 +200,12 @@ func TestFilmAndComfyUIShareTwoTabs(t *testing.T) {
 			openFirstTake()
 			becomes(t, p, canvasTabName, "Boats take 1 (2)")
 			b.WaitTabs(t, address, 2)
+			p.SaveWorkflow("Dolly")
+			p.Text(canvasPrefix + ` = "dolly"`)
+			p.QueueByButton()
+			if got := waitForTakes(t, ann, 5)[0].ShotTitle; got != "Boats" {
+				t.Errorf("after saving, the take is in %s", got)
+			}
 		})
 	}
 }

@@ -46,10 +46,21 @@ export function rememberForTab(choices) {
   attempt(() => localStorage.setItem(storageKey, JSON.stringify([...remembered].slice(-maxRemembered))));
 }
 
+/** @type {WeakMap<object, string>} */
+const lastPaths = new WeakMap();
+
+/** @param {any} tab Saving or renaming it keeps its film, and a shot from Film. Any other shot is named after its workflow. */
+function followRename(tab) {
+  const before = lastPaths.get(tab) !== tab.path && remembered.get(`${lastPaths.get(tab)} ${rootGraph().id}`);
+  lastPaths.set(tab, tab.path);
+  if (before) rememberForTab({ film: before.film, shot: before.shot?.includes("::copy:shot-") ? before.shot : undefined });
+}
+
 /** @returns {{id: string, hint: any} | undefined} The active tab's workflow id, and the hint for its jobs. */
 export function describeTab() {
   const tab = activeTab();
   if (!tab) return undefined;
+  followRename(tab);
   const name = tab.path.replace(/^workflows\//, "").replace(/\.json$/, "");
   return { id: rootGraph().id, hint: { name, saved: !tab.isTemporary, ...remembered.get(tabKey()) } };
 }

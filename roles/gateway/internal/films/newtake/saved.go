@@ -106,7 +106,7 @@ func (s *Service) convertSaved(c *web.Call, src *source, raw []byte) {
 	if src.declined != "" {
 		run := s.lastCanvasRun(c, src, raw)
 		if run == nil {
-			src.declined += " Run it once in ComfyUI and save any changes. If it works there, Film can use it too."
+			src.declined = "Run it once in ComfyUI and save any changes. Film can use this workflow as soon as it runs there."
 			return
 		}
 		src.declined, src.draft = "", run
