@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
@@ -101,6 +102,13 @@ func TestUnusableSavedWorkflowsAreExplained(t *testing.T) {
 	w.post(ann, "/workshop/new", "{"+fromLook+"}").want(t, 404)
 	w.newFilm(bob, "{}")
 	w.refused(404, `"template":"workflows/../.workshop/films.json"`, "renamed or deleted")
+}
+
+func TestSavedWorkflowObeysTheQueueLimit(t *testing.T) {
+	w := openDesk(t, func(c *gateway.Config) { c.MaxWaiting = func() uint64 { return 2 } })
+	w.saveLook(ownLook())
+	w.refused(429, fromLook+`,"count":3`, "Nothing was queued")
+	w.create(200, fromLook+`,"count":2`)
 }
 
 func TestInexactWorkflowUsesItsUnchangedCanvasRun(t *testing.T) {
