@@ -56,6 +56,7 @@ declare namespace API {
     | "forms.rate.open"
     | "forms.price.open"
     | "forms.renting.open"
+    | "forms.spending.open"
     | "forms.rent.open"
     | "forms.adopt.open"
     | "forms.downloads.open"
@@ -73,6 +74,7 @@ declare namespace API {
     | "forms.rate.save"
     | "forms.price.save"
     | "forms.renting.save"
+    | "forms.spending.save"
     | "forms.rent.save"
     | "forms.adopt.save"
     | "forms.downloads.save"
@@ -645,6 +647,31 @@ declare namespace API {
           volume?: string;
         };
       } | {
+        form: "spending";
+        target?: string;
+        zone?: string;
+        fields?: {
+          budget?: string;
+          confirm?: string;
+          container_image?: string;
+          currency?: string;
+          disk?: string;
+          from?: string;
+          image?: string;
+          kind?: string;
+          max?: string;
+          price?: string;
+          rate?: string;
+          rent?: string;
+          since?: string;
+          spot?: string;
+          target?: string;
+          type1?: string;
+          type2?: string;
+          type3?: string;
+          volume?: string;
+        };
+      } | {
         form: "rent";
         target?: string;
         zone?: string;
@@ -996,6 +1023,7 @@ declare namespace API {
           containers?: boolean;
           container_image?: string;
         };
+        brief?: boolean;
         verb: "renting/on";
       } | {
         zone?: number;
@@ -1534,11 +1562,13 @@ declare namespace API {
     reason?: Problem;
     needs?: string;
     offer?: string;
+    notice?: string;
   };
   type Checkup = {
     level: string;
     words: string;
     findings: Array<Finding> | null;
+    not_checked?: Array<string>;
   };
   type ClassDay = {
     at: number;
@@ -1921,6 +1951,7 @@ declare namespace API {
     level: string;
     what: string;
     cure?: string;
+    short?: string;
     unchecked?: boolean;
     code?: string;
     subject?: Subject;
@@ -1960,6 +1991,9 @@ declare namespace API {
     display: OperationsDisplayRate;
     ceiling?: JobsPrice;
     kinds?: Record<string, Offer>;
+    suggested?: Record<string, string>;
+    currency?: string;
+    raises?: string;
   };
   type FormsResult = {
     words: string;
@@ -2477,6 +2511,7 @@ declare namespace API {
     not_in_eu: boolean;
     models: Array<string> | null;
     restricted: boolean;
+    notice?: string;
   };
   type PreviewModel = {
     folder: string;
@@ -2535,6 +2570,7 @@ declare namespace API {
     text: string;
     warn?: boolean;
     cost?: JobsPrice;
+    outcome?: boolean;
     per_machine?: Record<string, number>;
   };
   type Rehearsal = {
@@ -2603,6 +2639,7 @@ declare namespace API {
     millis: number;
     cost: Record<string, number> | null;
     words: string;
+    warning?: string;
   };
   type RentedMachine = {
     name: string;
@@ -2626,6 +2663,7 @@ declare namespace API {
     without_volume?: boolean;
     replaces?: string;
     container?: boolean;
+    number?: number;
     node: string;
     words: string;
   };
@@ -2742,6 +2780,7 @@ declare namespace API {
     vram: number;
     files: number;
     unplayed: number;
+    flat?: boolean;
     words: string;
     cure?: string;
     summary?: string;
@@ -3016,6 +3055,7 @@ declare namespace API {
     problem?: Problem;
     capture?: Capture;
     purpose?: string;
+    flat?: boolean;
   };
   type TemplateadminAdded = {
     name: string;
@@ -3114,6 +3154,11 @@ declare namespace API {
     modified: number;
     template?: boolean;
   };
+  type Verdict = {
+    words: string;
+    checked?: number;
+    outdated?: boolean;
+  };
   type View = {
     schema_version: number;
     now: number;
@@ -3138,8 +3183,12 @@ declare namespace API {
     paid_on_gpus: PaidUse;
     readiness?: Array<Problem>;
     checklist?: Array<ChecklistStep>;
+    problems?: Array<Finding>;
+    verdict?: Verdict;
     machines?: Array<Machine>;
     standbys?: Array<StandbyServer>;
+    machine_names?: Record<string, string>;
+    display?: OperationsDisplayRate;
   };
   type WantedMachine = {
     name: string;

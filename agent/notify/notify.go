@@ -20,8 +20,10 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/connections"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -46,11 +48,12 @@ type Notifier struct {
 	stored  func() (connections.Values, bool) // the form's values; nil if they don't apply
 	others  func() []reports.Heard
 
-	mu      sync.Mutex
-	form    *target              // from stored, or nil
-	sender  bool                 // see isSender
-	open    map[string]Message   // by cause, without its stage
-	changed map[string]time.Time // since when the view says otherwise
+	mu       sync.Mutex
+	form     *target              // from stored, or nil
+	sender   bool                 // see isSender
+	released []string             // the names of rented machines that have been given back
+	open     map[string]Message   // by cause, without its stage
+	changed  map[string]time.Time // since when the view says otherwise
 }
 
 // New refuses a target that cannot be read, without repeating it: it may have a password.
@@ -134,7 +137,7 @@ func (n *Notifier) look(v status.View) {
 			send = v.Counts.Waiting > 0
 		}
 		if _, open := n.open[key]; key != "" && (send || open) {
-			now[key] = newMessage(v.Head, p)
+			now[key] = newMessage(v.Head, v.MachineNames, p)
 		}
 	}
 	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(now)), maps.Keys(n.open)) {
@@ -151,13 +154,28 @@ func (n *Notifier) look(v status.View) {
 		}
 	}
 	n.changed, n.sender = changed, n.isSender(v)
+	n.released = nil
+	for _, m := range v.Machines {
+		if m.Rental != nil && !m.Rental.Active {
+			n.released = append(n.released, m.Name)
+		}
+	}
+}
+
+// closingMessage says that a problem is over. One that only went away with its machine wasn't resolved.
+func closingMessage(m Message, released []string) Message {
+	title, text := "Resolved: "+m.Title, "This problem has been resolved: "+m.Title+"."
+	if _, machine, _ := strings.Cut(m.Cause, "@"); slices.Contains(released, machine) || m.Code == condition.RentalFailed.Code {
+		title, text = "Closed: "+m.Title, "The machine is gone, and this problem is no longer listed: "+m.Title+"."
+	}
+	return Message{Workshop: m.Workshop, Cause: m.Cause, Code: m.Code, Over: true, Level: status.OK, Title: title, Text: text}
 }
 
 // newMessage puts the instructor's text and a link to the fix before the administrator's details.
-func newMessage(h status.Head, p status.Problem) Message {
-	m := Message{Workshop: cmp.Or(h.Address, h.Node), Cause: p.Cause, Level: p.Level, Title: p.Short, Code: p.Code}
+func newMessage(h status.Head, names map[string]string, p status.Problem) Message {
+	m := Message{Workshop: cmp.Or(h.Address, h.Node), Cause: p.Cause, Level: p.Level, Title: naming.Apply(names, p.Short), Code: p.Code}
 	details := strings.TrimSpace(p.What + "\n\n" + p.Cure)
-	paragraphs := []string{cmp.Or(strings.TrimSpace(p.Summary+" "+p.Advice), details)}
+	paragraphs := []string{cmp.Or(naming.Apply(names, strings.TrimSpace(p.Summary+" "+p.Advice)), details)}
 	if h.Address != "" {
 		// Needs attention, on the Machines page, has every button that isn't a link to another page.
 		// With ?tab, the dashboard loads first and remembers the page during sign-in.
@@ -183,11 +201,11 @@ func unseen(v status.View, cause string) bool {
 // tell brings a target up to date.
 func (n *Notifier) tell(ctx context.Context, t *target) error {
 	n.mu.Lock()
-	due, standby := maps.Clone(n.open), t == n.form && !n.sender
+	due, standby, released := maps.Clone(n.open), t == n.form && !n.sender, n.released
 	n.mu.Unlock()
 	for key, m := range t.told {
 		if is, open := due[key]; !open {
-			due[key] = Message{Workshop: m.Workshop, Cause: m.Cause, Code: m.Code, Over: true, Level: status.OK, Title: "Resolved: " + m.Title, Text: "This problem has been resolved: " + m.Title + "."}
+			due[key] = closingMessage(m, released)
 		} else if is.Cause == m.Cause {
 			delete(due, key)
 		}
