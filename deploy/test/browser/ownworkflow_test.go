@@ -146,7 +146,9 @@ func TestFilmAndComfyUIShareTwoTabs(t *testing.T) {
 			wantNewestTake(t, ann, 1, "sketch", true)
 
 			clickTile(p, "Take 1 · Boats")
-			p.Click("^Open workflow$")
+			p.ClickDuring("^Open workflow$", func() { // The picture arrives during the click.
+				p.Text(`document.querySelectorAll("dialog img").forEach((image) => image.dispatchEvent(new Event("load"))), ""`)
+			})
 			p.WaitAppReady()
 			becomes(t, p, canvasTabName, "Boats take 1")
 			e2e.Until(t, time.Minute, "no dialog", func() bool { return p.DialogText() == "" })

@@ -1,4 +1,5 @@
 // One take at full size, or two against each other.
+import { pointerReleased } from "../../../assets/js/pointer.js";
 import { closeOnBack } from "./back.js";
 import { CommentPanel } from "./comment-panel.js";
 import { $, act, button, el, icon, link } from "./dom.js";
@@ -163,7 +164,7 @@ class Player {
     if (!this.box.open) return;
     if ([...this.media.values()].some((one) => one.outdated)) this.refresh();
     this.follow();
-    this.about();
+    pointerReleased().then(() => this.box.open && this.about());
   }
 
   cut() {
