@@ -60,7 +60,7 @@ func oneNode(class, values string) string {
 // deskWorld has the templates two_passes, plain, paid and with_pack. bob has the upload still.png.
 type deskWorld struct{ *world }
 
-func openDesk(t *testing.T, change func(*gateway.Config)) deskWorld {
+func openDesk(t testing.TB, change func(*gateway.Config)) deskWorld {
 	t.Helper()
 	dir := t.TempDir()
 	for name, flow := range map[string]string{
@@ -77,6 +77,7 @@ func openDesk(t *testing.T, change func(*gateway.Config)) deskWorld {
 	w.worker("gpu/0", caps)
 	w.reopen(t, func(c *gateway.Config) {
 		c.TemplateDir, c.Course = func() string { return dir }, w.machine.Course
+		c.SignIn = w.sign // It makes the viewing links.
 		if change != nil {
 			change(c)
 		}

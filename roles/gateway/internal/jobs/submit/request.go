@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -31,7 +32,11 @@ type Request struct {
 // opened. A browser may sign in with a password as programs do, but it also sends an Origin header.
 func ClientRequest(c *web.Call, prompt *comfy.PromptRequest) Request {
 	r, film := Request{Caller: Client, User: c.User, Prompt: prompt}, string(c.QueryArgs().Peek("film"))
-	if film != "" || c.ID.ByToken() || c.ID.ByPassword() && len(c.Request.Header.Peek("Origin")) == 0 {
+	isProgram := c.ID.ByToken() || c.ID.ByPassword() && len(c.Request.Header.Peek("Origin")) == 0
+	if film == "" && !isProgram && prompt != nil {
+		film = shots.HintOf(prompt.ExtraData).Film
+	}
+	if film != "" || isProgram {
 		r.Film = &film
 	}
 	return r
