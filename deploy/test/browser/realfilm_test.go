@@ -52,6 +52,12 @@ func (f *classFixture) addFilmTemplates(t *testing.T) {
 func startRealFilm(t *testing.T) (*realClass, *filmStory) {
 	c := &realClass{classFixture: newClassFixture(t)}
 	c.addFilmTemplates(t)
+	c.startAgent(t)
+	return c, newFilmStory(t, &c.story, realFilmTemplates)
+}
+
+// startAgent starts a workshop with the fixture's ComfyUI, and waits for its node definitions.
+func (c *realClass) startAgent(t *testing.T) {
 	c.agent = e2e.Start(t, e2e.Options{
 		StateDir: c.folder(t, "state"),
 		Args: []string{
@@ -61,7 +67,6 @@ func startRealFilm(t *testing.T) (*realClass, *filmStory) {
 	})
 	c.home = c.folder(t, "export/ComfyUI")
 	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
-	return c, newFilmStory(t, &c.story, realFilmTemplates)
 }
 
 // TestRealFilm plays the participant's story with a real ComfyUI, and then reproduces every take in a plain one.

@@ -126,7 +126,7 @@ def flux_transformer(text_width: int) -> Layout:
 
 
 def flux_vae() -> Layout:
-    """The decoder alone: ComfyUI fixes the encoder's size, and no template uses it."""
+    """A small decoder and a full-size encoder, because ComfyUI fixes the encoder's width."""
     from comfy.ldm.models.autoencoder import AutoencoderKL
 
     channels = LATENT_CHANNELS // 4
@@ -142,8 +142,9 @@ def flux_vae() -> Layout:
         "attn_resolutions": [],
         "batch_norm_latent": True,
     }
-    shapes = shapes_of(AutoencoderKL(embed_dim=channels, ddconfig=settings))
-    return Layout({name: shapes[name] for name in shapes if not name.startswith("encoder.")})
+    encoder = settings | {"ch": 128}
+    vae = AutoencoderKL(embed_dim=channels, ddconfig=encoder, decoder_ddconfig=settings)
+    return Layout(shapes_of(vae))
 
 
 def ltx_checkpoint() -> Layout:
