@@ -226,7 +226,9 @@ func (k *Known) Reload(ctx context.Context) {
 		k.describe(ctx, all)
 		k.attempted.Store(len(all) > 0)
 	}
-	k.settlePacks(ctx)
+	if k.settlePacks(ctx) {
+		k.settlePacks(ctx) // Run pauses between reloads, and a page opened meanwhile would get the nodes without their scripts.
+	}
 }
 
 // describe reads what the machines say of themselves. A document that cannot be

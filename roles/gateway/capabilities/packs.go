@@ -126,8 +126,8 @@ func (o packOffers) forms(name string) []PackForm {
 }
 
 // settlePacks allows what the settings of this gateway name and nobody has spoken
-// of yet, and reads what pages get.
-func (k *Known) settlePacks(ctx context.Context) {
+// of yet, and reads what pages get. It reports whether it allowed a pack, which the next call reads.
+func (k *Known) settlePacks(ctx context.Context) (allowed bool) {
 	var rows []models.Pack
 	k.cfg.Tables.Models(func(t *models.Table) { rows = t.Packs() })
 	said := map[string]models.Pack{}
@@ -146,7 +146,9 @@ func (k *Known) settlePacks(ctx context.Context) {
 			if err := k.allow(ctx, name, forms[0], true, docs); err != nil {
 				now.due = true
 				k.cfg.Logger.Debug("could not enable a node pack's browser scripts; will retry", "pack", name, "err", err)
+				continue
 			}
+			allowed = true
 		case row.Files == "":
 		case have != nil && have.files == row.Files:
 			now.given[name] = have
@@ -169,6 +171,7 @@ func (k *Known) settlePacks(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.packs = now
+	return allowed
 }
 
 // rank puts what was decided and what is believed before the rest.
