@@ -57,13 +57,13 @@ func startRealFilm(t *testing.T) (*realClass, *filmStory) {
 }
 
 // startAgent starts a workshop with the fixture's ComfyUI, and waits for its node definitions.
-func (c *realClass) startAgent(t *testing.T) {
+func (c *realClass) startAgent(t *testing.T, args ...string) {
 	c.agent = e2e.Start(t, e2e.Options{
 		StateDir: c.folder(t, "state"),
-		Args: []string{
+		Args: append([]string{
 			"--comfyui-dir", c.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t),
 			"--models-dir", c.folder(t, "models"), "--templates", c.templates,
-		},
+		}, args...),
 	})
 	c.home = c.folder(t, "export/ComfyUI")
 	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
