@@ -86,6 +86,7 @@ func (o *Options) rows() []row {
 		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "Older results are permanently deleted, starting one hour after you change this setting. 0 keeps results forever."}, option(keyOutputs, keepOutputs), false},
 		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "How long to keep temporary images from preview nodes, and deleted takes."}, option(keyTemp, keepTemp), false},
 		o.offloadRow(),
+		o.backupWarningRow(),
 		{Setting{
 			Key: dynamicvram.Key, Title: "Dynamic VRAM", Kind: "choice", Choices: dynamicvram.Values(), Value: o.text(dynamicvram.Key, dynamicvram.On),
 			Help: "How ComfyUI loads models onto the GPU. Change this only if Needs attention suggests it. Each GPU restarts ComfyUI after its current job.",
@@ -110,7 +111,7 @@ func (o *Options) choices() []string {
 // fixed is a setting that holds from the start to the end of an agent.
 func (o *Options) fixed(key, title, help string) row {
 	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "To change it, restart each gateway with --" + key + "."}
-	s.Advice = "Ask your administrator to change this."
+	s.Advice = "This can only be changed on the server."
 	for _, v := range o.cfg.Shown {
 		if v.Name == key {
 			s.Value = v.Value
