@@ -52,16 +52,21 @@ func (f *classFixture) addFilmTemplates(t *testing.T) {
 func startRealFilm(t *testing.T) (*realClass, *filmStory) {
 	c := &realClass{classFixture: newClassFixture(t)}
 	c.addFilmTemplates(t)
+	c.startAgent(t)
+	return c, newFilmStory(t, &c.story, realFilmTemplates)
+}
+
+// startAgent starts a workshop with the fixture's ComfyUI, and waits for its node definitions.
+func (c *realClass) startAgent(t *testing.T, args ...string) {
 	c.agent = e2e.Start(t, e2e.Options{
 		StateDir: c.folder(t, "state"),
-		Args: []string{
+		Args: append([]string{
 			"--comfyui-dir", c.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t),
 			"--models-dir", c.folder(t, "models"), "--templates", c.templates,
-		},
+		}, args...),
 	})
 	c.home = c.folder(t, "export/ComfyUI")
 	waitForNode(t, c.agent.Client("user001"), "LTXVImgToVideoInplace")
-	return c, newFilmStory(t, &c.story, realFilmTemplates)
 }
 
 // TestRealFilm plays the participant's story with a real ComfyUI, and then reproduces every take in a plain one.
