@@ -321,7 +321,7 @@ func takeData() []dataKind {
 		},
 	}, {
 		name:     "second film",
-		sources:  []string{"POST /workshop/films", "POST /workshop/films/delete", ".workshop/films.json", ".workshop/cut-versions-"},
+		sources:  []string{"POST /workshop/films", "POST /workshop/films/delete", "POST /workshop/films/open", ".workshop/films.json", ".workshop/cut-versions-"},
 		after:    outcomes{kept, kept, staysDeleted, kept, kept, erased, archived, kept, kept},
 		exported: privateIn("Advert/Shots.csv", "sequel"),
 		create: func(p *participant) {
