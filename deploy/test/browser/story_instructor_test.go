@@ -89,7 +89,7 @@ func (s *courseSetup) previewSlowTemplate(t *testing.T, board *browser.Page) {
 // readTakeTimes expects a time and a cost for each template, on the rented type of GPU.
 func (s *courseSetup) readTakeTimes(t *testing.T, board *browser.Page) {
 	waitFor(t, board, "each template has a time and cost per take", fmt.Sprintf(
-		`[...document.querySelectorAll(".take-times:first-child td:last-child")].filter((td) => /\d s\s+\d\.\d{4} EUR/.test(td.innerText)).length === %d`, len(s.list)))
+		`[...document.querySelectorAll(".take-times:first-child td:last-child")].filter((td) => /\d s\s+\d\.\d{3} EUR/.test(td.innerText)).length === %d`, len(s.list)))
 	board.WaitText("Fast kernels: unknown")
 	s.show(t, board, "take-times")
 
