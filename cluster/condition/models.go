@@ -96,9 +96,8 @@ var (
 	})
 	ModelCopyCorrupt = declareModelCause(Kind{
 		Code: "model-copy-corrupt", Check: "models", Title: "{node} has a corrupt model",
-		CausedBy: []*Kind{ModelFileInvalid, ModelPlaceholder},
-		Summary:  "The copy of {label} on {node} is corrupt or incomplete.",
-		Advice:   "Download the model again, or remove it if you don't need it.", Button: downloadAgain,
+		Summary: "The copy of {label} on {node} is corrupt or incomplete.",
+		Advice:  "Download the model again, or remove it if you don't need it.", Button: downloadAgain,
 	})
 	ModelOriginalUnusable = declareModelCause(Kind{
 		Code: "model-original-unusable", Check: "models", Title: "One of your model files can't be used",

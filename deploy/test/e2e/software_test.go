@@ -221,11 +221,14 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 	for _, l := range r.Lines {
 		var job struct{ Job status.Job }
 		_ = json.Unmarshal([]byte(site(t, s.Agent, "/api/job?id="+l.Job.String())), &job)
-		if broken := l.Template == "broken"; job.Job.Worker != string(l.Worker) || broken && l.Result != "failed" || !broken && l.Words != "1 file received and verified" {
+		if broken := l.Template == "broken"; job.Job.Worker != string(l.Worker) || broken && l.Result != "failed" || !broken && (l.Result != "passed" || l.Files != 1 || l.Unplayed > 0) {
 			t.Errorf("%+v ran on %s", l, job.Job.Worker)
 		}
+		if l.Template == "invert" && l.Words != "1 file received, but the result is one flat colour" {
+			t.Errorf("an empty image is reported as %q", l.Words)
+		}
 	}
-	if len(r.Lines) != 2*len(templates) || !strings.HasSuffix(r.Words, "Failed: broken.") || len(r.Sizes) != 4 {
+	if len(r.Lines) != 2*len(templates) || !strings.Contains(r.Words, "Failed: broken. Warning: ") || len(r.Sizes) != 4 {
 		t.Fatalf("%+v", r)
 	}
 	fmt.Printf("rehearsal real=%t machines=2 templates=%d seconds=%.0f %q\n", realComfyUI() != "", len(templates), time.Since(began).Seconds(), r.Words)
