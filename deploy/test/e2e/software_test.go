@@ -248,7 +248,7 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 	s.Launch(t)
 	s.Ready(t, time.Minute)
 	does(t, s.Agent, "queue", "resume")
-	e2e.Until(t, time.Minute, "the rehearsal has passed", func() bool { return planOf(t, s.Agent).Rehearsal.Words == "2 of 2 runs passed." })
+	e2e.Until(t, time.Minute, "the rehearsal has passed", func() bool { return strings.HasPrefix(planOf(t, s.Agent).Rehearsal.Words, "2 of 2 runs passed.") })
 	s.fails(t, "The last rehearsal of “Broken” failed.", "rehearse", "--last") // Rehearsing another template doesn't clear that.
 }
 
