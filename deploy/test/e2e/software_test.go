@@ -221,11 +221,14 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 	for _, l := range r.Lines {
 		var job struct{ Job status.Job }
 		_ = json.Unmarshal([]byte(site(t, s.Agent, "/api/job?id="+l.Job.String())), &job)
-		if broken := l.Template == "broken"; job.Job.Worker != string(l.Worker) || broken && l.Result != "failed" || !broken && l.Words != "1 file received and verified" {
+		if broken := l.Template == "broken"; job.Job.Worker != string(l.Worker) || broken && l.Result != "failed" || !broken && (l.Result != "passed" || l.Files != 1 || l.Unplayed > 0) {
 			t.Errorf("%+v ran on %s", l, job.Job.Worker)
 		}
+		if l.Template == "invert" && l.Words != "1 file received, but the result is one flat colour" {
+			t.Errorf("an empty image is reported as %q", l.Words)
+		}
 	}
-	if len(r.Lines) != 2*len(templates) || !strings.HasSuffix(r.Words, "Failed: broken.") || len(r.Sizes) != 4 {
+	if len(r.Lines) != 2*len(templates) || !strings.Contains(r.Words, "Failed: broken. Warning: ") || len(r.Sizes) != 4 {
 		t.Fatalf("%+v", r)
 	}
 	fmt.Printf("rehearsal real=%t machines=2 templates=%d seconds=%.0f %q\n", realComfyUI() != "", len(templates), time.Since(began).Seconds(), r.Words)
@@ -245,7 +248,7 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 	s.Launch(t)
 	s.Ready(t, time.Minute)
 	does(t, s.Agent, "queue", "resume")
-	e2e.Until(t, time.Minute, "the rehearsal has passed", func() bool { return planOf(t, s.Agent).Rehearsal.Words == "2 of 2 runs passed." })
+	e2e.Until(t, time.Minute, "the rehearsal has passed", func() bool { return strings.HasPrefix(planOf(t, s.Agent).Rehearsal.Words, "2 of 2 runs passed.") })
 	s.fails(t, "The last rehearsal of “Broken” failed.", "rehearse", "--last") // Rehearsing another template doesn't clear that.
 }
 
