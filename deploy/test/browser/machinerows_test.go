@@ -180,7 +180,7 @@ func TestTheCardsOfARentalShareItsNumber(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- second.Run(t.Context()) }()
-	t.Cleanup(func() { <-ended })
+	t.Cleanup(func() { t.Logf("the second ComfyUI stopped: %v", <-ended) })
 	account := rented.NewAccount(t, "--comfyui-url=sketch,"+second.URL())
 	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway,gpu", Hall: e2e.Hall(t), Name: "mello", Env: account.Env, Args: []string{"--comfyui-url=sketch"}})
 	account.AddSharedVolume("models", "FIN-02", 200)

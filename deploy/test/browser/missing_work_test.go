@@ -56,6 +56,7 @@ func (c *lostServerClass) takeOverAfterBackup(t *testing.T) {
 }
 
 func (c *lostServerClass) reviewBackup(t *testing.T) {
+	t.Helper()
 	board := c.board
 	showAttention(board)
 	press(board, "Recover missing work")
