@@ -118,7 +118,7 @@ func TestTemplateWithANodePackIsPreparedForTheFilmPage(t *testing.T) {
 	board.WaitText("You haven't rehearsed “Sliders”")
 	pressMatching(board, "^Actions for Sliders$")
 	pressMatching(board, "^Rehearse$")
-	board.WaitText("Passed its rehearsal")
+	board.WaitText("produced one flat colour") // It ran, and EmptyImage makes nothing else.
 
 	var form struct {
 		Others []struct{ Widget string }
