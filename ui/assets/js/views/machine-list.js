@@ -112,7 +112,7 @@ function rowData(machine) {
       rental?.replaced_by && `Replaced by ${named(rental.replaced_by)}`,
     ]),
     columns: [
-      rental ? joined([typeName(rental.type), rental.spot && "Spot"]) : [...new Set(gpus.map((gpu) => gpu.worker.device))].join(", "),
+      rental ? joined([typeName(rental.type), rental.spot && "Spot"]) : joined([...new Set(gpus.map((gpu) => gpu.worker.device))]),
       machine.replica || rented?.container ? "Container" : rental ? `Verda ${rental.location}` : standby ? "Standby" : "Your own",
       present && node.disk >= 0 && `${node.disk}%`,
       machine.state !== "deleted" && price.hour > 0 && showMoney(price.hour, price.currency, view.display),
