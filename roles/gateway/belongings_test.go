@@ -41,7 +41,7 @@ func (w *world) settle(u cluster.User) belongings {
 	w.t.Helper()
 	n := "n" + canary()
 	b := belongings{
-		user: u, named: n, inside: "s" + canary(), doc: n + "-doc.json", input: n + "-in.png", output: n + "-out_00001_.png", temp: n + "-temp.png",
+		user: u, named: n, inside: "zq" + canary(), doc: n + "-doc.json", input: n + "-in.png", output: n + "-out_00001_.png", temp: n + "-temp.png",
 		setting: n + ".setting", ended: n + "-ended", waiting: n + "-waiting", running: n + "-running", wf: n + "-wf",
 	}
 	w.post(u, "/api/userdata/workflows%2F"+b.doc, quoted(b.inside)).want(w.t, 200)
