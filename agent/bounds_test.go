@@ -91,13 +91,13 @@ var bounds = map[string][]string{
 	"Expected wait for a render or proxy":                    {"roles/gateway/internal/films/render.maxWait"},
 	"Proxy of an upload":                                     {"roles/gateway/internal/films/render.maxProxyMinutes", "roles/gateway/internal/films/render.timeLimit"},
 	"Proxies of uploads kept by a gateway":                   {"roles/gateway/internal/films/render.maxProxies", "roles/gateway/internal/films/render.maxProxyBytes"},
-	"Undo":                                                   nil, // in ui/desk/js/parts/cut-store.js
-	"Clips loaded ahead of playback":                         nil, // in ui/desk/js/parts/cut-video.js
+	"Undo":                                                   nil, // in ui/desk/js/cut/cut-store.js
+	"Clips loaded ahead of playback":                         nil, // in ui/desk/js/cut/cut-video.js
 	"Request size, except uploads":                           nil, // of settings, which the documents' own test knows
 	"Request and image memory per user":                      nil,
 	"All files":                                              nil,
-	"Video loaded ahead on the Film page":                    nil, // in ui/desk/js/parts/video-prefetch.js
-	"Takes loaded ahead in the projector window":             nil, // in ui/desk/js/parts/preloader.js
+	"Video loaded ahead on the Film page":                    nil, // in ui/desk/js/player/video-prefetch.js
+	"Takes loaded ahead in the projector window":             nil, // in ui/desk/js/player/preloader.js
 	"Projector download":                                     nil,
 	"Rejected uploads":                                       nil,
 }

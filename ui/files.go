@@ -64,6 +64,9 @@ func embedded() map[string][]byte {
 	return out
 }
 
+// sharedFolders hold the participant pages' files that the dashboard also serves.
+var sharedFolders = []string{"desk/css", "desk/js/parts", "desk/js/player", "desk/js/form"}
+
 // dashboard returns the dashboard's page and files. These include the desk's styles and modules, which
 // the dashboard imports when it first shows results.
 var dashboard = sync.OnceValues(func() (*static.File, *static.Set) {
@@ -73,7 +76,7 @@ var dashboard = sync.OnceValues(func() (*static.File, *static.Set) {
 	files := map[string][]byte{}
 	for stored, body := range embedded() {
 		name, own := strings.CutPrefix(stored, "assets/")
-		if !own && !strings.HasPrefix(name, "desk/js/parts/") && !strings.HasPrefix(name, "desk/css/") {
+		if !own && !slices.Contains(sharedFolders, path.Dir(name)) {
 			continue
 		}
 		if path.Ext(name) == ".js" {

@@ -34,7 +34,7 @@ func TestEveryImportOfTheDashboardIsServed(t *testing.T) {
 			}
 		}
 	}
-	if !slices.Contains(modules, "desk/js/parts/player.js") {
+	if !slices.Contains(modules, "desk/js/player/player.js") {
 		t.Error("the dashboard does not import the desk's player")
 	}
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { layOut, outPointAt, sourceFrame, swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-timeline.js`));
+const { layOut, outPointAt, sourceFrame, swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/cut/cut-timeline.js`));
 
 const video = (num, frames, from = 0, out = frames) => ({ rate: { num, den: 1 }, frames, in: from, out });
 const still = { rate: { num: 24, den: 1 }, still: true, in: 0, out: 72 };

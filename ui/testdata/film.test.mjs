@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { Film } = await import(pathToFileURL(`${process.env.DESK}/js/parts/film.js`));
+const { Film } = await import(pathToFileURL(`${process.env.DESK}/js/player/film.js`));
 
 let callbacks = [],
   now = 0;

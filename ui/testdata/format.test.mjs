@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { fitSize, framesFor, scaledValue } = await import(pathToFileURL(`${process.env.DESK}/js/parts/format-presets.js`));
+const { fitSize, framesFor, scaledValue } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
 
 test("a shape keeps the pixel count, on the model's step and within its limits", () => {
   const sides = [{ step: 64 }, { step: 64 }];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { PosterWait } = await import(pathToFileURL(`${process.env.DESK}/js/parts/posters.js`));
+const { PosterWait } = await import(pathToFileURL(`${process.env.DESK}/js/player/posters.js`));
 
 const now = 1_800_000_000_000,
   hour = 3_600_000;

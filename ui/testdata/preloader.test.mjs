@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { Preloader } = await import(pathToFileURL(`${process.env.DESK}/js/parts/preloader.js`));
+const { Preloader } = await import(pathToFileURL(`${process.env.DESK}/js/player/preloader.js`));
 
 /** Returns a preloader with room for 30 bytes. A clip's real size is 10 bytes unless sizes says otherwise; 0 fails. */
 function setUp(sizes = {}) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { seedError } = await import(pathToFileURL(`${process.env.DESK}/js/parts/new-take-fields.js`));
+const { seedError } = await import(pathToFileURL(`${process.env.DESK}/js/form/new-take-fields.js`));
 
 test("only a seed that would be rounded is refused", () => {
   const field = { value: "18446744073709551615" }; // the take's own seed is never rewritten

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { resumeIfStalled } = await import(pathToFileURL(`${process.env.DESK}/js/parts/stall.js`));
+const { resumeIfStalled } = await import(pathToFileURL(`${process.env.DESK}/js/player/stall.js`));
 
 test("only a stalled blob is sought, to where it is", async () => {
   const sought = [];

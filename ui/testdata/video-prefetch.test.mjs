@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { VideoPrefetch } = await import(pathToFileURL(`${process.env.DESK}/js/parts/video-prefetch.js`));
+const { VideoPrefetch } = await import(pathToFileURL(`${process.env.DESK}/js/player/video-prefetch.js`));
 
 const film = (filename, more) => ({ kind: "film", file: { filename }, poster: true, size: 4e6, v: "1", ...more });
 

@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 Object.defineProperty(globalThis, "navigator", { value: { vendor: "Apple Computer, Inc." } });
 Object.assign(globalThis, { addEventListener() {}, IntersectionObserver: class {} });
-const { seek } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-video.js`));
+const { seek } = await import(pathToFileURL(`${process.env.DESK}/js/cut/cut-video.js`));
 
 for (const ended of [true, false]) {
   test(`a cut's seek ${ended ? "restarts a video that has ended" : "does not play a paused video"}`, () => {

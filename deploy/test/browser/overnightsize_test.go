@@ -36,7 +36,7 @@ func TestOvernightSizeIsWarnedOfAndReadFromTheFile(t *testing.T) {
 	p.WaitText("multiples of 64, so 216 will probably be rounded down. Use 192 or 256")
 	keep(p, "overnight-step")
 
-	got := p.Text(`Promise.all([import("./ui/desk/js/parts/head.js"), fetch("takes").then((r) => r.json())])
+	got := p.Text(`Promise.all([import("./ui/desk/js/player/head.js"), fetch("takes").then((r) => r.json())])
 		.then(([{ head }, { takes }]) => head(takes[0])).then(({ pixels }) => String(pixels))`)
 	if got != "64,64" {
 		t.Errorf("the take's size is read as %s, want 64,64", got)

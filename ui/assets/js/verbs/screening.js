@@ -10,7 +10,7 @@ import { ask, can } from "./do.js";
 
 /**
  * @param {Promise<any[]>} request
- * @returns {Promise<import("../../../desk/js/parts/comment-panel.js").TakeComment[]>}
+ * @returns {Promise<import("../../../desk/js/player/comment-panel.js").TakeComment[]>}
  */
 async function comments(request) {
   const [error, answer] = await request;
@@ -20,7 +20,7 @@ async function comments(request) {
 
 /**
  * @param {{id: string, title: string, owner_name: string}} take
- * @returns {import("../../../desk/js/parts/comment-panel.js").CommentSource}
+ * @returns {import("../../../desk/js/player/comment-panel.js").CommentSource}
  */
 export const commentsOn = (take) => ({
   list: () => comments(get(`api/shares/comments?share=${take.id}`)),

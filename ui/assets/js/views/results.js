@@ -21,7 +21,7 @@ const takeKinds = { image: "picture", video: "film", audio: "sound" };
  * @property {string} version The version that was last requested.
  * @property {Ticket} ticket
  * @property {object[]} takes
- * @property {import("../../../desk/js/parts/posters.js").PosterWait} [posterWait]
+ * @property {import("../../../desk/js/player/posters.js").PosterWait} [posterWait]
  */
 
 /** @type {OpenResults | null} */
@@ -85,7 +85,7 @@ async function load(results, version, redraw) {
 /** @returns {Promise<void>} */
 async function importDesk() {
   [{ play }, { still }, { PosterWait }] = await Promise.all([
-    import("../../../desk/js/parts/player.js"), import("../../../desk/js/parts/still.js"), import("../../../desk/js/parts/posters.js"),
+    import("../../../desk/js/player/player.js"), import("../../../desk/js/player/still.js"), import("../../../desk/js/player/posters.js"),
   ]);
 }
 

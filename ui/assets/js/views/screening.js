@@ -157,7 +157,7 @@ async function load() {
 
 /** @returns {Promise<void>} */
 async function importDesk() {
-  [{ play }, { still }] = await Promise.all([import("../../../desk/js/parts/player.js"), import("../../../desk/js/parts/still.js")]);
+  [{ play }, { still }] = await Promise.all([import("../../../desk/js/player/player.js"), import("../../../desk/js/player/still.js")]);
 }
 
 /** @returns {any[]} The takes that match the filter, newest first. */

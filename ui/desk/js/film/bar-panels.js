@@ -1,13 +1,13 @@
 // The templates and references that the prompt bar offers.
 import { button, el, icon, toast } from "../parts/dom.js";
-import { listInputs, referenceInput, thumbnail } from "../parts/input-picker.js";
-import { editReference } from "../parts/references.js";
+import { listInputs, referenceInput, thumbnail } from "../form/input-picker.js";
+import { editReference } from "../form/references.js";
 import { send } from "../parts/send.js";
 import { about, upper } from "../parts/words.js";
 import { showFilm, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
-/** @typedef {import("../parts/input-picker.js").Input} Input */
+/** @typedef {import("../form/input-picker.js").Input} Input */
 
 /** @type {(template?: Partial<Template>) => string} */
 export const templateIcon = (template) => ({ video: "film", audio: "sound", image: "picture" })[template?.makes] ?? "flow";

@@ -4,8 +4,8 @@ import { count } from "../parts/words.js";
 import { chooserFrame } from "./chooser.js";
 import { state } from "./state.js";
 
-/** @typedef {import("../parts/take-form.js").TakeForm} TakeForm */
-/** @typedef {import("../parts/input-picker.js").InputPicker} InputPicker */
+/** @typedef {import("../form/take-form.js").TakeForm} TakeForm */
+/** @typedef {import("../form/input-picker.js").InputPicker} InputPicker */
 
 export class BarView {
   prompt = el("textarea", { name: "prompt", rows: 2, "aria-label": "Prompt" });

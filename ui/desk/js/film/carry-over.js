@@ -1,12 +1,12 @@
 // Decides which settings and files a form in the prompt bar starts with.
-import { ratioIn } from "../parts/format-presets.js";
-import { inputOf } from "../parts/input-picker.js";
+import { ratioIn } from "../form/format-presets.js";
+import { inputOf } from "../form/input-picker.js";
 import { stillOf } from "./shot-list.js";
 import { state } from "./state.js";
 
-/** @typedef {import("../parts/take-form.js").TakeForm} TakeForm */
-/** @typedef {import("../parts/input-picker.js").Input} Input */
-/** @typedef {import("../parts/new-take-format.js").Choices} Choices */
+/** @typedef {import("../form/take-form.js").TakeForm} TakeForm */
+/** @typedef {import("../form/input-picker.js").Input} Input */
+/** @typedef {import("../form/new-take-format.js").Choices} Choices */
 /** @typedef {{file: string, title: string, thumbnail?: string, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
 
 /**
@@ -42,7 +42,7 @@ export function templateFor(templates, kind, makes) {
 export const firstTemplate = (templates) =>
   (!templates[0]?.purpose && templates.find((one) => one.purpose && !one.declined && !one.inputs?.length)) || templates[0];
 
-/** @type {(field: import("../parts/new-take-fields.js").Field) => string} */
+/** @type {(field: import("../form/new-take-fields.js").Field) => string} */
 const slotOf = ({ kind, role }) => `${kind} ${role}`;
 
 /** @type {(form: TakeForm, template?: Template) => Settings} */

@@ -1,6 +1,6 @@
 // The list of workflows that the prompt bar can use.
 import { el, icon, link } from "../parts/dom.js";
-import { still } from "../parts/still.js";
+import { still } from "../player/still.js";
 import { called } from "../parts/take-names.js";
 import { about, day } from "../parts/words.js";
 import { templateStill } from "./bar-panels.js";

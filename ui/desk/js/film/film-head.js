@@ -3,10 +3,10 @@ import { act, button, el, icon, keep, menu, parts, shot as workflowAddress } fro
 import { exportForEditing } from "../parts/exports.js";
 import { editFormat } from "../parts/film-format.js";
 import { FilmTitle } from "../parts/film-list.js";
-import { ratioIn } from "../parts/format-presets.js";
+import { ratioIn } from "../form/format-presets.js";
 import { get } from "../parts/gate.js";
 import { whoSeesTakes } from "../parts/sharing.js";
-import { still } from "../parts/still.js";
+import { still } from "../player/still.js";
 import { openInComfyUI } from "../parts/tabs.js";
 import { count, size } from "../parts/words.js";
 import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visibleTakes } from "./filter.js";

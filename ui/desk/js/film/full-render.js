@@ -1,8 +1,8 @@
 // Rendering drafts in full, now or tonight.
 import { $, act, button, dialog, el, toast } from "../parts/dom.js";
-import { describeEstimate, totalTime, warning } from "../parts/estimate.js";
+import { describeEstimate, totalTime, warning } from "../form/estimate.js";
 import { get } from "../parts/gate.js";
-import { queueJobs } from "../parts/take-form.js";
+import { queueJobs } from "../form/take-form.js";
 import { title } from "../parts/take-names.js";
 import { clock, count, money } from "../parts/words.js";
 import { existingTakes, refresh, state } from "./state.js";

@@ -1,5 +1,5 @@
 // The tiles of waiting, running and failed jobs.
-import { setting } from "../parts/differ.js";
+import { setting } from "../player/differ.js";
 import { act, button, el, icon, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { called } from "../parts/take-names.js";

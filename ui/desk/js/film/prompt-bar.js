@@ -2,8 +2,8 @@
 import { called, renderedFilm } from "../parts/take-names.js";
 import { act, button, el, link, menu, parts, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
-import { inputOf, lastFrame, listInputs } from "../parts/input-picker.js";
-import { TakeForm, checkInputs, queueJobs } from "../parts/take-form.js";
+import { inputOf, lastFrame, listInputs } from "../form/input-picker.js";
+import { TakeForm, checkInputs, queueJobs } from "../form/take-form.js";
 import { count } from "../parts/words.js";
 import { referenceTiles, templateIcon, templateTiles } from "./bar-panels.js";
 import { BarView } from "./bar-view.js";
@@ -16,7 +16,7 @@ import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } f
 
 /** @typedef {import("./carry-over.js").Template} Template */
 /** @typedef {import("./state.js").Shot} Shot */
-/** @typedef {import("../parts/input-picker.js").Input} Input */
+/** @typedef {import("../form/input-picker.js").Input} Input */
 /** @typedef {{mode: "variations" | "overnight", take: any}} Task It borrows the bar, and changes no saved settings. */
 /**
  * @typedef {object} LoadOptions

@@ -1,9 +1,9 @@
 // The actions for the selected takes, which replace the prompt bar.
-import { addToCutButton } from "../parts/cut-add.js";
+import { addToCutButton } from "../cut/cut-add.js";
 import { button, el, link, parts, toast } from "../parts/dom.js";
 import { downloadLink } from "../parts/file.js";
 import { moveTakes } from "../parts/shot-edits.js";
-import { maxTogether } from "../parts/variations-batch.js";
+import { maxTogether } from "../player/variations-batch.js";
 import { count, size } from "../parts/words.js";
 import { clearSelection, selectedTakes } from "./filter.js";
 import { load, state } from "./state.js";

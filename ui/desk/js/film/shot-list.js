@@ -1,8 +1,8 @@
 // Pasting a shot list, and queueing a take for several shots.
 import { $, act, dialog, el, toast } from "../parts/dom.js";
 import { post } from "../parts/gate.js";
-import { inputOf } from "../parts/input-picker.js";
-import { queueJobs } from "../parts/take-form.js";
+import { inputOf } from "../form/input-picker.js";
+import { queueJobs } from "../form/take-form.js";
 import { count } from "../parts/words.js";
 import { markdownOf } from "./clipboard.js";
 import { ListPreview, maxRequestBytes } from "./list-preview.js";
@@ -133,7 +133,7 @@ export const stillOf = (shot) => [shot?.chosen, ...(shot?.takes ?? [])].find((ta
 
 /**
  * Queues one take for each of several shots, with their own prompts and stills and the prompt bar's other settings.
- * @param {import("../parts/take-form.js").TakeForm} form
+ * @param {import("../form/take-form.js").TakeForm} form
  * @param {string} summary Those settings.
  * @param {(shot: Shot) => string | undefined} draftOf The prompt that was last typed for a shot.
  * @param {(shot: Shot) => Promise<string>} promptOf

@@ -3,7 +3,7 @@ import { get } from "../parts/gate.js";
 
 /**
  * @typedef {object} Loaded
- * @property {import("../parts/take-form.js").Source} source
+ * @property {import("../form/take-form.js").Source} source
  * @property {any} response To GET new.
  * @property {import("./carry-over.js").Template} entry
  */

@@ -1,14 +1,14 @@
 // Starring, annotating, deleting, sharing and playing takes.
-import { addToCutButton } from "../parts/cut-add.js";
+import { addToCutButton } from "../cut/cut-add.js";
 import { button, dialog, el, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
-import { play } from "../parts/player.js";
-import { referenceButton } from "../parts/references.js";
+import { play } from "../player/player.js";
+import { referenceButton } from "../form/references.js";
 import { commentsOf, isActive, shareButton, shareDialog, sharedWith, suggestedTitle } from "../parts/sharing.js";
-import { stillsLoaded } from "../parts/still.js";
-import { playTogether } from "../parts/variations.js";
-import { batchOf } from "../parts/variations-batch.js";
-import { VideoPrefetch } from "../parts/video-prefetch.js";
+import { stillsLoaded } from "../player/still.js";
+import { playTogether } from "../player/variations.js";
+import { batchOf } from "../player/variations-batch.js";
+import { VideoPrefetch } from "../player/video-prefetch.js";
 import { count } from "../parts/words.js";
 import { clearSelection, filter, visibleTakes } from "./filter.js";
 import { fullRenderButton, needsFullRender } from "./full-render.js";

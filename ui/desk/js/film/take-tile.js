@@ -3,7 +3,7 @@ import { $, button, el, icon } from "../parts/dom.js";
 import { way } from "../parts/file.js";
 import { runAgain } from "../parts/run-again.js";
 import { isActive } from "../parts/sharing.js";
-import { skim, still } from "../parts/still.js";
+import { skim, still } from "../player/still.js";
 import { called, renderedFilm, title } from "../parts/take-names.js";
 import { count } from "../parts/words.js";
 import { selected, selectedTakes, toggleSelected } from "./filter.js";

@@ -1,30 +1,30 @@
 // Cut: the participant's shots in order, trimmed and played straight through.
-import { editCard } from "../parts/cut-card.js";
-import { CommentList } from "../parts/cut-comments.js";
-import { FinishBar } from "../parts/cut-finish-bar.js";
-import { placeFinish } from "../parts/cut-finish.js";
-import { chooseFormat, formatLabel } from "../parts/cut-format.js";
-import { Inspector, sourceButton } from "../parts/cut-inspector.js";
-import { CutStore, withKey } from "../parts/cut-store.js";
-import { fps, indexAt, layOut, outPointAt, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
-import { Track } from "../parts/cut-track.js";
-import { confirmRender, describeUpdate, updateOffer, updatedClips } from "../parts/cut-updates.js";
-import { openVersions, versionLabel } from "../parts/cut-versions.js";
-import { CutVideo } from "../parts/cut-video.js";
+import { editCard } from "../cut/cut-card.js";
+import { CommentList } from "../cut/cut-comments.js";
+import { FinishBar } from "../cut/cut-finish-bar.js";
+import { placeFinish } from "../cut/cut-finish.js";
+import { chooseFormat, formatLabel } from "../cut/cut-format.js";
+import { Inspector, sourceButton } from "../cut/cut-inspector.js";
+import { CutStore, withKey } from "../cut/cut-store.js";
+import { fps, indexAt, layOut, outPointAt, sourceFrame, swapped, trimmed } from "../cut/cut-timeline.js";
+import { Track } from "../cut/cut-track.js";
+import { confirmRender, describeUpdate, updateOffer, updatedClips } from "../cut/cut-updates.js";
+import { openVersions, versionLabel } from "../cut/cut-versions.js";
+import { CutVideo } from "../cut/cut-video.js";
 import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { getLatest, onWorkChange } from "../parts/changes.js";
 import { FilmTitle } from "../parts/film-list.js";
 import { frame } from "../parts/frame.js";
 import { get, withFilm } from "../parts/gate.js";
-import { RenderPanel } from "../parts/render-cut.js";
+import { RenderPanel } from "../cut/render-cut.js";
 import { isTitleCard, valueOf } from "../parts/take-names.js";
 import { UploadQueue, onFiles } from "../parts/upload-queue.js";
-import { Viewer, isTyping } from "../parts/viewer.js";
+import { Viewer, isTyping } from "../player/viewer.js";
 import { count, timecode } from "../parts/words.js";
 
-/** @typedef {import("../parts/cut-timeline.js").Clip} Clip */
-/** @typedef {import("../parts/cut-timeline.js").Source} Source */
+/** @typedef {import("../cut/cut-timeline.js").Clip} Clip */
+/** @typedef {import("../cut/cut-timeline.js").Source} Source */
 
 const idleCheckInterval = 200; // milliseconds
 const binPage = 48;
@@ -124,7 +124,7 @@ function mute(muted) {
   edit(clips.with(selected(), { ...clips[selected()], muted }), selected());
 }
 
-/** @param {Partial<import("../parts/cut-store.js").Version>} change */
+/** @param {Partial<import("../cut/cut-store.js").Version>} change */
 function changeFinish(change) {
   if (!readOnly()) cut.preview(change);
   commit();
@@ -204,7 +204,7 @@ function decline(key) {
   decide({ offered: offered.filter((other) => other !== key), declined: [...declined, key] }, "This update won't be offered again.");
 }
 
-/** @type {(change: Partial<import("../parts/cut-store.js").Version>, done: string) => void} */
+/** @type {(change: Partial<import("../cut/cut-store.js").Version>, done: string) => void} */
 function decide(change, done) {
   changeFinish(change);
   const { version } = cut;

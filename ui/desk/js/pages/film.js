@@ -13,8 +13,8 @@ import { onWorkChange } from "../parts/changes.js";
 import { $, act, button, el, parts, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, withFilm } from "../parts/gate.js";
-import { inputOf } from "../parts/input-picker.js";
-import { RenderPanel } from "../parts/render-cut.js";
+import { inputOf } from "../form/input-picker.js";
+import { RenderPanel } from "../cut/render-cut.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 
 const estimateInterval = 20_000; // milliseconds

@@ -1,6 +1,6 @@
 // The projector window. Its only credential is the pass in its link, which opens the playlist and nothing else.
 import { silence } from "../../../assets/js/watchdog.js";
-import { Screening } from "../parts/screening.js";
+import { Screening } from "../player/screening.js";
 
 const pollEvery = 2000; // milliseconds; a withdrawn take disappears at the next poll
 

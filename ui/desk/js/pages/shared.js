@@ -1,14 +1,14 @@
 // Shared: the takes that others have shared with this participant, and their own.
-import { addToCutButton } from "../parts/cut-add.js";
+import { addToCutButton } from "../cut/cut-add.js";
 import { $, act, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
 import { openInComfyUI } from "../parts/tabs.js";
 import { frame } from "../parts/frame.js";
 import { followAllShares, get, listen, post, withFilm } from "../parts/gate.js";
-import { inputOf } from "../parts/input-picker.js";
-import { play } from "../parts/player.js";
-import { editReference } from "../parts/references.js";
+import { inputOf } from "../form/input-picker.js";
+import { play } from "../player/player.js";
+import { editReference } from "../form/references.js";
 import { commentsOf, shareButton, shareDialog, sharedWith, whoSeesTakes } from "../parts/sharing.js";
-import { still } from "../parts/still.js";
+import { still } from "../player/still.js";
 import { clock, count, day } from "../parts/words.js";
 
 /** @typedef {import("../parts/sharing.js").Share} Share */

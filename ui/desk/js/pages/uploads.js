@@ -5,8 +5,8 @@ import { frame } from "../parts/frame.js";
 import { withFilm } from "../parts/gate.js";
 import { folderOf, myModels, readModels } from "../parts/models.js";
 import { myPacks, readPacks } from "../parts/packs.js";
-import { referenceButton } from "../parts/references.js";
-import { still } from "../parts/still.js";
+import { referenceButton } from "../form/references.js";
+import { still } from "../player/still.js";
 import { isTitleCard } from "../parts/take-names.js";
 import { UploadQueue, fileButton, onFiles } from "../parts/upload-queue.js";
 import { clock, day, size } from "../parts/words.js";
@@ -36,7 +36,7 @@ const inputKinds = { picture: "image", film: "video", sound: "audio" };
 
 /** @param {Upload} upload */
 async function show(upload) {
-  const { play } = await import("../parts/player.js"), all = there.files.filter((f) => inputKinds[f.kind]);
+  const { play } = await import("../player/player.js"), all = there.files.filter((f) => inputKinds[f.kind]);
   play(all.find((f) => f.id === upload.id) ?? upload, null, {
     all: () => all, closed: () => {}, use: ({ media, frame }) => location.replace(newTakeAddress(media, frame)),
     actions: (one) => [one.kind === "picture" && referenceButton(one)],

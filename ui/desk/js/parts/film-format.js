@@ -1,6 +1,6 @@
 // The dialog that changes a film's shape and frame rate.
 import { dialog, el, toast } from "./dom.js";
-import { filmShapes, frameRates } from "./format-presets.js";
+import { filmShapes, frameRates } from "../form/format-presets.js";
 
 /** @type {(film: {shape: string, fps: number}) => {node: HTMLElement, value: () => {shape: string, fps: number}}} */
 export function formatFields(film) {

@@ -61,7 +61,7 @@ export function sharedWith(share, people) {
 /**
  * Connects the player to a share's comments. Showing them to the take's owner marks them as read.
  * @param {Share} share
- * @returns {import("./comment-panel.js").CommentSource}
+ * @returns {import("../player/comment-panel.js").CommentSource}
  */
 export function commentsOf(share) {
   const at = `shared/${share.id}`;

@@ -1,4 +1,4 @@
-// Package cut edits a film's cut: takes and uploads in order, trimmed, with hard cuts. ui/desk/js/parts/cut-timeline.js
+// Package cut edits a film's cut: takes and uploads in order, trimmed, with hard cuts. ui/desk/js/cut/cut-timeline.js
 // repeats its timing.
 //
 // Package film stores the cut. It names files by IDs that depend on their content, and is only ever resolved against

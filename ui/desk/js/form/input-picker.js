@@ -1,0 +1,328 @@
+// A form's file field: chooses one of the participant's takes or uploads, or uploads a new file.
+import { Crop } from "./crop.js";
+import { button, el, icon } from "../parts/dom.js";
+import { get, post } from "../parts/gate.js";
+import { send } from "../parts/send.js";
+import { frameAt, still } from "../player/still.js";
+import { isTitleCard, title, valueOf } from "../parts/take-names.js";
+
+/**
+ * @typedef {object} Input A file for a field.
+ * @property {string} value An upload's name, or a take's path followed by " [output]".
+ * @property {string} label
+ * @property {string} [thumbnail] The address of its image.
+ * @property {any} [media] The take or upload, from which a thumbnail is drawn.
+ * @property {string} [kind] Of the field that it suits.
+ * @property {number} [frame] It stands for this frame of media, which is extracted only when a job is queued.
+ * @property {boolean} [reference]
+ * @property {number} [position] Of its crop, if that was moved.
+ */
+
+/** @typedef {{name: string, value: string, thumbnail: string}} Reference */
+
+export const lastFrame = -1;
+
+/** @type {Record<string, {noun: string, convertTo: string, icon: string, accept: string}>} By the kind of field. */
+const fieldKinds = {
+  image: {
+    noun: "an image",
+    convertTo: "PNG or JPEG",
+    icon: "picture",
+    accept: "image/*,.heic,.heif,.hif,.jfif,video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts",
+  },
+  video: { noun: "a video", convertTo: "H.264 MP4", icon: "film", accept: "video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
+  audio: { noun: "an audio file", convertTo: "WAV or MP3", icon: "sound", accept: "audio/*" },
+};
+const pageSize = 24;
+const unloadable = /\.(exr|hdr|dpx|svg|psd)$/i; // by ComfyUI's Load Image node
+const loadsDirectly = /\.(png|jpe?g|webp)$/i;
+
+/** @type {(kind: string) => boolean} */
+export const isFileKind = (kind) => Object.hasOwn(fieldKinds, kind);
+
+/**
+ * @param {any} media A take or an upload.
+ * @param {number} [frame] Without one, the whole file is used, unless it is an image that needs converting.
+ * @returns {Input}
+ */
+export function inputOf(media, frame) {
+  const name = media.file.type === "input" ? valueOf(media) : title(media),
+    value = valueOf(media);
+  if (frame !== undefined)
+    return { kind: "image", value, media, frame, label: `${frame === lastFrame ? "Last frame" : `Frame ${frame + 1}`} of ${name}` };
+  const kind = { picture: "image", film: "video", sound: "audio" }[media.kind];
+  return {
+    kind,
+    value,
+    media,
+    label: name,
+    frame: kind === "image" && (media.misnamed || !loadsDirectly.test(media.file.filename)) ? 0 : undefined,
+  };
+}
+
+/** @type {(reference: Reference) => Input} */
+export const referenceInput = ({ name, value, thumbnail }) => ({ kind: "image", value, thumbnail, label: name, reference: true });
+
+/** @type {(input: Input, crop?: object) => Promise<Input>} Returns an input that is a file, by extracting any frame or crop. */
+export async function extracted(input, crop) {
+  if (input.frame === undefined && !crop) return input;
+  const { media, frame = 0 } = input,
+    source = media?.file.type === "output" ? { take: media.id } : { upload: input.value };
+  return { kind: "image", ...(await post("frames", { frame, crop, ...source })) };
+}
+
+/**
+ * Lists a participant's references, and then their other takes and uploads, newest first.
+ * @param {any[]} takes
+ * @param {Reference[]} [references]
+ * @returns {Promise<Input[]>}
+ */
+export async function listInputs(takes, references = []) {
+  return inputsOf([...takes, ...(await get("uploads")).files.filter((upload) => !isTitleCard(upload))], references);
+}
+
+/** @type {(media: any[], references: Reference[]) => Input[]} */
+function inputsOf(media, references) {
+  const usable = media.filter(({ file, sequence, misnamed }) => file && !sequence && (misnamed || !unloadable.test(file.filename)));
+  const others = usable
+    .sort((a, b) => b.at - a.at)
+    .map((one) => inputOf(one))
+    .filter(({ value }) => !references.some((one) => one.value === value));
+  return [...references.map((one) => ({ ...referenceInput(one), media: usable.find((file) => valueOf(file) === one.value) })), ...others];
+}
+
+/** @type {(input: Input) => HTMLElement} */
+export const thumbnail = (input) => (input.thumbnail ? el("div.still", el("img", { src: input.thumbnail, alt: "" })) : still(input.media));
+
+export class InputPicker {
+  /** @type {Input | undefined} */
+  chosen;
+  /** The aspect ratio of the chosen image, once it is known. */
+  ratio = NaN;
+  preview = el("div.preview");
+  /** @type {Promise<boolean>} Resolves when no upload is pending, to whether the last one arrived. */
+  #ready = Promise.resolve(true);
+  #crop = new Crop((position) => {
+    this.chosen = { ...this.chosen, position };
+    this.node.dispatchEvent(new Event("change", { bubbles: true }));
+  });
+  #remove = button("Remove", { press: () => this.choose(undefined) });
+  #pending = new AbortController();
+  #name = el("p.chosen", { role: "status" });
+  #list = el("div.tiles", { hidden: true });
+
+  /**
+   * @param {import("./new-take-fields.js").Field} field
+   * @param {Input[]} inputs
+   * @param {(message: string) => void} fail Shows an error.
+   * @param {(chosen?: boolean) => void} changed Called when the participant has chosen a file, and when its shape is known.
+   */
+  constructor(field, inputs, fail, changed) {
+    this.field = field;
+    this.kind = fieldKinds[field.kind];
+    this.inputs = inputs.filter((input) => this.#suits(input));
+    this.changed = changed;
+    this.fail = fail;
+    const file = el("input", {
+      type: "file",
+      accept: this.kind.accept,
+      hidden: true,
+      onchange: () => {
+        if (file.files.length) this.upload(file.files[0]);
+        file.value = "";
+      },
+    });
+    this.toggle = button("Choose", { "aria-expanded": "false", hidden: !this.inputs.length, press: () => this.expand(this.#list.hidden) });
+    this.uploadButton = button("Upload", { icon: "up", press: () => file.click() });
+    this.node = el(
+      "div.picker",
+      { role: "group", "aria-label": field.label },
+      this.preview,
+      el("div", el("b", field.label), this.#name, el("div.line.wrap", this.toggle, this.uploadButton, this.#remove, file)),
+      this.#crop.editor,
+      this.#list,
+    );
+    new MutationObserver(() => this.#measure()).observe(this.preview, { childList: true, subtree: true });
+    this.preview.addEventListener("load", () => this.#measure(), true);
+    this.show(undefined);
+  }
+
+  /** @type {(input: Input) => boolean} A video can supply an image. */
+  #suits = ({ kind }) => kind === this.field.kind || (kind === "video" && this.field.kind === "image");
+
+  /**
+   * Updates the takes and references to choose from.
+   * @param {any[]} takes
+   * @param {Reference[]} references
+   */
+  offer(takes, references) {
+    const uploads = this.inputs.filter(({ media }) => media?.file.type === "input").map(({ media }) => media);
+    this.inputs = inputsOf([...takes, ...uploads], references).filter((input) => this.#suits(input));
+    this.toggle.hidden = !this.inputs.length;
+  }
+
+  /** @returns {Input | undefined} The form's own file, which is empty unless the participant has it or none is needed. */
+  get own() {
+    const { value } = this.field;
+    return value
+      ? { label: value.replace(/ \[\w+\]$/, ""), ...this.inputs.find((one) => one.value === value), value, frame: undefined }
+      : undefined;
+  }
+
+  /** @param {Input | undefined} input */
+  show(input) {
+    this.chosen = input;
+    this.ratio = NaN;
+    this.showCrop(NaN);
+    this.preview.replaceChildren(
+      input?.thumbnail || input?.media ? thumbnail(input) : el("div.still", el("span.plain", icon(this.kind.icon))),
+      this.#crop.mark,
+    );
+    if (input?.frame !== undefined && input.media.kind === "film") {
+      frameAt(input.media, input.frame).then(
+        (src) => this.chosen === input && this.preview.firstChild.replaceWith(thumbnail({ ...input, thumbnail: src })),
+        () => {},
+      );
+    }
+    this.#name.textContent = input?.label ?? `${this.inputs.length ? "Choose or upload" : "Upload"} ${this.kind.noun}.`;
+    this.toggle.textContent = input ? "Change" : "Choose";
+    this.#remove.hidden = !input || !this.field.optional;
+  }
+
+  /** @type {(input: Input | undefined) => Promise<boolean>} Like show, for the participant's own choice. */
+  choose = (input) => this.#load(async () => input);
+
+  /** A thumbnail has its image's shape. */
+  #measure() {
+    const image = this.preview.querySelector("img"),
+      ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
+    if (image) this.#crop.image.src = image.src;
+    if (!(ratio > 0) || ratio === this.ratio) return;
+    this.ratio = ratio;
+    this.changed();
+  }
+
+  /** @param {number} ratio The take's aspect ratio. */
+  showCrop(ratio) {
+    this.#crop.show(this.ratio, ratio, this.chosen?.position);
+  }
+
+  /** @type {(input: Input) => Promise<Input>} The chosen image is cropped if its crop was moved. Otherwise the template fits it. */
+  fileOf(input) {
+    const isMoved = input.value === this.chosen?.value && this.chosen.position !== undefined && !this.#crop.mark.hidden,
+      media = input.media ?? this.inputs.find(({ value }) => value === input.value)?.media;
+    return extracted({ ...input, media }, isMoved ? this.#crop.area : undefined);
+  }
+
+  /** @returns {Promise<boolean>} Makes value ready, and reports whether a pending upload arrived. It throws if no file is chosen. */
+  async prepare() {
+    if (!(await this.#ready)) return false;
+    const { chosen } = this;
+    if (!chosen && !this.field.optional) {
+      (this.inputs.length ? this.toggle : this.uploadButton).focus();
+      throw Object.assign(new Error(`${this.field.label}: choose or upload ${this.kind.noun}.`), { picker: this });
+    }
+    if (chosen?.position !== undefined && !this.ratio) throw new Error(`${this.field.label} hasn't loaded. Try again, or choose another.`);
+    this.prepared = chosen ? await this.fileOf(chosen) : { value: "" };
+    return true;
+  }
+
+  /** @returns {string} */
+  value() {
+    return this.prepared.value;
+  }
+
+  /** Stops a pending upload. Choosing the same file again resumes it. */
+  cancel() {
+    this.#pending.abort();
+  }
+
+  /** @type {(input: Input) => boolean} */
+  #needsFrame = (input) => this.field.kind === "image" && input?.kind === "video";
+
+  /**
+   * @param {boolean} open
+   * @param {number} [limit]
+   */
+  expand(open, limit = pageSize) {
+    const tile = (/** @type {Input} */ input) => {
+      const image = thumbnail(input),
+        onclick = () => {
+          this.toggle.focus();
+          this.choose(input);
+        };
+      if (input.reference || this.#needsFrame(input)) image.append(el("span.sort", input.reference ? "Reference" : "Last frame"));
+      return el(
+        "button",
+        { type: "button", title: input.label, "aria-pressed": String(input.value === this.chosen?.value), onclick },
+        image,
+        el("span.cut", input.label),
+      );
+    };
+    const more =
+      this.inputs.length > limit &&
+      el(
+        "button.more",
+        {
+          type: "button",
+          onclick: () => {
+            this.expand(true, limit + pageSize);
+            this.#list.children[limit].focus();
+          },
+        },
+        "Show more",
+      );
+    this.#list.hidden = !open;
+    this.toggle.setAttribute("aria-expanded", String(open));
+    this.#list.replaceChildren(...(open ? [...this.inputs.slice(0, limit).map(tile), more].filter(Boolean) : []));
+    if (open && limit === pageSize) this.#list.scrollIntoView({ block: "nearest" });
+  }
+
+  /** @param {File} file */
+  upload(file) {
+    this.#name.textContent = `Uploading ${file.name}…`;
+    return this.#load(async (signal) => {
+      const progress = ({ have = 0, waits = false }) => {
+        if (signal.aborted) return;
+        this.#name.textContent = waits
+          ? "Connection lost. The upload will resume automatically."
+          : `Uploading ${file.name}… ${Math.floor((100 * have) / (file.size || 1))}%`;
+      };
+      const { name } = await send(file, undefined, progress, signal);
+      const input = (await listInputs([])).find((one) => one.value === name && this.#suits(one));
+      if (!input)
+        throw new Error(
+          `${name} was uploaded, but it can't be used as ${this.kind.noun}. Convert it to ${this.kind.convertTo} and upload it again.`,
+        );
+      this.inputs = [input, ...this.inputs.filter(({ value }) => value !== name)];
+      this.toggle.hidden = false;
+      return input;
+    });
+  }
+
+  /**
+   * Replaces the choice. If that fails, the previous one stays.
+   * @param {(signal: AbortSignal) => Promise<Input>} obtain
+   */
+  #load(obtain) {
+    this.cancel();
+    const { signal } = (this.#pending = new AbortController());
+    this.expand(false);
+    this.#ready = (async () => {
+      try {
+        const input = await obtain(signal);
+        signal.throwIfAborted();
+        this.show(this.#needsFrame(input) ? inputOf(input.media, lastFrame) : input);
+        this.changed(true);
+        return true;
+      } catch (error) {
+        if (signal.aborted) return false;
+        this.show(this.chosen);
+        this.fail(error.message);
+        this.#ready = Promise.resolve(true);
+        return false;
+      }
+    })();
+    return this.#ready;
+  }
+}

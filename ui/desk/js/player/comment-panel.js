@@ -1,0 +1,265 @@
+// The comments on a take in the player's side panel, and their marks on the scrubber.
+import { button, dialog, el, keep, link } from "../parts/dom.js";
+import { clock, day } from "../parts/words.js";
+
+/**
+ * @typedef {object} TakeComment
+ * @property {string} id
+ * @property {string} author_name
+ * @property {string} text
+ * @property {number} at_ms The position in the clip; 0 for an image.
+ * @property {number} created Milliseconds since 1970.
+ * @property {boolean} [private]
+ * @property {boolean} [removable]
+ */
+
+/**
+ * The comments on one take. Each function returns all of them in timecode order, or throws an Error with a message for the user.
+ * @typedef {object} CommentSource
+ * @property {() => Promise<TakeComment[]>} list
+ * @property {(comment: {text: string, at_ms: number, private: boolean}) => Promise<TakeComment[]>} add
+ * @property {(comment: TakeComment) => Promise<TakeComment[]>} remove
+ * @property {Record<string, string | (() => void)>} [markers] For each export format, a link or a function that downloads it.
+ */
+
+const maxLength = 1000; // characters
+const reloadEvery = 5000; // milliseconds
+
+/** @type {Map<string, {text: string, private: boolean}>} Unsent comments by take. They outlive the player, which a stray Escape closes. */
+const drafts = new Map();
+
+/**
+ * @param {[string, string | (() => void)]} entry A format and how to download it.
+ * @returns {HTMLElement}
+ */
+const exportLink = ([format, how]) =>
+  typeof how === "string"
+    ? link(format.toUpperCase(), how, { icon: "save", look: "plain", download: true })
+    : button(format.toUpperCase(), { icon: "save", look: "plain", press: how });
+
+/** Lists a take's comments in timecode order and posts new ones. */
+export class CommentPanel {
+  /** The take whose comments are shown, or null. */
+  take = null;
+  #sourceOf;
+  /** @type {CommentSource | null} */
+  #source = null;
+  #viewer;
+  /** @type {TakeComment[]} */
+  #comments = [];
+  #request = 0;
+  #timer = 0;
+  #posting = false;
+  #loadFailed = false;
+  #timebase = "";
+
+  /**
+   * @param {(take: object) => CommentSource | null} sourceOf
+   * @param {import("./viewer.js").Viewer} viewer
+   */
+  constructor(sourceOf, viewer) {
+    this.#sourceOf = sourceOf;
+    this.#viewer = viewer;
+    this.heading = el("h2", "Comments");
+    this.list = el("ol");
+    this.error = el("p", { role: "status" });
+    this.text = el("textarea", {
+      name: "comment",
+      rows: 2,
+      maxlength: maxLength,
+      "aria-label": "Add a comment",
+      onfocus: () => viewer.film.speed && viewer.film.step(0),
+      oninput: () => this.#saveDraft(),
+      onkeydown: (e) => this.#key(e),
+    });
+    this.private = el("input", { type: "checkbox", onchange: () => this.#saveDraft() });
+    this.form = el(
+      "div.comment-form",
+      this.text,
+      this.error,
+      el(
+        "div.line",
+        el("label.inline.small", this.private, "Hide from classmates"),
+        button("Comment", { look: "main", press: () => this.#post() }),
+      ),
+    );
+    this.exports = el("p.line.quiet.small");
+    this.node = el("div.comments", { role: "region", "aria-label": "Comments", hidden: true });
+  }
+
+  /** @param {object | null} take The take whose comments to load. null hides the panel and stops reloading. */
+  show(take) {
+    this.#source = take && this.#sourceOf(take);
+    const next = this.#source ? take : null;
+    if (next?.id !== this.take?.id) {
+      this.#comments = [];
+      this.error.textContent = "";
+      const draft = drafts.get(next?.id);
+      this.text.value = draft?.text ?? "";
+      if (draft) this.private.checked = draft.private;
+      this.exports.replaceChildren("Export markers:", ...Object.entries(this.#source?.markers ?? {}).map(exportLink));
+      this.node.replaceChildren(...(next ? [this.heading, this.list, this.form, this.exports] : []));
+    }
+    this.take = next;
+    this.node.hidden = !next;
+    this.#draw();
+    this.#load();
+  }
+
+  focus() {
+    if (this.take) this.text.focus();
+  }
+
+  /** Updates what depends on the playback position. */
+  followPlayhead() {
+    if (!this.take) return;
+    const { film } = this.#viewer,
+      timebase = `${Boolean(film.lead)} ${film.frames} ${film.fps} ${film.exact}`;
+    if (timebase !== this.#timebase) {
+      this.#timebase = timebase;
+      this.#draw();
+      return;
+    }
+    this.text.placeholder = film.lead ? `Add a comment at ${this.#viewer.label(film.frame)}` : "Add a comment";
+    for (const row of this.list.children) {
+      if (row.dataset.frame === String(film.frame) && !film.speed) row.setAttribute("aria-current", "true");
+      else row.removeAttribute("aria-current");
+    }
+  }
+
+  #saveDraft() {
+    drafts.set(this.take.id, { text: this.text.value, private: this.private.checked });
+  }
+
+  async #load() {
+    const request = ++this.#request;
+    clearTimeout(this.#timer);
+    if (!this.take) return;
+    try {
+      const comments = document.hidden ? this.#comments : await this.#source.list();
+      if (request !== this.#request) return;
+      this.#comments = comments;
+      if (this.#loadFailed) this.error.textContent = "";
+      this.#loadFailed = false;
+      this.#draw();
+    } catch (error) {
+      if (request !== this.#request) return;
+      this.#loadFailed = true;
+      this.error.textContent = error.message;
+    }
+    this.#timer = setTimeout(() => this.#load(), reloadEvery);
+  }
+
+  #draw() {
+    const { film, marks } = this.#viewer;
+    const rows = this.#comments.map((comment) => {
+      const frame = film.lead?.duration ? film.frameAt(comment.at_ms) : null;
+      return {
+        id: comment.id,
+        comment,
+        frame,
+        label: frame === null ? "" : this.#viewer.label(frame),
+        at: frame / Math.max(1, film.frames - 1),
+      };
+    });
+    this.heading.textContent = rows.length ? `Comments (${rows.length})` : "Comments";
+    this.exports.hidden = !rows.length || !film.lead || !this.#source?.markers;
+    keep(this.list, rows, "id", ({ comment, frame, label }) =>
+      el(
+        "li",
+        { "data-frame": frame },
+        el(
+          "div.line",
+          el("b.cut", comment.author_name),
+          el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Hidden from classmates" : ""}`),
+          comment.removable &&
+            button("Delete comment", { square: true, icon: "bin", look: "plain", acts: true, press: () => this.#confirmRemoval(comment) }),
+        ),
+        el(
+          "p",
+          label && el("button.timecode", { type: "button", "aria-label": `Go to ${label}`, onclick: () => film.cue(comment.at_ms) }, label),
+          comment.text,
+        ),
+      ),
+    );
+    keep(
+      marks,
+      rows.filter((row) => row.label),
+      "id",
+      ({ comment, at }) =>
+        el("i", { style: { "--at": at }, title: `${comment.author_name}: ${comment.text}`, onclick: () => this.#reveal(comment) }),
+    );
+    this.followPlayhead();
+  }
+
+  /** @param {TakeComment} comment */
+  #reveal(comment) {
+    this.#viewer.film.cue(comment.at_ms);
+    this.list.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest" });
+  }
+
+  /** @param {KeyboardEvent} e */
+  #key(e) {
+    if (e.isComposing || e.keyCode === 229) return; // Only the code marks the key that ends a composition in Safari.
+    if (e.key !== "Escape" && (e.key !== "Enter" || e.shiftKey)) return;
+    e.preventDefault();
+    if (e.key === "Enter") this.#post();
+    else this.#viewer.focus();
+  }
+
+  async #post() {
+    const { take } = this,
+      { film } = this.#viewer,
+      typed = this.text.value;
+    if (!typed.trim() || this.#posting) return;
+    this.#posting = true;
+    const posted = await this.#change(() =>
+      this.#source.add({ text: typed.trim(), at_ms: film.lead ? film.position : 0, private: this.private.checked }),
+    );
+    this.#posting = false;
+    if (!posted) return;
+    // Anything typed while the request was under way stays in the box.
+    const draft = drafts.get(take.id),
+      text = draft?.text ?? "",
+      rest = text.startsWith(typed) ? text.slice(typed.length).trimStart() : text;
+    if (rest) draft.text = rest;
+    else drafts.delete(take.id);
+    if (take.id === this.take?.id) this.text.value = rest;
+  }
+
+  /** @param {TakeComment} comment */
+  #confirmRemoval(comment) {
+    dialog({
+      title: "Delete this comment?",
+      yes: "Delete",
+      danger: true,
+      body: [el("p", el("b", `${comment.author_name}: `), comment.text), el("p.quiet", "This can't be undone.")],
+      do: () => void this.#remove(comment), // the panel shows any error
+    });
+  }
+
+  /** @param {TakeComment} comment */
+  async #remove(comment) {
+    if (this.take && (await this.#change(() => this.#source.remove(comment)))) this.#viewer.focus();
+  }
+
+  /**
+   * @param {() => Promise<TakeComment[]>} request
+   * @returns {Promise<boolean>} Whether it succeeded. If not, the reason is shown.
+   */
+  async #change(request) {
+    const { take } = this;
+    this.#loadFailed = false;
+    try {
+      const comments = await request();
+      if (take.id === this.take?.id) this.#comments = comments;
+    } catch (error) {
+      this.error.textContent = error.message;
+      return false;
+    }
+    this.error.textContent = "";
+    this.#draw();
+    this.#load(); // also discards an older list that is still on its way
+    return true;
+  }
+}

@@ -1,0 +1,151 @@
+// A take as large as there is room, or words in its place.
+import { el, icon } from "../parts/dom.js";
+import { codecOf, convertedOf, format, isConverted, posterOf, shown, way } from "../parts/file.js";
+import { isWebKit } from "./film.js";
+import { head } from "./head.js";
+import { absence } from "./outage.js";
+import { resumeIfStalled } from "./stall.js";
+import { release } from "./still.js";
+import { isPending, progressOf, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.js";
+
+const untouched = "You can download the original file.";
+const sizeTimeout = 5000; // milliseconds to wait for a video's size, which WebKit can report after its other metadata
+const kindLabels = { film: "Video", picture: "Image", sound: "Audio" };
+
+/**
+ * Resolves once a video has its first frame or has stopped loading. Until then, other requests would delay that frame.
+ * @param {HTMLVideoElement} [video]
+ * @returns {Promise<unknown>}
+ */
+const started = (video) => new Promise((done) => {
+  if (!video) done(undefined);
+  for (const type of ["loadeddata", "suspend", "error"]) video?.addEventListener(type, done, { once: true });
+});
+
+/**
+ * Medium is what stands on the stage for a take: node in the page, video if it plays. seen is what the file says of
+ * itself, more with time; told hears of it.
+ */
+export class Medium {
+  /** @param {HTMLVideoElement} [element] An unused element to play it in. */
+  constructor(take, told, element) {
+    const upload = proxyStatus(take);
+    this.take = take = withProxy(take);
+    this.told = told;
+    this.seen = {};
+    this.proxied = Boolean(take.proxy);
+    this.node = el("div.medium", { role: "group", "aria-label": `${kindLabels[take.kind] ?? "File"} ${take.file.filename}` });
+    const kind = way(take);
+    if (isPending(upload)) this.awaitProxy();
+    else if (kind === "img") this.picture();
+    else if (kind === "video") this.film(element);
+    else this.say(format(take), `This file type can't be previewed in a browser. ${untouched}`);
+    this.head = started(this.video).then(() => head(take)).then((said) => this.learn(said));
+    if (take.sequence) {
+      const first = take.proxy ? "an 8-bit proxy of the first frame" : "the first frame";
+      this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames. Showing ${first}. The download includes every original frame.`));
+    } else if (take.proxy) this.node.append(el("p.proxy", `${take.kind === "sound" ? "Playing a stereo" : "Showing an 8-bit"} proxy. ${untouched}`));
+    else if (upload?.error) this.node.append(el("p.proxy", `Couldn't make a proxy, so this may not play correctly. ${upload.error}`));
+  }
+
+  /** Shows the progress of an upload's proxy. Afterwards this is outdated, and must be replaced. */
+  awaitProxy() {
+    this.onProxyChange = () => {
+      const status = proxyStatus(this.take);
+      this.checking = status.state === "checking";
+      this.outdated = !isPending(status);
+      if (this.outdated) this.told();
+      else if (!this.checking) this.say("Preparing a proxy for playback", progressOf(status));
+    };
+    proxyChanges.addEventListener("change", this.onProxyChange);
+    this.onProxyChange();
+  }
+
+  /**
+   * Shows a poster that arrived late. An original that is already on screen is not interrupted for its proxy.
+   * @returns {boolean} False if this must be replaced, to show the take's new proxy.
+   */
+  refresh() {
+    const { take, video } = this;
+    if (this.outdated) return false;
+    if (video && take.poster && !video.poster && video.readyState < video.HAVE_CURRENT_DATA) video.poster = posterOf(take);
+    return this.proxied || !take.proxy || Boolean(video?.videoWidth && video.readyState >= video.HAVE_CURRENT_DATA);
+  }
+
+  learn(said) {
+    Object.assign(this.seen, said);
+    const restarted = this.take.proxy && this.take.file.type === "input"; // An upload's proxy begins with the first frame.
+    if (this.video) Object.assign(this.video, { firstFrameTime: restarted ? 0 : this.seen["start"] });
+    this.told();
+    return this.seen;
+  }
+
+  picture() {
+    const img = el("img", { alt: `Image ${this.take.file.filename}`, src: shown(this.take) });
+    let original = !this.proxied && !isConverted(this.take);
+    img.onload = () => original && this.learn({ width: img.naturalWidth, height: img.naturalHeight });
+    img.onerror = async () => {
+      if (original && this.take.file.type === "input" && !this.take.route) { // It may be a HEIC photo named .jpg.
+        original = false;
+        img.src = convertedOf(this.take);
+        return;
+      }
+      const why = await absence(img.src);
+      if (why) this.sayUnavailable(why);
+      else this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
+      this.told();
+    };
+    this.node.append(img);
+  }
+
+  film(element = el("video")) {
+    const sound = this.take.kind === "sound";
+    this.video = Object.assign(element, { preload: "auto", src: shown(this.take) });
+    this.video.setAttribute("playsinline", "");
+    if (this.take.poster) this.video.poster = posterOf(this.take);
+    element.addEventListener("loadeddata", () => element.removeAttribute("poster"), { once: true }); // it shows the middle frame
+    const requireSize = () => this.video && element.readyState > 0 && !element.videoWidth && this.unplayed();
+    this.video.addEventListener("loadedmetadata", () => {
+      if (!sound && !element.videoWidth && isWebKit) setTimeout(requireSize, sizeTimeout);
+      else if (!sound) requireSize();
+      this.learn({ seconds: element.duration });
+    });
+    if (navigator.userAgent.includes("Firefox")) element.onwaiting = () => resumeIfStalled(element);
+    this.video.onerror = () => this.unplayed();
+    this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");
+  }
+
+  /** unplayed says why: a codec that no browser plays is not a damaged file. */
+  async unplayed() {
+    if (this.video?.src.startsWith("blob:")) { // WebKitGTK can fail on a preloaded copy that plays from the server.
+      Object.assign(this.video, { src: shown({ ...this.take, blobURL: undefined }), currentTime: this.video.currentTime });
+      return;
+    }
+    const { codec } = await this.head, unavailable = await absence(shown(this.take));
+    this.drop();
+    const noProxy = proxyStatus(this.take)?.error;
+    if (unavailable) this.sayUnavailable(unavailable);
+    else if (noProxy) this.say(`${this.take.file.filename} can't be played`, noProxy);
+    else if (codec) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
+    else this.say("This file can't be played", `It may be corrupt. ${untouched}`);
+    this.told();
+  }
+
+  /** @param {"unavailable" | "lost"} why */
+  sayUnavailable(why) {
+    this.unavailable = true;
+    if (why === "lost") this.say("This file is lost", "No server or backup has a copy. Run its job again, or upload it again.");
+    else this.say("This file is temporarily unavailable", "The server can't read it right now. Try again in a few minutes.");
+  }
+
+  say(what, then) {
+    this.words = what;
+    this.node.replaceChildren(el("p.original", el("b", `${what}. `), then));
+  }
+
+  drop() {
+    proxyChanges.removeEventListener("change", this.onProxyChange);
+    if (this.video) release(this.video);
+    this.video = null;
+  }
+}

@@ -1,0 +1,370 @@
+// One take at full size, or two against each other.
+import { pointerReleased } from "../../../assets/js/pointer.js";
+import { closeOnBack } from "./back.js";
+import { CommentPanel } from "./comment-panel.js";
+import { $, act, button, el, icon, link } from "../parts/dom.js";
+import { address, downloadLink } from "../parts/file.js";
+import { isWebKit } from "./film.js";
+import { lineage } from "./lineage.js";
+import { Medium } from "./medium.js";
+import { differences, facts, marked, origin } from "./differ.js";
+import { still } from "./still.js";
+import { called, shotOf, title } from "../parts/take-names.js";
+import { UseFrame } from "./use-frame.js";
+import { Viewer, isTyping } from "./viewer.js";
+
+const ways = [["wipe", "Wipe"], ["side", "Side by side"], ["flip", "Flip"]];
+const reel = 24; // takes below the stage
+const calm = matchMedia("(prefers-reduced-motion: reduce)");
+
+const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
+
+/**
+ * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
+ * mark(take, value), note(take, text), drop(take), closed(take). The dashboard uses this player too: without
+ * more, mark, note or drop, the matching parts are left out. Also optional: actions(take), elements for the top of the side
+ * panel, and pairActions(takes) while comparing; comments(take), its CommentSource or null; use(input), which starts a new take;
+ * address, the fragment that opens it again; at, a position in milliseconds to open at. It returns the player.
+ */
+export function play(first, second, how) {
+  const player = new Player(first, second, how);
+  player.open();
+  return player;
+}
+
+class Player {
+  constructor(a, b, how) {
+    Object.assign(this, { a, b, how, way: "wipe", flipped: false, media: new Map(), more: new Map() });
+    this.box = el("dialog.player", { "aria-label": "Player", tabindex: -1, onkeydown: (e) => this.key(e), onclose: () => this.closed() });
+    this.viewer = new Viewer(this.box, { onChange: () => this.comments?.followPlayhead(), shortcuts: () => this.shortcuts() });
+    this.stage = this.viewer.stage;
+    this.film = this.viewer.film;
+    this.comments = how.comments && new CommentPanel(how.comments, this.viewer);
+    this.wiper = el("input.wiper", { type: "range", min: 0, max: 100, step: 0.5, value: 50, oninput: () => this.cut(),
+      "aria-label": "Wipe position" });
+    this.top = el("header");
+    this.reel = el("nav.reel");
+    this.useFrame = new UseFrame(this.film, how.use);
+    this.actions = el("div.take-actions");
+    this.side = el("div.take-details");
+    this.box.append(this.top, this.viewer.node, this.reel, el("aside", this.useFrame.node, this.actions, this.comments?.node, this.side));
+  }
+
+  open() {
+    document.body.append(this.box);
+    this.toasts = $("#toasts");
+    this.box.append(this.toasts); // beside an open dialog it could not be pressed
+    this.inbox = $("#inbox"); // only participants' pages have one
+    if (this.inbox) this.box.prepend(this.inbox);
+    this.box.showModal();
+    closeOnBack(this.box, this.how.address);
+    this.focusWatcher = new MutationObserver(() => this.restoreFocus());
+    this.focusWatcher.observe(document.body, { childList: true, subtree: true });
+    this.show();
+    if (this.how.at != null) this.film.cue(this.how.at);
+    this.viewer.focus(); // keys are heard where the focus is
+  }
+
+  /** Removing the focused control moves the focus out of the player, where its shortcuts don't work. */
+  restoreFocus() {
+    if (this.box.open && document.activeElement === document.body) this.viewer.node.focus({ preventScroll: true });
+  }
+
+  close() {
+    this.box.close();
+  }
+
+  closed() {
+    this.focusWatcher.disconnect();
+    this.film.pause();
+    this.comments?.show(null);
+    for (const one of this.media.values()) one.drop();
+    document.body.append(this.toasts);
+    if (this.inbox) $("#top").after(this.inbox);
+    this.box.remove();
+    this.how.closed(this.a);
+  }
+
+  /** Redraws the caller's actions and reloads the comments. */
+  update() {
+    if (!this.box.open) return;
+    this.redraw(this.actions, (this.b ? this.how.pairActions?.([this.a, this.b]) : this.how.actions?.(this.a)) ?? []);
+    this.comments?.show(this.b ? null : this.a);
+  }
+
+  /** medium is what stands on the stage for a take. One that stays keeps its place in the film. */
+  medium(take) {
+    if (!this.media.has(take)) this.media.set(take, new Medium(take, () => this.learned()));
+    return this.media.get(take);
+  }
+
+  /** show draws everything anew, after another take or another way was chosen. */
+  show() {
+    const { a, b } = this, shown = [a, b].filter(Boolean);
+    const [one, two] = shown.map((take) => this.medium(take));
+    this.stage.className = `stage ${b ? this.way : "one"}`;
+    this.stage.replaceChildren(one.node);
+    if (b) this.stage.append(two.node, ...(this.way === "wipe" ? [this.wiper] : []), this.label("A", a), this.label("B", b));
+    this.follow(); // before the previous video is dropped, which pauses it
+    for (const [take, old] of this.media) {
+      if (shown.includes(take)) continue;
+      old.drop();
+      this.media.delete(take);
+    }
+    this.cut();
+    if (isWebKit && this.film.lead && !this.film.speed) this.film.go(this.film.frame); // a paused video that was moved stays black until it seeks
+    this.header();
+    this.strip();
+    this.about();
+    this.update();
+    for (const take of shown) if (this.how.more && !this.more.has(take)) this.read(take);
+  }
+
+  /** Shows the posters and proxies that have arrived since the player was drawn. */
+  refresh() {
+    const outdated = [...this.media].filter(([, one]) => !one.refresh());
+    for (const [take] of outdated) this.media.delete(take);
+    if (outdated.length) this.show();
+    else if (this.posterless.some((take) => take.poster)) this.strip();
+    for (const [, one] of outdated) one.drop();
+    const shown = [this.a, this.b].filter(Boolean);
+    for (const [i, field] of this.side.querySelectorAll("textarea[name=note]").entries()) {
+      if (field !== document.activeElement) field.value = shown[i]?.note ?? "";
+    }
+    if (this.heading === this.headingNow()) return;
+    this.header();
+    for (const [i, label] of this.stage.querySelectorAll(".which").entries()) this.redraw(label, [...this.label("AB"[i], shown[i]).childNodes]);
+  }
+
+  /** @returns {string} The titles and marks on screen, which another tab can change. */
+  headingNow() {
+    return JSON.stringify([this.a, this.b].map((take) => take && [title(take), take.mark]));
+  }
+
+  /** follow puts what plays on one clock. */
+  follow() {
+    const [lead, second] = [this.a, this.b].map((take) => take && this.medium(take)).filter((m) => m?.video);
+    if (lead?.video === this.film.lead && second?.video === this.film.second) return;
+    const frame = this.b ? this.film.frame : 0, goes = this.film.lead ? this.film.playing : !calm.matches;
+    this.viewer.attach(lead, second);
+    this.film.go(frame);
+    if (goes) this.film.play();
+  }
+
+  async read(take) {
+    this.more.set(take, {});
+    try {
+      this.more.set(take, await this.how.more(take));
+    } catch { /* what the list says is shown all the same */ }
+    this.learned();
+  }
+
+  /** learned shows what came to be known, unless somebody writes there. */
+  learned() {
+    if (!this.box.open) return;
+    if ([...this.media.values()].some((one) => one.outdated)) this.refresh();
+    this.follow();
+    pointerReleased().then(() => this.box.open && this.about());
+  }
+
+  cut() {
+    const { a, b, way } = this, split = `${this.wiper.value}%`;
+    this.stage.style.setProperty("--cut", split);
+    this.medium(a).node.hidden = Boolean(b && way === "flip" && this.flipped);
+    if (!b) return;
+    const over = this.medium(b).node;
+    over.style.setProperty("clip-path", way === "wipe" ? `inset(0 0 0 ${split})` : "none");
+    over.hidden = way === "flip" && !this.flipped;
+  }
+
+  /**
+   * The Star and Reject buttons of a take.
+   * @param {object} take
+   * @param {boolean} [compact] Shows Star as an icon, where the buttons are drawn over the image.
+   */
+  markers(take, compact = false) {
+    if (!this.how.mark) return [];
+    const one = (value, words, shape) => button(words, {
+      square: compact && value === "star", label: words, icon: shape, look: "plain", class: `button ${value}`, "aria-pressed": String(take.mark === value), press: () => this.mark(take, value),
+    });
+    return [one("star", "Star", "star"), one("reject", "Reject", "block")];
+  }
+
+  label(letter, take) {
+    return el("span.which", { "data-letter": letter }, letter, el("span.cut", ` ${together(this.a, this.b) ? called(take) : title(take)}`), this.markers(take, true));
+  }
+
+  header() {
+    const { a, b } = this;
+    this.heading = this.headingNow();
+    this.redraw(this.top,
+      button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
+      el("h1.cut", b && together(a, b) ? a.owner_name ?? shotOf(a) : title(a)),
+      b ? el("span.choices", { role: "group", "aria-label": "Comparison mode" }, ways.map((one) => this.choice(...one))) : this.markers(a),
+      (b || this.how.all().some((take) => take !== a)) && button(b ? "Exit compare" : "Compare",
+        { icon: "compare", class: "button comparer", label: b ? "Exit compare" : "Compare with another take", press: () => this.compare() }),
+      !b && link("Download", downloadLink(a).href, { icon: "save", class: "button getter", download: downloadLink(a).download, "aria-label": "Download" }));
+  }
+
+  choice(way, words) {
+    const attributes = { type: "button", "aria-pressed": String(this.way === way), title: words, "aria-label": words };
+    return el("button", { ...attributes, onclick: () => this.by(way) }, icon(way), el("span", words));
+  }
+
+  /** redraw leaves the focus where it was: at the button of the same name. */
+  redraw(place, ...children) {
+    const name = (node) => node?.getAttribute("aria-label") ?? node?.textContent;
+    const held = place.contains(document.activeElement) && name(document.activeElement);
+    place.replaceChildren(...children.flat().filter(Boolean));
+    if (held) ([...place.querySelectorAll("button, a")].find((one) => name(one) === held) ?? this.box).focus();
+  }
+
+  by(way) {
+    this.way = way;
+    this.show();
+  }
+
+  near() {
+    const all = this.how.all(), sameShot = all.filter((take) => together(take, this.a));
+    return this.b && !together(this.a, this.b) ? all : sameShot;
+  }
+
+  /** compare sets the take before this one against it, or ends that. A shot's only take is compared with a neighbouring shot's. */
+  compare() {
+    const all = this.near().length > 1 ? this.near() : this.how.all(), at = all.indexOf(this.a);
+    this.b = this.b ? null : all[at + 1] ?? all[at - 1] ?? null;
+    this.flipped = false;
+    this.show();
+  }
+
+  strip() {
+    const { a, b } = this, all = this.near(), from = Math.max(0, Math.min(all.indexOf(a) - 8, all.length - reel));
+    const choose = (take) => () => {
+      if (!b) this.a = take;
+      else if (take !== a) this.b = take;
+      this.show();
+    };
+    this.reel.hidden = all.length < 2;
+    this.posterless = all.filter((take) => !take.poster);
+    this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes in this shot");
+    this.redraw(this.reel, all.slice(from, from + reel).map((take) => el("button",
+      { type: "button", "aria-current": take === a || take === b ? "true" : null, onclick: choose(take) },
+      still(take), take === a && b && "A ", take === b && "B ", el("span.unseen", "take "), take.n && String(take.n), take.mark === "star" && " ★")));
+    $("[aria-current]", this.reel)?.scrollIntoView({ block: "nearest", inline: "center" });
+  }
+
+  /** about says what made the take, or what differs between the two. */
+  about() {
+    const { a, b } = this;
+    this.useFrame.show(b ? null : this.medium(a));
+    if (this.side.contains(document.activeElement) && document.activeElement.matches("textarea")) return;
+    const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
+    if (b) {
+      const { differ, same } = differences(of(a), of(b), this.more.get(a)?.nodes, this.more.get(b)?.nodes);
+      const nothing = this.how.more ? "No differences in the recorded settings." : "Only the files are compared here, not their prompts or settings.";
+      this.redraw(this.side, el("h2", "Differences"),
+        differ.map(([name, x, y]) => el("section", el("h3", name),
+          el("p", el("b", "A "), this.words(name, x, y)), el("p", el("b", "B "), this.words(name, y, x)))),
+        el("p.quiet", differ.length ? same.length > 0 && `Same in both: ${same.join(", ")}.` : nothing),
+        this.note("Note on A", a), this.note("Note on B", b));
+      return;
+    }
+    const { workflow } = this.more.get(a) ?? {};
+    this.redraw(this.side,
+      workflow && el("div.deeds", link("Open workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" })),
+      workflow === false && el("p.quiet", a.file.subfolder === "cuts" && !a.job ? "This take was rendered from your cut." : "This take's workflow isn't available. The take may have been created outside this workshop, or the machine that stores its workflow may be offline."),
+      lineage(this.more.get(a), (link) => act(this.followLink(link))),
+      this.note("Note", a),
+      el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)]), companions(a)),
+      this.how.drop && button("Delete take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
+  }
+
+  /** @param {import("./lineage.js").Link} link Opens its take, paused at its frame, even if the page's filter hides that take. */
+  async followLink({ take: id, at_ms: position }) {
+    const take = this.how.all().find((one) => one.id === id) ?? await this.how.more({ id });
+    if (!this.box.open) return;
+    Object.assign(this, { a: take, b: null });
+    this.show();
+    this.film.cue(position);
+  }
+
+  words(name, text, other) {
+    if (!text) return el("span.quiet", "none");
+    return /prompt|: Text$/i.test(name) && other ? marked(text, other) : text;
+  }
+
+  note(words, take) {
+    if (!this.how.note) return null;
+    const write = (e) => this.how.note(take, e.target.value);
+    return el("label", words, el("textarea", { name: "note", rows: 2, maxlength: 500, readonly: document.body.hasAttribute("data-download-only"), placeholder: "Not shown to classmates or your instructor. Included in your exports.", oninput: write }, take.note));
+  }
+
+  drop() {
+    const take = this.a;
+    this.box.close();
+    this.how.drop(take);
+  }
+
+  mark(take, value) {
+    if (!this.how.mark) return;
+    this.how.mark(take, take.mark === value ? "" : value);
+    this.header();
+    this.strip();
+    for (const old of this.stage.querySelectorAll(".which")) {
+      const { letter } = old.dataset;
+      this.redraw(old, ...this.label(letter, letter === "A" ? this.a : this.b).childNodes);
+    }
+  }
+
+  /** other goes to the next take that the grid shows, or sets it against A. */
+  other(by) {
+    const all = this.how.all(), { a, b } = this;
+    let next = all[all.indexOf(b ?? a) + by];
+    if (b && next === a) next = all[all.indexOf(a) + by];
+    if (!next) return;
+    if (b) this.b = next;
+    else this.a = next;
+    this.show();
+  }
+
+  flip() {
+    if (!this.b) return;
+    this.flipped = this.way === "flip" && !this.flipped;
+    this.by("flip");
+  }
+
+  /** @returns {[string, string][]} The keys that this adds to the viewer's. */
+  shortcuts() {
+    return [
+      ["↑ ↓", "Previous or next take"], this.comments?.take && ["A", "Add a comment"], this.how.mark && ["S X", "Star or reject"],
+      this.how.note && ["N", "Write a note"], ["C", "Compare"], this.b && ["F", "Flip between A and B (Shift+F for full screen)"],
+    ].filter(Boolean);
+  }
+
+  key(e) {
+    if (isTyping(e) || e.ctrlKey || e.metaKey || e.altKey) return;
+    const mine = this.b && this.way === "flip" && this.flipped ? this.b : this.a;
+    const action = {
+      arrowup: () => this.other(-1), arrowdown: () => this.other(1), s: () => this.mark(mine, "star"), x: () => this.mark(mine, "reject"),
+      c: () => this.compare(), f: this.b && !e.shiftKey && (() => this.flip()), n: () => $("textarea", this.side)?.focus(), a: () => this.comments?.focus(),
+    }[e.key.toLowerCase()];
+    if (!action || e.target.type === "range" && e.key.startsWith("Arrow")) {
+      this.viewer.key(e);
+      return;
+    }
+    e.preventDefault();
+    action();
+  }
+}
+
+/**
+ * Returns the row that links to the files saved with a take, or nothing if it has none.
+ * @param {{file: object, companions?: string[]}} take
+ * @returns {HTMLElement[]}
+ */
+function companions(take) {
+  const names = take.companions ?? [], shown = 4;
+  if (names.length === 0) return [];
+  const links = names.slice(0, shown).map((filename) => el("div", el("a", { href: address(take, { filename }), download: filename }, filename)));
+  return [el("dt", "Also saved"), el("dd", links, names.length > shown && el("div", `and ${names.length - shown} more`))];
+}
