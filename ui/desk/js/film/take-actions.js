@@ -4,7 +4,8 @@ import { button, dialog, el, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { play } from "../player/player.js";
 import { referenceButton } from "../form/references.js";
-import { commentsOf, isActive, shareButton, shareDialog, sharedWith, suggestedTitle } from "../parts/sharing.js";
+import { commentsOf, shareButton, shareDialog, sharedWith, suggestedTitle } from "../parts/sharing.js";
+import { renderedFilm } from "../parts/take-names.js";
 import { stillsLoaded } from "../player/still.js";
 import { playTogether } from "../player/variations.js";
 import { batchOf } from "../player/variations-batch.js";
@@ -230,18 +231,28 @@ function choiceButtons(pair) {
   ];
 }
 
-/** @type {(take: any) => any[]} */
-const playerActions = (take) => [
-  needsFullRender(take) && fullRenderButton(take),
-  state.draftOf.has(take) && compareButton(take, "Compare with draft"),
-  take.job && variationsButton(take),
-  batchWith(take).length > 0 && togetherButton(take),
-  isStill(take) && referenceButton(take, showFilm),
-  take.job && button("Render overnight…", { icon: "clock", acts: true, press: () => queueOvernight(take) }),
-  ...addToCutButton([take]),
-  shareTakeButton(take),
-  isActive(shareOf(take)) && el("p.quiet.small", sharedWith(shareOf(take), sharing.people)),
-];
+/** @type {(draft: any) => HTMLElement} A draft always has one, so that the buttons below it stay in place. */
+function draftButton(draft) {
+  if (needsFullRender(draft)) return fullRenderButton(draft);
+  const [render] = [...state.draftOf].find(([, one]) => one === draft) ?? [];
+  return render ? compareButton(render, "Compare with full render") : button("Full render requested", { disabled: true });
+}
+
+/** @type {(take: any) => object} */
+const playerActions = (take) => ({
+  main: take.draft ? draftButton(take) : renderedFilm(take.shot_id) && shareTakeButton(take),
+  shown: [take.job && variationsButton(take)],
+  menu: [
+    [
+      state.draftOf.has(take) && compareButton(take, "Compare with draft"),
+      batchWith(take).length > 0 && togetherButton(take),
+      isStill(take) && referenceButton(take, showFilm),
+      take.job && button("Render overnight…", { icon: "clock", acts: true, press: () => queueOvernight(take) }),
+    ],
+    [...addToCutButton([take]), !renderedFilm(take.shot_id) && shareTakeButton(take)],
+  ],
+  notes: [shareOf(take) && sharedWith(shareOf(take), sharing.people)],
+});
 
 /**
  * Opens the player.

@@ -61,7 +61,7 @@ export class CommentPanel {
     this.#sourceOf = sourceOf;
     this.#viewer = viewer;
     this.heading = el("h2", "Comments");
-    this.list = el("ol");
+    this.list = el("ol", { tabindex: 0 });
     this.error = el("p", { role: "status" });
     this.text = el("textarea", {
       name: "comment",
@@ -76,7 +76,6 @@ export class CommentPanel {
     this.form = el(
       "div.comment-form",
       this.text,
-      this.error,
       el(
         "div.line",
         el("label.inline.small", this.private, "Hide from classmates"),
@@ -98,7 +97,7 @@ export class CommentPanel {
       this.text.value = draft?.text ?? "";
       if (draft) this.private.checked = draft.private;
       this.exports.replaceChildren("Export markers:", ...Object.entries(this.#source?.markers ?? {}).map(exportLink));
-      this.node.replaceChildren(...(next ? [this.heading, this.list, this.form, this.exports] : []));
+      this.node.replaceChildren(...(next ? [this.heading, this.form, this.list, this.error, this.exports] : []));
     }
     this.take = next;
     this.node.hidden = !next;

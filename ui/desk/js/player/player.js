@@ -88,7 +88,8 @@ class Player {
   /** Redraws the caller's actions and reloads the comments. */
   update() {
     if (!this.box.open) return;
-    this.redraw(this.actions, (this.b ? this.how.pairActions?.([this.a, this.b]) : this.how.actions?.(this.a)) ?? []);
+    const actions = (this.b ? this.how.pairActions?.([this.a, this.b]) : this.how.actions?.(this.a)) ?? [];
+    this.redraw(this.actions, Object.values(actions).flat(2));
     this.comments?.show(this.b ? null : this.a);
   }
 
