@@ -117,7 +117,8 @@ func (m *Store) ViewWith(c *web.Call, uploadProxy func(*web.Call, files.File)) {
 		m.info(c, f)
 	case len(a.Peek("poster")) > 0:
 		m.poster(c, f)
-	case len(a.Peek("proxy")) > 0 && f.Place.Area == files.Input && f.Proxies.Proxy == "" && uploadProxy != nil:
+	case len(a.Peek("proxy")) > 0 && f.Place.Area == files.Input && f.Proxies.Proxy == "" && uploadProxy != nil,
+		string(a.Peek("proxy")) == "waveform" && uploadProxy != nil:
 		uploadProxy(c, f)
 	case len(a.Peek("proxy")) > 0 && f.Proxies.Millis > 0:
 		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")

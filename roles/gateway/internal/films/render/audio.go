@@ -5,12 +5,56 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
+
+const (
+	edgeFade = sampleRate / 200 // samples; too short to hear as a fade
+	// maxDrift is how far continuous audio may get from its pictures, in seconds. A clip at another rate is rounded to whole frames.
+	maxDrift = 0.045
+	// maxEarlyEnd is how long before its picture a clip's audio may end and still be faded, in samples.
+	maxEarlyEnd = sampleRate / 4
+)
+
+// continuousSounds returns the audio that ends with each clip. It is nil if the next clip continues the same
+// file, so that both are decoded together, without a join.
+func (e *encoder) continuousSounds() []*cut.Clip {
+	sounds := make([]*cut.Clip, len(e.Clips))
+	for i := range e.Clips {
+		sound := e.Clips[i]
+		if i > 0 && e.continues(sounds[i-1], &sound) {
+			earlier := sounds[i-1]
+			sound.In, sound.Start, sound.Length = earlier.In, earlier.Start, earlier.Length+sound.Length
+			sounds[i-1] = nil
+		}
+		sounds[i] = &sound
+	}
+	return sounds
+}
+
+func (e *encoder) continues(earlier, next *cut.Clip) bool {
+	drift := float64(earlier.Out-earlier.In)/earlier.Rate.Float() - float64(earlier.Length)/e.Rate.Float()
+	return next.File.Ref == earlier.File.Ref && next.In == earlier.Out && next.Muted == earlier.Muted && math.Abs(drift) <= maxDrift
+}
+
+// edgeFades returns the filters that keep a clip's audio from starting or stopping with a click.
+func edgeFades(clip *cut.Clip, samples int64) (filters []string) {
+	if clip.Start > 0 || clip.In > 0 {
+		filters = append(filters, fmt.Sprintf("afade=t=in:ss=0:ns=%d", edgeFade))
+	}
+	// Generated audio is often slightly shorter than its video.
+	d := &clip.Description
+	available := int64((d.Audio.Seconds - float64(clip.In)/clip.Rate.Float()) * sampleRate)
+	if d.AudioTracks == 1 && available > max(0, samples-maxEarlyEnd) {
+		samples = min(samples, available)
+	}
+	return append(filters, fmt.Sprintf("afade=t=out:ss=%d:ns=%d", max(0, samples-edgeFade), edgeFade))
+}
 
 // encodeAudio writes a whole clip's PCM, after any effects, which are ffmpeg filters.
 func (e *encoder) encodeAudio(ctx context.Context, clip *cut.Clip, out io.Writer, effects ...string) error {
@@ -24,7 +68,7 @@ func (e *encoder) encodeAudio(ctx context.Context, clip *cut.Clip, out io.Writer
 		return err
 	}
 	if graph != "" {
-		graph = strings.Join(slices.Concat([]string{graph}, effects, []string{limitAndTrim(samples)}), ",")
+		graph = strings.Join(slices.Concat([]string{graph}, effects, edgeFades(clip, samples), []string{limitAndTrim(samples)}), ",")
 		options := []string{"-nostdin", "-filter_complex", graph, "-filter_complex_threads", "1", "-f", "s16le", "pipe:1"}
 		if clip.Description.AudioTracks > 1 { // A corrupt track must not silence the others.
 			options = slices.Insert(options, 0, "-max_error_rate", "1")

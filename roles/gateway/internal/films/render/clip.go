@@ -12,12 +12,15 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/frames"
 )
 
-// encodePart appends a part's frames. The last part adds the whole clip's audio, which so has no joins.
-func (e *encoder) encodePart(ctx context.Context, p part) error {
+// encodePart appends a part's frames. The last part adds the audio that ends with its clip, if any does.
+func (e *encoder) encodePart(ctx context.Context, p part, sound *cut.Clip) error {
 	if err := e.encodeVideo(ctx, p.Clip, p.offset, p.length, e.pictures); err != nil || p.offset+p.length < p.Length {
 		return err
 	}
-	return e.encodeAudio(ctx, p.Clip, e.audio)
+	if sound == nil {
+		return nil
+	}
+	return e.encodeAudio(ctx, sound, e.audio)
 }
 
 // encodeVideo writes count frames of a clip as H.264, from timeline frame clip.Start+first.

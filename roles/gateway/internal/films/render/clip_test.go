@@ -39,7 +39,7 @@ func TestPartsOfAClipJoinUp(t *testing.T) {
 	if got := mediatest.Numbers(t, path); !slices.Equal(got, want) {
 		t.Errorf("the frames are %v, want %v", got, want)
 	}
-	for i := range int(e.sampleAt(clip.Length)) {
+	for i := edgeFade; i < int(e.sampleAt(clip.Length))-edgeFade; i++ {
 		got, want := int(binary.LittleEndian.Uint16(audio.Bytes()[i*bytesPerSample:])), i*(1<<14)/sampleRate
 		if max(got-want, want-got) > 2 {
 			t.Fatalf("sample %d is %d, want %d", i, got, want)

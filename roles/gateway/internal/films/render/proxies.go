@@ -36,6 +36,7 @@ var errNoProxy = cluster.Errorf(cluster.Unavailable, "This file's proxy isn't re
 type proxyKey struct {
 	user    cluster.User
 	content cluster.Ref
+	variant string // "" for the copy that every browser plays
 }
 
 // proxy is a copy of an upload that every browser plays, with the frames that a render would use.
@@ -45,6 +46,7 @@ type proxy struct {
 	place files.Place
 	used  time.Time
 	file  *os.File // nil until it is done
+	peaks []byte   // of a waveform, which has no file
 	size  int64
 }
 
@@ -52,7 +54,11 @@ type proxy struct {
 // state if browsers can play the original. Otherwise it serves the proxy. Both queue one that is missing.
 func (s *Service) ServeProxy(c *web.Call, f files.File) {
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
-	now, p, err := s.proxyOf(c, f)
+	if string(c.QueryArgs().Peek("proxy")) == waveformVariant {
+		s.serveWaveform(c, f)
+		return
+	}
+	now, p, err := s.proxyOf(c, f, "", s.planProxy)
 	switch {
 	case string(c.QueryArgs().Peek("proxy")) == "status" && !errors.Is(err, errNoProxy):
 		if err != nil {
@@ -74,15 +80,15 @@ func (s *Service) ServeProxy(c *web.Call, f files.File) {
 }
 
 // proxyOf returns the status of an upload's proxy and a copy of its entry, and queues it if it is needed.
-func (s *Service) proxyOf(c *web.Call, f files.File) (status, proxy, error) {
-	key := proxyKey{c.User, f.Ref}
+func (s *Service) proxyOf(c *web.Call, f files.File, variant string, plan func(*web.Call, files.File) (*proxy, error)) (status, proxy, error) {
+	key := proxyKey{c.User, f.Ref, variant}
 	s.mu.Lock()
 	known := s.proxies[key] != nil
 	s.mu.Unlock()
 	var p *proxy
 	if !known {
 		var err error
-		if p, err = s.planProxy(c, f); cluster.CodeOf(err) == cluster.Unavailable || errors.Is(err, ffmpeg.ErrBusy) {
+		if p, err = plan(c, f); cluster.CodeOf(err) == cluster.Unavailable || errors.Is(err, ffmpeg.ErrBusy) {
 			return status{}, proxy{}, errNoProxy
 		} else if p == nil {
 			return status{}, proxy{}, err
@@ -97,6 +103,7 @@ func (s *Service) proxyOf(c *web.Call, f files.File) (status, proxy, error) {
 		if err := s.admit(p.job); err != nil {
 			return status{}, proxy{}, err
 		}
+		p.job.wanted = func() bool { return s.sourceExists(key, f.Place) }
 		p.job.queue.add(p.job)
 		s.proxies[key] = p
 	}
@@ -150,7 +157,6 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 		s.evictProxies(p)
 		return nil
 	})
-	p.job.wanted = func() bool { return s.uploadExists(proxyKey{p.job.user, f.Ref}, f.Place) }
 	return p, nil
 }
 
@@ -175,8 +181,8 @@ func (s *Service) proxyTimeline(c *web.Call, f files.File) (*cut.Timeline, error
 	return &cut.Timeline{Rate: clip.Rate, Width: int(math.Round(float64(width) * scale)), Height: int(math.Round(float64(height) * scale)), Clips: []cut.Clip{clip}}, err
 }
 
-func (s *Service) uploadExists(key proxyKey, place files.Place) bool {
-	f, ok := s.cfg.Frames.Media.UserFile(key.user, place.Path()+" [input]")
+func (s *Service) sourceExists(key proxyKey, place files.Place) bool {
+	f, ok := s.cfg.Frames.Media.UserFile(key.user, place.Path()+" ["+string(place.Area)+"]")
 	return ok && f.Ref == key.content
 }
 
@@ -184,7 +190,7 @@ func (s *Service) uploadExists(key proxyKey, place files.Place) bool {
 func (s *Service) evictProxies(keep *proxy) {
 	var keys []proxyKey
 	for key, p := range s.proxies {
-		if p.file != nil && p != keep {
+		if p.size > 0 && p != keep {
 			keys = append(keys, key)
 		}
 	}
@@ -218,7 +224,7 @@ func (s *Service) sweepProxies() {
 	}
 	s.mu.Unlock()
 	for key, place := range places {
-		if s.uploadExists(key, place) {
+		if s.sourceExists(key, place) {
 			continue
 		}
 		s.mu.Lock()

@@ -74,7 +74,7 @@ func TestProxyHasEveryFrameOfItsUpload(t *testing.T) {
 	f.proxy("ann", file, "1", 200)
 	f.uploadFor("ann", "camera.mov", []byte("replaced"))
 	f.service.sweepProxies()
-	if f.service.proxies[proxyKey{"ann", file.Ref}] != nil {
+	if f.service.proxies[proxyKey{"ann", file.Ref, ""}] != nil {
 		t.Error("the proxy of a replaced upload is kept")
 	}
 }
@@ -121,10 +121,10 @@ func TestLeastRecentlyUsedProxiesAreDropped(t *testing.T) {
 		file, err := os.Open(os.DevNull)
 		handlertest.Check(t, err)
 		newest = &proxy{job: &job{}, file: file, size: maxProxyBytes / 2, used: time.Unix(int64(i), 0)}
-		f.service.proxies[proxyKey{"ann", ref}] = newest
+		f.service.proxies[proxyKey{"ann", ref, ""}] = newest
 	}
 	f.service.evictProxies(newest)
-	if kept := f.service.proxies; len(kept) != 2 || kept[proxyKey{"ann", "old"}] != nil {
+	if kept := f.service.proxies; len(kept) != 2 || kept[proxyKey{"ann", "old", ""}] != nil {
 		t.Errorf("kept %v", kept)
 	}
 }

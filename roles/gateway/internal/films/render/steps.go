@@ -56,6 +56,7 @@ func (e *encoder) partsOf(clip *cut.Clip) []part {
 
 // steps returns the work that writes movieName and then calls deliver.
 func (e *encoder) steps(deliver func(context.Context) error) (steps []step) {
+	sounds := e.continuousSounds()
 	for i := range e.Clips {
 		clip := &e.Clips[i]
 		for _, p := range e.partsOf(clip) {
@@ -65,7 +66,7 @@ func (e *encoder) steps(deliver func(context.Context) error) (steps []step) {
 					if err := e.open(); err != nil {
 						return err
 					}
-					if err := e.encodePart(ctx, p); err != nil {
+					if err := e.encodePart(ctx, p, sounds[i]); err != nil {
 						return &clipError{number: i + 1, name: clip.Label(), err: err}
 					}
 					return nil
