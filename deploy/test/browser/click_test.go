@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
@@ -75,6 +76,15 @@ func TestLiveUpdateDoesNotLoseAClick(t *testing.T) {
 	})
 }
 
+// complaints records the failures that the harness reports.
+type complaints struct {
+	testing.TB
+	text string
+}
+
+func (c *complaints) Errorf(format string, args ...any) { c.text += fmt.Sprintf(format, args...) }
+func (c *complaints) Fatalf(format string, args ...any) { c.Errorf(format, args...) }
+
 // The harness's own clicks and keys must not depend on how fast the machine is.
 func TestHarnessInputReachesItsTarget(t *testing.T) {
 	t.Parallel()
@@ -92,12 +102,29 @@ func TestHarnessInputReachesItsTarget(t *testing.T) {
 		(event === "before" ? window : Right).addEventListener("pointerdown", () => document.body.prepend(banner), {capture: true, once: true});
 		return "";
 	})(%q)`
+	for name, change := range map[string]string{
+		"a banner":                `document.body.prepend(Wrong.cloneNode())`,
+		"a banner that has ended": `document.body.prepend(Wrong.cloneNode()); await new Promise(requestAnimationFrame); document.body.firstChild.remove()`,
+		"a redrawn page":          `document.body.replaceChildren(Right.cloneNode(true))`,
+	} {
+		p.Text(fmt.Sprintf(setUp, "during"))
+		failed := &complaints{TB: t}
+		p.In(failed).NothingMoves(name, func() { p.Text(`(async () => {` + change + `; return ""})()`) })
+		if !strings.Contains(failed.text, `button "Right"`) {
+			t.Errorf("after %s, NothingMoves reported %q", name, failed.text)
+		}
+	}
 	for _, moment := range []string{"before", "during"} {
-		for _, click := range []func(){func() { p.Click("^Right$") }, func() { p.ClickOn("#Right", 1) }} {
+		for _, list := range []string{"", "toasts"} {
 			p.Text(fmt.Sprintf(setUp, moment))
-			click()
+			p.Text(fmt.Sprintf("document.body.id = %q", list))
+			failed := &complaints{TB: t}
+			p.In(failed).Click("^Right$")
+			if moved := strings.Contains(failed.text, "moved away"); moved != (list == "") {
+				t.Errorf("with a banner %s the press in the list %q, the harness reported %q", moment, list, failed.text)
+			}
 			if got := p.Text("String(clicks)"); got != "Right" {
-				t.Errorf("with a banner that appears %s the press, the clicks were %q, want Right", moment, got)
+				t.Errorf("with a banner %s the press, the clicks were %q, want Right", moment, got)
 			}
 		}
 	}

@@ -50,6 +50,7 @@ type collector struct {
 	sent     map[network.RequestID]*Request
 	order    []*Request
 	open     map[network.RequestID]cdp.LoaderID // by the page that asked
+	fetches  map[network.RequestID]time.Time    // when each unanswered read by a script began
 	changed  time.Time
 	failures []Failure
 	console  []string
@@ -60,7 +61,7 @@ type collector struct {
 func newCollector(home string) *collector {
 	return &collector{
 		home: home, sent: map[network.RequestID]*Request{}, open: map[network.RequestID]cdp.LoaderID{}, changed: time.Now(),
-		frames: Frames{Types: map[string]int{}},
+		frames: Frames{Types: map[string]int{}}, fetches: map[network.RequestID]time.Time{},
 	}
 }
 
@@ -120,6 +121,9 @@ func (c *collector) request(e *network.EventRequestWillBeSent) {
 	for _, part := range e.Request.PostDataEntries {
 		r.Body += string(part.Bytes)
 	}
+	if e.Type == network.ResourceTypeFetch && r.Method == "GET" {
+		c.fetches[e.RequestID] = time.Now()
+	}
 	c.sent[e.RequestID] = r
 	c.order = append(c.order, r)
 	if !strings.Contains(r.Path, "favicon") { // an icon that the next one replaces is dropped without an event
@@ -143,6 +147,7 @@ func (c *collector) response(e *network.EventResponseReceived) {
 
 func (c *collector) done(id network.RequestID) {
 	delete(c.open, id)
+	delete(c.fetches, id)
 	c.changed = time.Now()
 }
 
@@ -164,6 +169,14 @@ func (c *collector) quiet(spell time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.open) == 0 && time.Since(c.changed) >= spell
+}
+
+// isFetching reports whether a script is waiting for data that it asked for recently.
+func (c *collector) isFetching() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.fetches, func(_ network.RequestID, began time.Time) bool { return time.Since(began) > drawLimit })
+	return len(c.fetches) > 0
 }
 
 // pending lists what is under way.

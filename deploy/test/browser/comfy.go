@@ -321,13 +321,20 @@ func (p *Page) locate(pattern string) (x, y float64) {
 	return p.settledPoint("something to click that says "+pattern, find)
 }
 
-// settledPoint waits until a script returns the same coordinates, as JSON, twice in a row.
+// settledPoint waits until a script returns the same coordinates, as JSON, twice in a row on a page that has finished drawing.
 func (p *Page) settledPoint(what, script string) (x, y float64) {
 	p.t.Helper()
 	var at []float64
+	var found time.Time
 	last := ""
 	p.until(what, func() bool {
 		text := look[string](p, "find "+what, script)
+		if text != "" && found.IsZero() {
+			found = time.Now()
+		}
+		if text != "" && time.Since(found) < drawLimit && !p.isDrawn() {
+			text = ""
+		}
 		still := text == last
 		last = text
 		return still && text != "" && json.Unmarshal([]byte(text), &at) == nil && len(at) == 2

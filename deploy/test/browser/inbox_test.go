@@ -23,7 +23,7 @@ func inboxShows(t *testing.T, p *browser.Page, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		e2e.Until(t, 2*time.Minute, "the inbox shows "+text, func() bool {
-			return strings.Contains(p.Text(`(document.querySelector(".inbox-line:not([hidden])")?.innerText ?? "").replace(/\s+/g, " ")`), text)
+			return strings.Contains(p.Text(`(document.querySelector(".inbox-line")?.innerText ?? "").replace(/\s+/g, " ")`), text)
 		})
 	}
 }
@@ -105,7 +105,7 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	for _, width := range []int64{390, 1440} {
 		p.Screen(width, 900, true)
 		keep(p, fmt.Sprint("inbox-player-open-", width))
-		if problem := overlap(p, ".player :is(.transport, header)"); problem != "" {
+		if problem := overlap(p, ".player :is(.transport, h1)"); problem != "" {
 			t.Errorf("the player's controls at %d px: %s", width, problem)
 		}
 	}
@@ -159,11 +159,12 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	p.Click("^Mark all as read$")
 	inboxShows(t, p, "is asking to view your workspace", "Inbox 1")
 	waitRead(t, ann, 3)
+	p.Click("^Review$")
 	p.Click("^Decline$")
-	inboxShows(t, p, "Paused by the instructor.")
+	p.When(`!document.querySelector(".inbox-review")`)
 	instruct(t, a, "queue", "resume")
 	p.Reload()
-	inboxShows(t, p, "No new messages")
+	wait(p, "#inbox[data-idle]:has(li)")
 	p.Click("^Inbox$")
 	inboxShows(t, p, "Coming over now.")
 	var others struct{ Read []int64 }

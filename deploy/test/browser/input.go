@@ -9,9 +9,13 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
+// mayMove names the only targets that may move by themselves: ComfyUI's own page, and rows of live lists.
+const mayMove = "body:has(#vue-app), #toasts, #inbox[data-open] li, " + // any page
+	".table tbody, .wall, .needs-short" // the dashboard's tables, participants and alerts
+
 // guardClick watches the next press, which is meant for window.located at the given point. If that
 // element has moved away by then, the page sees nothing of the click.
-const guardClick = `((x, y) => {
+const guardClick = `((x, y, mayMove) => {
 	const target = window.located, guard = new AbortController();
 	const moved = () => {
 		const r = target.getBoundingClientRect();
@@ -20,6 +24,7 @@ const guardClick = `((x, y) => {
 	window.clickGuard?.abort();
 	window.clickGuard = guard;
 	if (!target) return false; // another page has loaded
+	const verdict = target.closest(mayMove) ? "exempt" : "moved";
 	let missed = false;
 	for (const type of ["pointerdown", "mousedown", "pointerup", "mouseup", "click", "dblclick"]) {
 		addEventListener(type, (event) => {
@@ -32,24 +37,28 @@ const guardClick = `((x, y) => {
 	window.clickMissed = () => {
 		missed ||= target.matches("a, button") && moved();
 		if (!missed) guard.abort();
-		return missed;
+		return missed ? verdict : "";
 	};
 	return true;
-})(%f, %f)`
+})(%f, %f, %q)`
 
-// click clicks the point that locate returns, and aims again if the element moves away before the
-// button is released, as it does when a message appears above it. locate must set window.located.
+// click clicks the point that locate returns. The test fails if the element moves away before the
+// button is released, unless it is in mayMove. locate must set window.located.
 func (p *Page) click(what string, count int, locate func() (x, y float64)) {
 	p.t.Helper()
 	p.until("a click that lands on "+what, func() bool {
 		x, y := locate()
-		if !look[bool](p, "aim at "+what, fmt.Sprintf(guardClick, x, y)) {
+		if !look[bool](p, "aim at "+what, fmt.Sprintf(guardClick, x, y, mayMove)) {
 			return false
 		}
 		p.do("press "+what, chromedp.MouseEvent(chromedp.MousePressed, x, y, chromedp.ButtonLeft, chromedp.ClickCount(count)))
-		missed := look[bool](p, "check the press on "+what, `!!window.clickMissed?.()`)
+		missed := look[string](p, "check the press on "+what, `window.clickMissed?.() ?? ""`)
 		p.do("release "+what, chromedp.MouseEvent(chromedp.MouseReleased, x, y, chromedp.ButtonLeft, chromedp.ClickCount(count)))
-		return !missed
+		if missed == "moved" {
+			p.Explain()
+			p.t.Fatalf("%s moved away from the pointer at %.0f, %.0f", what, x, y)
+		}
+		return missed == ""
 	})
 }
 

@@ -7,6 +7,7 @@
  * @property {(typed: string) => unknown} [press] May be async. An error that it throws is shown in the item.
  * @property {string} [href] Makes the action a link.
  * @property {string} [target]
+ * @property {string} [download]
  */
 
 /**
@@ -60,12 +61,12 @@ export class Inbox {
   #toggle = element(
     "button",
     { type: "button", className: "inbox-toggle", onclick: () => this.#expand(!this.#open) },
-    "Inbox",
+    element("span", { className: "wide" }, "Inbox"),
     this.#count,
   );
   #readAll = element("button", { type: "button", className: "inbox-read-all", onclick: () => this.#markAllRead() }, "Mark all as read");
-  #empty = element("p", { className: "inbox-empty" }, "No new messages");
-  #line = element("div", { className: "inbox-line", hidden: true }, this.#empty, this.#list, this.#labels, this.#readAll, this.#toggle);
+  #empty = element("p", { className: "inbox-empty" }, "No messages");
+  #line = element("div", { className: "inbox-line" }, this.#toggle, this.#empty, this.#list, this.#labels, this.#readAll);
   #announcer = element("div", { className: "inbox-announcer", ariaLive: "polite" });
   #clock;
   #changed;
@@ -75,8 +76,9 @@ export class Inbox {
   /**
    * @param {(ms: number) => string} clock Formats a time of day.
    * @param {() => void} changed Called after an action, so that the caller shows its items again.
+   * @param {Element} [headerIcon] Makes it part of a header, where its size is fixed and the list opens over the page.
    */
-  constructor(clock, changed) {
+  constructor(clock, changed, headerIcon) {
     this.#clock = clock;
     this.#changed = changed;
     this.#toggle.setAttribute("aria-controls", this.#list.id);
@@ -86,6 +88,13 @@ export class Inbox {
       event.preventDefault();
       this.#expand(false);
     });
+    if (headerIcon) {
+      this.node.className = "in-header";
+      this.#toggle.prepend(headerIcon);
+      for (const type of ["pointerdown", "focusin"])
+        addEventListener(type, (event) => this.#open && !event.composedPath().includes(this.node) && this.#expand(false, false));
+    }
+    this.#layOut();
   }
 
   /**
@@ -93,6 +102,7 @@ export class Inbox {
    * @param {Item[]} items
    */
   show(items) {
+    if (this.#items?.length && !items.length) this.#open = false;
     const hadFocus = this.node.contains(document.activeElement),
       previous = this.#rows;
     this.#rows = new Map(
@@ -118,10 +128,10 @@ export class Inbox {
   }
 
   /** @param {boolean} open */
-  #expand(open) {
+  #expand(open, focus = true) {
     this.#open = open;
     this.#layOut();
-    this.#toggle.focus();
+    if (focus) this.#toggle.focus();
   }
 
   #markAllRead() {
@@ -134,14 +144,12 @@ export class Inbox {
       [first, ...rest] = items,
       unread = items.filter(isUnread).length;
     const idle = !first || Boolean(first.read);
-    this.#open &&= items.length > 0;
-    this.#line.hidden = !first;
     this.#line.dataset.inboxTone = this.#open || !first ? "none" : toneOf(first);
     this.node.toggleAttribute("data-open", this.#open);
     this.node.toggleAttribute("data-idle", idle && !this.#open);
-    this.#list.hidden = idle && !this.#open;
+    this.#list.hidden = this.#open ? !first : idle;
     this.#list.tabIndex = this.#open ? 0 : -1; // it scrolls
-    this.#empty.hidden = !this.#list.hidden;
+    this.#empty.hidden = !this.#open || Boolean(first);
     this.#list.querySelectorAll("li").forEach((row, i) => (row.hidden = i > 0 && !this.#open));
     this.#readAll.hidden = !this.#open || !items.some((item) => item.markRead);
     this.#count.textContent = unread ? String(unread) : "";
@@ -187,10 +195,11 @@ export class Inbox {
         this.#changed();
       } catch (failure) {
         error.textContent = failure.message;
+        this.#expand(true, false);
       }
     };
-    const actions = (item.buttons ?? []).map(({ words, press, href, target = "" }) =>
-      href ? element("a", { href, target }, words) : element("button", { type: "button", onclick: () => run(press) }, words),
+    const actions = (item.buttons ?? []).map(({ words, press, ...link }) =>
+      link.href ? element("a", link, words) : element("button", { type: "button", onclick: () => run(press) }, words),
     );
     if (item.markRead)
       actions.push(
@@ -198,6 +207,9 @@ export class Inbox {
       );
     field?.addEventListener("keydown", (event) => event.key === "Enter" && event.keyCode !== 229 && actions[0].click()); // 229: composing
     const onclick = () => this.#open || !getSelection()?.isCollapsed || this.#expand(true); // the line may have cut the text short
+    // A header has no room for the whole question, and nobody should agree to half of one.
+    if (item.urgent && !item.blocking)
+      actions.push(element("button", { type: "button", className: "inbox-review", onclick: () => this.#expand(true) }, "Review"));
     const row = element(
       "li",
       {},

@@ -18,7 +18,7 @@
  * @property {number[]} read The times of the items that the participant has read, on any device.
  * @property {string} [my_shares_version] Empty while the participant has no shares.
  * @property {string} [shares_version] Only used with an older gateway, which lacks my_shares_version.
- * @property {{read_only?: boolean}} [course]
+ * @property {{title?: string, read_only?: boolean, last_day?: string}} [course]
  * @property {string} user
  * @property {{kind: string, name: string, at: number}[]} [lost] The latest of the lost files.
  * @property {number} [lost_count]

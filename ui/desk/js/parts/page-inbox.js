@@ -1,8 +1,9 @@
-// Connects the inbox to the desk's pages, and adds what the queue and the storage limit say.
+// Connects the inbox to the desk's pages, and adds what the course, the queue and the storage limit say.
+import { calendarDay, isoDate, zoneNote } from "../../../assets/js/zone.js";
 import { get, listen, monitorServer, post } from "./gate.js";
 import { Inbox } from "./inbox.js";
 import { ClassMessages } from "./messages.js";
-import { shot, store } from "./dom.js";
+import { icon, shot, store } from "./dom.js";
 import { clock, size } from "./words.js";
 
 /** @typedef {import("./inbox.js").Item} Item */
@@ -21,7 +22,7 @@ let state = null;
 /** @type {import("../../../assets/js/watchdog.js").ServerMonitor | undefined} */
 let monitor;
 
-const inbox = new Inbox(clock, draw);
+const inbox = new Inbox(clock, draw, icon("inbox"));
 const messages = new ClassMessages({
   request: (path, body) => (body === undefined ? get(`..${path}`) : post(`..${path}`, body)),
   changed: draw,
@@ -88,8 +89,27 @@ function conditionItems() {
   return items;
 }
 
+/** @returns {Item[]} The course's title and time zone, which have the slot when nothing else needs it, and the course's end. */
+function courseItems() {
+  const { title, read_only: hasEnded, last_day: lastDay } = state?.course ?? {},
+    zone = zoneNote() && `Times are in ${zoneNote()}.`;
+  const about = title || zone ? [{ key: "course", at: 0, status: true, lead: title, text: zone }] : [];
+  if (!hasEnded) return about;
+  const until =
+    lastDay < isoDate(Date.now()) ? "until it's archived, which could be at any time" : `until the end of ${calendarDay(lastDay)}`;
+  const ended = {
+    key: "ended",
+    urgent: true,
+    blocking: true,
+    lead: `${title || "This course"} has ended.`,
+    text: `You can view and download your work ${until}. You can't run jobs, upload or make changes.`,
+    buttons: [{ words: "Download all my work", href: "takes/home.zip", download: "" }],
+  };
+  return [ended, ...about];
+}
+
 function draw() {
-  if (state || monitor?.down) inbox.show([...messages.items(), ...conditionItems()]);
+  if (state || monitor?.down) inbox.show([...messages.items(), ...conditionItems(), ...courseItems()]);
 }
 
 /** @param {import("./messages.js").ClassState} next */
@@ -106,7 +126,7 @@ export function showConditions(known) {
 }
 
 /**
- * Returns the inbox's element, and keeps its height in --inbox-height for whatever sticks below it.
+ * Returns the inbox's element: the header's message slot and its Inbox button.
  * @param {boolean} checkQueue False for a page that loads the queue itself and calls showConditions.
  * @returns {HTMLElement}
  */
@@ -140,6 +160,5 @@ export function startInbox(checkQueue) {
     false,
   );
   document.addEventListener("visibilitychange", checkSoon);
-  new ResizeObserver(() => document.body.style.setProperty("--inbox-height", `${inbox.node.offsetHeight}px`)).observe(inbox.node);
   return inbox.node;
 }

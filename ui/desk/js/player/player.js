@@ -80,7 +80,7 @@ class Player {
     this.comments?.show(null);
     for (const one of this.media.values()) one.drop();
     document.body.append(this.toasts);
-    if (this.inbox) $("#top").after(this.inbox);
+    if (this.inbox) $("#hand").before(this.inbox);
     this.box.remove();
     this.how.closed(this.a);
   }
