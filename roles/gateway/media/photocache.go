@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
 )
 
 // Limits of the cache of converted photos.
@@ -41,6 +42,7 @@ type cachedPhoto struct {
 type photoCache struct {
 	dir      string
 	files    func(func(*files.Table))
+	quotas   *quota.Book
 	maxBytes int64
 
 	mu      sync.Mutex
@@ -63,7 +65,7 @@ func (c *photoCache) open(ctx context.Context, key photoKey, place files.Place, 
 	select {
 	case p.converting <- struct{}{}:
 		if p.file == nil {
-			err = c.fill(p, convert)
+			err = c.fill(key.user, p, convert)
 		}
 		<-p.converting
 	case <-ctx.Done():
@@ -76,7 +78,19 @@ func (c *photoCache) open(ctx context.Context, key photoKey, place files.Place, 
 	return io.NewSectionReader(p.file, 0, p.size), release, nil
 }
 
-func (c *photoCache) fill(p *cachedPhoto, convert func(io.Writer) error) error {
+// checkSpace applies the disk guard to bytes that are already written. They don't count towards a storage limit.
+func (c *photoCache) checkSpace(user cluster.User, written int64) error {
+	if c.quotas == nil {
+		return nil
+	}
+	return c.quotas.Of(user).SpaceFor(quota.Upload{Bytes: written, Written: written, Document: true})
+}
+
+func (c *photoCache) fill(user cluster.User, p *cachedPhoto, convert func(io.Writer) error) error {
+	c.evict(c.maxBytes)
+	if err := c.checkSpace(user, 0); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
@@ -96,11 +110,19 @@ func (c *photoCache) fill(p *cachedPhoto, convert func(io.Writer) error) error {
 }
 
 // evict drops the idle entries whose originals were deleted or replaced, and the oldest that don't fit in room bytes.
+// It drops all idle entries if the disk guard would refuse an upload of their size.
 func (c *photoCache) evict(room int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	newestFirst := func(a, b photoKey) int { return c.entries[b].used.Compare(c.entries[a].used) }
-	for i, key := range slices.SortedFunc(maps.Keys(c.entries), newestFirst) {
+	keys, total := slices.SortedFunc(maps.Keys(c.entries), newestFirst), int64(0)
+	for _, p := range c.entries {
+		total += p.size
+	}
+	if total > 0 && c.checkSpace(keys[0].user, total) != nil {
+		room = 0
+	}
+	for i, key := range keys {
 		p := c.entries[key]
 		var original files.File
 		c.files(func(t *files.Table) { original, _ = t.File(key.user, p.place) })

@@ -6,16 +6,26 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
 )
 
 func TestPhotoCache(t *testing.T) {
 	w := handlertest.New(t)
-	cache := New(Config{Files: w.Tables.Files, Blobs: w.Blobs, TempDir: t.TempDir()}).photos
+	free := int64(100)
+	guard := quota.New(quota.Config{Now: time.Now, Admit: func(_ cluster.User, up quota.Upload) error {
+		if up.Bytes > free {
+			return syscall.ENOSPC
+		}
+		return nil
+	}})
+	cache := New(Config{Quotas: guard, Files: w.Tables.Files, Blobs: w.Blobs, TempDir: t.TempDir()}).photos
 	cache.maxBytes = 12 // two conversions
 	upload := func(user cluster.User, name, content string) files.File {
 		f := files.File{Place: files.PlaceOf(files.Input, name), Ref: w.Store([]byte(content))}
@@ -69,4 +79,15 @@ func TestPhotoCache(t *testing.T) {
 	expect("replacing", 0, 1)
 	w.Commit(&files.Remove{User: "ann", Files: []files.Picked{{Place: second.Place, Ref: second.Ref}}})
 	expect("deleting", 0, 0)
+
+	third := upload("ann", "c.heic", "four")
+	use("ann", third)
+	free = 5
+	expect("the disk filling up", 1, 0)
+	use("ann", third)
+	expect("a use on a nearly full disk", 1, 0)
+	free = -1
+	if _, _, err := cache.open(t.Context(), photoKey{"ann", third.Ref, ""}, third.Place, nil); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("a full disk gives %v", err)
+	}
 }

@@ -61,7 +61,7 @@ type Config struct {
 // New makes a Store. Expire must run for old files to go.
 func New(cfg Config) *Store {
 	open := func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return cfg.Blobs.Open(ctx, ref) }
-	photos := &photoCache{dir: cmp.Or(cfg.TempDir, os.TempDir()), files: cfg.Files, maxBytes: maxPhotoBytes, entries: map[photoKey]*cachedPhoto{}}
+	photos := &photoCache{dir: cmp.Or(cfg.TempDir, os.TempDir()), files: cfg.Files, quotas: cfg.Quotas, maxBytes: maxPhotoBytes, entries: map[photoKey]*cachedPhoto{}}
 	return &Store{cfg: cfg, photos: photos, clips: clipinfo.New(open), prober: clipinfo.NewProber(cmp.Or(cfg.Runner, ffmpeg.New(cfg.Blobs)))}
 }
 
