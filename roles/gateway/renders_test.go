@@ -110,3 +110,25 @@ func TestRestoreThatCannotHappenIsReported(t *testing.T) {
 	add("new")
 	w.post(ann, "/workshop/takes/restore", idList(id)).want(t, 409)
 }
+
+func TestDownloadAllHasTheNewestRenderInItsFilmsFolder(t *testing.T) {
+	w, _ := openWithCut(t)
+	const path = "Films/Untitled film/Untitled film.mp4"
+	render := func() (id, content string) {
+		w.post(ann, "/workshop/cut/render", "{}").want(t, 200)
+		return w.awaitRender("").Take, w.carried(ann, "")[path]
+	}
+	_, first := render()
+	id, second := render()
+	w.post(ann, "/workshop/takes/mark", `{"ids":["`+id+`"],"mark":"reject"}`).want(t, 200)
+	all := w.carried(ann, "")
+	if first == "" || second == "" || second == first || all[path] != first {
+		t.Errorf("the film's folder had %d, %d and, after rejecting the second render, %d bytes", len(first), len(second), len(all[path]))
+	}
+	for name, content := range all {
+		if strings.HasPrefix(name, "Takes/Rendered cuts/") && content == first {
+			return
+		}
+	}
+	t.Error("the render is missing from its released path")
+}

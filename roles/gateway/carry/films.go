@@ -20,6 +20,7 @@ const filmsDir = "Films/"
 type exportedFilm struct {
 	cut.Export
 	cutErr error
+	render *packed // the newest that isn't rejected, or nil
 }
 
 // films returns the caller's films, the deleted ones last, and gives each take its film and shot number.
@@ -55,7 +56,13 @@ func (k *Carrier) films(c *web.Call, list []packed) (out []exportedFilm, _ error
 			}
 			shot.Prompt = cmp.Or(shot.Prompt, prompt)
 		}
-		out = append(out, exportedFilm{e, cutErr})
+		exported := exportedFilm{Export: e, cutErr: cutErr}
+		for _, p := range takesOf[film.RendersShot(f.ID)] {
+			if p.Mark != "reject" && !p.Absent && (exported.render == nil || p.File.Created > exported.render.File.Created) {
+				exported.render = p
+			}
+		}
+		out = append(out, exported)
 	}
 	return out, err
 }
@@ -67,6 +74,9 @@ func (k *Carrier) filmFiles(ctx context.Context, c *web.Call, films []exportedFi
 		folder := parcel.Name(f.Film.Title)
 		folder = filmsDir + folder + folders.suffix(folder, "") + "/"
 		out = append(out, written(folder+"Shots.csv", at, f.Film.CSV()))
+		if f.render != nil {
+			out = append(out, k.stored(c.Life, folder+parcel.Name(f.Film.Title+".mp4"), f.render.File))
+		}
 		if f.cutErr != nil {
 			out = append(out, written(folder+"Cut not included.txt", at, []byte("One of this cut's files couldn't be read. Download again later.\n")))
 		}

@@ -104,6 +104,9 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 		media = append(media, k.stored(life, comfyui+in.paths[at], in.packed[at]))
 	}
 	out = append(out, k.withoutMissing(ctx, media, missing)...)
+	for i := range list {
+		_, list[i].Absent = missing[list[i].Path]
+	}
 	films, err := k.films(c, list)
 	if all && len(films) > 0 {
 		var folders []parcel.File
@@ -114,9 +117,6 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 		missing[filmsDir] = false // unavailable, rather than lost
 	}
 	out = append(out, missing.report(newest)...)
-	for i := range list {
-		_, list[i].Absent = missing[list[i].Path]
-	}
 	known := k.cfg.Catalogue()
 	model := func(name string) catalogue.Model { return known.Loaded(c.User, name) }
 	zone := c.TimeZone.Or(time.UTC)
