@@ -13,6 +13,9 @@ const maxChecked = 32 << 20
 // KindByContent corrects the kind that takes.KindOf gives an upload. misnamed means that browsers and ComfyUI, which
 // go by its name, would misread it. It never waits for another server or the bucket.
 func (m *Store) KindByContent(ctx context.Context, f files.File, byName string) (kind string, misnamed bool) {
+	if m.clips.Known(f.Ref).Kind == mediafile.KindAudio { // This also covers the files that aren't opened here.
+		return "sound", byName != "sound"
+	}
 	isUnknown := byName == "other"
 	if f.Place.Area != files.Input || !isUnknown && f.Size > maxChecked {
 		return byName, false
@@ -26,7 +29,7 @@ func (m *Store) KindByContent(ctx context.Context, f files.File, byName string) 
 		kind = "picture"
 	case d.Kind == mediafile.KindVideo && byName != "sound": // Cover art can be a video track.
 		kind = "film"
-	case d.Kind == mediafile.KindAudio && byName != "film":
+	case d.Kind == mediafile.KindAudio:
 		kind = "sound"
 	}
 	return kind, kind != byName || d.IsHEIF() && !isHEIF(f.Place.Name)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 const (
@@ -56,7 +57,14 @@ type Soundtrack struct {
 	FadeIn, FadeOut int64   // frames; linear, and never overlapping
 }
 
-func (s *source) isSound() bool { return s.unnamedSound || takes.KindOf(s.file.Place.Name) == "sound" }
+// isSound reports whether a file can be the soundtrack. One that can't be read now isn't ruled out.
+func (l *library) isSound(ctx context.Context, src *source) bool {
+	if takes.KindOf(src.file.Place.Name) == "sound" { // Cover art can be a video track.
+		return true
+	}
+	d, err := l.describe(ctx, src.file)
+	return err != nil || d.Kind == mediafile.KindAudio
+}
 
 // applyFinish adds the fades and the soundtrack to a timeline whose clips are placed.
 func (l *library) applyFinish(ctx context.Context, t *Timeline, f finish) {
@@ -76,7 +84,7 @@ func (l *library) applyFinish(ctx context.Context, t *Timeline, f finish) {
 	}
 	saved, offset := *f.Soundtrack, frames(f.Soundtrack.Offset)
 	c := Clip{Name: saved.Name, Rate: t.Rate, Start: max(0, offset), In: max(0, -offset), Gap: true}
-	if src := l.sources[saved.ID]; src != nil && src.isSound() {
+	if src := l.sources[saved.ID]; src != nil && l.isSound(ctx, src) {
 		d, err := l.describe(ctx, src.file)
 		c.Name, c.File, c.Description, c.Gap, c.unreadable = oneLine(src.name), src.file, d, false, err != nil
 		if c.Take = saved.ID; src.take == nil {

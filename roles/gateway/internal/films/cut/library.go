@@ -29,8 +29,6 @@ type source struct {
 	take      *takes.Take // nil for an upload
 	shot      string      // the take's shot ID
 	finalOf   string      // the ID of the draft that it is the newest overnight final of
-
-	unnamedSound bool // an audio upload without a familiar extension
 }
 
 // library holds one participant's takes and uploads at one moment.
@@ -64,10 +62,6 @@ func (s *Service) libraryOf(c *web.Call, filmID string) *library {
 	for _, f := range s.Media.Uploads(c.User) {
 		id := sourceID(&f)
 		lib.sources[id] = &source{id: id, name: f.Place.Name, file: f}
-		if kind := takes.KindOf(f.Place.Name); kind == "other" {
-			kind, _ = s.Media.KindByContent(c.Life, f, kind)
-			lib.sources[id].unnamedSound = kind == "sound"
-		}
 	}
 	return lib
 }
@@ -119,6 +113,8 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 	s := shot{ID: id, Name: oneLine(src.name), Shot: src.shot, Frames: d.Frames, Out: d.Frames, Rate: d.Rate, Variable: d.Variable}
 	s.Width, s.Height = d.DisplaySize()
 	switch {
+	case d.Kind == mediafile.KindAudio:
+		return refuse("It has sound but no picture. Use it as the soundtrack.")
 	case d.IsHEIF() && !d.NeedsConversion() && src.file.Proxies.Proxy == "":
 		return refuse("The server can't read this AVIF or HEIC image, which may be too large, HDR or animated. Save it as PNG or JPEG first.")
 	case d.Kind == mediafile.KindImage:

@@ -136,7 +136,7 @@ func (s *Service) Get(c *web.Call) {
 		if src.take != nil {
 			view.ShotTitle, view.Number = src.shotTitle, src.take.Number
 		}
-		if src.isSound() {
+		if view.Kind == "sound" || t.Soundtrack != nil && t.Soundtrack.File.Place == f.Place {
 			out.Sounds = append(out.Sounds, view)
 		}
 		if used[src.id] || (view.Kind == "film" || view.Kind == "picture") && (src.take == nil || src.take.Sequence == nil) {
@@ -209,7 +209,7 @@ func (s *Service) save(c *web.Call, r *saveRequest) (saveResult, error) {
 		return saveResult{}, err
 	}
 	if d.Soundtrack != nil {
-		if src := lib.sources[d.Soundtrack.ID]; src != nil && !src.isSound() {
+		if src := lib.sources[d.Soundtrack.ID]; src != nil && !lib.isSound(c, src) {
 			return saveResult{}, cluster.Errorf(cluster.Invalid, "%s isn't an audio file. Use a WAV, MP3, M4A, FLAC or Ogg file as the soundtrack.", src.name)
 		}
 	}

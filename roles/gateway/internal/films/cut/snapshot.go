@@ -55,7 +55,6 @@ func (s *Service) FromSnapshot(ctx context.Context, u cluster.User, filmID strin
 	for _, f := range own {
 		if id := sourceID(&f); saved.Names[id] != "" {
 			lib.sources[id] = &source{id: id, name: oneLine(saved.Names[id]), file: media.WithoutLostProxies(s.Blobs, f)}
-			lib.sources[id].unnamedSound = saved.Soundtrack != nil && saved.Soundtrack.ID == id
 		}
 	}
 	d := saved.document

@@ -57,6 +57,12 @@ func (c *Cache) Describe(ctx context.Context, f files.File) (mediafile.Descripti
 	return d, err
 }
 
+// Known returns a blob's description if Describe has cached it, and otherwise the zero value.
+func (c *Cache) Known(ref cluster.Ref) mediafile.Description {
+	d, _ := c.whole.known.Get(ref)
+	return d
+}
+
 // Header describes a blob without scanning it.
 func (c *Cache) Header(ctx context.Context, ref cluster.Ref) (mediafile.Description, error) {
 	return c.headers.load(ctx, ref)
