@@ -197,7 +197,8 @@ export class BarView {
     const fill = (/** @type {HTMLElement} */ parent, /** @type {any[]} */ ...nodes) => parent.replaceChildren(...nodes.filter(Boolean));
     fill(this.more, advice, batch?.values, el("div.settings", others), ...moreFiles.map(({ node }) => node), this.#rateNote);
     fill(this.#delivered, format?.sizeNote, format?.lengthNote);
-    fill(this.#notes, prompts[0]?.node.querySelector("[role=status]"), this.#note);
+    const fileWarnings = [...files, ...moreFiles].map(({ warning }) => warning);
+    fill(this.#notes, prompts[0]?.node.querySelector("[role=status]"), ...fileWarnings, this.#note);
     this.#moreButton.hidden = !mode && !others.length && !moreFiles.length;
     this.#referencesButton.hidden = Boolean(mode);
     this.#template.toggleAttribute("disabled", Boolean(mode));

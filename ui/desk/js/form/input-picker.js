@@ -3,6 +3,7 @@ import { Crop } from "./crop.js";
 import { button, el, icon } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { send } from "../parts/send.js";
+import { head } from "../player/head.js";
 import { frameAt, still } from "../player/still.js";
 import { isTitleCard, title, valueOf } from "../parts/take-names.js";
 
@@ -100,6 +101,8 @@ export class InputPicker {
   /** The aspect ratio of the chosen image, once it is known. */
   ratio = NaN;
   preview = el("div.preview");
+  /** The form shows this even while the picker is closed. */
+  warning = el("p", { role: "status" });
   /** @type {Promise<boolean>} Resolves when no upload is pending, to whether the last one arrived. */
   #ready = Promise.resolve(true);
   #crop = new Crop((position) => {
@@ -187,6 +190,14 @@ export class InputPicker {
     this.#name.textContent = input?.label ?? `${this.inputs.length ? "Choose or upload" : "Upload"} ${this.kind.noun}.`;
     this.toggle.textContent = input ? "Change" : "Choose";
     this.#remove.hidden = !input || !this.field.optional;
+    this.#warnOfHDR(input);
+  }
+
+  /** @param {Input | undefined} input ComfyUI loads a video without tone mapping. */
+  async #warnOfHDR(input) {
+    this.warning.textContent = "";
+    if (this.field.kind !== "video" || !input?.media || !(await head(input.media)).hdr || this.chosen !== input) return;
+    this.warning.textContent = `${input.label} is HDR, so the workflow will see washed-out colours. Use an SDR (Rec. 709) copy, or a render from Cut.`;
   }
 
   /** @type {(input: Input | undefined) => Promise<boolean>} Like show, for the participant's own choice. */

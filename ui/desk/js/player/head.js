@@ -9,10 +9,13 @@ import { address } from "../parts/file.js";
  * @property {number} [start] The time of the first frame, in seconds.
  * @property {string} [codec]
  * @property {number} [bits]
+ * @property {boolean} [hdr]
  * @property {number} [width] Of a clip as it is displayed, like its height.
  * @property {number} [height]
  * @property {number[]} [pixels] The stored width and height.
  */
+
+const hdrTransfers = [16, 18]; // PQ and HLG, as ITU-T H.273 numbers them
 
 /** @type {Map<string, Promise<FileInfo>>} */
 const known = new Map();
@@ -38,7 +41,7 @@ async function read(take) {
     await response.body?.cancel(); // during an upgrade, an older server sends the whole file
     throw new Error("no description");
   }
-  const { rate, frames, seconds, start, codec, bits, width, height, pixel_aspect: aspect, rotation } = await response.json();
+  const { rate, frames, seconds, start, codec, bits, colour, width, height, pixel_aspect: aspect, rotation } = await response.json();
   const across = aspect ? Math.round((width * aspect.num) / aspect.den) : width;
   const displayed = frames && width && (rotation % 180 ? { width: height, height: across } : { width: across, height });
   return {
@@ -48,6 +51,7 @@ async function read(take) {
     start,
     codec,
     bits,
+    hdr: hdrTransfers.includes(colour?.transfer),
     pixels: width && [width, height],
     ...displayed,
   };
