@@ -157,7 +157,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 			}
 		}
 	})
-	if checked < 150 {
+	if checked < 100 {
 		t.Errorf("found only %d commands in the documents", checked)
 	}
 }

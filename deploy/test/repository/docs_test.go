@@ -79,9 +79,6 @@ func TestDocumentsNameRealFiles(t *testing.T) {
 	source := regexp.MustCompile("`([a-z][a-zA-Z0-9_/-]*/[a-zA-Z0-9_-]+\\.(?:go|js))`")
 	named := 0
 	for path, text := range documents(t) {
-		if strings.HasSuffix(path, "progress.md") {
-			continue // it tells of what was
-		}
 		for _, m := range source.FindAllStringSubmatch(text, -1) {
 			named++
 			_, fromRoot := os.Stat(filepath.Join(root, m[1]))
