@@ -23,7 +23,6 @@ package ui
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -53,17 +52,6 @@ type Source interface {
 // Room is what a part of the workshop answers on the page: handlers by "METHOD /api/NAME".
 // Who asks is checked before; another site's page cannot.
 type Room map[string]http.HandlerFunc
-
-// Handler serves the dashboard at the root of whatever prefix was stripped.
-// Who asks is in the request's context, see cluster.ActedBy; their name stands
-// in the audit. A room's route replaces a built-in one with the same pattern.
-func Handler(src Source, rooms ...Room) http.Handler {
-	own := SourceRoutes(src)
-	for _, room := range rooms {
-		maps.Copy(own, room)
-	}
-	return own.Handler()
-}
 
 // Handler serves the dashboard's files and these routes, without the built-in ones.
 func (room Room) Handler() http.Handler {

@@ -52,15 +52,6 @@ type API struct {
 	Sign     *signin.SignIn               // nil on a node that holds no table
 }
 
-// New answers for a node, and for what its dashboard shows.
-func New(cfg *config.Config, n *node.Node, source ui.Source) *API {
-	a := &API{cfg: cfg, node: n, source: source, archives: archiveReview{busy: make(chan struct{}, 1)}}
-	if n != nil {
-		a.Address = publicaddress.Member{Key: n.Key}
-	}
-	return a
-}
-
 // Services are the parts of a running agent that the API uses.
 type Services struct {
 	Site     *site.Site
@@ -72,7 +63,7 @@ type Services struct {
 	Left     chan<- struct{}                  // the API closes it when the node has left the workshop
 }
 
-// NewWith returns a complete API. New leaves the exported fields to its caller.
+// NewWith returns a complete API.
 func NewWith(actions *Actions, source ui.Source, with Services) *API {
 	return &API{
 		cfg: actions.cfg, node: actions.node, Sign: actions.sign, Door: actions.address, source: source, guard: with.Guard, manager: with.Backups,

@@ -11,7 +11,8 @@ import (
 	"github.com/ahelme/comfyume/cluster/hub"
 )
 
-// NewConnected is New with the Hugging Face, Civitai and model bucket connections, which downloads then use.
+// NewConnected adds the model verbs to a node. Downloads use the Hugging Face, Civitai and model bucket
+// connections. On a core node Run must run too.
 func NewConnected(cfg *config.Config, n *node.Node, service *connections.Service) *Models {
 	m := newModels(cfg, n, modelbucket.New(service))
 	names := map[hub.Service]string{hub.HuggingFace: "huggingface", hub.Civitai: "civitai"}

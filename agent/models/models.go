@@ -53,9 +53,6 @@ type Models struct {
 	signed  map[hub.Link]*signedLink
 }
 
-// New adds the verbs to a node. On a core node Run must run too.
-func New(cfg *config.Config, n *node.Node) *Models { return newModels(cfg, n, nil) }
-
 func newModels(cfg *config.Config, n *node.Node, bucket *modelbucket.Source) *Models {
 	m := &Models{node: n, bucket: bucket, log: cfg.Logger.With("component", "models"), signed: map[hub.Link]*signedLink{}}
 	m.settings = hub.Accounts{

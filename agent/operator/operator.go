@@ -98,11 +98,6 @@ type Services struct {
 	VerdaTransport http.RoundTripper
 }
 
-// New is NewWith without any Services.
-func New(cfg *config.Config, n *node.Node, models func(context.Context, status.ModelAction) (status.Models, error)) *Operator {
-	return NewWith(cfg, n, models, Services{})
-}
-
 // NewWith adds the verbs to a node. On a core node Run must run too.
 func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, status.ModelAction) (status.Models, error), with Services) *Operator {
 	o := &Operator{node: n, log: cfg.Logger.With("component", "operator"), heard: map[cluster.NodeID]heard{}, patience: cfg.DeadManAfter}

@@ -39,10 +39,7 @@ type Pictures struct {
 // verb asks a gateway for what a page of another node wants.
 const verb peer.Verb = "pictures"
 
-// New returns what a node shows, and answers other nodes.
-func New(n *node.Node) *Pictures { return NewWith(n, nil) }
-
-// NewWith is New with shared takes.
+// NewWith returns the previews, results and shared takes that a node shows, and answers other nodes.
 func NewWith(n *node.Node, shared *review.Service) *Pictures {
 	p := &Pictures{Shared: shared, node: n, said: map[cluster.User]preview{}}
 	if n.Core != nil {

@@ -26,7 +26,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/passphrase"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // Config of a Roster.
@@ -45,9 +44,6 @@ type Roster struct {
 	cfg    Config
 	adding sync.Mutex // keeps two lists from claiming the same unused account
 }
-
-// New is what the page and the command line ask.
-func New(cfg Config) ui.Room { return Operations(cfg).Room() }
 
 // Operations returns those for participants' and assistants' accounts.
 func Operations(cfg Config) api.Table {

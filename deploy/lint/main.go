@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"go/token"
 	"os"
+	"strings"
 
 	"github.com/gordonklaus/ineffassign/pkg/ineffassign"
 	"github.com/mgechev/revive/lint"
@@ -42,12 +43,29 @@ func main() {
 	all := append(vet.Suite, wrapping, logging, ineffassign.Analyzer, revive, unusedCode, uncheckedErrors)
 	for _, of := range [][]*checks.Analyzer{staticcheck.Analyzers, simple.Analyzers, stylecheck.Analyzers} {
 		for _, a := range of {
-			if !a.Doc.NonDefault {
+			if a.Analyzer.Name == "SA1019" {
+				all = append(all, allowReleasedInTests(*a.Analyzer))
+			} else if !a.Doc.NonDefault {
 				all = append(all, a.Analyzer)
 			}
 		}
 	}
 	unitchecker.Main(all...)
+}
+
+// allowReleasedInTests lets tests call our superseded constructors, which must keep working.
+func allowReleasedInTests(deprecations analysis.Analyzer) *analysis.Analyzer {
+	run := deprecations.Run
+	deprecations.Run = func(pass *analysis.Pass) (any, error) {
+		filtered := *pass
+		filtered.Report = func(d analysis.Diagnostic) {
+			if !strings.HasSuffix(pass.Fset.Position(d.Pos).Filename, "_test.go") || !strings.Contains(d.Message, "The agent uses") {
+				pass.Report(d)
+			}
+		}
+		return run(&filtered)
+	}
+	return &deprecations
 }
 
 // ofOthers tells whether the package that the file describes is a dependency: of those only
