@@ -71,7 +71,7 @@ func TestResultsOfGoTest(t *testing.T) {
 		passes bool
 		want   []string
 	}{
-		{"skips", sample("Passes|Optional|Skips"), true, []string{" tests=2 | isolation leaks=0\n", "not run (1): optional: needs root\n", "not run (1): no ffmpeg\n", " s  TestPasses\n"}},
+		{"skips", sample("Passes|Optional|Skips"), true, []string{" tests=2 | isolation leaks=0\n", "not run (1): optional: needs root\n", "not run (1): no ffmpeg\n", " s  TestPasses\n", "\nTests: 2 passed, 0 failed. Stages: 1 passed, 0 failed.\n"}},
 		{"optional skip", strict("Passes|Optional"), true, []string{" tests=1 "}},
 		{"required skip", strict("Passes|Skips"), false, []string{"because a test was skipped: no ffmpeg"}},
 		{"only skips", strict("Optional"), false, []string{"because no test passed"}},

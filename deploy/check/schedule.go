@@ -63,10 +63,11 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 		return err
 	}
 	var (
-		mu             sync.Mutex
-		passed, failed int
-		timings        []timing
-		printErr       error
+		mu                       sync.Mutex
+		passed, failed           int // stages
+		passedTests, failedTests int
+		timings                  []timing
+		printErr                 error
 	)
 	show := func(text string) {
 		mu.Lock()
@@ -75,7 +76,7 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 		printErr = errors.Join(printErr, err)
 	}
 	schedule(stages, func(s stage) {
-		text, tests, err := runStage(cache, s, show)
+		text, result, err := runStage(cache, s, show)
 		show(text)
 		mu.Lock()
 		defer mu.Unlock()
@@ -84,21 +85,23 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 		} else if !errors.Is(err, errNotRun) {
 			failed++
 		}
-		timings = append(timings, tests...)
+		timings = append(timings, result.timings...)
+		passedTests += result.passed
+		failedTests += len(result.failures)
 	})
-	_, err := fmt.Fprintf(out, "%s%d passed, %d failed\n", slowest(timings), passed, failed)
+	_, err := fmt.Fprintf(out, "%sTests: %d passed, %d failed. Stages: %d passed, %d failed.\n", slowest(timings), passedTests, failedTests, passed, failed)
 	if failed > 0 {
 		return errors.New("some stages failed")
 	}
 	return errors.Join(printErr, err)
 }
 
-// runStage returns the text to print for a stage, the times of its tests, and why it failed.
-func runStage(cache string, s stage, show func(text string)) (string, []timing, error) {
+// runStage returns the text to print for a stage, its report, and why it failed.
+func runStage(cache string, s stage, show func(text string)) (string, *report, error) {
 	logPath := filepath.Join(cache, "stage-"+s.name+".log")
 	log, err := os.Create(logPath)
 	if err != nil {
-		return fmt.Sprintf("FAIL %s: %v\n", s.name, err), nil, err
+		return fmt.Sprintf("FAIL %s: %v\n", s.name, err), &report{}, err
 	}
 	r := newReport(log)
 	began := time.Now()
@@ -110,15 +113,15 @@ func runStage(cache string, s stage, show func(text string)) (string, []timing, 
 	title := fmt.Sprintf("%s %.0fs", s.name, time.Since(began).Seconds())
 	switch {
 	case errors.Is(err, errNotRun):
-		return fmt.Sprintf("     %v\n", err), nil, err
+		return fmt.Sprintf("     %v\n", err), r, err
 	case err == nil:
-		return "ok   " + title + r.totals() + r.notRun(), r.timings, nil
+		return "ok   " + title + r.totals() + r.notRun(), r, nil
 	}
 	// The copy survives the next run of the stage, which may pass.
 	failedPath := filepath.Join(cache, "failed-"+s.name+".log")
 	whole, readErr := os.ReadFile(logPath)
 	err = errors.Join(err, readErr, os.WriteFile(failedPath, append([]byte(r.failuresInFull()), whole...), 0o644))
-	return fmt.Sprintf("FAIL %s%s%s%s%v\n     full log: %s\n", title, r.totals(), r.notRun(), r.failureExcerpts(), err, failedPath), r.timings, err
+	return fmt.Sprintf("FAIL %s%s%s%s%v\n     full log: %s\n", title, r.totals(), r.notRun(), r.failureExcerpts(), err, failedPath), r, err
 }
 
 func slowest(timings []timing) string {
