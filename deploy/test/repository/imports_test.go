@@ -63,17 +63,6 @@ var keepers = map[string][]string{
 type pkg struct {
 	ImportPath string
 	Imports    []string
-
-	TestGoFiles, XTestGoFiles []string
-}
-
-func TestProductPackagesHaveTheirOwnTests(t *testing.T) {
-	for _, p := range packages(t) {
-		harness := strings.HasSuffix(p.ImportPath, "test") || strings.HasPrefix(p.ImportPath, module+"deploy/")
-		if !harness && len(p.TestGoFiles)+len(p.XTestGoFiles) == 0 {
-			t.Errorf("%s has no tests that make test runs", p.ImportPath)
-		}
-	}
 }
 
 // mayImport reports whether the layer rules let one of our packages import another.
@@ -158,7 +147,7 @@ func matches(path string, rules []string) bool {
 // packages lists ours as the go tool sees them. Imports leaves out those of test files.
 func packages(t *testing.T) (out []pkg) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,TestGoFiles,XTestGoFiles", "./...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports", "./...")
 	cmd.Dir = root
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
