@@ -36,7 +36,7 @@ func TestChangesReachAnotherTab(t *testing.T) {
 	laptop.Goto(a.URL + "/user001/workshop/cut")
 	wait(laptop, ".bin .source")
 	take := listTakes(t, ann)[0].ID
-	phone.Click("^Delete take$")
+	playerMenu(phone, "^Delete take$")
 	laptop.WaitText("No videos or images here yet.")
 	phone.WaitQuiet()
 	ann.JSON(t, "POST", "/workshop/takes/restore", map[string]any{"ids": []string{take}}, nil)

@@ -64,6 +64,14 @@ ImageInvert (only in B) / A none / B Image: From SketchSlow`
 	if want := `{"differ":[],"same":["length","frame rate"]}`; got != want {
 		t.Errorf("two equal videos compare as %s, want %s", got, want)
 	}
+
+	const resized = `import(%q).then(({ differences }) => {
+		const graph = (...values) => [{ id: "1", class: "Resize", title: "Resize", inputs: ["width", "height", "border_width"].map((name, i) => ({ name, value: values[i] })) }];
+		return differences([["Size", "128 × 64"]], [["Size", "256 × 144"]], graph("128", "64", "1"), graph("256", "144", "2")).differ.map(([name]) => name).join();
+	})`
+	if got := p.Text(fmt.Sprintf(resized, module)); got != "Size,Resize: Border width" {
+		t.Errorf("two sizes differ in %s", got)
+	}
 }
 
 // An overnight job renders the whole batch of every save node again.

@@ -189,9 +189,9 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 
 	p := deskPage(t, a, "film")
 	clickInView(p, `.tile .picture[title*="ake 2"]`)
-	p.Click("^Add to cut$")
+	playerMenu(p, "^Add to cut$")
 	p.WaitText("1 take added to your cut.")
-	p.Click("^Delete take$")
+	playerMenu(p, "^Delete take$")
 	p.WaitText("This take is in your cut")
 	p.Click("^Cancel$")
 	p.Goto(a.URL + "/user001/workshop/files")
@@ -244,7 +244,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 
 	takes := deskPage(t, a, "film")
 	clickInView(takes, `.tile .picture[title*="ake 1"]`)
-	takes.Click("^Delete take$")
+	playerMenu(takes, "^Delete take$")
 	takes.WaitText("This take is in your cut")
 	takes.ClickOn("dialog [data-yes]", 1)
 	takes.WaitText("1 take deleted.")

@@ -64,14 +64,14 @@ func TestUpdateCutAndAddAClassmatesTake(t *testing.T) {
 	var share struct{ ID string }
 	bob.JSON(t, "POST", "/workshop/takes/"+starNewStill(t, bob, "Keeper", 0x202020)+"/share", map[string]any{"class": true, "title": "Keeper"}, &share)
 	p.Goto(p.Text(`new URL("shared", location.href).href`) + "#" + share.ID)
-	p.Click("^Add to my film$")
+	p.Click("^Copy to my uploads$")
 	p.WaitText("Added to your uploads")
 	everywhere(t, p, "shared-added")
 	p.Click("^Save as reference$")
 	p.When(`document.activeElement.name === "reference"`)
 	p.Type("Keeper\r")
 	p.WaitText("Saved Keeper as a reference.")
-	p.Click("^Add to my film$")
+	p.Click("^Copy to my uploads$")
 	p.Click("^Add to cut$")
 	p.WaitText("1 take added to your cut.")
 

@@ -52,7 +52,7 @@ func fitsEveryWidth(t *testing.T, p *browser.Page, name string) {
 // typeOvernight opens the form for a take's overnight render, and types a width or a height.
 func typeOvernight(p *browser.Page, take, side, pixels string) {
 	clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take))
-	p.Click("^Render overnight…$")
+	playerMenu(p, "^Render overnight…$")
 	p.When(`!document.querySelector("dialog[open]") && /night/.test(document.querySelector(".prompt-bar .go .button").textContent)`)
 	waitForBar(p)
 	p.Text(`((size) => size && (size.value = "custom", size.dispatchEvent(new Event("change", { bubbles: true }))))(document.querySelector(".prompt-bar [name=size]")), ""`)

@@ -151,7 +151,7 @@ func TestShareDialogAsksAboutFilesThatCannotBeCleaned(t *testing.T) {
 	allEnded(t, ann)
 	p := deskPage(t, a, "film")
 	clickInView(p, ".tile button.picture")
-	p.Click("^Share…$")
+	playerMenu(p, "^Share…$")
 	choose := func(label string) {
 		p.WaitText(label)
 		p.Text(fmt.Sprintf(`[...document.querySelectorAll(".dialog label")].find((l) => l.textContent.startsWith(%q)).click(), ""`, label))

@@ -83,7 +83,7 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 	before := shares()
 	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/help", User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
 	desk.Goto(a.URL + "/user001/workshop/film#" + take) // signing in drops the fragment
-	pressMatching(desk, "^(Share|Change sharing)…$")
+	playerMenu(desk, "^(Share|Change sharing)…$")
 	if shown := shownValues(desk); shown != "Dusk|true|false|true|true" {
 		t.Errorf("%s shows %q", shareDialog, shown)
 	}
@@ -99,7 +99,7 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 	// A new title undoes neither a change nor a withdrawal that was made while the dialog was open.
 	var share struct{ ID string }
 	retitle := func(title string, meanwhile func()) {
-		pressMatching(desk, "^Change sharing…$")
+		playerMenu(desk, "^Change sharing…$")
 		shownValues(desk)
 		meanwhile()
 		desk.Text(`document.querySelector("dialog[open] [data-yes]").closest("dialog").querySelector("input").value = "` + title + `"`)

@@ -84,7 +84,7 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	p.Type(kb.Escape)
 	p.WaitText("First Picture")
 	clickTile(p, "Take 1") // the comment will be on the other take
-	p.Click("^Share…$")
+	playerMenu(p, "^Share…$")
 	p.WaitText("Your instructor and assistants can already watch and download all your takes")
 	if title := p.Text(`document.querySelector("dialog:not(.player) [type=text]").value`); title != "First Picture, take 1" {
 		t.Errorf("the suggested title is %q", title)

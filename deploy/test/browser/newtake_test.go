@@ -182,7 +182,7 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 			t.Errorf("the next shot is %+v, want %q from a frame of %s", next, prompt, batch[2].ID)
 		}
 	}
-	p.Click("^Use this frame$")
+	playerMenu(p, "^Use this frame$")
 	typePrompt(p, "A ferry")
 	queueFromBar(p)
 	checkSource(7, "A ferry")

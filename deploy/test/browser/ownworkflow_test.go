@@ -146,7 +146,7 @@ func TestFilmAndComfyUIShareTwoTabs(t *testing.T) {
 			wantNewestTake(t, ann, 1, "sketch", true)
 
 			clickTile(p, "Take 1 · Boats")
-			p.ClickDuring("^Open workflow$", func() { // The picture arrives during the click.
+			p.ClickDuring("^Open in ComfyUI$", func() { // The picture arrives during the click.
 				p.Text(`document.querySelectorAll("dialog img").forEach((image) => image.dispatchEvent(new Event("load"))), ""`)
 			})
 			p.WaitAppReady()
@@ -190,7 +190,7 @@ func TestFilmAndComfyUIShareTwoTabs(t *testing.T) {
 			openFirstTake := func() {
 				first.BringToFront()
 				clickTile(first, "Take 1 · Boats")
-				first.Click("^Open workflow$")
+				first.Click("^Open in ComfyUI$")
 				first.WaitText("Opened in your ComfyUI tab")
 				p.BringToFront()
 			}

@@ -106,7 +106,7 @@ func (s *ownWorkflowStory) editDraft(t *testing.T, addLoRA string) {
 	selectOption(p, ".prompt-bar [name=size]", "Draft")
 	queueFromBar(p)
 	openTake(p, s.newTakes(t, 1)[0])
-	p.Click("^Open workflow$")
+	p.Click("^Open in ComfyUI$")
 	s.canvas = p
 	p.WaitAppReady()
 	p.When(canvasTabName + ` === "The keeper take 2"`)

@@ -105,7 +105,7 @@ func (s *realScreening) share(t *testing.T) {
 	waitFor(t, p, "the take plays", playsWithAudio)
 	p.Type("k")
 	atBothWidths(t, p, "player")
-	p.Click("^Share…$")
+	playerMenu(p, "^Share…$")
 	p.WaitText("for feedback and screening")
 	p.Text(`document.querySelector(".dialog [type=text]").select(), ""`)
 	p.Type(screenedTitle)

@@ -39,7 +39,7 @@ func TestSharingFromTheFilmPage(t *testing.T) {
 	p.Screen(1440, 900, false)
 	waitForTiles(p, 1)
 	clickInView(p, ".tile button.picture")
-	p.Click("^Share…$")
+	playerMenu(p, "^Share…$")
 	p.WaitText("Choose classmates")
 	p.ClickOn(".share-choices summary", 1)
 	p.ClickOn(".classmates input", 1)

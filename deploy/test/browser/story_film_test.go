@@ -217,7 +217,7 @@ func (f *filmStory) makeReference(t *testing.T, p *browser.Page) {
 	f.queue(t, p, "", "reference-form")
 	f.still = f.newTakes(t, 1)[0]
 	openTake(p, f.still)
-	p.Click("^Save as reference$")
+	playerMenu(p, "^Save as reference$")
 	wait(p, ".dialog [name=reference]:focus")
 	p.Type("Keeper\r")
 	p.WaitText("Saved Keeper as a reference")
@@ -242,7 +242,7 @@ func (f *filmStory) makeStill(t *testing.T, p *browser.Page) {
 func (f *filmStory) makeVideo(t *testing.T, p *browser.Page) {
 	defer f.countClicks(t, p, "video")()
 	openTake(p, f.still)
-	p.WaitText("(reference: Keeper)")
+	p.WaitText("Reference: Keeper")
 	p.Click("^Use this image$")
 	wait(p, `.prompt-bar .file[title$="Boats drift"]`)
 	f.queue(t, p, "Boats drift", "video-form")
@@ -299,7 +299,7 @@ func (f *filmStory) makeNextShot(t *testing.T, p *browser.Page) {
 	}
 	f.shots = append(f.shots, next)
 	openTake(p, next)
-	p.WaitText(fmt.Sprintf("(frame %d)", f.templates.frames))
+	p.WaitText(fmt.Sprintf("Frame %d", f.templates.frames))
 	f.show(t, p, "lineage")
 	f.star(t, p, next)
 	closePlayer(p)

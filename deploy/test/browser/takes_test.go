@@ -227,7 +227,7 @@ func TestTakes(t *testing.T) {
 		}
 	}
 	clickInView(p, `.tile .picture[title^="Take 1"]`)
-	p.Click("^Open workflow$")
+	p.Click("^Open in ComfyUI$")
 	p.WaitAppReady()
 	e2e.Until(t, time.Minute, "its workflow is open", func() bool { return p.ActiveWorkflow().Path == "workflows/Scene 3/Shot 12 take 1.json" })
 

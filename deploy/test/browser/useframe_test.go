@@ -67,6 +67,9 @@ func TestUseThisFrame(t *testing.T) {
 	}()
 
 	use := func(button string) {
+		if button == "Use this frame" {
+			p.ClickOn(moreActions, 1)
+		}
 		p.Click("^" + button + "$")
 		p.When(`!document.querySelector(".player") && !history.state?.dialog && document.querySelector(".prompt-bar:not([aria-busy]) .file")?.title.match(/^(Last f|F)rame/)`)
 	}
@@ -128,7 +131,7 @@ func TestUseThisFrame(t *testing.T) {
 	p.Type(" ")
 	p.When(`!document.querySelector(".player video").paused`)
 	p.Text(`{ const video = document.querySelector(".player video");
-		document.querySelector(".use-frame button").addEventListener("click", () => (window.stoppedAt = video.paused && Math.min(39, Math.floor(video.currentTime * 16)))); "" }`)
+		document.querySelector(".player").addEventListener("click", () => (window.stoppedAt = video.paused && Math.min(39, Math.floor(video.currentTime * 16)))); "" }`)
 	use("Use this frame")
 	typePrompt(p, "Gulls")
 	if got, want := fmt.Sprint(queue()), p.Text("String(stoppedAt)"); got != want {
@@ -149,10 +152,10 @@ func TestUseThisFrame(t *testing.T) {
 	})
 	allEnded(t, ann)
 	p.Goto(a.URL + "/user001/workshop/film?reloaded#" + list.Takes[0].ID)
-	p.WaitText("(frame 40)")
+	p.WaitText("Frame 40")
 	everywhere(t, p, "use-frame")
 	p.Click("^copy_00001")
-	p.WaitText("(from frame 40)")
+	p.WaitText("From frame 40")
 	waitForNumberedFrame(t, p, 39)
 	keep(p, "use-frame-source")
 }

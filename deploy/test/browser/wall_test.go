@@ -45,7 +45,7 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	p.WaitText("A download can contain the workflow and its API keys")
 	becomes("the video is at 1.5 s", `!`+video+`.seeking && Math.abs(`+video+`.currentTime - 1.52) < 0.02`)
 	keep(p, "dashboard-player")
-	if n := p.Text(`String(document.querySelectorAll(".player :is(textarea, .star, .reject, .drop)").length)`); n != "0" {
+	if n := p.Text(`String(document.querySelectorAll(".player :is(textarea, .star, .reject, [aria-label='More actions'])").length)`); n != "0" {
 		t.Errorf("the instructor has %s controls that change the take", n)
 	}
 

@@ -34,7 +34,7 @@ export const commentsOn = (take) => ({
  * @param {Function} play The desk's player.
  * @param {object} take
  * @param {(take: any) => Record<string, string>} identify Returns a take's id or share, for the request.
- * @param {{actions: (take: any, isPrivate: boolean) => unknown[]} & Record<string, any>} how The player's options.
+ * @param {{actions: (take: any, isPrivate: boolean) => object} & Record<string, any>} how The player's options.
  */
 export function playWithFacts(play, take, identify, how) {
   const hidden = new Set();
@@ -42,7 +42,6 @@ export function playWithFacts(play, take, identify, how) {
   const load = async (one) => {
     const [error, answer] = await get(`api/result?${new URLSearchParams({ facts: "1", ...identify(one) })}`);
     if (answer.private) hidden.add(one);
-    player.update();
     return error || answer.private ? {} : answer;
   };
   player = play(take, null, {

@@ -142,15 +142,14 @@ async function open(take, all) {
  * @param {string} user
  * @param {{share?: string, file: {filename: string}}} take
  * @param {boolean} isPrivate Whether its prompt is hidden.
- * @returns {HTMLElement[]}
+ * @returns {import("../../../desk/js/player/side-panel.js").Actions}
  */
-const requests = (user, take, isPrivate) => [
-  isPrivate && el("div.request", el("p.quiet", `To see the prompt and seed, ask to view ${call(user)}'s workspace.`),
+const requests = (user, take, isPrivate) => ({
+  shown: [!take.share && button("Ask to share", { icon: "say", acts: true, press: () => say([user], `Please share ${take.file.filename} with me, so that I can comment on it.`) })],
+  notes: [!take.share && `You can comment once ${call(user)} shares this take with you.`, "A download can contain the workflow and its API keys."],
+  late: isPrivate && el("div.request", el("p.quiet", `To see the prompt and seed, ask to view ${call(user)}'s workspace.`),
     button("Ask to view", { icon: "eye", acts: true, press: () => workspace(user) })),
-  !take.share && el("div.request", el("p.quiet", `You can comment once ${call(user)} shares this take with you.`),
-    button("Ask to share", { icon: "say", acts: true, press: () => say([user], `Please share ${take.file.filename} with me, so that I can comment on it.`) })),
-  el("p.quiet.small", "A download can contain the workflow and its API keys."),
-];
+});
 
 /**
  * Opens the player with the results of some of one person's jobs, starting with a video.

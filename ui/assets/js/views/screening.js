@@ -267,14 +267,14 @@ const save = can((next, announcement) => {
 
 /**
  * @param {any} take
- * @returns {HTMLElement[]}
+ * @returns {import("../../../desk/js/player/side-panel.js").Actions}
  */
 function playerActions(take) {
   const withdrawn = () => {
     player?.close();
     load();
   };
-  return [playlistButton(take.id), button("Withdraw…", { icon: "block", acts: true, press: () => withdraw(take, withdrawn) })];
+  return { main: playlistButton(take.id), shown: [button("Withdraw…", { icon: "block", acts: true, press: () => withdraw(take, withdrawn) })] };
 }
 
 /**

@@ -55,7 +55,7 @@ async function copyWorkflow(share) {
 }
 
 /** @param {Share} share */
-async function addToFilm(share) {
+async function copyToUploads(share) {
   const copy = await post(`shared/${share.id}/add`, {}),
     isAudio = copy.kind === "sound";
   if ($("dialog.dialog[open]")) return; // a double click
@@ -80,9 +80,9 @@ async function addToFilm(share) {
   });
 }
 
-/** @type {(share: Share) => HTMLElement[]} The player's controls for a share. */
+/** @type {(share: Share) => import("../player/side-panel.js").Actions} */
 function actions(share) {
-  const sequence = share.frames > 1 && el("p.quiet.small", `This is the first of ${count(share.frames, "frame")} in an image sequence.`);
+  const sequence = share.frames > 1 && `This is the first of ${count(share.frames, "frame")} in an image sequence.`;
   if (share.mine) {
     const edit = async () => {
       listed.people = await get("shared?mine=1").then(
@@ -91,16 +91,14 @@ function actions(share) {
       ); // someone may have joined
       shareDialog({ take: share.take, title: share.title, frames: share.frames, share, people: listed.people, changed: read });
     };
-    return [shareButton(share, edit), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
+    return { main: shareButton(share, edit), notes: [sharedWith(share, listed.people), sequence] };
   }
-  return [
-    ["film", "picture", "sound"].includes(share.kind) &&
-      button("Add to my film", { icon: "film", acts: true, press: () => act(addToFilm(share)) }),
-    share.workflow
-      ? button("Open a copy of the workflow", { icon: "flow", acts: true, press: () => copyWorkflow(share) })
-      : el("p.quiet.small", "Shared without its workflow."),
-    sequence,
-  ];
+  const isMedia = ["film", "picture", "sound"].includes(share.kind);
+  return {
+    main: isMedia && button("Copy to my uploads", { icon: "copy", acts: true, press: () => act(copyToUploads(share)) }),
+    shown: [button("Open a copy of the workflow", { icon: "flow", acts: true, disabled: !share.workflow, press: () => copyWorkflow(share) })],
+    notes: [`Shared ${share.workflow ? "with" : "without"} its workflow.`, sequence],
+  };
 }
 
 /**
@@ -197,7 +195,7 @@ $("#main").replaceChildren(
     link("Share a take", withFilm("film"), { icon: "people", "data-acts": true }),
   ),
   section("shares", "Shared with you", "Nothing has been shared with you yet."),
-  section("mine", "Shared by you", "To share a take, open it on the Film page and select Share."),
+  section("mine", "Shared by you", "To share a take, open it on the Film page and choose More actions > Share."),
 );
 
 /** Opens the share that the address names, such as from a comment in the inbox. */

@@ -39,7 +39,7 @@ async function show(upload) {
   const { play } = await import("../player/player.js"), all = there.files.filter((f) => inputKinds[f.kind]);
   play(all.find((f) => f.id === upload.id) ?? upload, null, {
     all: () => all, closed: () => {}, use: ({ media, frame }) => location.replace(newTakeAddress(media, frame)),
-    actions: (one) => [one.kind === "picture" && referenceButton(one)],
+    actions: (one) => ({ shown: [one.kind === "picture" && referenceButton(one)] }),
   });
 }
 

@@ -16,6 +16,9 @@ export const title = (take) => [take.title ?? called(take), take.owner_name ?? s
 /** @type {(take: any) => string} A take or an upload, as a workflow names it. */
 export const valueOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/") + (file.type === "input" ? "" : " [output]");
 
+/** @type {(take: any) => boolean} */
+export const isRenderedCut = ({ file, job }) => file?.subfolder === "cuts" && !job;
+
 export const cardFolder = "title-cards";
 
 /** @type {(media: any) => boolean} Title cards are stored as uploads. */

@@ -92,6 +92,9 @@ export function differences(a, b, nodesA, nodesB) {
     const sources = inputs.filter((row) => row[1].trim() === x && row[2].trim() === y);
     if (sources.length === 1) inputs.splice(inputs.indexOf(sources[0]), 1);
   }
+  const sizes = differ.filter(([label]) => /^(Requested size|Size)$/.test(label)).map((row) => row.slice(1).map((text) => text.split(" × ")));
+  const repeatsSize = ([label, x, y]) => [/width$/i, /height$/i].some((side, i) =>
+    side.test(label) && sizes.some(([ofX]) => ofX[i] === x) && sizes.some(([, ofY]) => ofY[i] === y));
   const same = all.filter(([, x, y]) => x === y).map(([label]) => (label === "CFG" ? label : label.toLowerCase()));
-  return { differ: [...differ, ...inputs], same };
+  return { differ: [...differ, ...inputs.filter((row) => !repeatsSize(row))], same };
 }

@@ -3,14 +3,15 @@ import { pointerReleased } from "../../../assets/js/pointer.js";
 import { closeOnBack } from "./back.js";
 import { CommentPanel } from "./comment-panel.js";
 import { $, act, button, el, icon, link } from "../parts/dom.js";
-import { address, downloadLink } from "../parts/file.js";
+import { downloadLink } from "../parts/file.js";
 import { isWebKit } from "./film.js";
 import { lineage } from "./lineage.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
 import { still } from "./still.js";
-import { called, shotOf, title } from "../parts/take-names.js";
-import { UseFrame } from "./use-frame.js";
+import { called, isRenderedCut, shotOf, title } from "../parts/take-names.js";
+import { actionButtons, allFacts, breakable, mainFacts } from "./side-panel.js";
+import { useButtons } from "./use-frame.js";
 import { Viewer, isTyping } from "./viewer.js";
 
 const ways = [["wipe", "Wipe"], ["side", "Side by side"], ["flip", "Flip"]];
@@ -22,8 +23,8 @@ const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 /**
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
  * mark(take, value), note(take, text), drop(take), closed(take). The dashboard uses this player too: without
- * more, mark, note or drop, the matching parts are left out. Also optional: actions(take), elements for the top of the side
- * panel, and pairActions(takes) while comparing; comments(take), its CommentSource or null; use(input), which starts a new take;
+ * more, mark, note or drop, the matching parts are left out. Also optional: actions(take), the side panel's Actions,
+ * and pairActions(takes), its buttons while comparing; comments(take), its CommentSource or null; use(input), which starts a new take;
  * address, the fragment that opens it again; at, a position in milliseconds to open at. It returns the player.
  */
 export function play(first, second, how) {
@@ -42,12 +43,15 @@ class Player {
     this.comments = how.comments && new CommentPanel(how.comments, this.viewer);
     this.wiper = el("input.wiper", { type: "range", min: 0, max: 100, step: 0.5, value: 50, oninput: () => this.cut(),
       "aria-label": "Wipe position" });
-    this.top = el("header");
+    this.title = el("div.line.take-title");
+    this.tools = el("div.line.take-tools");
     this.reel = el("nav.reel");
-    this.useFrame = new UseFrame(this.film, how.use);
+    this.notes = el("div.take-notes");
+    this.status = el("div.take-status");
     this.actions = el("div.take-actions");
     this.side = el("div.take-details");
-    this.box.append(this.top, this.viewer.node, this.reel, el("aside", this.useFrame.node, this.actions, this.comments?.node, this.side));
+    this.box.append(el("header", this.title, this.tools), this.viewer.node, this.reel,
+      el("aside", this.actions, el("div.take-panels", { tabindex: 0 }, this.notes, this.status, this.comments?.node, this.side)));
   }
 
   open() {
@@ -55,7 +59,7 @@ class Player {
     this.toasts = $("#toasts");
     this.box.append(this.toasts); // beside an open dialog it could not be pressed
     this.inbox = $("#inbox"); // only participants' pages have one
-    if (this.inbox) this.box.prepend(this.inbox);
+    if (this.inbox) this.title.after(this.inbox);
     this.box.showModal();
     closeOnBack(this.box, this.how.address);
     this.focusWatcher = new MutationObserver(() => this.restoreFocus());
@@ -88,8 +92,7 @@ class Player {
   /** Redraws the caller's actions and reloads the comments. */
   update() {
     if (!this.box.open) return;
-    const actions = (this.b ? this.how.pairActions?.([this.a, this.b]) : this.how.actions?.(this.a)) ?? [];
-    this.redraw(this.actions, Object.values(actions).flat(2));
+    this.about();
     this.comments?.show(this.b ? null : this.a);
   }
 
@@ -102,6 +105,11 @@ class Player {
   /** show draws everything anew, after another take or another way was chosen. */
   show() {
     const { a, b } = this, shown = [a, b].filter(Boolean);
+    if (a !== this.shown?.[0] || shown[1] !== this.shown[1]) {
+      Object.assign(this, { shown, drawn: new WeakMap(), neighbours: this.near() });
+      this.notes.replaceChildren(...shown.flatMap((take, i) => this.note(b ? `Note on ${"AB"[i]}` : "Note", take) ?? []));
+    }
+    this.box.toggleAttribute("data-timed", shown.some(({ kind }) => kind === "film" || kind === "sound"));
     const [one, two] = shown.map((take) => this.medium(take));
     this.stage.className = `stage ${b ? this.way : "one"}`;
     this.stage.replaceChildren(one.node);
@@ -116,30 +124,30 @@ class Player {
     if (isWebKit && this.film.lead && !this.film.speed) this.film.go(this.film.frame); // a paused video that was moved stays black until it seeks
     this.header();
     this.strip();
-    this.about();
+    $("[aria-current]", this.reel)?.scrollIntoView({ block: "nearest", inline: "center" });
     this.update();
-    for (const take of shown) if (this.how.more && !this.more.has(take)) this.read(take);
+    for (const take of shown) this.read(take);
   }
 
-  /** Shows the posters and proxies that have arrived since the player was drawn. */
+  /** Shows what has changed since the player was drawn. */
   refresh() {
     const outdated = [...this.media].filter(([, one]) => !one.refresh());
     for (const [take] of outdated) this.media.delete(take);
     if (outdated.length) this.show();
-    else if (this.posterless.some((take) => take.poster)) this.strip();
+    else if (this.reelDrawn !== this.reelState()) this.strip();
     for (const [, one] of outdated) one.drop();
-    const shown = [this.a, this.b].filter(Boolean);
-    for (const [i, field] of this.side.querySelectorAll("textarea[name=note]").entries()) {
-      if (field !== document.activeElement) field.value = shown[i]?.note ?? "";
+    for (const [i, field] of this.notes.querySelectorAll("textarea").entries()) {
+      if (field !== document.activeElement) field.value = this.shown[i].note ?? "";
     }
-    if (this.heading === this.headingNow()) return;
     this.header();
-    for (const [i, label] of this.stage.querySelectorAll(".which").entries()) this.redraw(label, [...this.label("AB"[i], shown[i]).childNodes]);
+    this.about();
+    for (const [i, label] of this.stage.querySelectorAll(".which").entries()) this.redraw(label, [...this.label("AB"[i], this.shown[i]).childNodes]);
+    for (const take of this.shown) this.read(take);
   }
 
-  /** @returns {string} The titles and marks on screen, which another tab can change. */
-  headingNow() {
-    return JSON.stringify([this.a, this.b].map((take) => take && [title(take), take.mark]));
+  /** @returns {string} */
+  reelState() {
+    return JSON.stringify(this.neighbours.map((take) => [take.poster, take.mark]));
   }
 
   /** follow puts what plays on one clock. */
@@ -153,14 +161,13 @@ class Player {
   }
 
   async read(take) {
-    this.more.set(take, {});
-    try {
-      this.more.set(take, await this.how.more(take));
-    } catch { /* what the list says is shown all the same */ }
+    if (!this.how.more || this.more.has(take)) return;
+    this.more.set(take, undefined);
+    await this.how.more(take).then((details) => this.more.set(take, details), () => this.more.delete(take)); // the next refresh tries again
     this.learned();
   }
 
-  /** learned shows what came to be known, unless somebody writes there. */
+  /** Shows the details that have arrived. */
   learned() {
     if (!this.box.open) return;
     if ([...this.media.values()].some((one) => one.outdated)) this.refresh();
@@ -197,14 +204,17 @@ class Player {
 
   header() {
     const { a, b } = this;
-    this.heading = this.headingNow();
-    this.redraw(this.top,
+    const quality = !b && (a.draft ? "Draft" : a.final_of && "Full render");
+    this.redraw(this.title,
       button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
       el("h1.cut", b && together(a, b) ? a.owner_name ?? shotOf(a) : title(a)),
+      quality && el("span.pill", quality));
+    this.redraw(this.tools,
       b ? el("span.choices", { role: "group", "aria-label": "Comparison mode" }, ways.map((one) => this.choice(...one))) : this.markers(a),
-      (b || this.how.all().some((take) => take !== a)) && button(b ? "Exit compare" : "Compare",
-        { icon: "compare", class: "button comparer", label: b ? "Exit compare" : "Compare with another take", press: () => this.compare() }),
-      !b && link("Download", downloadLink(a).href, { icon: "save", class: "button getter", download: downloadLink(a).download, "aria-label": "Download" }));
+      button(b ? "Exit compare" : "Compare",
+        { icon: "compare", look: "plain", disabled: !b && this.how.all().every((take) => take === a),
+          class: "button comparer", label: b ? "Exit compare" : "Compare with another take", press: () => this.compare() }),
+      !b && link("Download", downloadLink(a).href, { icon: "save", look: "plain", class: "button getter", download: downloadLink(a).download, "aria-label": "Download" }));
   }
 
   choice(way, words) {
@@ -212,12 +222,15 @@ class Player {
     return el("button", { ...attributes, onclick: () => this.by(way) }, icon(way), el("span", words));
   }
 
-  /** redraw leaves the focus where it was: at the button of the same name. */
+  /** Replaces a part if it has changed, and keeps the focus on the control of the same name. */
   redraw(place, ...children) {
+    const nodes = children.flat().filter(Boolean), markup = nodes.map((node) => node.outerHTML).join();
+    if (place !== this.reel && this.drawn.get(place) === markup) return; // a poster isn't in the markup until it loads
+    this.drawn.set(place, markup);
     const name = (node) => node?.getAttribute("aria-label") ?? node?.textContent;
     const held = place.contains(document.activeElement) && name(document.activeElement);
-    place.replaceChildren(...children.flat().filter(Boolean));
-    if (held) ([...place.querySelectorAll("button, a")].find((one) => name(one) === held) ?? this.box).focus();
+    place.replaceChildren(...nodes);
+    if (held) ([...place.querySelectorAll("button:enabled, a, summary")].find((one) => name(one) === held) ?? this.box).focus({ preventScroll: true });
   }
 
   by(way) {
@@ -238,27 +251,48 @@ class Player {
     this.show();
   }
 
+  /** Draws the takes below the stage. New ones are only added when another take is chosen, so that nothing moves. */
   strip() {
-    const { a, b } = this, all = this.near(), from = Math.max(0, Math.min(all.indexOf(a) - 8, all.length - reel));
+    const { a, b, neighbours: all } = this, from = Math.max(0, Math.min(all.indexOf(a) - 8, all.length - reel));
     const choose = (take) => () => {
       if (!b) this.a = take;
       else if (take !== a) this.b = take;
       this.show();
     };
     this.reel.hidden = all.length < 2;
-    this.posterless = all.filter((take) => !take.poster);
+    this.reelDrawn = this.reelState();
     this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes in this shot");
     this.redraw(this.reel, all.slice(from, from + reel).map((take) => el("button",
       { type: "button", "aria-current": take === a || take === b ? "true" : null, onclick: choose(take) },
-      still(take), take === a && b && "A ", take === b && "B ", el("span.unseen", "take "), take.n && String(take.n), take.mark === "star" && " ★")));
-    $("[aria-current]", this.reel)?.scrollIntoView({ block: "nearest", inline: "center" });
+      still(take), take.draft && el("span.draft", "Draft"),
+      el("span.name", take === a && b && "A · ", take === b && "B · ", take.mark === "star" && "★ ", take.title ?? called(take)))));
   }
 
-  /** about says what made the take, or what differs between the two. */
+  /** @returns {import("./side-panel.js").Actions} The caller's actions, and the player's own. */
+  allActions() {
+    const { a, b, how } = this;
+    if (b) return { shown: how.pairActions?.([a, b]) };
+    const { main, shown = [], menu = [], ...rest } = how.actions?.(a) ?? {};
+    const [use, ...otherUses] = how.use ? useButtons(this.medium(a), this.film, how.use) : [];
+    const reason = this.whyNoWorkflow();
+    const open = reason ? button("Open in ComfyUI", { icon: "flow", disabled: true, title: reason })
+      : link("Open in ComfyUI", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" });
+    const drop = how.drop && button("Delete take", { icon: "bin", look: "danger", acts: true, press: () => this.drop() });
+    return { ...rest, main: main || use, shown: [main && use, ...shown, how.more && how.use && open], menu: [otherUses, ...menu, [drop]] };
+  }
+
+  /** @returns {string | false} */
+  whyNoWorkflow() {
+    if (isRenderedCut(this.a)) return "This take was rendered from your cut.";
+    return this.more.get(this.a)?.workflow === false
+      && "This take's workflow isn't available. It may have been made outside this workshop, or be stored on a machine that is offline.";
+  }
+
+  /** Draws the side panel: the actions, and what made the take or what differs between the two. */
   about() {
-    const { a, b } = this;
-    this.useFrame.show(b ? null : this.medium(a));
-    if (this.side.contains(document.activeElement) && document.activeElement.matches("textarea")) return;
+    const { a, b } = this, actions = this.allActions();
+    this.redraw(this.actions, actionButtons(actions, () => this.allActions()));
+    this.redraw(this.status, actions.notes?.map((text) => text && el("p.quiet.small", text)));
     const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
     if (b) {
       const { differ, same } = differences(of(a), of(b), this.more.get(a)?.nodes, this.more.get(b)?.nodes);
@@ -266,18 +300,15 @@ class Player {
       this.redraw(this.side, el("h2", "Differences"),
         differ.map(([name, x, y]) => el("section", el("h3", name),
           el("p", el("b", "A "), this.words(name, x, y)), el("p", el("b", "B "), this.words(name, y, x)))),
-        el("p.quiet", differ.length ? same.length > 0 && `Same in both: ${same.join(", ")}.` : nothing),
-        this.note("Note on A", a), this.note("Note on B", b));
+        el("p.quiet", differ.length ? same.length > 0 && `Same in both: ${same.join(", ")}.` : nothing));
       return;
     }
-    const { workflow } = this.more.get(a) ?? {};
-    this.redraw(this.side,
-      workflow && el("div.deeds", link("Open workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" })),
-      workflow === false && el("p.quiet", a.file.subfolder === "cuts" && !a.job ? "This take was rendered from your cut." : "This take's workflow isn't available. The take may have been created outside this workshop, or the machine that stores its workflow may be offline."),
-      lineage(this.more.get(a), (link) => act(this.followLink(link))),
-      this.note("Note", a),
-      el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)]), companions(a)),
-      this.how.drop && button("Delete take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
+    // Controls below the prompt wait for the details, which can lengthen it.
+    const details = this.more.get(a), reason = this.whyNoWorkflow();
+    this.unfolded = $("details", this.side)?.open ?? this.unfolded;
+    this.redraw(this.side, mainFacts(a, of(a)), reason && el("p.quiet.small", reason), actions.late,
+      lineage(details, this.how.all(), (link) => act(this.followLink(link))),
+      (details || !this.how.more) && allFacts(a, [...of(a), ...origin(a, this.medium(a).seen)], this.unfolded));
   }
 
   /** @param {import("./lineage.js").Link} link Opens its take, paused at its frame, even if the page's filter hides that take. */
@@ -291,7 +322,7 @@ class Player {
 
   words(name, text, other) {
     if (!text) return el("span.quiet", "none");
-    return /prompt|: Text$/i.test(name) && other ? marked(text, other) : text;
+    return /prompt|: Text$/i.test(name) && other ? marked(text, other) : breakable(text);
   }
 
   note(words, take) {
@@ -309,12 +340,7 @@ class Player {
   mark(take, value) {
     if (!this.how.mark) return;
     this.how.mark(take, take.mark === value ? "" : value);
-    this.header();
-    this.strip();
-    for (const old of this.stage.querySelectorAll(".which")) {
-      const { letter } = old.dataset;
-      this.redraw(old, ...this.label(letter, letter === "A" ? this.a : this.b).childNodes);
-    }
+    this.refresh();
   }
 
   /** other goes to the next take that the grid shows, or sets it against A. */
@@ -343,11 +369,11 @@ class Player {
   }
 
   key(e) {
-    if (isTyping(e) || e.ctrlKey || e.metaKey || e.altKey) return;
+    if (isTyping(e) || e.ctrlKey || e.metaKey || e.altKey || e.target.closest(e.key === " " ? ".menu, summary" : ".menu")) return;
     const mine = this.b && this.way === "flip" && this.flipped ? this.b : this.a;
     const action = {
       arrowup: () => this.other(-1), arrowdown: () => this.other(1), s: () => this.mark(mine, "star"), x: () => this.mark(mine, "reject"),
-      c: () => this.compare(), f: this.b && !e.shiftKey && (() => this.flip()), n: () => $("textarea", this.side)?.focus(), a: () => this.comments?.focus(),
+      c: () => this.compare(), f: this.b && !e.shiftKey && (() => this.flip()), n: () => $("textarea", this.notes)?.focus(), a: () => this.comments?.focus(),
     }[e.key.toLowerCase()];
     if (!action || e.target.type === "range" && e.key.startsWith("Arrow")) {
       this.viewer.key(e);
@@ -356,16 +382,4 @@ class Player {
     e.preventDefault();
     action();
   }
-}
-
-/**
- * Returns the row that links to the files saved with a take, or nothing if it has none.
- * @param {{file: object, companions?: string[]}} take
- * @returns {HTMLElement[]}
- */
-function companions(take) {
-  const names = take.companions ?? [], shown = 4;
-  if (names.length === 0) return [];
-  const links = names.slice(0, shown).map((filename) => el("div", el("a", { href: address(take, { filename }), download: filename }, filename)));
-  return [el("dt", "Also saved"), el("dd", links, names.length > shown && el("div", `and ${names.length - shown} more`))];
 }
