@@ -251,6 +251,15 @@ func TestDeletedFilmIsDownloadedAndLeavesOtherCutsAlone(t *testing.T) {
 	}
 }
 
+func TestAContinuedShotKeepsItsTitle(t *testing.T) {
+	w, _ := withCut(t, options{})
+	film, last := w.newFilm(ann, "{}"), ""
+	for _, shot := range []map[string]any{{"title": "Climb", "prompt": "Mara climbs"}, {"prompt": "Mara climbs"}, {"prompt": "Mara climbs"}, {"prompt": "Gulls"}} {
+		last = w.editFilm(ann, "/shots?film="+film, map[string]any{"shots": []any{shot}, "after": last}).Added[0]
+	}
+	w.wantFilm(ann, film, "16:9 24 Climb Climb 2 Climb 3 Gulls")
+}
+
 func TestShotTitlesBelongToTheirFilm(t *testing.T) {
 	w, _ := withCut(t, options{})
 	const tab = `{"workshop":{"name":"Open"}}`

@@ -24,7 +24,7 @@ func TestNamesFromFiles(t *testing.T) {
 		"ltx2_text_to_video (1).JSON":         {"ltx2_text_to_video", "LTX-2 Text to Video"},
 		"ltx2_text_to_video - Copy.json.txt":  {"ltx2_text_to_video", "LTX-2 Text to Video"},
 		"ltx2_text_to_video_00012_.mp4":       {"ltx2_text_to_video", "LTX-2 Text to Video"},
-		"video_wan2_2_14B_i2v":                {"video_wan2_2_14B_i2v", "Video Wan2 2 14B Image to Video"},
+		"video_wan2_2_14B_i2v":                {"video_wan2_2_14B_i2v", "Wan2 2 14B Image to Video"},
 		`C:\Users\me\Night shot [final].json`: {"Night_shot_final", "Night shot [final]"},
 		"workflows/Cafe\u0301 scene.json":     {"Cafe_scene", "Café scene"},
 		"postcard.app (2).json":               {"postcard.app", "Postcard"},

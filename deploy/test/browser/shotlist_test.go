@@ -112,7 +112,7 @@ func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 			t.Errorf("at %d px: %s %v", width, overflow, barriers)
 		}
 	}
-	p.Text(`String(Object.assign(document.querySelector("[name='Prompt column']"), { value: "Voice-over" }).dispatchEvent(new Event("change")))`)
+	p.Text(`String(Object.assign(document.querySelector("[name='Take the prompt from']"), { value: "Voice-over" }).dispatchEvent(new Event("change")))`)
 	becomes(t, p, rows, "It began. Size: Wide|It ended")
 	p.ClickOn(".list-preview [name=Size]", 1)
 	becomes(t, p, rows, "It began|It ended")

@@ -76,6 +76,9 @@ func DefaultTitle(name string) string {
 			words[i] = capitalise(word)
 		}
 	}
+	if len(words) > 2 && words[1] != "to" && strings.Contains(strings.Join(words, " "), " to "+words[0]) {
+		words = words[1:] // ComfyUI's own names begin with a category, as in "video_ltx2_i2v".
+	}
 	return capitalise(strings.Join(words, " "))
 }
 
@@ -84,6 +87,9 @@ func capitalise(word string) string {
 	letters[0] = unicode.ToTitle(letters[0])
 	return string(letters)
 }
+
+// fastModel matches the names given to models that need fewer steps.
+var fastModel = regexp.MustCompile(`(?i)(^|[^a-z])(distilled|turbo|schnell)([^a-z]|$)`)
 
 var takesText = regexp.MustCompile(`(?i)text|prompt|^Sketch(Image|Video)$`)
 
@@ -103,5 +109,9 @@ func (t *Template) Purpose(listings []classroom.Listing, name string) string {
 	} else if len(sources) == 0 {
 		sources = []string{"text"}
 	}
-	return capitalise(t.Makes()) + " from " + english.WordSeries(sources, "and")
+	purpose := capitalise(t.Makes()) + " from " + english.WordSeries(sources, "and")
+	if fastModel.MatchString(name) {
+		purpose += " (fast)"
+	}
+	return purpose
 }

@@ -274,7 +274,10 @@ function playerActions(take) {
     player?.close();
     load();
   };
-  return { main: playlistButton(take.id), shown: [button("Withdraw…", { icon: "block", acts: true, press: () => withdraw(take, withdrawn) })] };
+  return {
+    main: playlistButton(take.id),
+    shown: [button("Withdraw…", { icon: "block", acts: true, press: () => withdraw(take, withdrawn) })],
+  };
 }
 
 /**

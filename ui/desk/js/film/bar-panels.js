@@ -16,7 +16,8 @@ export const templateIcon = (template) => ({ video: "film", audio: "sound", imag
 export function templateStill(template) {
   const placeholder = el("span.plain", icon(templateIcon(template)));
   const image =
-    template.thumbnail && el("img", { src: template.thumbnail, alt: "", loading: "lazy", onerror: () => image.replaceWith(placeholder) });
+    template.has_thumbnail &&
+    el("img", { src: template.thumbnail, alt: "", loading: "lazy", onerror: () => image.replaceWith(placeholder) });
   return el("div.still", image || placeholder);
 }
 

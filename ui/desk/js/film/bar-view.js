@@ -224,7 +224,12 @@ export class BarView {
     if (this.queue.textContent !== label) this.queue.textContent = label; // Safari drops a click whose text is replaced.
     this.#rateNote.textContent = fixedRate || "";
     this.#note.textContent = (form?.mode !== "overnight" && estimate?.note) || ""; // It is about queueing now.
-    for (const [picker, thumbnail] of this.#thumbnails) thumbnail.title = picker.chosen?.label ?? `Choose ${picker.kind.noun}`;
+    for (const [picker, thumbnail] of this.#thumbnails) {
+      const { chosen, field, kind } = picker,
+        caption = chosen?.reference ? chosen.label : field.label.replace(/ \(optional\)$/, "");
+      thumbnail.title = chosen?.label ?? `Choose ${kind.noun}${field.optional ? " (optional)" : ""}`;
+      if (thumbnail.lastChild.textContent !== caption) thumbnail.lastChild.textContent = caption;
+    }
   }
 
   /**

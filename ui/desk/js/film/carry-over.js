@@ -7,7 +7,7 @@ import { state } from "./state.js";
 /** @typedef {import("../form/take-form.js").TakeForm} TakeForm */
 /** @typedef {import("../form/input-picker.js").Input} Input */
 /** @typedef {import("../form/new-take-format.js").Choices} Choices */
-/** @typedef {{file: string, title: string, thumbnail?: string, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
+/** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
 
 /**
  * @typedef {object} Settings What a form holds, apart from its prompt and seeds.

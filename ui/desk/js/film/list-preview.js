@@ -6,13 +6,16 @@ import { count } from "../parts/words.js";
 export const maxRequestBytes = 2_000_000;
 const maxShots = 100;
 
+/** @type {(column: string) => string} */
+const shownName = (column) => (column === "Unlabelled text" ? "Main text" : column);
+
 /** @type {(label: unknown, checked: boolean, change: (on: boolean) => void, name?: string) => HTMLElement} */
 const checkbox = (label, checked, change, name) =>
   el("label.check", el("input", { type: "checkbox", name, checked, onchange: (/** @type {any} */ e) => change(e.target.checked) }), label);
 
 /** @type {(label: string, options: string[], chosen: string, change: (value: string) => void) => HTMLElement | false} */
 function select(label, options, chosen, change) {
-  const items = options.map((value) => el("option", { value, selected: value === chosen }, value));
+  const items = options.map((value) => el("option", { value, selected: value === chosen }, shownName(value)));
   return (
     items.length > 1 && el("label", label, el("select", { name: label, onchange: (/** @type {any} */ e) => change(e.target.value) }, items))
   );
@@ -113,12 +116,14 @@ export class ListPreview {
       without = (/** @type {string} */ name) => prompt.filter((other) => other !== name);
     const others = columns
       .filter((name) => name !== prompt[0])
-      .map((name) => checkbox(name, prompt.includes(name), (on) => choose({ prompt: on ? [...prompt, name] : without(name) }), name));
+      .map((name) =>
+        checkbox(shownName(name), prompt.includes(name), (on) => choose({ prompt: on ? [...prompt, name] : without(name) }), name),
+      );
     return [
       el(
         "div.field-pair",
         select("Split into shots by", splits, split, (name) => choose({ split: name })),
-        select("Prompt column", columns, prompt?.[0], (name) => choose({ prompt: [name, ...prompt.slice(1)] })),
+        select("Take the prompt from", columns, prompt?.[0], (name) => choose({ prompt: [name, ...prompt.slice(1)] })),
       ),
       others.length > 0 && el("div.line.wrap", { role: "group", "aria-label": "Add to the prompt" }, "Add to the prompt:", others),
     ];

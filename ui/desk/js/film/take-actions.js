@@ -5,7 +5,7 @@ import { get, post } from "../parts/gate.js";
 import { play } from "../player/player.js";
 import { referenceButton } from "../form/references.js";
 import { commentsOf, shareButton, shareDialog, sharedWith, suggestedTitle } from "../parts/sharing.js";
-import { renderedFilm } from "../parts/take-names.js";
+import { isRenderedCut } from "../parts/take-names.js";
 import { stillsLoaded } from "../player/still.js";
 import { playTogether } from "../player/variations.js";
 import { batchOf } from "../player/variations-batch.js";
@@ -157,6 +157,7 @@ export const shareTakeButton = (take) =>
       take: take.id,
       title: suggestedTitle(take),
       frames: take.sequence?.frames,
+      isCut: isRenderedCut(take),
       share: shareOf(take),
       people: sharing.people,
       changed: readShares,
@@ -240,16 +241,16 @@ function draftButton(draft) {
 
 /** @type {(take: any) => object} */
 const playerActions = (take) => ({
-  main: take.draft ? draftButton(take) : renderedFilm(take.shot_id) && shareTakeButton(take),
+  main: take.draft ? draftButton(take) : isRenderedCut(take) && shareTakeButton(take),
   shown: [take.job && variationsButton(take)],
   menu: [
     [
       state.draftOf.has(take) && compareButton(take, "Compare with draft"),
       batchWith(take).length > 0 && togetherButton(take),
       isStill(take) && referenceButton(take, showFilm),
-      take.job && button("Render overnight…", { icon: "clock", acts: true, press: () => queueOvernight(take) }),
+      take.job && !needsFullRender(take) && button("Render overnight…", { icon: "clock", acts: true, press: () => queueOvernight(take) }),
     ],
-    [...addToCutButton([take]), !renderedFilm(take.shot_id) && shareTakeButton(take)],
+    [...addToCutButton([take]), !isRenderedCut(take) && shareTakeButton(take)],
   ],
   notes: [shareOf(take) && sharedWith(shareOf(take), sharing.people)],
 });

@@ -9,6 +9,7 @@ import { play } from "../player/player.js";
 import { editReference } from "../form/references.js";
 import { commentsOf, shareButton, shareDialog, sharedWith, whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../player/still.js";
+import { isRenderedCut } from "../parts/take-names.js";
 import { clock, count, day } from "../parts/words.js";
 
 /** @typedef {import("../parts/sharing.js").Share} Share */
@@ -85,18 +86,19 @@ function actions(share) {
   const sequence = share.frames > 1 && `This is the first of ${count(share.frames, "frame")} in an image sequence.`;
   if (share.mine) {
     const edit = async () => {
-      listed.people = await get("shared?mine=1").then(
-        (said) => said.people,
-        () => listed.people,
-      ); // someone may have joined
-      shareDialog({ take: share.take, title: share.title, frames: share.frames, share, people: listed.people, changed: read });
+      const { take, title, frames } = share;
+      const [{ people }, details] = await Promise.all([get("shared?mine=1").catch(() => listed), get(`takes/${take}`).catch(() => ({}))]);
+      listed.people = people; // someone may have joined
+      shareDialog({ take, title, frames, isCut: isRenderedCut(details), share, people, changed: read });
     };
     return { main: shareButton(share, edit), notes: [sharedWith(share, listed.people), sequence] };
   }
   const isMedia = ["film", "picture", "sound"].includes(share.kind);
   return {
     main: isMedia && button("Copy to my uploads", { icon: "copy", acts: true, press: () => act(copyToUploads(share)) }),
-    shown: [button("Open a copy of the workflow", { icon: "flow", acts: true, disabled: !share.workflow, press: () => copyWorkflow(share) })],
+    shown: [
+      button("Open a copy of the workflow", { icon: "flow", acts: true, disabled: !share.workflow, press: () => copyWorkflow(share) }),
+    ],
     notes: [`Shared ${share.workflow ? "with" : "without"} its workflow.`, sequence],
   };
 }

@@ -116,11 +116,12 @@ function withEdits(current, opened, saved) {
  * @param {string} options.take The take's ID.
  * @param {string} options.title The title to suggest.
  * @param {number} [options.frames] The length of an image sequence.
+ * @param {boolean} [options.isCut] A rendered cut has no workflow.
  * @param {Share} [options.share] Its current share.
  * @param {Classmate[]} options.people
  * @param {() => Promise<unknown>} options.changed
  */
-export function shareDialog({ take, title, frames, share, people, changed }) {
+export function shareDialog({ take, title, frames, isCut, share, people, changed }) {
   const name = el("input", { type: "text", maxlength: 100, value: share?.title ?? title, autofocus: true });
   if (!share) {
     // A file name can't hold every title. Without a reply, the suggestion stays.
@@ -203,23 +204,15 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
     return true;
   };
   const box = dialog({
-    title: "Share take",
+    title: isCut ? "Share render" : "Share take",
     yes: isActive(share) ? "Save" : "Share",
     body: [
       el("label", "Title", name),
       el(
-        "p.quiet",
-        "Your instructor and assistants can already watch and download all your takes, shared or not. The files that they get usually contain the prompt.",
-      ),
-      el(
         "div.share-choices",
         { role: "group", "aria-label": "Share with" },
-        choice(
-          instructor,
-          "Instructor, for feedback and screening",
-          "They and their assistants can comment on this take and play it to the class.",
-        ),
-        choice(everyone, "Whole class", "Everyone can watch, download and comment on it, and it can be screened."),
+        el("label.choice", instructor, "Instructor, for feedback and screening"),
+        el("label.choice", everyone, "Whole class, including screening"),
         classmates.length > 0 &&
           el(
             "details",
@@ -231,14 +224,13 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
             ),
           ),
       ),
-      el("p.quiet", "Classmates you share with can keep a copy for their own films, credited to you, even if you withdraw the take later."),
-      choice(
-        workflow,
-        "Include the workflow",
-        "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included.",
-      ),
+      !isCut && choice(workflow, "Include the workflow", "Shares its prompts, Note nodes and input files."),
       warning,
-      el("p.quiet", "Some node packs hide the workflow in a take's pixels, where it can't be removed."),
+      el(
+        "p.quiet.small",
+        "Recipients can keep a copy, even if you withdraw it. Your instructor and assistants can already watch and download all your takes",
+        isCut ? "." : ", usually with their prompts. Some node packs hide the workflow in a take's pixels.",
+      ),
       frames > 1 && el("p.quiet", "Only the first frame of an image sequence is shared. Save it as a video to share all of it."),
     ],
     also: isActive(share)

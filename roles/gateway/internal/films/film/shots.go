@@ -122,6 +122,9 @@ func (f *Film) add(list *shots.List, entries []shotlist.Shot, after string) (ids
 		if err != nil {
 			return nil, err
 		}
+		if previous := f.index(after); title == "" && previous >= 0 && f.Shots[previous].isContinuedBy(e.Prompt) {
+			title = f.Shots[previous].Title // Plan numbers it.
+		}
 		shot := Shot{Prompt: strings.TrimSpace(e.Prompt), FromPrompt: title == "" || e.FromPrompt, Aside: e.Aside}
 		if title == "" {
 			title = shots.DistinctTitle(withoutKeys(e.Prompt), prompts)
@@ -131,6 +134,11 @@ func (f *Film) add(list *shots.List, entries []shotlist.Shot, after string) (ids
 		f.Shots, ids = slices.Insert(f.Shots, at+i, shot), append(ids, shot.ID)
 	}
 	return ids, nil
+}
+
+// isContinuedBy reports whether a new shot with this prompt should share the title that s was given.
+func (s Shot) isContinuedBy(prompt string) bool {
+	return !s.FromPrompt && s.Prompt != "" && s.Prompt == strings.TrimSpace(prompt)
 }
 
 // retitle renames the shots that are named after an opening which other prompts turn out to share.

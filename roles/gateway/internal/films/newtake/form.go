@@ -27,6 +27,8 @@ type listedTemplate struct {
 	Declined  string                `json:"declined"`
 	Open      string                `json:"open"`
 
+	HasThumbnail bool `json:"has_thumbnail"` // false while Thumbnail is a plain colour
+
 	ready bool
 }
 
@@ -60,6 +62,8 @@ func (s *Service) List(c *web.Call) {
 			Thumbnail: "../api/workflow_templates/" + templates.Pack + "/" + url.PathEscape(status.Name) + ".jpg",
 			Default:   status.Default, Declined: src.declined, Open: src.open, ready: status.Ready,
 		}
+		file := s.Catalog.Templates.Now().ByName[t.File]
+		t.HasThumbnail = status.Thumbnail != "" || file != nil && file.Preview() != nil
 		if t.Purpose = status.Purpose; src.declined == "" {
 			t.GPUTime = s.gpuTime(src, src.graph)
 			src.addPromptInputs()

@@ -25,7 +25,8 @@ var usefulSettings = []struct {
 	{"Turbo mode", regexp.MustCompile(`turbo|lightning`), regexp.MustCompile(`Bool`)},
 	{"Steps", regexp.MustCompile(`^steps$`), nil},
 	{"Prompt strength (CFG)", regexp.MustCompile(`^(cfg|guidance)$`), nil},
-	{"Image strength", regexp.MustCompile(`^strength$`), regexp.MustCompile(`(?i)Im(g|age)ToVideo|AddGuide`)},
+	{"Start image strength", regexp.MustCompile(`^strength$`), regexp.MustCompile(`(?i)Im(g|age)ToVideo`)},
+	{"Guide image strength", regexp.MustCompile(`^strength$`), regexp.MustCompile(`(?i)AddGuide`)},
 	{"Amount of change", regexp.MustCompile(`^denoise$`), nil},
 	{"LoRA", regexp.MustCompile(`^lora( name)?$`), nil},
 	{"LoRA strength", regexp.MustCompile(`^strength( model)?$`), regexp.MustCompile(`(?i)lora`)},
@@ -54,10 +55,14 @@ func (src *source) markListed(own *classroom.TemplateForm) {
 		slices.SortStableFunc(matches, func(a, b *field) int {
 			return src.depth(a.Targets[0].Node, depths) - src.depth(b.Targets[0].Node, depths)
 		})
+		numbered := "%s %d"
+		if useful.label == "Start image strength" { // Each pass applies the same image.
+			numbered = "%s, pass %d"
+		}
 		for i, f := range matches {
 			position++
 			if f.Listed, f.ListedLabel = position, useful.label; len(matches) > 1 {
-				f.ListedLabel = fmt.Sprintf("%s %d", useful.label, i+1)
+				f.ListedLabel = fmt.Sprintf(numbered, useful.label, i+1)
 			}
 		}
 	}
