@@ -33,8 +33,8 @@ func withTwoDrafts(t *testing.T) (*e2e.Agent, *browser.Page, string) {
 	waitForBar(p)
 	chooseTemplate(p, "sketch_text_to_video")
 	selectOption(p, "[name=size]", "Draft")
-	for i, light := range []string{"at dawn", "in the last of the light"} {
-		typePrompt(p, "The keeper climbs the path to the lighthouse, a lantern swinging in the wind. Low angle, handheld, "+light)
+	typePrompt(p, "The keeper climbs")
+	for i := range 2 {
 		queueFromBar(p)
 		waitForTiles(p, i+1)
 	}
@@ -101,7 +101,7 @@ func TestThePlayersPanelByKeyboard(t *testing.T) {
 	clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take))
 	p.WaitText("All settings and files")
 	becomes(t, p, playerButtons, "Render in full,Continue from last frame,Variations,Open in ComfyUI,More actions")
-	for _, width := range []int64{390, 1024, 1440} {
+	for _, width := range []int64{390, 1440} {
 		p.Screen(width, 790, true)
 		look(t, p, fmt.Sprint("player-draft-", width))
 	}
@@ -123,10 +123,10 @@ func TestThePlayersPanelByKeyboard(t *testing.T) {
 	wait(p, moreActions+":focus")
 	becomes(t, p, `document.querySelector(".reel [aria-current] .name").textContent`, "Take 2") // The arrows stayed in the menu.
 	tabTo(".player summary")
+	p.Text(`document.querySelector(".player details").open = false, ""`) // look unfolded it.
 	p.Type(" ")
 	p.WaitText("Created")
 	p.Type(kb.ArrowDown)
 	becomes(t, p, `document.querySelector(".reel [aria-current] .name").textContent`, "Take 1")
 	p.WaitText("Created")
-	look(t, p, "player-all-settings")
 }

@@ -65,6 +65,6 @@ export function allFacts(take, facts, open) {
     .slice(0, maxCompanions)
     .map((filename) => el("div", el("a", { href: address(take, { filename }), download: filename }, filename)));
   const companions = links.length > 0 && [el("dt", "Also saved"), el("dd", links, others > 0 && el("div", `and ${others} more`))];
-  const rows = facts.filter(([name]) => !/^Prompt( \(|$)/.test(name)).map(row);
+  const rows = facts.filter(([name]) => !/^(Prompt|Size|Length|Seed)( \(|$)/.test(name)).map(row);
   return el("details", { open }, el("summary", "All settings and files", icon("down")), el("dl", companions, rows));
 }
