@@ -67,7 +67,7 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 	steer("class", "say", "Bring one take that you like.")
 	inboxShows(t, p, "Bring one take that you like.", "Paused")
 	e2e.Until(t, time.Minute, "a job that cannot start is not called next", func() bool {
-		return strings.HasPrefix(p.Text(`document.querySelector("[data-job=waiting] .place")?.textContent ?? ""`), "Waiting")
+		return strings.HasPrefix(p.Text(`document.querySelector("[data-job=waiting] .note b")?.textContent ?? ""`), "Waiting")
 	})
 	see("paused")
 	p.Click("^OK$")

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
 )
 
 //go:embed testdata/movement.js
@@ -21,6 +24,28 @@ func (p *Page) NothingMoves(what string, event func(), liveRows ...string) {
 		p.t.Fatalf("%s: the page has no controls to watch", what)
 	}
 	event()
+	p.reportMoves(what)
+}
+
+// NothingMovesOnReload reloads the page, and watches its controls from their first frame until loaded returns.
+func (p *Page) NothingMovesOnReload(loaded func()) {
+	p.t.Helper()
+	script, err := chromedp.Call(p.ctx, page.AddScriptToEvaluateOnNewDocument,
+		page.AddScriptToEvaluateOnNewDocumentParams{Source: movementScript + `watchControls("#toasts")`})
+	if err != nil {
+		p.t.Fatalf("watch the controls: %v", err)
+	}
+	p.Reload()
+	loaded()
+	p.reportMoves("loading the page")
+	remove := page.RemoveScriptToEvaluateOnNewDocumentParams{Identifier: script.Identifier}
+	if _, err := chromedp.Call(p.ctx, page.RemoveScriptToEvaluateOnNewDocument, remove); err != nil {
+		p.t.Fatalf("stop watching the controls: %v", err)
+	}
+}
+
+func (p *Page) reportMoves(what string) {
+	p.t.Helper()
 	p.waitDrawn()
 	if moves := evaluate[[]string](p, "list the controls that moved", "stopWatching()"); len(moves) > 0 {
 		p.t.Errorf("%s moved these controls:\n%s", what, strings.Join(moves, "\n"))
@@ -41,4 +66,12 @@ func (p *Page) waitDrawn() {
 	p.t.Helper()
 	start := time.Now()
 	p.until("the page to finish drawing", func() bool { return p.isDrawn() || time.Since(start) > drawLimit })
+}
+
+// PointAt rests the pointer on the first element that a selector matches.
+func (p *Page) PointAt(selector string) {
+	p.t.Helper()
+	x, y := p.settledPoint(selector, fmt.Sprintf(`((r) => r ? JSON.stringify([r.x + r.width / 2, r.y + r.height / 2]) : "")(
+		document.querySelector(%q)?.getBoundingClientRect())`, selector))
+	p.do("point at "+selector, chromedp.MouseEvent(chromedp.MouseMoved, x, y))
 }

@@ -21,7 +21,7 @@ func TestFilmShowsARenderThroughARestart(t *testing.T) {
 	a.Launch(t)
 	a.Ready(t, time.Minute)
 
-	const latest = `document.querySelector(".renders [data-chosen] b")?.textContent`
+	const latest = `document.querySelector(".renders .tile:last-child b")?.textContent`
 	p := deskPage(t, a, "film")
 	p.When(latest + ` === "Render 1"`)
 	ann.JSON(t, "POST", "/workshop/cut/render", none, nil)
@@ -39,10 +39,12 @@ func TestFilmShowsARenderThroughARestart(t *testing.T) {
 	}
 	ann.JSON(t, "POST", "/workshop/cut", cut, nil)
 	ann.JSON(t, "POST", "/workshop/cut/render", none, nil)
-	p.WaitText("Rendering: ")
+	p.WaitText("Rendering ")
 	look(t, p, "renders-1440")
 	p.Screen(390, 900, true)
 	look(t, p, "renders-390")
-	p.Click("^Stop$")
-	p.When(`document.querySelector("[data-render]").hidden`)
+	p.Click("^Rendering")
+	p.Click("^Stop rendering")
+	p.Click("^Latest render$")
+	p.When(`document.querySelector(".player h1")?.textContent.includes("Render 2")`)
 }

@@ -110,7 +110,7 @@ func (f *filmStory) checkAllowanceWarning(t *testing.T, p *browser.Page) {
 	set("size", "0.4")
 	set("seconds", "1")
 	set("count", "1")
-	wait(p, ".prompt-bar .over-limit[hidden]")
+	wait(p, ".prompt-bar:not(:has(.over-limit))")
 }
 
 func (f *filmStory) waitForCut(t *testing.T, want []filmTake) (cut struct {

@@ -314,7 +314,7 @@ func (f *filmStory) editAndRetry(t *testing.T, p *browser.Page) {
 	waitFor(t, p, "the job has failed", `document.querySelector("[data-job=failed]")`)
 	f.show(t, p, "failed")
 	counted := f.countClicks(t, p, "retry")
-	p.Click("^Edit and retry$")
+	p.Click("^Edit$")
 	chooseInput(p, "Keeper")
 	if got := p.Text(barPrompt); got != "Night falls" {
 		t.Errorf("the failed job's prompt is %q", got)

@@ -50,7 +50,8 @@ func (f *filmStory) renderAndLeave(t *testing.T, p *browser.Page, renders int) f
 	p.When(`["waiting", "rendering", "done"].includes(document.querySelector("[data-render]")?.dataset.render)`)
 	goTo(p, "film")
 	take := f.newTakes(t, 1)[0]
-	p.When(fmt.Sprintf(`((row) => row?.textContent.includes("Latest render") && row.querySelectorAll(".tile").length === %d)(document.querySelector(".shot"))`, renders))
+	p.When(`((row) => row && (row.scrollIntoView(), true))(document.querySelector(".renders .shot"))`)
+	p.When(fmt.Sprintf(`((row) => row?.textContent.includes("Latest render") && row.querySelectorAll(".tile").length === %d)(document.querySelector(".renders .shot"))`, renders))
 	return take
 }
 

@@ -22,7 +22,8 @@ window.watchControls = (/** @type {string} */ exempt) => {
         place = { name: nameOf(node), x: box.x + box.width / 2, y: box.y + box.height / 2 };
       const earlier = before.has(node) ? [before.get(node)] : replaced.filter(({ name }) => name === place.name),
         same = earlier.find(({ x, y }) => Math.hypot(x - place.x, y - place.y) <= 1.5);
-      if (earlier.length && !same) moves.add(`${place.name} by ${Math.round(place.x - earlier[0].x)}, ${Math.round(place.y - earlier[0].y)} px`);
+      if (earlier.length && !same)
+        moves.add(`${place.name} by ${Math.round(place.x - earlier[0].x)}, ${Math.round(place.y - earlier[0].y)} px`);
       if (box.bottom > 0 && box.top < innerHeight && box.right > 0 && box.left < innerWidth)
         now.set(node, { ...(same ?? place), name: place.name });
     }

@@ -29,7 +29,7 @@ export function drawHeader(page) {
 }
 
 const link = (p) =>
-  el("a", { href: `#${p.key}`, "aria-current": p.here && "page" }, icon(p.icon), p.words, p.count > 0 && el("span.count", String(p.count)));
+  el("a", { href: `#${p.key}`, "aria-current": p.here && "page" }, icon(p.icon), p.words, p.key === "queue" && el("span.count", String(p.count || "")));
 
 /** live says how new the page's facts are, and from where. */
 function live(head) {

@@ -26,6 +26,7 @@ export class BarView {
   #quick = el("span.quick");
   #notes = el("div.bar-notes");
   #note = el("p");
+  #limit = el("p", { role: "status" });
   #rateNote = el("p.quiet.small");
   #delivered = el("p.delivered");
   #fitted = ""; // the width and text for which the prompt's height was set
@@ -49,9 +50,9 @@ export class BarView {
     this.form = el(
       "section.prompt-bar",
       { "aria-label": "New take", onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) },
-      this.#files,
       el("div.text", this.target, this.cancel, close, this.prompt),
-      el("div.controls", this.#template, this.#referencesButton, this.#quick, this.#moreButton),
+      this.#files,
+      el("div.controls", this.#template, this.#referencesButton, this.#moreButton, this.#quick),
       el("div.go", el("div", this.estimate, this.#delivered), this.queue),
       this.#panel,
       this.#trouble,
@@ -66,14 +67,15 @@ export class BarView {
       if (target.value === "custom" || (target.name === "vary" && target.selectedIndex))
         this.#openPanel(this.#moreButton, this.more, false);
     });
+    this.prompt.addEventListener("focus", () => this.#fit());
     new ResizeObserver(() => requestAnimationFrame(() => this.#fit())).observe(this.prompt);
     addEventListener("click", (e) => !e.composedPath().includes(this.form) && !document.querySelector("dialog[open]") && this.closePanel());
   }
 
-  /** Makes the prompt as tall as its text, since Safari lacks field-sizing. */
+  /** Makes the prompt as tall as its text, since Safari lacks field-sizing. Text that arrives by itself waits for the focus. */
   #fit() {
     const { style, offsetWidth, value } = this.prompt;
-    if (this.#fitted === `${offsetWidth} ${value}`) return;
+    if (document.activeElement !== this.prompt || this.#fitted === `${offsetWidth} ${value}`) return;
     this.#fitted = `${offsetWidth} ${value}`;
     style.height = "auto";
     style.height = `${this.prompt.scrollHeight}px`;
@@ -178,7 +180,7 @@ export class BarView {
     if (!this.isOpen(this.references) && !this.isOpen(this.templates)) this.closePanel();
     const { format, batch, mode, settings = [], files = [], moreFiles = [], prompts = [] } = form ?? {};
     const takes = mode === "variations" ? [batch.chooser, batch.counter] : [!mode && form?.form.seeded && batch.counter];
-    const quick = [format?.seconds ?? format?.duration?.input, ...takes, format?.size]
+    const quick = [...takes, format?.size, format?.seconds ?? format?.duration?.input]
       .filter(Boolean)
       .map((input) => input.closest("label"));
     this.#thumbnails = new Map(
@@ -190,6 +192,7 @@ export class BarView {
     this.#files.replaceChildren(...this.#thumbnails.values());
     this.#pickers.replaceChildren(...files.map((picker) => picker.node));
     this.#quick.replaceChildren(...quick);
+    for (const select of this.#quick.querySelectorAll("select")) select.after(icon("down"));
     const others = [...(format?.nodes ?? []), ...settings.map(({ node }) => node)].filter(
       (node) => !quick.includes(node) && node !== prompts[0]?.node,
     );
@@ -198,7 +201,7 @@ export class BarView {
     fill(this.more, advice, batch?.values, el("div.settings", others), ...moreFiles.map(({ node }) => node), this.#rateNote);
     fill(this.#delivered, format?.sizeNote, format?.lengthNote);
     const fileWarnings = [...files, ...moreFiles].map(({ warning }) => warning);
-    fill(this.#notes, prompts[0]?.node.querySelector("[role=status]"), ...fileWarnings, this.#note);
+    fill(this.#notes, prompts[0]?.node.querySelector("[role=status]"), ...fileWarnings, this.#note, this.#limit);
     this.#moreButton.hidden = !mode && !others.length && !moreFiles.length;
     this.#referencesButton.hidden = Boolean(mode);
     this.#template.toggleAttribute("disabled", Boolean(mode));
@@ -210,7 +213,9 @@ export class BarView {
 
   /** @param {TakeForm | undefined} form */
   update(form) {
-    this.estimate.replaceChildren(...(form?.estimate() ?? []));
+    const lines = form?.estimate() ?? [];
+    this.estimate.replaceChildren(...lines.slice(0, 2));
+    this.#limit.replaceChildren(...lines.slice(2).filter((line) => !line.hidden));
     const { estimate, timing } = form?.form ?? {},
       { fps } = state.film;
     const fixedRate =

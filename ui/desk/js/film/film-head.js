@@ -12,6 +12,7 @@ import { count, size } from "../parts/words.js";
 import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visibleTakes } from "./filter.js";
 import { needsFullRender, renderCutInFull } from "./full-render.js";
 import { cancelWaiting, progressLine, waitingJobs } from "./job-tiles.js";
+import { renderButton } from "./renders.js";
 import { allTakesZIP } from "./selection-bar.js";
 import { acceptDrops, draggable } from "./shot-actions.js";
 import { editFilm, load, state } from "./state.js";
@@ -74,9 +75,10 @@ export class FilmHead {
       "header.film-head",
       el("div.film-name", el("h1.unseen", "Film"), this.#title.node, el("div.line", this.#format, this.#count)),
       this.#strip,
+      this.queueButton,
       el("label.search", icon("search"), this.search),
       button("Search and filter", { icon: "search", square: true, look: "plain", class: "button phone", press: find }),
-      this.queueButton,
+      renderButton(),
       button("Add shots", { icon: "plus", acts: true, label: "Add shots", press: actions.addShots }),
       button("Film actions", { icon: "more", square: true, look: "plain", press: (/** @type {any} */ e) => this.#menu(e.currentTarget) }),
       this.#filters,
@@ -147,7 +149,8 @@ export class FilmHead {
     this.#title.draw(film.title);
     this.#format.disabled = document.body.hasAttribute("data-download-only");
     this.#formatText.textContent = `${film.shape} · ${film.fps} fps`;
-    document.body.style.setProperty("--shape", String(Math.max(1, ratioIn(film.shape)))); // Upright tiles would make the rows too tall.
+    document.body.style.setProperty("--shape", String(ratioIn(film.shape)));
+    document.body.toggleAttribute("data-portrait", ratioIn(film.shape) < 1);
     this.#count.textContent = shots.length ? `${count(shots.length, "shot")}, ${chosen} chosen` : "";
     this.queueButton.hidden = shots.filter((shot) => !shot.takes.length && !shot.jobs.length).length < 2;
     this.node.toggleAttribute("data-empty", !state.shots.length);

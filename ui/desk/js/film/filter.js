@@ -36,7 +36,11 @@ export function visibleShots() {
   const words = filter.text.toLowerCase().split(/\s+/).filter(Boolean),
     [, fits] = kinds[filter.kind];
   const matches = (/** @type {string} */ text) => words.every((word) => text.includes(word));
-  const shots = [...state.shots.filter((shot) => shot.isRenders), ...state.shots.filter((shot) => !shot.isRenders)];
+  // Renders come last, and oldest first, so that a new one pushes nothing.
+  const renders = state.shots
+    .filter((shot) => shot.isRenders)
+    .map((shot) => ({ ...shot, takes: shot.takes.toReversed(), chosen: undefined }));
+  const shots = [...state.shots.filter((shot) => !shot.isRenders), ...renders];
   if (!isFiltering()) {
     return shots.map((shot) => {
       const takes = shot.takes.filter((take) => take.mark !== "reject" || filter.justRejected.has(take.id));
@@ -51,7 +55,7 @@ export function visibleShots() {
 }
 
 /** @type {(shot: Shot) => any[]} A shot's takes, with the chosen one first. */
-export const inPageOrder = ({ chosen, takes }) => (chosen ? [chosen, ...takes.filter((take) => take !== chosen)] : takes);
+const inPageOrder = ({ chosen, takes }) => (chosen ? [chosen, ...takes.filter((take) => take !== chosen)] : takes);
 
 export const visibleTakes = () => visibleShots().flatMap(inPageOrder);
 

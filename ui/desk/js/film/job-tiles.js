@@ -1,6 +1,6 @@
 // The tiles of waiting, running and failed jobs.
 import { setting } from "../player/differ.js";
-import { act, button, el, icon, toast } from "../parts/dom.js";
+import { act, button, dialog, el, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { called } from "../parts/take-names.js";
 import { about, count, place, upper } from "../parts/words.js";
@@ -74,7 +74,8 @@ function showLive(node, id) {
   node.style.setProperty("--done", String(progress.percent));
   bar?.setAttribute("aria-valuenow", String(progress.percent));
   node.querySelector(".percent")?.replaceChildren(`${progress.percent}%`);
-  node.querySelector(".stage-name")?.replaceChildren(describe(progress));
+  node.querySelector(".stage-name")?.replaceChildren(progress.steps ? `Step ${progress.step ?? 0} of ${progress.steps}` : progress.stage);
+  node.title = describe(progress);
   return node;
 }
 
@@ -126,7 +127,7 @@ const running = (job, title) =>
       el(
         "div.picture",
         el("img", { alt: `Preview of ${title}`, hidden: true }),
-        el("span.stage-name", "Starting…"),
+        el("span.stage-name.cut", "Starting…"),
         el("span.bar", { role: "progressbar", "aria-label": `Progress of ${title}`, "aria-valuemin": 0, "aria-valuemax": 100 }),
       ),
       el(
@@ -139,29 +140,31 @@ const running = (job, title) =>
     job.prompt_id,
   );
 
+/** @type {(heading: string, summary: any, ...details: string[]) => HTMLElement} It has a take's size, so the details open in a dialog. */
+function note(heading, summary, ...details) {
+  const body = details.filter(Boolean).map((text) => el("p.job-detail", text)),
+    onclick = () => dialog({ title: heading, body, yes: undefined });
+  return el("button.picture.note", { type: "button", title: details[0], onclick }, el("b", heading), el("span", summary));
+}
+
 /**
  * A job with a reason but no start time needs more than its turn, such as a missing model, and others may pass it.
- * @type {(jobs: any[], title: string) => HTMLElement}
+ * @type {(job: any, title: string) => HTMLElement}
  */
-function waiting(jobs, title) {
-  const [{ at, position, reason, run_s: run }] = jobs,
-    takes = count(jobs.length, jobs[0].final_of ? "full render" : "take");
+function waiting(job, title) {
+  const { at, position, reason } = job,
+    take = job.final_of ? "full render" : "take";
   const line = !position || (reason && !at) ? "Waiting" : position === 1 ? "You're next" : `${upper(place(position))} in line`;
-  const why = reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…";
+  const why = reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…",
+    advice = "Start times are estimates. Your jobs keep running if you close your laptop.";
   return el(
     "div.tile",
-    { "data-job": "waiting", "data-wide": why.length > 70 },
-    el(
-      "div.picture.note",
-      { title: "Start times are estimates. Your jobs keep running if you close your laptop." },
-      el("b", at ? `Starts about ${at}` : "No start time yet"),
-      el("span.place", line, run > 0 && ` · ${about(run)} to render`),
-      el("span.quiet", why),
-    ),
+    { "data-job": "waiting" },
+    note(line, at ? `Starts at about ${at}` : why, why, advice),
     el(
       "p",
-      el("b", `${takes} waiting`),
-      closeButton(`Cancel ${takes} of ${title}`, () => act(cancel(jobs, `Cancelled ${takes} of ${title}.`))),
+      el("b.cut", `Queued ${take}`),
+      closeButton(`Cancel 1 ${take} of ${title}`, () => act(cancel([job], `Cancelled 1 ${take} of ${title}.`))),
     ),
   );
 }
@@ -179,30 +182,21 @@ const send = (path, body, done) =>
     .then(done, (error) => toast(refusal(error), null, "bad"))
     .finally(refresh);
 
-/** @type {(failures: any[], title: string, edit: (failures: any[]) => void, named: boolean) => HTMLElement} */
-function failed(failures, title, edit, named) {
-  const [{ reason, detail }] = failures,
-    ids = failures.map((failure) => failure.prompt_id);
+/** @type {(job: any, failures: any[], title: string, edit: (failures: any[]) => void) => HTMLElement} Edit and Dismiss apply to all these failures. */
+function failed({ prompt_id: id, workflow_id: shot, reason, detail }, failures, title, edit) {
+  const ids = failures.map((failure) => failure.prompt_id);
   const dismiss = () =>
     send("failures/dismiss", { ids }, () =>
       toast(`Dismissed ${count(ids.length, "failed job")}.`, () => send("failures/dismiss", { ids, undo: true })),
     );
-  const retry = async () => {
-    for (const id of ids.toReversed()) await send(`failures/${encodeURIComponent(id)}/retry`, {}, () => toast(`Queued ${title} again.`));
-  };
+  const retry = () => send(`failures/${encodeURIComponent(id)}/retry`, {}, () => toast(`Queued ${title} again.`));
   return el(
     "div.tile",
-    { "data-job": "failed", "data-wide": true },
-    el(
-      "div.picture.note",
-      { role: "status", tabindex: 0 },
-      el("b", icon("alert"), ids.length > 1 ? `${ids.length} takes failed` : `${named ? title : "This take"} failed`),
-      el("span", reason),
-      detail && el("span.detail.quiet", detail),
-    ),
+    { "data-job": "failed", role: "status" },
+    note(`${shot ? "This take" : title} failed`, [reason, " ", detail], reason, detail),
     el(
       "p",
-      button("Edit and retry", { acts: true, press: () => edit(failures) }),
+      button("Edit", { acts: true, label: "Edit and retry", press: () => edit(failures) }),
       button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: retry }),
       closeButton(`Dismiss ${title}`, dismiss),
     ),
@@ -212,19 +206,13 @@ function failed(failures, title, edit, named) {
 /** @type {(render: any) => HTMLElement} An overnight render that is waiting or has failed. */
 function overnight({ id, take, state: status, changes, why }) {
   const name = take ? called(take) : "Deleted take",
-    hasFailed = status === "failed";
+    hasFailed = status === "failed",
+    summary = hasFailed ? why : nightSchedule(),
+    settings = changes.map((/** @type {any} */ c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ");
   return el(
     "div.tile",
-    { "data-job": hasFailed ? "failed" : "tonight", "data-wide": hasFailed },
-    el(
-      "div.picture.note",
-      {
-        tabindex: hasFailed ? 0 : null,
-        title: changes.map((/** @type {any} */ c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · "),
-      },
-      el("b", icon(hasFailed ? "alert" : "clock"), hasFailed ? "Overnight render failed" : "Tonight"),
-      el("span.quiet", hasFailed ? why : nightSchedule()),
-    ),
+    { "data-job": hasFailed ? "failed" : "tonight" },
+    note(hasFailed ? "Overnight render failed" : "Tonight", summary, settings, summary),
     el(
       "p",
       el("b.cut", `${name} in full`),
@@ -234,28 +222,26 @@ function overnight({ id, take, state: status, changes, why }) {
 }
 
 /**
- * Jobs that were queued together wait in one tile, and failures with the same cause share one.
+ * Returns a tile for each job, newest first, like the takes that will replace them.
  * @param {import("./state.js").Shot} shot
  * @param {(failures: any[]) => void} edit
  * @returns {[string, object, () => HTMLElement][]} For parts.
  */
 export function jobTiles({ id, jobs, failures, tonight, title }, edit) {
   const name = (/** @type {any} */ job) => (!id && job.title) || title; // Jobs without a workflow share a row.
-  const groups = (/** @type {any[]} */ list, /** @type {(job: any) => string} */ key) => [...Map.groupBy(list, key).values()];
-  const ids = (/** @type {any[]} */ list) => list.map((job) => job.prompt_id);
-  /** @type {(list: any[], data: object, draw: () => HTMLElement) => [string, object, () => HTMLElement]} */
-  const tile = (list, data, draw) => [list.at(-1).prompt_id, [title, ids(list), data], draw];
+  const cause = (/** @type {any} */ job) => name(job) + job.reason + job.detail,
+    byCause = Map.groupBy(failures, cause);
+  /** @type {(key: string, data: unknown, draw: () => HTMLElement) => [string, object, () => HTMLElement]} */
+  const tile = (key, data, draw) => [key, [title, data], draw];
   return [
-    ...groups(failures, (job) => name(job) + job.reason + job.detail).map((list) =>
-      tile(list, "failed", () => failed(list, name(list[0]), edit, !id)),
-    ),
-    ...jobs.filter((job) => job.state === "running").map((job) => tile([job], "running", () => running(job, name(job)))),
-    ...groups(
-      jobs.filter((job) => job.state !== "running"),
-      (job) => job.batch ?? job.prompt_id,
-    ).map((list) => tile(list, [list[0].at, list[0].position, list[0].reason, list[0].run_s], () => waiting(list, name(list[0])))),
-    ...tonight.map((render) =>
-      tile([{ prompt_id: render.id }], render.state === "failed" ? "failed" : [render.take?.n, nightSchedule()], () => overnight(render)),
-    ),
+    ...jobs
+      .toReversed()
+      .map((job) =>
+        job.state === "running"
+          ? tile(job.prompt_id, "running", () => running(job, name(job)))
+          : tile(job.prompt_id, [job.at, job.position, job.reason], () => waiting(job, name(job))),
+      ),
+    ...failures.map((job) => tile(job.prompt_id, byCause.get(cause(job)), () => failed(job, byCause.get(cause(job)), name(job), edit))),
+    ...tonight.map((render) => tile(render.id, [render.state, render.take?.n, nightSchedule()], () => overnight(render))),
   ];
 }

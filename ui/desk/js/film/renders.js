@@ -1,17 +1,63 @@
-// The heading of the row at the top of Film, which has the latest render and then the earlier ones.
-import { el, icon, link } from "../parts/dom.js";
+// The film's renders: the button in Film's head, and the heading of their row.
+import { onWorkChange } from "../parts/changes.js";
+import { act, button, el, icon, link, menu } from "../parts/dom.js";
+import { get, post } from "../parts/gate.js";
 import { address } from "../parts/file.js";
 import { isActive } from "../parts/sharing.js";
-import { clock, day } from "../parts/words.js";
-import { state } from "./state.js";
-import { shareOf, shareTakeButton } from "./take-actions.js";
+import { about, clock, day } from "../parts/words.js";
+import { onChange, state } from "./state.js";
+import { shareOf, shareTakeButton, show } from "./take-actions.js";
 
-/**
- * @param {import("./state.js").Shot} shot
- * @returns {any[]} For parts.
- */
-export function rendersHeading({ chosen: latest }) {
-  const title = state.film.title || "Untitled film";
+const pollInterval = 1000; // milliseconds
+
+const latestRender = () => state.shots.find((shot) => shot.isRenders)?.chosen;
+
+/** @returns {HTMLElement} It plays the latest render. While another is under way or has failed, it shows that and opens a menu. */
+export function renderButton() {
+  let status = /** @type {any} */ ({ state: "" }),
+    timer = 0,
+    reads = 0;
+  const isRunning = () => ["waiting", "rendering"].includes(status.state),
+    play = () => show(latestRender()),
+    cancel = () => act(post("cut/render/cancel", { id: status.id }).then(poll));
+  const press = () => {
+    if (!isRunning() && status.state !== "failed") return play();
+    const hint = status.error ?? status.reason ?? `Time left: ${about(status.seconds_left ?? 0)}.`;
+    return menu(node, [
+      latestRender() && { icon: "play", words: "Play the latest render", run: play },
+      { icon: "close", words: isRunning() ? "Stop rendering" : "Dismiss", hint, run: cancel },
+    ]);
+  };
+  const words = el("span"),
+    node = button(words, { icon: "film", press });
+  const draw = () => {
+    const percent = isRunning() ? Math.floor((99 * status.rendered) / status.frames) || 0 : 0,
+      news = isRunning() ? `Rendering ${percent}%` : status.state === "failed" && "Render failed";
+    node.title = news || (latestRender() ? "Latest render" : "No render yet");
+    if (words.textContent !== node.title) words.textContent = node.title;
+    node.disabled = !news && !latestRender();
+    node.dataset.render = status.state;
+    node.style.setProperty("--done", `${percent}%`);
+  };
+  const poll = async () => {
+    const number = ++reads,
+      latest = await get("cut/render").catch(() => status);
+    if (number !== reads) return;
+    status = latest;
+    clearTimeout(timer);
+    if (isRunning()) timer = setTimeout(poll, pollInterval);
+    draw();
+  };
+  onChange(draw);
+  onWorkChange(["films"], poll);
+  poll();
+  return node;
+}
+
+/** @returns {any[]} For parts. */
+export function rendersHeading() {
+  const latest = latestRender(),
+    title = state.film.title || "Untitled film";
   const actions = () => el("div.line", link("Download", address(latest), { download: latest.file.filename }), shareTakeButton(latest));
   return [
     ["icon", true, () => el("span.number", icon("film"))],

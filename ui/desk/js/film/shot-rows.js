@@ -1,11 +1,12 @@
 // The shots, one row each. Only the rows near the window have tiles.
 import { $, button, el, parts } from "../parts/dom.js";
 import { count } from "../parts/words.js";
-import { inPageOrder, isFiltering, selectAll, setFilter, visibleShots } from "./filter.js";
+import { isFiltering, selectAll, setFilter, visibleShots } from "./filter.js";
 import { jobTiles } from "./job-tiles.js";
+import { Places, holdInPlace, isAimedAt } from "./places.js";
 import { rendersHeading } from "./renders.js";
 import { acceptDrops, draggable, moveBy, shotMenu } from "./shot-actions.js";
-import { findShot } from "./state.js";
+import { findShot, state } from "./state.js";
 import { batchWith, togetherButton } from "./take-actions.js";
 import { takeTile } from "./take-tile.js";
 
@@ -25,6 +26,7 @@ class Row {
   words = el("div.words");
   tiles = el("div.takes");
   node = el("li.shot", this.words, this.tiles);
+  places = new Places();
   isNear = false;
   limit = 0; // takes to show, once the row is expanded
   /** @type {Shot} */
@@ -37,6 +39,7 @@ class Row {
   constructor(id, bar) {
     this.bar = bar;
     acceptDrops(this.node, id);
+    this.tiles.addEventListener("pointerleave", () => this.draw()); // closes any gaps
     this.words.addEventListener("click", (e) => !e.target.closest("button") && getSelection().isCollapsed && bar.select(id));
     this.node.addEventListener("keydown", (e) => {
       const by = e.altKey && { ArrowUp: -1, ArrowDown: 1 }[e.key];
@@ -53,7 +56,7 @@ class Row {
       [newest] = takes;
     const batch = newest?.batch && !jobs.length ? batchWith(newest) : [];
     this.node.setAttribute("aria-current", String(id !== "" && id === this.bar.target));
-    this.node.toggleAttribute("data-planned", !takes.length && !jobs.length && !shot.failures.length);
+    this.node.toggleAttribute("data-planned", !takes.length && !jobs.length && !shot.failures.length && !shot.tonight.length);
     const heading = [
       ["number", [id, number, title], () => this.#number()],
       ["title", title, () => el("h2.cut", { title }, title)],
@@ -79,7 +82,7 @@ class Row {
         () => el("div.batch", { role: "status" }, "Your variations are ready.", togetherButton(newest)),
       ],
     ];
-    parts(this.words, shot.isRenders ? rendersHeading(shot) : heading);
+    parts(this.words, shot.isRenders ? rendersHeading() : heading);
     if (this.isNear) parts(this.tiles, this.#tiles());
   }
 
@@ -98,20 +101,48 @@ class Row {
     );
   }
 
+  /** @returns {Map<string, {job?: string, take?: any, tile?: any}>} By place. A job's main file replaces its tile once it has ended. */
+  #items() {
+    const { chosen, takes, jobs } = this.shot,
+      items = new Map(),
+      overnight = new Map(state.night.dailies.map((/** @type {any} */ render) => [render.job, render.id])),
+      placeOf = (/** @type {string} */ job) => job && (overnight.get(job) ?? job),
+      files = Map.groupBy(takes, (take) => take.job);
+    for (const tile of jobTiles(this.shot, (failures) => this.bar.editFailed(failures))) items.set(placeOf(tile[0]), { tile });
+    for (const take of takes) {
+      if (take === chosen || jobs.some((job) => job.prompt_id === take.job)) continue;
+      const job = placeOf(take.job),
+        main = job && (files.get(take.job).find(({ kind }) => kind === "film") ?? files.get(take.job)[0]);
+      items.set(take === main && !items.has(job) ? job : take.id, { job, take });
+    }
+    return items;
+  }
+
+  /** @returns {any[]} The takes, in the order of their tiles. */
+  get takes() {
+    const items = this.#items(),
+      keys = this.isNear ? this.places.keys : [...items.keys()];
+    return [this.shot.chosen, ...keys.map((key) => items.get(key)?.take)].filter(Boolean);
+  }
+
   /** @returns {any[]} For parts. */
   #tiles() {
-    const { shot } = this,
-      { id, chosen, takes, number, rejected } = shot,
-      others = takes.filter((take) => take !== chosen);
-    const jobs = jobTiles(shot, (failures) => this.bar.editFailed(failures));
-    const used = jobs.length + jobs.filter(([, data]) => data.at(-1) === "failed").length - Number(!chosen);
-    const limit = Math.max(this.limit, isFiltering() || !(number || shot.isRenders) ? pageSize : 0) || Math.max(1, slots() - used),
-      rest = others.length - limit;
-    const isEmpty = !takes.length && !jobs.length;
+    const { shot, places } = this,
+      { id, chosen, number, rejected } = shot,
+      items = this.#items(),
+      fit = Math.max(this.limit, isFiltering() || !number ? pageSize : slots() + Number(!chosen));
+    places.update(items, fit, items.size > 0 && isAimedAt(this.tiles));
+    const limit = Math.max(fit, places.reserved),
+      rest = places.keys.length - limit,
+      isEmpty = !chosen && !items.size;
     const expand = () => {
       this.limit = limit + pageSize;
       this.draw();
-      this.focus(others[limit]);
+      $(".picture", this.tiles.children[limit + Number(Boolean(chosen))])?.focus();
+    };
+    const tileAt = (/** @type {string} */ key) => {
+      const { take, tile = [key, "gap", () => el("div.gap")] } = items.get(key) ?? {};
+      return take ? takeTile(take, false) : tile;
     };
     return [
       chosen && takeTile(chosen, true),
@@ -120,8 +151,7 @@ class Row {
         (isEmpty && !rejected && !isFiltering()) || null,
         () => button("Make the first take", { icon: "plus", class: "slot", acts: true, press: () => this.bar.select(id, true) }),
       ],
-      ...jobs,
-      ...others.slice(0, limit).map((take) => takeTile(take, false)),
+      ...places.keys.slice(0, limit).map(tileAt),
       [
         "rest",
         rest > 0 && [rest, limit],
@@ -150,7 +180,7 @@ class Row {
     const tile = () => $(`[data-take="${CSS.escape(take.id)}"] .picture`, this.tiles);
     this.setNear(true);
     if (!tile()) {
-      this.limit = Math.max(this.limit, this.shot.takes.indexOf(take) + 1);
+      this.limit = Math.max(this.limit, this.places.reserved + this.takes.indexOf(take) + 1);
       this.draw();
     }
     tile()?.focus();
@@ -181,21 +211,25 @@ export class ShotRows {
     this.node = el(
       "div#shots",
       { onkeydown: (/** @type {KeyboardEvent} */ e) => this.#key(e) },
-      this.#renders,
       this.#film,
       footer,
       this.#outsideHeading,
       this.#outside,
+      this.#renders,
     );
     addEventListener("resize", () => this.draw());
   }
 
   draw() {
+    holdInPlace(this.node, [...this.node.querySelectorAll(".shot, .shots-footer > *")].find(isAimedAt), () => this.#draw());
+  }
+
+  #draw() {
     const shots = visibleShots(),
       old = this.#rows,
       focused = document.activeElement;
     const focusedRow = [...old.values()].find((row) => row.node.contains(focused)),
-      focusedTile = focused?.closest("[data-take]");
+      focusedTile = focused?.closest(".tile");
     const position = focusedRow && [...focusedRow.tiles.children].indexOf(focusedTile);
     this.node.style.setProperty("--slots", String(slots()));
     this.#rows = new Map(shots.map(({ id }) => [id, old.get(id) ?? new Row(id, this.bar)]));
@@ -227,7 +261,7 @@ export class ShotRows {
     (focused.isConnected
       ? /** @type {HTMLElement} */ (focused)
       : (tile && $("button.picture", tile)) || $(".number", focusedRow.words)
-    ).focus();
+    ).focus({ preventScroll: Boolean(focusedTile?.hasAttribute("data-job")) });
   }
 
   /** @param {any} take */
@@ -246,7 +280,7 @@ export class ShotRows {
   #key(e) {
     const id = /** @type {HTMLElement} */ (e.target).closest("[data-take]")?.getAttribute("data-take");
     if (!id || e.ctrlKey || e.metaKey || e.altKey) return;
-    const rows = [...this.#rows.values()].map(({ shot }) => inPageOrder(shot)).filter((takes) => takes.length);
+    const rows = [...this.#rows.values()].map((one) => one.takes).filter((takes) => takes.length);
     const row = rows.findIndex((takes) => takes.some((take) => take.id === id)),
       all = rows.flat(),
       at = all.findIndex((take) => take.id === id);

@@ -50,14 +50,14 @@ function draw(take, chosen) {
   const isStarred = take.mark === "star",
     isShared = isActive(shareOf(take)),
     isSelected = selected.has(take.id),
-    [rank, star] = renderedFilm(take.shot_id) ? ["Latest", "Star"] : ["Chosen", "Star and choose"];
+    star = renderedFilm(take.shot_id) ? "Star" : "Star and choose";
   const quality = take.draft ? "Draft" : take.final_of && "Full render",
     tag = [isStill(take) && "Still", quality].filter(Boolean).join(" · "),
     nextStep = awaitsChoice(take) ? compareButton(take, "Compare") : chosen && needsFullRender(take) && fullRenderButton(take);
   const facts = [
     quality?.toLowerCase(),
     take.lost && "lost",
-    chosen && rank.toLowerCase(),
+    chosen && "chosen",
     isStarred && "starred",
     take.mark === "reject" && "rejected",
     take.note && "has a note",
@@ -111,7 +111,7 @@ function draw(take, chosen) {
       "p",
       isStarred && icon("star"),
       el("b.cut", called(take)),
-      chosen && !nextStep && el("span.quiet", rank),
+      chosen && !nextStep && el("span.quiet", "Chosen"),
       take.note && icon("say"),
       isShared && icon("people"),
       take.lost && take.job ? button("Run again", { class: "button again", acts: true, press: () => runAgain(take) }) : nextStep || length,

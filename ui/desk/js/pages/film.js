@@ -14,7 +14,6 @@ import { $, act, button, el, parts, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, withFilm } from "../parts/gate.js";
 import { inputOf } from "../form/input-picker.js";
-import { RenderPanel } from "../cut/render-cut.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 
 const estimateInterval = 20_000; // milliseconds
@@ -45,13 +44,13 @@ function build(templates) {
     el(
       "section.first",
       el("h2", "What is your first shot?"),
-      el("p.quiet", "Choose what to make, then describe it below."),
-      tiles,
+      el("p.quiet", "Choose what to make and describe it below, or start from a list."),
       button("Paste a shot list", { icon: "list", press: paste }),
+      tiles,
       el("p.quiet.small", whoSeesTakes),
     );
   Object.assign(page, { bar, focus: (/** @type {any} */ take) => rows.focus(take) });
-  main.replaceChildren(head.node, new RenderPanel().node, welcome, dock, rows.node);
+  main.replaceChildren(head.node, welcome, dock, rows.node);
   new ResizeObserver(() => document.documentElement.style.setProperty("--dock-height", `${dock.offsetHeight}px`)).observe(dock);
   onChange(() => {
     const isEmpty = !state.shots.length,

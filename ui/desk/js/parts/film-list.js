@@ -1,8 +1,9 @@
 // The film's title on Film and Cut, which opens the list of a participant's films.
 import { onWorkChange } from "./changes.js";
-import { $, act, button, dialog, el, menu, toast } from "./dom.js";
+import { act, button, dialog, el, menu, toast } from "./dom.js";
 import { formatFields } from "./film-format.js";
 import { filmID, get, post, withFilm } from "./gate.js";
+import { showFilmNotice } from "./page-inbox.js";
 import { count } from "./words.js";
 
 /** @typedef {{id: string, title: string, shape: string, fps: number, deleted?: number}} ListedFilm */
@@ -93,11 +94,6 @@ async function remove(film, first, list) {
 export class FilmTitle {
   #text = el("span.cut");
   #id = filmID();
-  #deletedNotice = el(
-    "aside.notice",
-    { "data-tone": "warn", "aria-label": "Deleted film" },
-    el("p", "This film was deleted. Select its title to restore it or open another."),
-  );
 
   /**
    * @param {() => unknown} renamed
@@ -124,8 +120,7 @@ export class FilmTitle {
   }
 
   async #start() {
-    const { films, read_only: readOnly } = await this.#load();
-    if (readOnly) $("#top").after(el("aside.notice", { "data-tone": "warn", "aria-label": "Editing is paused" }, el("p", readOnly)));
+    const { films } = await this.#load();
     const deleted = films.find((film) => film.deleted && film.id === sessionStorage.getItem(deletedKey));
     sessionStorage.removeItem(deletedKey);
     if (deleted) toast(`Deleted ${filmName(deleted)}.`, () => restore(deleted.id));
@@ -135,8 +130,8 @@ export class FilmTitle {
   async #load() {
     const list = await get("films");
     this.#id ||= list.films.find((/** @type {ListedFilm} */ film) => !film.deleted).id;
-    if (list.films.some((/** @type {ListedFilm} */ film) => film.id === this.#id && !film.deleted)) this.#deletedNotice.remove();
-    else $("#top").after(this.#deletedNotice);
+    const exists = list.films.some((/** @type {ListedFilm} */ film) => film.id === this.#id && !film.deleted);
+    showFilmNotice(exists ? list.read_only : "This film was deleted. Select its title to restore it or open another.");
     if (list.films.length > 1 && !filmID()) {
       history.replaceState(history.state, "", withFilm(location.href, this.#id));
       for (const link of document.querySelectorAll("#top .brand, #top nav a"))

@@ -64,7 +64,11 @@ export class Inbox {
     element("span", { className: "wide" }, "Inbox"),
     this.#count,
   );
-  #readAll = element("button", { type: "button", className: "inbox-read-all", onclick: () => this.#markAllRead() }, "Mark all as read");
+  #readAll = element(
+    "button",
+    { type: "button", className: "inbox-read-all", onclick: (e) => e.detail > 1 || this.#markAllRead() },
+    "Mark all as read",
+  );
   #empty = element("p", { className: "inbox-empty" }, "No messages");
   #line = element("div", { className: "inbox-line" }, this.#toggle, this.#empty, this.#list, this.#labels, this.#readAll);
   #announcer = element("div", { className: "inbox-announcer", ariaLive: "polite" });
@@ -117,7 +121,9 @@ export class Inbox {
     this.#announce(this.#items ? added : [], items);
 
     const since = (/** @type {Item} */ item) => this.#rows.get(item.key)?.since ?? 0;
-    this.#items = items.toSorted((a, b) => rank(a) - rank(b) || since(b) - since(a));
+    const shown = this.#open ? (this.#items ?? []).map(({ key }) => key) : [], // An open list only grows at its end.
+      position = (/** @type {Item} */ { key }) => (shown.includes(key) ? shown.indexOf(key) : shown.length);
+    this.#items = items.toSorted((a, b) => position(a) - position(b) || rank(a) - rank(b) || since(b) - since(a));
     this.#items.forEach((item, i) => {
       const row = this.#rows.get(item.key)?.row;
       if (row && this.#list.children[i] !== row) this.#list.insertBefore(row, this.#list.children[i] ?? null);
@@ -130,7 +136,8 @@ export class Inbox {
   /** @param {boolean} open */
   #expand(open, focus = true) {
     this.#open = open;
-    this.#layOut();
+    if (this.#items) this.show(this.#items);
+    else this.#layOut();
     if (focus) this.#toggle.focus();
   }
 

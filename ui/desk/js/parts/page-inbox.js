@@ -108,8 +108,17 @@ function courseItems() {
   return [ended, ...about];
 }
 
+/** @type {Item[]} */
+let filmItems = [];
+
+/** @param {string} [text] Why the open film can't be edited. */
+export function showFilmNotice(text) {
+  filmItems = text ? [{ key: "film", urgent: true, blocking: true, text }] : [];
+  draw();
+}
+
 function draw() {
-  if (state || monitor?.down) inbox.show([...messages.items(), ...conditionItems(), ...courseItems()]);
+  if (state || monitor?.down) inbox.show([...messages.items(), ...conditionItems(), ...filmItems, ...courseItems()]);
 }
 
 /** @param {import("./messages.js").ClassState} next */
