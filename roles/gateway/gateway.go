@@ -11,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/listener"
@@ -39,6 +40,7 @@ type Gateway struct {
 
 	problems     *problems.Book
 	lately       lately
+	repeats idempotency.Cache
 	lastActivity atomic.Int64
 }
 

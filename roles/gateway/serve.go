@@ -69,7 +69,10 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 		web.Fail(ctx, web.ErrOtherSite)
 		return
 	}
-	switch {
+	switch pageUser := cluster.User(ctx.Request.Header.Peek("Comfyume-User")); {
+	case pageUser != "" && pageUser != id.User: // Someone else has signed in since the page was opened.
+		web.Plain(ctx, fasthttp.StatusUnauthorized, "401: Unauthorized")
+		return
 	case rest == "" && prefix != "":
 		web.Redirect(ctx, prefix+"/"+web.Query(ctx), fasthttp.StatusPermanentRedirect)
 		return
@@ -160,7 +163,7 @@ func (g *Gateway) route(c *web.Call) {
 		c.Body = body.All()
 	}
 	abreast := g.lately.catchUp(c)
-	r.handle(c)
+	g.repeats.Serve(c, r.handle)
 	if !abreast {
 		c.Fair()
 	}

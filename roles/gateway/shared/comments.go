@@ -37,6 +37,16 @@ type NewComment struct {
 	Private bool    `json:"private"`
 }
 
+// repeats reports whether this is already the share's latest comment from the viewer.
+func (in *NewComment) repeats(e *entry) bool {
+	for _, c := range slices.Backward(e.Comments) {
+		if c.Author == e.viewer {
+			return c.Text == strings.TrimSpace(cluster.Visible(in.Text)) && c.Millis == int64(math.Round(in.Millis)) && c.Private == in.Private
+		}
+	}
+	return false
+}
+
 func (s *Store) comment(e *entry, c *sharing.Comment) Comment {
 	return Comment{
 		ID: formatID(c.ID), AuthorName: s.name(c.Author), Staff: c.Author.Staff, Millis: c.Millis, Text: c.Text, Created: c.At,

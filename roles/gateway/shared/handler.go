@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -194,6 +195,10 @@ func (h *Handler) Comments(c *web.Call) {
 func (h *Handler) AddComment(c *web.Call) {
 	var in NewComment
 	if e, ok := h.find(c); ok && c.Read(&in) && h.mayLog(c) {
+if idempotency.ID(c) != "" && in.repeats(&e) {
+h.Comments(c)
+return
+}
 		out, err := h.Store.AddComment(c, h.Propose, e.viewer, e.ID, in)
 		answer(c, out, err)
 	}

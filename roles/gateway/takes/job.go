@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -195,7 +196,7 @@ func (d *Desk) Again(c *web.Call) {
 		}))
 		return
 	}
-	draft.Request.ClientID = asked.Client
+	draft.Request.ClientID, draft.Request.PromptID = asked.Client, idempotency.ID(c)
 	queued, err := d.rerun(c, &draft.Request, jobs.Provenance{FullSize: draft.Take.Provenance.FullSize})
 	if err != nil {
 		c.Fail(err)

@@ -85,7 +85,7 @@ export class ServerMonitor {
         blocking: true,
         label: "Offline",
         lead: this.#handedBack ? "The class has moved back to its usual address." : "The server isn't responding.",
-        text: `${this.#handedBack ? "" : "Reconnecting… "}Keep this tab open: what you've typed is only kept here. ${this.advice()}`,
+        text: `${this.#handedBack ? "" : "Reconnecting… "}Keep this tab open, or you'll lose any unsaved changes. ${this.advice()}`,
         buttons: [{ words, press: () => download(unsent()) }, ...open],
       },
     ];

@@ -1,6 +1,7 @@
 // The Add to cut button of the Film page and the player.
 import { act, button, toast } from "../parts/dom.js";
-import { post } from "../parts/gate.js";
+import { connection } from "../parts/connection.js";
+import { saveEdit } from "../parts/pending-edits.js";
 import { count } from "../parts/words.js";
 
 /**
@@ -12,7 +13,8 @@ export function addToCutButton(takes) {
   const usable = takes.filter((take) => (take.kind === "film" || take.kind === "picture") && !take.sequence);
   if (!usable.length) return [];
   const add = async () => {
-    const { added } = await post("cut/add", { ids: usable.toSorted((a, b) => a.at - b.at).map((take) => take.id) });
+    if (connection.offline) toast("This will be added to your cut once you're back online.");
+    const { added } = await saveEdit("cut/add", { ids: usable.toSorted((a, b) => a.at - b.at).map((take) => take.id) });
     toast(added ? `${count(added, "take")} added to your cut.` : "Already in your cut.");
   };
   return [

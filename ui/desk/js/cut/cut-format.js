@@ -1,7 +1,8 @@
 // Choosing the cut's frame rate and shape, and describing shots that differ from them.
 import { fps, nearlyFits } from "./cut-timeline.js";
 import { editFormat } from "../parts/film-format.js";
-import { get, post } from "../parts/gate.js";
+import { get } from "../parts/gate.js";
+import { saveEdit } from "../parts/pending-edits.js";
 
 /** @typedef {import("./cut-timeline.js").Format} Format */
 
@@ -30,5 +31,5 @@ export function mismatch(clip, { rate, width, height }) {
  */
 export async function chooseFormat(format, changed) {
   const warning = !format.shape && `This cut has its own format, ${formatLabel(format)}. Saving replaces it with the film's.`;
-  editFormat(await get("film"), (chosen) => post("film", chosen).then(changed), warning);
+  editFormat(await get("film"), (chosen) => saveEdit("film", chosen).then(changed), warning);
 }

@@ -1,7 +1,9 @@
 // The cut that is being edited: its undo history, and saving it after every change.
 import { getLatest } from "../parts/changes.js";
 import { defaultFormat, fps } from "./cut-timeline.js";
-import { get, post } from "../parts/gate.js";
+import { offlineMessage, offline } from "../parts/connection.js";
+import { get, getWhenOnline } from "../parts/gate.js";
+import { saveEdit } from "../parts/pending-edits.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
 /** @typedef {{id?: string, format?: any}} Outline The stored version whose shot list and format go with some steps of the history. */
@@ -70,7 +72,7 @@ export class CutStore {
   /** The label of the earlier version that is shown in place of the cut, or "". */
   viewing = "";
   #keepPrevious = false; // the next save asks the server to keep what it replaces
-  #savedTitle = "";
+  #saved = this.version; // what the server has at this revision
   #committed = this.version; // differs from version during a drag
   /** @type {Version | null} Sent again before anything newer, because the server may have saved it. */
   #unconfirmed = null;
@@ -111,9 +113,10 @@ export class CutStore {
     this.sounds = saved.sounds;
     this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
     const adopt = discard || (idle && this.state === "saved" && this.version === before);
-    const changed = adopt && (discard || recounted || !saved.revision || saved.revision !== this.revision) && !same(before, saved);
+    const isNewer = !saved.revision || saved.revision !== this.revision || saved.title !== before.title;
+    const changed = adopt && (discard || recounted || isNewer) && !same(before, saved);
     if (adopt) [this.revision, this.state, this.#unconfirmed, this.comments] = [saved.revision, "saved", null, saved.comments];
-    if (adopt) this.#savedTitle = saved.title;
+    if (adopt) this.#saved = saved;
     if (changed) {
       if (before.title) this.past.push(before);
       this.version = this.#committed = { ...versionOf(saved), outline: this.#savedOutline };
@@ -232,28 +235,41 @@ export class CutStore {
       for (let sent; sent !== this.#committed; this.#unconfirmed = null) {
         sent = this.#unconfirmed ??= this.#committed;
         const keep = this.#keepPrevious;
-        const title = sent.title === this.#savedTitle ? undefined : sent.title; // The film may have been renamed meanwhile.
+        const title = sent.title === this.#saved.title ? undefined : sent.title; // The film may have been renamed meanwhile.
         const clips = sent.clips.map((clip) => ({ ...clip, muted: Boolean(clip.muted), fill: Boolean(clip.fill), card: clip.card ?? "" })); // An omitted field keeps its stored value.
         const { outline = this.#firstOutline, ...fields } = sent;
         const restore = outline === this.#savedOutline ? undefined : outline.id;
-        const result = await post("cut", { ...fields, title, clips, restore, revision: this.revision, keep_previous: keep });
+        const result = await this.#post({ ...fields, title, clips, restore, keep_previous: keep });
         if (restore) this.#savedOutline.id = result.previous;
         [this.revision, this.#savedOutline] = [result.revision, outline];
-        this.#savedTitle = sent.title;
+        this.#saved = sent;
         if (keep && sent === this.#committed) this.#keepPrevious = false;
       }
       this.state = "saved";
     } catch (error) {
       this.state = error.status === 409 ? "conflict" : "failed";
       this.problem = error.message;
-      if (!error.status || error.status >= 500) this.#timer = setTimeout(() => this.save(), retryDelay);
+      if (error.status >= 500) this.#timer = setTimeout(() => this.save(), retryDelay);
       else this.#unconfirmed = null;
+    }
+  }
+
+  /** @type {(body: any) => Promise<any>} Renaming the film changes the revision too, but is no conflict. */
+  async #post(body) {
+    try {
+      return await saveEdit("cut", { ...body, revision: this.revision });
+    } catch (error) {
+      const { title } = this.#saved,
+        now = error.status === 409 && !body.title && !body.restore && (await getWhenOnline("cut"));
+      if (!now || now.title === title || !same({ ...now, title }, this.#saved)) throw error;
+      return saveEdit("cut", { ...body, revision: now.revision });
     }
   }
 
   /** Resolves once the server has this version, and rejects if it couldn't be saved. */
   async saved() {
-    await this.#saving;
+    await Promise.race([this.#saving, offline()]);
+    if (this.state === "saving") throw new Error(offlineMessage);
     if (this.state !== "saved") throw new Error(`Your latest changes aren't saved. ${this.problem}`);
   }
 }

@@ -4,7 +4,7 @@ import { listInputs, referenceInput, thumbnail } from "../form/input-picker.js";
 import { editReference } from "../form/references.js";
 import { send } from "../parts/send.js";
 import { about, upper } from "../parts/words.js";
-import { showFilm, state } from "./state.js";
+import { state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
 /** @typedef {import("../form/input-picker.js").Input} Input */
@@ -51,7 +51,7 @@ async function uploadReference(file, status) {
     const { name } = await send(file, undefined, () => {}, new AbortController().signal);
     const input = (await listInputs([])).find(({ value, kind }) => value === name && kind === "image");
     if (!input) throw new Error(`${name} was uploaded, but a reference must be an image.`);
-    await editReference(input, showFilm);
+    await editReference(input);
   } catch (error) {
     toast(error.message, null, "bad");
   } finally {
@@ -87,7 +87,7 @@ export function referenceTiles(use) {
           el(
             "div",
             el("button.use", { type: "button", onclick: () => use(input) }, thumbnail(input), el("b.cut", input.label)),
-            button(`Edit ${input.label}`, { icon: "more", square: true, look: "plain", press: () => editReference(input, showFilm) }),
+            button(`Edit ${input.label}`, { icon: "more", square: true, look: "plain", press: () => editReference(input) }),
           ),
         ),
       ),

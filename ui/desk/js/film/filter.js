@@ -63,7 +63,7 @@ export const visibleTakes = () => visibleShots().flatMap(inPageOrder);
 export const selected = new Set();
 let anchor = null; // the take that was selected last
 
-export const selectedTakes = () => state.takes.filter((take) => selected.has(take.id) && !state.deleted.has(take.id));
+export const selectedTakes = () => state.takes.filter((take) => selected.has(take.id));
 
 /** @param {any[]} takes */
 export function selectAll(takes) {

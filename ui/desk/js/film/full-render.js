@@ -2,10 +2,10 @@
 import { $, act, button, dialog, el, toast } from "../parts/dom.js";
 import { describeEstimate, totalTime, warning } from "../form/estimate.js";
 import { get } from "../parts/gate.js";
-import { queueJobs } from "../form/take-form.js";
+import { flushEdits } from "../parts/pending-edits.js";
 import { title } from "../parts/take-names.js";
 import { clock, count, money } from "../parts/words.js";
-import { existingTakes, refresh, state } from "./state.js";
+import { existingTakes, queueJobs, refresh, state } from "./state.js";
 
 /** @type {(take: any) => boolean} */
 export const needsFullRender = (take) => Boolean(take.draft) && !state.renderedJobs.has(take.job);
@@ -24,6 +24,7 @@ export const fullRenderButton = (take) =>
 
 /** Renders the drafts that the cut will have after Update cut. */
 export async function renderCutInFull() {
+  await flushEdits();
   const { clips, updates } = await get("cut"),
     takes = new Map(existingTakes().map((take) => [take.id, take]));
   const ids = new Set(clips.map((/** @type {any} */ clip) => clip.id));
@@ -35,7 +36,10 @@ export async function renderCutInFull() {
 async function queue(drafts, overnight) {
   const refused = [];
   for (const take of drafts) {
-    await queueJobs({ take: take.id, in_full: true, overnight }).catch((error) => refused.push(`${title(take)}: ${error.message}`));
+    await queueJobs({ take: take.id, in_full: true, overnight }).catch((error) => {
+ if (error.status === 0) throw error; // The rest need another click.
+ refused.push(`${title(take)}: ${error.message}`);
+});
   }
   await refresh();
   if (refused.length) throw new Error(`Queued ${drafts.length - refused.length} of ${drafts.length}. ${refused[0]}`);

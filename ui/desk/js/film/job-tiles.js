@@ -2,6 +2,7 @@
 import { setting } from "../player/differ.js";
 import { act, button, dialog, el, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
+import { saveEdit } from "../parts/pending-edits.js";
 import { called } from "../parts/take-names.js";
 import { about, count, place, upper } from "../parts/words.js";
 import { nightSchedule } from "./full-render.js";
@@ -182,13 +183,15 @@ const send = (path, body, done) =>
     .then(done, (error) => toast(refusal(error), null, "bad"))
     .finally(refresh);
 
+/** @type {(ids: string[]) => Promise<unknown>} */
+export const dismissFailures = (ids) =>
+  saveEdit("failures/dismiss", { ids }, (view) => (view.failures = view.failures.filter((job) => !ids.includes(job.prompt_id))));
+
 /** @type {(job: any, failures: any[], title: string, edit: (failures: any[]) => void) => HTMLElement} Edit and Dismiss apply to all these failures. */
 function failed({ prompt_id: id, workflow_id: shot, reason, detail }, failures, title, edit) {
   const ids = failures.map((failure) => failure.prompt_id);
-  const dismiss = () =>
-    send("failures/dismiss", { ids }, () =>
-      toast(`Dismissed ${count(ids.length, "failed job")}.`, () => send("failures/dismiss", { ids, undo: true })),
-    );
+  const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
+  const dismiss = () => act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo)));
   const retry = () => send(`failures/${encodeURIComponent(id)}/retry`, {}, () => toast(`Queued ${title} again.`));
   return el(
     "div.tile",

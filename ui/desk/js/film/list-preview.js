@@ -1,5 +1,6 @@
 // The preview of a shot list, where people correct how it was read.
 import { el } from "../parts/dom.js";
+import { online } from "../parts/connection.js";
 import { post } from "../parts/gate.js";
 import { count } from "../parts/words.js";
 
@@ -60,7 +61,10 @@ export class ListPreview {
         ? Promise.reject(new Error(`This list is too long. Paste up to ${maxShots} shots, or 100 kB of text, at a time.`))
         : post("film/list", { text, choices });
     const reading = response
-      .catch((error) => ({ shots: [], error: error.message }))
+      .catch((error) => {
+        if (error.status === 0) online().then(() => reading === this.#reading && this.#read(text, choices));
+        return { shots: [], error: error.message };
+      })
       .then((list) => (reading === this.#reading ? this.#draw(list) : this.#reading));
     [this.#text, this.#choices, this.#reading] = [text, choices, reading];
     return reading;

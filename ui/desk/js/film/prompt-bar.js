@@ -1,18 +1,20 @@
 // The prompt bar, which is the form for new takes, variations, retries and overnight renders.
 import { called, renderedFilm } from "../parts/take-names.js";
 import { act, button, el, link, menu, parts, toast } from "../parts/dom.js";
-import { get, post } from "../parts/gate.js";
+import { errorExpired, online } from "../parts/connection.js";
+import { get, postOnce } from "../parts/gate.js";
 import { inputOf, lastFrame, listInputs } from "../form/input-picker.js";
-import { TakeForm, checkInputs, queueJobs } from "../form/take-form.js";
+import { TakeForm, checkInputs } from "../form/take-form.js";
 import { count } from "../parts/words.js";
 import { referenceTiles, templateIcon, templateTiles } from "./bar-panels.js";
 import { BarView } from "./bar-view.js";
 import { applySettings, chooseFiles, filmFormat, firstTemplate, forAnotherShot, settingsOf, templateFor } from "./carry-over.js";
 import { chooserParts, chooserRows } from "./chooser.js";
 import { clearSelection } from "./filter.js";
+import { dismissFailures } from "./job-tiles.js";
 import { queueShots } from "./shot-list.js";
 import { fullFields, isOwn, isSaved, readEarlier, readWorkflow } from "./sources.js";
-import { changed, editFilm, existingTakes, findShot, isStill, refresh, state } from "./state.js";
+import { changed, existingTakes, findShot, isStill, isUnsaved, queueJobs, refresh, showFilm, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
 /** @typedef {import("./state.js").Shot} Shot */
@@ -222,7 +224,7 @@ export class PromptBar {
    */
   select(id, focus = false) {
     const shot = findShot(id);
-    if (!id || renderedFilm(id) || !shot) return undefined;
+    if (!id || renderedFilm(id) || isUnsaved(id) || !shot) return undefined;
     if (focus) this.view.focus();
     return id === this.target && this.form && !this.#task ? undefined : this.#open(id);
   }
@@ -360,7 +362,9 @@ export class PromptBar {
           if (number !== this.#loads) return;
           this.#chosen = undefined;
           this.#show(undefined);
-          this.view.say(error.message, [button("Try again", { icon: "retry", press: () => this.#load(options) })], "bad");
+          this.view.say(error.message, [button("Try again", { icon: "retry", press: () => this.#load(options) })], error.status === 0 ? "hold" : "bad");
+          if (error.status === 0)
+ online().then(() => number === this.#loads && this.#load({ ...options, keepPrompt: options.keepPrompt || this.#typed }));
         },
       )
       .then(() => {
@@ -585,6 +589,11 @@ export class PromptBar {
         : [];
       const repeat = !form.form.seeded && error.said?.repeats; // The server's message suggests new seeds.
       view.say(repeat ? `These settings would only repeat ${repeat.label}.` : error.message, actions.filter(Boolean));
+      if (error.status === 0) {
+        const advice = el("span", "Can't connect to the server. If your take doesn't appear, select Queue again. It won't be queued twice.");
+        view.say(advice, [], "hold");
+        errorExpired().then(() => advice.isConnected && view.say(""));
+      }
       if (error.picker) setTimeout(() => view.reveal(error.picker.node)); // after the click
     } finally {
       this.#busy = false;
@@ -624,9 +633,10 @@ export class PromptBar {
       saved = [...prompt].slice(0, maxSavedPrompt).join("");
     if (!request) return;
     if (!id) {
-      [id] = (
-        await editFilm("film/shots", { shots: [{ title: prompt.trim() ? "" : form.form.title, prompt: saved }], after: this.#after })
-      ).added;
+      const shots = [{ title: prompt.trim() ? "" : form.form.title, prompt: saved }],
+        film = await postOnce("film/shots", { shots, after: this.#after });
+      showFilm(film);
+      [id] = film.added;
       this.drafts.set("shot ", undefined);
       if (!this.target) this.#setTarget(id);
       this.#after = "";
@@ -637,7 +647,7 @@ export class PromptBar {
     this.#failed = [];
     view.fold();
     toast(`Queued ${count(request.count, "take")}.`);
-    if (failed.length) await act(post("failures/dismiss", { ids: failed }));
+    if (failed.length) act(dismissFailures(failed));
     refresh().then(() => this.scrollTo(id));
   }
 }

@@ -6,7 +6,7 @@ import { moveTakes } from "../parts/shot-edits.js";
 import { maxTogether } from "../player/variations-batch.js";
 import { count, size } from "../parts/words.js";
 import { clearSelection, selectedTakes } from "./filter.js";
-import { load, state } from "./state.js";
+import { state } from "./state.js";
 import { ids, mark, page, remove, shareOf, shareTakeButton, show, together, variationsButton } from "./take-actions.js";
 
 let byKeyboard = false; // how the bar was last used
@@ -38,9 +38,10 @@ function downloadButton(takes) {
   });
 }
 
-async function afterMove() {
+/** @param {any[]} takes */
+function star(takes) {
+  mark(takes, "star");
   clearSelection();
-  await load();
 }
 
 /** @param {any[]} takes */
@@ -59,10 +60,10 @@ function actions(takes) {
         look: "main",
         press: () => (takes.length === 2 ? show(first, takes[1]) : together(comparisonOrder(takes))),
       }),
-    button("Star", { icon: "star", acts: true, press: () => mark(takes, "star").then(clearSelection) }),
+    button("Star", { icon: "star", acts: true, press: () => star(takes) }),
     isOne && shareTakeButton(first),
     addToCutButton(takes),
-    button("Move…", { acts: true, title: "Move to another shot", press: () => moveTakes(takes, state.shots, afterMove) }),
+    button("Move…", { acts: true, title: "Move to another shot", press: () => moveTakes(takes, state.shots, clearSelection) }),
     downloadButton(takes),
     button("Delete", { icon: "bin", acts: true, press: () => remove(takes) }),
     button("Clear selection", { icon: "close", square: true, look: "plain", press: clearSelection }),

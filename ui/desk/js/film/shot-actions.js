@@ -2,7 +2,8 @@
 import { renderedFilm } from "../parts/take-names.js";
 import { act, dialog, el, menu, shot as workflowAddress, toast } from "../parts/dom.js";
 import { filmName } from "../parts/film-list.js";
-import { filmID, get, post, withFilm } from "../parts/gate.js";
+import { filmID, get, newRequestID, withFilm } from "../parts/gate.js";
+import { reopenIfRefused, saveEdit } from "../parts/pending-edits.js";
 import { renameShot } from "../parts/shot-edits.js";
 import { openInComfyUI } from "../parts/tabs.js";
 import { selectAll } from "./filter.js";
@@ -10,21 +11,33 @@ import { editFilm, load, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
-/** @type {(id: string, change: object) => Promise<any>} */
-const editShot = (id, change) => editFilm("film/shot", { id, ...change });
+/** @type {(shots: any[], id: string) => number} The position of a shot, or else the end. */
+const indexOf = (shots, id) => [...shots, { id }].findIndex((shot) => shot.id === id);
 
-/** @type {Promise<unknown>} */
-let moving = Promise.resolve();
-
-/** @type {(shot: Shot, by: number) => void} Each move starts from where the one before it left the shot. */
-export function moveBy(shot, by) {
-  const moved = moving.then(() => {
-    const film = state.shots.filter(({ number, listed }) => number && listed),
-      at = film.findIndex(({ id }) => id === shot.id);
-    return at >= 0 && film[at + by] && editShot(shot.id, { before: film[at + (by > 0 ? by + 1 : by)]?.id ?? "" });
+/** @type {(id: string, change: any) => Promise<any>} */
+const editShot = (id, change) =>
+  editFilm("film/shot", { id, ...change }, (film) => {
+    const at = indexOf(film.shots, id),
+      [shot] = film.shots.splice(at, 1);
+    if (change.film) film.other_shots = { ...film.other_shots, [id]: change.film };
+    else if (shot && !change.delete) film.shots.splice("before" in change ? indexOf(film.shots, change.before) : at, 0, { ...shot, ...change });
   });
-  moving = moved.catch(() => {});
-  act(moved);
+
+/** @type {(shots: {title?: string, prompt: string}[], after?: string) => Promise<any>} */
+export function insertShots(shots, after = "") {
+  const known = new Set(state.film.shots.map((/** @type {Shot} */ shot) => shot.id)),
+    unsaved = shots.map((shot) => ({ ...shot, id: `unsaved ${newRequestID()}`, title: shot.title || shot.prompt })),
+    hasArrived = (/** @type {Shot} */ { id, prompt = "" }) => !known.has(id) && prompt === shots[0]?.prompt.trim();
+  return editFilm("film/shots", { shots, after }, (film) => {
+    if (!film.shots.some(hasArrived)) film.shots.splice(indexOf(film.shots, after) + 1, 0, ...unsaved);
+  });
+}
+
+/** @type {(shot: Shot, by: number) => void} */
+export function moveBy(shot, by) {
+  const film = state.shots.filter(({ number, listed }) => number && listed),
+    at = film.findIndex(({ id }) => id === shot.id);
+  if (at >= 0 && film[at + by]) act(editShot(shot.id, { before: film[at + (by > 0 ? by + 1 : by)]?.id ?? "" }));
 }
 
 let dragged = "";
@@ -72,11 +85,7 @@ function editPlan(shot) {
     title: "Edit shot",
     yes: "Save",
     body: el("div.stack", el("label", "Title", title), el("label", "Prompt", prompt)),
-    do: () =>
-      editShot(shot.id, { title: title.value, prompt: prompt.value }).catch((error) => {
-        toast(error.message, null, "bad");
-        return false;
-      }),
+    do: (box) => reopenIfRefused(box, editShot(shot.id, { title: title.value, prompt: prompt.value })),
   });
 }
 
@@ -84,11 +93,11 @@ function editPlan(shot) {
 async function deleteShot({ id }) {
   const { shots } = state.film,
     at = shots.findIndex((/** @type {Shot} */ shot) => shot.id === id);
-  const { title, prompt, title_is_prompt: isPrompt } = shots[at];
+  const { title, prompt = "", title_is_prompt: isPrompt } = shots[at];
   await editShot(id, { delete: true });
   toast(`Deleted ${title}.`, () =>
     act(
-      editFilm("film/shots", { shots: [{ title: isPrompt ? "" : title, prompt }] }).then(({ added }) =>
+      insertShots([{ title: isPrompt ? "" : title, prompt }], shots[at - 1]?.id).then(({ added }) =>
         editShot(added[0], { before: shots[at + 1]?.id ?? "" }),
       ),
     ),
@@ -101,8 +110,8 @@ async function moveToFilm(opener, { id, title }) {
     before = shots[shots.findIndex((/** @type {Shot} */ shot) => shot.id === id) + 1]?.id ?? "",
     others = (await get("films")).films.filter((/** @type {any} */ film) => !film.deleted && film.id !== here);
   const move = async (/** @type {any} */ film) => {
-    await editShot(id, { film: film.id }).then(load);
-    toast(`Moved ${title} to ${filmName(film)}.`, () => act(post(withFilm("film/shot", film.id), { id, film: here, before }).then(load)));
+    await editShot(id, { film: film.id });
+    toast(`Moved ${title} to ${filmName(film)}.`, () => act(saveEdit(withFilm("film/shot", film.id), { id, film: here, before }).then(load)));
   };
   menu(opener, [
     others.length ? "Move to" : "You have no other films",
@@ -124,7 +133,7 @@ export function shotMenu(opener, shot, visible) {
     listed = editable && shot.listed;
   const setAside = (/** @type {boolean} */ aside) => editShot(id, { aside });
   menu(opener, [
-    editable && takes.length > 0 && id && !renderedFilm(id) && { words: "Rename…", run: () => renameShot(shot, load) },
+    editable && takes.length > 0 && id && !renderedFilm(id) && { words: "Rename…", run: () => renameShot(shot) },
     listed && !takes.length && { words: "Edit…", run: () => editPlan(shot) },
     listed && number > 1 && { words: "Move up", keys: "Alt+↑", run: () => moveBy(shot, -1) },
     listed && state.shots[number]?.number && { words: "Move down", keys: "Alt+↓", run: () => moveBy(shot, 1) },

@@ -2,11 +2,12 @@
 import { $, act, dialog, el, toast } from "../parts/dom.js";
 import { post } from "../parts/gate.js";
 import { inputOf } from "../form/input-picker.js";
-import { queueJobs } from "../form/take-form.js";
+import { reopenIfRefused } from "../parts/pending-edits.js";
 import { count } from "../parts/words.js";
 import { markdownOf } from "./clipboard.js";
 import { ListPreview, maxRequestBytes } from "./list-preview.js";
-import { editFilm, isStill, refresh, state } from "./state.js";
+import { insertShots } from "./shot-actions.js";
+import { editFilm, isStill, queueJobs, refresh, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
@@ -48,7 +49,8 @@ function pasteAsMarkdown(e) {
 
 /** @param {string[]} ids */
 async function removeShots(ids) {
-  const { shots } = await editFilm("film/shots", { remove: ids }),
+  const hide = (/** @type {any} */ film) => (film.shots = film.shots.filter((/** @type {Shot} */ { id }) => !ids.includes(id)));
+  const { shots } = await editFilm("film/shots", { remove: ids }, hide),
     kept = shots.filter((/** @type {Shot} */ { id }) => ids.includes(id)).length;
   toast(`Removed ${count(ids.length - kept, "shot")}.${kept ? ` Kept ${kept} with takes or jobs.` : ""}`);
 }
@@ -96,6 +98,15 @@ export function addShots(drafts, added) {
     show();
   };
   const file = el("input", { type: "file", accept: ".csv,.tsv,.txt,.md,.json", onchange: openFile });
+  const save = async () => {
+    const film = await insertShots(preview.shots);
+    toast(`Added ${count(film.added.length, "shot")}.`, () => {
+      drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
+      act(removeShots(film.added));
+    });
+    drafts.set("shot list", undefined);
+    added(film.added);
+  };
   const box = dialog({
     title: "Add shots",
     yes: "Add shots",
@@ -106,21 +117,10 @@ export function addShots(drafts, added) {
       preview.node,
     ],
     do: async () => {
-      try {
-        await show();
-        if (preview.problem) throw new Error(preview.problem);
-        const film = await editFilm("film/shots", { shots: preview.shots });
-        toast(`Added ${count(film.added.length, "shot")}.`, () => {
-          drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
-          act(removeShots(film.added));
-        });
-        drafts.set("shot list", undefined);
-        box.addEventListener("close", () => added(film.added));
-        return true;
-      } catch (error) {
-        toast(error.message, null, "bad");
-        return false;
-      }
+      await show();
+      if (!preview.problem) return reopenIfRefused(box, save());
+      toast(preview.problem, null, "bad");
+      return false;
     },
   });
   box.classList.add("new-take");
@@ -166,7 +166,7 @@ export function queueShots(form, summary, draftOf, promptOf) {
   /** @type {string[]} The IDs of the jobs that this dialog has queued. */
   const jobs = [];
   const offerUndo = () => jobs.length && toast(`Queued ${count(jobs.length, "take")}.`, () => act(cancelJobs(jobs)));
-  const checked = () => rows.filter(({ box }) => box.checked);
+  const checked = () => rows.filter(({ box }) => box.checked && !box.disabled);
   const update = () => {
     const n = checked().length;
     estimate.replaceChildren(...(n ? form.estimate(n) : []), (n && form.form.estimate.note) || "");
@@ -207,7 +207,8 @@ export function queueShots(form, summary, draftOf, promptOf) {
         for (const { shot, box } of request ? wanted : []) {
           if (!view.open) break;
           await queue(shot, request);
-          box.checked = false;
+          box.disabled = true;
+          $("span", box.parentElement).textContent = "Queued";
           estimate.replaceChildren(`Queued ${++queued} of ${wanted.length}…`);
         }
         if (!view.open) offerUndo(); // It was closed while a job was being queued.

@@ -1,7 +1,8 @@
 // The Film page's data, and the shots that follow from it.
 import { getLatest } from "../parts/changes.js";
-import { get, post } from "../parts/gate.js";
+import { get, postOnce } from "../parts/gate.js";
 import { showConditions } from "../parts/page-inbox.js";
+import { edits, onEdits, saveEdit } from "../parts/pending-edits.js";
 import { called, renderedFilm, shotOf } from "../parts/take-names.js";
 import { clock } from "../parts/words.js";
 
@@ -26,12 +27,6 @@ export const state = {
   film: { shots: [], references: [] },
   /** @type {any[]} Newest first. A take stays the same object, because the player may be showing it. */
   takes: [],
-  /** @type {Set<string>} The IDs of takes that were deleted a moment ago. */
-  deleted: new Set(),
-  /** @type {Set<any>} Takes whose note or mark is not saved yet. */
-  unsaved: new Set(),
-  /** @type {Map<string, string>} By shot, the ID of a chosen take that is not saved yet. */
-  choosing: new Map(),
   /** @type {any} */
   queue: { jobs: [] },
   /** @type {any[]} */
@@ -61,7 +56,10 @@ export function changed() {
   for (const listener of listeners) listener();
 }
 
-export const existingTakes = () => state.takes.filter((take) => !state.deleted.has(take.id));
+export const existingTakes = () => state.takes;
+
+/** @type {(shot: string) => boolean} Such a shot has a temporary ID until the server names it. */
+export const isUnsaved = (shot) => shot.startsWith("unsaved ");
 
 /** @type {(id: string) => Shot | undefined} */
 export const findShot = (id) => state.shots.find((shot) => shot.id === id);
@@ -132,14 +130,14 @@ function buildShots() {
     const title = takes.length
       ? shotOf(takes[0])
       : saved?.title || state.storage.shot_titles?.[id] || (jobs[0] ?? failures[0])?.title || "Untitled shot";
-    const chosen = chosenOf(takes, state.choosing.get(id) ?? saved?.chosen),
+    const chosen = chosenOf(takes, saved?.chosen),
       prompt = (chosen ?? takes[0])?.prompt ?? saved?.prompt ?? "";
     const shot = {
       id,
       title,
       prompt,
       plan: saved?.prompt ?? "",
-      listed: Boolean(saved),
+      listed: Boolean(saved) && !isUnsaved(id),
       takes,
       chosen,
       jobs,
@@ -160,31 +158,59 @@ export const searchText = (take) =>
     .join(" ")
     .toLowerCase();
 
-let filmVersion = 0; // changes with every edit, so that an older read is ignored
-let edits = Promise.resolve();
+/** @typedef {{film: any, takes: any[], failures: any[]}} View What an edit can change. */
 
-/** @param {any} film */
-export function showFilm(film) {
-  filmVersion++;
-  state.film = film;
+/** @type {View} As last read. */
+let server = { film: state.film, takes: [], failures: [] };
+
+/** Lays the pending edits over the server's state. */
+function applyEdits() {
+  const old = new Map(state.takes.map((take) => [take.id, take]));
+  state.film = structuredClone(server.film);
+  state.takes = server.takes.map((take) => Object.assign(old.get(take.id) ?? {}, absent, take));
+  state.failures = server.failures;
+  for (const edit of edits) edit.apply?.(state, edit.reply);
+}
+
+function showEdits() {
+  applyEdits();
   changed();
+  schedule("all", refresh, rereadDelay);
+}
+onEdits(showEdits);
+
+/** @param {any} film The reply to a change that the server has confirmed. */
+export function showFilm(film) {
+  const unsent = [...edits].filter((edit) => !edit.reply);
+  edits.add({ requests: [], reply: film, apply: (view) => (view.film = structuredClone(film)) });
+  for (const edit of unsent) if (edits.delete(edit)) edits.add(edit); // They stay on top.
+  showEdits();
 }
 
 /**
- * Sends an edit after the earlier ones.
  * @param {string} route
  * @param {object} body
+ * @param {(film: any) => unknown} [apply] Shows the edit until the server replies. By default, it sets the body's fields.
  * @returns {Promise<any>} The film.
  */
-export function editFilm(route, body) {
-  const saved = edits
-    .then(() => post(route, body))
-    .then((film) => {
-      showFilm(film);
-      return film;
-    });
-  edits = saved.catch(() => {});
-  return saved;
+export const editFilm = (route, body, apply = (film) => Object.assign(film, body)) =>
+  saveEdit(route, body, (view, reply) => (reply ? (view.film = structuredClone(reply)) : apply(view.film)));
+
+/**
+ * Sends POST new. It is never resent without a click.
+ * @param {object} body
+ * @returns {Promise<string[]>} The IDs of the jobs.
+ */
+export async function queueJobs(body) {
+  const before = reads,
+    { jobs, queue } = await postOnce("new", body, "request");
+  if (queue && shown <= before) {
+    const isNew = (/** @type {any} */ job) => !state.queue.jobs.some((/** @type {any} */ other) => other.prompt_id === job.prompt_id);
+    shown = ++reads; // Reads that have begun may lack these jobs.
+    showQueue({ ...queue, jobs: [...state.queue.jobs, ...queue.jobs.filter(isNew)] });
+    schedule("all", refresh, rereadDelay);
+  }
+  return jobs;
 }
 
 // A list omits what is empty or unknown. That includes facts that an earlier list had wrong while they were pending.
@@ -206,6 +232,7 @@ const absent = {
   steps: undefined,
 };
 const retryDelay = 10_000,
+  rereadDelay = 1000,
   positionDelay = 1500; // milliseconds
 const timers = { all: 0, queue: 0 };
 let reads = 0,
@@ -220,8 +247,7 @@ function schedule(name, work, delay) {
 /** Reads everything together, so that a job's tile and its take are swapped in one step. */
 export async function load() {
   const number = ++reads,
-    version = filmVersion,
-    saving = new Set(state.unsaved);
+    included = [...edits].filter((edit) => edit.reply);
   const [film, list, queue, { failures }, night] = await Promise.all([
     getLatest("film"),
     getLatest("takes?shots=used"),
@@ -231,24 +257,13 @@ export async function load() {
   ]);
   if (number < shown) return;
   shown = number;
-  let isIncomplete = list.facts_pending || version !== filmVersion; // An edit here may be hiding one from another tab.
-  const old = new Map(state.takes.map((take) => [take.id, take]));
-  state.takes = list.takes.map((/** @type {any} */ take) => {
-    const was = old.get(take.id) ?? {},
-      edited = saving.has(was) || state.unsaved.has(was) || was.editedAfter >= number;
-    isIncomplete ||= edited && (was.mark !== take.mark || was.note !== (take.note ?? ""));
-    return Object.assign(was, absent, take, edited && { note: was.note, mark: was.mark });
-  });
-  for (const id of state.deleted) if (!state.takes.some((take) => take.id === id)) state.deleted.delete(id); // Another tab may restore it.
-  Object.assign(state, { failures, night, storage: list }, version === filmVersion && { film });
-  schedule("all", refresh, isIncomplete && 1000);
+  for (const edit of included) edits.delete(edit);
+  server = { film, takes: list.takes, failures };
+  Object.assign(state, { night, storage: list });
+  applyEdits();
+  schedule("all", refresh, (list.facts_pending || [...edits].some((edit) => edit.reply)) && rereadDelay);
   showQueue(queue);
 }
-
-/** @type {(take: any) => void} Keeps the reads that have begun from undoing a change to a take. */
-export const markEdited = (take) => {
-  take.editedAfter = reads;
-};
 
 /** @type {() => Promise<void>} Like load, but it tries again later instead of failing. */
 export const refresh = () => load().catch(() => schedule("all", refresh, retryDelay));

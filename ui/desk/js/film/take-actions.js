@@ -1,7 +1,8 @@
 // Starring, annotating, deleting, sharing and playing takes.
 import { addToCutButton } from "../cut/cut-add.js";
-import { button, dialog, el, toast } from "../parts/dom.js";
-import { get, post } from "../parts/gate.js";
+import { act, button, dialog, el, showRefusedText, toast } from "../parts/dom.js";
+import { get, getWhenOnline } from "../parts/gate.js";
+import { addEdit, flushEdits, saveEdit, unsentEdits } from "../parts/pending-edits.js";
 import { play } from "../player/player.js";
 import { referenceButton } from "../form/references.js";
 import { commentsOf, shareButton, shareDialog, sharedWith, suggestedTitle } from "../parts/sharing.js";
@@ -13,7 +14,7 @@ import { VideoPrefetch } from "../player/video-prefetch.js";
 import { count } from "../parts/words.js";
 import { clearSelection, filter, visibleTakes } from "./filter.js";
 import { fullRenderButton, needsFullRender } from "./full-render.js";
-import { changed, editFilm, existingTakes, findShot, isStill, markEdited, onChange, refresh, showFilm, state } from "./state.js";
+import { changed, existingTakes, findShot, isStill, onChange, state } from "./state.js";
 
 /** What the page supplies. */
 export const page = {
@@ -30,52 +31,32 @@ let sharing = { mine: [], people: [] }; // see GET shared
 /** @type {(takes: any[]) => string[]} */
 export const ids = (takes) => takes.map((take) => take.id);
 
-/** @type {(request: Promise<unknown>, undo?: () => void) => Promise<boolean>} Says why a request failed. */
-const attempt = (request, undo) =>
-  request.then(
-    () => true,
-    (error) => {
-      undo?.();
-      toast(error.message, null, "bad");
-      return false;
-    },
-  );
+/** @typedef {import("./state.js").View} View */
 
-let marking = Promise.resolve(true);
+/** @type {(request: Promise<unknown>) => Promise<boolean>} Says why a request failed. */
+const attempt = async (request) => (await act(request.then(() => true))) === true;
+
+/** @type {(list: any[], wanted: string[], change: object) => void} */
+const assign = (list, wanted, change) => list.filter(({ id }) => wanted.includes(id)).forEach((item) => Object.assign(item, change));
 
 /**
- * Marks takes immediately, and saves marks one request at a time. Starring one take also chooses it for its shot.
+ * Starring one take also chooses it for its shot.
  * @param {any[]} takes
  * @param {string} value
  */
 export function mark(takes, value) {
-  const before = takes.map((take) => take.mark),
-    [first] = takes;
-  const saved = takes.length === 1 && value === "star" && state.film.shots.find((/** @type {any} */ shot) => shot.id === first.shot_id);
-  const set = (/** @type {(i: number) => string} */ to) => {
-    takes.forEach((take, i) => {
-      take.mark = to(i);
-    });
-    changed();
+  const [{ id: chosen, shot_id: id }] = takes,
+    shot = takes.length === 1 && value === "star" && findShot(id),
+    hasRivals = shot?.listed && shot.takes.some((take) => take.id !== chosen && take.mark === "star");
+  /** @type {[string, object][]} */
+  const requests = [["takes/mark", { ids: ids(takes), mark: value }]];
+  if (hasRivals) requests.push(["film/shot", { id, chosen }]);
+  for (const take of takes) filter.justRejected.add(take.id);
+  const apply = (/** @type {View} */ view) => {
+    assign(view.takes, ids(takes), { mark: value });
+    if (hasRivals) assign(view.film.shots, [id], { chosen });
   };
-  for (const take of takes) {
-    state.unsaved.add(take);
-    filter.justRejected.add(take.id);
-  }
-  if (saved) state.choosing.set(saved.id, first.id);
-  set(() => value);
-  marking = marking.then(async () => {
-    const done = await attempt(post("takes/mark", { ids: ids(takes), mark: value }), () => set((i) => before[i]));
-    for (const take of takes.filter((one) => !unsentNotes.has(one))) state.unsaved.delete(take);
-    takes.forEach(markEdited);
-    const isLatest = () => saved && state.choosing.get(saved.id) === first.id;
-    const hasRivals = isLatest() && findShot(saved.id)?.takes.some((take) => take !== first && take.mark === "star");
-    const chosen = done && hasRivals ? await attempt(editFilm("film/shot", { id: saved.id, chosen: first.id })) : done;
-    if (isLatest()) state.choosing.delete(saved.id);
-    if (!chosen) changed();
-    return chosen;
-  });
-  return marking;
+  return attempt(addEdit({ requests, apply }));
 }
 
 /** @type {(take: any, value: string) => Promise<boolean>} */
@@ -83,8 +64,9 @@ export const toggleMark = (take, value) => mark([take], take.mark === value ? ""
 
 /** @param {any[]} takes Deleting takes that are in the cut needs confirmation. */
 export async function remove(takes) {
+  await flushEdits(); // They may add to the cut.
   const cut = await get("cut?ids=1&all=1").catch(() => ({ ids: [] })); // Undo is still offered
-  if (takes.every((take) => state.deleted.has(take.id)) || document.querySelector("dialog.dialog[open]")) return; // a repeated key press
+  if (!takes.some((take) => state.takes.includes(take)) || document.querySelector("dialog.dialog[open]")) return; // a repeated key press
   const used = takes.filter((take) => cut.ids.includes(take.id)).length;
   if (!used) return discard(takes);
   const which = takes.length === 1 ? "This take is" : `${used} of these takes ${used === 1 ? "is" : "are"}`;
@@ -99,46 +81,25 @@ export async function remove(takes) {
 
 /** @param {any[]} takes */
 function discard(takes) {
-  const hide = (/** @type {boolean} */ hidden) => {
-    for (const take of takes) state.deleted[hidden ? "add" : "delete"](take.id);
-    clearSelection();
-  };
-  hide(true);
-  const removed = attempt(post("takes/remove", { ids: ids(takes) }), () => hide(false)).then(refresh);
-  toast(`${count(takes.length, "take")} deleted.`, async () => {
-    await removed;
-    await attempt(post("takes/restore", { ids: ids(takes) })); // Even after an error, some may be back.
-    hide(false);
-    await refresh();
-  });
+  const body = { ids: ids(takes) },
+    others = (/** @type {View} */ view) => view.takes.filter(({ id }) => !body.ids.includes(id));
+  const restore = (/** @type {View} */ view) => (view.takes = [...others(view), ...takes].sort((a, b) => b.at - a.at || b.n - a.n));
+  act(saveEdit("takes/remove", body, (view) => (view.takes = others(view))));
+  clearSelection();
+  toast(`${count(takes.length, "take")} deleted.`, () => act(saveEdit("takes/restore", body, restore)));
 }
-
-/** @type {Map<any, number>} The timer of each note that is being typed. */
-const unsentNotes = new Map();
 
 /** @type {(take: any, text: string) => void} */
 function note(take, text) {
+  const field = `note ${take.id}`,
+    apply = (/** @type {View} */ view) => assign(view.takes, [take.id], { note: text });
   take.note = text;
-  state.unsaved.add(take);
-  clearTimeout(unsentNotes.get(take));
-  unsentNotes.set(
-    take,
-    setTimeout(async () => {
-      unsentNotes.delete(take);
-      await attempt(post("takes/note", { id: take.id, note: text }));
-      if (!unsentNotes.has(take)) state.unsaved.delete(take);
-      markEdited(take);
-    }, 500),
-  );
+  addEdit({ requests: [["takes/note", { id: take.id, note: text }]], apply, field, text }).catch((error) => {
+    if (unsentEdits().some((edit) => edit.field === field)) return; // That one has the whole text.
+    showRefusedText("Your note wasn't saved", error, text);
+    changed(); // The field has lost the focus, so it can show the saved note.
+  });
 }
-
-addEventListener("pagehide", () => {
-  for (const [take, timer] of unsentNotes) {
-    clearTimeout(timer);
-    navigator.sendBeacon("takes/note", new Blob([JSON.stringify({ id: take.id, note: take.note })], { type: "application/json" }));
-  }
-  unsentNotes.clear();
-});
 
 /** @type {(take: any) => import("../parts/sharing.js").Share | undefined} */
 export const shareOf = (take) => sharing.mine.find((one) => one.take === take.id);
@@ -247,7 +208,7 @@ const playerActions = (take) => ({
     [
       state.draftOf.has(take) && compareButton(take, "Compare with draft"),
       batchWith(take).length > 0 && togetherButton(take),
-      isStill(take) && referenceButton(take, showFilm),
+      isStill(take) && referenceButton(take),
       take.job && !needsFullRender(take) && button("Render overnight…", { icon: "clock", acts: true, press: () => queueOvernight(take) }),
     ],
     [...addToCutButton([take]), !isRenderedCut(take) && shareTakeButton(take)],
@@ -269,10 +230,11 @@ export function show(take, other) {
   player = play(take, other, {
     note,
     all,
+    find: (/** @type {string} */ id) => state.takes.find((one) => one.id === id),
     actions: playerActions,
     pairActions: choiceButtons,
     address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
-    more: (/** @type {any} */ one) => get(`takes/${encodeURIComponent(one.id)}`),
+    more: (/** @type {any} */ one) => getWhenOnline(`takes/${encodeURIComponent(one.id)}`),
     mark: (/** @type {any} */ one, /** @type {string} */ value) => mark([one], value),
     drop: (/** @type {any} */ one) => remove([one]),
     comments: (/** @type {any} */ one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),

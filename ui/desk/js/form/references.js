@@ -1,6 +1,8 @@
 // Naming a still or an upload as a reference, such as a character or a place.
 import { button, dialog, el, toast } from "../parts/dom.js";
-import { get, post } from "../parts/gate.js";
+import { thumbnailOf } from "../parts/file.js";
+import { get } from "../parts/gate.js";
+import { reopenIfRefused, saveEdit } from "../parts/pending-edits.js";
 import { extracted, inputOf, thumbnail } from "./input-picker.js";
 
 /** @typedef {import("./input-picker.js").Input} Input */
@@ -8,11 +10,10 @@ import { extracted, inputOf, thumbnail } from "./input-picker.js";
 /**
  * Asks for a reference's name. It offers to remove one that exists.
  * @param {Input} input
- * @param {(film: any) => unknown} [saved] Gets the response of GET film.
  */
-export async function editReference(input, saved = () => {}) {
+export async function editReference(input) {
   const { references = [] } = await get("film").catch(() => ({}));
-  const before = references.find((/** @type {{value: string}} */ one) => one.value === input.value)?.name ?? "";
+  const before = references.find((/** @type {{value: string}} */ one) => one.value === input.value)?.name ?? (input.reference ? input.label : "");
   const field = el("input", {
     name: "reference",
     value: before,
@@ -23,14 +24,15 @@ export async function editReference(input, saved = () => {}) {
     placeholder: "The keeper",
   });
   const save = async (/** @type {string} */ name) => {
-    try {
-      saved(await post("film/references", { value: (await extracted(input)).value, name }));
-      toast(name ? `Saved ${name} as a reference.` : `Removed the reference ${before}. Its image wasn't deleted.`);
-      return true;
-    } catch (error) {
-      toast(error.message, null, "bad");
-      return false;
-    }
+    const file = await extracted(input),
+      { value } = file;
+    const apply = (/** @type {any} */ { film }, /** @type {any} */ reply) => {
+      const all = new Map(film.references.map((/** @type {Input} */ one) => [one.value, one]));
+      all.set(value, { name, value, thumbnail: file.thumbnail ?? thumbnailOf(input.media, 400) });
+      film.references = reply?.references ?? [...all.values()].filter((one) => one.name);
+    };
+    await saveEdit("film/references", { value, name }, apply);
+    toast(name ? `Saved ${name} as a reference.` : `Removed the reference ${before}. Its image wasn't deleted.`);
   };
   if (document.querySelector("dialog.dialog[open]")) return; // a double click
   const box = dialog({
@@ -46,14 +48,14 @@ export async function editReference(input, saved = () => {}) {
         el("span.quiet.small", "A character, a place or a prop. It is offered first wherever a template takes an image."),
       ),
     ),
-    also: before ? [button("Remove reference", { look: "plain", press: async () => (await save("")) && box.close() })] : [],
+    also: before ? [button("Remove reference", { look: "plain", press: () => reopenIfRefused(box, save("")).then(() => box.close()) })] : [],
     do: () => {
       field.value = field.value.trim();
-      return field.reportValidity() && save(field.value);
+      return field.reportValidity() && reopenIfRefused(box, save(field.value));
     },
   });
 }
 
-/** @type {(media: any, saved?: (film: any) => unknown) => HTMLElement} */
-export const referenceButton = (media, saved) =>
-  button("Save as reference", { icon: "people", acts: true, press: () => editReference(inputOf(media), saved) });
+/** @type {(media: any) => HTMLElement} */
+export const referenceButton = (media) =>
+  button("Save as reference", { icon: "people", acts: true, press: () => editReference(inputOf(media)) });

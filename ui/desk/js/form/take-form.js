@@ -1,6 +1,6 @@
 // The controls of a template's or a take's form, and the request that they make.
 import { describeEstimate, preview, typingPause } from "./estimate.js";
-import { post } from "../parts/gate.js";
+import { connection } from "../parts/connection.js";
 import { InputPicker, isFileKind } from "./input-picker.js";
 import { BatchControl, isNumber, isSeed, settingControl } from "./new-take-fields.js";
 import { FormatControl } from "./new-take-format.js";
@@ -14,25 +14,6 @@ const changesOvernight = (field) =>
   isNumber(field) ||
   (field.kind === "choice" &&
     (/^(sampler_name|scheduler)/.test(field.widget) || /\.(safetensors|sft|gguf|ckpt|pth?|bin)$/i.test(field.value)));
-
-/** @type {Map<string, string>} The IDs of unconfirmed requests by content, so that sending one again queues nothing twice. */
-const unconfirmed = new Map();
-
-/**
- * Sends POST new.
- * @param {object} body
- * @returns {Promise<string[]>} The IDs of the jobs.
- */
-export async function queueJobs(body) {
-  const key = JSON.stringify(body);
-  if (!unconfirmed.has(key)) unconfirmed.set(key, crypto.getRandomValues(new Uint32Array(4)).join("-"));
-  const { jobs } = await post("new", { ...body, request: unconfirmed.get(key) }).catch((error) => {
-    if (error.status === 400 && !error.said?.jobs) unconfirmed.delete(key); // the same ID would get the same refusal
-    throw error;
-  });
-  unconfirmed.delete(key);
-  return jobs;
-}
 
 /**
  * Shows the first invalid input's message. An invalid number reads as "", which would mean unchanged.
@@ -164,8 +145,10 @@ export class TakeForm {
    * @returns {Promise<any>} The body of POST new, or null if an upload failed or was cancelled.
    */
   async request(overrides = {}, except = undefined) {
-    const pickers = this.pickers.filter((picker) => picker !== except);
+    const pickers = this.pickers.filter((picker) => picker !== except),
+      { recoveries } = connection;
     if (!(await Promise.all(pickers.map((picker) => picker.prepare()))).every(Boolean)) return null;
+    if (recoveries !== connection.recoveries) throw new Error("Nothing was queued, because the connection dropped. Select Queue again.");
     if (overrides.new_seeds) for (const { input } of this.#seeds()) input.value = "";
     const isSet = (/** @type {Control} */ control) =>
       control.field !== this.batch.setting && (isSeed(control.field) ? control.input.value : control.value() !== control.field.value);

@@ -10,9 +10,10 @@ import { ShotRows } from "../film/shot-rows.js";
 import { changed, load, onChange, otherFilmOf, refresh, refreshQueue, state } from "../film/state.js";
 import { batchWith, page, readShares, show, together, vary } from "../film/take-actions.js";
 import { onWorkChange } from "../parts/changes.js";
+import { online } from "../parts/connection.js";
 import { $, act, button, el, parts, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
-import { get, listen, withFilm } from "../parts/gate.js";
+import { get, getWhenOnline, listen, withFilm } from "../parts/gate.js";
 import { inputOf } from "../form/input-picker.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 
@@ -119,14 +120,15 @@ async function openAddress({ bar, ready }) {
 /** @returns {Promise<void>} Resolves once the page is drawn. */
 async function start() {
   try {
-    const [{ templates }] = await Promise.all([get("new/templates?tests=0").catch(() => ({ templates: [] })), load()]);
+    const [{ templates }] = await Promise.all([getWhenOnline("new/templates?tests=0").catch(() => ({ templates: [] })), load()]);
     act(openAddress(build(templates)));
   } catch (error) {
-    await new Promise((retry) =>
+    await new Promise((retry) => {
+ if (error.status === 0) online().then(retry);
       main.replaceChildren(
         el("div.first", el("p", { role: "alert" }, error.message), button("Try again", { icon: "retry", press: retry })),
-      ),
-    );
+      );
+    });
     await start();
   }
 }

@@ -1,5 +1,6 @@
 // Keeps a page up to date: the gateway announces what has changed, and the page fetches the difference.
 import { applyPatch } from "../../../assets/js/patch.js";
+import { connection, onConnection } from "./connection.js";
 import { followChanges, get, listen } from "./gate.js";
 
 /** @typedef {"takes" | "films" | "uploads" | "queue" | "failures" | "shares" | "workflows"} Topic "films" includes cuts and render requests. */
@@ -45,6 +46,7 @@ export function onWorkChange(topics, refresh) {
     } else if (type === "status" && !isAnnounced) add(topics.filter((topic) => topic !== "shares")); // An older gateway announces only jobs.
   };
   listen(receive, () => (isAnnounced = false), false);
+  onConnection(() => connection.offline || add(topics));
   followChanges();
 }
 

@@ -1,5 +1,6 @@
 // The dialog that changes a film's shape and frame rate.
-import { dialog, el, toast } from "./dom.js";
+import { dialog, el } from "./dom.js";
+import { reopenIfRefused } from "./pending-edits.js";
 import { filmShapes, frameRates } from "../form/format-presets.js";
 
 /** @type {(film: {shape: string, fps: number}) => {node: HTMLElement, value: () => {shape: string, fps: number}}} */
@@ -37,13 +38,6 @@ export function editFormat(film, save, warning = false) {
         "Your cut uses this format, and new takes follow it wherever their template can. Some models have a fixed frame rate. Existing takes don't change.",
       ),
     ],
-    do: () =>
-      save(fields.value()).then(
-        () => true,
-        (error) => {
-          toast(error.message, null, "bad");
-          return false;
-        },
-      ),
+    do: (box) => reopenIfRefused(box, save(fields.value())),
   });
 }

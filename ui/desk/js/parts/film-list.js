@@ -2,8 +2,9 @@
 import { onWorkChange } from "./changes.js";
 import { act, button, dialog, el, menu, toast } from "./dom.js";
 import { formatFields } from "./film-format.js";
-import { filmID, get, post, withFilm } from "./gate.js";
+import { filmID, get, post, postOnce, withFilm } from "./gate.js";
 import { showFilmNotice } from "./page-inbox.js";
+import { reopenIfRefused, saveEdit } from "./pending-edits.js";
 import { count } from "./words.js";
 
 /** @typedef {{id: string, title: string, shape: string, fps: number, deleted?: number}} ListedFilm */
@@ -37,18 +38,18 @@ function newFilm({ defaults, max_films: limit }) {
       format.node,
       el("p.quiet", `You can have up to ${limit} films. They share your references and uploads.`),
     ],
-    do: () => succeeds(post("films", { title: title.value, ...format.value() }).then(({ id }) => location.assign(withFilm("film", id)))),
+    do: () => succeeds(postOnce("films", { title: title.value, ...format.value() }).then(({ id }) => location.assign(withFilm("film", id)))),
   });
 }
 
-/** @type {(film: ListedFilm, renamed: () => unknown) => void} */
-function rename(film, renamed) {
-  const title = titleField(film.title);
+/** @type {(before: string, save: (title: string) => Promise<unknown>) => void} */
+function rename(before, save) {
+  const title = titleField(before);
   dialog({
     title: "Rename film",
     yes: "Rename",
     body: el("label", "Title", title),
-    do: () => succeeds(post("film", { title: title.value }).then(renamed)),
+    do: (box) => reopenIfRefused(box, save(title.value)),
   });
   title.select();
 }
@@ -94,13 +95,18 @@ async function remove(film, first, list) {
 export class FilmTitle {
   #text = el("span.cut");
   #id = filmID();
+  #title = "";
+  /** @type {string | undefined} Shown while it is being saved. */
+  #newTitle;
+  /** @type {FilmList | undefined} As last read, for the menu during a dropout. */
+  #list;
 
   /**
    * @param {() => unknown} renamed
    * @param {() => unknown} [saved] Resolves once the page has no unsaved changes.
    */
   constructor(renamed, saved = () => {}) {
-    const press = () => act(Promise.resolve(saved()).then(() => this.#menu(renamed)));
+    const press = () => act(Promise.allSettled([saved()]).then(() => this.#menu(renamed)));
     this.node = button(this.#text, {
       after: "down",
       look: "plain",
@@ -116,7 +122,23 @@ export class FilmTitle {
 
   /** @param {string} [title] */
   draw(title) {
-    if (this.#text.textContent !== filmName({ title })) this.#text.textContent = filmName({ title });
+    this.#title = title;
+    const name = filmName({ title: this.#newTitle ?? title });
+    if (this.#text.textContent !== name) this.#text.textContent = name;
+  }
+
+  /** @type {(title: string, renamed: () => unknown) => Promise<void>} */
+  async #rename(title, renamed) {
+    this.#newTitle = title;
+    this.draw(this.#title);
+    try {
+      const film = await saveEdit("film", { title });
+      await Promise.allSettled([renamed()]);
+      this.#title = film.title;
+    } finally {
+      if (this.#newTitle === title) this.#newTitle = undefined;
+      this.draw(this.#title);
+    }
   }
 
   async #start() {
@@ -129,6 +151,7 @@ export class FilmTitle {
   /** @returns {Promise<FilmList & {read_only?: string}>} If another tab has added a second film, this tab's address then names its own. */
   async #load() {
     const list = await get("films");
+    this.#list = list;
     this.#id ||= list.films.find((/** @type {ListedFilm} */ film) => !film.deleted).id;
     const exists = list.films.some((/** @type {ListedFilm} */ film) => film.id === this.#id && !film.deleted);
     showFilmNotice(exists ? list.read_only : "This film was deleted. Select its title to restore it or open another.");
@@ -142,7 +165,7 @@ export class FilmTitle {
 
   /** @param {() => unknown} renamed */
   async #menu(renamed) {
-    const list = await this.#load(),
+    const list = await this.#load().catch((error) => this.#list ?? Promise.reject(error)),
       films = list.films.filter((film) => !film.deleted),
       deleted = list.films.filter((film) => film.deleted),
       current = films.find((film) => film.id === this.#id),
@@ -150,7 +173,7 @@ export class FilmTitle {
     const actions = [
       "-",
       { icon: "plus", words: "New film…", run: () => newFilm(list) },
-      current && { words: "Rename…", run: () => rename(current, renamed) },
+      current && { words: "Rename…", run: () => rename(this.#newTitle ?? current.title, (title) => this.#rename(title, renamed)) },
       current && other && { icon: "bin", words: "Delete…", danger: true, run: () => act(remove(current, other, list)) },
       deleted.length > 0 && "Deleted films",
       ...deleted.map((film) => ({ icon: "undo", words: `Restore ${filmName(film)}`, run: () => restore(film.id) })),

@@ -1,17 +1,56 @@
 // What a page asks the gateway, and what the gateway tells by itself. Addresses are relative to the page's own.
 import { pointerReleased } from "../../../assets/js/pointer.js";
 import { ServerMonitor } from "../../../assets/js/watchdog.js";
+import { connection, offlineMessage, online, setConnection, sleep } from "./connection.js";
 
 /** @type {ServerMonitor | undefined} Set by monitorServer. */
 let monitor;
 
 /** @type {(changed: () => void) => ServerMonitor} Starts watching for an outage. Call it before listen. */
-export const monitorServer = (changed) => (monitor = new ServerMonitor({ probeURL: "class", reconnect: () => socket.close(), changed }));
+export const monitorServer = (changed) => (monitor = new ServerMonitor({
+  probeURL: "class",
+  reconnect: () => socket.close(),
+  changed() {
+    if (monitor.down) {
+      for (const request of inFlight) request.abort(); // They would hang for minutes.
+      dropped();
+    }
+    changed();
+  },
+}));
+
+const probePause = 1000, probeTimeout = 10_000; // milliseconds
+/** @type {Set<AbortController>} */
+const inFlight = new Set();
+
+/** Marks the page as offline until the server answers under the page's own sign-in. */
+async function dropped() {
+  if (connection.offline) return;
+  setConnection(true);
+  for (;;) {
+    await sleep(connection.signedOut ? 3 * probePause : probePause);
+    const reply = await fetch("class", { cache: "no-store", signal: AbortSignal.timeout(probeTimeout) }).catch(() => null);
+    const user = (await reply?.json().catch(() => null))?.user;
+    if (user ? !isOwnUser(user) : [401, 403].includes(reply?.status)) signedOut();
+    else if (user && !monitor?.down) break;
+  }
+  setConnection(false);
+  if (socket?.readyState === WebSocket.CLOSED) connect();
+}
+
+/** @type {(user: string) => boolean} The first user that the server names is the page's. */
+const isOwnUser = (user) => (connection.user ||= user) === user;
+
+/** Reloads the page, which asks who this is, unless that would lose unsaved work. */
+function signedOut() {
+  if (!connection.signedOut && dispatchEvent(new Event("beforeunload", { cancelable: true }))) location.reload();
+  dropped();
+  setConnection(true, true);
+}
 
 /** @returns {never} */
 function unreachable() {
-  const advice = monitor?.down ? monitor.advice() : "Try again shortly. Jobs you've already queued aren't affected.";
-  throw Object.assign(new Error(`Can't connect to the server. ${advice}`), { status: 0 });
+  throw Object.assign(new Error(offlineMessage), { status: 0 });
 }
 
 /** @type {() => string} The ID of the film in the page's address, or "" for the first film. */
@@ -26,17 +65,52 @@ export function withFilm(url, id = filmID()) {
 /** get reads something; what the gateway refuses is thrown, in its own words. */
 export const get = (path) => ask(path);
 
-/** post changes something. */
-export const post = (path, body) => ask(path, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
+/** @type {(path: string) => Promise<any>} Like get, but it waits through dropouts. */
+export const getWhenOnline = (path) => get(path).catch((error) => (error.status === 0 ? online().then(() => getWhenOnline(path)) : Promise.reject(error)));
 
-/** ask is either. What it throws has the status, 0 if nothing was answered. */
-export async function ask(path, options) {
-  if (monitor?.down) unreachable(); // The request would hang for minutes.
-  const answer = await fetch(withFilm(path), options).catch(unreachable);
-  if (answer.status === 401) location.reload(); // it asks who this is
-  const said = await answer.json().catch(() => ({}));
+export const newRequestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
+
+/** post changes something. Requests with the same ID have one effect; a browser may resend one by itself. */
+export const post = (path, body, id = newRequestID(), options = {}) =>
+  ask(path, { ...options, method: "POST", headers: { "Content-Type": "application/json", "Comfyume-Request": id }, body: JSON.stringify(body) });
+
+/** @type {Map<string, string>} The IDs of unconfirmed requests, by content. */
+const unconfirmed = new Map();
+
+/**
+ * Posts a request that creates something. If the user tries again after a lost reply, it gets the same ID.
+ * @param {string} path
+ * @param {object} body
+ * @param {string} [field] Sends the ID in this field, for a route that recognises repeats itself.
+ */
+export async function postOnce(path, body, field) {
+  const key = JSON.stringify([path, body]), id = unconfirmed.get(key) ?? newRequestID();
+  unconfirmed.set(key, id);
+  const reply = await (field ? post(path, { ...body, [field]: id }) : post(path, body, id)).catch((error) => {
+    if (error.status === 400 && !error.said?.jobs) unconfirmed.delete(key); // the same ID would get the same refusal
+    throw error;
+  });
+  unconfirmed.delete(key);
+  return reply;
+}
+
+/** ask is either. What it throws has the status, 0 if the server's reply didn't arrive. */
+export async function ask(path, options = {}) {
+  if (monitor?.down || connection.signedOut) unreachable();
+  const request = new AbortController(), signal = AbortSignal.any([request.signal, options.signal ?? request.signal]);
+  const headers = options.method && { ...options.headers, "Comfyume-User": connection.user };
+  inFlight.add(request);
+  const answer = await fetch(withFilm(path), { ...options, headers, signal }).catch(() => null);
+  const said = await answer?.json().catch((error) => (error.name === "SyntaxError" ? {} : undefined));
+  inFlight.delete(request);
+  const { ok, status } = answer ?? {};
+  if (status === 401 || (path === "class" && said?.user && !isOwnUser(said.user))) signedOut();
+  // A proxy or a standby may answer in the server's place.
+  if (said === undefined || connection.signedOut || status === 408 || (status > 501 && !said.error) || answer.headers.has("Comfyume-Standby")) {
+    if (options.signal?.reason?.name !== "AbortError") dropped();
+    unreachable();
+  }
   await pointerReleased();
-  const { ok, status } = answer;
   if (!ok) throw Object.assign(new Error(said.error?.message ?? `The request failed (HTTP ${status}).`), { said, status });
   return said;
 }
@@ -44,7 +118,7 @@ export async function ask(path, options) {
 const first = 1000, longest = 15_000; // milliseconds until the next try, when the line is cut
 
 const listeners = [];
-let socket = null, wait = first, latestClass = null, shares = "mine", changes = false;
+let socket = null, reconnecting = 0, wait = first, latestClass = null, shares = "mine", changes = false;
 
 /**
  * listen has the gateway tell what ComfyUI's page hears too: heard is called with the type and the data of each
@@ -97,15 +171,20 @@ const tellLine = (open) => pointerReleased().then(() => listeners.forEach((l) =>
 
 async function deliver(type, data) {
   await pointerReleased();
+  if (type === "workshop" && !isOwnUser(data.user)) signedOut();
+  if (connection.signedOut) return socket.close(); // It may be someone else's.
   if (type === "workshop") latestClass = data;
   for (const { heard } of listeners) heard(type, data);
 }
 
 function connect() {
+  clearTimeout(reconnecting);
+  let opened = false;
   socket = new WebSocket(new URL("../ws", location.href));
   socket.binaryType = "arraybuffer";
   socket.onopen = () => {
     wait = first;
+    opened = true;
     say("feature_flags", { supports_preview_metadata: true });
     subscribe();
     tellLine(true);
@@ -119,7 +198,8 @@ function connect() {
   };
   socket.onclose = () => {
     tellLine(false);
-    setTimeout(connect, wait);
+    if (!opened && monitor) get("class").catch((error) => error.status === 403 && signedOut()); // A failure shows the notice.
+    reconnecting = setTimeout(connect, wait);
     wait = Math.min(longest, wait * 2);
   };
 }

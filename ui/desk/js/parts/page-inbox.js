@@ -1,8 +1,10 @@
 // Connects the inbox to the desk's pages, and adds what the course, the queue and the storage limit say.
 import { calendarDay, isoDate, zoneNote } from "../../../assets/js/zone.js";
+import { connection, onConnection } from "./connection.js";
 import { get, listen, monitorServer, post } from "./gate.js";
 import { Inbox } from "./inbox.js";
 import { ClassMessages } from "./messages.js";
+import { onEdits, unsentEdits } from "./pending-edits.js";
 import { icon, shot, store } from "./dom.js";
 import { clock, size } from "./words.js";
 
@@ -37,7 +39,7 @@ function unsentText() {
   const fields = /** @type {NodeListOf<HTMLInputElement>} */ (document.querySelectorAll("textarea, input[type=text], input:not([type])"));
   const { owner, entries = [] } = store.get("drafts", {});
   const drafts = owner === state?.user ? entries.map((/** @type {any} */ [, draft]) => !draft.sent && draft.prompt) : [];
-  const texts = new Set([...[...fields].map((field) => field.value), ...drafts].filter(Boolean));
+  const texts = new Set([...[...fields].map((field) => field.value), ...drafts, ...unsentEdits().map((edit) => edit.text)].filter(Boolean));
   if (!texts.size) throw new Error("You have no unsent text.");
   return new File([[...texts].join("\n\n")], "Unsent text.txt", { type: "text/plain" });
 }
@@ -49,14 +51,25 @@ function conditionItems() {
     stillWorks = "You can still edit, save and press Run.";
   /** @type {Item[]} */
   const items = [];
-  if (offline)
+  const unsent = unsentEdits().length;
+  if (connection.signedOut)
+    items.push({
+      key: "offline",
+      urgent: true,
+      blocking: true,
+      label: "Signed out",
+      lead: `Sign in as ${connection.user} to save your changes.`,
+      text: "Keep this tab open.",
+      buttons: [{ words: "Sign in", href: "/login", target: "_blank" }],
+    });
+  else if (offline || connection.offline)
     items.push({
       key: "offline",
       urgent: true,
       blocking: true,
       label: "Offline",
       lead: "Connection lost.",
-      text: "Reconnecting… Your queued and running jobs aren't affected.",
+      text: `Reconnecting… ${unsent ? "Keep this tab open, and your changes will be saved." : "Your jobs aren't affected."}`,
     });
   if (state?.course?.read_only) return items;
   if (queue?.stopped) {
@@ -153,6 +166,8 @@ export function startInbox(checkQueue) {
     if (checkQueue) timer = setTimeout(check, afterChange);
   };
   let dropped = 0;
+  onConnection(draw);
+  onEdits(draw);
   monitor = monitorServer(() => {
     document.body.toggleAttribute("data-outage", monitor?.down);
     draw();

@@ -1,6 +1,6 @@
 // Runs a lost take again.
 import { dialog, el, toast } from "./dom.js";
-import { post } from "./gate.js";
+import { postOnce } from "./gate.js";
 
 /**
  * Runs a take again. If it would be a copy, or can't be one, it asks first.
@@ -10,7 +10,7 @@ import { post } from "./gate.js";
  */
 export async function runAgain(take, confirmed = {}) {
   try {
-    await post(`takes/${encodeURIComponent(take.id)}/again`, { allow_repeat: false, ...confirmed });
+    await postOnce(`takes/${encodeURIComponent(take.id)}/again`, { allow_repeat: false, ...confirmed });
     toast("Job queued with the same settings.");
   } catch (error) {
     const { changed, repeats } = error.said ?? {};

@@ -1,7 +1,8 @@
 // A file on its way, part by part. It waits out what passes by itself, such as a lost line.
+import { online, sleep } from "./connection.js";
 import { ask, post } from "./gate.js";
 
-const passing = [0, 404, 408, 502, 503, 504]; // 404: another gateway answers now
+const passing = [0, 404, 502, 503, 504]; // 404: another gateway answers now
 const longest = 15_000, forOnePart = 300_000; // milliseconds
 
 /**
@@ -32,7 +33,7 @@ export async function send(file, folder, told, signal) {
       if (signal.aborted || !passing.includes(e.status)) throw e;
       if (e.status === 404) whole = "";
       told({ waits: true });
-      await new Promise((done) => setTimeout(done, pause));
+      await (e.status ? sleep(pause) : online());
     }
   }
 }

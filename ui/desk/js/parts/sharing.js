@@ -1,6 +1,7 @@
 // Sharing a take, and what the Takes and Shared pages show of a share.
 import { button, dialog, el, toast } from "./dom.js";
 import { get, post } from "./gate.js";
+import { addEdit, saveEdit } from "./pending-edits.js";
 
 /**
  * An entry of GET shared. It also has the fields of a take that the player needs.
@@ -75,8 +76,8 @@ export function commentsOf(share) {
   };
   return {
     list: () => get(`${at}/comments`).then(shown),
-    add: (comment) => post(`${at}/comments`, comment).then(shown),
-    remove: (comment) => post(`${at}/comments/${comment.id}/remove`, {}).then(shown),
+    add: (comment) => addEdit({ requests: [[`${at}/comments`, comment]], text: comment.text }).then(shown),
+    remove: (comment) => saveEdit(`${at}/comments/${comment.id}/remove`, {}).then(shown),
     markers: { edl: `${at}/markers.edl`, csv: `${at}/markers.csv` },
   };
 }

@@ -1,48 +1,31 @@
 // The dialogs that rename a shot and move takes to another one.
 import { act, dialog, el, toast } from "./dom.js";
-import { post } from "./gate.js";
+import { reopenIfRefused, saveEdit } from "./pending-edits.js";
 import { renderedFilm } from "./take-names.js";
 import { count } from "./words.js";
 
-/** @typedef {{id: string, shot_id?: string}} Take */
+/** @typedef {{id: string, shot_id?: string, shot_title?: string}} Take */
 /** @typedef {{id: string, title: string}} Shot */
 
 /** @type {(attributes: object) => HTMLInputElement} */
 const titleField = (attributes) => el("input", { name: "title", maxlength: 100, autocomplete: "off", ...attributes });
 
-/**
- * Sends a change and offers to undo it.
- * @param {string} route
- * @param {object} request
- * @param {(response: any) => [string, object]} outcome The message to show, and the request that undoes the change.
- * @param {() => Promise<unknown>} reload
- * @returns {Promise<boolean>} False if it failed, which keeps the dialog open.
- */
-async function change(route, request, outcome, reload) {
-  try {
-    const [message, undo] = outcome(await post(route, request));
-    await reload().catch(() => {}); // the change was saved regardless
-    toast(message, () => act(post(route, undo).then(reload)));
-    return true;
-  } catch (e) {
-    toast(/** @type {Error} */ (e).message, null, "bad");
-    return false;
-  }
-}
+/** @type {(changeOf: (take: Take, reply: any) => object | false) => (view: {takes: Take[]}, reply: any) => void} */
+const changeTakes = (changeOf) => (view, reply) => view.takes.forEach((take) => Object.assign(take, changeOf(take, reply)));
 
-/**
- * @param {Shot} shot One that has takes.
- * @param {() => Promise<unknown>} reload
- */
-export function renameShot({ id, title: before }, reload) {
+/** @param {Shot} shot One that has takes. */
+export function renameShot({ id, title: before }) {
   const field = titleField({ value: before, autofocus: true });
-  const rename = () =>
-    field.value.trim() === before ||
-    change("shots/rename", { shot_id: id, title: field.value }, ({ undo }) => ["Shot renamed.", undo], reload);
+  /** @type {(body: object, title: string) => Promise<any>} */
+  const save = (body, title) => saveEdit("shots/rename", body, changeTakes((take) => take.shot_id === id && { shot_title: title }));
+  const rename = async () => {
+    const { undo } = await save({ shot_id: id, title: field.value }, field.value.trim());
+    toast("Shot renamed.", () => act(save(undo, before)));
+  };
   dialog({
     title: "Rename shot",
     yes: "Rename",
-    do: rename,
+    do: (box) => field.value.trim() === before || reopenIfRefused(box, rename()),
     body: el("div.stack", el("label", "Title", field), el("p.quiet.small", "Takes that you've already shared keep their titles.")),
   });
   field.select();
@@ -51,9 +34,9 @@ export function renameShot({ id, title: before }, reload) {
 /**
  * @param {Take[]} moving
  * @param {Shot[]} shots
- * @param {() => Promise<unknown>} reload
+ * @param {() => void} moved
  */
-export function moveTakes(moving, shots, reload) {
+export function moveTakes(moving, shots, moved) {
   const others = shots.filter(({ id }) => id && !renderedFilm(id) && moving.some((take) => take.shot_id !== id));
   const field = titleField({ autofocus: true }),
     named = el("label", "Title", field);
@@ -63,17 +46,19 @@ export function moveTakes(moving, shots, reload) {
     el("option", { value: "" }, "New shot"),
     others.map(({ id, title }) => el("option", { value: id }, title)),
   );
-  const move = () =>
-    change(
-      "takes/move",
-      { ids: moving.map((take) => take.id), shot_id: shot.value, title: field.value },
-      ({ shot_title: title, undo }) => [`${count(undo.length, "take")} moved${title ? ` to ${title}` : ""}.`, { undo }],
-      reload,
-    );
+  const before = new Map(moving.map(({ id, shot_id, shot_title }) => [id, { shot_id, shot_title }])),
+    moveBack = changeTakes((take) => before.get(take.id));
+  const move = async () => {
+    const to = others.find(({ id }) => id === shot.value) ?? { id: `unsaved ${field.value}`, title: field.value },
+      apply = changeTakes((take, reply) => before.has(take.id) && { shot_id: reply?.shot_id ?? to.id, shot_title: to.title });
+    moved();
+    const { shot_title: title, undo } = await saveEdit("takes/move", { ids: [...before.keys()], shot_id: shot.value, title: field.value }, apply);
+    toast(`${count(undo.length, "take")} moved${title ? ` to ${title}` : ""}.`, () => act(saveEdit("takes/move", { undo }, moveBack)));
+  };
   dialog({
     title: `Move ${count(moving.length, "take")}`,
     yes: "Move",
-    do: move,
+    do: (box) => reopenIfRefused(box, move()),
     body: el("div.stack", el("label", "Move to", shot), named),
   });
 }

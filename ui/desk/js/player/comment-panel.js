@@ -1,5 +1,5 @@
 // The comments on a take in the player's side panel, and their marks on the scrubber.
-import { button, dialog, el, keep, link } from "../parts/dom.js";
+import { act, button, dialog, el, keep, link, showRefusedText } from "../parts/dom.js";
 import { clock, day } from "../parts/words.js";
 
 /**
@@ -8,7 +8,8 @@ import { clock, day } from "../parts/words.js";
  * @property {string} author_name
  * @property {string} text
  * @property {number} at_ms The position in the clip; 0 for an image.
- * @property {number} created Milliseconds since 1970.
+ * @property {number} created Milliseconds since 1970, or 0 until it is saved.
+ * @property {boolean} [mine]
  * @property {boolean} [private]
  * @property {boolean} [removable]
  */
@@ -27,6 +28,9 @@ const reloadEvery = 5000; // milliseconds
 
 /** @type {Map<string, {text: string, private: boolean}>} Unsent comments by take. They outlive the player, which a stray Escape closes. */
 const drafts = new Map();
+
+/** @type {Map<TakeComment, string>} The comments that are being added or removed, with the IDs of their takes. */
+const changing = new Map();
 
 /**
  * @param {[string, string | (() => void)]} entry A format and how to download it.
@@ -49,8 +53,6 @@ export class CommentPanel {
   #comments = [];
   #request = 0;
   #timer = 0;
-  #posting = false;
-  #loadFailed = false;
   #timebase = "";
 
   /**
@@ -138,20 +140,22 @@ export class CommentPanel {
       const comments = document.hidden ? this.#comments : await this.#source.list();
       if (request !== this.#request) return;
       this.#comments = comments;
-      if (this.#loadFailed) this.error.textContent = "";
-      this.#loadFailed = false;
+      this.error.textContent = "";
       this.#draw();
     } catch (error) {
       if (request !== this.#request) return;
-      this.#loadFailed = true;
-      this.error.textContent = error.message;
+      this.error.textContent = error.status === 0 ? "" : error.message; // The page has a notice.
     }
     this.#timer = setTimeout(() => this.#load(), reloadEvery);
   }
 
   #draw() {
     const { film, marks } = this.#viewer;
-    const rows = this.#comments.map((comment) => {
+    const pending = [...changing.keys()].filter((comment) => changing.get(comment) === this.take?.id),
+      kept = this.#comments.filter((one) => !pending.some(({ id }) => id === one.id)),
+      added = pending.filter(({ created, text }) => !created && !kept.some((one) => one.mine && one.text === text));
+    const comments = [...kept, ...added].sort((a, b) => a.at_ms - b.at_ms);
+    const rows = comments.map((comment) => {
       const frame = film.lead?.duration ? film.frameAt(comment.at_ms) : null;
       return {
         id: comment.id,
@@ -170,7 +174,7 @@ export class CommentPanel {
         el(
           "div.line",
           el("b.cut", comment.author_name),
-          el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Hidden from classmates" : ""}`),
+          el("time.quiet.small", comment.created ? `${day(comment.created)}, ${clock(comment.created)}` : "Sending…", comment.private && " · Hidden from classmates"),
           comment.removable &&
             button("Delete comment", { square: true, icon: "bin", look: "plain", acts: true, press: () => this.#confirmRemoval(comment) }),
         ),
@@ -210,20 +214,15 @@ export class CommentPanel {
     const { take } = this,
       { film } = this.#viewer,
       typed = this.text.value;
-    if (!typed.trim() || this.#posting) return;
-    this.#posting = true;
-    const posted = await this.#change(() =>
-      this.#source.add({ text: typed.trim(), at_ms: film.lead ? film.position : 0, private: this.private.checked }),
-    );
-    this.#posting = false;
-    if (!posted) return;
-    // Anything typed while the request was under way stays in the box.
-    const draft = drafts.get(take.id),
-      text = draft?.text ?? "",
-      rest = text.startsWith(typed) ? text.slice(typed.length).trimStart() : text;
-    if (rest) draft.text = rest;
-    else drafts.delete(take.id);
-    if (take.id === this.take?.id) this.text.value = rest;
+    if (!typed.trim()) return;
+    const comment = { text: typed.trim(), at_ms: film.lead ? film.position : 0, private: this.private.checked };
+    this.text.value = "";
+    drafts.delete(take.id);
+    try {
+      await this.#change({ ...comment, id: `unsent ${performance.now()}`, author_name: "You", created: 0 }, this.#source.add(comment));
+    } catch (error) {
+      showRefusedText("Your comment wasn't posted", error, typed);
+    }
   }
 
   /** @param {TakeComment} comment */
@@ -233,32 +232,22 @@ export class CommentPanel {
       yes: "Delete",
       danger: true,
       body: [el("p", el("b", `${comment.author_name}: `), comment.text), el("p.quiet", "This can't be undone.")],
-      do: () => void this.#remove(comment), // the panel shows any error
+      do: () => void (this.take && act(this.#change(comment, this.#source.remove(comment)))),
     });
   }
 
-  /** @param {TakeComment} comment */
-  async #remove(comment) {
-    if (this.take && (await this.#change(() => this.#source.remove(comment)))) this.#viewer.focus();
-  }
-
-  /**
-   * @param {() => Promise<TakeComment[]>} request
-   * @returns {Promise<boolean>} Whether it succeeded. If not, the reason is shown.
-   */
-  async #change(request) {
+  /** @type {(comment: TakeComment, request: Promise<TakeComment[]>) => Promise<void>} Shows a change while it is being saved. */
+  async #change(comment, request) {
     const { take } = this;
-    this.#loadFailed = false;
-    try {
-      const comments = await request();
-      if (take.id === this.take?.id) this.#comments = comments;
-    } catch (error) {
-      this.error.textContent = error.message;
-      return false;
-    }
-    this.error.textContent = "";
+    changing.set(comment, take.id);
     this.#draw();
-    this.#load(); // also discards an older list that is still on its way
-    return true;
+    try {
+      const comments = await request;
+      if (take.id === this.take?.id) this.#comments = comments;
+    } finally {
+      changing.delete(comment);
+      this.#draw();
+      this.#load(); // also discards an older list that is still on its way
+    }
   }
 }

@@ -85,12 +85,12 @@ const shapes = { film: "film", sound: "sound", picture: "picture" };
 
 /** @type {(host: HTMLElement, why: string, load: () => void) => void} Labels a file that the server can't read now, and loads it again later. */
 function showUnavailable(host, why, load) {
-  const label = why === "lost" ? plain("alert", "Lost") : plain("clock", "Unavailable");
+  const label = why === "lost" ? plain("alert", "Lost") : plain("clock", why === "offline" ? "Loading…" : "Unavailable");
   host.prepend(label);
   retryLater(() => {
     label.remove();
     load(); // A queue drops a host that has left the page.
-  });
+  }, why);
 }
 
 /** still is that picture. told hears how many seconds a film has. */
@@ -116,7 +116,10 @@ function upload(host, take, told) {
   const img = el("img", { alt: "", decoding: "async", draggable: "false" });
   films.want(host, () => {
     img.src = `uploads?${new URLSearchParams({ ...take.file, thumbnail: "2", v: take.v ?? "" })}`;
-    return img.decode().then(() => host.prepend(img), () => withoutServer(host, take, told));
+    return img.decode().then(() => host.prepend(img), async () => {
+      if ((await absence(img.src)) === "offline") showUnavailable(host, "offline", () => upload(host, take, told));
+      else withoutServer(host, take, told);
+    });
   });
 }
 
@@ -124,6 +127,11 @@ function picture(host, take) {
   const img = el("img", { alt: "", decoding: "async", draggable: "false" });
   const url = take.poster ? posterOf(take) : thumbnailOf(take, SMALL);
   if (seen.has(url)) {
+    img.onerror = () => { // It has left the cache.
+      img.remove();
+      seen.delete(url);
+      picture(host, take);
+    };
     img.src = url;
     host.append(img);
     return;
@@ -149,8 +157,8 @@ function film(host, take, told) {
   };
   const kept = frames.get(take.id);
   if (kept) show(kept);
-  else films.want(host, () => firstFrame(take).then(show, async () => {
-    const why = await absence(shown(take));
+  else films.want(host, () => firstFrame(take).then(show, async (failure) => {
+    const why = failure === "timeout" ? "offline" : await absence(shown(take));
     if (why) return showUnavailable(host, why, () => film(host, take, told));
     const { codec } = await head(take); // what no browser plays is not damaged
     host.prepend(codec ? plain("film", codecOf(codec)) : plain("alert", "Corrupt"));
@@ -183,7 +191,7 @@ async function capture(take, position) {
     video.onloadedmetadata = () => (video.currentTime = Math.min(position, video.duration));
     video.onseeked = done;
     video.onerror = fail;
-    setTimeout(fail, 20_000);
+    setTimeout(fail, 20_000, "timeout");
   });
   video.src = shown(take);
   try {

@@ -104,6 +104,8 @@ type collection struct {
 	Merged     []string    `json:"merged,omitempty"`  // see source.stamp
 	Removed    []uint32    `json:"removed,omitempty"` // see itemKey; the latest last
 
+	LastAdded map[string][]string `json:"last_added,omitempty"` // the shots that a page added last, by the ID of its request
+
 	owners map[string]*Film // by shot ID
 	known  map[string]bool  // the shots that are planned or have takes or jobs; set by arrange
 	saved  []byte           // nil if there is no document yet

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
@@ -59,8 +60,11 @@ func (s *Service) Create(c *web.Call) {
 	if !c.Read(&r) {
 		return
 	}
-	id := strings.ToLower(rand.Text()[:10])
+	id := strings.ToLower(cmp.Or(strings.ReplaceAll(idempotency.ID(c), "-", ""), rand.Text())[:10])
 	s.answerList(c, id, s.updateAll(c, c.User, func(all *collection, _ *shots.List) error {
+		if all.byID(id) != nil { // a repeated request
+return nil
+}
 		if len(all.live()) >= maxFilms {
 			return errTooManyFilms
 		}

@@ -1,0 +1,46 @@
+// Whether the page can reach the server under its own sign-in. gate.js reports, and everything else follows.
+
+export const offlineMessage = "Can't connect to the server. Try again once you're back online.";
+const readingTime = 4000; // milliseconds
+
+export const connection = {
+  offline: false,
+  /** The server is answering, but this browser is no longer signed in as the user. It counts as offline. */
+  signedOut: false,
+  /** The username that the page was opened with. */
+  user: "",
+  /** How many dropouts have ended. */
+  recoveries: 0,
+};
+
+/** @type {Set<() => unknown>} */
+const listeners = new Set();
+
+/** @type {(listener: () => unknown) => unknown} */
+export const onConnection = (listener) => listeners.add(listener);
+
+/** @type {(offline: boolean, signedOut?: boolean) => void} */
+export function setConnection(offline, signedOut = false) {
+  if (offline === connection.offline && signedOut === connection.signedOut) return;
+  Object.assign(connection, { offline, signedOut });
+  if (!offline) connection.recoveries++;
+  for (const listener of listeners) listener();
+}
+
+/** @type {(milliseconds: number) => Promise<void>} */
+export const sleep = (milliseconds) => new Promise((resume) => setTimeout(resume, milliseconds));
+
+/** @type {(offline: boolean) => Promise<void>} */
+const until = (offline) =>
+  new Promise((resume) => {
+    const check = () => connection.offline === offline && listeners.delete(check) && resume();
+    listeners.add(check);
+    check();
+  });
+
+/** These resolve once the page is online or offline, which may be now. */
+export const online = () => until(false),
+  offline = () => until(true);
+
+/** @type {() => Promise<void>} Resolves when a connection error that has just been shown should go. */
+export const errorExpired = () => sleep(readingTime).then(online);
