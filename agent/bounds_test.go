@@ -30,6 +30,7 @@ var bounds = map[string][]string{
 	"Password attempts per username":                         {"roles/gateway/signin.pairBurst", "roles/gateway/signin.pairEvery", "roles/gateway/signin.nameBurst", "roles/gateway/signin.nameEvery"},
 	"Sign-ins waiting for a password check":                  {"roles/gateway/signin.maxWaiting"},
 	"Connected tabs and programs":                            {"roles/gateway/live.maxSockets"},
+	"Replies kept for resent requests":                       {"roles/gateway/internal/base/idempotency.maxReplies", "roles/gateway/internal/base/idempotency.maxBytes"},
 	"Unsent messages per tab":                                {"roles/gateway/live.hardQueue"},
 	"Assistants":                                             {"cluster/people.MaxAssistants"},
 	"Class list":                                             {"agent/internal/classlist.MaxBytes", "agent/internal/classlist.maxLines", "agent/internal/classlist.maxColumns"},

@@ -144,7 +144,7 @@ func (g *core) buildJobs() {
 	g.takes = takes.New(takes.Config{
 		Submissions: g.submit, Propose: cfg.Propose, Quotas: g.sys.Quotas, Bound: cfg.Bound,
 		Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader,
-		Shots: g.shots, References: g.filmStore.ReferenceNames, Films: g.film,
+		Shots: g.shots, References: g.filmStore.ReferenceNames, Films: g.film, Blobs: cfg.Blobs,
 	})
 	g.repeats = &newtake.Notices{System: g.sys, Takes: g.takes, Submissions: g.submit}
 	g.prompts = prompts.New(prompts.Config{

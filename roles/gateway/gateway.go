@@ -11,7 +11,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/listener"
@@ -20,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/h2"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/problems"
@@ -40,7 +40,7 @@ type Gateway struct {
 
 	problems     *problems.Book
 	lately       lately
-	repeats idempotency.Cache
+	resent       idempotency.Cache
 	lastActivity atomic.Int64
 }
 

@@ -163,7 +163,7 @@ func (g *Gateway) route(c *web.Call) {
 		c.Body = body.All()
 	}
 	abreast := g.lately.catchUp(c)
-	g.repeats.Serve(c, r.handle)
+	g.resent.Serve(c, r.handle)
 	if !abreast {
 		c.Fair()
 	}

@@ -233,7 +233,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	p.Text(`(() => { const real = fetch; window.offline = true; window.fetch = (url, options) => offline && url.startsWith("cut?delta=") ? Promise.reject() : real(url, options); return ""; })()`)
 	var other map[string]any
 	ann.JSON(t, "GET", "/workshop/cut", nil, &other)
-	other["title"] = "From the other tab"
+	other["fade_in"] = 0.5
 	ann.JSON(t, "POST", "/workshop/cut", other, nil)
 	p.Click("^Later$")
 	p.WaitText("Your cut was changed in another tab")

@@ -157,7 +157,7 @@ func TestARefusalUndoesTheEditAndKeepsItsText(t *testing.T) {
 	waitForShots(p, "Harbour|Harbour wall")
 
 	const stars = `[document.querySelector(".player .star").ariaPressed, /★/.test(document.querySelector(".reel").textContent)]`
-	clickTile(p, "Take 1 · Harbour\n"[:len("Take 1 · Harbour")])
+	clickTile(p, "Take 2 · Harbour")
 	f.dropout(p, func() {
 		p.ClickOn(".player .star", 1)
 		typeNote(p, "More fog")

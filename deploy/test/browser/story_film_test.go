@@ -35,21 +35,27 @@ type filmStory struct {
 	shots        []filmTake // in the order that they were made
 	cut          []filmClip
 	clicks       map[string]int
+
+	queueOverWiFi func(*browser.Page) // set on an unreliable link, where the story takes no screenshots
 }
 
 func TestParticipantStory(t *testing.T) {
 	t.Parallel()
+	f := newSketchStory(t)
+	f.play(t, f.page, f.shootingSteps()...)
+	f.play(t, f.page, f.editingSteps()...)
+	f.play(t, f.page, f.secondDaySteps()...)
+}
+
+func newSketchStory(t *testing.T) *filmStory {
 	browser.Require(t)
 	dir := t.TempDir()
 	examples, _ := filepath.Glob("../../../roles/gateway/templates/workflows/sketch_*.json") // The pattern is valid.
 	runTool(t, "cp", append(examples, "testdata/sketch_image_from_reference.json", dir)...)
 	c := &story{agent: e2e.Start(t, e2e.Options{Env: []string{slowPosters(t)}, Args: []string{"--templates", dir}}), silent: true}
-	f := newFilmStory(t, c, filmTemplates{
+	return newFilmStory(t, c, filmTemplates{
 		still: "sketch_text_to_image", fromReference: "sketch_image_from_reference", imageToVideo: "sketch_image_to_video", textToVideo: "sketch_text_to_video", frames: 48,
 	})
-	f.play(t, f.page, f.shootingSteps()...)
-	f.play(t, f.page, f.editingSteps()...)
-	f.play(t, f.page, f.secondDaySteps()...)
 }
 
 // slowPosters returns a PATH whose ffmpeg takes two seconds longer for a poster. As with a real video,
@@ -113,6 +119,9 @@ func (f *filmStory) countClicks(t *testing.T, p *browser.Page, goal string) func
 // show keeps a screenshot at phone and laptop width.
 func (f *filmStory) show(t *testing.T, p *browser.Page, name string) {
 	t.Helper()
+	if f.queueOverWiFi != nil {
+		return
+	}
 	f.pictures++
 	p.Screen(390, 844, false)
 	look(t, p, fmt.Sprintf("film-%02d-%s-phone", f.pictures, name))
@@ -151,6 +160,10 @@ func (f *filmStory) queue(t *testing.T, p *browser.Page, prompt, name string) {
 		p.Type(prompt)
 	}
 	f.show(t, p, name)
+	if f.queueOverWiFi != nil {
+		f.queueOverWiFi(p)
+		return
+	}
 	queueFromBar(p)
 }
 

@@ -210,8 +210,6 @@ func (c *lostServerClass) takeOver(t *testing.T, board *browser.Page) {
 }
 
 func (c *lostServerClass) finishJobs(t *testing.T, board *browser.Page) {
-	// An unfinished job's output is already listed. If only the lost server had it, the job runs again.
-	c.await(t, "the queue is empty", func(v status.View) bool { return v.Counts.Waiting+v.Counts.Running == 0 })
 	c.awaitTakes(t, 4)
 	c.awaitTile(t, 4)
 	c.note(t, "all three jobs have finished")

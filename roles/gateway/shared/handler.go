@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -15,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/sharing"
 	rows "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -195,10 +195,10 @@ func (h *Handler) Comments(c *web.Call) {
 func (h *Handler) AddComment(c *web.Call) {
 	var in NewComment
 	if e, ok := h.find(c); ok && c.Read(&in) && h.mayLog(c) {
-if idempotency.ID(c) != "" && in.repeats(&e) {
-h.Comments(c)
-return
-}
+		if idempotency.ID(c) != "" && in.repeats(&e) {
+			h.Comments(c)
+			return
+		}
 		out, err := h.Store.AddComment(c, h.Propose, e.viewer, e.ID, in)
 		answer(c, out, err)
 	}

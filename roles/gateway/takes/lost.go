@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
 var errWorkflowLost = cluster.Errorf(cluster.NotFound, "This take's workflow is lost. Make a new take in its shot instead.")
@@ -20,6 +21,21 @@ func (d *Desk) describeLosses(t *Take, view *take) {
 	view.Lost = lost(t.File.Ref) || slices.ContainsFunc(t.Frames(), func(f files.File) bool { return lost(f.Ref) })
 	view.Poster = view.Poster && !lost(t.File.Proxies.Poster)
 	view.Proxy = view.Proxy && !lost(t.File.Proxies.Proxy)
+}
+
+// isInTransit reports whether a take is an unfinished job's output that only another server has. If that server
+// fails, the file can't be downloaded and the job runs again.
+func (d *Desk) isInTransit(c *web.Call, t *Take) (unfinished bool) {
+	table, ok := d.cfg.Tables.(sequence.JobTable)
+	if !ok || d.cfg.Blobs == nil || t.File.Prompt == "" || t.History != "" {
+		return false
+	}
+	table.Jobs(func(all *jobs.Table) {
+		job, ok := all.Job(jobs.ID{User: c.User, Prompt: t.File.Prompt})
+		unfinished = ok && !job.State.Ended()
+	})
+	_, here := d.cfg.Blobs.Has(c, t.File.Ref)
+	return unfinished && !here
 }
 
 // lostResult reports whether one of a job's results is lost, so that running it again is no mere repeat.

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/film"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
@@ -104,6 +106,13 @@ func (d *Desk) MoveTakes(c *web.Call) {
 		wanted[p.ID] = p
 	}
 	if len(asked.Undo) == 0 {
+		if asked.Shot == "" && idempotency.ID(c) != "" {
+			for _, t := range d.All(c) {
+				if t.ShotTitle == strings.TrimSpace(asked.Title) && slices.Contains(asked.IDs, t.ID) && t.Moved.Shot != "" {
+					asked.Shot = t.ShotID // A repeated request has made this shot already.
+				}
+			}
+		}
 		var err error
 		if shot, err = destination(names, asked.Shot, asked.Title); err == nil {
 			err = d.ClaimShot(c, shot.Key)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/takes"
@@ -60,6 +61,7 @@ type Config struct {
 	// References returns the names of a user's references by their content. It may be nil.
 	References func(context.Context, cluster.User) map[cluster.Ref]string
 	Films      *film.Service // nil: everyone has one film
+	Blobs      blob.Store    // nil: every file counts as stored here
 }
 
 // Tables are where takes stand.
@@ -155,6 +157,9 @@ func (d *Desk) List(c *web.Call) {
 	gpus := d.gpus()
 	all, groupsPending := d.forPage(c, names)
 	for _, t := range all {
+		if d.isInTransit(c, &t) {
+			continue
+		}
 		view := shown(c.User, &t.File, &t.Take, names, gpus)
 		t.describe(&view)
 		d.describeLosses(&t, &view)

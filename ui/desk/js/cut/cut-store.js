@@ -148,7 +148,7 @@ export class CutStore {
   preview(change) {
     const next = { ...this.version, ...change },
       { clips, minutes } = this.limits;
-    if (next.clips.length > clips) throw new Error(`A cut can have up to ${clips} shots.`);
+    if (next.clips.length > clips) throw new Error(`A cut can have up to ${clips} clips.`);
     const seconds = next.clips.reduce((sum, clip) => sum + (clip.out - clip.in) / fps(clip.rate), 0);
     if (seconds > minutes * 60 + 0.001) throw new Error(`A cut can be up to ${minutes} minutes long.`);
     this.version = next;

@@ -37,9 +37,9 @@ async function queue(drafts, overnight) {
   const refused = [];
   for (const take of drafts) {
     await queueJobs({ take: take.id, in_full: true, overnight }).catch((error) => {
- if (error.status === 0) throw error; // The rest need another click.
- refused.push(`${title(take)}: ${error.message}`);
-});
+      if (error.status === 0) throw error; // The rest need another click.
+      refused.push(`${title(take)}: ${error.message}`);
+    });
   }
   await refresh();
   if (refused.length) throw new Error(`Queued ${drafts.length - refused.length} of ${drafts.length}. ${refused[0]}`);

@@ -362,9 +362,13 @@ export class PromptBar {
           if (number !== this.#loads) return;
           this.#chosen = undefined;
           this.#show(undefined);
-          this.view.say(error.message, [button("Try again", { icon: "retry", press: () => this.#load(options) })], error.status === 0 ? "hold" : "bad");
+          this.view.say(
+            error.message,
+            [button("Try again", { icon: "retry", press: () => this.#load(options) })],
+            error.status === 0 ? "hold" : "bad",
+          );
           if (error.status === 0)
- online().then(() => number === this.#loads && this.#load({ ...options, keepPrompt: options.keepPrompt || this.#typed }));
+            online().then(() => number === this.#loads && this.#load({ ...options, keepPrompt: options.keepPrompt || this.#typed }));
         },
       )
       .then(() => {
@@ -590,7 +594,10 @@ export class PromptBar {
       const repeat = !form.form.seeded && error.said?.repeats; // The server's message suggests new seeds.
       view.say(repeat ? `These settings would only repeat ${repeat.label}.` : error.message, actions.filter(Boolean));
       if (error.status === 0) {
-        const advice = el("span", "Can't connect to the server. If your take doesn't appear, select Queue again. It won't be queued twice.");
+        const advice = el(
+          "span",
+          "Can't connect to the server. If your take doesn't appear, select Queue again. It won't be queued twice.",
+        );
         view.say(advice, [], "hold");
         errorExpired().then(() => advice.isConnected && view.say(""));
       }

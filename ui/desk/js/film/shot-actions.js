@@ -20,7 +20,8 @@ const editShot = (id, change) =>
     const at = indexOf(film.shots, id),
       [shot] = film.shots.splice(at, 1);
     if (change.film) film.other_shots = { ...film.other_shots, [id]: change.film };
-    else if (shot && !change.delete) film.shots.splice("before" in change ? indexOf(film.shots, change.before) : at, 0, { ...shot, ...change });
+    else if (shot && !change.delete)
+      film.shots.splice("before" in change ? indexOf(film.shots, change.before) : at, 0, { ...shot, ...change });
   });
 
 /** @type {(shots: {title?: string, prompt: string}[], after?: string) => Promise<any>} */
@@ -111,7 +112,9 @@ async function moveToFilm(opener, { id, title }) {
     others = (await get("films")).films.filter((/** @type {any} */ film) => !film.deleted && film.id !== here);
   const move = async (/** @type {any} */ film) => {
     await editShot(id, { film: film.id });
-    toast(`Moved ${title} to ${filmName(film)}.`, () => act(saveEdit(withFilm("film/shot", film.id), { id, film: here, before }).then(load)));
+    toast(`Moved ${title} to ${filmName(film)}.`, () =>
+      act(saveEdit(withFilm("film/shot", film.id), { id, film: here, before }).then(load)),
+    );
   };
   menu(opener, [
     others.length ? "Move to" : "You have no other films",

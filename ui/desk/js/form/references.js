@@ -13,7 +13,8 @@ import { extracted, inputOf, thumbnail } from "./input-picker.js";
  */
 export async function editReference(input) {
   const { references = [] } = await get("film").catch(() => ({}));
-  const before = references.find((/** @type {{value: string}} */ one) => one.value === input.value)?.name ?? (input.reference ? input.label : "");
+  const before =
+    references.find((/** @type {{value: string}} */ one) => one.value === input.value)?.name ?? (input.reference ? input.label : "");
   const field = el("input", {
     name: "reference",
     value: before,
@@ -48,7 +49,9 @@ export async function editReference(input) {
         el("span.quiet.small", "A character, a place or a prop. It is offered first wherever a template takes an image."),
       ),
     ),
-    also: before ? [button("Remove reference", { look: "plain", press: () => reopenIfRefused(box, save("")).then(() => box.close()) })] : [],
+    also: before
+      ? [button("Remove reference", { look: "plain", press: () => reopenIfRefused(box, save("")).then(() => box.close()) })]
+      : [],
     do: () => {
       field.value = field.value.trim();
       return field.reportValidity() && reopenIfRefused(box, save(field.value));

@@ -124,7 +124,7 @@ async function start() {
     act(openAddress(build(templates)));
   } catch (error) {
     await new Promise((retry) => {
- if (error.status === 0) online().then(retry);
+      if (error.status === 0) online().then(retry);
       main.replaceChildren(
         el("div.first", el("p", { role: "alert" }, error.message), button("Try again", { icon: "retry", press: retry })),
       );

@@ -38,19 +38,15 @@ function newFilm({ defaults, max_films: limit }) {
       format.node,
       el("p.quiet", `You can have up to ${limit} films. They share your references and uploads.`),
     ],
-    do: () => succeeds(postOnce("films", { title: title.value, ...format.value() }).then(({ id }) => location.assign(withFilm("film", id)))),
+    do: () =>
+      succeeds(postOnce("films", { title: title.value, ...format.value() }).then(({ id }) => location.assign(withFilm("film", id)))),
   });
 }
 
 /** @type {(before: string, save: (title: string) => Promise<unknown>) => void} */
 function rename(before, save) {
   const title = titleField(before);
-  dialog({
-    title: "Rename film",
-    yes: "Rename",
-    body: el("label", "Title", title),
-    do: (box) => reopenIfRefused(box, save(title.value)),
-  });
+  dialog({ title: "Rename film", yes: "Rename", body: el("label", "Title", title), do: (box) => reopenIfRefused(box, save(title.value)) });
   title.select();
 }
 

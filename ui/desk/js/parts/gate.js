@@ -135,23 +135,6 @@ export function listen(heard, line = () => {}, jobs = true) {
   if (latestClass) heard("workshop", latestClass);
 }
 
-/**
- * Calls refresh shortly after any of the user's jobs is queued, starts or ends, however it was queued. The gateway also
- * sends a status on every connection, which covers jobs that ended while the page was loading or offline.
- * Call this before awaiting the page's first request, so that no change is missed.
- * @param {() => unknown} refresh
- */
-export function onQueueChange(refresh) {
-  let timer = 0;
-  listen((type) => {
-    if (type !== "status") return;
-    timer ||= setTimeout(() => {
-      timer = 0;
-      refresh();
-    }, 500);
-  }, undefined, false);
-}
-
 /** Asks for a "workshop_shares" message whenever any visible share changes. Call it after listen. */
 export function followAllShares() {
   shares = "all";

@@ -83,7 +83,7 @@ async function sendNext() {
 async function send({ requests, field }) {
   const id = newRequestID(),
     replies = [];
-  for (let errors = 0; replies.length < requests.length; ) {
+  for (let errors = 0; replies.length < requests.length;) {
     await online();
     try {
       replies.push(await post(...requests[replies.length], id, { signal: AbortSignal.timeout(replyTimeout), keepalive: Boolean(field) }));

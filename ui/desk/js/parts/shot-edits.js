@@ -17,7 +17,12 @@ const changeTakes = (changeOf) => (view, reply) => view.takes.forEach((take) => 
 export function renameShot({ id, title: before }) {
   const field = titleField({ value: before, autofocus: true });
   /** @type {(body: object, title: string) => Promise<any>} */
-  const save = (body, title) => saveEdit("shots/rename", body, changeTakes((take) => take.shot_id === id && { shot_title: title }));
+  const save = (body, title) =>
+    saveEdit(
+      "shots/rename",
+      body,
+      changeTakes((take) => take.shot_id === id && { shot_title: title }),
+    );
   const rename = async () => {
     const { undo } = await save({ shot_id: id, title: field.value }, field.value.trim());
     toast("Shot renamed.", () => act(save(undo, before)));
@@ -52,7 +57,11 @@ export function moveTakes(moving, shots, moved) {
     const to = others.find(({ id }) => id === shot.value) ?? { id: `unsaved ${field.value}`, title: field.value },
       apply = changeTakes((take, reply) => before.has(take.id) && { shot_id: reply?.shot_id ?? to.id, shot_title: to.title });
     moved();
-    const { shot_title: title, undo } = await saveEdit("takes/move", { ids: [...before.keys()], shot_id: shot.value, title: field.value }, apply);
+    const { shot_title: title, undo } = await saveEdit(
+      "takes/move",
+      { ids: [...before.keys()], shot_id: shot.value, title: field.value },
+      apply,
+    );
     toast(`${count(undo.length, "take")} moved${title ? ` to ${title}` : ""}.`, () => act(saveEdit("takes/move", { undo }, moveBack)));
   };
   dialog({

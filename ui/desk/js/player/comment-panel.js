@@ -174,7 +174,11 @@ export class CommentPanel {
         el(
           "div.line",
           el("b.cut", comment.author_name),
-          el("time.quiet.small", comment.created ? `${day(comment.created)}, ${clock(comment.created)}` : "Sending…", comment.private && " · Hidden from classmates"),
+          el(
+            "time.quiet.small",
+            comment.created ? `${day(comment.created)}, ${clock(comment.created)}` : "Sending…",
+            comment.private && " · Hidden from classmates",
+          ),
           comment.removable &&
             button("Delete comment", { square: true, icon: "bin", look: "plain", acts: true, press: () => this.#confirmRemoval(comment) }),
         ),

@@ -313,7 +313,7 @@ class Player {
 
   /** @param {import("./lineage.js").Link} link Opens its take, paused at its frame, even if the page's filter hides that take. */
   async followLink({ take: id, at_ms: position }) {
-    const take = this.how.all().find((one) => one.id === id) ?? await this.how.more({ id });
+    const take = this.how.find?.(id) ?? this.how.all().find((one) => one.id === id) ?? await this.how.more({ id });
     if (!this.box.open) return;
     Object.assign(this, { a: take, b: null });
     this.show();

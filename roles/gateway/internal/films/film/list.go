@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -63,8 +63,8 @@ func (s *Service) Create(c *web.Call) {
 	id := strings.ToLower(cmp.Or(strings.ReplaceAll(idempotency.ID(c), "-", ""), rand.Text())[:10])
 	s.answerList(c, id, s.updateAll(c, c.User, func(all *collection, _ *shots.List) error {
 		if all.byID(id) != nil { // a repeated request
-return nil
-}
+			return nil
+		}
 		if len(all.live()) >= maxFilms {
 			return errTooManyFilms
 		}

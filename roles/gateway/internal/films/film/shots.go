@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/shotlist"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -96,14 +96,14 @@ func (s *Service) AddShots(c *web.Call) {
 			f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return slices.Contains(r.Remove, s.ID) && !slices.Contains(inUse, s.ID) })
 			return nil
 		}
-request := idempotency.ID(c)
-if added = f.in.LastAdded[request]; added != nil {
-return nil
-}
-added, err = f.add(list, r.Shots, r.After)
-if request != "" {
-f.in.LastAdded = map[string][]string{request: added}
-}
+		request := idempotency.ID(c)
+		if added = f.in.LastAdded[request]; added != nil {
+			return nil
+		}
+		added, err = f.add(list, r.Shots, r.After)
+		if request != "" {
+			f.in.LastAdded = map[string][]string{request: added}
+		}
 		return err
 	})
 	s.answer(c, added, err)
