@@ -6,6 +6,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/handlertest"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -19,7 +20,7 @@ func newDesk(t *testing.T) (*handlertest.Workshop, *takes.Desk, string) {
 	w := handlertest.New(t)
 	w.Commit(&files.Adopt{User: "ann", Files: []files.File{{Place: files.PlaceOf(files.Output, "rain.mp4"), Ref: w.Store([]byte("video")), Size: 5, Created: 1}}})
 	d := takes.New(takes.Config{
-		Tables: w.Tables, Jobs: jobview.NewReader(w.Blobs), Propose: w.Propose, Quotas: w.Quotas,
+		Tables: w.Tables, Jobs: jobview.NewReader(w.Blobs), Propose: w.Propose, Quotas: w.Quotas, Blobs: w.Blobs,
 		Documents: userdata.New(userdata.Config{Files: w.Tables.Files, Classroom: w.Tables.Classroom, Templates: func() *templates.Set { return &templates.Set{} }}),
 	})
 	return w, d, fmt.Sprintf(`{"id":%q,"ids":[%[1]q],"mark":"star","note":"private"}`, d.All(request(t, "ann", "").Call)[0].ID)
@@ -67,4 +68,16 @@ func TestInstructorSeesStarsButNotNotes(t *testing.T) {
 	view := request(t, "ann", "")
 	view.ID = instructor
 	wantList(t, d, view, "[{film star }]")
+}
+
+func TestAnUnfinishedJobsTakeIsListedOnceItCanBeDownloaded(t *testing.T) {
+	w, d, _ := newDesk(t)
+	elsewhere := handlertest.New(t).Store([]byte("image"))
+	w.Commit(
+		&jobs.Submit{ID: jobs.ID{User: "bob", Prompt: "job"}, BodyHash: "h", Body: []byte("b")},
+		&files.Adopt{User: "bob", Files: []files.File{{Place: files.PlaceOf(files.Output, "fog.png"), Ref: elsewhere, Size: 5, Prompt: "job"}}},
+	)
+	wantList(t, d, request(t, "bob", ""), "[]")
+	w.Store([]byte("image"))
+	wantList(t, d, request(t, "bob", ""), "[{picture  }]")
 }
