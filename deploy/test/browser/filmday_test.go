@@ -41,6 +41,7 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 			p.Screen(width, 844, i > 1)
 			look(t, p, fmt.Sprintf("day-%s-%d-dark=%t", name, width, i > 1))
 		}
+		p.Screen(1280, 844, false) // On a phone, a message's buttons are in the open Inbox.
 		states++
 	}
 	p.WaitText("What is your first shot?")

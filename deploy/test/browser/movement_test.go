@@ -164,3 +164,23 @@ func TestNothingMovesWhileFilmLoads(t *testing.T) {
 		look(t, p, fmt.Sprint("still-first-", width))
 	}
 }
+
+func TestJobsAndHandsMoveNothingOnTheDashboard(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := instructor(t, a)
+	p.Screen(1440, 900, false)
+	p.WaitText("The queue is empty.")
+	for i, page := range []string{"class", "queue"} {
+		user := fmt.Sprint("user00", i+1)
+		p.ClickOn(`#nav [href="#`+page+`"]`, 1)
+		wait(p, `#nav [aria-current][href="#`+page+`"]`)
+		p.NothingMoves("jobs and a raised hand on "+page, func() {
+			a.Client(user).JSON(t, "POST", "/workshop/hand", map[string]string{"text": "Help"}, nil)
+			for colour := range 6 {
+				queue(t, a, user, colour)
+			}
+			becomes(t, p, `document.querySelector("#nav .count").textContent`, fmt.Sprint(6*(i+1)))
+		}, ".table tbody", ".needs-short")
+	}
+}

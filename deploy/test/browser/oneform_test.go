@@ -49,7 +49,7 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 	selectShot(p, "Pier")
 	goTo(p, "cut")
 	goTo(p, "film")
-	const draft = "Sketch Text to Video,0.5,1 take,Draft"
+	const draft = "Sketch Text to Video,1 take,Draft,0.5"
 	becomes(t, p, barSettings, draft)
 
 	// A full-size still doesn't make the next video full size.
@@ -67,13 +67,14 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 	p.Reload()
 	openMoreSettings(p)
 	becomes(t, p, numbers, "320,96")
+	p.ClickOn(".text textarea", 1)
 	setInBar(p, "prompt", "One\nTwo\nThree\nFour\nFive")
 	becomes(t, p, `((e) => [getComputedStyle(e).fieldSizing, e.scrollHeight - e.clientHeight])(document.querySelector(".text textarea"))`, "fixed,0")
 	onPhoneAndLaptop(t, p, "custom-size")
 
 	clickTile(p, "Take 1")
 	p.Click("^Variations$")
-	becomes(t, p, barSettings, "Sketch Text to Video,0.5,Vary: Seed,4 takes,Draft")
+	becomes(t, p, barSettings, "Sketch Text to Video,Vary: Seed,4 takes,Draft,0.5")
 	setInBar(p, "size", "1")
 	p.WaitText("384 × 216")
 	p.Click("^Cancel$")

@@ -100,10 +100,10 @@ func TestEachShotKeepsItsUnsentSettingsAndItsPlan(t *testing.T) {
 	selectShot(p, "Pier")
 	chooseTemplate(p, "sketch_text_to_image")
 	selectShot(p, "Harbour")
-	becomes(t, p, settings, "1,3,0.4,first.png")
+	becomes(t, p, settings, "3,0.4,1,first.png")
 	p.Reload()
 	waitForBar(p)
-	becomes(t, p, settings, "1,3,0.4,first.png")
+	becomes(t, p, settings, "3,0.4,1,first.png")
 
 	selectShot(p, "Pier")
 	p.ClickOn(".prompt-bar .text textarea", 1)

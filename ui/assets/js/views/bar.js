@@ -93,9 +93,9 @@ export function drawBar(page) {
     ["line", s.line, (line) => el("p", { role: "status" }, line)],
     ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(`Lesson: ${of}`, { icon: "list", look: "plain", label: `End the lesson ${of}`, press: lesson })],
     ["takeover", takeover?.label, (label) => button(label, { press: takeover.press })],
+    ["mode", teaching && s.kind === "running" && (view.head.doing || "free"), classMode],
     ["attention", view.head && !listedBelow && attentionTones(), attentionButton],
     ["deeds", teaching && acts && !takeover && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
-    ["mode", teaching && s.kind === "running" && (view.head.doing || "free"), classMode],
     ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
     ["out", words && !(page === "checklist" && ["setup", "empty"].includes(s.kind)) && [words, look, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look, "data-way-out": true })],
   ]);

@@ -256,6 +256,11 @@ export async function load() {
     getLatest("dailies"),
   ]);
   if (number < shown) return;
+  // A job that ended between these reads is in none of the lists. Only a later read can tell that it was cancelled.
+  const listed = new Set([...queue.jobs, ...failures, ...list.takes].map((item) => item.prompt_id ?? item.job)),
+    missing = state.queue.jobs.filter((/** @type {any} */ job) => !listed.has(job.prompt_id));
+  for (const job of missing) job.missedBy ??= reads;
+  if (missing.some((/** @type {any} */ job) => number <= job.missedBy)) return void (await load());
   shown = number;
   for (const edit of included) edits.delete(edit);
   server = { film, takes: list.takes, failures };
