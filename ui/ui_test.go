@@ -409,7 +409,7 @@ func TestPageAndItsPolicy(t *testing.T) {
 // host: the page must work under any prefix and without the internet.
 func TestAssetsHaveNoOutsideAddress(t *testing.T) {
 	outside := regexp.MustCompile(`(?i:(https?:)?//[a-z0-9])|(src|href)="/|fetch\("/|from "/|url\(|innerHTML|eval\(|style="|onclick="`)
-	allowed := regexp.MustCompile(`^\s*//|^\s*/?\*|(xmlns=|const ns = )"http://www.w3.org/2000/svg"`)
+	allowed := regexp.MustCompile(`^\s*//|^\s*/?\*|(xmlns=|const ns = )"http://www.w3.org/2000/svg"|url\("\$\{poster\.src\}"\)`)
 	for _, side := range []string{"assets", "desk"} {
 		err := fs.WalkDir(os.DirFS(side), ".", func(p string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {

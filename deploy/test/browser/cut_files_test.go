@@ -50,15 +50,15 @@ func TestCutTakesDroppedAndPastedFiles(t *testing.T) {
 	p.WaitText("a cut can only use video, images and audio")
 
 	tone := mediatest.FFmpeg(t, nil, "-f", "lavfi", "-i", "aevalsrc=0.8*sin(2000*t):d=6", "-f", "mp3", "-")
-	const soundtrack = `document.querySelector(".music").textContent`
-	giveCutFile(p, "change", ".finish [type=file]", "tide.mp3", tone)
+	const soundtrack = `document.querySelector(".sound-name").textContent`
+	giveCutFile(p, "change", ".bin [type=file]", "tide.mp3", tone)
 	p.When(soundtrack + ` === "tide.mp3"`)
 	giveCutFile(p, "drop", ".stage", "wind.aiff", aiff(t, tone))
 	p.When(soundtrack + ` === "wind.aiff"`)
 	p.When(`(({ src, duration }) => src.includes("wind.aiff") && Math.abs(duration - 6) < 0.2)(document.querySelector(".stage audio"))`)
 	everywhere(t, p, "cut-files")
 	p.Click("^Dismiss$")
-	p.When(`!document.querySelector("#coming li")`)
+	p.When(`!document.querySelector(".tracks li")`)
 	p.ClickOn("[data-cut=undo]", 1)
 	p.When(soundtrack + ` === "tide.mp3"`)
 
@@ -103,6 +103,7 @@ func TestSavedCutIsOfferedToFillTheFrame(t *testing.T) {
 		if control == "update" {
 			p.Reload()
 			awaitFit("contain")
+			p.ClickOn("[data-cut=updates]", 1)
 			p.WaitText("Thin black bars")
 			look(t, p, "cut-fill-offer")
 		}

@@ -5,9 +5,11 @@ package browser_test
 import (
 	"fmt"
 	"image"
+	"image/draw"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -43,7 +45,7 @@ func awaitCut(t *testing.T, p *browser.Page, c *e2e.Client, want ...string) {
 }
 
 // awaitCutFrame waits until the paused cut is at a timeline frame and the screen shows a numbered frame.
-// It returns that screenshot.
+// It returns that screenshot, down to the bottom of the picture.
 func awaitCutFrame(t *testing.T, p *browser.Page, frame, number int) (screen image.Image) {
 	t.Helper()
 	p.When(fmt.Sprintf(`document.querySelector(".stage").dataset.frame === "%d"`, frame))
@@ -54,10 +56,35 @@ func awaitCutFrame(t *testing.T, p *browser.Page, frame, number int) (screen ima
 		if err != nil {
 			t.Fatal(err)
 		}
-		screen = mediatest.PNG(t, raw)
+		screen = aboveFilmstrips(t, p, mediatest.PNG(t, raw))
 		return mediatest.Number(screen) == number
 	})
 	return screen
+}
+
+// aboveFilmstrips crops a screenshot of Cut, whose filmstrips would be read as one very wide frame.
+func aboveFilmstrips(t *testing.T, p *browser.Page, screen image.Image) image.Image {
+	t.Helper()
+	bottom, err := strconv.Atoi(p.Text(`document.querySelector(".stage").getBoundingClientRect().bottom.toFixed()`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cropped := image.NewRGBA(image.Rect(0, 0, screen.Bounds().Dx(), bottom))
+	draw.Draw(cropped, cropped.Rect, screen, image.Point{}, draw.Src)
+	return cropped
+}
+
+// applyCutUpdates opens the list of updates and accepts them.
+func applyCutUpdates(p *browser.Page) {
+	p.ClickOn("[data-cut=updates][aria-disabled=false]", 1)
+	p.ClickOn("[data-cut=update]", 1)
+}
+
+// chooseSoundtrack adds an uploaded file to a cut that has no soundtrack.
+func chooseSoundtrack(p *browser.Page, name string) {
+	p.ClickOn(".sound-name", 1)
+	p.Click("^" + name + "$")
+	p.When(`document.querySelector(".sound-name").textContent === "` + name + `" && document.querySelector(".editor").dataset.state === "saved"`)
 }
 
 // recordCuts notes each clip's state at the moment when it is raised.
@@ -214,6 +241,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	awaitCut(t, p, ann, one+"0+72", two+"72+72")
 	p.Type(kb.ArrowRight, chromedp.ModifierAlt)
 	awaitCut(t, p, ann, two+"0+72", one+"72+72")
+	p.ClickOn("[data-cut=swap]", 1)
 	p.ClickOn("[data-swap]", 1)
 	awaitCut(t, p, ann, two+"0+72", two+"72+72")
 	p.Type(kb.Delete)
@@ -268,8 +296,8 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	if out, err := exec.Command(e2e.Binary(t), "class", "dailies", "--until", until, "--state-dir", a.StateDir).CombinedOutput(); err != nil {
 		t.Fatalf("schedule the night: %v: %s", err, out)
 	}
-	p.WaitText("2 updates from Film.")
+	p.WaitText("2 updates from Film")
 	look(t, p, "cut-final")
-	p.Click("^Update cut$")
+	applyCutUpdates(p)
 	awaitCut(t, p, ann, "Rain, take 4 0-72 0+72", "Rain, take 3 0-12 72+12")
 }

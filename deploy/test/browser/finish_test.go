@@ -38,7 +38,7 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 	both := []string{"a.mp4 0-24 0+24", "b.mp4 0-24 24+24"}
 	awaitCut(t, p, ann, both...)
 	p.ClickOn(`[aria-label="More actions"]`, 1)
-	p.Click("^Remove all shots$")
+	p.Click("^Remove all clips$")
 	awaitCut(t, p, ann)
 	ann.JSON(t, "POST", "/workshop/film", map[string]any{"title": "Advert", "shape": "9:16"}, nil)
 	awaitFilm := func(title, shape string) {
@@ -50,7 +50,7 @@ func TestFinishRestoresAVersionAndWarnsOfGaps(t *testing.T) {
 		}
 	}
 	p.Reload()
-	p.WaitText("No shots yet")
+	p.WaitText("No clips yet")
 
 	p.ClickOn("[data-cut=versions]", 1)
 	p.WaitText("2 clips · 0:02")
@@ -139,7 +139,7 @@ func TestFinishChoosesTheFormatAndMarksOtherShots(t *testing.T) {
 	p.Text(`(document.querySelector("dialog [name=shape]").value = "1:1", document.querySelector("dialog [name=fps]").value = "30")`)
 	p.Click("^Save$")
 	awaitCut(t, p, ann, "a.mp4 0-24 0+30", "b.mp4 0-30 30+30")
-	p.WaitText("This shot is 24 fps and the cut is 30 fps, so some frames are repeated. This shot has a different shape")
+	p.WaitText("24 fps clip: frames are repeated. Its shape leaves black bars.")
 	p.When(`(({width, height}) => width > 100 && Math.abs(width - height) < 1)(document.querySelector("[data-front]")?.getBoundingClientRect() ?? {})`)
 	everywhere(t, p, "cut-format")
 }
@@ -163,10 +163,10 @@ func TestFinishOffersNewShotsAndAddsAClipOnce(t *testing.T) {
 	}
 	mark("star")
 	p.Reload()
-	p.WaitText("1 update from Film.")
-	p.ClickOn("[data-cut=update]", 1)
+	p.WaitText("1 update from Film")
+	applyCutUpdates(p)
 	awaitCut(t, p, ann, "a.mp4 0-24 0+24", "a.mp4 0-24 24+24", "Rain, take 1 0-72 48+72")
-	p.When(`!document.querySelector("[data-cut=update]")`)
+	p.WaitText("Up to date")
 }
 
 // setCutField enters a value into one of the Cut page's fields, and waits until it is saved.
@@ -206,8 +206,7 @@ func TestFinishAddsATitleMusicAndFades(t *testing.T) {
 	clips := []string{"Title card: The Lighthouse المنارة! 0-72 0+72", "a.mp4 0-48 72+48", "b.mp4 0-24 120+24"}
 	awaitCut(t, p, ann, clips...)
 
-	setCutField(p, "soundtrack", p.Text(`document.querySelector("[data-cut=soundtrack]").options[1].value`))
-	p.When(`document.querySelector(".music").textContent === "tide.mp3"`)
+	chooseSoundtrack(p, "tide.mp3")
 	for name, value := range map[string]string{"soundtrack-offset": "1", "soundtrack-level": "-6", "soundtrack-fade_out": "0.5", "fade_in": "1", "fade_out": "0.5"} {
 		setCutField(p, name, value)
 	}

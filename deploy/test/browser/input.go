@@ -11,6 +11,7 @@ import (
 
 // mayMove names the only targets that may move by themselves: ComfyUI's own page, and rows of live lists.
 const mayMove = "body:has(#vue-app), #toasts, #inbox[data-open] li, " + // any page
+	".bin .sources, .cut-comments li, .cut-updates li, " + // Cut's takes, comments and updates
 	".table tbody, .wall, .needs-short" // the dashboard's tables, participants and alerts
 
 // guardClick watches the next press, which is meant for window.located at the given point. If that

@@ -348,7 +348,7 @@ func TestTheCutRecoversFromADropout(t *testing.T) {
 			dataTransfer.items.add(new File([image], "plate.png", { type: image.type }));
 			done(String(dispatchEvent(new DragEvent("drop", { dataTransfer }))));
 		}))`)
-		wait(p, "#coming li")
+		wait(p, "#picture-uploads li")
 	})
 	wait(p, `.clip[title="plate.png"]`)
 	waitUntilSaved(p)

@@ -43,7 +43,7 @@ func TestHEICPhotoStartsATakeAndJoinsTheCut(t *testing.T) {
 	p.ClickOn(`[title="Add IMG_0412.HIF"]`, 1)
 	p.When(`document.querySelector('.clip[title="IMG_0412.HIF"] img')?.naturalWidth > 0`)
 	p.ClickOn(`.clip[title="IMG_0412.HIF"]`, 1)
-	waitForNumberedFrame(t, p, mediatest.PhotoNumber)
+	mediatest.CheckPhoto(t, "the Cut page", awaitCutFrame(t, p, 0, mediatest.PhotoNumber))
 	screen := func(what string) {
 		path := filepath.Join(t.TempDir(), "screen.png")
 		p.Screenshot(path)
@@ -53,7 +53,6 @@ func TestHEICPhotoStartsATakeAndJoinsTheCut(t *testing.T) {
 		}
 		mediatest.CheckPhoto(t, what, mediatest.PNG(t, raw))
 	}
-	screen("the Cut page")
 	keep(p, "cut-heic")
 	renderCut(t, p, ann)
 
@@ -63,6 +62,7 @@ func TestHEICPhotoStartsATakeAndJoinsTheCut(t *testing.T) {
 			upload(t, ann, nil, name, content)
 			p.Text(fmt.Sprintf(`{
 				const img = Object.assign(new Image(), { src: "../view?type=input&filename=%s" });
+				document.body.style.display = "block";
 				document.body.replaceChildren(img);
 				img.decode().then(() => "");
 			}`, url.QueryEscape(name)))

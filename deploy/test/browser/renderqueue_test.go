@@ -259,11 +259,16 @@ func TestInstructorSeesAndStopsARender(t *testing.T) {
 	awaitCut(t, p, ann, "plate.png 0-14400 0+14400")
 
 	p.Click("^Render cut$")
-	p.WaitText(" left. You can leave this page")
+	p.Click("^Rendering")
+	p.WaitText(" left\nYou can leave this page")
+	look(t, p, "cut-rendering")
 	board.WaitText("10 min long")
 	keep(board, "renders")
 	board.ClickOn(`#renders button`, 1)
 	p.WaitText("Your instructor or an assistant stopped this render.")
+	look(t, p, "cut-render-failed")
+	p.Click("^Dismiss$")
+	wait(p, `[data-render=""]`)
 	board.When(`document.querySelector("#renders").hidden`)
 	_, _, status, err := (&e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}).Do("GET", "/api/status", nil)
 	if err != nil || !strings.Contains(string(status), "'s render") {

@@ -78,14 +78,14 @@ func (f *filmStory) finish(t *testing.T, p *browser.Page) {
 		clickInView(p, `[title="Add `+name+`"]`)
 		wait(p, `.clip[title="`+name+`"]`)
 	}
-	setCutField(p, "soundtrack", p.Text(`document.querySelector("[data-cut=soundtrack]").options[1].value`))
+	chooseSoundtrack(p, "tide.mp3")
 	p.ClickOn(".film-title", 1)
 	p.Click("^Rename")
 	wait(p, "dialog [name=title]:focus")
 	p.Type(screenedTitle + "\r")
 	p.When(`document.querySelector(".film-title").textContent === "` + screenedTitle + `" && !document.querySelector("dialog[open]")`)
 	p.Text(`document.activeElement.blur(), ""`) // Space would open the list again.
-	p.When(`document.querySelector(".music")?.textContent === "tide.mp3" && document.querySelector(".editor").dataset.state === "saved"`)
+	p.When(`document.querySelector(".sound-name")?.textContent === "tide.mp3" && document.querySelector(".editor").dataset.state === "saved"`)
 	var saved struct{ Clips []filmClip }
 	if f.api.JSON(t, "GET", "/workshop/cut", nil, &saved); len(saved.Clips) != 6 {
 		t.Fatalf("the cut is %+v", saved.Clips)

@@ -176,10 +176,14 @@ func (f *filmStory) chooseFullRenders(t *testing.T, p *browser.Page) {
 		return len(cut.Updates) == 3
 	})
 	goTo(p, "cut")
+	p.WaitText("3 drafts")
+	becomes(t, p, `[...document.querySelectorAll("[data-draft] .clip .take-tag")].map((tag) => tag.textContent)`, "Draft,Draft,Draft")
+	f.show(t, p, "drafts-marked")
 	counted = f.countClicks(t, p, "cut")
-	p.Click("^Update cut$")
+	applyCutUpdates(p)
 	counted()
 	f.clicks["cut"]++ // the link to the page
 	f.waitForCut(t, renders)
+	wait(p, ".editor:not([data-draft], :has(.clip .take-tag))")
 	f.show(t, p, "drafts-cut")
 }

@@ -31,10 +31,11 @@ func (f *filmStory) remakeShot(t *testing.T, p *browser.Page) {
 
 func (f *filmStory) updateCut(t *testing.T, p *browser.Page) {
 	goTo(p, "cut")
+	p.ClickOn("[data-cut=updates][aria-disabled=false]", 1)
 	p.WaitText("Use take 2, now chosen, instead of take 1")
 	f.show(t, p, "cut-behind")
 	p.Click("^Update cut$")
-	p.When(`!document.querySelector(".cut-updates") && document.querySelector(".editor").dataset.state === "saved"`)
+	p.When(`!document.querySelector(".cut-updates li") && document.querySelector(".editor").dataset.state === "saved"`)
 	var saved struct{ Clips []filmClip }
 	f.api.JSON(t, "GET", "/workshop/cut", nil, &saved)
 	f.cut[1].Width, f.cut[1].Height = saved.Clips[1].Width, saved.Clips[1].Height // those of the new take

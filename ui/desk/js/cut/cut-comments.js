@@ -15,9 +15,11 @@ import { timecode } from "../parts/words.js";
  */
 
 export class CommentList {
-  #list = el("ul");
+  #list = el("ul", { tabindex: 0 });
+  #heading = el("h2", "Comments");
+  #empty = el("p.quiet", "Render your cut and share it. Comments appear here, at their frames.");
   #seek;
-  node = el("section.cut-comments.stack", { hidden: true }, el("h2", "Comments on your renders"), this.#list);
+  node = el("section.cut-comments", this.#heading, this.#empty, this.#list);
 
   /** @param {(frame: number) => void} seek */
   constructor(seek) {
@@ -26,20 +28,30 @@ export class CommentList {
 
   /** @type {(comments: CutComment[], rate: import("./cut-timeline.js").Rate) => void} */
   draw(comments, rate) {
-    this.node.hidden = !comments.length;
+    this.#heading.dataset.count = comments.length || "";
+    this.#empty.hidden = comments.length > 0;
+    this.#list.hidden = !comments.length;
     const rows = comments.map((comment) => ({ ...comment, time: timecode(comment.frame, Math.round(fps(rate))) }));
     keep(this.#list, rows, "id", (row) =>
       el(
         "li",
+        { "data-frame": row.clip >= 0 && row.frame },
+        el("b.cut", row.author_name),
+        row.private && el("span.quiet.small", "Private"),
         row.clip < 0
-          ? el("span.quiet", "No longer in the cut")
+          ? el("span.position", "No longer in the cut")
           : el(
-              "button.button",
+              "button.position",
               { type: "button", "data-comment": row.frame, onclick: () => this.#seek(row.frame) },
               row.shot_number ? `Shot ${row.shot_number} · ${row.time}` : row.time,
             ),
-        el("p", el("b", row.author_name), row.private && el("span.quiet", " (private)"), " ", el("bdi", row.text)),
+        el("p", { dir: "auto" }, row.text),
       ),
     );
+  }
+
+  /** @param {number} frame Highlights the comments at the playhead. */
+  show(frame) {
+    for (const row of this.#list.children) row.classList.toggle("current", row.dataset.frame === String(frame));
   }
 }

@@ -1,4 +1,4 @@
-// Choosing the cut's frame rate and shape, and describing shots that differ from them.
+// Choosing the cut's frame rate and shape, and describing clips that differ from them.
 import { fps, nearlyFits } from "./cut-timeline.js";
 import { editFormat } from "../parts/film-format.js";
 import { get } from "../parts/gate.js";
@@ -12,14 +12,12 @@ export const rateLabel = (rate) => `${Number(fps(rate).toFixed(3))} fps`;
 /** @type {(format: Format) => string} */
 export const formatLabel = ({ shape, width, height, rate }) => `${shape ?? `${width} × ${height}`} · ${rateLabel(rate)}`;
 
-/** @type {(clip: import("./cut-timeline.js").Clip, format: Format) => string} Says how a shot differs from the cut, or returns "". */
+/** @type {(clip: import("./cut-timeline.js").Clip, format: Format) => string} Says how a clip differs from the cut, or returns "". */
 export function mismatch(clip, { rate, width, height }) {
   const extra = fps(clip.rate) - fps(rate);
   return [
-    !clip.still &&
-      Math.abs(extra) > 0.005 &&
-      `This shot is ${rateLabel(clip.rate)} and the cut is ${rateLabel(rate)}, so some frames are ${extra > 0 ? "skipped" : "repeated"}.`,
-    clip.width > 0 && !clip.card && !nearlyFits(clip, { rate, width, height }) && "This shot has a different shape, so it gets black bars.",
+    !clip.still && Math.abs(extra) > 0.005 && `${rateLabel(clip.rate)} clip: frames are ${extra > 0 ? "skipped" : "repeated"}.`,
+    clip.width > 0 && !clip.card && !nearlyFits(clip, { rate, width, height }) && "Its shape leaves black bars.",
   ]
     .filter(Boolean)
     .join(" ");

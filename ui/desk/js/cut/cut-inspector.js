@@ -1,141 +1,115 @@
-// The panel for the shot under the playhead: its trim, its position and its other takes.
+// The row for the clip under the playhead. Controls that don't apply are disabled, so the others keep their places.
 import { mismatch, rateLabel } from "./cut-format.js";
-import { fps, nameOf } from "./cut-timeline.js";
-import { button, el, icon, keep } from "../parts/dom.js";
-import { still } from "../player/still.js";
+import { filmstrip, qualityOf, sourceButton } from "./cut-thumbnails.js";
+import { fps, nameOf, shortNameOf } from "./cut-timeline.js";
+import { popover } from "./popover.js";
+import { button, el, icon, keep, parts } from "../parts/dom.js";
+import { called } from "../parts/take-names.js";
 import { timecode } from "../parts/words.js";
-
-/** @typedef {import("./cut-timeline.js").Placed} Placed */
-/** @typedef {import("./cut-timeline.js").Source} Source */
 
 const stillSliderSeconds = 20;
 const maxTakes = 60;
 
-/**
- * @typedef {object} Actions Each applies to the selected shot.
- * @property {(edge: "in" | "out") => void} mark
- * @property {(edge: "in" | "out", frame: number) => void} trim Previews a trim.
- * @property {() => void} commit
- * @property {() => void} reset
- * @property {(by: number) => void} nudge
- * @property {() => void} remove
- * @property {(muted: boolean) => void} mute
- * @property {() => void} editCard
- * @property {(id: string) => void} swap
- */
-
 export class Inspector {
-  #actions;
-  #name = el("h2");
-  #about = el("p.quiet.small");
-  #mismatch = el("p.mismatch.small");
+  #editor;
+  #badge = el("span.badge");
+  #name = el("h2.cut");
+  #about = el("p");
+  #strip = el("div");
   #takes = el("div.sources");
-  #others = el("section.stack", { "data-acts": true }, el("h3", "Swap for another take"), this.#takes);
+  #times = { in: el("span"), out: el("span"), length: el("span") };
+  /** @type {import("./cut-timeline.js").Source[]} */
+  #otherTakes = [];
+  #key = 0;
 
-  /** @param {Actions} actions */
-  constructor(actions) {
-    this.#actions = actions;
+  /** @param {import("./cut-editor.js").Editor} editor */
+  constructor(editor) {
+    this.#editor = editor;
     const action = (words, name, press, more = {}) => button(words, { "data-cut": name, press, ...more });
+    const readout = (label, time) => el("span.readout", el("small", label), time);
+    /** @type {(edge: "in" | "out", key: string) => HTMLButtonElement} */
+    const mark = (edge, key) =>
+      action([readout(`Set ${edge}`, this.#times[edge]), el("kbd", { "aria-hidden": "true" }, key)], `set-${edge}`, () =>
+        editor.mark(edge),
+      );
     /** @type {(edge: "in" | "out", label: string) => HTMLInputElement} */
     const slider = (edge, label) =>
       el("input", {
         type: "range",
         "aria-label": label,
         "data-cut": edge,
-        oninput: (event) => actions.trim(edge, Number(event.target.value)),
-        onchange: actions.commit,
+        oninput: (event) => editor.trim(editor.index, edge, Number(event.target.value)),
+        onchange: () => editor.cut.commit(),
       });
     this.sliders = { in: slider("in", "In point"), out: slider("out", "Out point") };
-    this.bar = el("div.trim-bar", { "data-acts": true }, this.sliders.in, this.sliders.out);
-    this.times = { in: el("dd"), out: el("dd"), length: el("dd") };
-    this.reset = action("Reset trim", "reset", actions.reset, { square: true, icon: "retry" });
-    this.markIn = action(["Set in", el("kbd", { "aria-hidden": "true" }, "I")], "set-in", () => actions.mark("in"));
-    this.trim = el(
-      "section.stack",
-      this.bar,
-      el(
-        "dl.trim-times",
-        el("div", el("dt", "In"), this.times.in),
-        el("div", el("dt", "Out"), this.times.out),
-        el("div", el("dt", "Duration"), this.times.length),
-      ),
-      el(
-        "div.line",
-        { "data-acts": true },
-        this.markIn,
-        action(["Set out", el("kbd", { "aria-hidden": "true" }, "O")], "set-out", () => actions.mark("out")),
-        this.reset,
-      ),
-    );
-    this.muted = el("input", { type: "checkbox", "data-cut": "mute", onchange: () => actions.mute(this.muted.checked) });
-    this.mute = el("label.choice", { "data-acts": true }, this.muted, "Mute this shot");
-    this.card = action("Edit text", "edit-card", actions.editCard, { acts: true });
+    this.marks = { in: mark("in", "I"), out: mark("out", "O") };
+    this.bar = el("div.trim-bar", this.#strip, this.sliders.in, this.sliders.out);
+    this.reset = action("Reset", "reset", () => editor.resetTrim(), { look: "plain", label: "Reset trim", acts: true });
+    this.muted = el("input", { type: "checkbox", "data-cut": "mute", onchange: () => editor.mute(this.muted.checked) });
+    this.card = action("Edit text", "edit-card", () => editor.openCard(editor.clip));
+    this.swap = action("Swap take", "swap", () => this.#listTakes(), { after: "down" });
+    this.panel = popover(this.swap, "Other takes", this.#takes);
     this.node = el(
       "section.inspector",
-      { "aria-label": "Selected shot" },
-      el("header", this.#name, this.#about, this.#mismatch),
-      this.card,
-      this.trim,
-      this.mute,
+      { "aria-label": "Selected clip" },
+      el("header", this.#badge, this.#name, this.#about),
+      el("div.fields", { "data-acts": true }, this.marks.in, this.bar, this.marks.out),
+      el("div.duration", readout("Duration", this.#times.length), this.reset),
       el(
-        "div.line",
+        "footer",
         { "data-acts": true },
-        action("Earlier", "earlier", () => actions.nudge(-1), { icon: "back" }),
-        action("Later", "later", () => actions.nudge(1), { after: "next" }),
-        action("Remove from cut", "remove", actions.remove, { square: true, icon: "bin" }),
+        [this.card, this.swap, this.panel],
+        el("label.inline", this.muted, "Mute"),
+        action(el("span", "Earlier"), "earlier", () => editor.nudge(-1), { look: "plain", icon: "back", title: "Move earlier" }),
+        action(el("span", "Later"), "later", () => editor.nudge(1), { look: "plain", after: "next", title: "Move later" }),
+        action("Remove from cut", "remove", () => editor.remove(), { look: "plain", square: true, icon: "bin" }),
       ),
-      this.#others,
     );
   }
 
-  /**
-   * @param {Placed | undefined} clip
-   * @param {string} position Such as "Shot 2", or "" for a clip that isn't one of the film's shots.
-   * @param {Source[]} sources
-   * @param {import("./cut-timeline.js").Format} cutFormat
-   */
-  draw(clip, position, sources, cutFormat) {
+  #listTakes() {
+    const choose = (/** @type {string} */ id) => {
+      this.panel.togglePopover(false);
+      this.#editor.swap(id);
+    };
+    this.#editor.film.step(0);
+    keep(this.#takes, this.#otherTakes.slice(0, maxTakes), "id", (take) =>
+      sourceButton(take, "Swap for", { "data-swap": take.id, onclick: () => choose(take.id) }),
+    );
+  }
+
+  draw() {
+    const { clip, cut, timeline } = this.#editor;
     this.node.toggleAttribute("data-empty", !clip);
+    if (this.#key !== clip?.key) this.panel.togglePopover(false);
+    this.#key = clip?.key;
     if (!clip) return;
     const { source, rate } = clip,
       base = Math.max(1, Math.round(fps(rate))),
       shot = source?.shot_id ?? clip.shot_id;
-    this.#name.textContent = nameOf(clip);
+    const warning = source ? mismatch(clip, timeline) : "Deleted or replaced",
+      format = [clip.width > 0 && `${clip.width} × ${clip.height}`, clip.still ? "Still" : rateLabel(rate)];
+    this.#badge.replaceChildren(cut.shotNumber(clip) ?? (clip.card ? "T" : icon(clip.still ? "picture" : "film")));
+    Object.assign(this.#name, { textContent: shortNameOf(clip), title: nameOf(clip) });
+    this.#about.textContent = this.#about.title =
+      warning || [source.n && called(source), qualityOf(source), ...format].filter(Boolean).join(" · ");
+    this.#about.className = warning ? "mismatch" : "cut";
     this.card.hidden = !clip.card;
-    this.mute.hidden = !source || Boolean(clip.still);
+    this.swap.hidden = Boolean(clip.card);
     this.muted.checked = Boolean(clip.muted);
-    const format = [clip.still ? "Still" : rateLabel(rate), clip.width > 0 && `${clip.width} × ${clip.height}`];
-    this.#about.textContent = [position, ...(source ? format : ["Deleted or replaced"])].filter(Boolean).join(" · ");
-    this.#mismatch.textContent = source ? mismatch(clip, cutFormat) : "";
-    this.trim.hidden = !source;
-    this.sliders.in.hidden = this.reset.hidden = Boolean(clip.still);
+    this.muted.disabled = this.reset.disabled = this.sliders.in.hidden = !source || Boolean(clip.still);
+    this.marks.in.disabled = this.marks.out.disabled = this.sliders.out.hidden = !source;
+    parts(this.#strip, [["strip", !clip.card && source, filmstrip]]);
     const max = clip.still ? Math.max(clip.out, stillSliderSeconds * base) : clip.frames;
     const labels = { in: clip.in, out: clip.out, length: clip.out - clip.in };
-    for (const [name, frames] of Object.entries(labels)) this.times[name].textContent = timecode(frames, base);
+    for (const [name, frames] of Object.entries(labels)) this.#times[name].textContent = timecode(frames, base);
     for (const edge of ["in", "out"]) {
-      Object.assign(this.sliders[edge], { max, value: clip[edge], ariaValueText: this.times[edge].textContent });
+      Object.assign(this.sliders[edge], { max, value: clip[edge], ariaValueText: this.#times[edge].textContent });
       this.bar.style.setProperty(`--${edge}`, clip[edge] / max);
     }
-    const others = sources
-      .filter((one) => one.id !== clip.id && (one.final_of === clip.id || (shot && one.shot_id === shot)))
-      .slice(0, maxTakes);
-    this.#others.hidden = !others.length;
-    keep(this.#takes, others, "id", (one) =>
-      sourceButton(one, "Swap for", { "data-swap": one.id, onclick: () => this.#actions.swap(one.id) }),
+    this.#otherTakes = [...cut.sources.values()].filter(
+      (one) => one.id !== clip.id && (one.final_of === clip.id || (shot && one.shot_id === shot)),
     );
+    this.swap.disabled = !this.#otherTakes.length;
   }
-}
-
-/** @type {(source: Source, verb: string, attributes: object) => HTMLElement} */
-export function sourceButton(source, verb, attributes) {
-  const picture = still(source),
-    { shot_title: shot = source.name, n } = source;
-  if (source.final_of) picture.append(el("span.sort", "Final"));
-  return el(
-    "button.source",
-    { type: "button", title: `${verb} ${source.name}`, ...attributes },
-    el("span.unseen", `${verb} `),
-    picture,
-    el("span.line", source.starred && icon("star"), el("span.cut", shot), n && el("span.quiet", ` take ${n}`)),
-  );
 }

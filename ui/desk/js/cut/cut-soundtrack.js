@@ -1,5 +1,6 @@
 // Plays a cut's soundtrack in step with its picture.
 import { faded } from "./cut-finish.js";
+import { connection, onConnection } from "../parts/connection.js";
 import { address } from "../parts/file.js";
 import { isPending, proxyStatus, withProxy } from "../player/upload-proxy.js";
 
@@ -9,7 +10,7 @@ const maxDrift = 0.12; // seconds; correcting less would be audible at every cut
 const urlOf = (source) => address(source, { v: source.v, ...(withProxy(source).proxy && { proxy: 1 }) });
 
 export class SoundtrackPlayer {
-  element = Object.assign(document.createElement("audio"), { preload: "auto" });
+  element = Object.assign(document.createElement("audio"), { preload: "metadata" });
   /** @type {import("./cut-finish.js").PlacedSound | undefined} */
   #sound;
   #fps = 1;
@@ -22,6 +23,7 @@ export class SoundtrackPlayer {
   /** @param {() => void} onRefused Called if the browser needs another click before it plays audio. */
   constructor(onRefused) {
     this.#onRefused = onRefused;
+    onConnection(() => !connection.offline && this.element.error && this.element.load());
   }
 
   /** @type {(sound: import("./cut-finish.js").PlacedSound | undefined, fps: number) => void} */

@@ -35,6 +35,7 @@
  * @property {boolean} [proxy]
  * @property {string} [shot_id]
  * @property {boolean} [starred]
+ * @property {boolean} [draft]
  * @property {string} [final_of]
  */
 
@@ -80,6 +81,9 @@ export function nearlyFits(clip, { width, height }) {
 
 /** @type {(clip: Placed) => string} */
 export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\s+/g, " ")}` : (clip.source?.name ?? clip.name));
+
+/** @type {(clip: Placed) => string} Leaves out the take's number and a card's text. */
+export const shortNameOf = (clip) => (clip.card ? "Title card" : (clip.source?.shot_title ?? nameOf(clip)));
 
 /** @type {(timeline: Timeline, frame: number) => number} Returns the index of the clip at a timeline frame, or -1. */
 export const indexAt = ({ clips }, frame) => clips.findLastIndex((clip) => clip.start <= frame);

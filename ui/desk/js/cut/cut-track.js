@@ -1,15 +1,19 @@
-// The cut's timeline: a ruler, the playhead and one track, whose clips can be dragged and trimmed.
+// The cut's timeline: a ruler, the playhead, clips that can be dragged and trimmed, and the soundtrack.
 import { mismatch } from "./cut-format.js";
-import { fps, indexAt, layOut, nameOf, rescale } from "./cut-timeline.js";
+import { filmstrip } from "./cut-thumbnails.js";
+import { fps, indexAt, layOut, nameOf, rescale, shortNameOf } from "./cut-timeline.js";
+import { duration } from "./cut-versions.js";
+import { Waveform } from "./cut-waveform.js";
 import { el, icon, keep } from "../parts/dom.js";
-import { still } from "../player/still.js";
+import { isPending, proxyChanges, proxyStatus } from "../player/upload-proxy.js";
 
-/** @typedef {import("./cut-timeline.js").Placed} Placed */
+/** @typedef {import("./cut-editor.js").Editor} Editor */
 
 const dragThreshold = 5,
   typicalClipWidth = 96,
   maxWidth = 60_000,
-  minTickGap = 64,
+  minTickGap = 96,
+  tickLabelWidth = 44,
   scrollZone = 40; // pixels
 const tickSeconds = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600];
 
@@ -45,54 +49,80 @@ function drag(down, move, end) {
   addEventListener("click", (event) => dragging && event.stopPropagation(), { ...options, capture: true });
 }
 
-/**
- * @typedef {object} Actions
- * @property {(frame: number) => void} seek
- * @property {(from: number, before: number) => void} move
- * @property {(index: number, edge: "in" | "out", frame: number) => void} trim Previews a trim.
- * @property {() => void} commit
- */
+/** @type {(sound?: import("./cut-finish.js").PlacedSound) => string} Follows the soundtrack's name, if it can't be heard. */
+function soundNote(sound) {
+  if (!sound) return " doesn't overlap any clip";
+  if (!sound.source) return " was deleted, replaced or lost";
+  const status = proxyStatus(sound.source);
+  if (status?.error) return ` may not play on this page. ${status.error}`;
+  return isPending(status) && status.state !== "checking" ? " · Preparing for playback…" : "";
+}
 
 export class Track {
   #timeline = layOut([], new Map());
-  #actions;
+  #editor;
+  #inspect;
   #scale = 1; // pixels per frame
   #trimming = false; // the scale stays as it is
   #frame = 0;
   #ruler = el("div.ruler", { "aria-hidden": "true", onpointerdown: (event) => this.#scrub(event) });
   #playhead = el("i.playhead");
   #pins = el("div.comment-pins", { "aria-hidden": "true" });
-  #music = el("div.music");
-  #lane = el("div.lane", { hidden: true }, this.#music);
+  #waveform = new Waveform();
+  #music = el("span.music", this.#waveform.node);
+  #soundLabel = el("span.sound-name.cut");
+  #lane = el(
+    "button.lane",
+    { type: "button", title: "Soundtrack", onclick: (event) => this.#inspect("sound", event) },
+    this.#music,
+    this.#soundLabel,
+  );
   #marker = el("i.drop-marker", { hidden: true });
-  list = el("div.track", { role: "listbox", "aria-label": "Shots in the cut", "aria-orientation": "horizontal", tabindex: 0 });
+  list = el("div.track", { role: "listbox", "aria-label": "Clips in the cut", "aria-orientation": "horizontal", tabindex: 0 });
   #content = el("div.timeline-content", this.#ruler, this.#pins, this.list, this.#lane, this.#playhead, this.#marker);
-  node = el("div.timeline", this.#content);
+  #scroller = el("div.timeline", this.#content);
+  #fades = ["Fade from black", "Fade to black"].map((title) =>
+    el("button.fade", { type: "button", title, "aria-label": title, onclick: (event) => this.#inspect("fades", event) }, "Fade"),
+  );
+  node = el("div.tracks", this.#fades[0], this.#scroller, this.#fades[1]);
 
-  /** @param {Actions} actions */
-  constructor(actions) {
-    this.#actions = actions;
+  /**
+   * @param {Editor} editor
+   * @param {(selection: Editor["selection"], click: MouseEvent) => void} inspect
+   */
+  constructor(editor, inspect) {
+    this.#editor = editor;
+    this.#inspect = inspect;
     addEventListener("resize", () => this.#measure());
+    proxyChanges.addEventListener("change", () => this.#drawSound());
+    this.list.addEventListener("focus", () => editor.select("clip"));
+    this.list.addEventListener("click", (event) => inspect("clip", event));
   }
 
   /**
    * @param {import("./cut-timeline.js").Timeline} timeline
-   * @param {(clip: Placed) => boolean} hasFinal
-   * @param {(clip: Placed) => number | undefined} shotNumber
+   * @param {import("./cut-comments.js").CutComment[]} comments
    */
-  draw(timeline, hasFinal, shotNumber) {
+  draw(timeline, comments) {
+    const { cut } = this.#editor,
+      outdated = new Set(cut.updates.map(({ from }) => from)),
+      rendered = new Set([...cut.sources.values()].map((source) => source.final_of));
     this.#timeline = timeline;
     const items = timeline.clips.map((clip) => ({
       key: clip.key,
       id: clip.id,
       name: nameOf(clip),
-      number: shotNumber(clip),
+      label: shortNameOf(clip),
+      number: cut.shotNumber(clip),
+      card: clip.card,
       muted: clip.muted,
       source: clip.source,
-      final: hasFinal(clip),
+      update: rendered.has(clip.id) ? "Full render available" : outdated.has(clip.id) && "Update available",
       differs: clip.source && mismatch(clip, timeline),
     }));
-    keep(this.list, items, "key", ({ key, id, name, number, source, final, differs, muted }) => {
+    /** @type {(kind: string, shape: string, title: string) => HTMLElement} */
+    const flag = (kind, shape, title) => el(`span.flag.${kind}`, { title }, icon(shape), el("span.unseen", title));
+    keep(this.list, items, "key", ({ key, id, name, label, number, card, source, update, differs, muted }) => {
       const index = () => this.#timeline.clips.findIndex((clip) => clip.key === key);
       /** @param {"in" | "out"} edge */
       const handle = (edge) =>
@@ -105,47 +135,52 @@ export class Track {
           title: name,
           "data-clip": id,
           "data-gap": !source,
-          onclick: () => this.#actions.seek(this.#timeline.clips[index()].start),
-          onpointerdown: (event) => this.dragIn(event, (before) => this.#actions.move(index(), before)),
+          onclick: () => this.#editor.seek(this.#timeline.clips[index()].start),
+          onpointerdown: (event) => this.dragIn(event, (before) => this.#editor.move(index(), before)),
         },
-        source ? still(source) : el("div.still", el("span.plain", "Gap")),
+        source && !card ? filmstrip(source) : el("div.still", el("span.plain", el("span.cut", source ? card : "Gap"))),
         el(
           "p",
-          final && el("span.final", icon("clock"), el("span.unseen", "Final available: ")),
-          muted && el("span.muted", icon("muted"), el("span.unseen", "Muted: ")),
-          differs ? el("span.mismatch", { title: differs }, icon("alert"), el("span.unseen", "Different format: ")) : null,
-          el("span.cut", number ? `${number}. ${name}` : name),
+          number && el("span", number),
+          el("span.cut", label),
+          update && flag("pending", "retry", update),
+          muted && flag("muted", "muted", "Muted"),
+          differs && flag("mismatch", "alert", differs),
         ),
+        source?.draft && el("span.take-tag", "Draft"),
         source && [handle("in"), handle("out")],
       );
     });
-    this.#drawSound(timeline.finish?.sound);
+    this.#fades[0].toggleAttribute("data-on", cut.version.fade_in > 0);
+    this.#fades[1].toggleAttribute("data-on", cut.version.fade_out > 0);
+    this.#drawComments(comments);
+    this.#drawSound();
     this.#measure();
   }
 
-  /** @param {import("./cut-finish.js").PlacedSound | undefined} sound */
-  #drawSound(sound) {
-    this.#lane.hidden = !sound;
-    if (!sound) return;
-    this.#music.textContent = sound.source ? sound.name : `${sound.name} was deleted, replaced or lost`;
+  #drawSound() {
+    const { soundtrack } = this.#editor.cut.version,
+      sound = this.#timeline.finish?.sound;
+    this.#soundLabel.textContent = soundtrack ? soundtrack.name + soundNote(sound) : "Add a soundtrack";
+    this.#music.hidden = !sound;
     for (const key of ["start", "length", "fadeIn", "fadeOut"])
-      this.#music.style.setProperty(`--${key}`, `calc(${sound[key]} * var(--frame-width))`);
+      this.#lane.style.setProperty(`--${key}`, `calc(${sound?.[key] ?? 0} * var(--frame-width))`);
   }
 
   /** @param {import("./cut-comments.js").CutComment[]} comments */
-  drawComments(comments) {
+  #drawComments(comments) {
     keep(
       this.#pins,
       comments.filter((comment) => comment.clip >= 0),
       "id",
       ({ frame, author_name: author, text }) =>
-        el("i", { title: `${author}: ${text}`, style: { "--frame": frame }, onclick: () => this.#actions.seek(frame) }),
+        el("i", { title: `${author}: ${text}`, style: { "--frame": frame }, onclick: () => this.#editor.seek(frame) }),
     );
   }
 
   #measure() {
     const { clips, frames, rate } = this.#timeline,
-      room = this.node.clientWidth - 2 * this.#content.offsetLeft - 1;
+      room = this.#scroller.clientWidth - 2 * this.#content.offsetLeft - 1;
     const typical = clips.map((clip) => clip.length).sort((a, b) => a - b)[clips.length >> 1];
     if (!this.#trimming)
       this.#scale = frames ? Math.min(maxWidth / frames, Math.max(room / frames, typicalClipWidth / typical)) : room / fps(rate) / 10;
@@ -159,25 +194,21 @@ export class Track {
       Object.assign(node.dataset, { in: clip.in, out: clip.out, start: clip.start, length: clip.length });
     });
     const step = tickSeconds.find((seconds) => seconds * second >= minTickGap) ?? tickSeconds.at(-1);
-    this.#ruler.replaceChildren(
-      ...Array.from({ length: Math.max(0, Math.ceil(width / second / step)) }, (_, i) =>
-        el(
-          "span",
-          { style: { width: `${step * second}px` } },
-          `${Math.floor((i * step) / 60)}:${String((i * step) % 60).padStart(2, "0")}`,
-        ),
-      ),
-    );
+    const ticks = Math.max(0, Math.ceil((width - tickLabelWidth) / second / step));
+    this.#ruler.style.setProperty("--tick", `${step * second}px`);
+    this.#ruler.style.setProperty("--divisions", step % 5 ? 4 : 5);
+    this.#ruler.replaceChildren(...Array.from({ length: ticks }, (_, i) => el("span", duration(i * step))));
+    this.#waveform.draw(this.#timeline.finish?.sound, fps(rate), this.#scale);
     this.show(this.#frame);
   }
 
   /** @param {number} frame Moves the playhead, which selects the clip under it. */
   show(frame) {
     const x = frame * this.#scale,
-      { scrollLeft, clientWidth } = this.node,
+      { scrollLeft, clientWidth } = this.#scroller,
       selected = this.list.children[indexAt(this.#timeline, frame)];
     if (frame !== this.#frame && !this.#trimming && (x < scrollLeft || x > scrollLeft + clientWidth - scrollZone))
-      this.node.scrollLeft = x - scrollZone;
+      this.#scroller.scrollLeft = x - scrollZone;
     this.#frame = frame;
     this.#playhead.style.left = `${x}px`;
     if (selected?.ariaSelected === "true") return;
@@ -193,7 +224,7 @@ export class Track {
 
   /** @param {PointerEvent} down */
   #scrub(down) {
-    const seek = (event) => this.#actions.seek(Math.floor(this.#frameAt(event)));
+    const seek = (event) => this.#editor.seek(Math.floor(this.#frameAt(event)));
     seek(down);
     drag(down, seek);
   }
@@ -208,12 +239,12 @@ export class Track {
       (event) => {
         const by = rescale((event.clientX - down.clientX) / this.#scale, rate, clip.rate);
         this.#trimming = true;
-        if (clip.still && edge === "in") this.#actions.trim(index, "out", clip.out - by);
-        else this.#actions.trim(index, edge, clip[edge] + by);
+        if (clip.still && edge === "in") this.#editor.trim(index, "out", clip.out - by);
+        else this.#editor.trim(index, edge, clip[edge] + by);
       },
       () => {
         this.#trimming = false;
-        this.#actions.commit();
+        this.#editor.cut.commit();
         this.#measure();
       },
     );
@@ -221,7 +252,7 @@ export class Track {
 
   /** @type {(event: MouseEvent) => number} The index that a clip dropped here would get, or -1 away from the track. */
   dropIndex(event) {
-    const { top, bottom } = this.node.getBoundingClientRect(),
+    const { top, bottom } = this.#scroller.getBoundingClientRect(),
       frame = this.#frameAt(event);
     if (event.clientY <= top - scrollZone || event.clientY >= bottom + scrollZone) return -1;
     return this.#timeline.clips.filter((clip) => clip.start + clip.length / 2 < frame).length;
@@ -239,10 +270,11 @@ export class Track {
       down,
       (event) => {
         const { clips, frames } = this.#timeline,
-          box = this.node.getBoundingClientRect();
+          box = this.#scroller.getBoundingClientRect();
         before = this.dropIndex(event);
         if (before >= 0)
-          this.node.scrollLeft += Math.min(0, event.clientX - box.left - scrollZone) + Math.max(0, event.clientX - box.right + scrollZone);
+          this.#scroller.scrollLeft +=
+            Math.min(0, event.clientX - box.left - scrollZone) + Math.max(0, event.clientX - box.right + scrollZone);
         element.classList.add("dragged");
         this.#marker.hidden = before < 0;
         this.#marker.style.left = `${(clips[before]?.start ?? frames) * this.#scale}px`;

@@ -1,16 +1,17 @@
 // The Update cut offer: where the cut is behind its film.
 import { withKey } from "./cut-store.js";
 import { swapped, trimmed } from "./cut-timeline.js";
-import { $, act, button, dialog, el } from "../parts/dom.js";
-import { updateWarning } from "../parts/exports.js";
+import { popover } from "./popover.js";
+import { button, el, icon, keep, parts, toast } from "../parts/dom.js";
 import { count } from "../parts/words.js";
+import { still } from "../player/still.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
 /** @typedef {import("./cut-store.js").CutStore} CutStore */
 /** @typedef {{key: string, reason: string, from?: string, to?: string}} Update The take `from` leaves the cut, and `to` enters it. If they are equal, it is only a suggestion. */
 
 /** @type {(cut: CutStore, updates: Update[], takes: Clip[]) => Clip[]} A new shot follows the one before it on Film. */
-export function updatedClips(cut, updates, takes) {
+function updatedClips(cut, updates, takes) {
   let { clips } = cut.version;
   for (const { reason, from, to } of updates) {
     const take = takes.find(({ id }) => id === to);
@@ -28,11 +29,11 @@ export function updatedClips(cut, updates, takes) {
   return clips;
 }
 
-/** @typedef {{key: string, shot: string, change: string}} Line */
+/** @typedef {{key: string, shot: string, change: string, source?: import("./cut-timeline.js").Source}} Line */
 
 /** @type {(cut: CutStore, update: Update) => Line} */
-export function describeUpdate(cut, { key, reason, from, to }) {
-  if (reason === "fill") return { key, shot: "Thin black bars", change: "Crop shots that nearly fit, so that they fill the frame" };
+function describeUpdate(cut, { key, reason, from, to }) {
+  if (reason === "fill") return { key, shot: "Thin black bars", change: "Crop clips that nearly fit, so that they fill the frame" };
   const [old, next] = [from, to].map((id) => (cut.sources.get(id)?.n ? `take ${cut.sources.get(id).n}` : "this take"));
   /** @type {any} */
   const take = cut.sources.get(to ?? from) ?? cut.version.clips.find(({ id }) => id === from) ?? {};
@@ -47,39 +48,90 @@ export function describeUpdate(cut, { key, reason, from, to }) {
   return {
     key,
     change,
+    source: cut.sources.get(to ?? from),
     shot: [cut.shotNumber(take) && `Shot ${cut.shotNumber(take)}`, take.shot_title ?? take.name].filter(Boolean).join(" · "),
   };
 }
 
-/** @type {(lines: Line[], apply: () => void, decline: (key: string) => void) => HTMLElement} */
-export function updateOffer(lines, apply, decline) {
-  /** @type {(line: Line) => HTMLElement} The second click of a double click would reach the next line. */
-  const row = ({ key, shot, change }) =>
+/** Counts the updates, and opens their list. */
+export class UpdateButton {
+  #editor;
+  #button = button([], { "data-cut": "updates" });
+  #heading = el("h2");
+  #list = el("ul");
+  #status = el("span.unseen", { role: "status" });
+  #panel = popover(
+    this.#button,
+    "Updates",
     el(
-      "li.line",
-      el("p", el("strong", shot), " ", change),
-      button("Decline", { look: "plain", title: "Don't offer this update again", press: (event) => event.detail < 2 && decline(key) }),
-    );
-  const origin = lines.some(({ key }) => /^(fill|repeat)/.test(key)) ? "available" : "from Film";
-  return el(
-    "section.notice.cut-updates",
-    { "data-tone": "go", "aria-label": "Updates from Film" },
-    el("p", { role: "status" }, el("b", `${count(lines.length, "update")} ${origin}.`), " Your trims and comments are kept."),
-    button("Update cut", { look: "main", "data-cut": "update", press: apply }),
-    el("ul", lines.map(row)),
+      "header",
+      el("div", this.#heading, el("span.sub", "Trims and comments are kept.")),
+      button("Update cut", { look: "main", "data-cut": "update", press: () => this.#apply() }),
+    ),
+    this.#list,
   );
-}
+  node = el("div.cut-updates", { "data-acts": true }, this.#button, this.#panel, this.#status);
 
-/** @type {(cut: CutStore, start: () => any) => Promise<unknown>} Asks first if the cut is behind. */
-export async function confirmRender(cut, start) {
-  await cut.load();
-  if ($("dialog[open]")) return; // a double click
-  const missing = cut.updates.filter(({ from, to }) => from !== to).length;
-  if (!missing) return start();
-  const box = dialog({
-    title: "Render without updating?",
-    yes: "Render anyway",
-    body: el("p", updateWarning(missing)),
-    do: () => box.addEventListener("close", () => act(start())),
-  });
+  /** @param {import("./cut-editor.js").Editor} editor */
+  constructor(editor) {
+    this.#editor = editor;
+  }
+
+  draw() {
+    const { cut, readOnly } = this.#editor,
+      lines = readOnly ? [] : cut.updates.map((update) => describeUpdate(cut, update));
+    const origin = lines.some(({ key }) => /^(fill|repeat)/.test(key)) ? "available" : "from Film",
+      heading = lines.length ? `${count(lines.length, "update")} ${origin}` : "";
+    if (this.#heading.textContent !== heading) this.#heading.textContent = this.#status.textContent = heading;
+    const isCurrent = !lines.length && !readOnly;
+    parts(this.#button, [
+      ["icon", isCurrent ? "check" : "retry", icon],
+      ["current", isCurrent, () => el("span", "Up to date")],
+      ["behind", !isCurrent, () => el("span", "Update", el("span.long-label", " cut"))],
+      ["count", lines.length || null, (n) => el("span.update-count", n)],
+    ]);
+    if (!lines.length) this.#panel.togglePopover(false);
+    this.#button.ariaDisabled = String(!lines.length);
+    this.#button.popoverTargetElement = lines.length ? this.#panel : null;
+    keep(this.#list, lines, "key", ({ key, shot, change, source }) =>
+      el(
+        "li",
+        source && still(source),
+        el("p", el("b", shot), el("span.sub", change)),
+        // The second click of a double click would reach the next row.
+        button("Decline", {
+          look: "plain",
+          title: "Don't offer this update again",
+          press: (event) => event.detail < 2 && this.#decline(key),
+        }),
+      ),
+    );
+  }
+
+  #apply() {
+    const { cut } = this.#editor,
+      shown = cut.updates;
+    this.#editor.withClips(shown.map(({ to }) => to).filter(Boolean), (takes) => {
+      const updates = shown.filter(({ key }) => cut.version.offered?.includes(key));
+      if (updates.length) this.#decide({ clips: updatedClips(cut, updates, takes), offered: [] }, "Cut updated.");
+    });
+  }
+
+  /** @param {string} key */
+  #decline(key) {
+    const { offered, declined = [] } = this.#editor.cut.version;
+    this.#button.focus(); // The row is about to be removed.
+    this.#decide(
+      { offered: offered.filter((other) => other !== key), declined: [...declined, key] },
+      "This update won't be offered again.",
+    );
+  }
+
+  /** @type {(change: Partial<import("./cut-store.js").Version>, done: string) => void} */
+  #decide(change, done) {
+    this.#editor.change(change);
+    const { cut } = this.#editor,
+      { version } = cut;
+    toast(done, () => (cut.version === version ? cut.undo() : toast("The cut has changed since. Use the toolbar's Undo button.")));
+  }
 }

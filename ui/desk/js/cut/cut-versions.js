@@ -11,7 +11,7 @@ const reasons = { render: "Rendered", backup: "From a backup" };
 export const versionLabel = ({ at }) => `${day(at)}, ${clock(at)}`;
 
 /** @type {(seconds: number) => string} */
-const duration = (seconds) => `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
+export const duration = (seconds) => `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 
 /**
  * @param {HTMLElement} opener

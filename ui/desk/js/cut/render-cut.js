@@ -1,9 +1,10 @@
-// Renders the cut on the server, and shows how far it is.
-import { onWorkChange } from "../parts/changes.js";
-import { act, button, dialog, el, icon, link, parts } from "../parts/dom.js";
-import { gapWarning } from "../parts/exports.js";
+// The Render cut button, which also shows the render's progress and result.
+import { popover } from "./popover.js";
+import { getLatest, onWorkChange } from "../parts/changes.js";
+import { act, button, dialog, el, icon, parts } from "../parts/dom.js";
+import { gapWarning, updateWarning } from "../parts/exports.js";
 import { get, post, withFilm } from "../parts/gate.js";
-import { about, count } from "../parts/words.js";
+import { about, count, upper } from "../parts/words.js";
 
 /**
  * @typedef {object} Status The response to GET cut/render.
@@ -24,38 +25,72 @@ const pollInterval = 1000; // milliseconds
 /** @type {(status: Status) => boolean} */
 const isActive = ({ state }) => state === "waiting" || state === "rendering";
 
-/** RenderPanel starts a render and follows it, wherever it was started. Without arguments it only shows progress and failures. */
-export class RenderPanel {
-  node = el("div.stack", { "data-render": "", hidden: true });
+/** @type {(cut: any) => string[]} Names the files that a saved cut is missing. */
+function findGaps({ clips, soundtrack, sources, sounds, shot_numbers: numbers }) {
+  const present = new Set([...sources, ...sounds].map(({ id }) => id));
+  return [...clips, soundtrack]
+    .filter((clip) => clip && !present.has(clip.id))
+    .map(({ name, shot_id: shot }) => (numbers?.[shot] ? `Shot ${numbers[shot]} (${name})` : name));
+}
+
+/** RenderButton starts a render and follows it, wherever it was started. Its size never changes. */
+export class RenderButton {
+  #button = button([], { "data-cut": "render", press: () => this.#press() });
+  #message = el("b");
+  #hint = el("span.sub");
+  #cancel = button([], { press: () => act(this.#send(`${route}/cancel`)) });
+  #panel = popover(this.#button, "Render", el("header", el("p", this.#message, this.#hint), this.#cancel));
+  #announcement = el("span.unseen", { role: "status" });
+  node = el("div.render-cut", this.#button, this.#panel, this.#announcement);
   /** @type {Status} */
   #status = { state: "" };
   #timer = 0;
   #starting = false;
+  #disabled = false;
   #version = 0; // changes with each request, so that a late response is ignored
+  #whenSaved;
 
-  /**
-   * @param {(action: () => unknown) => () => unknown} [whenSaved] Delays an action until the cut is saved.
-   * @param {() => Promise<string[]>} [gaps] Names the files that the cut is missing.
-   */
-  constructor(whenSaved, gaps) {
-    this.button =
-      whenSaved && button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#start(gaps)) });
+  /** @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved. */
+  constructor(whenSaved) {
+    this.#whenSaved = whenSaved;
     onWorkChange(["films"], () => this.#poll());
+    this.#draw();
     this.#poll();
   }
 
-  /** @param {() => Promise<string[]>} findGaps */
-  async #start(findGaps) {
+  /** @param {boolean} disabled Whether there is nothing to render. A render in progress can still be stopped. */
+  set disabled(disabled) {
+    this.#disabled = disabled;
+    this.#draw();
+  }
+
+  /** Clears the result of a render that has ended. */
+  dismiss() {
+    if (this.#status.state === "failed") this.#send(`${route}/cancel`).catch(() => {}); // The next poll shows it again.
+    if (!isActive(this.#status)) this.#show({ state: "" });
+  }
+
+  #press() {
+    const { state, take } = this.#status;
+    if (state === "done") {
+      this.dismiss();
+      location.assign(withFilm(`film#${take}`));
+    } else if (!state) this.#whenSaved(() => this.#start())();
+  }
+
+  async #start() {
     if (this.#starting || isActive(this.#status) || document.querySelector("dialog[open]")) return; // a double click
     this.#starting = true;
     try {
-      const gaps = await findGaps();
-      if (!gaps.length) await this.#send(route);
+      const cut = await getLatest("cut"),
+        gaps = findGaps(cut),
+        updates = cut.updates?.filter(({ from, to }) => from !== to).length;
+      if (!gaps.length && !updates) await this.#send(route);
       else
         dialog({
-          title: "Render with missing files?",
+          title: gaps.length ? "Render with missing files?" : "Render without updating?",
           yes: "Render anyway",
-          body: el("p", gapWarning(gaps)),
+          body: [gaps.length > 0 && el("p", gapWarning(gaps)), updates > 0 && el("p", updateWarning(updates))],
           do: () => void act(this.#send(route)),
         });
     } finally {
@@ -79,37 +114,37 @@ export class RenderPanel {
   /** @param {Status} latest A finished render is announced only on the Cut page that saw it running. */
   #show(latest) {
     /** @type {Status} */
-    const status = latest.state === "done" && !(this.button && (this.#status.state || this.#starting)) ? { state: "" } : latest;
+    const status = latest.state === "done" && !this.#status.state && !this.#starting ? { state: "" } : latest;
+    if (status.state !== this.#status.state)
+      this.#announcement.textContent =
+        { "": "", done: "Your cut is rendered.", failed: status.error }[status.state] ?? "Rendering your cut.";
     this.#status = status;
     clearTimeout(this.#timer);
     if (isActive(status)) this.#timer = setTimeout(() => this.#poll(), pollInterval);
-    if (this.button) this.button.disabled = isActive(status);
-    this.node.hidden = !status.state;
-    this.node.dataset.render = status.state;
-    parts(this.node, [["status", isActive(status) ? "active" : status.state !== "" && status, () => this.#notice(status)]]);
-    if (!isActive(status)) return;
-    const { others, reason, rendered = 0, frames, seconds_left: left = 0 } = status;
-    const turns = others ? `, taking turns with ${count(others, "other participant")}` : "";
-    const progress = `Rendering: ${Math.floor((99 * rendered) / frames)}%${reason ? `. ${reason}` : `, ${about(left)} left${turns}.`}`;
-    const hint = this.button ? " You can leave this page: the result will be at the top of Film." : "";
-    this.node.querySelector("p").textContent = `${progress}${hint} Later edits aren't included.`;
+    this.#draw();
   }
 
-  /** @param {Status} status */
-  #notice(status) {
-    const close = button("Dismiss", { square: true, icon: "close", look: "plain", press: () => act(this.#send(`${route}/cancel`)) });
-    if (status.state === "failed")
-      return el("div.notice", { "data-tone": "bad", role: "alert" }, icon("alert"), el("p", status.error), close);
-    if (status.state === "done") {
-      return el(
-        "div.notice",
-        { "data-tone": "go", role: "status" },
-        icon("film"),
-        el("p", "Your cut is rendered. It's at the top of Film, ready to share or download."),
-        link("Open render", withFilm(`film#${status.take}`), { look: "main" }),
-        close,
-      );
-    }
-    return el("div.notice", icon("clock"), el("p"), button("Stop", { press: () => act(this.#send(`${route}/cancel`)) }));
+  #draw() {
+    const { state, error, others, reason, rendered = 0, frames, seconds_left: left = 0 } = this.#status;
+    const active = isActive(this.#status),
+      hasDetails = active || state === "failed",
+      percent = `${Math.floor((99 * rendered) / (frames || 1))}%`;
+    const [shape, label] = { done: ["play", "Open render"], failed: ["alert", "Render failed"] }[state] ?? ["film", "Render cut"];
+    this.node.dataset.render = state;
+    this.node.style.setProperty("--progress", percent);
+    this.#button.dataset.look = state ? "" : "main";
+    this.#button.disabled = this.#disabled && !state;
+    this.#button.popoverTargetElement = hasDetails ? this.#panel : null;
+    if (!hasDetails && this.#panel.matches(":popover-open")) this.#panel.hidePopover();
+    parts(this.#button, [
+      ["icon", !active && shape, icon],
+      ["label", !active && label, () => el("span", label)],
+      ["progress", active && percent, () => el("span", el("span.long-label", "Rendering "), percent)],
+      ["more", active && "down", icon],
+    ]);
+    const turns = others ? `Taking turns with ${count(others, "other participant")}. ` : "";
+    this.#message.textContent = active ? reason || `${upper(about(left))} left` : "Render failed";
+    this.#hint.textContent = active ? `${turns}You can leave this page. Later edits aren't included.` : error;
+    parts(this.#cancel, [["label", active ? "Stop" : "Dismiss", (text) => el("span", text)]]);
   }
 }

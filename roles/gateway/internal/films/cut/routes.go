@@ -30,6 +30,7 @@ type sourceView struct {
 	Shot    string      `json:"shot_id,omitempty"`
 	Starred bool        `json:"starred,omitempty"`
 	FinalOf string      `json:"final_of,omitempty"`
+	Draft   bool        `json:"draft,omitempty"`
 	// Misnamed means that the extension doesn't match the content.
 	Misnamed bool `json:"misnamed,omitempty"`
 	// The parts of a numbered take's Name.
@@ -135,6 +136,7 @@ func (s *Service) Get(c *web.Call) {
 		view.Kind, view.Misnamed = s.Media.KindByContent(c.Life, *f, view.Kind)
 		if src.take != nil {
 			view.ShotTitle, view.Number = src.shotTitle, src.take.Number
+			view.Draft = src.take.Provenance.FullSize != ""
 		}
 		if view.Kind == "sound" || t.Soundtrack != nil && t.Soundtrack.File.Place == f.Place {
 			out.Sounds = append(out.Sounds, view)

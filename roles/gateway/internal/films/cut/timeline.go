@@ -188,7 +188,7 @@ func rescale(frames int64, from, to mediafile.Fraction) int64 {
 	return (2*num + den) / (2 * den)
 }
 
-var errTooManyClips = cluster.Errorf(cluster.Invalid, "A cut can have up to %d shots.", MaxClips)
+var errTooManyClips = cluster.Errorf(cluster.Invalid, "A cut can have up to %d clips.", MaxClips)
 
 // checkLimits refuses a cut that is too long. It opens no files.
 func checkLimits(shots []shot) error {

@@ -174,7 +174,7 @@ func (s *Service) planRender(ctx context.Context, u cluster.User, t *cut.Timelin
 	case ffmpeg.Available() != nil:
 		return nil, errNoFFmpeg
 	case !slices.ContainsFunc(t.Clips, func(clip cut.Clip) bool { return !clip.Gap }):
-		return nil, cluster.Errorf(cluster.Invalid, "The cut has no shots to render. Add a take first.")
+		return nil, cluster.Errorf(cluster.Invalid, "The cut has no clips to render. Add a take first.")
 	case seconds(t) > MaxMinutes*60:
 		return nil, cluster.Errorf(cluster.Invalid, "A rendered cut can be up to %d minutes long. Shorten it, or use Export for editing.", MaxMinutes)
 	}
