@@ -156,6 +156,7 @@ func TestWhatBrowsersCannotShowHasAProxy(t *testing.T) {
 	p.Type(kb.Escape)
 	e2e.Until(t, time.Minute, "the player has closed", func() bool { return p.Text(`String(!document.querySelector(".player"))`) == "true" })
 	clickInView(p, `.tile .picture[title$=".mov"]`)
+	p.ClickOn(".player summary", 1)
 	for _, words := range []string{"8-bit proxy", "ProRes", "frame 1 of 48"} {
 		p.WaitText(words)
 	}

@@ -159,6 +159,7 @@ func (f *filmStory) render(t *testing.T, p *browser.Page) {
 	f.show(t, p, "render-in-player")
 	p.Text(`[...document.querySelectorAll(".player button")].find((b) => b.textContent === "Share…").click(), ""`)
 	p.WaitText("for feedback and screening")
+	becomes(t, p, `String(document.querySelector(".dialog").innerText.includes("workflow"))`, "false")
 	becomes(t, p, `document.querySelector(".dialog [type=text]").value`, screenedTitle)
 	p.Text(`[...document.querySelectorAll(".dialog label")].find((l) => l.textContent.startsWith("Whole class")).click(), ""`)
 	f.show(t, p, "share")

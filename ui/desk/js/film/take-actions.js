@@ -26,7 +26,8 @@ export const page = {
 
 /** @type {any} */
 let player = null;
-let sharing = { mine: [], people: [] }; // see GET shared
+const notLoaded = { mine: [], people: [] };
+let sharing = notLoaded; // see GET shared
 
 /** @type {(takes: any[]) => string[]} */
 export const ids = (takes) => takes.map((take) => take.id);
@@ -216,6 +217,12 @@ const playerActions = (take) => ({
   notes: [shareOf(take) && sharedWith(shareOf(take), sharing.people)],
 });
 
+/** @param {any} take Its details are shown below its comments, so they wait to know whether it is shared. */
+async function readDetails(take) {
+  const shares = sharing === notLoaded && readShares().catch(() => {});
+  return (await Promise.all([getWhenOnline(`takes/${encodeURIComponent(take.id)}`), shares]))[0];
+}
+
 /**
  * Opens the player.
  * @param {any} take
@@ -234,7 +241,7 @@ export function show(take, other) {
     actions: playerActions,
     pairActions: choiceButtons,
     address: `#${both.map((one) => encodeURIComponent(one.id)).join("+")}`,
-    more: (/** @type {any} */ one) => getWhenOnline(`takes/${encodeURIComponent(one.id)}`),
+    more: readDetails,
     mark: (/** @type {any} */ one, /** @type {string} */ value) => mark([one], value),
     drop: (/** @type {any} */ one) => remove([one]),
     comments: (/** @type {any} */ one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
