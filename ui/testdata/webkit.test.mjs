@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-Object.defineProperty(globalThis, "navigator", { value: { vendor: "Apple Computer, Inc." } });
-Object.assign(globalThis, { addEventListener() {}, IntersectionObserver: class {} });
+Object.defineProperty(globalThis, "navigator", { value: { vendor: "Apple Computer, Inc.", platform: "Linux x86_64" } });
+const listeners = {};
+Object.assign(globalThis, { addEventListener: (type, listener) => (listeners[type] = listener), IntersectionObserver: class {} });
 const { seek } = await import(pathToFileURL(`${process.env.DESK}/js/cut/cut-video.js`));
 
 for (const ended of [true, false]) {
@@ -30,4 +31,24 @@ test("a video that has ended is already at its last frame", () => {
   const video = Object.assign(new EventTarget(), { ended: true, readyState: 4, duration: 2, currentTime: 2 });
   assert.equal(seek({ medium: { video } }, { rate: { num: 24, den: 1 } }, 47), true);
   assert.equal(video.currentTime, 2);
+});
+
+test("a paused video is covered by its frame, even one that arrives late, until it plays", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const video = {
+    paused: true,
+    videoWidth: 16,
+    matches: () => true,
+    parentNode: { querySelector: () => video.nextSibling },
+    after: (node) => (video.nextSibling = node),
+  };
+  const canvas = { remove: () => delete video.nextSibling, getContext: () => ({ drawImage: ({ frame }) => (canvas.frame = frame) }) };
+  globalThis.document = { createElement: () => canvas };
+  listeners.seeked({ target: video });
+  video.frame = 7;
+  t.mock.timers.tick(200);
+  assert.equal(video.nextSibling.frame, 7);
+  video.paused = false;
+  listeners.play({ target: video });
+  assert.equal(video.nextSibling, undefined);
 });

@@ -1,4 +1,5 @@
 // What plays, on one clock: a film or a sound, and a second one that follows it.
+import { drawPausedFrames } from "./paused-frame.js";
 
 const LOOSE = 24; // steps a second for what does not say its frames
 const maxSpeed = 8;
@@ -7,6 +8,7 @@ const maxDrift = 0.09; // seconds, about two frames, by which one video may be a
 const maxWait = 3000; // milliseconds for which the lead waits for the second video
 
 export const isWebKit = Boolean(globalThis.navigator?.vendor?.startsWith("Apple"));
+if (isWebKit && navigator.platform?.startsWith("Linux")) drawPausedFrames();
 
 /** Film shows frame after frame of the first video and keeps the second with it. told hears of each change. */
 export class Film {
