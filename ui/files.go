@@ -5,7 +5,6 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/http"
 	"path"
 	"regexp"
@@ -84,25 +83,29 @@ var dashboard = sync.OnceValues(func() (*static.File, *static.Set) {
 		}
 		files[name] = body
 	}
-	set := static.New(files)
-	return dashboardPage(slices.Sorted(maps.Keys(files)), set.Dir()), set
+	return dashboardPage(static.New(files))
 })
 
 // fileLink matches the start of an attribute that names a file rather than a fragment.
 var fileLink = regexp.MustCompile(`((?:href|src)=")([^#])`)
 
-// dashboardPage returns index.html with its files in dir. It preloads the dashboard's own modules, so
-// that a browser requests them together instead of one level of imports at a time.
-func dashboardPage(names []string, dir string) *static.File {
-	var links []byte
-	for _, name := range names {
-		if strings.HasPrefix(name, "js/") {
-			links = fmt.Appendf(links, "<link rel=\"modulepreload\" href=\"%s\">\n", name)
-		}
-	}
+// styleLink matches the link to a stylesheet for all media.
+var styleLink = regexp.MustCompile(`<link rel="stylesheet" href="([^"]+)">\n`)
+
+// dashboardPage returns index.html with its stylesheets joined and its first modules preloaded, and the files for it.
+func dashboardPage(set *static.Set) (*static.File, *static.Set) {
 	body, _ := File("assets/index.html")
-	body = bytes.Replace(body, []byte("</head>"), append(links, "</head>"...), 1)
-	return static.NewFile("index.html", fileLink.ReplaceAll(body, []byte("${1}"+dir+"${2}")))
+	var sheets []string
+	for _, link := range styleLink.FindAllSubmatch(body, -1) {
+		sheets = append(sheets, string(link[1]))
+	}
+	set = set.Join(map[string][]string{"styles.css": sheets})
+	links := []byte(`<link rel="stylesheet" href="styles.css">`)
+	for _, name := range Modules("assets/js/app.js") {
+		links = fmt.Appendf(links, "\n<link rel=\"modulepreload\" href=\"%s\">", strings.TrimPrefix(name, "assets/"))
+	}
+	body = bytes.Replace(styleLink.ReplaceAll(body, nil), []byte("<!-- The styles above are joined here. -->"), links, 1)
+	return static.NewFile("index.html", fileLink.ReplaceAll(body, []byte("${1}"+set.Dir()+"${2}"))), set
 }
 
 // findFile returns a file of the dashboard, "" being the page itself, and its Cache-Control value.

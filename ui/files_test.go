@@ -25,8 +25,8 @@ func TestDashboardFilesAreCachedByDigest(t *testing.T) {
 		return w
 	}
 	links := regexp.MustCompile(`(?:href|src)="([^#][^"]*)"`).FindAllStringSubmatch(get("", static.Revalidate).Body.String(), -1)
-	if len(links) < 60 {
-		t.Fatalf("the page names only %d files", len(links))
+	if len(links) < 60 || len(links) > 100 { // A gateway serves 100 requests at a time.
+		t.Fatalf("the page names %d files", len(links))
 	}
 	for _, link := range links {
 		get(link[1], static.Immutable)

@@ -97,7 +97,7 @@ func (g *films) routes() []route {
 
 		{"GET", "/workshop/new/templates", reads, 0, g.newTakes.List},
 		{"GET", "/workshop/new/workflows", reads, 0, g.newTakes.Workflows},
-		{"GET", "/workshop/new", reads, 0, g.newTakes.Form},
+		{"GET", "/workshop/new", reads, 0, patched(g.newTakes.Form)},
 		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.usesPage(course.PageFilm, g.newTakes.Create)},
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},

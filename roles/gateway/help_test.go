@@ -51,7 +51,7 @@ func TestMyFilesIsADeskPageThatWorksWithoutScripts(t *testing.T) {
 	w := open(t, options{visited: true})
 	w.upload(ann, "/upload/image", part{"image", "a&b.png", "x"}).want(t, 200)
 	page := w.get(ann, "/user001/workshop/files").want(t, 200)
-	for _, want := range []string{"desk/css/frame.css", "desk/js/pages/files.js", `id="top"`, `<form method="post" action="files"`, ">a&amp;b.png</a>", `href="help"`, "</html>"} {
+	for _, want := range []string{"styles/files.css", "desk/js/pages/files.js", `id="top"`, `<form method="post" action="files"`, ">a&amp;b.png</a>", `href="help"`, "</html>"} {
 		if !strings.Contains(page.body, want) {
 			t.Errorf("the page lacks %s: %s", want, page.body)
 		}

@@ -60,6 +60,20 @@ func New(files map[string][]byte) *Set {
 	return s
 }
 
+// Join returns a set with further files, each of which is the named files of s in order. These must exist.
+func (s *Set) Join(joined map[string][]string) *Set {
+	all := map[string][]byte{}
+	for name, f := range s.files {
+		all[name] = f.Body
+	}
+	for name, parts := range joined {
+		for _, part := range parts {
+			all[name] = append(all[name], s.files[part].Body...)
+		}
+	}
+	return New(all)
+}
+
 // NewFile returns a file outside any set, such as a page that names a set's files.
 func NewFile(name string, body []byte) *File {
 	return &File{Body: body, Type: typeOf(name), ETag: `"` + digest(body) + `"`, Gzip: sync.OnceValue(func() []byte { return compress(body) })}

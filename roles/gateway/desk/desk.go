@@ -11,7 +11,6 @@ import (
 	"bytes"
 	"html/template"
 	"net/url"
-	"path"
 	"regexp"
 	"slices"
 	"sync"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/ui"
+	"github.com/ahelme/comfyume/ui/static"
 )
 
 // policy lets a page load what is its own, and the pictures and films of who looks at it.
@@ -51,6 +51,19 @@ var shared = []string{
 	"assets/css/dialog.css", "assets/css/toast.css", "desk/css/frame.css", "desk/css/inbox.css",
 }
 
+// files has one stylesheet for each page, because a browser sends only 100 requests at a time.
+var files = sync.OnceValue(func() *static.Set {
+	joined := map[string][]string{}
+	for name, p := range pages {
+		sheets := slices.Clone(shared)
+		for _, style := range append([]string{name}, p.styles...) {
+			sheets = append(sheets, "desk/css/"+style+".css")
+		}
+		joined["styles/"+name+".css"] = sheets
+	}
+	return ui.DeskFiles().Join(joined)
+})
+
 // Page answers with the page of a name; it is the same for everybody. A list that a page
 // shows may stand at the same address: who follows a link gets the page, a script the list.
 func Page(name string, list func(*web.Call)) func(*web.Call) {
@@ -73,7 +86,7 @@ func Projector(c *web.Call) {
 
 var projectorPage = sync.OnceValue(func() []byte {
 	return render("desk/projector.html", layoutData{
-		Page: "projector", Title: "Screening", Dir: ui.DeskFiles().Dir(), Modules: modules("desk/js/pages/projector.js"),
+		Page: "projector", Title: "Screening", Dir: files().Dir(), Modules: ui.Modules("desk/js/pages/projector.js"),
 		Styles: []string{"assets/css/tokens.css", "assets/css/base.css", "assets/css/button.css", "desk/css/player.css", "desk/css/projector.css"},
 	})
 })
@@ -109,12 +122,9 @@ func withFilm(body []byte, id string) []byte {
 // write makes a page of ui/desk/page.html, which names files by their path in ui.
 func write(name string) []byte {
 	view := layoutData{
-		Page: name, Title: pages[name].title, Dir: ui.DeskFiles().Dir(), NeedsScripts: len(pages[name].data) > 0,
+		Page: name, Title: pages[name].title, Dir: files().Dir(), NeedsScripts: len(pages[name].data) > 0,
 		Data:   slices.Concat(pages[name].data, []string{"class"}), // every page's header needs it
-		Styles: slices.Clone(shared), Modules: modules("desk/js/pages/" + name + ".js"),
-	}
-	for _, style := range append([]string{name}, pages[name].styles...) {
-		view.Styles = append(view.Styles, "desk/css/"+style+".css")
+		Styles: []string{"styles/" + name + ".css"}, Modules: ui.Modules("desk/js/pages/" + name + ".js"),
 	}
 	return render("desk/page.html", view)
 }
@@ -136,40 +146,4 @@ func render(name string, view layoutData) []byte {
 }
 
 // File is GET /workshop/ui/…: what the pages are made of. Who asks may have it in any case.
-func File(c *web.Call) { c.Static(ui.DeskFiles(), c.Params["file"], false) }
-
-// imported matches an import, or the last line of one that is wrapped.
-var imported = regexp.MustCompile(`(?m)^(?:import|export|\}) .*from "(\..+?)";`)
-
-// imports lists what each module imports. The modules are part of the program, so each is read once.
-var imports sync.Map
-
-func importsOf(module string) []string {
-	if found, ok := imports.Load(module); ok {
-		return found.([]string)
-	}
-	var found []string
-	body, _ := ui.File(module)
-	for _, m := range imported.FindAllSubmatch(body, -1) {
-		found = append(found, beside(module, string(m[1])))
-	}
-	imports.Store(module, found)
-	return found
-}
-
-// modules are those that one needs, itself the first: a browser asks for all at once, and not
-// for each when it has read who imports it.
-func modules(first string) []string {
-	out := []string{first}
-	for i := 0; i < len(out); i++ {
-		for _, next := range importsOf(out[i]) {
-			if !slices.Contains(out, next) {
-				out = append(out, next)
-			}
-		}
-	}
-	return out
-}
-
-// beside is where a module's import leads.
-func beside(module, to string) string { return path.Join(path.Dir(module), to) }
+func File(c *web.Call) { c.Static(files(), c.Params["file"], false) }

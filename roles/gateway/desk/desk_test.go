@@ -1,6 +1,7 @@
 package desk
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ func TestPagesAreWhole(t *testing.T) {
 	exports := regexp.MustCompile(`(?m)^export (?:async )?(?:const|let|function|class)\*? ([\w$]+)|^export \{([^}]*)\}`)
 	for name, p := range pages {
 		for _, m := range regexp.MustCompile(`(?:href|src)="ui/([^"]+)"`).FindAllStringSubmatch(string(write(name)), -1) {
-			if _, cache := ui.DeskFiles().Find(m[1]); cache != static.Immutable {
+			if _, cache := files().Find(m[1]); cache != static.Immutable {
 				t.Errorf("%s names %s, which is missing or lacks the digest", name, m[1])
 			}
 		}
@@ -26,14 +27,14 @@ func TestPagesAreWhole(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"film", "help"} {
-		all := modules("desk/js/pages/" + name + ".js")
+		all := ui.Modules("desk/js/pages/" + name + ".js")
 		if len(all) < 5 {
 			t.Errorf("%s has %d modules", name, len(all))
 		}
 		for _, at := range all {
 			body, _ := ui.File(at)
 			for _, m := range names.FindAllStringSubmatch(string(body), -1) {
-				next := beside(at, m[2])
+				next := path.Join(path.Dir(at), m[2])
 				from, _ := ui.File(next)
 				var has []string
 				for _, e := range exports.FindAllStringSubmatch(string(from), -1) {
@@ -56,10 +57,12 @@ func TestPagesAreWhole(t *testing.T) {
 	}
 }
 
-// The formatter wraps long imports, and those modules must be preloaded too.
-func TestWrappedImportsAreFound(t *testing.T) {
-	found := imported.FindAllStringSubmatch("import { a } from \"./a.js\";\nimport {\n  b,\n} from \"./b.js\";\n", -1)
-	if len(found) != 2 || found[1][1] != "./b.js" {
-		t.Errorf("found %q", found)
+// A gateway serves 100 requests of a connection at a time, so more would cost a round trip.
+func TestPagesLoadInOneRoundTrip(t *testing.T) {
+	for name := range pages {
+		body := string(write(name))
+		if links, sheets := strings.Count(body, "<link "), strings.Count(body, `rel="stylesheet"`); links > 100 || sheets != 1 {
+			t.Errorf("%s has %d links, of which %d are stylesheets", name, links, sheets)
+		}
 	}
 }

@@ -69,6 +69,9 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 	return out
 }
 
+// WaitingList returns the response of Waiting, for another response to include.
+func (p *Queue) WaitingList(c *web.Call) any { return p.waitingOf(c) }
+
 // Waiting is GET /workshop/queue.
 func (p *Queue) Waiting(c *web.Call) {
 	raw, err := json.Marshal(p.waitingOf(c))

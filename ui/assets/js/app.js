@@ -10,27 +10,17 @@ import { askForToken } from "./signin.js";
 import { classHasBegun } from "./status.js";
 import { listen, now, quietFor, start, view } from "./store.js";
 import { assistant } from "./tab.js";
-import * as activity from "./views/activity.js";
 import { drawAttention, onAttention, openAttention } from "./views/attention.js";
 import { drawBar } from "./views/bar.js";
-import * as checklist from "./views/checklist.js";
 import * as classView from "./views/class.js";
-import * as connections from "./views/connections.js";
 import { drawHeader } from "./views/header.js";
-import * as help from "./views/help.js";
-import * as machines from "./views/machines.js";
-import * as people from "./views/people.js";
 import { drawPerson, onPerson } from "./views/person.js";
-import * as plan from "./views/plan.js";
-import * as queue from "./views/queue.js";
 import * as restricted from "./views/restricted.js";
-import { revealCard } from "./views/reveal.js";
-import * as screening from "./views/screening.js";
-import * as storage from "./views/storage.js";
-import * as templates from "./views/templates.js";
+import { pageDrawn, revealCard } from "./views/reveal.js";
 import { clock } from "./words.js";
 
-const views = { class: classView, queue, people, plan, screening, checklist, templates, machines, connections, storage, activity, help };
+const names = ["class", "queue", "people", "plan", "screening", "checklist", "templates", "machines", "connections", "storage", "activity", "help"];
+const views = { class: classView }; // The others are loaded when they are needed.
 const main = document.getElementById("main");
 
 /** Addresses that lead to part of a page. */
@@ -41,7 +31,7 @@ const shortcuts = {
 
 let home = ""; // The page for an address that names none. It is chosen once, so that it doesn't change under the reader.
 
-const page = () => (Object.hasOwn(views, location.hash.slice(1)) ? location.hash.slice(1) : home || "class");
+const page = () => (names.includes(location.hash.slice(1)) ? location.hash.slice(1) : home || "class");
 
 /** skeleton keeps the places of what comes, so that nothing jumps when it is there. */
 function skeleton() {
@@ -49,7 +39,19 @@ function skeleton() {
   return el("div.class-view", { "aria-busy": "true" }, el("ul.wall", bones));
 }
 
-let mounted = ""; // the page that is shown
+/** @type {(text: string) => object} A view in place of one that hasn't loaded. */
+const placeholder = (text) => ({ title: "Dashboard", mount: () => main.replaceChildren(el("p.nothing", text)), draw() {} });
+const loading = placeholder("Loading…");
+
+/** @param {string} name */
+async function load(name) {
+  if (views[name]) return;
+  views[name] = loading;
+  views[name] = await import(`./views/${name}.js`).catch(() => placeholder("Couldn't load this page. Check your connection, then reload."));
+  if (name === page()) soon();
+}
+
+let mounted; // the view that is shown
 
 function draw() {
   const [address, showPart] = (view.head && shortcuts[location.hash]) || [];
@@ -60,17 +62,22 @@ function draw() {
   else delete document.body.dataset.readonly;
   document.body.toggleAttribute("data-assistant", Boolean(assistant));
   if (view.head) home ||= assistant || view.head.readonly || view.head.course?.ended || classHasBegun(view) ? "class" : "checklist";
+  load(page());
   const shown = allowedPages().some((p) => p.key === page()) ? views[page()] : restricted;
   document.title = `${shown.title} · ComfyuME${view.head ? ` on ${view.head.node}` : ""}`;
   drawHeader(page());
   drawBar(page());
   if (!view.head) return;
-  if (mounted !== page()) {
-    mounted = page();
+  if (mounted !== shown) {
+    mounted = shown;
     shown.mount(main);
     main.scrollTo(0, 0);
   } else shown.draw();
   showPart?.();
+  if (shown !== loading) {
+    pageDrawn(page());
+    names.forEach(load); // Changing pages then works without a connection, and after an upgrade.
+  }
   drawPerson();
   drawAttention();
   advance();
@@ -102,7 +109,7 @@ document.querySelector(".skip").addEventListener("click", (e) => {
 onPerson(soon);
 onAttention(soon);
 listen((changed) => (changed.size ? soon() : advance()));
-listenToKeys(Object.keys(views).slice(0, 6));
+listenToKeys(names.slice(0, 6));
 addEventListener("hashchange", draw);
 main.replaceChildren(skeleton());
 draw();

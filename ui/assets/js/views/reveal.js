@@ -1,6 +1,16 @@
 // Opens a dashboard page at one of its cards or machines.
 import { closePanel } from "../parts/panel.js";
 
+/** @type {{page: string, show: () => void} | undefined} */
+let waiting;
+
+/** @param {string} page It has loaded, and has just been drawn. */
+export function pageDrawn(page) {
+  const due = waiting;
+  waiting = undefined;
+  if (due?.page === page) due.show();
+}
+
 /**
  * reveal opens a page, then unfolds, scrolls to and focuses an element. If the element isn't shown, the page stays at the top.
  * @param {string} page
@@ -16,8 +26,8 @@ export function reveal(page, find) {
     main.scrollBy(0, target.getBoundingClientRect().top - main.getBoundingClientRect().top - main.clientHeight / 4);
     target.focus({ preventScroll: true });
   };
-  if (location.hash === `#${page}`) return show();
-  addEventListener("hashchange", show, { once: true }); // runs after the listener that draws the page
+  if (location.hash === `#${page}` && !document.querySelector("main > .nothing")) return show();
+  waiting = { page, show };
   location.hash = page;
 }
 

@@ -13,7 +13,7 @@ import { chooserParts, chooserRows } from "./chooser.js";
 import { clearSelection } from "./filter.js";
 import { dismissFailures } from "./job-tiles.js";
 import { queueShots } from "./shot-list.js";
-import { fullFields, isOwn, isSaved, readEarlier, readWorkflow } from "./sources.js";
+import { fullFields, isOwn, isSaved, origins, readAhead, readEarlier, readWorkflow } from "./sources.js";
 import { changed, existingTakes, findShot, isStill, isUnsaved, queueJobs, refresh, showFilm, state } from "./state.js";
 
 /** @typedef {import("./carry-over.js").Template} Template */
@@ -385,7 +385,9 @@ export class PromptBar {
     const mode = this.#task?.mode,
       isExact = Boolean(job || mode),
       inputs = listInputs(existingTakes(), state.film.references).catch(() => []);
-    const reading = readEarlier({ take, job }, this.#offers),
+    const madeFrom = take && (origins.get(take.id) ?? this.templates.find(({ title }) => title === take.template)?.file),
+      read = readAhead([template ?? settings?.template, madeFrom].filter(this.#offers));
+    const reading = readEarlier({ take, job }, this.#offers, read),
       { earlier, origin, own, next, isStock } = await reading.catch((error) =>
         isExact || !error.status ? reading : readEarlier({}, this.#offers),
       );
@@ -394,7 +396,7 @@ export class PromptBar {
         this.#offers,
       );
     let chosen = isExact ? own : continues ? next : undefined;
-    if (!chosen && file) chosen = [origin, earlier].find((one) => one?.entry.file === file) ?? (await readWorkflow(file));
+    if (!chosen && file) chosen = [origin, earlier].find((one) => one?.entry.file === file) ?? (await read(file));
     const options = {
       mode,
       inputs: await inputs,

@@ -1,5 +1,5 @@
 // Reads the form of a workflow, which a "file" names: a template's, workflows/NAME.json if it is saved, or takes/ID.
-import { get } from "../parts/gate.js";
+import { getLatest } from "../parts/changes.js";
 
 /**
  * @typedef {object} Loaded
@@ -19,7 +19,7 @@ export const isOwn = (file) => isSaved(file) || Boolean(file?.startsWith("takes/
 
 /** @type {(source: any, file?: string) => Promise<Loaded>} */
 async function readSource(source, file) {
-  const response = await get(`new?${new URLSearchParams(source)}`),
+  const response = await getLatest(`new?${new URLSearchParams(source)}`),
     { title, makes, fields, others } = response,
     inputs = [...fields, ...others].filter(({ unused }) => !unused).map(({ kind }) => kind);
   return { source, response, entry: { file, title: source.take ? `Same as ${title}` : title, makes, inputs } };
@@ -33,6 +33,16 @@ export function readWorkflow(file) {
     const declined = source.take ? "The take whose workflow you were using is gone. Choose another workflow." : error.message;
     return { source, response: { declined, gone: true }, entry: { file, title: "Choose a workflow", makes: "" } };
   });
+}
+
+/** @type {Map<string, string>} The file that each take was made from, once its form has been read. */
+export const origins = new Map();
+
+/** @type {(likely: string[]) => typeof readWorkflow} Starts reading the workflows that a form may need, which saves a round trip. */
+export function readAhead(likely) {
+  const started = new Map([...new Set(likely)].map((file) => [file, readWorkflow(file)]));
+  Promise.allSettled(started.values()); // An error only matters if the workflow is used.
+  return (file) => started.get(file) ?? readWorkflow(file);
 }
 
 /** @type {(loaded: Loaded) => boolean} */
@@ -51,15 +61,17 @@ const changedSettings = (take, origin) =>
  * Reads a take or a failed job, and what it was made from.
  * @param {{take?: any, job?: string}} wanted
  * @param {(file?: string) => boolean} isOffered
+ * @param {typeof readWorkflow} [read]
  * @returns {Promise<{earlier?: Loaded, origin?: Loaded, own?: Loaded, next?: Loaded, isStock?: boolean}>} earlier is what ran, and
  *   origin its template or saved workflow today. own is origin unless that was saved again. next can continue the take with all of
  *   its settings. isStock reports an unchanged class template.
  */
-export async function readEarlier({ take, job }, isOffered) {
+export async function readEarlier({ take, job }, isOffered, read = readWorkflow) {
   if (!job && !take) return {};
   const earlier = await (job ? readSource({ job }) : readSource({ take: take.id }, fileOfTake(take))),
     { template, version } = earlier.response,
-    origin = isOffered(template) ? await readWorkflow(template) : undefined;
+    origin = isOffered(template) ? await read(template) : undefined;
+  if (take) origins.set(take.id, template);
   const isCurrent = origin && !origin.response.declined && origin.response.version === version,
     own = isCurrent ? origin : earlier,
     changed = isCurrent ? changedSettings(earlier, origin) : [];

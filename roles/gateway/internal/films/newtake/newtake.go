@@ -108,6 +108,7 @@ type Result struct {
 	Jobs   []string `json:"jobs"`
 	Batch  string   `json:"batch"`
 	ShotID string   `json:"shot_id"`
+	Queue  any      `json:"queue,omitempty"` // saves the page a round trip
 }
 
 // Create is POST /workshop/new.
@@ -118,6 +119,7 @@ func (s *Service) Create(c *web.Call) {
 	}
 	result, err := s.Queue(c, r)
 	if err == nil {
+		result.Queue = s.Prompts.WaitingList(c)
 		c.Answer(result)
 		return
 	}
