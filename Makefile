@@ -181,6 +181,12 @@ bench-classroom: require-comfyui all
 bench-dashboard: all
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^dashboard ' $(TEST) -run '^$$' -bench '^BenchmarkDashboard$$' -benchtime 1x -v ./deploy/test/e2e
 
+# make bench-wifi: Play a cut, select a shot and queue a take at 3 Mbit/s, beside an earlier release
+.PHONY: bench-wifi
+bench-wifi: all
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent \
+	  $(FIGURES) '^classroom ' $(TEST) -vet=off -ldflags=-s -run '^$$' -bench '^BenchmarkWiFi$$' -benchtime 1x -v ./deploy/test/browser -args -classroom.cache='$(CACHE)/classroom'
+
 # make bench-screening: Play twenty clips in the projector window over the same link
 .PHONY: bench-screening
 bench-screening: all

@@ -91,6 +91,8 @@ var bounds = map[string][]string{
 	"Rendered cut":                                           {"roles/gateway/internal/films/render.MaxMinutes", "roles/gateway/internal/films/render.timeLimit", "roles/gateway/internal/films/render.maxAttempts"},
 	"Expected wait for a render or proxy":                    {"roles/gateway/internal/films/render.maxWait"},
 	"Proxy of an upload":                                     {"roles/gateway/internal/films/render.maxProxyMinutes", "roles/gateway/internal/films/render.timeLimit"},
+	"Light previews kept by a gateway":                       {"roles/gateway/internal/films/render.maxProxies", "roles/gateway/internal/films/render.maxProxyBytes"},
+	"Light preview of a clip":                                {"roles/gateway/internal/films/render.MaxMinutes"},
 	"Proxies of uploads kept by a gateway":                   {"roles/gateway/internal/films/render.maxProxies", "roles/gateway/internal/films/render.maxProxyBytes"},
 	"Undo":                                                   nil, // in ui/desk/js/cut/cut-store.js
 	"Clips loaded ahead of playback":                         nil, // in ui/desk/js/cut/cut-video.js

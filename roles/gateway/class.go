@@ -40,7 +40,7 @@ func newClass(core *core, films *films) *class {
 	g.shared = &shared.Handler{
 		Store: g.shares, Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
 		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.sys.Quotas,
-		RenderTitle: films.cut.RenderTitle,
+		RenderTitle: films.cut.RenderTitle, Previews: films.render,
 	}
 	g.seats = seat.New(seat.Config{
 		Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now,

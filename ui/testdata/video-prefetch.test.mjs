@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 const { VideoPrefetch } = await import(pathToFileURL(`${process.env.DESK}/js/player/video-prefetch.js`));
 
-const film = (filename, more) => ({ kind: "film", file: { filename }, poster: true, size: 4e6, v: "1", ...more });
+const film = (filename, more) => ({ kind: "film", file: { filename }, poster: true, size: 1e6, length_ms: 5000, v: "1", ...more });
 
 /** Returns a prefetch whose candidate is page.take, and the addresses that its video elements have now. */
 function setUp({ hidden = false, saveData = false, idle = async () => {} } = {}) {

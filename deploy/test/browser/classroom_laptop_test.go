@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -66,7 +67,7 @@ func (c *classroom) newLaptop(b *testing.B, s *site, user string) *laptop {
 		l.link, l.origin = s.across(b, slowlink.Config{Lockstep: true})
 		stepWhenIdle(b, l.link, &l.measuring)
 	} else {
-		l.link, l.origin = s.across(b, slowlink.Classroom)
+		l.link, l.origin = s.across(b, cmp.Or(c.link, slowlink.Classroom))
 	}
 	l.Page = browser.Open(b, browser.Options{
 		URL: "about:blank", FrontendLabel: "classroom " + s.name, Recorder: &l.recorder,

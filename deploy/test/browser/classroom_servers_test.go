@@ -21,6 +21,7 @@ import (
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/slowlink"
 )
 
 const (
@@ -35,6 +36,7 @@ type classroom struct {
 	frontend    string // where agents unpack the frontend
 	ours, peer  *site  // peer is nil if it is not measured
 	recording   browser.Waterfall
+	link        slowlink.Config // zero for slowlink.Classroom
 }
 
 // site is an HTTPS server, as reached without the link.

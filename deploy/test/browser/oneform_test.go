@@ -121,7 +121,7 @@ func TestPastedImageIsCroppedWhereItsMarkWasMoved(t *testing.T) {
 const withTwoReferences = `{
 	const real = fetch;
 	window.fetch = async (to, options) => {
-		const response = await real(to, options);
+		const response = await real(to.replace(/^(new.*)&delta=\w*/, "$1"), options);
 		if (!to.startsWith("new?")) return response;
 		const form = await response.json(), two = (field) => [1, 2].map((n) => ({ ...field, role: "image", label: "Reference " + n, optional: n > 1 }));
 		return Response.json({ ...form, model: "video/ltx-2.3-distilled.safetensors", fields: form.fields.flatMap((field) => field.role === "start_image" ? two(field) : field) });

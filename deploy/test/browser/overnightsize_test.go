@@ -12,7 +12,7 @@ import (
 const withSizeStep = `(() => {
 	const { fetch } = window;
 	window.fetch = async (url, options) => {
-		const answer = await fetch(url, options);
+		const answer = await fetch(url.replace(/^(new.*)&delta=\w*/, "$1"), options);
 		if (!url.startsWith("new?")) return answer;
 		const form = await answer.json();
 		return Response.json({ ...form, others: form.others.map((field) => ({ ...field, step: 64 })) });

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 // TestBenchIdleBetweenJobs measures, inside ComfyUI, the time from the end of one job's work to
@@ -25,6 +26,21 @@ func TestBenchIdleBetweenJobs(t *testing.T) {
 	product, switches := measureIdle(t, gates, workshop.Client("user001"), workshop.Client("user002"))
 	fmt.Printf("idle gaps=%d user_switches=%d p50_ms=%.0f p95_ms=%.0f max_ms=%.0f goal_p95_ms=50 plain_p50_ms=%.0f plain_p95_ms=%.0f plain_max_ms=%.0f others_cores=%.2f\n",
 		len(product), switches, at(product, 50), at(product, 95), slices.Max(product), at(direct, 50), at(direct, 95), slices.Max(direct), before.others(t))
+
+	// The gateway, which shares these cores, now makes previews throughout.
+	ann, take := workshop.Client("user001"), mediatest.Clip{Width: 1280, Height: 704, Frames: sized(240, 24)}.WithBitRate(6e6).Bytes(t)
+	for i := range sized(8, 1) {
+		name := fmt.Sprint(i, ".mp4")
+		uploadInputs(t, ann, map[string][]byte{name: append(slices.Clone(take), 0, 0, 0, 9, 'f', 'r', 'e', 'e', byte(i))})
+		var preview struct{ State string }
+		if ann.JSON(t, "GET", "/view?type=input&light=status&filename="+name, nil, &preview); preview.State == "" {
+			t.Fatal("a heavy clip gets no preview")
+		}
+	}
+	busy, _ := measureIdle(t, gates, ann, workshop.Client("user002"))
+	var last struct{ State string }
+	ann.JSON(t, "GET", fmt.Sprintf("/view?type=input&light=status&filename=%d.mp4", sized(8, 1)-1), nil, &last)
+	fmt.Printf("idle with_previews p50_ms=%.0f p95_ms=%.0f max_ms=%.0f last_preview=%s\n", at(busy, 50), at(busy, 95), slices.Max(busy), last.State)
 }
 
 // measureIdle queues jobs for the users in turn. It returns the gaps between the jobs in

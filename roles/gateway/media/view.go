@@ -81,7 +81,7 @@ func placeOf(base, folder string) (files.Place, error) {
 // View is GET /view: one of the caller's own files.
 func (m *Store) View(c *web.Call) { m.ViewWith(c, m.cfg.UploadProxy) }
 
-// ViewWith is View with the caller's handler for the proxies of uploads.
+// ViewWith is View with the caller's handler for the proxies of uploads, and for light previews.
 func (m *Store) ViewWith(c *web.Call, uploadProxy func(*web.Call, files.File)) {
 	a := c.QueryArgs()
 	name, folder := workflow.SplitAnnotation(string(a.Peek("filename")))
@@ -124,6 +124,8 @@ func (m *Store) ViewWith(c *web.Call, uploadProxy func(*web.Call, files.File)) {
 		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")
 	case len(a.Peek("proxy")) > 0:
 		m.standIn(c, f.Proxies.Proxy, "proxy.jpg")
+	case len(a.Peek("light")) > 0 && uploadProxy != nil:
+		uploadProxy(c, f)
 	case m.IsLost(f.Ref):
 		m.Whole(c, f) // It can't be scaled.
 	case len(a.Peek("small")) > 0:

@@ -39,6 +39,12 @@ type Handler struct {
 	Quotas     *quota.Book
 	// RenderTitle returns the title of a rendered cut, or "" for any other file. It may be nil.
 	RenderTitle func(context.Context, cluster.User, *files.File) string
+	Previews    previewServer // nil: none
+}
+
+// previewServer is a *render.Service.
+type previewServer interface {
+	ServePreview(c *web.Call, owner cluster.User, f files.File, cacheControl string)
 }
 
 func (h *Handler) viewer(u cluster.User) viewer {
@@ -174,6 +180,10 @@ func asActor(c *web.Call, e *entry) context.Context {
 func (h *Handler) File(c *web.Call) {
 	e, ok := h.find(c)
 	if !ok {
+		return
+	}
+	if has := c.QueryArgs().Has; has("light") && VariantOf(has) == Original && h.Previews != nil {
+		h.Previews.ServePreview(c, e.Owner, e.file, "no-store") // It has no metadata. Withdrawing must take effect immediately.
 		return
 	}
 	m, err := h.Store.Open(c, e.viewer, e.ID, VariantOf(c.QueryArgs().Has))

@@ -5,8 +5,9 @@ import { fps, indexAt, layOut, nearlyFits, sourceFrame } from "./cut-timeline.js
 import { el } from "../parts/dom.js";
 import { shown } from "../parts/file.js";
 import { awaitsFirstFrame, isWebKit, repaintLater, startOf } from "../player/film.js";
+import { forLink } from "../player/light-preview.js";
 import { Medium } from "../player/medium.js";
-import { retryLater } from "../player/outage.js";
+import { absence, retryLater } from "../player/outage.js";
 import { Preloader } from "../player/preloader.js";
 import { isPending, proxyChanges, proxyStatus, withProxy } from "../player/upload-proxy.js";
 
@@ -19,6 +20,7 @@ import { isPending, proxyChanges, proxyStatus, withProxy } from "../player/uploa
  * @property {Medium} [medium]
  * @property {HTMLVideoElement} [element]
  * @property {string} [blobURL]
+ * @property {boolean} [buffered] The browser has downloaded as much of it as it wants.
  * @property {boolean} [reloading] Its file is unavailable, and another attempt is scheduled.
  * @property {number} [time] The position that it was last sent to, unless it has played since.
  */
@@ -27,12 +29,14 @@ import { isPending, proxyChanges, proxyStatus, withProxy } from "../player/uploa
 const cutEarly = 0.035;
 const maxTimeAge = 0.04; // seconds for which Firefox can report the same currentTime while it plays
 const proxyEstimate = 20e6; // bytes
+const maxPendingPreviews = 6;
 
-/** @type {(clip: Placed) => string} It is empty for a gap, and while an upload's proxy is pending. */
-const urlOf = (clip) => (clip.source && !isPending(proxyStatus(clip.source)) ? shown(withProxy(clip.source)) : "");
-
-/** @type {(clip: Placed) => string} */
-const keyOf = (clip) => `${clip.key} ${clip.source ? clip.id : ""} ${urlOf(clip)}`;
+/** @type {(layer: Layer) => boolean} */
+function isBuffered(layer) {
+  const video = layer.medium?.video;
+  if (!video) return !layer.medium?.checking;
+  return (layer.buffered ||= layer.medium.isLoaded || (video.readyState > 0 && video.networkState === video.NETWORK_IDLE));
+}
 
 /**
  * The next clip waits under the current one, already at its in point, and a clip is only raised once
@@ -55,9 +59,10 @@ export class CutVideo {
   #front;
   /** Reused, because Safari only plays audio in elements that were touched during a click. */
   #spare = Array.from({ length: 3 }, () => document.createElement("video"));
-  #preloader = new Preloader(() => this.#schedule());
+  #preloader = new Preloader((url) => this.#downloaded(url), { total: 256e6, clip: 100e6, parallel: 1 });
   /** @type {Placed | undefined} The clip from which the preloader last started. */
   #preloading;
+  #linkBusy = false; // The current or next clip is streaming.
   #audio = { volume: 1, muted: false };
   #soundtrack = new SoundtrackPlayer(() => this.#refused());
   #request = 0;
@@ -75,6 +80,36 @@ export class CutVideo {
       this.#soundtrack.load(this.#timeline.finish?.sound, fps(this.#timeline.rate));
       this.#schedule();
     });
+  }
+
+  /** @param {string} url Of a download that has ended. After a dropout, it is tried again. */
+  async #downloaded(url) {
+    this.#schedule();
+    if (this.#preloader.get(url)?.state === "retry" && (await absence(url)) === "offline") retryLater(() => this.#preloader.retry(), "offline");
+  }
+
+  /** @type {(source: any) => any} Chooses between a source and its preview. Playback keeps the version that it has. */
+  #versionOf(source) {
+    const original = withProxy(source),
+      preview = forLink(original, { light: true }),
+      layerOf = (/** @type {any} */ take) => [...this.#layers.values()].find(({ url }) => url === shown(take)),
+      stateOf = (/** @type {any} */ take) => this.#preloader.get(shown(take))?.state;
+    if (!preview.light) return forLink(original);
+    return forLink(original, {
+      light: !this.paused && (Boolean(layerOf(preview)) || /load/.test(stateOf(preview) ?? "")),
+      original: stateOf(original) === "loaded" || layerOf(original)?.medium.isLoaded,
+    });
+  }
+
+  /** @type {(clip: Placed) => string} It is empty for a gap, and while an upload's proxy is pending. */
+  #urlOf(clip) {
+    const version = clip.source && this.#versionOf(clip.source);
+    return version && version.pending !== "checking" && !isPending(proxyStatus(clip.source)) ? shown(version) : "";
+  }
+
+  /** @type {(clip: Placed) => string} */
+  #keyOf(clip) {
+    return `${clip.key} ${clip.source ? clip.id : ""} ${this.#urlOf(clip)}`;
   }
 
   /** @param {import("./cut-timeline.js").Timeline} timeline */
@@ -167,19 +202,18 @@ export class CutVideo {
     const layer = this.#layerOf(clip),
       running = !this.paused && this.#clock !== undefined && layer === this.#front;
     layer.node.toggleAttribute("data-fill", Boolean(clip.fill) && nearlyFits(clip, timeline));
-    if (this.#preloading !== clip) this.#preload(index);
-    this.#preloading = clip;
-    const downloading = next?.source && /waiting|loading/.test(this.#preloader.get(urlOf(next))?.state ?? "");
-    const nextReady = !next || downloading || seek(this.#layerOf(next), next, next.in);
-    const ready = running || seek(layer, clip, sourceFrame(timeline, clip, frame));
-    this.#stage.toggleAttribute("data-loading", !ready);
+    if (layer !== this.#front) this.#front?.element?.pause(); // It may be another version of this clip.
+    const nextReady = this.#loadAhead(index, layer);
+    const ready = running || seek(layer, clip, sourceFrame(timeline, clip, frame)),
+      stalled = !ready || (running && "waiting" in layer.node.dataset);
+    this.#stage.toggleAttribute("data-loading", stalled);
     if (ready && layer !== this.#front) {
       this.#front?.node.removeAttribute("data-front");
       layer.node.setAttribute("data-front", "");
       this.#front = layer;
     }
     if (ready) this.#stage.style.setProperty("--fade", String(timeline.finish ? faded(timeline.finish, frame, timeline.frames - 1) : 1));
-    this.#soundtrack.follow(this.#position, ready && !this.paused, { ...this.#audio, playbackRate: this.playbackRate });
+    this.#soundtrack.follow(this.#position, !stalled && !this.paused, { ...this.#audio, playbackRate: this.playbackRate });
     if (!ready || !this.paused || !nextReady) this.#schedule();
     if (ready && this.paused) {
       this.#stage.dataset.frame = String(frame);
@@ -220,31 +254,53 @@ export class CutVideo {
     this.onended?.();
   }
 
+  /** @type {(index: number, layer: Layer) => boolean} Gives the link to one clip at a time. It is false until the next one needs no more attention. */
+  #loadAhead(index, layer) {
+    const [clip, next] = this.#timeline.clips.slice(index, index + 2),
+      state = next?.source ? this.#preloader.get(this.#urlOf(next))?.state : "loaded",
+      isDue = next && (state === "loaded" || (isBuffered(layer) && state !== "loading" && !this.#versionOf(next.source).pending)),
+      nextLayer = isDue && this.#layerOf(next),
+      busy = !isBuffered(layer) || Boolean(nextLayer && !isBuffered(nextLayer)),
+      hasChanged = this.#preloading !== clip || this.#linkBusy !== busy;
+    this.#preloading = clip;
+    this.#linkBusy = busy;
+    if (hasChanged) this.#preload(index);
+    return (!nextLayer || seek(nextLayer, next, next.in)) && !busy;
+  }
+
   /** @param {number} index Downloads from this clip on, and then the earlier ones. A clip that is streaming is left to the browser. */
   #preload(index) {
     const { clips } = this.#timeline,
       streaming = [...this.#layers.values()].filter((layer) => !layer.blobURL).map((layer) => layer.url);
     const sources = new Set([...clips.slice(index), ...clips.slice(0, index).reverse()].flatMap((clip) => clip.source ?? []));
-    const downloads = [...sources]
-      .filter((source) => !isPending(proxyStatus(source)))
-      .map(withProxy)
-      .map((source) => ({ url: shown(source), bytes: source.proxy ? Math.min(source.size, proxyEstimate) : source.size }))
-      .filter(({ url }) => !streaming.includes(url));
+    const downloads = [];
+    let pending = 0;
+    for (const source of sources) {
+      const version = this.#versionOf(source),
+        url = shown(version);
+      if (version.pending && ++pending >= maxPendingPreviews) break;
+      if (version.pending || isPending(proxyStatus(source)) || streaming.includes(url)) continue;
+      if (this.#linkBusy && this.#preloader.get(url)?.state !== "loaded") continue;
+      downloads.push({ url, bytes: version.proxy || version.light ? Math.min(source.size, proxyEstimate) : source.size });
+    }
     this.#preloader.want(downloads);
   }
 
   /** @type {(clip: Placed) => Layer} */
   #layerOf(clip) {
-    let layer = this.#layers.get(keyOf(clip));
+    const key = this.#keyOf(clip),
+      url = this.#urlOf(clip);
+    let layer = this.#layers.get(key);
     if (layer) return layer;
     if (clip.source) {
-      const { blob } = this.#preloader.get(urlOf(clip)) ?? {},
+      const { blob } = this.#preloader.get(url) ?? {},
         blobURL = blob && URL.createObjectURL(blob);
       const element = clip.still ? undefined : this.#spare.pop(),
-        medium = new Medium({ ...clip.source, blobURL }, () => this.#learned(keyOf(clip)), element);
-      layer = { url: urlOf(clip), node: medium.node, medium, element: medium.video, blobURL };
+        medium = new Medium({ ...this.#versionOf(clip.source), blobURL }, () => this.#learned(key), element, true);
+      medium.node.dataset.layer = "";
+      layer = { url, node: medium.node, medium, element: medium.video, blobURL };
     } else layer = { url: "", node: el("div.medium", el("p.original", el("b", "Gap. "), `${clip.name} was deleted, replaced or lost.`)) };
-    this.#layers.set(keyOf(clip), layer);
+    this.#layers.set(key, layer);
     this.#stage.append(layer.node);
     return layer;
   }
@@ -252,7 +308,7 @@ export class CutVideo {
   /** @param {(Placed | undefined)[]} clips Every other layer is removed, except the one on screen. */
   #keepOnly(clips) {
     for (const [key, layer] of this.#layers) {
-      if (layer !== this.#front && !clips.some((clip) => clip && keyOf(clip) === key)) this.#remove(key, layer);
+      if (layer !== this.#front && !clips.some((clip) => clip && this.#keyOf(clip) === key)) this.#remove(key, layer);
     }
   }
 
@@ -265,10 +321,10 @@ export class CutVideo {
     if (layer.blobURL) URL.revokeObjectURL(layer.blobURL);
   }
 
-  /** @param {string} key Of a layer whose file may have turned out to start late, or to be unavailable. */
+  /** @param {string} key Of a layer whose file may have turned out to start late, to be reloading, or to be unavailable. */
   #learned(key) {
     const layer = this.#layers.get(key);
-    if (layer?.medium?.video && startOf(layer.medium.video)) this.#schedule();
+    if (layer?.medium?.video && (startOf(layer.medium.video) || !layer.medium.video.readyState)) this.#schedule();
     if (!layer?.medium?.unavailable || layer.reloading) return;
     layer.reloading = true;
     retryLater(() => {

@@ -56,8 +56,11 @@ export const playbackOf = (take) => (isConverted(take)
   ? convertedOf(take)
   : address(take, take.kind === "film" ? { play: 1, ...version(take) } : {}));
 
-/** shown is where a page gets it from: its proxy, if it has one. The projector has loaded it ahead. */
-export const shown = (take) => take.blobURL ?? (take.proxy ? address(take, { proxy: 1, ...version(take) }) : playbackOf(take));
+/** shown is where a page gets it from: its proxy, if it has one. The projector has loaded it ahead. Only forLink sets light. */
+export function shown(take) {
+  const variant = take.light ? { light: take.light } : take.proxy && { proxy: 1 };
+  return take.blobURL ?? (variant ? address(take, { ...variant, ...version(take) }) : playbackOf(take));
+}
 
 const ending = (take) => take.file.filename.toLowerCase().match(/\.([^.]+)$/)?.[1] ?? "";
 

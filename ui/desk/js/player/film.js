@@ -29,6 +29,7 @@ export class Film {
   #rateKnown = false;
   #count = 0; // the frames in the file, if known
   #stopped = false; // paused on request, so reaching the end is the result of a seek
+  #failed = false; // paused by an error
   #waitingSince = null; // set during playback, while the lead is waiting for the second video
 
   constructor(told) {
@@ -40,7 +41,7 @@ export class Film {
   /** take sets what plays; timing is a promise of the file's fps and frames. */
   take(lead, second, timing) {
     this.pause();
-    if (this.lead) this.lead.onended = this.lead.onplay = this.lead.onpause = this.lead.ondurationchange = null;
+    if (this.lead) this.lead.onended = this.lead.onplay = this.lead.onpause = this.lead.onemptied = this.lead.ondurationchange = null;
     if (lead !== this.lead) {
       Object.assign(this, { fps: LOOSE, exact: false });
       this.#rateKnown = false;
@@ -51,7 +52,11 @@ export class Film {
     if (!lead) return;
     lead.onended = () => this.#ended();
     lead.onplay = () => { this.#stopped &&= lead.paused; }; // a media key can start it too
-    lead.onpause = () => this.told(this); // a media key can pause it too
+    lead.onpause = () => { // a media key can pause it too
+      this.#failed = Boolean(lead.error);
+      this.told(this);
+    };
+    lead.onemptied = () => this.#failed && !this.#stopped && this.play(); // It is reloading after an error, which paused it.
     lead.ondurationchange = () => {
       this.#goToCue();
       this.told(this);
@@ -108,7 +113,7 @@ export class Film {
   }
 
   get frames() {
-    if (!this.lead?.duration) return 1;
+    if (!this.lead?.duration) return (this.lead?.readyState === 0 && this.#count) || 1; // It may be reloading.
     return this.#count || Math.max(1, Math.round(this.lead.duration * this.fps));
   }
 

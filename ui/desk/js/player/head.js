@@ -1,5 +1,6 @@
 // The server's description of a take's file. Browsers do not report a video's frames, rate or codec.
 import { address } from "../parts/file.js";
+import { absence, retryLater } from "./outage.js";
 
 /**
  * @typedef {object} FileInfo Whatever is unknown is undefined.
@@ -20,14 +21,16 @@ const hdrTransfers = [16, 18]; // PQ and HLG, as ITU-T H.273 numbers them
 /** @type {Map<string, Promise<FileInfo>>} */
 const known = new Map();
 
-/** @type {(take: any) => Promise<FileInfo>} Never rejects. After a failure, the next call asks again. */
+/** @type {(take: any) => Promise<FileInfo>} Waits through a dropout, and never rejects. After a failure, the next call asks again. */
 export function head(take) {
   if (!known.has(take.id)) {
     known.set(
       take.id,
-      read(take).catch(() => {
+      read(take).catch(async (error) => {
+        const dropped = error instanceof TypeError && (await absence(address(take, { info: 1 }))) === "offline";
+        if (dropped) await new Promise((resume) => retryLater(() => resume(undefined), "offline"));
         known.delete(take.id);
-        return {};
+        return dropped ? head(take) : {};
       }),
     );
   }

@@ -1,9 +1,10 @@
 // A take as large as there is room, or words in its place.
 import { el, icon } from "../parts/dom.js";
 import { codecOf, convertedOf, format, isConverted, posterOf, shown, way } from "../parts/file.js";
-import { isWebKit } from "./film.js";
+import { isWebKit, repaintLater, startOf } from "./film.js";
 import { head } from "./head.js";
-import { absence } from "./outage.js";
+import { forLink, forgetPreview, setLinkSpeed } from "./light-preview.js";
+import { absence, retryLater } from "./outage.js";
 import { resumeIfStalled } from "./stall.js";
 import { release } from "./still.js";
 import { isPending, progressOf, proxyChanges, proxyStatus, withProxy } from "./upload-proxy.js";
@@ -27,8 +28,15 @@ const started = (video) => new Promise((done) => {
  * itself, more with time; told hears of it.
  */
 export class Medium {
-  /** @param {HTMLVideoElement} [element] An unused element to play it in. */
-  constructor(take, told, element) {
+  #dropped = new AbortController();
+  #version; // the take as the video has loaded it; see forLink
+
+  /**
+   * @param {HTMLVideoElement} [element] An unused element to play it in.
+   * @param {boolean} [fixed] The caller has chosen between the original and its preview.
+   */
+  constructor(take, told, element, fixed = false) {
+    this.fixed = fixed;
     const upload = proxyStatus(take);
     this.take = take = withProxy(take);
     this.told = told;
@@ -74,7 +82,7 @@ export class Medium {
 
   learn(said) {
     Object.assign(this.seen, said);
-    const restarted = this.take.proxy && this.take.file.type === "input"; // An upload's proxy begins with the first frame.
+    const restarted = this.#version?.light || this.take.proxy && this.take.file.type === "input"; // These begin with the first frame.
     if (this.video) Object.assign(this.video, { firstFrameTime: restarted ? 0 : this.seen["start"] });
     this.told();
     return this.seen;
@@ -85,12 +93,13 @@ export class Medium {
     let original = !this.proxied && !isConverted(this.take);
     img.onload = () => original && this.learn({ width: img.naturalWidth, height: img.naturalHeight });
     img.onerror = async () => {
+      const why = await absence(img.src);
+      if (why === "offline") return this.#afterDropout(() => img.setAttribute("src", img.src));
       if (original && this.take.file.type === "input" && !this.take.route) { // It may be a HEIC photo named .jpg.
         original = false;
         img.src = convertedOf(this.take);
         return;
       }
-      const why = await absence(img.src);
       if (why) this.sayUnavailable(why);
       else this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
       this.told();
@@ -100,12 +109,20 @@ export class Medium {
 
   film(element = el("video")) {
     const sound = this.take.kind === "sound";
-    this.video = Object.assign(element, { preload: "auto", src: shown(this.take) });
+    this.video = Object.assign(element, { preload: "auto" });
+    const on = (type, listener, target = /** @type {EventTarget} */ (element)) => target.addEventListener(type, listener, { signal: this.#dropped.signal });
+    on("change", () => this.#chooseVersion(), proxyChanges);
+    on("pause", () => element.ended || this.#chooseVersion());
+    on("ended", () => setTimeout(() => this.video && this.#chooseVersion(true))); // after a loop has restarted
+    on("waiting", () => this.#stalled());
+    for (const type of ["canplay", "playing", "seeked"]) on(type, () => delete this.node.dataset.waiting);
+    on("seeking", () => this.isLoaded || (this.node.dataset.waiting ??= "Buffering…"));
+    this.#chooseVersion();
     this.video.setAttribute("playsinline", "");
     if (this.take.poster) this.video.poster = posterOf(this.take);
     element.addEventListener("loadeddata", () => element.removeAttribute("poster"), { once: true }); // it shows the middle frame
     const requireSize = () => this.video && element.readyState > 0 && !element.videoWidth && this.unplayed();
-    this.video.addEventListener("loadedmetadata", () => {
+    on("loadedmetadata", () => {
       if (!sound && !element.videoWidth && isWebKit) setTimeout(requireSize, sizeTimeout);
       else if (!sound) requireSize();
       this.learn({ seconds: element.duration });
@@ -115,13 +132,60 @@ export class Medium {
     this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");
   }
 
+  /** Whether the browser has the whole video. */
+  get isLoaded() {
+    const { buffered, duration, src } = this.video ?? {};
+    return Boolean(src?.startsWith("blob:")) || buffered?.length === 1 && buffered.end(0) - buffered.start(0) > duration - 0.2;
+  }
+
+  #stalled() {
+    if (this.isLoaded) return;
+    this.node.dataset.waiting ??= "Buffering…";
+    const { seeking, readyState, played } = this.video;
+    if (!seeking && readyState > 1 && played.length && played.end(0) - played.start(0) > 0.1) setLinkSpeed(0); // It was overestimated.
+  }
+
+  /** Loads the original or its preview. A faster link doesn't interrupt playback, and a slower one doesn't discard a download. */
+  #chooseVersion(atRest = this.video.paused) {
+    const old = this.#version, keep = { light: old?.light && !atRest, original: old && !old.light && this.isLoaded };
+    const next = this.fixed ? this.take : forLink(this.take, keep);
+    if (!old && next.pending === "checking") return;
+    this.node.toggleAttribute("data-preview", Boolean(next.light));
+    this.#version = next;
+    if (!old) this.video.src = shown(next);
+    else if (next.light !== old.light) this.#reload();
+  }
+
+  /** Loads the video again, at the same frame. */
+  #reload() {
+    const { video } = this, { playbackRate, paused } = video, time = video.currentTime - startOf(video);
+    video.src = shown({ ...this.#version, blobURL: undefined });
+    this.node.dataset.waiting = "Buffering…";
+    this.learn({});
+    Object.assign(video, { playbackRate, currentTime: Math.max(0, time + startOf(video)) });
+    if (!paused) video.play().catch(() => {});
+    else video.addEventListener("seeked", () => repaintLater(video), { once: true });
+  }
+
+  /** @param {() => void} reload */
+  #afterDropout(reload) {
+    this.node.dataset.waiting = "Waiting for the connection…";
+    retryLater(() => {
+      delete this.node.dataset.waiting;
+      if (!this.#dropped.signal.aborted) reload();
+    }, "offline");
+  }
+
   /** unplayed says why: a codec that no browser plays is not a damaged file. */
   async unplayed() {
-    if (this.video?.src.startsWith("blob:")) { // WebKitGTK can fail on a preloaded copy that plays from the server.
-      Object.assign(this.video, { src: shown({ ...this.take, blobURL: undefined }), currentTime: this.video.currentTime });
-      return;
-    }
-    const { codec } = await this.head, unavailable = await absence(shown(this.take));
+    if (!this.video) return;
+    const { src } = this.video;
+    if (src.startsWith("blob:")) return this.#reload(); // WebKitGTK can fail on a preloaded copy that plays from the server.
+    const unavailable = await absence(src);
+    if (this.video?.src !== src) return;
+    if (unavailable === "offline") return this.#afterDropout(() => this.#reload());
+    if (this.#version.light) return forgetPreview(this.take);
+    const { codec } = await this.head;
     this.drop();
     const noProxy = proxyStatus(this.take)?.error;
     if (unavailable) this.sayUnavailable(unavailable);
@@ -144,6 +208,8 @@ export class Medium {
   }
 
   drop() {
+    this.#dropped.abort();
+    delete this.node.dataset.waiting;
     proxyChanges.removeEventListener("change", this.onProxyChange);
     if (this.video) release(this.video);
     this.video = null;

@@ -28,7 +28,7 @@ export class Preloader {
   #limits;
 
   /**
-   * @param {() => void} onChange Called when a download has ended.
+   * @param {(url: string) => void} onChange Called when a download has ended.
    * @param {{total: number, clip: number, parallel: number}} [limits] Bytes in all, bytes of one clip, and simultaneous downloads.
    */
   constructor(onChange, limits = { total: 256e6, clip: 100e6, parallel: 2 }) {
@@ -125,7 +125,7 @@ export class Preloader {
     if (blob) Object.assign(entry, { state: "loaded", blob });
     else if (entry.state === "loading") entry.state = ++entry.attempts < maxAttempts ? "retry" : "failed";
     this.#fill();
-    this.#onChange();
+    this.#onChange(url);
   }
 }
 

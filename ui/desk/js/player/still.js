@@ -3,6 +3,7 @@
 // is in the window comes first, and what has left the page not at all: who scrolls fast does not wait for the way.
 import { el, icon } from "../parts/dom.js";
 import { codecOf, format, posterOf, shown, thumbnailOf, way } from "../parts/file.js";
+import { forLink } from "./light-preview.js";
 import { head } from "./head.js";
 import { absence, retryLater } from "./outage.js";
 
@@ -226,9 +227,10 @@ export function skim(host, take) {
   host.addEventListener("pointermove", (e) => {
     if (e.pointerType === "touch") return;
     if (!video) {
+      if (forLink(take).pending) return;
       video = el("video", { preload: "auto" });
       video.muted = true;
-      video.src = shown(take);
+      video.src = shown(forLink(take));
       needle = el("i.needle");
       host.append(video, needle);
     }

@@ -1,11 +1,13 @@
 // The server makes a proxy of uploaded video or audio that browsers can't play correctly, when a page first needs it.
 import { address } from "../parts/file.js";
-import { retryLater } from "./outage.js";
+import { absence, retryLater } from "./outage.js";
 import { about } from "../parts/words.js";
 
 /**
  * @typedef {object} Status
  * @property {"checking" | "" | "waiting" | "rendering" | "done" | "failed"} state It is "" if the original plays.
+ * @property {string} [id] Of a light preview.
+ * @property {number} [bit_rate] Of a light preview's original.
  * @property {number} [frames]
  * @property {number} [rendered]
  * @property {number} [seconds_left]
@@ -13,7 +15,7 @@ import { about } from "../parts/words.js";
  * @property {string} [error]
  */
 
-const pollInterval = 1000; // milliseconds, for all pending proxies together
+const pollInterval = 1000; // milliseconds, times the position among pending proxies
 
 /** @type {Map<string, Status>} By the address that gives it. */
 const known = new Map();
@@ -27,12 +29,24 @@ export const isPending = (status) => /checking|waiting|rendering/.test(status?.s
 /** @type {(take: any) => Status | undefined} Asks the server the first time. It is undefined unless take is uploaded video or audio. */
 export function proxyStatus(take) {
   if (!["film", "sound"].includes(take.kind) || take.file.type !== "input" || take.route) return undefined;
-  const url = address(take, { proxy: "status", v: take.v ?? "" });
+  return statusAt(address(take, { proxy: "status", v: take.v ?? "" }));
+}
+
+/** @type {(url: string) => Status} Asks the server the first time. */
+export function statusAt(url) {
   if (!known.has(url)) {
     known.set(url, { state: "checking" });
     poll(url);
   }
   return known.get(url);
+}
+
+/** @param {string} url Gave the status of a proxy that then failed to load. The original is used until it is ready again. */
+export function recheck(url) {
+  if (known.get(url)?.state !== "done") return;
+  known.set(url, { state: "" });
+  retryLater(() => poll(url));
+  proxyChanges.dispatchEvent(new Event("change"));
 }
 
 /** @type {(take: any) => any} Returns take, or a copy that plays its finished proxy. */
@@ -56,9 +70,10 @@ async function poll(url) {
     if (/^(checking|)$/.test(known.get(url).state)) {
       // Meanwhile the original is tried, which explains an outage.
       known.set(url, { state: "" });
-      retryLater(() => poll(url));
+      absence(url).then((why) => retryLater(() => poll(url), why));
     }
   }
   proxyChanges.dispatchEvent(new Event("change"));
-  if (isPending(known.get(url))) setTimeout(poll, pollInterval * [...known.values()].filter(isPending).length, url);
+  const position = [...known.keys()].filter((key) => isPending(known.get(key))).indexOf(url) + 1;
+  if (position) setTimeout(poll, pollInterval * position, url);
 }

@@ -1,6 +1,8 @@
 // Far from the server, a video needs several round trips to start. The newest take is the one most likely to be
 // opened, so its download begins before the click. The player then finds the data in the browser's media cache.
 import { shown, way } from "../parts/file.js";
+import { forLink } from "./light-preview.js";
+import { proxyChanges } from "./upload-proxy.js";
 
 const maxBytes = 10e6; // a whole class shares one link
 
@@ -21,6 +23,7 @@ export class VideoPrefetch {
   constructor(candidate, idle) {
     this.#candidate = candidate;
     this.#idle = idle;
+    proxyChanges.addEventListener("change", () => this.update());
   }
 
   /** Starts the download if the candidate has changed. */
@@ -30,14 +33,14 @@ export class VideoPrefetch {
     // Without a poster, the video may be unplayable, and its proxy may still be on its way.
     if (take?.kind !== "film" || !take.poster || way(take) !== "video" || take.size > maxBytes) return;
     const savesData = /** @type {{connection?: {saveData?: boolean}}} */ (navigator).connection?.saveData;
-    if (document.hidden || savesData || shown(take) === this.#url) return;
+    if (document.hidden || savesData || shown(take) === this.#url || forLink(take).pending) return;
     this.#stop();
     this.#url = shown(take);
     this.#video = Object.assign(document.createElement("video"), {
       preload: "auto",
       muted: true,
       onerror: () => this.#stop(),
-      src: this.#url,
+      src: shown(forLink(take)),
     });
   }
 

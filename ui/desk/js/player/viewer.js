@@ -1,6 +1,7 @@
 // The player's image and playback controls: scrubber, timecode, volume, loop, full screen and their keys.
 import { button, el, icon, store } from "../parts/dom.js";
 import { Film } from "./film.js";
+import { qualityControl } from "./light-preview.js";
 import { timecode } from "../parts/words.js";
 
 const idleAfter = 2500; // milliseconds without input, after which full screen hides the controls
@@ -101,6 +102,7 @@ export class Viewer {
       "div.viewer",
       { tabindex: -1, onfullscreenchange: () => this.#fullScreenChanged() },
       this.stage,
+      qualityControl(),
       this.transport,
       this.shortcuts,
     );

@@ -2,6 +2,7 @@ package cut
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -153,9 +154,11 @@ func (s *Service) Get(c *web.Call) {
 	}
 }
 
-// UploadClip returns the whole of one of the caller's uploads, at a rate that has room for its pictures.
-func (s *Service) UploadClip(c *web.Call, f files.File) (Clip, error) {
-	clip, err := s.library(c).clip(c, sourceID(&f))
+// WholeClip returns the whole of a file, at a rate that has room for its pictures.
+func (s *Service) WholeClip(ctx context.Context, f files.File) (Clip, error) {
+	id := sourceID(&f)
+	lib := library{sources: map[string]*source{id: {id: id, name: f.Place.Name, file: f}}, blobs: s.Blobs, describe: s.Media.Describe}
+	clip, err := lib.clip(ctx, id)
 	if rate := standardRate(clip.Description.PeakRate); clip.Description.Variable && rate.Float() > clip.Rate.Float() {
 		clip.recount(clip.saved, rate)
 	}

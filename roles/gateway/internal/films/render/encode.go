@@ -42,12 +42,13 @@ const (
 type format struct {
 	width, height int
 	bitRate       int64
+	audioBitRate  int
 }
 
 func formatOf(t *cut.Timeline) format {
 	scale := min(1, maxLongSide/float64(max(t.Width, t.Height)), maxShortSide/float64(min(t.Width, t.Height)))
 	even := func(side int) int { return max(2, int(math.Round(float64(side)*scale/2))*2) }
-	f := format{width: even(t.Width), height: even(t.Height)}
+	f := format{width: even(t.Width), height: even(t.Height), audioBitRate: audioBitRate}
 	f.bitRate = min(maxBitRate, max(minBitRate, int64(float64(f.width*f.height)*t.Rate.Float()*bitsPerPixel)))
 	return f
 }
@@ -140,7 +141,7 @@ func (e *encoder) mux(ctx context.Context) error {
 	}
 	return e.workspace.Run(ctx, nil, slices.Concat([]string{"-nostdin", "-r", e.rate(), "-f", "h264", "-i", videoName}, pcmInput(audioName), mix, []string{
 		"-metadata", "episode_id=" + e.id, "-c:v", "copy", "-video_track_timescale", strconv.FormatInt(e.Rate.Num*max(1, 24_000/e.Rate.Num), 10),
-		"-c:a", "aac", "-b:a", strconv.Itoa(audioBitRate), "-movflags", "+faststart+write_colr", "-f", "mp4", movieName,
+		"-c:a", "aac", "-b:a", strconv.Itoa(e.audioBitRate), "-movflags", "+faststart+write_colr", "-f", "mp4", movieName,
 	}), io.Discard)
 }
 

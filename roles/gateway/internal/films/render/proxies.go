@@ -48,17 +48,23 @@ type proxy struct {
 	file  *os.File // nil until it is done
 	peaks []byte   // of a waveform, which has no file
 	size  int64
+
+	sourceBitRate int64 // of a preview's original
 }
 
 // ServeProxy is GET /view for an upload. With proxy=status it answers with the progress, and an empty
 // state if browsers can play the original. Otherwise it serves the proxy. Both queue one that is missing.
 func (s *Service) ServeProxy(c *web.Call, f files.File) {
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+	if len(c.QueryArgs().Peek("proxy")) == 0 {
+		s.ServePreview(c, c.User, f, "private, no-cache")
+		return
+	}
 	if string(c.QueryArgs().Peek("proxy")) == waveformVariant {
 		s.serveWaveform(c, f)
 		return
 	}
-	now, p, err := s.proxyOf(c, f, "", s.planProxy)
+	now, p, err := s.proxyOf(c, c.User, f, "", s.planProxy)
 	switch {
 	case string(c.QueryArgs().Peek("proxy")) == "status" && !errors.Is(err, errNoProxy):
 		if err != nil {
@@ -71,24 +77,28 @@ func (s *Service) ServeProxy(c *web.Call, f files.File) {
 	case now.State != done:
 		c.Fail(errNoProxy)
 	default:
-		c.SetContentType("video/mp4")
-		c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, no-cache")
-		if start, end, ok := c.Part(p.job.id, p.size); ok {
-			c.SetBodyStream(io.NewSectionReader(p.file, start, end-start+1), int(end-start+1))
-		}
+		p.serve(c, "private, no-cache")
+	}
+}
+
+func (p *proxy) serve(c *web.Call, cacheControl string) {
+	c.SetContentType("video/mp4")
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, cacheControl)
+	if start, end, ok := c.Part(p.job.id, p.size); ok {
+		c.SetBodyStream(io.NewSectionReader(p.file, start, end-start+1), int(end-start+1))
 	}
 }
 
 // proxyOf returns the status of an upload's proxy and a copy of its entry, and queues it if it is needed.
-func (s *Service) proxyOf(c *web.Call, f files.File, variant string, plan func(*web.Call, files.File) (*proxy, error)) (status, proxy, error) {
-	key := proxyKey{c.User, f.Ref, variant}
+func (s *Service) proxyOf(ctx context.Context, user cluster.User, f files.File, variant string, plan func(context.Context, cluster.User, files.File) (*proxy, error)) (status, proxy, error) {
+	key := proxyKey{user, f.Ref, variant}
 	s.mu.Lock()
 	known := s.proxies[key] != nil
 	s.mu.Unlock()
 	var p *proxy
 	if !known {
 		var err error
-		if p, err = plan(c, f); cluster.CodeOf(err) == cluster.Unavailable || errors.Is(err, ffmpeg.ErrBusy) {
+		if p, err = plan(ctx, user, f); cluster.CodeOf(err) == cluster.Unavailable || errors.Is(err, ffmpeg.ErrBusy) {
 			return status{}, proxy{}, errNoProxy
 		} else if p == nil {
 			return status{}, proxy{}, err
@@ -97,7 +107,7 @@ func (s *Service) proxyOf(c *web.Call, f files.File, variant string, plan func(*
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.proxies[key] == nil {
-		if p == nil || len(s.queue.jobs[c.User])+len(s.streamed.jobs[c.User]) >= maxQueuedProxies {
+		if p == nil || len(s.queue.lane(p.job).jobs[user])+len(s.streamed.lane(p.job).jobs[user]) >= maxQueuedProxies {
 			return status{State: waiting}, proxy{}, nil
 		}
 		if err := s.admit(p.job); err != nil {
@@ -115,28 +125,38 @@ func (s *Service) proxyOf(c *web.Call, f files.File, variant string, plan func(*
 }
 
 // planProxy returns nil if an upload needs no proxy.
-func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
+func (s *Service) planProxy(ctx context.Context, user cluster.User, f files.File) (*proxy, error) {
 	if ffmpeg.Available() != nil {
 		return nil, nil // Browsers try the original, and say so if they can't play it.
 	}
-	if needed, err := s.cfg.Frames.NeedsProxy(c, c.User, f); err != nil || !needed {
+	if needed, err := s.cfg.Frames.NeedsProxy(ctx, user, f); err != nil || !needed {
 		return nil, err
 	}
-	if _, err := s.cfg.Runner.CheckInputs(c, []cluster.Ref{f.Ref}); err != nil { // A page retries this, but not a failed job.
+	return s.planCopy(ctx, user, f, false)
+}
+
+// planCopy plans the proxy or the light preview of a whole file.
+func (s *Service) planCopy(ctx context.Context, user cluster.User, f files.File, light bool) (*proxy, error) {
+	if _, err := s.cfg.Runner.CheckInputs(ctx, []cluster.Ref{f.Ref}); err != nil { // A page retries this, but not a failed job.
 		return nil, err
 	}
-	t, err := s.proxyTimeline(c, f)
+	t, err := s.proxyTimeline(ctx, f)
 	if err != nil {
 		return nil, err
 	}
 	if seconds(t) > maxProxyMinutes*60 {
 		return nil, cluster.Errorf(cluster.TooLarge, "Proxies are made for clips of up to %d minutes. Upload a shorter clip, an H.264 MP4 or an MP3.", maxProxyMinutes)
 	}
-	p := &proxy{job: s.newJob(c, c.User, t), place: f.Place}
+	p := &proxy{job: s.newJob(ctx, user, t), place: f.Place}
 	e := p.job.encoder
 	p.job.proxy, e.bitRate = true, min(e.bitRate, proxyBitRate)
+	if p.job.light = light; light {
+		p.job.queue = p.job.queue.previews
+		e.bitRate, e.audioBitRate = previewBitRate, previewAudioBitRate
+		e.turnCost /= 3 // A render may have to wait for one turn.
+	}
 	// A proxy needs disk space like an upload, but doesn't count towards its owner's storage limit.
-	own := s.cfg.Quotas.Of(c.User)
+	own := s.cfg.Quotas.Of(user)
 	if err := own.SpaceFor(quota.Upload{Bytes: e.maxBytes(), Copied: true, Document: true}); err != nil {
 		return nil, err
 	}
@@ -161,8 +181,8 @@ func (s *Service) planProxy(c *web.Call, f files.File) (*proxy, error) {
 }
 
 // proxyTimeline returns a cut of one whole upload. Audio plays under a tiny black picture.
-func (s *Service) proxyTimeline(c *web.Call, f files.File) (*cut.Timeline, error) {
-	d, err := s.cfg.Frames.Media.Describe(c, f)
+func (s *Service) proxyTimeline(ctx context.Context, f files.File) (*cut.Timeline, error) {
+	d, err := s.cfg.Frames.Media.Describe(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +194,7 @@ func (s *Service) proxyTimeline(c *web.Call, f files.File) (*cut.Timeline, error
 		}
 		return &cut.Timeline{Rate: rate, Width: 64, Height: 64, Clips: []cut.Clip{{Gap: true, Length: sound.Length}}, Soundtrack: &cut.Soundtrack{Clip: sound}}, nil
 	}
-	clip, err := s.cfg.Cuts.UploadClip(c, f)
+	clip, err := s.cfg.Cuts.WholeClip(ctx, f)
 	clip.Length = clip.Out
 	width, height := d.DisplaySize()
 	scale := min(1, proxyLongSide/float64(max(width, height)), proxyShortSide/float64(min(width, height)))
@@ -186,11 +206,11 @@ func (s *Service) sourceExists(key proxyKey, place files.Place) bool {
 	return ok && f.Ref == key.content
 }
 
-// evictProxies drops the least recently used proxies that are over the limits. It requires the lock.
+// evictProxies drops the least recently used proxies that are over the limits, which previews have separately. It requires the lock.
 func (s *Service) evictProxies(keep *proxy) {
 	var keys []proxyKey
 	for key, p := range s.proxies {
-		if p.size > 0 && p != keep {
+		if p.size > 0 && p != keep && p.job.light == keep.job.light {
 			keys = append(keys, key)
 		}
 	}

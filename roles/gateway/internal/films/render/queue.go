@@ -29,10 +29,22 @@ type queue struct {
 	jobs  map[cluster.User][]*job
 	speed float64
 	wake  chan struct{} // signalled by add
+	// previews only has a turn while this queue is empty.
+	previews *queue
 }
 
 func newQueue() *queue {
-	return &queue{jobs: map[cluster.User][]*job{}, speed: initialSpeed, wake: make(chan struct{}, 1)}
+	q := &queue{jobs: map[cluster.User][]*job{}, speed: initialSpeed, wake: make(chan struct{}, 1)}
+	q.previews = &queue{jobs: map[cluster.User][]*job{}, speed: initialSpeed, wake: q.wake}
+	return q
+}
+
+// lane returns q, or its queue of previews if j is one.
+func (q *queue) lane(j *job) *queue {
+	if j.light {
+		return q.previews
+	}
+	return q
 }
 
 func signal(c chan<- struct{}) {

@@ -1,5 +1,5 @@
 // Package render turns a participant's cut into one MP4 file, which becomes a take, and makes proxies
-// of uploads that browsers can't play. It uses the server's CPU, on which participants take turns.
+// of uploads that browsers can't play, and light previews. It uses the server's CPU, on which participants take turns.
 // A render is a replicated request, which one gateway at a time holds a lease on. Proxies are only a local cache.
 package render
 
@@ -48,7 +48,7 @@ var (
 type Cuts interface {
 	Timeline(*web.Call) (cut.Timeline, error)
 	FromSnapshot(ctx context.Context, u cluster.User, film string, raw []byte) (cut.Timeline, error)
-	UploadClip(*web.Call, files.File) (cut.Clip, error)
+	WholeClip(context.Context, files.File) (cut.Clip, error)
 	RecordRender(context.Context, cluster.User, cluster.Ref, *cut.Timeline) error
 }
 

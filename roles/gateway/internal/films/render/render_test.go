@@ -82,7 +82,7 @@ func (f *fixture) FromSnapshot(context.Context, cluster.User, string, []byte) (c
 	return f.timeline, nil
 }
 
-func (f *fixture) UploadClip(c *web.Call, file files.File) (cut.Clip, error) {
+func (f *fixture) WholeClip(c context.Context, file files.File) (cut.Clip, error) {
 	d, err := f.service.cfg.Frames.Media.Describe(c, file)
 	return cut.Clip{File: file, Description: d, Rate: d.Rate, Out: d.Frames}, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
@@ -26,7 +27,7 @@ type waveformStatus struct {
 
 // serveWaveform answers with an audio file's waveform, or queues it. The state is empty if there can be none.
 func (s *Service) serveWaveform(c *web.Call, f files.File) {
-	now, p, err := s.proxyOf(c, f, waveformVariant, s.planWaveform)
+	now, p, err := s.proxyOf(c, c.User, f, waveformVariant, s.planWaveform)
 	if errors.Is(err, errNoProxy) {
 		c.Fail(err)
 		return
@@ -38,15 +39,15 @@ func (s *Service) serveWaveform(c *web.Call, f files.File) {
 }
 
 // planWaveform returns nil unless the file is audio. It measures the samples that a render would use.
-func (s *Service) planWaveform(c *web.Call, f files.File) (*proxy, error) {
-	d, err := s.cfg.Frames.Media.Describe(c, f)
+func (s *Service) planWaveform(ctx context.Context, user cluster.User, f files.File) (*proxy, error) {
+	d, err := s.cfg.Frames.Media.Describe(ctx, f)
 	if err != nil || d.Kind != mediafile.KindAudio || d.Audio.Seconds <= 0 || ffmpeg.Available() != nil {
 		return nil, err
 	}
 	rate := mediafile.Fraction{Num: peaksPerSecond, Den: 1}
 	length := min(d.Audio.Seconds, maxProxyMinutes*60)
 	sound := cut.Clip{File: f, Description: d, Rate: rate, Length: int64(math.Ceil(length * peaksPerSecond))}
-	p := &proxy{job: s.newJob(c, c.User, &cut.Timeline{Rate: rate, Clips: []cut.Clip{sound}}), place: f.Place}
+	p := &proxy{job: s.newJob(ctx, user, &cut.Timeline{Rate: rate, Clips: []cut.Clip{sound}}), place: f.Place}
 	e := p.job.encoder
 	p.job.proxy = true
 	p.job.steps = []step{{cost: startCost + audioCost*length, frames: sound.Length, run: func(ctx context.Context) error {

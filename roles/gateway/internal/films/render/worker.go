@@ -22,6 +22,7 @@ type job struct {
 	account int64
 	inputs  []cluster.Ref
 	proxy   bool
+	light   bool        // the proxy is a light preview
 	wanted  func() bool // nil if it always is
 	encoder *encoder
 	film    string
@@ -38,9 +39,9 @@ type job struct {
 // queueFor keeps jobs that may wait for the bucket apart from the others.
 func (s *Service) queueFor(ctx context.Context, j *job) *queue {
 	if s.cfg.Runner.FirstStreamed(ctx, j.inputs) >= 0 {
-		return s.streamed
+		return s.streamed.lane(j)
 	}
-	return s.queue
+	return s.queue.lane(j)
 }
 
 // admit refuses a job that couldn't finish if it were queued now. It requires the lock.
@@ -59,7 +60,7 @@ func (s *Service) admit(j *job) error {
 // statusOf requires the lock.
 func (s *Service) statusOf(j *job) status {
 	out := j.status
-	if j.queued() {
+	if j.queued() && !j.light {
 		out.Others = len(j.queue.users) - 1
 		if j.queue == s.streamed {
 			out.Reason = "Some files are being read from the backup bucket, so the time left is unknown."
@@ -114,6 +115,7 @@ func (s *Service) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { s.work(ctx, s.queue) })
 	running.Go(func() { s.work(ctx, s.streamed) })
+	running.Go(func() { s.previewNewTakes(ctx) })
 	for poll, sweep := time.Tick(time.Second), time.Tick(sweepInterval); ctx.Err() == nil; {
 		for _, person := range s.peopleWithRenders() {
 			if lock := s.lockOf(person.Name); lock.TryLock() {
@@ -146,18 +148,23 @@ func (s *Service) Run(ctx context.Context) {
 	s.cleaning.Wait()
 }
 
-// queuedJobs requires the lock.
+// queuedJobs leaves out previews. It requires the lock.
 func (s *Service) queuedJobs() []*job { return append(s.queue.all(), s.streamed.all()...) }
 
 func (s *Service) work(ctx context.Context, q *queue) {
 	for ctx.Err() == nil {
-		if !s.runStep(ctx, q) {
+		if !s.takeTurn(ctx, q) {
 			select {
 			case <-ctx.Done():
 			case <-q.wake:
 			}
 		}
 	}
+}
+
+// takeTurn runs one step, which is a preview's only if nothing else is waiting.
+func (s *Service) takeTurn(ctx context.Context, q *queue) bool {
+	return s.runStep(ctx, q) || s.runStep(ctx, q.previews)
 }
 
 // runStep gives the next participant their turn, and reports whether there was one.
@@ -244,6 +251,11 @@ func (s *Service) explain(j *job, err error) string {
 	return "The render failed. Try again, or use Export for editing."
 }
 
+func (s *Service) people() (all []people.Person) {
+	s.cfg.Tables.People(func(t *people.Table) { all = t.People() })
+	return all
+}
+
 // peopleWithRenders returns those who have a saved request, or a render on this gateway.
 func (s *Service) peopleWithRenders() (found []people.Person) {
 	local := map[cluster.User]bool{}
@@ -252,7 +264,7 @@ func (s *Service) peopleWithRenders() (found []people.Person) {
 		local[key.user] = true
 	}
 	s.mu.Unlock()
-	s.cfg.Tables.People(func(t *people.Table) { found = t.People() })
+	found = s.people()
 	s.cfg.Tables.Files(func(t *files.Table) {
 		found = slices.DeleteFunc(found, func(p people.Person) bool {
 			_, saved := t.Doc(p.Name, requestsPath)
