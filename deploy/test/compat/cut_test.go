@@ -17,14 +17,19 @@ import (
 // TestSavedCutRendersTheSameFrames renders a cut of mixed rates and shapes before and after an upgrade.
 func TestSavedCutRendersTheSameFrames(t *testing.T) {
 	t.Parallel()
-	r := releases[3] // the first with cuts
-	w := newWorkshop(t, r, need(t, r.binary))
+	// The first release with cuts ends the last shot one frame early.
+	first, newest := releases[3], releases[len(releases)-1]
+	t.Run(first.name, func(t *testing.T) { compareRenders(newWorkshop(t, first, need(t, first.binary)), true) })
+	t.Run(newest.name, func(t *testing.T) { compareRenders(newWorkshop(t, newest, need(t, newest.binary)), false) })
+}
+
+func compareRenders(w *workshop, endsEarly bool) {
+	t := w.t
 	w.start("state", "")
 	w.addUser("kim")
 	clips := w.trimmedUploads(
 		mediatest.Clip{Rate: "16"}, mediatest.Clip{Rate: "24000/1001", BT709: true, AudioSeconds: 1}, mediatest.Clip{Rate: "30", Width: 160, Height: 160},
 	)
-	// The release ends this shot one frame early.
 	short := maps.Clone(object(clips[slices.IndexFunc(clips, func(clip any) bool { return text(clip, "rate.den") == "1001" })]))
 	short["out"] = 18
 	clips = append(clips, short)
@@ -40,7 +45,11 @@ func TestSavedCutRendersTheSameFrames(t *testing.T) {
 	}
 	const shortLength = 16
 	lastShot := len(before) - shortLength
-	if !slices.Equal(after[:lastShot+1], before[:lastShot+1]) || before[len(before)-1] != 116 || after[len(after)-1] != 117 {
+	same := slices.Equal(after, before)
+	if endsEarly {
+		same = slices.Equal(after[:lastShot+1], before[:lastShot+1]) && before[len(before)-1] == 116 && after[len(after)-1] == 117
+	}
+	if !same {
 		t.Errorf("the release rendered the frames\n%v, and this build\n%v", before, after)
 	}
 }
