@@ -120,7 +120,7 @@ build() (
 	fi
 	version=$(source_version)
 	for target in linux-amd64 linux-arm64 darwin-arm64; do
-		say "Building ComfyuME $version for $target. The first build takes several minutes..."
+		say "Building ComfyuME $version for $target. The first build takes up to 30 minutes..."
 		GOOS=${target%-*} GOARCH=${target#*-} "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \
 			-ldflags "-s -w -X main.version=$version" -o "$work/comfyume-agent-$target" ./agent/comfyume-agent ||
 			fail "the build failed. Check the free memory and disk space, then run this command again to resume."

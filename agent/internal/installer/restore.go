@@ -199,7 +199,7 @@ func (r *restore) resolveOffline(ctx context.Context) (err error) {
 	if names == "" {
 		return nil
 	}
-	r.say("\n%s may have newer data than the backup, but can't be reached. If you continue, that work will be missing until you salvage it.", names)
+	r.say("\n%s may have newer data than the backup, but can't be reached. If you continue, that work will be missing until you use Recover missing work.", names)
 	skip := r.SkipOffline
 	if !skip && r.Ask == nil {
 		return refuse("The restore is waiting for %s. Start it and run this command again, or add --skip-offline to continue without it.", names)
