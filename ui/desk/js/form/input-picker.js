@@ -32,7 +32,7 @@ const fieldKinds = {
     accept: "image/*,.heic,.heif,.hif,.jfif,video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts",
   },
   video: { noun: "a video", convertTo: "H.264 MP4", icon: "film", accept: "video/*,.mkv,.avi,.mxf,.mts,.m2ts,.ts" },
-  audio: { noun: "an audio file", convertTo: "WAV or MP3", icon: "sound", accept: "audio/*" },
+  audio: { noun: "an audio file", convertTo: "WAV or MP3", icon: "sound", accept: "audio/*,.mp4,.mov,.webm" },
 };
 const pageSize = 24;
 const unloadable = /\.(exr|hdr|dpx|svg|psd)$/i; // by ComfyUI's Load Image node

@@ -17,8 +17,6 @@ const (
 	edgeFade = sampleRate / 200 // samples; too short to hear as a fade
 	// maxDrift is how far continuous audio may get from its pictures, in seconds. A clip at another rate is rounded to whole frames.
 	maxDrift = 0.045
-	// maxEarlyEnd is how long before its picture a clip's audio may end and still be faded, in samples.
-	maxEarlyEnd = sampleRate / 4
 )
 
 // continuousSounds returns the audio that ends with each clip. It is nil if the next clip continues the same
@@ -46,12 +44,6 @@ func (e *encoder) continues(earlier, next *cut.Clip) bool {
 func edgeFades(clip *cut.Clip, samples int64) (filters []string) {
 	if clip.Start > 0 || clip.In > 0 {
 		filters = append(filters, fmt.Sprintf("afade=t=in:ss=0:ns=%d", edgeFade))
-	}
-	// Generated audio is often slightly shorter than its video.
-	d := &clip.Description
-	available := int64((d.Audio.Seconds - float64(clip.In)/clip.Rate.Float()) * sampleRate)
-	if d.AudioTracks == 1 && available > max(0, samples-maxEarlyEnd) {
-		samples = min(samples, available)
 	}
 	return append(filters, fmt.Sprintf("afade=t=out:ss=%d:ns=%d", max(0, samples-edgeFade), edgeFade))
 }

@@ -94,6 +94,7 @@ func TestJoinsDoNotClickAndContinuedClipsDoNotDip(t *testing.T) {
 		"trimmed":                   {content: plain, ins: []int64{1, 8, 15, 30}},
 		"muted":                     {content: plain, ins: []int64{1, 13, 25}, muteSecond: true},
 		"audio ends early":          {content: drone("24", "1.96"), ins: []int64{36, 0}},
+		"audio starts late":         {content: drone("24", "1.8,asetpts=PTS+0.2/TB"), ins: []int64{24, 36}, continuous: true},
 		"continued":                 {content: plain, ins: []int64{1, 13, 25}, continuous: true},
 		"continued at another rate": {content: drone("25", "2"), ins: []int64{1, 13, 25}, continuous: true},
 	} {
