@@ -61,13 +61,8 @@ func TestLightPreviewFollowsTheLink(t *testing.T) {
 		_, view := addClipToCut(t, ann, name, mediatest.Clip{Frames: 48, First: 100 * i, BT709: true}.WithBitRate(6e6).Bytes(t), true)
 		awaitLightPreview(t, ann, view)
 	}
-	link := slowlink.New(slowlink.Config{Down: 3e6, Up: 3e6})
-	t.Cleanup(link.Close)
-	host, err := link.Listen(strings.TrimPrefix(a.URL, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := browser.Open(t, browser.Options{URL: "http://" + host + "/user001/workshop/cut", User: ann.User, Password: ann.Pass, FrontendLabel: "cut"})
+	link := newWiFi(t, a, slowlink.Config{Down: 3e6, Up: 3e6})
+	p := browser.Open(t, browser.Options{URL: link.URL + "/user001/workshop/cut", User: ann.User, Password: ann.Pass, FrontendLabel: "cut"})
 	p.Screen(1440, 900, false)
 	// shows waits for a version, and for the mark to agree with it.
 	shows := func(medium string, preview bool) {
@@ -86,7 +81,7 @@ func TestLightPreviewFollowsTheLink(t *testing.T) {
 	p.ClickOn(".transport .play", 1)
 	awaitCutFrame(t, p, 95, 147)
 
-	p = browser.Open(t, browser.Options{URL: "http://" + host + "/user001/workshop/film", User: ann.User, Password: ann.Pass, FrontendLabel: "film"})
+	p = browser.Open(t, browser.Options{URL: link.URL + "/user001/workshop/film", User: ann.User, Password: ann.Pass, FrontendLabel: "film"})
 	p.Screen(1440, 900, false)
 	clickInView(p, ".tile .picture")
 	shows(".player .stage", true)
@@ -95,10 +90,10 @@ func TestLightPreviewFollowsTheLink(t *testing.T) {
 	const frame = `String(Math.floor(24 * document.querySelector(".player .stage video").currentTime))`
 	becomes(t, p, frame, "9")
 	look(t, p, "player-preview")
-	link.Cut(true)
+	link.disconnect(p)
 	p.Click("^Show original$")
 	wait(p, `[data-waiting^="Waiting for the connection"]`)
-	link.Cut(false)
+	link.connect()
 	shows(".player .stage", false)
 	becomes(t, p, frame, "9")
 

@@ -101,6 +101,7 @@ func measureFilmActions(b *testing.B, l *laptop) {
 	l.StartLoading(l.origin + "/" + l.user + "/workshop/film")
 	l.When(`document.querySelectorAll(".tile .picture[title^=Take]").length === 2`)
 	l.site.client(adminUser).JSON(b, "POST", "/api/do", map[string]string{"verb": "pause"}, nil) // The tile must stay.
+	defer l.site.client(adminUser).JSON(b, "POST", "/api/do", map[string]string{"verb": "resume"}, nil)
 	measure := func(name, selector, ready string) {
 		waitForBar(l.Page)
 		time.Sleep(pause)

@@ -47,7 +47,11 @@ const loading = placeholder("Loading…");
 async function load(name) {
   if (views[name]) return;
   views[name] = loading;
-  views[name] = await import(`./views/${name}.js`).catch(() => placeholder("Couldn't load this page. Check your connection, then reload."));
+  views[name] = await import(`./views/${name}.js`).catch(() => {
+    const failed = placeholder("Couldn't load this page. Check your connection, then reload.");
+    // A browser never retries a failed import.
+    return name === page() ? failed : { ...failed, mount: () => (quietFor() ? failed.mount() : location.reload()) };
+  });
   if (name === page()) soon();
 }
 

@@ -179,9 +179,9 @@ export class Medium {
   /** unplayed says why: a codec that no browser plays is not a damaged file. */
   async unplayed() {
     if (!this.video) return;
-    const { src } = this.video;
+    const { src, error } = this.video;
     if (src.startsWith("blob:")) return this.#reload(); // WebKitGTK can fail on a preloaded copy that plays from the server.
-    const unavailable = await absence(src);
+    const unavailable = await absence(src) ?? (error?.code === MediaError.MEDIA_ERR_NETWORK ? "offline" : undefined);
     if (this.video?.src !== src) return;
     if (unavailable === "offline") return this.#afterDropout(() => this.#reload());
     if (this.#version.light) return forgetPreview(this.take);

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
@@ -62,6 +63,9 @@ func (s *Service) planPreview(ctx context.Context, owner cluster.User, f files.F
 	if err != nil || d.Kind != mediafile.KindVideo || d.Frames == 0 || d.Seconds > MaxMinutes*60 || float64(8*f.Size) <= heavyBitRate*d.Seconds {
 		return nil, err
 	}
+	if !s.hasSpareDisk(owner) {
+		return nil, nil
+	}
 	p, err := s.planCopy(ctx, owner, f, true)
 	if err == nil {
 		p.sourceBitRate = int64(float64(8*f.Size) / d.Seconds)
@@ -69,32 +73,67 @@ func (s *Service) planPreview(ctx context.Context, owner cluster.User, f files.F
 	return p, err
 }
 
-// previewNewTakes queues the previews of results as they arrive, until ctx ends.
-func (s *Service) previewNewTakes(ctx context.Context) {
-	for since, tick := s.cfg.Now().UnixMilli(), time.Tick(newTakeInterval); ; {
+// hasSpareDisk asks for more than a small upload, which may use the space that is kept for results.
+func (s *Service) hasSpareDisk(owner cluster.User) bool {
+	return s.cfg.Quotas.Of(owner).SpaceFor(quota.Upload{Bytes: quota.SmallUpload + 1, Document: true}) == nil
+}
+
+// maintainPreviews follows new results and the free disk space, until ctx ends.
+func (s *Service) maintainPreviews(ctx context.Context) {
+	for since, tick, sweep := s.cfg.Now().UnixMilli(), time.Tick(newTakeInterval), time.Tick(sweepInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
+		case <-sweep:
+			s.releasePreviews()
 		case <-tick:
-			since = s.previewTakesAfter(ctx, since)
+			since = s.previewTakesAfter(ctx, max(since, s.cfg.Now().Add(-sweepInterval).UnixMilli()))
 		}
 	}
 }
 
-// previewTakesAfter returns the time of the newest video that it found.
+func (s *Service) previewsByOwner() map[cluster.User][]proxyKey {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := map[cluster.User][]proxyKey{}
+	for key := range s.proxies {
+		if key.variant == previewVariant {
+			keys[key.user] = append(keys[key.user], key)
+		}
+	}
+	return keys
+}
+
+// releasePreviews gives their space back once the disk guard would refuse another.
+func (s *Service) releasePreviews() {
+	for owner, keys := range s.previewsByOwner() {
+		if s.hasSpareDisk(owner) {
+			continue
+		}
+		s.mu.Lock()
+		for _, key := range keys {
+			if s.proxies[key] != nil {
+				s.dropProxy(key)
+			}
+		}
+		s.mu.Unlock()
+	}
+}
+
+// previewTakesAfter queues previews for those who have needed one from this gateway. It returns the newest video's time.
 func (s *Service) previewTakesAfter(ctx context.Context, since int64) (newest int64) {
 	newest = since
-	for _, person := range s.people() {
+	for owner := range s.previewsByOwner() {
 		var found []files.File
 		s.cfg.Tables.Files(func(t *files.Table) {
-			t.Results(person.Name, func(f *files.File) {
+			t.Results(owner, func(f *files.File) {
 				if f.Created > since && takes.KindOf(f.Place.Name) == "film" {
 					found, newest = append(found, *f), max(newest, f.Created)
 				}
 			})
 		})
 		for _, f := range found {
-			_, _, _ = s.proxyOf(ctx, person.Name, f, previewVariant, s.planPreview) // A page asks again when it needs one.
+			_, _, _ = s.proxyOf(ctx, owner, f, previewVariant, s.planPreview) // A page asks again when it needs one.
 		}
 	}
 	return newest

@@ -74,10 +74,14 @@ func TestPreviewsWaitForRendersAndFollowNewTakes(t *testing.T) {
 	f, content := newFixture(t, mediafile.Fraction{Num: 24, Den: 1}), heavy.Bytes(t)
 	f.Commit(&files.PutInput{User: "ann", Place: files.PlaceOf(files.Output, "a.mp4"), Ref: f.Store(content), Size: int64(len(content))})
 	take := f.results()[0]
-	if f.service.previewTakesAfter(t.Context(), take.Created); len(f.service.proxies) > 0 {
+	if f.service.previewTakesAfter(t.Context(), 0); len(f.service.proxies) > 0 {
+		t.Error("a gateway that nobody uses made a preview")
+	}
+	f.previewStatus(f.uploadFor("ann", "first.mp4", append(slices.Clone(content), 0, 0, 0, 8, 'f', 'r', 'e', 'e')))
+	if f.service.previewTakesAfter(t.Context(), take.Created); len(f.service.proxies) > 1 {
 		t.Error("a stored take got a preview before it was needed")
 	}
-	if newest := f.service.previewTakesAfter(t.Context(), take.Created-1); len(f.service.proxies) != 1 || newest != take.Created {
+	if newest := f.service.previewTakesAfter(t.Context(), take.Created-1); len(f.service.proxies) != 2 || newest != take.Created {
 		t.Error("a new take got no preview")
 	}
 	f.add("b.mp4", content, 0, 24)
@@ -93,7 +97,9 @@ func TestPreviewsWaitForRendersAndFollowNewTakes(t *testing.T) {
 func TestPreviewsNeedSpaceAndFFmpegAndWaitApartForTheBucket(t *testing.T) {
 	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
 	file := f.uploadFor("ann", "a.mp4", heavy.Bytes(t))
+	f.previewStatus(file)
 	f.service.cfg.Quotas = quota.New(quota.Config{Now: time.Now, Admit: func(cluster.User, quota.Upload) error { return syscall.ENOSPC }})
+	f.service.releasePreviews()
 	if got := f.previewStatus(file); got.State != "" {
 		t.Errorf("on a full disk: %+v", got)
 	}

@@ -115,7 +115,7 @@ func (s *Service) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { s.work(ctx, s.queue) })
 	running.Go(func() { s.work(ctx, s.streamed) })
-	running.Go(func() { s.previewNewTakes(ctx) })
+	running.Go(func() { s.maintainPreviews(ctx) })
 	for poll, sweep := time.Tick(time.Second), time.Tick(sweepInterval); ctx.Err() == nil; {
 		for _, person := range s.peopleWithRenders() {
 			if lock := s.lockOf(person.Name); lock.TryLock() {
@@ -251,11 +251,6 @@ func (s *Service) explain(j *job, err error) string {
 	return "The render failed. Try again, or use Export for editing."
 }
 
-func (s *Service) people() (all []people.Person) {
-	s.cfg.Tables.People(func(t *people.Table) { all = t.People() })
-	return all
-}
-
 // peopleWithRenders returns those who have a saved request, or a render on this gateway.
 func (s *Service) peopleWithRenders() (found []people.Person) {
 	local := map[cluster.User]bool{}
@@ -264,7 +259,7 @@ func (s *Service) peopleWithRenders() (found []people.Person) {
 		local[key.user] = true
 	}
 	s.mu.Unlock()
-	found = s.people()
+	s.cfg.Tables.People(func(t *people.Table) { found = t.People() })
 	s.cfg.Tables.Files(func(t *files.Table) {
 		found = slices.DeleteFunc(found, func(p people.Person) bool {
 			_, saved := t.Doc(p.Name, requestsPath)
