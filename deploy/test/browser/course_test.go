@@ -63,7 +63,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	desk.WaitText("AI Filmmaking, Summer 2027")
 	show(desk, "5-signin")
 	desk = browser.Open(t, browser.Options{URL: a.URL + "/user001/", User: "user001", Password: ann.Pass, FrontendLabel: usual, ReducedMotion: true})
-	desk.WaitText("AI Filmmaking, Summer 2027 has ended.")
+	desk.WaitText("Course ended. Download your work by ")
 	waitForTiles(desk, 1)
 	show(desk, "6-film")
 	if text := desk.Text(`document.body.innerText`); strings.Contains(text, "Raise hand") || !strings.Contains(text, "Download all my work") {

@@ -204,7 +204,7 @@ func TestInboxInComfyUICoversNothingOfAnApp(t *testing.T) {
 			}
 			check("collapsed")
 			p.Click("^Inbox")
-			inboxShows(t, p, "user002 commented on Opening wide, take 1: Hold <b>this</b> longer")
+			inboxShows(t, p, "user002: Hold <b>this</b> longer (on Opening wide, take 1)")
 			check("open")
 
 			style := func(selector, property string) string {

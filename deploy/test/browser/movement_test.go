@@ -146,6 +146,26 @@ func TestNothingMovesOnFilm(t *testing.T) {
 	}
 }
 
+func TestOneTakeOrItsWholeBatchIsCancelled(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyFilm(t)
+	instruct(t, a, "queue", "pause")
+	chooseTemplate(p, "sketch_text_to_image")
+	typePrompt(p, "Fog")
+	setInBar(p, "count", "4")
+	queueFromBar(p)
+	const waiting = `document.querySelectorAll("[data-job=waiting]").length`
+	becomes(t, p, waiting, "4")
+	p.ClickOn(`[aria-label^="Cancel 1 take"]`, 1)
+	becomes(t, p, waiting, "3")
+	p.ClickOn("[data-job] .note", 1)
+	p.Click("^Cancel all 3$")
+	p.WaitText("Make the first take")
+	if left := listed(t, ann); len(left) > 0 {
+		t.Errorf("these jobs are still queued: %v", left)
+	}
+}
+
 func TestNothingMovesWhileFilmLoads(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
@@ -181,6 +201,6 @@ func TestJobsAndHandsMoveNothingOnTheDashboard(t *testing.T) {
 				queue(t, a, user, colour)
 			}
 			becomes(t, p, `document.querySelector("#nav .count").textContent`, fmt.Sprint(6*(i+1)))
-		}, ".table tbody", ".needs-short")
+		}, ".table tbody", ".wall", ".needs-short")
 	}
 }

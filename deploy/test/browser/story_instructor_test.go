@@ -193,7 +193,7 @@ func (s *courseSetup) endCourse(t *testing.T, board *browser.Page) {
 	confirm(t, board)
 	board.WaitText("Download only")
 	board.WaitText("Nothing scheduled.")
-	film.WaitText("AI Filmmaking has ended.")
+	film.WaitText("Course ended.")
 	film.WaitText("Download all my work")
 	s.screenshot(film, "course-ended")
 

@@ -52,7 +52,7 @@ func (f *filmStory) renderAndLeave(t *testing.T, p *browser.Page, renders int) f
 	goTo(p, "film")
 	take := f.newTakes(t, 1)[0]
 	p.When(`((row) => row && (row.scrollIntoView(), true))(document.querySelector(".renders .shot"))`)
-	p.When(fmt.Sprintf(`((row) => row?.textContent.includes("Latest render") && row.querySelectorAll(".tile").length === %d)(document.querySelector(".renders .shot"))`, renders))
+	p.When(fmt.Sprintf(`((row) => row?.textContent.includes("Latest: Render") && row.querySelectorAll(".tile").length === %d)(document.querySelector(".renders .shot"))`, renders))
 	return take
 }
 

@@ -1,6 +1,6 @@
 // The film's title and format, the strip of its shots, and search.
 import { act, button, el, icon, keep, menu, parts, shot as workflowAddress } from "../parts/dom.js";
-import { exportForEditing } from "../parts/exports.js";
+import { downloadTakes, exportForEditing } from "../parts/exports.js";
 import { editFormat } from "../parts/film-format.js";
 import { FilmTitle } from "../parts/film-list.js";
 import { ratioIn } from "../form/format-presets.js";
@@ -18,13 +18,6 @@ import { acceptDrops, draggable } from "./shot-actions.js";
 import { editFilm, load, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
-
-/** @param {string} href */
-function download(href) {
-  const link = document.body.appendChild(el("a", { href, download: true, hidden: true })); // startExport handles its click
-  link.click();
-  link.remove();
-}
 
 async function openLastSaved() {
   const { shot } = await get("desk");
@@ -111,7 +104,7 @@ export class FilmHead {
         icon: "save",
         words: "Download all",
         hint: "Your takes, workflows and a contact sheet",
-        run: () => download(allTakesZIP()),
+        run: () => downloadTakes(allTakesZIP()),
       },
       hasTakes && { icon: "cut", words: "Export for editing", run: exportForEditing },
       !document.body.hasAttribute("data-download-only") && {

@@ -141,31 +141,44 @@ const running = (job, title) =>
     job.prompt_id,
   );
 
-/** @type {(heading: string, summary: any, ...details: string[]) => HTMLElement} It has a take's size, so the details open in a dialog. */
-function note(heading, summary, ...details) {
-  const body = details.filter(Boolean).map((text) => el("p.job-detail", text)),
-    onclick = () => dialog({ title: heading, body, yes: undefined });
+/**
+ * A note has a take's size, so its details open in a dialog, with the actions for its whole batch.
+ * @type {(heading: string, summary: any, details: string[], actions?: [string, () => unknown][]) => HTMLElement}
+ */
+function note(heading, summary, details, actions = []) {
+  const onclick = () => {
+    const body = details.filter(Boolean).map((text) => el("p.job-detail", text)),
+      also = actions.map(([words, press]) => button(words, { acts: true, press })),
+      box = dialog({ title: heading, body, also, yes: undefined });
+    for (const action of also) action.addEventListener("click", () => box.close());
+  };
   return el("button.picture.note", { type: "button", title: details[0], onclick }, el("b", heading), el("span", summary));
 }
 
 /**
  * A job with a reason but no start time needs more than its turn, such as a missing model, and others may pass it.
- * @type {(job: any, title: string) => HTMLElement}
+ * @type {(job: any, batch: any[], title: string) => HTMLElement}
  */
-function waiting(job, title) {
+function waiting(job, batch, title) {
   const { at, position, reason } = job,
     take = job.final_of ? "full render" : "take";
   const line = !position || (reason && !at) ? "Waiting" : position === 1 ? "You're next" : `${upper(place(position))} in line`;
   const why = reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…",
-    advice = "Start times are estimates. Your jobs keep running if you close your laptop.";
+    advice = "Start times are estimates. Your jobs keep running if you close your laptop.",
+    withdraw = (/** @type {any[]} */ jobs) => act(cancel(jobs, `Cancelled ${count(jobs.length, take)} of ${title}.`));
   return el(
     "div.tile",
     { "data-job": "waiting" },
-    note(line, at ? `Starts at about ${at}` : why, why, advice),
+    note(
+      line,
+      at ? `Starts at about ${at}` : why,
+      [why, advice],
+      batch.length > 1 ? [[`Cancel all ${batch.length}`, () => withdraw(batch)]] : [],
+    ),
     el(
       "p",
       el("b.cut", `Queued ${take}`),
-      closeButton(`Cancel 1 ${take} of ${title}`, () => act(cancel([job], `Cancelled 1 ${take} of ${title}.`))),
+      closeButton(`Cancel 1 ${take} of ${title}`, () => withdraw([job])),
     ),
   );
 }
@@ -187,21 +200,30 @@ const send = (path, body, done) =>
 export const dismissFailures = (ids) =>
   saveEdit("failures/dismiss", { ids }, (view) => (view.failures = view.failures.filter((job) => !ids.includes(job.prompt_id))));
 
-/** @type {(job: any, failures: any[], title: string, edit: (failures: any[]) => void) => HTMLElement} Edit and Dismiss apply to all these failures. */
+/** @type {(job: any, failures: any[], title: string, edit: (failures: any[]) => void) => HTMLElement} The failures have this job's cause. */
 function failed({ prompt_id: id, workflow_id: shot, reason, detail }, failures, title, edit) {
-  const ids = failures.map((failure) => failure.prompt_id);
-  const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
-  const dismiss = () => act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo)));
-  const retry = () => send(`failures/${encodeURIComponent(id)}/retry`, {}, () => toast(`Queued ${title} again.`));
+  const all = failures.map((failure) => failure.prompt_id).reverse();
+  const dismiss = (/** @type {string[]} */ ids) => {
+    const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
+    act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo)));
+  };
+  const retry = async (/** @type {string[]} */ ids) => {
+    for (const one of ids) await send(`failures/${encodeURIComponent(one)}/retry`, {}, () => toast(`Queued ${title} again.`));
+  };
+  /** @type {[string, () => unknown][]} */
+  const forAll = [
+    [`Retry all ${all.length}`, () => retry(all)],
+    [`Dismiss all ${all.length}`, () => dismiss(all)],
+  ];
   return el(
     "div.tile",
     { "data-job": "failed", role: "status" },
-    note(`${shot ? "This take" : title} failed`, [reason, " ", detail], reason, detail),
+    note(`${shot ? "This take" : title} failed`, [reason, " ", detail], [reason, detail], all.length > 1 ? forAll : []),
     el(
       "p",
       button("Edit", { acts: true, label: "Edit and retry", press: () => edit(failures) }),
-      button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: retry }),
-      closeButton(`Dismiss ${title}`, dismiss),
+      button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: () => retry([id]) }),
+      closeButton(`Dismiss ${title}`, () => dismiss([id])),
     ),
   );
 }
@@ -215,7 +237,7 @@ function overnight({ id, take, state: status, changes, why }) {
   return el(
     "div.tile",
     { "data-job": hasFailed ? "failed" : "tonight" },
-    note(hasFailed ? "Overnight render failed" : "Tonight", summary, settings, summary),
+    note(hasFailed ? "Overnight render failed" : "Tonight", summary, [settings, summary]),
     el(
       "p",
       el("b.cut", `${name} in full`),
@@ -233,6 +255,7 @@ function overnight({ id, take, state: status, changes, why }) {
 export function jobTiles({ id, jobs, failures, tonight, title }, edit) {
   const name = (/** @type {any} */ job) => (!id && job.title) || title; // Jobs without a workflow share a row.
   const cause = (/** @type {any} */ job) => name(job) + job.reason + job.detail,
+    batch = (/** @type {any} */ job) => jobs.filter((other) => job.batch && other.batch === job.batch && other.state !== "running"),
     byCause = Map.groupBy(failures, cause);
   /** @type {(key: string, data: unknown, draw: () => HTMLElement) => [string, object, () => HTMLElement]} */
   const tile = (key, data, draw) => [key, [title, data], draw];
@@ -242,7 +265,7 @@ export function jobTiles({ id, jobs, failures, tonight, title }, edit) {
       .map((job) =>
         job.state === "running"
           ? tile(job.prompt_id, "running", () => running(job, name(job)))
-          : tile(job.prompt_id, [job.at, job.position, job.reason], () => waiting(job, name(job))),
+          : tile(job.prompt_id, [job.at, job.position, job.reason, batch(job).length], () => waiting(job, batch(job), name(job))),
       ),
     ...failures.map((job) => tile(job.prompt_id, byCause.get(cause(job)), () => failed(job, byCause.get(cause(job)), name(job), edit))),
     ...tonight.map((render) => tile(render.id, [render.state, render.take?.n, nightSchedule()], () => overnight(render))),

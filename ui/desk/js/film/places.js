@@ -2,7 +2,13 @@
 
 const actionTime = 2000; // milliseconds in which a change counts as the result of the person's last action
 let lastAction = -Infinity;
-for (const type of ["click", "keydown", "input", "drop"]) addEventListener(type, () => (lastAction = performance.now()), true);
+for (const type of ["click", "keydown", "input", "drop"]) addEventListener(type, noteAction, true);
+
+/** @param {Event} event Typing a prompt changes no tile. */
+function noteAction(event) {
+  if (!(event.target instanceof HTMLTextAreaElement) || /** @type {KeyboardEvent} */ (event).key === "Enter")
+    lastAction = performance.now();
+}
 
 const hasJustActed = () => performance.now() - lastAction < actionTime;
 

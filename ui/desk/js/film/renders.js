@@ -4,6 +4,7 @@ import { act, button, el, icon, link, menu } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { address } from "../parts/file.js";
 import { isActive } from "../parts/sharing.js";
+import { called } from "../parts/take-names.js";
 import { about, clock, day } from "../parts/words.js";
 import { onChange, state } from "./state.js";
 import { shareOf, shareTakeButton, show } from "./take-actions.js";
@@ -36,6 +37,7 @@ export function renderButton() {
     node.title = news || (latestRender() ? "Latest render" : "No render yet");
     if (words.textContent !== node.title) words.textContent = node.title;
     node.disabled = !news && !latestRender();
+    if (node.dataset.render !== status.state) node.firstChild.replaceWith(icon(isRunning() ? "clock" : news ? "alert" : "film"));
     node.dataset.render = status.state;
     node.style.setProperty("--done", `${percent}%`);
   };
@@ -62,7 +64,11 @@ export function rendersHeading() {
   return [
     ["icon", true, () => el("span.number", icon("film"))],
     ["title", title, () => el("h2.cut", { title }, title)],
-    ["time", latest && `Latest render · ${day(latest.at)}, ${clock(latest.at)}`, (/** @type {string} */ text) => el("p.shot-prompt", text)],
+    [
+      "time",
+      latest && `Latest: ${called(latest)} · ${day(latest.at)}, ${clock(latest.at)}`,
+      (/** @type {string} */ text) => el("p.shot-prompt", text),
+    ],
     ["actions", latest && !latest.lost && [latest.id, isActive(shareOf(latest))], actions],
   ];
 }

@@ -6,7 +6,7 @@ import { jobTiles } from "./job-tiles.js";
 import { Places, holdInPlace, isAimedAt } from "./places.js";
 import { rendersHeading } from "./renders.js";
 import { acceptDrops, draggable, moveBy, shotMenu } from "./shot-actions.js";
-import { findShot, state } from "./state.js";
+import { changed, findShot, state } from "./state.js";
 import { batchWith, togetherButton } from "./take-actions.js";
 import { takeTile } from "./take-tile.js";
 
@@ -39,7 +39,7 @@ class Row {
   constructor(id, bar) {
     this.bar = bar;
     acceptDrops(this.node, id);
-    this.tiles.addEventListener("pointerleave", () => this.draw()); // closes any gaps
+    this.tiles.addEventListener("pointerleave", () => $(".gap", this.tiles) && changed());
     this.words.addEventListener("click", (e) => !e.target.closest("button") && getSelection().isCollapsed && bar.select(id));
     this.node.addEventListener("keydown", (e) => {
       const by = e.altKey && { ArrowUp: -1, ArrowDown: 1 }[e.key];
@@ -130,7 +130,7 @@ class Row {
     const { shot, places } = this,
       { id, chosen, number, rejected } = shot,
       items = this.#items(),
-      fit = Math.max(this.limit, isFiltering() || !number ? pageSize : slots() + Number(!chosen));
+      fit = Math.max(this.limit, shot.isRenders ? items.size : 0, isFiltering() || !number ? pageSize : slots() + Number(!chosen));
     places.update(items, fit, items.size > 0 && isAimedAt(this.tiles));
     const limit = Math.max(fit, places.reserved),
       rest = places.keys.length - limit,

@@ -37,13 +37,18 @@ export async function startExport(event) {
   const link = event.target instanceof Element && event.target.closest('a[download][href^="takes/home.zip"]');
   if (!(link instanceof HTMLAnchorElement)) return;
   event.preventDefault();
-  await download(link.href, ({ missing }) => {
+  await downloadTakes(link.href);
+}
+
+/** @param {string} href The address of a ZIP of takes. If files are missing, it asks first. */
+export async function downloadTakes(href) {
+  await download(href, ({ missing }) => {
     if (missing)
       dialog({
         title: "Some files are missing",
         body: el("p", missingWarning(missing)),
         yes: "Download the rest",
-        do: () => download(link.href),
+        do: () => download(href),
       });
     return !missing;
   });

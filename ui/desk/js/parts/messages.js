@@ -183,8 +183,8 @@ export class ClassMessages {
     return this.#commented.map(({ id, title, unread, latest }) => ({
       key: `comment ${latest.id} ${id}`,
       at: latest.created,
-      text: latest.text,
-      lead: unread > 1 ? `${unread} new comments on ${title}. ${latest.author_name}:` : `${latest.author_name} commented on ${title}:`,
+      text: `${latest.text} (${unread > 1 ? `${unread} new comments on` : "on"} ${title})`,
+      lead: `${latest.author_name}:`,
       buttons: [{ words: "View", ...this.#host.openPage(`shared#${id}@${latest.at_ms}`) }],
       markRead: () => this.#host.request(`/workshop/shared/${id}/read`, { comment: latest.id }),
     }));

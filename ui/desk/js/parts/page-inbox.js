@@ -108,14 +108,13 @@ function courseItems() {
     zone = zoneNote() && `Times are in ${zoneNote()}.`;
   const about = title || zone ? [{ key: "course", at: 0, status: true, lead: title, text: zone }] : [];
   if (!hasEnded) return about;
-  const until =
-    lastDay < isoDate(Date.now()) ? "until it's archived, which could be at any time" : `until the end of ${calendarDay(lastDay)}`;
+  const until = lastDay < isoDate(Date.now()) ? "now: it may be archived at any time" : `by ${calendarDay(lastDay)}`;
   const ended = {
     key: "ended",
     urgent: true,
     blocking: true,
-    lead: `${title || "This course"} has ended.`,
-    text: `You can view and download your work ${until}. You can't run jobs, upload or make changes.`,
+    lead: "Course ended.",
+    text: `Download your work ${until}. You can't run jobs, upload or make changes.`,
     buttons: [{ words: "Download all my work", href: "takes/home.zip", download: "" }],
   };
   return [ended, ...about];
