@@ -106,6 +106,8 @@ func TestEditsWaitForTheConnection(t *testing.T) {
 		for _, take := range []string{"Take 1", "Take 2"} {
 			p.Text(`document.querySelector("#toasts").replaceChildren(), document.querySelector('.picture[title^="` + take + ` · Harbour"]').focus(), ""`)
 			p.Type(kb.Delete)
+			p.WaitText("may be in your cut")
+			p.ClickOn("dialog [data-yes]", 1)
 			p.WaitText("1 take deleted.")
 		}
 		waitForTiles(p, 1)
@@ -244,7 +246,8 @@ func TestALostReplyQueuesNothingTwice(t *testing.T) {
 	typePrompt(p, "A pier")
 	lose("shots", "^Queue$", 0)
 	lose("new", "^Queue$", 1)
-	queueFromBar(p)
+	pressMatching(p, "^Queue$")
+	p.WaitText("Nothing was queued twice")
 	queued(0)
 	waitForShots(p, "Harbour|Roof|A pier")
 

@@ -335,6 +335,7 @@ func (f *filmStory) editAndRetry(t *testing.T, p *browser.Page) {
 	queueFromBar(p)
 	counted()
 	p.When(`!document.querySelector("[data-job=failed]")`)
+	waitUntilSaved(p)
 	if take := f.newTakes(t, 1)[0]; take.ShotTitle != "Night falls" || take.Kind != "film" {
 		t.Errorf("the retry made %+v", take)
 	}

@@ -52,7 +52,12 @@ func TestFilmOnClassroomWiFi(t *testing.T) {
 		}
 	}
 	play(f.shootingSteps()...)
-	play(storyStep{"offline edits", func(t *testing.T, p *browser.Page) { w.dropout(p, func() { f.editOffline(p) }) }})
+	play(storyStep{"offline edits", func(_ *testing.T, p *browser.Page) {
+		w.link.Cut(true) // Requests hang instead of failing, and arrive after the page has given up on them.
+		f.editOffline(p)
+		p.When(offlineNotice)
+		w.link.Cut(false)
+	}})
 	checkEqualsFreshPage(t, p, f.open(t, f.api.Base+"/workshop/film"), shownFilm)
 	play(storyStep{"cut", f.edit}, storyStep{"finish", f.finish})
 	checkEqualsFreshPage(t, p, f.open(t, f.api.Base+"/workshop/cut"), shownCut)

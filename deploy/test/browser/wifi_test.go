@@ -21,7 +21,8 @@ import (
 
 // wifi is an unreliable link between a browser and an agent.
 type wifi struct {
-	URL string
+	URL  string
+	link *slowlink.Link
 
 	mu    sync.Mutex
 	down  bool
@@ -62,7 +63,7 @@ func newWiFi(t *testing.T, a *e2e.Agent, config slowlink.Config) *wifi {
 		return conn, err
 	})
 	requireOK(t, err)
-	w.URL = "http://" + address
+	w.URL, w.link = "http://"+address, link
 	return w
 }
 

@@ -1,5 +1,6 @@
 // The Film page's data, and the shots that follow from it.
 import { getLatest } from "../parts/changes.js";
+import { toast } from "../parts/dom.js";
 import { get, postOnce } from "../parts/gate.js";
 import { showConditions } from "../parts/page-inbox.js";
 import { edits, onEdits, saveEdit } from "../parts/pending-edits.js";
@@ -203,7 +204,9 @@ export const editFilm = (route, body, apply = (film) => Object.assign(film, body
  */
 export async function queueJobs(body) {
   const before = reads,
+    known = [...state.takes.map((take) => take.job), ...state.queue.jobs.map((/** @type {any} */ job) => job.prompt_id)],
     { jobs, queue } = await postOnce("new", body, "request");
+  if (known.includes(jobs[0])) toast("Your earlier request had already arrived. Nothing was queued twice.");
   if (queue && shown <= before) {
     const isNew = (/** @type {any} */ job) => !state.queue.jobs.some((/** @type {any} */ other) => other.prompt_id === job.prompt_id);
     shown = ++reads; // Reads that have begun may lack these jobs.

@@ -66,9 +66,9 @@ export const toggleMark = (take, value) => mark([take], take.mark === value ? ""
 /** @param {any[]} takes Deleting takes that are in the cut needs confirmation. */
 export async function remove(takes) {
   await flushEdits(); // They may add to the cut.
-  const cut = await get("cut?ids=1&all=1").catch(() => ({ ids: [] })); // Undo is still offered
+  const cut = await get("cut?ids=1&all=1").catch(() => null);
   if (!takes.some((take) => state.takes.includes(take)) || document.querySelector("dialog.dialog[open]")) return; // a repeated key press
-  const used = takes.filter((take) => cut.ids.includes(take.id)).length;
+  const used = takes.filter((take) => !cut || cut.ids.includes(take.id)).length;
   if (!used) return discard(takes);
   const which = takes.length === 1 ? "This take is" : `${used} of these takes ${used === 1 ? "is" : "are"}`;
   dialog({
@@ -76,7 +76,10 @@ export async function remove(takes) {
     yes: "Delete",
     danger: true,
     do: () => discard(takes),
-    body: el("p", `${which} in your cut, which will be left with a gap.`),
+    body: el(
+      "p",
+      cut ? `${which} in your cut, which will be left with a gap.` : "This may be in your cut, which can't be checked right now.",
+    ),
   });
 }
 

@@ -1,5 +1,6 @@
 // Shared: the takes that others have shared with this participant, and their own.
 import { addToCutButton } from "../cut/cut-add.js";
+import { throughDropouts } from "../parts/connection.js";
 import { $, act, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
 import { openInComfyUI } from "../parts/tabs.js";
 import { frame } from "../parts/frame.js";
@@ -212,7 +213,7 @@ function showLinked() {
 
 addEventListener("hashchange", showLinked);
 try {
-  await read();
+  await throughDropouts(read);
   showLinked();
 } catch (error) {
   $("#status").textContent = error.message;

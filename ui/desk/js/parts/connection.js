@@ -42,5 +42,17 @@ const until = (offline) =>
 export const online = () => until(false),
   offline = () => until(true);
 
+/** @type {(work: () => any) => Promise<any>} Starts the work again after each dropout that interrupts it. */
+export async function throughDropouts(work) {
+  for (;;) {
+    await online();
+    try {
+      return await work();
+    } catch (error) {
+      if (error.status !== 0) throw error;
+    }
+  }
+}
+
 /** @type {() => Promise<void>} Resolves when a connection error that has just been shown should go. */
 export const errorExpired = () => sleep(readingTime).then(online);

@@ -1,7 +1,7 @@
 // What a page asks the gateway, and what the gateway tells by itself. Addresses are relative to the page's own.
 import { pointerReleased } from "../../../assets/js/pointer.js";
 import { ServerMonitor } from "../../../assets/js/watchdog.js";
-import { connection, offlineMessage, online, setConnection, sleep } from "./connection.js";
+import { connection, offlineMessage, setConnection, sleep, throughDropouts } from "./connection.js";
 
 /** @type {ServerMonitor | undefined} Set by monitorServer. */
 let monitor;
@@ -66,7 +66,7 @@ export function withFilm(url, id = filmID()) {
 export const get = (path) => ask(path);
 
 /** @type {(path: string) => Promise<any>} Like get, but it waits through dropouts. */
-export const getWhenOnline = (path) => get(path).catch((error) => (error.status === 0 ? online().then(() => getWhenOnline(path)) : Promise.reject(error)));
+export const getWhenOnline = (path) => throughDropouts(() => get(path));
 
 export const newRequestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 

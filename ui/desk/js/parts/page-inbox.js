@@ -165,7 +165,10 @@ export function startInbox(checkQueue) {
     if (checkQueue) timer = setTimeout(check, afterChange);
   };
   let dropped = 0;
-  onConnection(draw);
+  onConnection(() => {
+    if (!connection.offline) for (const error of inbox.node.querySelectorAll(".inbox-error")) error.textContent = "";
+    draw();
+  });
   onEdits(draw);
   monitor = monitorServer(() => {
     document.body.toggleAttribute("data-outage", monitor?.down);

@@ -1,4 +1,5 @@
 // Uploads files one at a time, and lists their progress.
+import { throughDropouts } from "./connection.js";
 import { act, button, el, keep } from "./dom.js";
 import { post } from "./gate.js";
 import { send } from "./send.js";
@@ -68,7 +69,7 @@ export class UploadQueue {
       try {
         const { name } = await send(file, folder, update, upload.stop.signal);
         upload.id = undefined; // The server has nothing left to cancel.
-        if (!upload.stop.signal.aborted) await use(name);
+        await throughDropouts(() => upload.stop.signal.aborted || use(name));
         this.#show(this.#uploads.filter((other) => other !== upload));
       } catch (error) {
         update({ error: error.message });
