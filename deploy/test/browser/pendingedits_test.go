@@ -142,6 +142,15 @@ func TestEditsWaitForTheConnection(t *testing.T) {
 	if f.sent(share+"/withdraw") > 0 {
 		t.Error("the take was withdrawn without a click")
 	}
+	p.Type(kb.Escape)
+	f.dropout(p, func() {
+		playerMenu(p, "^Delete take$")
+		p.WaitText("may be in your cut")
+		p.ClickOn("dialog [data-yes]", 1)
+		p.WaitText("Can't connect")
+		waitForTiles(p, 2)
+	})
+	f.expect(t, "takes", `"mark"`, 2)
 }
 
 func TestARefusalUndoesTheEditAndKeepsItsText(t *testing.T) {
@@ -157,6 +166,18 @@ func TestARefusalUndoesTheEditAndKeepsItsText(t *testing.T) {
 	p.Type(kb.End + " wall\r")
 	p.WaitText("Shot renamed.")
 	waitForShots(p, "Harbour|Harbour wall")
+
+	// A server that can't save yet hasn't refused.
+	f.leaderless.Store(true)
+	chooseShotAction(p, "Harbour", "Move down")
+	renameShotTo(p, "Harbour wall", "Attic")
+	p.WaitText("There is no leader.")
+	waitForShots(p, "Attic|Harbour")
+	pressMatching(p, "^Skip this change$")
+	waitForShots(p, "Harbour|Attic")
+	f.leaderless.Store(false)
+	waitUntilSaved(p)
+	f.expect(t, "takes", `"shot_title":"Attic"`, 1)
 
 	const stars = `[document.querySelector(".player .star").ariaPressed, /★/.test(document.querySelector(".reel").textContent)]`
 	clickTile(p, "Take 2 · Harbour")
@@ -341,7 +362,7 @@ func TestTheCutRecoversFromADropout(t *testing.T) {
 		p.ClickOn(`.clip[title="4.mp4"]`, 1)
 		p.Type(kb.Delete)
 		p.ClickOn(`.clip[title="0.mp4"]`, 1)
-		p.WaitText("Waiting for the connection")
+		wait(p, ".stage[data-loading], [data-waiting]")
 		keep(p, "offline-cut")
 	})
 	p.When(`document.querySelector("[data-front] video")?.readyState > 1`)

@@ -205,7 +205,7 @@ func TestQueueingSeveralShotsStopsAtAQuota(t *testing.T) {
 	p.WaitText("Queued 2 of 3.")
 	becomes(t, p, `document.querySelectorAll("[data-job=waiting]").length`, "2")
 	keep(p, "queue-shots-quota")
-	becomes(t, p, `[...document.querySelectorAll("dialog [type=checkbox]")].map((box) => box.checked)`, "false,false,true")
+	becomes(t, p, `[...document.querySelectorAll("dialog [type=checkbox]")].map((box) => box.checked && (box.disabled ? "queued" : "selected"))`, "queued,queued,selected")
 
 	instruct(t, a, "queue", "resume")
 	allEnded(t, ann)

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
@@ -31,6 +32,8 @@ type wifi struct {
 	loses func(route string) bool // optional; decides for the other POST requests
 	posts []string                // the routes that reached the agent
 	lost  int
+
+	leaderless atomic.Bool // POST requests get status 503
 }
 
 func newWiFi(t *testing.T, a *e2e.Agent, config slowlink.Config) *wifi {
@@ -40,6 +43,10 @@ func newWiFi(t *testing.T, a *e2e.Agent, config slowlink.Config) *wifi {
 	forward := httputil.NewSingleHostReverseProxy(target)
 	forward.ErrorLog = log.New(io.Discard, "", 0)
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && w.leaderless.Load() {
+			http.Error(out, `{"error": {"message": "There is no leader."}}`, http.StatusServiceUnavailable)
+			return
+		}
 		if r.Method != http.MethodPost || !w.losesReply(r.URL.Path) {
 			forward.ServeHTTP(out, r)
 			return

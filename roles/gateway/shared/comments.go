@@ -37,14 +37,13 @@ type NewComment struct {
 	Private bool    `json:"private"`
 }
 
-// repeats reports whether this is already the share's latest comment from the viewer.
+// repeats reports whether this is already the share's latest comment.
 func (in *NewComment) repeats(e *entry) bool {
-	for _, c := range slices.Backward(e.Comments) {
-		if c.Author == e.viewer {
-			return c.Text == strings.TrimSpace(cluster.Visible(in.Text)) && c.Millis == int64(math.Round(in.Millis)) && c.Private == in.Private
-		}
+	if len(e.Comments) == 0 {
+		return false
 	}
-	return false
+	c := e.Comments[len(e.Comments)-1]
+	return c.Author == e.viewer && c.Text == strings.TrimSpace(cluster.Visible(in.Text)) && c.Millis == int64(math.Round(in.Millis)) && c.Private == in.Private
 }
 
 func (s *Store) comment(e *entry, c *sharing.Comment) Comment {

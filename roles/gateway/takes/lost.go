@@ -34,8 +34,11 @@ func (d *Desk) isInTransit(c *web.Call, t *Take) (unfinished bool) {
 		job, ok := all.Job(jobs.ID{User: c.User, Prompt: t.File.Prompt})
 		unfinished = ok && !job.State.Ended()
 	})
+	if !unfinished {
+		return false
+	}
 	_, here := d.cfg.Blobs.Has(c, t.File.Ref)
-	return unfinished && !here
+	return !here
 }
 
 // lostResult reports whether one of a job's results is lost, so that running it again is no mere repeat.

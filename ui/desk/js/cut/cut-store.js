@@ -1,16 +1,15 @@
 // The cut that is being edited: its undo history, and saving it after every change.
 import { getLatest } from "../parts/changes.js";
 import { defaultFormat, fps } from "./cut-timeline.js";
-import { offlineMessage, offline } from "../parts/connection.js";
+import { connection, offlineMessage, sleep } from "../parts/connection.js";
 import { get, getWhenOnline } from "../parts/gate.js";
-import { saveEdit } from "../parts/pending-edits.js";
+import { flushEdits, isStalled, saveEdit } from "../parts/pending-edits.js";
 
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
 /** @typedef {{id?: string, format?: any}} Outline The stored version whose shot list and format go with some steps of the history. */
 /** @typedef {{title: string, clips: Clip[], outline?: Outline, offered?: string[], declined?: string[]} & import("./cut-finish.js").Finish} Version With the keys of its updates, so that Undo brings an offer back. */
 
 const maxHistory = 200;
-const retryDelay = 5000; // milliseconds
 let keys = 0;
 
 /** @type {(clip: Clip) => Clip} */
@@ -74,10 +73,6 @@ export class CutStore {
   #keepPrevious = false; // the next save asks the server to keep what it replaces
   #saved = this.version; // what the server has at this revision
   #committed = this.version; // differs from version during a drag
-  /** @type {Version | null} Sent again before anything newer, because the server may have saved it. */
-  #unconfirmed = null;
-  #saving = Promise.resolve();
-  #timer = 0;
   #loads = 0;
   #onChange;
 
@@ -115,7 +110,7 @@ export class CutStore {
     const adopt = discard || (idle && this.state === "saved" && this.version === before);
     const isNewer = !saved.revision || saved.revision !== this.revision || saved.title !== before.title;
     const changed = adopt && (discard || recounted || isNewer) && !same(before, saved);
-    if (adopt) [this.revision, this.state, this.#unconfirmed, this.comments] = [saved.revision, "saved", null, saved.comments];
+    if (adopt) [this.revision, this.state, this.comments] = [saved.revision, "saved", saved.comments];
     if (adopt) this.#saved = saved;
     if (changed) {
       if (before.title) this.past.push(before);
@@ -224,16 +219,15 @@ export class CutStore {
   /** Saves now, unless a save is in progress. */
   save() {
     if (this.state === "saving") return;
-    clearTimeout(this.#timer);
     this.state = "saving";
-    this.#saving = this.#send().finally(this.#onChange);
+    this.#send().finally(this.#onChange);
     this.#onChange();
   }
 
   async #send() {
     try {
-      for (let sent; sent !== this.#committed; this.#unconfirmed = null) {
-        sent = this.#unconfirmed ??= this.#committed;
+      for (let sent; sent !== this.#committed;) {
+        sent = this.#committed;
         const keep = this.#keepPrevious;
         const title = sent.title === this.#saved.title ? undefined : sent.title; // The film may have been renamed meanwhile.
         const clips = sent.clips.map((clip) => ({ ...clip, muted: Boolean(clip.muted), fill: Boolean(clip.fill), card: clip.card ?? "" })); // An omitted field keeps its stored value.
@@ -249,8 +243,6 @@ export class CutStore {
     } catch (error) {
       this.state = error.status === 409 ? "conflict" : "failed";
       this.problem = error.message;
-      if (error.status >= 500) this.#timer = setTimeout(() => this.save(), retryDelay);
-      else this.#unconfirmed = null;
     }
   }
 
@@ -268,8 +260,8 @@ export class CutStore {
 
   /** Resolves once the server has this version, and rejects if it couldn't be saved. */
   async saved() {
-    await Promise.race([this.#saving, offline()]);
-    if (this.state === "saving") throw new Error(offlineMessage);
+    while (this.state === "saving" && !isStalled()) await flushEdits().then(() => sleep(0)); // A newer version may follow.
+    if (this.state === "saving" && connection.offline) throw new Error(offlineMessage);
     if (this.state !== "saved") throw new Error(`Your latest changes aren't saved. ${this.problem}`);
   }
 }

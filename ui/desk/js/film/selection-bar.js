@@ -6,7 +6,7 @@ import { moveTakes } from "../parts/shot-edits.js";
 import { maxTogether } from "../player/variations-batch.js";
 import { count, size } from "../parts/words.js";
 import { clearSelection, selectedTakes } from "./filter.js";
-import { state } from "./state.js";
+import { isUnsaved, state } from "./state.js";
 import { ids, mark, page, remove, shareOf, shareTakeButton, show, together, variationsButton } from "./take-actions.js";
 
 let byKeyboard = false; // how the bar was last used
@@ -63,7 +63,16 @@ function actions(takes) {
     button("Star", { icon: "star", acts: true, press: () => star(takes) }),
     isOne && shareTakeButton(first),
     addToCutButton(takes),
-    button("Move…", { acts: true, title: "Move to another shot", press: () => moveTakes(takes, state.shots, clearSelection) }),
+    button("Move…", {
+      acts: true,
+      title: "Move to another shot",
+      press: () =>
+        moveTakes(
+          takes,
+          state.shots.filter(({ id }) => !isUnsaved(id)),
+          clearSelection,
+        ),
+    }),
     downloadButton(takes),
     button("Delete", { icon: "bin", acts: true, press: () => remove(takes) }),
     button("Clear selection", { icon: "close", square: true, look: "plain", press: clearSelection }),

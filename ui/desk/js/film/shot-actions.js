@@ -7,7 +7,7 @@ import { reopenIfRefused, saveEdit } from "../parts/pending-edits.js";
 import { renameShot } from "../parts/shot-edits.js";
 import { openInComfyUI } from "../parts/tabs.js";
 import { selectAll } from "./filter.js";
-import { editFilm, load, state } from "./state.js";
+import { editFilm, isUnsaved, load, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
@@ -132,7 +132,7 @@ const addressOf = ({ id, shot, shot_id: key }) => (state.storage.shots?.[key] ? 
  */
 export function shotMenu(opener, shot, visible) {
   const { id, number, takes } = shot,
-    editable = !document.body.hasAttribute("data-download-only"),
+    editable = !document.body.hasAttribute("data-download-only") && !isUnsaved(id),
     listed = editable && shot.listed;
   const setAside = (/** @type {boolean} */ aside) => editShot(id, { aside });
   menu(opener, [

@@ -7,7 +7,7 @@ import { count } from "../parts/words.js";
 import { markdownOf } from "./clipboard.js";
 import { ListPreview, maxRequestBytes } from "./list-preview.js";
 import { insertShots } from "./shot-actions.js";
-import { editFilm, isStill, queueJobs, refresh, state } from "./state.js";
+import { editFilm, isStill, isUnsaved, queueJobs, refresh, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
@@ -82,7 +82,7 @@ export function addShots(drafts, added) {
       placeholder: "The harbour: Boats at their moorings, early light.\nThe keeper locks the door and walks away.",
       onpaste: pasteAsMarkdown,
       oninput: () => {
-        drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
+        keepList();
         clearTimeout(timer);
         timer = setTimeout(show, previewDelay);
       },
@@ -98,14 +98,20 @@ export function addShots(drafts, added) {
     show();
   };
   const file = el("input", { type: "file", accept: ".csv,.tsv,.txt,.md,.json", onchange: openFile });
+  const keepList = () => drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
   const save = async () => {
-    const film = await insertShots(preview.shots);
+    let hasMovedOn = false;
+    for (const type of ["pointerdown", "input"]) addEventListener(type, () => (hasMovedOn = true), { once: true });
+    drafts.set("shot list", undefined);
+    const film = await insertShots(preview.shots).catch((error) => {
+      keepList();
+      throw error;
+    });
     toast(`Added ${count(film.added.length, "shot")}.`, () => {
-      drafts.set("shot list", { prompt: field.value.slice(0, maxListBytes) });
+      keepList();
       act(removeShots(film.added));
     });
-    drafts.set("shot list", undefined);
-    added(film.added);
+    if (!hasMovedOn) added(film.added); // Otherwise it would take the prompt bar away from another shot.
   };
   const box = dialog({
     title: "Add shots",
@@ -142,7 +148,7 @@ export function queueShots(form, summary, draftOf, promptOf) {
   const { startImage } = form,
     [promptControl] = form.prompts,
     estimate = el("p.estimate", { role: "status" });
-  const shots = state.shots.filter((shot) => shot.number);
+  const shots = state.shots.filter((shot) => shot.number && !isUnsaved(shot.id));
   const lacksTake = (/** @type {Shot} */ shot) => !shot.jobs.length && (startImage ? shot.takes.every(isStill) : !shot.takes.length);
   const rows = shots.map((shot) => {
     const lacks =

@@ -1,7 +1,7 @@
 // Starring, annotating, deleting, sharing and playing takes.
 import { addToCutButton } from "../cut/cut-add.js";
 import { act, button, dialog, el, showRefusedText, toast } from "../parts/dom.js";
-import { get, getWhenOnline } from "../parts/gate.js";
+import { get, getWhenOnline, post } from "../parts/gate.js";
 import { addEdit, flushEdits, saveEdit, unsentEdits } from "../parts/pending-edits.js";
 import { play } from "../player/player.js";
 import { referenceButton } from "../form/references.js";
@@ -14,7 +14,7 @@ import { VideoPrefetch } from "../player/video-prefetch.js";
 import { count } from "../parts/words.js";
 import { clearSelection, filter, visibleTakes } from "./filter.js";
 import { fullRenderButton, needsFullRender } from "./full-render.js";
-import { changed, existingTakes, findShot, isStill, onChange, state } from "./state.js";
+import { changed, existingTakes, findShot, isStill, onChange, refresh, state } from "./state.js";
 
 /** What the page supplies. */
 export const page = {
@@ -84,13 +84,16 @@ export async function remove(takes) {
 }
 
 /** @param {any[]} takes */
-function discard(takes) {
+async function discard(takes) {
   const body = { ids: ids(takes) },
     others = (/** @type {View} */ view) => view.takes.filter(({ id }) => !body.ids.includes(id));
   const restore = (/** @type {View} */ view) => (view.takes = [...others(view), ...takes].sort((a, b) => b.at - a.at || b.n - a.n));
-  act(saveEdit("takes/remove", body, (view) => (view.takes = others(view))));
+  const isShared = takes.some(shareOf), // Deleting it also withdraws it, which must be confirmed.
+    save = isShared ? (/** @type {string} */ route) => post(route, body).then(refresh) : saveEdit,
+    removed = attempt(save("takes/remove", body, (view) => (view.takes = others(view))));
+  if (isShared && !(await removed)) return false;
   clearSelection();
-  toast(`${count(takes.length, "take")} deleted.`, () => act(saveEdit("takes/restore", body, restore)));
+  return toast(`${count(takes.length, "take")} deleted.`, () => act(save("takes/restore", body, restore)));
 }
 
 /** @type {(take: any, text: string) => void} */

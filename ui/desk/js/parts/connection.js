@@ -30,17 +30,13 @@ export function setConnection(offline, signedOut = false) {
 /** @type {(milliseconds: number) => Promise<void>} */
 export const sleep = (milliseconds) => new Promise((resume) => setTimeout(resume, milliseconds));
 
-/** @type {(offline: boolean) => Promise<void>} */
-const until = (offline) =>
+/** @type {() => Promise<void>} Resolves once the page is online, which may be now. */
+export const online = () =>
   new Promise((resume) => {
-    const check = () => connection.offline === offline && listeners.delete(check) && resume();
+    const check = () => !connection.offline && listeners.delete(check) && resume();
     listeners.add(check);
     check();
   });
-
-/** These resolve once the page is online or offline, which may be now. */
-export const online = () => until(false),
-  offline = () => until(true);
 
 /** @type {(work: () => any) => Promise<any>} Starts the work again after each dropout that interrupts it. */
 export async function throughDropouts(work) {

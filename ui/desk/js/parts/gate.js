@@ -112,6 +112,7 @@ export async function ask(path, options = {}) {
   }
   await pointerReleased();
   if (!ok) throw Object.assign(new Error(said.error?.message ?? `The request failed (HTTP ${status}).`), { said, status });
+  if (/(\.\.\/queue|jobs\/cancel|(dailies\/.*|takes)\/remove)$/.test(path)) unconfirmed.clear(); // The same settings now mean a new job.
   return said;
 }
 

@@ -51,7 +51,7 @@ function conditionItems() {
     stillWorks = "You can still edit, save and press Run.";
   /** @type {Item[]} */
   const items = [];
-  const unsent = unsentEdits().length;
+  const [unsent] = unsentEdits();
   if (connection.signedOut)
     items.push({
       key: "offline",
@@ -70,6 +70,16 @@ function conditionItems() {
       label: "Offline",
       lead: "Connection lost.",
       text: `Reconnecting… ${unsent ? "Keep this tab open, and your changes will be saved." : "Your jobs aren't affected."}`,
+    });
+  else if (unsent?.problem)
+    items.push({
+      key: "offline",
+      urgent: true,
+      blocking: true,
+      label: "Not saved",
+      lead: "Still trying to save.",
+      text: unsent.problem,
+      buttons: [{ words: "Skip this change", press: () => (unsent.abandoned = true) }],
     });
   if (state?.course?.read_only) return items;
   if (queue?.stopped) {

@@ -1,6 +1,6 @@
 // The list of pending edits. A page draws them over the server's state, and they are sent in order whenever it is online.
 // Nothing that spends GPU time or changes who can see a take belongs here, because it would be sent later without a click.
-import { connection, offline, online, sleep } from "./connection.js";
+import { connection, onConnection, sleep, throughDropouts } from "./connection.js";
 import { toast } from "./dom.js";
 import { newRequestID, post } from "./gate.js";
 
@@ -10,29 +10,28 @@ import { newRequestID, post } from "./gate.js";
  * @property {(view: any, reply?: any) => void} [apply] Shows the edit in a copy of the server's state, which may have it already.
  * @property {string} [field] Names a text field. Its edit waits for a pause in typing, and replaces an earlier one that is waiting.
  * @property {string} [text] What was typed.
+ * @property {string} [problem] Why the server can't take it yet.
+ * @property {boolean} [abandoned] The user has stopped waiting for that.
  * @property {any} [reply] Set once the server has confirmed the edit.
  * @property {(outcome: Promise<any> | undefined) => void} [settle]
  */
 
 const typingPause = 500,
-  retryPause = 1000,
+  retryPause = 3000,
   replyTimeout = 60_000; // milliseconds
-const maxServerErrors = 4;
 
 /** @type {Set<Edit>} Oldest first. A confirmed edit stays until the page has read a state that includes it. */
 export const edits = new Set();
-/** @type {(() => void)[]} */
-const listeners = [];
+/** @type {Set<() => void>} */
+const listeners = new Set();
 /** @type {Edit | undefined} */
 let sending;
 /** @type {Edit | undefined} */
 let typing;
 let timer = 0;
-/** @type {Promise<unknown>} */
-let last = Promise.resolve();
 
 /** @type {(listener: () => void) => unknown} */
-export const onEdits = (listener) => listeners.push(listener);
+export const onEdits = (listener) => listeners.add(listener);
 
 const notify = () => listeners.forEach((listener) => listener());
 
@@ -47,7 +46,6 @@ export function addEdit(edit) {
     outcome = new Promise((resolve) => (edit.settle = resolve));
   if (edits.delete(replaced)) replaced.settle(undefined);
   edits.add(edit);
-  last = outcome.catch(() => {});
   typing = edit.field ? edit : undefined;
   clearTimeout(timer);
   if (typing) timer = setTimeout(flushEdits, typingPause);
@@ -59,12 +57,19 @@ export function addEdit(edit) {
 /** @type {(route: string, body: object, apply?: Edit["apply"]) => Promise<any>} addEdit with one request. */
 export const saveEdit = (route, body, apply) => addEdit({ requests: [[route, body]], apply });
 
-/** @returns {Promise<unknown>} Resolves once the edits so far are saved or refused, or the page is offline. */
+export const isStalled = () => connection.offline || Boolean(sending?.problem);
+
+/** @returns {Promise<void>} Resolves once all edits are saved or refused, or can't be sent now. */
 export function flushEdits() {
   typing = undefined;
   sendNext();
-  return Promise.race([last, offline()]);
+  return new Promise((resume) => {
+    const check = () => (isStalled() || !unsentEdits().length) && listeners.delete(check) && resume();
+    listeners.add(check);
+    check();
+  });
 }
+onConnection(() => sending && notify());
 
 async function sendNext() {
   const [edit] = unsentEdits();
@@ -80,17 +85,20 @@ async function sendNext() {
 }
 
 /** @param {Edit} edit */
-async function send({ requests, field }) {
+async function send(edit) {
   const id = newRequestID(),
     replies = [];
-  for (let errors = 0; replies.length < requests.length;) {
-    await online();
+  const postNext = () =>
+    post(...edit.requests[replies.length], id, { signal: AbortSignal.timeout(replyTimeout), keepalive: Boolean(edit.field) });
+  while (replies.length < edit.requests.length) {
     try {
-      replies.push(await post(...requests[replies.length], id, { signal: AbortSignal.timeout(replyTimeout), keepalive: Boolean(field) }));
+      replies.push(await throughDropouts(postNext));
     } catch (error) {
-      if (error.status === 0) continue;
-      if (error.status !== 503 || ++errors > maxServerErrors) throw error;
-      await sleep(errors * retryPause); // The servers may be electing a leader.
+      if (error.status !== 503) throw error;
+      edit.problem = error.message;
+      notify();
+      await sleep(retryPause);
+      if (edit.abandoned) throw error;
     }
   }
   return replies.at(-1);
@@ -122,7 +130,7 @@ addEventListener(
   (event) => {
     const link = /** @type {HTMLElement} */ (event.target).closest?.("a");
     if (!link || link.target || !event.isTrusted || event.ctrlKey || event.metaKey || event.shiftKey) return;
-    if (connection.offline || !unsentEdits().length) return;
+    if (isStalled() || !unsentEdits().length) return;
     event.preventDefault();
     event.stopImmediatePropagation();
     flushEdits().then(() => link.click());

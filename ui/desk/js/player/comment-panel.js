@@ -10,6 +10,7 @@ import { clock, day } from "../parts/words.js";
  * @property {number} at_ms The position in the clip; 0 for an image.
  * @property {number} created Milliseconds since 1970, or 0 until it is saved.
  * @property {boolean} [mine]
+ * @property {number} [after] Of an unsaved comment: when the one before it was created.
  * @property {boolean} [private]
  * @property {boolean} [removable]
  */
@@ -153,7 +154,9 @@ export class CommentPanel {
     const { film, marks } = this.#viewer;
     const pending = [...changing.keys()].filter((comment) => changing.get(comment) === this.take?.id),
       kept = this.#comments.filter((one) => !pending.some(({ id }) => id === one.id)),
-      added = pending.filter(({ created, text }) => !created && !kept.some((one) => one.mine && one.text === text));
+      added = pending.filter(
+        ({ created, text, after }) => !created && !kept.some((one) => one.mine && one.text === text && one.created > after),
+      );
     const comments = [...kept, ...added].sort((a, b) => a.at_ms - b.at_ms);
     const rows = comments.map((comment) => {
       const frame = film.lead?.duration ? film.frameAt(comment.at_ms) : null;
@@ -220,10 +223,14 @@ export class CommentPanel {
       typed = this.text.value;
     if (!typed.trim()) return;
     const comment = { text: typed.trim(), at_ms: film.lead ? film.position : 0, private: this.private.checked };
+    const after = Math.max(0, ...this.#comments.map((one) => one.created));
     this.text.value = "";
     drafts.delete(take.id);
     try {
-      await this.#change({ ...comment, id: `unsent ${performance.now()}`, author_name: "You", created: 0 }, this.#source.add(comment));
+      await this.#change(
+        { ...comment, id: `unsent ${performance.now()}`, author_name: "You", created: 0, after },
+        this.#source.add(comment),
+      );
     } catch (error) {
       showRefusedText("Your comment wasn't posted", error, typed);
     }

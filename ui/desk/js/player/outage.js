@@ -25,7 +25,7 @@ export async function absence(url) {
       { status } = response;
     await (failedAgain ? response.blob() : response.body?.cancel());
     if (status === 410) return "lost";
-    if (status > 500 || [401, 403, 404, 408, 429].includes(status)) return connection.offline ? "offline" : "unavailable";
+    if (status >= 500 || [401, 403, 404, 408, 429].includes(status)) return connection.offline ? "offline" : "unavailable";
     if (failedAgain && !connection.offline) return undefined;
     if (age >= retryDelay) suspects.set(url, { at: performance.now(), recoveries: connection.recoveries });
   } catch {

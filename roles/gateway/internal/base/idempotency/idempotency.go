@@ -70,8 +70,11 @@ func (k *Cache) Serve(c *web.Call, handle func(*web.Call)) {
 		return
 	}
 	handle(c)
-	if r := &c.Response; r.StatusCode() == http.StatusOK && !r.IsBodyStream() && len(r.Header.ContentEncoding()) == 0 {
-		h.add(id, bytes.Clone(r.Body()))
+	if c.Response.StatusCode() != http.StatusOK || c.Response.IsBodyStream() {
+		return
+	}
+	if body, err := c.Response.BodyUncompressed(); err == nil {
+		h.add(id, bytes.Clone(body))
 	}
 }
 
