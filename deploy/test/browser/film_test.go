@@ -107,6 +107,7 @@ func TestShotsAreReorderedAndSetAside(t *testing.T) {
 	waitForShots(p, "Harbour|Roof|Pier")
 	choose("Roof", "Set aside")
 	p.WaitText("2 shots, 0 chosen")
+	waitUntilSaved(p)
 	p.Reload()
 	waitForShots(p, "Harbour|Pier|Roof")
 	wait(p, `#outside + .shots .picture[title^="Take 1 · Roof"]`)

@@ -87,7 +87,7 @@ func TestEditsWaitForTheConnection(t *testing.T) {
 	share := f.shareRoof(t)
 	wait(p, `.picture[aria-label*=shared]`)
 	chooseFilmAction(p, "(Add shots|Paste a shot list)")
-	p.Type("1. Pier\r2. Cliff")
+	p.CopyAndPaste("<ol><li>Pier<li>Cliff</ol>")
 	p.WaitText("Add 2 shots")
 	f.loseNextReply("shots", "note", "mark", "comments", "remove", "restore", "rename", "shot", "film")
 	f.dropout(p, func() {
@@ -271,6 +271,15 @@ func TestALostReplyQueuesNothingTwice(t *testing.T) {
 	p.WaitText("Nothing was queued twice")
 	queued(0)
 	waitForShots(p, "Harbour|Roof|A pier")
+
+	// Once its job is cancelled, repeating a request isn't reported as queued.
+	lose("new", "^Queue$", 1)
+	p.Text(`[...document.querySelectorAll('[aria-label^="Cancel 1 take of A pier"]')].forEach((cancel) => cancel.click()), ""`)
+	p.When(`!document.querySelector("[data-job=waiting]")`)
+	pressMatching(p, "^Queue$")
+	p.WaitText("Nothing new was queued")
+	queueFromBar(p)
+	queued(-1)
 
 	lose("retry", "^Retry Roof$", 1)
 	p.When(`!document.querySelector("[data-job=failed]")`)

@@ -199,14 +199,18 @@ export const editFilm = (route, body, apply = (film) => Object.assign(film, body
 
 /**
  * Sends POST new. It is never resent without a click.
- * @param {object} body
+ * @param {any} body
  * @returns {Promise<string[]>} The IDs of the jobs.
  */
 export async function queueJobs(body) {
   const before = reads,
-    known = [...state.takes.map((take) => take.job), ...state.queue.jobs.map((/** @type {any} */ job) => job.prompt_id)],
-    { jobs, queue } = await postOnce("new", body, "request");
-  if (known.includes(jobs[0])) toast("Your earlier request had already arrived. Nothing was queued twice.");
+    { jobs, queue, resent } = await postOnce("new", body, "request");
+  if (resent && !body.overnight) {
+    const has = () => [...state.takes, ...state.queue.jobs].some((one) => jobs.includes(one.job ?? one.prompt_id));
+    if (has()) toast("Your earlier request had already arrived. Nothing was queued twice.");
+    else if (!queue?.jobs.some((/** @type {any} */ job) => jobs.includes(job.prompt_id)) && !(await refresh().then(has)))
+      throw new Error("Nothing new was queued, because your earlier request had already arrived. Select Queue for another take.");
+  }
   if (queue && shown <= before) {
     const isNew = (/** @type {any} */ job) => !state.queue.jobs.some((/** @type {any} */ other) => other.prompt_id === job.prompt_id);
     shown = ++reads; // Reads that have begun may lack these jobs.

@@ -84,14 +84,14 @@ const unconfirmed = new Map();
  * @param {string} [field] Sends the ID in this field, for a route that recognises repeats itself.
  */
 export async function postOnce(path, body, field) {
-  const key = JSON.stringify([path, body]), id = unconfirmed.get(key) ?? newRequestID();
+  const key = JSON.stringify([path, body]), resent = unconfirmed.has(key), id = unconfirmed.get(key) ?? newRequestID();
   unconfirmed.set(key, id);
   const reply = await (field ? post(path, { ...body, [field]: id }) : post(path, body, id)).catch((error) => {
     if (error.status === 400 && !error.said?.jobs) unconfirmed.delete(key); // the same ID would get the same refusal
     throw error;
   });
   unconfirmed.delete(key);
-  return reply;
+  return { ...reply, resent };
 }
 
 /** ask is either. What it throws has the status, 0 if the server's reply didn't arrive. */
@@ -112,7 +112,6 @@ export async function ask(path, options = {}) {
   }
   await pointerReleased();
   if (!ok) throw Object.assign(new Error(said.error?.message ?? `The request failed (HTTP ${status}).`), { said, status });
-  if (/(\.\.\/queue|jobs\/cancel|(dailies\/.*|takes)\/remove)$/.test(path)) unconfirmed.clear(); // The same settings now mean a new job.
   return said;
 }
 
