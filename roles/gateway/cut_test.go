@@ -212,7 +212,7 @@ func TestCutRefusesBadInput(t *testing.T) {
 		"[" + clip(5, 5) + "]":         "in point before its out point",
 		`[{"id":"a","out":1}]`:         "frame rate",
 		"[" + clip(0, 24*1800+1) + "]": "up to 30 minutes",
-		"[" + strings.Repeat(clip(0, 1)+",", 200) + clip(0, 1) + "]": "up to 200 shots",
+		"[" + strings.Repeat(clip(0, 1)+",", 200) + clip(0, 1) + "]": "up to 200 clips",
 	} {
 		if got := w.post(ann, "/workshop/cut", `{"revision":"`+c.Revision+`","clips":`+clips+`}`).want(t, 400).body; !strings.Contains(got, words) {
 			t.Errorf("got %s, want %q", got, words)

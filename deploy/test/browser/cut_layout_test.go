@@ -57,7 +57,8 @@ func TestNothingMovesOnCut(t *testing.T) {
 			})
 			steady("outage", func() {
 				link.disconnect(p)
-				p.ClickOn("[data-cut=mute]", 1)
+				p.ClickOn("label:has([data-cut=mute])", 1)
+				wait(p, ".viewer:focus") // Space must play, not unmute.
 				giveCutFile(p, "change", ".bin [type=file]", "tide.mp3", risingTone(t))
 				giveCutFile(p, "drop", ".clip", "b.mp4", mediatest.Clip{First: 100, Frames: 12}.Bytes(t))
 				p.WaitText("Not saved")
@@ -134,6 +135,9 @@ func TestCutFillsTheWindow(t *testing.T) {
 	p.Click("^Export for editing$")
 	p.Click("^Cancel$")
 
+	p.Screen(390, 664, false)
+	p.When(`document.querySelector(".stage").offsetHeight >= 219`)
+
 	var cut map[string]any
 	ann.JSON(t, "GET", "/workshop/cut", nil, &cut)
 	cut["clips"] = slices.Repeat(cut["clips"].([]any), 67)[:200]
@@ -144,6 +148,21 @@ func TestCutFillsTheWindow(t *testing.T) {
 	checkCutFits(t, p, "cut-200-clips")
 	p.ClickOn(`[title="Add Headland, take 1"]`, 1)
 	p.WaitText("A cut can have up to 200 clips.")
+}
+
+func TestCutEditedDuringItsRenderCanBeRenderedAgain(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{})
+	wait(p, ".clip")
+	p.Text(`new MutationObserver((_, observer) => {
+		if (!document.querySelector("[data-render$=ing]")) return;
+		observer.disconnect();
+		document.querySelector("[data-cut=mute]").click();
+	}).observe(document.querySelector("[data-render]"), { attributes: true }), ""`)
+	renderCut(t, p, ann)
+	p.WaitText("It doesn't include your latest edits.")
+	p.Click("^Render cut$")
+	p.WaitText("Open render")
 }
 
 func TestCutByKeyboard(t *testing.T) {

@@ -17,7 +17,7 @@ import { timecode } from "../parts/words.js";
 export class CommentList {
   #list = el("ul", { tabindex: 0 });
   #heading = el("h2", "Comments");
-  #empty = el("p.quiet", "Render your cut and share it. Comments appear here, at their frames.");
+  #empty = el("p.quiet", "Comments on your shared renders appear here.");
   #seek;
   node = el("section.cut-comments", this.#heading, this.#empty, this.#list);
 

@@ -43,7 +43,7 @@ export class Inspector {
       });
     this.sliders = { in: slider("in", "In point"), out: slider("out", "Out point") };
     this.marks = { in: mark("in", "I"), out: mark("out", "O") };
-    this.bar = el("div.trim-bar", this.#strip, this.sliders.in, this.sliders.out);
+    this.bar = el("div.trim-bar", { "data-acts": true }, this.#strip, this.sliders.in, this.sliders.out);
     this.reset = action("Reset", "reset", () => editor.resetTrim(), { look: "plain", label: "Reset trim", acts: true });
     this.muted = el("input", { type: "checkbox", "data-cut": "mute", onchange: () => editor.mute(this.muted.checked) });
     this.card = action("Edit text", "edit-card", () => editor.openCard(editor.clip));
@@ -53,7 +53,7 @@ export class Inspector {
       "section.inspector",
       { "aria-label": "Selected clip" },
       el("header", this.#badge, this.#name, this.#about),
-      el("div.fields", { "data-acts": true }, this.marks.in, this.bar, this.marks.out),
+      el("div.fields", this.marks.in, this.bar, this.marks.out),
       el("div.duration", readout("Duration", this.#times.length), this.reset),
       el(
         "footer",
@@ -91,14 +91,15 @@ export class Inspector {
       format = [clip.width > 0 && `${clip.width} × ${clip.height}`, clip.still ? "Still" : rateLabel(rate)];
     this.#badge.replaceChildren(cut.shotNumber(clip) ?? (clip.card ? "T" : icon(clip.still ? "picture" : "film")));
     Object.assign(this.#name, { textContent: shortNameOf(clip), title: nameOf(clip) });
-    this.#about.textContent = this.#about.title =
-      warning || [source.n && called(source), qualityOf(source), ...format].filter(Boolean).join(" · ");
+    this.#about.textContent = this.#about.title = [source?.n && called(source), ...(warning ? [warning] : [qualityOf(source), ...format])]
+      .filter(Boolean)
+      .join(" · ");
     this.#about.className = warning ? "mismatch" : "cut";
     this.card.hidden = !clip.card;
     this.swap.hidden = Boolean(clip.card);
     this.muted.checked = Boolean(clip.muted);
     this.muted.disabled = this.reset.disabled = this.sliders.in.hidden = !source || Boolean(clip.still);
-    this.marks.in.disabled = this.marks.out.disabled = this.sliders.out.hidden = !source;
+    this.marks.in.disabled = this.marks.out.disabled = this.sliders.out.hidden = !source || this.#editor.readOnly;
     parts(this.#strip, [["strip", !clip.card && source, filmstrip]]);
     const max = clip.still ? Math.max(clip.out, stillSliderSeconds * base) : clip.frames;
     const labels = { in: clip.in, out: clip.out, length: clip.out - clip.in };

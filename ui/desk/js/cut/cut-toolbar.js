@@ -8,7 +8,7 @@ import { connection, onConnection } from "../parts/connection.js";
 import { act, button, el, menu } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { FilmTitle } from "../parts/film-list.js";
-import { count } from "../parts/words.js";
+import { count, timecode } from "../parts/words.js";
 
 export class Toolbar {
   #editor;
@@ -93,14 +93,16 @@ export class Toolbar {
     this.#saved.classList.toggle("unsaved", isUnsaved);
     this.title.draw(version.title === "My cut" ? "" : version.title); // what the server calls an untitled film's cut
     this.summary.textContent = clips.length ? facts.filter(Boolean).join(" · ") : "No clips yet";
+    this.summary.title = `Duration: ${timecode(frames, Math.round(fps(rate)))}`;
     if (this.#saved.textContent !== saved) this.#saved.textContent = saved;
     this.format.firstChild.textContent = format;
     this.format.disabled = readOnly;
     this.undo.disabled = !cut.past.length || readOnly;
     this.redo.disabled = !cut.future.length || readOnly;
     this.export.disabled = this.render.disabled = !clips.length || Boolean(cut.viewing);
+    this.updates.draw();
+    if (cut.viewing) return;
     if (this.#drawn && (this.#drawn.version !== version || this.#drawn.format !== format)) this.render.dismiss();
     this.#drawn = { version, format };
-    this.updates.draw();
   }
 }

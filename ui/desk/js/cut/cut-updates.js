@@ -91,6 +91,7 @@ export class UpdateButton {
       ["count", lines.length || null, (n) => el("span.update-count", n)],
     ]);
     if (!lines.length) this.#panel.togglePopover(false);
+    this.#button.title = isCurrent ? "No new updates from Film" : heading;
     this.#button.ariaDisabled = String(!lines.length);
     this.#button.popoverTargetElement = lines.length ? this.#panel : null;
     keep(this.#list, lines, "key", ({ key, shot, change, source }) =>

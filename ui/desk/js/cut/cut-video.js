@@ -85,7 +85,8 @@ export class CutVideo {
   /** @param {string} url Of a download that has ended. After a dropout, it is tried again. */
   async #downloaded(url) {
     this.#schedule();
-    if (this.#preloader.get(url)?.state === "retry" && (await absence(url)) === "offline") retryLater(() => this.#preloader.retry(), "offline");
+    if (this.#preloader.get(url)?.state === "retry" && (await absence(url)) === "offline")
+      retryLater(() => this.#preloader.retry(), "offline");
   }
 
   /** @type {(source: any) => any} Chooses between a source and its preview. Playback keeps the version that it has. */

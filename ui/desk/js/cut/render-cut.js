@@ -1,7 +1,7 @@
 // The Render cut button, which also shows the render's progress and result.
 import { popover } from "./popover.js";
 import { getLatest, onWorkChange } from "../parts/changes.js";
-import { act, button, dialog, el, icon, parts } from "../parts/dom.js";
+import { act, button, dialog, el, icon, parts, toast } from "../parts/dom.js";
 import { gapWarning, updateWarning } from "../parts/exports.js";
 import { get, post, withFilm } from "../parts/gate.js";
 import { about, count, upper } from "../parts/words.js";
@@ -47,6 +47,7 @@ export class RenderButton {
   #timer = 0;
   #starting = false;
   #disabled = false;
+  #outdated = false; // the cut was edited during this render
   #version = 0; // changes with each request, so that a late response is ignored
   #whenSaved;
 
@@ -64,10 +65,11 @@ export class RenderButton {
     this.#draw();
   }
 
-  /** Clears the result of a render that has ended. */
+  /** Offers Render cut again, now or once the render in progress is done. */
   dismiss() {
     if (this.#status.state === "failed") this.#send(`${route}/cancel`).catch(() => {}); // The next poll shows it again.
-    if (!isActive(this.#status)) this.#show({ state: "" });
+    if (isActive(this.#status)) this.#outdated = true;
+    else this.#show({ state: "" });
   }
 
   #press() {
@@ -114,7 +116,9 @@ export class RenderButton {
   /** @param {Status} latest A finished render is announced only on the Cut page that saw it running. */
   #show(latest) {
     /** @type {Status} */
-    const status = latest.state === "done" && !this.#status.state && !this.#starting ? { state: "" } : latest;
+    const status = latest.state === "done" && (this.#outdated || !(this.#status.state || this.#starting)) ? { state: "" } : latest;
+    if (latest.state === "done" && this.#outdated) toast("Your render is on Film. It doesn't include your latest edits.");
+    this.#outdated &&= isActive(status);
     if (status.state !== this.#status.state)
       this.#announcement.textContent =
         { "": "", done: "Your cut is rendered.", failed: status.error }[status.state] ?? "Rendering your cut.";

@@ -28,7 +28,7 @@ const video = new CutVideo(viewer.stage);
 const editor = new Editor(cut, film, drawSelection);
 const uploads = { picture: new UploadQueue(), sound: new UploadQueue() };
 const [audioInput, audioButton] = fileButton("Upload audio", { icon: "sound" }, addFiles, {
-  accept: "audio/*,.mp3,.m4a,.wav,.aif,.aiff,.caf",
+  accept: "audio/*,.mp3,.m4a,.wav,.aif,.aiff,.caf,.mp4,.mov,.webm",
 });
 const toolbar = new Toolbar(editor);
 const track = new Track(editor, inspect);
@@ -38,7 +38,7 @@ const finishBar = new FinishBar(editor, () => audioInput.click());
 const commentList = new CommentList((position) => editor.seek(position));
 const inspectors = { clip: inspector.node, sound: finishBar.sound, fades: finishBar.fades };
 const paneTabs = ["Edit", "Add", "Comments"].map((name) =>
-  el("button", { type: "button", value: name, onclick: () => showPane(name) }, name),
+  el("button", { type: "button", value: name, "data-acts": name === "Add", onclick: () => showPane(name) }, name),
 );
 let drawn = "",
   inspected;
@@ -136,7 +136,8 @@ drawSelection();
 $("#main").replaceChildren(page);
 // After a click on a button, Space still plays the cut instead of pressing that button again.
 document.addEventListener("click", (event) => {
-  if (event.detail && document.activeElement.matches("main button")) viewer.node.focus({ preventScroll: true });
+  const clicked = event.detail ? "main :is(button, [type=checkbox])" : "main [type=checkbox]:not(:focus-visible)"; // or its label
+  if (document.activeElement.matches(clicked)) viewer.node.focus({ preventScroll: true });
 });
 document.addEventListener("keydown", (event) => onKey(event, editor, viewer));
 addEventListener("beforeunload", (event) => cut.state !== "saved" && event.preventDefault());

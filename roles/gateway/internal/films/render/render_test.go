@@ -274,7 +274,7 @@ func TestRefusals(t *testing.T) {
 	}
 	clip := mediatest.Clip{}.Bytes(t)
 	f.add("deleted", nil, 0, 24)
-	refused(400, "no shots")
+	refused(400, "no clips")
 	f.add("clip", clip, 0, 24)
 	f.FreeSpace = 1000
 	refused(507, "the disk is full")
