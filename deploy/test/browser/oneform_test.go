@@ -139,7 +139,7 @@ func TestSecondReferenceJoinsTheFirst(t *testing.T) {
 	}
 	p.Text(withTwoReferences)
 	chooseTemplate(p, "sketch_image_to_video")
-	becomes(t, p, barFiles, "Choose an image,Choose an image")
+	becomes(t, p, barFiles, "Choose an image,Choose an image (optional)")
 	becomes(t, p, `document.querySelector(".template small").textContent`, "ltx-2.3-distilled")
 	for _, name := range names {
 		p.Click("^References$")
@@ -151,5 +151,6 @@ func TestSecondReferenceJoinsTheFirst(t *testing.T) {
 	onPhoneAndLaptop(t, p, "two-references")
 	p.ClickOn(".prompt-bar .file:last-child", 1)
 	p.Click("^Remove$")
-	becomes(t, p, barFiles, "Keeper,Choose an image")
+	becomes(t, p, barFiles, "Keeper,Choose an image (optional)")
+	becomes(t, p, `[...document.querySelectorAll(".prompt-bar .file > .cut")].map((e) => e.textContent).join()`, "Keeper,Reference 2")
 }

@@ -97,12 +97,15 @@ func TestNothingMovesInThePlayer(t *testing.T) {
 
 func TestThePlayersPanelByKeyboard(t *testing.T) {
 	t.Parallel()
-	_, p, take := withTwoDrafts(t)
+	a, p, take := withTwoDrafts(t)
+	instruct(t, a, "course", "set", "--title=AI Filmmaking")
+	p.WaitText("AI Filmmaking")
 	clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take))
 	p.WaitText("All settings and files")
 	becomes(t, p, playerButtons, "Render in full,Continue from last frame,Variations,Open in ComfyUI,More actions")
 	for _, width := range []int64{390, 1440} {
 		p.Screen(width, 790, true)
+		becomes(t, p, `getComputedStyle(document.querySelector(".player h1")).opacity`, "1")
 		look(t, p, fmt.Sprint("player-draft-", width))
 	}
 	tabTo := func(selector string) {

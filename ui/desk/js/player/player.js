@@ -35,7 +35,7 @@ export function play(first, second, how) {
 
 class Player {
   constructor(a, b, how) {
-    Object.assign(this, { a, b, how, way: "wipe", flipped: false, media: new Map(), more: new Map() });
+    Object.assign(this, { a, b, how, way: "wipe", flipped: false, media: new Map(), more: new Map(), failed: new Set() });
     this.box = el("dialog.player", { "aria-label": "Player", tabindex: -1, onkeydown: (e) => this.key(e), onclose: () => this.closed() });
     this.viewer = new Viewer(this.box, { onChange: () => this.comments?.followPlayhead(), shortcuts: () => this.shortcuts() });
     this.stage = this.viewer.stage;
@@ -163,7 +163,10 @@ class Player {
   async read(take) {
     if (!this.how.more || this.more.has(take)) return;
     this.more.set(take, undefined);
-    await this.how.more(take).then((details) => this.more.set(take, details), () => this.more.delete(take)); // the next refresh tries again
+    await this.how.more(take).then((details) => this.more.set(take, details), () => {
+      this.failed.add(take);
+      this.more.delete(take); // the next refresh tries again
+    });
     this.learned();
   }
 
@@ -275,8 +278,8 @@ class Player {
     const { main, shown = [], menu = [], ...rest } = how.actions?.(a) ?? {};
     const [use, ...otherUses] = how.use ? useButtons(this.medium(a), this.film, how.use) : [];
     const reason = this.whyNoWorkflow();
-    const open = reason ? button("Open in ComfyUI", { icon: "flow", disabled: true, title: reason })
-      : link("Open in ComfyUI", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" });
+    const open = reason ? button("Open in ComfyUI", { icon: "flow", acts: true, disabled: true, title: reason })
+      : link("Open in ComfyUI", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow", "data-acts": true });
     const drop = how.drop && button("Delete take", { icon: "bin", look: "danger", acts: true, press: () => this.drop() });
     return { ...rest, main: main || use, shown: [main && use, ...shown, how.more && how.use && open], menu: [otherUses, ...menu, [drop]] };
   }
@@ -308,7 +311,7 @@ class Player {
     this.unfolded = $("details", this.side)?.open ?? this.unfolded;
     this.redraw(this.side, mainFacts(a, of(a)), reason && el("p.quiet.small", reason), actions.late,
       lineage(details, this.how.all(), (link) => act(this.followLink(link))),
-      (details || !this.how.more) && allFacts(a, [...of(a), ...origin(a, this.medium(a).seen)], this.unfolded));
+      (details || !this.how.more || this.failed.has(a)) && allFacts(a, [...of(a), ...origin(a, this.medium(a).seen)], this.unfolded));
   }
 
   /** @param {import("./lineage.js").Link} link Opens its take, paused at its frame, even if the page's filter hides that take. */

@@ -56,7 +56,7 @@ func (src *source) markListed(own *classroom.TemplateForm) {
 			return src.depth(a.Targets[0].Node, depths) - src.depth(b.Targets[0].Node, depths)
 		})
 		numbered := "%s %d"
-		if useful.label == "Start image strength" { // Each pass applies the same image.
+		if useful.label == "Start image strength" && src.shareOneImage(matches) {
 			numbered = "%s, pass %d"
 		}
 		for i, f := range matches {
@@ -66,6 +66,20 @@ func (src *source) markListed(own *classroom.TemplateForm) {
 			}
 		}
 	}
+}
+
+// shareOneImage reports whether the fields' nodes all apply the same image, as the passes of one video do.
+func (src *source) shareOneImage(fields []*field) bool {
+	sources := map[string]bool{}
+	for _, f := range fields {
+		n, _ := src.graph.Node(f.Targets[0].Node)
+		image, _ := n.Input("image")
+		if image.Link == nil {
+			return false
+		}
+		sources[image.Link.Node] = true
+	}
+	return len(sources) == 1
 }
 
 // cancelsOut reports whether these inputs only set the CFG between a prompt and itself, which costs time and changes nothing.
