@@ -161,9 +161,7 @@ func TestOneTakeOrItsWholeBatchIsCancelled(t *testing.T) {
 	p.ClickOn("[data-job] .note", 1)
 	p.Click("^Cancel all 3$")
 	p.WaitText("Make the first take")
-	if left := listed(t, ann); len(left) > 0 {
-		t.Errorf("these jobs are still queued: %v", left)
-	}
+	allEnded(t, ann)
 }
 
 func TestNothingMovesWhileFilmLoads(t *testing.T) {

@@ -197,7 +197,6 @@ func TestQueueingSeveralShotsStopsAtAQuota(t *testing.T) {
 	a, ann, p := emptyFilm(t)
 	instruct(t, a, "queue", "pause")
 	instruct(t, a, "queue", "quota", "user001", "--queued=2")
-	p.WaitText("Your jobs keep their position") // The banner moves the page down.
 	pasteShots(p, "Boats\rGulls\rFog", 3)
 	chooseTemplate(p, "sketch_text_to_image")
 	p.Click("^Queue shots$")

@@ -87,7 +87,6 @@ func TestShotListIsCorrectedInThePreviewAndUndone(t *testing.T) {
 	t.Parallel()
 	a, _, p := emptyFilm(t)
 	instruct(t, a, "queue", "pause")
-	p.WaitText("Your jobs keep their position") // The banner moves the page down.
 	p.Click("^Paste a shot list$")
 	const rows = `[...document.querySelectorAll(".list-preview .rows label:has(:checked)")].map((e) => e.textContent).join("|")`
 	pasteHTML(p, `<table><tr><td>#<td>Description<td>Sound<tr><td rowspan=2>1<td rowspan=2>Boats drift<td>Wind<tr><td>Horn
