@@ -67,17 +67,17 @@ func TestFilmOnClassroomWiFi(t *testing.T) {
 		Title      string
 		Shots      []struct{ Title string }
 		References []struct{ Name string }
-		Takes      []struct{ ID, Mark, Note string }
 		Jobs       []any
 	}
-	for _, route := range []string{"/workshop/film", "/workshop/takes", "/api/jobs?status=pending,in_progress,completed"} {
-		f.api.JSON(t, "GET", route, nil, &saved)
-	}
+	var list struct{ Takes []struct{ Mark, Note string } }
+	f.api.JSON(t, "GET", "/workshop/film", nil, &saved)
+	f.api.JSON(t, "GET", "/api/jobs?status=pending,in_progress,completed", nil, &saved)
+	f.api.JSON(t, "GET", "/workshop/takes", nil, &list)
 	stars, notes := 0, ""
-	for _, take := range saved.Takes {
+	for _, take := range list.Takes {
 		stars, notes = stars+strings.Count(take.Mark, "star"), notes+take.Note
 	}
-	got := fmt.Sprintf("%s %v %v, %d jobs, %d takes, %d stars, %s", saved.Title, saved.Shots, saved.References, len(saved.Jobs), len(saved.Takes), stars, notes)
+	got := fmt.Sprintf("%s %v %v, %d jobs, %d takes, %d stars, %s", saved.Title, saved.Shots, saved.References, len(saved.Jobs), len(list.Takes), stars, notes)
 	want := screenedTitle + " [{Portrait} {Boats drift} {Gulls take off} {Night falls} {The ferry arrives}] [{Keeper}], 10 jobs, 11 takes, 3 stars, More fog"
 	if got != want {
 		t.Errorf("the server has\n%s, want\n%s", got, want)
@@ -105,7 +105,7 @@ func (f *filmStory) editOffline(p *browser.Page) {
 }
 
 const (
-	shownFilm = `[...document.querySelectorAll(".film-title, #many, .shot h2, .tile .picture, .still .plain, .toast[data-tone]")].map((e) => e.ariaLabel ?? e.textContent)`
+	shownFilm = `[...document.querySelectorAll(".film-title, #many, .shot h2, .tile .picture, :is(.tile, .strip) .still .plain, .toast[data-tone]")].map((e) => e.ariaLabel ?? e.textContent)`
 	shownCut  = `[...document.querySelectorAll(".film-title, .clip, .sound-name, .still .plain, .medium .original, .toast[data-tone]")].map((e) => [e.textContent, e.dataset.start, e.dataset.in, e.dataset.out])`
 )
 
