@@ -38,15 +38,21 @@ test("a paused video is covered by its frame, even one that arrives late, until 
   const video = {
     paused: true,
     videoWidth: 16,
+    isConnected: true,
     matches: () => true,
     parentNode: { querySelector: () => video.nextSibling },
     after: (node) => (video.nextSibling = node),
   };
-  const canvas = { remove: () => delete video.nextSibling, getContext: () => ({ drawImage: ({ frame }) => (canvas.frame = frame) }) };
+  const context = {
+    drawImage: ({ frame }) => (canvas.frame = frame),
+    getImageData: () => ({ data: [0, 0, 0, canvas.frame ? 255 : 0] }),
+  };
+  const canvas = { remove: () => delete video.nextSibling, getContext: () => context };
   globalThis.document = { createElement: () => canvas };
   listeners.seeked({ target: video });
+  for (let i = 0; i < 10; i++) t.mock.timers.tick(2000);
   video.frame = 7;
-  t.mock.timers.tick(200);
+  t.mock.timers.tick(2000);
   assert.equal(video.nextSibling.frame, 7);
   video.paused = false;
   listeners.play({ target: video });
