@@ -12,12 +12,25 @@ import (
 	"github.com/ahelme/comfyume/ui"
 )
 
+// entryPoints returns app.js and the pages that it loads by name.
+func entryPoints(t *testing.T) []string {
+	found := []string{"app.js"}
+	list := regexp.MustCompile(`const names = [^;]+`).FindString(scripts(t)["app.js"])
+	for _, name := range regexp.MustCompile(`"(\w+)"`).FindAllStringSubmatch(list, -1) {
+		found = append(found, "views/"+name[1]+".js")
+	}
+	return found
+}
+
 // The dashboard imports the desk's player, which imports the dashboard's modules in turn. Every import
 // must stay below the dashboard's prefix and load without a sign-in.
 func TestEveryImportOfTheDashboardIsServed(t *testing.T) {
 	handler := ui.Handler(nil)
 	imports := regexp.MustCompile(`(?:from |import\()"(\.[^"]+)"`)
-	modules := []string{"js/app.js"}
+	var modules []string
+	for _, name := range entryPoints(t) {
+		modules = append(modules, "js/"+name)
+	}
 	for i := 0; i < len(modules); i++ {
 		name := modules[i]
 		if strings.HasPrefix(name, "../") || !ui.IsPublic(name) {
@@ -56,7 +69,9 @@ func TestTheDashboardHasNoImportCycle(t *testing.T) {
 			visit(path.Join(path.Dir(name), m[1]), append(slices.Clone(importers), name))
 		}
 	}
-	visit("app.js", nil)
+	for _, name := range entryPoints(t) {
+		visit(name, nil)
+	}
 	for name := range all {
 		if !checked[name] {
 			t.Errorf("nothing imports %s", name)

@@ -136,6 +136,8 @@ func (c *classroom) loadVideo(b *testing.B, measurement string, paths map[*site]
 func (c *classroom) openTake(b *testing.B, measurement, name string, prepare func(*laptop)) (runs loads) {
 	repeat(b, []*site{c.ours}, func(b *testing.B, s *site) {
 		l := c.newLaptop(b, s, participant)
+		l.Goto(l.origin + s.prefix + "/user.css")
+		l.Text(`localStorage["workshop.link"] = "50e6"`) // An unmeasured link would get the light preview.
 		l.StartLoading(l.origin + s.prefix + "/workshop/film")
 		l.When(takesReady)
 		prepare(l)

@@ -190,7 +190,7 @@ export class Medium {
     const noProxy = proxyStatus(this.take)?.error;
     if (unavailable) this.sayUnavailable(unavailable);
     else if (noProxy) this.say(`${this.take.file.filename} can't be played`, noProxy);
-    else if (codec) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
+    else if (codec && !(codecOf(codec) === "H.264" && el("video").canPlayType('video/mp4; codecs="avc1.640028"'))) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
     else this.say("This file can't be played", `It may be corrupt. ${untouched}`);
     this.told();
   }
