@@ -43,10 +43,7 @@ test("a paused video is covered by its frame, even one that arrives late, until 
     parentNode: { querySelector: () => video.nextSibling },
     after: (node) => (video.nextSibling = node),
   };
-  const context = {
-    drawImage: ({ frame }) => (canvas.frame = frame),
-    getImageData: () => ({ data: [0, 0, 0, canvas.frame ? 255 : 0] }),
-  };
+  const context = { drawImage: ({ frame }) => (canvas.frame = frame), getImageData: () => ({ data: [0, 0, 0, canvas.frame ? 255 : 0] }) };
   const canvas = { remove: () => delete video.nextSibling, getContext: () => context };
   globalThis.document = { createElement: () => canvas };
   listeners.seeked({ target: video });
