@@ -82,11 +82,13 @@ func TestFailedCertificateOrdersAreExplainedAndRetried(t *testing.T) {
 	t.Cleanup(func() { net.DefaultResolver = resolver })
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("offline") }}
 
-	s := newACMESite(t, 90*time.Second) // The failed renewal is shown for the last third.
-	s.Point(acmeDomain, "")
-	r := startAtLevel(t, s.config())
+	s := newACMESite(t, 0)
+	s.BackdateNext(70 * 24 * time.Hour)
+	cfg := s.config()
 	var previous *x509.Certificate
 	for _, kind := range []*condition.Kind{condition.CertificateNotIssued, condition.CertificateNotRenewed} {
+		s.Point(acmeDomain, "")
+		r := startAtLevel(t, cfg)
 		const explanation = "A and AAAA records"
 		shown := func() bool {
 			var v status.View
@@ -106,8 +108,20 @@ func TestFailedCertificateOrdersAreExplainedAndRetried(t *testing.T) {
 		}
 		until(t, "a new certificate", func() bool { return !s.served(r).Equal(previous) && !shown() })
 		previous = s.served(r)
-		s.Point(acmeDomain, "")
+		r.stop()
+		s.endRenewalHold(cfg.StateDir)
 	}
+}
+
+// endRenewalHold skips the month after an order in which a server places no other.
+func (s *acmeSite) endRenewalHold(stateDir string) {
+	path := filepath.Join(stateDir, "acme.json")
+	raw, err := os.ReadFile(path)
+	var record map[string]any
+	s.check(errors.Join(err, json.Unmarshal(raw, &record)))
+	delete(record["schedule"].(map[string]any), "hold_until")
+	raw, err = json.Marshal(record)
+	s.check(errors.Join(err, os.WriteFile(path, raw, 0o600)))
 }
 
 func TestCertificateReachesAStandbyButNoGPUMachine(t *testing.T) {

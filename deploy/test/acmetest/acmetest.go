@@ -37,6 +37,7 @@ type Authority struct {
 	lastAuthz atomic.Pointer[string] // its ID
 	addresses sync.Map               // net.IP by fully qualified name
 	orders    atomic.Int64
+	nextAge   atomic.Int64 // a time.Duration
 }
 
 // New starts an authority that validates on a port, normally 443. A lifetime of 0 means 90 days.
@@ -75,6 +76,18 @@ func (a *Authority) Point(domain, address string) {
 // Orders returns the number of orders that were created.
 func (a *Authority) Orders() int { return int(a.orders.Load()) }
 
+// BackdateNext makes the next certificate this old when it is issued.
+func (a *Authority) BackdateNext(age time.Duration) { a.nextAge.Store(int64(age)) }
+
+func (a *Authority) backdate(orderID string) {
+	age := time.Duration(a.nextAge.Swap(0))
+	if order := a.store.GetOrderByID(orderID); order != nil && age > 0 {
+		order.Lock()
+		defer order.Unlock()
+		order.NotBefore = time.Now().Add(-age).Format(time.RFC3339)
+	}
+}
+
 func (a *Authority) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Path
 	if path == "/directory" {
@@ -85,6 +98,8 @@ func (a *Authority) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.lastAuthz.Store(&id)
 	} else if path == "/order-plz" {
 		a.expireAuthorization()
+	} else if id, ok := strings.CutPrefix(path, "/finalize-order/"); ok {
+		a.backdate(id)
 	}
 	a.pebble.ServeHTTP(w, r)
 	if path == "/order-plz" && w.Header().Get("Location") != "" {
