@@ -2,11 +2,13 @@ package agent_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -152,5 +154,24 @@ func TestRecoverMissingWork(t *testing.T) {
 		if p.survivesThinning(source.Name) {
 			p.t.Error("the dismissed backup is still pinned")
 		}
+	})
+}
+
+func TestUnreadableArchiveIsNotDismissed(t *testing.T) {
+	t.Parallel()
+	cfg := dev(t, t.TempDir())
+	r := startAtLevel(t, cfg)
+	archives := t.TempDir()
+	archive := filepath.Join(archives, "20260101T000000Z-1")
+	err := errors.Join(os.Mkdir(archive, 0o700), os.WriteFile(filepath.Join(archive, "store.db"), []byte("corrupt"), 0o600))
+	if err := errors.Join(err, os.Rename(archives, filepath.Join(cfg.StateDir, "raft", "aside"))); err != nil {
+		t.Fatal(err)
+	}
+	n, _ := r.agent.Storage()
+	until(t, "the warning", func() bool {
+		if all, err := n.Core.Raft.Asides(); err != nil || len(all) != 1 || all[0].Settled {
+			t.Fatalf("got %+v, %v, want an archive that still protects its files", all, err)
+		}
+		return slices.ContainsFunc(backupsPage{r}.view().Attention, condition.WorkToSalvage.Is)
 	})
 }

@@ -80,7 +80,8 @@ func checker(t *testing.T) func(error) {
 func newBackups(t *testing.T) (*Backups, backup.Key) {
 	check, dir, quiet := checker(t), t.TempDir(), slog.New(slog.DiscardHandler)
 	machine := state.New(quiet)
-	log, err := consensus.Open(consensus.Config{Dir: t.TempDir(), Node: "n1", Machine: machine, Logger: quiet})
+	fresh := func() consensus.Machine { return state.New(quiet) }
+	log, err := consensus.Open(consensus.Config{Dir: t.TempDir(), Node: "n1", Machine: machine, Fresh: fresh, Logger: quiet})
 	check(err)
 	check(log.Form())
 	ctx, done := t.Context(), make(chan error, 1)

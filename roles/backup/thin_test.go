@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -43,5 +44,24 @@ func TestIncompleteBackupDoesNotReplaceADaysCompleteOne(t *testing.T) {
 	}
 	if want := []string{newest, incomplete, complete}; !slices.Equal(kept, want) {
 		t.Errorf("kept %v, want %v", kept, want)
+	}
+}
+
+func TestDismissingAnAbandonedBackupKeepsAnArchivedCourse(t *testing.T) {
+	ctx, path, s := t.Context(), t.TempDir(), newShop(t)
+	v, _ := prepared(t, place{target: target(t, "dir:"+path), path: path})
+	archived, err := v.Run(ctx, s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.image.Made = s.image.Made.AddDate(1, 0, 0)
+	s.image.Index++
+	_, err = v.Run(ctx, s)
+	err = errors.Join(err, v.Pin(ctx, archived.Name), v.PinAbandoned(ctx, archived.Name, true), v.PinAbandoned(ctx, archived.Name, false))
+	if err := errors.Join(err, v.Thin(ctx, s.image.Made)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := v.Find(ctx, archived.Name); err != nil {
+		t.Errorf("the course's backup is gone: %v", err)
 	}
 }

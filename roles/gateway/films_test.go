@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
@@ -299,4 +300,15 @@ func TestProgramsChooseTheirFilm(t *testing.T) {
 	w.wantFilm(ann, "", "16:9 24 street pier")
 	w.wantFilm(ann, named, "16:9 24 boat "+shots.APITitle)
 	w.wantFilm(ann, opened, "16:9 24")
+}
+
+func TestClipsOfARestorableFilmDoNotExpire(t *testing.T) {
+	w, _ := withCut(t, options{keepOutputs: time.Hour, now: func() time.Time { return time.Now().Add(2 * time.Hour) }})
+	second := w.newFilm(ann, `{"title":"Advert"}`)
+	clip, unused := w.videoTake("p2", "bottle", "", "16.mp4"), w.videoTake("p3", "street", "", "16.mp4")
+	w.post(ann, "/workshop/cut/add?film="+second, idList(clip)).want(t, 200)
+	w.post(ann, "/workshop/films/delete", `{"id":"`+second+`"}`).want(t, 200)
+	w.gw.ExpireOutputs(t.Context())
+	w.get(ann, "/workshop/takes/"+unused).want(t, 404)
+	w.get(ann, "/workshop/takes/"+clip).want(t, 200)
 }

@@ -266,3 +266,13 @@ func BenchmarkOpenFilm(b *testing.B) {
 		})
 	}
 }
+
+func TestViewersListOfWorkflowsHasNoKeys(t *testing.T) {
+	w := openDesk(t, nil)
+	w.post(bob, "/userdata/workflows%2FRain%20"+promptKey+".json", twoPassTemplate).want(t, 200)
+	const list = "/workshop/new/workflows"
+	own, viewed := w.get(bob, list).body, w.ask(ask{target: w.look(bob, signin.Identity{}) + list}).body
+	if findKey(own) == "" || findKey(viewed) != "" || !strings.Contains(viewed, "Rain") {
+		t.Errorf("the owner gets %s, and a viewer %s", own, viewed)
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 )
@@ -158,4 +160,21 @@ func TestWithoutFingerprintsACutDoesNotUndelete(t *testing.T) {
 	cfg.Propose, cfg.Fork.Rows = nil, nil
 	report := Run(t.Context(), cfg)
 	want(t, []any{report.Recovered, report.Older}, "[[document ann/.workshop/films.json] 1]")
+}
+
+func TestRecoveredCommentGainsNoReaders(t *testing.T) {
+	here, there, _ := forkAfter(t, &people.Put{Name: "bob", Hash: "h"}, &people.Put{Name: "cat", Hash: "h"})
+	here.do(&people.Remove{Name: "cat", Files: true}, &people.Put{Name: "cat", Hash: "someone else's"})
+	r := recovery{here: rows.Read(here.Machine), there: rows.Read(there.Machine)}
+	class, staff := sharing.Audience{Class: true}, sharing.Audience{Instructor: true}
+	bob, both := sharing.Audience{People: []cluster.User{"bob"}}, sharing.Audience{People: []cluster.User{"bob", "cat"}}
+	for name, c := range map[string]struct{ comment, share, want sharing.Audience }{
+		"unchanged":       {class, class, class},
+		"withdrawn share": {comment: class},
+		"narrowed share":  {class, bob, bob},
+		"widened share":   {staff, class, staff},
+		"reused username": {both, both, bob},
+	} {
+		t.Run(name, func(t *testing.T) { want(t, r.narrow(c.comment, c.share), fmt.Sprint(c.want)) })
+	}
 }

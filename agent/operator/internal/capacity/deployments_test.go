@@ -182,3 +182,43 @@ func TestKeysStayListedAfterAnUnfinishedRemoval(t *testing.T) {
 		}
 	})
 }
+
+func TestReleasedContainerSavesItsInstallationOnlyWithinTheBudget(t *testing.T) {
+	for budget, want := range map[string]int{"500 EUR": 1, "0.10 EUR": 0} {
+		inWorkshop(t, func(w *workshop) {
+			w.replicaHost.Saving = true
+			w.turnOn(operations.RentingSettings{Containers: true})
+			w.order(status.Order{Verb: "renting/rent", Until: at("10:00").UnixMilli()})
+			w.until("08:15")
+			w.order(status.Order{Verb: "renting/release", Name: w.gpus[0].name})
+			w.order(status.Order{Verb: "cost/budget", Amount: budget})
+			w.until("08:20")
+			if got := len(w.replicas()); got != want {
+				t.Errorf("with a budget of %s, %d containers are running, want %d", budget, got, want)
+			}
+			w.until("08:28")
+			w.wantReplicas(0)
+		})
+	}
+}
+
+func TestScalingDownWaitsForALongJob(t *testing.T) {
+	for _, restored := range []bool{false, true} {
+		inWorkshop(t, func(w *workshop) {
+			w.startContainerClass(1)
+			if restored { // The container rejoins a workshop that has no record of renting it.
+				w.tables, w.leader.dead, w.gpus[0].joined = newWorkshop(w.t, 1, state.Level).tables, true, false
+			}
+			w.jobTime = 90 * time.Minute
+			w.submit()
+			w.tick(step)
+			if !restored {
+				w.order(status.Order{Verb: "renting/release", Name: w.gpus[0].name})
+			}
+			w.until("10:45")
+			if len(w.cutOff) > 0 || w.counts().Done != 1 || !w.gpus[0].stopped {
+				t.Errorf("restored=%t: cut off %q, stopped=%t, %+v", restored, w.cutOff, w.gpus[0].stopped, w.counts())
+			}
+		})
+	}
+}

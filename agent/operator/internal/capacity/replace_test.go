@@ -234,3 +234,14 @@ func TestOneSlowRestartIsNotReplaced(t *testing.T) {
 		w.wantMachines(2, 2)
 	})
 }
+
+// ComfyUI's output can quote participants' prompts.
+func TestOutputIsNotKeptFromAMachineThatHasWorked(t *testing.T) {
+	inRunningClass(t, 3, func(w *workshop) {
+		w.gpus[0].symptom = neverStarts
+		w.until("09:45")
+		if row := w.tables.Operations().Renting.Machines[0]; row.Stage.Active() || row.Log != "" {
+			t.Errorf("got the stage %q and the log %q, want a released machine without a log", row.Stage, row.Log)
+		}
+	})
+}
