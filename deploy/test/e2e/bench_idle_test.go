@@ -52,15 +52,16 @@ func measureIdle(t *testing.T, gates *jobGates, users ...*e2e.Client) (gaps []fl
 		id           string
 		began, ended float64
 	}
+	notes := rand.Text() + ".txt" // Otherwise ComfyUI would answer a second measurement from its cache.
 	for _, c := range users {
-		uploadInputs(t, c, map[string][]byte{"notes.txt": []byte("notes of " + c.User)})
+		uploadInputs(t, c, map[string][]byte{notes: []byte("notes of " + c.User)})
 	}
 	gate := rand.Text()
 	// ComfyUI collects garbage between two jobs every ten seconds. That is too rare here for the 95th
 	// percentile, but follows every long job, so the maximum is reported too.
 	jobs := make([]timedJob, sized(101, 5))
 	for i := range jobs {
-		clock := nodeInputs{"file": "input/notes.txt", "gate": "", "seconds": 0.2, "job": i}
+		clock := nodeInputs{"file": "input/" + notes, "gate": "", "seconds": 0.2, "job": i}
 		if i == 0 { // The first job holds the GPU until all are queued.
 			clock["gate"] = gate
 		}

@@ -23,6 +23,7 @@ const (
 	minHeavyBytes       = 250_000
 	previewBitRate      = 1_250_000 // The audio and the encoder's buffer bring it to about 1.5 Mbit/s.
 	previewAudioBitRate = 96_000
+	previewShortSide    = 540
 	newTakeInterval     = 2 * time.Second
 )
 

@@ -147,6 +147,9 @@ func (s *Service) planCopy(ctx context.Context, user cluster.User, f files.File,
 	if seconds(t) > maxProxyMinutes*60 {
 		return nil, cluster.Errorf(cluster.TooLarge, "Proxies are made for clips of up to %d minutes. Upload a shorter clip, an H.264 MP4 or an MP3.", maxProxyMinutes)
 	}
+	if side := min(t.Width, t.Height); light && side > previewShortSide {
+		t.Width, t.Height = t.Width*previewShortSide/side, t.Height*previewShortSide/side
+	}
 	p := &proxy{job: s.newJob(ctx, user, t), place: f.Place}
 	e := p.job.encoder
 	p.job.proxy, e.bitRate = true, min(e.bitRate, proxyBitRate)
