@@ -74,7 +74,7 @@ func TestSources(t *testing.T) {
 	t.Logf("seed %d, harm at byte %d of %d", seed, byteAt, size)
 	for _, c := range harms(raw, list, byteAt) {
 		t.Run(c.what, func(t *testing.T) {
-			at(t, fair{stock: raw, harms: []harm{c.harm, nil}}, func(t *testing.T, m *market) {
+			at(t, fair{stock: raw, ref: ref, harms: []harm{c.harm, nil}}, func(t *testing.T, m *market) {
 				begin := time.Now()
 				alone := copies.Depot{Client: m.depot.Client, Local: m.depot.Local, Logger: m.depot.Logger}
 				alone.Holders = func() []cluster.NodeID { return []cluster.NodeID{"s0"} }

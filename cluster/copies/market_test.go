@@ -237,8 +237,9 @@ type fair struct {
 	space func(string) (int64, int64, error) // of the one who fetches; nil asks the system
 	who   func() peer.Who                    // asks the sources; nil: a core node
 	table copies.Table
-	stock []byte // a large file that all sources have
-	harms []harm // one for each source: s0, s1 and so on
+	stock []byte      // a large file that all sources have
+	ref   cluster.Ref // of stock, to save hashing it again
+	harms []harm      // one for each source: s0, s1 and so on
 }
 
 // at a market, f runs in virtual time.
@@ -260,9 +261,12 @@ func at(t *testing.T, c fair, f func(t *testing.T, m *market)) {
 	if err := os.WriteFile(stock, c.stock, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if c.ref == "" {
+		c.ref = blobtest.Digest(c.stock)
+	}
 	for i, harm := range c.harms {
 		root := t.TempDir()
-		if ref := string(blobtest.Digest(c.stock)); c.stock != nil { // a link is not flushed: that takes longest
+		if ref := string(c.ref); c.stock != nil { // a link is not flushed: that takes longest
 			dir := filepath.Join(root, "blobs", ref[:2])
 			if err := errors.Join(os.MkdirAll(dir, 0o700), os.Link(stock, filepath.Join(dir, ref))); err != nil {
 				t.Fatal(err)
