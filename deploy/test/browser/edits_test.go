@@ -52,7 +52,7 @@ var editDialogs = []editDialog{
 var creatingForms = []string{"class-days", "new-step", "rent", "adopt", "Change your password"}
 
 // The participants' edit dialogs. checkShareDialog, TestFilmDialogsShowAndKeepCurrentValues and finish_test.go cover them.
-const shareDialog, formatDialog, shotDialog, referenceDialog, cardDialog = "Share take", "Film format", "Edit shot", "Edit reference", "Title card"
+const shareDialog, formatDialog, shotDialog, referenceDialog, cardDialog = "Share render", "Film format", "Edit shot", "Edit reference", "Title card"
 
 // shownValues waits for a dialog and returns its fields' values, joined by "|".
 func shownValues(p *browser.Page) string {
@@ -139,7 +139,7 @@ func TestFilmDialogsShowAndKeepCurrentValues(t *testing.T) {
 	for _, d := range []editDialog{
 		{id: formatDialog, buttons: []string{"^9:16 · 25 fps$"}, shows: "9:16|25"},
 		{id: shotDialog, buttons: []string{"^Actions for Dusk$", "^Edit…$"}, shows: "Dusk|A harbour"},
-		{id: referenceDialog, buttons: []string{"^Take 1 · Portrait", "^(Save as|Edit) reference$"}, shows: "Keeper"},
+		{id: referenceDialog, buttons: []string{"^Take 1 · Portrait", "^More actions$", "^(Save as|Edit) reference$"}, shows: "Keeper"},
 	} {
 		for _, pattern := range d.buttons {
 			pressMatching(p, pattern)
@@ -149,6 +149,7 @@ func TestFilmDialogsShowAndKeepCurrentValues(t *testing.T) {
 		}
 		pressMatching(p, "^Save$")
 		p.When(`!document.querySelector("dialog.dialog[open]")`)
+		waitUntilSaved(p)
 		if after := saved(); after != before {
 			t.Errorf("saving %s unchanged turned %s into %s", d.id, before, after)
 		}

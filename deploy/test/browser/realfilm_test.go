@@ -12,7 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -74,9 +77,38 @@ func TestRealFilm(t *testing.T) {
 	c, f := startRealFilm(t)
 	f.play(t, f.page, append(f.shootingSteps(), storyStep{"export takes", f.exportTakes})...)
 	f.play(t, f.page, f.editingSteps()...)
-	f.play(t, f.page, append(f.secondDaySteps(), storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
+	f.play(t, f.page, append(f.secondDaySteps(), storyStep{"layouts", f.checkCutLayouts}, storyStep{"frame rates", f.checkFrameRates}, storyStep{"plain ComfyUI", c.rerunInPlainComfyUI})...)
 	fmt.Printf("film clicks=%v exported=%d identical_in_plain_comfyui=%d\n",
 		f.clicks, len(c.exported), c.identical)
+}
+
+// checkCutLayouts shows the landscape and the portrait film on Cut, and then each with a long title and 200 clips.
+func (f *filmStory) checkCutLayouts(t *testing.T, p *browser.Page) {
+	var list struct{ Films []struct{ ID string } }
+	if f.api.JSON(t, "GET", "/workshop/films", nil, &list); len(list.Films) != 2 {
+		t.Fatalf("the films are %v", list.Films)
+	}
+	for i, film := range list.Films {
+		query := "?film=" + film.ID
+		show := func(name string) {
+			for _, width := range []int64{1440, 1024} {
+				p.Screen(width, 790, false)
+				p.When(`document.querySelector(".stage").dataset.frame`)
+				checkCutFits(t, p, fmt.Sprintf("real-cut-%d-%s-%d", i, name, width))
+			}
+		}
+		p.Goto(f.api.Base + "/workshop/cut" + query)
+		wait(p, ".clip")
+		p.Type(kb.End + kb.ArrowUp)
+		show("edited")
+		f.api.JSON(t, "POST", "/workshop/film"+query, map[string]any{"title": strings.Repeat("The last ferry ", 4) + fmt.Sprint(i)}, nil)
+		var cut map[string]any
+		f.api.JSON(t, "GET", "/workshop/cut"+query, nil, &cut)
+		cut["clips"] = slices.Repeat(cut["clips"].([]any), 200)[:200]
+		f.api.JSON(t, "POST", "/workshop/cut"+query, cut, nil)
+		p.WaitText("200 clips")
+		show("long")
+	}
 }
 
 func (f *filmStory) fetch(t *testing.T, path string) []byte {
