@@ -168,8 +168,8 @@ export class Editor {
     this.change({ soundtrack: { ...settings, id: source.id, name: source.name, seconds: audio?.seconds ?? 0 } });
   }
 
-  /** @type {(name: string, next?: Clip) => Promise<void>} A clip goes in front of next, or else at the end. The selection stays. */
-  async useUpload(name, next) {
+  /** @type {(name: string, next?: Clip, expectsAudio?: boolean) => Promise<void>} A clip goes in front of next, or else at the end. The selection stays. */
+  async useUpload(name, next, expectsAudio) {
     const { sources, sounds } = await getWhenOnline("cut"),
       source = [...sounds, ...sources].find((one) => valueOf(one) === name);
     if (!source) throw new Error("Saved in Uploads, but a cut can only use video, images and audio. Convert it to MP4, PNG or WAV.");
@@ -183,6 +183,7 @@ export class Editor {
       shiftsSelection = before >= 0 && before <= this.index;
     this.cut.sources.set(source.id, source);
     this.change({ clips: this.#clips.toSpliced(before < 0 ? Infinity : before, 0, withKey(clip)) });
+    if (expectsAudio) toast(`${source.name} has a picture, so it was added as a clip.`);
     if (shiftsSelection) this.seek(this.film.frame + this.timeline.clips[before].length);
   }
 

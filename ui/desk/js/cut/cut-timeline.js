@@ -1,4 +1,5 @@
 // A cut's timing. It must agree with roles/gateway/internal/films/cut/timeline.go, which exports and renders use.
+import { called, renderedFilm } from "../parts/take-names.js";
 
 /** @typedef {{num: number, den: number}} Rate Frames per second. */
 
@@ -80,10 +81,14 @@ export function nearlyFits(clip, { width, height }) {
 }
 
 /** @type {(clip: Placed) => string} */
-export const nameOf = (clip) => (clip.card ? `Title card: ${clip.card.replace(/\s+/g, " ")}` : (clip.source?.name ?? clip.name));
+export function nameOf({ card, source, name }) {
+  if (card) return `Title card: ${card.replace(/\s+/g, " ")}`;
+  return renderedFilm(source?.shot_id) ? called(source) : (source?.name ?? name);
+}
 
 /** @type {(clip: Placed) => string} Leaves out the take's number and a card's text. */
-export const shortNameOf = (clip) => (clip.card ? "Title card" : (clip.source?.shot_title ?? nameOf(clip)));
+export const shortNameOf = (clip) =>
+  clip.card ? "Title card" : (!renderedFilm(clip.source?.shot_id) && clip.source?.shot_title) || nameOf(clip);
 
 /** @type {(timeline: Timeline, frame: number) => number} Returns the index of the clip at a timeline frame, or -1. */
 export const indexAt = ({ clips }, frame) => clips.findLastIndex((clip) => clip.start <= frame);

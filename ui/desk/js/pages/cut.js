@@ -49,7 +49,7 @@ function addFiles(files, event) {
   const next = event instanceof DragEvent ? cut.version.clips[track.dropIndex(event)] : undefined;
   for (const file of files) {
     const queue = !event || file.type.startsWith("audio/") ? uploads.sound : uploads.picture;
-    queue.add(file, (name) => editor.useUpload(name, next));
+    queue.add(file, (name) => editor.useUpload(name, next, queue === uploads.sound));
   }
 }
 
