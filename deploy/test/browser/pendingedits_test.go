@@ -359,6 +359,7 @@ func TestTheCutRecoversFromADropout(t *testing.T) {
 	for _, source := range cut.Sources[:5] {
 		f.ann.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": []string{source.ID}}, nil)
 	}
+	f.stalled.Store("0.mp4")
 	goTo(p, "cut")
 	p.When(`document.querySelector("[data-front] video")?.videoWidth > 0`)
 	p.Text(`window.alarms = new Set(), new MutationObserver(() => alarms.add(/corrupt|can't (be )?play|aren't saved/i.exec(document.body.innerText)?.[0]))
@@ -373,6 +374,7 @@ func TestTheCutRecoversFromADropout(t *testing.T) {
 		p.ClickOn(`.clip[title="0.mp4"]`, 1)
 		wait(p, ".stage[data-loading], [data-waiting]")
 		keep(p, "offline-cut")
+		f.stalled.Store("")
 	})
 	p.When(`document.querySelector("[data-front] video")?.readyState > 1`)
 	f.dropout(p, func() {

@@ -33,7 +33,8 @@ type wifi struct {
 	posts []string                // the routes that reached the agent
 	lost  int
 
-	leaderless atomic.Bool // POST requests get status 503
+	leaderless atomic.Bool  // POST requests get status 503
+	stalled    atomic.Value // the name of a video that never arrives
 }
 
 func newWiFi(t *testing.T, a *e2e.Agent, config slowlink.Config) *wifi {
@@ -43,6 +44,10 @@ func newWiFi(t *testing.T, a *e2e.Agent, config slowlink.Config) *wifi {
 	forward := httputil.NewSingleHostReverseProxy(target)
 	forward.ErrorLog = log.New(io.Discard, "", 0)
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		if query := r.URL.Query(); query.Has("play") && query.Get("filename") == w.stalled.Load() {
+			<-r.Context().Done()
+			return
+		}
 		if r.Method == http.MethodPost && w.leaderless.Load() {
 			http.Error(out, `{"error": {"message": "There is no leader."}}`, http.StatusServiceUnavailable)
 			return
