@@ -106,7 +106,7 @@ func (f *filmStory) editOffline(p *browser.Page) {
 
 const (
 	shownFilm = `[...document.querySelectorAll(".film-title, #many, .shot h2, .tile .picture, :is(.tile, .strip) .still .plain, .toast[data-tone]")].map((e) => e.ariaLabel ?? e.textContent)`
-	shownCut  = `[...document.querySelectorAll(".film-title, .clip, .sound-name, .still .plain, .medium .original, .toast[data-tone]")].map((e) => [e.textContent, e.dataset.start, e.dataset.in, e.dataset.out])`
+	shownCut  = `[...document.querySelectorAll(".film-title, .clip, .sound-name, .clip .plain, .medium .original, .toast[data-tone]")].map((e) => [e.textContent, e.dataset.start, e.dataset.in, e.dataset.out])`
 )
 
 func checkEqualsFreshPage(t *testing.T, p, fresh *browser.Page, shown string) {
