@@ -105,7 +105,8 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	for _, width := range []int64{390, 1440} {
 		p.Screen(width, 900, true)
 		keep(p, fmt.Sprint("inbox-player-open-", width))
-		if problem := overlap(p, ".player :is(.transport, h1)"); problem != "" {
+		// On a phone, the title and the messages share one slot.
+		if problem := overlap(p, map[int64]string{390: ".player .transport", 1440: ".player :is(.transport, h1)"}[width]); problem != "" {
 			t.Errorf("the player's controls at %d px: %s", width, problem)
 		}
 	}

@@ -1,7 +1,7 @@
 // The Film page's data, and the shots that follow from it.
 import { getLatest } from "../parts/changes.js";
 import { toast } from "../parts/dom.js";
-import { get, postOnce } from "../parts/gate.js";
+import { get, postOnce, withFilm } from "../parts/gate.js";
 import { showConditions } from "../parts/page-inbox.js";
 import { edits, onEdits, saveEdit } from "../parts/pending-edits.js";
 import { called, renderedFilm, shotOf } from "../parts/take-names.js";
@@ -195,7 +195,7 @@ export function showFilm(film) {
  * @returns {Promise<any>} The film.
  */
 export const editFilm = (route, body, apply = (film) => Object.assign(film, body)) =>
-  saveEdit(route, body, (view, reply) => (reply ? (view.film = structuredClone(reply)) : apply(view.film)));
+  saveEdit(withFilm(route, state.film.id), body, (view, reply) => (reply ? (view.film = structuredClone(reply)) : apply(view.film)));
 
 /**
  * Sends POST new. It is never resent without a click.

@@ -1,5 +1,5 @@
 // Connects the inbox to the desk's pages, and adds what the course, the queue and the storage limit say.
-import { calendarDay, isoDate, zoneNote } from "../../../assets/js/zone.js";
+import { calendarDay, clockWithZone, isoDate, textWithZone, zoneNote } from "../../../assets/js/zone.js";
 import { connection, onConnection } from "./connection.js";
 import { get, listen, monitorServer, post } from "./gate.js";
 import { Inbox } from "./inbox.js";
@@ -28,8 +28,8 @@ const inbox = new Inbox(clock, draw, icon("inbox"));
 const messages = new ClassMessages({
   request: (path, body) => (body === undefined ? get(`..${path}`) : post(`..${path}`, body)),
   changed: draw,
-  clock,
-  withZone: (text) => text, // the page names the time zone
+  clock: clockWithZone,
+  withZone: textWithZone, // A message takes the slot from the note about the time zone.
   openHandout: ({ path }) => ({ href: shot(path.replace(/^workflows\//, "").replace(/\.json$/, "")) }),
   openPage: (href) => ({ href }),
 });
