@@ -57,6 +57,8 @@ func TestCutStreamsAClipWhosePreloadedCopyIsRefused(t *testing.T) {
 	p, _ := openCutOf(t, mediatest.Clip{}, mediatest.Clip{First: 100}, mediatest.Clip{First: 200})
 	awaitCutFrame(t, p, 0, 0)
 	p.Text(`((create) => String(URL.createObjectURL = (blob) => create(blob.type.startsWith("video/") ? (window.refused = new Blob(["?"])) : blob)))(URL.createObjectURL)`)
+	// The last clip is only preloaded once the first two have arrived.
+	p.When(`performance.getEntriesByType("resource").some((e) => e.initiatorType === "fetch" && /c\.mp4.*play=/.test(e.name) && e.encodedBodySize > 0)`)
 	p.ClickOn(`.clip[title="b.mp4"]`, 1)
 	p.When(`!!window.refused`)
 	p.ClickOn(`.clip[title="c.mp4"]`, 1)
