@@ -211,3 +211,14 @@ func TestCutByKeyboard(t *testing.T) {
 	p.Type("\r")
 	wait(p, ".player video")
 }
+
+func TestCutKeepsPlayingWhenItsFilmIsRenamed(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{Frames: 240})
+	awaitCutFrame(t, p, 0, 0)
+	p.Type(" ")
+	p.When(`document.querySelector("[data-front] video").currentTime > 0.1`)
+	ann.JSON(t, "POST", "/workshop/film", map[string]any{"title": "Low tide"}, nil)
+	p.WaitText("Low tide")
+	awaitCutFrame(t, p, 239, 239)
+}

@@ -82,11 +82,13 @@ function draw() {
   track.draw(next, comments);
   if (drawn !== (drawn = JSON.stringify(next))) {
     // saving and refreshing must not interrupt playback
+    const { playing, speed } = film;
     editor.timeline = next;
     video.load(next);
     viewer.attach(/** @type {any} */ ({ video, head: Promise.resolve({ fps: fps(next.rate) }) }));
     film.fps = fps(next.rate);
     film.go(film.frame);
+    if (playing) film.play(speed);
   }
   commentList.draw(comments, next.rate);
   paneTabs.at(-1).dataset.count = comments.length || "";
