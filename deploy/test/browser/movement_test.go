@@ -202,3 +202,28 @@ func TestJobsAndHandsMoveNothingOnTheDashboard(t *testing.T) {
 		}, ".table tbody", ".wall", ".needs-short")
 	}
 }
+
+func TestATileKeepsItsPlaceWhenTheTakesAreReadJustBeforeItsJobEnds(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	queueInShot(t, ann, 1, e2e.Slow(1, 16, 0, 1))
+	allEnded(t, ann)
+	instruct(t, a, "queue", "pause")
+	queueInShot(t, ann, 1, e2e.Slow(2, 16, 0, 1))
+	p := deskPage(t, a, "film")
+	wait(p, "[data-job=waiting]")
+	waitForBar(p)
+	// The first list that has the new file shows it as it was before its job ended.
+	p.Text(`((real) => String(window.fetch = async (url, options) => {
+		if (window.wasEarly || !String(url).startsWith("takes?")) return real(url, options);
+		const list = await (await real("takes?shots=used")).json();
+		if (list.takes.length === 2) window.wasEarly = Object.assign(list.takes[0], { n: undefined, shot_id: undefined });
+		return Response.json(list);
+	}))(fetch)`)
+	p.NothingMoves("the job's end", func() {
+		instruct(t, a, "queue", "resume")
+		wait(p, `[aria-label^="Take 2 · Harbour 1"]`)
+	})
+	becomes(t, p, `Boolean(window.wasEarly)`, "true")
+}

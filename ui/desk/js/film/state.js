@@ -254,6 +254,7 @@ function schedule(name, work, delay) {
 /** Reads everything together, so that a job's tile and its take are swapped in one step. */
 export async function load() {
   const number = ++reads,
+    before = server,
     included = [...edits].filter((edit) => edit.reply);
   const [film, list, queue, { failures }, night] = await Promise.all([
     getLatest("film"),
@@ -263,14 +264,21 @@ export async function load() {
     getLatest("dailies"),
   ]);
   if (number < shown) return;
+  // An overlapping read may have been answered later than this one.
+  if (server !== before && (list.takes.length < server.takes.length || failures.length < server.failures.length))
+    return void (await load());
+  // A file only gets its number and shot when its job ends.
+  const open = new Set(queue.jobs.map((/** @type {any} */ job) => job.prompt_id)),
+    takes = list.takes.filter((/** @type {any} */ take) => take.n || !open.has(take.job)),
+    numbered = takes.filter((/** @type {any} */ take) => take.n);
   // A job that ended between these reads is in none of the lists. Only a later read can tell that it was cancelled.
-  const listed = new Set([...queue.jobs, ...failures, ...list.takes].map((item) => item.prompt_id ?? item.job)),
+  const listed = new Set([...queue.jobs, ...failures, ...numbered].map((item) => item.prompt_id ?? item.job)),
     missing = state.queue.jobs.filter((/** @type {any} */ job) => !listed.has(job.prompt_id));
   for (const job of missing) job.missedBy ??= reads;
   if (missing.some((/** @type {any} */ job) => number <= job.missedBy)) return void (await load());
   shown = number;
   for (const edit of included) edits.delete(edit);
-  server = { film, takes: list.takes, failures };
+  server = { film, takes, failures };
   Object.assign(state, { night, storage: list });
   applyEdits();
   schedule("all", refresh, (list.facts_pending || [...edits].some((edit) => edit.reply)) && rereadDelay);
