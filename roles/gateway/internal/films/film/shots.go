@@ -130,8 +130,8 @@ func (f *Film) add(list *shots.List, entries []shotlist.Shot, after string) (ids
 		if err != nil {
 			return nil, err
 		}
-		if previous := f.index(after); title == "" && previous >= 0 && f.Shots[previous].isContinuedBy(e.Prompt) {
-			title = f.Shots[previous].Title // Plan numbers it.
+		if title == "" {
+			title = f.continuedTitle(after, e.Prompt) // Plan numbers it.
 		}
 		shot := Shot{Prompt: strings.TrimSpace(e.Prompt), FromPrompt: title == "" || e.FromPrompt, Aside: e.Aside}
 		if title == "" {
@@ -144,9 +144,15 @@ func (f *Film) add(list *shots.List, entries []shotlist.Shot, after string) (ids
 	return ids, nil
 }
 
-// isContinuedBy reports whether a new shot with this prompt should share the title that s was given.
-func (s Shot) isContinuedBy(prompt string) bool {
-	return !s.FromPrompt && s.Prompt != "" && s.Prompt == strings.TrimSpace(prompt)
+// continuedTitle returns the title of the first of the named shots, up to after, that all have this prompt, or "".
+func (f *Film) continuedTitle(after, prompt string) (title string) {
+	for _, s := range slices.Backward(f.Shots[:f.index(after)+1]) {
+		if s.FromPrompt || s.Prompt == "" || s.Prompt != strings.TrimSpace(prompt) {
+			break
+		}
+		title = s.Title
+	}
+	return title
 }
 
 // retitle renames the shots that are named after an opening which other prompts turn out to share.
