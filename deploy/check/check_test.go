@@ -75,7 +75,7 @@ func TestResultsOfGoTest(t *testing.T) {
 		{"optional skip", strict("Passes|Optional"), true, []string{" tests=1 "}},
 		{"required skip", strict("Passes|Skips"), false, []string{"because a test was skipped: no ffmpeg"}},
 		{"only skips", strict("Optional"), false, []string{"because no test passed"}},
-		{"failure", sample("Passes|Fails"), false, []string{"--- FAIL: TestFails/sub (", "got 1, want 2", "--- FAIL: TestFails ("}},
+		{"failure", sample("Passes|Fails"), false, []string{"--- FAIL: TestFails/sub (", "got 1, want 2", "--- FAIL: TestFails (", "Tests: 1 passed, 1 failed."}},
 		{"panic", sample("Panics"), false, []string{"--- FAIL: TestPanics (", "panic: broken"}},
 		{"crash", sample("Waits|Crashes"), false, []string{"--- FAIL: TestCrashes (did not finish)", "panic: in a goroutine"}},
 		{"exit", sample("Exits"), false, []string{"--- FAIL: TestExits (did not finish)", "last words"}},

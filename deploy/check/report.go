@@ -47,6 +47,7 @@ type report struct {
 	logErr   error
 	cpu      time.Duration
 	passed   int            // top-level tests
+	failed   int            // likewise
 	skipped  map[string]int // tests and subtests, by reason
 	figures  []string
 	timings  []timing
@@ -156,6 +157,9 @@ func (r *report) endTest(e event, output string, tests runningTests) {
 	}
 	switch {
 	case e.Action == "fail":
+		if topLevel {
+			r.failed++
+		}
 		r.failures = append(r.failures, failure{fmt.Sprintf("--- FAIL: %s (%.2fs) in %s", e.Test, e.Elapsed, strings.TrimPrefix(e.Package, module)), output})
 		return
 	case e.Action == "skip":

@@ -87,7 +87,7 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 		}
 		timings = append(timings, result.timings...)
 		passedTests += result.passed
-		failedTests += len(result.failures)
+		failedTests += result.failed
 	})
 	_, err := fmt.Fprintf(out, "%sTests: %d passed, %d failed. Stages: %d passed, %d failed.\n", slowest(timings), passedTests, failedTests, passed, failed)
 	if failed > 0 {
