@@ -67,6 +67,8 @@ type encoder struct {
 	runner   *ffmpeg.Runner
 	turnCost float64
 
+	lowPriority bool
+
 	// Set by open.
 	workspace    *ffmpeg.Workspace
 	video, audio *os.File
@@ -97,6 +99,9 @@ func (e *encoder) open() (err error) {
 	}
 	if e.workspace, err = e.runner.NewWorkspace(workFolder()); err != nil {
 		return err
+	}
+	if e.lowPriority {
+		e.workspace.LowerPriority()
 	}
 	if e.video, err = e.workspace.Create(videoName); err != nil {
 		return err

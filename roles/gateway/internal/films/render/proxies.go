@@ -154,6 +154,7 @@ func (s *Service) planCopy(ctx context.Context, user cluster.User, f files.File,
 	e := p.job.encoder
 	p.job.proxy, e.bitRate = true, min(e.bitRate, proxyBitRate)
 	if p.job.light = light; light {
+		e.lowPriority = true
 		p.job.queue = p.job.queue.previews
 		e.bitRate, e.audioBitRate = previewBitRate, previewAudioBitRate
 		e.turnCost /= 3 // A render may have to wait for one turn.

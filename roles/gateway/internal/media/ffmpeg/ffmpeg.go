@@ -6,6 +6,7 @@ package ffmpeg
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -189,9 +190,15 @@ func systemFiles(program string) []string {
 
 // execute runs the program until it ends, its time is up or ctx ends.
 func execute(ctx context.Context, cfg sandbox.Config, timeout time.Duration) error {
+	lowPriority := cfg.LowPriority
+	cfg.LowPriority = false // The script already runs nice, and a starved run would hold up its queue.
 	p, err := sandbox.Start(cfg)
 	if err != nil {
 		return err
+	}
+	if lowPriority {
+		// Linux can schedule each session as a group, and then a process's niceness only counts within it. Elsewhere this fails harmlessly.
+		_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", p.PID()), []byte("10"), 0)
 	}
 	defer context.AfterFunc(ctx, p.Kill)()
 	terminate := time.AfterFunc(timeout, p.Terminate)

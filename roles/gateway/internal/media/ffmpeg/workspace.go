@@ -63,6 +63,9 @@ func (r *Runner) newWorkspace(parent, name string) (*Workspace, error) {
 	return w, nil
 }
 
+// LowerPriority makes later runs yield the CPU to other sessions too.
+func (w *Workspace) LowerPriority() { w.cfg.LowPriority = true }
+
 // Close deletes the folder.
 func (w *Workspace) Close() error {
 	defer w.cfg.User.Release()
