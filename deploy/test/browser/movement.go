@@ -38,7 +38,7 @@ func (p *Page) NothingMovesOnReload(loaded func()) {
 	p.Reload()
 	loaded()
 	p.reportMoves("loading the page")
-	remove := page.RemoveScriptToEvaluateOnNewDocumentParams{Identifier: script.Identifier}
+	remove := page.RemoveScriptToEvaluateOnNewDocumentParams(script)
 	if _, err := chromedp.Call(p.ctx, page.RemoveScriptToEvaluateOnNewDocument, remove); err != nil {
 		p.t.Fatalf("stop watching the controls: %v", err)
 	}

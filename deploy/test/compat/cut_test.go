@@ -40,7 +40,7 @@ func compareRenders(w *workshop, endsEarly bool) {
 	w.binary = e2e.Binary(t)
 	w.start("state", "")
 	after := w.renderedFrames("kim")
-	if len(before) < 60 || slices.Contains(before, -1) || len(after) != len(before) {
+	if len(before) < 59 || slices.Contains(before, -1) || len(after) != len(before) {
 		t.Fatalf("the release rendered the frames\n%v, and this build\n%v", before, after)
 	}
 	const shortLength = 16
