@@ -4,7 +4,7 @@ import (
 	"github.com/ahelme/comfyume/ui"
 )
 
-// New is what the page and the command line ask.
+// New returns the routes that manage accounts.
 //
 // Deprecated: The agent uses [Operations].
 func New(cfg Config) ui.Room { return Operations(cfg).Room() }

@@ -98,6 +98,12 @@ func TestLightPreviewFollowsTheLink(t *testing.T) {
 	becomes(t, p, frame, "9")
 
 	p = deskPage(t, a, "film") // without the slow link
+	// The next measurement is lost, so the page must try again by itself.
+	p.Text(`((real) => String(window.fetch = (url, options) => {
+		if (!String(url).endsWith("&probe")) return real(url, options);
+		window.fetch = real;
+		return Promise.reject(new TypeError("lost"));
+	}))(fetch)`)
 	clickInView(p, ".tile .picture")
 	shows(".player .stage", false)
 }

@@ -1,6 +1,6 @@
 // Chooses between a heavy clip and its light preview, by the measured speed of the link.
 import { button, el, store } from "../parts/dom.js";
-import { address } from "../parts/file.js";
+import { address, playbackOf } from "../parts/file.js";
 import { isPending, proxyChanges, recheck, statusAt } from "./upload-proxy.js";
 
 const heavyBitRate = 2e6, // The server has the same two limits.
@@ -17,12 +17,32 @@ const asked = new Map();
 
 let speed = Number(store.get("link", 0)), // bits per second, or 0 if unknown
   nextProbe = 0,
+  remeasureTimer = 0,
+  remeasureDelay = probeInterval,
   wantsOriginal = false;
 
 /** @param {number} measured */
 export function setLinkSpeed(measured) {
   store.set("link", (speed = Math.round(measured)));
   proxyChanges.dispatchEvent(new Event("change"));
+}
+
+/** @param {string} url Of a clip whose beginning is downloaded, for the observer to time. */
+function probe(url) {
+  fetch(`${url}&probe`, { cache: "no-store", headers: { Range: `bytes=0-${2 * minBytes}` } })
+    .then((response) => response.blob())
+    .catch(() => {}); // The next clip is measured instead.
+}
+
+/** @param {any} take While its preview stays on screen, the link is measured ever more rarely, in case it was only briefly slow. */
+function remeasureLater(take) {
+  remeasureTimer ||= setTimeout(() => {
+    remeasureTimer = 0;
+    if (!document.querySelector("[data-preview]")) return;
+    remeasureDelay *= 2;
+    if (!document.querySelector("[data-waiting]")) probe(playbackOf(take));
+    remeasureLater(take);
+  }, remeasureDelay);
 }
 
 /** Times the downloads of clips. A partly cached one looks too fast, so good news is confirmed without the cache. */
@@ -33,9 +53,7 @@ const observer = new PerformanceObserver((list) => {
     if (name.endsWith("&probe") || measured <= Math.max(speed, slowLink)) setLinkSpeed(measured);
     else if (responseEnd > nextProbe && speed < fastLink) {
       nextProbe = responseEnd + probeInterval;
-      fetch(`${name}&probe`, { cache: "no-store", headers: { Range: `bytes=0-${2 * minBytes}` } })
-        .then((response) => response.blob())
-        .catch(() => {}); // The next clip is measured instead.
+      probe(name);
     }
   }
 });
@@ -60,6 +78,7 @@ export function forLink(take, keep = {}) {
     bitRate = Math.min(status.bit_rate ?? known, take.proxy ? proxyBitRate : Infinity),
     fits = keep.original || (!keep.light && speed >= headroom * bitRate);
   if (fits || wantsOriginal) return take;
+  if (status.id) remeasureLater(take);
   if (!asked.has(take.id)) asked.set(take.id, performance.now());
   const isDue = isPending(status) && performance.now() - asked.get(take.id) < previewWait;
   return { ...take, light: status.id, pending: isDue && status.state };
