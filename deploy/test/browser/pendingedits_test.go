@@ -217,14 +217,33 @@ func TestEditsAreNotSentUnderAnotherSignIn(t *testing.T) {
 	f.expect(t, "film", `"Tides"`, 1)
 
 	// Without a dropout, only the server can notice.
+	f.leaderless.Store(true)
 	p.ClickOn(".film-title", 1)
 	p.Click("^Rename")
-	f.signIn(t, f.agent.URL, "user002")
-	p.BringToFront()
 	p.Type("Tides II\r")
+	p.When(asksBeforeLeaving)
+	f.signIn(t, f.agent.URL, "user002")
+	f.leaderless.Store(false)
+	p.BringToFront()
 	p.WaitText("Sign in as user001 to save your changes.")
 	f.ann = f.agent.Client("user002")
 	f.expect(t, "film", "Tides", 0)
+}
+
+func TestFilmReloadsInsteadOfMixingTwoUsersWork(t *testing.T) {
+	t.Parallel()
+	f, p := openWiFiFilm(t)
+	p.Goto(f.URL + "/workshop/film")
+	waitForTiles(p, 3)
+	p.WaitQuiet()
+	p.Text(`window.isFirstVisit = true, ""`)
+	f.signIn(t, f.agent.URL, "user002")
+	p.BringToFront()
+	sketchTake(t, f.ann, "Roof", "Roof at night") // The page's socket is still the first user's.
+	p.WaitText("What is your first shot?")
+	if p.Text(`String(window.isFirstVisit)`) == "true" {
+		t.Error("the first user's page shows the second user's film")
+	}
 }
 
 func TestALostReplyQueuesNothingTwice(t *testing.T) {

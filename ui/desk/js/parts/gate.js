@@ -98,7 +98,9 @@ export async function postOnce(path, body, field) {
 export async function ask(path, options = {}) {
   if (monitor?.down || connection.signedOut) unreachable();
   const request = new AbortController(), signal = AbortSignal.any([request.signal, options.signal ?? request.signal]);
-  const headers = options.method && { ...options.headers, "Comfyume-User": connection.user };
+  // The first reads must match their preloads. A viewer's page has no sign-in, and each header would cost it a preflight.
+  const namesUser = connection.user && globalThis.origin !== "null";
+  const headers = { ...options.headers, ...(namesUser && { "Comfyume-User": connection.user }) };
   inFlight.add(request);
   const answer = await fetch(withFilm(path), { ...options, headers, signal }).catch(() => null);
   const said = await answer?.json().catch((error) => (error.name === "SyntaxError" ? {} : undefined));
