@@ -113,9 +113,16 @@ func (l *limits) wait(ctx context.Context, g *guess) (leave func(result)) {
 			delete(l.lanes, g.user)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, newWait)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	t := &turn{asked: g.asked, from: neighbourhood(g.remote)}
+	// On an overloaded server one hash can outlast newWait, so whoever is next keeps waiting.
+	timeout := time.AfterFunc(newWait, func() {
+		if !at.isNext(t) {
+			cancel()
+		}
+	})
+	defer timeout.Stop()
 	if at.take(ctx, t) != nil {
 		part()
 		return nil

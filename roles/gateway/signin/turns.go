@@ -114,6 +114,13 @@ func (q *turns) give(t *turn) {
 	clear(q.had)
 }
 
+// isNext reports whether no waiter is ahead of t.
+func (q *turns) isNext(t *turn) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !slices.ContainsFunc(q.waiting, func(other *turn) bool { return q.before(other, t) })
+}
+
 // pop takes the first out, by an order.
 func (q *turns) pop(before func(a, b *turn) bool) *turn {
 	first := 0

@@ -146,3 +146,25 @@ func TestNeighbourhoods(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowHashDoesNotTurnAwayTheNextInLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLimits(time.Now)
+		finishSlowHash := l.wait(t.Context(), &guess{user: "admin", remote: "10.0.0.1"})
+		var all sync.WaitGroup
+		for asked, wantTurn := range []bool{true, false} {
+			all.Go(func() {
+				leave := l.wait(t.Context(), &guess{user: "admin", remote: "10.0.1.1", asked: asked})
+				if got := leave != nil; got != wantTurn {
+					t.Errorf("after %d earlier attempts, got a turn: %t", asked, got)
+				}
+				if leave != nil {
+					leave(right)
+				}
+			})
+		}
+		time.Sleep(2 * newWait)
+		finishSlowHash(wrong)
+		all.Wait()
+	})
+}
