@@ -60,9 +60,10 @@ func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 	if err != nil {
 		return err
 	}
-	if out, isFile := t.out.(*os.File); !isFile || !term.IsTerminal(int(out.Fd())) {
+	out, isFile := t.out.(*os.File)
+	interactive := isFile && term.IsTerminal(int(out.Fd()))
+	if !interactive {
 		welcome(t, a.Welcome(ctx, false))
-		return a.Run(ctx)
 	}
 	ended := make(chan error, 1)
 	running, finish := context.WithCancel(ctx)
@@ -70,7 +71,9 @@ func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 		defer finish()
 		ended <- a.Run(ctx)
 	}()
-	welcome(t, a.Welcome(ctx, true))
+	if interactive {
+		welcome(t, a.Welcome(ctx, true))
+	}
 	if cfg.Dev && cfg.Installs() {
 		addr, token := a.Site()
 		site := &client{terminal: t, base: "http://" + addr.String(), token: string(token), http: &http.Client{Timeout: time.Minute}}

@@ -242,9 +242,13 @@ const lookForGPU = 30 * time.Second
 func (f *Fleet) supervise(ctx context.Context) error {
 	cards, users, err := f.survey(ctx)
 	for err != nil {
-		f.unavailable(err)
-		if !errors.Is(err, errKeyExposed) {
-			f.keeper.NoGPU(err)
+		if errors.Is(err, errKeyExposed) {
+			f.unavailable(err)
+		} else {
+			f.mu.Lock()
+			f.trouble = err
+			f.mu.Unlock()
+			f.keeper.NoGPU(err) // This also logs it.
 		}
 		select {
 		case <-ctx.Done():

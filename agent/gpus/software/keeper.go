@@ -129,8 +129,13 @@ func (k *Keeper) failed(key string, err error) (passes bool) {
 	if f, ok := errors.AsType[*install.Failure](err); ok {
 		p.Blames, p.Faults = f.Blames, f.Faults
 	}
-	if k.report.Tasks[key] = p; !was.Failed {
-		k.log.Warn("software setup failed", "task", key, "phase", p.Phase, "err", err)
+	k.report.Tasks[key] = p
+	level := slog.LevelWarn
+	if p.Phase == operations.Driver && k.cfg.Dev && k.cfg.Installs() { // Package localsetup prints it, with advice.
+		level = slog.LevelInfo
+	}
+	if !was.Failed || p.Phase == operations.Driver && !slices.Equal(was.Lines, p.Lines) {
+		k.log.Log(context.Background(), level, "software setup failed", "task", key, "phase", p.Phase, "err", err)
 	}
 	return p.Blames == "" || p.Phase == operations.Download // a missing repository can come back
 }

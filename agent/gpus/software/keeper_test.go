@@ -3,11 +3,13 @@ package software
 import (
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
@@ -29,4 +31,19 @@ func TestFailingTimeRunsFromAStepsFirstFailureToItsLatest(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestMissingGPUIsWarnedOfOnceUnlessTheSetupPrintsIt(t *testing.T) {
+	for dev, want := range map[bool]int{false: 1, true: 0} {
+		var log strings.Builder
+		k := New(&config.Config{
+			Dev: dev, Roles: []cluster.Role{cluster.GPU}, ComfyUIVersion: "latest", StateDir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		}, nil)
+		for range 3 {
+			k.NoGPU(errors.New("no GPU was found"))
+		}
+		if strings.Count(log.String(), "level=WARN") != want {
+			t.Errorf("with dev=%t, want %d warnings in:\n%s", dev, want, &log)
+		}
+	}
 }
