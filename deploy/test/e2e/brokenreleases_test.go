@@ -94,7 +94,7 @@ func (r releaseSeries) startMachine(s modelShop) *e2e.Agent {
 		env = []string{"PYTHONPATH=" + libraries, "PATH=" + filepath.Dir(python) + ":" + os.Getenv("PATH")}
 		// The libraries may have no bytecode, so the first start compiles them. HF_HOME makes the folder writable.
 		bytecode := r.t.TempDir()
-		env = append(env, "PYTHONPYCACHEPREFIX="+bytecode, "HF_HOME="+bytecode)
+		env = append(env, "PYTHONPYCACHEPREFIX="+bytecode, "PYTHONDONTWRITEBYTECODE=", "HF_HOME="+bytecode)
 	}
 	return machineWithoutSettings(r.t, s, "verda", r.dir, r.t.TempDir(), env...)
 }
