@@ -122,7 +122,7 @@ func (t *Set) automaticDefault(listings []classroom.Listing, readiness map[strin
 			video,
 			passed,
 			name == "first_picture" && unordered, // the simplest example
-			one.quickStart && unordered,
+			unordered && one.quickStart != nil && one.quickStart(),
 		} {
 			if score *= 2; met {
 				score++

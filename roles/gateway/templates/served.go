@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -21,7 +22,8 @@ func newTemplate(name string, source []byte, modified time.Time) (*Template, err
 		return nil, err
 	}
 	t := &Template{Data: withSlashes(repaired, n), ModTime: modified, problems: problems, source: source, version: Checksum(source), needs: n, keyless: &keylessCopy{}, served: &servedCopy{}}
-	t.conversion, t.namesPack, t.quickStart = &conversionCache{}, namesPack(source), isQuickStart(repaired)
+	t.conversion, t.namesPack = &conversionCache{}, namesPack(source)
+	t.quickStart = sync.OnceValue(func() bool { return isQuickStart(repaired) })
 	if len(n.classes) > 0 { // a blank canvas is the start of unrelated workflows
 		t.Data = withID(t.Data, WorkflowID(name))
 	}

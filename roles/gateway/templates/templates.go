@@ -59,7 +59,7 @@ type Template struct {
 	capture    *Capture
 	conversion *conversionCache
 	namesPack  bool
-	quickStart bool
+	quickStart func() bool // Computed on first use, because it converts the workflow.
 }
 
 // Preview returns the JPEG that comes with a built-in example, or nil.

@@ -157,12 +157,17 @@ func (f *Film) continuedTitle(after, prompt string) (title string) {
 
 // retitle renames the shots that are named after an opening which other prompts turn out to share.
 func (f *Film) retitle(list *shots.List, prompts []string) {
+	byTitle := map[string][]string{}
+	for _, prompt := range prompts {
+		title := shots.FirstWords(prompt)
+		byTitle[title] = append(byTitle[title], prompt)
+	}
 	for i := range f.Shots {
 		shot := &f.Shots[i]
 		if !shot.FromPrompt || shot.Title != shots.FirstWords(prompts[i]) {
 			continue
 		}
-		if title, _ := shots.CleanTitle(shots.DistinctTitle(prompts[i], prompts)); title != "" && title != shot.Title && !list.TitleInUse(title, shot.ID) {
+		if title, _ := shots.CleanTitle(shots.DistinctTitle(prompts[i], byTitle[shot.Title])); title != "" && title != shot.Title && !list.TitleInUse(title, shot.ID) {
 			shot.Title = title
 			list.AddPlanned(shots.Planned{Film: f.ID, Key: shot.ID, Title: title, FromPrompt: true})
 		}
