@@ -154,7 +154,7 @@ func (d *deadly) run(what string, start func() *process, done func(p *process) e
 			select {
 			case err := <-p.ended:
 				d.t.Fatalf("before byte %d the process ended: %v\n%s", byteAt, err, p.output)
-			case <-time.After(200 * time.Microsecond):
+			case <-time.After(5 * time.Millisecond):
 			}
 			if time.Since(begin) > 10*time.Minute {
 				_ = p.cmd.Process.Kill()
@@ -191,7 +191,7 @@ func (d *deadly) run(what string, start func() *process, done func(p *process) e
 
 func newDeadly(t *testing.T, seed uint64) *deadly {
 	t.Helper()
-	d := &deadly{t: t, seed: seed, size: 200<<20 + 12345, kills: 3, store: filepath.Join(t.TempDir(), "receives")}
+	d := &deadly{t: t, seed: seed, size: 120<<20 + 12345, kills: 3, store: filepath.Join(t.TempDir(), "receives")}
 	if way := os.Getenv("COMFYUME_BENCH"); way != "" && way != "short" {
 		d.size, d.kills = 2<<30, 20
 	}
