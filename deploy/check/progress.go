@@ -24,6 +24,8 @@ func (p *progress) addEvent(e event) {
 	ended := e.Action == "pass" || e.Action == "skip" || e.Action == "fail"
 	switch {
 	case strings.Contains(e.Test, "/"):
+	case e.Action == "build-fail":
+		p.failed = append(p.failed, "build of "+strings.TrimPrefix(e.ImportPath, module))
 	case e.Test == "" && ended:
 		p.donePackages++
 		for other := range p.running { // A crash leaves tests without a result.

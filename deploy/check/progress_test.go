@@ -56,3 +56,12 @@ func TestQuickPackagesComeFirstAndTheSlowestNext(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestProgressShowsAFailedBuild(t *testing.T) {
+	r := newReport(&strings.Builder{})
+	r.progress.packages = 2
+	r.eventReader()(`{"Action":"build-fail","ImportPath":"` + module + `ui"}`)
+	if got := r.status(); !strings.Contains(got, "1 FAILED (first build of ui)") {
+		t.Errorf("the status is %q", got)
+	}
+}
