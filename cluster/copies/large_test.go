@@ -72,9 +72,14 @@ func TestSources(t *testing.T) {
 	size := int64(len(raw))
 	byteAt := blob.Chunk + roll.Int64N(size-blob.Chunk-2)
 	t.Logf("seed %d, harm at byte %d of %d", seed, byteAt, size)
+	store, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	keep(t, store, raw)
 	for _, c := range harms(raw, list, byteAt) {
 		t.Run(c.what, func(t *testing.T) {
-			at(t, fair{stock: raw, ref: ref, harms: []harm{c.harm, nil}}, func(t *testing.T, m *market) {
+			at(t, fair{store: store, harms: []harm{c.harm, nil}}, func(t *testing.T, m *market) {
 				begin := time.Now()
 				alone := copies.Depot{Client: m.depot.Client, Local: m.depot.Local, Logger: m.depot.Logger}
 				alone.Holders = func() []cluster.NodeID { return []cluster.NodeID{"s0"} }

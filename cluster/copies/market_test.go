@@ -2,6 +2,7 @@ package copies_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -234,12 +235,14 @@ type harm = func(*source, http.Handler) http.Handler
 
 // fair is how a market is set up.
 type fair struct {
+	// store replaces every source's own, so that several cases hash its files only once.
+	store *blob.Dir
+
 	space func(string) (int64, int64, error) // of the one who fetches; nil asks the system
 	who   func() peer.Who                    // asks the sources; nil: a core node
 	table copies.Table
-	stock []byte      // a large file that all sources have
-	ref   cluster.Ref // of stock, to save hashing it again
-	harms []harm      // one for each source: s0, s1 and so on
+	stock []byte // a large file that all sources have
+	harms []harm // one for each source: s0, s1 and so on
 }
 
 // at a market, f runs in virtual time.
@@ -261,18 +264,16 @@ func at(t *testing.T, c fair, f func(t *testing.T, m *market)) {
 	if err := os.WriteFile(stock, c.stock, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if c.ref == "" {
-		c.ref = blobtest.Digest(c.stock)
-	}
+	ref := string(blobtest.Digest(c.stock))
 	for i, harm := range c.harms {
 		root := t.TempDir()
-		if ref := string(c.ref); c.stock != nil { // a link is not flushed: that takes longest
+		if c.stock != nil { // a link is not flushed: that takes longest
 			dir := filepath.Join(root, "blobs", ref[:2])
 			if err := errors.Join(os.MkdirAll(dir, 0o700), os.Link(stock, filepath.Join(dir, ref))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		m.sources = append(m.sources, &source{name: cluster.NodeID(fmt.Sprintf("s%d", i)), root: root, store: open(root, nil), harm: harm})
+		m.sources = append(m.sources, &source{name: cluster.NodeID(fmt.Sprintf("s%d", i)), root: root, store: cmp.Or(c.store, open(root, nil)), harm: harm})
 	}
 	synctest.Test(t, func(t *testing.T) {
 		m.t = t
