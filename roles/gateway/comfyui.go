@@ -63,7 +63,7 @@ func (g *comfyAPI) routes() []route {
 // userRoutes are about what the user has and does.
 func (g *comfyAPI) userRoutes(body int64) []route {
 	return []route{
-		{"GET", "/", reads, 0, g.usesPage(course.PageComfyUI, g.home)},
+		{"GET", "/", reads, 0, g.resumesFilm(g.usesPage(course.PageComfyUI, g.home))},
 		{"GET", "/ws", reads, 0, g.hub.Socket},
 		{"GET", "/user.css", reads, 0, g.userdata.Styles},
 		{"GET", "/favicon.ico", reads, 0, g.assets.Favicon},

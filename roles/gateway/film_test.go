@@ -210,6 +210,35 @@ func TestSigningInOpensThePageUsedLast(t *testing.T) {
 	}
 }
 
+func TestTheCardsAddressOpensThePageUsedLastWhileSignedIn(t *testing.T) {
+	const film = "/user002/workshop/film"
+	w := open(t, options{})
+	w.do(&state.SetLevel{Level: state.Level})
+	b, form := w.browser(), url.Values{"name": {string(bob)}, "password": {right + " of " + string(bob)}}
+	b.send("POST", "/login", form.Encode()).want(t, 303)
+	for name, c := range map[string]struct {
+		last, target, site string
+		headers            []string
+		opensFilm          bool
+	}{
+		"typed":                  {film, "/", "none", nil, true},
+		"from the spare address": {film, "/", "cross-site", nil, true},
+		"on a phone":             {"/user002/", "/", "none", []string{"Sec-CH-UA-Mobile: ?1"}, true},
+		"after using ComfyUI":    {"/user002/", "/", "none", nil, false},
+		"Film's link":            {film, "/", "same-origin", nil, false},
+		"a reload":               {film, "/", "none", []string{"Cache-Control: max-age=0"}, false},
+		"a workflow":             {film, "/?shot=x", "none", nil, false},
+		"ComfyUI's own address":  {film, "/user002/", "none", nil, false},
+	} {
+		b.follow(c.last)
+		headers := append([]string{"Sec-Fetch-Site: " + c.site, "Sec-Fetch-Mode: navigate", "Sec-Fetch-Dest: document"}, c.headers...)
+		reply := b.send("GET", c.target, "", headers...)
+		if to := reply.header.Get("Location"); reply.status >= 400 || (to == film) != c.opensFilm {
+			t.Errorf("%s: got status %d, leading to %q", name, reply.status, to)
+		}
+	}
+}
+
 func TestImageThatFeedsNoOutputIsNotRequired(t *testing.T) {
 	dir := t.TempDir()
 	flow := strings.Replace(twoPassTemplate, `"nodes":[`, `"nodes":[{"id":4,"type":"LoadImage","outputs":[{"name":"IMAGE","type":"IMAGE","links":[]}],"widgets_values":["logo.png","image"]},`, 1)
