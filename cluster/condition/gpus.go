@@ -60,7 +60,7 @@ var (
 		Code: "rental-not-responding", Level: status.Warn, Blocks: status.BlocksGPU,
 		Title:   "{label} not responding",
 		Summary: "The rented machine {node} isn't responding.",
-		Advice:  "It is still being billed. Replace it now, or wait: during class it is usually replaced after about two minutes, if your maximum and budget allow.",
+		Advice:  "It is still being billed. Replace it now, or wait: during class it is usually replaced after two minutes, or ten if you're at your maximum number of machines or short of budget.",
 		Button:  action("replace-machine", "renting.replace", "Replace"), Alternative: viewMachine,
 	})
 	RentalReplaced = declare(Kind{

@@ -162,7 +162,7 @@ var (
 		Code: "less-memory-than-rehearsed", Level: status.Warn,
 		Title:   "Less GPU memory than you rehearsed with",
 		Summary: "The GPU for your class may run out of memory: {value}.",
-		Advice:  "Rehearse again on this GPU, or allow the larger one in Budget and GPUs.",
+		Advice:  "Rehearse again on this GPU, or open Budget and GPUs to allow the larger one, or to retry it after a failure.",
 		Button:  editRenting,
 	})
 	RentalOverPrice = declare(Kind{

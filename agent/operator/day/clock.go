@@ -32,7 +32,7 @@ type Clock struct {
 	*world.World
 	Prefetch func(context.Context)                                            // the models of all templates
 	Warm     func(ctx context.Context, w cluster.WorkerID, class int64) error // harmless when repeated
-	// UnitPrice, if set, returns the hourly price of the next machine to be rented.
+	// UnitPrice, if set, returns the hourly price at which to forecast a rented machine.
 	UnitPrice func() jobs.Price
 	// Release, if set, makes Round also run a capacity controller for shutdown commands, which calls
 	// it to have a machine run its command. The operator runs its own controller instead.

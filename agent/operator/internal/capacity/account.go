@@ -388,12 +388,23 @@ func (c *Controller) Charges() (all []Charge, ready bool) {
 	return s.account.charges(), !c.connected() || s.at != 0
 }
 
-// UnitPrice is the hourly price of the machine or replica that would be rented next, or zero.
+// UnitPrice is the hourly price at which to forecast a machine or replica, or zero.
 func (c *Controller) UnitPrice() jobs.Price {
 	return c.snapshot().account.unitPrice(c.Operations().Renting)
 }
 
+// unitPrice doesn't count on a cheaper stand-in for a type that has just failed, because the failure is
+// forgotten within hours, and later classes get the usual type again.
 func (a *account) unitPrice(renting operations.Renting) jobs.Price {
+	next := a.nextPrice(renting)
+	renting.Machines = nil
+	if usual := a.nextPrice(renting); usual.Hour > next.Hour {
+		return usual
+	}
+	return next
+}
+
+func (a *account) nextPrice(renting operations.Renting) jobs.Price {
 	s := renting.Settings
 	if !s.On {
 		return jobs.Price{}

@@ -54,7 +54,10 @@ func describeTotal(table operations.Table, hours status.RentedHours, price jobs.
 	if hours.Millis == 0 {
 		return []string{"The timetable rents no machines."}
 	}
-	total := humanize.FtoaWithDigits(float64(hours.Millis+3*minute)/hour, 1) + " hours of machine time"
+	total := "1 hour of machine time"
+	if n := humanize.FtoaWithDigits(float64(hours.Millis+3*minute)/hour, 1); n != "1" {
+		total = n + " hours of machine time"
+	}
 	cost, priced := hours.Cost[currency]
 	if priced {
 		total += ", costing about " + status.MoneyAt(cost, currency, table.Ledger.Display)

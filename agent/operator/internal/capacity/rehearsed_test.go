@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/condition"
@@ -74,4 +75,26 @@ func TestFormRehearsalAndClassGetTheSameGPU(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACheaperReplacementDoesNotLowerTomorrowsForecast(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.useTemplates()
+		w.rehearseOn(h200)
+		w.turnOn(operations.RentingSettings{Volume: "models", MaxPrice: euros(4)})
+		w.planClass("09:00", "10:00", 1)
+		w.planClass("+09:00", "+09:30", 1)
+		w.until("08:40") // Only a failure in its first minutes counts against the type.
+		w.killAll()
+		w.until("09:30")
+		w.wantCondition(condition.LessMemoryThanRehearsed, "retry it after a failure")
+		w.until("10:30")
+		forecast := w.leader.controller.UnitPrice()
+		w.wantWords(capacity.Hours(w.tables.Operations(), forecast, w.leader.controller.TimeZone()).Words, "1 hour of machine time")
+		w.until("+09:00")
+		machines := w.tables.Operations().Renting.Machines
+		if last := machines[len(machines)-1]; last.Type != h200 || last.Price != forecast {
+			t.Errorf("the forecast assumed %v:%s", forecast, w.describeRows())
+		}
+	})
 }

@@ -227,6 +227,17 @@ func TestCrashingComfyUIKeepsItsReplacement(t *testing.T) {
 	})
 }
 
+func TestAtTheMaximumAReplacementTakesAsLongAsTheAdviceSays(t *testing.T) {
+	inRunningClass(t, 2, func(w *workshop) {
+		w.gpus[0].crashedAt = time.Now()
+		w.until("09:09")
+		w.wantMachines(2, 2)
+		w.wantCondition(condition.RentalNotResponding, "ten if you're at your maximum")
+		w.until("09:13")
+		w.wantMachines(3, 2)
+	})
+}
+
 func TestOneSlowRestartIsNotReplaced(t *testing.T) {
 	inRunningClass(t, 4, func(w *workshop) {
 		w.gpus[0].restarts, w.gpus[0].restartedUntil = 1, at("09:04")

@@ -97,6 +97,6 @@ export function draw() {
     (n) => problemRow(n, fixButtons(n.condition).filter((b) => b.hasAttribute("data-acts"))));
   const { millis, warning } = plan?.rented_hours ?? {};
   const off = millis && !plan.renting.on && "Renting is off, so the workshop won't rent them.";
-  rented.textContent = [millis && `Up to ${Number((millis / 3_600_000).toFixed(1))} hours of machine time to come, including warm-ups.`, off, warning].filter(Boolean).join(" ");
+  rented.textContent = [millis && `Up to ${count(Math.max(0.1, Number((millis / 3_600_000).toFixed(1))), "hour")} of machine time to come, including warm-ups.`, off, warning].filter(Boolean).join(" ");
   fill(steps, timetableRows(), "key", (item) => (item.steps ? classDay(item) : step(item)), unknown || "Nothing scheduled. Plan your class days to have GPUs ready on time, and to see what they will cost.");
 }
