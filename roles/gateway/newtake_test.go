@@ -519,7 +519,7 @@ func TestEstimateOfANewTake(t *testing.T) {
 	}
 	check(0, "will start when one connects")
 	rents.Store(true)
-	check(0, "starts a rented GPU")
+	check(0, "will wait for a rented GPU")
 	online.Store(true)
 	check(1234, "")
 	paused.Store(true)

@@ -107,7 +107,13 @@ func TestCutFillsTheWindow(t *testing.T) {
 		starNewStill(t, ann, shot, 0x806040+i*0x1020)
 	}
 	p := deskPage(t, a, "cut")
-	p.Screen(1440, 790, false)
+	p.WaitText("From your starred takes")
+	for _, width := range []int64{981, 1024, 1181, 1366, 1440} {
+		p.Screen(width, 790, false)
+		if clipped := p.Text(`[...document.querySelectorAll(".cut-name p, #summary")].find((e) => e.scrollWidth > e.clientWidth)?.textContent ?? ""`); clipped != "" {
+			t.Errorf("at %d pixels, %q is clipped", width, clipped)
+		}
+	}
 	p.When(`document.querySelector("[data-front]")?.offsetWidth >= 720`)
 	var share struct{ ID string }
 	ann.JSON(t, "POST", "/workshop/takes/"+renderCut(t, p, ann)+"/share", map[string]any{"class": true}, &share)
@@ -221,4 +227,16 @@ func TestCutKeepsPlayingWhenItsFilmIsRenamed(t *testing.T) {
 	ann.JSON(t, "POST", "/workshop/film", map[string]any{"title": "Low tide"}, nil)
 	p.WaitText("Low tide")
 	awaitCutFrame(t, p, 239, 239)
+}
+
+// A page can hear of its own rename before the reply arrives, so it can't tell who made it.
+func TestRenamingAFilmIsNotReportedAsAnEditToItsCut(t *testing.T) {
+	t.Parallel()
+	p, ann := openCutOf(t, mediatest.Clip{Frames: 24})
+	p.WaitText("Saved")
+	ann.JSON(t, "POST", "/workshop/film", map[string]any{"title": "Low tide"}, nil)
+	p.WaitText("Low tide")
+	if toasts := p.Text(`document.querySelector("#toasts").textContent`); toasts != "" {
+		t.Errorf("renaming showed %q", toasts)
+	}
 }

@@ -55,3 +55,10 @@ func TestPageWithoutAnyGPU(t *testing.T) {
 	}
 	keep(other, "second-device") // behind it the frontend has drawn its own first one, and asked elsewhere for nodes that nobody here has: that is refused
 }
+
+func TestFilmSaysWhatStillWorksWithoutAGPU(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual, "--roles=queue,gateway")
+	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(0x336699, 128, 24, 24, "take")}, nil)
+	deskPage(t, a, "film").WaitText("You can still edit, save and queue jobs.")
+}

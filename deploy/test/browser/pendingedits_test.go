@@ -288,6 +288,9 @@ func TestALostReplyQueuesNothingTwice(t *testing.T) {
 	lose("new", "^Queue$", 1)
 	pressMatching(p, "^Queue$")
 	p.WaitText("Nothing was queued twice")
+	if toasts := p.Text(`document.querySelector("#toasts").textContent`); strings.Contains(toasts, "Queued") {
+		t.Errorf("the repeat was also confirmed as a new take: %s", toasts)
+	}
 	queued(0)
 	waitForShots(p, "Harbour|Roof|A pier")
 
@@ -326,7 +329,8 @@ func TestALostReplyQueuesNothingTwice(t *testing.T) {
 
 	p.Click("^Variations$")
 	lose("new", "^Queue 4 takes$", 4)
-	queueFromBar(p)
+	pressMatching(p, "^Queue 4 takes$")
+	p.WaitText("Nothing was queued twice")
 	queued(0)
 
 	pressMatching(p, "^Cancel .* of A pier")

@@ -87,7 +87,7 @@ func TestFilmOnClassroomWiFi(t *testing.T) {
 
 // tryQueue selects Queue, and reports whether that was confirmed.
 func tryQueue(p *browser.Page) bool {
-	const queued = `document.querySelector("#toasts").textContent.includes("Queued")`
+	const queued = `/Queued|Nothing was queued twice/.test(document.querySelector("#toasts").textContent)`
 	waitForBar(p)
 	p.Text(`document.querySelector("#toasts").replaceChildren(), ""`)
 	p.ClickOn(".prompt-bar .go .button", 1)

@@ -93,7 +93,7 @@ export class CutStore {
   /**
    * Fetches the sources, and the saved cut unless this page has unsaved changes. Undo brings back what it replaces.
    * @param {boolean} [discard] Replace unsaved changes too.
-   * @returns {Promise<boolean>} Whether the cut changed.
+   * @returns {Promise<boolean>} Whether more than the title changed.
    */
   async load(discard = false) {
     const before = this.version,
@@ -123,7 +123,7 @@ export class CutStore {
       Object.assign(this.version, { offered: this.#updates.map(({ key }) => key), declined: saved.declined });
     }
     this.#onChange();
-    return changed;
+    return changed && !same({ ...before, title: saved.title }, saved);
   }
 
   /** The updates on offer. */

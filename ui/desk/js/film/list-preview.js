@@ -58,7 +58,7 @@ export class ListPreview {
   #read(text, choices) {
     const response =
       new Blob([JSON.stringify(text)]).size > maxRequestBytes
-        ? Promise.reject(new Error(`This list is too long. Paste up to ${maxShots} shots, or 100 kB of text, at a time.`))
+        ? Promise.reject(new Error(`This list is too long. Paste up to ${maxShots} shots, or 128 kB of text, at a time.`))
         : post("film/list", { text, choices });
     const reading = response
       .catch((error) => {

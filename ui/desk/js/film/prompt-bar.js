@@ -1,6 +1,6 @@
 // The prompt bar, which is the form for new takes, variations, retries and overnight renders.
 import { called, renderedFilm } from "../parts/take-names.js";
-import { act, button, el, link, menu, parts, toast } from "../parts/dom.js";
+import { act, button, el, link, menu, parts } from "../parts/dom.js";
 import { errorExpired, online } from "../parts/connection.js";
 import { get, postOnce } from "../parts/gate.js";
 import { inputOf, lastFrame, listInputs } from "../form/input-picker.js";
@@ -615,11 +615,10 @@ export class PromptBar {
     const task = this.#task,
       request = await form.request(overrides);
     if (!request || task !== this.#task) return;
-    await queueJobs(request);
+    await queueJobs(request, request.overnight ? "Added to overnight renders." : `Queued ${count(request.count, "variation")}.`);
     this.drafts.set(`${task.mode} of ${task.take.id}`, undefined);
     if (task === this.#task) this.#open(this.target);
     this.view.fold();
-    toast(request.overnight ? "Added to overnight renders." : `Queued ${count(request.count, "variation")}.`);
     refresh().then(() => this.scrollTo(task.take.shot_id ?? ""));
   }
 
@@ -651,11 +650,10 @@ export class PromptBar {
       this.#after = "";
     }
     if (id === this.target) this.#saveDraft();
-    await queueJobs({ ...request, shot: { id } });
+    await queueJobs({ ...request, shot: { id } }, `Queued ${count(request.count, "take")}.`);
     if (id === this.target && view.prompt.value === prompt) this.#saveDraft(true);
     this.#failed = [];
     view.fold();
-    toast(`Queued ${count(request.count, "take")}.`);
     if (failed.length) act(dismissFailures(failed));
     refresh().then(() => this.scrollTo(id));
   }

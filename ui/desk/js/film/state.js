@@ -200,14 +200,15 @@ export const editFilm = (route, body, apply = (film) => Object.assign(film, body
 /**
  * Sends POST new. It is never resent without a click.
  * @param {any} body
+ * @param {string} [confirmation] Omitted by callers that confirm several requests together.
  * @returns {Promise<string[]>} The IDs of the jobs.
  */
-export async function queueJobs(body) {
+export async function queueJobs(body, confirmation) {
   const before = reads,
     { jobs, queue, resent } = await postOnce("new", body, "request");
   if (resent && !body.overnight) {
     const has = () => [...state.takes, ...state.queue.jobs].some((one) => jobs.includes(one.job ?? one.prompt_id));
-    if (has()) toast("Your earlier request had already arrived. Nothing was queued twice.");
+    if (has()) confirmation &&= "Your earlier request had already arrived. Nothing was queued twice.";
     else if (!queue?.jobs.some((/** @type {any} */ job) => jobs.includes(job.prompt_id)) && !(await refresh().then(has)))
       throw new Error("Nothing new was queued, because your earlier request had already arrived. Select Queue for another take.");
   }
@@ -217,6 +218,7 @@ export async function queueJobs(body) {
     showQueue({ ...queue, jobs: [...state.queue.jobs, ...queue.jobs.filter(isNew)] });
     schedule("all", refresh, rereadDelay);
   }
+  if (confirmation) toast(confirmation);
   return jobs;
 }
 

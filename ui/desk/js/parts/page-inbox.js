@@ -48,7 +48,7 @@ function unsentText() {
 function conditionItems() {
   if (monitor?.down) return monitor.items("Download my text", unsentText);
   const { queue, storage, offline } = conditions,
-    stillWorks = "You can still edit, save and press Run.";
+    stillWorks = "You can still edit, save and queue jobs.";
   /** @type {Item[]} */
   const items = [];
   const [unsent] = unsentEdits();
@@ -95,7 +95,7 @@ function conditionItems() {
       key: "gpu",
       blocking: true,
       label: "No GPU online",
-      lead: "No GPU is online yet.",
+      lead: "No GPU is online.",
       text: `${stillWorks} Your jobs will start when a GPU comes online.`,
     });
   }

@@ -44,7 +44,7 @@ func (s *Service) estimate(user cluster.User, src *source, g *workflow.Graph) es
 		notes = append(notes, "New jobs will wait: "+strings.TrimSuffix(outlook.Held, ".")+".")
 	case outlook.PaidWorker: // The GPUs' queue says nothing about its start.
 	case !outlook.GPU && s.Scheduler.StartsMachines():
-		notes = append(notes, "No GPU is online. Queueing this starts a rented GPU, which costs money and takes several minutes.")
+		notes = append(notes, "No GPU is online. This job will wait for a rented GPU, which costs money and takes several minutes to start.")
 	case !outlook.GPU:
 		notes = append(notes, "No GPU is online. The job will start when one connects.")
 	default:

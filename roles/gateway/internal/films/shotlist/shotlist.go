@@ -82,7 +82,7 @@ func invalid(format string, args ...any) error {
 
 var terminalColour = regexp.MustCompile(`\x1b\[[\d;]*m`)
 
-var errTooLong = invalid("This list is too long. Paste up to %d lines, or 100 kB of text, at a time.", maxLines)
+var errTooLong = invalid("This list is too long. Paste up to %d lines, or %d kB of text, at a time.", maxLines, maxBytes>>10)
 
 // Parse takes time in proportion to the text. The caller checks the number of shots and their length.
 func Parse(text string, choices Choices) (List, error) {

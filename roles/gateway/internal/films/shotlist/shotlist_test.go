@@ -103,3 +103,13 @@ func parseList(text string) ([]Shot, error) {
 	list, err := Parse(text, Choices{})
 	return list.Shots, err
 }
+
+func TestTheSizeErrorStatesTheLimit(t *testing.T) {
+	longest := strings.Repeat("a", 128<<10)
+	if _, err := Parse(longest, Choices{}); err != nil {
+		t.Errorf("a list at the limit: %v", err)
+	}
+	if _, err := Parse(longest+"a", Choices{}); err == nil || !strings.Contains(err.Error(), "128 kB") {
+		t.Errorf("a list over the limit: got %v, want an error that says 128 kB", err)
+	}
+}
