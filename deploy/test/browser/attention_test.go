@@ -194,3 +194,19 @@ func TestLicencesOfModelsWithoutALink(t *testing.T) {
 	help.Text(`document.getElementById("licences").scrollIntoView(), ""`)
 	look(t, help, "licence-help")
 }
+
+func TestADisconnectedDashboardDoesNotSayWhatNeedsAttention(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	board := instructor(t, a)
+	showPage(board, "queue")
+	wait(board, "[data-attention]")
+	showPage(board, "class")
+	a.Kill()
+	board.WaitText("No connection")
+	board.When(`!document.querySelector("[data-attention]")`)
+	showPage(board, "queue")
+	board.When(`!document.querySelector("[data-attention]")`)
+	a.Launch(t)
+	wait(board, "[data-attention]")
+}

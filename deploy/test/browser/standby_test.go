@@ -39,6 +39,7 @@ func TestStandbyIsAddedAndRemovedOnTheDashboard(t *testing.T) {
 
 	beginStep(t, board, "standby", "Add a standby")
 	board.WaitText("tried only on a test tailnet")
+	board.WaitText("stop the server, then take over")
 	press("dialog label", "Keep a spare address open for participants")
 	keep(board, "standby-consent")
 	press("dialog button", "Create command")

@@ -8,7 +8,7 @@ import { ask, operation } from "./do.js";
 import { forget } from "./machines.js";
 
 const consent =
-  "The address is public, but shows only a status page until you take over. After that, participants' files are processed on your own computer and use its internet connection. It relies on Tailscale Funnel, which we have tried only on a test tailnet, so rehearse a takeover before class.";
+  "The address is public, but shows only a status page until you take over. After that, participants' files are processed on your own computer and use its internet connection. It relies on Tailscale Funnel, which we have tried only on a test tailnet, so test it before class: stop the server, then take over on the standby.";
 
 /** @type {(on: boolean) => Promise<boolean>} */
 const saveSpare = async (on) => Boolean(await ask({ key: "spare-address", value: on ? "on" : "off" }, "api/settings"));

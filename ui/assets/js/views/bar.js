@@ -94,7 +94,7 @@ export function drawBar(page) {
     ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(`Lesson: ${of}`, { icon: "list", look: "plain", label: `End the lesson ${of}`, press: lesson })],
     ["takeover", takeover?.label, (label) => button(label, { press: takeover.press })],
     ["mode", teaching && s.kind === "running" && (view.head.doing || "free"), classMode],
-    ["attention", view.head && !listedBelow && attentionTones(), attentionButton],
+    ["attention", view.head && !listedBelow && !quietFor() && attentionTones(), attentionButton],
     ["deeds", teaching && acts && !takeover && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
     ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
     ["out", words && !(page === "checklist" && ["setup", "empty"].includes(s.kind)) && [words, look, view.head.stopped?.subject, view.head.stopped?.button], () => button(words, { icon: name, press, look, "data-way-out": true })],

@@ -41,8 +41,8 @@ const setZone = () => (browserZone ? useBrowserZone() : settings("time-zone"));
 /** @type {Record<string, [title: string, label: string, press: () => unknown, hint: string]>} */
 const steps = {
   templates: ["Templates", "Add a template", addTemplate, "A template is a workflow that every participant starts from."],
-  huggingface: ["Hugging Face token", "Add a token", connect("huggingface"), "Gated models can't be downloaded without one."],
-  civitai: ["Civitai token", "Add a token", connect("civitai"), "Gated models can't be downloaded without one."],
+  huggingface: ["Hugging Face token", "Add token", connect("huggingface"), "Gated models can't be downloaded without one."],
+  civitai: ["Civitai token", "Add token", connect("civitai"), "Gated models can't be downloaded without one."],
   gpu: ["GPU", "Add a GPU", addGpu, "Rent or connect one. Check your GPU quota at Verda early: an increase takes about a business day."],
   models: ["Models", "View models", viewModels, "Every template needs its models on the GPU machines."],
   rehearsal: [

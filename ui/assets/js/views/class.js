@@ -10,7 +10,7 @@ import { tile } from "../parts/tile.js";
 import { until } from "../parts/until.js";
 import { placeholderOf } from "../pictures.js";
 import { activityOf, classHasBegun, gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
-import { now, view } from "../store.js";
+import { now, quietFor, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { joined } from "../words.js";
 import { attentionButton, attentionTones, openAttention } from "./attention.js";
@@ -36,7 +36,7 @@ export function draw() {
   if (!people.length) return null;
   setup.hidden = Boolean(assistant || view.head.course?.ended) || classHasBegun(view);
   const at = now();
-  parts(sum, [["attention", attentionTones(), attentionButton]]);
+  parts(sum, [["attention", !quietFor() && attentionTones(), attentionButton]]);
   keep(chips, needs(view, at).filter((n) => n.tone !== "none"), "key", chip);
   keep(gpus, view.workers.filter((w) => w.state !== "not here" && activityOf(view, w)).map((w) => gpuOf(w)), "id", gpu);
   wall.dataset.sparse = people.length <= 10;
