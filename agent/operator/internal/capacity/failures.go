@@ -75,10 +75,11 @@ func (o *observation) failedRentals(failed []operations.Rented) []status.Problem
 		p.Summary += fmt.Sprintf(" %s also failed.", english.Plural(earlier, "earlier machine", ""))
 		p.Cause = condition.RentalFailed.New(condition.Args{Name: failed[earlier].Name}).Cause
 	}
-	// Nothing is left to do once its replacement works, unless the volume needs fixing.
+	// Nothing is left to do once its replacement works or has finished, unless the volume needs fixing.
 	p.Informational = slices.ContainsFunc(o.table.Renting.Machines, func(later operations.Rented) bool {
 		member, _ := o.member(later.Name)
-		return (later.Replaces == row.Name || later.Requested >= row.Released) && len(member.Ready()) > 0
+		finished := later.Ready != 0 && !later.Stage.Active() && !health.Failed(later)
+		return (later.Replaces == row.Name || later.Requested >= row.Released) && (finished || len(member.Ready()) > 0)
 	})
 	if slices.ContainsFunc(failed[:earlier+1], func(r operations.Rented) bool { return r.Reason == health.MountFailed }) {
 		p.Advice, p.Cure, p.Informational = adviceForVolume, adviceForVolume, false

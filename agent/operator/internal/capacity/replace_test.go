@@ -256,3 +256,19 @@ func TestOutputIsNotKeptFromAMachineThatHasWorked(t *testing.T) {
 		}
 	})
 }
+
+func TestAReplacedFailureNeedsNoAttentionAfterClass(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{MaxMachines: 1})
+		w.planClass("09:00", "09:40", 1)
+		w.until("09:00")
+		w.gpus[0].crashedAt = time.Now()
+		for _, clock := range []string{"09:35", "10:00"} {
+			w.until(clock)
+			if !w.wantCondition(condition.RentalFailed).Informational {
+				t.Errorf("at %s the failure needs attention:%s", clock, w.describeRows())
+			}
+		}
+		w.wantMachines(2, 0)
+	})
+}
