@@ -196,17 +196,21 @@ func TemplatesSaid(all []Heard, now time.Time) ([]status.Template, []Lack) {
 	return nil, nil
 }
 
-// standbysLast reorders reports, because a standby may still be catching up.
+// standbysLast reorders reports, because a standby may still be catching up. One that has taken over
+// goes first instead, because then a returning server is the one catching up.
 func standbysLast(all []Heard) []*Heard {
-	var others, standbys []*Heard
+	var leading, others, standbys []*Heard
 	for i := range all {
-		if all[i].Standby == nil {
-			others = append(others, &all[i])
-		} else {
-			standbys = append(standbys, &all[i])
+		switch h := &all[i]; {
+		case h.Standby == nil:
+			others = append(others, h)
+		case !h.StandingBy():
+			leading = append(leading, h)
+		default:
+			standbys = append(standbys, h)
 		}
 	}
-	return append(others, standbys...)
+	return slices.Concat(leading, others, standbys)
 }
 
 // DescribedSaid is what the first gateway says that reports.
