@@ -43,14 +43,14 @@ func (g *core) worksInComfyUI(u cluster.User) bool {
 	return cmp.Or(g.lastPage(u), unrecorded) == course.PageComfyUI
 }
 
-// resumesFilm wraps ComfyUI's page, so that the address on a sign-in card opens the same page whether or
-// not the participant is still signed in. Reloads and the workshop's own links still open ComfyUI.
+// resumesFilm wraps ComfyUI's page, so that the address on a sign-in card takes a participant who is
+// still signed in back to Film. Reloads and the workshop's own links still open ComfyUI.
 func (g *core) resumesFilm(comfyUI func(*web.Call)) func(*web.Call) {
 	return func(c *web.Call) {
 		site := string(c.Request.Header.Peek("Sec-Fetch-Site"))
 		reload := len(c.Request.Header.Peek(fasthttp.HeaderCacheControl)) > 0
 		arriving := web.Followed(c.RequestCtx) && string(c.RequestURI()) == "/" && site != "" && site != "same-origin" && !reload
-		if arriving && (login.IsPhone(c.RequestCtx) || !g.worksInComfyUI(c.User)) {
+		if arriving && (login.IsPhone(c.RequestCtx) || g.lastPage(c.User) == course.PageFilm) {
 			web.Redirect(c.RequestCtx, "/"+string(c.User)+"/workshop/film", fasthttp.StatusFound)
 			return
 		}
