@@ -270,3 +270,15 @@ func TestUndoingAShotListKeepsShotsWithJobs(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestsFromAnotherUsersPageAreRefused(t *testing.T) {
+	w := open(t, options{})
+	w.do(&state.SetLevel{Level: state.Level})
+	b := w.browser()
+	b.as(t, ann)
+	for pageUser, status := range map[string]int{string(ann): 200, string(bob): 401} {
+		headers := []string{"Comfyume-User: " + pageUser, "Sec-Fetch-Site: same-origin", "Content-Type: application/json"}
+		b.send("GET", "/workshop/film", "", headers...).want(t, status)
+		b.send("POST", "/workshop/film", `{"title":"Tides"}`, headers...).want(t, status)
+	}
+}
