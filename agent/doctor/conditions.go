@@ -10,6 +10,9 @@ import (
 // attention adds the dashboard's conditions, except those that a machine has just reported in more
 // detail. Whatever stops all jobs comes first.
 func (w *ward) attention() {
+	if w.Head.Standby == status.StandbyStarting {
+		w.notChecked = append(w.notChecked, startingGPUs)
+	}
 	examined := slices.Clone(w.found)
 	for _, p := range condition.Merge(slices.Concat(w.Attention, w.Readiness)) {
 		if p.User != "" || p.Level == status.ToDo || slices.ContainsFunc(examined, func(f status.Finding) bool { return covers(f, p) }) {

@@ -173,3 +173,29 @@ func TestNotReadyTheEveningBeforeAClassThatWouldGetNoGPU(t *testing.T) {
 		}
 	}
 }
+
+func TestNotReadyUntilAGPUHasStarted(t *testing.T) {
+	const starting = "No problems found so far. Not checked: the GPUs (none has finished starting)."
+	for states, want := range map[string]string{"": starting, "being set up": starting, "being set up,idle": "Ready for class."} {
+		view := status.View{Head: status.Head{Renting: true}}
+		for state := range strings.FieldsFuncSeq(states, func(r rune) bool { return r == ',' }) {
+			view.Workers = append(view.Workers, status.Worker{Node: state, State: state, Since: 1e9, Ours: true, Isolation: status.IsolationLandlock})
+		}
+		view, _ = checkView(view, attention.Supply{OnDemand: true, Arriving: true})
+		view.Templates = []status.Template{{Name: "film", Source: "added", Proven: operations.Passed}}
+		w := ward{View: view}
+		w.rehearsed()
+		w.attention()
+		if got := sum(w.found, workshopReady, workshopNotReady, w.notChecked...); got.Words != want || With(got).Words != want {
+			t.Errorf("with the GPUs %q: got %q, and %q in a terminal", states, got.Words, With(got).Words)
+		}
+	}
+}
+
+func TestAServerThatIsCatchingUpGetsNoAdviceAboutAccounts(t *testing.T) {
+	returning, other := condition.Args{Node: "returning"}, condition.Args{Node: "other"}
+	rows := condition.Merge([]status.Problem{condition.CannotSave.New(returning), condition.SignInUnavailable.New(returning), condition.SignInUnavailable.New(other)})
+	if len(rows) != 2 || !strings.Contains(rows[0].Advice, "wait for it to catch up") || rows[1].Subject.Node != other.Node {
+		t.Errorf("got %+v", rows)
+	}
+}

@@ -21,8 +21,11 @@ const (
 	incomplete         = "No problems found so far."
 )
 
-// allMachines is what hasn't been checked while the last examination is outdated.
-const allMachines = "the machines"
+// A workshop isn't ready while one of these hasn't been checked.
+const (
+	allMachines  = "the machines" // The last examination is outdated.
+	startingGPUs = "the GPUs (none has finished starting)"
+)
 
 // sum orders findings and words their verdict. Only their levels decide Level, and so the exit code.
 func sum(all []status.Finding, good, bad string, notChecked ...string) status.Checkup {
@@ -36,7 +39,8 @@ func sum(all []status.Finding, good, bad string, notChecked ...string) status.Ch
 		return slices.ContainsFunc(all, func(f status.Finding) bool { return f.Code == k.Code })
 	}
 	var problems, warnings int
-	partial, rehearsed := slices.Contains(notChecked, allMachines), false
+	starting := slices.Contains(notChecked, startingGPUs)
+	partial, rehearsed := starting || slices.Contains(notChecked, allMachines), false
 	for _, f := range all {
 		switch {
 		case f.Unchecked:
@@ -44,7 +48,9 @@ func sum(all []status.Finding, good, bad string, notChecked ...string) status.Ch
 		case f.Code == condition.RehearsalRunning.Code:
 			partial = true
 		case f.Code == condition.GPUOnDemand.Code, f.Code == condition.BetweenClasses.Code:
-			notChecked = append(notChecked, "the GPUs (none is running)")
+			if !starting {
+				notChecked = append(notChecked, "the GPUs (none is running)")
+			}
 		case endangersClass(f):
 			problems++
 		case f.Level == status.Warn && !f.Informational:

@@ -117,7 +117,7 @@ var (
 		Title:   "Sign-in unavailable on {node}",
 		Summary: "No one can sign in on {node}.",
 		Advice:  "Unless the server has only just started, add participants or unblock their accounts.",
-		Admin:   cure.AddPeople, AdminArg: "NAME", Button: viewPeople, CausedBy: []*Kind{ReadOnly},
+		Admin:   cure.AddPeople, AdminArg: "NAME", Button: viewPeople, CausedBy: []*Kind{ReadOnly, CannotSave},
 	})
 	TemplateUnreadable = declare(Kind{
 		Code: "template-unreadable", Level: status.Warn, HealthCheck: "templates",
