@@ -145,7 +145,7 @@ func (d *Money) billedAfterCourse(t operations.Table, b bills) (out []status.Pro
 	}
 	daily := status.Sums{}
 	var names []string
-	kept := slices.ContainsFunc(t.Renting.Machines, func(r operations.Rented) bool { return r.Stage.Active() && r.KeepUntil > world.Now() })
+	kept := slices.ContainsFunc(t.Renting.Machines, isKept)
 	for _, item := range d.billed(t, b) {
 		if endsSoon := item.Automatic && !kept; item.Kind != status.BilledServer && !endsSoon {
 			daily[item.Price.Currency] += 24 * item.Price.Hour

@@ -2,6 +2,7 @@ package day
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster/course"
@@ -32,6 +33,7 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 	} else if !t.Renting.Settings.On {
 		e.Notes = append(e.Notes, "Renting is off, so start the GPU machines yourself, or turn on renting under Setup > Machines.")
 	}
+	before := d.outlook(status.Sums{}, t, b)
 	t.Timetable = revised.Timetable
 	e.Notes = append(e.Notes, outsideCourse(revised, d.Course(), o)...)
 	assumed := d.outlook(status.Sums{}, t, b)
@@ -46,8 +48,12 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 	d.addForecast(&after, t, assumed)
 	e.Forecast, e.MaxForecast, e.Added = after.Forecast, after.MaxForecast, status.Sums{}
 	e.ForecastAtMaxPrice = after.ForecastAtMaxPrice
+	if slices.ContainsFunc(t.Renting.Machines, isKept) {
+		e.Notes = append(e.Notes, "The total counts machines that are rented now until their time limit. It will fall if one is released sooner, such as after a rehearsal.")
+	}
+	committed := before.committed(after.Until) // Without a timetable, there is no current forecast.
 	for currency, total := range after.Forecast {
-		if added := total - max(current.Forecast[currency], current.Spent[currency]); added >= cent {
+		if added := total - max(current.Forecast[currency], current.Spent[currency]+committed[currency]); added >= cent {
 			e.Added[currency] = added
 		}
 	}

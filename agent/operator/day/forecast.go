@@ -51,6 +51,19 @@ func keptMachines(t operations.Table) (out []keptMachine) {
 	return out
 }
 
+// isKept reports whether a machine is rented until a set time, with or without a class.
+func isKept(r operations.Rented) bool { return r.Stage.Active() && r.KeepUntil > world.Now() }
+
+// committed returns what the machines that are rented now will still cost, in a forecast that ends at a time.
+func (o outlook) committed(until int64) status.Sums {
+	cost := status.Sums{}
+	for _, m := range o.rented {
+		r := operations.Rental{From: world.Now(), Until: min(m.until, until) + o.overrun, Price: jobs.Price{Hour: m.price.Hour + o.disk}}
+		cost[m.price.Currency] += r.Cost(0, r.Until)
+	}
+	return cost
+}
+
 // periods returns the remaining classes and the night, with the number of machines that each is assumed to have.
 func (o outlook) periods(t operations.Table) []operations.Class {
 	now, renting := world.Now(), t.Renting.Settings

@@ -2,8 +2,10 @@ package capacity_test
 
 import (
 	"math"
+	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -61,5 +63,22 @@ func TestTheEstimateForClassDaysIsTheForecastAfterAddingThem(t *testing.T) {
 		if len(p.Days) != 10 || p.Days[0].Maximum != 0 || p.Days[1].Maximum != 2 {
 			t.Errorf("got the days %+v, want ten, with the maximum on all but the first", p.Days)
 		}
+	})
+}
+
+func TestARunningRehearsalIsNotCountedAsTheCostOfNewDays(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{Types: []string{h200}, Location: "FIN-01"})
+		day := status.Order{Verb: status.VerbAddDays, N: 1, Days: []status.ClassHours{{At: at("+09:00").UnixMilli(), Until: at("+13:00").UnixMilli()}}}
+		alone := w.estimate(day)
+		if _, err := w.leader.controller.Rent(w.t.Context(), orders.Rent{Rehearsal: true}); err != nil {
+			t.Fatal(err)
+		}
+		w.until("08:10")
+		during := w.estimate(day)
+		if math.Abs(float64(during.Added["EUR"]-alone.Added["EUR"]))/1e6 > 0.02 || during.Forecast["EUR"] <= alone.Forecast["EUR"] {
+			t.Errorf("got %+v during a rehearsal, and %+v before it", during, alone)
+		}
+		w.wantWords(strings.Join(during.Notes, " "), "until their time limit")
 	})
 }
