@@ -186,6 +186,9 @@ func memoryProblems(o *observation, a *account) []status.Problem {
 		}
 	}
 	choice := a.choice(o.table.Renting)
+	if next, _ := upcomingClass(o.table.Timetable, o.Now, 0); next.From != 0 && !o.InClass {
+		choice.History = history.New(o.table.Renting, next.From) // A recent failure may no longer count by then.
+	}
 	if types == nil {
 		types = []string{choice.Expected().Type}
 	}

@@ -89,6 +89,9 @@ func TestACheaperReplacementDoesNotLowerTomorrowsForecast(t *testing.T) {
 		w.until("09:30")
 		w.wantCondition(condition.LessMemoryThanRehearsed, "retry it after a failure")
 		w.until("10:30")
+		if slices.ContainsFunc(w.problems(), condition.LessMemoryThanRehearsed.Is) {
+			t.Error("the memory warning remains, although tomorrow's class gets the rehearsed GPU")
+		}
 		forecast := w.leader.controller.UnitPrice()
 		w.wantWords(capacity.Hours(w.tables.Operations(), forecast, w.leader.controller.TimeZone()).Words, "1 hour of machine time")
 		w.until("+09:00")
