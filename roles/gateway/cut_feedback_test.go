@@ -48,6 +48,16 @@ func TestCutAndFilmShareOneTitle(t *testing.T) {
 	want("", "My cut")
 }
 
+func TestAnUntitledFilmIsSharedAsUntitled(t *testing.T) {
+	w, c := withCut(t, options{})
+	render := w.videoTake("render", "rendered", cut.RenderFolder, "23.976.mp4")
+	w.putCutDocument(".workshop/renders/"+string(w.put(w.sampleVideo("23.976.mp4")))+".json",
+		map[string]any{"title": c.Title, "clips": c.Clips, "rate": map[string]int{"num": 24, "den": 1}, "lengths": []int{30, 24}})
+	if got := w.share(ann, render, `{"class":true}`).Title; got != "Untitled film" {
+		t.Errorf("the render is shared as %q", got)
+	}
+}
+
 func TestCommentsOnARenderedCutFollowTheirFrames(t *testing.T) {
 	w, c := withCut(t, options{})
 	render := w.videoTake("render", "rendered", cut.RenderFolder, "23.976.mp4")

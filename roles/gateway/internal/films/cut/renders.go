@@ -85,8 +85,12 @@ func (s *Service) recordOf(ctx context.Context, u cluster.User, f *files.File) *
 
 // RenderTitle returns the title that a cut had when a file was rendered from it, or "" for any other file.
 func (s *Service) RenderTitle(ctx context.Context, u cluster.User, f *files.File) string {
-	if r := s.recordOf(ctx, u, f); r != nil {
+	switch r := s.recordOf(ctx, u, f); {
+	case r == nil:
+		return ""
+	case r.Title == film.DefaultTitle:
+		return "Untitled film" // Other people see this title.
+	default:
 		return r.Title
 	}
-	return ""
 }
