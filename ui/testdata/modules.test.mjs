@@ -163,7 +163,7 @@ test("a tile gives the reason of a job that cannot start", () => {
   assert.equal(line(blocked), "Waiting for the model flux.safetensors");
   assert.equal(line(job({ position: 1, blocked: true, expected_start: now, reason: "lab has 40% of flux.safetensors" })), "Lab has 40% of flux.safetensors");
   assert.equal(line(job({ position: 1, expected_start: now, reason: "next" })), `Starts next, at ${words.clock(now)}`);
-  assert.equal(line(blocked, job({ position: 2, expected_start: now, reason: "one job ahead" })), `Starts ${words.clock(now)}, 2nd in the queue`);
+  assert.equal(line(blocked, job({ position: 2, expected_start: now, reason: "one job ahead" })), `Starts ${words.clock(now)}, 2nd in line`);
 });
 
 test("messages name GPUs as the page does, except in paths and commands", () => {

@@ -122,7 +122,7 @@ export function statusOf(view, p, now) {
   if (run) return is("runs", titleOf(view, run));
   if (next) {
     const time = next.expected_start && !view.head.paused ? clock(next.expected_start) : "";
-    const position = `${place(next.position)} in the queue`;
+    const position = `${place(next.position)} in line`;
     const turn = next.position === 1 ? `Starts next${time && `, at ${time}`}` : `${time && `Starts ${time}, `}${position}`;
     const line = cannotStart(next) && !view.head.paused && workingGpus(view).length ? sentence(view, next.reason) : turn;
     return is(p.online ? "waits" : "away", line);
