@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/options"
+	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -34,7 +34,7 @@ func (v *Core) addBackupProblems(out *status.View) {
 
 // dismissNoBackups leaves missing backups to the checklist, if the instructor has turned that warning off.
 func (v *Core) dismissNoBackups(out *status.View) {
-	if i := slices.IndexFunc(out.Readiness, condition.NoBackups.Is); i >= 0 && options.BackupWarningDismissed(v.Node.Core.Machine) {
+	if i := slices.IndexFunc(out.Readiness, condition.NoBackups.Is); i >= 0 && courses.BackupWarningDismissed(v.Node.Core.Machine) {
 		out.Readiness[i].Level = status.ToDo
 	}
 }

@@ -13,9 +13,6 @@ import (
 const (
 	// ReplicaKeyVariable is the environment variable that must hold a replica's auth key.
 	ReplicaKeyVariable = "COMFYUME_TS_AUTHKEY"
-	// ReplicaNameVariable is the optional environment variable that holds the start of a replica's name.
-	// Each start adds a hyphen and a random suffix.
-	ReplicaNameVariable = "WORKSHOP_REPLICA_NAME"
 	// ReplicaPort is where a replica answers health checks.
 	ReplicaPort = 8000
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
 )
 
@@ -70,7 +71,7 @@ func TestReplicaGetsLongSettingsAndAFreshName(t *testing.T) {
 		for range length {
 			hook = append(hook, characters[random.IntN(len(characters))])
 		}
-		out, err := runReplica(t, echoAgent, "", string(hook), ReplicaNameVariable+"=comfyume-replica-abc1234")
+		out, err := runReplica(t, echoAgent, "", string(hook), naming.ReplicaVariable+"=comfyume-replica-abc1234")
 		name := hostname.FindString(out)
 		if err != nil || name == "" || names[name] || !strings.Contains(out, " --idle-hook="+string(hook)+" --") {
 			t.Fatalf("%v\n%s", err, out)

@@ -2,11 +2,13 @@ package gateway
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/gateway/adminproxy"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
 	"github.com/ahelme/comfyume/roles/gateway/internal/class/capture"
+	"github.com/ahelme/comfyume/roles/gateway/internal/class/helppage"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
@@ -53,6 +55,8 @@ func newClass(core *core, films *films) *class {
 	return g
 }
 
+var helpPage = sync.OnceValue(func() func(*web.Call, []byte) { return desk.Filled("help") })
+
 // help includes the terms of the models that the visible templates need, or that were downloaded for everyone.
 func (g *class) help(c *web.Call) {
 	shown := g.templates.Refresh().Shown()
@@ -63,7 +67,7 @@ func (g *class) help(c *web.Call) {
 			models = append(models, m)
 		}
 	}
-	desk.HelpWithLicences(c, models)
+	helppage.Serve(c, helpPage(), models)
 }
 
 // routes are those of a signed-in participant. The sign-in pages and the projector are in Gateway.openTable.

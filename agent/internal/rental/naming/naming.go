@@ -14,6 +14,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
+// ReplicaVariable is the optional environment variable that holds the start of a replica's host name.
+// Each start adds a hyphen and a random suffix.
+const ReplicaVariable = "WORKSHOP_REPLICA_NAME"
+
 // reuseAfter is long enough that a number means one machine for a whole class day.
 const reuseAfter = 12 * time.Hour
 

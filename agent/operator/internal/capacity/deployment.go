@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/rental/health"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/verda"
@@ -80,7 +81,7 @@ func (c *Controller) checkOwned(ctx context.Context, known *containers) error {
 	}
 	known.replicaName = ""
 	for _, variable := range d.Containers[0].Env {
-		if variable.Name == invite.ReplicaNameVariable {
+		if variable.Name == naming.ReplicaVariable {
 			known.replicaName = variable.Value
 		}
 	}
@@ -182,7 +183,7 @@ func (c *Controller) containerSpec(ctx context.Context, s operations.RentingSett
 		},
 	}
 	if c.Level() >= operations.RentalHistoryLevel { // An older leader could add replicas, which must not share the name.
-		spec.Env = append(spec.Env, verda.Variable{Name: invite.ReplicaNameVariable, Value: row.ReplicaName(), Type: "plain"})
+		spec.Env = append(spec.Env, verda.Variable{Name: naming.ReplicaVariable, Value: row.ReplicaName(), Type: "plain"})
 	}
 	return spec, err
 }

@@ -31,7 +31,7 @@ type containers struct {
 	// These are only read for the workshop's own deployments.
 	compute     verda.Compute
 	spot        bool
-	replicaName string // see invite.ReplicaNameVariable
+	replicaName string // see naming.ReplicaVariable
 }
 
 const (

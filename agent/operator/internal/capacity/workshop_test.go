@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
-	"github.com/ahelme/comfyume/agent/invite"
+	"github.com/ahelme/comfyume/agent/internal/rental/naming"
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
@@ -367,7 +367,7 @@ func (w *workshop) scaled(deployment string, r verdamock.Replica) {
 			g.name, g.off = "comfyume-"+g.name, !w.hasValidKey(r)
 		}
 		for _, pair := range r.Env {
-			if name, ok := strings.CutPrefix(pair, invite.ReplicaNameVariable+"="); ok {
+			if name, ok := strings.CutPrefix(pair, naming.ReplicaVariable+"="); ok {
 				g.name = name + "-" + r.ID[len(r.ID)-4:]
 			}
 		}

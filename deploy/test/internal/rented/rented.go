@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
 )
@@ -145,7 +144,7 @@ func (a *Account) scale(_ string, r verdamock.Replica) {
 	}
 	name := "comfyume-replica"
 	for _, variable := range r.Env {
-		if value, ok := strings.CutPrefix(variable, invite.ReplicaNameVariable+"="); ok {
+		if value, ok := strings.CutPrefix(variable, "WORKSHOP_REPLICA_NAME="); ok {
 			name = value
 		}
 	}
