@@ -179,18 +179,23 @@ func memoryProblems(o *observation, a *account) []status.Problem {
 	if !rentsMachines(o.Renting) || o.table.Rehearsal.Began == 0 {
 		return nil
 	}
+	var next operations.Class // the current class, if there is one
+	for _, class := range Classes(o.table.Timetable) {
+		if class.Until > o.Now {
+			next = class
+			break
+		}
+	}
 	var types []string
 	for _, row := range o.table.Renting.Machines {
-		if o.InClass && row.Stage.Active() {
+		if next.From != 0 && row.Stage.Active() && max(o.Now, row.KeepUntil) >= next.From {
 			types = append(types, row.Type)
 		}
 	}
 	choice := a.choice(o.table.Renting)
-	if next, _ := upcomingClass(o.table.Timetable, o.Now, 0); next.From != 0 && !o.InClass {
-		choice.History = history.New(o.table.Renting, next.From) // A recent failure may no longer count by then.
-	}
-	if types == nil {
-		types = []string{choice.Expected().Type}
+	choice.History = history.New(o.table.Renting, max(o.Now, next.From)) // A recent failure may no longer count by then.
+	if types == nil || next.From > o.Now {
+		types = append(types, choice.Expected().Type)
 	}
 	for _, name := range types {
 		if less := choice.LessMemory(name); less != "" {

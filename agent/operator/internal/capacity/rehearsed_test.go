@@ -101,3 +101,19 @@ func TestACheaperReplacementDoesNotLowerTomorrowsForecast(t *testing.T) {
 		}
 	})
 }
+
+func TestASmallerMachineThatStaysForAClassGetsTheMemoryWarning(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.useTemplates()
+		w.rehearseOn(h200)
+		w.turnOn(operations.RentingSettings{Volume: "models", MaxPrice: euros(4)})
+		w.planClass("09:00", "10:00", 1)
+		w.planClass("+09:00", "+10:00", 1)
+		w.order(status.Order{Verb: "timetable/skip", Step: w.stepAt("08:30")})
+		w.order(status.Order{Verb: "renting/rent", Name: "1L40S.20V", Until: at("09:45").UnixMilli()})
+		for _, now := range []string{"08:15", "09:15"} {
+			w.until(now)
+			w.wantCondition(condition.LessMemoryThanRehearsed, "L40S")
+		}
+	})
+}
