@@ -25,7 +25,7 @@ var (
 		Code: "cannot-save", Level: status.Fail, Blocks: status.BlocksAccess, HealthCheck: "commit",
 		Title:   "{node} can't save changes",
 		Summary: "{node} can't save changes.",
-		Advice:  "If it has just come back online, wait for it to catch up. Otherwise, check that every server is online, then ask your administrator to check this one's disk.",
+		Advice:  "If this server has just come back online, wait for it to catch up. Otherwise, check that every server is online. If they are, ask your administrator to check this one's disk.",
 		Admin:   cure.WhoVotes, Button: viewMachine, CausedBy: []*Kind{ReadOnly, ReadOnlyDiskFull},
 	})
 	NoGateway = declare(Kind{

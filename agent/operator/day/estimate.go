@@ -49,7 +49,7 @@ func (d *Money) estimate(o status.Order, current status.Costs, t operations.Tabl
 	e.Forecast, e.MaxForecast, e.Added = after.Forecast, after.MaxForecast, status.Sums{}
 	e.ForecastAtMaxPrice = after.ForecastAtMaxPrice
 	if slices.ContainsFunc(t.Renting.Machines, isKept) {
-		e.Notes = append(e.Notes, "The total counts machines that are rented now until their time limit. It will fall if one is released sooner, such as after a rehearsal.")
+		e.Notes = append(e.Notes, "The total assumes that currently rented machines run until their time limit. The cost may be lower if one is released sooner, such as after a rehearsal.")
 	}
 	committed := before.committed(after.Until) // Without a timetable, there is no current forecast.
 	for currency, total := range after.Forecast {

@@ -54,7 +54,7 @@ func keptMachines(t operations.Table) (out []keptMachine) {
 // isKept reports whether a machine is rented until a set time, with or without a class.
 func isKept(r operations.Rented) bool { return r.Stage.Active() && r.KeepUntil > world.Now() }
 
-// committed returns what the machines that are rented now will still cost, in a forecast that ends at a time.
+// committed returns the remaining cost of the current rentals. until is the end of the forecast.
 func (o outlook) committed(until int64) status.Sums {
 	cost := status.Sums{}
 	for _, m := range o.rented {
