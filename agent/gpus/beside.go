@@ -64,7 +64,7 @@ func (m machine) Up() (up bool, err error) {
 		if w.process != nil {
 			state = w.process.State()
 		}
-		if up = up || w.gpu.Status().Phase.Takes(); state.GPUCheck.GPUAtFault {
+		if up = up || state.Phase != comfyui.Stopping && w.gpu.Status().Phase.Takes(); state.GPUCheck.GPUAtFault {
 			continue // The GPU check reports it. The installation has not failed.
 		}
 		if state.Phase == comfyui.Looping {

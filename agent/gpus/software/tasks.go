@@ -138,6 +138,8 @@ func (k *Keeper) move(ctx context.Context, m Machine, pin operations.Pinned, tel
 		k.locked(func() {
 			k.installed, k.base = installed, baseOf(installed)
 			k.report.Version, k.report.Installed = installed.Version, operations.Installation{}
+			// Keep reports it as ready once the restarted ComfyUI answers.
+			k.report.Tasks[operations.SetUp], k.since[operations.SetUp] = operations.Progress{Phase: operations.Starting}, time.Now()
 		})
 	}
 	return err
