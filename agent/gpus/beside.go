@@ -64,7 +64,7 @@ func (m machine) Up() (up bool, err error) {
 		if w.process != nil {
 			state = w.process.State()
 		}
-		if up = up || state.Phase != comfyui.Stopping && w.gpu.Status().Phase.Takes(); state.GPUCheck.GPUAtFault {
+		if up = up || m.hasStarted(w, state.Phase); state.GPUCheck.GPUAtFault {
 			continue // The GPU check reports it. The installation has not failed.
 		}
 		if state.Phase == comfyui.Looping {
@@ -74,6 +74,16 @@ func (m machine) Up() (up bool, err error) {
 		}
 	}
 	return up, err
+}
+
+// hasStarted reports whether a worker accepts jobs. After a version switch, it may also be out of
+// service for a reason other than its ComfyUI, such as a pause or a full disk.
+func (m machine) hasStarted(w *worker, process comfyui.Phase) bool {
+	phase := w.gpu.Status().Phase
+	if phase == gpu.Cordoned && m.switched.Load() {
+		return process == comfyui.Ready && w.gpu.CordonedBy(gpu.FailedSelfCheck) == "" && w.gpu.CordonedBy(gpu.WrongVersion) == ""
+	}
+	return process != comfyui.Stopping && phase.Takes()
 }
 
 func (w *worker) printed() string {
@@ -111,6 +121,7 @@ func (m machine) Move(ctx context.Context, dir string) error {
 		w.process.Move(dir)
 	}
 	software.Rest(ctx, time.Second) // else the one that ends is given a job
+	m.switched.Store(true)
 	return nil
 }
 

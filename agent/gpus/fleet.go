@@ -63,6 +63,7 @@ type Fleet struct {
 
 	volumes       *volume.Monitor
 	awaitingMount atomic.Bool // the default models folder does not exist yet
+	switched      atomic.Bool // to another ComfyUI version since the agent started
 	stopOnce      sync.Once   // sets stopBegan
 	stopBegan     time.Time
 

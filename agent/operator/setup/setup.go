@@ -51,10 +51,10 @@ func firstJob(m world.Machine) string {
 func (d *Desk) Round(ctx context.Context) error {
 	after := map[string]status.Task{}
 	for _, m := range d.Machines() {
-		if !m.Report.Installs || m.Report.Tasks[operations.SetUp].Phase != operations.Ready {
+		t := d.beyond(m) // A machine that has run its first job needn't repeat it after a version switch.
+		if !m.Report.Installs || m.Report.Tasks[operations.SetUp].Phase != operations.Ready && t.Phase != operations.Ready {
 			continue
 		}
-		t := d.beyond(m)
 		if d.NoGPU(m) { // It needs no models, and would not take the test job.
 			t = world.Task(m.Name, operations.Progress{Phase: operations.Ready})
 		}

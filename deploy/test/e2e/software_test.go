@@ -176,7 +176,10 @@ func TestComfyUIIsInstalledUpdatedAndRolledBack(t *testing.T) {
 	runs("1.0.0")
 	does(t, s.Agent, "comfyui", "update", "v1.0.1")
 	runs("1.0.1")
+	does(t, s.Agent, "node", "drain", "verda") // A paused machine finishes switching too.
 	does(t, s.Agent, "comfyui", "rollback")
+	s.says(t, "1.0.0    ready", "comfyui", "ls")
+	does(t, s.Agent, "node", "drain", "verda", "--undo")
 	runs("1.0.0")
 
 	// The next machine has nothing but the share.
