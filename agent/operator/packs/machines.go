@@ -50,6 +50,12 @@ func suspects(m world.Machine, e operations.Environment) (names []string) {
 	return names
 }
 
+// failedToLoad reports whether a machine suspects or blames a pack for a failed start.
+func failedToLoad(m world.Machine, e operations.Environment, pack string) bool {
+	blamed := slices.ContainsFunc(m.Report.Tasks[e.Key()].Faults, func(f operations.Fault) bool { return f.Pack == pack })
+	return blamed || slices.Contains(suspects(m, e), pack)
+}
+
 // installWarning returns what one machine says about a pack: why it failed to load, or what its
 // install.py left undone. It returns "" if there is nothing.
 func (d *Desk) installWarning(e operations.Environment, pack string) string {

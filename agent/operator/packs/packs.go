@@ -32,6 +32,8 @@ type Desk struct {
 	offeredKeys sync.Map // environment number to Environment.Key; see offered
 
 	worked [models.MaxEnvironments]int64 // the revision of each that has run somewhere; Round's own
+
+	firstBlamed [models.MaxEnvironments]blame // only used by Round
 }
 
 // common is the environment of packs that get along.

@@ -48,7 +48,7 @@ func (d *Desk) Round(ctx context.Context) (err error) {
 		if slices.ContainsFunc(d.builders(), func(m world.Machine) bool { return m.Report.Tasks[e.Key()].Phase == operations.Ready }) {
 			d.worked[e.Number] = e.Revision // so a later failure is a machine's or a new ComfyUI's, and is shown
 		}
-		if faults := d.broken(e); faults != nil && d.worked[e.Number] != e.Revision {
+		if faults := d.broken(e); faults != nil && d.worked[e.Number] != e.Revision && !d.shouldDelayRemoval(e) {
 			err = errors.Join(err, d.takeOut(ctx, e, faults))
 		}
 	}
@@ -159,7 +159,7 @@ func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 	switch {
 	case d.offered(*e):
 		return "installed; reload ComfyUI to use its nodes"
-	case slices.ContainsFunc(d.builders(), func(m world.Machine) bool { return slices.Contains(suspects(m, *e), p.Name) }):
+	case slices.ContainsFunc(d.builders(), func(m world.Machine) bool { return failedToLoad(m, *e, p.Name) }):
 		return "approved; failed to load, checking the cause"
 	case len(d.builders()) > 0:
 		return "approved; installing"
