@@ -48,8 +48,8 @@ test("the bar shows the waits of the jobs that are waiting", () => {
       now,
       0,
     ).line;
-  assert.equal(line(job(0, 12), job(2, 0), job(1, 2)), "3 jobs waiting. Typical wait: about 3 min. Longest: about 12 min.");
-  assert.equal(line(job(0, 0.5)), "1 job waiting. Typical wait: under a minute.");
+  assert.equal(line(job(0, 12), job(2, 0), job(1, 2)), "3 jobs waiting. Typical wait: 3\u00a0min. Longest: 12\u00a0min.");
+  assert.equal(line(job(0, 0.5)), "1 job waiting. Typical wait: under 1\u00a0min.");
   assert.equal(line({ state: "pending", position: 1 }), "1 job waiting.");
   assert.equal(line(), "The queue is empty.");
 });

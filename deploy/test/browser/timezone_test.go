@@ -126,3 +126,28 @@ func TestBarShowsHowLongJobsWait(t *testing.T) {
 	everywhere(t, p, "next-start")
 	quiet(t, p)
 }
+
+func TestLongStatusFitsTheBarOnLaptops(t *testing.T) {
+	t.Parallel()
+	p := instructor(t, start(t, usual))
+	p.WaitText("The queue is empty.")
+	// The text is replaced and measured in one step, so that no redraw comes between them.
+	const growth = `(() => {
+		const bar = document.getElementById("bar"), status = bar.querySelector("p"), was = status.textContent, before = bar.offsetHeight;
+		status.textContent = "42 jobs waiting. Typical wait: 13\u00a0min. Longest: 26\u00a0min.";
+		const after = bar.offsetHeight;
+		status.textContent = was;
+		return String(after - before);
+	})()`
+	for _, page := range []string{"queue", "class"} {
+		p.ClickOn(`#nav [href="#`+page+`"]`, 1)
+		wait(p, `#nav [aria-current][href="#`+page+`"]`)
+		for _, width := range []int64{1024, 1101, 1201, 1280, 1366, 1421, 1440} {
+			p.Screen(width, 900, false)
+			if got := p.Text(growth); got != "0" {
+				t.Errorf("%s at %d px: a long status moves the page down by %s px", page, width, got)
+			}
+		}
+	}
+	quiet(t, p)
+}

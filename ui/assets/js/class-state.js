@@ -100,7 +100,9 @@ export function classState(view, now, quiet) {
 function waitTimes(queue, now) {
   const times = queue.filter((j) => waits(j) && j.expected_start).map((j) => Math.max(now, j.expected_start) - j.created).sort((a, b) => a - b);
   if (!times.length) return "";
-  const [typical, longest] = [times[Math.floor((times.length - 1) / 2)], times.at(-1)].map((ms) => (ms < 60_000 ? "under a minute" : `about ${span(Math.round(ms / 60_000) * 60_000)}`));
+  const [typical, longest] = [times[Math.floor((times.length - 1) / 2)], times.at(-1)]
+    .map((ms) => (ms < 60_000 ? "under 1 min" : span(Math.round(ms / 60_000) * 60_000)))
+    .map((text) => text.replace(/(\d) /g, "$1\u00a0")); // Keeps each number on the same line as its unit.
   return ` Typical wait: ${typical}.${longest === typical ? "" : ` Longest: ${longest}.`}`;
 }
 
