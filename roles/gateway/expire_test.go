@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,8 +12,9 @@ import (
 // A preview of yesterday is gone, what was uploaded or saved stays, and a look
 // that finds nothing commits nothing.
 func TestOldPreviewsGo(t *testing.T) {
-	ahead := 23 * time.Hour
-	w := open(t, options{visited: true, now: func() time.Time { return time.Now().Add(ahead) }})
+	var ahead atomic.Int64 // The gateway also reads the clock in the background.
+	ahead.Store(int64(23 * time.Hour))
+	w := open(t, options{visited: true, now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
 	for _, area := range []string{"temp", "input", "output"} {
 		w.upload(ann, "/upload/image", part{"image", "a.png", area}, part{"type", "", area}).want(t, 200)
 	}
@@ -22,7 +24,7 @@ func TestOldPreviewsGo(t *testing.T) {
 		t.Errorf("%d commits for nothing", n-before)
 	}
 	w.get(ann, "/view?type=temp&filename=a.png").want(t, 200)
-	ahead = 25 * time.Hour
+	ahead.Store(int64(25 * time.Hour))
 	w.gw.ExpireTemp(t.Context())
 	for area, status := range map[string]int{"temp": 404, "input": 200, "output": 200} {
 		w.get(ann, "/view?filename=a.png&type="+area).want(t, status)
