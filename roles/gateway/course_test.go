@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -136,4 +137,22 @@ func TestResultsDoNotExpireDuringDownloadOnlyAccess(t *testing.T) {
 	w.asInstructor(&course.Resume{})
 	w.gw.ExpireOutputs(t.Context())
 	w.get(bob, "/view?type=output&filename="+b.output).want(t, 404)
+}
+
+func TestRestoredResultsGetAFullRetentionPeriod(t *testing.T) {
+	var ahead atomic.Int64
+	w, _ := withCut(t, options{keepOutputs: time.Hour, now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
+	w.videoTake("p2", "street", "", "16.mp4") // This take isn't in the cut, so it can expire.
+	w.log.ahead.Store(int64(2 * time.Hour))
+	w.archiveAndRestore(ann, cat)
+	for _, step := range []struct {
+		sinceRestore time.Duration
+		takes        int
+	}{{50 * time.Minute, 2}, {70 * time.Minute, 1}} {
+		ahead.Store(int64(2*time.Hour + step.sinceRestore))
+		w.gw.ExpireOutputs(t.Context())
+		if left := w.takes(cat); len(left) != step.takes {
+			t.Errorf("%v after the restore, %d takes are left, want %d", step.sinceRestore, len(left), step.takes)
+		}
+	}
 }

@@ -435,3 +435,17 @@ func TestSimultaneousCopiesStayWithinTheQuota(t *testing.T) {
 		t.Errorf("statuses %v with %d of %d bytes used; want one copy and one refusal", statuses, used, limit)
 	}
 }
+
+func TestShareDoesNotFollowItsNameToAnotherFile(t *testing.T) {
+	w := openClass(t)
+	take := w.render(takeJob{name: "rain.mp4", content: savedByComfyUI(t, "video.mp4")})
+	share := w.share(bob, take, `{"class":true,"title":"Rain"}`)
+	w.comment(cat, share.ID, `{"text":"Lovely"}`) // A comment keeps the share while its take can be restored.
+	w.post(bob, "/workshop/takes/remove", `{"ids":["`+take+`"]}`).want(t, 200)
+	w.upload(bob, "/upload/image", part{"image", "rain.mp4", "private footage"}, part{"type", "", "output"}).want(t, 200)
+	w.get(bob, "/view?type=output&filename=rain.mp4").want(t, 200)
+	w.wantHidden(cat, share.ID, "1")
+	if mine := w.shares(bob).Mine; len(mine) > 0 {
+		t.Errorf("the new file has the deleted take's share and comments: %+v", mine)
+	}
+}

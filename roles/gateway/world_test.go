@@ -140,6 +140,8 @@ type memoryLog struct {
 	refuse  error // what Propose returns instead, while set
 	entries int
 	kept    []kept
+
+	ahead atomic.Int64 // nanoseconds that are added to each entry's time
 }
 
 // kept is a committed entry.
@@ -156,7 +158,7 @@ func (l *memoryLog) Propose(_ context.Context, cmds ...[]byte) ([][]byte, uint64
 	}
 	index, _ := l.m.Applied()
 	l.entries++
-	now := time.Now().UnixMilli()
+	now := time.Now().Add(time.Duration(l.ahead.Load())).UnixMilli()
 	l.kept = append(l.kept, kept{now, cmds})
 	return l.m.Apply(index+1, now, cmds), index + 1, nil
 }

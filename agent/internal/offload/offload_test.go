@@ -308,3 +308,33 @@ type loneHost struct{ bucket offload.Bucket }
 func (loneHost) Enabled() bool            { return true }
 func (h loneHost) Bucket() offload.Bucket { return h.bucket }
 func (loneHost) Others() []offload.Server { return nil }
+
+// bringingBack removes each record as soon as it is committed, as a server does that is bringing files back.
+type bringingBack struct{ s *server }
+
+func (p bringingBack) Propose(ctx context.Context, cmds ...cluster.Command) (cluster.Outcome, error) {
+	out, err := p.s.Core.Propose.Propose(ctx, cmds...)
+	put, ok := cmds[0].(*state.PutOffloaded)
+	if err != nil || !ok {
+		return out, err
+	}
+	p.s.bucket.down.Store(true) // Otherwise the same files would be offloaded again and again.
+	record, _ := p.s.Core.Machine.Offloaded(put.Files[0].Ref)
+	return p.s.Core.Propose.Propose(ctx, &state.ForgetOffloaded{Files: []state.OffloadedFile{record}})
+}
+
+func TestCopyStaysIfItsRecordIsRemovedMeanwhile(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
+		s := startServer(t, c, "mello", true)
+		clips := s.upload(0, 16)
+		s.Core.Offload = offload.New(offload.Config{
+			Machine: s.Core.Machine, Propose: bringingBack{s}, Local: s.Blobs, Mirror: s.Core.Mirror, Logger: slog.New(slog.DiscardHandler),
+			Host: loneHost{s.bucket},
+		})
+		defer s.run()()
+		s.expectLayout(clips, strings.Repeat("L", len(clips)))
+		if !s.bucket.down.Load() {
+			t.Error("no file was recorded as offloaded")
+		}
+	})
+}

@@ -788,3 +788,23 @@ func TestHooksWorkWithOlderDataFormats(t *testing.T) {
 		})
 	}
 }
+
+func TestSomeoneElsesMachineWithAnOrdersNameIsLeftAlone(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.mock.Inject("POST /instances", verdamock.LostRequest)
+		w.order(status.Order{Verb: "renting/rent"})
+		w.until("08:01")
+		ordered := w.tables.Operations().Renting.Machines[0]
+		foreign := w.mock.AddForeign(ordered.Name, h100, 0)
+		w.until("08:05")
+		w.order(status.Order{Verb: "renting/off"})
+		w.until("08:30")
+		for _, row := range w.tables.Operations().Renting.Machines {
+			if row.Instance == foreign {
+				w.t.Errorf("the workshop claimed an instance that it didn't order: %+v", row)
+			}
+		}
+		w.wantNothingLeft()
+	})
+}
