@@ -5,15 +5,19 @@ package browser_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/roles/mediatest"
+	"github.com/ahelme/comfyume/ui"
 )
 
 // queueInShot queues a graph from the canvas, in the workflow with this number.
@@ -226,4 +230,35 @@ func TestATileKeepsItsPlaceWhenTheTakesAreReadJustBeforeItsJobEnds(t *testing.T)
 		wait(p, `[aria-label^="Take 2 · Harbour 1"]`)
 	})
 	becomes(t, p, `Boolean(window.wasEarly)`, "true")
+}
+
+func TestChangingVerdictMovesNoButton(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	const (
+		short = "Ready for class."
+		long  = "Not ready for class: 1 problem to fix. Nothing is being backed up. 2 other warnings. Not checked: templates and the machines."
+	)
+	var verdict atomic.Value
+	verdict.Store(short)
+	todo := condition.NoBackups.New(condition.Args{})
+	p := browser.Open(t, browser.Options{FrontendLabel: "verdict", URL: serveLesson(t, func(v *status.View) {
+		v.Verdict.Words, _ = verdict.Load().(string)
+		v.Checklist = []status.ChecklistStep{{Key: "backups", Stage: "safety", Reason: &todo}}
+	}, pictures(), ui.Room{"GET /api/plan": answers(`null`)}) + "/#checklist"})
+	change := func() {
+		for _, words := range []string{long, short} {
+			verdict.Store(words)
+			p.WaitText(words)
+		}
+	}
+	p.WaitText("Set up backups")
+	for _, width := range []int64{390, 1440} {
+		p.Screen(width, 900, false)
+		p.NothingMoves(fmt.Sprint("the checklist's verdict at ", width), change)
+	}
+	showAttention(p)
+	p.WaitText("Check readiness")
+	p.NothingMoves("the verdict in Needs attention", change)
+	keep(p, "verdict")
 }

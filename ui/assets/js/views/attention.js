@@ -77,7 +77,7 @@ export function openAttention() {
 
 const list = el("ul.list.problems");
 const passed = el("ul.list");
-const [verdict, state] = [el("p", { role: "status" }), el("p.grow.quiet", { role: "status" })];
+const [verdict, state] = [el("p.readiness", { role: "status" }), el("p.grow.quiet", { role: "status" })];
 const readiness = () =>
   el("section.stack", verdict, el("div.line", state, button("Check readiness", { icon: "retry", press: checkReadiness })));
 

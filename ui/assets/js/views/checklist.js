@@ -119,7 +119,8 @@ const stages = Object.entries(stageTitles).map(([key, name]) => {
 });
 
 const progress = el("span.quiet", { role: "status" });
-const verdict = el("p.verdict.quiet");
+// The verdict changes length by itself, so it goes below the steps, where it moves no button.
+const verdict = el("p.pad.summary-line.quiet");
 const folds = stages.map(({ key, fold }) => [fold, key === "video" && attemptPanel]);
 
 /** @type {(some: Step[]) => string} Counts the required steps that are open, or returns "" if all are done. */
@@ -143,7 +144,7 @@ const isFailing = (s, all) =>
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page.welcome", section("Set up your course", [verdict, folds], progress)));
+  main.replaceChildren(el("div.page.welcome", section("Set up your course", [folds, verdict], progress)));
   stopWatching();
   draw();
   followPlan(progress, () => {
