@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
@@ -26,6 +27,8 @@ type Desk struct {
 	Registry Registry
 	// Loaded reports whether every gateway includes a worker description in /object_info. Nil: they do.
 	Loaded func(cluster.Ref) bool
+	// ServerStarted is when this server began to receive the machines' reports. It may be zero.
+	ServerStarted time.Time
 
 	editing sync.Mutex // see editSoftware
 

@@ -23,13 +23,17 @@ func (d *Desk) shouldDelayRemoval(e operations.Environment) bool {
 	if first.revision != e.Revision {
 		*first = blame{revision: e.Revision, at: time.Now()}
 	}
-	return time.Since(first.at) < maxRemovalDelay && slices.ContainsFunc(d.Machines(), mayBeReadySoon)
+	return time.Since(first.at) < maxRemovalDelay && slices.ContainsFunc(d.Machines(), d.mayBeReadySoon)
 }
 
 // mayBeReadySoon reports whether a machine is setting up, or went offline recently and may be restarting.
-func mayBeReadySoon(m world.Machine) bool {
+func (d *Desk) mayBeReadySoon(m world.Machine) bool {
 	if !m.Here {
-		return time.Since(time.UnixMilli(m.Seen)) < maxRemovalDelay
+		lastSeen := time.UnixMilli(m.Seen)
+		if m.Seen == 0 { // Reports aren't stored, so it may have been online until this server started.
+			lastSeen = d.ServerStarted
+		}
+		return time.Since(lastSeen) < maxRemovalDelay
 	}
 	setup, reported := m.Report.Tasks[operations.SetUp]
 	if !reported {

@@ -1,12 +1,18 @@
 package packs
 
 import (
+	"log/slog"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -54,6 +60,78 @@ func TestRemovalIsDelayedOnceForEachRevision(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRoundRemovesAPackOnlyIfItWorksOnNoMachine(t *testing.T) {
+	const absent = ""
+	for name, c := range map[string]struct {
+		serverRestarted         bool
+		second                  operations.Phase // of the environment on the second machine, after a minute offline
+		keptAMinute, keptAnHour bool
+	}{
+		"it works on the second":       {false, operations.Ready, true, true},
+		"it fails on the second":       {false, operations.Starting, false, false},
+		"the second stays away":        {false, absent, true, false},
+		"the server restarted too":     {true, operations.Ready, true, true},
+		"only the server has returned": {true, absent, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var machines []world.Machine
+				d := deskWithInstalledPack(t, func() []world.Machine { return slices.Clone(machines) })
+				key := d.Operations().Software.Environments[0].Key()
+				reporting := func(phase operations.Phase) world.Machine {
+					m := machineInSetup(operations.Ready, false)
+					m.Report.Tasks[key] = operations.Progress{Phase: phase}
+					if phase != operations.Ready {
+						m.Report.Tasks[key] = operations.Progress{Phase: phase, Failed: true, Blames: "grain"}
+					}
+					return m
+				}
+				requireKept := func(when string, want bool) {
+					if err := d.Round(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+					if software := d.Operations().Software; (software.Home("grain") != nil) != want {
+						t.Fatalf("%s: the pack is %s, want installed: %t", when, software.Pack("grain").State, want)
+					}
+				}
+
+				machines = []world.Machine{reporting(operations.Starting), {Seen: time.Now().UnixMilli()}}
+				if c.serverRestarted {
+					d.ServerStarted, machines[1].Seen = time.Now(), 0
+				}
+				requireKept("at the first failure", true)
+				time.Sleep(time.Minute)
+				if c.second != absent {
+					machines[1] = reporting(c.second)
+				}
+				requireKept("after a minute", c.keptAMinute)
+				time.Sleep(time.Hour)
+				requireKept("after an hour", c.keptAnHour)
+			})
+		})
+	}
+}
+
+func deskWithInstalledPack(t *testing.T, machines func() []world.Machine) *Desk {
+	t.Helper()
+	tables := state.New(slog.New(slog.DiscardHandler))
+	d := &Desk{World: &world.World{Machine: tables, Machines: machines, Propose: peer.Proposals{Log: &yieldingLog{tables: tables}, Actor: "admin"}}}
+	pin := operations.Pin{Name: "grain", Link: "https://github.com/test/grain", Commit: strings.Repeat("a", 40)}
+	software := operations.Software{
+		Packs:        []operations.Pack{{Pin: pin, State: operations.Approved}},
+		Environments: []operations.Environment{{Name: common, Revision: 1, Packs: []operations.Pin{pin}}},
+	}
+	for _, command := range []cluster.Command{
+		&state.SetLevel{Level: state.Level},
+		&operations.SetSoftware{Software: software, Deed: operations.DidApprove, Name: pin.Name},
+	} {
+		if err := d.Commit(t.Context(), command); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return d
 }
 
 func TestABlamedPackIsShownAsFailedUntilItIsRemoved(t *testing.T) {
