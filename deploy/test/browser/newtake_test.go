@@ -85,14 +85,20 @@ const (
 	audible        = `[...document.querySelectorAll(".variations video")].map((v) => v.muted ? "-" : "on")`
 )
 
-// loseFirstAnswer lets the first request for a new take reach the server, and then fails it.
+// loseFirstAnswer lets the first request for a new take reach the server, and then fails it. Reads wait
+// until the next request is answered, so the page doesn't learn of the job in the meantime.
 const loseFirstAnswer = `(() => {
-	const { fetch } = window;
+	const { fetch } = window, retried = Promise.withResolvers();
+	let requests = 0;
 	window.fetch = async (url, options) => {
+		if (url === "new") requests++;
 		const answer = await fetch(url, options);
+		if (options?.method !== "POST" && requests) await retried.promise;
 		if (url !== "new") return answer;
+		if (requests === 1) throw new TypeError("Failed to fetch");
 		window.fetch = fetch;
-		throw new TypeError("Failed to fetch");
+		retried.resolve();
+		return answer;
 	};
 	return "";
 })()`
