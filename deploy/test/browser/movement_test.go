@@ -262,3 +262,22 @@ func TestChangingVerdictMovesNoButton(t *testing.T) {
 	p.NothingMoves("the verdict in Needs attention", change)
 	keep(p, "verdict")
 }
+
+func TestAFirstPictureMovesNoButtonInThePersonPanel(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := instructor(t, a)
+	p.Screen(1440, 900, false)
+	p.WaitText("The queue is empty.")
+	p.ClickOn("#tile-user001", 1)
+	p.When(`document.querySelector("#panel").innerText.includes("No results yet")`)
+	look(t, p, "person-without-picture")
+	p.NothingMoves("the first picture", func() {
+		a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(0xff0000, 64, 48, 24, "shot")}, nil)
+		wait(p, `#panel canvas[data-drawn=result][aria-label="Latest result"]`)
+	}, ".wall", ".needs-short", "#panel .jobs", "#panel .takes")
+	if got := p.Text(`document.querySelector("#panel .hero").innerText`); got != "" {
+		t.Errorf("%q covers the picture", got)
+	}
+	look(t, p, "person-with-picture")
+}
