@@ -97,8 +97,9 @@ const loseFirstAnswer = `(() => {
 		if (url !== "new") return answer;
 		if (requests === 1) throw new TypeError("Failed to fetch");
 		window.fetch = fetch;
-		retried.resolve();
-		return answer;
+		const body = await answer.json();
+		setTimeout(retried.resolve); // after the page has handled this answer
+		return Object.assign(answer, { json: async () => body });
 	};
 	return "";
 })()`
