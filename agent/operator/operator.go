@@ -118,7 +118,7 @@ func NewWith(cfg *config.Config, n *node.Node, models func(context.Context, stat
 	o.preload = &preload.Planner{World: w, Scheduler: capacityHost{o}, Gateway: stage}
 	money := &day.Money{World: w, Capacity: o.capacity, Reports: n.Reports}
 	o.capacity.Money = money // The released day.Money needs the controller first.
-	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways, ServerStarted: time.Now()}
+	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways}
 	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.capacity.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()

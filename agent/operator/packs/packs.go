@@ -27,8 +27,6 @@ type Desk struct {
 	Registry Registry
 	// Loaded reports whether every gateway includes a worker description in /object_info. Nil: they do.
 	Loaded func(cluster.Ref) bool
-	// ServerStarted is when this server began to receive the machines' reports. It may be zero.
-	ServerStarted time.Time
 
 	editing sync.Mutex // see editSoftware
 
@@ -37,6 +35,7 @@ type Desk struct {
 	worked [models.MaxEnvironments]int64 // the revision of each that has run somewhere; Round's own
 
 	firstBlamed [models.MaxEnvironments]blame // only used by Round
+	firstRound  time.Time                     // only used by Round
 }
 
 // common is the environment of packs that get along.

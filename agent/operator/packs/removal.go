@@ -30,8 +30,8 @@ func (d *Desk) shouldDelayRemoval(e operations.Environment) bool {
 func (d *Desk) mayBeReadySoon(m world.Machine) bool {
 	if !m.Here {
 		lastSeen := time.UnixMilli(m.Seen)
-		if m.Seen == 0 { // Reports aren't stored, so it may have been online until this server started.
-			lastSeen = d.ServerStarted
+		if m.Seen == 0 { // Reports aren't stored, so it may have been online until this server took over.
+			lastSeen = d.firstRound
 		}
 		return time.Since(lastSeen) < maxRemovalDelay
 	}

@@ -69,11 +69,11 @@ func TestRoundRemovesAPackOnlyIfItWorksOnNoMachine(t *testing.T) {
 		second                  operations.Phase // of the environment on the second machine, after a minute offline
 		keptAMinute, keptAnHour bool
 	}{
-		"it works on the second":       {false, operations.Ready, true, true},
-		"it fails on the second":       {false, operations.Starting, false, false},
-		"the second stays away":        {false, absent, true, false},
-		"the server restarted too":     {true, operations.Ready, true, true},
-		"only the server has returned": {true, absent, true, false},
+		"it works on the second":                         {false, operations.Ready, true, true},
+		"it fails on the second":                         {false, operations.Starting, false, false},
+		"the second stays away":                          {false, absent, true, false},
+		"the server restarted too":                       {true, operations.Ready, true, true},
+		"the server restarted and the second stays away": {true, absent, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestRoundRemovesAPackOnlyIfItWorksOnNoMachine(t *testing.T) {
 
 				machines = []world.Machine{reporting(operations.Starting), {Seen: time.Now().UnixMilli()}}
 				if c.serverRestarted {
-					d.ServerStarted, machines[1].Seen = time.Now(), 0
+					machines[1].Seen = 0
 				}
 				requireKept("at the first failure", true)
 				time.Sleep(time.Minute)
@@ -112,6 +112,25 @@ func TestRoundRemovesAPackOnlyIfItWorksOnNoMachine(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAMachineThatNeverReportedDelaysNoLaterRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		machines := []world.Machine{machineInSetup(operations.Ready, false), {}}
+		d := deskWithInstalledPack(t, func() []world.Machine { return slices.Clone(machines) })
+		if err := d.Round(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(maxRemovalDelay)
+		key := d.Operations().Software.Environments[0].Key()
+		machines[0].Report.Tasks[key] = operations.Progress{Phase: operations.Starting, Failed: true, Blames: "grain"}
+		if err := d.Round(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if d.Operations().Software.Home("grain") != nil {
+			t.Error("the failing pack is still installed")
+		}
+	})
 }
 
 func deskWithInstalledPack(t *testing.T, machines func() []world.Machine) *Desk {

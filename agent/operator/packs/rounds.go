@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -43,6 +44,9 @@ func (d *Desk) builders() []world.Machine {
 
 // Round takes out what has broken its environment, and the nodes of empty environments out of pages.
 func (d *Desk) Round(ctx context.Context) (err error) {
+	if d.firstRound.IsZero() {
+		d.firstRound = time.Now()
+	}
 	all := d.Operations().Software.Environments
 	for _, e := range all {
 		if slices.ContainsFunc(d.builders(), func(m world.Machine) bool { return m.Report.Tasks[e.Key()].Phase == operations.Ready }) {
