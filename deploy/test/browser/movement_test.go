@@ -237,7 +237,8 @@ func TestChangingVerdictMovesNoButton(t *testing.T) {
 	browser.Require(t)
 	const (
 		short = "Ready for class."
-		long  = "Not ready for class: 1 problem to fix. Nothing is being backed up. 2 other warnings. Not checked: templates and the machines."
+		long  = "Not ready for class: none of your templates has a current, successful rehearsal. Nothing is being backed up. " +
+			"2 other warnings. Not checked: the GPUs (none is running) and the machines."
 	)
 	var verdict atomic.Value
 	verdict.Store(short)
@@ -259,7 +260,10 @@ func TestChangingVerdictMovesNoButton(t *testing.T) {
 	}
 	showAttention(p)
 	p.WaitText("Check readiness")
-	p.NothingMoves("the verdict in Needs attention", change)
+	for _, width := range []int64{390, 1440} {
+		p.Screen(width, 900, false)
+		p.NothingMoves(fmt.Sprint("the verdict in Needs attention at ", width), change)
+	}
 	keep(p, "verdict")
 }
 

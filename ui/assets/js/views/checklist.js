@@ -119,7 +119,7 @@ const stages = Object.entries(stageTitles).map(([key, name]) => {
 });
 
 const progress = el("span.quiet", { role: "status" });
-// The verdict changes length by itself, so it goes below the steps, where it moves no button.
+// The verdict's length changes when a check finishes, so it goes below the buttons.
 const verdict = el("p.pad.summary-line.quiet");
 const folds = stages.map(({ key, fold }) => [fold, key === "video" && attemptPanel]);
 

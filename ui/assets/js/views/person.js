@@ -102,10 +102,14 @@ const header = (p) =>
     button("", { icon: "next", label: "Next person", look: "plain", press: () => stepPerson(1) }),
     button("", { icon: "close", label: "Close", look: "plain", press: closePanel }));
 
-/** The frame is there from the start, so that the first picture doesn't move the buttons below it. */
+/**
+ * The frame is always rendered, so that the first picture doesn't move the buttons below it.
+ * @param {{ name: string, there: boolean, live: boolean, placeholder: string }} preview
+ * @returns {HTMLElement}
+ */
 function hero({ name, there, live, placeholder }) {
-  const alt = there && (live ? "Live preview or latest result" : "Latest result");
-  return el("section", el("div.hero", picture(name, { alt }), el("span.tile-none", placeholder)));
+  const alt = live ? "Live preview or latest result" : "Latest result";
+  return el("section", el("div.hero", picture(name, { alt: there ? alt : "" }), el("span.tile-none", placeholder)));
 }
 
 const question = (p) => ({ name: p.name, tone: "call", what: p.hand_text || "Has a question", cure: `Hand raised for ${span(Math.max(60_000, now() - p.hand))}.${p.online ? "" : " They're offline at the moment."}` });
