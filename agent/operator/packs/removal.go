@@ -30,7 +30,7 @@ func (d *Desk) shouldDelayRemoval(e operations.Environment) bool {
 func (d *Desk) mayBeReadySoon(m world.Machine) bool {
 	if !m.Here {
 		lastSeen := time.UnixMilli(m.Seen)
-		if m.Seen == 0 { // Reports aren't stored, so it may have been online until this server took over.
+		if m.Seen == 0 { // A restart loses the reports, so assume that it was online until the first round.
 			lastSeen = d.firstRound
 		}
 		return time.Since(lastSeen) < maxRemovalDelay

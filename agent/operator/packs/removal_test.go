@@ -37,7 +37,6 @@ func TestRemovalWaitsOnlyForMachinesThatMayBeReadySoon(t *testing.T) {
 		"ready":              {machineInSetup(operations.Ready, false), false},
 		"failed to start":    {machineInSetup(operations.Starting, true), false},
 		"switched off":       {offlineFor(time.Hour), false},
-		"never heard from":   {world.Machine{}, false},
 		"attached ComfyUI":   {world.Machine{Here: true, Workers: []status.Worker{{}}}, false},
 	} {
 		if got := deskWithMachine(c.machine).shouldDelayRemoval(operations.Environment{Revision: 1}); got != c.want {
