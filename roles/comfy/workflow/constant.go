@@ -92,7 +92,8 @@ func (t *tracer) reserveText(size int) bool {
 }
 
 // Constants returns a function that evaluates an input to its text, following links through
-// primitives and ComfyUI's string nodes. The function reports false for any other value.
+// primitives and ComfyUI's string nodes. The function reports false for any other value, but still
+// returns the text of a known number.
 func (g *Graph) Constants() func(*Input) (string, bool) {
 	t := newTracer(g)
 	return func(in *Input) (string, bool) {

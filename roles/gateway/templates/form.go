@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/internal/savedfile"
 )
 
 // Form lists the fields with which a template is used without its graph.
@@ -55,9 +56,11 @@ type Field struct {
 	Optional bool         `json:"optional,omitempty"`
 	Switch   saved.Target `json:"-"`
 
-	control   saved.Control
-	inputType string
-	options   json.RawMessage // the third element of its entry in the workflow's own linearData
+	control    saved.Control
+	innerTitle string // of the node in a subgraph that receives the value
+	rank       int    // of a prompt; see promptRank
+	inputType  string
+	options    json.RawMessage // the third element of its entry in the workflow's own linearData
 }
 
 // FieldKind is the type of a field's value.
@@ -133,18 +136,20 @@ func (t *Set) withForm(file string, info *workflow.ObjectInfo) (Form, []byte, er
 			c.form = c.form.edited(edit, template.version)
 		}
 	}
+	c.form = c.form.withPromptFirst() // App Mode keeps the author's order.
 	return c.form, c.data, c.err
 }
 
 // FormOf returns the form of any saved workflow, such as a take's. Its fields suit saved.WithValues.
 func FormOf(raw []byte, info *workflow.ObjectInfo) (Form, error) {
 	repaired, _ := saved.Repair(raw) // saved.ExactPrompt reports the problems
-	return readForm(repaired, nil, info)
+	return FormWithPrompt(repaired, nil, info)
 }
 
 // FormWithPrompt is like FormOf, for a workflow that can't be converted exactly. It uses the frontend's prompt instead.
 func FormWithPrompt(raw, prompt []byte, info *workflow.ObjectInfo) (Form, error) {
-	return readForm(raw, prompt, info)
+	form, err := readForm(raw, prompt, info)
+	return form.withPromptFirst(), err
 }
 
 // readForm returns a workflow's own form, or else derives one. Without a prompt, it converts the workflow.
@@ -213,6 +218,7 @@ func readFormGraph(raw, prompt []byte, info *workflow.ObjectInfo) (_ *formGraph,
 		return nil, err
 	}
 	used := g.findConsumers()
+	doc, _ := savedfile.Parse(raw) // saved.Controls has read it
 	for _, c := range controls {
 		if len(g.fields) == maxControls || !slices.ContainsFunc(c.Targets, func(t saved.Target) bool { return used[t.Node] }) {
 			continue
@@ -223,10 +229,28 @@ func readFormGraph(raw, prompt []byte, info *workflow.ObjectInfo) (_ *formGraph,
 		}
 		class, _ := info.Class(target.Class)
 		spec, _ := class.Input(c.Targets[0].Input)
-		g.fields = append(g.fields, newField(c, target.Class, spec, target.Inputs[c.Targets[0].Input]))
+		f := newField(c, target.Class, spec, target.Inputs[c.Targets[0].Input])
+		f.innerTitle = titleOf(doc, c.Targets[0].Node)
+		g.fields = append(g.fields, f)
 	}
 	g.assignRoles(g.ProbeSize(info, g.outputs...))
 	return g, nil
+}
+
+// titleOf returns the title of a prompt's node if it is inside a subgraph, or "".
+func titleOf(doc *savedfile.Document, promptID string) string {
+	for g := &doc.Graph; g != nil; {
+		id, rest, nested := strings.Cut(promptID, ":")
+		n := g.Node(savedfile.Scalar(id))
+		if n == nil || !nested && g == &doc.Graph {
+			break
+		}
+		if !nested {
+			return strings.TrimSpace(string(n.Title))
+		}
+		g, promptID = doc.Subgraphs[n.Type], rest
+	}
+	return ""
 }
 
 // outputNodes returns the nodes that save media or, without any, the other output nodes.

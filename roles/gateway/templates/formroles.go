@@ -1,7 +1,6 @@
 package templates
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -51,16 +50,8 @@ var untracedRoles = map[FieldRole]*regexp.Regexp{
 }
 
 var (
-	promptName   = regexp.MustCompile(`^(positive |user |text )?prompt( text)?$`)
-	seedName     = regexp.MustCompile(`^(noise )?seed$`)
-	promptPart   = regexp.MustCompile(`^(text|string [ab])$`)
-	negativeName = regexp.MustCompile(`negative`)
-	notPrompt    = regexp.MustCompile(`system|^(delimiter|find)$`)
-	startName    = regexp.MustCompile(`\b(start|first) ?(image|frame)`)
-	endName      = regexp.MustCompile(`\b(end|last) ?(image|frame)`)
-	otherImage   = regexp.MustCompile(`\b(ref|reference|mask|pose|control|face|style)`)
-	imageInput   = regexp.MustCompile(`image|pixels|^input$|^on (true|false)$`)
-	copyNumber   = regexp.MustCompile(`_\d+$`)
+	seedName   = regexp.MustCompile(`^(noise )?seed$`)
+	copyNumber = regexp.MustCompile(`_\d+$`)
 )
 
 // words turns a name such as "resize_type.frame_count_1" into "frame count".
@@ -133,7 +124,7 @@ func (g *formGraph) set(f Field, value json.RawMessage) (restore func()) {
 // assignRoles gives every field its role and label.
 func (g *formGraph) assignRoles(size *workflow.SizeProbe) {
 	g.assignPrompts()
-	g.assignFiles()
+	g.assignFiles(size.Frames)
 	g.assignImageSwitches()
 	g.assignSizes(size)
 	g.assignUntraced(size.Size)
@@ -152,8 +143,8 @@ func (g *formGraph) assignRoles(size *workflow.SizeProbe) {
 		switch title := strings.TrimSpace(f.control.Title); {
 		case f.Kind.IsFile() && title != "" && (count[f.Role] > 1 || f.Role == RoleImage):
 			label = strings.TrimPrefix(title, "Load ")
-		case f.Role == RolePrompt && count[f.Role] > 1 && (f.control.Label != "" || title != ""):
-			label = cmp.Or(words(f.control.Label), title)
+		case f.Label != "" && (f.Role == RoleImage || count[f.Role] > 1):
+			label = f.Label
 		case label == "":
 			label = append(g.names(*f), "value")[0]
 		}
@@ -164,57 +155,6 @@ func (g *formGraph) assignRoles(size *workflow.SizeProbe) {
 		if seen[f.Label]++; seen[f.Label] > 1 {
 			f.Label = fmt.Sprintf("%s %d", f.Label, seen[f.Label])
 		}
-	}
-}
-
-func (g *formGraph) assignPrompts() {
-	found := false
-	for i, f := range g.fields {
-		switch {
-		case f.Kind != KindText || g.named(f, notPrompt):
-		case g.named(f, negativeName):
-			g.fields[i].Role = RoleNegative
-		case g.affects(f, func(facts workflow.Facts) any { return fmt.Sprint(facts.Prompt, facts.OtherPrompts) }):
-			g.fields[i].Role, found = RolePrompt, true
-		case g.affects(f, func(facts workflow.Facts) any { return facts.Negative }):
-			g.fields[i].Role = RoleNegative
-		}
-	}
-	// A prompt that is rewritten or chosen while the job runs isn't among the facts.
-	for _, pattern := range []*regexp.Regexp{promptName, promptPart} {
-		if found {
-			return
-		}
-		for i, f := range g.fields {
-			if f.Kind == KindText && f.Role == "" && g.named(f, pattern) && !g.named(f, notPrompt) {
-				g.fields[i].Role, found = RolePrompt, true
-			}
-		}
-	}
-}
-
-func (g *formGraph) assignFiles() {
-	var files []*Field
-	for i := range g.fields {
-		f := &g.fields[i]
-		switch f.Kind {
-		case KindImage:
-			f.Role = g.imageRole(*f)
-		case KindVideo:
-			f.Role = RoleFootage
-		case KindAudio:
-			f.Role = RoleAudio
-			continue
-		default:
-			continue
-		}
-		files = append(files, f)
-	}
-	for _, f := range files {
-		if f.Role == "" && len(files) == 1 && g.saves(MakesVideo) {
-			f.Role = RoleStartImage
-		}
-		f.Role = cmp.Or(f.Role, RoleImage)
 	}
 }
 
@@ -249,38 +189,6 @@ func (g *formGraph) saves(kind string) bool {
 		n, ok := g.Node(id)
 		return ok && SavedMedia(n.ClassType) == kind
 	})
-}
-
-// imageRole reads an image's role from its node's title and the nearest inputs that it feeds, or returns "".
-func (g *formGraph) imageRole(f Field) FieldRole {
-	byName := func(name string) FieldRole {
-		switch name = words(name); {
-		case startName.MatchString(name):
-			return RoleStartImage
-		case endName.MatchString(name):
-			return RoleEndImage
-		case otherImage.MatchString(name):
-			return RoleImage
-		}
-		return ""
-	}
-	for _, name := range append([]string{f.control.Label, f.control.Title}, f.control.Sockets...) {
-		if role := byName(name); role != "" {
-			return role
-		}
-	}
-	seen := map[string]bool{}
-	for queue := []string{f.Targets[0].Node}; len(queue) > 0; queue = queue[1:] {
-		for _, t := range g.consumers[queue[0]] {
-			if role := byName(t.Input); role != "" {
-				return role
-			}
-			if !seen[t.Node] && imageInput.MatchString(words(t.Input)) {
-				seen[t.Node], queue = true, append(queue, t.Node)
-			}
-		}
-	}
-	return ""
 }
 
 // unassigned returns the numbers and choices that have no role yet, and a matching name.

@@ -77,7 +77,9 @@ func (d linearData) fields(all []Field) (out []Field) {
 		f := Field{Node: node, Widget: widget, Label: widget, Kind: KindOther}
 		if at >= 0 {
 			f = all[at]
-			f.Label = cmp.Or(f.control.Label, f.Label)
+			if f.Role != RolePrompt || !genericName.MatchString(f.control.Label) {
+				f.Label = cmp.Or(f.control.Label, f.Label)
+			}
 		}
 		if len(entry) > 2 {
 			f.options = entry[2]

@@ -164,16 +164,16 @@ func (src *source) promptWithoutKeys(edits []edit) string {
 	return saved.RemoveKeysFromText(src.promptText(edits), src.info, related...)
 }
 
-// promptText returns the value of the first prompt field after edits, or "".
+// promptText returns the first prompt that edits change, or else the first prompt, or "".
 func (src *source) promptText(edits []edit) string {
-	for _, f := range src.allFields() {
-		if f.Role != templates.RolePrompt {
-			continue
-		}
-		if at := slices.IndexFunc(edits, func(e edit) bool { return f.feeds(e.id()) }); at >= 0 {
+	prompts := slices.DeleteFunc(src.allFields(), func(f field) bool { return f.Role != templates.RolePrompt })
+	for _, f := range prompts {
+		if at := slices.IndexFunc(edits, func(e edit) bool { return f.feeds(e.id()) && !bytes.Equal(e.to, e.Value) }); at >= 0 {
 			return rawjson.Scalar(edits[at].to)
 		}
-		return f.Value
+	}
+	if len(prompts) > 0 {
+		return prompts[0].Value
 	}
 	return ""
 }

@@ -53,3 +53,15 @@ func TestCFGIsListedOnlyBetweenTwoPrompts(t *testing.T) {
 		}
 	}
 }
+
+func TestShotIsNamedAfterTheTextThatWasEdited(t *testing.T) {
+	prompt := func(node, value string) field {
+		return field{Field: templates.Field{Role: templates.RolePrompt, Value: value, Targets: []saved.Target{{Node: node, Input: "text"}}}}
+	}
+	src := source{fields: []field{prompt("1", "grain"), prompt("2", "a ferry")}}
+	kept := edit{setting{Node: "1", Input: "text", Value: []byte(`"grain"`)}, []byte(`"grain"`)}
+	changed := edit{setting{Node: "2", Input: "text", Value: []byte(`"a ferry"`)}, []byte(`"a rope"`)}
+	if edited, unedited := src.promptText([]edit{kept, changed}), src.promptText([]edit{kept}); edited != "a rope" || unedited != "grain" {
+		t.Errorf("got %q with an edit, and %q without", edited, unedited)
+	}
+}

@@ -1,0 +1,125 @@
+package templates
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+var (
+	promptName   = regexp.MustCompile(`^(positive |user |text )?prompt( text)?$|^(action|shot|scene)$`)
+	promptPart   = regexp.MustCompile(`^(text|(text|string) [ab])$`)
+	negativeName = regexp.MustCompile(`negative`)
+	notPrompt    = regexp.MustCompile(`system|^(delimiter|find)$`)
+
+	// genericName matches the names that ComfyUI or a served form gives to any text.
+	genericName = regexp.MustCompile(`(?i)^(|value|text|string|prompt( \d+)?|CLIP Text Encode \((Positive )?Prompt\))$`)
+	mainName    = regexp.MustCompile(`(?i)^(positive |user |main )?prompt$`)
+	shotName    = regexp.MustCompile(`(?i)\b(prompt|positive|action|shot|scene|describe)\b`)
+	styleName   = regexp.MustCompile(`(?i)\b(style|look|trigger|prefix|suffix|template|lora|quality)s?\b`)
+)
+
+// How well a text suits a shot's description, the best first.
+const (
+	rankMain = iota
+	rankShot
+	rankUnnamed
+	rankOther
+	rankStyle
+)
+
+func promptRank(name string) int {
+	switch {
+	case styleName.MatchString(name):
+		return rankStyle
+	case mainName.MatchString(name):
+		return rankMain
+	case shotName.MatchString(name):
+		return rankShot
+	case name == "":
+		return rankUnnamed
+	}
+	return rankOther
+}
+
+// assignPrompts finds the prompts, labels them and sorts them by rank.
+func (g *formGraph) assignPrompts() {
+	for i, f := range g.fields {
+		switch {
+		case f.Kind != KindText || g.named(f, notPrompt):
+		case g.named(f, negativeName):
+			g.fields[i].Role = RoleNegative
+		case g.affects(f, func(facts workflow.Facts) any { return fmt.Sprint(facts.Prompt, facts.OtherPrompts) }):
+			g.fields[i].Role = RolePrompt
+		case g.affects(f, func(facts workflow.Facts) any { return facts.Negative }):
+			g.fields[i].Role = RoleNegative
+		}
+	}
+	// A prompt that is rewritten or chosen while the job runs isn't among the facts.
+	for _, pattern := range []*regexp.Regexp{promptName, promptPart} {
+		if slices.ContainsFunc(g.fields, func(f Field) bool { return f.Role == RolePrompt && promptRank(g.promptLabel(f)) != rankStyle }) {
+			break
+		}
+		for i, f := range g.fields {
+			if f.Kind == KindText && f.Role == "" && g.named(f, pattern) && !g.named(f, notPrompt) {
+				g.fields[i].Role = RolePrompt
+			}
+		}
+	}
+	for i, f := range g.fields {
+		if f.Role == RolePrompt {
+			label := g.promptLabel(f)
+			g.fields[i].Label, g.fields[i].rank = label, promptRank(label)
+		}
+	}
+	sortPrompts(g.fields)
+}
+
+// promptLabel returns the name that tells a text from the others, or "". A title outranks a generic label, which
+// every copy of a template's node has.
+func (g *formGraph) promptLabel(f Field) string {
+	label, title := words(f.control.Label), strings.TrimSpace(f.control.Title)
+	if slices.ContainsFunc(g.fields, func(other Field) bool {
+		return other.Role == RolePrompt && other.Node == f.Node && other.Widget != f.Widget
+	}) {
+		title = ""
+	}
+	for _, name := range []string{label, title, words(f.Widget), f.innerTitle} {
+		if !genericName.MatchString(name) {
+			return name
+		}
+	}
+	if label == "prompt" || shotName.MatchString(title+" "+f.innerTitle) {
+		return "Prompt"
+	}
+	return ""
+}
+
+// sortPrompts orders the prompts by rank. The other fields keep their places.
+func sortPrompts(fields []Field) {
+	prompts := slices.DeleteFunc(slices.Clone(fields), func(f Field) bool { return f.Role != RolePrompt })
+	slices.SortStableFunc(prompts, func(a, b Field) int { return a.rank - b.rank })
+	for i := range fields {
+		if fields[i].Role == RolePrompt {
+			fields[i], prompts = prompts[0], prompts[1:]
+		}
+	}
+}
+
+// withPromptFirst adapts a workflow's own form to the Film page, which fills the first prompt. If the form only has
+// a style, it gains the prompt.
+func (f Form) withPromptFirst() Form {
+	if f.Source != FormSaved {
+		return f
+	}
+	isPrompt := func(f Field) bool { return f.Role == RolePrompt && f.rank != rankStyle }
+	if at := slices.IndexFunc(f.Others, isPrompt); at >= 0 && !slices.ContainsFunc(f.Fields, isPrompt) && slices.ContainsFunc(f.Fields, func(f Field) bool { return f.rank == rankStyle }) {
+		f.Fields = append(f.Fields, f.Others[at])
+		f.Others = slices.Delete(f.Others, at, at+1)
+	}
+	sortPrompts(f.Fields)
+	return f
+}

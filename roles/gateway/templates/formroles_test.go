@@ -1,0 +1,149 @@
+package templates_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+const roleClasses = `{
+"PrimitiveString":{"input":{"required":{"value":["STRING"]}}},
+"StringConcatenate":{"input":{"required":{"string_a":["STRING"],"string_b":["STRING"],"delimiter":["STRING"]}}},
+"Rewrite":{"input":{"required":{"source":["STRING"]}}},
+"ConditioningConcat":{"input":{"required":{"conditioning_to":["CONDITIONING"],"conditioning_from":["CONDITIONING"]}}},
+"LTXVPreprocess":{"input":{"required":{"image":["IMAGE"]}}},
+"ImageBatch":{"input":{"required":{"image1":["IMAGE"],"image2":["IMAGE"]}}},
+"LTXVAddGuide":{"input":{"required":{"image":["IMAGE"],"frame_idx":["INT"]}}},
+"LTXVImgToVideoInplace":{"input":{"required":{"image":["IMAGE"]}}},`
+
+// flowOf builds a workflow from nodes such as `1 Type "values" input<2 #Title`.
+func flowOf(extra string, nodes []string) string {
+	var list, links []string
+	for _, spec := range nodes {
+		spec, title, _ := strings.Cut(spec, " #")
+		parts := strings.Fields(spec)
+		var inputs, values []string
+		for _, part := range parts[2:] {
+			if name, from, linked := strings.Cut(part, "<"); linked {
+				links = append(links, fmt.Sprintf("[%d,%s,0,%s,%d]", len(links)+1, from, parts[0], len(inputs)))
+				inputs = append(inputs, fmt.Sprintf(`{"name":%q,"link":%d}`, name, len(links)))
+			} else if name, label, labelled := strings.Cut(part, "="); labelled {
+				inputs = append(inputs, fmt.Sprintf(`{"name":%q,"label":%q}`, name, strings.ReplaceAll(label, "_", " ")))
+			} else {
+				values = append(values, part)
+			}
+		}
+		list = append(list, fmt.Sprintf(`{"id":%s,"type":%q,"title":%q,"inputs":[%s],"widgets_values":[%s]}`,
+			parts[0], parts[1], title, strings.Join(inputs, ","), strings.Join(values, ",")))
+	}
+	return `{"nodes":[` + strings.Join(list, ",") + `],"links":[` + strings.Join(links, ",") + `],"extra":{` + extra + `}}`
+}
+
+func rolesOf(t *testing.T, flow string, describe func(templates.Field) string) (described []string) {
+	t.Helper()
+	info, err := workflow.ParseObjectInfo([]byte(roleClasses + formClasses[1:]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	form, err := templates.FormOf([]byte(flow), info)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range form.Fields {
+		if text := describe(f); text != "" {
+			described = append(described, text)
+		}
+	}
+	return described
+}
+
+func describePrompt(f templates.Field) string {
+	if f.Role != templates.RolePrompt {
+		return ""
+	}
+	return f.Label + "=" + f.Value
+}
+
+func TestTextTitledAsThePromptComesFirst(t *testing.T) {
+	joined := func(a, b string) []string {
+		return []string{`1 PrimitiveString "a" ` + a, `2 PrimitiveString "b" ` + b, `3 StringConcatenate "" "" "." string_a<1 string_b<2`, `4 CLIPTextEncode "" text<3`}
+	}
+	const both = `"linearData":{"inputs":[[1,"value"],[2,"value"]]}`
+	for _, c := range []struct {
+		nodes       []string
+		extra, want string
+	}{
+		{joined("#Style", "#Prompt"), "", "Prompt=b, Style=a"},
+		{joined("#Style prompt", "#Action"), "", "Action=b, Style prompt=a"},
+		{joined("#Trigger words", ""), "", "Prompt=b, Trigger words=a"},
+		{joined("", "#Prompt"), "", "Prompt=b, Prompt 2=a"},
+		{joined("#Scene", "#Positive prompt"), "", "Positive prompt=b, Scene=a"},
+		{joined("#Look", "#Camera"), "", "Camera=b, Look=a"},
+		{joined("value=Prompt #Style", "value=Prompt #Shot"), "", "Shot=b, Style=a"}, // copies of a template's node
+		{joined("value=Suffix", "value=What_happens"), "", "What happens=b, Suffix=a"},
+		{joined("#Style", "#Prompt"), both, "Prompt=b, Style=a"},
+		{joined("value=Prompt #Style", "value=Prompt #Shot"), both, "Shot=b, Style=a"},
+		{joined("#Style", "#Prompt"), `"linearData":{"inputs":[[1,"value"]]}`, "Prompt=b, Style=a"},
+		{[]string{`3 StringConcatenate "a" "b" "."`, `4 CLIPTextEncode "" text<3`}, "", "String a=a, String b=b"},
+		{[]string{`4 CLIPTextEncode "a" #Style`}, "", "Prompt=a"},
+		{[]string{
+			`1 CLIPTextEncode "a" #Style`, `2 PrimitiveString "b" #Action`, `3 Rewrite "" source<2`, `5 CLIPTextEncode "" text<3`,
+			`4 ConditioningConcat conditioning_to<1 conditioning_from<5`,
+		}, "", "Action=b, Style=a"},
+	} {
+		flow := flowOf(c.extra, append(c.nodes, `8 KSampler 1 "fixed" 8 positive<4`, `9 SaveVideo "mp4" video<8`))
+		if got := strings.Join(rolesOf(t, flow, describePrompt), ", "); got != c.want {
+			t.Errorf("%q %s: got %q, want %q", c.nodes, c.extra, got, c.want)
+		}
+	}
+}
+
+func TestPromptsOfASubgraphAreNamedByTheirNodes(t *testing.T) {
+	flow := strings.NewReplacer(
+		`{"id":20,`, `{"id":25,"type":"ConditioningConcat","inputs":[{"name":"conditioning_to","link":18},{"name":"conditioning_from","link":19}]},{"id":20,"title":"Action",`,
+		`{"id":21,`, `{"id":21,"title":"Style",`, `{"name":"positive","link":18},{"name":"negative","link":19}`, `{"name":"positive","link":22}`,
+		`[18,20,0,24,1],[19,21,0,24,2]`, `[18,20,0,25,0],[19,21,0,25,1],[22,25,0,24,1]`).Replace(shot)
+	if got := strings.Join(rolesOf(t, flow, describePrompt), ", "); got != "Action=rain, Style=blurry" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestFirstAndLastFramesAreReadFromTheGraph(t *testing.T) {
+	const a, b = `1 LoadImage "a"`, `2 LoadImage "b"`
+	for _, c := range []struct {
+		nodes []string
+		want  string
+	}{
+		{[]string{a, b, `3 LTXVAddGuide -1 image<1`, `7 LTXVAddGuide 0 image<2 latent<3`}, "a end_image End image, b start_image Start image"},
+		{[]string{a, `7 LTXVAddGuide -1 image<1`}, "a end_image End image"},
+		{[]string{a + ` image=Start_image #First frame`, `7 LTXVAddGuide -1 image<1`}, "a end_image End image"},
+		{[]string{a, `7 LTXVAddGuide 24 image<1`}, "a image Image at frame 24"},
+		{[]string{a, `7 LTXVAddGuide -24 image<1`}, "a image Image at frame -24"},
+		{[]string{a, `3 ToVideo 64 64 49`, `7 LTXVAddGuide 48 image<1 latent<3`}, "a end_image End image"},
+		{[]string{a, `3 Rewrite "x"`, `7 LTXVAddGuide 0 image<1 frame_idx<3`}, "a image Image"},
+		{[]string{a, `3 PrimitiveInt -1`, `4 LTXVPreprocess image<1`, `7 LTXVAddGuide 0 image<4 frame_idx<3`}, "a end_image End image"},
+		{[]string{a, b, `3 LTXVPreprocess image<2`, `4 LTXVImgToVideoInplace image<3`, `7 LTXVAddGuide -1 image<1 latent<4`}, "a end_image End image, b start_image Start image"},
+		{[]string{a, `7 ToVideo 64 64 49 end_image<1 start_image<1`}, "a start_image Start image"}, // a loop
+		{[]string{a, b, `3 ToVideo 64 64 49 start_image<2 end_image<1`, `7 ToVideo 64 64 49 start_image<1 latent<3`}, "a image Image, b start_image Start image"},
+		{[]string{a, b, `3 ImageBatch image1<1 image2<2`, `7 ToVideo 64 64 49 start_image<3 end_image<3`}, "a image Image, b image Image"},
+		{[]string{a + " #Last frame", b + " #First frame", `3 ImageBatch image1<2 image2<1`, `7 ToVideo 64 64 49 start_image<3 end_image<3`}, "a end_image End image, b start_image Start image"},
+	} {
+		nodes := append(c.nodes, `8 KSampler 1 "fixed" 8 latent_image<7 positive<7`, `9 SaveVideo "mp4" video<8`)
+		for range 2 {
+			slices.Reverse(nodes)
+			got := rolesOf(t, flowOf("", nodes), func(f templates.Field) string {
+				if !f.Kind.IsFile() {
+					return ""
+				}
+				return fmt.Sprint(f.Value, " ", f.Role, " ", strings.Replace(f.Label, "Image 2", "Image", 1))
+			})
+			if slices.Sort(got); strings.Join(got, ", ") != c.want {
+				t.Errorf("%q: got %q, want %q", nodes, got, c.want)
+			}
+		}
+	}
+}
