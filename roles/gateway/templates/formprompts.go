@@ -69,13 +69,29 @@ func (g *formGraph) assignPrompts() {
 			}
 		}
 	}
-	for i, f := range g.fields {
-		if f.Role == RolePrompt {
-			label := g.promptLabel(f)
-			g.fields[i].Label, g.fields[i].rank = label, promptRank(label)
+	var unnamed []*Field
+	for i := range g.fields {
+		if f := &g.fields[i]; f.Role == RolePrompt {
+			f.Label = g.promptLabel(*f)
+			if f.rank = promptRank(f.Label); f.rank == rankUnnamed {
+				unnamed = append(unnamed, f)
+			}
+		}
+	}
+	for _, f := range unnamed { // The video's prompt precedes that of a still that it starts from, or of a refiner.
+		if len(unnamed) > 1 && !g.affects(*f, g.mainPrompt) {
+			f.rank = rankOther
 		}
 	}
 	sortPrompts(g.fields)
+}
+
+// mainPrompt returns the prompt of an output's main pass, unless it is a still that is saved beside a video.
+func (g *formGraph) mainPrompt(facts workflow.Facts) any {
+	if facts.FPS == "" && g.saves(MakesVideo) {
+		return nil
+	}
+	return facts.Prompt
 }
 
 // promptLabel returns the name that tells a text from the others, or "". A title outranks a generic label, which

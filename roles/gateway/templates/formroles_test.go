@@ -15,6 +15,7 @@ const roleClasses = `{
 "StringConcatenate":{"input":{"required":{"string_a":["STRING"],"string_b":["STRING"],"delimiter":["STRING"]}}},
 "Rewrite":{"input":{"required":{"source":["STRING"]}}},
 "ConditioningConcat":{"input":{"required":{"conditioning_to":["CONDITIONING"],"conditioning_from":["CONDITIONING"]}}},
+"CreateVideo":{"input":{"required":{"images":["IMAGE"],"fps":["FLOAT"]}}},
 "LTXVPreprocess":{"input":{"required":{"image":["IMAGE"]}}},
 "ImageBatch":{"input":{"required":{"image1":["IMAGE"],"image2":["IMAGE"]}}},
 "LTXVAddGuide":{"input":{"required":{"image":["IMAGE"],"frame_idx":["INT"]}}},
@@ -99,6 +100,16 @@ func TestTextTitledAsThePromptComesFirst(t *testing.T) {
 		if got := strings.Join(rolesOf(t, flow, describePrompt), ", "); got != c.want {
 			t.Errorf("%q %s: got %q, want %q", c.nodes, c.extra, got, c.want)
 		}
+	}
+}
+
+func TestVideosPromptPrecedesThatOfItsStill(t *testing.T) {
+	flow := flowOf("", []string{
+		`1 CLIPTextEncode "still"`, `2 KSampler 1 "fixed" 8 positive<1`, `3 SaveImage images<2`, `4 CLIPTextEncode "motion"`,
+		`5 ToVideo 64 64 49 start_image<2`, `6 KSampler 1 "fixed" 8 positive<4 latent_image<5`, `7 CreateVideo 24 images<6`, `9 SaveVideo "mp4" video<7`,
+	})
+	if got := strings.Join(rolesOf(t, flow, describePrompt), ", "); got != "Prompt=motion, Prompt 2=still" {
+		t.Errorf("got %q", got)
 	}
 }
 
