@@ -167,6 +167,10 @@ func (t *tracer) evaluate(n *Node, slot int) constant {
 		}
 	case "GetImageSize":
 		return t.dimensionsAt(n, "image").output(slot)
+	case "GetVideoComponents":
+		if video := t.upstream(n, "video"); slot == 2 && video != nil && video.ClassType == "CreateVideo" {
+			return t.constantAt(video, "fps")
+		}
 	case "ImageResizeKJv2":
 		return t.dimensions(n, false).output(slot - 1)
 	case "ResolutionSelector":

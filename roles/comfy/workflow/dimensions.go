@@ -40,6 +40,7 @@ var frameInputs = []string{"length", "video_frames", "num_frames"}
 var sizePreserving = map[string]string{
 	"Canny":                     "image",
 	"CreateVideo":               "images",
+	"GetVideoComponents":        "video",
 	"ImageBlur":                 "image",
 	"ImageInvert":               "image",
 	"ImageSharpen":              "image",

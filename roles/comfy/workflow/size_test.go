@@ -26,6 +26,10 @@ func TestDeliveredSize(t *testing.T) {
 		"an uncropped guide":    {nodes{"crop": `LTXVAddGuide "latent":@pass1.0`}, "1280 704 0", 64},
 		"an unknown model":      {onePass(`NewModel "width":864, "height":480, "length":120`), "0 0 0", 0},
 		"an unknown filter":     {nodes{"video": `CreateVideo "images":@filter.0`, "filter": `Filter "images":@decode.0`}, "0 0 0", 64},
+		"an upscaled second file": {nodes{
+			"parts": `GetVideoComponents "video":@video.0`, "larger": `ImageScaleBy "scale_by":2, "image":@parts.0`,
+			"video2": `CreateVideo "fps":@parts.2, "images":@larger.0`, "save2": `SaveVideo "video":@video2.0`,
+		}, "2560 1408 121", 64},
 		"the size of a file":    {nodes{"size": `LoadImage "image":"a.png"`}, "0 0 121", 0},
 		"played back and forth": {nodes{"save": `VHS_VideoCombine "images":@decode.0, "pingpong":true`}, "1280 704 0", 64},
 	} {
@@ -35,6 +39,9 @@ func TestDeliveredSize(t *testing.T) {
 		s, step := g.DeliveredSize(), g.ProbeSize(nil).Step(workflow.InputID{Node: "size", Input: "height"})
 		if got := fmt.Sprint(s.Width, s.Height, s.Frames); got != c.want || step != c.step {
 			t.Errorf("%s: got %s with step %d, want %s with step %d", name, got, step, c.want, c.step)
+		}
+		if _, upscaled := c.change["parts"]; upscaled && s.FPS != 24 {
+			t.Errorf("%s: got %v fps", name, s.FPS)
 		}
 		if e := g.EstimatedSize(); e.Width*e.Height*e.Frames == 0 {
 			t.Errorf("%s: the estimate is %+v", name, e)

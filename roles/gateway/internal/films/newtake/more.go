@@ -45,24 +45,23 @@ func (src *source) markListed(own *classroom.TemplateForm) {
 			f := &src.others[i]
 			n, _ := src.graph.Node(f.Targets[0].Node)
 			if f.Listed == 0 && !src.unreliable(inputID(f.Targets[0])) && useful.name.MatchString(strings.ToLower(f.Label)) &&
-				(useful.class == nil || useful.class.MatchString(n.ClassType)) && !src.cancelsOut(f.Targets) {
+				(useful.class == nil || useful.class.MatchString(n.ClassType)) && !src.isIdleCFG(f) {
 				matches = append(matches, f)
 			}
-		}
-		if position+len(matches) > maxListed {
-			continue
 		}
 		slices.SortStableFunc(matches, func(a, b *field) int {
 			return src.depth(a.Targets[0].Node, depths) - src.depth(b.Targets[0].Node, depths)
 		})
-		numbered := "%s %d"
 		if useful.label == "Start image strength" && src.shareOneImage(matches) {
-			numbered = "%s, pass %d"
+			matches = matches[:1] // The first pass decides how closely the video follows the image.
+		}
+		if position+len(matches) > maxListed {
+			continue
 		}
 		for i, f := range matches {
 			position++
 			if f.Listed, f.ListedLabel = position, useful.label; len(matches) > 1 {
-				f.ListedLabel = fmt.Sprintf(numbered, useful.label, i+1)
+				f.ListedLabel = fmt.Sprintf("%s %d", useful.label, i+1)
 			}
 		}
 	}
@@ -82,9 +81,13 @@ func (src *source) shareOneImage(fields []*field) bool {
 	return len(sources) == 1
 }
 
-// cancelsOut reports whether these inputs only set the CFG between a prompt and itself, which costs time and changes nothing.
-func (src *source) cancelsOut(targets []saved.Target) bool {
-	return !slices.ContainsFunc(targets, func(t saved.Target) bool { return t.Input != "cfg" || !src.hasOnePrompt(t.Node) })
+// isIdleCFG reports whether a field is a CFG that is best left alone: a distilled model's CFG of 1, or one between
+// a prompt and itself, which costs time and changes nothing.
+func (src *source) isIdleCFG(f *field) bool {
+	if value, _ := number([]byte(f.Value)); value == 1 && strings.EqualFold(f.Label, "cfg") {
+		return true
+	}
+	return !slices.ContainsFunc(f.Targets, func(t saved.Target) bool { return t.Input != "cfg" || !src.hasOnePrompt(t.Node) })
 }
 
 // hasOnePrompt follows a node's positive and negative inputs back through the nodes that pass both on.

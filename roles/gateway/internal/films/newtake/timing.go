@@ -87,6 +87,11 @@ func (src *source) traceNumber(node string, in workflow.Input, origins map[workf
 		return isNumber
 	}
 	from, ok := src.graph.Node(in.Link.Node)
+	if ok && (from.ClassType == "GetVideoComponents" || from.ClassType == "CreateVideo") { // A video passes on its rate.
+		return slices.ContainsFunc(from.Inputs, func(next workflow.Input) bool {
+			return (next.Name == "video" || next.Name == "fps") && src.traceNumber(from.ID, next, origins)
+		})
+	}
 	if !ok || len(from.Inputs) != 1 && !strings.HasPrefix(from.ClassType, "Comfy") {
 		return false
 	}

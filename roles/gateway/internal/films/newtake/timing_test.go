@@ -15,6 +15,7 @@ const videoClasses = `{
 "Condition": {"input": {"required": {"text": ["STRING", {}], "frame_rate": ["FLOAT", {"max": 60}]}}, "output": ["CONDITIONING"]},
 "Sound": {"input": {"required": {"frame_rate": ["INT", {}]}}, "output": ["LATENT"]},
 "Sample": {"input": {"required": {"positive": ["CONDITIONING"], "latent": ["LATENT"], "length": ["INT", {"min": 1, "step": 8}], "seed": ["INT", {}], "cfg": ["FLOAT", {}], "batch_size": ["INT", {}]}}, "output": ["IMAGE"]},
+"ImgToVideo": {"input": {"required": {"latent": ["LATENT"], "image": ["IMAGE"], "strength": ["FLOAT", {}]}}, "output": ["LATENT"]},
 "RIFE VFI": {"input": {"required": {"frames": ["IMAGE"]}}, "output": ["IMAGE"]},
 "Show": {"input": {"required": {"source": ["*"]}}, "output": ["STRING"], "output_node": true},
 "SaveVideo": {"input": {"required": {"images": ["IMAGE"], "fps": ["FLOAT", {}]}}, "output": [], "output_node": true}}`
@@ -75,6 +76,20 @@ func TestOneFrameRateSetsEveryInputThatMustAgree(t *testing.T) {
 	}
 }
 
+func TestFrameRateIsTracedThroughAVideosComponents(t *testing.T) {
+	const upscaled = `"6":{"class_type":"CreateVideo","inputs":{"images":["5",0],"fps":24}},"7":{"class_type":"GetVideoComponents","inputs":{"video":["6",0]}},
+		"9":{"class_type":"SaveVideo","inputs":{"images":["7",0],"fps":["7",2]}}`
+	src := takeOf(t, enhancer+condition+twoPasses+upscaled)
+	edits, err := src.rateEdits(30)
+	if got := describeEdits(edits); err != nil || got != "2.frame_rate=30 3.frame_rate=30 6.fps=30" || src.timing().FrameStep != 8 {
+		t.Errorf("the edits are %s, %v, and the timing is %+v", got, err, src.timing())
+	}
+	footage := strings.Replace(upscaled, "CreateVideo", "LoadVideo", 1)
+	if got := takeOf(t, enhancer+condition+twoPasses+footage).timing(); got.Adjustable || got.FrameStep != 0 {
+		t.Errorf("with the rate of footage, the timing is %+v", got)
+	}
+}
+
 func TestSeedThatOnlyLeadsToTextIsKeptUnlessItIsTheOnlyOne(t *testing.T) {
 	for nodes, want := range map[string]string{
 		ltx: "[{5 seed}] [{4 seed}]",
@@ -102,13 +117,32 @@ func TestMoreSettingsIsAShortListWithDistinctLabels(t *testing.T) {
 		}
 		return out
 	}
-	const usual = "2 Prompt strength (CFG) 2=1;1 Prompt strength (CFG) 1=4;"
+	const usual = "1 Prompt strength (CFG)=4;"
 	own := func(purpose string) *classroom.TemplateForm {
 		return &classroom.TemplateForm{Fields: []classroom.FormField{{Node: "4", Widget: "batch_size", Label: "Copies", Purpose: purpose}}}
 	}
 	for form, want := range map[*classroom.TemplateForm]string{nil: usual, {}: "", own("integer Sample"): "1 Copies=1;", own("integer Replaced"): usual} {
 		if got := listed(form); got != want {
 			t.Errorf("with %+v: got %q, want %q", form, got, want)
+		}
+	}
+}
+
+func TestStartImageHasOneStrength(t *testing.T) {
+	for second, want := range map[string]string{"1": "3 Start image strength;", "2": "4 Start image strength 2;3 Start image strength 1;"} {
+		src := takeOf(t, `"1":{"class_type":"Image","inputs":{}},"2":{"class_type":"Image","inputs":{}},
+			"4":{"class_type":"ImgToVideo","inputs":{"latent":["3",0],"image":["`+second+`",0],"strength":1}},
+			"3":{"class_type":"ImgToVideo","inputs":{"image":["1",0],"strength":0.7}}`)
+		src.completeFields()
+		src.markListed(nil)
+		got := ""
+		for _, f := range src.others {
+			if f.Listed > 0 {
+				got += f.Node + " " + f.ListedLabel + ";"
+			}
+		}
+		if got != want {
+			t.Errorf("with image %s in the second pass: got %q, want %q", second, got, want)
 		}
 	}
 }
