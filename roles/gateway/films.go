@@ -58,7 +58,7 @@ func newFilms(core *core) *films {
 	g.failures = &failures.Handler{System: g.sys, Jobs: g.reader, Submissions: g.submit}
 	g.newTakes = &newtake.Service{
 		System: g.sys, Takes: g.takes, Submissions: g.submit, Known: g.caps,
-		Documents: g.userdata, CanvasRuns: cache.New[cluster.Ref, newtake.CanvasRun](2 << 20),
+		Documents: g.userdata, CanvasRuns: cache.New[cluster.Ref, newtake.CanvasRun](2 << 20), Forms: cache.New[newtake.FormKey, newtake.BuiltForm](64 << 20),
 		Media: g.media, Shots: g.shots, Catalog: g.catalog, Failures: g.failures, Prompts: g.prompts, Scheduler: limits{core}, Allowances: cfg.Allowances,
 	}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, NewTakes: g.newTakes, Propose: cfg.Propose, Quotas: g.sys.Quotas, Now: cfg.Now, History: g.reader}

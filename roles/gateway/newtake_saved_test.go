@@ -146,6 +146,128 @@ func TestInexactWorkflowUsesItsUnchangedCanvasRun(t *testing.T) {
 	wantSteps(7)
 }
 
+func TestOneRunAndOneSaveAreEnoughWhateverTheSeedsMode(t *testing.T) {
+	w := openDesk(t, nil)
+	for i, mode := range []string{"increment", "decrement", "randomize", "fixed"} {
+		dated := func(seed, steps int) string {
+			return ownLook(`["shot"]`, `["%date:yyyy%"]`, `5,"fixed",4`, fmt.Sprintf("%d,%q,%d", seed, mode, steps))
+		}
+		w.runOnCanvas(bob, dated(5, 10+i), `{"name":"Look","saved":true}`)
+		w.saveLook(dated(map[string]int{"increment": 6, "decrement": 4, "randomize": 77, "fixed": 5}[mode], 10+i))
+		if got := w.job(bob, w.create(200, fromLook).Jobs[0]).Recipe.Steps; got != int64(10+i) {
+			t.Errorf("%s: the job has %d steps", mode, got)
+		}
+		w.saveLook(dated(6, 30))
+		w.refused(400, fromLook, "Run it once in ComfyUI")
+	}
+}
+
+func TestRememberedFormFollowsItsFileUserAndNodes(t *testing.T) {
+	w := openDesk(t, nil)
+	formHas := func(u cluster.User, path string, parts ...string) {
+		t.Helper()
+		form := w.get(u, "/workshop/new?template=workflows/"+path).want(t, 200).body
+		for _, part := range parts {
+			if !strings.Contains(form, part) {
+				t.Errorf("%s's form of %s lacks %s: %s", u, path, part, form)
+			}
+		}
+	}
+	w.saveLook(ownLook())
+	w.post(ann, "/userdata/workflows%2FCopy.json", ownLook()).want(t, 200)
+	for range 2 {
+		formHas(bob, "Look.json", `"title":"Look"`, `"value":"still.png"`, `"max":"50"`)
+		formHas(ann, "Copy.json", `"title":"Copy"`, `"role":"image","value":""`)
+	}
+	w.saveLook(ownLook(`5,"fixed"`, `5,"randomize"`))
+	formHas(bob, "Look.json", `"role":"seed","value":"5"`)
+	w.saveLook(ownLook(`5,"fixed"`, `6,"randomize"`, `"type":"Draw"`, `"type":"Draw","pos":[123,456]`))
+	formHas(bob, "Look.json", `"role":"seed","value":"6"`)
+	if flow := w.get(bob, "/workshop/takes/"+w.finish(w.create(200, fromLook).Jobs[0]).ID+"/workflow").body; !strings.Contains(flow, "[123,456]") {
+		t.Errorf("the take has an earlier layout: %s", flow)
+	}
+	w.changeClasses(`"max": 50`, `"max": 40`)
+	formHas(bob, "Look.json", `"max":"40"`)
+}
+
+// changeClasses restarts the GPU with pairs of replacements in its node definitions.
+func (w deskWorld) changeClasses(changes ...string) {
+	w.t.Helper()
+	before, caps := w.gw.Classes(), abilities()
+	caps.ObjectInfo = json.RawMessage(strings.NewReplacer(changes...).Replace(deskClasses) + paidClasses[1:] + nodes[1:])
+	w.worker("gpu/0", caps)
+	w.until("the new nodes are known", func() bool { return w.gw.Classes() != before })
+}
+
+func TestTakesRunAgainAfterComfyUIIsRolledBack(t *testing.T) {
+	w := openDesk(t, nil)
+	const steps = `"max": 50}]}`
+	w.changeClasses(steps, steps+`, "optional": {"bit_depth": [["auto", "8"]], "lora": [["a.safetensors", "b.safetensors"]]}`)
+	w.saveLook(ownLook(`"fixed",4]`, `"fixed",4,"auto","b.safetensors"]`))
+	draft := w.finish(w.create(200, fromLook+`,"full_size":`+fortySteps).Jobs[0])
+	w.changeClasses(steps, steps+`, "optional": {"bit_depth": ["INT", {"default": 8}], "lora": [["a.safetensors", "b.safetensors"]]}`)
+
+	const change = "doesn't accept “auto” for bit_depth in the Draw node, so the default, 8, will be used."
+	take, again := `"take":`+quoted(draft.ID), "/workshop/takes/"+draft.ID+"/again"
+	for _, body := range []string{
+		w.post(bob, again, "{}").want(t, 409).body,
+		w.get(bob, "/workshop/new?take="+draft.ID).want(t, 200).body,
+		w.get(bob, "/workshop/new?in_full=1&take="+draft.ID).want(t, 200).body,
+		w.get(bob, "/workshop/new?overnight=1&take="+draft.ID).want(t, 200).body,
+	} {
+		if !strings.Contains(body, change) {
+			t.Errorf("the change isn't reported in %s", body)
+		}
+	}
+	var rerun struct {
+		ID string `json:"prompt_id"`
+	}
+	w.post(bob, again, `{"anyway":true}`).want(t, 200).json(t, &rerun)
+	for _, id := range []string{rerun.ID, w.create(200, take+`,"new_seeds":true`).Jobs[0], w.create(200, take+`,"in_full":true`).Jobs[0]} {
+		if got := w.inputs(id); got["2.bit_depth"] != "8" || got["has workflow"] != "true" {
+			t.Errorf("the job has %v", got)
+		}
+	}
+	w.create(200, take+`,"overnight":true,"values":[{"node":"2","widget":"steps","value":"30"}]`)
+	if list := w.get(bob, "/workshop/dailies").body; !strings.Contains(list, "bit_depth") {
+		t.Errorf("the overnight render doesn't list the change: %s", list)
+	}
+
+	// A missing model, or a value that has no optional default, is never replaced.
+	w.changeClasses(steps, steps+`, "optional": {"bit_depth": [["auto"]], "lora": [["a.safetensors"]]}`)
+	w.post(bob, again, `{"anyway":true}`).want(t, 400)
+	w.changeClasses(steps, `"max": 3, "default": 2}]}`)
+	w.post(bob, again, `{"anyway":true}`).want(t, 400)
+}
+
+// BenchmarkSavedForm asks for the form of a chain of nodes, as a visible Film page does every 20 seconds.
+func BenchmarkSavedForm(b *testing.B) {
+	for _, length := range []int{30, 300} {
+		nodes, links := []string{`{"id":1,"type":"Blank"}`}, []string{}
+		for i := 2; i <= length; i++ {
+			class, input, values := "Draw", "image", fmt.Sprintf(`"text %d",%[1]d,"fixed",4`, i)
+			if i == length {
+				class, input, values = "SaveImage", "images", `"shot"`
+			}
+			nodes = append(nodes, fmt.Sprintf(`{"id":%d,"type":%q,"inputs":[{"name":%q,"type":"IMAGE","link":%[1]d}],"widgets_values":[%[4]s]}`, i, class, input, values))
+			links = append(links, fmt.Sprintf(`[%d,%d,0,%[1]d,0,"IMAGE"]`, i, i-1))
+		}
+		flow := `{"nodes":[` + strings.Join(nodes, ",") + `],"links":[` + strings.Join(links, ",") + `]}`
+		for name, query := range map[string]string{"as saved": "", "with a value": "&values=" + url.QueryEscape(`[{"node":"2","widget":"steps","value":"9"}]`)} {
+			b.Run(fmt.Sprint(length, " nodes ", name), func(b *testing.B) {
+				w := openDesk(b, nil)
+				w.saveLook(flow)
+				if form := w.get(bob, lookForm+query).want(b, 200).body; !strings.Contains(form, `"declined":""`) {
+					b.Fatal(form)
+				}
+				for b.Loop() {
+					w.get(bob, lookForm+query).want(b, 200)
+				}
+			})
+		}
+	}
+}
+
 func TestChosenHandoutBringsItsFiles(t *testing.T) {
 	w := openDesk(t, nil)
 	w.give("Rain", twoPassTemplate, []cluster.User{bob}, classroom.Input{Name: "example.png", Ref: w.put([]byte("rain")), Size: 4})
@@ -178,6 +300,18 @@ func TestDraftStaysADraftThroughTheCanvas(t *testing.T) {
 		flow := strings.NewReplacer(change[0], change[1], "0.5]", "0.75]").Replace(opened)
 		if w.finish(w.runOnCanvas(bob, flow, "{}")).Draft {
 			t.Errorf("it is a draft with %s", change[1])
+		}
+	}
+}
+
+func TestDraftStaysADraftInsideANewSubgraph(t *testing.T) {
+	w := openDesk(t, nil)
+	// Node 7 was at the top level when the draft was opened.
+	flow := ownLook(`"id":"x"`, `"id":"x","extra":{"workshopDraft":[{"node":"7","widget":"strength","value":"0.9","draft":"0.5"}]}`)
+	w.saveLook(flow)
+	for _, id := range []string{w.runOnCanvas(bob, flow, "{}"), w.create(200, fromLook).Jobs[0]} {
+		if full := w.inputs(w.create(200, `"in_full":true,"take":`+quoted(w.finish(id).ID)).Jobs[0]); full["3:7.strength"] != "0.9" {
+			t.Errorf("the full render has %v", full)
 		}
 	}
 }

@@ -97,3 +97,14 @@ func TestAFailedRehearsalOffersTheTestedVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestGoingBackWarnsThatTakesMayDiffer(t *testing.T) {
+	for order, want := range map[[2]string]bool{{"comfyui/rollback"}: true, {"comfyui/switch", "tested"}: true, {"comfyui/switch", "9.1.0"}: false} {
+		w := newWorkshop(t, state.Level)
+		w.round(running("9.0.0", "linux", "x==1"))
+		message, err := w.leader().Do(t.Context(), status.Order{Verb: order[0], Name: order[1]})
+		if err != nil || strings.Contains(message, "Takes made with 9.0.0 may differ") != want {
+			t.Errorf("%q: got %q, %v", order, message, err)
+		}
+	}
+}

@@ -70,10 +70,14 @@ func errNoInstaller(version string) error {
 }
 
 func (d *Desk) describeSwitch(version string) string {
+	message := "GPU machines will use ComfyUI " + version + " once it is installed and their current jobs finish."
 	if len(d.installers()) == 0 {
-		return "GPU machines that install their own ComfyUI will use " + version + " when they next start."
+		message = "GPU machines that install their own ComfyUI will use " + version + " when they next start."
 	}
-	return "GPU machines will use ComfyUI " + version + " once it is installed and their current jobs finish."
+	if current := d.Operations().Version(); operations.CompareVersions(version, current) < 0 {
+		message += " Takes made with " + current + " may differ if they are run again or rendered in full."
+	}
+	return message
 }
 
 func (d *Desk) switchTo(ctx context.Context, version string) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
@@ -141,6 +142,8 @@ type Draft struct {
 	Request comfy.PromptRequest // that made it, for no page
 	Changed []string            // what it was made of and is another now, a sentence each
 	Outputs []string            // the node that saved this take; all of the job's if that is not known
+	// Defaults lists the values that the GPUs now refuse, which Graph and Request no longer have. Changed ends with them.
+	Defaults []dailies.Change
 }
 
 // Draft reads the caller's take that the route's {take} names. NotFound: it is gone, or what made it
@@ -158,7 +161,8 @@ func (d *Desk) DraftOf(c *web.Call, id string) (Draft, error) {
 		return Draft{}, m.without()
 	}
 	m.row.Path = m.file.Place.Path() // a file that was brought has no row
-	return Draft{m.row, m.graph, *req, d.changed(c.User, &m), m.outputs()}, nil
+	defaults, sentences := submit.UseDefaults(d.cfg.Known, req, m.graph)
+	return Draft{m.row, m.graph, *req, append(d.changed(c.User, &m), sentences...), m.outputs(), defaults}, nil
 }
 
 // Again is POST /workshop/takes/{take}/again: the same prompt, byte for byte. Where it could not

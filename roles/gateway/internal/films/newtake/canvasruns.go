@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -32,7 +33,7 @@ const maxCanvasRuns = 200
 // CanvasRun identifies the workflow of a job from the canvas. It is zero for a program's job, whose prompt may
 // differ from its workflow.
 type CanvasRun struct {
-	version  string
+	version  string // see runVersionOf
 	checksum uint32 // see shots.Hint
 }
 
@@ -45,18 +46,20 @@ func (s *Service) lastCanvasRun(c *web.Call, src *source, raw []byte) *takes.Dra
 		run, _ := s.CanvasRuns.Load(cmp.Or(j.History, templates.Checksum(j.Body)), func() (run CanvasRun, size int, _ error) {
 			entry, err := s.Submissions.History.Entry(redact.Unfiltered(c), &j)
 			if hint := shots.HintOf(entry.Prompt.ExtraData); hint.Name != "" {
-				run = CanvasRun{versionOf(comfy.Workflow(entry.Prompt.ExtraData)), hint.Checksum}
+				run = CanvasRun{runVersionOf(comfy.Workflow(entry.Prompt.ExtraData)), hint.Checksum}
 			}
 			return run, 0, err
 		})
-		if run.version == "" || run.version != src.version && run.checksum != sum.Sum32() {
+		if run.version == "" || run.version != src.runVersion && run.checksum != sum.Sum32() {
 			continue
 		}
 		entry, readErr := s.Submissions.History.Entry(c, &j)
 		g, err := workflow.ParseGraph(entry.Prompt.Prompt)
 		if readErr == nil && err == nil && templates.Unfit(g, src.info) == "" && !lacksOutput(g, doc, src.info) {
 			extra := withWorkflow(nil, comfy.Workflow(entry.Prompt.ExtraData))
-			return &takes.Draft{Graph: g, Request: comfy.PromptRequest{Prompt: entry.Prompt.Prompt, ExtraData: extra.Bytes()}}
+			run := &takes.Draft{Graph: g, Request: comfy.PromptRequest{Prompt: entry.Prompt.Prompt, ExtraData: extra.Bytes()}}
+			run.Defaults, run.Changed = submit.UseDefaults(s.Known, &run.Request, g)
+			return run
 		}
 	}
 	return nil
@@ -97,9 +100,14 @@ func (s *Service) jobsNotFromFilm(u cluster.User) []jobs.Job {
 	return list[:min(len(list), maxCanvasRuns)]
 }
 
-// versionOf identifies what a workflow does, or returns "" if raw isn't one. It ignores the layout, and the
-// seeds and previews that running it changes.
-func versionOf(raw []byte) string {
+// versionOf identifies what a workflow does, or returns "" if raw isn't one. It ignores the layout, previews and
+// random seeds. Takes store it, so its rules must not change.
+func versionOf(raw []byte) string { return digestOf(raw, false) }
+
+// runVersionOf is like versionOf, but ignores seeds in every mode, so that it is the same before and after a run.
+func runVersionOf(raw []byte) string { return digestOf(raw, true) }
+
+func digestOf(raw []byte, anySeed bool) string {
 	if widgets.TooComplex(raw) {
 		return ""
 	}
@@ -111,6 +119,7 @@ func versionOf(raw []byte) string {
 		return string(templates.Checksum(raw)[:16]) // Its links also depend on positions, colours or extra.
 	}
 	var lines []string
+	seeds := seedTrace{doc, map[*savedfile.Graph]bool{}, map[*savedfile.Node]bool{}, map[subgraphField]bool{}}
 	for i, g := range doc.Graphs {
 		scope := g.ID
 		if i == 0 {
@@ -125,8 +134,12 @@ func versionOf(raw []byte) string {
 				add(l.From, l.FromSlot, l.ToSlot)
 			}
 		}
-		for _, n := range g.Nodes {
-			add(n.ID, n.Type, n.Title, n.Mode, stableValues(&n, doc.Subgraphs[n.Type], raw[n.Start:n.End]))
+		if anySeed {
+			seeds.trace(g)
+		}
+		for i := range g.Nodes {
+			n := &g.Nodes[i]
+			add(n.ID, n.Type, n.Title, n.Mode, seeds.stableValues(n, raw[n.Start:n.End], anySeed))
 			for _, in := range n.Inputs {
 				if l := g.Link(in.Link); l != nil {
 					add(n.ID, in.Name, l.From, l.FromSlot)
@@ -138,8 +151,54 @@ func versionOf(raw []byte) string {
 	return string(templates.Checksum([]byte(strings.Join(lines, "\n")))[:16])
 }
 
-// stableValues returns a node's properties and widget values, without those that a run changes. subgraph may be nil.
-func stableValues(n *savedfile.Node, subgraph *savedfile.Graph, raw []byte) any {
+// seedTrace follows the links into a workflow's seeds.
+type seedTrace struct {
+	doc    *savedfile.Document
+	traced map[*savedfile.Graph]bool
+	nodes  map[*savedfile.Node]bool // those that supply a seed, or keep a copy of a linked one
+	fields map[subgraphField]bool
+}
+
+type subgraphField struct {
+	subgraph *savedfile.Graph
+	name     string
+}
+
+func (t seedTrace) trace(g *savedfile.Graph) {
+	if g == nil || t.traced[g] {
+		return
+	}
+	t.traced[g] = true
+	var pending []savedfile.Scalar
+	for i := range g.Nodes {
+		n := &g.Nodes[i]
+		subgraph := t.doc.Subgraphs[n.Type]
+		t.trace(subgraph)
+		for _, in := range n.Inputs {
+			if in.Link != "" && (workflow.IsSeed(in.Name) || t.fields[subgraphField{subgraph, in.Name}]) {
+				t.nodes[n], pending = true, append(pending, in.Link)
+			}
+		}
+	}
+	for seen := map[*savedfile.Link]bool{nil: true}; len(pending) > 0; pending = pending[1:] {
+		l := g.Link(pending[0])
+		if seen[l] {
+			continue
+		}
+		seen[l] = true
+		if slot := l.FromSlot.Index(); l.From == savedfile.Inlet && slot < len(g.Inputs) {
+			t.fields[subgraphField{g, g.Inputs[slot].Name}] = true
+		} else if from := g.Node(l.From); from != nil {
+			t.nodes[from] = true
+			for _, in := range from.Inputs {
+				pending = append(pending, in.Link)
+			}
+		}
+	}
+}
+
+// stableValues returns a node's properties and widget values, without those that a run changes.
+func (t seedTrace) stableValues(n *savedfile.Node, raw []byte, anySeed bool) any {
 	var node struct {
 		Properties any
 		Values     any `json:"widgets_values"`
@@ -149,13 +208,21 @@ func stableValues(n *savedfile.Node, subgraph *savedfile.Graph, raw []byte) any 
 		return raw
 	}
 	var names []string
+	subgraph := t.doc.Subgraphs[n.Type]
 	if subgraph != nil {
 		names = n.ValueNames(subgraph)
+	}
+	modes := []any{"randomize"}
+	if t.nodes[n] {
+		modes = append(modes, "increment", "decrement", "fixed")
+	} else if anySeed && !strings.HasPrefix(n.Type, "Primitive") { // Every primitive has a mode, even if it holds a length.
+		modes = append(modes, "increment", "decrement")
 	}
 	list, _ := node.Values.([]any)
 	for i := range list {
 		_, isNumber := list[i].(float64)
-		if isNumber && (i < len(names) && workflow.IsSeed(names[i]) || i+1 < len(list) && list[i+1] == "randomize") {
+		isSeedField := i < len(names) && (workflow.IsSeed(names[i]) || t.fields[subgraphField{subgraph, names[i]}])
+		if isNumber && (isSeedField || i+1 < len(list) && slices.Contains(modes, list[i+1])) {
 			list[i], node.Named = nil, nil
 		}
 	}

@@ -73,8 +73,9 @@ func (s *Service) useFullSize(user cluster.User, src *source, r *Request) (err e
 	return err
 }
 
+// checkUnchanged allows only the defaults that replace refused values, which a new draft would have too.
 func (src *source) checkUnchanged() error {
-	if len(src.draft.Changed) > 0 {
+	if len(src.draft.Changed) > len(src.draft.Defaults) {
 		return cluster.Errorf(cluster.Conflict, "%s The final render wouldn't match this draft. Make a new draft first.", src.draft.Changed[0])
 	}
 	return nil

@@ -128,7 +128,7 @@ func (s *Service) Form(c *web.Call) {
 			out.Declined = cluster.MessageOf(submit.ErrPaidNodes)
 			break
 		}
-		out.Estimate.GPUTime = s.gpuTime(src, graph)
+		out.Estimate = estimate{GPUTime: s.gpuTime(src, graph), Note: strings.Join(src.draft.Changed, " ")}
 		for _, one := range src.settings() {
 			out.add(src.settingField(one), one.Main)
 		}

@@ -44,6 +44,7 @@ type Service struct {
 
 	Documents  *userdata.Store
 	CanvasRuns *cache.Cache[cluster.Ref, CanvasRun] // by the job's history or body
+	Forms      *cache.Cache[FormKey, BuiltForm]     // of saved workflows
 	Media      *media.Store
 	Shots      *shots.Index
 	Catalog    *catalog.Catalog

@@ -87,6 +87,8 @@ func (s *Service) wish(c *web.Call, src *source, r *Request) (w dailies.Wish, er
 	for _, e := range edits {
 		w.Changes = append(w.Changes, e.change())
 	}
+	w.Changes = append(w.Changes, src.draft.Defaults...)
+	w.Changes = w.Changes[:min(len(w.Changes), dailies.MaxChanges)]
 	return w, nil
 }
 

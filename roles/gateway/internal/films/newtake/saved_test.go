@@ -26,12 +26,48 @@ func TestVersionFollowsWhatAWorkflowDoes(t *testing.T) {
 	}
 }
 
+func TestVersionsThatTakesHaveStoredStillMatch(t *testing.T) {
+	for mode, want := range map[string]string{"randomize": "6e6287d53fc45439", "increment": "3af7f23158e93a51"} {
+		if got := versionOf([]byte(strings.Replace(versioned, "randomize", mode, 1))); got != want {
+			t.Errorf("%s: got %s, want %s", mode, got, want)
+		}
+	}
+}
+
+// seeded has a seed in a sampler (11), a primitive with its sampler's copy (22) and a subgraph's field (33).
+// Its length (97) is a primitive too, and the subgraph has another number (4).
+const seeded = `{"nodes":[
+{"id":1,"type":"KSampler","widgets_values":[11,"MODE",20]},
+{"id":2,"type":"PrimitiveNode","widgets_values":[22,"MODE"]},
+{"id":3,"type":"Reroute","inputs":[{"name":"","link":1}]},
+{"id":4,"type":"KSampler","inputs":[{"name":"seed","link":2}],"widgets_values":[22,"fixed",30]},
+{"id":5,"type":"sub","widgets_values":[33,4]},
+{"id":6,"type":"PrimitiveInt","widgets_values":[97,"increment"]},
+{"id":7,"type":"Latent","inputs":[{"name":"length","link":3}]}],
+"links":[[1,2,0,3,0],[2,3,0,4,0],[3,6,0,7,0]],
+"definitions":{"subgraphs":[{"id":"sub","inputs":[{"name":"value"},{"name":"steps"}],"nodes":[
+{"id":8,"type":"PrimitiveInt","inputs":[{"name":"value","link":4,"widget":{}}],"widgets_values":[33,"MODE"]},
+{"id":9,"type":"KSampler","inputs":[{"name":"seed","link":5,"widget":{}},{"name":"steps","link":6,"widget":{}}],"widgets_values":[0,"fixed",1]}],
+"links":[[4,-10,0,8,0],[5,8,0,9,0],[6,-10,1,9,1]]}]}}`
+
+func TestRunVersionIgnoresOnlySeeds(t *testing.T) {
+	for _, mode := range []string{"increment", "decrement", "randomize"} {
+		flow := strings.ReplaceAll(seeded, "MODE", mode)
+		for value, same := range map[string]bool{"[11,": true, "[22,": true, "[33,": true, ",20]": false, ",30]": false, "33,4]": false, "[97,": false} {
+			changed := strings.ReplaceAll(flow, value, value[:len(value)-1]+"5"+value[len(value)-1:])
+			if got := runVersionOf([]byte(changed)); got == "" || (got == runVersionOf([]byte(flow))) != same {
+				t.Errorf("%s, after changing %s: got %q; want the same: %t", mode, value, got, same)
+			}
+		}
+	}
+}
+
 func TestVersionOfDamagedWorkflowsIgnoresSurroundingSpace(t *testing.T) {
 	random, pieces := rand.New(rand.NewPCG(1, 2)), []string{"", "null", "[]", "{}", "0", ",", `"`}
 	for range 5000 {
 		at := random.IntN(len(versioned))
 		damaged := versioned[:at] + pieces[random.IntN(len(pieces))] + versioned[min(len(versioned), at+random.IntN(30)):]
-		if versionOf([]byte(damaged)) != versionOf([]byte("\n "+damaged+"\n")) {
+		if spaced := []byte("\n " + damaged + "\n"); versionOf([]byte(damaged)) != versionOf(spaced) || runVersionOf([]byte(damaged)) != runVersionOf(spaced) {
 			t.Fatalf("space changes the version of %s", damaged)
 		}
 	}
@@ -41,7 +77,7 @@ func TestCFGIsListedOnlyBetweenTwoPrompts(t *testing.T) {
 	for negative, want := range map[string]int{`["1",0]`: 0, `["2",0]`: 1, `["1",1]`: 1} {
 		g, err := workflow.ParseGraph([]byte(`{"1":{"class_type":"Encode","inputs":{}},"2":{"class_type":"Encode","inputs":{}},
 			"3":{"class_type":"LTXVConditioning","inputs":{"positive":["1",0],"negative":` + negative + `}},
-			"4":{"class_type":"CFGGuider","inputs":{"cfg":1,"positive":["3",0],"negative":["3",1]}}}`))
+			"4":{"class_type":"CFGGuider","inputs":{"cfg":3,"positive":["3",0],"negative":["3",1]}}}`))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -36,6 +37,8 @@ type source struct {
 	full     string             // see jobs.Provenance.FullSize
 	failed   bool               // draft describes a job that made no take
 	capture  *templates.Capture // of a template that the converter can't convert exactly
+	// runVersion is set for a saved workflow that only ComfyUI can convert; see runVersionOf.
+	runVersion string
 	// unreliable reports whether an input of a take may lose a new value when the workflow is reopened.
 	unreliable func(workflow.InputID) bool
 
@@ -230,6 +233,7 @@ func (s *Service) loadFailedJob(c *web.Call, id string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	draft.Defaults, draft.Changed = submit.UseDefaults(s.Known, &draft.Request, draft.Graph)
 	return s.completeDraft(c, &source{title: "The failed job", open: "../", draft: &draft, failed: true})
 }
 

@@ -3,6 +3,7 @@ package submit
 import (
 	"encoding/json"
 	"strconv"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
@@ -24,6 +25,25 @@ func (s sizeInput) valueIn(g *workflow.Graph) string {
 		}
 	}
 	return ""
+}
+
+// movedTo returns the ID of a node in g, which differs once the node has been moved into or out of a subgraph.
+// It returns "" if that is ambiguous.
+func movedTo(g *workflow.Graph, id string) (found string) {
+	if _, ok := g.Node(id); ok {
+		return id
+	}
+	local := id[strings.LastIndexByte(id, ':')+1:]
+	for _, n := range g.Nodes {
+		if n.ID != local && !strings.HasSuffix(n.ID, ":"+local) {
+			continue
+		}
+		if found != "" {
+			return ""
+		}
+		found = n.ID
+	}
+	return found
 }
 
 // MarkDraft records a draft's full size in its workflow's extra, which ComfyUI keeps when it saves or queues it.
@@ -54,10 +74,11 @@ func MarkedFullSize(flow []byte, g *workflow.Graph) string {
 		return ""
 	}
 	for i, in := range inputs {
+		in.Node = movedTo(g, in.Node)
 		if _, err := strconv.ParseFloat(in.Value, 64); err != nil || in.Draft == "" || in.Draft != in.valueIn(g) {
 			return ""
 		}
-		inputs[i].Draft = ""
+		inputs[i].Node, inputs[i].Draft = in.Node, ""
 	}
 	if raw := rawjson.Encode(inputs); len(inputs) > 0 && len(raw) <= jobs.MaxFullSize {
 		return string(raw)
