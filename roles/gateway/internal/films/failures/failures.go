@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -38,6 +39,8 @@ type failure struct {
 	Title    string `json:"title"`
 	Workflow string `json:"workflow_id,omitempty"`
 	At       int64  `json:"at"` // milliseconds since 1970
+	// FromSaved reports that Film made the job from a saved workflow, which may have changed since.
+	FromSaved bool `json:"from_saved,omitempty"`
 	explanation
 }
 
@@ -48,7 +51,8 @@ func (h *Handler) List(c *web.Call) {
 	for _, j := range h.failed(c.User) {
 		if _, retry := h.Submissions.RetryOf(&j); retry == nil && !slices.Contains(dismissed, j.EndNumber) {
 			j = redact.Job(c, h.Jobs, j)
-			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, explain(jobview.Failure(&j), j.Classes)})
+			fromSaved := strings.HasPrefix(j.Recipe.Provenance.Template, "workflows/")
+			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, fromSaved, explain(jobview.Failure(&j), j.Classes)})
 		}
 	}
 	c.Answer(map[string]any{"failures": list})

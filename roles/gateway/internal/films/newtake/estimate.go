@@ -24,6 +24,7 @@ type estimate struct {
 	GPUTime   int64  `json:"gpu_ms"`
 	StartsAt  int64  `json:"starts_at"` // milliseconds since 1970
 	Note      string `json:"note"`
+	Changed   string `json:"changed,omitempty"` // the end of Note: what has changed since a take was made
 	FinishBy  int64  `json:"finish_by,omitempty"`
 	Allowance *int64 `json:"allowance_ms,omitempty"` // what the user's queued jobs will leave; nil if there is no limit
 }
@@ -59,7 +60,7 @@ func (s *Service) estimate(user cluster.User, src *source, g *workflow.Graph) es
 		notes = append(notes, "The "+paidNode+" node is a paid service. Each job uses your Comfy.org credits.")
 	}
 	if src.draft != nil {
-		notes = append(notes, src.draft.Changed...)
+		notes, e.Changed = append(notes, src.draft.Changed...), strings.Join(src.draft.Changed, " ")
 	}
 	e.Note = strings.Join(notes, " ")
 	return e
