@@ -548,7 +548,7 @@ func TestModulesInNode(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), node, "--test", "testdata/modules.test.mjs", "testdata/zone.test.mjs", "testdata/posters.test.mjs", "testdata/pointer.test.mjs", "testdata/cut.test.mjs", "testdata/film.test.mjs", "testdata/preloader.test.mjs", "testdata/video-prefetch.test.mjs", "testdata/stall.test.mjs", "testdata/watchdog.test.mjs", "testdata/seed.test.mjs", "testdata/format.test.mjs", "testdata/changes.test.mjs", "testdata/webkit.test.mjs")
+	cmd := exec.CommandContext(t.Context(), node, "--test", "testdata/modules.test.mjs", "testdata/zone.test.mjs", "testdata/posters.test.mjs", "testdata/pointer.test.mjs", "testdata/cut.test.mjs", "testdata/film.test.mjs", "testdata/preloader.test.mjs", "testdata/video-prefetch.test.mjs", "testdata/stall.test.mjs", "testdata/watchdog.test.mjs", "testdata/seed.test.mjs", "testdata/format.test.mjs", "testdata/changes.test.mjs", "testdata/webkit.test.mjs", "testdata/bar.test.mjs")
 	cmd.Env = append(os.Environ(), "ASSETS="+assets, "DESK="+desk)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("node --test: %v\n%s", err, out)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 type queuedTake struct {
@@ -292,6 +293,9 @@ func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
 
 func TestShapeCanFollowTheStartImageAndShowsTheCrop(t *testing.T) {
 	t.Parallel()
+	if _, err := exec.LookPath("ffmpeg"); err != nil {
+		t.Skip("ffmpeg is not installed: cropping was not tested")
+	}
 	_, ann, p := emptyFilm(t)
 	const size = `["width", "height"].map((name) => document.querySelector(".prompt-bar [name=" + name + "]").value)`
 	p.WaitText("Video from an image")
@@ -310,7 +314,12 @@ func TestShapeCanFollowTheStartImageAndShowsTheCrop(t *testing.T) {
 	p.WaitText("0.5 s, 12 frames at 24 fps")
 	onPhoneAndLaptop(t, p, "crop")
 	want := p.Text(`String(` + size + `)`)
+	p.Text(recordFrames)
 	queueFromBar(p)
+	sent := mediatest.PNG(t, download(t, ann, e2e.Image{Filename: p.Text("extracted"), Type: "input"})).Bounds()
+	if sent.Dx() != 37 || sent.Dy() != 64 {
+		t.Errorf("the bar drew a portrait crop of a 64-pixel square, and sent %v", sent)
+	}
 	waitForTakes(t, ann, 1)
 	var history map[string]struct{ Prompt []json.RawMessage }
 	ann.JSON(t, "GET", "/history", nil, &history)

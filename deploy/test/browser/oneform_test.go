@@ -3,9 +3,11 @@
 package browser_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"os/exec"
+	"slices"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -49,7 +51,7 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 	selectShot(p, "Pier")
 	goTo(p, "cut")
 	goTo(p, "film")
-	const draft = "Sketch Text to Video,1 take,Draft,0.5"
+	const draft = "Video from text,1 take,Draft,0.5"
 	becomes(t, p, barSettings, draft)
 
 	// A full-size still doesn't make the next video full size.
@@ -74,7 +76,7 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 
 	clickTile(p, "Take 1")
 	p.Click("^Variations$")
-	becomes(t, p, barSettings, "Sketch Text to Video,Vary: Seed,4 takes,Draft,0.5")
+	becomes(t, p, barSettings, "Video from text,Vary: Seed,4 takes,Draft,0.5")
 	setInBar(p, "size", "1")
 	p.WaitText("384 × 216")
 	p.Click("^Cancel$")
@@ -117,14 +119,61 @@ func TestPastedImageIsCroppedWhereItsMarkWasMoved(t *testing.T) {
 	becomes(t, p, barFiles, "Choose an image")
 }
 
-// withTwoReferences replaces a form's start image with two images, and adds a model. Sketch has neither.
+// twoTexts blends the images of two texts, so its size can't be traced.
+const twoTexts = `{"version": 0.4, "links": [[1, 1, 0, 3, 0, "IMAGE"], [2, 2, 0, 3, 1, "IMAGE"], [3, 3, 0, 4, 0, "IMAGE"]], "nodes": [
+	{"id": 1, "type": "SketchImage", "title": "Style", "outputs": [{"type": "IMAGE"}], "widgets_values": ["<b>Teal and amber", 64, 36, 1, "fixed"]},
+	{"id": 2, "type": "SketchImage", "title": "Action", "outputs": [{"type": "IMAGE"}], "widgets_values": ["The lamp turns", 64, 36, 1, "fixed"]},
+	{"id": 3, "type": "ImageBlend", "outputs": [{"type": "IMAGE"}], "widgets_values": [0.3, "normal"],
+		"inputs": [{"name": "image1", "type": "IMAGE", "link": 1}, {"name": "image2", "type": "IMAGE", "link": 2}]},
+	{"id": 4, "type": "SaveImage", "inputs": [{"name": "images", "type": "IMAGE", "link": 3}], "widgets_values": ["look"]}]}`
+
+func TestBarNamesTheTextThatItFills(t *testing.T) {
+	t.Parallel()
+	_, ann, p := emptyFilm(t)
+	ann.JSON(t, "POST", "/userdata/workflows%2FLook.json", json.RawMessage(twoTexts), nil)
+	pasteShots(p, "Boats\rGulls", 2)
+	chooseTemplate(p, "workflows/Look")
+	const texts = `[document.querySelector(".texts option:checked")?.text, document.querySelector(".texts > .cut")?.textContent]`
+	becomes(t, p, texts, "Action,Style stays: <b>Teal and amber")
+	p.WaitText("size can only be changed in ComfyUI")
+	setInBar(p, "seed", "7")
+	onPhoneAndLaptop(t, p, "two-texts")
+	p.ClickOn(".changes button", 1)
+	wait(p, ".changes:empty")
+
+	selectOption(p, "[name=filled-text]", "Style")
+	p.Reload()
+	becomes(t, p, texts, "Style,Action stays: The lamp turns")
+	p.Click("^Queue shots$")
+	becomes(t, p, `[...document.querySelectorAll(".shared-inputs > *")].map((e) => e.textContent)`, "Action,The lamp turns,Style,Each shot's own prompt")
+	onPhoneAndLaptop(t, p, "two-texts-list")
+	p.Click("^Queue 2 takes$")
+	var ran []string
+	for _, take := range waitForTakes(t, ann, 2) {
+		var detail struct{ Prompts []string }
+		ann.JSON(t, "GET", "/workshop/takes/"+take.ID, nil, &detail)
+		ran = append(ran, detail.Prompts...)
+	}
+	slices.Sort(ran)
+	if want := []string{"Boats", "Gulls", "The lamp turns", "The lamp turns"}; !slices.Equal(ran, want) {
+		t.Errorf("the takes' texts are %q, want %q", ran, want)
+	}
+
+	// The shots now have stills, and are ready to be animated.
+	wait(p, ".shot:last-child .tile[data-take]")
+	chooseTemplate(p, "sketch_image_to_video")
+	p.Click("^Queue shots$")
+	p.WaitText("Queue 2 takes")
+}
+
+// withTwoReferences replaces a form's start image with two images, which no template for sketch has.
 const withTwoReferences = `{
 	const real = fetch;
 	window.fetch = async (to, options) => {
 		const response = await real(to.replace(/^(new.*)&delta=\w*/, "$1"), options);
 		if (!to.startsWith("new?")) return response;
 		const form = await response.json(), two = (field) => [1, 2].map((n) => ({ ...field, role: "image", label: "Reference " + n, optional: n > 1 }));
-		return Response.json({ ...form, model: "video/ltx-2.3-distilled.safetensors", fields: form.fields.flatMap((field) => field.role === "start_image" ? two(field) : field) });
+		return Response.json({ ...form, fields: form.fields.flatMap((field) => field.role === "start_image" ? two(field) : field) });
 	};
 	"";
 }`
@@ -137,10 +186,12 @@ func TestSecondReferenceJoinsTheFirst(t *testing.T) {
 		upload(t, ann, nil, name+".png", photo(t, i))
 		ann.JSON(t, "POST", "/workshop/film/references", map[string]any{"value": name + ".png", "name": name}, nil)
 	}
+	chooseTemplate(p, "sketch_image_to_video")
+	wait(p, ".controls:has([aria-expanded][hidden])") // A start image isn't a reference.
 	p.Text(withTwoReferences)
 	chooseTemplate(p, "sketch_image_to_video")
 	becomes(t, p, barFiles, "Choose an image,Choose an image (optional)")
-	becomes(t, p, `document.querySelector(".template small").textContent`, "ltx-2.3-distilled")
+	becomes(t, p, `document.querySelector(".prompt-bar .template").innerText`, "Video from an image\nSketch Image to Video")
 	for _, name := range names {
 		p.Click("^References$")
 		p.Click("^" + name + "$")

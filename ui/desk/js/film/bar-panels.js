@@ -6,7 +6,7 @@ import { send } from "../parts/send.js";
 import { about, upper } from "../parts/words.js";
 import { state } from "./state.js";
 
-/** @typedef {import("./carry-over.js").Template} Template */
+/** @typedef {import("./sources.js").Template} Template */
 /** @typedef {import("../form/input-picker.js").Input} Input */
 
 /** @type {(template?: Partial<Template>) => string} */

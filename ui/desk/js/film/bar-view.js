@@ -1,6 +1,7 @@
-// The prompt bar's elements. prompt-bar.js decides what they show.
+// The prompt bar's elements. They show a plan, and decide nothing.
 import { button, el, icon, parts } from "../parts/dom.js";
 import { count } from "../parts/words.js";
+import { BarNotes } from "./bar-notes.js";
 import { chooserFrame } from "./chooser.js";
 import { state } from "./state.js";
 
@@ -24,11 +25,9 @@ export class BarView {
   #files = el("div.files");
   #pickers = el("div");
   #quick = el("span.quick");
-  #notes = el("div.bar-notes");
-  #note = el("p");
-  #limit = el("p", { role: "status" });
+  notes = new BarNotes();
   #rateNote = el("p.quiet.small");
-  #delivered = el("p.delivered");
+  #delivered = el("p.delivered", { role: "status" });
   #fitted = ""; // the width and text for which the prompt's height was set
   #trouble = el("div.trouble", { role: "alert", hidden: true });
   #panel = el("div.panel", { hidden: true }, this.templates, this.references, this.more, this.#pickers);
@@ -56,7 +55,7 @@ export class BarView {
       el("div.go", el("div", this.estimate, this.#delivered), this.queue),
       this.#panel,
       this.#trouble,
-      this.#notes,
+      this.notes.node,
     );
     this.node = el("div.composer", { "data-acts": true }, this.#folded, this.form);
     for (const type of ["dragover", "dragleave", "drop"])
@@ -168,69 +167,63 @@ export class BarView {
     this.#fit();
   }
 
-  /** @type {(name: string, shape: string, model?: string) => void} */
-  showTemplate(name, shape, model) {
-    const text = el("span", el("span.cut", name), model && el("small.cut", model.replace(/^.*[\\/]|\.[a-z]+$/g, "")));
-    this.#template.replaceChildren(icon(shape), text, icon("down"));
-    this.#template.title = `Change workflow: ${name}`;
+  /** @type {(template: import("./sources.js").Template | undefined, shape: string, model?: string) => void} It is named as in the chooser. */
+  showTemplate(template, shape, model) {
+    const { purpose, title = "Choose a workflow" } = template ?? {},
+      detail = purpose ? title : model?.replace(/^.*[\\/]|\.[a-z]+$/g, "");
+    this.#template.replaceChildren(
+      icon(shape),
+      el("span", el("span.cut", purpose || title), detail && el("small.cut", detail)),
+      icon("down"),
+    );
+    this.#template.title = `Change workflow: ${title}`;
   }
 
-  /** @param {TakeForm | undefined} form */
-  showForm(form) {
+  /** @param {TakeForm | undefined} controls */
+  showForm(controls) {
     if (!this.isOpen(this.references) && !this.isOpen(this.templates)) this.closePanel();
-    const { format, batch, mode, settings = [], files = [], moreFiles = [], prompts = [] } = form ?? {};
-    const takes = mode === "variations" ? [batch.chooser, batch.counter] : [!mode && form?.form.seeded && batch.counter];
-    const quick = [...takes, format?.size, format?.seconds ?? format?.duration?.input]
-      .filter(Boolean)
-      .map((input) => input.closest("label"));
+    const { form, vary, quick = [], others = [], pickers = [] } = controls ?? {},
+      { mode, startImage, prompts, files = [] } = form ?? {},
+      { main = [], extra = [] } = Object.groupBy(pickers, ({ field }) => (field.isExtra ? "extra" : "main"));
     this.#thumbnails = new Map(
-      files.map((picker) => [
+      main.map((picker) => [
         picker,
         this.#opener(el("button.file", { type: "button" }, picker.preview, el("span.cut", picker.field.label)), picker.node),
       ]),
     );
     this.#files.replaceChildren(...this.#thumbnails.values());
-    this.#pickers.replaceChildren(...files.map((picker) => picker.node));
+    this.#pickers.replaceChildren(...main.map((picker) => picker.node));
     this.#quick.replaceChildren(...quick);
     for (const select of this.#quick.querySelectorAll("select")) select.after(icon("down"));
-    const others = [...(format?.nodes ?? []), ...settings.map(({ node }) => node)].filter(
-      (node) => !quick.includes(node) && node !== prompts[0]?.node,
-    );
-    const advice = mode === "overnight" && "The prompt and seed stay the same. With most models, a new size changes the composition.";
-    const fill = (/** @type {HTMLElement} */ parent, /** @type {any[]} */ ...nodes) => parent.replaceChildren(...nodes.filter(Boolean));
-    fill(this.more, advice, batch?.values, el("div.settings", others), ...moreFiles.map(({ node }) => node), this.#rateNote);
-    fill(this.#delivered, format?.sizeNote, format?.lengthNote);
-    const fileWarnings = [...files, ...moreFiles].map(({ warning }) => warning);
-    fill(this.#notes, prompts[0]?.node.querySelector("[role=status]"), ...fileWarnings, this.#note, this.#limit);
-    this.#moreButton.hidden = !mode && !others.length && !moreFiles.length;
-    this.#referencesButton.hidden = Boolean(mode);
+    const advice = mode === "overnight" && "The prompt and seed stay the same. With most models, a new size changes the composition.",
+      more = [advice, vary?.values, el("div.settings", others), ...extra.map(({ node }) => node), this.#rateNote];
+    this.more.replaceChildren(...more.filter(Boolean));
+    this.notes.showForm(controls);
+    this.#moreButton.hidden = !mode && !others.length && !extra.length;
+    this.#referencesButton.hidden = Boolean(mode) || (Boolean(startImage) && !files.some(({ role }) => role === "image"));
     this.#template.toggleAttribute("disabled", Boolean(mode));
     this.form.dataset.mode = mode ?? "";
-    this.prompt.readOnly = Boolean(form) && !prompts.length;
-    this.prompt.placeholder = this.prompt.readOnly ? "This workflow takes no prompt" : "Describe what we see, what moves and what we hear";
     this.queue.hidden = !form;
+    this.prompt.placeholder = prompts?.length === 0 ? "This workflow takes no prompt" : "Describe what we see, what moves and what we hear";
   }
 
-  /** @param {TakeForm | undefined} form */
-  update(form) {
-    const lines = form?.estimate() ?? [];
-    this.estimate.replaceChildren(...lines.slice(0, 2));
-    this.#limit.replaceChildren(...lines.slice(2).filter((line) => !line.hidden));
-    const { estimate, timing } = form?.form ?? {},
+  /**
+   * @param {TakeForm | undefined} controls
+   * @param {import("../form/take-plan.js").Plan | undefined} plan
+   */
+  showPlan(controls, plan) {
+    const { form, preview } = controls ?? {},
+      { timing } = form ?? {},
       { fps } = state.film;
-    const fixedRate =
-      timing &&
-      !timing.adjustable &&
-      timing.frame_step > 0 &&
-      timing.fps !== fps &&
-      `This workflow always makes ${timing.fps} fps, and your film is ${fps} fps.`;
-    const labels = { variations: `Queue ${count(form?.batch.count ?? 0, "take")}`, overnight: "Add to overnight renders" },
+    this.estimate.replaceChildren(...(preview?.estimate(plan.count).slice(0, form.mode === "overnight" ? 1 : 2) ?? []));
+    this.#delivered.replaceChildren(...(controls?.delivered(plan) ?? []));
+    const hasOtherRate = timing && !timing.adjustable && timing.frame_step > 0 && timing.fps !== fps && !form.mode;
+    this.#rateNote.textContent = hasOtherRate ? `This workflow always makes ${timing.fps} fps, and your film is ${fps} fps.` : "";
+    const labels = { variations: `Queue ${count(plan?.count ?? 0, "take")}`, overnight: "Add to overnight renders" },
       label = labels[form?.mode] ?? "Queue";
     if (this.queue.textContent !== label) this.queue.textContent = label; // Safari drops a click whose text is replaced.
-    this.#rateNote.textContent = fixedRate || "";
-    this.#note.textContent = (form?.mode !== "overnight" && estimate?.note) || ""; // It is about queueing now.
-    for (const [picker, thumbnail] of this.#thumbnails) {
-      const { chosen, field, kind } = picker,
+    for (const [{ field, kind }, thumbnail] of this.#thumbnails) {
+      const chosen = plan.files.get(field),
         caption = chosen?.reference ? chosen.label : field.label.replace(/ \(optional\)$/, "");
       thumbnail.title = chosen?.label ?? `Choose ${kind.noun}${field.optional ? " (optional)" : ""}`;
       if (thumbnail.lastChild.textContent !== caption) thumbnail.lastChild.textContent = caption;

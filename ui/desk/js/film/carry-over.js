@@ -1,111 +1,155 @@
-// Decides which settings and files a form in the prompt bar starts with.
-import { ratioIn } from "../form/format-presets.js";
-import { inputOf } from "../form/input-picker.js";
-import { stillOf } from "./shot-list.js";
-import { state } from "./state.js";
+// Decides which of a participant's earlier choices apply to a form. A workflow's own values never carry over.
+import { isSeed, keyOf } from "../form/form-model.js";
+import { framesFor } from "../form/format-presets.js";
+import { isFormatField, ownSeconds, promptFieldOf } from "../form/take-plan.js";
+import { ownSize, shapeFor, valuesOf } from "../form/take-size.js";
 
-/** @typedef {import("../form/take-form.js").TakeForm} TakeForm */
-/** @typedef {import("../form/input-picker.js").Input} Input */
-/** @typedef {import("../form/new-take-format.js").Choices} Choices */
-/** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
+/** @typedef {import("../form/form-model.js").Form} Form */
+/** @typedef {import("../form/take-plan.js").Format} Format */
+/** @typedef {import("../form/take-plan.js").Overrides} Overrides */
 
 /**
- * @typedef {object} Settings What a form holds, apart from its prompt and seeds.
- * @property {string} [template] The file of its workflow; see sources.js.
- * @property {string} [version] Of a saved workflow. Values only apply to the same one.
+ * @typedef {object} Context Where overrides were made.
+ * @property {string} [template] The file of their workflow; see sources.js.
  * @property {string} [makes]
- * @property {Choices} choices
- * @property {string} format The film's at the time.
- * @property {number} [count]
- * @property {Record<string, string>} values
- * @property {{slot: string, input?: Input}[]} files
+ * @property {string[]} [inputs] The kinds of file that it takes.
+ * @property {string} [format] The film's at the time.
+ * @property {Record<string, string>} [replaced] The workflow's own values, by what replaced them.
+ * @property {string} [version] Of the workflow, if replaced is unknown.
  */
 
-/** @returns {Choices} */
-export const filmFormat = () => ({ ratio: ratioIn(state.film.shape), fps: state.film.fps });
+/** @typedef {Overrides & Context} Stored */
 
-/** @type {(choices: Choices) => Choices} Leaves out what is unknown, so that earlier choices remain. */
-const known = (choices) => Object.fromEntries(Object.entries(choices).filter(([, value]) => value !== undefined));
+const startSlot = "image start_image 0";
 
-/**
- * Returns the template for a file: the first of these that takes it and makes the wanted result, or else any that takes it.
- * @param {Template[]} templates In order of preference.
- * @param {string} kind
- * @param {string} makes
- */
-export function templateFor(templates, kind, makes) {
-  const usable = templates.filter((template) => template && !template.declined && template.inputs?.includes(kind));
-  return usable.find((template) => template.makes === makes) ?? usable[0];
+/** @type {<T>(object: Record<string, T> | undefined, keeps: (key: string, value: T) => unknown) => Record<string, T>} */
+const filterEntries = (object, keeps) => Object.fromEntries(Object.entries(object ?? {}).filter(([key, value]) => keeps(key, value)));
+
+/** @type {(form: Form) => Record<string, string>} */
+const ownValues = (form) => ({
+  seconds: String(ownSeconds(form)),
+  custom: String(valuesOf(form.sides)),
+  ...Object.fromEntries(form.settings.map((field) => [keyOf(field), field.value])),
+  ...Object.fromEntries(form.files.map(({ slot, value }) => [slot, value])),
+});
+
+/** @type {(overrides: Overrides, change: Overrides) => Overrides} A value or file that is undefined is removed. */
+export const withChange = (overrides, change) => ({
+  ...overrides,
+  ...change,
+  values: filterEntries({ ...overrides.values, ...change.values }, (_, value) => value !== undefined),
+  files: filterEntries({ ...overrides.files, ...change.files }, (_, input) => input !== undefined),
+});
+
+/** @type {(form: Form, overrides: Overrides, film: Format) => Stored} */
+export const toStored = (form, overrides, film) => ({
+  ...overrides,
+  template: form.entry.file,
+  makes: form.entry.makes,
+  inputs: form.files.map(({ kind }) => kind),
+  format: JSON.stringify(film),
+  replaced: filterEntries(ownValues(form), (key) => key in overrides || key in overrides.values || key in overrides.files),
+});
+
+/** The change that returns a take to its film's format. */
+export const filmsFormat = { ratio: null, fps: null, custom: undefined };
+
+/** @type {<T extends Overrides>(overrides: T) => T} Of a shot's files, only named references go with it, and never as the start image. */
+export const forAnotherShot = (overrides) => ({
+  ...overrides,
+  files: filterEntries(overrides.files, (slot, input) => input?.reference && slot !== startSlot),
+});
+
+/** @type {(stored: Stored, form: Form) => Stored} Saving a new value in ComfyUI replaces one that was set in the bar. */
+function withoutOutdated(stored, form) {
+  const own = ownValues(form),
+    { replaced } = stored,
+    holds = (/** @type {string} */ key) => (replaced ? replaced[key] === own[key] : stored.version === form.response.version);
+  const isShotsImage = (/** @type {string} */ slot, /** @type {any} */ input) => slot === startSlot && input?.value !== replaced?.[slot];
+  const kept = form.settings.filter((field) => !isSeed(field) && !isFormatField(form, field)).map(keyOf);
+  return {
+    ...stored,
+    seconds: holds("seconds") ? stored.seconds : null,
+    custom: holds("custom") ? stored.custom : undefined,
+    values: filterEntries(stored.values, (key) => holds(key) && kept.includes(key)),
+    files: filterEntries(stored.files, (slot, input) => !replaced || holds(slot) || isShotsImage(slot, input)),
+  };
 }
 
-/** @type {(templates: Template[]) => Template | undefined} The first, unless it takes no prompt and another needs nothing else. */
-export const firstTemplate = (templates) =>
-  (!templates[0]?.purpose && templates.find((one) => one.purpose && !one.declined && !one.inputs?.length)) || templates[0];
-
-/** @type {(field: import("../form/new-take-fields.js").Field) => string} */
-const slotOf = ({ kind, role }) => `${kind} ${role}`;
-
-/** @type {(form: TakeForm, template?: Template) => Settings} */
-export const settingsOf = (form, template) => ({
-  template: template?.file,
-  version: form.form.version,
-  makes: template?.makes,
-  choices: form.format.choices,
-  format: JSON.stringify(filmFormat()),
-  count: form.batch.count,
-  values: Object.fromEntries(
-    form.extras
-      .filter(({ field, value }) => !("template" in form.source) || value() !== field.value)
-      .map(({ field, value }) => [`${field.node} ${field.widget}`, value()]),
-  ),
-  files: form.pickers.map(({ field, chosen }) => ({ slot: slotOf(field), input: chosen })),
-});
-
-/** @type {(settings: Settings) => Settings} Of a shot's files, only named references go with it, and never as the start image. */
-export const forAnotherShot = (settings) => ({
-  ...settings,
-  files: settings.files.map(({ slot, input }) => (input?.reference && slot !== "image start_image" ? { slot, input } : { slot })),
-});
-
 /**
- * Gives a form the latest of each setting. The size of a still doesn't decide that of a video.
- * @param {TakeForm} form
- * @param {Template | undefined} template
- * @param {Settings[]} history Oldest first.
+ * Returns the latest of each choice. A saved workflow keeps its own length and references, unless they were changed on
+ * that workflow. The size of a still doesn't decide that of a video.
+ * @param {Form} form
+ * @param {Stored[]} history Oldest first. Only the last one supplies files to another workflow.
+ * @param {Format} film
+ * @returns {Overrides}
  */
-export function applySettings(form, template, history) {
-  const film = filmFormat(),
-    choicesOf = (/** @type {Settings} */ one) =>
-      known({ ...one?.choices, ...(one?.format !== JSON.stringify(film) && { ...film, custom: undefined }) });
-  const alike = history.filter(({ makes }) => makes === template?.makes),
-    same = alike.findLast((one) => one.template === template?.file);
-  form.format.choose({
-    ...Object.assign({}, film, ...history.map(choicesOf)),
-    ...known({ draft: alike.findLast(({ choices }) => choices.draft !== undefined)?.choices.draft }),
-    custom: same === alike.at(-1) ? choicesOf(same).custom : undefined,
+export function carryOver(form, history, film) {
+  const isOwn = (/** @type {Stored} */ one) => one.template === form.entry.file && Boolean(one.values);
+  const all = history
+    .map((one) => (isOwn(one) ? withoutOutdated(one, form) : one))
+    .map((one) => (one.format === JSON.stringify(film) ? one : { ...one, ...filmsFormat }));
+  const alike = all.filter(({ makes }) => makes === form.entry.makes),
+    own = all.findLast(isOwn);
+  /** @type {<K extends keyof Overrides>(list: Stored[], key: K) => Overrides[K]} */
+  const latest = (list, key) => list.findLast((one) => one[key] !== undefined)?.[key];
+  const files = form.files.map((field) => {
+    const from = form.isPersonal && field.own && field !== form.startImage ? own : all.at(-1);
+    return [field.slot, from?.files?.[field.slot]];
   });
-  if (form.form.seeded) form.batch.counter.value = String(alike.findLast(({ count }) => count)?.count ?? 1);
-  for (const { field, input } of form.extras) {
-    const value = same?.version === form.form.version ? same?.values[`${field.node} ${field.widget}`] : undefined;
-    if (value !== undefined && (!field.choices || field.choices.includes(value))) input.value = value;
-  }
+  return withChange(
+    {
+      ratio: latest(all, "ratio"),
+      fps: latest(all, "fps"),
+      draft: latest(alike, "draft"),
+      count: latest(alike, "count"),
+      custom: own === alike.at(-1) ? own?.custom : undefined,
+      seconds: form.isPersonal ? own?.seconds : latest(all, "seconds"),
+    },
+    { values: own?.values, files: Object.fromEntries(files) },
+  );
+}
+
+/** @type {(form: Form, field: import("../form/form-model.js").Field) => string | undefined} */
+const valueIn = (form, field) => form.settings.find((one) => keyOf(one) === keyOf(field))?.value;
+
+/**
+ * Returns the text that was a take's prompt. It may have filled another text than the bar does now.
+ * @param {Form} take
+ * @param {Form | undefined} origin Its workflow, unless that has been saved again.
+ * @param {string} [promptKey]
+ */
+export function promptOfTake(take, origin, promptKey) {
+  const changed = origin ? take.prompts.filter((field) => valueIn(origin, field) !== field.value) : [];
+  return changed.length === 1 ? changed[0] : promptFieldOf(take, promptKey);
 }
 
 /**
- * Chooses a form's files. The only image that it suggests is the shot's own still. The files in a saved workflow or
- * a take are part of its look, except for its start image.
- * @param {TakeForm} form
- * @param {Settings | undefined} kept Its files go to the fields with the same role.
- * @param {import("./state.js").Shot} [shot]
+ * Works out what was set for a take, by comparing it with its workflow. Without that, only its format and start image are known.
+ * @param {Form} take
+ * @param {Form | undefined} origin Its workflow, unless that has been saved again.
+ * @param {Format} film
+ * @param {string} [promptKey]
+ * @returns {Stored}
  */
-export function chooseFiles(form, kept, shot) {
-  const unused = [...(kept?.files ?? [])],
-    images = form.pickers.filter(({ field }) => field.kind === "image"),
-    isPersonal = !("template" in form.source) || Boolean(form.form.version),
-    suggested = stillOf(shot) && (form.startImage ?? (images.length === 1 && !(isPersonal && images[0].own) && images[0]));
-  for (const picker of form.pickers) {
-    const at = unused.findIndex(({ slot }) => slot === slotOf(picker.field)),
-      own = !isPersonal || picker !== form.startImage || /^none$/i.test(picker.field.value) ? picker.own : undefined;
-    picker.show((at >= 0 && unused.splice(at, 1)[0].input) || (picker === suggested ? inputOf(stillOf(shot)) : own));
-  }
+export function overridesOfTake(take, origin, film, promptKey) {
+  const size = ownSize(take),
+    fps = take.timing?.adjustable ? take.timing.fps : undefined;
+  const files = take.files.filter(
+    (field) => field === take.startImage || (origin && origin.files.find(({ slot }) => slot === field.slot)?.value !== field.value),
+  );
+  const known = {
+    ...size,
+    ratio: size.ratio && (shapeFor(take, size.ratio).ratio === shapeFor(take, film.ratio).ratio ? null : size.ratio),
+    fps: fps === film.fps ? null : fps,
+    files: Object.fromEntries(files.map(({ slot, own }) => [slot, own ?? null])),
+  };
+  if (!origin) return { ...known, makes: take.entry.makes, format: JSON.stringify(film) };
+  const prompt = promptOfTake(take, origin, promptKey),
+    values = take.settings.filter((field) => field !== prompt && valueIn(origin, field) !== field.value);
+  const hasOwnLength =
+    ownSeconds(take) === ownSeconds(origin) ||
+    (take.frames && String(framesFor(ownSeconds(origin), take.timing.fps, take.timing, take.frames)) === take.frames.value);
+  const seconds = ownSeconds(take) && (hasOwnLength ? null : ownSeconds(take));
+  return toStored(origin, { ...known, seconds, values: Object.fromEntries(values.map((field) => [keyOf(field), field.value])) }, film);
 }

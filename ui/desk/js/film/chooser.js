@@ -7,7 +7,7 @@ import { templateStill } from "./bar-panels.js";
 import { fileOfTake } from "./sources.js";
 import { existingTakes } from "./state.js";
 
-/** @typedef {import("./carry-over.js").Template} Template */
+/** @typedef {import("./sources.js").Template} Template */
 /** @typedef {{file: string, title: string, handout: boolean, modified: number}} Saved */
 /** @typedef {Partial<Template> & {detail?: string, take?: any}} Row */
 

@@ -15,7 +15,7 @@ import { cancelWaiting, progressLine, waitingJobs } from "./job-tiles.js";
 import { renderButton } from "./renders.js";
 import { allTakesZIP } from "./selection-bar.js";
 import { acceptDrops, draggable } from "./shot-actions.js";
-import { editFilm, load, state } from "./state.js";
+import { editFilm, isStill, load, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
@@ -145,7 +145,7 @@ export class FilmHead {
     document.body.style.setProperty("--shape", String(ratioIn(film.shape)));
     document.body.toggleAttribute("data-portrait", ratioIn(film.shape) < 1);
     this.#count.textContent = shots.length ? `${count(shots.length, "shot")}, ${chosen} chosen` : "";
-    this.queueButton.hidden = shots.filter((shot) => !shot.takes.length && !shot.jobs.length).length < 2;
+    this.queueButton.hidden = shots.filter((shot) => shot.takes.every(isStill) && !shot.jobs.length).length < 2;
     this.node.toggleAttribute("data-empty", !state.shots.length);
     keep(
       this.#strip,

@@ -8,6 +8,8 @@ import { about, count, place, upper } from "../parts/words.js";
 import { nightSchedule } from "./full-render.js";
 import { refresh, state } from "./state.js";
 
+/** @typedef {import("./prompt-bar.js").PromptBar} PromptBar */
+
 /**
  * @typedef {object} Progress The data of a workshop_progress message.
  * @property {string} prompt_id
@@ -200,19 +202,20 @@ const send = (path, body, done) =>
 export const dismissFailures = (ids) =>
   saveEdit("failures/dismiss", { ids }, (view) => (view.failures = view.failures.filter((job) => !ids.includes(job.prompt_id))));
 
-/** @type {(job: any, failures: any[], title: string, edit: (failures: any[]) => void) => HTMLElement} The failures have this job's cause. */
-function failed({ prompt_id: id, workflow_id: shot, reason, detail }, failures, title, edit) {
+/** @type {(job: any, failures: any[], title: string, bar: PromptBar) => HTMLElement} The failures have this job's cause. */
+function failed({ prompt_id: id, workflow_id: shot, reason, detail }, failures, title, bar) {
   const all = failures.map((failure) => failure.prompt_id).reverse();
   const dismiss = (/** @type {string[]} */ ids) => {
     const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
     act(dismissFailures(ids).then(() => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo)));
   };
   const retry = async (/** @type {string[]} */ ids) => {
+    if (await bar.editIfOutdated(failures.filter((failure) => ids.includes(failure.prompt_id)))) return;
     for (const one of ids) await send(`failures/${encodeURIComponent(one)}/retry`, {}, () => toast(`Queued ${title} again.`));
   };
   /** @type {[string, () => unknown][]} */
   const forAll = [
-    [`Retry all ${all.length}`, () => retry(all)],
+    [`Retry all ${all.length}`, () => act(retry(all))],
     [`Dismiss all ${all.length}`, () => dismiss(all)],
   ];
   return el(
@@ -221,8 +224,8 @@ function failed({ prompt_id: id, workflow_id: shot, reason, detail }, failures, 
     note(`${shot ? "This take" : title} failed`, [reason, " ", detail], [reason, detail], all.length > 1 ? forAll : []),
     el(
       "p",
-      button("Edit", { acts: true, label: "Edit and retry", press: () => edit(failures) }),
-      button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: () => retry([id]) }),
+      button("Edit", { acts: true, label: "Edit and retry", press: () => bar.editFailed(failures) }),
+      button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: () => act(retry([id])) }),
       closeButton(`Dismiss ${title}`, () => dismiss([id])),
     ),
   );
@@ -249,10 +252,10 @@ function overnight({ id, take, state: status, changes, why }) {
 /**
  * Returns a tile for each job, newest first, like the takes that will replace them.
  * @param {import("./state.js").Shot} shot
- * @param {(failures: any[]) => void} edit
+ * @param {PromptBar} bar
  * @returns {[string, object, () => HTMLElement][]} For parts.
  */
-export function jobTiles({ id, jobs, failures, tonight, title }, edit) {
+export function jobTiles({ id, jobs, failures, tonight, title }, bar) {
   const name = (/** @type {any} */ job) => (!id && job.title) || title; // Jobs without a workflow share a row.
   const cause = (/** @type {any} */ job) => name(job) + job.reason + job.detail,
     batch = (/** @type {any} */ job) => jobs.filter((other) => job.batch && other.batch === job.batch && other.state !== "running"),
@@ -267,7 +270,7 @@ export function jobTiles({ id, jobs, failures, tonight, title }, edit) {
           ? tile(job.prompt_id, "running", () => running(job, name(job)))
           : tile(job.prompt_id, [job.at, job.position, job.reason, batch(job).length], () => waiting(job, batch(job), name(job))),
       ),
-    ...failures.map((job) => tile(job.prompt_id, byCause.get(cause(job)), () => failed(job, byCause.get(cause(job)), name(job), edit))),
+    ...failures.map((job) => tile(job.prompt_id, byCause.get(cause(job)), () => failed(job, byCause.get(cause(job)), name(job), bar))),
     ...tonight.map((render) => tile(render.id, [render.state, render.take?.n, nightSchedule()], () => overnight(render))),
   ];
 }

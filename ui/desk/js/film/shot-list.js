@@ -1,13 +1,12 @@
-// Pasting a shot list, and queueing a take for several shots.
+// Pasting a shot list.
 import { $, act, dialog, el, toast } from "../parts/dom.js";
 import { post } from "../parts/gate.js";
-import { inputOf } from "../form/input-picker.js";
 import { reopenIfRefused } from "../parts/pending-edits.js";
 import { count } from "../parts/words.js";
 import { markdownOf } from "./clipboard.js";
 import { ListPreview, maxRequestBytes } from "./list-preview.js";
 import { insertShots } from "./shot-actions.js";
-import { editFilm, isStill, isUnsaved, queueJobs, refresh, state } from "./state.js";
+import { editFilm } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
 
@@ -53,13 +52,6 @@ async function removeShots(ids) {
   const { shots } = await editFilm("film/shots", { remove: ids }, hide),
     kept = shots.filter((/** @type {Shot} */ { id }) => ids.includes(id)).length;
   toast(`Removed ${count(ids.length - kept, "shot")}.${kept ? ` Kept ${kept} with takes or jobs.` : ""}`);
-}
-
-/** @param {string[]} ids */
-async function cancelJobs(ids) {
-  const { cancelled } = await post("../jobs/cancel", { job_ids: ids });
-  toast(cancelled ? "Cancelled the takes that hadn't finished." : "These takes have already finished or been cancelled.");
-  await refresh();
 }
 
 /**
@@ -132,104 +124,4 @@ export function addShots(drafts, added) {
   box.classList.add("new-take");
   box.addEventListener("keydown", (e) => e.key === "Enter" && (e.ctrlKey || e.metaKey) && $("[data-yes]", box).click());
   show();
-}
-
-/** @type {(shot: Shot | undefined) => any} The still that a shot's video starts from: its chosen one, or else its newest. */
-export const stillOf = (shot) => [shot?.chosen, ...(shot?.takes ?? [])].find((take) => take && isStill(take) && take.mark !== "reject");
-
-/**
- * Queues one take for each of several shots, with their own prompts and stills and the prompt bar's other settings.
- * @param {import("../form/take-form.js").TakeForm} form
- * @param {string} summary Those settings.
- * @param {(shot: Shot) => string | undefined} draftOf The prompt that was last typed for a shot.
- * @param {(shot: Shot) => Promise<string>} promptOf
- */
-export function queueShots(form, summary, draftOf, promptOf) {
-  const { startImage } = form,
-    [promptControl] = form.prompts,
-    estimate = el("p.estimate", { role: "status" });
-  const shots = state.shots.filter((shot) => shot.number && !isUnsaved(shot.id));
-  const lacksTake = (/** @type {Shot} */ shot) => !shot.jobs.length && (startImage ? shot.takes.every(isStill) : !shot.takes.length);
-  const rows = shots.map((shot) => {
-    const lacks =
-      promptControl && !(draftOf(shot) || shot.prompt) ? "No prompt" : startImage && !stillOf(shot) ? "No still to start from" : "";
-    const box = el("input", { type: "checkbox", checked: !lacks && lacksTake(shot), disabled: Boolean(lacks) });
-    return {
-      shot,
-      box,
-      node: el(
-        "li",
-        el(
-          "label",
-          box,
-          el("b.cut", `${shot.number}. ${shot.title}`),
-          el("span.quiet.small", lacks || (shot.takes.length ? count(shot.takes.length, "take") : "")),
-        ),
-        promptControl && el("p.cut.quiet.small", draftOf(shot) || shot.prompt),
-      ),
-    };
-  });
-  /** @type {string[]} The IDs of the jobs that this dialog has queued. */
-  const jobs = [];
-  const offerUndo = () => jobs.length && toast(`Queued ${count(jobs.length, "take")}.`, () => act(cancelJobs(jobs)));
-  const checked = () => rows.filter(({ box }) => box.checked && !box.disabled);
-  const update = () => {
-    const n = checked().length;
-    estimate.replaceChildren(...(n ? form.estimate(n) : []), (n && form.form.estimate.note) || "");
-    Object.assign($("[data-yes]", view), { textContent: n ? `Queue ${count(n, "take")}` : "Queue", disabled: !n });
-  };
-  /** @type {(shot: Shot, request: any) => Promise<void>} */
-  const queue = async (shot, request) => {
-    /** @type {any[][]} */
-    const own = [
-      [promptControl, promptControl && (draftOf(shot) || (await promptOf(shot)))],
-      [startImage, startImage && (await startImage.fileOf(inputOf(stillOf(shot)))).value],
-    ];
-    const values = own.filter(([control]) => control).map(([{ field }, value]) => ({ node: field.node, widget: field.widget, value }));
-    jobs.push(...(await queueJobs({ ...request, values: [...request.values, ...values], count: 1, shot: { id: shot.id } })));
-  };
-  const view = dialog({
-    title: "Queue several shots",
-    yes: "Queue",
-    also: [estimate],
-    body: [
-      el(
-        "p",
-        `Each shot gets one take from its own prompt${startImage ? " and still" : ""}, with the prompt bar's settings: `,
-        el("b", summary),
-        ".",
-      ),
-      el(
-        "ul.people-choices",
-        { onchange: update },
-        rows.map((row) => row.node),
-      ),
-    ],
-    do: async () => {
-      const wanted = checked();
-      let queued = 0;
-      try {
-        const request = await form.request({ new_seeds: true }, startImage);
-        for (const { shot, box } of request ? wanted : []) {
-          if (!view.open) break;
-          await queue(shot, request);
-          box.disabled = true;
-          $("span", box.parentElement).textContent = "Queued";
-          estimate.replaceChildren(`Queued ${++queued} of ${wanted.length}…`);
-        }
-        if (!view.open) offerUndo(); // It was closed while a job was being queued.
-        return true;
-      } catch (error) {
-        update();
-        if (error.status === 409 && form.form.version) view.close(); // The workflow was saved again, so this form is out of date.
-        const rest = view.open ? " The rest are still selected." : "";
-        toast(queued ? `Queued ${queued} of ${wanted.length}. ${error.message}${rest}` : error.message, null, "bad");
-        return false;
-      }
-    },
-  });
-  view.addEventListener("close", offerUndo);
-  view.classList.add("new-take");
-  update();
-  form.refreshEstimate().then(update);
 }

@@ -11,7 +11,7 @@ import { batchWith, togetherButton } from "./take-actions.js";
 import { takeTile } from "./take-tile.js";
 
 /** @typedef {import("./state.js").Shot & {rejected?: number}} Shot */
-/** @typedef {{target: string, select: (id: string, focus?: boolean) => unknown, editFailed: (failures: any[]) => unknown}} Bar */
+/** @typedef {import("./prompt-bar.js").PromptBar} Bar */
 
 const pageSize = 48; // takes that each click on the last tile adds
 const firstRows = 5; // get their tiles in the first frame, before the observer reports
@@ -108,7 +108,7 @@ class Row {
       overnight = new Map(state.night.dailies.map((/** @type {any} */ render) => [render.job, render.id])),
       placeOf = (/** @type {string} */ job) => job && (overnight.get(job) ?? job),
       files = Map.groupBy(takes, (take) => take.job);
-    for (const tile of jobTiles(this.shot, (failures) => this.bar.editFailed(failures))) items.set(placeOf(tile[0]), { tile });
+    for (const tile of jobTiles(this.shot, this.bar)) items.set(placeOf(tile[0]), { tile });
     for (const take of takes) {
       if (take === chosen || jobs.some((job) => job.prompt_id === take.job)) continue;
       const job = placeOf(take.job),

@@ -1,11 +1,13 @@
 // Reads the form of a workflow, which a "file" names: a template's, workflows/NAME.json if it is saved, or takes/ID.
 import { getLatest } from "../parts/changes.js";
 
+/** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
+
 /**
  * @typedef {object} Loaded
- * @property {import("../form/take-form.js").Source} source
+ * @property {{template: string} | {take: string} | {job: string}} source
  * @property {any} response To GET new.
- * @property {import("./carry-over.js").Template} entry
+ * @property {Template} entry
  */
 
 /** @type {(take: any) => string} */
@@ -62,9 +64,9 @@ const changedSettings = (take, origin) =>
  * @param {{take?: any, job?: string}} wanted
  * @param {(file?: string) => boolean} isOffered
  * @param {typeof readWorkflow} [read]
- * @returns {Promise<{earlier?: Loaded, origin?: Loaded, own?: Loaded, next?: Loaded, isStock?: boolean}>} earlier is what ran, and
- *   origin its template or saved workflow today. own is origin unless that was saved again. next can continue the take with all of
- *   its settings. isStock reports an unchanged class template.
+ * @returns {Promise<{earlier?: Loaded, origin?: Loaded, current?: Loaded, same?: Loaded, next?: Loaded, isStock?: boolean}>} earlier
+ *   is what ran, and origin its template or saved workflow today. current is origin unless that was saved again. same can have all
+ *   of the take's settings, and next can also continue it. isStock reports an unchanged class template.
  */
 export async function readEarlier({ take, job }, isOffered, read = readWorkflow) {
   if (!job && !take) return {};
@@ -73,13 +75,14 @@ export async function readEarlier({ take, job }, isOffered, read = readWorkflow)
     origin = isOffered(template) ? await read(template) : undefined;
   if (take) origins.set(take.id, template);
   const isCurrent = origin && !origin.response.declined && origin.response.version === version,
-    own = isCurrent ? origin : earlier,
-    changed = isCurrent ? changedSettings(earlier, origin) : [];
+    changed = isCurrent ? changedSettings(earlier, origin) : [],
+    same = isCurrent && changed.every(({ listed }) => listed) ? origin : earlier;
   return {
     earlier,
-    own,
+    same,
+    current: isCurrent ? origin : undefined,
     origin: origin?.response.gone ? undefined : origin,
-    next: [changed.every(({ listed }) => listed) ? own : earlier, earlier].find(takesStartImage),
+    next: [same, earlier].find(takesStartImage),
     isStock: isCurrent && !version && !changed.length,
   };
 }
@@ -99,3 +102,18 @@ export function fullFields(loaded, origin) {
     ...values.find((/** @type {any} */ { node, widget }) => node === field.node && widget === field.widget),
   }));
 }
+
+/**
+ * Returns the template for a file: the first of these that takes it and makes the wanted result, or else any that takes it.
+ * @param {Template[]} templates In order of preference.
+ * @param {string} kind
+ * @param {string} makes
+ */
+export function templateFor(templates, kind, makes) {
+  const usable = templates.filter((template) => template && !template.declined && template.inputs?.includes(kind));
+  return usable.find((template) => template.makes === makes) ?? usable[0];
+}
+
+/** @type {(templates: Template[]) => Template | undefined} The first, unless it takes no prompt and another needs nothing else. */
+export const firstTemplate = (templates) =>
+  (!templates[0]?.purpose && templates.find((one) => one.purpose && !one.declined && !one.inputs?.length)) || templates[0];

@@ -1,4 +1,5 @@
 // The Film page's data, and the shots that follow from it.
+import { ratioIn } from "../form/format-presets.js";
 import { getLatest } from "../parts/changes.js";
 import { toast } from "../parts/dom.js";
 import { get, postOnce, withFilm } from "../parts/gate.js";
@@ -70,6 +71,15 @@ export const otherFilmOf = (shot = "") => Object.hasOwn(state.film.other_shots ?
 
 /** @type {(take: any) => boolean} */
 export const isStill = (take) => take.kind === "picture" && !take.length_ms && !take.sequence;
+
+/** @type {(shot: Shot | undefined) => any} The still that a shot's video starts from: its chosen one, or else its newest. */
+export const stillOf = (shot) => [shot?.chosen, ...(shot?.takes ?? [])].find((take) => take && isStill(take) && take.mark !== "reject");
+
+/** @type {(shot: Shot | undefined) => any} The take whose settings a shot continues with. */
+export const lastTake = (shot) => shot?.takes.find((take) => take.job && !take.final_of && findShot(take.shot_id ?? ""));
+
+/** @returns {import("../form/take-plan.js").Format} */
+export const filmFormat = () => ({ ratio: ratioIn(state.film.shape), fps: state.film.fps });
 
 /**
  * Follows the rule by which the server starts a cut.

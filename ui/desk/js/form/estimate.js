@@ -1,24 +1,12 @@
-// What jobs will cost, and the limits that they would exceed.
+// What jobs will make and cost, and the limits that they would exceed.
 import { el } from "../parts/dom.js";
 import { get } from "../parts/gate.js";
 import { about, clock, upper } from "../parts/words.js";
+import { twoDecimals } from "./format-presets.js";
 
 /** @typedef {{gpu_ms?: number, starts_at?: number, finish_by?: number, allowance_ms?: number, note?: string}} Estimate Of one job. */
 
-export const typingPause = 200; // milliseconds
-
-/** @type {Map<string, Promise<any>>} */
-const pending = new Map();
-
-/** @type {(query: string) => Promise<any>} Reads GET new once for simultaneous callers. Errors give undefined, because queueing reports them. */
-export function preview(query) {
-  if (!pending.has(query)) {
-    const form = get(`new?${query}`).catch(() => undefined);
-    pending.set(query, form);
-    form.then(() => pending.delete(query));
-  }
-  return pending.get(query);
-}
+const typingPause = 200; // milliseconds
 
 /** @type {(jobs: Estimate[]) => number} In milliseconds, or NaN if any is unknown. */
 export const totalTime = (jobs) => jobs.reduce((sum, job) => sum + (job.gpu_ms || NaN), 0);
@@ -43,4 +31,82 @@ export function describeEstimate(jobs) {
     el("span", start > 0 && (start - Date.now() < 30_000 ? "Starts now." : `Starts at about ${clock(start)}.`)),
     warning(exceededLimit(jobs)),
   ];
+}
+
+/** The server's answers about a form's plan. An outdated one keeps its space, so that no button moves. */
+export class Preview {
+  /** @type {Map<string, any>} Responses to GET new by query. */
+  #answers;
+  /** @type {string[]} See previewQueries. */
+  #queries;
+  /** @type {any[]} */
+  #shown;
+  #timer = 0;
+
+  /**
+   * @param {string} query
+   * @param {any} response To that query.
+   * @param {() => void} changed Called when answers arrive.
+   */
+  constructor(query, response, changed) {
+    this.#answers = new Map([[query, response]]);
+    this.#queries = [query];
+    this.#shown = [response];
+    this.changed = changed;
+  }
+
+  /** @param {string[]} queries */
+  follow(queries) {
+    if (String(queries) !== String(this.#queries)) {
+      this.close();
+      this.#timer = setTimeout(() => this.refresh(), typingPause);
+    }
+    this.#queries = queries;
+    if (this.#isKnown) this.#shown = queries.map((query) => this.#answers.get(query));
+  }
+
+  close() {
+    clearTimeout(this.#timer);
+  }
+
+  /** Errors are left to queueing, which reports them. */
+  async refresh() {
+    const read = async (/** @type {string} */ query) =>
+      this.#answers.set(query, await get(`new?${query}`).catch(() => ({ delivered: this.#answers.get(query)?.delivered })));
+    await Promise.all([...new Set(this.#queries)].map(read));
+    this.follow(this.#queries);
+    this.changed();
+  }
+
+  get #isKnown() {
+    return this.#queries.every((query) => this.#answers.has(query));
+  }
+
+  /** @type {(nodes: HTMLElement[]) => HTMLElement[]} */
+  #hiddenIfOutdated(nodes) {
+    if (!this.#isKnown) for (const node of nodes) node.style.visibility = "hidden";
+    return nodes;
+  }
+
+  /** @type {(isOvernight?: boolean) => string} Most of a note is about queueing now. */
+  note(isOvernight) {
+    return this.#shown[0].estimate?.[isOvernight ? "changed" : "note"] ?? "";
+  }
+
+  /** @type {(jobs: number) => HTMLElement[]} See describeEstimate. */
+  estimate(jobs) {
+    const [all, ...varied] = this.#shown.map((answer) => answer.estimate ?? {});
+    return this.#hiddenIfOutdated(describeEstimate(Array.from({ length: jobs }, (_, i) => varied[i] ?? all)));
+  }
+
+  /** @type {(chosenRate?: number) => HTMLElement[]} The size and the length that arrive, as far as the server knows. */
+  delivered(chosenRate) {
+    const { width, height, frames, fps, learned } = this.#shown[0].delivered ?? {},
+      rate = fps === chosenRate ? "" : ` at ${twoDecimals(fps)} fps`;
+    const texts = [
+      width ? `${width} × ${height}${learned ? ", like earlier takes" : ""}` : "",
+      frames && fps ? `${twoDecimals(frames / fps)} s, ${frames} frames${rate}` : "",
+    ];
+    return this.#hiddenIfOutdated(texts.map((text) => el("span.quiet.small", text)));
+  }
 }

@@ -1,6 +1,7 @@
 // The sizes and frame counts that a model accepts.
 
 /** @typedef {{fps: number, adjustable: boolean, frame_step: number, frame_offset: number}} Timing */
+/** @typedef {{x: number, y: number, width: number, height: number}} Area */
 
 /** The formats that a film can have. See CheckFormat in cluster/course. */
 export const filmShapes = ["16:9", "2.39:1", "4:3", "1:1", "9:16"];
@@ -21,7 +22,7 @@ export const distance = (a, b) => Math.abs(Math.log(a / b));
  * Returns the accepted size that is closest to a shape and a pixel count.
  * @param {number} ratio
  * @param {number} pixels
- * @param {import("./new-take-fields.js").Field[]} fields The width and the height.
+ * @param {import("./form-model.js").Field[]} fields The width and the height.
  * @returns {number[]}
  */
 export function fitSize(ratio, pixels, fields) {
@@ -38,7 +39,7 @@ export function fitSize(ratio, pixels, fields) {
 
 /**
  * Returns the value of a field such as megapixels that gives a share of its pixels.
- * @param {import("./new-take-fields.js").Field} field
+ * @param {import("./form-model.js").Field} field
  * @param {number} share
  * @returns {string}
  */
@@ -60,4 +61,21 @@ export function framesFor(seconds, fps, { frame_step: step, frame_offset: offset
   const lowest = Math.ceil((Math.max(1, Number(min ?? 1)) - offset) / step),
     highest = Math.floor((Number(max ?? Infinity) - offset) / step);
   return Math.min(highest, Math.max(lowest, Math.round((seconds * fps - offset) / step))) * step + offset;
+}
+
+/** @type {(n: number) => string} */
+export const twoDecimals = (n) => String(Math.round(n * 100) / 100);
+
+/**
+ * Returns the part of an image that a take of another shape keeps, in fractions, or nothing if little would be lost.
+ * @param {number} own The image's aspect ratio.
+ * @param {number} wanted
+ * @param {number} [position] From 0 for the top or left edge, up to 1.
+ * @returns {Area | undefined}
+ */
+export function cropArea(own, wanted, position = 0.5) {
+  if (!(distance(own, wanted) > 0.05)) return undefined;
+  const width = Math.min(1, wanted / own),
+    height = Math.min(1, own / wanted);
+  return { x: position * (1 - width), y: position * (1 - height), width, height };
 }

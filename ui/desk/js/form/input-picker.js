@@ -24,7 +24,7 @@ import { isTitleCard, title, valueOf } from "../parts/take-names.js";
 export const lastFrame = -1;
 
 /** @type {Record<string, {noun: string, convertTo: string, icon: string, accept: string}>} By the kind of field. */
-const fieldKinds = {
+export const fieldKinds = {
   image: {
     noun: "an image",
     convertTo: "PNG or JPEG",
@@ -37,9 +37,6 @@ const fieldKinds = {
 const pageSize = 24;
 const unloadable = /\.(exr|hdr|dpx|svg|psd)$/i; // by ComfyUI's Load Image node
 const loadsDirectly = /\.(png|jpe?g|webp)$/i;
-
-/** @type {(kind: string) => boolean} */
-export const isFileKind = (kind) => Object.hasOwn(fieldKinds, kind);
 
 /**
  * @param {any} media A take or an upload.
@@ -97,35 +94,29 @@ export const thumbnail = (input) => (input.thumbnail ? el("div.still", el("img",
 
 export class InputPicker {
   /** @type {Input | undefined} */
-  chosen;
-  /** The aspect ratio of the chosen image, once it is known. */
-  ratio = NaN;
+  #shown;
   preview = el("div.preview");
   /** The form shows this even while the picker is closed. */
   warning = el("p", { role: "status" });
   /** @type {Promise<boolean>} Resolves when no upload is pending, to whether the last one arrived. */
-  #ready = Promise.resolve(true);
-  #crop = new Crop((position) => {
-    this.chosen = { ...this.chosen, position };
-    this.node.dispatchEvent(new Event("change", { bubbles: true }));
-  });
-  #remove = button("Remove", { press: () => this.choose(undefined) });
+  ready = Promise.resolve(true);
+  #crop = new Crop((position) => this.listener.move({ ...this.#shown, position }));
+  #remove = button("Remove", { press: () => this.#choose(null) });
   #pending = new AbortController();
   #name = el("p.chosen", { role: "status" });
   #list = el("div.tiles", { hidden: true });
 
   /**
-   * @param {import("./new-take-fields.js").Field} field
+   * @param {import("./form-model.js").FileField} field
    * @param {Input[]} inputs
-   * @param {(message: string) => void} fail Shows an error.
-   * @param {(chosen?: boolean) => void} changed Called when the participant has chosen a file, and when its shape is known.
+   * @param {{choose: (input: Input | null) => void, move: (input: Input) => void, fail: (message: string) => void}} listener
+   *   move gets the file with its crop's new position.
    */
-  constructor(field, inputs, fail, changed) {
+  constructor(field, inputs, listener) {
     this.field = field;
     this.kind = fieldKinds[field.kind];
     this.inputs = inputs.filter((input) => this.#suits(input));
-    this.changed = changed;
-    this.fail = fail;
+    this.listener = listener;
     const file = el("input", {
       type: "file",
       accept: this.kind.accept,
@@ -145,9 +136,12 @@ export class InputPicker {
       this.#crop.editor,
       this.#list,
     );
-    new MutationObserver(() => this.#measure()).observe(this.preview, { childList: true, subtree: true });
-    this.preview.addEventListener("load", () => this.#measure(), true);
-    this.show(undefined);
+    const copyImage = () => {
+      const image = this.preview.querySelector("img");
+      if (image) this.#crop.image.src = image.src;
+    };
+    new MutationObserver(copyImage).observe(this.preview, { childList: true, subtree: true });
+    this.#drawFile();
   }
 
   /** @type {(input: Input) => boolean} A video can supply an image. */
@@ -164,26 +158,28 @@ export class InputPicker {
     this.toggle.hidden = !this.inputs.length;
   }
 
-  /** @returns {Input | undefined} The form's own file, which is empty unless the participant has it or none is needed. */
-  get own() {
-    const { value } = this.field;
-    return value
-      ? { label: value.replace(/ \[\w+\]$/, ""), ...this.inputs.find((one) => one.value === value), value, frame: undefined }
-      : undefined;
+  /**
+   * @param {Input | undefined} input
+   * @param {import("./format-presets.js").Area} [crop]
+   * @param {number} [ratio] The image's.
+   */
+  show(input, crop, ratio) {
+    const isSame = input?.value === this.#shown?.value && input?.frame === this.#shown?.frame && input?.label === this.#shown?.label;
+    this.#shown = input;
+    this.#crop.show(crop, ratio, input?.position);
+    if (!isSame) this.#drawFile();
   }
 
-  /** @param {Input | undefined} input */
-  show(input) {
-    this.chosen = input;
-    this.ratio = NaN;
-    this.showCrop(NaN);
+  #drawFile() {
+    const input = this.#shown;
     this.preview.replaceChildren(
       input?.thumbnail || input?.media ? thumbnail(input) : el("div.still", el("span.plain", icon(this.kind.icon))),
       this.#crop.mark,
     );
     if (input?.frame !== undefined && input.media.kind === "film") {
+      const placeholder = this.preview.firstChild;
       frameAt(input.media, input.frame).then(
-        (src) => this.chosen === input && this.preview.firstChild.replaceWith(thumbnail({ ...input, thumbnail: src })),
+        (src) => placeholder.replaceWith(thumbnail({ ...input, thumbnail: src })),
         () => {},
       );
     }
@@ -196,52 +192,12 @@ export class InputPicker {
   /** @param {Input | undefined} input ComfyUI loads a video without tone mapping. */
   async #warnOfHDR(input) {
     this.warning.textContent = "";
-    if (this.field.kind !== "video" || !input?.media || !(await head(input.media)).hdr || this.chosen !== input) return;
+    if (this.field.kind !== "video" || !input?.media || !(await head(input.media)).hdr || this.#shown?.value !== input.value) return;
     this.warning.textContent = `${input.label} is HDR, so the workflow will see washed-out colours. Use an SDR (Rec. 709) copy, or a render from Cut.`;
   }
 
-  /** @type {(input: Input | undefined) => Promise<boolean>} Like show, for the participant's own choice. */
-  choose = (input) => this.#load(async () => input);
-
-  /** A thumbnail has its image's shape. */
-  #measure() {
-    const image = this.preview.querySelector("img"),
-      ratio = image ? image.naturalWidth / image.naturalHeight : NaN;
-    if (image) this.#crop.image.src = image.src;
-    if (!(ratio > 0) || ratio === this.ratio) return;
-    this.ratio = ratio;
-    this.changed();
-  }
-
-  /** @param {number} ratio The take's aspect ratio. */
-  showCrop(ratio) {
-    this.#crop.show(this.ratio, ratio, this.chosen?.position);
-  }
-
-  /** @type {(input: Input) => Promise<Input>} The chosen image is cropped if its crop was moved. Otherwise the template fits it. */
-  fileOf(input) {
-    const isMoved = input.value === this.chosen?.value && this.chosen.position !== undefined && !this.#crop.mark.hidden,
-      media = input.media ?? this.inputs.find(({ value }) => value === input.value)?.media;
-    return extracted({ ...input, media }, isMoved ? this.#crop.area : undefined);
-  }
-
-  /** @returns {Promise<boolean>} Makes value ready, and reports whether a pending upload arrived. It throws if no file is chosen. */
-  async prepare() {
-    if (!(await this.#ready)) return false;
-    const { chosen } = this;
-    if (!chosen && !this.field.optional) {
-      (this.inputs.length ? this.toggle : this.uploadButton).focus();
-      throw Object.assign(new Error(`${this.field.label}: choose or upload ${this.kind.noun}.`), { picker: this });
-    }
-    if (chosen?.position !== undefined && !this.ratio) throw new Error(`${this.field.label} hasn't loaded. Try again, or choose another.`);
-    this.prepared = chosen ? await this.fileOf(chosen) : { value: "" };
-    return true;
-  }
-
-  /** @returns {string} */
-  value() {
-    return this.prepared.value;
-  }
+  /** @type {(input: Input | null) => Promise<boolean>} */
+  #choose = (input) => this.#load(async () => input);
 
   /** Stops a pending upload. Choosing the same file again resumes it. */
   cancel() {
@@ -260,12 +216,12 @@ export class InputPicker {
       const image = thumbnail(input),
         onclick = () => {
           this.toggle.focus();
-          this.choose(input);
+          this.#choose(input);
         };
       if (input.reference || this.#needsFrame(input)) image.append(el("span.sort", input.reference ? "Reference" : "Last frame"));
       return el(
         "button",
-        { type: "button", title: input.label, "aria-pressed": String(input.value === this.chosen?.value), onclick },
+        { type: "button", title: input.label, "aria-pressed": String(input.value === this.#shown?.value), onclick },
         image,
         el("span.cut", input.label),
       );
@@ -319,21 +275,21 @@ export class InputPicker {
     this.cancel();
     const { signal } = (this.#pending = new AbortController());
     this.expand(false);
-    this.#ready = (async () => {
+    this.ready = (async () => {
       try {
         const input = await obtain(signal);
         signal.throwIfAborted();
-        this.show(this.#needsFrame(input) ? inputOf(input.media, lastFrame) : input);
-        this.changed(true);
+        this.listener.choose(this.#needsFrame(input) ? inputOf(input.media, lastFrame) : input);
+        this.#drawFile(); // It replaces the progress, even if the file is the same.
         return true;
       } catch (error) {
         if (signal.aborted) return false;
-        this.show(this.chosen);
-        this.fail(error.message);
-        this.#ready = Promise.resolve(true);
+        this.#drawFile();
+        this.listener.fail(error.message);
+        this.ready = Promise.resolve(true);
         return false;
       }
     })();
-    return this.#ready;
+    return this.ready;
   }
 }

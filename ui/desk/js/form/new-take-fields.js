@@ -1,41 +1,37 @@
 // The controls for the settings in a take's form. input-picker.js has those for files.
 import { el } from "../parts/dom.js";
+import { isNumber, isSeed } from "./form-model.js";
+
+/** @typedef {import("./form-model.js").Field} Field */
+/** @typedef {{node: HTMLElement, input: HTMLInputElement, show: (value: string) => void}} Control */
+
+export const maxTakes = 4; // of one request
 
 /**
- * @typedef {object} Field An entry of fields or others in GET new.
- * @property {string} node
- * @property {string} widget
- * @property {string} label
- * @property {string} [node_name]
- * @property {string} kind
- * @property {string} [role]
- * @property {string} value Numbers are text too, because seeds have 64 bits.
- * @property {string} [min]
- * @property {string} [max]
- * @property {string[]} [choices]
- * @property {boolean} [main] GPU time grows with it.
- * @property {number} [step] A size that is not a multiple of it may be rounded.
- * @property {number} [widget_step] A number is rounded to min plus the nearest multiple of it.
- * @property {number} [listed] Its position under More settings, from 1, if it is shown there.
- * @property {string} [listed_label]
- * @property {number} [pixel_power] The pixel count grows with this power of it.
- * @property {boolean} [optional] This file may be left empty.
- * @property {boolean} [unused] This file feeds no output.
- * @property {boolean} [dynamic] ComfyUI removes comments from this text, and picks from {a|b}.
+ * Connects an input to a planned value. What is being typed isn't replaced by the value that follows from it.
+ * @param {HTMLElement} node Its label.
+ * @param {HTMLInputElement} input
+ * @param {(value: string) => void} set
+ * @returns {Control}
  */
-
-/**
- * @typedef {object} Control
- * @property {Field} field
- * @property {HTMLElement} node
- * @property {() => string} value
- */
-
-/** @type {(field: Field) => boolean} */
-export const isSeed = (field) => field.kind === "integer" && (field.role === "seed" || /seed(_\d+)?$/i.test(field.widget));
-
-/** @type {(field: Field) => boolean} */
-export const isNumber = (field) => ["integer", "number"].includes(field.kind);
+export function control(node, input, set) {
+  let planned,
+    isEditing = false;
+  for (const type of ["input", "change"])
+    input.addEventListener(type, () => {
+      isEditing = input.tagName !== "SELECT";
+      set(input.value);
+      isEditing = false;
+    });
+  const show = (/** @type {string} */ value) => {
+    if (value !== planned && !isEditing) {
+      input.value = value;
+      input.dispatchEvent(new Event("planned"));
+    }
+    planned = value;
+  };
+  return { node, input, show };
+}
 
 /**
  * Creates the input for a field.
@@ -97,7 +93,7 @@ export function seedError(field, text) {
 }
 
 /** @type {(text: string) => string} Says what ComfyUI will leave out of a dynamic prompt, or "". */
-const promptWarning = (text) =>
+export const promptWarning = (text) =>
   [
     /\{[^}]*\|[^]*\}/.test(text.replace(/\\./g, "")) &&
       "ComfyUI picks one option from braces that contain |. Type \\| to keep them as text.",
@@ -115,12 +111,14 @@ const promptWarning = (text) =>
 function changeWarning(input, field) {
   if (!field.step && !field.widget_step && !field.dynamic && !isSeed(field)) return undefined;
   const warning = el("span.quiet.small", { role: "status" });
-  input.addEventListener("input", () => {
+  const update = () => {
     const error = isSeed(field) ? seedError(field, input.value) : "";
     input.setCustomValidity(error);
     warning.textContent = error || (field.dynamic ? promptWarning(input.value) : roundingWarning(field, input.value));
     warning.hidden = !warning.textContent;
-  });
+  };
+  input.addEventListener("input", update);
+  input.addEventListener("planned", () => (input.value === field.value && !isSeed(field) ? (warning.hidden = true) : update()));
   warning.hidden = true;
   return warning;
 }
@@ -128,15 +126,14 @@ function changeWarning(input, field) {
 /**
  * Creates a labelled control. A number that is left empty keeps the workflow's value.
  * @param {Field} field
- * @param {object} [options]
- * @param {string} [options.placeholder] If set, a number starts empty and shows this.
- * @param {boolean} [options.named] Adds the node's name, to tell similar settings apart.
- * @returns {Control & {input: HTMLInputElement}}
+ * @param {(value: string | undefined) => void} set Gets undefined for the workflow's own value, or for a random seed.
+ * @param {boolean} [named] Adds the node's name, to tell similar settings apart.
+ * @returns {Control}
  */
-export function settingControl(field, { placeholder, named } = {}) {
-  const input = inputFor(field, placeholder && isNumber(field) ? "" : field.value);
-  if (isNumber(field)) input.placeholder = placeholder ?? field.value;
-  const initial = input.value; // a textarea changes line endings
+export function settingControl(field, set, named) {
+  const input = inputFor(field, field.value),
+    unchanged = isSeed(field) ? "" : input.value; // a textarea changes line endings
+  if (isNumber(field)) input.placeholder = field.value;
   const node = el(
     "label",
     { "data-kind": field.kind },
@@ -144,71 +141,67 @@ export function settingControl(field, { placeholder, named } = {}) {
     input,
     changeWarning(input, field),
   );
-  return { field, input, node, value: () => (input.value === initial || (isNumber(field) && !input.value) ? field.value : input.value) };
+  return control(node, input, (value) => set(value === unchanged || (isNumber(field) && !value) ? undefined : value));
 }
 
-/** Chooses how many takes to queue and, if there are settings to offer, what differs between them. */
-export class BatchControl {
+/** @type {(label: string, name: string, options: string[][], set: (value: string) => void) => Control} An option is a value and its text. */
+export function selectControl(label, name, options, set) {
+  const input = el(
+    "select",
+    { name },
+    options.map(([value, text]) => el("option", { value }, text)),
+  );
+  return control(el("label", el("span", label), input), input, set);
+}
+
+/** Chooses what differs between variations. */
+export class VaryControl {
+  values = el("div.settings", { hidden: true });
+  /** @type {HTMLInputElement[]} */
+  #inputs = [];
+
   /**
-   * @param {number} count
-   * @param {Field[]} settings
-   * @param {boolean} seeded Whether new seeds give different results.
+   * @param {import("./form-model.js").Form} form
+   * @param {(vary?: import("./take-plan.js").Overrides["vary"]) => void} set Gets nothing for new seeds.
    */
-  constructor(count, settings, seeded) {
-    this.settings = settings;
-    const onchange = () => this.#draw();
+  constructor({ settings, response }, set) {
     const name = (/** @type {Field} */ field) =>
       [field.label, settings.some((other) => other !== field && other.label === field.label) && field.node_name]
         .filter(Boolean)
         .join(" · ");
-    this.counter = el(
+    const report = (/** @type {Field | undefined} */ field) =>
+      set(field && { node: field.node, widget: field.widget, values: this.#inputs.map(({ value }) => value) });
+    const selected = () => settings[chooser.selectedIndex - 1];
+    const chooser = el(
       "select",
-      { name: "count", onchange },
-      [1, 2, 3, 4].map((n) => el("option", { value: n, selected: n === count }, n > 1 ? `${n} takes` : "1 take")),
-    );
-    this.chooser = el(
-      "select",
-      { name: "vary", onchange },
-      el("option", { disabled: !seeded }, "Vary: Seed"),
+      { name: "vary", onchange: () => report(this.#draw(selected())) },
+      el("option", { disabled: !response.seeded }, "Vary: Seed"),
       settings.map((field) => el("option", { value: name(field) }, `Vary: ${name(field)}`)),
     );
-    this.values = el("div.settings", { hidden: true });
-    this.countLabel = el("label", el("span", "Takes"), this.counter);
-    this.varyLabel = el("label", el("span", "Vary"), this.chooser);
-    this.#draw();
+    for (const type of ["input", "change"]) this.values.addEventListener(type, () => report(selected()));
+    this.node = el("label", el("span", "Vary"), chooser);
+    this.start = () => report(this.#draw(selected()));
   }
 
-  get count() {
-    return Number(this.counter.value);
+  /** @param {number} count */
+  show(count) {
+    for (const [i, input] of this.#inputs.entries()) input.parentElement.hidden = input.disabled = i >= count;
   }
 
-  /** @returns {Field | undefined} The setting to vary, or nothing for new seeds. */
-  get setting() {
-    return this.settings[this.chooser.selectedIndex - 1];
-  }
-
-  /** @returns {{node: string, widget: string, values: string[]} | undefined} */
-  vary() {
-    const { setting } = this;
-    return setting && { node: setting.node, widget: setting.widget, values: this.inputs.slice(0, this.count).map((input) => input.value) };
-  }
-
-  #draw() {
-    const { setting } = this;
-    if (setting !== this.drawn) this.inputs = [];
-    this.drawn = setting;
-    this.values.hidden = !setting;
-    const others = (setting?.choices ?? ["true", "false"]).filter((choice) => choice !== setting?.value);
+  /** @type {(field: Field | undefined) => Field | undefined} Adds an input for each variation that there can be. */
+  #draw(field) {
+    const others = (field?.choices ?? ["true", "false"]).filter((choice) => choice !== field?.value);
+    this.#inputs = Array.from({ length: field ? maxTakes : 0 }, (_, i) => {
+      const input = inputFor(field, isNumber(field) ? "" : field.kind === "text" ? field.value : (others[i] ?? field.value));
+      if (isNumber(field)) input.placeholder = `Now ${field.value}`;
+      return Object.assign(input, { name: `value-${i + 1}`, required: field.kind !== "text" });
+    });
+    this.values.hidden = !field;
     this.values.replaceChildren(
-      ...Array.from({ length: setting ? this.count : 0 }, (_, i) => {
-        const input = (this.inputs[i] ??= inputFor(
-          setting,
-          isNumber(setting) ? "" : setting.kind === "text" ? setting.value : (others[i] ?? setting.value),
-        ));
-        Object.assign(input, { name: `value-${i + 1}`, required: setting.kind !== "text" });
-        if (isNumber(setting)) input.placeholder = `Now ${setting.value}`;
-        return el("label", { "data-kind": setting.kind }, `${setting.label} ${i + 1}`, input, changeWarning(input, setting));
-      }),
+      ...this.#inputs.map((input, i) =>
+        el("label", { "data-kind": field.kind }, `${field.label} ${i + 1}`, input, changeWarning(input, field)),
+      ),
     );
+    return field;
   }
 }

@@ -9,6 +9,7 @@ import { addShots } from "../film/shot-list.js";
 import { ShotRows } from "../film/shot-rows.js";
 import { changed, load, onChange, otherFilmOf, refresh, refreshQueue, state } from "../film/state.js";
 import { batchWith, page, readShares, show, together, vary } from "../film/take-actions.js";
+import { Workflows } from "../film/workflows.js";
 import { onWorkChange } from "../parts/changes.js";
 import { online } from "../parts/connection.js";
 import { $, act, button, el, parts, toast } from "../parts/dom.js";
@@ -26,10 +27,10 @@ function showTitle() {
   document.title = `${percent === undefined ? "" : `${percent}% `}${state.film.title || "Film"} · ComfyuME`;
 }
 
-/** @param {import("../film/carry-over.js").Template[]} templates */
+/** @param {import("../film/sources.js").Template[]} templates */
 function build(templates) {
   const drafts = new Drafts(state.film.owner),
-    bar = new PromptBar(drafts, (id) => rows.scrollTo(id));
+    bar = new PromptBar(new Workflows(drafts, templates), (id) => rows.scrollTo(id));
   const select = (/** @type {string} */ id) => {
     bar.select(id);
     rows.scrollTo(id);
@@ -61,7 +62,7 @@ function build(templates) {
     rows.draw();
     drawSelection();
     footer.hidden = isEmpty || isFiltering();
-    parts(tiles, [["tiles", isEmpty && [bar.templates, bar.template], () => bar.tiles()]]);
+    parts(tiles, [["tiles", isEmpty && [bar.workflows.templates, bar.state.template], () => bar.tiles()]]);
     parts(welcome, [
       ["first", isEmpty && !hasEnded, firstVisit],
       ["none", isEmpty && hasEnded, () => el("p.first", "You have no takes.")],
@@ -69,7 +70,7 @@ function build(templates) {
     showTitle();
   });
   addEventListener("keydown", (e) => keys(e, head));
-  const ready = bar.start(templates),
+  const ready = bar.state.open(),
     updateEstimate = () => document.hidden || bar.refresh().catch(() => {});
   changed();
   onWorkChange(["queue"], updateEstimate);

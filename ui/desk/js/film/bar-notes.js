@@ -1,0 +1,86 @@
+// The notes above the prompt: warnings, what differs from the saved workflow, and which text the prompt fills.
+import { keyOf } from "../form/form-model.js";
+import { promptWarning, selectControl } from "../form/new-take-fields.js";
+import { changesOf } from "../form/plan-changes.js";
+import { el, icon, parts } from "../parts/dom.js";
+
+/** @typedef {import("./bar-state.js").BarState} BarState */
+/** @typedef {import("../form/take-form.js").TakeForm} TakeForm */
+
+/** @type {(form: import("../form/form-model.js").Form) => string} */
+export const sourceName = ({ source, isPersonal }) =>
+  "template" in source ? (isPersonal ? "the saved workflow" : "the template") : "take" in source ? "the take" : "the failed job";
+
+/** @type {(change: import("../form/plan-changes.js").Change, reset: () => void) => HTMLElement} */
+const resetButton = ({ label, now, saved }, reset) =>
+  el(
+    "button.button",
+    { type: "button", title: `Reset to ${saved}`, onclick: reset },
+    el("b", label),
+    el("span.cut", now),
+    icon("undo"),
+    el("span.quiet", "Reset"),
+  );
+
+/** @type {(field: import("../form/form-model.js").Field) => string} A text without a title is known by its first words. */
+const textName = ({ label, value }) => (value && /^(Prompt \d+|String [a-z])$/.test(label) ? `${label}: ${value.slice(0, 30)}…` : label);
+
+export class BarNotes {
+  node = el("div.bar-notes");
+  #promptWarning = el("span.quiet.small", { role: "status" });
+  #fixedSize = el("p.quiet");
+  #note = el("p");
+  #limit = el("p", { role: "status" });
+  #changes = el("div.changes");
+  #texts = el("div.texts");
+  #otherTexts = el("span.cut");
+  /** @type {TakeForm | undefined} */
+  #controls;
+  /** @type {import("../form/new-take-fields.js").Control | undefined} */
+  #filled;
+  /** @type {BarState} */
+  #bar;
+
+  /** @param {TakeForm | undefined} controls */
+  showForm(controls) {
+    const { form, pickers = [] } = controls ?? {},
+      { prompts = [], settings = [], mode, response } = form ?? {},
+      hasSize = settings.some(({ role }) => ["width", "height", "size"].includes(role));
+    const fill = (/** @type {string} */ key) => this.#bar.fillText(prompts.find((field) => keyOf(field) === key));
+    const options = prompts.map((field) => [keyOf(field), textName(field)]);
+    this.#controls = controls;
+    this.#filled = prompts.length > 1 ? selectControl("Your prompt replaces", "filled-text", options, fill) : undefined;
+    if (this.#filled) this.#filled.input.disabled = Boolean(mode);
+    this.#texts.replaceChildren(...(this.#filled ? [this.#filled.node, this.#otherTexts] : []));
+    this.#fixedSize.textContent =
+      !mode && !hasSize && ["image", "video"].includes(response?.makes) ? "This workflow's size can only be changed in ComfyUI." : "";
+    const warnings = pickers.map(({ warning }) => warning);
+    this.node.replaceChildren(this.#promptWarning, ...warnings, this.#fixedSize, this.#note, this.#limit, this.#changes, this.#texts);
+  }
+
+  /** @param {BarState} bar */
+  show(bar) {
+    const { form, plan } = bar,
+      preview = this.#controls?.preview,
+      isOvernight = form?.mode === "overnight",
+      limits = preview && !isOvernight ? preview.estimate(plan.count).slice(2) : [];
+    this.#bar = bar;
+    this.#promptWarning.textContent = plan?.promptField?.dynamic && bar.prompt !== plan.promptField.value ? promptWarning(bar.prompt) : "";
+    this.#note.textContent = preview?.note(isOvernight) ?? "";
+    this.#limit.replaceChildren(...limits.filter((line) => !line.hidden));
+    const changes = form ? changesOf(form, plan, bar.inputs) : [];
+    const reset = (/** @type {import("../form/plan-changes.js").Change} */ change) => {
+      bar.set(change.reset);
+      if (document.activeElement === document.body) this.node.parentElement.querySelector(".template").focus();
+    };
+    parts(this.#changes, [
+      ["title", changes.length > 0 && sourceName(form), (/** @type {string} */ name) => el("span", `Differs from ${name}:`)],
+      ...changes.map((change, i) => [i, change, () => resetButton(change, () => reset(change))]),
+    ]);
+    if (!this.#filled) return;
+    const others = form.prompts.filter((field) => field !== plan.promptField);
+    this.#filled.show(keyOf(plan.promptField));
+    this.#otherTexts.title = others.map((field) => `${field.label} stays: ${plan.values.get(field) || "(empty)"}`).join(" · ");
+    this.#otherTexts.textContent = this.#otherTexts.title;
+  }
+}

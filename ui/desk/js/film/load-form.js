@@ -1,0 +1,106 @@
+// Reads the workflow that the prompt bar is to show, and works out the overrides and prompt that it starts with.
+import { formModel, keyOf } from "../form/form-model.js";
+import { listInputs } from "../form/input-picker.js";
+import { ownSeconds } from "../form/take-plan.js";
+import { ownSize } from "../form/take-size.js";
+import { carryOver, filmsFormat, forAnotherShot, overridesOfTake, promptOfTake, withChange } from "./carry-over.js";
+import { firstTemplate, fullFields, origins, readAhead, readEarlier } from "./sources.js";
+import { existingTakes, filmFormat, findShot, state } from "./state.js";
+
+/** @typedef {import("../form/form-model.js").Form} Form */
+/** @typedef {import("../form/take-plan.js").Overrides} Overrides */
+/** @typedef {import("./sources.js").Loaded} Loaded */
+/** @typedef {import("./workflows.js").Workflows} Workflows */
+
+/**
+ * @typedef {object} LoadOptions
+ * @property {any} [take] Supplies the prompt and overrides.
+ * @property {boolean} [otherShot] The take belongs to another shot.
+ * @property {string} [job] A failed job, which is used like a take.
+ * @property {string} [template] The file of a workflow; see sources.js.
+ * @property {boolean} [continues] The input is a frame of the take, whose own workflow is preferred.
+ * @property {import("./carry-over.js").Stored} [overrides] They are newer than the take's.
+ * @property {import("../form/input-picker.js").Input} [input]
+ * @property {boolean} [keepPrompt]
+ * @property {import("../form/form-model.js").Mode} [mode] Gives the form of the take itself.
+ */
+
+/** @type {(loaded?: Loaded, options?: Parameters<typeof formModel>[1]) => Form | undefined} */
+const formOf = (loaded, options) => (loaded && !loaded.response.declined ? formModel(loaded, options) : undefined);
+
+/** @type {(form: Form, isTemplate: boolean) => Overrides} They repeat a take exactly, except that an overnight render isn't a draft. */
+function taskOverrides(form, isTemplate) {
+  const own = { ...ownSize(form), fps: form.timing?.fps, values: {}, files: {} };
+  if (form.mode === "variations") return { ...own, count: 4 };
+  if (own.draft) return { ...own, draft: false, custom: undefined };
+  return isTemplate ? own : { ...own, custom: form.sides.map(({ value }) => value) };
+}
+
+/**
+ * @param {LoadOptions} options
+ * @param {import("./carry-over.js").Stored} stored Those of its take.
+ */
+function forTarget({ take, otherShot, continues }, stored) {
+  const otherFormat = take && (take.at <= state.film.format_since || !findShot(take.shot_id ?? "")),
+    kept = otherFormat ? { ...stored, ...filmsFormat } : stored;
+  if (!otherShot) return kept;
+  const references = Object.entries(kept.files).filter(([slot]) => continues && slot.startsWith("image image "));
+  return withChange(forAnotherShot(kept), { files: Object.fromEntries(references) });
+}
+
+/**
+ * @param {LoadOptions} options
+ * @param {Workflows} workflows
+ * @returns {Promise<{chosen?: Loaded, form?: Form, overrides?: Overrides, prompt?: string, promptKey?: string, warning?: string}>}
+ *   There is no form if the workflow is declined. The prompt is the take's.
+ */
+export async function loadForm(options, workflows) {
+  const { take, otherShot, job, input, continues, mode } = options,
+    { offers, templates } = workflows,
+    template = options.template ?? options.overrides?.template,
+    listing = listInputs(existingTakes(), state.film.references).catch(() => []);
+  const madeFrom = take && (origins.get(take.id) ?? templates.find(({ title }) => title === take.template)?.file),
+    read = readAhead([template, madeFrom].filter(offers)),
+    reading = readEarlier({ take, job }, offers, read);
+  const { earlier, origin, current, same, next, isStock } = await reading.catch((error) =>
+    job || mode || !error.status ? reading : readEarlier({}, offers),
+  );
+  const ofShot = origin ?? (otherShot ? undefined : earlier),
+    file = [template, ofShot?.entry.file, workflows.recent.at(-1)?.template, firstTemplate(templates)?.file].find(offers);
+  let chosen = continues ? next : undefined;
+  if (mode) chosen = current ?? earlier;
+  else if (job) chosen = current || !origin ? same : origin;
+  if (!chosen && file) chosen = [origin, earlier].find((one) => one?.entry.file === file) ?? (await read(file));
+
+  const inputs = await listing,
+    film = filmFormat(),
+    ran = formOf(earlier, { mode, inputs, full: earlier && fullFields(earlier, origin) }),
+    saved = formOf(current, { inputs }),
+    form = mode || chosen === earlier ? ran : formOf(chosen, { inputs, full: chosen && fullFields(chosen, chosen) }),
+    filled = ran && promptOfTake(ran, saved, workflows.promptKey(earlier)),
+    result = { chosen, form, prompt: filled?.value };
+  if (!form) return result;
+  const promptKey = form === ran && filled ? keyOf(filled) : workflows.promptKey(chosen);
+  if (mode) return { ...result, promptKey, overrides: taskOverrides(form, Boolean(workflows.listed(chosen.entry.file))) };
+
+  const ofTake = ran && forTarget(options, overridesOfTake(ran, form === ran ? ran : saved, film, filled && keyOf(filled))),
+    history = [...(form === ran ? [] : workflows.recent), ofTake, options.overrides].filter(Boolean),
+    overrides = carryOver(form, history, film);
+  if (input && !input.reference && !form.startImage) overrides.files = {};
+  if (!continues || next) return { ...result, promptKey, overrides };
+  const reason = `This take's workflow ${earlier ? "has no start image" : "can't be loaded"}`,
+    { title } = workflows.listed(form.entry.file) ?? form.entry;
+  return {
+    ...result,
+    promptKey,
+    overrides: { ...overrides, seconds: (ran && ownSeconds(ran)) ?? overrides.seconds },
+    warning: isStock ? undefined : `${reason}, so your changes to it won't apply. The new shot uses ${title}.`,
+  };
+}
+
+/** @type {(take: any, workflows: Workflows) => Promise<string | undefined>} Returns a take's whole prompt, without its workflow's other texts. */
+export async function readPrompt(take, workflows) {
+  const { earlier, current } = await readEarlier({ take }, workflows.offers),
+    ran = formOf(earlier);
+  return ran && promptOfTake(ran, formOf(current), workflows.promptKey(earlier))?.value;
+}

@@ -1,0 +1,131 @@
+// The dialog that queues a take for several shots.
+import { changesOf } from "../form/plan-changes.js";
+import { planTake, stillField } from "../form/take-plan.js";
+import { $, act, dialog, el, toast } from "../parts/dom.js";
+import { post } from "../parts/gate.js";
+import { count } from "../parts/words.js";
+import { sourceName } from "./bar-notes.js";
+import { listInputsFor, queueListed } from "./bar-queue.js";
+import { isStill, isUnsaved, refresh, state } from "./state.js";
+
+/** @typedef {import("./bar-state.js").BarState} BarState */
+
+/** @param {string[]} ids */
+async function cancelJobs(ids) {
+  const { cancelled } = await post("../jobs/cancel", { job_ids: ids });
+  toast(cancelled ? "Cancelled the takes that hadn't finished." : "These takes have already finished or been cancelled.");
+  await refresh();
+}
+
+/** @param {BarState} bar Returns a row for each shot of the film. */
+function shotRows(bar) {
+  const { form } = bar,
+    field = stillField(form);
+  const rows = state.shots
+    .filter((shot) => shot.number && !isUnsaved(shot.id))
+    .map((shot) => {
+      const inputs = listInputsFor(bar, shot),
+        image = planTake(form, inputs).files.get(field);
+      const lacks =
+        form.prompts.length && !inputs.prompt.trim() ? "No prompt" : field && !field.optional && !image ? "No still to start from" : "";
+      return { shot, inputs, image, lacks, usesSavedImage: Boolean(image) && image.value === field.value };
+    });
+  const hasStills = rows.some(({ image, usesSavedImage }) => image && !usesSavedImage); // Then the other shots aren't ready.
+  return rows.map(({ shot, inputs, image, lacks, usesSavedImage }) => {
+    const lacksTake = !shot.jobs.length && (form.startImage ? shot.takes.every(isStill) : !shot.takes.length),
+      box = el("input", { type: "checkbox", checked: !lacks && lacksTake && !(hasStills && usesSavedImage), disabled: Boolean(lacks) }),
+      status = lacks || [shot.takes.length && count(shot.takes.length, "take"), image && `from ${image.label}`].filter(Boolean).join(", ");
+    const node = el(
+      "li",
+      el("label", box, el("b.cut", `${shot.number}. ${shot.title}`), el("span.cut.quiet.small", status)),
+      form.prompts.length > 0 && el("p.cut.quiet.small", inputs.prompt),
+    );
+    return { shot, inputs, box, node };
+  });
+}
+
+/** @type {(bar: BarState) => HTMLElement} Lists the texts and files that every shot gets, and what differs from the workflow. */
+function sharedInputs({ form, plan, inputs }) {
+  const changes = changesOf(form, plan, inputs).filter(({ label }) => label !== stillField(form)?.label && !/^seed/i.test(label));
+  const entries = [
+    ...form.prompts.map((field) => [
+      field.label,
+      field === plan.promptField ? "Each shot's own prompt" : plan.values.get(field) || "Empty",
+    ]),
+    ...form.files.filter((field) => field !== stillField(form)).map((field) => [field.label, plan.files.get(field)?.label ?? "None"]),
+    changes.length > 0 && [`Differs from ${sourceName(form)}`, changes.map(({ label }) => label).join(", ")],
+  ].slice(form.prompts.length === 1 ? 1 : 0);
+  return el(
+    "dl.shared-inputs",
+    entries.filter(Boolean).map(([name, text]) => [el("dt", name), el("dd", text)]),
+  );
+}
+
+/**
+ * @param {BarState} bar
+ * @param {import("../form/take-form.js").TakeForm} controls Its form's.
+ */
+export function queueShots(bar, controls) {
+  const { form, plan, template } = bar,
+    { preview } = controls,
+    rows = shotRows(bar),
+    estimate = el("p.estimate", { role: "status" });
+  const summary = [
+    template.purpose || template.title,
+    preview.delivered(controls.format.rate && plan.fps)[1].textContent,
+    plan.isDraft && "draft size",
+  ];
+  /** @type {string[]} The IDs of the jobs that this dialog has queued. */
+  const jobs = [];
+  const offerUndo = () => jobs.length && toast(`Queued ${count(jobs.length, "take")}.`, () => act(cancelJobs(jobs)));
+  const checked = () => rows.filter(({ box }) => box.checked && !box.disabled);
+  const update = () => {
+    const n = checked().length;
+    estimate.replaceChildren(...(n ? preview.estimate(n) : []), (n && preview.note()) || "");
+    Object.assign($("[data-yes]", view), { textContent: n ? `Queue ${count(n, "take")}` : "Queue", disabled: !n });
+  };
+  const view = dialog({
+    title: "Queue several shots",
+    yes: "Queue",
+    also: [estimate],
+    body: [
+      el(
+        "p",
+        `Each shot gets one take from its own prompt${form.startImage ? " and still" : ""}, with the prompt bar's settings: `,
+        el("b", summary.filter(Boolean).join(" · ")),
+        ".",
+      ),
+      sharedInputs(bar),
+      el(
+        "ul.people-choices",
+        { onchange: update },
+        rows.map((row) => row.node),
+      ),
+    ],
+    do: async () => {
+      const wanted = checked();
+      let queued = 0;
+      try {
+        for (const { shot, inputs, box } of wanted) {
+          if (!view.open) break;
+          jobs.push(...(await queueListed(bar, form, shot, inputs)));
+          box.disabled = true;
+          $("span", box.parentElement).textContent = "Queued";
+          estimate.replaceChildren(`Queued ${++queued} of ${wanted.length}…`);
+        }
+        if (!view.open) offerUndo(); // It was closed while a job was being queued.
+        return true;
+      } catch (error) {
+        update();
+        if (error.status === 409 && form.response.version) view.close(); // The workflow was saved again, so this form is out of date.
+        const rest = view.open ? " The rest are still selected." : "";
+        toast(queued ? `Queued ${queued} of ${wanted.length}. ${error.message}${rest}` : error.message, null, "bad");
+        return false;
+      }
+    },
+  });
+  view.addEventListener("close", offerUndo);
+  view.classList.add("new-take");
+  update();
+  preview.refresh().then(update);
+}

@@ -1,0 +1,199 @@
+// Decides what a job is made of. The prompt bar draws this plan, and both Queue and Queue shots send it.
+import { isSeed, keyOf } from "./form-model.js";
+import { cropArea, framesFor, ratioIn } from "./format-presets.js";
+import { isDraftSize, nearestOf, presetSides, ratioOfSides, shapeFor, valuesOf } from "./take-size.js";
+
+/** @typedef {import("./form-model.js").Field} Field */
+/** @typedef {import("./form-model.js").FileField} FileField */
+/** @typedef {import("./form-model.js").Form} Form */
+/** @typedef {import("./input-picker.js").Input} Input */
+/** @typedef {{ratio: number, fps: number}} Format */
+/** @typedef {{node: string, widget: string, value: string}} Value */
+/** @typedef {ReturnType<typeof planTake>} Plan */
+
+/**
+ * @typedef {object} Overrides What the participant has set. It never holds a workflow's defaults. A choice that was reset is null.
+ * @property {number | "image" | null} [ratio] In place of the film's, like fps.
+ * @property {number | null} [fps]
+ * @property {boolean} [draft]
+ * @property {string[]} [custom] The size fields' values.
+ * @property {number | null} [seconds]
+ * @property {number} [count]
+ * @property {Record<string, string>} [values] By the fields' keys.
+ * @property {Record<string, Input | null>} [files] By the fields' slots. An optional file that was removed is null.
+ * @property {{node: string, widget: string, values: string[]}} [vary] Gives each variation another value.
+ */
+
+/**
+ * @typedef {object} PlanInputs Everything that can make a job differ from its workflow, apart from new seeds.
+ * @property {Overrides} overrides
+ * @property {Format} film
+ * @property {string} prompt
+ * @property {string} [promptKey] Of the text that the participant chose to fill.
+ * @property {Input} [still] The shot's own image.
+ * @property {(input: Input) => number} ratioOf An image's aspect ratio, or NaN while it is unknown.
+ */
+
+/** @type {(form: Form, key?: string) => Field | undefined} The server lists the likeliest text first. */
+export const promptFieldOf = (form, key) => form.prompts.find((field) => keyOf(field) === key) ?? form.prompts[0];
+
+/** @type {(form: Form, field: Field) => boolean} Reports whether a field follows from the size or the length. */
+export const isFormatField = (form, field) => [...form.sides, form.frames, form.duration].includes(field);
+
+/** @type {(form: Form) => number | undefined} */
+export const ownSeconds = ({ frames, duration, timing }) =>
+  frames ? Number(frames.value) / timing.fps : Number(duration?.value) || undefined;
+
+/**
+ * Returns the workflow's own file, unless that belongs to one shot, as a start image from a take or a frame does.
+ * @type {(form: Form, field: FileField) => Input | undefined}
+ */
+export function ownFile(form, field) {
+  const { own, value } = field,
+    isGeneral = own?.reference || own?.media?.file.type === "input" || /^none$/i.test(value);
+  return field !== form.startImage || !form.isPersonal || form.mode || isGeneral ? own : undefined;
+}
+
+/** @type {(form: Form) => FileField | undefined} The field that gets a shot's still: the start image, or a template's only image. */
+export function stillField(form) {
+  const images = form.files.filter(({ kind }) => kind === "image");
+  return (
+    form.startImage ??
+    (images.length === 1 && images[0].role !== "end_image" && !(form.isPersonal && images[0].own) ? images[0] : undefined)
+  );
+}
+
+/** @type {(form: Form, inputs: PlanInputs) => Map<FileField, Input | undefined>} */
+function planFiles(form, { overrides: { files = {} }, still }) {
+  const fallback = (/** @type {FileField} */ field) => (field === stillField(form) && still) || ownFile(form, field);
+  return new Map(
+    form.files.map((field) => [field, files[field.slot] === null && field.optional ? undefined : (files[field.slot] ?? fallback(field))]),
+  );
+}
+
+/**
+ * @param {Form} form
+ * @param {PlanInputs} inputs
+ * @param {number} imageRatio Of the start image.
+ */
+function planSize(form, { overrides: { ratio: chosen, draft = false, custom }, film }, imageRatio) {
+  const followsImage = chosen === "image" && imageRatio > 0,
+    ratio = followsImage ? imageRatio : Number(chosen) || film.ratio,
+    shape = followsImage ? { value: "image", ratio } : shapeFor(form, ratio),
+    isCustom = form.sides.length > 0 && custom?.length === form.sides.length,
+    sides = isCustom ? custom : presetSides(form, shape.ratio, draft),
+    isDraft = isCustom ? isDraftSize(form, sides) : draft && sides.length > 0,
+    fullSides = presetSides(form, isCustom ? ratioOfSides(sides) : shape.ratio, false);
+  return {
+    ratio,
+    shape: shape.value,
+    isCustom,
+    isDraft,
+    sides,
+    fullSides: isDraft && String(fullSides) !== String(sides) ? fullSides : undefined,
+  };
+}
+
+/** @type {(field: Field, ratio: number) => string} */
+function ratioChoiceFor({ value, choices }, ratio) {
+  const ratios = [value, ...choices].filter((choice) => ratioIn(choice) > 0);
+  return nearestOf(ratios, ratio, ratioIn);
+}
+
+/** @type {(field: Field, seconds: number) => string} */
+function durationFor({ kind, min, max }, seconds) {
+  const wanted = kind === "integer" ? Math.max(1, Math.round(seconds)) : seconds;
+  return String(Math.min(Number(max ?? Infinity), Math.max(Number(min ?? 0), wanted)));
+}
+
+/**
+ * @param {Form} form The workflow as it is saved now, or the take that is being varied.
+ * @param {PlanInputs} inputs
+ */
+export function planTake(form, inputs) {
+  const { overrides, film, prompt, promptKey, ratioOf } = inputs,
+    { timing, frames, duration, ratioChoice, startImage } = form;
+  const files = planFiles(form, inputs),
+    start = files.get(startImage),
+    imageRatio = start ? ratioOf(start) : NaN,
+    size = planSize(form, inputs, imageRatio);
+  const fps = timing?.adjustable ? (overrides.fps ?? film.fps) : timing?.fps,
+    frameRate = fps === timing?.fps ? undefined : fps,
+    seconds = overrides.seconds ?? ownSeconds(form),
+    promptField = promptFieldOf(form, promptKey),
+    count = form.mode === "variations" || form.response.seeded ? (overrides.count ?? 1) : 1,
+    varied = overrides.vary && form.settings.find((field) => keyOf(field) === keyOf(overrides.vary));
+
+  /** A seed is "" unless one was typed. */
+  const values = new Map(form.settings.map((field) => [field, isSeed(field) ? "" : field.value]));
+  for (const [i, field] of form.sides.entries()) values.set(field, size.sides[i]);
+  if (ratioChoice && !(form.mode && !overrides.ratio)) values.set(ratioChoice, ratioChoiceFor(ratioChoice, size.ratio));
+  if (frames && (overrides.seconds || frameRate)) values.set(frames, String(framesFor(seconds, fps, timing, frames)));
+  if (duration && overrides.seconds) values.set(duration, durationFor(duration, seconds));
+  for (const field of form.settings) values.set(field, overrides.values?.[keyOf(field)] ?? values.get(field));
+  if (promptField) values.set(promptField, prompt);
+
+  const sizeVaries = form.sides.includes(varied),
+    ratio = sizeVaries ? NaN : ratioOfSides(size.sides) || ratioIn(values.get(ratioChoice) ?? ""),
+    ownRatio = ratioOfSides(valuesOf(form.sides)) || ratioIn(ratioChoice?.value ?? ""),
+    isAsSaved = form.isPersonal && start?.value === startImage?.value && start?.frame === undefined && !cropArea(ownRatio, ratio);
+  return {
+    ...size,
+    values,
+    files,
+    promptField,
+    varied,
+    fps,
+    frameRate,
+    seconds,
+    imageRatio,
+    fullSides: sizeVaries ? undefined : size.fullSides,
+    /** Of the start image. One that was saved with this shape is left to the workflow. */
+    crop: isAsSaved ? undefined : cropArea(imageRatio, ratio, start?.position),
+    count,
+    vary: varied && { ...overrides.vary, values: overrides.vary.values.slice(0, count) },
+    hasTypedSeed: form.settings.some((field) => isSeed(field) && values.get(field)),
+  };
+}
+
+/** @type {(field: Field, value: string) => Value} */
+const toValue = ({ node, widget }, value) => ({ node, widget, value });
+
+/** @type {(plan: Plan) => [Field, string][]} */
+const changedValues = (plan) => [...plan.values].filter(([field, value]) => (isSeed(field) ? value : value !== field.value));
+
+/** @type {(form: Form, plan: Plan) => string[]} The queries of GET new that say what a plan makes: one for all jobs, and then one for each varied value. */
+export function previewQueries(form, plan) {
+  const values = changedValues(plan).flatMap(([field, value]) => (field.kind === "text" || isSeed(field) ? [] : toValue(field, value))),
+    varied = plan.vary && plan.varied.kind !== "text" ? plan.vary.values : [];
+  return ["", ...varied].map((value) => queryOf(form, value ? [...values, toValue(plan.varied, value)] : values, plan.frameRate));
+}
+
+/** @type {(form: Form, values?: Value[], frameRate?: number) => string} */
+export const queryOf = (form, values = [], frameRate = 0) =>
+  String(new URLSearchParams({ ...form.source, values: JSON.stringify(values), frame_rate: String(frameRate) }));
+
+/**
+ * Returns the body of POST new, without its shot.
+ * @param {Form} form
+ * @param {Plan} plan
+ * @param {string[]} files The name of each of the form's files, once its frame or crop has been extracted.
+ * @returns {any}
+ */
+export function requestOf(form, plan, files) {
+  const values = [
+    ...changedValues(plan).flatMap(([field, value]) => (field === plan.varied ? [] : toValue(field, value))),
+    ...form.files.flatMap((field, i) => (files[i] === field.value ? [] : toValue(field, files[i]))),
+  ];
+  if (form.mode === "overnight") return { ...form.source, values, count: 1, overnight: true };
+  return {
+    ...form.source,
+    values,
+    version: form.response.version,
+    full_size: plan.fullSides?.map((value, i) => toValue(form.sides[i], value)),
+    frame_rate: plan.frameRate,
+    count: plan.count,
+    new_seeds: !plan.vary && !plan.hasTypedSeed,
+    vary: plan.vary,
+  };
+}

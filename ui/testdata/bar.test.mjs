@@ -1,0 +1,213 @@
+// Plays bar-sequences.mjs with the prompt bar's own state and queueing, without its elements.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { actionNames, setUp, step } from "./bar-sequences.mjs";
+import { FakeGateway } from "./fake-gateway.mjs";
+
+/** Stands in for every element. Each image is 16:9. */
+const element = new Proxy(function () {}, {
+  get: (_, key) =>
+    ({ width: 64, height: 36, then: undefined, [Symbol.iterator]: [][Symbol.iterator].bind([]), [Symbol.toPrimitive]: () => "" })[key] ??
+    (key === "then" ? undefined : element),
+  set: () => true,
+  apply: () => element,
+  construct: () => element,
+});
+let gateway, storage;
+const { setTimeout: realTimeout } = globalThis;
+Object.assign(globalThis, {
+  document: element,
+  matchMedia: element,
+  addEventListener() {},
+  location: { search: "" },
+  localStorage: { getItem: (key) => storage.get(key) ?? null, setItem: (key, value) => storage.set(key, value) },
+  fetch: async (address, options) => gateway.fetch(address, options),
+  setTimeout: (work, delay, ...rest) => (delay ? 0 : realTimeout(work, 0, ...rest)), // The driver reads the state itself.
+});
+// Node.js 20 lacks this.
+Map.groupBy ??= (items, key) => items.reduce((all, item, i) => all.set(key(item, i), [...(all.get(key(item, i)) ?? []), item]), new Map());
+
+const desk = (path) => import(pathToFileURL(`${process.env.DESK}/js/${path}.js`));
+const { BarState } = await desk("film/bar-state");
+const { listInputsFor, queueBar, queueListed } = await desk("film/bar-queue");
+const { Drafts } = await desk("film/drafts");
+const { Workflows } = await desk("film/workflows");
+const { findShot, load, onChange, state } = await desk("film/state");
+const { inputOf, lastFrame } = await desk("form/input-picker");
+const { changesOf } = await desk("form/plan-changes");
+
+let bar;
+onChange(() => bar?.followFilm());
+
+async function loadPage(film) {
+  bar = undefined;
+  location.search = `?film=${film}`;
+  await load();
+  const workflows = new Workflows(new Drafts("ann"), []);
+  await workflows.readTemplates();
+  bar = new BarState(workflows, { render() {}, notify: (notice) => assert.ok(!notice?.retry, notice?.message) });
+  await bar.open();
+}
+
+const field = (name) => [...bar.form.settings, ...bar.form.files].find(({ widget }) => widget === name);
+const changes = () => changesOf(bar.form, bar.plan, bar.inputs);
+const takeOf = ({ take }) => state.takes.find(({ id }) => id === take);
+
+async function jobsOf(action) {
+  const before = gateway.jobs.length;
+  await action();
+  await bar.loading;
+  await new Promise(setImmediate); // A failure is dismissed in the background.
+  await load();
+  return gateway.jobs
+    .slice(before)
+    .map(({ values, shot, take }) => ({
+      ...values,
+      ...{ shot, take, frames: Number(values.frames) || undefined, width: Number(values.width), height: Number(values.height) },
+      start: /^Take |\[output\]$/.test(values.start) ? "a take" : values.start?.replaceAll(" cropped", ""),
+    }));
+}
+
+const driver = {
+  shown: () => ({
+    workflow: bar.template.title,
+    prompt: bar.prompt,
+    style: bar.plan.values.get(field("style")),
+    frames: Number(bar.plan.values.get(field("frames"))) || undefined,
+    reference: bar.plan.files.get(field("reference"))?.value,
+    marked: changes().map(({ label }) => label),
+  }),
+  async save(name, values) {
+    gateway.save(name, values);
+    await bar?.followWorkflow();
+  },
+  addFilm: (shape, prompts) => gateway.addFilm(shape, prompts),
+  select: (id) => id === bar.target || bar.open(id),
+  choose: (title) => bar.choose(bar.workflows.templates.find((one) => one.title === title)?.file ?? `workflows/${title}.json`),
+  type: (text) => bar.setPrompt(text),
+  set(name, value) {
+    if (name === "size") bar.set({ custom: undefined, draft: value !== "1" });
+    else if (name === "frames") bar.set({ seconds: Number((value / 24).toFixed(2)) });
+    else if (name === "style") bar.set({ values: { "1 style": value } });
+    else bar.set({ files: { [field(name).slot]: bar.form.inputs.find((input) => input.value === value) } });
+  },
+  reset: (label) => bar.set(changes().find((change) => change.label === label).reset),
+  queue: () => jobsOf(() => queueBar(bar)),
+  queueList: () =>
+    jobsOf(async () => {
+      const rows = state.shots.map((shot) => [shot, listInputsFor(bar, shot)]);
+      for (const [shot, inputs] of rows) await queueListed(bar, bar.form, shot, inputs);
+    }),
+  continue: (take) => bar.use(inputOf(takeOf(take), lastFrame)),
+  async vary(take) {
+    await bar.begin({ mode: "variations", take: takeOf(take) });
+    bar.set({ count: 1 });
+    return driver.queue();
+  },
+  retry: () => jobsOf(async () => (await bar.editIfOutdated([state.failures[0]])) || gateway.retry(state.failures[0].prompt_id)),
+  editFailed: () => bar.editFailed([state.failures[0]]),
+};
+
+function start() {
+  [gateway, storage, bar] = [new FakeGateway(), new Map(), undefined];
+}
+
+test("every job is the workflow as it is saved now, plus what the person set", async () => {
+  const [first, last] = (process.env.COMFYUME_TEST_SEEDS || "1-200").split("-").map(Number),
+    played = new Set();
+  for (let seed = first; seed <= last; seed++) {
+    start();
+    const model = await setUp(seed, driver);
+    for (let i = 0; i < 30; i++) {
+      if (model.needsLoad) await loadPage(model.film);
+      await step(model, driver);
+    }
+    for (const name of Object.keys(model.played)) played.add(name);
+  }
+  if (last - first >= 20) assert.deepEqual([...played].sort(), actionNames.toSorted());
+});
+
+const keeper = { style: "Amber", action: "A test", frames: 241, reference: "picture-1.png", start: "picture-2.png", width: 256 };
+
+async function openKeeper() {
+  start();
+  gateway.save("Keeper", keeper);
+  const { film, shots } = gateway.addFilm("16:9", ["Boats", "Gulls"]);
+  await loadPage(film);
+  await bar.open(shots[0]);
+  await driver.choose("Keeper");
+  return { film, shots };
+}
+
+test("the text that the prompt fills is switched once for each workflow", async () => {
+  const { film, shots } = await openKeeper();
+  bar.fillText(field("style"));
+  await loadPage(film);
+  await bar.open(shots[1]);
+  const [job] = await driver.queue();
+  assert.deepEqual([job.style, job.action], ["Gulls", "A test"]);
+
+  // Another browser fills the first text again, and still finds the take's prompt.
+  storage.clear();
+  await loadPage(film);
+  await bar.open(shots[1]);
+  assert.deepEqual([bar.prompt, bar.plan.values.get(field("style"))], ["Gulls", "Amber"]);
+});
+
+test("another browser gets what was set for a shot's take, until the workflow is saved again", async () => {
+  const { film, shots } = await openKeeper();
+  driver.set("frames", 72);
+  driver.set("style", "Teal");
+  await driver.queue();
+  const inAnotherBrowser = async () => {
+    storage.clear();
+    await loadPage(film);
+    assert.equal(await bar.promptOf(findShot(shots[0])), "Boats");
+    await bar.open(shots[0]);
+    const { frames, style, reference, marked } = driver.shown();
+    return [frames, style, reference, marked];
+  };
+  assert.deepEqual(await inAnotherBrowser(), [72, "Teal", "picture-1.png", ["Length", "Style"]]);
+  gateway.save("Keeper", { ...keeper, frames: 97, reference: "picture-3.png" });
+  assert.deepEqual(await inAnotherBrowser(), [97, "Amber", "picture-3.png", []]);
+});
+
+test("a continued shot keeps its place when another shot is selected while it is being queued", async () => {
+  const { shots } = await openKeeper(),
+    [take] = await driver.queue(),
+    { fetch } = gateway,
+    sent = [];
+  gateway.fetch = (address, options) => {
+    if (address.startsWith("frames")) bar.open(shots[1]);
+    if (address.startsWith("film/shots")) sent.push(JSON.parse(options.body).after);
+    return fetch.call(gateway, address, options);
+  };
+  await driver.continue(take);
+  await driver.queue();
+  assert.deepEqual([sent, bar.target, bar.prompt], [[shots[0]], shots[1], "Gulls"]);
+});
+
+test("the prompts and references that b4701f08 kept survive, and its remembered defaults don't", async () => {
+  const { film, shots } = await openKeeper(),
+    { version } = gateway.saved["workflows/Keeper.json"];
+  const settings = (input) => ({
+    ...{ template: "workflows/Keeper.json", version, makes: "video", format: JSON.stringify({ ratio: 16 / 9, fps: 24 }), count: 2 },
+    choices: { ratio: 16 / 9, seconds: 1.04, draft: true },
+    values: { "1 style": "Teal" },
+    files: [{ slot: "image start_image" }, { slot: "image image", input }],
+  });
+  const entries = [
+    [`${film} recent`, { recent: [settings({ value: "picture-5.png", label: "The keeper", reference: true })] }],
+    [`shot ${shots[0]}`, { prompt: "Unsent fog", plan: "Boats", sent: false, settings: settings({ value: "picture-6.png" }) }],
+  ];
+  storage.set("workshop.drafts", JSON.stringify({ owner: "ann", entries }));
+  await loadPage(film);
+  const shownFor = async (shot) => {
+    await bar.open(shot);
+    const { prompt, frames, style, reference } = driver.shown();
+    return [prompt, frames, style, reference, bar.plan.isDraft, bar.plan.count];
+  };
+  assert.deepEqual(await shownFor(shots[0]), ["Unsent fog", 241, "Teal", "picture-1.png", true, 2]);
+  assert.deepEqual(await shownFor(shots[1]), ["Gulls", 241, "Teal", "picture-5.png", true, 2]);
+});
