@@ -29,6 +29,7 @@ import (
 const (
 	archivedFingerprint = "0dcab0fcb0b0993dd5e1fa2868b0cc9f31afbf24760d234c72fc7a0dc64b47fc"
 	fingerprintWithJobs = "d4badefc1741cd57e6d545dd272acde2618f96c4bc3f84b9514d7b4cac8ef6ca" // from level 12
+	fingerprintByNode   = "bf16a01dbb27cac6e4c4c751fa39203d44cbba96e69e51d9905869f2e7e9d325" // from level 17
 	restoredAt          = 402_000
 )
 
@@ -271,6 +272,9 @@ func history(level uint32) (all []cluster.Command) {
 	if level >= state.ArchivedJobsLevel {
 		fingerprint = fingerprintWithJobs
 	}
+	if level >= 17 {
+		fingerprint = fingerprintByNode
+	}
 	do(&course.Archive{Course: archive}, &course.Archive{Course: archive, Fingerprint: fingerprint})
 	do(&course.Restore{Course: 1, User: "ann", As: "bob"}, &course.Restore{Course: 2, User: "ann", As: "ann"}, &course.Restore{Course: 1, User: "ann", As: "ann"}, &course.Report{As: "ann", Problem: "Away"})
 	work := course.Work{Docs: []files.Doc{{Path: "a.json"}}, Files: []files.File{{Place: clip.Place, Ref: ref}}, Takes: []takes.Take{{Path: clip.Place.Path(), Mark: takes.Star}}}
@@ -416,6 +420,15 @@ func history(level uint32) (all []cluster.Command) {
 	do(forked, forked, &state.RecordHistories{Histories: state.Histories{Recovered: []byte("1")}})
 	comments := &sharing.Recover{Share: sharing.Share{Owner: "bob", File: clip, To: sharing.Audience{Class: true}, Comments: []sharing.Comment{{Author: staff, Text: "Cut"}}}}
 	do(&files.Adopt{User: "bob", Files: []files.File{{Place: clip.Place, Ref: clip.Ref}}}, comments, comments, &sharing.Recover{})
+	if level < 17 {
+		return all
+	}
+
+	// A job's takes are numbered by Save node.
+	twins := lease(id("bob", "twins"), 1)
+	do(&jobs.Submit{ID: twins.Job, BodyHash: "h", Body: []byte("b"), WorkflowID: "twins"}, &jobs.Assign{Lease: twins}, &jobs.Started{Lease: twins})
+	do(&files.PutOutputs{User: "bob", Prompt: "twins", Worker: "mello/0", Epoch: 1, Outputs: []files.NewOutput{out("10/images/0", "large.png"), out("9/images/0", "small.png")}})
+	do(&jobs.Finish{Lease: twins, State: jobs.Done, History: ref, Outputs: 2})
 	return all
 }
 

@@ -17,7 +17,10 @@ func (m *Machine) Takes(f func(*takes.Table, *files.Table)) {
 // collect lets results become takes once their job has ended: a command of its own could get
 // lost between the two. Without a prompt it is for all jobs of that user.
 func (m *Machine) collect(id jobs.ID) {
-	if m.level >= 6 { // below that no build has takes
+	switch {
+	case m.level >= 17:
+		m.takes.CollectByNode(id, m.files, m.jobs)
+	case m.level >= 6: // below that no build has takes
 		m.takes.Collect(id.User, id.Prompt, m.files, m.jobs)
 	}
 }

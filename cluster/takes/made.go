@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -13,8 +14,32 @@ import (
 
 // Collect enters what an ended job of a user has made. Without a prompt, and for somebody who has
 // no takes yet, that is what all of them have made: an update or another history brought it.
-// Each take gets the next number of its shot.
+// Each take gets the next number of its shot, in the order in which the files were stored.
 func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs.Table) {
+	t.collect(jobs.ID{User: u, Prompt: prompt}, ft, jt, false)
+}
+
+// CollectByNode is Collect since level 17. It numbers one job's takes in the order of their Save
+// nodes' IDs, because ComfyUI runs those nodes in no fixed order.
+func (t *Table) CollectByNode(id jobs.ID, ft *files.Table, jt *jobs.Table) {
+	t.collect(id, ft, jt, true)
+}
+
+// sortByNode keeps the order of the jobs, and of each node's files. Shorter IDs come first, so that 9 precedes 10.
+func sortByNode(all []*files.File) {
+	position := map[string]int{} // of each job's first file
+	for i, f := range slices.Backward(all) {
+		position[f.Prompt] = i
+	}
+	slices.SortStableFunc(all, func(a, b *files.File) int {
+		x, _, _ := strings.Cut(a.Item, "/")
+		y, _, _ := strings.Cut(b.Item, "/")
+		return cmp.Or(cmp.Compare(position[a.Prompt], position[b.Prompt]), cmp.Compare(len(x), len(y)), cmp.Compare(x, y))
+	})
+}
+
+func (t *Table) collect(id jobs.ID, ft *files.Table, jt *jobs.Table, byNode bool) {
+	u, prompt := id.User, id.Prompt
 	if len(t.homes[u]) == 0 {
 		prompt = ""
 	}
@@ -37,6 +62,9 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 	slices.SortFunc(fresh, func(a, b *files.File) int {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.Place.Path(), b.Place.Path()))
 	})
+	if byNode {
+		sortByNode(fresh)
+	}
 	last, titles := t.lastNumbers(u), t.shotTitles(u)
 	sequences := map[[3]string]int64{} // the number that the frames of a sequence share
 	for _, f := range fresh {
