@@ -178,6 +178,9 @@ type HistoryEntry struct {
 type Used struct {
 	Inputs map[string]string `json:"inputs,omitempty"`
 	Models map[string]string `json:"models,omitempty"`
+	// UnappliedLoRAs says how much of a LoRA ComfyUI could not apply, "all" or "most", by node and then
+	// by the file's base name. It is a GPU machine's claim, so check it against the graph.
+	UnappliedLoRAs map[string]map[string]string `json:"unapplied_loras,omitempty"`
 }
 
 // NodeMeta is one entry of HistoryEntry.Meta.
@@ -191,7 +194,7 @@ type NodeMeta struct {
 // Encode writes the entry as a value of the history object.
 func (h HistoryEntry) Encode() json.RawMessage {
 	out := rawjson.Object{{Key: "prompt", Value: h.Prompt.Encode()}, {Key: "outputs", Value: h.Outputs.Bytes()}, {Key: "status", Value: rawjson.Encode(h.Status)}, {Key: "meta", Value: h.Meta.Bytes()}}
-	if len(h.Used.Inputs)+len(h.Used.Models) > 0 {
+	if len(h.Used.Inputs)+len(h.Used.Models)+len(h.Used.UnappliedLoRAs) > 0 {
 		out.Set("used", rawjson.Encode(h.Used))
 	}
 	return out.Bytes()

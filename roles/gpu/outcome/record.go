@@ -159,7 +159,7 @@ func (r *Record) Entry(e Ending, past *comfy.HistoryEntry) comfy.HistoryEntry {
 	}
 	h := comfy.HistoryEntry{Prompt: r.tuple(), Outputs: r.Outputs, Status: status, Used: Used(&r.Row)}
 	if past != nil {
-		h.Prompt.Outputs, h.Meta = past.Prompt.Outputs, past.Meta
+		h.Prompt.Outputs, h.Meta, h.Used.UnappliedLoRAs = past.Prompt.Outputs, past.Meta, past.Used.UnappliedLoRAs
 	}
 	return h
 }

@@ -21,6 +21,9 @@ var nodeIDsSource []byte
 //go:embed comfyume_frames.py
 var framesSource []byte
 
+//go:embed comfyume_loras.py
+var lorasSource []byte
+
 // HookName is the file name of the custom node that works with the Host.
 const HookName = "comfyume_workspace.py"
 
@@ -60,6 +63,7 @@ func (h *Host) installHook() error {
 		filepath.Join(h.HookDir(), HookName):                    hookSource,
 		filepath.Join(h.runtime, "lib", "comfyume_node_ids.py"): nodeIDsSource,
 		filepath.Join(h.runtime, "lib", "comfyume_frames.py"):   framesSource,
+		filepath.Join(h.runtime, "lib", "comfyume_loras.py"):    lorasSource,
 	} {
 		if err := errors.Join(makeDir(filepath.Dir(name), 0o755), os.WriteFile(name, source, 0o600), os.Chmod(name, 0o644)); err != nil {
 			return err

@@ -3,7 +3,7 @@
 The agent swaps the job's folders, then calls POST /comfyume/begin. It calls POST /comfyume/end
 before it swaps them again. In between, this module keys ComfyUI's caches by user, gives the user's
 nodes their own IDs, runs prompts that a node pack queues under the job's own ID, and notes what each
-node wrote or downloaded.
+node wrote or downloaded, and which LoRAs did not fit.
 
 It replaces several internal functions of ComfyUI, so the agent tests it at every start.
 """
@@ -41,6 +41,7 @@ from server import PromptServer
 
 sys.path.append(os.path.join(os.path.dirname(os.path.dirname(__file__)), "lib"))
 from comfyume_frames import FrameLimit
+from comfyume_loras import LoRACheck
 from comfyume_node_ids import NodeIDs, UnchangedIDs
 
 # Values of these types hold their data in memory. Any other may be the path of a temporary file.
@@ -73,6 +74,7 @@ class Job:
     downloads: list[tuple[int, int]] = dataclasses.field(default_factory=list)
     signatures: dict[str, int] = dataclasses.field(default_factory=dict)
     transient: set[str] = dataclasses.field(default_factory=set)  # nodes whose results may point into this workspace
+    loras: dict[str, dict[str, str]] = dataclasses.field(default_factory=dict)  # the verdicts of the nodes that ran
 
 
 server = PromptServer.instance
@@ -85,6 +87,8 @@ node_started = 0.0  # on the monotonic clock
 after_job = contextlib.ExitStack()
 frame_limit = FrameLimit(lambda: psutil.virtual_memory())  # The memory node replaces that function.
 socket_folder: str | None = None  # the job's, if its own temporary folder's path is too long
+lora_check = LoRACheck()
+lora_check.install(folder_paths, sys.modules.get("comfy.lora"))
 
 
 def after_call(owner: Any, name: str, action: Callable[[Any], None]) -> None:
@@ -234,9 +238,12 @@ async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *a
     frame_limit.before_node(caches)
     current, calls, started = job, network_calls, time.time_ns()
     node_started = time.monotonic()
+    verdicts = lora_check.before_node()
     result = await plain_execute(prompt_server, prompt, caches, node_id, *args, **kwargs)
     if current is None:
         return result
+    if verdicts:
+        current.loras.setdefault(prompt.get_display_node_id(node_id), {}).update(verdicts)
     new_files = workspace_files(current) - current.files
     if new_files:
         current.files |= new_files
@@ -549,9 +556,11 @@ async def end(request: Any) -> Any:
         expired.update({ended.signatures[node_id]: ended.id for node_id in ended.transient if node_id in ended.signatures})
         report = {"prompts": ended.prompts, "written": ended.written, "downloads": ended.downloads, "frames_unlimited": frame_limit.failed}
         report["bypassed"] = [label for label in patches if label not in ended.called]
+        unapplied = lora_check.after_job(ended.loras, ended.signatures)
         if entry := queue.history.get(ended.id):
             number, prompt_id, _, _, outputs = entry["prompt"][:5]
             report["history"] = {**entry, "prompt": [number, prompt_id, {}, {}, ended.ids.restore(outputs)]}  # The agent has the workflow.
+            report["history"]["used"] = {"unapplied_loras": {ended.ids.restore(node_id): names for node_id, names in unapplied.items()}}
     forget_job_state()
     os.chdir(asked["dir"])
     return web.Response(text=json.dumps(report, default=str), content_type="application/json")
