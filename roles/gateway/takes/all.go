@@ -192,6 +192,7 @@ func (d *Desk) describeByID(c *web.Call, names *shots.List, id string, view *tak
 			t.describe(view)
 			d.describeLosses(&t, view)
 			view.links = d.linksOf(c, names, all, &t)
+			d.describeLabels(c, names, &t, view)
 		} else if t.In(wanted) {
 			view.Number = t.Number
 		}

@@ -2,6 +2,7 @@ package takes
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,13 +42,14 @@ func factsKeyOf(ctx context.Context, history cluster.Ref, item string) factsKey 
 type cachedFacts struct {
 	facts   workflow.Facts
 	inputs  []lineage.Input
+	labels  labels
 	retryAt time.Time // set if the history could not be read
 }
 
 // size estimates the memory of an entry, in bytes.
 func (c *cachedFacts) size() int {
-	size := 768
-	for _, text := range append(c.facts.Prompts(), c.facts.OtherModels...) {
+	size := 1280
+	for _, text := range slices.Concat(c.facts.Prompts(), c.facts.OtherModels, c.labels.loras) {
 		size += len(text)
 	}
 	for _, in := range c.inputs {
@@ -89,6 +91,7 @@ func (d *Desk) deriveFacts(ctx context.Context, key factsKey) cachedFacts {
 	} else if g, err := workflow.ParseGraph(history.Prompt.Prompt); err == nil { // an invalid graph has no facts
 		outputs := outputsOf(g, &history, key.node)
 		result.facts, result.inputs = clipPrompts(g.Facts(outputs...)), lineage.Inputs(g, outputs, history.Used.Inputs)
+		result.labels = labelsOf(g, &history, outputs)
 	}
 	d.facts.Put(key, result, result.size()+len(key.node))
 	return result
@@ -148,6 +151,7 @@ func (d *Desk) addFacts(ctx context.Context, list []take) (pending bool) {
 			continue
 		}
 		t.setFacts(entry.facts)
+		t.SaveNode, t.UnappliedLoRAs = entry.labels.saveNode, entry.labels.unapplied
 		for _, text := range entry.facts.Prompts() {
 			textBytes += len(text)
 		}

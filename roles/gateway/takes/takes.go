@@ -118,6 +118,11 @@ type take struct {
 	OtherPrompts []string `json:"other_prompts,omitempty"`
 	AsTyped      []string `json:"as_typed,omitempty"` // see workflow.Facts
 
+	SaveNode       string            `json:"save_node,omitempty"`       // its title, if the job has several
+	UnappliedLoRAs map[string]string `json:"unapplied_loras,omitempty"` // "all" or "most", by name
+	LoRAs          []string          `json:"loras,omitempty"`           // not in the list of takes
+	WorkflowTitle  string            `json:"workflow_title,omitempty"`  // likewise
+
 	Sequence   *imageSequence `json:"sequence,omitempty"`   // File is then its first frame, and Size that of all frames
 	Companions []string       `json:"companions,omitempty"` // names of the files that were saved with it, in the subfolder of File
 
@@ -166,6 +171,7 @@ func (d *Desk) List(c *web.Call) {
 		out.Takes = append(out.Takes, view)
 	}
 	d.cfg.Tables.Takes(func(_ *takes.Table, ft *files.Table) { out.Used = ft.Used(c.User).Total() })
+	shareTimes(out.Takes)
 	slices.SortFunc(out.Takes, func(a, b take) int {
 		return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Number, a.Number), cmp.Compare(a.ID, b.ID))
 	})
@@ -180,6 +186,19 @@ func (d *Desk) List(c *web.Call) {
 		return
 	}
 	c.Compressed(raw)
+}
+
+// shareTimes gives a job's numbered takes the time of its last one, so that they are listed by number.
+func shareTimes(list []take) {
+	last := map[string]int64{}
+	for i := range list {
+		last[list[i].Job] = max(last[list[i].Job], list[i].At)
+	}
+	for i := range list {
+		if t := &list[i]; t.Job != "" && t.Number > 0 {
+			t.At = last[t.Job]
+		}
+	}
 }
 
 // StorageLimit returns the bytes that a user may store, or 0 if there is no limit.

@@ -4,7 +4,7 @@ import { way } from "../parts/file.js";
 import { runAgain } from "../parts/run-again.js";
 import { isActive } from "../parts/sharing.js";
 import { skim, still } from "../player/still.js";
-import { called, renderedFilm, title } from "../parts/take-names.js";
+import { called, loraWarnings, renderedFilm, title } from "../parts/take-names.js";
 import { count } from "../parts/words.js";
 import { selected, selectedTakes, toggleSelected } from "./filter.js";
 import { fullRenderButton, needsFullRender } from "./full-render.js";
@@ -52,10 +52,13 @@ function draw(take, chosen) {
     isSelected = selected.has(take.id),
     star = renderedFilm(take.shot_id) ? "Star" : "Star and choose";
   const quality = take.draft ? "Draft" : take.final_of && "Full render",
-    tag = [isStill(take) && "Still", quality].filter(Boolean).join(" · "),
+    tag = [isStill(take) && "Still", quality, take.save_node].filter(Boolean).join(" · "),
+    warnings = loraWarnings(take),
     nextStep = awaitsChoice(take) ? compareButton(take, "Compare") : chosen && needsFullRender(take) && fullRenderButton(take);
   const facts = [
     quality?.toLowerCase(),
+    take.save_node,
+    warnings.length && "LoRA not applied",
     take.lost && "lost",
     chosen && "chosen",
     isStarred && "starred",
@@ -81,7 +84,7 @@ function draw(take, chosen) {
       "button.picture",
       {
         type: "button",
-        title: `${title(take)}\n${take.sequence?.name ?? take.file.filename}`,
+        title: [title(take), take.save_node, take.sequence?.name ?? take.file.filename, ...warnings].filter(Boolean).join("\n"),
         "aria-label": [title(take), ...facts].filter(Boolean).join(", "),
         onclick: open,
         oncontextmenu: longPress,
@@ -90,7 +93,8 @@ function draw(take, chosen) {
       },
       picture,
     ),
-    Boolean(tag) && el("span.tag", tag),
+    Boolean(tag) && el("span.tag.cut", tag),
+    warnings.length > 0 && el("span.tag.cut.lora-warning", "LoRA not applied"),
     !chosen &&
       control(
         "choose",
@@ -130,6 +134,8 @@ export const takeTile = (take, chosen) => [
     take.poster,
     take.lost,
     take.v,
+    take.save_node,
+    take.unapplied_loras,
     needsFullRender(take),
     awaitsChoice(take),
     take.sequence?.frames,

@@ -13,6 +13,16 @@ export const shotOf = (take) => take.shot_title || take.shot || (take.shot_id ? 
 /** @type {(take: any) => string} A take's name outside its shot. */
 export const title = (take) => [take.title ?? called(take), take.owner_name ?? shotOf(take)].join(" · ");
 
+/** @type {(file: string) => string} */
+export const modelName = (file) => file.replace(/\.safetensors$/, "");
+
+/** @type {(take: any) => string[]} A sentence about each LoRA that ComfyUI couldn't apply. */
+export const loraWarnings = (take) =>
+  Object.entries(take.unapplied_loras ?? {}).map(([file, part]) => {
+    const problem = part === "all" ? `the LoRA “${modelName(file)}”, so it had no effect` : `most of the LoRA “${modelName(file)}”`;
+    return `ComfyUI couldn't apply ${problem}. It was probably made for a different model, so changing its strength won't help.`;
+  });
+
 /** @type {(take: any) => string} A take or an upload, as a workflow names it. */
 export const valueOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/") + (file.type === "input" ? "" : " [output]");
 

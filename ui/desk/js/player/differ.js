@@ -43,6 +43,7 @@ export function facts(take, more = {}, seen = {}) {
     ["Steps", known.steps],
     ["CFG", known.cfg],
     ["Model", known.model],
+    ["Save node", take.save_node],
     ["Size", actual || requested],
     ["Requested size", actual && requested !== actual && requested],
     ["Frames", known.frames > 1 && known.frames],

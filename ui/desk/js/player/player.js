@@ -9,7 +9,7 @@ import { lineage } from "./lineage.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
 import { still } from "./still.js";
-import { called, isRenderedCut, shotOf, title } from "../parts/take-names.js";
+import { called, isRenderedCut, loraWarnings, shotOf, title } from "../parts/take-names.js";
 import { actionButtons, allFacts, breakable, mainFacts } from "./side-panel.js";
 import { useButtons } from "./use-frame.js";
 import { Viewer, isTyping } from "./viewer.js";
@@ -147,7 +147,7 @@ class Player {
 
   /** @returns {string} */
   reelState() {
-    return JSON.stringify(this.neighbours.map((take) => [take.poster, take.mark]));
+    return JSON.stringify(this.neighbours.map((take) => [take.poster, take.mark, take.save_node]));
   }
 
   /** follow puts what plays on one clock. */
@@ -267,7 +267,7 @@ class Player {
     this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes in this shot");
     this.redraw(this.reel, all.slice(from, from + reel).map((take) => el("button",
       { type: "button", "aria-current": take === a || take === b ? "true" : null, onclick: choose(take) },
-      still(take), take.draft && el("span.draft", "Draft"),
+      still(take), (take.draft || take.save_node) && el("span.draft.cut", [take.draft && "Draft", take.save_node].filter(Boolean).join(" · ")),
       el("span.name", take === a && b && "A · ", take === b && "B · ", take.mark === "star" && "★ ", take.title ?? called(take)))));
   }
 
@@ -295,7 +295,7 @@ class Player {
   about() {
     const { a, b } = this, actions = this.allActions();
     this.redraw(this.actions, actionButtons(actions, () => this.allActions()));
-    this.redraw(this.status, actions.notes?.map((text) => text && el("p.quiet.small", text)));
+    this.redraw(this.status, !b && loraWarnings(a).map((text) => el("p.lora-warning", text)), actions.notes?.map((text) => text && el("p.quiet.small", text)));
     const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
     if (b) {
       const { differ, same } = differences(of(a), of(b), this.more.get(a)?.nodes, this.more.get(b)?.nodes);
@@ -309,7 +309,7 @@ class Player {
     // Controls below the prompt wait for the details, which can lengthen it.
     const details = this.more.get(a), reason = this.whyNoWorkflow();
     this.unfolded = $("details", this.side)?.open ?? this.unfolded;
-    this.redraw(this.side, mainFacts(a, of(a)), reason && el("p.quiet.small", reason), actions.late,
+    this.redraw(this.side, mainFacts(a, of(a), details), reason && el("p.quiet.small", reason), actions.late,
       lineage(details, this.how.all(), (link) => act(this.followLink(link))),
       (details || !this.how.more || this.failed.has(a)) && allFacts(a, [...of(a), ...origin(a, this.medium(a).seen)], this.unfolded));
   }

@@ -1,6 +1,7 @@
 // The player's side panel: a take's actions, and its settings.
 import { button, el, icon, menu } from "../parts/dom.js";
 import { address } from "../parts/file.js";
+import { modelName } from "../parts/take-names.js";
 
 /**
  * Entries that are false are left out.
@@ -44,12 +45,15 @@ export const breakable = (text) => text.split(/(?<=[_/])|(?=\.[a-z])/).flatMap((
 /** @type {(fact: string[]) => HTMLElement[]} */
 const row = ([name, text]) => [el("dt", name), el("dd", breakable(text))];
 
-/** @type {(take: any, facts: string[][]) => HTMLElement} Size and Length have their rows before the file has loaded. */
-export function mainFacts({ kind }, facts) {
+/** @type {(take: any, facts: string[][], details?: any) => HTMLElement} Size and Length have their rows before the file has loaded. */
+export function mainFacts({ kind }, facts, { workflow_title: workflow, loras = [] } = {}) {
   const known = Object.fromEntries(facts),
     [heading, prompt] = facts.find(([name]) => name.startsWith("Prompt")) ?? [];
   const rows = Object.entries({
-    Model: known.Model?.replace(/\.safetensors$/, ""),
+    Workflow: workflow,
+    "Save node": known["Save node"],
+    Model: modelName(known.Model ?? ""),
+    [loras.length > 1 ? "LoRAs" : "LoRA"]: loras.map(modelName).join(", "),
     Size: ["film", "picture"].includes(kind) && (known.Size ?? "–"),
     Length: ["film", "sound"].includes(kind) && [known.Length ?? "–", known["Frame rate"]].filter(Boolean).join(" · "),
     Seed: known.Seed,
@@ -65,6 +69,6 @@ export function allFacts(take, facts, open) {
     .slice(0, maxCompanions)
     .map((filename) => el("div", el("a", { href: address(take, { filename }), download: filename }, filename)));
   const companions = links.length > 0 && [el("dt", "Also saved"), el("dd", links, others > 0 && el("div", `and ${others} more`))];
-  const rows = facts.filter(([name]) => !/^(Prompt|Size|Length|Seed)( \(|$)/.test(name)).map(row);
+  const rows = facts.filter(([name]) => !/^(Prompt|Save node|Size|Length|Seed)( \(|$)/.test(name)).map(row);
   return el("details", { open }, el("summary", "All settings and files", icon("down")), el("dl", companions, rows));
 }
