@@ -66,6 +66,8 @@ async function checkBar(model, driver) {
     saved = model.saved[shown.workflow];
   check(shown.prompt === prompt, `the bar has the prompt ${shown.prompt}, want ${prompt}`);
   checkValues(model, shown.workflow, shown, "the bar");
+  const images = [saved?.start, ...shotOf(model).images];
+  check(!saved || images.includes(shown.start), `the bar of ${shown.workflow} starts from ${shown.start}, want one of ${images}`);
   for (const [field, value] of Object.entries(expected))
     check(shown[field] === value, `the bar has the ${field} ${shown[field]}, want ${value}`);
   for (const [field, label] of saved ? Object.entries(labels) : [])
@@ -78,15 +80,16 @@ async function checkBar(model, driver) {
 
 function record(model, workflow, jobs) {
   for (const job of jobs) {
-    model.shots[job.shot].hasTake ||= Boolean(job.take);
+    if (job.take) model.shots[job.shot].lastPrompt = job.action;
     if (workflow === stillTemplate) model.shots[job.shot].images.push("a take");
     else if (job.take) model.takes.push({ ...job, workflow, film: model.film });
   }
 }
 
 async function queue(model, driver) {
-  const shown = await driver.shown(),
-    jobs = await driver.queue();
+  const shown = await driver.shown();
+  if (shown.workflow.startsWith("Same as") && !shown.start) await chooseStart(model, driver, newValue(model, "start"));
+  const jobs = await driver.queue();
   check(jobs.length === 1, `Queue made ${jobs.length} jobs`);
   if (model.shot === "") {
     model.shots[jobs[0].shot] = { ...model.shots[""], film: model.film };
@@ -98,6 +101,7 @@ async function queue(model, driver) {
   for (const field of Object.keys(labels))
     check(jobs[0][field] === shown[field], `the job has the ${field} ${jobs[0][field]}, but the bar showed ${shown[field]}`);
   record(model, shown.workflow, jobs);
+  for (const field of ["workflow", "size", ...Object.keys(labels)]) shotOf(model).expected[field] = shown[field];
   return jobs[0];
 }
 
@@ -157,9 +161,11 @@ const actions = {
     await driver.reset(labels[field]);
     Object.assign(shotOf(model).expected, { workflow, [field]: model.saved[workflow][field] });
   },
-  draft(model, driver) {
+  resetStart: (_, driver, { marked }) => marked.includes("Start image") && driver.reset("Start image"),
+  draft(model, driver, { workflow }) {
     model.hasDrafts = true;
-    return driver.set("size", pick(model, ["0.4", "1"]));
+    Object.assign(shotOf(model).expected, { workflow, size: pick(model, ["0.4", "1"]) });
+    return driver.set("size", shotOf(model).expected.size);
   },
   start: (model, driver, { workflow }) => workflow in model.saved && chooseStart(model, driver, newValue(model, "start")),
   select(model, driver) {
@@ -176,12 +182,18 @@ const actions = {
   reload(model) {
     model.needsLoad = true;
   },
+  async anotherBrowser(model, driver) {
+    await driver.forget();
+    for (const shot of Object.values(model.shots)) Object.assign(shot, { prompt: shot.lastPrompt, expected: {} });
+    model.needsLoad = true;
+  },
   queue,
   async still(model, driver) {
     await choose(model, driver, stillTemplate);
     await queue(model, driver);
   },
   async list(model, driver, shown) {
+    if (shown.workflow.startsWith("Same as")) return false; // Some shots would have no start image.
     const jobs = await driver.queueList();
     const shots = Object.values(model.shots).filter(({ film }) => film === model.film);
     check(jobs.length === shots.length, `the list made ${jobs.length} jobs for ${shots.length} shots`);
@@ -207,7 +219,6 @@ const actions = {
     await type(model, driver);
     const job = await queue(model, driver);
     check(job.start === "a take", `the next shot starts from ${job.start}`);
-    shotOf(model).expected = {};
   },
   async vary(model, driver) {
     if (!takesOfFilm(model).length) return false;
@@ -252,7 +263,7 @@ export async function setUp(seed, driver) {
   for (const [shape, ratio] of Object.entries({ "1:1": 1, "16:9": 16 / 9 })) {
     const prompts = [newValue(model, "plan"), newValue(model, "plan")],
       { film, shots } = await driver.addFilm(shape, prompts);
-    for (const [i, id] of shots.entries()) model.shots[id] = { film, prompt: prompts[i], images: [], expected: {} };
+    for (const [i, id] of shots.entries()) model.shots[id] = { film, prompt: prompts[i], lastPrompt: prompts[i], images: [], expected: {} };
     model.films[(model.film = film)] = { ratio, shot: (model.shot = shots[0]) };
   }
   return model;

@@ -52,6 +52,7 @@ async function loadPage(film) {
 
 const field = (name) => [...bar.form.settings, ...bar.form.files].find(({ widget }) => widget === name);
 const changes = () => changesOf(bar.form, bar.plan, bar.inputs);
+const sourceOf = (file) => (/^Take |\[output\]$/.test(file) ? "a take" : file?.replaceAll(" cropped frame 1", ""));
 const takeOf = ({ take }) => state.takes.find(({ id }) => id === take);
 
 async function jobsOf(action) {
@@ -65,7 +66,7 @@ async function jobsOf(action) {
     .map(({ values, shot, take }) => ({
       ...values,
       ...{ shot, take, frames: Number(values.frames) || undefined, width: Number(values.width), height: Number(values.height) },
-      start: /^Take |\[output\]$/.test(values.start) ? "a take" : values.start?.replaceAll(" cropped", ""),
+      start: sourceOf(values.start),
     }));
 }
 
@@ -76,6 +77,8 @@ const driver = {
     style: bar.plan.values.get(field("style")),
     frames: Number(bar.plan.values.get(field("frames"))) || undefined,
     reference: bar.plan.files.get(field("reference"))?.value,
+    start: sourceOf(bar.plan.files.get(field("start"))?.value),
+    size: bar.plan.isDraft ? "0.4" : "1",
     marked: changes().map(({ label }) => label),
   }),
   async save(name, values) {
@@ -85,6 +88,7 @@ const driver = {
   addFilm: (shape, prompts) => gateway.addFilm(shape, prompts),
   select: (id) => id === bar.target || bar.open(id),
   choose: (title) => bar.choose(bar.workflows.templates.find((one) => one.title === title)?.file ?? `workflows/${title}.json`),
+  forget: () => storage.clear(),
   type: (text) => bar.setPrompt(text),
   set(name, value) {
     if (name === "size") bar.set({ custom: undefined, draft: value !== "1" });
@@ -171,6 +175,26 @@ test("another browser gets what was set for a shot's take, until the workflow is
   assert.deepEqual(await inAnotherBrowser(), [72, "Teal", "picture-1.png", ["Length", "Style"]]);
   gateway.save("Keeper", { ...keeper, frames: 97, reference: "picture-3.png" });
   assert.deepEqual(await inAnotherBrowser(), [97, "Amber", "picture-3.png", []]);
+});
+
+test("a continued take keeps its texts apart, even if only its style was changed", async () => {
+  await openKeeper();
+  bar.newShot(); // Its copy of the prompt isn't kept.
+  await bar.open(state.shots[1].id);
+  driver.type(keeper.action);
+  driver.set("style", "Teal");
+  await driver.continue((await driver.queue())[0]);
+  assert.deepEqual([bar.prompt, driver.shown().style], [keeper.action, "Teal"]);
+});
+
+test("resetting the size to the workflow's own doesn't reshape other workflows", async () => {
+  await openKeeper();
+  Object.assign(gateway.saved["workflows/Keeper.json"].values, { height: keeper.width });
+  await driver.choose("Keeper");
+  driver.reset("Size");
+  assert.deepEqual(bar.plan.sides, ["256", "256"]);
+  await driver.choose("Video template");
+  assert.deepEqual(bar.plan.sides, ["384", "216"]);
 });
 
 test("a continued shot keeps its place when another shot is selected while it is being queued", async () => {

@@ -65,10 +65,10 @@ export class FakeGateway {
   }
 
   #form(query) {
-    const { values, fullSize, ...source } = this.#source(query);
+    const { values, fullSize, filled, ...source } = this.#source(query);
     const fields = Object.entries(definitions)
       .filter(([name]) => name in values)
-      .map(([name, field]) => ({ ...field, node: "1", widget: name, value: String(values[name]) }));
+      .map(([name, field]) => ({ ...field, node: "1", widget: name, value: String(values[name]), filled: filled === `1 ${name}` }));
     const timing = values.frames && { fps: 24, adjustable: false, frame_step: 1, frame_offset: 0 };
     return { ...source, fields, others: [], seeded: true, timing, makes: timing ? "video" : "image", full_size: fullSize, estimate: {} };
   }
@@ -76,9 +76,9 @@ export class FakeGateway {
   /** A job ends at once. */
   #run(source, values, shot, fullSize) {
     const id = `job-${++this.#count}`,
-      job = { id, template: source.template, version: source.version, values, shot, fullSize };
+      job = { id, template: source.template, version: source.version, filled: source.filled, values, shot, fullSize };
     this.jobs.push(job);
-    if (values.start?.replace(" cropped", "") === corruptPicture)
+    if (values.start?.replace(" cropped frame 1", "") === corruptPicture)
       return void this.failures.unshift({ prompt_id: id, workflow_id: shot, from_saved: Boolean(job.version) });
     this.takes.unshift({
       ...{
@@ -97,7 +97,7 @@ export class FakeGateway {
   }
 
   #queue(request) {
-    const source = this.#source(request),
+    const source = { ...this.#source(request), filled: request.prompt_field },
       before = this.jobs.length;
     if (request.template && request.version !== source.version) return { error: { message: "This workflow has just been saved again." } };
     for (let i = 0; i < request.count; i++) {
@@ -135,7 +135,7 @@ export class FakeGateway {
       uploads: () => ({ files: [...pictures, corruptPicture].map(upload) }),
       "new/templates": () => ({ templates }),
       new: () => (request ? this.#queue(request) : this.#form(query)),
-      frames: () => ({ value: request.take ? `Take ${request.take} frame.png` : request.upload.replace(".png", " cropped.png") }),
+      frames: () => ({ value: request.take ? `Take ${request.take} frame.png` : request.upload.replace(".png", " cropped frame 1.png") }),
       "/view": () => ({ frames: 9, width: 384, height: 216 }),
     };
     return respond(routes[url.pathname.replace("/workshop/", "")]());

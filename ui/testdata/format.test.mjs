@@ -4,6 +4,36 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
 const { fitSize, framesFor, scaledValue } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
+const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
+const { planTake, requestOf } = await import(pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`));
+
+/** Returns the values and the frame rate that a saved workflow with these fields is sent with. */
+function sent(fields, overrides, film, timing) {
+  const response = { version: "1", timing, others: [], fields: fields.map((field) => ({ node: "1", widget: field.role, ...field })) },
+    form = formModel({ source: { template: "workflows/Look.json" }, response, entry: {} }),
+    request = requestOf(form, planTake(form, { overrides, film, prompt: "" }), []);
+  return [...request.values.map(({ value }) => value), request.frame_rate].filter(Boolean);
+}
+
+test("a choice of aspect ratio follows the film, unless another shape is chosen", () => {
+  const fields = [{ role: "size", kind: "choice", value: "1:1", choices: ["auto", "1:1", "16:9 small", "16:9 large", "9:16"] }],
+    [wide, tall] = [{ ratio: 16 / 9 }, { ratio: 9 / 16 }],
+    values = { "1 size": "16:9 large" };
+  assert.deepEqual(sent(fields, {}, wide), ["16:9 small"]);
+  assert.deepEqual(sent(fields, { ratio: "own" }, wide), []);
+  assert.deepEqual(sent(fields, { ratio: 16 / 9, values }, tall), ["16:9 large"]);
+  assert.deepEqual(sent(fields, { ratio: null, values }, tall), ["9:16"]);
+  assert.deepEqual(sent(fields, { values: { "1 size": "auto" } }, tall), ["auto"]);
+});
+
+test("the film's frame rate keeps a saved length in seconds", () => {
+  const fields = [{ role: "frames", kind: "integer", value: "241" }],
+    timing = { fps: 24, adjustable: true, frame_step: 8, frame_offset: 1 };
+  assert.deepEqual(sent(fields, {}, { fps: 24 }, timing), []);
+  assert.deepEqual(sent(fields, {}, { fps: 30 }, timing), ["305", 30]);
+  assert.deepEqual(sent(fields, { fps: "own" }, { fps: 30 }, timing), []);
+  assert.deepEqual(sent([{ role: "seconds", kind: "integer", value: "5", max: "10" }], { seconds: 12.4 }, {}), ["10"]);
+});
 
 test("a shape keeps the pixel count, on the model's step and within its limits", () => {
   const sides = [{ step: 64 }, { step: 64 }];

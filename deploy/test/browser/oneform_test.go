@@ -153,6 +153,10 @@ func TestBarNamesTheTextThatItFills(t *testing.T) {
 		var detail struct{ Prompts []string }
 		ann.JSON(t, "GET", "/workshop/takes/"+take.ID, nil, &detail)
 		ran = append(ran, detail.Prompts...)
+		var form struct{ Fields []struct{ Filled bool } }
+		if ann.JSON(t, "GET", "/workshop/new?take="+take.ID, nil, &form); form.Fields[0].Filled || !form.Fields[1].Filled {
+			t.Errorf("the take's form doesn't mark Style as its prompt: %+v", form.Fields)
+		}
 	}
 	slices.Sort(ran)
 	if want := []string{"Boats", "Gulls", "The lamp turns", "The lamp turns"}; !slices.Equal(ran, want) {

@@ -55,7 +55,11 @@ globalThis.barDriver = (() => {
     return { version: 0.4, nodes, links };
   }
 
-  /** Reads the prompt that ran. A crop counts as its source. */
+  /** Takes a file's name or label. A crop counts as its source. */
+  const sourceOf = (file) =>
+    /^(Last frame of )?Take |\[output\]$/.test(file) ? "a take" : file?.replace(/( cropped frame 1)+( \(\d+\))?/, "");
+
+  /** Reads the prompt that ran. */
   function valuesOf(prompt) {
     const nodes = Object.values(prompt),
       titled = (title) => nodes.find((node) => node._meta?.title === title)?.inputs,
@@ -65,7 +69,7 @@ globalThis.barDriver = (() => {
       ...{ action: main.prompt, frames: main.length, width: main.width, height: main.height, seed: String(main.seed) },
       style: titled("Style")?.prompt,
       reference: titled("Reference")?.image,
-      start: start && (/^Take |\[output\]$/.test(start) ? "a take" : start.replace(/( cropped frame 1)+( \(\d+\))?/, "")),
+      start: sourceOf(start),
     };
   }
 
@@ -114,6 +118,8 @@ globalThis.barDriver = (() => {
         style: styleInput()?.value,
         frames: Number($(".prompt-bar [name=frames]")?.value) || undefined,
         reference: fileButton("Reference")?.title,
+        start: sourceOf(fileButton("Start image")?.title.replace("Choose an image", "")),
+        size: $(".prompt-bar [name=size]").value,
         marked: all(".prompt-bar .changes b").map((label) => label.textContent),
       };
     },
@@ -135,6 +141,7 @@ globalThis.barDriver = (() => {
       await click(`.panel [data-template="${files[title] ?? `workflows/${title}.json`}"]`);
       await ready();
     },
+    forget: () => localStorage.removeItem("workshop.drafts"),
     type: (text) => enter($(".prompt-bar .text textarea"), text),
     async set(field, value) {
       if (field === "style") return enter(styleInput(), value);

@@ -7,7 +7,7 @@ import { connection } from "../parts/connection.js";
 import { act } from "../parts/dom.js";
 import { postOnce } from "../parts/gate.js";
 import { count } from "../parts/words.js";
-import { toStored, withChange } from "./carry-over.js";
+import { forAnotherWorkflow, toStored, withChange } from "./carry-over.js";
 import { dismissFailures } from "./job-tiles.js";
 import { findShot, lastTake, queueJobs, showFilm, stillOf } from "./state.js";
 
@@ -74,7 +74,14 @@ export async function queueBar(bar, answer, recoveries) {
   if (!task && promptField?.value && !prompt.trim()) throw Object.assign(new Error("Describe the shot first."), { field: promptField });
   const request = { ...(await prepare(form, inputs, recoveries)), ...answer };
   if (task) {
-    await queueJobs(request, request.overnight ? "Added to overnight renders." : `Queued ${count(request.count, "variation")}.`);
+    const jobs = await queueJobs(
+        request,
+        request.overnight ? "Added to overnight renders." : `Queued ${count(request.count, "variation")}.`,
+      ),
+      key = `shot ${task.take.shot_id}`,
+      sent = drafts.get(key),
+      { variations = [] } = sent ?? {};
+    if (sent?.jobs?.concat(variations).includes(task.take.job)) drafts.set(key, { ...sent, variations: [...variations, ...jobs] });
     drafts.set(`${task.mode} of ${task.take.id}`, undefined);
     if (task === bar.task) bar.open(bar.target);
     return task.take.shot_id ?? "";
@@ -110,8 +117,9 @@ export function listInputsFor(bar, shot) {
     overrides = withChange(inputs.overrides, randomSeeds(form));
   if (shot.id === bar.target) return { ...inputs, overrides };
   const draft = bar.draftOf(shot),
-    slot = form.startImage?.slot,
-    files = slot ? { [slot]: draft?.overrides?.files[slot] } : {};
+    { slot } = stillField(form) ?? {},
+    isShotsOwn = form.startImage || overrides.files[slot]?.media?.shot_id === bar.target,
+    files = isShotsOwn ? { [slot]: form.startImage && draft?.overrides && forAnotherWorkflow(draft.overrides).files[slot] } : {};
   return {
     ...inputs,
     overrides: withChange(overrides, { files }),
@@ -129,7 +137,7 @@ export function listInputsFor(bar, shot) {
  * @returns {Promise<string[]>} The IDs of the jobs.
  */
 export async function queueListed(bar, form, shot, shown) {
-  const inputs = shot.id === bar.target || !form.prompts.length ? shown : { ...shown, prompt: await bar.promptOf(shot) },
+  const inputs = shot.id === bar.target ? shown : { ...shown, prompt: await bar.promptOf(shot) },
     jobs = await queueJobs({ ...(await prepare(form, inputs)), count: 1, shot: { id: shot.id } });
   bar.drafts.set(`shot ${shot.id}`, sentDraft(form, inputs, shot.id, jobs));
   return jobs;

@@ -143,7 +143,8 @@ export class BarState {
   draftOf(shot) {
     const draft = this.drafts.get(`shot ${shot.id}`),
       last = lastTake(shot),
-      isSuperseded = draft?.sent && last && last.id !== draft.take && !draft.jobs?.includes(last.job);
+      isSuperseded =
+        draft?.sent && last && last.id !== draft.take && !draft.jobs?.includes(last.job) && !draft.variations?.includes(last.job);
     if (!draft || (isSuperseded && !shot.jobs.length && !shot.failures.length)) return undefined;
     return !shot.takes.length && draft.plan !== shot.plan ? { ...draft, prompt: shot.plan } : draft;
   }
@@ -191,11 +192,13 @@ export class BarState {
   newShot() {
     if (!this.#stored) this.open("");
     else if (this.target) this.overrides = forAnotherShot(this.overrides);
-    this.prompt = this.drafts.get("shot ")?.prompt || this.prompt;
+    const { prompt } = this.drafts.get("shot ") ?? {};
+    this.prompt = prompt || this.prompt;
     this.after = "";
     this.#still = undefined;
     this.setTarget("");
     this.set({});
+    this.drafts.set("shot ", { ...this.drafts.get("shot "), prompt }); // A prompt that was only copied isn't unsent work.
   }
 
   /** @param {Shot} shot It gets the frame and the overrides with which a new shot was about to start. */
@@ -280,13 +283,13 @@ export class BarState {
 
   /** @param {any[]} failures Of one shot, with one cause. */
   async editFailed(failures) {
-    const [{ prompt_id: job, workflow_id: id = "" }] = failures,
+    const [{ prompt_id: job, workflow_id: id = "", from_saved: follows }] = failures,
       draft = this.drafts.get(`shot ${id}`),
       isItsDraft = draft?.jobs?.includes(job) && this.workflows.offers(draft.overrides.template),
       keepPrompt = Boolean(draft) && (isItsDraft || !draft.sent);
     if (keepPrompt) this.prompt = draft.prompt;
     this.setTarget(findShot(id)?.listed ? id : "");
-    if (!(await this.#load(isItsDraft ? { overrides: draft.overrides } : { job, keepPrompt })) || !this.form) return;
+    if (!(await this.#load(isItsDraft ? { overrides: draft.overrides } : { job, follows, keepPrompt })) || !this.form) return;
     this.failed = failures.map((failure) => failure.prompt_id);
     this.overrides = { ...this.overrides, count: Math.min(4, failures.length) };
     this.#update();

@@ -1,7 +1,7 @@
 // Decides which of a participant's earlier choices apply to a form. A workflow's own values never carry over.
 import { isSeed, keyOf } from "../form/form-model.js";
 import { framesFor } from "../form/format-presets.js";
-import { isFormatField, ownSeconds, promptFieldOf } from "../form/take-plan.js";
+import { isFormatField, ownFile, ownSeconds, promptFieldOf } from "../form/take-plan.js";
 import { ownSize, shapeFor, valuesOf } from "../form/take-size.js";
 
 /** @typedef {import("../form/form-model.js").Form} Form */
@@ -76,6 +76,14 @@ function withoutOutdated(stored, form) {
   };
 }
 
+/** @type {(stored: Stored) => Stored} Leaves out the choices that only restored its workflow's own values. */
+export const forAnotherWorkflow = (stored) => ({
+  ...stored,
+  ratio: stored.ratio === "own" ? null : stored.ratio,
+  fps: stored.fps === "own" ? null : stored.fps,
+  files: filterEntries(stored.files, (slot, input) => input?.value !== stored.replaced?.[slot]),
+});
+
 /**
  * Returns the latest of each choice. A saved workflow keeps its own length and references, unless they were changed on
  * that workflow. The size of a still doesn't decide that of a video.
@@ -87,7 +95,7 @@ function withoutOutdated(stored, form) {
 export function carryOver(form, history, film) {
   const isOwn = (/** @type {Stored} */ one) => one.template === form.entry.file && Boolean(one.values);
   const all = history
-    .map((one) => (isOwn(one) ? withoutOutdated(one, form) : one))
+    .map((one) => (isOwn(one) ? withoutOutdated(one, form) : forAnotherWorkflow(one)))
     .map((one) => (one.format === JSON.stringify(film) ? one : { ...one, ...filmsFormat }));
   const alike = all.filter(({ makes }) => makes === form.entry.makes),
     own = all.findLast(isOwn);
@@ -114,14 +122,24 @@ export function carryOver(form, history, film) {
 const valueIn = (form, field) => form.settings.find((one) => keyOf(one) === keyOf(field))?.value;
 
 /**
- * Returns the text that was a take's prompt. It may have filled another text than the bar does now.
+ * Returns the text that was a take's prompt. An older take doesn't record it, and may have filled another than the bar would.
  * @param {Form} take
  * @param {Form | undefined} origin Its workflow, unless that has been saved again.
  * @param {string} [promptKey]
  */
 export function promptOfTake(take, origin, promptKey) {
   const changed = origin ? take.prompts.filter((field) => valueIn(origin, field) !== field.value) : [];
-  return changed.length === 1 ? changed[0] : promptFieldOf(take, promptKey);
+  return take.prompts.find(({ filled }) => filled) ?? (changed.length === 1 ? changed[0] : promptFieldOf(take, promptKey));
+}
+
+/** @type {(name: string) => string} It is the same for an upload and its crops. */
+const stemOf = (name) => name.replace(/( cropped frame 1( \(\d+\))?)?\.\w+$/, "");
+
+/** @type {(take: Form, origin?: Form) => boolean} Without the workflow, any upload may have been its own. */
+function startsFromOwnImage(take, origin) {
+  const uploads = take.inputs.filter(({ media }) => media?.file.type === "input"),
+    candidates = origin ? [origin.startImage && ownFile(origin, origin.startImage)] : uploads;
+  return origin !== take && candidates.some((input) => input && stemOf(input.value) === stemOf(take.startImage.value));
 }
 
 /**
@@ -135,8 +153,10 @@ export function promptOfTake(take, origin, promptKey) {
 export function overridesOfTake(take, origin, film, promptKey) {
   const size = ownSize(take),
     fps = take.timing?.adjustable ? take.timing.fps : undefined;
-  const files = take.files.filter(
-    (field) => field === take.startImage || (origin && origin.files.find(({ slot }) => slot === field.slot)?.value !== field.value),
+  const files = take.files.filter((field) =>
+    field === take.startImage
+      ? !startsFromOwnImage(take, origin)
+      : origin && origin.files.find(({ slot }) => slot === field.slot)?.value !== field.value,
   );
   const known = {
     ...size,

@@ -13,6 +13,7 @@ import { filmID } from "../parts/gate.js";
  * @property {string} [after] The shot that a new one follows.
  * @property {boolean} [sent]
  * @property {string[]} [jobs] That it was sent as.
+ * @property {string[]} [variations] The jobs that varied their takes.
  * @property {string} [take] The ID of the shot's last take at that time.
  * @property {string} [target] The prompt bar's shot.
  * @property {string} [promptKey] Of the text that the bar fills in a workflow.

@@ -17,6 +17,7 @@ import { existingTakes, filmFormat, findShot, state } from "./state.js";
  * @property {any} [take] Supplies the prompt and overrides.
  * @property {boolean} [otherShot] The take belongs to another shot.
  * @property {string} [job] A failed job, which is used like a take.
+ * @property {boolean} [follows] That job should use its saved workflow as it is now.
  * @property {string} [template] The file of a workflow; see sources.js.
  * @property {boolean} [continues] The input is a frame of the take, whose own workflow is preferred.
  * @property {import("./carry-over.js").Stored} [overrides] They are newer than the take's.
@@ -30,7 +31,8 @@ const formOf = (loaded, options) => (loaded && !loaded.response.declined ? formM
 
 /** @type {(form: Form, isTemplate: boolean) => Overrides} They repeat a take exactly, except that an overnight render isn't a draft. */
 function taskOverrides(form, isTemplate) {
-  const own = { ...ownSize(form), fps: form.timing?.fps, values: {}, files: {} };
+  /** @type {Overrides} */
+  const own = { ...ownSize(form), ratio: "own", fps: "own", values: {}, files: {} };
   if (form.mode === "variations") return { ...own, count: 4 };
   if (own.draft) return { ...own, draft: false, custom: undefined };
   return isTemplate ? own : { ...own, custom: form.sides.map(({ value }) => value) };
@@ -55,7 +57,7 @@ function forTarget({ take, otherShot, continues }, stored) {
  *   There is no form if the workflow is declined. The prompt is the take's.
  */
 export async function loadForm(options, workflows) {
-  const { take, otherShot, job, input, continues, mode } = options,
+  const { take, otherShot, job, follows, input, continues, mode } = options,
     { offers, templates } = workflows,
     template = options.template ?? options.overrides?.template,
     listing = listInputs(existingTakes(), state.film.references).catch(() => []);
@@ -69,7 +71,7 @@ export async function loadForm(options, workflows) {
     file = [template, ofShot?.entry.file, workflows.recent.at(-1)?.template, firstTemplate(templates)?.file].find(offers);
   let chosen = continues ? next : undefined;
   if (mode) chosen = current ?? earlier;
-  else if (job) chosen = current || !origin ? same : origin;
+  else if (job) chosen = follows && origin && !current ? origin : same;
   if (!chosen && file) chosen = [origin, earlier].find((one) => one?.entry.file === file) ?? (await read(file));
 
   const inputs = await listing,
@@ -84,7 +86,8 @@ export async function loadForm(options, workflows) {
   if (mode) return { ...result, promptKey, overrides: taskOverrides(form, Boolean(workflows.listed(chosen.entry.file))) };
 
   const ofTake = ran && forTarget(options, overridesOfTake(ran, form === ran ? ran : saved, film, filled && keyOf(filled))),
-    history = [...(form === ran ? [] : workflows.recent), ofTake, options.overrides].filter(Boolean),
+    isComplete = form === ran || options.overrides?.template === form.entry.file, // Other shots have nothing to add.
+    history = [...(isComplete ? [] : workflows.recent), ofTake, options.overrides].filter(Boolean),
     overrides = carryOver(form, history, film);
   if (input && !input.reference && !form.startImage) overrides.files = {};
   if (!continues || next) return { ...result, promptKey, overrides };

@@ -21,6 +21,7 @@ import { ratioIn } from "./format-presets.js";
  * @property {number} [pixel_power] The pixel count grows with this power of it.
  * @property {boolean} [optional] This file may be left empty.
  * @property {boolean} [unused] This file feeds no output.
+ * @property {boolean} [filled] This text of a take was its shot's prompt.
  * @property {boolean} [dynamic] ComfyUI removes comments from this text, and picks from {a|b}.
  */
 

@@ -1,7 +1,7 @@
 // Lists where a plan differs from its workflow, and how each difference is reset.
 import { isSeed, keyOf } from "./form-model.js";
 import { twoDecimals } from "./format-presets.js";
-import { isFormatField, ownFile, ownSeconds } from "./take-plan.js";
+import { isFormatField, ownFile, ownSeconds, stillField } from "./take-plan.js";
 import { ownSize, shapeFor, valuesOf } from "./take-size.js";
 
 /** @typedef {import("./form-model.js").Form} Form */
@@ -20,17 +20,13 @@ function formatChanges(form, plan, { overrides, film }) {
       label: "Size",
       now: sizeFields.map((field) => plan.values.get(field)).join(" × ") + (plan.isDraft ? ", draft" : ""),
       saved: valuesOf(sizeFields).join(" × "),
-      reset: {
-        ...own,
-        ratio: hasFilmShape ? null : own.ratio,
-        values: form.ratioChoice ? { [keyOf(form.ratioChoice)]: form.ratioChoice.value } : {},
-      },
+      reset: { ...own, ratio: hasFilmShape ? null : "own", values: form.ratioChoice ? { [keyOf(form.ratioChoice)]: undefined } : {} },
     },
     plan.frameRate && {
       label: "Frame rate",
       now: `${twoDecimals(plan.fps)} fps`,
       saved: `${twoDecimals(form.timing.fps)} fps`,
-      reset: { fps: form.timing.fps === film.fps ? null : form.timing.fps },
+      reset: { fps: form.timing.fps === film.fps ? null : "own" },
     },
     overrides.seconds &&
       differs(form.frames ?? form.duration) && {
@@ -42,8 +38,8 @@ function formatChanges(form, plan, { overrides, film }) {
   ];
 }
 
-/** @type {(form: Form, plan: Plan) => Change[]} */
-const fileChanges = (form, plan) =>
+/** @type {(form: Form, plan: Plan, inputs: import("./take-plan.js").PlanInputs) => Change[]} Only the shot's still needs overriding. */
+const fileChanges = (form, plan, { still }) =>
   form.files.map((field) => {
     const own = ownFile(form, field),
       input = plan.files.get(field);
@@ -53,7 +49,7 @@ const fileChanges = (form, plan) =>
         label: field.label,
         now: input?.label ?? "None",
         saved: own?.label ?? "None",
-        reset: { files: { [field.slot]: own ?? null } },
+        reset: { files: { [field.slot]: still && field === stillField(form) ? (own ?? null) : undefined } },
       }
     );
   });
@@ -76,5 +72,7 @@ export function changesOf(form, plan, inputs) {
         reset: { values: { [keyOf(field)]: undefined } },
       },
   );
-  return [...(form.isPersonal ? [...formatChanges(form, plan, inputs), ...fileChanges(form, plan)] : []), ...settings].filter(Boolean);
+  return [...(form.isPersonal ? [...formatChanges(form, plan, inputs), ...fileChanges(form, plan, inputs)] : []), ...settings].filter(
+    Boolean,
+  );
 }

@@ -1,7 +1,7 @@
 // Decides what a job is made of. The prompt bar draws this plan, and both Queue and Queue shots send it.
 import { isSeed, keyOf } from "./form-model.js";
 import { cropArea, framesFor, ratioIn } from "./format-presets.js";
-import { isDraftSize, nearestOf, presetSides, ratioOfSides, shapeFor, valuesOf } from "./take-size.js";
+import { isDraftSize, nearestOf, ownSize, presetSides, ratioOfSides, shapeFor, valuesOf } from "./take-size.js";
 
 /** @typedef {import("./form-model.js").Field} Field */
 /** @typedef {import("./form-model.js").FileField} FileField */
@@ -13,8 +13,8 @@ import { isDraftSize, nearestOf, presetSides, ratioOfSides, shapeFor, valuesOf }
 
 /**
  * @typedef {object} Overrides What the participant has set. It never holds a workflow's defaults. A choice that was reset is null.
- * @property {number | "image" | null} [ratio] In place of the film's, like fps.
- * @property {number | null} [fps]
+ * @property {number | "image" | "own" | null} [ratio] In place of the film's, like fps. "own" is the workflow's.
+ * @property {number | "own" | null} [fps]
  * @property {boolean} [draft]
  * @property {string[]} [custom] The size fields' values.
  * @property {number | null} [seconds]
@@ -78,7 +78,7 @@ function planFiles(form, { overrides: { files = {} }, still }) {
  */
 function planSize(form, { overrides: { ratio: chosen, draft = false, custom }, film }, imageRatio) {
   const followsImage = chosen === "image" && imageRatio > 0,
-    ratio = followsImage ? imageRatio : Number(chosen) || film.ratio,
+    ratio = followsImage ? imageRatio : chosen === "own" ? ownSize(form).ratio : Number(chosen) || film.ratio,
     shape = followsImage ? { value: "image", ratio } : shapeFor(form, ratio),
     isCustom = form.sides.length > 0 && custom?.length === form.sides.length,
     sides = isCustom ? custom : presetSides(form, shape.ratio, draft),
@@ -94,10 +94,11 @@ function planSize(form, { overrides: { ratio: chosen, draft = false, custom }, f
   };
 }
 
-/** @type {(field: Field, ratio: number) => string} */
-function ratioChoiceFor({ value, choices }, ratio) {
-  const ratios = [value, ...choices].filter((choice) => ratioIn(choice) > 0);
-  return nearestOf(ratios, ratio, ratioIn);
+/** @type {(field: Field, ratio: number | undefined, picked?: string) => string} A choice that was picked lasts until the shape changes. */
+function ratioChoiceFor({ value, choices }, ratio, picked) {
+  if (picked && !ratioIn(picked)) return picked; // such as "auto"
+  const ratios = [picked ?? value, ...choices].filter((choice) => ratioIn(choice) > 0);
+  return ratio ? nearestOf(ratios, ratio, ratioIn) : value;
 }
 
 /** @type {(field: Field, seconds: number) => string} */
@@ -117,7 +118,7 @@ export function planTake(form, inputs) {
     start = files.get(startImage),
     imageRatio = start ? ratioOf(start) : NaN,
     size = planSize(form, inputs, imageRatio);
-  const fps = timing?.adjustable ? (overrides.fps ?? film.fps) : timing?.fps,
+  const fps = timing?.adjustable && overrides.fps !== "own" ? (overrides.fps ?? film.fps) : timing?.fps,
     frameRate = fps === timing?.fps ? undefined : fps,
     seconds = overrides.seconds ?? ownSeconds(form),
     promptField = promptFieldOf(form, promptKey),
@@ -127,10 +128,10 @@ export function planTake(form, inputs) {
   /** A seed is "" unless one was typed. */
   const values = new Map(form.settings.map((field) => [field, isSeed(field) ? "" : field.value]));
   for (const [i, field] of form.sides.entries()) values.set(field, size.sides[i]);
-  if (ratioChoice && !(form.mode && !overrides.ratio)) values.set(ratioChoice, ratioChoiceFor(ratioChoice, size.ratio));
   if (frames && (overrides.seconds || frameRate)) values.set(frames, String(framesFor(seconds, fps, timing, frames)));
   if (duration && overrides.seconds) values.set(duration, durationFor(duration, seconds));
   for (const field of form.settings) values.set(field, overrides.values?.[keyOf(field)] ?? values.get(field));
+  if (ratioChoice) values.set(ratioChoice, ratioChoiceFor(ratioChoice, size.ratio, overrides.values?.[keyOf(ratioChoice)]));
   if (promptField) values.set(promptField, prompt);
 
   const sizeVaries = form.sides.includes(varied),
@@ -190,6 +191,7 @@ export function requestOf(form, plan, files) {
     ...form.source,
     values,
     version: form.response.version,
+    prompt_field: form.prompts.length > 1 ? keyOf(plan.promptField) : undefined,
     full_size: plan.fullSides?.map((value, i) => toValue(form.sides[i], value)),
     frame_rate: plan.frameRate,
     count: plan.count,

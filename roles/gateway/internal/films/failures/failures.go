@@ -39,7 +39,7 @@ type failure struct {
 	Title    string `json:"title"`
 	Workflow string `json:"workflow_id,omitempty"`
 	At       int64  `json:"at"` // milliseconds since 1970
-	// FromSaved reports that Film made the job from a saved workflow, which may have changed since.
+	// FromSaved reports that Film made the job from a saved workflow, which may have changed since, and not from a take.
 	FromSaved bool `json:"from_saved,omitempty"`
 	explanation
 }
@@ -51,7 +51,8 @@ func (h *Handler) List(c *web.Call) {
 	for _, j := range h.failed(c.User) {
 		if _, retry := h.Submissions.RetryOf(&j); retry == nil && !slices.Contains(dismissed, j.EndNumber) {
 			j = redact.Job(c, h.Jobs, j)
-			fromSaved := strings.HasPrefix(j.Recipe.Provenance.Template, "workflows/")
+			origin := j.Recipe.Provenance
+			fromSaved := strings.HasPrefix(origin.Template, "workflows/") && origin.VariedFrom == "" && origin.FinalOf == ""
 			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, fromSaved, explain(jobview.Failure(&j), j.Classes)})
 		}
 	}

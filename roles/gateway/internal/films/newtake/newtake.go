@@ -80,6 +80,9 @@ type Request struct {
 		ID    string `json:"id"`
 		Title string `json:"title"`
 	} `json:"shot"`
+	// PromptField is the node and widget, joined by a space, of the text that has the shot's prompt. The takes' forms mark it.
+	PromptField string `json:"prompt_field,omitempty"`
+
 	FullSize []Value `json:"full_size,omitempty"` // makes the takes drafts, which these values render in full
 	InFull   bool    `json:"in_full,omitempty"`   // renders the draft Take in full
 	// ReplacesDraft lets an overnight render stand in for its draft without being chosen.

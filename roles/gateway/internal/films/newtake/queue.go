@@ -90,6 +90,7 @@ func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count 
 	if err := s.useFullSize(c.User, src, r); err != nil {
 		return err
 	}
+	src.recordPromptField(r.PromptField)
 	var requests []submit.Request
 	flow := comfy.Workflow(src.request.ExtraData)
 	for i := len(result.Jobs); i < count; i++ {
@@ -176,4 +177,16 @@ func (src *source) promptText(edits []edit) string {
 		return prompts[0].Value
 	}
 	return ""
+}
+
+// promptFieldKey is the member of a job's extra_data that has Request.PromptField.
+const promptFieldKey = "workshop_prompt_field"
+
+func (f *field) key() string { return f.Node + " " + f.Widget }
+
+// recordPromptField ignores a key that names none of the source's fields.
+func (src *source) recordPromptField(key string) {
+	if slices.ContainsFunc(src.fields, func(f field) bool { return f.key() == key }) {
+		src.request.ExtraData = changeExtra(src.request.ExtraData, func(extra *rawjson.Object) { extra.Set(promptFieldKey, rawjson.Quote(key)) })
+	}
 }

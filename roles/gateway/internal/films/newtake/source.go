@@ -63,6 +63,8 @@ type field struct {
 	// Listed is its position under More settings, from 1, where it has ListedLabel. It is 0 if it isn't shown there.
 	Listed      int    `json:"listed,omitempty"`
 	ListedLabel string `json:"listed_label,omitempty"`
+	// Filled reports that this text of a take had its shot's prompt. See Request.PromptField.
+	Filled bool `json:"filled,omitempty"`
 	// Unused reports that a file feeds no output, as when its branch is bypassed. It needs no value.
 	Unused bool `json:"unused,omitempty"`
 
@@ -244,6 +246,11 @@ func (s *Service) completeDraft(c *web.Call, src *source) (*source, error) {
 	src.version, _ = rawjson.Text(version)
 	src.template, src.full, src.info = redact.For(c).Text(origin.Template), origin.FullSize, s.Known.Info()
 	s.usePrompt(src)
+	filled, _ := extra.Lookup(promptFieldKey)
+	key, _ := rawjson.Text(filled)
+	for i := range src.fields {
+		src.fields[i].Filled = src.fields[i].key() == key
+	}
 	return src, s.personalise(c.User, src)
 }
 
