@@ -6,8 +6,9 @@
 //
 //	go test -tags nodynamic,compat ./deploy/test/compat
 //
-// To add a release, append it to releases. Accepted differences are listed in exceptions.
-// With COMFYUME_TEST_RELEASES=newest, tests are skipped if they would build any but the two newest.
+// To add a release, append it to releases and make it released.Newest.
+// With COMFYUME_TEST_RELEASES=newest, tests are skipped if they would build any other release.
+// Accepted differences are listed in exceptions.
 package compat
 
 import (
@@ -19,15 +20,8 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/internal/released"
 )
 
-var errNotBuilt = errors.New("optional: needs an older release, which `make test-all` builds")
-
 func TestMain(m *testing.M) {
 	actAsSystemctl()
-	if os.Getenv("COMFYUME_TEST_RELEASES") == "newest" {
-		for _, r := range releases[:len(releases)-2] {
-			r.binary = func() (string, error) { return "", errNotBuilt }
-		}
-	}
 	os.Exit(m.Run())
 }
 
@@ -42,6 +36,7 @@ var releases = []*release{
 	newRelease(released.Fourth),
 	newRelease(released.Fifth),
 	newRelease(released.Sixth),
+	newRelease(released.Seventh),
 }
 
 // release is a released commit. Each part is loaded on first use.
@@ -90,7 +85,7 @@ func forEachRelease(t *testing.T, check func(*testing.T, *release)) {
 func need[T any](t *testing.T, load func() (T, error)) T {
 	t.Helper()
 	v, err := load()
-	if errors.Is(err, errNotBuilt) {
+	if errors.Is(err, released.ErrNotBuilt) {
 		t.Skip(err)
 	}
 	must(t, err)

@@ -4,6 +4,7 @@ package compat
 
 import (
 	"bytes"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,4 +76,53 @@ func TestTakeoversAcrossReleases(t *testing.T) {
 	hall = e2e.Hall(t)
 	start(old, "reader", "--form")
 	await(old, "backup ls --json --state-dir={dir}/reader", `"mac"`)
+}
+
+// TestSavedTakeover checks that a release's records of a takeover keep the replaced server read-only:
+// generations/ in the backups, and superseded.json in its state folder.
+func TestSavedTakeover(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases[6:] {
+		t.Run(r.name, func(t *testing.T) {
+			old, hall := need(t, r.binary), e2e.Hall(t)
+			w := newWorkshop(t, r, old)
+			start := func(binary, folder, name, flags string) *e2e.Agent {
+				flags = strings.Replace(commonFlags, "--hostname=studio", flags+" "+w.backupFlags(), 1)
+				return e2e.Start(t, e2e.Options{Binary: binary, StateDir: filepath.Join(w.dir, folder), Roles: "queue,gateway", Name: name, Hall: hall, Args: w.words(flags)})
+			}
+			run := func(line string) {
+				w.until(line+" succeeds", func() bool { return execute(t, old, w.dir, nil, w.words(line)...).code == 0 })
+			}
+			awaitFile := func(pattern string) {
+				w.until(pattern+" exists", func() bool {
+					found, err := filepath.Glob(filepath.Join(w.dir, pattern))
+					return err == nil && len(found) > 0
+				})
+			}
+			expectReadOnly := func(folder string) {
+				server := start(e2e.Binary(t), folder, "mello", "")
+				defer server.Kill()
+				status, _, body, err := server.Client("user001").Do("POST", "/userdata/notes.json", []string{"late"})
+				if err != nil || status != http.StatusForbidden || !bytes.Contains(body, []byte("newer work")) {
+					t.Errorf("saving on the %s server returned %d %s, %v", folder, status, body, err)
+				}
+			}
+
+			w.agent = start(old, "held", "mello", "--form")
+			run("backup init --kit=kit.env --state-dir={dir}/held")
+			standby := start(old, "mac", "mac", "--voter=never")
+			w.agent.Kill()
+			w.copyState("unaware")
+			run("raft promote --yes --state-dir={dir}/mac")
+			awaitFile("backups/generations/*.json")
+			standby.Kill()
+			w.agent.Launch(t)
+			awaitFile("held/superseded.json")
+			w.agent.Kill()
+
+			expectReadOnly("unaware")
+			must(t, os.RemoveAll(filepath.Join(w.dir, "backups", "generations")))
+			expectReadOnly("held")
+		})
+	}
 }

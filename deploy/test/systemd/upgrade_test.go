@@ -3,6 +3,7 @@
 package systemd_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -43,6 +44,9 @@ func upgradeGuideScript(t *testing.T, containing string) string {
 func releasedBinary(t *testing.T, commit string) string {
 	t.Helper()
 	path, err := released.Binary(commit)
+	if errors.Is(err, released.ErrNotBuilt) {
+		t.Skip(err)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,23 +16,32 @@ import (
 
 // The released commits.
 const (
-	First  = "a23c8c2f125d366decd224898117d265e1c024f5"
-	Second = "43d700ed54a473e1da829256f867c1c24fc4a2db"
-	Third  = "33311a837d6b5eed92e4b6b105f8628144ae6ae4"
-	Fourth = "d3902208d51f175e386968968d1bbb800131e998"
-	Fifth  = "3fa7a0d7a5dd4b8b0615a40d11714d08f689166d"
-	Sixth  = "972dcad38437f307d1b45ea451d42e7940f9d02b"
+	First   = "a23c8c2f125d366decd224898117d265e1c024f5"
+	Second  = "43d700ed54a473e1da829256f867c1c24fc4a2db"
+	Third   = "33311a837d6b5eed92e4b6b105f8628144ae6ae4"
+	Fourth  = "d3902208d51f175e386968968d1bbb800131e998"
+	Fifth   = "3fa7a0d7a5dd4b8b0615a40d11714d08f689166d"
+	Sixth   = "972dcad38437f307d1b45ea451d42e7940f9d02b"
+	Seventh = "b4701f082e46464219245bc68b144321311461f3"
+
+	Newest = Seventh
 )
 
 // DataFormat is the highest command level of each released commit. First reports that it is ready
 // before a new workshop has reached that level.
-var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14, Sixth: 15}
+var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14, Sixth: 15, Seventh: 16}
 
 // repository is the root of the checkout, relative to the calling test's package.
 const repository = "../../.."
 
-// Binary returns the path of a release's agent, which is built on first use.
+// ErrNotBuilt is the reason to skip a test that needs an older release than Newest.
+var ErrNotBuilt = errors.New("optional: needs an older release, which isn't built with COMFYUME_TEST_RELEASES=newest")
+
+// Binary returns the path of a release's agent, which is built on first use. It may return ErrNotBuilt.
 func Binary(commit string) (string, error) {
+	if os.Getenv("COMFYUME_TEST_RELEASES") == "newest" && commit != Newest {
+		return "", ErrNotBuilt
+	}
 	return Cached(commit, "comfyume-agent", func(path string) error { return build(commit, path) })
 }
 
