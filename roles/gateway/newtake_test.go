@@ -391,7 +391,10 @@ func TestBatchWithAFixedSeedGetsOneNotice(t *testing.T) {
 	w := openDesk(t, func(c *gateway.Config) { c.Now = func() time.Time { return now } })
 	notices := func(u cluster.User) string {
 		var class struct {
-			Repeats []struct{ Take, Label string }
+			Repeats []struct {
+				Take, Label string
+				Jobs        []string
+			}
 		}
 		w.get(u, "/workshop/class").want(t, 200).json(t, &class)
 		return fmt.Sprint(class.Repeats)
@@ -408,12 +411,20 @@ func TestBatchWithAFixedSeedGetsOneNotice(t *testing.T) {
 	for _, id := range []string{"b", "c", "d"} {
 		queue(id, 1)
 	}
-	if got := notices(bob); got != "[{ a job that is already queued}]" {
+	if got := notices(bob); got != "[{ a job that is already queued [b c d]}]" {
 		t.Errorf("while the batch waits, the notices are %s", got)
 	}
-	take := w.finish("a")
-	if got, others := notices(bob), notices(ann); got != "[{"+take.ID+" Take 1 of Bus}]" || others != "[]" {
+	w.post(bob, "/jobs/cancel", `{"job_ids":["a"]}`).want(t, 200)
+	if got := notices(bob); got != "[{ a job that is already queued [c d]}]" {
+		t.Errorf("once b is needed for the take, the notices are %s", got)
+	}
+	take := w.finish("b")
+	if got, others := notices(bob), notices(ann); got != "[{"+take.ID+" Take 1 of Bus [c d]}]" || others != "[]" {
 		t.Errorf("the notices are %s, and another user's %s", got, others)
+	}
+	queue("new", 3)
+	if got := notices(bob); got != "[]" {
+		t.Errorf("after a job with a new seed, the notices are %s", got)
 	}
 }
 

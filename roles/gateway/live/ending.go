@@ -34,6 +34,9 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 		}
 	}
 	ends, moved := h.settle(u, rows)
+	if len(ends) > 0 {
+		defer h.Refresh(u) // The class state lists the repeated jobs that can be cancelled.
+	}
 
 	// Reading history blobs must not hold up the other pages' events.
 	histories, answered := make([]*comfy.HistoryEntry, len(ends)), make([]bool, len(ends))

@@ -1,13 +1,18 @@
-// Notices about jobs that only repeat a take, as a batch with a fixed seed does.
+// The notice about jobs that only repeat a take, as a batch with a fixed seed does.
 
-/** @typedef {{take: string, label: string, at: number}} Notice take is "" until the first of the jobs has finished. */
+/** @typedef {{take: string, label: string, at: number, jobs?: string[]}} Notice take is "" until the first of the jobs has finished. */
 
-/** @param {{repeats?: Notice[]}} now */
-export const repeats = (now) =>
-  (now.repeats ?? []).map(({ take, label, at }) => ({
+/** @type {(now: {repeats?: Notice[]}, ask: (path: string, body: object) => Promise<unknown>) => object[]} */
+export const repeats = (now, ask) =>
+  (now.repeats ?? []).map(({ take, label, at, jobs }) => ({
     key: `repeat ${at} ${take}`,
     at,
+    jobs, // The inbox keeps an item's buttons until its data changes.
     lead: "Same seed.",
     text: `${take ? `This run only repeats ${label}` : "These jobs will give identical results"}. Use a random seed instead.`,
-    buttons: take ? [{ words: "Make variations", href: `workshop/film?variations=${encodeURIComponent(take)}`, target: "_blank" }] : [],
+    buttons: jobs
+      ? [{ words: jobs.length > 1 || !take ? "Cancel repeats" : "Cancel run", press: () => ask("/jobs/cancel", { job_ids: jobs }) }]
+      : take
+        ? [{ words: "Make variations", href: `workshop/film?variations=${encodeURIComponent(take)}`, target: "_blank" }]
+        : [],
   }));

@@ -34,71 +34,83 @@ const (
 	// batchPause is the longest pause between the jobs of one batch from ComfyUI.
 	batchPause     = 30 * time.Second
 	noticeLifetime = 12 * time.Hour
-	maxNotices     = 3 // for each user
+	maxBatch       = 1000 // jobs that a notice remembers
 )
 
 // Notice tells a user that jobs from ComfyUI only repeat a take. Take is "" until the first of them has finished.
 type Notice struct {
 	takes.Repeat
-	At int64 `json:"at"` // milliseconds since 1970
+	At   int64    `json:"at"`             // milliseconds since 1970
+	Jobs []string `json:"jobs,omitempty"` // the prompt IDs of the repeats that can still be cancelled
 
 	fingerprint string
 	shotTitle   string
 	last        time.Time
 }
 
-// Notices keeps one Notice for each batch, in this gateway's memory. It is safe for concurrent use.
+// Notices keeps a Notice for each user whose latest job from ComfyUI is a repeat, in this gateway's memory.
+// It is safe for concurrent use.
 type Notices struct {
 	*system.System
 	Takes       *takes.Desk
 	Submissions *submit.Service
 
 	mu     sync.Mutex
-	byUser map[cluster.User][]Notice // a list is replaced, never changed
+	byUser map[cluster.User]Notice
 }
 
-// Queued records a notice if a job that was just queued from ComfyUI is a repeat.
+// Queued replaces or clears the notice of the user who has just queued a job from ComfyUI.
 func (n *Notices) Queued(ctx context.Context, job *jobs.Submit) {
-	if !n.Submissions.IsDuplicate(job) {
-		return
-	}
-	user, now, repeat := job.ID.User, n.Now(), describeRepeat(ctx, n.Takes, job)
-	notice := Notice{Repeat: repeat, At: now.UnixMilli(), fingerprint: job.Recipe.Provenance.Fingerprint, shotTitle: job.Title, last: now}
-	n.mu.Lock()
-	var kept []Notice
-	for _, old := range n.byUser[user] {
-		if old.fingerprint != notice.fingerprint {
-			kept = append(kept, old)
-		} else if now.Sub(old.last) < batchPause {
-			notice.At = old.At
+	user, now := job.ID.User, n.Now()
+	var notice Notice
+	if n.Submissions.IsDuplicate(job) {
+		notice = Notice{
+			Repeat: describeRepeat(ctx, n.Takes, job), At: now.UnixMilli(), Jobs: []string{job.ID.Prompt},
+			fingerprint: job.Recipe.Provenance.Fingerprint, shotTitle: job.Title, last: now,
 		}
+	}
+	n.mu.Lock()
+	old := n.byUser[user]
+	if old.fingerprint == notice.fingerprint && now.Sub(old.last) < batchPause {
+		notice.At, notice.Jobs = old.At, slices.Concat(old.Jobs[max(0, len(old.Jobs)-maxBatch):], notice.Jobs)
 	}
 	if n.byUser == nil {
-		n.byUser = map[cluster.User][]Notice{}
+		n.byUser = map[cluster.User]Notice{}
 	}
-	n.byUser[user] = append(kept[max(0, len(kept)+1-maxNotices):], notice)
+	n.byUser[user] = notice
 	n.mu.Unlock()
-	n.Updates.Notify(user)
+	if old.At != 0 || notice.At != 0 {
+		n.Updates.Notify(user)
+	}
 }
 
-// Of returns a user's notices, without those whose takes and jobs are gone. It doesn't block.
-func (n *Notices) Of(user cluster.User) (current []Notice) {
+// Of returns a user's notice, unless its take and jobs are gone. It doesn't block.
+func (n *Notices) Of(user cluster.User) []Notice {
 	n.mu.Lock()
-	all := slices.Clone(n.byUser[user])
+	notice := n.byUser[user]
 	n.mu.Unlock()
-	for _, notice := range all {
-		if n.Now().Sub(notice.last) > noticeLifetime {
-			continue
-		}
-		queued := n.Submissions.IsQueued(user, notice.fingerprint, jobs.ID{}) // first, because the job may become a take meanwhile
-		id, row := n.Takes.WithFingerprint(user, notice.fingerprint)
-		if id != notice.Take {
-			notice.Repeat = takes.Repeat{Take: id, Label: n.Takes.QuickLabel(user, cmp.Or(row.ShotTitle, notice.shotTitle), &row)}
-		}
-		if id != "" || queued {
-			notice.Label = saved.RemoveKeysFromText(notice.Label, nil) // viewers get the same notice
-			current = append(current, notice)
-		}
+	if n.Now().Sub(notice.last) > noticeLifetime {
+		return nil
 	}
-	return current
+	var queued []string // read first, because a job may become a take meanwhile
+	n.Tables.Jobs(func(t *jobs.Table) {
+		for _, j := range t.Open(user) {
+			if j.State != jobs.Cancelling && j.Recipe.Provenance.Fingerprint == notice.fingerprint {
+				queued = append(queued, j.ID.Prompt)
+			}
+		}
+	})
+	id, row := n.Takes.WithFingerprint(user, notice.fingerprint)
+	if id != notice.Take {
+		notice.Repeat = takes.Repeat{Take: id, Label: n.Takes.QuickLabel(user, cmp.Or(row.ShotTitle, notice.shotTitle), &row)}
+	}
+	if id == "" {
+		if len(queued) == 0 {
+			return nil
+		}
+		queued = queued[1:] // The first will make the take.
+	}
+	notice.Jobs = slices.DeleteFunc(queued, func(prompt string) bool { return !slices.Contains(notice.Jobs, prompt) })
+	notice.Label = saved.RemoveKeysFromText(notice.Label, nil) // viewers get the same notice
+	return []Notice{notice}
 }
