@@ -50,6 +50,9 @@ func (g *comfyAPI) home(c *web.Call) {
 		web.Redirect(c.RequestCtx, c.Prefix+"/?template="+name+"&source="+templates.Pack, fasthttp.StatusFound)
 		return
 	}
+	if c.IsGet() && g.namesWorkflow(c) {
+		g.recordVisit(c) // Otherwise a reload would open the first template in front of it.
+	}
 	login.Meet(c)
 	scripts, version := g.caps.PackScripts()
 	g.assets.Page(c, assets.Extensions{Version: version, Scripts: append([]string{seat.VersionedScript}, scripts...), Read: g.extensionFile})
@@ -74,6 +77,21 @@ func (g *comfyAPI) neverVisited(c *web.Call) (never bool) {
 		never = ok && p.Visited == 0
 	})
 	return never
+}
+
+// namesWorkflow reports whether the address opens a workflow other than the first template.
+func (g *comfyAPI) namesWorkflow(c *web.Call) bool {
+	query := c.QueryArgs()
+	return query.Has("take") || query.Has("shot") || query.Has("template") && string(query.Peek("template")) != g.templates.Now().First
+}
+
+func (g *comfyAPI) recordVisit(c *web.Call) {
+	if !g.neverVisited(c) || c.ID.LooksAt() != "" {
+		return
+	}
+	if _, err := web.Commit(c, g.cfg.Propose, &people.Visit{Name: c.User}); err != nil {
+		g.log.Warn("could not record a user's first visit; the default template will open again next time", "user", c.User, "err", err)
+	}
 }
 
 // lastWork is the name under which a page fetches what its user worked on last.
@@ -139,10 +157,8 @@ func (g *comfyAPI) workflowTemplate(c *web.Call) {
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 		return
 	}
-	if c.Params["file"] == g.templates.Now().First+".json" && g.neverVisited(c) && c.ID.LooksAt() == "" {
-		if _, err := web.Commit(c, g.cfg.Propose, &people.Visit{Name: c.User}); err != nil {
-			g.log.Warn("could not record a user's first visit; the default template will open again next time", "user", c.User, "err", err)
-		}
+	if c.Params["file"] == g.templates.Now().First+".json" {
+		g.recordVisit(c)
 	}
 	c.JSON(all.Served(c.Params["file"], g.caps.Info()))
 }

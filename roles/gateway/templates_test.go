@@ -64,6 +64,16 @@ func TestAnotherBrowserBeginsWhereOneWas(t *testing.T) {
 	}
 }
 
+func TestReloadAfterOpenInComfyUIOpensNoTemplate(t *testing.T) {
+	for _, query := range []string{"take=t1", "shot=Bay", "template=lacks&source=workshop"} {
+		w := open(t, options{templates: folder(t, first()), first: "fine"})
+		w.get(ann, "/user001/?"+query).want(t, 200)
+		if to := w.get(ann, "/user001/").header.Get("Location"); to != "" {
+			t.Errorf("after ?%s, a reload opens %s", query, to)
+		}
+	}
+}
+
 // Whoever was never here lands in the default workflow, whatever the browser
 // remembers of others; once it came, never again.
 func TestFirstVisit(t *testing.T) {
