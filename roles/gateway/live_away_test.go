@@ -132,10 +132,11 @@ func TestTwoSocketsOfOnePage(t *testing.T) {
 	}
 }
 
-// TestWithoutClientID: progress goes to all of the user's pages, the rest to none.
+// TestWithoutClientID: progress goes to the user's programs, and the rest to nobody. ComfyUI's page gets
+// no progress, because it would draw it on the open workflow.
 func TestWithoutClientID(t *testing.T) {
 	w := open(t, options{visited: true})
-	p, other := w.page(ann, "tab1"), w.page(bob, "tab1")
+	p, other, canvas := w.page(ann, "tab1"), w.page(bob, "tab1"), w.stock(ann, "canvas")
 	w.submit(ann, "", "p1")
 	s := w.assign(ann, "p1").begin()
 	s.say(events.Progress(1, 2, "p1", "2"))
@@ -150,6 +151,10 @@ func TestWithoutClientID(t *testing.T) {
 	}
 	if got := other.all(); len(got) != 1 {
 		t.Errorf("bob hears %v", texts(got))
+	}
+	canvas.wait("the status after the job", func(all []heard) bool { return index(all[1:], "status 0") >= 0 })
+	if got := about(canvas.all(), "p1"); len(got) != 0 {
+		t.Errorf("ComfyUI's page hears %v", got)
 	}
 	var h map[string]any
 	if w.get(ann, "/history/p1").want(t, 200).json(t, &h); h["p1"] == nil {

@@ -71,7 +71,10 @@ func (h *Hub) spread(a *audience, l *live, said events.Said) {
 	to := func(said events.Said, some func(*sock) bool) {
 		var plain []byte
 		for s := range a.socks {
-			if (progress && l.job.ClientID == "" || s.hears(&l.job)) && some(s) {
+			// ComfyUI broadcasts the progress of a job without a client, such as one from Film. Its page, which
+			// alone sends feature flags, would draw that on the open workflow's nodes with the same IDs.
+			broadcast := progress && l.job.ClientID == "" && s.came == 0
+			if (broadcast || s.hears(&l.job)) && some(s) {
 				plain = h.give(s, l.job.ID.Prompt, said, plain)
 			}
 		}
