@@ -82,7 +82,7 @@ func TestNoticesTakeOneCornerAndCoverNoDialog(t *testing.T) {
 			instruct(t, a, "class", "say", "Back at two.")
 			inboxShows(t, p, "Back at two.", "Inbox 7")
 			p.Click("^Inbox")
-			inboxShows(t, p, "10 more waiting", "Your hand is raised: My LoRA does not show up", "Revoke access")
+			inboxShows(t, p, "11 more waiting", "Your hand is raised: My LoRA does not show up", "Revoke access")
 			keep(p, "corner-"+version+"-open")
 		})
 	}

@@ -14,10 +14,10 @@ import (
 )
 
 // lineOfJob is what ComfyUI's page says of the first that waits.
-var lineOfJob = regexp.MustCompile(`Unsaved workflow: position 1, starts at about (\d\d:\d\d)\. \w.+\.`)
+var lineOfJob = regexp.MustCompile(`Unsaved workflow: position 1, starts at about (\d\d:\d\d)\. 1 more waiting\.`)
 
-// TestWhoWaitsReadsUntilWhen: while somebody else has the GPU, each frontend says of each waiting job its place, at what
-// time it begins, and why it waits. Before there is one, it asks for nothing.
+// TestWhoWaitsReadsUntilWhen: while somebody else has the GPU, each frontend gives the next job's position and
+// start time, in full. Before there is one, it asks for nothing.
 func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
@@ -42,15 +42,14 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 			e2e.Until(t, time.Minute, "the GPU works", func() bool { return listed(t, other)[0].State == "running" })
 			p.SetBatchCount(2)
 			p.QueueByButton()
-			p.WaitText("Unsaved workflow: position 2, starts at about ")
+			p.WaitText("1 more waiting.")
 			e2e.Until(t, time.Minute, "the page says the time that is expected", func() bool {
 				said := lineOfJob.FindStringSubmatch(p.Text(`document.body.innerText`))
 				begins := time.Now().Add(time.Duration(listed(t, mine)[0].Wait) * time.Second)
 				return said != nil && (said[1] == begins.Format("15:04") || said[1] == begins.Add(-15*time.Second).Format("15:04"))
 			})
 			keep(p, "waiting-1-"+version)
-			p.Click("^Inbox$")
-			p.WaitText("Unsaved workflow: position 2")
+			p.When(`((text) => text.scrollHeight <= text.clientHeight)(document.querySelector("#inbox .inbox-text"))`)
 
 			other.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
 			e2e.Until(t, time.Minute, "nothing waits", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Unsaved workflow: position") })

@@ -3,27 +3,26 @@
 import { api } from "../../scripts/api.js";
 import { clockWithZone as clock, textWithZone } from "../../workshop/ui/assets/js/zone.js";
 
-const lines = 2; // at a time
 const atOnce = 300, aMoment = 1500, awhile = 10_000; // what a free GPU takes within a moment is not spoken of
 
 let jobs = [];
 
-/** waiting is a line for each of the next waiting jobs. */
+/** waiting describes the next job and counts the rest, because the inbox has room for no more. */
 export function waiting() {
   if (!jobs.length) return [];
-  const more = jobs.length - lines, rest = more > 0 ? [`${more} more waiting.`] : [];
-  const all = { words: "View all my jobs", press: () => void open("workshop/waiting", "_blank") };
+  const more = jobs.length - 1;
+  const all = { words: "View all", press: () => void open("workshop/waiting", "_blank") };
   return [{
-    key: "waiting", status: true, label: `${jobs.length} waiting`, text: [...jobs.slice(0, lines).map(line), ...rest].join("\n"),
-    buttons: more > 0 ? [all] : [],
+    key: "waiting", status: true, label: `${jobs.length} waiting`, text: line(jobs[0]) + (more ? ` ${more} more waiting.` : ""),
+    buttons: more ? [all] : [],
   }];
 }
 
 const upper = (s) => s.slice(0, 1).toUpperCase() + s.slice(1);
 const place = (j) => (j.position ? `position ${j.position}` : "waiting");
-const begins = (j) => `${place(j)}${j.wait_s ? `, starts at about ${clock(j.at)}` : ""}`;
 const why = (j) => (j.reason ? `${upper(j.reason).replace(/\.$/, "")}.` : "Checking queue position…");
-const line = (j) => `${j.title || "Untitled"}: ${begins(j)}. ${j.wait_s ? why(j) : textWithZone(why(j))}`;
+// With a start time, the reason would mostly repeat it and the position.
+const line = (j) => `${j.title || "Untitled"}: ${place(j)}${j.wait_s ? `, starts at about ${clock(j.at)}.` : `. ${textWithZone(why(j))}`}`;
 
 /** follow keeps the list as it is at the gateway, and calls show when it has changed. */
 export function follow(show) {
