@@ -89,7 +89,7 @@ func TestExportForEditing(t *testing.T) {
 	p.ClickOn("dialog[open] [data-yes]", 1)
 	var edl []byte
 	e2e.Until(t, 2*time.Minute, "the browser has saved the ZIP", func() bool {
-		archive, err := zip.OpenReader(filepath.Join(downloads, "My cut for editing.zip"))
+		archive, err := zip.OpenReader(filepath.Join(downloads, "Untitled film for editing.zip"))
 		if err != nil {
 			return false
 		}

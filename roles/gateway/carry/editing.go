@@ -36,7 +36,7 @@ func (k *Carrier) Editing(c *web.Call) {
 		if err != nil {
 			return download{}, err
 		}
-		name := parcel.Name(e.Timeline.Title + " for editing.zip")
+		name := parcel.Name(cut.ShownTitle(e.Timeline.Title) + " for editing.zip")
 		d := download{disposition: mime.FormatMediaType("attachment", map[string]string{"filename": name})}
 		media, removedTimecodes := map[cluster.Ref]parcel.File{}, map[cluster.Ref]string{}
 		clips := e.Timeline.Clips

@@ -63,7 +63,7 @@ type marker struct {
 // timelineOf places a cut's clips. One for which locate has no path becomes a gap.
 func timelineOf(export *cut.Export, locate func(*cut.Clip) location) timeline {
 	from := &export.Timeline
-	t := timeline{title: from.Title, rate: from.Rate, events: make([]event, len(from.Clips))}
+	t := timeline{title: cut.ShownTitle(from.Title), rate: from.Rate, events: make([]event, len(from.Clips))}
 	for i, clip := range from.Clips {
 		e := &t.events[i]
 		if e.Clip = clip; !clip.Gap {

@@ -84,14 +84,17 @@ func (s *Service) recordOf(ctx context.Context, u cluster.User, f *files.File) *
 }
 
 // RenderTitle returns the title that a cut had when a file was rendered from it, or "" for any other file.
-// The class sees this title, so the default is "Untitled film" instead of "My cut".
 func (s *Service) RenderTitle(ctx context.Context, u cluster.User, f *files.File) string {
-	switch r := s.recordOf(ctx, u, f); {
-	case r == nil:
-		return ""
-	case r.Title == film.DefaultTitle:
-		return "Untitled film"
-	default:
-		return r.Title
+	if r := s.recordOf(ctx, u, f); r != nil {
+		return ShownTitle(r.Title)
 	}
+	return ""
+}
+
+// ShownTitle returns a cut's title as the pages show it. An untitled film's cut is stored as film.DefaultTitle.
+func ShownTitle(title string) string {
+	if title == film.DefaultTitle {
+		return "Untitled film"
+	}
+	return title
 }

@@ -90,7 +90,7 @@ var repeatedDots = regexp.MustCompile(`\.{2,}`)
 
 // placeOf names a render "TITLE (ID).mp4". Marks and notes are kept by name, so a name must never be reused.
 func placeOf(title, id string) files.Place {
-	title = saved.RemoveKeysFromText(title, nil) // Viewers see file names unfiltered.
+	title = saved.RemoveKeysFromText(cut.ShownTitle(title), nil) // Viewers see file names unfiltered.
 	// /view refuses a name with two dots in a row.
 	stem := strings.TrimRight(repeatedDots.ReplaceAllString(cluster.Clip(title, maxFileTitle), "."), ". ")
 	stem = cmp.Or(strings.TrimLeft(stem, ". "), "Cut")
