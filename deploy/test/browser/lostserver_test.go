@@ -38,7 +38,6 @@ func TestPagesNoticeASilentServer(t *testing.T) {
 	wait(film, "[data-take]")
 	film.WaitFrame("workshop_heartbeat", 2)
 	canvas.WaitFrame("workshop_heartbeat", 2)
-	film.Text(fmt.Sprintf(`document.querySelector("[name=prompt]").value = %q`, typed))
 
 	signal := func(s syscall.Signal) {
 		if err := syscall.Kill(a.PID(), s); err != nil {
@@ -47,6 +46,11 @@ func TestPagesNoticeASilentServer(t *testing.T) {
 	}
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
+	film.WaitText(alarm)
+	if strings.Contains(film.Text(`document.querySelector("#inbox").textContent`), "Download my text") {
+		t.Error("Download my text is offered before anything was typed")
+	}
+	film.Text(fmt.Sprintf(`((e) => (e.value = %q, String(e.dispatchEvent(new Event("input", { bubbles: true })))))(document.querySelector("[name=prompt]"))`, typed))
 	for p, names := range map[*browser.Page][2]string{film: {"Download my text", "Unsent text.txt"}, canvas: {"Download workflow", "Unsaved workflow.json"}} {
 		p.WaitText(alarm)
 		keep(p, "silent-"+strings.Fields(names[1])[0])

@@ -73,7 +73,7 @@ export class ServerMonitor {
   /**
    * Returns the inbox's item about an outage, if there is one.
    * @param {string} words The label of the button that downloads unsent work, which can't follow to another address.
-   * @param {() => File} unsent
+   * @param {(() => File) | false} unsent False if there is nothing to download.
    */
   items(words, unsent) {
     if (!this.down) return [];
@@ -86,7 +86,7 @@ export class ServerMonitor {
         label: "Offline",
         lead: this.#handedBack ? "The class has moved back to its usual address." : "The server isn't responding.",
         text: `${this.#handedBack ? "" : "Reconnecting… "}Keep this tab open, or you'll lose any unsaved changes. ${this.advice()}`,
-        buttons: [{ words, press: () => download(unsent()) }, ...open],
+        buttons: unsent ? [{ words, press: () => download(unsent()) }, ...open] : open,
       },
     ];
   }

@@ -34,19 +34,23 @@ const messages = new ClassMessages({
   openPage: (href) => ({ href }),
 });
 
-/** @returns {File} The text in this page's fields, and the unsent prompts of other shots. */
+/** @type {WeakSet<EventTarget>} The fields that were typed in. The others show text that is already saved. */
+const typedIn = new WeakSet();
+
+/** @returns {string} The text typed in this page's fields, and the unsent prompts and edits. */
 function unsentText() {
   const fields = /** @type {NodeListOf<HTMLInputElement>} */ (document.querySelectorAll("textarea, input[type=text], input:not([type])"));
+  const typed = [...fields].map((field) => typedIn.has(field) && field.value);
   const { owner, entries = [] } = store.get("drafts", {});
   const drafts = owner === state?.user ? entries.map((/** @type {any} */ [, draft]) => !draft.sent && draft.prompt) : [];
-  const texts = new Set([...[...fields].map((field) => field.value), ...drafts, ...unsentEdits().map((edit) => edit.text)].filter(Boolean));
-  if (!texts.size) throw new Error("You have no unsent text.");
-  return new File([[...texts].join("\n\n")], "Unsent text.txt", { type: "text/plain" });
+  return [...new Set([...typed, ...drafts, ...unsentEdits().map((edit) => edit.text)].filter(Boolean))].join("\n\n");
 }
+
+const textFile = () => new File([unsentText()], "Unsent text.txt", { type: "text/plain" });
 
 /** @returns {Item[]} */
 function conditionItems() {
-  if (monitor?.down) return monitor.items("Download my text", unsentText);
+  if (monitor?.down) return monitor.items("Download my text", unsentText() !== "" && textFile);
   const { queue, storage, offline } = conditions,
     stillWorks = "You can still edit, save and queue jobs.";
   /** @type {Item[]} */
@@ -180,6 +184,7 @@ export function startInbox(checkQueue) {
     draw();
   });
   onEdits(draw);
+  addEventListener("input", (event) => typedIn.add(event.target) && monitor?.down && draw());
   monitor = monitorServer(() => {
     document.body.toggleAttribute("data-outage", monitor?.down);
     draw();
