@@ -51,6 +51,7 @@ func TestNothingMovesOnCut(t *testing.T) {
 				ann.JSON(t, "POST", "/workshop/takes/"+renderCut(t, p, ann)+"/share", map[string]any{"class": true}, &share)
 				p.WaitText("Open render")
 			})
+			p.When(`document.querySelector(".stage").getBoundingClientRect().right === innerWidth`) // No room is kept for comments.
 			steady("comment", func() {
 				a.Client("user002").JSON(t, "POST", "/workshop/shared/"+share.ID+"/comments", map[string]any{"text": "Hold this longer."}, nil)
 				wait(p, ".cut-comments li")
@@ -89,7 +90,7 @@ func checkCutFits(t *testing.T, p *browser.Page, name string) {
 	t.Helper()
 	look(t, p, name)
 	faults := p.Text(`[...document.querySelectorAll(".editor :is(.button, .fade, .pane-tabs button, [type=number], [type=checkbox])")]
-		.filter((e) => e.checkVisibility() && !e.closest(".bin-list")).filter((e) => {
+		.filter((e) => e.checkVisibility({ visibilityProperty: true }) && !e.closest(".bin-list")).filter((e) => {
 			const { left, right, top, height } = e.getBoundingClientRect();
 			return [left + 2, right - 2].some((x) => !e.contains(document.elementFromPoint(x, top + height / 2)));
 		}).map((e) => e.ariaLabel ?? e.textContent).concat(document.documentElement.scrollHeight > innerHeight ? "the page" : []).join()`)
@@ -122,6 +123,7 @@ func TestCutFillsTheWindow(t *testing.T) {
 	}
 	becomes(t, p, `[...document.querySelectorAll(".bin .cut")].map((e) => e.textContent)`,
 		"1 Headland,Take 2,Take 1,2 "+long+",Take 1,3 Morning,Take 1,Rendered cuts,Render 1")
+	becomes(t, p, `[...document.querySelectorAll(".bin .length")].map((e) => e.textContent)`, "Still,Still,Still,Still,0:09")
 	giveCutFile(p, "change", ".bin [type=file]", long+".mp3", risingTone(t))
 	p.When(waveformBars + `.length > 0 && document.querySelector(".editor").dataset.state === "saved"`)
 	checkCutFits(t, p, "cut-laptop")

@@ -30,7 +30,8 @@ func TestFilmList(t *testing.T) {
 	waitForShots(p, "Harbour")
 
 	p.Click("^Cut$")
-	wait(p, ".bin .source")
+	becomes(t, p, `[...document.querySelectorAll(".bin h2")].map((e) => e.textContent).sort()`, "1 Harbour,Not in this film: Pier,Not in this film: Roof")
+	keep(p, "film-list-bin")
 	choose("Advert", "Delete")
 	p.Click("^Delete film$")
 	p.WaitText("Deleted Advert.")

@@ -121,6 +121,7 @@ func TestFinishKeepsTheTitleAndTheComments(t *testing.T) {
 	p.WaitText("Hold <b>this</b>")
 	p.ClickOn(".comment-pins i", 1)
 	awaitCutFrame(t, p, 30, 106)
+	p.Screen(390, 844, false) // A laptop has no Earlier button.
 	p.ClickOn("[data-cut=earlier]", 1)
 	p.When(`document.querySelector("[data-comment]")?.textContent === "00:00:00:06"`) // An upload has no shot number.
 	everywhere(t, p, "cut-comments")
@@ -205,8 +206,16 @@ func TestFinishAddsATitleMusicAndFades(t *testing.T) {
 	p.Click("^Save$")
 	clips := []string{"Title card: The Lighthouse المنارة! 0-72 0+72", "a.mp4 0-48 72+48", "b.mp4 0-24 120+24"}
 	awaitCut(t, p, ann, clips...)
+	const shown = `["set-in", "set-out", "reset", "mute", "earlier", "later"].filter((name) => document.querySelector("[data-cut=" + name + "]").checkVisibility({ visibilityProperty: true }))`
+	becomes(t, p, shown, "set-out")
+	keep(p, "cut-card-selected")
+	p.NothingMoves("selecting a video", func() {
+		p.ClickOn(`.clip[title="a.mp4"]`, 1)
+		becomes(t, p, shown, "set-in,set-out,reset,mute")
+	})
 
 	chooseSoundtrack(p, "tide.mp3")
+	becomes(t, p, `document.querySelector("[data-cut=soundtrack-fade_out]").value`, "2")
 	for name, value := range map[string]string{"soundtrack-offset": "1", "soundtrack-level": "-6", "soundtrack-fade_out": "0.5", "fade_in": "1", "fade_out": "0.5"} {
 		setCutField(p, name, value)
 	}

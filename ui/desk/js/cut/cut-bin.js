@@ -1,6 +1,7 @@
 // The takes and uploads that can be added to the cut, in shot order.
 import { sourceButton } from "./cut-thumbnails.js";
 import { button, el, keep } from "../parts/dom.js";
+import { filmID } from "../parts/gate.js";
 import { isTitleCard, renderedFilm } from "../parts/take-names.js";
 
 /** @typedef {import("./cut-timeline.js").Source} Source */
@@ -51,14 +52,16 @@ export class Bin {
     const rank = (/** @type {Source} */ source) => cut.shotNumber(source) ?? (renderedFilm(source.shot_id) ? Infinity : Number.MAX_VALUE);
     const shots = [...Map.groupBy(found, (source) => source.shot_id).values()].sort(([a], [b]) => rank(a) - rank(b) || 0);
     const shown = shots.flat().slice(0, size);
+    const isElsewhere = (/** @type {Source} */ { shot_id: shot }) => shot && renderedFilm(shot) !== (filmID() || "first");
+    const prefix = (/** @type {Source} */ source) => cut.shotNumber(source) ?? (isElsewhere(source) && "Not in this film:");
     const rows = shown.flatMap((source, i) =>
       filter === "Uploads" || (i > 0 && shown[i - 1].shot_id === source.shot_id)
         ? [source]
-        : [{ id: `shot ${source.shot_id}`, heading: source.shot_title ?? "Other files", number: cut.shotNumber(source) }, source],
+        : [{ id: `shot ${source.shot_id}`, heading: source.shot_title ?? "Other files", prefix: prefix(source) }, source],
     );
     keep(this.#list, rows, "id", (row) =>
       row.heading
-        ? el("h2.cut", { title: row.heading }, row.number && el("span.quiet", `${row.number} `), row.heading)
+        ? el("h2.cut", { title: row.heading }, row.prefix && el("span.quiet", `${row.prefix} `), row.heading)
         : sourceButton(row, "Add", {
             "data-source": row.id,
             onclick: (event) => event.detail < 2 && this.#editor.insert(row.id),

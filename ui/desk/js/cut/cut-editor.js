@@ -1,7 +1,7 @@
 // The selection, and the edits that the page's controls and keys make.
 import { editCard } from "./cut-card.js";
 import { withKey } from "./cut-store.js";
-import { indexAt, layOut, outPointAt, sourceFrame, swapped, trimmed } from "./cut-timeline.js";
+import { fps, indexAt, layOut, outPointAt, sourceFrame, swapped, trimmed } from "./cut-timeline.js";
 import { connection } from "../parts/connection.js";
 import { act, toast } from "../parts/dom.js";
 import { address } from "../parts/file.js";
@@ -11,6 +11,7 @@ import { valueOf } from "../parts/take-names.js";
 /** @typedef {import("./cut-timeline.js").Clip} Clip */
 
 const idleCheckInterval = 200; // milliseconds
+const musicFadeOut = 2; // seconds, for a new soundtrack that the cut's end would interrupt
 
 export class Editor {
   timeline = layOut([], new Map());
@@ -164,8 +165,10 @@ export class Editor {
   async useSound(source) {
     const { kind, audio } = await getWhenOnline(address(source, { info: 1 }));
     if (kind !== "audio" && !audio) throw new Error(`Can't read ${source.name}. It may be corrupt. Upload it as a WAV or MP3 file.`);
-    const settings = this.cut.version.soundtrack ?? { offset: 0, level: 0, fade_in: 0, fade_out: 0 };
-    this.change({ soundtrack: { ...settings, id: source.id, name: source.name, seconds: audio?.seconds ?? 0 } });
+    const seconds = audio?.seconds ?? 0,
+      outlastsCut = seconds > this.timeline.frames / fps(this.timeline.rate) + musicFadeOut / 2; // A mix of the cut's length has its own ending.
+    const settings = this.cut.version.soundtrack ?? { offset: 0, level: 0, fade_in: 0, fade_out: outlastsCut ? musicFadeOut : 0 };
+    this.change({ soundtrack: { ...settings, id: source.id, name: source.name, seconds } });
   }
 
   /** @type {(name: string, next?: Clip, expectsAudio?: boolean) => Promise<void>} A clip goes in front of next, or else at the end. The selection stays. */

@@ -1,4 +1,4 @@
-// The row for the clip under the playhead. Controls that don't apply are disabled, so the others keep their places.
+// The row for the clip under the playhead. Controls that don't apply are disabled or invisible, so the others keep their places.
 import { mismatch, rateLabel } from "./cut-format.js";
 import { filmstrip, qualityOf, sourceButton } from "./cut-thumbnails.js";
 import { fps, nameOf, shortNameOf } from "./cut-timeline.js";
@@ -95,10 +95,12 @@ export class Inspector {
       .filter(Boolean)
       .join(" · ");
     this.#about.className = warning ? "mismatch" : "cut";
+    this.node.toggleAttribute("data-still", Boolean(clip.still));
     this.card.hidden = !clip.card;
     this.swap.hidden = Boolean(clip.card);
     this.muted.checked = Boolean(clip.muted);
-    this.muted.disabled = this.reset.disabled = this.sliders.in.hidden = !source || Boolean(clip.still);
+    this.muted.disabled = this.reset.disabled = !source;
+    this.sliders.in.hidden = !source || Boolean(clip.still);
     this.marks.in.disabled = this.marks.out.disabled = this.sliders.out.hidden = !source || this.#editor.readOnly;
     parts(this.#strip, [["strip", !clip.card && source, filmstrip]]);
     const max = clip.still ? Math.max(clip.out, stillSliderSeconds * base) : clip.frames;

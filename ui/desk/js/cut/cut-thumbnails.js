@@ -1,4 +1,5 @@
 // How takes and uploads are pictured and labelled on Cut.
+import { duration } from "./cut-versions.js";
 import { el, icon } from "../parts/dom.js";
 import { called, renderedFilm } from "../parts/take-names.js";
 import { still } from "../player/still.js";
@@ -10,13 +11,15 @@ export const qualityOf = (source) => (source.draft ? "Draft" : source.final_of &
 
 /** @type {(source: Source, verb: string, attributes: object) => HTMLElement} */
 export function sourceButton(source, verb, attributes) {
+  const length = el("span.take-tag.length", source.kind === "picture" && "Still");
   return el(
     "button.source",
     { type: "button", title: `${verb} ${renderedFilm(source.shot_id) ? called(source) : source.name}`, ...attributes },
     el("span.unseen", `${verb} ${source.shot_title ?? ""} `),
-    still(source),
+    still(source, (seconds) => Number.isFinite(seconds) && (length.textContent = duration(Math.max(1, Math.round(seconds))))),
     el("span.line", source.starred && icon("star"), el("span.cut", called(source))),
     qualityOf(source) && el("span.take-tag", qualityOf(source)),
+    length,
   );
 }
 
