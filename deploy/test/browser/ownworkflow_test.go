@@ -79,6 +79,7 @@ func TestSavedWorkflowCarriesForward(t *testing.T) {
 	wantNewestTake(t, ann, 2, "two", true)
 	p.ClickOn(".prompt-bar .template", 1)
 	p.WaitText("Same as Take 1")
+	p.WaitText("Video from an image · Today")
 	look(t, p, "chooser")
 	p.ClickOn(".prompt-bar .template", 1)
 

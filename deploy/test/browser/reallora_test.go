@@ -37,6 +37,14 @@ func loraFile(t *testing.T, layers map[string][2]int) []byte {
 	return append(append(binary.LittleEndian.AppendUint64(nil, uint64(len(raw))), raw...), data...)
 }
 
+func uploadLoRA(t *testing.T, client *e2e.Client, name string, file []byte) {
+	t.Helper()
+	var begun struct{ ID string }
+	client.JSON(t, "POST", "/workshop/uploads", map[string]any{"name": name, "size": len(file), "folder": "loras"}, &begun)
+	client.JSON(t, "PUT", "/workshop/uploads/"+begun.ID+"?at=0", file, nil)
+	client.JSON(t, "POST", "/workshop/uploads/"+begun.ID+"/finish", "{}", nil)
+}
+
 func kleinWithLoRA(lora string, strength float64, seed int) e2e.Graph {
 	type in = map[string]any
 	return e2e.Graph{
@@ -78,10 +86,7 @@ func TestRealUnappliedLoRA(t *testing.T) {
 	c.startAgent(t)
 	ann, bob := c.agent.Client("user001"), c.agent.Client("user002")
 	for client, file := range map[*e2e.Client][]byte{ann: wrongSize, bob: working} {
-		var begun struct{ ID string }
-		client.JSON(t, "POST", "/workshop/uploads", map[string]any{"name": "mine.safetensors", "size": len(file), "folder": "loras"}, &begun)
-		client.JSON(t, "PUT", "/workshop/uploads/"+begun.ID+"?at=0", file, nil)
-		client.JSON(t, "POST", "/workshop/uploads/"+begun.ID+"/finish", "{}", nil)
+		uploadLoRA(t, client, "mine.safetensors", file)
 	}
 
 	extra := map[string]any{

@@ -2,16 +2,47 @@
 import { el, icon, link } from "../parts/dom.js";
 import { still } from "../player/still.js";
 import { called } from "../parts/take-names.js";
-import { about, day } from "../parts/words.js";
+import { about, day, upper } from "../parts/words.js";
 import { templateStill } from "./bar-panels.js";
-import { fileOfTake } from "./sources.js";
+import { fileOfTake, readWorkflow } from "./sources.js";
 import { existingTakes } from "./state.js";
 
 /** @typedef {import("./sources.js").Template} Template */
-/** @typedef {{file: string, title: string, handout: boolean, modified: number}} Saved */
+/** @typedef {{file: string, title: string, handout: boolean, modified: number, summary?: Partial<Template>}} Saved */
 /** @typedef {Partial<Template> & {detail?: string, take?: any}} Row */
 
-const maxTakes = 3;
+const maxTakes = 3,
+  maxSummaries = 5;
+
+/** @type {Map<string, Partial<Template>>} By file and time of saving. */
+const summaries = new Map();
+
+/**
+ * Adds what the newest saved workflows make, and how long that takes. It leaves out handouts, because reading one counts as opening it.
+ * @param {Saved[]} saved
+ * @returns {Promise<unknown>} Those that are known have been added before it resolves.
+ */
+export function addSummaries(saved) {
+  const add = async (/** @type {Saved} */ one) => {
+    const key = `${one.modified} ${one.file}`;
+    one.summary = summaries.get(key);
+    if (one.summary?.gpu_ms) return;
+    const { response, entry } = await readWorkflow(one.file),
+      source = entry.inputs?.includes("video") ? "footage" : entry.inputs?.includes("image") ? "an image" : "text";
+    one.summary = {
+      makes: entry.makes,
+      purpose: entry.makes && `${upper(entry.makes)} from ${source}`,
+      gpu_ms: response.estimate?.gpu_ms || undefined,
+    };
+    summaries.set(key, one.summary);
+  };
+  return Promise.allSettled(
+    saved
+      .filter(({ handout }) => !handout)
+      .slice(0, maxSummaries)
+      .map(add),
+  );
+}
 
 /**
  * @param {Template[]} templates
@@ -21,10 +52,11 @@ const maxTakes = 3;
  */
 export function chooserRows(templates, saved, shot) {
   const takesOf = Map.groupBy(existingTakes(), (take) => `${take.template || `workflows/${take.shot}`}.json`);
-  const savedRow = (/** @type {Saved} */ { file, title, modified }) => ({
+  const savedRow = (/** @type {Saved} */ { file, title, modified, summary }) => ({
+    ...summary,
     file,
     title: title.replace(/^Class\//, ""),
-    detail: day(modified),
+    detail: [summary?.purpose, day(modified)].filter(Boolean).join(" · "),
     take: takesOf.get(file)?.[0],
   });
   const kinds = Map.groupBy(

@@ -9,7 +9,7 @@ import { referenceTiles, templateIcon, templateTiles } from "./bar-panels.js";
 import { queueBar, randomSeeds } from "./bar-queue.js";
 import { BarState } from "./bar-state.js";
 import { BarView } from "./bar-view.js";
-import { chooserParts, chooserRows } from "./chooser.js";
+import { addSummaries, chooserParts, chooserRows } from "./chooser.js";
 import { clearSelection } from "./filter.js";
 import { queueShots } from "./queue-shots.js";
 import { isSaved } from "./sources.js";
@@ -113,6 +113,7 @@ export class PromptBar {
 
   async #readChooser() {
     [{ workflows: this.#saved }] = await Promise.all([get("new/workflows"), this.workflows.readTemplates()]);
+    addSummaries(this.#saved).then(() => this.draw());
     this.draw();
   }
 

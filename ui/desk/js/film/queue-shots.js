@@ -34,7 +34,8 @@ function shotRows(bar) {
   return rows.map(({ shot, inputs, image, lacks, usesSavedImage }) => {
     const lacksTake = !shot.jobs.length && (form.startImage ? shot.takes.every(isStill) : !shot.takes.length),
       box = el("input", { type: "checkbox", checked: !lacks && lacksTake && !(hasStills && usesSavedImage), disabled: Boolean(lacks) }),
-      status = lacks || [shot.takes.length && count(shot.takes.length, "take"), image && `from ${image.label}`].filter(Boolean).join(", ");
+      status =
+        lacks || [image && `Starts from ${image.label}`, shot.takes.length && count(shot.takes.length, "take")].filter(Boolean).join(" · ");
     const node = el(
       "li",
       el("label", box, el("b.cut", `${shot.number}. ${shot.title}`), el("span.cut.quiet.small", status)),

@@ -24,7 +24,7 @@ function formatChanges(form, plan, { overrides, film }) {
     },
     plan.frameRate && {
       label: "Frame rate",
-      now: `${twoDecimals(plan.fps)} fps`,
+      now: `${twoDecimals(plan.fps)} fps${overrides.fps ? "" : ", like the film"}`,
       saved: `${twoDecimals(form.timing.fps)} fps`,
       reset: { fps: form.timing.fps === film.fps ? null : "own" },
     },
