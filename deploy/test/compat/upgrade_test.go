@@ -264,6 +264,12 @@ func TestUpgradeKilled(t *testing.T) {
 				if script != "" {
 					s.expectDownload(script)
 				}
+				if r.format == state.Level {
+					if !s.putOldBinaryBack() {
+						t.Error("the old binary refused its own data format")
+					}
+					return
+				}
 				s.expectDowngradeRefused()
 				if s.putOldBinaryBack() {
 					t.Error("the old binary started after the data format had risen")
