@@ -260,7 +260,8 @@ func (f *filmStory) makeVideo(t *testing.T, p *browser.Page) {
 	wait(p, `.prompt-bar .file[title$="Boats drift"]`)
 	f.queue(t, p, "Boats drift", "video-form")
 	f.shots = f.newTakes(t, 1)
-	if got, want := f.sources(t, f.shots[0]), "[{take "+f.still.ID+" 0}]"; got != want || f.shots[0].ShotTitle != f.still.ShotTitle {
+	kind := p.Text(`document.querySelector(".file .crop").hidden ? "take" : "frame"`) // A crop is recorded as a frame.
+	if got, want := f.sources(t, f.shots[0]), "[{"+kind+" "+f.still.ID+" 0}]"; got != want || f.shots[0].ShotTitle != f.still.ShotTitle {
 		t.Errorf("the video in %s came from %s, want %s", f.shots[0].ShotTitle, got, want)
 	}
 }
