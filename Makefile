@@ -83,9 +83,9 @@ test:
 	@$(MAKE) --no-print-directory wheels
 	@$(BATCH) $(CHECK) unit smoke
 
-## make test-all: make test, make test-extra, race, arm64, chaos and make dist
+## make test-all: make test, make test-extra, slow-browser, race, arm64, chaos and make dist
 test-all: test
-	@$(MAKE) --no-print-directory test-extra STAGES='$(STAGES) race arm64 chaos'
+	@$(MAKE) --no-print-directory test-extra STAGES='$(STAGES) slow-browser race arm64 chaos'
 	@$(MAKE) --no-print-directory dist
 
 ## make test-extra [STAGES=e2e]: Processes, browsers, S3, earlier releases, lint and more

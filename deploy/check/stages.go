@@ -28,6 +28,7 @@ func allStages() []stage {
 		{name: "stories", run: stories, serial: true},
 		{name: "e2e", run: e2e, serial: true},
 		{name: "browser", run: browser, serial: true},
+		{name: "slow-browser", run: slowBrowser, serial: true},
 		{name: "real", run: realComfyUI, serial: true},
 		{name: "upgrades", run: upgrades, serial: true},
 		{name: "race", run: race, serial: true},
@@ -132,13 +133,19 @@ func e2e(j *job) error {
 	return j.with(shortBench).taggedTests("e2e", "", "-short", "-p", "1", "-parallel", testsPerStage(), "-timeout", "40m")
 }
 
-func browserTests(j *job, filter string) error {
-	return lessGC(j).with(shortBench, needBrowser).taggedTests("browser", filter, "-short", "-parallel", testsPerStage(), "-timeout", "50m")
+func browserTests(j *job, tests []taggedTest) error {
+	return lessGC(j).with(shortBench, needBrowser).namedTests("browser", tests, "-short", "-parallel", testsPerStage(), "-timeout", "50m")
 }
 
-func browser(j *job) error { return browserTests(j, "") }
+func matchingBrowserTests(j *job, filter string) error {
+	tests, err := findTagged(".", "browser", filter)
+	if err != nil {
+		return err
+	}
+	return browserTests(j, tests)
+}
 
-func stories(j *job) error { return browserTests(j, "Story$") }
+func stories(j *job) error { return matchingBrowserTests(j, "Story$") }
 
 func compat(j *job) error {
 	return lessGC(j).taggedTests("compat", "", "-parallel", testsPerStage(), "-timeout", "40m")
