@@ -263,7 +263,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	ann.JSON(t, "GET", "/workshop/cut", nil, &other)
 	other["fade_in"] = 0.5
 	ann.JSON(t, "POST", "/workshop/cut", other, nil)
-	p.Click("^Later$")
+	p.Type(kb.ArrowRight, chromedp.ModifierAlt)
 	p.WaitText("Your cut was changed in another tab")
 	look(t, p, "cut-conflict")
 	p.Text(`String(offline = false)`)
