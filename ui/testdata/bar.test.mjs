@@ -35,7 +35,7 @@ const { Drafts } = await desk("film/drafts");
 const { Workflows } = await desk("film/workflows");
 const { findShot, load, onChange, state } = await desk("film/state");
 const { inputOf, lastFrame } = await desk("form/input-picker");
-const { changesOf } = await desk("form/plan-changes");
+const { changesOf } = await desk("form/take-plan");
 
 let bar;
 onChange(() => bar?.followFilm());

@@ -1,7 +1,7 @@
 // The notes above the prompt: warnings, what differs from the saved workflow, and which text the prompt fills.
 import { keyOf } from "../form/form-model.js";
 import { promptWarning, selectControl } from "../form/new-take-fields.js";
-import { changesOf } from "../form/plan-changes.js";
+import { changesOf } from "../form/take-plan.js";
 import { el, icon, parts } from "../parts/dom.js";
 
 /** @typedef {import("./bar-state.js").BarState} BarState */
@@ -11,7 +11,7 @@ import { el, icon, parts } from "../parts/dom.js";
 export const sourceName = ({ source, isPersonal }) =>
   "template" in source ? (isPersonal ? "the saved workflow" : "the template") : "take" in source ? "the take" : "the failed job";
 
-/** @type {(change: import("../form/plan-changes.js").Change, reset: () => void) => HTMLElement} */
+/** @type {(change: import("../form/take-plan.js").Change, reset: () => void) => HTMLElement} */
 const resetButton = ({ label, now, saved }, reset) =>
   el(
     "button.button",
@@ -69,7 +69,7 @@ export class BarNotes {
     this.#note.textContent = preview?.note(isOvernight) ?? "";
     this.#limit.replaceChildren(...limits.filter((line) => !line.hidden));
     const changes = form ? changesOf(form, plan, bar.inputs) : [];
-    const reset = (/** @type {import("../form/plan-changes.js").Change} */ change) => {
+    const reset = (/** @type {import("../form/take-plan.js").Change} */ change) => {
       bar.set(change.reset);
       if (document.activeElement === document.body) this.node.parentElement.querySelector(".template").focus();
     };

@@ -5,12 +5,12 @@ import { inputOf, lastFrame } from "../form/input-picker.js";
 import { planTake } from "../form/take-plan.js";
 import { online } from "../parts/connection.js";
 import { filmsFormat, forAnotherShot, toStored, withChange } from "./carry-over.js";
-import { loadForm, readPrompt } from "./load-form.js";
+import { loadForm, readPrompt } from "./workflows.js";
 import { isSaved, readEarlier, readWorkflow } from "./sources.js";
 import { changed, filmFormat, findShot, isStill, lastTake, state, stillOf } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
-/** @typedef {import("./load-form.js").LoadOptions} LoadOptions */
+/** @typedef {import("./workflows.js").LoadOptions} LoadOptions */
 /** @typedef {import("../form/input-picker.js").Input} Input */
 /** @typedef {import("../form/take-plan.js").Overrides} Overrides */
 /** @typedef {{mode: import("../form/form-model.js").Mode, take: any}} Task It borrows the bar, and changes no saved overrides. */

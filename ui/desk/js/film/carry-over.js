@@ -1,8 +1,7 @@
 // Decides which of a participant's earlier choices apply to a form. A workflow's own values never carry over.
 import { isSeed, keyOf } from "../form/form-model.js";
-import { framesFor } from "../form/format-presets.js";
+import { framesFor, ownSize, shapeFor, valuesOf } from "../form/format-presets.js";
 import { isFormatField, ownFile, ownSeconds, promptFieldOf } from "../form/take-plan.js";
-import { ownSize, shapeFor, valuesOf } from "../form/take-size.js";
 
 /** @typedef {import("../form/form-model.js").Form} Form */
 /** @typedef {import("../form/take-plan.js").Format} Format */

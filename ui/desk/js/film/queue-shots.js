@@ -1,6 +1,5 @@
 // The dialog that queues a take for several shots.
-import { changesOf } from "../form/plan-changes.js";
-import { planTake, stillField } from "../form/take-plan.js";
+import { changesOf, planTake, stillField } from "../form/take-plan.js";
 import { $, act, dialog, el, toast } from "../parts/dom.js";
 import { post } from "../parts/gate.js";
 import { count } from "../parts/words.js";

@@ -1,7 +1,12 @@
-// The workflows that the prompt bar offers, and what the participant last did with each.
+// The workflows that the prompt bar offers, and the overrides and prompt that each one's form starts with.
 import { get } from "../parts/gate.js";
-import { forAnotherShot } from "./carry-over.js";
-import { isOwn, templateFor } from "./sources.js";
+import { carryOver, filmsFormat, forAnotherShot, overridesOfTake, promptOfTake, withChange } from "./carry-over.js";
+import { firstTemplate, fullFields, isOwn, origins, readAhead, readEarlier, templateFor } from "./sources.js";
+import { formModel, keyOf } from "../form/form-model.js";
+import { listInputs } from "../form/input-picker.js";
+import { ownSeconds } from "../form/take-plan.js";
+import { ownSize } from "../form/format-presets.js";
+import { existingTakes, filmFormat, findShot, state } from "./state.js";
 
 /** @typedef {import("./sources.js").Template} Template */
 /** @typedef {import("./sources.js").Loaded} Loaded */
@@ -56,4 +61,103 @@ export class Workflows {
       others = makes === "image" ? this.templates.toSorted((a, b) => b.inputs.length - a.inputs.length) : this.templates;
     return templateFor([...preferred, ...recent, ...others], kind, makes);
   }
+}
+
+/** @typedef {import("../form/form-model.js").Form} Form */
+/** @typedef {import("../form/take-plan.js").Overrides} Overrides */
+
+/**
+ * @typedef {object} LoadOptions
+ * @property {any} [take] Supplies the prompt and overrides.
+ * @property {boolean} [otherShot] The take belongs to another shot.
+ * @property {string} [job] A failed job, which is used like a take.
+ * @property {boolean} [follows] That job should use its saved workflow as it is now.
+ * @property {string} [template] The file of a workflow; see sources.js.
+ * @property {boolean} [continues] The input is a frame of the take, whose own workflow is preferred.
+ * @property {import("./carry-over.js").Stored} [overrides] They are newer than the take's.
+ * @property {import("../form/input-picker.js").Input} [input]
+ * @property {boolean} [keepPrompt]
+ * @property {import("../form/form-model.js").Mode} [mode] Gives the form of the take itself.
+ */
+
+/** @type {(loaded?: Loaded, options?: Parameters<typeof formModel>[1]) => Form | undefined} */
+const formOf = (loaded, options) => (loaded && !loaded.response.declined ? formModel(loaded, options) : undefined);
+
+/** @type {(form: Form, isTemplate: boolean) => Overrides} They repeat a take exactly, except that an overnight render isn't a draft. */
+function taskOverrides(form, isTemplate) {
+  /** @type {Overrides} */
+  const own = { ...ownSize(form), ratio: "own", fps: "own", values: {}, files: {} };
+  if (form.mode === "variations") return { ...own, count: 4 };
+  if (own.draft) return { ...own, draft: false, custom: undefined };
+  return isTemplate ? own : { ...own, custom: form.sides.map(({ value }) => value) };
+}
+
+/**
+ * @param {LoadOptions} options
+ * @param {import("./carry-over.js").Stored} stored Those of its take.
+ */
+function forTarget({ take, otherShot, continues }, stored) {
+  const otherFormat = take && (take.at <= state.film.format_since || !findShot(take.shot_id ?? "")),
+    kept = otherFormat ? { ...stored, ...filmsFormat } : stored;
+  if (!otherShot) return kept;
+  const references = Object.entries(kept.files).filter(([slot]) => continues && slot.startsWith("image image "));
+  return withChange(forAnotherShot(kept), { files: Object.fromEntries(references) });
+}
+
+/**
+ * @param {LoadOptions} options
+ * @param {Workflows} workflows
+ * @returns {Promise<{chosen?: Loaded, form?: Form, overrides?: Overrides, prompt?: string, promptKey?: string, warning?: string}>}
+ *   There is no form if the workflow is declined. The prompt is the take's.
+ */
+export async function loadForm(options, workflows) {
+  const { take, otherShot, job, follows, input, continues, mode } = options,
+    { offers, templates } = workflows,
+    template = options.template ?? options.overrides?.template,
+    listing = listInputs(existingTakes(), state.film.references).catch(() => []);
+  const madeFrom = take && (origins.get(take.id) ?? templates.find(({ title }) => title === take.template)?.file),
+    read = readAhead([template, madeFrom].filter(offers)),
+    reading = readEarlier({ take, job }, offers, read);
+  const { earlier, origin, current, same, next, isStock } = await reading.catch((error) =>
+    job || mode || !error.status ? reading : readEarlier({}, offers),
+  );
+  const ofShot = origin ?? (otherShot ? undefined : earlier),
+    file = [template, ofShot?.entry.file, workflows.recent.at(-1)?.template, firstTemplate(templates)?.file].find(offers);
+  let chosen = continues ? next : undefined;
+  if (mode) chosen = current ?? earlier;
+  else if (job) chosen = follows && origin && !current ? origin : same;
+  if (!chosen && file) chosen = [origin, earlier].find((one) => one?.entry.file === file) ?? (await read(file));
+
+  const inputs = await listing,
+    film = filmFormat(),
+    ran = formOf(earlier, { mode, inputs, full: earlier && fullFields(earlier, origin) }),
+    saved = formOf(current, { inputs }),
+    form = mode || chosen === earlier ? ran : formOf(chosen, { inputs, full: chosen && fullFields(chosen, chosen) }),
+    filled = ran && promptOfTake(ran, saved, workflows.promptKey(earlier)),
+    result = { chosen, form, prompt: filled?.value };
+  if (!form) return result;
+  const promptKey = form === ran && filled ? keyOf(filled) : workflows.promptKey(chosen);
+  if (mode) return { ...result, promptKey, overrides: taskOverrides(form, Boolean(workflows.listed(chosen.entry.file))) };
+
+  const ofTake = ran && forTarget(options, overridesOfTake(ran, form === ran ? ran : saved, film, filled && keyOf(filled))),
+    isComplete = form === ran || options.overrides?.template === form.entry.file, // Other shots have nothing to add.
+    history = [...(isComplete ? [] : workflows.recent), ofTake, options.overrides].filter(Boolean),
+    overrides = carryOver(form, history, film);
+  if (input && !input.reference && !form.startImage) overrides.files = {};
+  if (!continues || next) return { ...result, promptKey, overrides };
+  const reason = `This take's workflow ${earlier ? "has no start image" : "can't be loaded"}`,
+    { title } = workflows.listed(form.entry.file) ?? form.entry;
+  return {
+    ...result,
+    promptKey,
+    overrides: { ...overrides, seconds: (ran && ownSeconds(ran)) ?? overrides.seconds },
+    warning: isStock ? undefined : `${reason}, so your changes to it won't apply. The new shot uses ${title}.`,
+  };
+}
+
+/** @type {(take: any, workflows: Workflows) => Promise<string | undefined>} Returns a take's whole prompt, without its workflow's other texts. */
+export async function readPrompt(take, workflows) {
+  const { earlier, current } = await readEarlier({ take }, workflows.offers),
+    ran = formOf(earlier);
+  return ran && promptOfTake(ran, formOf(current), workflows.promptKey(earlier))?.value;
 }
