@@ -32,7 +32,8 @@ for (const status of [0, 502]) {
     const page = setUp(t, status);
     page.monitor.learn({ fallback_address: "https://spare.example" });
     await page.wait(14);
-    assert.equal(page.monitor.items()[0].buttons[1].href, "https://spare.example");
+    const links = (unsent) => page.monitor.items("Download", unsent)[0].buttons.map(({ href }) => href);
+    assert.deepEqual([links(() => {}), links(false)], [[undefined, "https://spare.example"], ["https://spare.example"]]);
     page.status = 200;
     await page.wait(6);
     assert.deepEqual([page.monitor.items(), page.reconnects], [[], 1]);
