@@ -85,7 +85,7 @@ function formatFields(fields, timing, full) {
 }
 
 /**
- * @param {import("../film/sources.js").Loaded} loaded
+ * @param {{source: object, response: any, entry: {file: string, title: string, makes: string}}} loaded With the response to GET new.
  * @param {object} [options]
  * @param {Mode} [options.mode]
  * @param {Field[]} [options.full] The fields at full size, if that is known.
