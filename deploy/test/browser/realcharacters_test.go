@@ -35,7 +35,7 @@ type apiPrompt map[string]struct {
 	Inputs map[string]any
 }
 
-// character is what differs between two saved workflows.
+// character holds the values that differ between two saved workflows.
 type character struct {
 	name, style, picture, lora string
 	frames                     int

@@ -19,7 +19,7 @@ var (
 	startClass = regexp.MustCompile(`(?i)Img(To|2)Vid`)
 )
 
-// imageUse is what a graph does with an image.
+// imageUse describes how a graph uses an image.
 type imageUse struct {
 	first, last, guide bool // a guide is placed at any other frame
 	reference          bool

@@ -61,7 +61,7 @@ function sentDraft(form, { overrides, prompt, still, film }, id, jobs) {
 }
 
 /**
- * Queues what the bar shows now. The participant may go on to another shot meanwhile.
+ * Queues the bar's current plan. The participant may select another shot while the request is pending.
  * @param {BarState} bar
  * @param {object} [answer] To a warning about a repeat.
  * @param {number} [recoveries] See prepare.
