@@ -104,6 +104,7 @@ func findBackup(ctx context.Context, cfg *config.Config, name string) (v *backup
 		return nil, nil, cluster.Errorf(cluster.Invalid, "specify the backup target with --backup-to=dir:FOLDER or --backup-to=s3:ADDRESS, or pass the recovery kit with --env-file=KIT")
 	}
 	var failed []error
+	var heads []backup.Head
 	for _, t := range cfg.BackupTo {
 		one, err := backup.New(backup.Config{Target: t, Logger: logger(cfg)})
 		var found *backup.Manifest
@@ -114,7 +115,8 @@ func findBackup(ctx context.Context, cfg *config.Config, name string) (v *backup
 			failed = append(failed, err)
 			continue
 		}
-		if m == nil || found.Made.After(m.Made) {
+		heads = append(heads, found.Head())
+		if backup.SortNewestFirst(heads); m == nil || heads[0].Name != m.Name {
 			v, m = one, found
 		}
 	}

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -54,15 +52,4 @@ func (v *Vault) PinAbandoned(ctx context.Context, name string, keep bool) error 
 		return v.Unpin(ctx, name)
 	}
 	return nil
-}
-
-// Newest returns the latest backup, or nil. Unlike List, it downloads only one manifest.
-func (v *Vault) Newest(ctx context.Context) (*Head, error) {
-	objects, err := v.shelf.List(ctx, manifests)
-	maps.DeleteFunc(objects, func(name string, _ int64) bool { return path.Ext(name) != ".json" })
-	if err != nil || len(objects) == 0 {
-		return nil, err
-	}
-	h, err := v.headOf(ctx, strings.TrimSuffix(path.Base(slices.Max(slices.Collect(maps.Keys(objects)))), ".json"))
-	return &h, err
 }

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -74,7 +73,7 @@ func (v *Vault) List(ctx context.Context) ([]Head, error) {
 			bad = append(bad, base)
 		}
 	}
-	slices.SortFunc(out, func(a, b Head) int { return cmp.Or(b.Made.Compare(a.Made), cmp.Compare(b.Index, a.Index)) })
+	SortNewestFirst(out)
 	if len(bad) > 0 {
 		slices.Sort(bad)
 		return out, cluster.Errorf(cluster.Internal, "these backup manifests cannot be read: %s", strings.Join(bad, ", "))
