@@ -10,9 +10,9 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=docker
+ARG VERSION=
 # A gateway on ARM hands the agent to GPU machines, which are x86.
-RUN build() { CGO_ENABLED=0 go build -trimpath -tags nodynamic -ldflags "-s -w -X main.version=$VERSION" -o "/out/$1" ./agent/comfyume-agent; } && \
+RUN build() { CGO_ENABLED=0 go build -trimpath -tags nodynamic -ldflags "-s -w -X main.build=$VERSION" -o "/out/$1" ./agent/comfyume-agent; } && \
     build comfyume-agent && if [ "$(go env GOARCH)" != amd64 ]; then export GOARCH=amd64 && build comfyume-agent-linux-amd64; fi
 
 FROM docker.io/library/debian:bookworm-slim AS base

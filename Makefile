@@ -2,8 +2,8 @@
 SHELL       := /bin/sh
 GO          ?= go
 PYTHON      ?= python3
-VERSION     := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
-LDFLAGS     := -s -w -X main.version=$(VERSION)
+VERSION     := $(shell git describe --always --dirty --abbrev=8 --exclude='*' 2>/dev/null)
+LDFLAGS     := -s -w -X main.build=$(VERSION)
 # The binaries are stripped, so compiling their debug information would be wasted time.
 # Collecting garbage less often saves about a fifth of the compiler's CPU time.
 COMPILE     := -trimpath -gcflags=all=-dwarf=false -toolexec 'env GOGC=400 GOMEMLIMIT=1GiB'

@@ -43,7 +43,7 @@ else
 fi
 
 try() { # TARGET ROLES FLAGS
-	local began=$SECONDS built image=comfyume-$1:$VERSION options=(--target "$1") # Verda rejects the tag "latest".
+	local began=$SECONDS built image=comfyume-$1:${VERSION:-local} options=(--target "$1") # Verda rejects the tag "latest".
 	[ "$1" != gpu ] || options+=(--platform linux/amd64)
 	"${build[@]}" "${options[@]}" --build-arg "VERSION=$VERSION" -t "$image" -t "comfyume-$1" . >>"$log" 2>&1
 	built=$SECONDS

@@ -99,11 +99,11 @@ stage_source() {
 }
 
 # Prints the commit, or a checksum of the source if git can't identify it.
-source_version() {
-	if [ -e "$here/../.git" ] && git -C "$here/.." describe --always --dirty 2>/dev/null; then
+build_id() {
+	if [ -e "$here/../.git" ] && git -C "$here/.." describe --always --dirty --abbrev=8 --exclude='*' 2>/dev/null; then
 		return
 	fi
-	echo "source-$(find . -type f -exec sha256sum {} + | LC_ALL=C sort | sha256sum | cut -c1-8)"
+	find . -type f -exec sha256sum {} + | LC_ALL=C sort | sha256sum | cut -c1-8
 }
 
 build() (
@@ -118,11 +118,12 @@ build() (
 	if awk -v cores="$(nproc)" '$1 == "MemAvailable:" { free = $2 } END { exit free < (cores + 1) * 1048576 }' /proc/meminfo; then
 		export GOGC=400 GOMEMLIMIT=1GiB
 	fi
-	version=$(source_version)
+	release=$(sed -n 's/^const release = "\(.*\)"$/\1/p' agent/comfyume-agent/buildversion.go)
+	id=$(build_id)
 	for target in linux-amd64 linux-arm64 darwin-arm64; do
-		say "Building ComfyuME $version for $target. The first build takes up to 30 minutes..."
+		say "Building ComfyuME $release for $target. The first build takes up to 30 minutes..."
 		GOOS=${target%-*} GOARCH=${target#*-} "$GOROOT/bin/go" build -trimpath -gcflags=all=-dwarf=false -tags nodynamic -buildvcs=false \
-			-ldflags "-s -w -X main.version=$version" -o "$work/comfyume-agent-$target" ./agent/comfyume-agent ||
+			-ldflags "-s -w -X main.build=$id" -o "$work/comfyume-agent-$target" ./agent/comfyume-agent ||
 			fail "the build failed. Check the free memory and disk space, then run this command again to resume."
 	done
 )

@@ -58,7 +58,9 @@ jobs:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/setup-go
-      - run: make dist VERSION="$GITHUB_REF_NAME"
+      - run: make dist
+      - name: Check that the tag is the source's version
+        run: dist/comfyume-agent-linux-amd64 version | grep -F " ${GITHUB_REF_NAME#v}+"
       - run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --generate-notes
         env:
           GH_TOKEN: ${{ github.token }}

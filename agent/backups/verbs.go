@@ -216,7 +216,7 @@ func (b *Backups) prepare(ctx context.Context, p *backupPlace, lock string, agai
 // recoveryKit is an env file with all that a restore on an empty machine needs.
 func recoveryKit(cfg *config.Config, key backup.Key, node string) string {
 	var s strings.Builder
-	fmt.Fprintf(&s, "# ComfyuME recovery kit, created on %s at %s.\n", node, time.Now().UTC().Format(time.RFC3339))
+	fmt.Fprintf(&s, "# ComfyuME recovery kit, created on %s at %s by version %s.\n", node, time.Now().UTC().Format(time.RFC3339), cfg.Version)
 	s.WriteString("# Do not store this file on a workshop machine. Anyone who has it can read all the backups.\n")
 	s.WriteString("# To replace a lost server, add --restore=THIS-FILE when you run install.sh on the new one.\n")
 	s.WriteString("# To restore without the installer: comfyume-agent backup restore --env-file=THIS-FILE\n")

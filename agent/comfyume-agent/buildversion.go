@@ -1,29 +1,31 @@
 package main
 
-import (
-	"regexp"
-	"runtime/debug"
-	"strings"
-)
+import "runtime/debug"
 
-// unversioned is the version of a binary that knows nothing about its source.
-const unversioned = "0.1.0-dev"
+// release is the version number of this source. deploy/changelog.md has a section for it.
+const release = "0.8.0"
 
-// pseudoVersion matches the version that Go gives an untagged commit, and captures its short hash.
-var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{7})[0-9a-f]{5}$`)
+// build tells two builds of one release apart. It is a commit or a checksum of the source, set with
+// -ldflags "-X main.build=1a2b3c4d". Servers only show a GPU machine's version if peer.Version accepts it.
+var build string
 
-// versionOf names a binary that was built without the Makefile, as git describe would: by its
-// module's tag, or by its commit.
-func versionOf(build *debug.BuildInfo) string {
-	name, dirty := strings.CutSuffix(build.Main.Version, "+dirty")
-	if match := pseudoVersion.FindStringSubmatch(name); match != nil {
-		name = match[1]
+// version is shown to people and compared between machines, such as 0.8.0+1a2b3c4d.
+var version = release
+
+// fullVersion adds the build to the release. Without one, it uses the commit that Go recorded, if any.
+func fullVersion(build string, settings []debug.BuildSetting) string {
+	recorded := map[string]string{}
+	for _, s := range settings {
+		recorded[s.Key] = s.Value
 	}
-	switch {
-	case name == "" || name == "(devel)":
-		return unversioned
-	case dirty:
-		return name + "-dirty"
+	if commit := recorded["vcs.revision"]; build == "" && len(commit) >= 8 {
+		build = commit[:8]
+		if recorded["vcs.modified"] == "true" {
+			build += "-dirty"
+		}
 	}
-	return name
+	if build == "" {
+		return release
+	}
+	return release + "+" + build
 }

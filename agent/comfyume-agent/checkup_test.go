@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -76,19 +75,6 @@ func TestDoctorAddsTheServiceToTheAgentsFindings(t *testing.T) {
 	} {
 		if code, out := doctorWithService(t, dir, "--roles=queue", show); !regexp.MustCompile(want).MatchString(fmt.Sprint(code, " ", out)) {
 			t.Errorf("%s: exit code %d, want %s:\n%s", show, code, want, out)
-		}
-	}
-}
-
-func TestVersionNamesTheCommit(t *testing.T) {
-	for module, want := range map[string]string{
-		"v0.0.0-20261226043000-43d700e1b2c3":         "43d700e",
-		"v1.2.4-0.20261226043000-43d700e1b2c3+dirty": "43d700e-dirty",
-		"v1.2.3":  "v1.2.3",
-		"(devel)": unversioned,
-	} {
-		if got := versionOf(&debug.BuildInfo{Main: debug.Module{Version: module}}); got != want {
-			t.Errorf("%s: got %s, want %s", module, got, want)
 		}
 	}
 }

@@ -17,13 +17,10 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// version is set by the build: -ldflags "-X main.version=1.2.3". Otherwise, main derives it from the commit.
-var version = unversioned
-
 func main() {
 	agent.Main() // returns unless this is a helper process
-	if build, ok := debug.ReadBuildInfo(); ok && version == unversioned {
-		version = versionOf(build)
+	if info, ok := debug.ReadBuildInfo(); ok && version == release { // Tests set main.version to imitate another release.
+		version = fullVersion(build, info.Settings)
 	}
 	os.Exit(command(&terminal{args: os.Args[1:], env: os.Environ(), in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 }

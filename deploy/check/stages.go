@@ -315,7 +315,7 @@ func dist(j *job) error {
 		return nil
 	}
 	agent := func(system, architecture string) error {
-		ldflags := "-s -w -X main.version=" + cmp.Or(os.Getenv("VERSION"), "unknown")
+		ldflags := "-s -w -X main.build=" + os.Getenv("VERSION")
 		return build(system, architecture, "comfyume-agent-"+system+"-"+architecture, ldflags, agentSource)
 	}
 	connect := func() error {

@@ -28,7 +28,7 @@ func TestSystemdScriptAcceptsAnyCopy(t *testing.T) {
 		build := func(command string) (version, files string) {
 			t.Helper()
 			files = m.Run(t, command+"; cat /usr/local/bin/comfyume-agent-linux-arm64")
-			return regexp.MustCompile(`main.version=\S+`).FindString(files), files
+			return regexp.MustCompile(`main.build=\S+`).FindString(files), files
 		}
 		clean, _ := build(install)
 
