@@ -18,7 +18,7 @@ import (
 )
 
 func main() {
-	agent.Main() // returns unless this is a helper process
+	agent.Main()                                                     // returns unless this is a helper process
 	if info, ok := debug.ReadBuildInfo(); ok && version == release { // Tests set main.version to imitate another release.
 		version = fullVersion(build, info.Settings)
 	}
