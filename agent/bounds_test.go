@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// bounds say which constants the rows of deploy/guide/limits.md are made of.
+// bounds say which constants the rows of deploy/guide/limits.md, and of the gateway's internal limits, are made of.
 var bounds = map[string][]string{
 	"Thumbnails":                   {"roles/picture.maxShelf"},
 	"Connections":                  {"cluster/listener.mostConnections", "cluster/listener.mostStrangers"},
@@ -184,6 +184,11 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	design, err := os.ReadFile("../roles/gateway/DESIGN.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, internalLimits, _ := strings.Cut(string(design), "\n## Internal limits\n")
 	known := map[string]source{}
 	var said strings.Builder
 	rooms, err := filepath.Glob("../roles/gateway/*/*.go")
@@ -205,7 +210,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	}
 	verbs := strings.NewReplacer("%d", "…", "%s", "…", "%q", "…", "%.60q", "…")
 	texts, seen := verbs.Replace(said.String()), map[string]bool{}
-	for line := range strings.Lines(string(raw)) {
+	for line := range strings.Lines(string(raw) + internalLimits) {
 		cells := strings.Split(line, "|")
 		if len(cells) != 5 || strings.HasPrefix(cells[1], "---") || cells[1] == " Resource " {
 			continue

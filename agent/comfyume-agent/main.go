@@ -18,8 +18,9 @@ import (
 )
 
 func main() {
-	agent.Main()                                                     // returns unless this is a helper process
-	if info, ok := debug.ReadBuildInfo(); ok && version == release { // Tests set main.version to imitate another release.
+	agent.Main() // returns unless this is a helper process
+	// Tests set main.version to imitate another release.
+	if info, ok := debug.ReadBuildInfo(); ok && version == release {
 		version = fullVersion(build, info.Settings)
 	}
 	os.Exit(command(&terminal{args: os.Args[1:], env: os.Environ(), in: os.Stdin, out: os.Stdout, err: os.Stderr}))

@@ -55,3 +55,29 @@ func TestManualIndexListsEveryPage(t *testing.T) {
 		}
 	}
 }
+
+// Help shows participants only the pages in their section of the index.
+func TestParticipantPagesStandAlone(t *testing.T) {
+	all := documents(t)
+	_, section, _ := strings.Cut(all[root+"/deploy/guide/README.md"], "\n## Participants\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	pages := map[string]bool{}
+	for _, link := range markdownLink.FindAllStringSubmatch(section, -1) {
+		pages[filepath.Join(root, "deploy/guide", link[1])] = true
+	}
+	if len(pages) == 0 {
+		t.Fatal("the index lists no pages for participants")
+	}
+	forStaff := regexp.MustCompile("[ `]--[a-z]+|[ `]/(etc|var|opt|usr|proc|mnt|tmp)\\b|`make ")
+	for path := range pages {
+		if found := forStaff.FindString(all[path]); found != "" {
+			t.Errorf("%s has a flag, server path or build command: %q", path, found)
+		}
+		for _, link := range markdownLink.FindAllStringSubmatch(all[path], -1) {
+			file, _, _ := strings.Cut(link[1], "#")
+			if strings.HasSuffix(file, ".md") && !pages[filepath.Join(filepath.Dir(path), file)] {
+				t.Errorf("%s links to %s, which participants can't open", path, link[1])
+			}
+		}
+	}
+}
