@@ -1,4 +1,4 @@
-name: Real class on the newest ComfyUI
+name: Real class on the tested and the newest ComfyUI
 
 on:
   schedule:
@@ -16,7 +16,12 @@ jobs:
   real-class:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        release: [v0.33.0, newest]
     env:
+      RELEASE: ${{ matrix.release }}
       COMFYUI_SOURCE: https://github.com/Comfy-Org/ComfyUI
       COMFYUI_DIR: /opt/ComfyUI # ComfyUI runs as another user, who can't read the runner's home.
     steps:
@@ -24,26 +29,29 @@ jobs:
         with: {persist-credentials: false}
       - uses: ./.github/actions/setup-go
         with: {cache: false} # Unpinned code must not write to other jobs' cache.
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ffmpeg g++ nftables python3-dev python3-venv
-      - name: Clone the newest stable release
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ffmpeg g++ nftables
+      - uses: actions/setup-python@v6
+        with: {python-version: "3.13"} # The one that workshops install.
+      - name: Clone the release
         run: |
-          tag=$(git ls-remote --tags --refs "$COMFYUI_SOURCE" | cut -d/ -f3- | grep -E '^v[0-9]+\.[0-9]+\.[0-9]+$' | sort -V | tail -n 1)
+          tag=$RELEASE
+          [ "$tag" != newest ] || tag=$(git ls-remote --tags --refs "$COMFYUI_SOURCE" | cut -d/ -f3- | grep -E '^v[0-9]+\.[0-9]+\.[0-9]+$' | sort -V | tail -n 1)
           echo "ComfyUI $tag" | tee -a "$GITHUB_STEP_SUMMARY"
           sudo git clone --depth 1 --branch "$tag" "$COMFYUI_SOURCE" "$COMFYUI_DIR"
       - name: Install its libraries for the CPU
         run: |
           cd "$COMFYUI_DIR"
-          sudo /usr/bin/python3 -m venv .venv
+          sudo "$(command -v python3)" -m venv .venv
           sudo .venv/bin/pip install --no-cache-dir --index-url https://download.pytorch.org/whl/cpu torch torchvision torchaudio
           sudo .venv/bin/pip install --no-cache-dir --requirement requirements.txt setuptools
-      - name: Run the class, and check that models stay loaded
-        run: sudo --preserve-env env "PATH=$PATH" make test-real COMFYUI_DIR="$COMFYUI_DIR" ONLY='^TestReal(Class|HookContract|CacheSurvivesAnotherUsersJob)$'
+      - name: Run the class, and check isolation and that models stay loaded
+        run: sudo --preserve-env env "PATH=$PATH" make test-real COMFYUI_DIR="$COMFYUI_DIR" ONLY='^TestReal(Class|HookContract|ReleaseCheck.*|Workspaces|CacheSurvivesAnotherUsersJob)$'
       - if: failure()
         run: sudo chmod -R a+rX .cache
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-and-screenshots
+          name: logs-and-screenshots-${{ matrix.release }}
           include-hidden-files: true
           path: |
             .cache/*.log

@@ -54,6 +54,7 @@ type report struct {
 	failures []failure
 	progress progress
 	text     strings.Builder // output that is not from a test
+	closing  string          // lines to print after the summary of all stages; set by the stage's own goroutine
 }
 
 func newReport(log io.Writer) *report {

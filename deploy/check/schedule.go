@@ -67,6 +67,7 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 		passed, failed           int // stages
 		passedTests, failedTests int
 		timings                  []timing
+		closing                  string
 		printErr                 error
 	)
 	show := func(text string) {
@@ -88,8 +89,9 @@ func runStages(out io.Writer, cache string, stages []stage) error {
 		timings = append(timings, result.timings...)
 		passedTests += result.passed
 		failedTests += result.failed
+		closing += result.closing
 	})
-	_, err := fmt.Fprintf(out, "%sTests: %d passed, %d failed. Stages: %d passed, %d failed.\n", slowest(timings), passedTests, failedTests, passed, failed)
+	_, err := fmt.Fprintf(out, "%sTests: %d passed, %d failed. Stages: %d passed, %d failed.\n%s", slowest(timings), passedTests, failedTests, passed, failed, closing)
 	if failed > 0 {
 		return errors.New("some stages failed")
 	}

@@ -168,6 +168,11 @@ func systemd(j *job) error {
 
 // realComfyUI runs the tests that need a real ComfyUI one at a time, or the tests whose names match ONLY.
 func realComfyUI(j *job) error {
+	tested, err := testedComfyUI(".")
+	if err != nil {
+		return err
+	}
+	j.report.closing = describeComfyUI(os.Getenv("COMFYUME_TEST_COMFYUI"), tested) + "\n"
 	only := os.Getenv("ONLY")
 	tests, err := findTagged(".", "real", only)
 	if err != nil {

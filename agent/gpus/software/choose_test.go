@@ -116,6 +116,18 @@ func TestEarlierReleasesAreTriedBeforeTheTestedOne(t *testing.T) {
 			"ComfyUI 7.0.0 failed its self-check:|check failed|ComfyUI 8.0.0 failed its self-check:|check failed|ComfyUI 9.0.0 failed its self-check:|check failed",
 		},
 		{
+			"a series is broken", "0.99.12 0.99.11 0.99.2 0.99.1 0.99.0 0.98.1 0.98.0",
+			map[string]int{"check": 1},
+			"list 0.99.12 check 0.98.1 check", "0.98.1",
+			"ComfyUI 0.99.12 failed its self-check:|check failed",
+		},
+		{
+			"three series are broken", "9.1.1 9.1.0 9.0.1 9.0.0 8.0.1 8.0.0 7.0.0",
+			map[string]int{"check": 9},
+			"list 9.1.1 check 9.0.1 check 8.0.1 check tested", "tested",
+			"ComfyUI 8.0.1 failed its self-check:|check failed|ComfyUI 9.0.1 failed its self-check:|check failed|ComfyUI 9.1.1 failed its self-check:|check failed",
+		},
+		{
 			"only older ones than the tested version remain", "9.0.0 0.32.0 0.31.0",
 			map[string]int{"check": 9},
 			"list 9.0.0 check tested", "tested",
@@ -136,7 +148,7 @@ func TestEarlierReleasesAreTriedBeforeTheTestedOne(t *testing.T) {
 			if steps := strings.Join(fake.steps, " "); err != nil || steps != c.steps || base.Dir != c.runs {
 				t.Errorf("ran %s after %q (%v), want %s after %q", base.Dir, steps, err, c.runs, c.steps)
 			}
-			if got := k.report.Fallback; strings.Join(got.Lines, "|") != c.lines || (got.Version == "9.0.0") != (c.lines != "") {
+			if got := k.report.Fallback; strings.Join(got.Lines, "|") != c.lines || (got.Version == strings.Fields(c.tags)[0]) != (c.lines != "") {
 				t.Errorf("reported the fallback %+v, want %q", got, c.lines)
 			}
 		})

@@ -12,8 +12,13 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/install"
 )
 
-// maxCandidates is how many of the newest releases are tried before the tested one. Each costs GPU time.
+// maxCandidates is how many series are tried before the tested release. Each costs GPU time.
 const maxCandidates = 3
+
+// sameSeries reports whether two releases differ only in their patch number, and so probably share their faults.
+func sameSeries(a, b string) bool {
+	return strings.TrimRight(a, "0123456789") == strings.TrimRight(b, "0123456789")
+}
 
 // attempt is the outcome of installing and checking one release.
 type attempt struct {
@@ -32,7 +37,7 @@ func failedAttempt(version string, step operations.FallbackStep, err error) atte
 type releaseSearch struct {
 	keeper   *Keeper
 	tell     install.Tell
-	versions []string           // newest first
+	versions []string           // the newest release of each series, newest first
 	checked  map[string]attempt // A check's result is final, unlike a failed download.
 }
 
@@ -79,6 +84,7 @@ func (s *releaseSearch) run(ctx context.Context) (_ install.Installed, failures 
 		if s.versions, err = k.releases.Releases(ctx); err != nil {
 			return install.Installed{}, []attempt{failedAttempt("", operations.ListStep, err)}
 		}
+		s.versions = slices.CompactFunc(s.versions, sameSeries)
 	}
 	for i, version := range s.versions {
 		if i == maxCandidates || i > 0 && operations.CompareVersions(version, install.Tested) <= 0 || s.stopped(ctx) {

@@ -119,7 +119,7 @@ func TestThreeBrokenReleasesLeadToTheTestedVersion(t *testing.T) {
 	t.Parallel()
 	needsNewest := strings.Replace(chain(), `{"nodes"`, `{"extra":{"minComfyUIVersion":"1.3.0"},"nodes"`, 1)
 	s, source := shopWith(t, map[string]string{"new_model.json": needsNewest}), newReleaseSeries(t)
-	source.add("1.0.0", "true") // It would pass, but only two earlier releases are tried.
+	source.add("1.0.0", "true") // It would pass, but only two earlier series are tried.
 	reasons := map[string]string{}
 	for i, fault := range []releaseFault{leakedName, bypassedExecute, brokenVideoImport} {
 		version := fmt.Sprintf("1.%d.0", i+1)

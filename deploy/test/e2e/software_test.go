@@ -120,10 +120,14 @@ func (s modelShop) starterWithEnv(t *testing.T, name string, env []string, args 
 	for range 40 {
 		e2e.FreeAddr(t) // for those beside it
 	}
+	python := "python3"
+	if realComfyUI() != "" {
+		python = filepath.Join(realComfyUI(), ".venv", "bin", "python")
+	}
 	if me, err := user.Current(); slices.Contains(args, "--comfyui-dir") {
 		shell(t, dir, "chmod 755 . ..")
 	} else if err == nil {
-		args = append(args, "--comfyui-user="+me.Username, "--comfyui-python=python3")
+		args = append(args, "--comfyui-user="+me.Username, "--comfyui-python="+python)
 	}
 	if realComfyUI() == "" {
 		env = append(localIndex(t), env...)

@@ -23,6 +23,9 @@ import (
 // Tested is the newest release of ComfyUI that this agent was tested with.
 const Tested = "0.33.0"
 
+// testedPython is the Python that ComfyUI's makers advise. deploy/check reads it, and Tested, from this file.
+const testedPython = "3.13"
+
 // ErrReloadsModels marks a release that works but, unlike Tested, doesn't keep its models between jobs.
 var ErrReloadsModels = errors.New("models are reloaded")
 
@@ -70,14 +73,14 @@ func (in *Installer) ComfyUI(ctx context.Context, version string, tell Tell) (st
 	return installed.Dir, err
 }
 
-// venv prefers the Python that ComfyUI's makers advise, which comes from GitHub.
+// venv prefers testedPython, which comes from GitHub.
 func (in *Installer) venv(ctx context.Context, dir string) error {
-	_, err := in.uv(ctx, dir, "venv", "--no-project", "--python", cmp.Or(in.Python, "3.13"), ".venv")
+	_, err := in.uv(ctx, dir, "venv", "--no-project", "--python", cmp.Or(in.Python, testedPython), ".venv")
 	if err != nil && in.Python == "" {
 		_, err = in.uv(ctx, dir, "venv", "--no-project", "--clear", "--no-python-downloads", "--python", ">=3.10", ".venv")
 	}
 	if failure, ok := errors.AsType[*Failure](err); ok && ctx.Err() == nil {
-		missing := "Python 3.13 couldn't be downloaded, and this machine has no Python 3.10 or later. " + cure.InstallTool.Say("python3")
+		missing := "Python " + testedPython + " couldn't be downloaded, and this machine has no Python 3.10 or later. " + cure.InstallTool.Say("python3")
 		if in.Python != "" {
 			missing = "The Python in --comfyui-python (" + in.Python + ") is missing or can't be used."
 		}

@@ -1,14 +1,9 @@
 package workspace
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"image"
-	"image/color"
-	"image/draw"
-	"image/png"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -18,7 +13,6 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/roles/gpu/names"
-	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // The users of the release check. The first owns the private files.
@@ -40,8 +34,9 @@ type releaseCheck struct {
 
 // CheckRelease tests an untried ComfyUI version on which no worker is running. After the workspace
 // self-check, one user renders an image and a video from private files and cancels a job. Nothing
-// that a second user then receives may name those files. Like the tested version, it must also keep
-// models between jobs and not need strict mode. ComfyUI must not be used after a failure.
+// that a second user then receives may name those files, and the second user's own files with the
+// same names must give their own results. Like the tested version, it must also keep models between
+// jobs and not need strict mode. ComfyUI must not be used after a failure.
 func (h *Host) CheckRelease(ctx context.Context) error {
 	if err := h.Ready(ctx); err != nil {
 		return err
@@ -62,83 +57,12 @@ func (h *Host) CheckRelease(ctx context.Context) error {
 		return fmt.Errorf("no WebSocket message was received from ComfyUI: %w", err)
 	}
 	defer h.discard(h.plantedDir())
-	for _, step := range []func(context.Context) error{c.plant, c.checkImage, c.checkVideo, c.checkCancel, c.checkPrivacy, c.checkModelCache} {
+	for _, step := range []func(context.Context) error{c.plant, c.checkFirstUploads, c.checkCancel, c.checkPrivacy, c.checkSecondUploads, c.checkModelCache} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// checkImage inverts the first user's upload. The job also names their model and dataset, in inputs
-// that ComfyUI ignores, so that both are in its workspace.
-func (c *releaseCheck) checkImage(ctx context.Context) error {
-	source := image.NewRGBA(image.Rect(0, 0, 16, 16))
-	draw.Draw(source, source.Rect, image.NewUniform(color.RGBA{0x10, 0x20, 0x30, 0xff}), image.Point{}, draw.Src)
-	var upload bytes.Buffer
-	if err := png.Encode(&upload, source); err != nil {
-		return err
-	}
-	name := c.secrets.upload + ".png"
-	result, err := c.run(ctx, testJob{name: "test job", user: firstUser, uploads: map[string][]byte{name: upload.Bytes()}, graph: testGraph{
-		"1": {"LoadImage", values{"image": name}},
-		"2": {"ImageInvert", values{"image": link("1"), "private_model": c.secrets.model + ".safetensors", "private_dataset": c.secrets.dataset}},
-		"3": {"SaveImage", values{"images": link("2"), "filename_prefix": "self-check"}},
-	}})
-	if err != nil {
-		return err
-	}
-	saved, err := png.Decode(bytes.NewReader(result.file))
-	if err != nil {
-		return fmt.Errorf("could not read the test job's image: %w", err)
-	}
-	got, _ := color.RGBAModel.Convert(saved.At(0, 0)).(color.RGBA)
-	near := func(got uint8, want int) bool { return int(got) >= want-1 && int(got) <= want+1 } // ComfyUI computes in floating point
-	if !near(got.R, 0xef) || !near(got.G, 0xdf) || !near(got.B, 0xcf) {
-		return fmt.Errorf("the test job's image has the wrong colour (#%02x%02x%02x instead of #efdfcf)", got.R, got.G, got.B)
-	}
-	return nil
-}
-
-// checkVideo saves a video with audio, then uploads it, loads it and saves it again.
-func (c *releaseCheck) checkVideo(ctx context.Context) error {
-	save := func(video string) testNode { // From 0.33, the codec belongs to the format.
-		return testNode{"SaveVideo", values{"video": link(video), "filename_prefix": "self-check", "format": "mp4", "codec": "auto", "format.codec": "auto"}}
-	}
-	created, err := c.runVideoJob(ctx, testJob{name: "video-saving job", user: firstUser, graph: testGraph{
-		"1": emptyImage(64, 8, 0),
-		"2": {"EmptyAudio", values{"duration": 1, "sample_rate": 44100, "channels": 2}},
-		"3": {"CreateVideo", values{"images": link("1"), "audio": link("2"), "fps": 8}},
-		"4": save("3"),
-	}})
-	if err != nil {
-		return err
-	}
-	name := c.secrets.upload + ".mp4"
-	graph := testGraph{"1": {"LoadVideo", values{"file": name}}, "4": save("1")}
-	if _, decodes := c.info.Class("GetVideoComponents"); decodes { // Without it, the streams are only copied.
-		graph["2"] = testNode{"GetVideoComponents", values{"video": link("1")}}
-		graph["3"] = testNode{"CreateVideo", values{"images": link("2"), "audio": []any{"2", 1}, "fps": 8}}
-		graph["4"] = save("3")
-	}
-	_, err = c.runVideoJob(ctx, testJob{name: "video-loading job", user: firstUser, uploads: map[string][]byte{name: created}, graph: graph})
-	return err
-}
-
-// runVideoJob returns the MP4 file that a job saved, which must have a video and an audio track.
-func (c *releaseCheck) runVideoJob(ctx context.Context, job testJob) ([]byte, error) {
-	result, err := c.run(ctx, job)
-	if err != nil {
-		return nil, err
-	}
-	video, err := mediafile.Describe(ctx, bytes.NewReader(result.file), int64(len(result.file)))
-	switch {
-	case err != nil, video.Format != "mp4", video.Kind != mediafile.KindVideo:
-		return nil, fmt.Errorf("the %s's result is not an MP4 video", job.name)
-	case video.Audio.Channels == 0:
-		return nil, fmt.Errorf("the %s's result has no audio", job.name)
-	}
-	return result.file, nil
 }
 
 // checkCancel interrupts a job of many slow nodes as soon as it starts. On a busy machine the job

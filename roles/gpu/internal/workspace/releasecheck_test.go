@@ -174,6 +174,35 @@ func TestTheReleaseCheckNamesEachFault(t *testing.T) {
 		"no video node": {
 			alteration{route: "/object_info", old: `"SaveVideo"`, new: `"SaveFilm"`}, "ComfyUI has no SaveVideo node",
 		},
+		"a renamed image loader": {
+			alteration{route: "/object_info", old: `"LoadImage"`, new: `"OpenImage"`}, "ComfyUI has no LoadImage node, which the self-check needs",
+		},
+		"a renamed video loader": {
+			alteration{route: "/object_info", old: `"LoadVideo"`, new: `"OpenVideo"`}, "ComfyUI has no LoadVideo node",
+		},
+		"a renamed video decoder": {
+			alteration{route: "/object_info", old: `^\{`, new: `{"SplitVideo":{"input":{"required":{"video":["VIDEO"]}},"output":["IMAGE","AUDIO"]},`},
+			"ComfyUI has no GetVideoComponents node",
+		},
+		"a loader with a renamed input": {
+			alteration{route: "/prompt", request: true, old: `"file":`, new: `"clip":`}, "ComfyUI rejected the video-loading job: LoadVideo: ",
+		},
+		"a loader that returns another video": {
+			alteration{
+				route: "/prompt", request: true, old: `"1":\{"class_type":"LoadVideo","inputs":\{[^}]*\}\}`,
+				new: `"1":{"class_type":"CreateVideo","inputs":{"images":["8",0],"audio":["9",0],"fps":8}},` +
+					`"8":{"class_type":"EmptyImage","inputs":{"width":64,"height":64,"batch_size":8,"color":0}},` +
+					`"9":{"class_type":"EmptyAudio","inputs":{"duration":1,"sample_rate":44100,"channels":2}}`,
+			},
+			"same name: the video-loading job returned the wrong video (64×64 with 2-channel audio instead of 32×32 with 1-channel audio)",
+		},
+		"a loader that returns another image": {
+			alteration{
+				route: "/prompt", request: true, old: `"LoadImage","inputs":\{[^}]*\}`,
+				new: `"EmptyImage","inputs":{"width":16,"height":16,"batch_size":1,"color":1056816}`,
+			},
+			"same name: the test job's image has the wrong colour (#efdfcf instead of #9fafbf)",
+		},
 		"a rejected job": {
 			alteration{route: "/prompt", request: true, old: `"fps":8`, new: `"fps":999`}, "ComfyUI rejected the video-saving job: CreateVideo: Value 999",
 		},

@@ -3,6 +3,7 @@ package workspace
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -95,7 +96,8 @@ func (c *releaseCheck) run(ctx context.Context, job testJob) (result testResult,
 func (c *releaseCheck) submit(ctx context.Context, j *Job, job testJob) error {
 	j.selfCheck = true // Such jobs never require a restart between users.
 	for name, content := range job.uploads {
-		if err := j.CopyInput(jobs.Input{Value: name}, bytes.NewReader(content)); err != nil {
+		ref := cluster.Ref(fmt.Sprintf("%x", sha256.Sum256(content))) // As in a real job, it sets the file's time.
+		if err := j.CopyInput(jobs.Input{Value: name, Ref: ref}, bytes.NewReader(content)); err != nil {
 			return err
 		}
 	}
@@ -125,7 +127,7 @@ func (g testGraph) complete(info *workflow.ObjectInfo) (*workflow.Graph, error) 
 	for _, n := range parsed.Nodes {
 		class, exists := info.Class(n.ClassType)
 		if !exists {
-			return nil, fmt.Errorf("ComfyUI has no %s node", n.ClassType)
+			return nil, fmt.Errorf("ComfyUI has no %s node, which the self-check needs", n.ClassType)
 		}
 		for _, in := range slices.Concat(class.Inputs, class.Live(n)) {
 			if _, given := n.Input(in.Name); given || in.Section != workflow.Required {
