@@ -27,7 +27,7 @@ BATCH        = $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all help run check test test-all test-extra test-real drill bench bench-takes bench-transfer sim sim-renting chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
+.PHONY: all help run check test test-rest test-all test-extra test-real drill bench bench-takes bench-transfer sim sim-renting chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
 ## make: Build bin/comfyume-agent and download the ComfyUI frontend
 all: bin/comfyume-agent wheels
 
@@ -77,14 +77,19 @@ bin/versitygw: deploy/s3test/go.mod deploy/s3test/go.sum
 check: all browser-wheels
 	@BASE='$(BASE)' PYTHON='$(PYTHON)' $(BATCH) $(CHECK) stories changed lint-scripts lint
 
-## make test: Unit, virtual-time and isolation tests, and one whole-process job
+## make test: The core suite: queue, isolation, sign-in, jobs, spending and backups
 test:
 	@echo "...  downloading the frontend and building the test runner"
 	@$(MAKE) --no-print-directory wheels
-	@$(BATCH) $(CHECK) unit smoke
+	@$(BATCH) $(CHECK) core smoke
 
-## make test-all: make test, make test-extra, slow-browser, race, arm64, chaos and make dist
+## make test-rest: The unit tests that make test leaves out
+test-rest: wheels
+	@$(BATCH) $(CHECK) rest
+
+## make test-all: make test, test-rest and test-extra, slow-browser, race, arm64, chaos and make dist
 test-all: test
+	@$(MAKE) --no-print-directory test-rest
 	@$(MAKE) --no-print-directory test-extra STAGES='$(STAGES) slow-browser race arm64 chaos'
 	@$(MAKE) --no-print-directory dist
 

@@ -19,7 +19,7 @@ jobs:
       - uses: ./.github/actions/setup-go
         with: {cache: true}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends ffmpeg nftables prometheus rclone
-      - run: sudo --preserve-env env "PATH=$PATH" make test # The isolation tests need root.
+      - run: sudo --preserve-env env "PATH=$PATH" make test test-rest # The isolation tests need root.
 
   # As an ordinary user, without make and with only the programs that the runner has.
   plain-go:
@@ -42,7 +42,7 @@ jobs:
       - uses: ./.github/actions/setup-go
         with: {cache: true}
       - run: brew install ffmpeg
-      - run: make test
+      - run: make test test-rest
 
   vulnerabilities:
     uses: ./.github/workflows/vulnerabilities.yml

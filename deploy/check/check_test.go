@@ -53,7 +53,7 @@ func TestHangs(t *testing.T) { time.Sleep(time.Hour) }
 
 // The events come from the real go command, so that a change in their format is noticed.
 func TestResultsOfGoTest(t *testing.T) {
-	t.Setenv("CGO_ENABLED", "0") // reuses the unit stage's standard library in the race stage
+	t.Setenv("CGO_ENABLED", "0") // reuses the core stage's standard library in the race stage
 	root := writeFiles(t, map[string]string{
 		"go.mod":                "module sample\n\ngo 1.26\n",
 		"sample_test.go":        sampleTests,
@@ -167,7 +167,7 @@ func TestTwoStagesRunAtATime(t *testing.T) {
 }
 
 func TestUnknownStageIsRefused(t *testing.T) {
-	if _, err := selectStages([]string{"unit", "unti"}); err == nil || !strings.Contains(err.Error(), "unti") {
+	if _, err := selectStages([]string{"core", "unti"}); err == nil || !strings.Contains(err.Error(), "unti") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -23,7 +23,7 @@ var (
 	needsTag       = regexp.MustCompile(`(?m)^//go:build .*\b(e2e|browser|real|compat|emulated)\b`)
 )
 
-// newFFmpeg repeats the media tests, which the unit stage runs with the machine's own ffmpeg.
+// newFFmpeg repeats the media tests, which the rest stage runs with the machine's own ffmpeg.
 func newFFmpeg(j *job) error {
 	dir := os.Getenv(newFFmpegVariable)
 	if dir == "" {

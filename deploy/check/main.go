@@ -1,5 +1,5 @@
-// Check runs the stages of `make check`, `make test`, `make test-all`, `make test-real`, `make lint`
-// and `make dist`, and prints the progress and result of each. Run it from the repository's root:
+// Check runs the stages of `make check`, `make test` and its variants, `make lint` and
+// `make dist`, and prints the progress and result of each. Run it from the repository's root:
 //
 //	go run ./deploy/check STAGE...
 //	go run ./deploy/check figures PATTERN COMMAND...

@@ -22,7 +22,8 @@ type stage struct {
 
 func allStages() []stage {
 	return []stage{
-		{name: "unit", run: unit, serial: true},
+		{name: "core", run: func(j *job) error { return core(j, coreSuite()) }, serial: true},
+		{name: "rest", run: func(j *job) error { return rest(j, coreSuite()) }, serial: true},
 		{name: "smoke", run: smoke, serial: true},
 		{name: "changed", run: changed, serial: true},
 		{name: "stories", run: stories, serial: true},
@@ -77,14 +78,6 @@ func unitTests(j *job, packages []string, flags ...string) error {
 	return lessGC(j).with(shortBench, "COMFYUME_STORM=10000").goTest(append([]string{"-short", "-p", testsPerStage(), "-timeout", "30m"}, flags...), packages...)
 }
 
-func unit(j *job) error {
-	packages, err := unitPackages()
-	if err != nil {
-		return err
-	}
-	return unitTests(j.with(quick), packages)
-}
-
 // changed runs the unit tests of the packages that differ from the commit BASE.
 func changed(j *job) error {
 	files, err := changedFiles(cmp.Or(os.Getenv("BASE"), "HEAD~1"))
@@ -118,7 +111,7 @@ func untagged(j *job) error {
 	return j.report.requireTestsRan()
 }
 
-// smoke builds the agent first, so that the unit stage needn't wait for it.
+// smoke builds the agent first, so that the core stage needn't wait for it.
 func smoke(j *job) error {
 	if err := j.command("make", "--no-print-directory", "bin/comfyume-agent"); err != nil {
 		return err
