@@ -46,7 +46,7 @@ func (l userLimits) TimeLimits(u cluster.User) (daily time.Duration, finishBy in
 
 // checkJobs refuses a submit of a user who has had, or has queued, what they may.
 func (l userLimits) checkJobs(u cluster.User) (err error) {
-	q, now := l.settings().Quota(u), time.Now().UnixMilli()
+	q, now := l.settings().Quota(u), cluster.Now().UnixMilli()
 	if q.Queued == 0 && q.Minutes == 0 {
 		return nil
 	}

@@ -10,10 +10,12 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/ahelme/comfyume/agent/doctor"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -28,6 +30,7 @@ func (a *roleStage) checks() []life.Check {
 	s := a.node
 	if s.Core != nil {
 		out = append(out, checkCommit(s.Core.Propose, func() string { return cmp.Or(s.Core.Waits(), s.Core.Machine.Beginning()) }))
+		out = append(out, checkLogWrites(s.Core.Raft.DiskError), doctor.WatchClock(&a.cfg, s.Core.Machine, s.Core.Raft.Leads, s.Core.Propose))
 	} else {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
@@ -107,6 +110,15 @@ func checkCommit(p cluster.Proposer, waits func() string) life.Check {
 			}
 			return fmt.Sprintf("log entry %d committed in %s", out.Index, time.Since(begin).Round(time.Millisecond)), nil
 		},
+	}
+}
+
+// checkLogWrites is only listed while the replicated log's disk is failing.
+func checkLogWrites(diskError func() error) life.Check {
+	return life.Check{
+		Name: condition.DiskFailing.HealthCheck, Looks: true, Every: 5 * time.Second, Fresh: time.Minute,
+		When: func() bool { return diskError() != nil },
+		Do:   func(context.Context) (string, error) { return "", diskError() },
 	}
 }
 

@@ -62,7 +62,11 @@ func (f Facts) readOnly(seen status.View) status.Problem {
 	if f.Log.Full {
 		return condition.ReadOnlyDiskFull.New(condition.Args{Node: seen.Head.Node, Detail: seen.Head.ReadOnly, Since: seen.Head.Alone})
 	}
-	return condition.ReadOnly.New(condition.Args{Detail: seen.Head.ReadOnly, Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
+	p := condition.ReadOnly.New(condition.Args{Detail: seen.Head.ReadOnly, Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
+	if f.Log.Lineage.Cluster != "" && f.Log.Stopped == "" && f.Log.Last == 0 {
+		p.Advice, p.Cure, p.Button = cure.NoCopyHere.Say(), cure.NoCopyHere.Say(), condition.NoGateway.Button
+	}
+	return p
 }
 
 func (f Facts) readOnlyCure(seen status.View) string {

@@ -59,7 +59,7 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 	locked := filmsLocked(seen)
 	out = append(out, locked...)
 	for _, n := range seen.Nodes {
-		if locked == nil && n.Level > seen.Head.Level && (f.Log.Lineage.Cluster != "" || n.ID != f.Self) { // A server that is waiting to join has no format yet.
+		if locked == nil && n.Level > seen.Head.Level && (f.Log.Last > 0 || seen.Head.Level > 1) { // A server without data has no format yet.
 			detail := fmt.Sprintf("machine %s is running a newer version (%s) that supports data format %d, but the workshop still uses format %d", n.Name, n.Version, n.Level, seen.Head.Level)
 			out = append(out, condition.NewerVersion.New(condition.Args{Node: n.Name, Detail: detail}))
 		}

@@ -101,8 +101,10 @@ func gpuStop(seen status.View, s Supply, arriving func(node string) bool) (*stop
 
 // workshopStop returns a cause that applies whatever the GPUs are doing.
 func workshopStop(seen status.View, s Supply) *stop {
-	if i := slices.IndexFunc(seen.Attention, condition.Superseded.Is); i >= 0 {
-		return &stop{status.StopCause(condition.Superseded.Code), seen.Attention[i].Short, seen.Attention[i]}
+	for _, p := range seen.Attention {
+		if condition.Superseded.Is(p) || condition.DiskFailing.Is(p) && p.Subject.Node == seen.Head.Node {
+			return &stop{status.StopCause(p.Code), p.Short, p}
+		}
 	}
 	switch h := seen.Head; {
 	case s.FullDisk != "":

@@ -58,7 +58,7 @@ func (b *Backups) thin(ctx context.Context, p *backupPlace) error {
 	if _, err := b.pinAbandoned(ctx, p); err != nil {
 		return err
 	}
-	return p.vault.Thin(ctx, time.Now())
+	return p.vault.Thin(ctx, cluster.Now())
 }
 
 // Abandoned returns the last backups of abandoned histories, and pins those that aren't settled. After an error,

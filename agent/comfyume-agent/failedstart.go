@@ -32,6 +32,9 @@ func startAgent(ctx context.Context, t *terminal, cfg config.Config) (*agent.Age
 		extendStartTimeout(cfg.Notify, err, cfg.Logger) // The hook may need it.
 	}
 	stopDeadMan()
+	if err != nil && cfg.Notify == nil && ctx.Err() == nil && cluster.CodeOf(err) != cluster.Conflict { // The folder may be another agent's.
+		attempt.Failed(err) // for doctor
+	}
 	if err != nil {
 		return nil, pauseBeforeRestart(ctx, t, cfg.Notify, attempt, err, cfg.Logger)
 	}

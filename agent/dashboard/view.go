@@ -54,7 +54,7 @@ var _ ui.Source = (*Core)(nil)
 // View reads everything once. It waits for nothing but the tables' lock.
 func (v *Core) View() status.View {
 	now := v.Now()
-	out := status.View{Schema: status.SchemaVersion, Now: now.UnixMilli()}
+	out := status.View{Schema: status.SchemaVersion, Now: now.Add(-cluster.ClockJump()).UnixMilli()}
 	v.Node.RefreshReport()
 	all := v.Node.Reports.List()
 	log := v.logStatus(all)

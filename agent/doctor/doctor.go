@@ -52,6 +52,7 @@ func faultKinds() map[fault]*condition.Kind {
 		"hangs":               condition.CheckHangs,
 		"filling":             condition.DiskFilling,
 		"full":                condition.DiskFull,
+		"failing":             condition.DiskFailing,
 		"storage-filling":     condition.StorageFilling,
 		"storage-full":        condition.StorageFull,
 		"clock":               condition.ClockWrong,

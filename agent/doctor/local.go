@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/restart"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -51,6 +52,9 @@ func Alone(ctx context.Context, cfg *config.Config, why string, running bool) st
 	state, kind, advice := NotStarted, condition.ServiceUnreliable, cure.InstallService
 	if running {
 		state, kind, advice = Down, condition.ServiceDown, cure.RestartAgent
+	}
+	if failure := restart.LastFailure(cfg.StateDir); failure != "" {
+		state, kind, advice, why = NotStarted, condition.ServiceDown, cure.FixStart, "the agent's last start failed: "+failure
 	}
 	agent := kind.Finding("agent", condition.Args{Node: ThisMachine, Detail: why, Cure: advice.Say()})
 	return Local{Config: cfg, Agent: state, Findings: []status.Finding{agent}}.Check(ctx)

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/shirou/gopsutil/v4/disk"
@@ -54,10 +56,25 @@ func (p *patient) disks(ctx context.Context) (out []sign) {
 		}
 		out = append(out, ill(f, "the disk holding %s is %.0f%% full (%s free)", dir, u.UsedPercent, humanize.Bytes(u.Free))...)
 	}
+	if p.agent != Running {
+		out = append(out, p.stateWrites()...)
+	}
 	if p.agent != Running && errors.Is(p.checkRead(p.StateDir), fs.ErrPermission) {
 		out = append(out, ill("state-access", "%s can't open the state folder %s", p.userName(), p.StateDir)...)
 	}
 	return out
+}
+
+// stateWrites finds a failing disk, on which an agent can't even record why it didn't start.
+func (p *patient) stateWrites() []sign {
+	probe, err := os.CreateTemp(p.StateDir, ".probe-*")
+	if err == nil {
+		err = errors.Join(probe.Sync(), probe.Close(), os.Remove(probe.Name()))
+	}
+	if errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO) {
+		return ill("failing", "the state folder can't be written to: %v", err)
+	}
+	return nil
 }
 
 func get(ctx context.Context, address string) (*http.Response, error) {

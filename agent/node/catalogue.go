@@ -59,7 +59,7 @@ func (c *Core) keepCatalogue(ctx context.Context) error {
 			continue
 		}
 		c.ForgetWorkers(ctx, c.Propose, func(all []models.Worker) []cluster.WorkerID {
-			return outlived(all, c.Machine.Node, time.Now().UnixMilli())
+			return outlived(all, c.Machine.Node, cluster.Now().UnixMilli())
 		})
 	}
 	return nil
@@ -123,7 +123,7 @@ func (s *Node) numberWorkers(rentals []operations.Rented) (numbers, here []clust
 	here = slices.DeleteFunc(here, left)
 	slots := map[cluster.WorkerID]bool{}
 	for _, row := range rentals {
-		if !naming.HoldsNumber(row, time.Now().UnixMilli()) {
+		if !naming.HoldsNumber(row, cluster.Now().UnixMilli()) {
 			continue
 		}
 		candidates := slices.Concat(here, was, []cluster.WorkerID{cluster.WorkerID(row.Name + "/0")})

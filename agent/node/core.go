@@ -129,7 +129,7 @@ func (c *Core) storageQuota(u cluster.User) (limit, models int64) {
 
 func (c *Core) again(id jobs.ID, outs []files.NewOutput) (had map[string]files.Place) {
 	c.Machine.Files(func(t *files.Table) {
-		had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-files.RepeatWindow).UnixMilli())
+		had = t.Again(id.User, id.Prompt, outs, cluster.Now().Add(-files.RepeatWindow).UnixMilli())
 	})
 	return had
 }
@@ -288,7 +288,7 @@ func (c *Core) rules() queue.Rules {
 	if k := set.Class; k != nil {
 		r.Class = policy.Class{Mode: policy.ClassMode(k.Mode), N: int(k.N), Since: k.Since, Until: k.Until, TimeZone: c.Machine.TimeZone()}
 	}
-	now := time.Now().UnixMilli()
+	now := cluster.Now().UnixMilli()
 	for _, b := range set.Boosts {
 		r.Boosted[b.User] = b.Until > now
 	}

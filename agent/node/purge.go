@@ -42,7 +42,7 @@ func (c *Core) startPurger(s *Node, stack *life.Stack, dir string) {
 		Local: s.Blobs, Named: c.named, Confirm: p.confirm, Logger: s.cfg.Logger,
 		Wanted: func() bool {
 			short, err := s.Blobs.Short()
-			return err == nil && short || time.Since(time.UnixMilli(c.Machine.Settings().FreedAt)) < freeSpaceFor
+			return err == nil && short || cluster.Now().Sub(time.UnixMilli(c.Machine.Settings().FreedAt)) < freeSpaceFor
 		},
 		Offloaded: func(ref cluster.Ref) bool { _, ok := c.Machine.Offloaded(ref); return ok },
 		Removed:   func(refs []cluster.Ref) { c.Mirror.Named(c.named(), refs...) },
@@ -121,7 +121,7 @@ func (p *purging) confirm(ctx context.Context) (refs upkeep.References, err erro
 	if refs.Named, err = p.core.NamedNow(ctx); err != nil {
 		return refs, err
 	}
-	if m.Settings().KeepsRolledBackFiles(time.Now()) {
+	if m.Settings().KeepsRolledBackFiles(cluster.Now()) {
 		return refs, errors.New("the workshop was rolled back less than 24 hours ago, and files are being kept so that you can undo that. To remove them anyway, choose Free space now")
 	}
 	p.mu.Lock()

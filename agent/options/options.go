@@ -110,7 +110,7 @@ const secondThoughts = time.Hour
 
 // KeepOutputs is how long results are kept, 0 = for ever.
 func (o *Options) KeepOutputs() time.Duration {
-	if v, _ := o.settings().Option(keyOutputs); time.Since(time.UnixMilli(v.At)) < secondThoughts {
+	if v, _ := o.settings().Option(keyOutputs); cluster.Now().Sub(time.UnixMilli(v.At)) < secondThoughts {
 		return 0
 	}
 	return o.span(keyOutputs, o.cfg.RetainOutputs)

@@ -88,6 +88,7 @@ type Heard struct {
 	Report
 	who   peer.Who
 	At    time.Time
+	Seen  int64     // At, in milliseconds of cluster.Now
 	Ended time.Time // when it said that it stops; zero = it has not
 }
 
@@ -130,7 +131,7 @@ func (r *All) Put(who peer.Who, in Report, now time.Time) {
 		}
 	}
 	if _, known := r.All[in.Member.ID]; known || len(r.All) < maxReports {
-		r.All[in.Member.ID] = Heard{Report: in, who: who, At: now}
+		r.All[in.Member.ID] = Heard{Report: in, who: who, At: now, Seen: now.Add(-cluster.ClockJump()).UnixMilli()}
 	}
 }
 

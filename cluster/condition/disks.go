@@ -42,6 +42,13 @@ var (
 		Advice:  "Free up space, and the workshop will resume automatically.",
 		Admin:   cure.FreeDisk, Button: freeSpace,
 	})
+	DiskFailing = declare(Kind{
+		Code: "disk-failing", Level: status.Fail, Blocks: status.BlocksAccess, HealthCheck: "disk writes", Check: "disk", Notify: "disk-failing@{node}",
+		Title:   "Disk error on {node}",
+		Summary: "The disk on {node} is read-only or failing, so that machine can't save changes.",
+		Advice:  "Restart that machine in your provider's console. If the error returns, switch it off and recover from a lost server.",
+		Admin:   cure.RepairDisk, Button: viewMachine,
+	})
 	DiskFilling = declare(Kind{
 		Code: "disk-filling", Level: status.Warn, Check: "disk", Notify: "disk@{node}",
 		Title:   "Disk on {node} is {value} full",

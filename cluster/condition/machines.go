@@ -70,6 +70,13 @@ var (
 		Advice:  "Turn on automatic time on that machine, or ask your administrator to.",
 		Admin:   cure.SetClock, Button: viewMachine,
 	})
+	ClockJumped = declare(Kind{
+		Code: "clock-jumped", Level: status.Warn, HealthCheck: "clock", Check: "clock", Notify: "clock@{node}",
+		Title:   "Clock jumped on {node}",
+		Summary: "The clock on {node} has jumped, or is earlier than the workshop's latest changes.",
+		Advice:  "Turn on automatic time on that machine. This clears once its clock is right and no job is running.",
+		Admin:   cure.SetClock, Button: viewMachine, CausedBy: []*Kind{ClockWrong},
+	})
 	StateUnreadable = declare(Kind{
 		Code: "state-unreadable", Level: status.Fail, Blocks: status.BlocksAccess,
 		Title:   "Data folder unreadable",

@@ -19,14 +19,14 @@ var (
 		Title:   "Workshop is read-only",
 		Summary: "The workshop can't save changes or start jobs.",
 		Advice:  "This usually clears within a few seconds. If it doesn't, check that every server is switched on and connected.",
-		Admin:   cure.LeaderSoon, Button: action("recover", "recovery.start", "Take over"),
+		Admin:   cure.LeaderSoon, Button: action("recover", "recovery.start", "Take over"), CausedBy: []*Kind{DiskFailing},
 	})
 	CannotSave = declare(Kind{
 		Code: "cannot-save", Level: status.Fail, Blocks: status.BlocksAccess, HealthCheck: "commit",
 		Title:   "{node} can't save changes",
 		Summary: "{node} can't save changes.",
 		Advice:  "If this server has just come back online, wait for it to catch up. Otherwise, check that every server is online. If they are, ask your administrator to check this one's disk.",
-		Admin:   cure.WhoVotes, Button: viewMachine, CausedBy: []*Kind{ReadOnly, ReadOnlyDiskFull},
+		Admin:   cure.WhoVotes, Button: viewMachine, CausedBy: []*Kind{DiskFailing, ReadOnly, ReadOnlyDiskFull},
 	})
 	NoGateway = declare(Kind{
 		Code: "no-gateway", Level: status.Fail, Blocks: status.BlocksJobs, Check: "servers", Notify: "no-gateway",

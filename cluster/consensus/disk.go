@@ -23,20 +23,20 @@ import (
 const ballastFile = "ballast"
 
 // guard is the store as raft sees it. When the disk is full it releases ballast and
-// tries again. Once none is left it reports that: the node then hands over and
+// tries again. It reports any write that still fails: the node then hands over and
 // stops its raft, which never sees an error that it would panic at.
 type guard struct {
 	*store
 	ballast string
-	full    func() // may be called often and from any goroutine
+	failed  func(error) // may be called often and from any goroutine
 
 	mu      sync.Mutex
 	closing chan struct{} // closed by close
 	closed  bool
 }
 
-func newGuard(s *store, ballast string, full func()) *guard {
-	return &guard{store: s, ballast: ballast, full: full, closing: make(chan struct{})}
+func newGuard(s *store, ballast string, failed func(error)) *guard {
+	return &guard{store: s, ballast: ballast, failed: failed, closing: make(chan struct{})}
 }
 
 // StoreLog stores one entry.
@@ -68,11 +68,11 @@ func (g *guard) SetUint64(k []byte, v uint64) error {
 func (g *guard) retry(f func() error) error {
 	for {
 		err := f()
-		if err == nil || !isFull(err) {
-			return err
+		if err == nil {
+			return nil
 		}
-		if !releaseBallast(g.ballast, 0) {
-			g.full()
+		if !isFull(err) || !releaseBallast(g.ballast, 0) {
+			g.failed(err)
 			return err
 		}
 	}
@@ -80,15 +80,10 @@ func (g *guard) retry(f func() error) error {
 
 // persist does what raft may not go on without: terms and votes. It panics
 // when it is told that one was not kept, so it is not told: it waits until
-// there is space, and if the log is closed before that, its goroutine ends
+// the write succeeds, and if the log is closed before that, its goroutine ends
 // here, as if the process had.
 func (g *guard) persist(f func() error) {
-	for {
-		err := g.retry(f)
-		if err == nil {
-			return
-		}
-		g.full()
+	for g.retry(f) != nil {
 		select {
 		case <-g.closing:
 			runtime.Goexit()
@@ -106,6 +101,30 @@ func (g *guard) release() {
 		g.closed = true
 		close(g.closing)
 	}
+}
+
+// diskRetry is the pause between attempts to resume on a failing disk. Each reads the whole log.
+const diskRetry = 10 * time.Second
+
+// diskFailure is a write error other than a full disk.
+type diskFailure struct {
+	why *cluster.Error
+	at  time.Time
+}
+
+// noteDiskFailure records why Raft can't run on this disk, and returns it.
+func (l *Log) noteDiskFailure(err error) *cluster.Error {
+	why := cluster.Errorf(cluster.Unavailable, "This server can't save changes because of a disk error: %v", err)
+	l.failure.Store(&diskFailure{why, time.Now()})
+	return why
+}
+
+// DiskError returns the error that has stopped Raft, unless that is a full disk, or nil.
+func (l *Log) DiskError() error {
+	if f := l.failure.Load(); f != nil && f.why == l.why.Load() {
+		return f.why
+	}
+	return nil
 }
 
 // isFull looks at the words as well: bolt keeps no more of some errors.

@@ -90,6 +90,9 @@ func (l *Log) open() (*parts, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("could not open the snapshot folder: %w", err), files.Close())
 	}
+	if err := files.checkSnapshots(snaps, l.log); err != nil {
+		return nil, errors.Join(damaged(l.logDir(), err), files.Close())
+	}
 	id := serverID(l.cfg.Node, l.who.Load().Incarnation)
 	way := Stream(newAlone(string(id)))
 	if l.cfg.Stream != nil {
@@ -98,7 +101,7 @@ func (l *Log) open() (*parts, error) {
 		}
 	}
 	p := &parts{snaps: snaps, heard: newHeard()}
-	p.store = newGuard(files, filepath.Join(l.cfg.Dir, ballastFile), l.noteFull)
+	p.store = newGuard(files, filepath.Join(l.cfg.Dir, ballastFile), l.noteFailedWrite)
 	p.trans = &transport{heard: p.heard, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: stream{way}, MaxPool: keptConns, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
 	})}
@@ -300,10 +303,10 @@ func (l *Log) handOver(within time.Duration) {
 	}
 }
 
-// noteFull asks watchOver to look at the disk now. It never waits.
-func (l *Log) noteFull() {
+// noteFailedWrite asks watchOver to look at the disk now. It never waits.
+func (l *Log) noteFailedWrite(err error) {
 	select {
-	case l.full <- struct{}{}:
+	case l.failed <- err:
 	default:
 	}
 }
@@ -311,26 +314,25 @@ func (l *Log) noteFull() {
 // lookEvery is how often the disk and the machine are looked at.
 const lookEvery = time.Second
 
-// watchOver stops raft when a write finds no space or the machine has halted, and
-// starts it again when there is space.
+// watchOver stops raft when a write fails or the machine has halted, and
+// starts it again when the disk can be written to.
 func (l *Log) watchOver(ctx context.Context) {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for {
-		full := false
+		var failed error
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.full:
-			full = true
+		case failed = <-l.failed:
 		case <-tick.C:
 		}
 		l.noteLeader()
-		l.look(full)
+		l.look(failed)
 	}
 }
 
-func (l *Log) look(full bool) {
+func (l *Log) look(failed error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	free, err := l.cfg.Free(l.cfg.Dir)
@@ -345,13 +347,20 @@ func (l *Log) look(full bool) {
 		halted := l.cfg.Machine.Halted()
 		l.log.Error("replication stopped: this server can no longer apply changes", "err", halted)
 		l.halt(cluster.Errorf(cluster.Unavailable, "%v", halted))
-	case running && full:
+	case running && failed != nil && !isFull(failed):
+		l.log.Error("could not write to the replicated log: transferring leadership and stopping replication", "err", failed)
+		l.halt(l.noteDiskFailure(failed))
+	case running && failed != nil:
 		l.log.Error("the disk is full and the reserve is used up: transferring leadership and stopping replication; workshop data is still readable on this server", "free_bytes", free)
 		l.halt(cluster.Errorf(cluster.NoSpace, "The disk that holds this server's state folder is full, so the server cannot accept changes. No saved changes were lost. Free up space and the server will resume automatically."))
-	case !running && why != nil && why.Code == cluster.NoSpace && free >= ballastStep:
-		l.log.Info("disk space is available again; resuming replication", "free_bytes", free)
+	case !running && why != nil && why.Code == cluster.NoSpace && free >= ballastStep,
+		!running && l.DiskError() != nil && time.Since(l.failure.Load().at) >= diskRetry:
+		l.log.Info("trying to resume replication", "free_bytes", free)
 		if err := l.start(); err != nil {
 			l.log.Error("could not resume replication", "err", err)
+			if l.DiskError() != nil {
+				l.why.Store(l.noteDiskFailure(err))
+			}
 		}
 	}
 	if l.engine.Load() != nil {

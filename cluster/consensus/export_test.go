@@ -20,3 +20,11 @@ func LeaveHalfDone(t *testing.T, dir, what, aside string) {
 		t.Fatal(err)
 	}
 }
+
+// BreakStore makes every write fail until the log opens its store again.
+func BreakStore(t *testing.T, l *Log) {
+	t.Helper()
+	if err := l.engine.Load().store.BoltStore.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -76,10 +76,7 @@ func (s *store) checkFormat() error {
 	return nil
 }
 
-// stampFormat records the format in a store that has none yet.
+// stampFormat records the format. Doing so at every start finds a failing disk before Raft would wait for it.
 func (s *store) stampFormat() error {
-	if _, err := s.Get([]byte(formatKey)); !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return err
-	}
 	return s.Set([]byte(formatKey), encodeFormat(storeFormat))
 }

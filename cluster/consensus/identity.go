@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
 )
 
@@ -72,7 +73,7 @@ func loadIdentity(dir string) (stored storedIdentity, err error) {
 		return stored, folder.NewerFormat(path, uint64(stored.Format), identityFormat)
 	}
 	if err != nil || len(stored.Incarnation) < 8 {
-		return stored, cluster.Errorf(cluster.Invalid, "%s is corrupt: restore it from a copy of the state folder, or move the folder %s elsewhere so that this server rejoins the workshop", path, dir)
+		return stored, cluster.Errorf(cluster.Invalid, "%s is corrupt. %s", path, cure.ReplaceLog.Say(dir, filepath.Dir(dir)))
 	}
 	stored.Level = stored.RequiredLevel
 	if stored.TableLevel != nil {

@@ -73,7 +73,7 @@ type Config struct {
 	// incarnation of this node's log. Nil: this node stands alone.
 	Stream  func(incarnation string) (Stream, error)
 	Logger  *slog.Logger     // nil: slog.Default
-	Now     func() time.Time // nil: time.Now
+	Now     func() time.Time // nil: cluster.Now
 	Profile Profile          // "" = WAN
 	// Holder says whether a node that has no vote counts as a second copy; an
 	// answer waits for one of those. Nil: none does.
@@ -94,18 +94,19 @@ type Log struct {
 	cfg     Config
 	log     *slog.Logger
 	batcher *batcher
-	guard   Guard         // may be nil
-	leading chan bool     // one token: leadership may have changed
-	full    chan struct{} // one token: a write found no space
+	guard   Guard      // may be nil
+	leading chan bool  // one token: leadership may have changed
+	failed  chan error // holds one error of a write
 
 	mu   sync.Mutex // held while raft starts, stops or becomes another
 	shut bool       // Run has ended
 	low  lowSpace
 
-	who    atomic.Pointer[identity]
-	engine atomic.Pointer[engine]        // nil while raft does not run
-	why    atomic.Pointer[cluster.Error] // why it does not
-	alone  atomic.Int64                  // since when nobody leads, milliseconds since 1970; 0 = somebody does
+	who     atomic.Pointer[identity]
+	engine  atomic.Pointer[engine]        // nil while raft does not run
+	why     atomic.Pointer[cluster.Error] // why it does not
+	failure atomic.Pointer[diskFailure]   // the latest
+	alone   atomic.Int64                  // since when nobody leads, milliseconds since 1970; 0 = somebody does
 }
 
 // Open opens the log's folder. A folder without a history waits for Form or
@@ -115,7 +116,7 @@ func Open(cfg Config) (*Log, error) {
 		cfg.Logger = slog.Default()
 	}
 	if cfg.Now == nil {
-		cfg.Now = time.Now
+		cfg.Now = cluster.Now
 	}
 	if cfg.CopyWait == 0 {
 		cfg.CopyWait = 250 * time.Millisecond
@@ -135,7 +136,7 @@ func Open(cfg Config) (*Log, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("could not create the replicated log folder: %w", err)
 	}
-	l := &Log{cfg: cfg, log: cfg.Logger.With("component", "consensus"), leading: make(chan bool, 1), full: make(chan struct{}, 1)}
+	l := &Log{cfg: cfg, log: cfg.Logger.With("component", "consensus"), leading: make(chan bool, 1), failed: make(chan error, 1)}
 	l.batcher = newBatcher(l)
 	if _, err := Inspect(cfg.Dir, cfg.Level); err != nil {
 		return nil, err

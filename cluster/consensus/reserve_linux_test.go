@@ -25,7 +25,7 @@ func takeFreeSpace(t *testing.T, dir string) {
 func TestBallastIsReleasedInSteps(t *testing.T) {
 	dir := mountTemporary(t, "tmpfs", "size=8m")
 	exhausted := false
-	g := newGuard(openedStore(t, dir), filepath.Join(dir, ballastFile), func() { exhausted = true })
+	g := newGuard(openedStore(t, dir), filepath.Join(dir, ballastFile), func(error) { exhausted = true })
 	if err := fillBallast(dir, 4*ballastStep); err != nil {
 		t.Fatal(err)
 	}

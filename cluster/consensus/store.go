@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -15,6 +16,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 )
 
 // Names in a log's own folder.
@@ -58,13 +60,16 @@ func openStore(dir string) (_ *store, err error) {
 		return nil, fmt.Errorf("could not open the replicated log: %w", err)
 	}
 	if err := s.stampFormat(); err != nil && !isFull(err) { // on a full disk, the next start does it
-		return nil, errors.Join(fmt.Errorf("could not record the replicated log's format: %w", err), s.BoltStore.Close())
+		return nil, errors.Join(fmt.Errorf("could not write to the replicated log: %w", err), s.BoltStore.Close())
 	}
 	return s, nil
 }
 
 // refuseStore explains an error of verify.
 func refuseStore(dir string, err error) error {
+	if denied, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(denied, fs.ErrPermission) {
+		return fmt.Errorf("could not open the replicated log: %w", denied)
+	}
 	if _, corrupt := errors.AsType[*DamagedError](err); !corrupt && cluster.CodeOf(err) == cluster.Invalid {
 		return err // a newer format
 	}
@@ -74,8 +79,10 @@ func refuseStore(dir string, err error) error {
 // verify reads all of a store's file, if there is one, without changing it. A corrupt file that is
 // opened unchecked would crash the process later, possibly during a class.
 func verify(path string) (err error) {
-	if !exists(path) {
+	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
+	} else if err == nil && info.Size() == 0 {
+		return &DamagedError{File: path, Why: errors.New("the file is empty")}
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped
 	defer func() {
@@ -141,7 +148,7 @@ func firstBuild(dir string) error {
 
 // damaged says what to do when the disk lost what this node had promised to keep.
 func damaged(dir string, err error) error {
-	return cluster.Errorf(cluster.Internal, "%v. This server cannot start. If other servers have the workshop data, move the folder %s elsewhere and restart: this server will rejoin and copy the data from them. If this was the only server, restore a snapshot or a backup.", err, filepath.Dir(dir))
+	return cluster.Errorf(cluster.Internal, "%v. %s", err, cure.ReplaceLog.Say(filepath.Dir(dir), filepath.Dir(filepath.Dir(dir))))
 }
 
 // IsMonotonic says that entries have no gaps: raft empties the log when a

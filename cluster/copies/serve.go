@@ -104,7 +104,7 @@ func (h *holder) mayRead(who peer.Who, l jobs.Lease, ref cluster.Ref, bytes bool
 	h.table.Jobs(func(t *jobs.Table) {
 		row, ok := t.Job(l.Job)
 		if !ok || t.CheckLease(l) != nil {
-			allowed = !bytes && t.JustFinished(l, time.Now().UnixMilli())
+			allowed = !bytes && t.JustFinished(l, cluster.Now().UnixMilli())
 			return
 		}
 		allowed = !bytes
@@ -223,7 +223,7 @@ func (h *holder) mayBring(who peer.Who, l jobs.Lease, rest bool) (most int64, er
 		return 0, cluster.Errorf(cluster.Forbidden, "GPU %.100q does not belong to machine %s", string(l.Worker), who.Name)
 	case l.Worker != "":
 		h.table.Jobs(func(t *jobs.Table) {
-			if !t.JustFinished(l, time.Now().UnixMilli()) { // its proxies may follow
+			if !t.JustFinished(l, cluster.Now().UnixMilli()) { // its proxies may follow
 				err = t.CheckLease(l)
 			}
 		})

@@ -11,6 +11,7 @@ const (
 	RepeatInstall    Cure = "Fix that problem, then run the same command again."
 	ResumeImport     Cure = "The import from v1 hasn't finished. To resume it, run: `sudo comfyume-agent install`"
 	ServiceLog       Cure = "For the full log: `sudo journalctl -u comfyume`"
+	FixStart         Cure = "Fix that problem, then start the agent again."
 	RestartAgent     Cure = "Check the agent's log, and restart the agent if this continues."
 	InstallService   Cure = "Only this machine was checked. Start the agent, or set it up as a service with `comfyume-agent install`"
 	UpgradeInstead   Cure = "To switch to this build safely, run: `sudo %s upgrade %s`"

@@ -34,7 +34,7 @@ func Open(dir string) error {
 		case errors.Is(err, fs.ErrPermission):
 			reason = "is not writable: give this user write access (chown)"
 		case errors.Is(err, syscall.EROFS):
-			reason = "is on a read-only disk: remount the disk as writable"
+			reason = "is on a read-only disk: reboot the machine so that it checks and remounts the disk"
 		case IsFull(err):
 			reason = "is on a full disk: free up space"
 		case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):

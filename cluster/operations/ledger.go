@@ -140,6 +140,17 @@ func (l *Ledger) Left(n cluster.NodeID, now int64) {
 	}
 }
 
+// EndAt removes the time after now, which a wrong clock has metered. A rental that began then keeps its length.
+func (l *Ledger) EndAt(now int64) {
+	l.Rentals = slices.Clone(l.Rentals)
+	for i, r := range l.Rentals {
+		if r.From > now {
+			l.Rentals[i].From = now - (r.Until - r.From)
+		}
+		l.Rentals[i].Until = min(r.Until, now)
+	}
+}
+
 // Charging makes a change to some jobs, and charges for each that leaves a paid GPU by it, done or not.
 func (l *Ledger) Charging(t *jobs.Table, ids []jobs.ID, now int64, change func() any) any {
 	onGPU := func(j jobs.Job) bool { return j.Price.Hour > 0 && j.State.Active() && j.Started > 0 && j.GpuDone == 0 }

@@ -444,6 +444,9 @@ func history(level uint32) (all []cluster.Command) {
 	// A machine for paid services stays reserved until it leaves.
 	whole, plain := state.Node{Member: cluster.Member{ID: "paid", Name: "paid"}, PaidServices: true}, state.Node{Member: cluster.Member{ID: "paid", Name: "paid"}}
 	do(&state.PutNode{Node: whole}, &state.SetPaidOnly{Node: "paid", Worker: "paid/0", Undo: true}, &state.PutNode{Node: plain}, &state.LeaveNode{ID: "paid"}, &state.PutNode{Node: plain})
+
+	// Table time goes back after a clock was ahead.
+	do(&state.RewindTime{To: 1})
 	return all
 }
 

@@ -28,7 +28,7 @@ type Machine struct {
 	log   *slog.Logger
 
 	mu         sync.RWMutex
-	now        int64 // table time, never goes back
+	now        int64 // table time, which only RewindTime sets back
 	index      uint64
 	jobs       *jobs.Table
 	files      *files.Table

@@ -41,7 +41,7 @@ type Sweep struct {
 // NewSweep returns one.
 func NewSweep(cfg SweepConfig) *Sweep {
 	if cfg.Now == nil {
-		cfg.Now = time.Now
+		cfg.Now = cluster.Now
 	}
 	if cfg.Trash == 0 {
 		cfg.Trash = 24 * time.Hour

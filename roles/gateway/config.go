@@ -153,7 +153,7 @@ type Config struct {
 	// in the last day or two; 0 = 10 GiB.
 	MaxReplaced int64
 	Logger      *slog.Logger
-	Now         func() time.Time // nil: time.Now
+	Now         func() time.Time // nil: cluster.Now
 }
 
 func (cfg Config) withDefaults() Config {
@@ -161,7 +161,7 @@ func (cfg Config) withDefaults() Config {
 		cfg.Logger = slog.Default()
 	}
 	if cfg.Now == nil {
-		cfg.Now = time.Now
+		cfg.Now = cluster.Now
 	}
 	if cfg.Take == nil {
 		cfg.Take = func(ctx context.Context, r io.Reader, size int64) (blob.Ref, int64, error) {

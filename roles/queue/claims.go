@@ -177,7 +177,7 @@ func (s *Scheduler) decide() []grant {
 func (s *Scheduler) view(t *jobs.Table, rules Rules) (policy.View, map[cluster.WorkerID]*claim) {
 	held := holding(t)
 	s.markPaid(rules, held)
-	v := policy.View{Jobs: t, Now: time.Now().UnixMilli(), Mode: rules.Mode, Paused: rules.Paused, Draining: rules.Draining, Passed: s.memory.Passed(), Kinds: rules.Kinds, Class: rules.Class, Boosted: rules.Boosted, Limits: rules.Limits}
+	v := policy.View{Jobs: t, Now: cluster.Now().UnixMilli(), Mode: rules.Mode, Paused: rules.Paused, Draining: rules.Draining, Passed: s.memory.Passed(), Kinds: rules.Kinds, Class: rules.Class, Boosted: rules.Boosted, Limits: rules.Limits}
 	v.Listed = func(model string) bool { return s.listed(model) || rules.Models.Wanted(model) }
 	v.LacksFile = rules.lacksFile
 	for _, c := range s.claims {

@@ -3,7 +3,6 @@ package queue
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
@@ -16,7 +15,7 @@ import (
 func (s *Scheduler) night(ctx context.Context) {
 	due := false
 	s.jobs.Dailies(func(t *dailies.Table, _ *jobs.Table) {
-		now := time.Now().UnixMilli()
+		now := cluster.Now().UnixMilli()
 		due = t.Night(now).Open(now) || slices.ContainsFunc(t.All(), func(d dailies.Daily) bool { return d.State.AtWork() })
 	})
 	if !due {

@@ -1,8 +1,7 @@
 package queue
 
 import (
-	"time"
-
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 )
@@ -14,7 +13,7 @@ func (s *Scheduler) Runnable() (out []jobs.ID) {
 	defer s.mu.Unlock()
 	s.jobs.Jobs(func(t *jobs.Table) {
 		out = policy.Runnable(policy.View{
-			Jobs: t, Now: time.Now().UnixMilli(), Paused: rules.Paused, Class: rules.Class, Limits: rules.Limits, Kinds: rules.Kinds,
+			Jobs: t, Now: cluster.Now().UnixMilli(), Paused: rules.Paused, Class: rules.Class, Limits: rules.Limits, Kinds: rules.Kinds,
 		})
 		out = withoutPaid(t, out, s.paidWorkers(rules, holding(t)))
 	})

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/life"
@@ -43,7 +42,7 @@ func (a *Archiver) Run(ctx context.Context) error {
 // dueArchive waits for cancelled jobs to stop, since they can still deliver results.
 func (a *Archiver) dueArchive() []task {
 	t, stopping := a.Machine.Course(), false
-	if !t.Due(time.Now().UnixMilli()) {
+	if !t.Due(cluster.Now().UnixMilli()) {
 		return nil
 	}
 	a.Machine.Jobs(func(all *jobs.Table) {
@@ -89,7 +88,7 @@ func (a *Archiver) reported(as cluster.User, attempt func(context.Context) error
 // archive backs up and verifies the participants' work, and then asks the leader to remove it. The
 // leader refuses if the work has changed, or the course is no longer due.
 func (a *Archiver) archive(ctx context.Context) error {
-	if !a.Machine.Course().Due(time.Now().UnixMilli()) {
+	if !a.Machine.Course().Due(cluster.Now().UnixMilli()) {
 		return nil
 	}
 	key, err := backup.NewKey()

@@ -65,6 +65,15 @@ func Begin(stateDir string, booted time.Time, log *slog.Logger) *Attempt {
 	return a
 }
 
+// LastFailure returns the error of the latest start in stateDir, or "" if none is recorded.
+func LastFailure(stateDir string) string {
+	var s series
+	if raw, err := os.ReadFile(filepath.Join(stateDir, File)); err != nil || json.Unmarshal(raw, &s) != nil {
+		return ""
+	}
+	return s.Error
+}
+
 // Failed records the failure and returns how long to wait before exiting. The first failure has
 // no pause, so that the command that started the service reports it at once.
 func (a *Attempt) Failed(cause error) (pause time.Duration) {

@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/internal/typed"
@@ -28,7 +27,7 @@ import (
 // SetBudget replaces the budget, or removes it if the order has no amount.
 func (d *Money) SetBudget(ctx context.Context, o orders.Budget) (string, error) {
 	table := d.Operations()
-	ledger, midnight := table.Ledger, zoneOfDays(d.World, o.Zone).StartOfDay(time.Now(), 0).UnixMilli()
+	ledger, midnight := table.Ledger, zoneOfDays(d.World, o.Zone).StartOfDay(cluster.Now(), 0).UnixMilli()
 	if o.Amount == "" {
 		if table.Renting.Settings.On && ledger.Budget.IsSet() {
 			return "", cluster.Errorf(cluster.Conflict, "Renting requires a budget in %s. To remove it, turn renting off first.", ledger.Budget.Currency)

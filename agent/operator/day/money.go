@@ -136,7 +136,7 @@ func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 
 // setPrice sets a machine's price for all of its present rental.
 func (d *Money) setPrice(ctx context.Context, o orders.Amount) (string, error) {
-	ledger, midnight := d.Operations().Ledger, zoneOfDays(d.World, o.Zone).StartOfDay(time.Now(), 0).UnixMilli()
+	ledger, midnight := d.Operations().Ledger, zoneOfDays(d.World, o.Zone).StartOfDay(cluster.Now(), 0).UnixMilli()
 	price, err := typed.Price(o.Amount, world.PriceCurrencies(ledger))
 	if err != nil {
 		return "", err

@@ -72,7 +72,7 @@ func (m Machine) Available() []status.Worker {
 }
 
 // Now is in milliseconds since 1970.
-func Now() int64 { return time.Now().UnixMilli() }
+func Now() int64 { return cluster.Now().UnixMilli() }
 
 // Commit proposes a command under the actor of ctx.
 func (w *World) Commit(ctx context.Context, cmd cluster.Command) error {

@@ -54,7 +54,7 @@ export function classState(view, now, quiet) {
     const line = `${stopSummary(stop, view.machines).replace(/[.!]$/, "")}.${waiting ? ` ${kept}.` : ""}${running ? ` ${upper(count(running, "job"))} still running.` : ""}`;
     return { ...is("stopped", `Stopped: ${stop.short}`, line), ...(deliberate.includes(stop.cause) && { tone: "hold", icon: "pause" }) };
   };
-  if (["disk-full", "no-gateway", "no-storage", "superseded"].includes(stop?.cause)) return stopped();
+  if (["disk-full", "disk-failing", "no-gateway", "no-storage", "superseded"].includes(stop?.cause)) return stopped();
   const sinceWhen = h.alone ? ` since ${clock(h.alone)}` : "";
   if (h.readonly && h.lost?.length && h.voters === h.lost.length) {
     return is("lost", `Stopped: ${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} offline`, `No response${sinceWhen}. You're viewing a read-only copy on ${h.node}.`);
