@@ -107,6 +107,7 @@ func TestAssistantsGetNoKeysFromAnyRoute(t *testing.T) {
 		{route: "GET /api/troubles", query: "of=user001", shows: "heavy"},
 		{route: "GET /api/template/thumbnail", query: "id=" + string(thumbnail), shows: "jpeg"},
 		{route: "POST /api/do", body: `{"verb":"say","text":"Lunch"}`},
+		{route: "GET /api/help", query: "topic=during-class", shows: "During class"},
 		{route: "GET /api/renders", shows: "renders"},
 		{route: "GET /api/form", query: "form=job-limit"},
 		{route: "POST /api/form", body: `{"form":"job-limit","fields":{"jobs":"2"}}`},

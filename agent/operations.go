@@ -7,6 +7,7 @@ import (
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/forms"
+	"github.com/ahelme/comfyume/agent/internal/manual"
 	"github.com/ahelme/comfyume/agent/internal/renders"
 	"github.com/ahelme/comfyume/agent/looks"
 	"github.com/ahelme/comfyume/ui"
@@ -24,7 +25,7 @@ func (a *serviceStage) declareOperations(source ui.Source) api.Table {
 		a.pictures.Operations(), a.review.Operations(), handouts.Operations(a.node.AtGateway), looks.Operations(a.admin, a.node), renders.Operations(a.node),
 		a.models.Operations(), a.operator.Operations(), a.invites.Operations(), a.newTemplateAdmin().Operations(), a.catalogueOperations(),
 		a.courseOperations(), a.storageOperations(), a.connections.Operations(), a.certificateOperations(), a.backupManager.Operations(),
-		checkup.Operations(), a.diagnosticsOperations(source, checkup),
+		manual.Operations(), checkup.Operations(), a.diagnosticsOperations(source, checkup),
 		api.Table{api.Op("notifications.test", "POST /api/notify", api.Settings, api.JSON(a.notifier.Test), "Send a test notification.")},
 	)
 }

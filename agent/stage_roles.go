@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/manual"
 	"github.com/ahelme/comfyume/agent/internal/standby"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
@@ -77,7 +78,7 @@ func (a *nodeStage) startGateway(docs, official *wheels.Shelf) {
 	gw := gateway.New(gateway.Config{
 		Node: a.self.ID, Logger: a.cfg.Logger, Listener: public.listener, Named: public.checkHosts,
 		SignIn: a.sign, IsToken: a.site.IsToken, PriorityUser: config.OwnName(a.instructor()),
-		Admin: a.dashboardFor, AdminFile: ui.IsPublic, Health: a.healthz, Binary: a.invites.Binaries.Open,
+		Admin: a.dashboardFor, AdminFile: ui.IsPublic, Health: a.healthz, Binary: a.invites.Binaries.Open, Manual: manual.ForParticipants,
 
 		// The replicated tables and events.
 		Tables: core.Machine, Replica: place{core}, Propose: core.Scheduler.Admit(), Watch: place{core}.watch,

@@ -92,7 +92,7 @@ get_go() {
 
 # The build uses its own copy, because Go would embed the ._ files that a Mac adds.
 stage_source() {
-	tar -cf "$work/source.tar" -C "$here/.." --exclude='._*' --exclude=.DS_Store agent cluster roles ui go.mod go.sum Dockerfile ||
+	tar -cf "$work/source.tar" -C "$here/.." --exclude='._*' --exclude=.DS_Store agent cluster deploy roles ui go.mod go.sum Dockerfile ||
 		fail "could not read the source. Check the free disk space, and copy the source to this server again."
 	mkdir "$work/source"
 	tar -xof "$work/source.tar" -C "$work/source"

@@ -207,6 +207,7 @@ declare namespace API {
     | "backups.create-kit"
     | "backups.start"
     | "backups.test-restore"
+    | "help.get"
     | "doctor.run"
     | "diagnostics.get"
     | "notifications.test";

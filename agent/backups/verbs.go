@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/config/envfile"
+	"github.com/ahelme/comfyume/agent/internal/manual"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
@@ -218,7 +219,10 @@ func recoveryKit(cfg *config.Config, key backup.Key, node string) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "# ComfyuME recovery kit, created on %s at %s by version %s.\n", node, time.Now().UTC().Format(time.RFC3339), cfg.Version)
 	s.WriteString("# Do not store this file on a workshop machine. Anyone who has it can read all the backups.\n")
-	s.WriteString("# To replace a lost server, add --restore=THIS-FILE when you run install.sh on the new one.\n")
+	for line := range strings.Lines("\n" + manual.LostServerSteps()) {
+		s.WriteString(strings.TrimSpace("# "+line) + "\n")
+	}
+	s.WriteString("#\n# The pages named above are in deploy/guide in ComfyuME's source, or run: comfyume-agent help PAGE\n")
 	s.WriteString("# To restore without the installer: comfyume-agent backup restore --env-file=THIS-FILE\n")
 	if cfg.KeepKeys.ID == "" && slices.ContainsFunc(cfg.BackupTo, backup.Target.Bucket) {
 		s.WriteString("# Before restoring, add lines for the bucket's R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY.\n")

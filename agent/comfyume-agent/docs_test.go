@@ -112,6 +112,9 @@ func commandLines(code string) (out [][]string) {
 // command or flag, so only code blocks must have all required arguments.
 func checkCommandLine(t *testing.T, shared *kong.Kong, args []string, complete bool) (err error) {
 	t.Helper()
+	if page, _ := manualPage(shared, args); page != "" || slices.Equal(args, []string{"help", "TOPIC"}) || slices.Equal(args, []string{"help", "PAGE"}) {
+		return nil
+	}
 	args = helpAsFlag(args)
 	// A placeholder can stand for a word, a number or a duration, so try one of each.
 	for _, value := range []string{"$0", "${1}1", "${1}0"} {

@@ -199,6 +199,12 @@ func dispatch(t *terminal) (err error) {
 	if completing(t) {
 		return printCompletions(parser)
 	}
+	if page, hint := manualPage(parser, t.args); page != "" {
+		_, err = fmt.Fprint(t.out, page)
+		return err
+	} else if hint != "" {
+		defer fmt.Fprint(t.out, hint)
+	}
 	k, err := parser.Parse(helpAsFlag(t.args))
 	if err != nil {
 		return usageError(parser, t.args, err)

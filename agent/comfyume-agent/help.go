@@ -10,6 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/manual"
 )
 
 const (
@@ -81,6 +82,7 @@ const exitCodes = `0 OK, 1 failed,
 func overview() string {
 	all := tasks()
 	left, right := column(all[:len(all)/2]), column(all[len(all)/2:])
+	left = append(left, "  help      Read the manual: help topics")
 	lines := make([]string, max(len(left), len(right)))
 	copy(lines, left)
 	for i, line := range right {
@@ -216,6 +218,20 @@ func wrap(text, first, rest string) string {
 		separator = " "
 	}
 	return b.String() + line + "\n"
+}
+
+// manualPage returns the page that "help TOPIC" asks for, or "". A topic that is also a command gets the
+// command's help instead, and the second result then says how to get the page.
+func manualPage(parser *kong.Kong, args []string) (page, hint string) {
+	if len(args) != 2 || args[0] != "help" {
+		return "", ""
+	}
+	page = manual.Text(args[1])
+	isCommand := func(c *kong.Node) bool { return c.Name == args[1] || slices.Contains(c.Aliases, args[1]) }
+	if page != "" && slices.ContainsFunc(parser.Model.Children, isCommand) {
+		return "", fmt.Sprintf("\nIn the manual: %s help %s.md\n", program, args[1])
+	}
+	return page, ""
 }
 
 // helpAsFlag rewrites "help queue" to "queue --help".

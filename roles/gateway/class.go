@@ -67,7 +67,7 @@ func (g *class) help(c *web.Call) {
 			models = append(models, m)
 		}
 	}
-	helppage.Serve(c, helpPage(), models)
+	helppage.Serve(c, helpPage(), g.cfg.Manual, models)
 }
 
 // routes are those of a signed-in participant. The sign-in pages and the projector are in Gateway.openTable.

@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
+	"github.com/ahelme/comfyume/roles/gateway/internal/class/helppage"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -81,6 +82,8 @@ type Config struct {
 	// AdminFile reports whether a name is one of the dashboard's own files, "" its
 	// page: they show nothing of the workshop. Nil: none is.
 	AdminFile func(name string) bool
+	// Manual renders the participants' pages of the manual, for Help. Nil: there are none.
+	Manual helppage.Manual
 	// Health is /healthz: its status and its JSON. Without all it says whether the
 	// node is ready, and since when.
 	Health func(all bool) (status int, body []byte)

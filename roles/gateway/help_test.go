@@ -32,17 +32,9 @@ func TestOwnPages(t *testing.T) {
 			t.Errorf("%s does not lead to the help", target)
 		}
 	}
-	if a := b.open("/user001/workshop/help"); !strings.Contains(a.body, `href="/user001/workshop/film"`) || !strings.Contains(a.body, "red") {
-		t.Errorf("the help of somebody who is signed in: %d %.300s", a.status, a.body)
-	}
-	for _, want := range []string{"Request node pack", "Make your first video", "Who can see my work?", `workshop/shared">Shared<`, "comfyume-agent connect "} {
-		if !strings.Contains(w.browser().open("/workshop/help").body, want) {
-			t.Errorf("the help lacks %s", want)
-		}
-	}
 	for _, target := range []string{"/workshop/help", "/user001/workshop/help"} {
-		if page := b.open(target).want(t, 200).body; !strings.Contains(page, "desk/js/parts/frame.js") || !strings.Contains(page, "Make your first video") {
-			t.Errorf("%s lacks the desk's navigation or the topics", target)
+		if page := b.open(target).want(t, 200).body; !strings.Contains(page, "desk/js/parts/frame.js") || !strings.Contains(page, `id="licences"`) {
+			t.Errorf("%s lacks the desk's navigation or the models' terms", target)
 		}
 	}
 }

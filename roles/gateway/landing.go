@@ -35,7 +35,7 @@ func (g *Gateway) openTable() []openRoute {
 		{"/login", true, g.class.login.Login},
 		{"/logout", true, g.class.login.Logout},
 		{web.CardPrefix, false, g.class.login.Card},
-		{"/workshop/help", false, func(ctx *fasthttp.RequestCtx) { web.Page(ctx, "help", "/") }}, // also for who cannot sign in
+		{"/workshop/help", false, func(ctx *fasthttp.RequestCtx) { web.Page(ctx, "help", "/workshop/help"+web.Query(ctx)) }}, // only how to sign in
 		{looks.ProjectorPrefix, false, g.class.projector},
 		{"/workshop/agent/", false, g.binary},
 		{probePrefix, true, func(ctx *fasthttp.RequestCtx) { ServeProbe(ctx, g.cfg.SignIn) }},

@@ -47,10 +47,7 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 		}
 	}
 	showPage(sam, "help")
-	sam.WaitText("How do I hand out a workflow?")
-	if help := sam.Text(`document.getElementById("main").textContent`); strings.Contains(help, "budget") {
-		t.Errorf("an assistant gets the instructor's help: %s", help)
-	}
+	sam.WaitText("ComfyuME manual")
 	sam.Text(`location.hash = "connections"`)
 	sam.WaitText("Ask the instructor.")
 	sam.Screen(390, 844, false)

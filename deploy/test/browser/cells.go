@@ -25,7 +25,8 @@ type Cell struct {
 // A block inside another is read by itself.
 const cellsScript = `(() => {
   for (const d of document.querySelectorAll("details")) d.open = true;
-  const shown = (e) => e.checkVisibility ? e.checkVisibility() : e.offsetParent !== null;
+  const isProse = (e) => e.closest(".manual article > :not(footer)"); // The manual quotes code, and introduces lists with a colon.
+  const shown = (e) => !isProse(e) && (e.checkVisibility ? e.checkVisibility() : e.offsetParent !== null);
   const clean = (s) => (s || "").replace(/\s+/g, " ").trim();
   const section = (e) => clean(e.closest("section, dialog, form, main, body")?.querySelector("h1, h2, summary")?.textContent);
   const things = "button, progress, img, svg, canvas, video, input, select";
@@ -141,6 +142,14 @@ func (p *Page) Screen(width, height int64, dark bool) {
 	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: colours}, {Name: "prefers-reduced-motion", Value: "reduce"}}})
 	if err != nil {
 		p.t.Fatalf("change the colours: %v", err)
+	}
+}
+
+// AsPaper applies the page's styles for printing, until the next call of Screen.
+func (p *Page) AsPaper() {
+	p.t.Helper()
+	if _, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"}); err != nil {
+		p.t.Fatalf("emulate printing: %v", err)
 	}
 }
 

@@ -89,7 +89,7 @@ func (c *complaints) Fatalf(format string, args ...any) { c.Errorf(format, args.
 func TestHarnessInputReachesItsTarget(t *testing.T) {
 	t.Parallel()
 	p := deskPage(t, start(t, usual), "help")
-	p.WaitText("Search help")
+	p.WaitText("Raise hand")
 	const setUp = `((event) => {
 		document.body.replaceChildren(...["Wrong", "Right"].map((name) => {
 			const button = Object.assign(document.createElement("button"), {textContent: name, id: name, onclick: () => clicks.push(name)});

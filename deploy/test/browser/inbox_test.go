@@ -118,7 +118,7 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 
 	for page, text := range map[string]string{
 		"film": "First Picture", "": "Workspace access", "shared": whoSeesTakes,
-		"uploads": "Your instructor and assistants can, in your takes", "files": "Largest files first", "help": "Make your first video",
+		"uploads": "Your instructor and assistants can, in your takes", "files": "Largest files first", "help": "Participant guide",
 	} {
 		p.Goto("about:blank")
 		p.Goto(pages + page)

@@ -87,13 +87,13 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 
 	for _, page := range []string{"checklist", "templates", "machines", "connections", "storage", "activity", "class", "queue", "people", "plan", "screening", "help"} {
 		p.Screen(1440, 900, false)
-		p.ClickOn(fmt.Sprintf(`:is(#subnav, header) a[href="#%s"]:not(.brand)`, page), 1)
+		p.ClickOn(fmt.Sprintf(`:is(#subnav, header) a[href^="#%s"]:not(.brand)`, page), 1)
 		p.When(fmt.Sprintf(`document.title.toLowerCase().startsWith(%q)`, page))
 		if page == "plan" {
 			p.WaitText("Expected in total")
 			p.Text(`document.querySelectorAll("details.card").forEach((d) => { d.open = true }), ""`)
 		}
-		if !strings.Contains("templates machines connections storage activity", page) {
+		if !strings.Contains("templates machines connections storage activity help", page) {
 			wantPlainWords(t, p, page)
 		}
 		look(t, p, "page-"+page) // opens every fold
@@ -105,11 +105,9 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	for _, c := range [][2]string{
 		{"template", "Templates"},
 		{"template", "Default template"},
-		{"template", "How do I add a template?"},
 		{"backup", "Connections"},
 		{"help", "Help"},
-		{"Verda", "How do I get a GPU?"},
-		{"token", "Why won't a model download?"},
+		{"Verda", "Add a GPU"},
 		{"budget", "Budget and GPUs"},
 		{"time zone", "Time zone"},
 	} {
@@ -120,11 +118,8 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	p.When(`document.activeElement.name === "time-zone"`)
 	closeDialog(t, p)
 	showPage(p, "queue")
-	search(p, "spend", "How do I limit what I spend?")
-	p.Text(searchResult("How do I limit what I spend?") + `.click(), ""`)
-	p.WaitText("Set a budget, and plan each day")
-	keep(p, "help-topic")
-	p.Text(`document.querySelector(".topic[open] button").click(), ""`)
+	search(p, "spend", "Budget and GPUs")
+	p.Text(searchResult("Budget and GPUs") + `.click(), ""`)
 	p.WaitText("When the budget is spent")
 
 	// Once a participant has run a job, the dashboard opens on the wall.

@@ -25,7 +25,7 @@ func TestParticipantPagesAreDarkAndExplainAnOldBrowser(t *testing.T) {
 	p := deskPage(t, a, "help")
 	p.Screen(390, 844, false)
 	const message = "This browser is too old"
-	for page, text := range map[string]string{"cut": "Start your cut", "uploads": "Drop footage", "help": "Make your first video"} {
+	for page, text := range map[string]string{"cut": "Start your cut", "uploads": "Drop footage", "help": "Participant guide"} {
 		p.Goto(a.URL + "/user001/workshop/" + page)
 		p.WaitText(text)
 		if got := p.Text(`getComputedStyle(document.body).backgroundColor`); got != "rgb(18, 18, 18)" {

@@ -58,6 +58,7 @@ var keepers = map[string][]string{
 	"github.com/gen2brain/heic":       {"roles/picture"},
 	"github.com/kovidgoyal":           {"roles/picture"},
 	"github.com/xiatechs/jsonata-go":  {"roles/gateway/internal/base/paidnodes"}, // which runs it in a subprocess
+	"github.com/yuin/goldmark":        {"agent/internal/manual"},
 	"image/gif":                       {"roles/picture"},
 }
 
@@ -73,6 +74,8 @@ func mayImport(from, to string) bool {
 		return strings.Join(parts[:min(depth, len(parts))], "/")
 	}
 	switch {
+	case to == "deploy": // It only embeds the manual.
+		return from == "agent/internal/manual"
 	case matches(from, independent):
 		return matches(to, []string{"deploy/test/...", "roles/mediatest"})
 	case matches(from, vocabulary):
@@ -115,6 +118,8 @@ func TestImportRulesCanFail(t *testing.T) {
 		{"roles/gateway/internal/jobs/shots", "roles/gateway/internal/films/film"},
 		{"roles/gateway/internal/class/capture", "roles/gateway/internal/films/film"},
 		{"cluster/state", "ui"},
+		{"agent/backups", "deploy"},
+		{"agent/internal/manual", "deploy/check"},
 		{"cluster/jobs", "cluster/state"},
 		{"cluster", "cluster/jobs"},
 		{"deploy/test/e2e", "cluster"},

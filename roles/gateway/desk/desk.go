@@ -28,7 +28,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
-	"access":  {title: "Workspace access", styles: []string{"help"}},
+	"access":  {title: "Workspace access"},
 	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film?delta=", "takes?shots=used&delta=", "queue", "failures?delta=", "dailies?delta=", "new/templates?tests=0"}},
 	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut?delta="}},
 	"files":   {title: "My files"},

@@ -16,10 +16,7 @@ import (
 var pageFiles embed.FS
 
 // look is how all pages of ours look; formPolicy has its digest.
-var look = func() string {
-	help, _ := ui.File("desk/css/help.css")
-	return ui.Style() + read("look.css") + string(help)
-}()
+var look = ui.Style() + read("look.css")
 
 func read(name string) string {
 	raw, err := pageFiles.ReadFile("pages/" + name)
@@ -36,7 +33,7 @@ var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncM
 {{define "counts"}}{{.Waiting}} {{if eq .Waiting 1}}job{{else}}jobs{{end}} waiting, {{.Running}} running.{{end}}
 {{define "waiting"}}{{template "head" "My jobs"}}{{template "places" .Home}}<main><h1>My jobs</h1>
 {{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>Across the workshop: {{template "counts" .}}</p>{{template "zone" .TimeZone}}</main></body></html>{{end}}
-{{define "class"}}<noscript>{{template "places" .Home}}</noscript><div class="help access"><h1>Workspace access</h1>
+{{define "class"}}<noscript>{{template "places" .Home}}</noscript><div class="access"><h1>Workspace access</h1>
 <form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} is asking to view your workspace. They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">Decline</button></p>
 {{else if .Told}}<p>Your instructor and assistants can view your workspace without asking. They can't change anything.</p>{{else if .Until}}<p>Your instructor and assistants can currently view your workspace. <button class="button" name="look" value="0">Revoke access</button></p>{{else}}<p>Your instructor and assistants must ask before they view your workspace.</p>{{end}}{{end}}</form>
 <h2>Access history</h2>{{range .Looks}}<p>{{.Ago}}: {{.Actor}} viewed {{.Text}}</p>{{else}}<p>Nobody has viewed your work.</p>{{end}}

@@ -31,7 +31,7 @@ const shortcuts = {
 
 let home = ""; // The page for an address that names none. It is chosen once, so that it doesn't change under the reader.
 
-const page = () => (names.includes(location.hash.slice(1)) ? location.hash.slice(1) : home || "class");
+const page = () => names.find((name) => location.hash.split("?")[0] === `#${name}`) ?? (home || "class");
 
 /** skeleton keeps the places of what comes, so that nothing jumps when it is there. */
 function skeleton() {

@@ -23,7 +23,7 @@ import { addPeople } from "./verbs/add-people.js";
 import { toldOfLooks } from "./verbs/people.js";
 import { settings } from "./verbs/settings.js";
 import { openAttention } from "./views/attention.js";
-import { showTopic, topics } from "./views/help.js";
+import { searchHelp } from "./views/help.js";
 import { openPerson } from "./views/person.js";
 import { isErrorId, showError } from "./views/refused.js";
 
@@ -79,14 +79,13 @@ export const commands = () => [
   ...onRequest("Costs", assistant ? [] : [["gauge", "Budget and GPUs", setBudget, "", "set money spending limit currency exchange rate renting settings price"]]),
 ];
 
-/** slowCommands are the settings, which have to be loaded, and the help topics, which come after them. */
+/** slowCommands are the settings, which have to be loaded. */
 export async function slowCommands() {
   const [, { settings: all = [] }] = assistant ? ["", {}] : await get("api/settings");
-  return [
-    ...onRequest("Settings", all.map((s) => ["settings", s.title, () => settings(s.key), "", `setting ${s.key}`])),
-    ...onRequest("Help", topics().map((topic) => ["help", topic.question, () => showTopic(topic.question), "", `help ${topic.answer}`])),
-  ];
+  return onRequest("Settings", all.map((s) => ["settings", s.title, () => settings(s.key), "", `setting ${s.key}`]));
 }
 
-/** typed is what only makes sense with what was typed: an error id that somebody reads out. */
-export const typed = (text) => (isErrorId(text) ? group("Error", [["alert", `Look up error ID ${text.trim()}`, () => showError(text)]]) : []);
+/** typed is what only makes sense with what was typed: an error id that somebody reads out, or a question for Help. */
+export const typed = (text) => (isErrorId(text)
+  ? group("Error", [["alert", `Look up error ID ${text.trim()}`, () => showError(text)]])
+  : group("Help", text.trim() ? [["help", `Search Help for “${text.trim()}”`, () => searchHelp(text)]] : []));

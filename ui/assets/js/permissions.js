@@ -46,4 +46,5 @@ export const forAssistants = new Set([
   "shares.projector",
   "renders.list",
   "renders.stop",
+  "help.get",
 ]);

@@ -38,7 +38,7 @@ export const rememberPage = () => sessionStorage.setItem(pageKey, location.hash)
 function openRememberedPage() {
   const page = sessionStorage.getItem(pageKey) ?? "";
   sessionStorage.removeItem(pageKey);
-  if (!location.hash && /^#[a-z]+$/.test(page)) location.hash = page;
+  if (!location.hash && /^#[a-z]+($|\?)/.test(page)) location.hash = page;
 }
 
 /** signIn signs this tab in with what counts once, or with the node's token. It returns the sentence of a refusal, or "". */

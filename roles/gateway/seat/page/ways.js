@@ -4,6 +4,6 @@ import { filmAddress } from "./destination.js";
 const link = (words, at, press = () => open(at)) => ({ key: at, quiet: true, buttons: [{ words, press }] });
 
 /** pages are the ways to the workshop's other pages. */
-export const pages = () => [link("My film", "workshop/film", () => open(filmAddress())), link("Help", "workshop/help")];
+export const pages = () => [link("My film", "workshop/film", () => open(filmAddress())), link("Help", "workshop/help?for=comfyui")];
 
 export const signOut = () => [link("Sign out", "/logout", () => location.assign("/logout"))];

@@ -92,7 +92,9 @@ const header = () =>
 /** @type {(need: ReturnType<typeof entries>[number]) => HTMLElement} */
 function entry(need) {
   if (need.user) return problemRow(need, [button(`Help ${need.who}`, { press: () => openPerson(need.user) })]);
-  return problemRow(need, assistant ? [] : fixButtons(need.condition));
+  const { code } = need.condition;
+  const help = code ? [el("a.small", { href: `#help?for=${code}` }, "Learn more")] : [];
+  return problemRow(need, [...(assistant ? [] : fixButtons(need.condition)), ...help]);
 }
 
 /** @type {Record<string, string>} */

@@ -22,6 +22,7 @@ export function drawHeader(page) {
   keep($("nav"), [...at("tab"), ...setupTab], "key", link);
   keep($("subnav"), setup, "key", link);
   $("subnav").hidden = !inSetup;
+  $("help").hash = page === "help" ? page : `help?for=${page}`;
   const name = view.head?.course?.title || "ComfyuME";
   if ($("brand").textContent !== name) $("brand").textContent = $("brand").title = name;
   drawZone();

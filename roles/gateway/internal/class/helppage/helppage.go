@@ -3,20 +3,40 @@ package helppage
 
 import (
 	"cmp"
+	"net/url"
 	"slices"
+	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// Serve answers with the help text inside a page. The text links to the terms of the given models.
-func Serve(c *web.Call, page func(*web.Call, []byte), models []catalogue.Model) {
-	content, err := web.Fragment("deskhelp", map[string]any{"Home": c.Prefix + "/", "Licences": groupByLicence(models)})
+// Manual returns the part of the manual that a query asks for, with a footer after its text, or nil if
+// there is no such part.
+type Manual = func(query url.Values, footer []byte) (body []byte, mediaType string)
+
+// Serve answers with one of the manual's images, or with its text inside a page. The footer links to the
+// terms of the given models. Without a manual, the page has only the footer.
+func Serve(c *web.Call, page func(*web.Call, []byte), manual Manual, models []catalogue.Model) {
+	query, _ := url.ParseQuery(string(c.URI().QueryString())) // It keeps the parameters that are valid.
+	body, err := web.Fragment("helpfooter", map[string]any{"Home": c.Prefix + "/", "Licences": groupByLicence(models), "Question": query.Get("q")})
 	if err != nil {
 		c.Fail(err)
 		return
 	}
-	page(c, content)
+	mediaType := "text/html"
+	if manual != nil {
+		body, mediaType = manual(query, body)
+	}
+	switch {
+	case body == nil:
+		c.Fail(cluster.Errorf(cluster.NotFound, "Help has no such image."))
+	case strings.HasPrefix(mediaType, "image/"):
+		c.PageFile(body, mediaType, false)
+	default:
+		page(c, body)
+	}
 }
 
 type licenceGroup struct{ Name, Link, Rule, Models string }

@@ -1,0 +1,47 @@
+package manual
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestSearchAnswersOrdinaryQuestions(t *testing.T) {
+	for e, questions := range map[*edition]map[string]string{
+		participantEdition(): {
+			"I forgot my password. How do I get back in?":                        "Sign in",
+			"Why is my video taking so long, and when is it my turn?":            "Wait for your turn",
+			"I made a mistake in the prompt. How do I cancel the render?":        "Stop or cancel a render",
+			"How do I keep the same character in every shot?":                    "Keep a character across shots",
+			"How do I make a clip longer than a few seconds?":                    "Continue a shot or make a clip longer",
+			"How do I add music or a voice-over to my film?":                     "Add music or a voice-over",
+			"How do I get my film into Premiere or DaVinci Resolve?":             "Export for editing",
+			"Can other people see my work, and how do I show it to a classmate?": "Who can see your work",
+			"Can I close my laptop while it renders, or will I lose my work?":    "Wait for your turn",
+			"How do I download everything before the workshop ends?":             "Download all your work",
+		},
+		staffEdition(): {
+			"How do I add my students and send them their logins?":                   "Add participants",
+			"How many GPUs do I need for twenty people, and what will it cost?":      "Decide how many GPUs you need",
+			"How do I make sure the GPUs are turned off overnight so I stop paying?": "Stop the bill",
+			"One student is hogging the queue. What can I do?":                       "Set limits",
+			"A student's render is stuck or failed. How do I see what went wrong?":   "Help a participant",
+			"How do I give everyone the same starter workflow?":                      "Hand out a workflow",
+			"How do I send a message to the whole class?":                            "Pause, demonstrate and announce",
+			"How do I show everyone's films on the projector?":                       "Screen films on the projector",
+			"How do I install a new model or custom node?":                           "Install a model",
+			"How do I delete the students' data when the course is over?":            "Archive a course",
+		},
+	} {
+		for question, want := range questions {
+			var titles []string
+			for _, r := range e.index().search(question) {
+				titles = append(titles, r.Title)
+			}
+			rank := slices.Index(titles, want) + 1
+			t.Logf("%d: %s %q", rank, question, titles[:min(len(titles), 4)])
+			if rank == 0 || rank > 5 {
+				t.Errorf("%q should find %q among its first five results: %q", question, want, titles)
+			}
+		}
+	}
+}
