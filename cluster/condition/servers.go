@@ -54,7 +54,7 @@ var (
 		Title:   "{node} hasn't synced yet",
 		Summary: "{node} doesn't have the workshop's data yet.",
 		Advice:  "Keep the other servers online until it has caught up.",
-		Button:  viewMachine,
+		Button:  viewMachine, CausedBy: []*Kind{DiskFailing},
 	})
 	FilesMissing = declare(Kind{
 		Code: "files-missing", Level: status.Warn,
