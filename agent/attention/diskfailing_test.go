@@ -1,8 +1,11 @@
 package attention
 
 import (
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/consensus"
@@ -30,6 +33,15 @@ func TestServerWithoutItsLogIsSentToTheStandby(t *testing.T) {
 		Nodes: []status.Node{{ID: "a", Name: "mello", Level: 17}, {ID: "b", Name: "mac", Level: 17}},
 	}
 	if rows := List(facts, view); len(rows) != 1 || rows[0].Advice != cure.NoCopyHere.Say() {
+		t.Errorf("got %+v", rows)
+	}
+}
+
+func TestFailingDiskKeepsItsErrorAndWarnsOfTheBill(t *testing.T) {
+	now, failed := time.Now(), status.Problem{Short: condition.DiskFailing.HealthCheck, What: "input/output error"}
+	facts := Facts{Now: now, Heard: []reports.Heard{{Report: reports.Report{Problems: []status.Problem{failed}}, At: now}}}
+	rows := List(facts, status.View{Head: status.Head{Renting: true}})
+	if len(rows) != 1 || rows[0].What != failed.What || !strings.Contains(rows[0].Summary, "still being billed") {
 		t.Errorf("got %+v", rows)
 	}
 }

@@ -36,6 +36,9 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 			if condition.NotJoined.Is(p) && f.isJoining(h.Member.Name) {
 				continue
 			}
+			if condition.DiskFailing.Is(p) && seen.Head.Leader == "" && seen.Head.Renting {
+				p.Summary += " Any rented GPUs can't be released, and are still being billed."
+			}
 			if h.Member.ID != f.Self {
 				p.What = h.Member.Name + ": " + p.What
 			}
