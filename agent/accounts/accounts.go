@@ -361,6 +361,9 @@ func (a *Accounts) enterMade(ctx context.Context, rows map[cluster.User]string) 
 		names = append(names, cluster.User(fmt.Sprintf("%s%03d", a.cfg.UserPrefix, i+1)))
 	}
 	names = slices.DeleteFunc(names, a.removed)
+	if tables, ok := a.tables.(*state.Machine); ok { // Recovered work waits for its owner's account.
+		names = slices.DeleteFunc(names, func(u cluster.User) bool { _, exists := rows[u]; return !exists && tables.HoldsWork(u) })
+	}
 	if gone := slices.DeleteFunc(SortedUsers(a.Passwords()), func(u cluster.User) bool { return !a.removed(u) }); len(gone) > 0 {
 		if err := a.unmake(gone); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
@@ -299,4 +300,17 @@ func TestAChangedInstructorPasswordOutlivesTheSettings(t *testing.T) {
 			t.Errorf("My ComfyUI was signed out %d times, want once for each new ADMIN_PASSWORD", got)
 		}
 	})
+}
+
+func TestDefaultAccountsSkipAUsernameThatHoldsWork(t *testing.T) {
+	o, cfg := newOneNode(), config.Config{StateDir: t.TempDir(), Users: 1, UserPrefix: "user"}
+	enter(t, o, cfg)
+	for _, u := range []cluster.User{"user001", "user002"} {
+		o.do(t, &files.PutDoc{User: u, Path: "a.json", Data: []byte("{}"), Size: 2})
+	}
+	cfg.Users = 3
+	made := enter(t, o, cfg)
+	if _, exists := o.person("user002"); exists || made["user002"] != "" || made["user001"] == "" || made["user003"] == "" {
+		t.Errorf("made passwords for %v", SortedUsers(made))
+	}
 }

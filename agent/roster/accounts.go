@@ -7,7 +7,6 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/classlist"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
@@ -71,12 +70,9 @@ func (r *Roster) accounts() *accounts {
 	return a
 }
 
-// hasWorked reports whether an account was ever opened, or has files or jobs.
+// hasWorked reports whether an account was ever opened, or holds work.
 func (r *Roster) hasWorked(p people.Person) bool {
-	worked := p.FirstSeen() != 0 || r.stored(p.Name) > 0
-	r.cfg.Tables.Files(func(t *files.Table) { worked = worked || len(t.Settings(p.Name)) > 0 })
-	r.cfg.Tables.Jobs(func(t *jobs.Table) { worked = worked || t.Remaining(p.Name) > 0 || len(t.History(p.Name)) > 0 })
-	return worked
+	return p.FirstSeen() != 0 || r.cfg.Tables.HoldsWork(p.Name)
 }
 
 func (r *Roster) stored(u cluster.User) (bytes int64) {

@@ -47,6 +47,9 @@ func (r *Roster) checkAssistantName(u cluster.User) error {
 	if lower(u) == lower(r.cfg.Instructor) || lower(u) == lower(config.OwnName(r.cfg.Instructor)) {
 		return cluster.Errorf(cluster.Invalid, "The username %s is reserved for the instructor. Choose another one.", u)
 	}
+	if !r.isTaken(u) && r.cfg.Tables.HoldsWork(u) {
+		return cluster.Errorf(cluster.Conflict, "The username %s holds a participant's recovered work. Choose another one.", u)
+	}
 	return config.CheckName(u, r.cfg.Instructor)
 }
 
@@ -58,12 +61,15 @@ func (r *Roster) suggestUsername(title string) (u cluster.User) {
 		first = "assistant"
 	}
 	u = cluster.User(first)
-	r.cfg.Tables.People(func(t *people.Table) {
-		for n := 2; t.Taken(u) || r.checkAssistantName(u) != nil; n++ {
-			u = cluster.User(fmt.Sprint(first, n))
-		}
-	})
+	for n := 2; r.isTaken(u) || r.checkAssistantName(u) != nil; n++ {
+		u = cluster.User(fmt.Sprint(first, n))
+	}
 	return u
+}
+
+func (r *Roster) isTaken(u cluster.User) (taken bool) {
+	r.cfg.Tables.People(func(t *people.Table) { taken = t.Taken(u) })
+	return taken
 }
 
 // assistantCard commits put with a new password and card.

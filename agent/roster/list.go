@@ -96,6 +96,9 @@ func (r *Roster) preview(_ context.Context, in List) (Preview, error) {
 		if r.plan(a, p, in); len(earlier) > 0 && p.Error == "" && !p.Skipped {
 			out.Notes = append(out.Notes, namesakeNote(append(earlier, *p)))
 		}
+		if p.Restored && len(a.gone[lower(p.User)]) == 0 {
+			out.Notes = append(out.Notes, fmt.Sprintf("The username %s already holds recovered work. Only give it to the person who made that work.", p.User))
+		}
 		if p.Error == "" && !p.Skipped && !p.Restored && len(a.gone[lower(p.User)]) > 0 {
 			out.Notes = append(out.Notes, fmt.Sprintf("The username %s has been used before, so its new owner could inherit files on a GPU machine.", p.User))
 		}
@@ -119,7 +122,7 @@ func (r *Roster) plan(a *accounts, p *Planned, in List) {
 		p.Skipped = true
 		return
 	case p.User != "":
-		p.Error = a.planUsername(p, choice)
+		p.Error = a.planUsername(p, choice, r.cfg.Tables.HoldsWork(p.User))
 	case choice == ChoiceAdd && p.SameName:
 	case exists:
 		p.Error = fmt.Sprintf("%s is already in the workshop as %s. If this is a different person, select them in the Add people dialog.", p.Title, a.called[key][p.namesakes])
@@ -135,7 +138,7 @@ func (r *Roster) plan(a *accounts, p *Planned, in List) {
 	}
 	for n := 1; p.User == ""; n++ {
 		u := cluster.User(fmt.Sprintf("%s%03d", prefix, n))
-		if a.taken[lower(u)] == "" && a.gone[lower(u)] == nil && !a.archived[lower(u)] && lower(u) != lower(r.cfg.Instructor) {
+		if a.taken[lower(u)] == "" && a.gone[lower(u)] == nil && !a.archived[lower(u)] && lower(u) != lower(r.cfg.Instructor) && !r.cfg.Tables.HoldsWork(u) {
 			p.User = u
 		}
 	}
@@ -152,8 +155,8 @@ func (r *Roster) plan(a *accounts, p *Planned, in List) {
 }
 
 // planUsername checks a username that the instructor chose. The exact username of a removed
-// account restores it.
-func (a *accounts) planUsername(p *Planned, choice string) (problem string) {
+// account restores it, and one without an account gets any work that was recovered under it.
+func (a *accounts) planUsername(p *Planned, choice string, holdsWork bool) (problem string) {
 	u, gone := a.taken[lower(p.User)], a.gone[lower(p.User)]
 	exact := false
 	for _, old := range gone {
@@ -164,7 +167,10 @@ func (a *accounts) planUsername(p *Planned, choice string) (problem string) {
 		return fmt.Sprintf("%s already exists as an assistant. Choose another username.", u)
 	case u == p.User || u != "" && !exact:
 		return fmt.Sprintf("%s already exists.", u)
+	case len(gone) == 0 && holdsWork && choice == ChoiceNew:
+		return fmt.Sprintf("%s holds someone's recovered work. Choose another username.", p.User)
 	case len(gone) == 0:
+		p.Restored = holdsWork
 		return ""
 	case choice == ChoiceNew:
 		return fmt.Sprintf("%s belongs to a removed account. Choose another username.", gone[0].Name)

@@ -78,7 +78,9 @@ func (r *recovery) isSamePerson(u cluster.User) bool {
 	if now.Account.Name == "" {
 		return !old.Removed
 	}
-	return !now.Removed && (now.Account.Created == old.Account.Created || slices.Contains(r.SamePeople, u))
+	// A default account keeps its creation time when someone gets it, but not its display name or password.
+	reassigned := now.Account.Changed > r.Fork.At && now.Account.Title != old.Account.Title && now.Account.Hash != old.Account.Hash
+	return !now.Removed && (now.Account.Created == old.Account.Created && !reassigned || slices.Contains(r.SamePeople, u))
 }
 
 func (r *recovery) skipPerson(ctx context.Context, u cluster.User) {
