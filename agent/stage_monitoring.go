@@ -87,6 +87,14 @@ func (a *serviceStage) awaitDataFormat(ctx context.Context) {
 	}
 }
 
+// holdForDataFormat delays a gateway request until start-up has raised the data format, because
+// people can sign in before that.
+func (a *serviceStage) holdForDataFormat(ctx context.Context) {
+	if !a.startup.IsOpen() && a.node.Core.Machine.Level() < state.Level {
+		a.startup.Wait(ctx)
+	}
+}
+
 // tablesLoaded reports whether the log has been replayed and the configured accounts exist.
 func (a *serviceStage) tablesLoaded(ctx context.Context) bool {
 	switch core := a.node.Core; {

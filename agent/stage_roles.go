@@ -76,7 +76,7 @@ func (a *nodeStage) startGateway(docs, official *wheels.Shelf) {
 	events.Subscribe(a.diagnostics.Hear)
 	rules := userLimits{core: core, store: a.node.Blobs, instructor: a.instructor()}
 	gw := gateway.New(gateway.Config{
-		Node: a.self.ID, Logger: a.cfg.Logger, Listener: public.listener, Named: public.checkHosts,
+		Node: a.self.ID, Logger: a.cfg.Logger, Listener: public.listener, Named: public.checkHosts, AwaitStart: a.holdForDataFormat,
 		SignIn: a.sign, IsToken: a.site.IsToken, PriorityUser: config.OwnName(a.instructor()),
 		Admin: a.dashboardFor, AdminFile: ui.IsPublic, Health: a.healthz, Binary: a.invites.Binaries.Open, Manual: manual.ForParticipants,
 

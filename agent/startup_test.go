@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/accounts"
+	"github.com/ahelme/comfyume/cluster/people"
 )
 
 // The node reads its list of applied accounts before it enters them. Here that file is a named
@@ -76,4 +77,19 @@ func TestRequestsDuringStartupWaitForTheAccounts(t *testing.T) {
 	}
 	resume()
 	answered.Wait()
+}
+
+// A new workshop has its accounts before it has raised its data format, which most edits need.
+func TestNewWorkshopAcceptsItsFirstEdit(t *testing.T) {
+	cfg := dev(t, t.TempDir())
+	delete(cfg.Participants, "user002") // Each password takes time to hash.
+	r := start(t, cfg)
+	n, _ := r.agent.Storage()
+	until(t, "the first account", func() (exists bool) {
+		n.Core.Machine.People(func(t *people.Table) { _, exists = t.Person("user001") })
+		return exists
+	})
+	if status, body, _ := r.ask(http.MethodPost, r.door+"/workshop/film", "user001:secret", `{"title":"Rain"}`); status != http.StatusOK {
+		t.Errorf("status %d: %s", status, body)
+	}
 }

@@ -61,7 +61,10 @@ type Config struct {
 	SignIn    *signin.SignIn
 	// Named refuses a request by the names that it gives: the Host, and what a proxy
 	// says of it. Nil: every name is answered.
-	Named    func(hosts ...string) error
+	Named func(hosts ...string) error
+	// AwaitStart delays a request that needs a sign-in, for a bounded time, while the node is starting. It may be nil.
+	AwaitStart func(context.Context)
+
 	Frontend *frontend.Files
 	Online   bool // the frontend may talk to other sites: Comfy.org, and what packs use
 

@@ -43,6 +43,9 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	if g.public(ctx, raw) {
 		return
 	}
+	if g.cfg.AwaitStart != nil {
+		g.cfg.AwaitStart(ctx)
+	}
 	if raw == "/admin" || strings.HasPrefix(raw, login.AdminPrefix) {
 		g.class.admin.Serve(ctx, raw)
 		user, _ := ctx.UserValue(web.UserKey).(cluster.User)
