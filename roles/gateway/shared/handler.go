@@ -53,17 +53,22 @@ func (h *Handler) viewer(u cluster.User) viewer {
 
 // find returns the share that the route names, or answers 404. Viewing someone's workspace does not
 // extend to shares and comments, which belong to other people too.
-func (h *Handler) find(c *web.Call) (found entry, ok bool) {
-	for _, viewer := range h.viewer(c.User).roles() {
-		if e, err := h.Store.find(viewer, ParseID(c.Params["share"])); err == nil && !found.OwnedBy(sharing.Participant(c.User)) {
-			found, ok = e, true
-		}
-	}
+func (h *Handler) find(c *web.Call) (entry, bool) {
+	found, ok := h.lookUp(c)
 	if !ok || c.ID.LooksAt() != "" {
 		c.Fail(sharing.ErrNotShared)
 		return entry{}, false
 	}
 	return found, true
+}
+
+func (h *Handler) lookUp(c *web.Call) (found entry, ok bool) {
+	for _, viewer := range h.viewer(c.User).roles() {
+		if e, err := h.Store.find(viewer, ParseID(c.Params["share"])); err == nil && !found.OwnedBy(sharing.Participant(c.User)) {
+			found, ok = e, true
+		}
+	}
+	return found, ok
 }
 
 func withRoute(v View) View {
@@ -162,7 +167,9 @@ func (h *Handler) Get(c *web.Call) {
 
 // Withdraw is POST /workshop/shared/{share}/withdraw.
 func (h *Handler) Withdraw(c *web.Call) {
-	if e, ok := h.find(c); ok && h.mayLog(c) {
+	if _, exists := h.lookUp(c); !exists && idempotency.ID(c) != "" { // a repeated request
+		answer(c, struct{}{}, nil)
+	} else if e, ok := h.find(c); ok && h.mayLog(c) {
 		_, err := web.Commit(asActor(c, &e), h.Propose, &sharing.Withdraw{Share: e.ID, By: e.viewer})
 		answer(c, struct{}{}, err)
 	}
@@ -218,6 +225,10 @@ func (h *Handler) AddComment(c *web.Call) {
 func (h *Handler) RemoveComment(c *web.Call) {
 	if e, ok := h.find(c); ok && h.mayLog(c) {
 		out, err := h.Store.RemoveComment(asActor(c, &e), h.Propose, e.viewer, e.ID, ParseID(c.Params["comment"]))
+		if cluster.CodeOf(err) == cluster.NotFound && idempotency.ID(c) != "" { // a repeated request
+			h.Comments(c)
+			return
+		}
 		answer(c, out, err)
 	}
 }

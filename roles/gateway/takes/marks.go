@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -167,6 +168,10 @@ func (d *Desk) discard(c *web.Call, undo bool) {
 		return
 	}
 	all := d.foundWithCompanions(c.User, asked.IDs, undo)
+	if len(all) == 0 && idempotency.ID(c) != "" && len(d.found(c.User, asked.IDs, !undo)) > 0 { // a repeated request
+		c.JSON([]byte("{}"))
+		return
+	}
 	if len(all) == 0 {
 		c.Fail(errGone)
 		return

@@ -163,7 +163,7 @@ func (s *Service) write(c *web.Call, lib *library, t Timeline, r *saveRequest) (
 		}
 	}
 	var repeated bool
-	err = s.Film.Update(c, c.User, lib.film.ID, func(f *film.Film, _ *shots.List) error {
+	saved, err := s.Film.UpdateOnce(c, lib.film.ID, func(f *film.Film, _ *shots.List) ([]string, error) {
 		current, next := revisionOf(f), f.With(r.restored)
 		if r.Title != "" {
 			next.Title = cluster.Plain(d.Title, maxName)
@@ -175,13 +175,16 @@ func (s *Service) write(c *web.Call, lib *library, t Timeline, r *saveRequest) (
 		result.Revision, repeated = revisionOf(&next), current != r.Revision
 		switch {
 		case repeated && current != result.Revision:
-			return errChanged
+			return nil, errChanged
 		case !repeated && r.Restore != "":
 			f.Restore(r.restored)
 		}
 		f.Title, f.Cut = next.Title, next.Cut
-		return nil
+		return []string{result.Revision, result.Previous}, nil
 	})
+	if len(saved) == 2 { // Its owner can write anything into the document.
+		result = saveResult{saved[0], saved[1]}
+	}
 	if err == nil && repeated && r.Restore != "" {
 		result.Previous, err = s.replacedVersion(c, lib.film.ID, r.Revision)
 	}

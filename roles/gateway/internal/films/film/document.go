@@ -104,7 +104,8 @@ type collection struct {
 	Merged     []string    `json:"merged,omitempty"`  // see source.stamp
 	Removed    []uint32    `json:"removed,omitempty"` // see itemKey; the latest last
 
-	LastAdded map[string][]string `json:"last_added,omitempty"` // the shots that a page added last, by the ID of its request
+	Requests []string            `json:"requests,omitempty"`   // the IDs of the latest edits, the oldest first
+	Results  map[string][]string `json:"last_added,omitempty"` // by request ID; see UpdateOnce
 
 	owners map[string]*Film // by shot ID
 	known  map[string]bool  // the shots that are planned or have takes or jobs; set by arrange

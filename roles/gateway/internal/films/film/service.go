@@ -6,6 +6,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -73,6 +74,32 @@ func (s *Service) Update(ctx context.Context, u cluster.User, id string, change 
 	})
 }
 
+// maxRequests is how many edits a collection recognises when they are resent.
+const maxRequests = 16
+
+// UpdateOnce is Update for an edit that a page may resend, even after a restart or to another gateway.
+// A repeat changes nothing, and gets the result of the first request.
+func (s *Service) UpdateOnce(c *web.Call, id string, change func(*Film, *shots.List) ([]string, error)) (result []string, _ error) {
+	request := idempotency.ID(c)
+	err := s.Update(c, c.User, id, func(f *Film, list *shots.List) (err error) {
+		all, repeated := f.in, false
+		if result, repeated = all.Results[request]; repeated && request != "" {
+			return nil
+		}
+		if result, err = change(f, list); err != nil || request == "" {
+			return err
+		}
+		all.Requests = append(all.Requests[max(0, len(all.Requests)+1-maxRequests):], request)
+		results := map[string][]string{}
+		for _, id := range all.Requests {
+			results[id] = all.Results[id]
+		}
+		results[request], all.Results = result, results
+		return nil
+	})
+	return result, err
+}
+
 // view is the response of every route.
 type view struct {
 	Film
@@ -122,7 +149,8 @@ type filmEdit struct {
 func (s *Service) Edit(c *web.Call) {
 	var r filmEdit
 	if c.Read(&r) {
-		s.answer(c, nil, s.Update(c, c.User, SelectedID(c), func(f *Film, _ *shots.List) error { return s.applyEdit(f, r) }))
+		_, err := s.UpdateOnce(c, SelectedID(c), func(f *Film, _ *shots.List) ([]string, error) { return nil, s.applyEdit(f, r) })
+		s.answer(c, nil, err)
 	}
 }
 

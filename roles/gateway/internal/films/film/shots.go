@@ -8,7 +8,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
-	"github.com/ahelme/comfyume/roles/gateway/internal/base/idempotency"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/shotlist"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -89,22 +88,13 @@ func (s *Service) AddShots(c *web.Call) {
 		c.Fail(invalid("You can remove up to %d shots at a time.", maxShots))
 		return
 	}
-	var added []string
-	err := s.Update(c, c.User, SelectedID(c), func(f *Film, list *shots.List) (err error) {
-		if r.Remove != nil {
-			inUse := list.InUse()
-			f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return slices.Contains(r.Remove, s.ID) && !slices.Contains(inUse, s.ID) })
-			return nil
+	added, err := s.UpdateOnce(c, SelectedID(c), func(f *Film, list *shots.List) ([]string, error) {
+		if r.Remove == nil {
+			return f.add(list, r.Shots, r.After)
 		}
-		request := idempotency.ID(c)
-		if added = f.in.LastAdded[request]; added != nil {
-			return nil
-		}
-		added, err = f.add(list, r.Shots, r.After)
-		if request != "" {
-			f.in.LastAdded = map[string][]string{request: added}
-		}
-		return err
+		inUse := list.InUse()
+		f.Shots = slices.DeleteFunc(f.Shots, func(s Shot) bool { return slices.Contains(r.Remove, s.ID) && !slices.Contains(inUse, s.ID) })
+		return nil, nil
 	})
 	s.answer(c, added, err)
 }
@@ -200,7 +190,8 @@ func (s *Service) EditShot(c *web.Call) {
 			s.KeepIfDue(c, c.User, &f)
 		}
 	}
-	s.answer(c, nil, s.Update(c, c.User, SelectedID(c), r.apply))
+	_, err := s.UpdateOnce(c, SelectedID(c), func(f *Film, list *shots.List) ([]string, error) { return nil, r.apply(f, list) })
+	s.answer(c, nil, err)
 }
 
 // place returns the film in which to edit the shot, after moving it there. A deleted film keeps its

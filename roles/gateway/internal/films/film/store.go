@@ -90,7 +90,7 @@ func (s Store) load(ctx context.Context, u cluster.User) (*collection, error) {
 		return &collection{}, err
 	}
 	all := &collection{Opened: saved.Opened, Removed: saved.Removed[max(0, len(saved.Removed)-maxRemoved):], owners: map[string]*Film{}, saved: saved.saved}
-	all.LastAdded = saved.LastAdded
+	all.Requests, all.Results = saved.Requests, saved.Results
 	all.merge(saved)
 	for _, src := range s.sources(u) {
 		if !slices.Contains(saved.Merged, src.stamp()) {
