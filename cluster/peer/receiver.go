@@ -79,6 +79,7 @@ func (r *Receiver) Serve(ctx context.Context, ln net.Listener) error {
 func (r *Receiver) take(ctx context.Context, c net.Conn) error {
 	who := WhoOf(c)
 	in := bufio.NewReaderSize(c, linkBuffer)
+	var missed uint64
 	for {
 		var p parcel
 		if err := readFrame(in, maxParcel, &p); err != nil {
@@ -86,7 +87,7 @@ func (r *Receiver) take(ctx context.Context, c net.Conn) error {
 		}
 		switch {
 		case p.Event != nil:
-			r.event(ctx, who, *p.Event)
+			missed = r.event(ctx, who, *p.Event, missed)
 		case p.Report != nil:
 			r.Report(who, p.Report)
 		case p.Sync != 0:
@@ -100,12 +101,22 @@ func (r *Receiver) take(ctx context.Context, c net.Conn) error {
 	}
 }
 
-// event hands an event on once this replica has applied what it relies on.
-func (r *Receiver) event(ctx context.Context, who Who, e jobs.Event) {
-	wait, cancel := context.WithTimeout(ctx, indexWithin)
-	defer cancel()
-	if err := r.Replica.Await(wait, e.Index); err != nil {
-		return // a page must not be told of what this node does not know
+// event hands an event on once this replica has applied what it relies on. missed is the index that
+// the link last waited for in vain, or 0, and the result is its next value. Events from that index on
+// don't wait, because those of an abandoned history would delay the reports behind them by a second each.
+func (r *Receiver) event(ctx context.Context, who Who, e jobs.Event, missed uint64) uint64 {
+	if missed > 0 && e.Index >= missed && !r.hasApplied(ctx, missed, 0) {
+		return missed
+	}
+	if !r.hasApplied(ctx, e.Index, indexWithin) {
+		return e.Index // a page must not be told of what this node does not know
 	}
 	r.Event(who, e)
+	return missed
+}
+
+func (r *Receiver) hasApplied(ctx context.Context, index uint64, within time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	return r.Replica.Await(ctx, index) == nil
 }
