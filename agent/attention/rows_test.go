@@ -187,3 +187,12 @@ func TestRentalIsNotFaultyBeforeItsFirstReport(t *testing.T) {
 		t.Errorf("got %+v", row)
 	}
 }
+
+func TestAStoppedMachineIsNotCalledUnresponsive(t *testing.T) {
+	v := fleet{}.node("a", "left", "silent").view
+	v.Head.Leader = "server"
+	v.Machines = attention.Machines(attention.Facts{}, v)
+	if stop, _ := attention.Stopped(v, attention.Supply{}); stop == nil || stop.Code != condition.NoGPU.Code {
+		t.Errorf("the bar shows %+v", stop)
+	}
+}

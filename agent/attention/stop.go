@@ -168,6 +168,7 @@ func surveyGPUs(seen status.View, arriving func(node string) bool) (g gpuSurvey)
 			g.byBudget = true
 		case state == status.MachineFinishing, state == status.MachineDeleting, state == status.MachineDeleted:
 		case actor == status.DrainedByRenting, offline && actor != "": // it was given back
+		case state == status.MachineOffline && hasStopped(seen, w.Node):
 		case offline:
 			found = &stop{status.StopGPUsOffline, "GPUs offline", condition.GPUMachineOffline.New(condition.Args{Node: w.Node, Detail: "machine " + w.Node + " is offline"})}
 		case actor == status.DrainedByTimetable:

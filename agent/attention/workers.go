@@ -64,6 +64,11 @@ func isOffline(w status.Worker) bool {
 	return w.State == reports.WorkerGone || w.State == reports.WorkerSilent
 }
 
+// hasStopped reports whether a machine's agent was stopped cleanly.
+func hasStopped(seen status.View, node string) bool {
+	return slices.ContainsFunc(seen.Nodes, func(n status.Node) bool { return n.Name == node && n.State == reports.StateLeft })
+}
+
 // drainedBy returns who paused new jobs on a machine, or "".
 func drainedBy(seen status.View, node string) string {
 	if i := slices.IndexFunc(seen.Nodes, func(n status.Node) bool { return n.Name == node }); i >= 0 {

@@ -33,7 +33,9 @@ func (v *Core) workers(all []reports.Heard) []status.Worker {
 			w.Node = h.Member.Name
 			if v.Now().Sub(h.At) > reports.Fresh {
 				w.State, w.Since, w.Job, w.Percent, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), nil, -1, "its machine is not responding"
-				w.Stage = jobs.Stage{}
+				if w.Stage = (jobs.Stage{}); !h.Ended.IsZero() {
+					w.Detail = "its machine was stopped"
+				}
 			}
 			live = append(live, w)
 		}

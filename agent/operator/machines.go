@@ -98,7 +98,7 @@ func (o *Operator) machines() (out []world.Machine) {
 		if i := slices.IndexFunc(said, func(h reports.Heard) bool { return h.Member.ID == n.ID }); i >= 0 {
 			h := &said[i]
 			m.Here, m.Seen, m.Workers, m.Bill = time.Since(h.At) <= reports.Fresh && h.Ended.IsZero(), h.Seen, h.Workers, h.Bill
-			m.Replica, m.ResultsWaiting, m.DiskFull = h.Replica, h.ResultsWaitingSince(), h.OwnDiskFull()
+			m.Stopped, m.Replica, m.ResultsWaiting, m.DiskFull = !h.Ended.IsZero(), h.Replica, h.ResultsWaitingSince(), h.OwnDiskFull()
 			m.Host = world.DescribeHost(&h.Report, o.heard[n.ID].Report, o.node.Reach.Relayed(n.ID))
 		}
 		if m.Here {

@@ -60,6 +60,13 @@ var (
 		Advice:  "Delete the machine in your provider's console. Verda keeps billing for machines that are only shut down.",
 		Admin:   cure.DeleteMachine, Button: viewMachine,
 	})
+	MayBeBilled = declare(Kind{
+		Code: "may-be-billed", Level: status.Warn, Notify: "billed {node}",
+		Title:   "{node} has stopped but may still be billed",
+		Summary: "{Detail}",
+		Advice:  "Delete the machine in your provider's console, then choose Remove permanently from its menu.",
+		Admin:   cure.DeleteMachine, Button: viewMachine,
+	})
 	BilledWhileStopped = declare(Kind{
 		Code: "billed-while-stopped", Level: status.Warn, Notify: "still on {node}",
 		Title:   "{node} is still being billed",

@@ -447,6 +447,9 @@ func history(level uint32) (all []cluster.Command) {
 
 	// Table time goes back after a clock was ahead.
 	do(&state.RewindTime{To: 1})
+
+	// A stopped machine keeps its pause.
+	do(&state.DrainNode{ID: "paid"}, &state.LeaveNode{ID: "paid", KeepDrain: true}, &state.PutNode{Node: plain})
 	return all
 }
 

@@ -57,7 +57,8 @@ type PutNode struct {
 // LeaveNode marks a node as gone for good: it is taken out of the log's
 // members and of every list. It may come back by entering itself again.
 type LeaveNode struct {
-	ID cluster.NodeID `cbor:"1,keyasint"`
+	ID        cluster.NodeID `cbor:"1,keyasint"`
+	KeepDrain bool           `cbor:"2,keyasint,omitempty"` // for its return; since level 17
 }
 
 // DrainNode keeps new jobs from a node; Undo ends that. Running jobs go on.
@@ -101,7 +102,12 @@ func (t *nodes) plan(cmd cluster.Command, now int64, actor string, level uint32)
 		if !ok {
 			return nil, cluster.Errorf(cluster.NotFound, "there is no machine %q: see comfyume-agent node ls", c.ID)
 		}
-		return func() any { n.Left, n.Drain = now, nil; return nil }, nil
+		return func() any {
+			if n.Left = now; !c.KeepDrain {
+				n.Drain = nil
+			}
+			return nil
+		}, nil
 	case *DrainNode:
 		n, ok := t.rows[c.ID]
 		if !ok || n.Left > 0 {

@@ -3,6 +3,7 @@ package day
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -64,7 +65,7 @@ func (d *Money) Round(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := d.convertUncountedBudget(ctx, d.Operations(), b); err != nil {
+	if err := errors.Join(d.convertUncountedBudget(ctx, d.Operations(), b), d.removeStopped(ctx, d.Operations(), b)); err != nil {
 		return err
 	}
 	if d.Capacity == nil {
@@ -184,6 +185,8 @@ func (d *Money) Concerns() (out []status.Problem) {
 		if price := bills.byMachine[m.ID].Price; price.Hour > 0 && !m.Here {
 			what := fmt.Sprintf("machine %s is offline, but Verda is still billing %s per hour for it", m.Name, status.MoneyAt(price.Hour, price.Currency, l.Display))
 			out = append(out, condition.BilledWhileOffline.New(condition.Args{Node: m.Name, Detail: what}))
+		} else if m.Stopped && !m.Replica && d.mayBeBilled(l, m, bills) {
+			out = append(out, condition.MayBeBilled.New(condition.Args{Node: m.Name, Detail: "machine " + m.Name + " has stopped, but its provider may still be billing for it"}))
 		}
 		if d := m.Drain; m.Here && d != nil && (d.Actor == capacity.ByTimetable || d.Actor == capacity.ByBudget) && world.Now()-d.At > 20*minute {
 			what := fmt.Sprintf("machine %s is still running and being billed, even though %s has stopped it from accepting jobs", m.Name, d.Actor)

@@ -41,6 +41,7 @@ func (w *World) Operations() operations.Table {
 type Machine struct {
 	state.Node
 	Here    bool
+	Stopped bool  // its agent said that it was stopping
 	Seen    int64 // when it last reported
 	Workers []status.Worker
 	Bill    *reports.Bill

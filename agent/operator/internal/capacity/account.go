@@ -420,6 +420,9 @@ func (c *Controller) Charges() (all []Charge, ready bool) {
 	return s.account.charges(), !c.connected() || s.at != 0
 }
 
+// ListedAt is when Verda's instances were last listed, or 0.
+func (c *Controller) ListedAt() int64 { return c.snapshot().account.listedAt }
+
 // UnitPrice is the hourly price at which to forecast a machine or replica, or zero.
 func (c *Controller) UnitPrice() jobs.Price {
 	return c.snapshot().account.unitPrice(c.Operations().Renting)
