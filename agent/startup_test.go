@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptrace"
@@ -12,7 +13,10 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/accounts"
+	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
 // The node reads its list of applied accounts before it enters them. Here that file is a named
@@ -79,17 +83,43 @@ func TestRequestsDuringStartupWaitForTheAccounts(t *testing.T) {
 	answered.Wait()
 }
 
-// A new workshop has its accounts before it has raised its data format, which most edits need.
-func TestNewWorkshopAcceptsItsFirstEdit(t *testing.T) {
-	cfg := dev(t, t.TempDir())
-	delete(cfg.Participants, "user002") // Each password takes time to hash.
-	r := start(t, cfg)
+// People can sign in before a starting workshop has raised its data format, which most edits need. Here an
+// upgrade's trial holds the format, and a named pipe holds start-up, until the account has been loaded.
+func TestEditDuringStartupWaitsForTheDataFormat(t *testing.T) {
+	dir := t.TempDir()
+	mark, pipe := filepath.Join(dir, trial.File), filepath.Join(dir, accounts.AppliedFile)
+	if err := os.WriteFile(mark, []byte("13"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := start(t, dev(t, dir))
+	until(t, "the first start", func() bool { return r.agent.Health().Ready })
+	r.stop()
+	if err := errors.Join(os.Remove(pipe), syscall.Mkfifo(pipe, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	r = start(t, dev(t, dir))
 	n, _ := r.agent.Storage()
-	until(t, "the first account", func() (exists bool) {
+	until(t, "the account", func() (exists bool) {
 		n.Core.Machine.People(func(t *people.Table) { _, exists = t.Person("user001") })
 		return exists
 	})
-	if status, body, _ := r.ask(http.MethodPost, r.door+"/workshop/film", "user001:secret", `{"title":"Rain"}`); status != http.StatusOK {
-		t.Errorf("status %d: %s", status, body)
+	var edited sync.WaitGroup
+	edited.Go(func() {
+		if status, body, _ := r.ask(http.MethodPost, r.door+"/workshop/film", "user001:secret", `{"title":"Rain"}`); status != http.StatusOK {
+			t.Errorf("status %d: %s", status, body)
+		}
+	})
+	for range 3 { // An edit that wasn't held would be answered after checking one password.
+		if _, err := signin.HashPassword("secret"); err != nil {
+			t.Error(err)
+		}
 	}
+	if err := os.Remove(mark); err != nil {
+		t.Error(err)
+	}
+	until(t, "the new data format", func() bool { return n.Core.Machine.Level() == state.Level })
+	if err := os.WriteFile(pipe, []byte("{}"), 0o600); err != nil {
+		t.Error(err)
+	}
+	edited.Wait()
 }
