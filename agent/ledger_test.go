@@ -395,7 +395,7 @@ func TestLedgerOfTakeovers(t *testing.T) {
 		}
 	}
 	var first, last uint64
-	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), "1-3"), "%d-%d", &first, &last); err != nil {
+	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), "1-4"), "%d-%d", &first, &last); err != nil {
 		t.Fatalf("COMFYUME_TEST_SEEDS must be a range, such as 1-100: %v", err)
 	}
 	for seed := first; seed <= last; seed++ {
@@ -411,12 +411,16 @@ func TestLedgerOfTakeovers(t *testing.T) {
 				p.owner.enlargeFilm()
 			}
 			l.current = l.work(nil)
-			l.outage()
-			if l.chance("a second outage") {
-				if !l.chance("recovery is postponed") {
+			faults := []func(){l.outage, l.goBack}
+			l.jumpClock()
+			faults[seed%2]()
+			if l.chance("a second fault") {
+				next := l.random.IntN(2)
+				if next == 1 || !l.chance("recovery is postponed") { // A rollback would take the server's own archives with it.
 					l.audit()
 				}
-				l.outage()
+				l.jumpClock()
+				faults[next]()
 			}
 			l.audit()
 			l.t.Logf("acknowledged %d writes", l.acknowledged)

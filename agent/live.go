@@ -33,7 +33,7 @@ func (a *serviceStage) report() reports.Report {
 	if c := a.node.Core; c != nil {
 		r.Hears = a.node.Reports.Hears(time.Now())
 		status := c.Raft.Status()
-		r.Log, r.Waits, r.Concerns = &status, c.Waits(), append(a.guard.Problems(), a.operator.Concerns()...)
+		r.Log, r.Waits, r.Concerns = &status, c.Waits(), slices.Concat(a.guard.Problems(), a.guard.LogProblems(), a.operator.Concerns())
 		if c.Scheduler != nil {
 			r.Forecast = a.operator.Explain(c.Scheduler.Forecast())
 		}

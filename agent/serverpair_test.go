@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,8 +78,9 @@ type serverPair struct {
 }
 
 type pairedServer struct {
-	*running // nil while it is off
-	name, id string
+	*running    // nil while it is off
+	name, id    string
+	clockOffset atomic.Int64 // a time.Duration
 }
 
 func (s *pairedServer) core() *agentnode.Core {
@@ -173,8 +175,9 @@ func (p *serverPair) commit(cmd cluster.Command) {
 
 func (p *serverPair) stateDir(s *pairedServer) string { return filepath.Join(p.base.StateDir, s.id) }
 
-func (p *serverPair) boot(s *pairedServer) {
+func (p *serverPair) configOf(s *pairedServer) config.Config {
 	cfg := p.base
+	cfg.LogClock = func() time.Time { return time.Now().Add(time.Duration(s.clockOffset.Load())) }
 	cfg.Hostname, cfg.StateDir, cfg.Vote = s.name, p.stateDir(s), consensus.VoteAlways
 	if s == p.mac {
 		cfg.Vote, cfg.Given = consensus.VoteNever, "COMFYUME_VOTER=never\n" // A restore reads the saved settings.
@@ -183,7 +186,11 @@ func (p *serverPair) boot(s *pairedServer) {
 		cfg.SiteListener, cfg.GatewayListener = p.listen(), p.listen()
 	}
 	cfg.Joined = p.fabric.Join(s.id, s.name, cfg.Tag())
-	s.running = start(p.test, cfg)
+	return cfg
+}
+
+func (p *serverPair) boot(s *pairedServer) {
+	s.running = start(p.test, p.configOf(s))
 	s.agent.AssumeAddressIsDown()
 }
 

@@ -79,10 +79,16 @@ func (s *Salvage) isFork() bool {
 	return s.source.Lineage.Cluster == current.Cluster && s.source.Lineage != current
 }
 
+// generation corrects an archive's label, if that is needed.
+func (s *Salvage) generation() cluster.Generation {
+	h := s.core.Machine.Histories().With(s.core.Raft.Forks())
+	return h.GenerationOf(s.source.Lineage.Generation, s.source.Last.Index, s.source.Last.Term)
+}
+
 // run recovers, or previews if propose is nil.
 func (s *Salvage) run(ctx context.Context, propose cluster.Proposer) {
 	cfg := s.config
-	cfg.Current, cfg.Generation, cfg.Propose, cfg.Blobs = s.core.Machine, s.source.Lineage.Generation, propose, s.Blobs
+	cfg.Current, cfg.Generation, cfg.Propose, cfg.Blobs = s.core.Machine, s.generation(), propose, s.Blobs
 	if s.isFork() {
 		h := cfg.Current.Histories().With(s.core.Raft.Forks()).With(cfg.Other.Histories().Forks)
 		cfg.Fork = h.Parted(cfg.Generation, s.core.Raft.Lineage().Generation)
@@ -136,7 +142,7 @@ func (s *Salvage) List() Left {
 
 // settle ends the history's warning, and lets its files and backup expire.
 func (s *Salvage) settle(ctx context.Context) error {
-	settled := state.SettledHistory{Source: s.source.Name, Generation: s.source.Lineage.Generation, Index: s.index}
+	settled := state.SettledHistory{Source: s.source.Name, Generation: s.generation(), Index: s.index}
 	record := &state.RecordHistories{Histories: state.Histories{Settled: []state.SettledHistory{settled}}}
 	tables := s.core.Machine
 	if s.isFork() && !slices.Contains(tables.Histories().Settled, settled) && (s.source.Backup || tables.Permits(record.Kind()) == nil) {

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,28 @@ import (
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
+// checkHistory compares a target's backups with this server's log, and reports whether they could be read.
+func (b *Backups) checkHistory(ctx context.Context, p *backupPlace) bool {
+	heads, err := p.vault.List(ctx)
+	var seen []consensus.Position
+	for _, head := range heads {
+		seen = append(seen, consensus.Position{Lineage: head.Lineage, Index: head.Index, Term: head.Term, At: head.Made.UnixMilli()})
+	}
+	b.core.Log.CheckHistory(cluster.Generation{}, seen...)
+	return err == nil || len(heads) > 0
+}
+
+// checkHistoryUntilRead also runs while backups are on hold or not due.
+func (b *Backups) checkHistoryUntilRead(ctx context.Context, p *backupPlace) {
+	for !b.checkHistory(ctx, p) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(unreachableRetry):
+		}
+	}
+}
+
 // newestOfOtherHistories returns the last backup of each history that has entries which current lacks.
 // heads has the newest first.
 func newestOfOtherHistories(heads []backup.Head, h state.Histories, current cluster.Lineage) (found []backup.Head) {
@@ -31,6 +54,7 @@ func newestOfOtherHistories(heads []backup.Head, h state.Histories, current clus
 				*g = h.Forks[i].Parent
 			}
 		}
+		*g = h.GenerationOf(*g, head.Index, head.Term)
 		if head.Lineage.Cluster == current.Cluster && g.Number > 0 && !seen[*g] && !h.Inherits(current.Generation, *g, head.Index) {
 			seen[*g], found = true, append(found, head)
 		}
@@ -127,6 +151,8 @@ func otherHistoryWarning(ctx context.Context, v *backup.Vault, snapshotFile []by
 	return warning
 }
 
+const recoverAfterTakeover = "It will be kept: after taking over, choose Recover missing work under Needs attention. You will need your recovery kit."
+
 // TakeoverRisk says whether the backups are newer than this server's data, or "" if they aren't.
 func (b *Backups) TakeoverRisk(ctx context.Context) (risk string) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout/2)
@@ -138,9 +164,13 @@ func (b *Backups) TakeoverRisk(ctx context.Context) (risk string) {
 		switch {
 		case err != nil || head == nil:
 			risk = "No backup could be read, so there may be newer work in the backups. If so, Needs attention will offer to recover it."
-		case head.Lineage.Cluster != own.Lineage.Cluster || !head.Made.After(changed):
+		case head.Lineage.Cluster != own.Lineage.Cluster:
+		case !head.Made.After(changed): // Only a wrong clock dates a later entry earlier.
+			if cmp.Or(head.Lineage.Generation.Compare(own.Lineage.Generation), cmp.Compare(head.Index, own.Last)) > 0 {
+				return "The latest backup is newer than this machine's data. " + recoverAfterTakeover
+			}
 		case head.Index > own.Last || head.Lineage.Generation.Number > 0 && head.Lineage != own.Lineage:
-			return fmt.Sprintf("The latest backup, from %s, is %s than this machine's data. It will be kept: after taking over, choose Recover missing work under Needs attention. You will need your recovery kit.",
+			return fmt.Sprintf("The latest backup, from %s, is %s than this machine's data. "+recoverAfterTakeover,
 				b.core.Machine.TimeZone().Stamp(head.Made, "2 January, 15:04"), humanize.RelTime(changed, head.Made.Add(time.Second), "newer", ""))
 		}
 	}

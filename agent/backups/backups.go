@@ -153,6 +153,9 @@ func (b *Backups) Run(ctx context.Context) error {
 		}
 	})
 	aside.Go(func() { b.drills(ctx) })
+	for _, p := range b.places {
+		aside.Go(func() { b.checkHistoryUntilRead(ctx, p) })
+	}
 	b.goOn(ctx)
 	for _, p := range b.places {
 		p.look(ctx)
@@ -258,6 +261,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	if err := b.core.Log.Held(ctx); err != nil {
 		return nil, err
 	}
+	b.checkHistory(ctx, p) // before this backup can be taken for the newest, or replace one that is
 	begin := time.Now()
 	p.mu.Lock()
 	repaired := p.damaged // damage that is found during this backup needs another one
@@ -377,7 +381,7 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 	names, docs := b.names()
 	slices.Sort(refs)
 	refs = slices.DeleteFunc(slices.Compact(refs), func(r cluster.Ref) bool { return !r.Valid() })
-	out := backup.Image{Workshop: string(im.Lineage.Cluster), Generation: im.Lineage.Generation, Node: b.node, Index: im.Index, Made: time.UnixMilli(im.Made), Refs: refs, Files: names, Docs: docs}
+	out := backup.Image{Workshop: string(im.Lineage.Cluster), Generation: im.Lineage.Generation, Node: b.node, Index: im.Index, Term: im.Term, Made: time.UnixMilli(im.Made), Refs: refs, Files: names, Docs: docs}
 	b.core.Machine.Jobs(func(t *jobs.Table) {
 		c := t.Count()
 		out.Jobs = c.Waiting + c.Running + c.Done + c.Failed + c.Cancelled

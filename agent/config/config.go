@@ -61,6 +61,8 @@ type Config struct {
 	Joined netapi.Network
 	// SiteListener and GatewayListener replace the TCP ports, for tests in virtual time.
 	SiteListener, GatewayListener net.Listener
+	// LogClock replaces the clock that stamps log entries and backups, for tests.
+	LogClock func() time.Time
 
 	SiteListen     string // host:port, port 0 takes a free one; "" = 127.0.0.1:7180 or the next free one
 	SiteFixed      bool   // SiteListen was chosen by somebody: a taken port is an error

@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/tailnet/netapi"
 )
 
@@ -36,6 +37,9 @@ type Greeting struct {
 
 	LastIndex uint64 `cbor:"10,keyasint,omitempty"` // of its log; 0 if that is empty
 	Proof     []byte `cbor:"11,keyasint,omitempty"` // of its signing key; earlier releases send neither field
+
+	Positions []consensus.Position `cbor:"12,keyasint,omitempty"` // in its log, then the last that each fork inherited; only for servers
+	SoleVoter cluster.NodeID       `cbor:"13,keyasint,omitempty"`
 }
 
 // Forming finds the history that others hold, or begins one: join first, form
@@ -51,6 +55,8 @@ type Forming struct {
 	Raft   *consensus.Log
 	Client *peer.Client
 	Peers  func(ctx context.Context) ([]netapi.Peer, error)
+
+	Machine *state.Machine // may be nil
 
 	Proof   []byte   // see Greeting
 	Restore *Restore // set before Run on a server that replaces a lost one
@@ -290,12 +296,27 @@ func (f *Forming) alone(ctx context.Context) bool {
 	return err == nil && len(again.greetings) == 0 && (len(again.silent) == 0 || f.Force)
 }
 
+func (f *Forming) positions(asker peer.Who) []consensus.Position {
+	if !asker.Core {
+		return nil
+	}
+	var h state.Histories
+	if f.Machine != nil {
+		h = f.Machine.Histories()
+	}
+	all := f.Raft.Positions()
+	for _, fork := range h.With(f.Raft.Forks()).Forks {
+		all = append(all, consensus.ForkPosition(f.Raft.Lineage().Cluster, fork))
+	}
+	return all
+}
+
 // Serve answers those who look around.
 func (f *Forming) Serve(s *peer.Server) {
-	peer.HandleAnyLine(s, VerbHello, peer.Workers, func(context.Context, peer.Who, struct{}) (Greeting, error) {
+	peer.HandleAnyLine(s, VerbHello, peer.Workers, func(_ context.Context, who peer.Who, _ struct{}) (Greeting, error) {
 		return Greeting{
 			Node: f.Self.ID, Name: f.Self.Name, Lineage: f.Raft.Lineage(), Leader: f.Raft.Leader(), CanForm: f.CanRun,
-			LastIndex: f.Raft.Status().Last, Proof: f.Proof,
+			LastIndex: f.Raft.Status().Last, Proof: f.Proof, Positions: f.positions(who), SoleVoter: f.Raft.SoleVoter(),
 		}, nil
 	})
 	peer.HandleStreamAnyLine(s, verbExport, peer.CoreOnly, func(w http.ResponseWriter, r *http.Request, _ peer.Who) error {

@@ -138,7 +138,14 @@ func (m *Member) follow(ctx context.Context) error {
 		one, cancel := context.WithTimeout(ctx, GreetWithin)
 		err := m.Client.Call(one, id, VerbHello, struct{}{}, &hi)
 		cancel()
-		if err != nil || hi.Leader == "" || hi.Lineage.Cluster != ours.Cluster || hi.Lineage.Generation.Compare(ours.Generation) <= 0 {
+		if err != nil || hi.Lineage.Cluster != ours.Cluster || hi.Lineage.Generation.Compare(ours.Generation) <= 0 {
+			continue
+		}
+		var led cluster.Generation
+		if hi.SoleVoter == m.Node().ID { // This server led that generation before its disk went back.
+			led = hi.Lineage.Generation
+		}
+		if m.Raft.CheckHistory(led, hi.Positions...); hi.Leader == "" || led.Number > 0 {
 			continue
 		}
 		if err := m.Raft.Rejoin(hi.Lineage); err != nil {
@@ -256,6 +263,10 @@ func (m *Member) Serve(s *peer.Server) {
 		}
 		if m.isMember(in) {
 			return struct{}{}, nil
+		}
+		// The new member needs them to judge its archived log.
+		if err := m.Machine.RecordForks(ctx, m.Propose, m.Raft.Forks()); err != nil && !m.Raft.IsHeld() {
+			return struct{}{}, err
 		}
 		return struct{}{}, m.Raft.Add(ctx, in.ID, in.Incarnation)
 	})

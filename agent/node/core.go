@@ -75,9 +75,13 @@ func openCore(s *Node) error {
 	c := &Core{Machine: state.New(s.cfg.Logger), Signing: s.Key}
 	conf := consensus.Config{
 		Dir: filepath.Join(s.cfg.StateDir, "raft"), Node: s.Self.ID, Level: state.Level, Machine: c.Machine,
-		Fresh: func() consensus.Machine { return state.New(s.cfg.Logger) }, Logger: s.cfg.Logger, Profile: s.cfg.Profile,
+		Fresh: func() consensus.Machine { return state.New(s.cfg.Logger) }, Logger: s.cfg.Logger, Profile: s.cfg.Profile, Now: s.cfg.LogClock,
 		Holder: func(id cluster.NodeID) bool { return c.Membership.Holder(id) }, Preload: s.cfg.Standby(),
 		Fingerprints: func(m consensus.Machine) []byte { return rows.Fingerprints(m.(*state.Machine), s.Blobs) },
+		Positions: func(ctx context.Context, id cluster.NodeID) ([]consensus.Position, error) {
+			g, err := s.Greet(ctx, id)
+			return append(g.Positions, consensus.Position{Lineage: g.Lineage, Index: g.LastIndex}), err // Earlier releases only send the index.
+		},
 	}
 	if !s.Alone {
 		conf.Stream = func(incarnation string) (consensus.Stream, error) {
@@ -119,7 +123,7 @@ func (c *Core) wire(s *Node) {
 	c.Membership.Refetch = c.Membership.FetchImage
 	c.Forming = &membership.Forming{
 		Self: s.Network.Self(), CanRun: s.cfg.Has(cluster.Queue) && s.cfg.Vote != consensus.VoteNever, Force: s.cfg.Form || s.Alone,
-		Log: s.log, Raft: c.Raft, Client: s.Client, Peers: s.Reach.Peers, Proof: ed25519.Sign(s.Key, serverClaim(s.Self.ID)),
+		Log: s.log, Raft: c.Raft, Machine: c.Machine, Client: s.Client, Peers: s.Reach.Peers, Proof: ed25519.Sign(s.Key, serverClaim(s.Self.ID)),
 	}
 }
 

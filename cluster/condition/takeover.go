@@ -42,11 +42,19 @@ var (
 	continueHere = action("continue-here", "recovery.continue", "Continue here")
 )
 
+// LogWasMissing is reported by the only voter.
+var LogWasMissing = declare(Kind{
+	Code: "log-was-missing", Level: status.Warn,
+	Title:   "Recent changes may be missing",
+	Summary: "{node} started without its replicated log, so it continued from its last snapshot, usually that of its last backup.",
+	Advice:  "Wake the standby, if you have one. Recover missing work appears if it has later work. Otherwise, ask everyone to check their latest work. This warning ends after a day, or when you restart the server.",
+})
+
 // WorkToSalvage is reported by a server that can read an abandoned history.
 var WorkToSalvage = declare(Kind{
 	Code: "work-to-salvage", Level: status.Warn, HealthCheck: "salvage",
 	Title:   "{node} has work to recover",
-	Summary: "{node} has found work that was left out by a takeover or restore.",
+	Summary: "{node} has found work that was left out by a takeover, a restore, or a server that started with older data.",
 	Advice:  "Recover it before people continue, or dismiss it. Until then, it is kept, and deleting files may free no space.",
 	Admin:   cure.SalvageWork, Button: action("recover-work", "recovery.recover-work", "Recover missing work"),
 })

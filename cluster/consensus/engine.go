@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -39,6 +40,10 @@ type engine struct {
 	done   chan struct{} // closed by stop
 	read   chan struct{} // closed when notify's reader has ended
 	busy   chan struct{} // holds a token during apply, and once the engine is stopping
+
+	ctx    context.Context // cancelled as soon as the engine begins to stop
+	cancel context.CancelFunc
+	saving sync.WaitGroup // saveRunStart, which needs the store and the snapshot that the run started with
 
 	allocatedAt int64 // size of the store's file when space was last allocated for it; Log.mu guards it
 }
@@ -103,7 +108,7 @@ func (l *Log) open() (*parts, error) {
 	p := &parts{snaps: snaps, heard: newHeard()}
 	p.store = newGuard(files, filepath.Join(l.cfg.Dir, ballastFile), l.noteFailedWrite)
 	p.trans = &transport{heard: p.heard, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream{way}, MaxPool: keptConns, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
+		Stream: stream{checkedStream{way, l.checkFollower}}, MaxPool: keptConns, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
 	})}
 	p.conf = raft.DefaultConfig()
 	p.conf.LocalID, p.conf.Logger = id, logger
@@ -133,8 +138,15 @@ func (l *Log) start() error {
 		id:   p.conf.LocalID, addr: raft.ServerAddress(p.conf.LocalID), store: p.store, snaps: p.snaps, trans: p.trans, heard: p.heard,
 		notify: make(chan bool), done: make(chan struct{}), read: make(chan struct{}),
 	}
-	if err := l.preload(p); err != nil {
+	voter, err := l.storedVoter(p)
+	if err = errors.Join(err, l.preload(p, voter)); err != nil {
 		l.log.Warn("could not load the workshop data before finding the leader", "err", err)
+	}
+	var run cluster.Run
+	if voter == e.id {
+		if run, err = l.beginRun(p); err != nil {
+			l.log.Warn("could not record this start in the replicated log's folder", "err", err)
+		}
 	}
 	p.conf.NotifyCh = e.notify
 	// A machine that has applied more than the newest snapshot holds goes on from
@@ -146,6 +158,14 @@ func (l *Log) start() error {
 	}
 	if e.raft, err = raft.NewRaft(p.conf, &fsm{m: l.cfg.Machine}, cache, p.store, p.snaps, p.trans); err != nil {
 		return errors.Join(fmt.Errorf("could not start replication: %w", err), p.close())
+	}
+	e.ctx, e.cancel = context.WithCancel(context.Background())
+	if run.FirstTerm > 0 {
+		e.saving.Go(func() {
+			if err := l.saveRunStart(e.store, run); err != nil {
+				l.log.Warn("could not save the workshop data's fingerprints", "err", err)
+			}
+		})
 	}
 	go e.readNotify(l.news)
 	l.engine.Store(e)
@@ -199,16 +219,7 @@ func (e *engine) bootstrap() error {
 // leadAlone makes the only voter stand for election at once: there is nobody
 // whose heartbeat could be missing.
 func (e *engine) leadAlone(within time.Duration) {
-	voters := 0
-	for _, s := range e.raft.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-			if s.ID != e.id {
-				return
-			}
-		}
-	}
-	if voters != 1 {
+	if e.soleVoter() != e.id {
 		return
 	}
 	go func() {
@@ -237,6 +248,7 @@ func (l *Log) stopEngine(why *cluster.Error) error {
 	if e == nil {
 		return nil
 	}
+	e.cancel()
 	select {
 	case e.busy <- struct{}{}:
 	case <-time.After(250 * time.Millisecond):
@@ -248,6 +260,7 @@ func (l *Log) stopEngine(why *cluster.Error) error {
 	err = errors.Join(err, f.Error())
 	close(e.done)
 	<-e.read
+	e.saving.Wait()
 	l.news(false)
 	return errors.Join(err, e.store.Close())
 }

@@ -38,9 +38,13 @@ func (l *Log) Recover() error {
 	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is taking over as leader; try again in a moment")); err != nil {
 		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
+	return l.fork(who, parent, l.nextGeneration(who.Generation))
+}
+
+// fork starts Raft as the only voter of the next generation. The lock is held, and Raft is not running.
+func (l *Log) fork(who identity, parent, next cluster.Generation) error {
 	before := who.Generation
-	who.Generation = l.nextGeneration(before)
-	who.Pending = pendingRecover
+	who.Generation, who.Pending, who.Runs = next, pendingRecover, nil
 	fork := cluster.Fork{Generation: who.Generation, Parent: parent, Made: l.cfg.Now().UnixMilli()}
 	who.Forks = append(slices.Clone(who.Forks[max(0, len(who.Forks)-keptForks+1):]), fork)
 	// The generation first: a node alone in its configuration but still of the
@@ -67,17 +71,21 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 	case to.Generation.Compare(who.Generation) <= 0:
 		return nil // known already
 	}
+	archived := who
+	if held := l.Positions(); len(held) > 0 {
+		archived.Last = held[0]
+	}
 	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is switching to a newer generation of the workshop data; try again in a moment")); err != nil {
 		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
-	left, err := json.Marshal(who)
+	left, err := json.Marshal(archived)
 	if err != nil {
 		return fmt.Errorf("could not record the archived log's identity: %w", err)
 	}
 	if err := folder.Write(filepath.Join(l.logDir(), identityFile), left); err != nil {
 		return fmt.Errorf("could not record the archived log's identity: %w", err)
 	}
-	who.Generation, who.Incarnation = to.Generation, randomName(8)
+	who.Generation, who.Incarnation, who.Runs = to.Generation, randomName(8), nil
 	who.Pending = pendingAside
 	who.Aside = fmt.Sprintf("%s-%s", l.cfg.Now().UTC().Format("20060102T150405Z"), randomName(2))
 	// The new name first: a log that is suddenly empty must not carry the old one.
@@ -152,7 +160,7 @@ func (l *Log) recoverAlone(who *identity) error {
 	}
 	self := raft.Configuration{Servers: []raft.Server{{ID: p.conf.LocalID, Address: raft.ServerAddress(p.conf.LocalID)}}}
 	m := l.cfg.Fresh()
-	last, err := p.store.LastIndex()
+	last, term, err := lastEntry(p.store, p.snaps)
 	if err == nil {
 		err = raft.RecoverCluster(p.conf, &fsm{m: m}, p.store, p.store, p.snaps, p.trans, self)
 	}
@@ -160,12 +168,13 @@ func (l *Log) recoverAlone(who *identity) error {
 		err = fmt.Errorf("could not recover from this server's replicated log: %w", err)
 	} else if n := len(who.Forks) - 1; n >= 0 { // An earlier release may have begun this recovery.
 		who.Forks = append(slices.Clone(who.Forks[:n]), l.withInherited(who.Forks[n], m, last))
+		who.Forks[n].Term = term
 	}
 	return errors.Join(err, p.close())
 }
 
 // keptForks limits the forks in a log's identity.
-const keptForks = 4
+const keptForks = 6
 
 // Forks returns the latest takeovers and restores that this server made, oldest first.
 func (l *Log) Forks() []cluster.Fork {
@@ -193,6 +202,8 @@ type Aside struct {
 	Left    time.Time       `json:"left"`
 	// Settled is set once it has been salvaged, or was found to hold nothing new.
 	Settled bool `json:"settled,omitempty"`
+	// Last is its last entry, or the zero value if an earlier release archived it.
+	Last Position `json:"-"`
 }
 
 const settledFile = "settled"
@@ -232,7 +243,7 @@ func (l *Log) Asides() ([]Aside, error) {
 		raw, err := os.ReadFile(filepath.Join(dir, e.Name(), identityFile))
 		var who identity
 		if err == nil && json.Unmarshal(raw, &who) == nil {
-			a.Lineage = who.lineage()
+			a.Lineage, a.Last = who.lineage(), who.Last
 		}
 		stamp, _, _ := strings.Cut(e.Name(), "-")
 		if a.Left, err = time.Parse("20060102T150405Z", stamp); err == nil {

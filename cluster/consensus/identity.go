@@ -37,6 +37,8 @@ type identity struct {
 	Aside       string `json:"aside,omitempty"` // folder that pendingAside fills, or pendingRecover takes back
 
 	Forks []cluster.Fork `json:"forks,omitempty"` // the latest that this server made, oldest first
+	Runs  cluster.Runs   `json:"runs,omitempty"`  // the latest in this generation
+	Last  Position       `json:"last,omitzero"`   // only in an archived log's identity
 }
 
 // What may be half done.

@@ -38,6 +38,7 @@ func (l *Log) Snapshot() (Image, io.ReadCloser, error) {
 	if e == nil {
 		return Image{}, nil, l.stopped()
 	}
+	e.saving.Wait()
 	f := e.raft.Snapshot()
 	err := f.Error()
 	var meta *raft.SnapshotMeta

@@ -87,6 +87,8 @@ type Config struct {
 	Preload bool
 	// Fingerprints returns cluster.Fork.Rows for a machine from Fresh. It may be nil.
 	Fingerprints func(Machine) []byte
+	// Positions asks another server which entries it holds, before a sole voter replicates to it. It may be nil.
+	Positions func(context.Context, cluster.NodeID) ([]Position, error)
 }
 
 // Log is this node's copy of the replicated log.
@@ -97,6 +99,8 @@ type Log struct {
 	guard   Guard      // may be nil
 	leading chan bool  // one token: leadership may have changed
 	failed  chan error // holds one error of a write
+
+	startedFromSnapshot bool
 
 	mu   sync.Mutex // held while raft starts, stops or becomes another
 	shut bool       // Run has ended
@@ -152,14 +156,19 @@ func Open(cfg Config) (*Log, error) {
 	if err := l.finishPending(); err != nil {
 		return nil, err
 	}
-	if l.who.Load().Cluster == "" && !exists(filepath.Join(l.logDir(), storeFile)) && !hasLegacyLog(l.logDir()) {
+	missing := !exists(filepath.Join(l.logDir(), storeFile)) && !hasLegacyLog(l.logDir())
+	if l.who.Load().Cluster == "" && missing {
 		return l, nil
 	}
 	if err := l.start(); err != nil {
 		return nil, err
 	}
+	l.startedFromSnapshot = missing && l.SoleVoter() == cfg.Node
 	return l, l.finishForming()
 }
+
+// StartedFromSnapshot reports whether the sole voter's log was missing, with every entry since its last snapshot.
+func (l *Log) StartedFromSnapshot() bool { return l.startedFromSnapshot }
 
 // errEmpty answers while there is no history.
 var errEmpty = cluster.Errorf(cluster.NoLeader, "this server has not joined the workshop yet")
@@ -240,13 +249,13 @@ func (l *Log) Join(to cluster.Lineage) error {
 // NoteLevel remembers the table's level, so that an older build refuses this
 // folder before it touches it.
 func (l *Log) NoteLevel(level uint32) error {
+	if l.who.Load().Level >= level {
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	who := *l.who.Load()
-	if who.Level >= level {
-		return nil
-	}
-	who.Level = level
+	who.Level = max(who.Level, level)
 	return l.keep(who)
 }
 

@@ -63,6 +63,7 @@ func (l *Log) Seed(im Image, body io.Reader, after cluster.Generation) error {
 	if err := l.keep(who); err != nil {
 		return err
 	}
+	inheritedTerm := im.Term
 	// Terms start again, and Raft would prefer a snapshot with a higher term to every later one.
 	im.Term, im.SnapshotShape = 1, int(raft.SnapshotVersionMax)
 	im.Servers, im.ServersIndex = []Server{{Node: l.cfg.Node, Incarnation: who.Incarnation, Voter: true}}, 1
@@ -76,7 +77,7 @@ func (l *Log) Seed(im Image, body io.Reader, after cluster.Generation) error {
 		if err := m.Restore(&copied); err != nil {
 			return errors.Join(err, l.finishPending())
 		}
-		fork := cluster.Fork{Generation: who.Generation, Parent: im.Lineage.Generation, Made: l.cfg.Now().UnixMilli(), Restore: true}
+		fork := cluster.Fork{Generation: who.Generation, Parent: im.Lineage.Generation, Made: l.cfg.Now().UnixMilli(), Restore: true, Term: inheritedTerm}
 		who.Forks = []cluster.Fork{l.withInherited(fork, m, im.Index)}
 	}
 	if err := l.keep(who); err != nil {

@@ -26,6 +26,19 @@ func (s stream) Dial(a raft.ServerAddress, d time.Duration) (net.Conn, error) {
 	return s.Stream.Dial(string(a), d)
 }
 
+// checkedStream only dials the addresses that pass a check.
+type checkedStream struct {
+	Stream
+	check func(addr string, timeout time.Duration) error
+}
+
+func (s checkedStream) Dial(addr string, timeout time.Duration) (net.Conn, error) {
+	if err := s.check(addr, timeout); err != nil {
+		return nil, err
+	}
+	return s.Stream.Dial(addr, timeout)
+}
+
 // transport is raft's own, watched: what a follower has confirmed is on its
 // disk, and raft itself tells nobody.
 type transport struct {

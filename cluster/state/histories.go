@@ -30,6 +30,8 @@ type RecordHistories struct{ Histories }
 const (
 	kindRecordHistories cluster.Kind = 36
 
+	forkTermsLevel = 17
+
 	forksWithRows = 8       // earlier forks lose their fingerprints
 	maxRecovered  = 2 << 20 // bytes
 )
@@ -62,6 +64,17 @@ func (h Histories) With(forks []cluster.Fork) Histories {
 	}
 	slices.SortFunc(h.Forks, func(a, b cluster.Fork) int { return a.Generation.Compare(b.Generation) })
 	return h
+}
+
+// GenerationOf returns the generation that an entry really belongs to. It differs from the entry's label
+// if a server wrote it before noticing that its disk had gone back.
+func (h Histories) GenerationOf(label cluster.Generation, index, term uint64) cluster.Generation {
+	for _, f := range h.Forks {
+		if f.Parent == label && f.Runs.Contains(index, term) {
+			return f.Generation
+		}
+	}
+	return label
 }
 
 // Parted returns the earliest fork between two generations, or the zero value if any of them is unknown.
@@ -111,6 +124,9 @@ func planHistories(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change
 // RecordForks commits the forks that the table lacks, if its level allows that. p may be nil.
 func (m *Machine) RecordForks(ctx context.Context, p cluster.Proposer, forks []cluster.Fork) (err error) {
 	for _, f := range forks {
+		if m.Level() < forkTermsLevel {
+			f.Term, f.Runs = 0, nil
+		}
 		if _, known := m.Histories().Fork(f.Generation); !known && p != nil && m.Permits(kindRecordHistories) == nil {
 			err = cmp.Or(err, cluster.Commit(ctx, p, &RecordHistories{Histories{Forks: []cluster.Fork{f}}}))
 		}

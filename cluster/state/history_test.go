@@ -424,6 +424,9 @@ func history(level uint32) (all []cluster.Command) {
 		return all
 	}
 
+	// A fork records the terms that identify its entries.
+	do(&state.RecordHistories{Histories: state.Histories{Forks: []cluster.Fork{{Generation: cluster.Generation{Number: 3}, Term: 1, Runs: cluster.Runs{{FirstTerm: 2}}}}}})
+
 	// A job's takes are numbered by Save node.
 	twins := lease(id("bob", "twins"), 1)
 	do(&jobs.Submit{ID: twins.Job, BodyHash: "h", Body: []byte("b"), WorkflowID: "twins"}, &jobs.Assign{Lease: twins}, &jobs.Started{Lease: twins})

@@ -57,7 +57,7 @@ func samples() []cluster.Command {
 		&state.SetStandby{Node: "n1", Standby: state.Standby{On: true, Spare: "https://mac.example", Usual: "https://class.example"}},
 		&people.Visit{Name: "user001"},
 		&people.SignIn{Name: "user001"},
-		&state.RecordHistories{Histories: state.Histories{Forks: []cluster.Fork{{Index: 1, At: 2, Made: 3, Restore: true, Rows: []byte("12345678")}}, Settled: []state.SettledHistory{{Source: "a", Index: 4}}, Recovered: []byte("12345678")}},
+		&state.RecordHistories{Histories: state.Histories{Forks: []cluster.Fork{{Index: 1, At: 2, Made: 3, Restore: true, Rows: []byte("12345678"), Term: 5, Runs: cluster.Runs{{Index: 1, FirstTerm: 2, LastTerm: 3, Started: 4}}}}, Settled: []state.SettledHistory{{Source: "a", Index: 4}}, Recovered: []byte("12345678")}},
 		&sharing.Recover{Share: sharing.Share{Owner: "user001", Comments: []sharing.Comment{{Text: "Cut"}}}},
 		&state.RecordImport{Items: []string{"account/user001"}},
 		&operations.SetBlockedJobs{BlockedJobs: operations.BlockedJobs{Equipment: "e", Jobs: []operations.BlockedJob{{Seq: 1, Obstacle: "needs-node", Need: 2, Downloads: 3, Stalled: true}}}},

@@ -60,6 +60,7 @@ type Manifest struct {
 	Lost []File `json:"lost,omitempty"`
 	// Generation is the history that Index belongs to. Earlier releases wrote none.
 	Generation cluster.Generation `json:"generation,omitzero"`
+	Term       uint64             `json:"term,omitempty"` // of the entry at Index; earlier releases wrote none
 }
 
 // Object is an encrypted file, as it is stored.
@@ -124,6 +125,7 @@ type Image struct {
 	Courses   map[string][]byte // descriptions of the archived courses, by the name of their backup
 
 	Generation cluster.Generation
+	Term       uint64
 }
 
 // marker says whose backups a place holds.

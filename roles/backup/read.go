@@ -27,13 +27,14 @@ type Head struct {
 	Missing    int
 	Lost       []string        // paths
 	Lineage    cluster.Lineage // without a generation if an earlier release wrote it
+	Term       uint64          // of the entry at Index; 0 if an earlier release wrote it
 
 	encrypted []string // objects that only its kind has
 }
 
 // Head of the backup.
 func (m *Manifest) Head() Head {
-	h := Head{Name: m.Name, Node: m.Node, Made: m.Made, Index: m.Index, Files: len(m.Blobs), Bytes: m.Bytes(), Missing: len(m.Missing), Lost: m.LostPaths("", ""), encrypted: []string{m.Table.File}}
+	h := Head{Name: m.Name, Node: m.Node, Made: m.Made, Index: m.Index, Term: m.Term, Files: len(m.Blobs), Bytes: m.Bytes(), Missing: len(m.Missing), Lost: m.LostPaths("", ""), encrypted: []string{m.Table.File}}
 	h.Lineage = cluster.Lineage{Cluster: cluster.WorkshopID(m.Workshop), Generation: m.Generation}
 	if m.Secrets != nil {
 		h.encrypted = append(h.encrypted, m.Secrets.File)

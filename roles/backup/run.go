@@ -89,7 +89,7 @@ func (v *Vault) table(ctx context.Context, from Source, known marker) (*Manifest
 	made := im.Made.UTC()
 	return &Manifest{
 		Schema: schema, Name: fmt.Sprintf("%s-%d", made.Format("20060102T150405Z"), im.Index), Workshop: im.Workshop, Node: im.Node, Made: made, Index: im.Index,
-		Generation: im.Generation, Jobs: im.Jobs, Table: *o, Blobs: []Blob{}, Files: slices.Clone(im.Files),
+		Generation: im.Generation, Term: im.Term, Jobs: im.Jobs, Table: *o, Blobs: []Blob{}, Files: slices.Clone(im.Files),
 	}, &im, nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
@@ -47,6 +48,7 @@ type Guard struct {
 	log     *slog.Logger
 	path    string
 	started cluster.Lineage
+	began   time.Time
 	checked chan struct{} // Run closes it after the first check
 
 	hold    atomic.Pointer[marker] // the latest verified takeover
@@ -57,7 +59,7 @@ type Guard struct {
 func NewGuard(cfg *config.Config, n *node.Node, targets Targets) *Guard {
 	g := &Guard{
 		node: n, targets: targets, log: cfg.Logger.With("component", "forks"),
-		path: filepath.Join(cfg.StateDir, holdFile), started: n.Lineage(), checked: make(chan struct{}),
+		path: filepath.Join(cfg.StateDir, holdFile), started: n.Lineage(), began: time.Now(), checked: make(chan struct{}),
 	}
 	if raw, err := os.ReadFile(g.path); err == nil {
 		g.hold.Store(decodeMarker(raw))
@@ -106,6 +108,14 @@ func (g *Guard) successor() (_ *marker, held bool) {
 		return m, false
 	}
 	return nil, false
+}
+
+// LogProblems warns, for a day, about a start without the log. g may be nil.
+func (g *Guard) LogProblems() []status.Problem {
+	if g == nil || !g.node.Core.Raft.StartedFromSnapshot() || time.Since(g.began) > 24*time.Hour {
+		return nil
+	}
+	return []status.Problem{condition.LogWasMissing.New(condition.Args{Node: g.node.Self.Name})}
 }
 
 // Problems returns the condition of a leader that has been superseded, if any. g may be nil.
@@ -180,12 +190,36 @@ func (g *Guard) check(ctx context.Context) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
+			g.checkHistory(markers)
 			for _, raw := range markers {
 				g.consider(raw)
 			}
 		})
 	}
 	wg.Wait()
+}
+
+// checkHistory looks for signs that this server's disk has gone back: a fork that inherited entries which
+// it lacks, or a later generation that it started itself. A replacement or a running clone has the same key,
+// so that needs a marker from before this start, and no restore.
+func (g *Guard) checkHistory(markers [][]byte) {
+	var latest *marker
+	var inherited []consensus.Position
+	lineage, restored := g.node.Lineage(), false
+	for _, raw := range markers {
+		if m := decodeMarker(raw); m.follows(lineage) {
+			inherited, restored = append(inherited, consensus.ForkPosition(m.Workshop, m.Fork)), restored || m.Restore
+			if m.replaces(latest) {
+				latest = m
+			}
+		}
+	}
+	var led cluster.Generation
+	own, _ := g.node.Key.Public().(ed25519.PublicKey)
+	if latest != nil && !restored && latest.Made < g.began.UnixMilli() && latest.isTakeoverBy([]ed25519.PublicKey{own}) && !latest.isTakeoverBy(g.otherKeys()) {
+		led = latest.Generation
+	}
+	g.node.Core.Raft.CheckHistory(led, inherited...)
 }
 
 func (g *Guard) consider(raw []byte) {

@@ -1,0 +1,184 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ahelme/comfyume/cluster"
+)
+
+// Position identifies a log entry that a server or a backup holds.
+type Position struct {
+	Lineage cluster.Lineage `cbor:"1,keyasint" json:"lineage"`
+	Index   uint64          `cbor:"2,keyasint" json:"index"`
+	Term    uint64          `cbor:"3,keyasint" json:"term"` // 0 from earlier releases
+	At      int64           `cbor:"4,keyasint" json:"at"`   // roughly when it was written, in milliseconds since 1970
+}
+
+// ForkPosition returns the last entry that a fork inherited.
+func ForkPosition(workshop cluster.WorkshopID, f cluster.Fork) Position {
+	return Position{Lineage: cluster.Lineage{Cluster: workshop, Generation: f.Parent}, Index: f.Index, Term: f.Term, At: f.At}
+}
+
+// Positions returns the last entry of each recent term in this log, newest first, or nil while Raft is stopped.
+func (l *Log) Positions() []Position {
+	e, p := l.engine.Load(), Position{Lineage: l.Lineage()}
+	if e == nil || l.engine.Load() != e {
+		return nil
+	}
+	_, p.At = l.cfg.Machine.Applied()
+	p.Index, p.Term, _ = lastEntry(e.store, e.snaps) // After an error, the zero values prove nothing.
+	termAt := func(index uint64) uint64 {
+		var entry raft.Log
+		_ = e.store.GetLog(index, &entry) // An entry that has been compacted has term 0.
+		return entry.Term
+	}
+	all := []Position{p}
+	for len(all) < keptRuns {
+		next := sort.Search(int(p.Index), func(i int) bool { return termAt(uint64(i)+1) >= p.Term }) //nolint:gosec // an index fits
+		p.Index = uint64(next)                                                                       //nolint:gosec // not negative
+		if p.Term = termAt(p.Index); p.Term == 0 || p.Term >= all[len(all)-1].Term {
+			break
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// soleVoter returns the only voter, or "" if there are several or none.
+func soleVoter(c raft.Configuration) raft.ServerID {
+	voters := slices.DeleteFunc(slices.Clone(c.Servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	if len(voters) != 1 {
+		return ""
+	}
+	return voters[0].ID
+}
+
+func (e *engine) soleVoter() raft.ServerID {
+	return soleVoter(e.raft.GetConfiguration().Configuration())
+}
+
+// SoleVoter returns the only voter, as far as this server knows, or "".
+func (l *Log) SoleVoter() (node cluster.NodeID) {
+	if e := l.engine.Load(); e != nil {
+		node, _ = parseServer(string(e.soleVoter()))
+	}
+	return node
+}
+
+// lacks reports whether an entry proves that the sole voter's disk has gone back. It writes every entry of
+// its generation, whereas several voters repair each other.
+func (l *Log) lacks(e *engine, p Position) bool {
+	who := l.who.Load()
+	if p.Lineage != who.lineage() || len(who.Runs) == 0 {
+		return false
+	}
+	if p.Index > e.raft.LastIndex() {
+		return true
+	}
+	return p.Term > 0 && p.Index > who.Runs[0].Index && (p.Term > e.raft.CurrentTerm() || !who.Runs.Contains(p.Index, p.Term))
+}
+
+// checkFollower refuses to replicate to a server whose entries Raft would overwrite or mistake for its own.
+func (l *Log) checkFollower(addr string, timeout time.Duration) error {
+	node, _ := parseServer(addr)
+	if l.cfg.Positions == nil || node == l.cfg.Node {
+		return nil
+	}
+	e := l.engine.Load()
+	if e == nil {
+		return l.stopped()
+	}
+	if e.soleVoter() != e.id {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, timeout)
+	defer cancel()
+	held, err := l.cfg.Positions(ctx, node)
+	if len(held) > 0 && held[0].Lineage == l.Lineage() && slices.ContainsFunc(held, func(p Position) bool { return l.lacks(e, p) }) {
+		go l.CheckHistory(cluster.Generation{}, held...) // It waits for Raft to stop, and Raft waits for this call.
+		return cluster.Errorf(cluster.Stale, "%s has later workshop data than this server", node)
+	}
+	return err
+}
+
+// CheckHistory starts a new generation if this server's disk has gone back: seen has entries that it lacks, or
+// led, which may be zero, is a later generation that it led. Servers with the later entries then archive them,
+// and their backups count as an abandoned history. seen must come from one server or backup target.
+func (l *Log) CheckHistory(led cluster.Generation, seen ...Position) {
+	e, who := l.engine.Load(), l.who.Load()
+	if e == nil || len(who.Runs) == 0 || e.soleVoter() != e.id {
+		return
+	}
+	var kept, lost []Position
+	latest := Position{Index: math.MaxUint64}
+	for _, p := range seen {
+		latest.At = max(latest.At, p.At)
+		if l.lacks(e, p) {
+			lost = append(lost, p)
+		} else if p.Lineage == who.lineage() {
+			kept = append(kept, p)
+		}
+	}
+	// A generation without entries can't fork again, because both snapshots could get the same name.
+	if led.Compare(who.Generation) > 0 && e.raft.LastIndex() > who.Runs[0].Index {
+		lost = append(lost, latest)
+	}
+	if len(lost) == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.engine.Load() == e {
+		l.branch(e, runsSinceRollback(who.Runs, kept, lost), led)
+	}
+}
+
+// runsSinceRollback returns the runs from the one that started with the old disk. It follows every run that the
+// other copy has entries of. If that leaves a choice, it is the first to start after the lost entries were written.
+func runsSinceRollback(runs cluster.Runs, kept, lost []Position) cluster.Runs {
+	for i, r := range slices.Backward(runs[:len(runs)-1]) {
+		wrote := func(p Position) bool { return r.FirstTerm <= p.Term && p.Term <= r.LastTerm }
+		if slices.ContainsFunc(lost, wrote) {
+			return runs[i+1:]
+		} else if slices.ContainsFunc(kept, wrote) {
+			runs = runs[i+1:]
+			break
+		}
+	}
+	earliest := slices.MinFunc(lost, func(a, b Position) int { return cmp.Compare(a.Index, b.Index) })
+	if i := slices.IndexFunc(runs, func(r cluster.Run) bool { return r.Started > earliest.At }); i > 0 && runs[i].Index < earliest.Index {
+		return runs[i:]
+	}
+	return runs
+}
+
+// branch records two forks. The first names the entries written since the disk went back, which copies
+// elsewhere still label with the old generation. The second starts the generation that this server leads.
+// Both take the lowest possible numbers, so that a takeover still wins. The lock is held.
+func (l *Log) branch(e *engine, runs cluster.Runs, after cluster.Generation) {
+	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is starting a new generation of the workshop data; try again in a moment")); err != nil {
+		l.log.Warn("could not stop replication cleanly", "err", err)
+	}
+	who := *l.who.Load()
+	runs = slices.Clone(runs)
+	runs[len(runs)-1].LastTerm = e.raft.CurrentTerm()
+	l.log.Warn("this server's data has gone back to an earlier state; the later work is kept, and Recover missing work will offer it", "entry", runs[0].Index)
+	f, err := l.loadRunStart(runs[0])
+	if err != nil {
+		l.log.Warn("recovery may bring back deleted items", "err", err)
+	}
+	f.Parent, f.Index, f.Runs, f.Made = who.Generation, runs[0].Index, runs, l.cfg.Now().UnixMilli()
+	f.Generation = cluster.Generation{Number: f.Parent.Number + 1, Mark: randomName(4)}
+	who.Forks = append(slices.Clone(who.Forks), f)
+	next := cluster.Generation{Number: max(f.Generation.Number, after.Number) + 1, Mark: randomName(4)}
+	if err := l.fork(who, f.Generation, next); err != nil {
+		l.log.Error("could not start a new generation of the workshop data", "err", err)
+	}
+}
