@@ -75,6 +75,42 @@ func TestParticipantsHelp(t *testing.T) {
 	p.WaitText("Your hand is raised: xyzzy")
 }
 
+func TestSignInCardLeadsToTheParticipantGuide(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	board := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
+	board.WaitText("Set up your course")
+	showPage(board, "help")
+	board.WaitText("ComfyuME manual")
+	search(board, "cards", "New sign-in cards")
+	board.Text(searchResult("New sign-in cards") + `.click(), ""`)
+	press(board, "Reset passwords")
+	wait(board, "dialog .cards")
+	card := readJSON[[]string](t, board, `[...document.querySelectorAll("dialog .card:first-child :is(code, p)")].map((e) => e.textContent)`)
+	board.Text(`window.print = () => {}, ""`)
+	press(board, "Print")
+	board.Text(`paper.querySelector(".card div").append(...["Course title", "Spare address: standby.tail1234.ts.net"].map((textContent) =>
+		Object.assign(document.createElement("span"), {className: "small", textContent}))), ""`) // the longest kind of card
+	board.Screen(794, 1123, false)
+	board.AsPaper()
+	keep(board, "help-cards-print")
+	if got := board.Text(`String([paper.checkVisibility(), main.checkVisibility(), [...paper.querySelectorAll(".card")].every((c) => c.scrollHeight <= c.clientHeight)])`); got != "true,false,true" {
+		t.Errorf("on paper, the cards are shown, Help is shown, and each card's text fits: %s", got)
+	}
+
+	p := browser.Open(t, browser.Options{URL: "http://" + strings.TrimPrefix(card[2], "Guide: "), FrontendLabel: "guide"})
+	p.Screen(390, 844, true)
+	p.WaitText("Sign in to read the participant guide.")
+	look(t, p, "help-stranger-390")
+	p.Click("^Sign in$")
+	wait(p, "input[name=password]")
+	p.Text(fmt.Sprintf(`(f => { f.name.value = %q; f.password.value = %q; return "" })(document.forms[0].elements)`, card[0], card[1]))
+	p.Submit()
+	waitSection(p, "Participant guide")
+	p.When(helpImagesLoaded)
+	wait(p, "#top nav")
+}
+
 func TestInstructorsHelp(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)

@@ -197,7 +197,7 @@ func (p *Pages) notSignedIn(ctx *fasthttp.RequestCtx, v signInView, err error) {
 func whereTo(next string, u cluster.User, start string) string {
 	home := "/" + string(u) + "/"
 	path, _, _ := strings.Cut(next, "?")
-	theirs := strings.HasPrefix(next, home) || path == "/"
+	theirs := strings.HasPrefix(next, home) || path == "/" || path == "/workshop/help" // The sign-in card names Help.
 	if !theirs || len(next) > 2048 || !web.SanePath(path) || strings.ContainsFunc(next, func(r rune) bool { return r <= ' ' || r == '\\' || r == 0x7f }) {
 		return start
 	}

@@ -19,8 +19,8 @@ function spareLine(url) {
 
 const card = (c) =>
   el("li.card", qrPicture(c.url, `Sign-in QR code for ${c.title}`),
-    el("div", view.head?.course?.title && el("span.small.cut", view.head.course.title), el("b", c.title), el("span.small", site(c.url)), el("span.small", "Username: ", el("code", c.user)), c.password && [el("span.small", "Password"), el("code", c.password)], spareLine(c.url),
-      el("span.small", `Guide: ${site(c.url)}workshop/help`)));
+    el("div", view.head?.course?.title && el("span.small.cut", view.head.course.title), el("b", c.title), el("span.small", site(c.url)), el("span.small", "Username: ", el("code", c.user)), c.password && [el("span.small", "Password"), el("code", c.password)], spareLine(c.url)),
+    el("p.small", `Guide: ${site(c.url)}workshop/help`));
 
 const refused = (c) => el("li", el("b", c.title || c.user), `: ${c.error}`);
 

@@ -22,7 +22,8 @@ export function drawHeader(page) {
   keep($("nav"), [...at("tab"), ...setupTab], "key", link);
   keep($("subnav"), setup, "key", link);
   $("subnav").hidden = !inSetup;
-  $("help").hash = page === "help" ? page : `help?for=${page}`;
+  const help = page === "help" ? "#help" : `#help?for=${page}`;
+  if ($("help").hash !== help) $("help").setAttribute("href", help);
   const name = view.head?.course?.title || "ComfyuME";
   if ($("brand").textContent !== name) $("brand").textContent = $("brand").title = name;
   drawZone();
