@@ -53,6 +53,9 @@ func (p *person) recoverDetail(ctx context.Context, d rows.Detail, paths []strin
 	if d.Kind != rows.Setting && paths == nil {
 		if d.Value != "" {
 			p.list(item, "its take has been deleted")
+			if len(p.Failed) == 0 { // Recovering another copy may bring the take back, which must not change a repeat.
+				p.handled[record(d.Value)] = true
+			}
 		}
 		return
 	}
