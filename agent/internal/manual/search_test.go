@@ -18,6 +18,8 @@ func TestSearchAnswersOrdinaryQuestions(t *testing.T) {
 			"Can other people see my work, and how do I show it to a classmate?": "Who can see your work",
 			"Can I close my laptop while it renders, or will I lose my work?":    "Wait for your turn",
 			"How do I download everything before the workshop ends?":             "Download all your work",
+			"Can I use my own photo as the first frame?":                         "Use your own footage",
+			"Can I use what I make commercially?":                                "Check the models' licences",
 		},
 		staffEdition(): {
 			"How do I add my students and send them their logins?":                   "Add participants",
@@ -30,6 +32,9 @@ func TestSearchAnswersOrdinaryQuestions(t *testing.T) {
 			"How do I show everyone's films on the projector?":                       "Screen films on the projector",
 			"How do I install a new model or custom node?":                           "Install a model",
 			"How do I delete the students' data when the course is over?":            "Archive a course",
+			"A workflow says a model is missing.":                                    "Install a model",
+			"My server died, how do I get everything back?":                          "Replace a lost server",
+			"The course is over, how do I shut it all down and hand out the work?":   "End a course",
 		},
 	} {
 		for question, want := range questions {
