@@ -223,7 +223,8 @@ func wrap(text, first, rest string) string {
 // manualPage returns the page that "help TOPIC" asks for, or "". A topic that is also a command gets the
 // command's help instead, and the second result then says how to get the page.
 func manualPage(parser *kong.Kong, args []string) (page, hint string) {
-	if len(args) != 2 || args[0] != "help" {
+	// Every other command takes --state-dir, so people add it here too.
+	if len(args) < 2 || args[0] != "help" || len(args) > 2 && !strings.HasPrefix(args[2], "--state-dir") {
 		return "", ""
 	}
 	page = manual.Text(args[1])

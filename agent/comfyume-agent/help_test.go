@@ -208,12 +208,13 @@ func TestOldAndNewNamesSelectTheSameCommand(t *testing.T) {
 
 func TestHelpPrintsTheManualUnlessTheTopicIsACommand(t *testing.T) {
 	for topic, want := range map[string]string{
-		"recovery":   "# Recover from a lost server\n",
-		"backup.md":  "# Backup and restore\n",
-		"topics":     "To read a page of the manual",
-		"backup":     helpFor(t, "backup") + "\nIn the manual: comfyume-agent help backup.md\n",
-		"node drain": helpFor(t, "node drain"),
-		"status":     helpFor(t, "status"),
+		"recovery":                  "# Recover from a lost server\n",
+		"backup.md":                 "# Backup and restore\n",
+		"sharing --state-dir=state": "# Sharing and comments\n",
+		"topics":                    "To read a page of the manual",
+		"backup":                    helpFor(t, "backup") + "\nIn the manual: comfyume-agent help backup.md\n",
+		"node drain":                helpFor(t, "node drain"),
+		"status":                    helpFor(t, "status"),
 	} {
 		if status, got := invoke(append([]string{"help"}, strings.Fields(topic)...)...); status != exitOK || !strings.HasPrefix(got, want) {
 			t.Errorf("help %s exited with %d: %.300s", topic, status, got)
