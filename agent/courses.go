@@ -2,11 +2,11 @@ package agent
 
 import (
 	"context"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/courses"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -14,9 +14,9 @@ import (
 func (a *serviceStage) courseOperations() api.Table {
 	c := a.node.Core
 	if c == nil {
-		return (&courses.API{Server: courseServer{a}, Now: time.Now}).Operations()
+		return (&courses.API{Server: courseServer{a}, Now: cluster.Now}).Operations()
 	}
-	return (&courses.API{Machine: c.Machine, Propose: c.Propose, Server: courseServer{a}, Instructor: a.instructor(), Now: time.Now}).Operations()
+	return (&courses.API{Machine: c.Machine, Propose: c.Propose, Server: courseServer{a}, Instructor: a.instructor(), Now: cluster.Now}).Operations()
 }
 
 // courseServer implements courses.Server.

@@ -33,7 +33,7 @@ func (a *clusterStage) newSignIn() (users *accounts.Accounts, sign *signin.SignI
 			return p, ok
 		},
 		MayLook: func(at cluster.User, began int64) (may bool) {
-			c.Machine.Classroom(func(t *classroom.Table) { may = t.GoesOn(at, began, time.Now().UnixMilli()) })
+			c.Machine.Classroom(func(t *classroom.Table) { may = t.GoesOn(at, began, cluster.Now().UnixMilli()) })
 			return may
 		},
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
 )
@@ -48,7 +49,7 @@ func TestStoppedGPUMachineLeavesUnlessItMayBeBilled(t *testing.T) {
 				s.t.Errorf("%s, the machines are %q, want %q", when, got, members)
 			}
 		}
-		for _, name := range []string{"crashed", "own", "verda"} {
+		for _, name := range []string{"crashed", "models", "own", "verda"} {
 			s.start(name, "gpu")
 		}
 		s.start("priced", "gpu", func(c *config.Config) { c.Price = jobs.Price{Hour: 2_490_000, Currency: "USD"} })
@@ -56,14 +57,20 @@ func TestStoppedGPUMachineLeavesUnlessItMayBeBilled(t *testing.T) {
 		if err := cluster.Commit(cluster.ActedBy(s.t.Context(), "admin"), server.Core.Propose, &state.DrainNode{ID: "id-own"}); err != nil {
 			s.t.Fatal(err)
 		}
+		copied := catalogue.ID{Folder: "loras", Name: "copied.safetensors"}
+		s.nodes["models"].stop()
+		holding := catalogue.Holding{Node: "id-models", Copies: []catalogue.Copy{{ID: copied}}}
+		if _, err := server.Core.Propose.Propose(s.t.Context(), &catalogue.Put{Model: catalogue.Model{ID: copied}}, &catalogue.Hold{Holding: holding}); err != nil {
+			s.t.Fatal(err)
+		}
 		s.nodes["crashed"].kill()
 		for _, name := range []string{"own", "priced", "verda"} {
 			s.nodes[name].stop()
 		}
 		time.Sleep(30 * time.Second)
-		want("while a restart is possible", "a crashed own:admin priced verda")
+		want("while a restart is possible", "a crashed models own:admin priced verda")
 		time.Sleep(time.Minute)
-		want("later", "a crashed priced verda")
+		want("later", "a crashed models priced verda")
 
 		var warnings []string
 		for _, p := range server.operator.Concerns() {
@@ -74,14 +81,14 @@ func TestStoppedGPUMachineLeavesUnlessItMayBeBilled(t *testing.T) {
 		}
 		s.start("own", "gpu")
 		time.Sleep(2 * time.Minute)
-		want("after starting it again", "a crashed own:admin priced verda")
+		want("after starting it again", "a crashed models own:admin priced verda")
 
 		verda.failing.Store(true)
 		time.Sleep(10 * time.Minute)
-		want("while Verda can't be read", "a crashed own:admin priced verda")
+		want("while Verda can't be read", "a crashed models own:admin priced verda")
 		verda.failing.Store(false)
 		verda.deleted.Store(true)
 		time.Sleep(15 * time.Minute)
-		want("after deleting it at Verda", "a crashed own:admin priced")
+		want("after deleting it at Verda", "a crashed models own:admin priced")
 	})
 }

@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-// Fork records where a takeover, a restore or a disk that went back began a generation.
+// Fork records where a takeover, a restore or a rollback began a generation.
 type Fork struct {
 	Generation Generation `cbor:"1,keyasint" json:"generation"`
 	Parent     Generation `cbor:"2,keyasint" json:"parent"`

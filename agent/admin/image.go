@@ -96,7 +96,7 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	if body, err = backups.AddConnections(body, c.Machine.Connections()); err != nil {
 		return "", err
 	}
-	if body, err = backups.MarkRestored(body, time.Now()); err != nil {
+	if body, err = backups.MarkRestored(body, cluster.Now()); err != nil {
 		return "", err
 	}
 	im.Size = int64(len(body))

@@ -79,7 +79,7 @@ func (s *Salvage) isFork() bool {
 	return s.source.Lineage.Cluster == current.Cluster && s.source.Lineage != current
 }
 
-// generation corrects an archive's label, if that is needed.
+// generation returns the generation of the source's last entry, which can differ from its label after a rollback.
 func (s *Salvage) generation() cluster.Generation {
 	h := s.core.Machine.Histories().With(s.core.Raft.Forks())
 	return h.GenerationOf(s.source.Lineage.Generation, s.source.Last.Index, s.source.Last.Term)

@@ -20,20 +20,31 @@ import (
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
-// checkHistory compares a target's backups with this server's log, and reports whether they could be read.
-func (b *Backups) checkHistory(ctx context.Context, p *backupPlace) bool {
+// checkHistory compares a target's backups with this server's log. It fails if none could be read.
+func (b *Backups) checkHistory(ctx context.Context, p *backupPlace) error {
 	heads, err := p.vault.List(ctx)
 	var seen []consensus.Position
 	for _, head := range heads {
 		seen = append(seen, consensus.Position{Lineage: head.Lineage, Index: head.Index, Term: head.Term, At: head.Made.UnixMilli()})
 	}
 	b.core.Log.CheckHistory(cluster.Generation{}, seen...)
-	return err == nil || len(heads) > 0
+	if len(heads) > 0 {
+		return nil
+	}
+	return err
+}
+
+// runChecked makes a backup after checkHistory. One from a rolled-back disk would otherwise hide the newer ones.
+func (b *Backups) runChecked(ctx context.Context, p *backupPlace) (*backup.Manifest, error) {
+	if err := b.checkHistory(ctx, p); backup.Unreachable(err) {
+		return nil, err
+	}
+	return p.vault.Run(ctx, repairSource{b, p})
 }
 
 // checkHistoryUntilRead also runs while backups are on hold or not due.
 func (b *Backups) checkHistoryUntilRead(ctx context.Context, p *backupPlace) {
-	for !b.checkHistory(ctx, p) {
+	for b.checkHistory(ctx, p) != nil {
 		select {
 		case <-ctx.Done():
 			return

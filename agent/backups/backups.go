@@ -261,14 +261,13 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	if err := b.core.Log.Held(ctx); err != nil {
 		return nil, err
 	}
-	b.checkHistory(ctx, p) // before this backup can be taken for the newest, or replace one that is
 	begin := time.Now()
 	p.mu.Lock()
 	repaired := p.damaged // damage that is found during this backup needs another one
 	p.mu.Unlock()
 	// Read first, so that a change during the backup triggers another one. Run reports read errors.
 	identity, _ := identityFiles(b.cfg)
-	m, err := p.vault.Run(ctx, repairSource{b, p})
+	m, err := b.runChecked(ctx, p)
 	for n := 0; n < maxReruns && m != nil && b.anyDeleted(m.Missing); n++ {
 		b.log.Info("files were deleted before the backup could copy them; backing up again", "place", p.vault.Place())
 		m, err = p.vault.Run(ctx, repairSource{b, p})

@@ -30,7 +30,7 @@ func (v *Core) classroom(grid []status.Person) (out status.Classroom) {
 			if h, up := t.Hand(cluster.User(grid[i].Name)); up {
 				grid[i].Hand, grid[i].HandText = h.At, h.Text
 			}
-			if t.MayLook(grid[i].Name, v.Now().UnixMilli()) {
+			if t.MayLook(grid[i].Name, v.Now().Add(-cluster.ClockJump()).UnixMilli()) {
 				grid[i].Look = true
 			}
 		}

@@ -49,6 +49,7 @@ func TestTableTimeOnlyGoesBackToAConfirmedClock(t *testing.T) {
 				&operations.Meter{Rentals: []operations.Rental{
 					{Node: "earlier", From: now - 3*hour, Until: now - 2*hour, Price: price},
 					{Node: "throughout", From: now - hour, Until: now + 11*hour, Price: price},
+					{Node: "joined later", From: now + 11*hour, Until: now, Price: price},
 					{Node: "meanwhile", From: now + 10*hour, Until: now + 11*hour, Price: price},
 				}},
 			}
@@ -66,7 +67,10 @@ func TestTableTimeOnlyGoesBackToAConfirmedClock(t *testing.T) {
 				t.Fatal("table time is ahead, but that isn't reported")
 			}
 			_, err := check.Do(t.Context())
-			wantSpent := map[bool]int64{true: 6, false: 28}[c.wantCorrected]
+			wantSpent := map[bool]int64{true: 6, false: 28}[c.realTime == 0]
+			if from := tables.Operations().Ledger.Last("joined later").From; c.realTime == 0 && from > time.Now().UnixMilli() {
+				t.Errorf("a rental still begins %d ms from now", from-now)
+			}
 			if spent := tables.Operations().Ledger.Used() / 1e6; (err == nil) != c.wantCorrected || check.When() == c.wantCorrected || spent != wantSpent {
 				t.Errorf("the check says %v, and %d EUR is spent; want %d", err, spent, wantSpent)
 			}

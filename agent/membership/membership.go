@@ -142,10 +142,11 @@ func (m *Member) follow(ctx context.Context) error {
 			continue
 		}
 		var led cluster.Generation
-		if hi.SoleVoter == m.Node().ID { // This server led that generation before its disk went back.
+		own := hi.SoleVoter == m.Node().ID
+		if own && hi.Leader == "" { // This server led that generation before its disk was rolled back.
 			led = hi.Lineage.Generation
 		}
-		if m.Raft.CheckHistory(led, hi.Positions...); hi.Leader == "" || led.Number > 0 {
+		if m.Raft.CheckHistory(led, hi.Positions...); hi.Leader == "" || own {
 			continue
 		}
 		if err := m.Raft.Rejoin(hi.Lineage); err != nil {
@@ -264,7 +265,7 @@ func (m *Member) Serve(s *peer.Server) {
 		if m.isMember(in) {
 			return struct{}{}, nil
 		}
-		// The new member needs them to judge its archived log.
+		// The new member needs the forks to review its archived log.
 		if err := m.Machine.RecordForks(ctx, m.Propose, m.Raft.Forks()); err != nil && !m.Raft.IsHeld() {
 			return struct{}{}, err
 		}

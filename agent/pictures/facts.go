@@ -3,7 +3,6 @@ package pictures
 import (
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -52,7 +51,7 @@ func (p *Pictures) facts(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	allowed := p.sharedWithStaff(u)[files.Picked{Place: f.Place, Ref: f.Ref}].Workflow
-	machine.Classroom(func(t *classroom.Table) { allowed = allowed || t.MayLook(u, time.Now().UnixMilli()) })
+	machine.Classroom(func(t *classroom.Table) { allowed = allowed || t.MayLook(u, cluster.Now().UnixMilli()) })
 	var row takes.Take
 	if f.Place.Area == files.Output {
 		machine.Takes(func(t *takes.Table, _ *files.Table) { row, _ = t.Take(u, f.Place.Path()) })

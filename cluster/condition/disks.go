@@ -46,7 +46,7 @@ var (
 		Code: "disk-failing", Level: status.Fail, Blocks: status.BlocksAccess, HealthCheck: "disk writes", Check: "disk", Notify: "disk-failing@{node}",
 		Title:   "Disk error on {node}",
 		Summary: "The disk on {node} is read-only or failing, so that machine can't save changes.",
-		Advice:  "Restart that machine in your provider's console. If the error returns, switch it off and recover from a lost server.",
+		Advice:  "Restart that machine in your provider's console. If the error returns, switch it off, then take over on the standby or replace the server.",
 		Admin:   cure.RepairDisk, Button: viewMachine,
 	})
 	DiskFilling = declare(Kind{

@@ -45,9 +45,10 @@ var (
 // LogWasMissing is reported by the only voter.
 var LogWasMissing = declare(Kind{
 	Code: "log-was-missing", Level: status.Warn,
-	Title:   "Recent changes may be missing",
-	Summary: "{node} started without its replicated log, so it continued from its last snapshot, usually that of its last backup.",
-	Advice:  "Wake the standby, if you have one. Recover missing work appears if it has later work. Otherwise, ask everyone to check their latest work. This warning ends after a day, or when you restart the server.",
+	Title:    "Recent changes may be missing",
+	Summary:  "{node} started without its log of recent changes. It continued from its last snapshot, usually taken at its last backup.",
+	Advice:   "Wake the standby, if you have one. Recover missing work appears if it has later work. Otherwise, ask everyone to check their latest work. This warning ends after a day, or when you restart the server.",
+	NoButton: "Recover missing work has its own warning",
 })
 
 // WorkToSalvage is reported by a server that can read an abandoned history.

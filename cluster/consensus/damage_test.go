@@ -2,6 +2,7 @@ package consensus_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -148,6 +149,34 @@ func TestFailingDiskIsNamedAndLeftAgain(t *testing.T) {
 		n.propose(t, &people.Put{Name: "bob", Hash: "h"})
 		if err := n.log.DiskError(); err != nil || len(n.names()) != 2 {
 			t.Errorf("once the disk works: %v, %v", err, n.names())
+		}
+	})
+}
+
+func TestCorruptArchiveDoesNotCondemnTheLiveLog(t *testing.T) {
+	dir := t.TempDir()
+	archive := filepath.Join(dir, "aside", "20260101T000000Z-ab")
+	if err := errors.Join(os.MkdirAll(archive, 0o700), os.WriteFile(filepath.Join(archive, "store.db"), []byte("damaged"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	quiet := slog.New(slog.DiscardHandler)
+	l, err := consensus.Open(consensus.Config{Dir: dir, Node: "n1", Machine: state.New(quiet), Fresh: func() consensus.Machine { return state.New(quiet) }, Logger: quiet})
+	if err == nil {
+		_, err = l.Salvage(t.Context(), filepath.Base(archive))
+	}
+	if err == nil || !strings.Contains(err.Error(), "Only this archived copy") || strings.Contains(err.Error(), "move the folder") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestInterruptedFirstStartIsNotCorruption(t *testing.T) {
+	dir := t.TempDir()
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "log"), 0o700), os.WriteFile(filepath.Join(dir, "log", "store.db"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := reopen(t, dir); err != nil {
+			t.Error(err)
 		}
 	})
 }

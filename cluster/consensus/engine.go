@@ -369,7 +369,7 @@ func (l *Log) look(failed error) {
 	case !running && why != nil && why.Code == cluster.NoSpace && free >= ballastStep,
 		!running && l.DiskError() != nil && time.Since(l.failure.Load().at) >= diskRetry:
 		l.log.Info("trying to resume replication", "free_bytes", free)
-		if err := l.start(); err != nil {
+		if err := l.resume(); err != nil {
 			l.log.Error("could not resume replication", "err", err)
 			if l.DiskError() != nil {
 				l.why.Store(l.noteDiskFailure(err))

@@ -52,10 +52,19 @@ func (l *Log) fork(who identity, parent, next cluster.Generation) error {
 	if err := l.keep(who); err != nil {
 		return errors.Join(err, l.start())
 	}
-	if err := l.finishPending(); err != nil {
+	if err := l.resume(); err != nil {
+		l.why.Store(l.noteDiskFailure(err)) // watchOver retries.
 		return err
 	}
 	l.log.Warn("this server is now the leader and has started a new generation of the workshop data", "from", before, "to", who.Generation)
+	return nil
+}
+
+// resume completes any interrupted step, and starts Raft. The lock is held.
+func (l *Log) resume() error {
+	if err := l.finishPending(); err != nil {
+		return err
+	}
 	return l.start()
 }
 

@@ -98,7 +98,7 @@ type Log struct {
 	batcher *batcher
 	guard   Guard      // may be nil
 	leading chan bool  // one token: leadership may have changed
-	failed  chan error // holds one error of a write
+	failed  chan error // buffers the error of one failed write
 
 	startedFromSnapshot bool
 

@@ -72,7 +72,7 @@ func (l *Log) SoleVoter() (node cluster.NodeID) {
 	return node
 }
 
-// lacks reports whether an entry proves that the sole voter's disk has gone back. It writes every entry of
+// lacks reports whether an entry proves that the sole voter's disk was rolled back. It writes every entry of
 // its generation, whereas several voters repair each other.
 func (l *Log) lacks(e *engine, p Position) bool {
 	who := l.who.Load()
@@ -108,7 +108,7 @@ func (l *Log) checkFollower(addr string, timeout time.Duration) error {
 	return err
 }
 
-// CheckHistory starts a new generation if this server's disk has gone back: seen has entries that it lacks, or
+// CheckHistory starts a new generation if this server's disk was rolled back: seen has entries that it lacks, or
 // led, which may be zero, is a later generation that it led. Servers with the later entries then archive them,
 // and their backups count as an abandoned history. seen must come from one server or backup target.
 func (l *Log) CheckHistory(led cluster.Generation, seen ...Position) {
@@ -140,8 +140,8 @@ func (l *Log) CheckHistory(led cluster.Generation, seen ...Position) {
 	}
 }
 
-// runsSinceRollback returns the runs from the one that started with the old disk. It follows every run that the
-// other copy has entries of. If that leaves a choice, it is the first to start after the lost entries were written.
+// runsSinceRollback returns the runs that started after the rollback. A run that wrote any of the other copy's
+// entries came before it. Among the rest, start times decide, unless the clock was clearly wrong.
 func runsSinceRollback(runs cluster.Runs, kept, lost []Position) cluster.Runs {
 	for i, r := range slices.Backward(runs[:len(runs)-1]) {
 		wrote := func(p Position) bool { return r.FirstTerm <= p.Term && p.Term <= r.LastTerm }
@@ -159,7 +159,7 @@ func runsSinceRollback(runs cluster.Runs, kept, lost []Position) cluster.Runs {
 	return runs
 }
 
-// branch records two forks. The first names the entries written since the disk went back, which copies
+// branch records two forks. The first names the entries written since the disk was rolled back, which copies
 // elsewhere still label with the old generation. The second starts the generation that this server leads.
 // Both take the lowest possible numbers, so that a takeover still wins. The lock is held.
 func (l *Log) branch(e *engine, runs cluster.Runs, after cluster.Generation) {
@@ -169,7 +169,7 @@ func (l *Log) branch(e *engine, runs cluster.Runs, after cluster.Generation) {
 	who := *l.who.Load()
 	runs = slices.Clone(runs)
 	runs[len(runs)-1].LastTerm = e.raft.CurrentTerm()
-	l.log.Warn("this server's data has gone back to an earlier state; the later work is kept, and Recover missing work will offer it", "entry", runs[0].Index)
+	l.log.Warn("this server's data was rolled back; newer work will be offered under Recover missing work", "entry", runs[0].Index)
 	f, err := l.loadRunStart(runs[0])
 	if err != nil {
 		l.log.Warn("recovery may bring back deleted items", "err", err)

@@ -78,7 +78,7 @@ func (l *Log) runFile(run cluster.Run) string {
 	return filepath.Join(l.cfg.Dir, runsFolder, strconv.FormatUint(run.FirstTerm, 10)+".json")
 }
 
-// saveRunStart fingerprints the table that a run started with. If the disk turns out to have gone back,
+// saveRunStart fingerprints the table that a run started with. If the disk was rolled back,
 // that is the common ancestor of both histories.
 func (l *Log) saveRunStart(store raft.LogStore, run cluster.Run) error {
 	if l.cfg.Fresh == nil {

@@ -82,6 +82,9 @@ func verify(path string) (err error) {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err == nil && info.Size() == 0 {
+		if !exists(filepath.Join(filepath.Dir(path), "snapshots")) {
+			return nil // Creating the store was interrupted, so it never held anything.
+		}
 		return &DamagedError{File: path, Why: errors.New("the file is empty")}
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped
@@ -148,6 +151,9 @@ func firstBuild(dir string) error {
 
 // damaged says what to do when the disk lost what this node had promised to keep.
 func damaged(dir string, err error) error {
+	if filepath.Base(dir) != logFolder {
+		return cluster.Errorf(cluster.Internal, "%v. Only this archived copy is affected. Recover its work from a backup instead, if one is listed.", err)
+	}
 	return cluster.Errorf(cluster.Internal, "%v. %s", err, cure.ReplaceLog.Say(filepath.Dir(dir), filepath.Dir(filepath.Dir(dir))))
 }
 

@@ -145,7 +145,7 @@ func (l *Ledger) EndAt(now int64) {
 	l.Rentals = slices.Clone(l.Rentals)
 	for i, r := range l.Rentals {
 		if r.From > now {
-			l.Rentals[i].From = now - (r.Until - r.From)
+			l.Rentals[i].From = now - max(0, r.Until-r.From)
 		}
 		l.Rentals[i].Until = min(r.Until, now)
 	}

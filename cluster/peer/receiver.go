@@ -101,8 +101,8 @@ func (r *Receiver) take(ctx context.Context, c net.Conn) error {
 	}
 }
 
-// event hands an event on once this replica has applied what it relies on. missed is the index that
-// the link last waited for in vain, or 0, and the result is its next value. Events from that index on
+// event hands an event on once this replica has applied what it relies on. missed is the last index
+// whose wait timed out, or 0, and the result is its next value. Events from that index on
 // don't wait, because those of an abandoned history would delay the reports behind them by a second each.
 func (r *Receiver) event(ctx context.Context, who Who, e jobs.Event, missed uint64) uint64 {
 	if missed > 0 && e.Index >= missed && !r.hasApplied(ctx, missed, 0) {

@@ -67,7 +67,7 @@ func (h Histories) With(forks []cluster.Fork) Histories {
 }
 
 // GenerationOf returns the generation that an entry really belongs to. It differs from the entry's label
-// if a server wrote it before noticing that its disk had gone back.
+// if a server wrote it before noticing that its disk was rolled back.
 func (h Histories) GenerationOf(label cluster.Generation, index, term uint64) cluster.Generation {
 	for _, f := range h.Forks {
 		if f.Parent == label && f.Runs.Contains(index, term) {

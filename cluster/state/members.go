@@ -58,7 +58,7 @@ type PutNode struct {
 // members and of every list. It may come back by entering itself again.
 type LeaveNode struct {
 	ID        cluster.NodeID `cbor:"1,keyasint"`
-	KeepDrain bool           `cbor:"2,keyasint,omitempty"` // for its return; since level 17
+	KeepDrain bool           `cbor:"2,keyasint,omitempty"` // so that it is still paused if it rejoins; since level 17
 }
 
 // DrainNode keeps new jobs from a node; Undo ends that. Running jobs go on.

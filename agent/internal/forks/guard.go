@@ -190,7 +190,9 @@ func (g *Guard) check(ctx context.Context) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			g.checkHistory(markers)
+			if err == nil { // An unread marker could be a restore.
+				g.checkHistory(markers)
+			}
 			for _, raw := range markers {
 				g.consider(raw)
 			}
@@ -199,7 +201,7 @@ func (g *Guard) check(ctx context.Context) {
 	wg.Wait()
 }
 
-// checkHistory looks for signs that this server's disk has gone back: a fork that inherited entries which
+// checkHistory looks for signs that this server's disk was rolled back: a fork that inherited entries which
 // it lacks, or a later generation that it started itself. A replacement or a running clone has the same key,
 // so that needs a marker from before this start, and no restore.
 func (g *Guard) checkHistory(markers [][]byte) {

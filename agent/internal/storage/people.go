@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
@@ -78,7 +77,7 @@ func (a *API) people(ctx context.Context, uses map[cluster.Ref]int) []Person {
 	out := []Person{}
 	for _, p := range owners(a.Machine) {
 		mayLook := p.User == a.Instructor
-		a.Machine.Classroom(func(t *classroom.Table) { mayLook = mayLook || t.MayLook(p.User, time.Now().UnixMilli()) })
+		a.Machine.Classroom(func(t *classroom.Table) { mayLook = mayLook || t.MayLook(p.User, cluster.Now().UnixMilli()) })
 		p.Models = a.Machine.Catalogue().Owned(p.User)
 		var refs []cluster.Ref
 		inCut := a.inCut(ctx, p.User)

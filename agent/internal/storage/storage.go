@@ -6,7 +6,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/cluster"
@@ -91,7 +90,7 @@ func (a *API) Report(ctx context.Context) (Report, error) {
 	uses := referenceCounts(a.Machine)
 	return Report{
 		Schema: 1, Servers: a.disks(ctx), People: a.people(ctx, uses), Undoable: a.undoable(uses),
-		RolledBack: a.Machine.Settings().KeepsRolledBackFiles(time.Now()),
+		RolledBack: a.Machine.Settings().KeepsRolledBackFiles(cluster.Now()),
 	}, nil
 }
 

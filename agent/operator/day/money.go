@@ -81,6 +81,7 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations
 	last, now := l.Last(m.ID), world.Now()
 	r := operations.Rental{Node: m.ID, Name: m.Name, From: now, Until: now}
 	charged := chargedUntil(l, m)
+	m.Joined = min(m.Joined, now) // Table time stays ahead for a while after a wrong clock.
 	switch own := b.byMachine[m.ID]; {
 	case own.Price.Hour > 0:
 		r.Price, r.Source, r.From = own.Price, operations.ByProvider, max(own.Since, m.Joined-max(hour, b.past))

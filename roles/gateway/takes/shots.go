@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/takes"
@@ -208,7 +207,7 @@ func moveCommands(u cluster.User, moves []takes.Move) (cmds []cluster.Command, s
 	for _, m := range moves {
 		m.Paths = m.Paths[:min(len(m.Paths), markedAtOnce)]
 		if paths += len(m.Paths); cmd == nil || paths > markedAtOnce {
-			cmd, paths = &takes.MoveTakes{User: u, At: time.Now().UnixMilli()}, len(m.Paths)
+			cmd, paths = &takes.MoveTakes{User: u, At: cluster.Now().UnixMilli()}, len(m.Paths)
 			cmds = append(cmds, cmd)
 		}
 		cmd.Moves = append(cmd.Moves, m)
