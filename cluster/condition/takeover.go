@@ -46,7 +46,7 @@ var (
 var LogWasMissing = declare(Kind{
 	Code: "log-was-missing", Level: status.Warn,
 	Title:    "Recent changes may be missing",
-	Summary:  "{node} started without its log of recent changes. It continued from its last snapshot, usually taken at its last backup.",
+	Summary:  "{node} started with a missing or damaged log of recent changes, so work since its last backup may be missing.",
 	Advice:   "Wake the standby, if you have one. Recover missing work appears if it has later work. Otherwise, ask everyone to check their latest work. This warning ends after a day, or when you restart the server.",
 	NoButton: "Recover missing work has its own warning",
 })

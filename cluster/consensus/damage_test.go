@@ -180,3 +180,24 @@ func TestInterruptedFirstStartIsNotCorruption(t *testing.T) {
 		}
 	})
 }
+
+func TestASoleVoterSaysWhenItsLogIsIncomplete(t *testing.T) {
+	flip := func(page int) func(string) error {
+		return func(path string) error {
+			raw, err := os.ReadFile(path)
+			raw[page*os.Getpagesize()+40] ^= 4
+			return errors.Join(err, os.WriteFile(path, raw, 0o600))
+		}
+	}
+	for name, change := range map[string]func(string) error{"intact": func(string) error { return nil }, "missing": os.Remove, "first meta page": flip(0), "second meta page": flip(1)} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := logWithSnapshots(t, false)
+			if err := change(filepath.Join(dir, "log", "store.db")); err != nil {
+				t.Fatal(err)
+			}
+			if n := start(t, dir); n.log.StartedIncomplete() == (name == "intact") {
+				t.Errorf("%s: the log is reported as incomplete: %t", name, name == "intact")
+			}
+		})
+	}
+}

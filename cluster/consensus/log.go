@@ -100,7 +100,7 @@ type Log struct {
 	leading chan bool  // one token: leadership may have changed
 	failed  chan error // buffers the error of one failed write
 
-	startedFromSnapshot bool
+	startedIncomplete bool
 
 	mu   sync.Mutex // held while raft starts, stops or becomes another
 	shut bool       // Run has ended
@@ -160,15 +160,16 @@ func Open(cfg Config) (*Log, error) {
 	if l.who.Load().Cluster == "" && missing {
 		return l, nil
 	}
+	incomplete := missing || hasCorruptMeta(filepath.Join(l.logDir(), storeFile))
 	if err := l.start(); err != nil {
 		return nil, err
 	}
-	l.startedFromSnapshot = missing && l.SoleVoter() == cfg.Node
+	l.startedIncomplete = incomplete && l.SoleVoter() == cfg.Node
 	return l, l.finishForming()
 }
 
-// StartedFromSnapshot reports whether the sole voter's log was missing, with every entry since its last snapshot.
-func (l *Log) StartedFromSnapshot() bool { return l.startedFromSnapshot }
+// StartedIncomplete reports whether the sole voter started without its log, or perhaps without its last write.
+func (l *Log) StartedIncomplete() bool { return l.startedIncomplete }
 
 // errEmpty answers while there is no history.
 var errEmpty = cluster.Errorf(cluster.NoLeader, "this server has not joined the workshop yet")

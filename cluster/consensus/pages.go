@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"io"
+	"os"
 )
 
 // Bolt follows the offsets in its memory-mapped file without bounds checks, and Tx.Check does so in
@@ -26,6 +28,7 @@ const (
 	metaRootOffset     = 32
 	metaFreelistOffset = 48
 	metaPagesOffset    = 56
+	metaChecksumOffset = 72
 	noFreelist         = ^uint64(0)
 	longFreelist       = 0xFFFF // as the count: the real count is the first element
 )
@@ -59,6 +62,26 @@ func checkPages(file io.ReaderAt, fileSize, pageSize, txID uint64) error {
 		}
 	}
 	return c.checkTree(binary.NativeEndian.Uint64(meta[metaRootOffset:]))
+}
+
+// hasCorruptMeta reports whether one of a bolt file's two meta pages fails its checksum. Bolt silently uses
+// the other, which may be one transaction older.
+func hasCorruptMeta(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false // Opening the store reports it.
+	}
+	defer f.Close()
+	for id := range 2 {
+		page, sum := make([]byte, metaChecksumOffset+8), fnv.New64a()
+		_, err := f.ReadAt(page, int64(id*os.Getpagesize()))
+		_, _ = sum.Write(page[pageHeaderSize:metaChecksumOffset])
+		// A file from a system with another page size has no label here.
+		if err == nil && binary.NativeEndian.Uint64(page) == uint64(id) && sum.Sum64() != binary.NativeEndian.Uint64(page[metaChecksumOffset:]) { //nolint:gosec // 0 or 1
+			return true
+		}
+	}
+	return false
 }
 
 // read returns a page together with its overflow pages.

@@ -2,6 +2,8 @@ package peer
 
 import (
 	"context"
+	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -51,7 +53,9 @@ func TestAbandonedEventsDoNotDelayReports(t *testing.T) {
 		if err := here.Close(); err != nil {
 			t.Error(err)
 		}
-		<-ended
+		if err := <-ended; err != nil && !errors.Is(err, io.EOF) {
+			t.Error(err)
+		}
 		if want := []uint64{5, 101}; !slices.Equal(shown, want) {
 			t.Errorf("got the events %v, want %v", shown, want)
 		}

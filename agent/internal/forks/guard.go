@@ -110,9 +110,9 @@ func (g *Guard) successor() (_ *marker, held bool) {
 	return nil, false
 }
 
-// LogProblems warns, for a day, about a start without the log. g may be nil.
+// LogProblems warns, for a day, about a start with an incomplete log. g may be nil.
 func (g *Guard) LogProblems() []status.Problem {
-	if g == nil || !g.node.Core.Raft.StartedFromSnapshot() || time.Since(g.began) > 24*time.Hour {
+	if g == nil || !g.node.Core.Raft.StartedIncomplete() || time.Since(g.began) > 24*time.Hour {
 		return nil
 	}
 	return []status.Problem{condition.LogWasMissing.New(condition.Args{Node: g.node.Self.Name})}

@@ -87,7 +87,7 @@ const (
 		recovery#continue-on-the-standby on-standby
 		recovery#hand-the-class-back server-back
 		recovery#if-a-lost-server-returns superseded other-copy
-		recovery#recover-missing-work work-to-salvage`
+		recovery#recover-missing-work work-to-salvage log-was-missing`
 )
 
 // sectionFor returns "TOPIC" or "TOPIC#HEADING" for a name, or, if it has no section, its words to search for.
