@@ -162,7 +162,7 @@ func (l *Log) start() error {
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	if run.FirstTerm > 0 {
 		e.saving.Go(func() {
-			if err := l.saveRunStart(e.store, run); err != nil {
+			if err := l.saveRunStart(e, run); err != nil {
 				l.log.Warn("could not save the workshop data's fingerprints", "err", err)
 			}
 		})

@@ -80,15 +80,19 @@ func (l *Log) runFile(run cluster.Run) string {
 
 // saveRunStart fingerprints the table that a run started with. If the disk was rolled back,
 // that is the common ancestor of both histories.
-func (l *Log) saveRunStart(store raft.LogStore, run cluster.Run) error {
+func (l *Log) saveRunStart(e *engine, run cluster.Run) error {
 	if l.cfg.Fresh == nil {
 		return nil
 	}
 	m := l.cfg.Fresh()
-	if err := replay(context.Background(), l.logDir(), logPrefix{store, run.Index}, m, newHclog(l.log)); err != nil {
+	if err := replay(context.Background(), l.logDir(), logPrefix{e.store, run.Index}, m, newHclog(l.log)); err != nil {
 		return err
 	}
-	raw, err := json.Marshal(l.withInherited(cluster.Fork{}, m, run.Index))
+	_, term, err := lastEntry(logPrefix{e.store, run.Index}, e.snaps)
+	if err != nil {
+		return err
+	}
+	raw, err := json.Marshal(l.withInherited(cluster.Fork{Term: term}, m, run.Index))
 	if err != nil {
 		return err
 	}
