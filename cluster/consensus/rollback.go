@@ -117,6 +117,9 @@ func (l *Log) CheckHistory(led cluster.Generation, seen ...Position) {
 		return
 	}
 	var kept, lost []Position
+	if n := len(who.Forks); n > 0 && who.Forks[n-1].Generation == who.Generation && who.Forks[n-1].Index == who.Runs[0].Index {
+		kept = append(kept, Position{Term: who.Runs[0].FirstTerm}) // Every copy shares the run that began the generation.
+	}
 	latest := Position{Index: math.MaxUint64}
 	for _, p := range seen {
 		latest.At = max(latest.At, p.At)
