@@ -4,9 +4,15 @@ package browser_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/hub/hubtest"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
@@ -50,6 +56,32 @@ func TestRealClassOnTheStandby(t *testing.T) {
 
 // TestRealCutIsRecovered makes videos with the same file names on the server and on its stale standby.
 func TestRealCutIsRecovered(t *testing.T) {
+	recoverRealCut(t, func(c *lostServerClass) func() { return func() { c.takeOverAfterBackup(t) } })
+}
+
+// TestRealCutIsRecoveredAfterARollback restores the server's state folder, as a provider's snapshot would.
+func TestRealCutIsRecoveredAfterARollback(t *testing.T) {
+	recoverRealCut(t, func(c *lostServerClass) func() {
+		image := filepath.Join(t.TempDir(), "image")
+		replace := func(from, to string) {
+			c.server.Kill()
+			if err := errors.Join(os.RemoveAll(to), exec.CommandContext(t.Context(), "cp", "-a", from, to).Run()); err != nil {
+				t.Fatal(err)
+			}
+			c.switchTo(t, c.server)
+			c.server.Ready(t, classTimeout)
+		}
+		replace(c.server.StateDir, image)
+		return func() {
+			c.command(t, "backup", "run")
+			replace(image, c.server.StateDir)
+			c.await(t, "the rollback is noticed", func(v status.View) bool { return slices.ContainsFunc(v.Attention, condition.WorkToSalvage.Is) })
+		}
+	})
+}
+
+// recoverRealCut calls prepare before it makes a cut, and then loses the cut with the returned function.
+func recoverRealCut(t *testing.T, prepare func(*lostServerClass) func()) {
 	comfyUI, hall := e2e.ComfyUIURL(t), e2e.Hall(t)
 	c := newStaleStandbyClass(t, hall)
 	e2e.Start(t, e2e.Options{Roles: "gpu", Name: "gpu", Hall: hall, Args: []string{"--comfyui-url=" + comfyUI}})
@@ -67,10 +99,11 @@ func TestRealCutIsRecovered(t *testing.T) {
 		return ids
 	}
 	c.sleepStandby(t)
+	lose := prepare(c)
 	ids := shoot(0xcc3311, 0x11aa44)
 	c.api.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": ids}, nil)
 	want := [][]byte{videos[ids[0]], videos[ids[1]]}
-	c.takeOverAfterBackup(t)
+	lose()
 	shoot(0x2244cc)
 	c.reviewBackup(t)
 	press(c.board, "Recover")
