@@ -71,7 +71,7 @@ func hasCorruptMeta(path string) bool {
 	if err != nil {
 		return false // Opening the store reports it.
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	for id := range 2 {
 		page, sum := make([]byte, metaChecksumOffset+8), fnv.New64a()
 		_, err := f.ReadAt(page, int64(id*os.Getpagesize()))
