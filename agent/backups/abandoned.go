@@ -34,12 +34,12 @@ func (b *Backups) checkHistory(ctx context.Context, p *backupPlace) error {
 	return err
 }
 
-// runChecked makes a backup after checkHistory. One from a rolled-back disk would otherwise hide the newer ones.
-func (b *Backups) runChecked(ctx context.Context, p *backupPlace) (*backup.Manifest, error) {
-	if err := b.checkHistory(ctx, p); backup.Unreachable(err) {
-		return nil, err
+// Write checks the history first, because a backup from a rolled-back disk would hide the newer ones.
+func (s repairSource) Write(ctx context.Context, w io.Writer) (backup.Image, error) {
+	if err := s.checkHistory(ctx, s.place); backup.Unreachable(err) {
+		return backup.Image{}, err
 	}
-	return p.vault.Run(ctx, repairSource{b, p})
+	return s.Backups.Write(ctx, w)
 }
 
 // checkHistoryUntilRead also runs while backups are on hold or not due.

@@ -267,7 +267,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	p.mu.Unlock()
 	// Read first, so that a change during the backup triggers another one. Run reports read errors.
 	identity, _ := identityFiles(b.cfg)
-	m, err := b.runChecked(ctx, p)
+	m, err := p.vault.Run(ctx, repairSource{b, p})
 	for n := 0; n < maxReruns && m != nil && b.anyDeleted(m.Missing); n++ {
 		b.log.Info("files were deleted before the backup could copy them; backing up again", "place", p.vault.Place())
 		m, err = p.vault.Run(ctx, repairSource{b, p})
