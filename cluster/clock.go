@@ -34,7 +34,7 @@ func readClock() clockReading {
 	return clockReading{wall: now.Round(0).Sub(processStart), elapsed: now.Sub(processStart) + timeAsleep()}
 }
 
-// timeAsleep is what Go's monotonic clock leaves out.
+// timeAsleep returns how long the machine has been suspended, which Go's monotonic clock does not count.
 func timeAsleep() time.Duration {
 	var total, awake unix.Timespec
 	if unix.ClockGettime(clockWithSleep, &total) != nil || unix.ClockGettime(clockWithoutSleep, &awake) != nil {

@@ -115,7 +115,7 @@ func checkCommandLine(t *testing.T, shared *kong.Kong, args []string, complete b
 	if page, _ := manualPage(shared, args); page != "" || slices.Equal(args, []string{"help", "TOPIC"}) || slices.Equal(args, []string{"help", "PAGE"}) {
 		return nil
 	}
-	args = helpAsFlag(args)
+	args = expandAliases(args)
 	// A placeholder can stand for a word, a number or a duration, so try one of each.
 	for _, value := range []string{"$0", "${1}1", "${1}0"} {
 		filled := make([]string, len(args))

@@ -205,7 +205,7 @@ func dispatch(t *terminal) (err error) {
 	} else if hint != "" {
 		defer fmt.Fprint(t.out, hint)
 	}
-	k, err := parser.Parse(helpAsFlag(t.args))
+	k, err := parser.Parse(expandAliases(t.args))
 	if err != nil {
 		return usageError(parser, t.args, err)
 	}

@@ -235,12 +235,15 @@ func manualPage(parser *kong.Kong, args []string) (page, hint string) {
 	return page, ""
 }
 
-// helpAsFlag rewrites "help queue" to "queue --help".
-func helpAsFlag(args []string) []string {
-	if len(args) == 0 || args[0] != "help" {
-		return args
+// expandAliases rewrites "help queue" to "queue --help", and "--version" to "version".
+func expandAliases(args []string) []string {
+	switch {
+	case len(args) > 0 && args[0] == "help":
+		return append(slices.Clone(args[1:]), "--help")
+	case len(args) > 0 && args[0] == "--version":
+		return append([]string{"version"}, args[1:]...)
 	}
-	return append(slices.Clone(args[1:]), "--help")
+	return args
 }
 
 // usageError adds a pointer to the most relevant help to a parse error.
@@ -249,6 +252,9 @@ func usageError(parser *kong.Kong, args []string, err error) error {
 	var node *kong.Node
 	if failed, ok := errors.AsType[*kong.ParseError](err); ok && failed.Context != nil {
 		node = failed.Context.Selected()
+	}
+	if len(args) > 1 && args[0] == "help" && (node == nil || node == parser.Model.DefaultCmd) {
+		return &exit{exitUsage, fmt.Sprintf("there is no command or manual page called %q%s\nSee %s help topics", args[1], suggestCommand(parser, args[1]), program)}
 	}
 	// Without a known command, the first argument is either a flag of run or a mistyped command.
 	if run := parser.Model.DefaultCmd; run != nil && len(args) > 0 && args[0] != run.Name && (node == nil || node == run) {

@@ -167,6 +167,8 @@ func TestUsageErrorsPointToTheRelevantHelp(t *testing.T) {
 	for args, want := range map[string]string{
 		"stattus":           "did you mean \"status\"?\nSee comfyume-agent --help\n",
 		"xylophone":         "unexpected argument xylophone\nSee comfyume-agent --help\n",
+		"help xylophone":    "called \"xylophone\"\nSee comfyume-agent help topics\n",
+		"help stattus":      "did you mean \"status\"?\nSee comfyume-agent help topics\n",
 		"--rolls=queue":     "\nSee comfyume-agent run --help\n",
 		"queue":             "\nSee comfyume-agent queue --help\n",
 		"machine drain":     "\nSee comfyume-agent node drain --help\n",
@@ -220,7 +222,11 @@ func TestHelpPrintsTheManualUnlessTheTopicIsACommand(t *testing.T) {
 			t.Errorf("help %s exited with %d: %.300s", topic, status, got)
 		}
 	}
-	if status, got := invoke("help", "xylophone"); status != exitUsage {
-		t.Errorf("an unknown topic exited with %d: %s", status, got)
+}
+
+func TestVersionIsAlsoAFlag(t *testing.T) {
+	_, want := invoke("version")
+	if status, got := invoke("--version"); status != exitOK || got != want || !strings.Contains(got, release) {
+		t.Errorf("--version exited with %d and printed %q, want %q", status, got, want)
 	}
 }
