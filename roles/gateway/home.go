@@ -82,7 +82,7 @@ func (g *comfyAPI) neverVisited(c *web.Call) (never bool) {
 // namesWorkflow reports whether the address opens a workflow other than the first template.
 func (g *comfyAPI) namesWorkflow(c *web.Call) bool {
 	query := c.QueryArgs()
-	return query.Has("take") || query.Has("shot") || query.Has("template") && string(query.Peek("template")) != g.templates.Now().First
+	return query.Has("take") || query.Has("shot") || query.Has("template") && string(query.Peek("template")) != g.templates.Current().First
 }
 
 func (g *comfyAPI) recordVisit(c *web.Call) {
@@ -105,13 +105,13 @@ func (g *comfyAPI) opensWith(c *web.Call) string {
 	case !c.IsGet() || len(c.URI().QueryString()) > 0:
 		return ""
 	case g.neverVisited(c):
-		return g.templates.Now().First
+		return g.templates.Current().First
 	case !web.Followed(c.RequestCtx) || login.MetBefore(c):
 		return ""
 	case g.last.Workflow(c) != nil:
 		return lastWork
 	}
-	return g.templates.Now().First
+	return g.templates.Current().First
 }
 
 // lastTemplate answers with what the user worked on last, or may begin with.
@@ -126,7 +126,7 @@ func (g *comfyAPI) lastTemplate(c *web.Call) {
 // defaultWorkflow is GET /default_workflow, which frontends ask since 1.62: what a new workflow begins with.
 // Their own names a model that no workshop needs.
 func (g *comfyAPI) defaultWorkflow(c *web.Call) {
-	all := g.templates.Now()
+	all := g.templates.Current()
 	if all.ByName[all.First+".json"] != nil {
 		c.JSON(all.Served(all.First+".json", g.caps.Info()))
 		return
@@ -136,7 +136,7 @@ func (g *comfyAPI) defaultWorkflow(c *web.Call) {
 
 // workflowTemplates is GET /workflow_templates: packs and their workflows.
 func (g *comfyAPI) workflowTemplates(c *web.Call) {
-	c.Answer(map[string][]string{templates.Pack: g.templates.Now().Shown()})
+	c.Answer(map[string][]string{templates.Pack: g.templates.Current().Shown()})
 }
 
 // workflowTemplate is one workflow of a pack. That the first one was fetched is
@@ -146,9 +146,9 @@ func (g *comfyAPI) workflowTemplate(c *web.Call) {
 		g.lastTemplate(c)
 		return
 	}
-	all := g.templates.Now()
+	all := g.templates.Current()
 	if stem, ok := strings.CutSuffix(c.Params["file"], ".jpg"); ok && c.Params["pack"] == templates.Pack {
-		if shown := g.templates.Now().ByName[stem+".json"]; shown != nil {
+		if shown := g.templates.Current().ByName[stem+".json"]; shown != nil {
 			g.thumbnail(c, stem, shown)
 			return
 		}
@@ -157,7 +157,7 @@ func (g *comfyAPI) workflowTemplate(c *web.Call) {
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 		return
 	}
-	if c.Params["file"] == g.templates.Now().First+".json" {
+	if c.Params["file"] == g.templates.Current().First+".json" {
 		g.recordVisit(c)
 	}
 	c.JSON(all.Served(c.Params["file"], g.caps.Info()))

@@ -45,7 +45,8 @@ type Live struct {
 	others map[string]*Template // of other gateways
 	first  string               // as it was asked for last
 
-	stored    map[string]*Template // added from the dashboard
+	stored    map[string]*Template       // added from the dashboard
+	rows      []classroom.StoredTemplate // what stored was parsed from
 	listings  []classroom.Listing
 	captures  map[string]*classroom.TemplateCapture // by file name
 	readiness map[string]Readiness

@@ -26,6 +26,7 @@ func (l *Live) Refresh() *Set {
 	if l.cfg.Classroom != nil {
 		l.cfg.Classroom(func(t *classroom.Table) { rows, l.listings = t.StoredTemplates(), t.Listings() })
 	}
+	l.rows = rows
 	captures := map[string]*classroom.TemplateCapture{}
 	for _, listing := range l.listings {
 		if listing.Capture != nil {
@@ -45,6 +46,23 @@ func (l *Live) Refresh() *Set {
 		l.set.Store(next)
 	}
 	return l.set.Load()
+}
+
+// Current is like Now, but first refreshes a Set that lacks the latest stored templates, as it does
+// just after a restart. Config's functions must not call it.
+func (l *Live) Current() *Set {
+	if l.cfg.Classroom == nil {
+		return l.Now()
+	}
+	var rows []classroom.StoredTemplate
+	l.mu.Lock()
+	l.cfg.Classroom(func(t *classroom.Table) { rows = t.StoredTemplates() })
+	stale := !slices.EqualFunc(rows, l.rows, func(a, b classroom.StoredTemplate) bool { return a.Name == b.Name && a.Changed == b.Changed })
+	l.mu.Unlock()
+	if stale {
+		return l.Refresh()
+	}
+	return l.Now()
 }
 
 // parseStored returns the stored templates by file name, reusing those that haven't changed. An

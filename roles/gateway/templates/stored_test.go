@@ -73,6 +73,22 @@ func TestStoredTemplatesReplaceTheExamplesAndAFoldersFile(t *testing.T) {
 	}
 }
 
+// After a restart, the log is replayed between two of the periodic refreshes.
+func TestCurrentHasAStoredTemplateBeforeTheNextRefresh(t *testing.T) {
+	l := newLibrary(t, nil)
+	for _, step := range []struct {
+		command cluster.Command
+		want    bool
+	}{{put("sea", saved, false), true}, {&classroom.RemoveTemplate{Name: "sea"}, false}} {
+		if _, err := l.data.Propose(t.Context(), step.command); err != nil {
+			t.Fatal(err)
+		}
+		if got := l.live.Current().ByName["sea.json"] != nil; got != step.want {
+			t.Errorf("after %T, the template is present: %v", step.command, got)
+		}
+	}
+}
+
 func TestAHiddenTemplatesModelsAreOptional(t *testing.T) {
 	const loader = `{"nodes":[{"id":1,"type":"VAELoader","widgets_values":["v.safetensors"]}]}`
 	set := newLibrary(t, nil).do(put("rain", loader, false), put("sea", loader, false), &classroom.HideTemplate{Name: "rain", Hidden: true})

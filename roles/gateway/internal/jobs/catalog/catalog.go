@@ -35,7 +35,8 @@ func (cat *Catalog) Listings() (all []classroom.Listing) {
 
 // Statuses returns each template's title and thumbnail, and what the workers lack for it.
 func (cat *Catalog) Statuses() []templates.Status {
-	all, set, listings := cat.Known.Templates(), cat.Templates.Now(), cat.Listings()
+	set := cat.Templates.Current() // First, because Known reads the same Set.
+	all, listings := cat.Known.Templates(), cat.Listings()
 	for i, s := range all {
 		all[i].Title = templates.Title(listings, s.Name)
 		if t := set.ByName[s.Name+".json"]; t != nil {
