@@ -2311,6 +2311,7 @@ declare namespace API {
     waits?: string;
     door?: string;
     standby?: boolean;
+    joining?: boolean;
     paid_services?: boolean;
     price?: number;
     spent?: number;

@@ -97,6 +97,8 @@ func (h host) unavailable() status.Activity {
 		return newActivity(status.MachineOrdered, "waiting for Verda to confirm the order")
 	case h.rented() && h.rental.Joined == 0 && (h.node.Name == "" || h.node.State == reports.StateSilent): // Its first report follows its joining.
 		return newActivity(status.MachineOrdered, "waiting for it to join the workshop")
+	case h.node.Joining && !released:
+		return newActivity(status.MachineStarting, "waiting for its first report")
 	case absent && !h.rented() && (released || h.node.State == reports.StateLeft): // A rental is billed even if it shuts down.
 		return newActivity(status.MachineOffline)
 	case absent:

@@ -38,6 +38,11 @@ func (f fleet) node(name, state string, gpus ...string) fleet {
 	return f
 }
 
+func (f fleet) joining() fleet {
+	f.view.Nodes[len(f.view.Nodes)-1].Joining = true
+	return f
+}
+
 func (f fleet) rent(row operations.Rented) fleet {
 	f.rentals = append(slices.Clip(f.rentals), row)
 	return f
@@ -76,6 +81,7 @@ func TestEachMachineHasOneRowAndOneState(t *testing.T) {
 		{own.node("a", "alive, the budget", "idle"), "Paused: budget spent"},
 		{own.node("a", "alive, admin", "running"), "Paused: finishing its job"},
 		{own.node("a", "left", "idle"), "Offline"},
+		{own.node("a", "silent").joining(), "Starting: waiting for its first report"},
 		{own.node("replica", "dead, automatic renting", "silent"), "Offline"},
 		{at(operations.StageRequested, 0), "Ordered: waiting for Verda to confirm the order"},
 		{fresh, "Ordered: waiting for it to join the workshop"},

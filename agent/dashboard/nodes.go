@@ -3,12 +3,16 @@ package dashboard
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/status"
 )
+
+// firstReportWithin is how long after registering a machine may take to send its first report.
+const firstReportWithin = 15 * time.Second
 
 // nodes lists every machine that the table or a report knows of, as it is now.
 func (v *Core) nodes(s consensus.Status, all []reports.Heard) []status.Node {
@@ -57,6 +61,9 @@ func (v *Core) nodes(s consensus.Status, all []reports.Heard) []status.Node {
 	v.gossiped(rows)
 	out := make([]status.Node, 0, len(rows))
 	for id, n := range rows {
+		if row, ok := v.Node.Core.Machine.Node(id); ok && n.State == reports.StateSilent {
+			n.Joining = v.Now().Sub(time.UnixMilli(row.Changed)).Abs() < firstReportWithin
+		}
 		n.Part, n.Standby = v.part(s, id), v.Node.IsStandby(id)
 		n.Leader, n.Voter = n.Part == partLeader, n.Part == partLeader || n.Part == partVoter
 		out = append(out, *n)

@@ -275,6 +275,8 @@ type Node struct {
 	Waits   string         `json:"waits,omitempty"`   // what it waits for to be part of the workshop
 	Door    string         `json:"door,omitempty"`    // where people come in there now, "" = nowhere
 	Standby bool           `json:"standby,omitempty"` // see View.Standbys
+	// Joining is set for the few seconds between a machine's registration and its first report.
+	Joining bool `json:"joining,omitempty"`
 	// PaidServices is set if the whole machine is reserved for paid services.
 	PaidServices bool `json:"paid_services,omitempty"`
 	// What it costs, if its price was given: an hour, and so far.

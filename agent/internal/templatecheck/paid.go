@@ -18,7 +18,8 @@ func ResendsPaidCalls(version string) bool {
 // AddPaidCalls warns if such a release runs on a reserved worker, or on a GPU that would get the
 // course's paid templates.
 func AddPaidCalls(v *status.View) {
-	workers := v.PaidWorkers
+	// A reserved worker whose version is unknown hasn't started, so the GPUs still get the paid jobs.
+	workers := slices.DeleteFunc(slices.Clone(v.PaidWorkers), func(w status.Worker) bool { return w.ComfyUI == "" })
 	if len(workers) == 0 && slices.ContainsFunc(v.Templates, func(t status.Template) bool { return t.InCourse() && t.PaidOnly }) {
 		workers = v.Workers
 	}

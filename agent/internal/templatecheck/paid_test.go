@@ -18,6 +18,7 @@ func TestReleasesThatResendPaidCallsGetAWarning(t *testing.T) {
 		"an old reserved worker":      {status.View{PaidWorkers: runs("0.33.0")}, true},
 		"a new one":                   {status.View{PaidWorkers: runs("0.37.0"), Workers: runs("0.33.0"), Templates: paid}, false},
 		"one that has not started":    {status.View{PaidWorkers: runs("")}, false},
+		"an old GPU until it starts":  {status.View{PaidWorkers: runs(""), Workers: runs("0.33.0"), Templates: paid}, true},
 		"an old GPU for paid jobs":    {status.View{Workers: runs("0.33.0"), Templates: paid}, true},
 		"an old GPU for its own jobs": {status.View{Workers: runs("0.33.0"), Templates: []status.Template{{}}}, false},
 	} {
