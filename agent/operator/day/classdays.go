@@ -262,8 +262,11 @@ func (d *draft) moveDay(o orders.MoveDay) error {
 		return err
 	}
 	now, start := world.Now(), cmp.Or(o.At, day.start())
-	shift := start - day.start()
-	if err := checkLength(start, o.Until); err != nil {
+	shift, end := start-day.start(), o.Until
+	if shift == 0 && end >= day.until { // A class that was added after its start time may be too short already.
+		end = max(end, start+shortestClass)
+	}
+	if err := checkLength(start, end); err != nil {
 		return err
 	}
 	switch {

@@ -211,6 +211,24 @@ func TestADayInProgressCanBeExtendedOrEnded(t *testing.T) {
 	})
 }
 
+func TestAClassThatStartedLateCanBeExtendedByAnyAmount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		s.until("09:05")
+		s.order(addDays("09:00", "09:15", 1))
+		s.until("09:06")
+		move := func(until string) status.Order {
+			return status.Order{Verb: status.VerbMoveDay, Name: s.timetable().Days[0].Key, Until: at(until)}
+		}
+		s.wantRefused(move("09:10"), "between 15 minutes and 23 hours")
+		s.order(move("09:15")) // the dialog's first estimate
+		s.order(move("09:18"))
+		if got := s.timetable().Days[0].Until; got != at("09:18") {
+			t.Errorf("the class ends at %d, want %d", got, at("09:18"))
+		}
+	})
+}
+
 func TestReopeningTheCourseContinuesTodaysClass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t)

@@ -204,8 +204,10 @@ func (d *draft) editStep(id int64, change func(*operations.Step)) error {
 	return nil
 }
 
+const shortestClass = 15 * minute
+
 func checkLength(start, end int64) error {
-	if end-start < 15*minute || end-start > 23*hour {
+	if end-start < shortestClass || end-start > 23*hour {
 		return cluster.Errorf(cluster.Invalid, "The end time must be between 15 minutes and 23 hours after the start time.")
 	}
 	return nil
