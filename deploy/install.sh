@@ -33,12 +33,13 @@ install_packages() (
 		say "Finishing an interrupted package installation..."
 		dpkg --configure -a || apt_get --no-remove --no-install-recommends --fix-broken install || true
 	fi
-	if command -v curl && command -v git && [ -s /etc/ssl/certs/ca-certificates.crt ]; then
-		return
+	if ! command -v curl || ! command -v git || [ ! -s /etc/ssl/certs/ca-certificates.crt ]; then
+		say "Installing curl and git..."
+		apt_get update || true # An unrelated source may be broken.
+		apt_get --no-remove --no-install-recommends install ca-certificates curl git
 	fi
-	say "Installing curl and git..."
-	apt_get update || true # An unrelated source may be broken.
-	apt_get --no-remove --no-install-recommends install ca-certificates curl git
+	# The commands in the manual and on the dashboard start with sudo, which a minimal Debian lacks.
+	command -v sudo || apt_get --no-remove --no-install-recommends install sudo || true
 )
 
 download() { # FOLDER_URL NAME

@@ -42,7 +42,7 @@ base)
 packages)
 	add git certbot python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg nfs-common \
 		systemd-container pebble bindfs apt-utils jq
-	inside 'apt-get -qy --no-install-recommends --download-only install nginx python3-certbot-nginx'
+	inside 'apt-get -qy --no-install-recommends --download-only install sudo nginx python3-certbot-nginx'
 	inside 'cd /var/cache/apt/archives && apt-ftparchive packages . >Packages'
 	rm -rf debs && mkdir debs
 	mv root/var/cache/apt/archives/*.deb root/var/cache/apt/archives/Packages debs
