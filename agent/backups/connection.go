@@ -26,7 +26,7 @@ func (m *Manager) kind() connections.Kind {
 	bucket := map[string]string{"type": "bucket"}
 	return connections.Kind{
 		Name: connectionName, Title: "Backups",
-		Help: "Keeps a copy of everyone's work outside the server. Keep the bucket or folder private: videos and uploads in it aren't encrypted, and are never deleted.",
+		Help: "Keeps a copy of everyone's work in a bucket or on another disk. Keep the bucket or folder private: videos and uploads in it aren't encrypted, and are never deleted.",
 		Fields: []connections.Field{
 			{Name: "type", Label: "Back up to", Choices: []connections.Choice{{Value: "bucket", Label: "Cloudflare R2 or another S3 bucket"}, {Value: "folder", Label: "A folder on the server"}}},
 			{Name: "address", Label: "Address", When: bucket, Address: true, Placeholder: "https://ACCOUNT.r2.cloudflarestorage.com", Hint: "When you create the bucket, choose a location near your server, not near you. It can't be changed later. Then copy the S3 API address from the bucket's Settings."},

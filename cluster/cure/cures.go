@@ -177,7 +177,7 @@ const (
 	AsItSays       Cure = "The participant reached a limit. Ask them to follow the instructions in the message, or to try again later."
 	FewVoters      Cure = "The workshop couldn't accept changes at that moment. If this continues, see Needs attention."
 	Defect         Cure = "This is an unexpected server error. For details, search the gateway's log for the error ID."
-	NotStored      Cure = "The file doesn't exist. Ask the participant to generate or upload it again. If it's part of the interface or an extension, ask them to reload ComfyUI."
+	NotStored      Cure = "What they asked for doesn't exist. If it's their file, ask them to generate or upload it again. Otherwise, ask them to reload the page."
 	OtherName      Cure = "A file with that name already exists. Save it under a different name."
 	OffHere        Cure = "This feature is turned off in workshops. No action is needed."
 	Unreadable     Cure = "The participant's browser or program sent an invalid request. Ask them to reload the page."

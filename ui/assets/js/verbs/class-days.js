@@ -148,7 +148,7 @@ export const planDay = operation("forms.class-days.save", () =>
     title: "Plan class days",
     create: "Add to timetable",
     body: planFields,
-    hint: "Machines warm up 30 minutes before each class, and rented ones are deleted afterwards. The total includes storage and what you have already spent.",
+    hint: "Machines warm up 30 minutes before each class, and rented ones are deleted afterwards. The total includes 15 minutes for deleting each, storage and what you have already spent.",
   }),
 );
 

@@ -80,7 +80,7 @@ export const say = can((names, text = "") =>
     body: [
       to(names),
       el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
-      el("p.quiet.small", "The message appears in each recipient's ComfyUI immediately and stays for up to 12 hours, or until they dismiss it."),
+      el("p.quiet.small", "The message appears in Film and ComfyUI immediately and stays for up to 12 hours, or until they dismiss it."),
     ],
     do: (box) => {
       const field = box.querySelector("textarea");

@@ -55,7 +55,7 @@ const steps = {
   zone: ["Time zone", "Set the time zone", setZone, `Not set yet. Your browser's is ${browserZone}.`],
   people: ["Participants", "Add people", addPeople, "Paste their names to create a sign-in card for each person."],
   timetable: ["Timetable", "Plan class days", planDay, "GPUs warm up before each class, and rented ones are deleted afterwards."],
-  backups: ["Backups", "Set up backups", setUpBackups, "Keeps a copy of everyone's work outside the server."],
+  backups: ["Backups", "Set up backups", setUpBackups, "Keeps a copy of everyone's work in a bucket or on another disk."],
   drill: ["Restore test", "Test a restore", () => testRestore(opener("connections")), "Checks that your recovery kit works."],
   notifications: [
     "Notifications",
