@@ -36,10 +36,13 @@ install_packages() (
 	if ! command -v curl || ! command -v git || [ ! -s /etc/ssl/certs/ca-certificates.crt ]; then
 		say "Installing curl and git..."
 		apt_get update || true # An unrelated source may be broken.
-		apt_get --no-remove --no-install-recommends install ca-certificates curl git
+		apt_get --no-remove --no-install-recommends install ca-certificates curl git || exit
 	fi
 	# The commands in the manual and on the dashboard start with sudo, which a minimal Debian lacks.
-	command -v sudo || apt_get --no-remove --no-install-recommends install sudo || true
+	if ! command -v sudo; then
+		apt_get update || true
+		apt_get --no-remove --no-install-recommends install sudo || true
+	fi
 )
 
 download() { # FOLDER_URL NAME

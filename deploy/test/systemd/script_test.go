@@ -77,6 +77,9 @@ func TestSystemdScriptRecovers(t *testing.T) {
 		if err := os.Truncate(n.PublishRelease(t)+"/comfyume-agent-linux-amd64", 1000); err != nil {
 			t.Fatal(err)
 		}
+		m.Run(t, "mv /etc/apt/sources.list /root")
+		expectUpgradeOutput(t, m.Try(deploymentScript(t, fromRelease)), 1, "could not install curl and git")
+		m.Run(t, "mv /root/sources.list /etc/apt")
 		expectUpgradeOutput(t, m.Try(deploymentScript(t, fromRelease)), 1, "doesn't match its checksum")
 		n.PublishRelease(t)
 
