@@ -108,21 +108,6 @@ func inTestOrder(imports map[string][]string) []string {
 	return slices.SortedFunc(maps.Keys(imports), func(a, b string) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b)) })
 }
 
-// s3Packages lists the unit packages with a test that starts the S3 server.
-func s3Packages() ([]string, error) {
-	starts := map[string]bool{}
-	err := walkSources(".", "_test.go", func(name string, text []byte) {
-		if strings.Contains(string(text), "s3test.Start(") {
-			starts[module+path.Dir(name)] = true
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	all, err := unitPackages()
-	return slices.DeleteFunc(all, func(name string) bool { return !starts[name] }), err
-}
-
 // concurrentPackages leaves out the unit packages that can have no race, because neither they,
 // their tests, nor any package of ours that they link can start a goroutine.
 func concurrentPackages() ([]string, error) {

@@ -91,14 +91,6 @@ func changed(j *job) error {
 	return unitTests(j.with(quick), packagesContaining(files, all))
 }
 
-func s3(j *job) error {
-	packages, err := s3Packages()
-	if err != nil {
-		return err
-	}
-	return unitTests(j, packages)
-}
-
 func http2(j *job) error {
 	return unitTests(j, []string{"./roles/gateway"}, "-run", "^(TestOverHTTP2|TestIsolationOnTheSpareAddress)$")
 }
