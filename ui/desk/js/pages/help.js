@@ -12,6 +12,6 @@ for (const link of document.querySelectorAll('main a[href^="help?"]')) link.href
 addEventListener("hashchange", () => $(":popover-open")?.hidePopover());
 
 const anchor = location.hash.slice(1);
-if (!anchor) document.getElementById($(".manual").dataset.section)?.scrollIntoView();
+if (!anchor) document.getElementById($(".manual")?.dataset.section)?.scrollIntoView();
 else if (anchor === "licences") $("#licences").open = true;
 else if (!location.search && /^[a-z]+$/.test(anchor)) location.replace(`help?for=${anchor}`); // from an earlier release
