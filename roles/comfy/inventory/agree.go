@@ -45,7 +45,9 @@ func Agree(voices []Voice) *Description {
 				c.Models[folder] = append(c.Models[folder], names...)
 			}
 			c.Embeddings = append(c.Embeddings, d.Embeddings...)
-			fill(c.ExperimentModels, d.ExperimentModels)
+			for folder, list := range d.ExperimentModels {
+				c.ExperimentModels[folder] = addModels(c.ExperimentModels[folder], list)
+			}
 			c.Saved.Join(d.Saved)
 			c.Workspaces = c.Workspaces || d.Workspaces // a worker without them checks each job itself
 			own := d.I18n
@@ -78,6 +80,23 @@ func fill[V any](to, from map[string]V) {
 			to[k] = v
 		}
 	}
+}
+
+// addModels joins two answers of /experiment/models/{folder}, keeping the first entry with each name.
+func addModels(list, more json.RawMessage) json.RawMessage {
+	first, err := rawjson.ParseArray(list)
+	if err != nil {
+		return more
+	}
+	second, _ := rawjson.ParseArray(more) // An invalid list adds nothing.
+	seen := map[string]bool{}
+	return rawjson.List(slices.DeleteFunc(append(first, second...), func(raw json.RawMessage) bool {
+		model, _ := rawjson.ParseObject(raw)
+		name := workflow.SlashedName(model.Text("name"))
+		repeated := seen[name]
+		seen[name] = true
+		return repeated
+	}))
 }
 
 // members is an object as a map; what is none is empty.

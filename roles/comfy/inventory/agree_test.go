@@ -134,6 +134,18 @@ func TestModelsOfAllCanBeChosen(t *testing.T) {
 	}
 }
 
+func TestTheModelLibraryListsEveryMachinesModels(t *testing.T) {
+	var voices []inventory.Voice
+	for _, list := range []string{`[]`, `null`, `[{"name":"a","size":1}]`, `[{"name":"a","size":2},{"name":"b","size":3}]`} {
+		c := honest("x")
+		c.ExperimentModels = map[string]json.RawMessage{"vae": json.RawMessage(list)}
+		voices = append(voices, voice(t, false, c))
+	}
+	if got, want := string(inventory.Agree(voices).ExperimentModels["vae"]), `[{"name":"a","size":1},{"name":"b","size":3}]`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // Most machines are of a version that has not what a newer one runs: it stays known, so that a workflow which
 // only that one takes is not refused.
 func TestFormsOfOtherVersions(t *testing.T) {
