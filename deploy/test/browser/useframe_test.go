@@ -3,11 +3,13 @@
 package browser_test
 
 import (
+	"bytes"
 	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +38,31 @@ func waitForNumberedFrame(t *testing.T, p *browser.Page, want int) {
 		data, err := os.ReadFile(path)
 		return err == nil && mediatest.Number(mediatest.PNG(t, data)) == want
 	})
+}
+
+func TestContinuingFindsATemplateThatWasAddedAfterThePageLoaded(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann, admin := a.Client("user001"), &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	hide := func(hidden bool) {
+		admin.JSON(t, "POST", "/api/templates/hide", map[string]any{"name": "sketch_image_to_video", "hidden": hidden}, nil)
+		e2e.Until(t, time.Minute, "the list of templates has changed", func() bool {
+			_, _, body, err := ann.Do("GET", "/workshop/new/templates", nil)
+			return err == nil && bytes.Contains(body, []byte("sketch_image_to_video.json")) != hidden
+		})
+	}
+	hide(true)
+	render(t, ann, "clip.mp4", mediatest.Clip{Rate: "16", Frames: 8}.Bytes(t))
+	take := waitForTakes(t, ann, 1)[0]
+	p := deskPage(t, a, "film")
+	waitForBar(p)
+	hide(false)
+	clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take.ID))
+	p.Click("^Continue from last frame$")
+	wait(p, `.prompt-bar:not([aria-busy]) .file[title^="Last frame"]`)
+	if got := p.Text(`document.querySelector(".prompt-bar .template").textContent`); !strings.Contains(strings.ToLower(got), "image to video") {
+		t.Errorf("the new shot uses %q", got)
+	}
 }
 
 func TestUseThisFrame(t *testing.T) {

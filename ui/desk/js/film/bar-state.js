@@ -254,10 +254,13 @@ export class BarState {
     if (input.reference) await this.loading;
     const field = input.reference && this.fieldFor(input);
     if (field) return this.set({ files: { [field.slot]: input } });
+    const makes = input.reference ? "image" : "video";
+    // The instructor may have added one since the page loaded. If that request fails, the old list is used.
+    if (this.workflows.forFile(input.kind, makes, [this.template])?.makes !== makes) await this.workflows.readTemplates().catch(() => {});
     const take = input.media?.file.type === "output" ? input.media : undefined,
       shot = take && findShot(take.shot_id),
       preferred = [this.workflows.templates.find(({ title }) => title === take?.template), this.template];
-    let template = this.workflows.forFile(input.kind, input.reference ? "image" : "video", preferred),
+    let template = this.workflows.forFile(input.kind, makes, preferred),
       file = input;
     if (!template && input.kind === "video")
       [template, file] = [this.workflows.forFile("image", "video", preferred), inputOf(input.media, lastFrame)];
