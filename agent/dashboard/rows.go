@@ -105,6 +105,9 @@ func Row(j *jobs.Job) status.Job {
 			r.Cost, r.Currency = j.Price.Of(d), j.Price.Currency
 		}
 	}
+	if j.Reason.Is(jobs.WhySignIn) { // The stored reason addresses the owner.
+		r.Reason = "waiting for its owner to open Film or ComfyUI in the browser that has their Comfy.org key"
+	}
 	if f := j.Failure; f != nil {
 		fix := jobCure(f)
 		r.Reason, r.Cure, r.Advice = saved.RemoveKeysFromText(f.Message.Say(), nil), fix.Say(), fix.Advice()

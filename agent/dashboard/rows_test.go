@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -58,6 +59,16 @@ func TestAnyPageOrJobCountsAsSigningIn(t *testing.T) {
 		if p.Visited != int64(i) {
 			t.Errorf("%s was first seen at %d, want %d", p.Name, p.Visited, i)
 		}
+	}
+}
+
+func TestKeyProblemsAreExplainedToTheInstructor(t *testing.T) {
+	if got := Row(&jobs.Job{State: jobs.Held, Reason: jobs.Because(jobs.WhySignIn)}).Reason; !strings.Contains(got, "its owner") {
+		t.Errorf("a held job says %q", got)
+	}
+	rejected := &jobs.Failure{Type: "Exception", Message: jobs.Because(jobs.WhySays, "spare", "Unauthorized: Please login first to use this node.")}
+	if got := Row(&jobs.Job{State: jobs.Failed, Failure: rejected}).Cure; !strings.Contains(got, "participant's API key") {
+		t.Errorf("a rejected key has the advice %q", got)
 	}
 }
 

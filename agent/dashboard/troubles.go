@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
 )
 
 // verbTroubles asks a gateway for the requests that it answered with a status
@@ -127,6 +128,9 @@ func jobCure(f *jobs.Failure) cure.Cure {
 	}
 	if f.Message.Unquote().Is(jobs.WhyInputTooLarge) {
 		return cure.RaiseUploadMax
+	}
+	if jobview.SignInRejected(f) {
+		return cure.RejectedKey
 	}
 	switch f.Type {
 	case "worker_lost":

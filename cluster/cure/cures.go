@@ -148,6 +148,7 @@ const (
 	SmallerJob     Cure = "Use a lower resolution, a smaller batch or model, or a GPU with more memory, then choose *Retry*."
 	LostWorker     Cure = "Check the Machines page, and choose *Retry* once a GPU is available."
 	PaidService    Cure = "Before you choose *Retry*, check whether the paid service already ran the job, so that you don't pay twice."
+	RejectedKey    Cure = "Comfy.org didn't accept the participant's API key or sign-in. Ask them to check it and queue the job again."
 	UploadAgain    Cure = "Ask the participant to upload the file again and requeue the workflow."
 	RaiseUploadMax Cure = "Restart ComfyUI on the GPU machine with --max-upload-size 10240, raise the upload limit of any proxy in front of it, then choose *Retry*."
 	FreeKeepers    Cure = "Free up space on the servers that store files, then choose *Retry*."

@@ -210,6 +210,11 @@ test("only what needs action has a colour", () => {
   assert.deepEqual(facts({ ...view, backups: [] }, now).filter((f) => f.tone).map((f) => f.name), ["Last backup"]);
 });
 
+test("the bar counts a held job once", () => {
+  const view = workshop({ counts: { waiting: 2 }, queue: [{ state: "held" }, { state: "held" }] });
+  assert.equal(classState(view, now, 0).line, "2 jobs waiting.");
+});
+
 test("the bar names every GPU machine that isn't responding", () => {
   const stopped = { cause: "gpus-offline", code: "gpu-machine-offline", summary: "The GPU machine a isn't responding." };
   const line = (...machines) => classState({ head: { leader: "s", pauses: [], stopped }, counts: {}, queue: [], machines }, 0, 0).line;

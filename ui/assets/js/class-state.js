@@ -43,7 +43,7 @@ export function classState(view, now, quiet) {
   const h = view.head;
   const is = (kind, words, line) => ({ kind, words, line, ...looks[kind] });
   if (!h) return is("loading", "Loading", "Connecting to the server…");
-  const waiting = (view.counts.waiting ?? 0) + view.queue.filter((j) => j.state === "held").length;
+  const waiting = view.counts.waiting ?? 0; // It includes held jobs.
   const kept = upper(`${count(waiting, "job")} waiting`);
 
   if (quiet) return is("offline", "No connection", `Last updated ${span(quiet)} ago. Reconnecting…`);
