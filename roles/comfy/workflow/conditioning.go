@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"slices"
 	"strings"
 )
 
@@ -12,7 +13,20 @@ var textInputs = []string{
 
 // generatorPromptInputs are the inputs in which a node that generates media by itself, such as an
 // API node, takes its prompt.
-var generatorPromptInputs = []string{"prompt", "model.prompt", "prompt_text", "text_prompt", "positive_prompt"}
+var generatorPromptInputs = []string{"prompt", "prompt_text", "text_prompt", "positive_prompt", "storyboard_1_prompt"}
+
+// generatorInput is like input, but also finds one that belongs to a dropdown's option, such as model.prompt.
+func (t *tracer) generatorInput(n *Node, names ...string) *Input {
+	if in := t.input(n, names...); in != nil || !t.spend(len(n.Inputs)) {
+		return in
+	}
+	for i := range n.Inputs {
+		if name := n.Inputs[i].Name; slices.Contains(names, name[strings.LastIndexByte(name, '.')+1:]) {
+			return &n.Inputs[i]
+		}
+	}
+	return nil
+}
 
 // promptText is one text that conditions a pass.
 type promptText struct {
@@ -26,9 +40,9 @@ func (t *tracer) promptTexts(pass *Node, negative bool) []promptText {
 	c := conditioningWalk{tracer: t, seen: map[conditioningVisit]bool{}}
 	if !t.isSampler(pass) {
 		if negative {
-			c.addText(t.input(pass, "negative_prompt", "model.negative_prompt"))
+			c.addText(t.generatorInput(pass, "negative_prompt"))
 		} else {
-			c.addText(t.input(pass, generatorPromptInputs...))
+			c.addText(t.generatorInput(pass, generatorPromptInputs...))
 		}
 		return c.texts
 	}

@@ -195,6 +195,20 @@ func TestEachOutputHasItsOwnFacts(t *testing.T) {
 	}
 }
 
+func TestAPaidNodesPromptIsFoundUnderAnyDropdown(t *testing.T) {
+	for inputs, want := range map[string]string{
+		`"prompt":"waves", "negative_prompt":"blur"`:                                                  "waves/blur",
+		`"model":"v3", "model.prompt":"waves", "model.negative_prompt":"blur"`:                        "waves/blur",
+		`"multi_shot":"disabled", "multi_shot.negative_prompt":"blur", "multi_shot.prompt":"waves"`:   "waves/blur",
+		`"multi_shot":"1 storyboard", "multi_shot.storyboard_1_prompt":"waves", "style.noprompt":"x"`: "waves/",
+	} {
+		f := nodes{"paid": "KlingVideoNode " + inputs, "save": `SaveVideo "video":@paid.0`}.graph(t, nil).Facts("save")
+		if got := f.Prompt + "/" + f.Negative; got != want {
+			t.Errorf("%s: got %q, want %q", inputs, got, want)
+		}
+	}
+}
+
 func TestMathExpressionsFollowPython(t *testing.T) {
 	for expression, want := range map[string]int64{
 		"a * 16 + 1": 81, "(a + 2) // 2": 3, "9 + -a // 2": 6, "1 // 0.1": 9, "round(a / 2)": 2, "max(16, a, 3)": 16, "a / 2": 2,

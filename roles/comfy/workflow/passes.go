@@ -27,7 +27,7 @@ func (t *tracer) guider(pass *Node) *Node {
 func (t *tracer) passes(a ancestry) []*Node {
 	var out []*Node
 	for _, n := range a.nodes {
-		if t.isSampler(n) || n.ClassType == "SketchFirstStage" || a.media[n] && t.input(n, generatorPromptInputs...) != nil {
+		if t.isSampler(n) || n.ClassType == "SketchFirstStage" || a.media[n] && t.generatorInput(n, generatorPromptInputs...) != nil {
 			out = append(out, n)
 		}
 	}
