@@ -33,6 +33,10 @@ func isChargeFor(r operations.Rental, c capacity.Charge) bool {
 
 func isCharge(r operations.Rental) bool { return strings.HasPrefix(string(r.Node), chargePrefix) }
 
+func isVolume(r operations.Rental) bool {
+	return isCharge(r) && strings.Contains(string(r.Node), "/"+string(capacity.VolumeCharge)+"/")
+}
+
 // bills is one reading of the workshop's machines and of what the provider bills for.
 type bills struct {
 	machines []world.Machine

@@ -77,8 +77,11 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 		for day := zone.StartOfDay(time.UnixMilli(r.From), 0); day.UnixMilli() < r.Until; day = zone.StartOfDay(day, 1) {
 			from, until := day.UnixMilli(), zone.StartOfDay(day, 1).UnixMilli()
 			cost, millis := r.Cost(from, until), max(0, min(r.Until, until)-max(r.From, from))
-			days.add(zone.Day(day), r.Price.Currency, cost, millis)
 			machines.add(r.Name, r.Price.Currency, cost, millis)
+			if isVolume(r) {
+				millis = 0 // A day's time is its machines' time.
+			}
+			days.add(zone.Day(day), r.Price.Currency, cost, millis)
 			c.Spent[r.Price.Currency] += cost
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -33,6 +34,20 @@ func TestHourlyCostIncludesAMachineThatIsBeingSetUp(t *testing.T) {
 			if c := s.costs(); c.Spent["EUR"] == 0 || c.Hour["EUR"] != step.hourly {
 				t.Errorf("silent for %s: spent %v at %v per hour, want %d per hour", silent, c.Spent, c.Hour, step.hourly)
 			}
+		}
+	})
+}
+
+func TestADaysTimeLeavesOutItsVolumes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		var rentals []operations.Rental
+		for _, key := range []cluster.NodeID{"gpu1", operations.ChargePrefix + "instance/a", operations.ChargePrefix + "volume/b"} {
+			rentals = append(rentals, operations.Rental{Node: key, Name: string(key), Price: price, From: at("08:00"), Until: at("09:00")})
+		}
+		s.must("", s.Commit(t.Context(), &operations.Meter{Rentals: rentals}))
+		if days := s.costs().Days; len(days) != 1 || days[0].Millis != 2*time.Hour.Milliseconds() || days[0].Cost["EUR"] != 3*price.Hour {
+			t.Errorf("got %+v, want two hours at the cost of all three", days)
 		}
 	})
 }
