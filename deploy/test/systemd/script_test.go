@@ -64,7 +64,7 @@ func TestSystemdScriptBuildsACopy(t *testing.T) {
 		m := n.NewMachine(t, "server", systemd.MachineOptions{Blank: true, Public: true, GoCaches: true})
 		m.Run(t, "! command -v go git make sudo")
 		expectUpgradeOutput(t, m.Converse(t, copySource(t, m), newServerReplies(n)...), 0, dashboardLine)
-		m.Run(t, "sudo comfyume-agent status")
+		m.Run(t, "sudo comfyume-agent version")
 		m.Run(t, "grep -qa GOARCH=arm64 /usr/local/bin/comfyume-agent-linux-arm64; grep -qa GOOS=darwin /usr/local/bin/comfyume-agent-darwin-arm64")
 		checkNewServer(t, m)
 		playFirstVideo(t, n, plainVideoTemplate)
