@@ -37,6 +37,7 @@ var releases = []*release{
 	newRelease(released.Fifth),
 	newRelease(released.Sixth),
 	newRelease(released.Seventh),
+	newRelease(released.Eighth),
 }
 
 // release is a released commit. Each part is loaded on first use.

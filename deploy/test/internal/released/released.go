@@ -23,13 +23,14 @@ const (
 	Fifth   = "3fa7a0d7a5dd4b8b0615a40d11714d08f689166d"
 	Sixth   = "972dcad38437f307d1b45ea451d42e7940f9d02b"
 	Seventh = "b4701f082e46464219245bc68b144321311461f3"
+	Eighth  = "64aa9e043724b99d6c441509813f27fe9a08daba"
 
-	Newest = Seventh
+	Newest = Eighth
 )
 
 // DataFormat is the highest command level of each released commit. First reports that it is ready
 // before a new workshop has reached that level.
-var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14, Sixth: 15, Seventh: 16}
+var DataFormat = map[string]int{First: 3, Second: 7, Third: 12, Fourth: 13, Fifth: 14, Sixth: 15, Seventh: 16, Eighth: 17}
 
 // repository is the root of the checkout, relative to the calling test's package.
 const repository = "../../.."
