@@ -46,18 +46,30 @@ func (c *Release) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 // releaseTime is how long a gateway may need to extract a frame and release the next render of a chain.
 const releaseTime = time.Minute
 
-// NeedsGPU reports whether a render has a GPU at night, waits for one, or is about to.
+// NeedsGPU reports whether a render has a GPU at night, waits for one, or is about to. A follower may be
+// several shots behind the queued render, which rents no machine itself if it is left over from class.
 func (d *Daily) NeedsGPU(jt *jobs.Table, now int64) bool {
 	if d.State != Following {
 		return !d.State.Ended()
 	}
+	if d.Join.Now {
+		return false
+	}
+	mayPrecede := func(j *jobs.Job) bool { return j.ID.User == d.Job.ID.User && j.Recipe.Provenance.FinalOf != "" }
+	queued := false
+	search := func(j *jobs.Job) bool {
+		queued = queued || mayPrecede(j)
+		return !queued
+	}
+	jt.Held(search)
+	jt.Waiting(search)
 	for _, j := range jt.Ended(d.Job.ID.User) {
 		if now-j.Ended > releaseTime.Milliseconds() {
 			break
 		}
-		if j.State == jobs.Done && j.Recipe.Provenance.FinalOf == d.Join.Take {
-			return !d.Join.Now
+		if j.State == jobs.Done && mayPrecede(j) {
+			return true
 		}
 	}
-	return false
+	return queued
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -128,4 +129,27 @@ func TestLeftoverJobsAreNotExplainedIfNothingStartsMachines(t *testing.T) {
 			w.t.Errorf("got %q", got)
 		}
 	})
+}
+
+func TestTonightsRenderGetsItsGPUBehindALeftoverShot(t *testing.T) {
+	for _, follows := range []string{"draft-1", "a shot that itself follows draft-1"} {
+		inWorkshop(t, func(w *workshop) {
+			w.turnOn(operations.RentingSettings{})
+			first, second := w.newJob(), w.newJob()
+			second.ID.User = first.ID.User
+			first.Recipe.Provenance = jobs.Provenance{FinalOf: "draft-1", Proposed: true}
+			w.planClass("08:10", "08:30", 1)
+			w.until("08:30")
+			w.commit(&first, &dailies.Ask{Wish: dailies.Wish{Job: second, Draft: "2.mp4", Guess: 60_000, Join: dailies.Join{Take: follows}}})
+			w.planNight(at("09:00"), at("15:00"))
+			w.until("08:59")
+			w.wantMachines(1, 0)
+			w.until("09:15")
+			if done := w.counts().Done; done != 1 {
+				t.Errorf("after %s: %d shots were rendered, want the leftover one", follows, done)
+			}
+			w.until("10:00") // Nothing releases the follower here, so the machine must not wait for it.
+			w.wantMachines(2, 0)
+		})
+	}
 }
