@@ -89,6 +89,7 @@ type Finish struct {
 	// KeepBody leaves the request in the row, so that the job can run again if its history is lost
 	// together with its results. The leader sets it, since level 15.
 	KeepBody bool `cbor:"9,keyasint,omitempty"`
+	Cached   bool `cbor:"10,keyasint,omitempty"` // see Job.Cached
 }
 
 // Finished answers a Finish.

@@ -85,4 +85,7 @@ func (j *Job) digest(d *cluster.Digest) {
 	if !j.Phases.IsZero() {
 		d.Row("phases").Value(j.Phases)
 	}
+	if j.Cached {
+		d.Row("cached")
+	}
 }

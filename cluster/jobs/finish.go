@@ -134,7 +134,7 @@ func (t *Table) finishLate(j *Job, attempt Attempt, c *Finish, now int64) (func(
 func (c *Finish) write(j *Job) {
 	j.Finished, j.History, j.Failure = c.Lease.Epoch, c.History, c.Failure.clip()
 	j.Outputs, j.Previewable, j.Preview = c.Outputs, c.Previewable, c.Preview
-	j.Phases = c.Phases.Bounded()
+	j.Phases, j.Cached = c.Phases.Bounded(), c.Cached
 	j.Inputs = nil
 	if !c.KeepBody {
 		j.Body = nil

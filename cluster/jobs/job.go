@@ -168,6 +168,8 @@ type Job struct {
 	NoGPU    bool `cbor:"51,keyasint,omitempty" json:"-"`
 
 	Phases Phases `cbor:"45,keyasint,omitzero" json:"-"` // as its worker measured them, since level 13
+	// Cached is set if ComfyUI's cache supplied some or all of the result. It is from level 18.
+	Cached bool `cbor:"52,keyasint,omitempty" json:"-"`
 }
 
 // Recipe is what people ask of a result later, read out of the graph when it was queued.

@@ -119,7 +119,7 @@ func (t *Table) ran(j *Job) {
 	cold, first := t.past.cold[j.ID], t.past.first[j.ID]
 	delete(t.past.cold, j.ID)
 	delete(t.past.first, j.ID)
-	if j.State != Done || j.Form == "" || j.Started == 0 || j.GpuDone < j.Started {
+	if j.State != Done || j.Form == "" || j.Started == 0 || j.GpuDone < j.Started || t.past.skippedWork(j) {
 		return
 	}
 	runs, known := t.past.runs[j.Form]

@@ -49,6 +49,13 @@ func (p *past) addSample(j *Job, cold bool) {
 	}
 }
 
+// skippedWork reports whether a job's time is no measure of its form. An older GPU machine doesn't set
+// Cached, but its phases show that nothing was sampled.
+func (p *past) skippedWork(j *Job) bool {
+	sampled := func(s sample) bool { return s.phases.Sampling > 0 }
+	return j.Cached || !j.Phases.IsZero() && j.Phases.Sampling == 0 && slices.ContainsFunc(p.samples[j.Recipe.Work.Family], sampled)
+}
+
 // SimilarRuns returns the runs of a form, or else of the form in its family that is nearest in size, with the
 // factor by which to scale their running time. The runs must not be changed.
 func (t *Table) SimilarRuns(form string, w Work) (runs []Run, scale float64) {

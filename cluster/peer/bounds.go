@@ -72,7 +72,7 @@ func (w Who) finish(f finished) jobs.Finish {
 		return in
 	}
 	out := jobs.Finish{Lease: in.Lease, State: in.State, History: in.History, Outputs: within(in.Outputs, maxCounted), Previewable: within(in.Previewable, maxCounted)}
-	out.Phases = in.Phases.Bounded()
+	out.Phases, out.Cached = in.Phases.Bounded(), in.Cached
 	if json.Valid(in.Preview) {
 		out.Preview = in.Preview
 	}

@@ -259,3 +259,27 @@ func TestEstimatesScaleWithTheSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestCachedRunsDoNotChangeAnEstimate(t *testing.T) {
+	work := jobs.Work{Family: "ltx", Pixels: 100, Steps: 8}
+	for name, cache := range map[string]func(*jobs.Job){
+		"all of it":           func(j *jobs.Job) { j.Cached, j.Phases = true, jobs.Phases{} },
+		"its first stage":     func(j *jobs.Job) { j.Cached = true },
+		"on an older machine": func(j *jobs.Job) { j.Phases = jobs.Phases{Saving: 18} },
+	} {
+		var past []jobs.Job
+		for i, took := range []int64{9000, 1657, 18, 18, 18} {
+			j := ran(i+1, "a", "klein", "ltx", int64(1+i*100_000), took)
+			j.Recipe.Work, j.Phases = work, jobs.Phases{Sampling: took}
+			if took == 18 {
+				cache(&j)
+			}
+			past = append(past, j)
+		}
+		for _, form := range []string{"klein", "another form of its family"} {
+			if got := policy.Estimate(queue(past...), form, work); got != 1657 {
+				t.Errorf("%s: %s is estimated at %d ms, want 1657", name, form, got)
+			}
+		}
+	}
+}

@@ -453,6 +453,13 @@ func history(level uint32) (all []cluster.Command) {
 
 	// A stopped machine keeps its pause.
 	do(&state.DrainNode{ID: "paid"}, &state.LeaveNode{ID: "paid", KeepDrain: true}, &state.PutNode{Node: plain})
+	if level < 18 {
+		return all
+	}
+
+	// A job's result came from the cache.
+	cached := lease(id("bob", "cached"), 1)
+	do(submit(cached.Job, false), &jobs.Assign{Lease: cached}, &jobs.Started{Lease: cached}, &jobs.Finish{Lease: cached, State: jobs.Done, History: ref, Cached: true})
 	return all
 }
 

@@ -108,7 +108,7 @@ func rows() []command {
 		row[jobs.Assign](1, planJobs, Core, harmless),
 		row[jobs.Started](1, planJobs, Worker, harmless, below(4, withoutPrice)),
 		row[jobs.GpuDone](1, planJobs, Worker, harmless),
-		row[jobs.Finish](1, planJobs, Worker, below(codes, (*jobs.Finish).Spelled), below(13, (*jobs.Finish).WithoutPhases), below(15, withoutKeptBody), harmless),
+		row[jobs.Finish](1, planJobs, Worker, below(codes, (*jobs.Finish).Spelled), below(13, (*jobs.Finish).WithoutPhases), below(15, withoutKeptBody), below(18, withoutCached), harmless),
 		row[jobs.Requeue](1, planJobs, Worker, below(codes, (*jobs.Requeue).Spelled)),
 		row[jobs.Cancel](1, planJobs, Core, below(codes, (*jobs.Cancel).Spelled), audited(func(_ *Machine, c *jobs.Cancel) note { return these(c.IDs) }, "cancelled job %s", "cancelled %d jobs")),
 		row[jobs.Forget](1, planJobs, Core),

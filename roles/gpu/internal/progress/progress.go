@@ -9,6 +9,7 @@ package progress
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/events"
@@ -22,6 +23,7 @@ type node struct {
 	activity jobs.Activity // "" if unknown
 	phase    phase
 	weight   int
+	paid     bool // it calls a paid service
 	inputs   []*node
 	pending  bool // it is expected to run and has not started
 	settled  bool // none of its ancestors is pending
@@ -38,6 +40,7 @@ type Tracker struct {
 	pastPasses    int  // samplers that started or were cached
 	reusedWork    bool // sampling, decoding or upscaling
 	reusedEncoder bool
+	reusedResult  bool
 
 	current     *node
 	running     string  // ID of the running node; not current's if ComfyUI expanded that into several
@@ -54,7 +57,7 @@ func New(g *workflow.Graph, info *workflow.ObjectInfo, targets []string) *Tracke
 	for _, n := range g.Nodes {
 		class, described := info.Class(n.ClassType)
 		activity, weight := classify(n, class, video)
-		t.nodes[n.ID] = &node{id: n.ID, class: n.ClassType, activity: activity, phase: phaseOf(n, class, activity), weight: weight}
+		t.nodes[n.ID] = &node{id: n.ID, class: n.ClassType, activity: activity, phase: phaseOf(n, class, activity), weight: weight, paid: described && class.APINode}
 		if targets == nil && (!described || class.OutputNode) {
 			t.targets = append(t.targets, t.nodes[n.ID])
 		}
@@ -148,6 +151,10 @@ func (t *Tracker) ReusedWork() bool { return t.reusedWork || t.reusedEncoder }
 // ReusedOnlyEncoders reports whether encoding is the only such work, as when only the seed has changed.
 func (t *Tracker) ReusedOnlyEncoders() bool { return t.reusedEncoder && !t.reusedWork }
 
+// ReusedResult reports whether the cache spares the job a sampler or a paid service, or leaves it only
+// saving to do. Its running time then says nothing about other jobs.
+func (t *Tracker) ReusedResult() bool { return t.reusedResult }
+
 func (t *Tracker) stage() jobs.Stage {
 	if t.current == nil {
 		return jobs.Stage{Activity: jobs.ActivityPreparing}
@@ -168,12 +175,13 @@ func (t *Tracker) cached(ids []string) {
 	for _, id := range ids {
 		isCached[t.nodes[id]] = true
 	}
-	needed, classRuns := map[*node]bool{}, map[string]bool{}
+	needed, classRuns, onlySaves := map[*node]bool{}, map[string]bool{}, true
 	walk(t.targets, func(n *node) bool {
 		if needed[n] || isCached[n] {
 			return false
 		}
 		needed[n], classRuns[n.class] = true, true
+		onlySaves = onlySaves && (n.activity == jobs.ActivitySaving || slices.Contains(t.targets, n) && n.weight == weightTrivial)
 		return true
 	})
 	for _, n := range t.nodes {
@@ -182,6 +190,7 @@ func (t *Tracker) cached(ids []string) {
 		}
 		t.removeFromPlan(n)
 		t.reusedWork = t.reusedWork || n.activity == jobs.ActivitySampling || n.activity == jobs.ActivityDecoding || n.activity == jobs.ActivityUpscaling
+		t.reusedResult = t.reusedResult || onlySaves || n.paid || n.activity == jobs.ActivitySampling
 		t.reusedEncoder = t.reusedEncoder || n.activity == jobs.ActivityEncoding && !classRuns[n.class]
 		if n.activity == jobs.ActivitySampling {
 			t.pastPasses++ // so that a rerun of the second sampler is still "pass 2 of 2"

@@ -50,6 +50,7 @@ func objectInfo() *workflow.ObjectInfo {
 	return workflow.NewObjectInfo(classes...).With(
 		&workflow.Class{Name: "SaveVideo", OutputNode: true},
 		&workflow.Class{Name: "SaveImage", OutputNode: true},
+		&workflow.Class{Name: "KlingVideo", APINode: true},
 		&workflow.Class{Name: "FilmGrain", PythonModule: "custom_nodes.grain"},
 	)
 }
@@ -237,6 +238,29 @@ func TestRandomMessagesNeverMoveTheBarBackwards(t *testing.T) {
 				events.Executed(id(), id(), json.RawMessage(`null`), "p"),
 				{Type: events.TypeProgress, Data: json.RawMessage(`{"value":"x"}`)},
 			}[random.IntN(5)])
+		}
+	}
+}
+
+func TestReusedResult(t *testing.T) {
+	const grain, paid = "1 LoadImage\n2 FilmGrain 1\n3 SaveImage 2", "1 KlingVideo\n2 FilmGrain 1\n3 SaveVideo 2"
+	for _, c := range []struct {
+		graph, cached string
+		want          bool
+	}{
+		{twoPassVideo, "", false},
+		{twoPassVideo, "92:1 92:2 92:3 92:4 92:5 92:6", false}, // another seed
+		{twoPassVideo, "92:7 92:8", true},
+		{twoPassVideo, "92:12", true}, // another file name
+		{twoPassVideo, "75", true},
+		{grain, "1", false},
+		{grain, "1 2", true},
+		{paid, "1", true},
+	} {
+		r := newRun(t, c.graph)
+		r.observe(events.ExecutionCached(strings.Fields(c.cached), "p", 1))
+		if got := r.tracker.ReusedResult(); got != c.want {
+			t.Errorf("with %q cached: got %t in %s", c.cached, got, c.graph)
 		}
 	}
 }
