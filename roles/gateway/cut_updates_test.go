@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/cut"
 )
 
@@ -57,6 +59,19 @@ func TestCutOffersUpdatesUntilTheyAreDeclined(t *testing.T) {
 	w.editFilm(ann, "/shot", map[string]any{"id": c.Clips[0]["shot_id"], "aside": true})
 	w.wantUpdates("aside p1>")
 	w.wantCutTiming(ann, trimmedCut)
+}
+
+func TestCutOffersAFullRenderThatAwaitsAChoice(t *testing.T) {
+	w, c := withCut(t, options{})
+	w.post(ann, "/workshop/new", `{"take":"`+c.ids()[0]+`","overnight":true,"values":[{"node":"1","widget":"width","value":"128"}]}`).want(t, 200)
+	var list struct{ Dailies []struct{ ID string } }
+	w.get(ann, "/workshop/dailies").json(t, &list)
+	w.do(&dailies.Begin{ID: jobs.ID{User: ann, Prompt: list.Dailies[0].ID}, Try: 1})
+	job := list.Dailies[0].ID + "-1"
+	render := w.finishWithVideo(job, "", "23.976.mp4")
+	w.wantUpdates("final p1>" + job)
+	w.post(ann, "/workshop/takes/mark", `{"mark":"reject","ids":["`+render+`"]}`).want(t, 200)
+	w.wantUpdates("")
 }
 
 func TestCutDoesNotOfferToReverseAnEdit(t *testing.T) {

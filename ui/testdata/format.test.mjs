@@ -42,6 +42,14 @@ test("a shape keeps the pixel count, on the model's step and within its limits",
   assert.deepEqual(fitSize(100, 64 * 64, [{ step: 64, max: "500" }, { step: 64 }]), [448, 64]);
 });
 
+test("a size is requested as the model delivers it", () => {
+  const sides = (width, height, step) => Object.entries({ width, height }).map(([role, value]) => ({ role, kind: "integer", value, step })),
+    wide = { ratio: 16 / 9 };
+  assert.deepEqual(sent(sides("1280", "720", 64), {}, wide), ["704"]);
+  assert.deepEqual(sent(sides("1280", "720", 16), {}, wide), []);
+  assert.deepEqual(sent(sides("1280", "720"), {}, wide), []);
+});
+
 test("a small take scales an area or a side to the same share of pixels", () => {
   assert.equal(scaledValue({ value: "0.9", kind: "number", pixel_power: 1 }, 0.4), "0.36");
   assert.equal(scaledValue({ value: "0.2", kind: "number", pixel_power: 1, min: "0.1" }, 0.4), "0.1");
