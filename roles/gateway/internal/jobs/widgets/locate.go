@@ -19,7 +19,9 @@ const (
 // Widget is the place where a user edits a value.
 type Widget struct {
 	// ID is the same for all inputs that get their value from this widget.
-	ID     ID
+	ID ID
+	// Fixed reports that its "control after generate" is set to fixed.
+	Fixed  bool
 	copies []rawjson.Span
 }
 
@@ -58,7 +60,7 @@ func (w *Workflow) Locate(prompted *workflow.Node, input workflow.Input) (Widget
 	if !ok {
 		return Widget{}, false
 	}
-	outermost := chain[len(chain)-1]
+	outermost, fixed := chain[len(chain)-1], w.isFixed(chain)
 	for chain[len(chain)-1].empty { // the value then comes from further inside
 		chain = chain[:len(chain)-1]
 	}
@@ -66,13 +68,28 @@ func (w *Workflow) Locate(prompted *workflow.Node, input workflow.Input) (Widget
 	if !w.holds(owner, input.Raw) || outermost.empty && owner.shared {
 		return Widget{}, false
 	}
-	widget := Widget{ID: ID{outermost.node.Start, outermost.name}, copies: owner.copies}
+	widget := Widget{ID: ID{outermost.node.Start, outermost.name}, Fixed: fixed, copies: owner.copies}
 	for _, inner := range chain[:len(chain)-1] { // the frontend displays these, but does not send them
 		if !inner.shared && w.holds(inner, input.Raw) {
 			widget.copies = append(widget.copies, inner.copies...)
 		}
 	}
 	return widget, true
+}
+
+// isFixed reads the outermost control that follows a value. Subgraph nodes usually save none.
+func (w *Workflow) isFixed(chain []holder) bool {
+	for _, h := range slices.Backward(chain) {
+		if len(h.copies) == 0 {
+			continue
+		}
+		if next := slices.Index(h.node.values, h.copies[0]) + 1; next > 0 && next < len(h.node.values) {
+			if control := w.bytes(h.node.values[next]); savedfile.IsControl(control) {
+				return string(control) == `"fixed"`
+			}
+		}
+	}
+	return false
 }
 
 // Exhausted reports whether the workflow was too complex, so that Locate failed for lack of time.
@@ -130,7 +147,7 @@ func (w *Workflow) follow(s *scope, own holder) ([]holder, bool) {
 		case origin.Disabled() && len(origin.links) == 0:
 			return chain[:1], true // nothing arrives, so the frontend sends the node's own value
 		case origin.Type == "PrimitiveNode":
-			return append(chain, holder{node: origin, shared: s.shared, copies: origin.copiesAt(0)}), true
+			return append(chain, holder{node: origin, shared: s.shared, copies: w.copiesAt(origin, 0, "value")}), true
 		case origin.Type == "Reroute" && len(origin.links) == 1:
 			for _, next := range origin.links {
 				linkID = next
@@ -151,81 +168,22 @@ func (w *Workflow) promoted(s *scope, name string) holder {
 		return unknown
 	case len(host.values) == 0:
 		return w.holderAt(s, name, -1)
-	case len(host.Properties.ProxyWidgets) == 0 && len(host.named) == len(host.values):
-		return w.holderAt(s, name, indexOfKey(host.named, name))
 	}
 	names := host.ValueNames(s.Graph)
-	if names == nil || len(host.Properties.ProxyWidgets) == 0 && len(names) != len(host.values) {
-		return unknown
+	if names != nil && (len(host.Properties.ProxyWidgets) > 0 || len(names) == len(host.values)) {
+		return w.holderAt(s, name, slices.Index(names, name))
 	}
-	return w.holderAt(s, name, slices.Index(names, name))
+	if at := w.positionByName(host, name); at >= 0 {
+		return w.holderAt(s, name, at)
+	}
+	unknown.empty = len(host.named) == len(host.values) && indexOfKey(host.named, name) < 0
+	return unknown
 }
 
 // holderAt returns value i of the subgraph node of s. i may be out of range.
 func (w *Workflow) holderAt(s *scope, name string, i int) holder {
-	copies := s.host.copiesAt(i)
+	copies := w.copiesAt(s.host, i, name)
 	return holder{s.host, name, s.parent.shared, copies, copies == nil || rawjson.IsNull(w.bytes(copies[0]))}
-}
-
-// copiesAt returns the places in which the node saves value i, or nil if it has no such value.
-func (n *node) copiesAt(i int) []rawjson.Span {
-	switch {
-	case i < 0 || i >= len(n.values):
-		return nil
-	case n.values[i].Key != "":
-		if j := indexOfKey(n.named, n.values[i].Key); j >= 0 {
-			return []rawjson.Span{n.values[i], n.named[j]}
-		}
-	case len(n.named) == len(n.values):
-		return []rawjson.Span{n.values[i], n.named[i]}
-	}
-	return []rawjson.Span{n.values[i]}
-}
-
-// ownValue returns the places in which an ordinary node saves the value of an input.
-func (w *Workflow) ownValue(n *node, prompted *workflow.Node, input string) []rawjson.Span {
-	if i := indexOfKey(n.values, input); i >= 0 {
-		return n.copiesAt(i)
-	}
-	if len(n.named) == len(n.values) {
-		return n.copiesAt(indexOfKey(n.named, input))
-	}
-	// Older frontends save no names. The prompt lists its literals in the order of the widgets, with
-	// further widgets between them, so a position is certain if matching from both ends agrees.
-	literals := slices.DeleteFunc(slices.Clone(prompted.Inputs), func(in workflow.Input) bool {
-		return in.Link != nil || in.Name != input && n.links[in.Name] != "" // a linked widget may be out of date
-	})
-	values := slices.Clone(n.values)
-	forwards := w.match(literals, values, input)
-	slices.Reverse(literals)
-	slices.Reverse(values)
-	if forwards != len(values)-1-w.match(literals, values, input) {
-		return nil
-	}
-	copies := n.copiesAt(forwards)
-	if i := indexOfKey(n.named, input); i >= 0 && copies != nil {
-		copies = append(copies, n.named[i])
-	}
-	return copies
-}
-
-// match finds each literal among the values, as early as their order allows. It returns the position
-// of the named one, or -1 if any is missing.
-func (w *Workflow) match(literals []workflow.Input, values []rawjson.Span, input string) int {
-	at, found := 0, -1
-	for _, in := range literals {
-		skipped := slices.IndexFunc(values[at:], func(v rawjson.Span) bool {
-			return w.spend((len(in.Raw)+v.End-v.Start)/256) && Equal(in.Raw, w.bytes(v))
-		})
-		if skipped < 0 {
-			return -1
-		}
-		at += skipped + 1
-		if in.Name == input {
-			found = at - 1
-		}
-	}
-	return found
 }
 
 // holds reports whether every copy that h has equals value. A seed's copy by name may differ: a script that

@@ -32,7 +32,7 @@ type node struct {
 	*savedfile.Node
 	links  map[string]savedfile.Scalar // link ids by input name
 	values []rawjson.Span              // widgets_values; they have keys if a node pack saves an object
-	named  []rawjson.Span              // widgets_values_named, which newer frontends save in the same order
+	named  []rawjson.Span              // widgets_values_named, which newer frontends add
 }
 
 // Parse reads a workflow. It reports false if raw is not a JSON object, or is too complex.
