@@ -406,7 +406,7 @@ func (f *Fleet) working(w *worker) bool {
 	}
 	now := w.process.Spent().Milliseconds()
 	before := w.spent.Swap(now)
-	return now-before > enoughWork.Milliseconds()
+	return now < before && now > 0 || now-before > enoughWork.Milliseconds() // A new process counts from zero.
 }
 
 // The pace at which the cards are read.

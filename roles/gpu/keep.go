@@ -117,23 +117,27 @@ func (a *attempt) interrupt() {
 func (a *attempt) vacate(ctx context.Context) {
 	pause := a.w.backoff()
 	began := time.Now()
+	step := stepWatch{w: a.w, began: began}
 	for a.sent && !a.over && !a.done.Load() && ctx.Err() == nil && !a.w.connection().Dead() && !a.w.connection().Doomed.Load() {
 		where, err := a.locate(ctx)
 		if err == nil && where != wire.Waits && where != wire.Runs {
 			break
 		}
 		alive := err == nil || !a.w.connection().Dead() && ctx.Err() == nil
-		if a.w.cfg.Process != nil && alive && (a.deaf || time.Since(began) > a.w.cfg.Patience.Stop) {
+		if a.w.cfg.Process != nil && alive && (a.deaf || time.Since(began) > a.w.cfg.Patience.Stop) && (!a.stopping() || !step.mayFinish()) {
 			// The next step of the ladder: SIGTERM, then SIGKILL.
 			a.w.endProcess("restarting ComfyUI: it failed to stop a job owned by " + string(a.Row.ID.User))
 			break
 		}
-		if time.Since(began) > a.w.cfg.Patience.Stop {
+		if a.deaf && a.w.cfg.Process != nil || time.Since(began) > a.w.cfg.Patience.Stop {
 			a.requeueFollowers()
 		}
 		if err == nil {
 			a.note(func(s *Status) {
 				s.Phase, s.Problem = Waiting, "ComfyUI is still running a job after a request to stop it. If this continues, restart ComfyUI."
+				if a.w.cfg.Process != nil {
+					s.Problem = "ComfyUI is finishing a step of a stopped job. It will restart if that takes over a minute."
+				}
 			})
 			a.interrupt()
 		}
@@ -142,6 +146,31 @@ func (a *attempt) vacate(ctx context.Context) {
 	if a.sent && !a.w.connection().Dead() {
 		a.forget(ctx)
 	}
+}
+
+// Multiples of Patience.Stop. By default they are a minute, and long enough to notice a model loading from a slow disk.
+const (
+	stepLimit      = 12
+	stepCheckEvery = 4
+)
+
+// stepWatch gives a ComfyUI time to finish a step that ignores interruption, as saving a video and loading a model
+// do. A restart would drop everyone's models and cached results.
+type stepWatch struct {
+	w              *Worker
+	began, checked time.Time
+}
+
+func (s *stepWatch) mayFinish() bool {
+	cfg := &s.w.cfg
+	if cfg.Working == nil || time.Since(s.began) > stepLimit*cfg.Patience.Stop {
+		return false
+	}
+	if time.Since(s.checked) < stepCheckEvery*cfg.Patience.Stop {
+		return true
+	}
+	s.checked = time.Now()
+	return cfg.Working()
 }
 
 // forget takes the job out of ComfyUI's history, which shows all users' prompts

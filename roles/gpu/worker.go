@@ -161,7 +161,7 @@ type Config struct {
 type Patience struct {
 	Lost    time.Duration // ComfyUI silent on all ways while it has a job: 20 s
 	Start   time.Duration // a prompt was accepted, not begun, and is not queued, or queued behind nothing: 2 min
-	Stop    time.Duration // an interrupted job ends: 5 s
+	Stop    time.Duration // an interrupted job ends: 5 s; a minute more while ComfyUI is seen working
 	Stuck   time.Duration // a running job shows no progress: 10 min; four times as long while ComfyUI is seen working
 	Silence time.Duration // no event of a job before ComfyUI is asked, at first: 1 s
 	Refresh time.Duration // between two looks at what ComfyUI can do: 5 min
