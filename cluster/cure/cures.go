@@ -181,6 +181,7 @@ const (
 	NotStored      Cure = "What they asked for doesn't exist. If it's their file, ask them to generate or upload it again. Otherwise, ask them to reload the page."
 	OtherName      Cure = "A file with that name already exists. Save it under a different name."
 	OffHere        Cure = "This feature is turned off in workshops. No action is needed."
+	UseUploadsPage Cure = "Their connection dropped, or they closed the page, during an upload. Ask them to use the Uploads page, which resumes automatically."
 	Unreadable     Cure = "The participant's browser or program sent an invalid request. Ask them to reload the page."
 )
 

@@ -32,10 +32,16 @@ type paidWorld struct {
 
 func openPaid(t *testing.T) *paidWorld {
 	t.Helper()
+	return openPaidWith(t, "")
+}
+
+// openPaidWith adds node definitions, each followed by a comma.
+func openPaidWith(t *testing.T, classes string) *paidWorld {
+	t.Helper()
 	w := &paidWorld{world: open(t, options{visited: true, noGPU: true})}
 	w.do(&state.SetLevel{Level: state.Level})
 	caps := abilities()
-	caps.ObjectInfo = json.RawMessage(paidClasses + nodes[1:])
+	caps.ObjectInfo = json.RawMessage(paidClasses + classes + nodes[1:])
 	w.worker("gpu/0", caps)
 	w.restart(t)
 	return w

@@ -7,17 +7,19 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sources"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// expireEvery is how often old files are looked for. Every gateway does so: a second one finds
-// nothing left.
+// expireEvery is how often old files are looked for, unless they are kept for less. Every gateway does so:
+// a second one finds nothing left.
 const expireEvery = 10 * time.Minute
 
 // Expire removes previews and other temporary files when they are old, until ctx
 // ends. History goes on naming them, as a ComfyUI's does after a restart.
 func (m *Store) Expire(ctx context.Context) {
-	tick := time.NewTicker(expireEvery)
+	tick := time.NewTicker(min(expireEvery, max(time.Minute, m.cfg.KeepTemp())))
 	defer tick.Stop()
 	defer m.photos.evict(0)
 	for {
@@ -30,6 +32,18 @@ func (m *Store) Expire(ctx context.Context) {
 			m.photos.evict(maxPhotoBytes)
 		}
 	}
+}
+
+// KeepSources makes a job's temporary inputs outlast their expiry.
+func (m *Store) KeepSources(ctx context.Context, job *jobs.Submit) error {
+	var puts []*files.PutInput
+	m.cfg.Files(func(t *files.Table) { puts = sources.Keep(t, job) })
+	for _, put := range puts {
+		if _, err := web.Commit(ctx, m.cfg.Propose, put); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ExpireTemp removes temporary files that are old now.

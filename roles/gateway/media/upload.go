@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sources"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/valyala/fasthttp"
@@ -150,8 +151,11 @@ func uploadError(err error) error {
 	case errors.Is(err, errUnusable):
 		return errUnusable
 	}
-	return cluster.Errorf(cluster.Invalid, "The upload was interrupted or couldn't be read. Try again.")
+	return ErrInterrupted
 }
+
+// ErrInterrupted refuses an upload whose body ended early or is malformed.
+var ErrInterrupted = cluster.Errorf(cluster.Invalid, "The upload was interrupted or couldn't be read. Try again.")
 
 // refused answers an upload that was not taken.
 func (m *Store) refused(c *web.Call, err error) {
@@ -211,6 +215,9 @@ func (m *Store) UploadImage(c *web.Call) {
 		return
 	}
 	defer f.close()
+	if f.fields["workshop_reuse"] == "true" { // ComfyUI's page sends the same recording under a new name for every run.
+		m.cfg.Files(func(t *files.Table) { f.place.Name = sources.EarlierName(t, c.User, f.place, f.ref) })
+	}
 	m.putFile(c, f.command(c.User))
 }
 

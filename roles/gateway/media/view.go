@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sources"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/internal/media/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -103,7 +104,7 @@ func (m *Store) ViewWith(c *web.Call, uploadProxy func(*web.Call, files.File)) {
 	ok := false
 	if name != "" {
 		p := files.Place{Area: files.Area(folder), Subfolder: sub, Name: path.Base(name)}
-		m.cfg.Files(func(t *files.Table) { f, ok = t.File(c.User, p) })
+		m.cfg.Files(func(t *files.Table) { f, ok = sources.Find(t, c.User, p) })
 	}
 	if !ok {
 		c.Empty(fasthttp.StatusNotFound)
@@ -339,6 +340,6 @@ func (m *Store) UserFile(user cluster.User, value string) (f files.File, ok bool
 	if err != nil {
 		return files.File{}, false
 	}
-	m.cfg.Files(func(t *files.Table) { f, ok = t.File(user, p) })
+	m.cfg.Files(func(t *files.Table) { f, ok = sources.Find(t, user, p) })
 	return f, ok
 }

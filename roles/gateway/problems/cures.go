@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 )
 
@@ -48,6 +49,9 @@ func PackRoute(pack string) error {
 func cureOf(status int, err error) cure.Cure {
 	if errors.Is(err, errPackRoute) {
 		return ""
+	}
+	if errors.Is(err, media.ErrInterrupted) {
+		return cure.UseUploadsPage
 	}
 	var p *comfy.PromptError
 	if errors.As(err, &p) {

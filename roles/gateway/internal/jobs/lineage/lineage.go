@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/sources"
 )
 
 // The kinds of Source.
@@ -164,12 +165,12 @@ func NewIndex(t *files.Table, user cluster.User, takes []Take) *Index {
 
 // Sources returns the source of each input.
 func (x *Index) Sources(inputs []Input) []Source {
-	sources := make([]Source, len(inputs))
+	all := make([]Source, len(inputs))
 	for i, in := range inputs {
-		sources[i] = x.source(in)
-		sources[i].Value, sources[i].Reference = in.Value, x.References[in.Ref]
+		all[i] = x.source(in)
+		all[i].Value, all[i].Reference = in.Value, x.References[in.Ref]
 	}
-	return sources
+	return all
 }
 
 func (x *Index) source(in Input) Source {
@@ -182,6 +183,9 @@ func (x *Index) source(in Input) Source {
 		return Source{Kind: KindFrame, Take: r.take.ID, Frame: int64(r.index), Label: r.take.Label}
 	} else if ok {
 		return Source{Kind: KindTake, Take: r.take.ID, Label: r.take.Label}
+	}
+	if kept := sources.KeptAt(place); x.stored[content{kept, in.Ref}] {
+		place = kept
 	}
 	deleted := !x.stored[content{place, in.Ref}]
 	if place.Area == files.Output {

@@ -1,12 +1,14 @@
 package submit
 
 import (
+	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/staging"
 )
@@ -80,6 +82,21 @@ func (s *Service) addExactNames(list *inputList, user cluster.User, w checked) e
 		}
 		return value, nil
 	})
+}
+
+// annotatedFile matches what Record Audio, Load 3D and similar nodes send. Their definitions don't declare a file.
+var annotatedFile = regexp.MustCompile(`^[^\n]+\.\w{2,5} \[(temp|input)\]$`)
+
+// missingSource returns the name of such a file that a job needs and its user doesn't have, or "".
+func missingSource(g *workflow.Graph, outputs []string, owns func(string) bool) (name string) {
+	used := g.Usage(outputs...).Nodes
+	_ = g.Strings(func(n *workflow.Node, _, value string) (string, error) { // It fails only if this function does.
+		if used[n.ID] && annotatedFile.MatchString(value) && !owns(value) && !private.Named(value) { // validation.Trespasses refuses those.
+			name = files.PlaceOfValue(value).Name
+		}
+		return value, nil
+	})
+	return name
 }
 
 // inputList builds a job's inputs without duplicates.

@@ -43,6 +43,9 @@ func (s *Service) validate(user cluster.User, req *comfy.PromptRequest) (checked
 		return checked{}, comfy.InvalidJSON(err)
 	}
 	outputs, nodeErrors, refusal := validation.Check(graph, info, s.checks(user, req, info))
+	if name := missingSource(graph, outputs, owns); refusal == nil && name != "" {
+		return checked{}, cluster.Errorf(cluster.Invalid, "This workflow uses %.200s, which is no longer among your files. Record, capture or upload it again.", name)
+	}
 	if refusal == nil && !doc.Workspaces { // a workspace holds nobody else's files, and other workers check again
 		refusal = validation.Trespasses(req, graph, info, owns)
 	}
