@@ -8,6 +8,7 @@
 import { api } from "../../scripts/api.js";
 import { app } from "../../scripts/app.js";
 import { calendarDay, clockWithZone, setZone, textWithZone } from "../../workshop/ui/assets/js/zone.js";
+import { autoQueue, limitAutoQueue } from "./autoqueue.js";
 import { prepareTemplates } from "./capture.js";
 import { panel } from "./cards.js";
 import { followDestination } from "./destination.js";
@@ -20,10 +21,11 @@ import { followModels, models } from "./models.js";
 import { nameJobs, nameLastWork } from "./names.js";
 import { followOpenRequests } from "./open.js";
 import { followPacks, packs } from "./packs.js";
-import { paidCards, sendKeyWhenRequired } from "./paid.js";
+import { followCharges, paidCards, sendKeyWhenRequired } from "./paid.js";
 import { repeats } from "./repeats.js";
 import { followPosters } from "./posters.js";
 import { followTitles } from "./titles.js";
+import { followUploads, uploads } from "./uploads.js";
 import { followVersions, versions } from "./versions.js";
 import { follow, openJobs, waiting } from "./waiting.js";
 import { ServerMonitor } from "./watchdog.js";
@@ -37,7 +39,7 @@ const ended = ({ course }) => (course?.read_only ? [{
 
 const paid = (state) => paidCards(state, openJobs());
 
-const parts = [ended, models, inputs, versions, packs, missingRoutes, repeats, paid, waiting, pages, hand, signOut];
+const parts = [ended, models, inputs, uploads, versions, packs, missingRoutes, repeats, autoQueue, paid, waiting, pages, hand, signOut];
 
 let now = null;
 
@@ -78,11 +80,14 @@ followPacks(show);
 followMissingRoutes(show);
 followVersions(show);
 followInputs(show);
+followUploads(show);
+limitAutoQueue(show);
 followTitles();
 followPosters();
 followDestination();
 nameJobs();
 sendKeyWhenRequired();
+followCharges(show);
 nameLastWork();
 followOpenRequests();
 prepareTemplates(ask);

@@ -9,10 +9,11 @@ import { keyAdvice, noKeyMessage, removeKey, resumeHeld, saveKey, storedKey } fr
 /** @typedef {{state: string, paid?: boolean}} Job */
 
 let user = "",
-  account = "";
+  account = "",
+  mayBeCharged = false;
 
 /**
- * Returns the panel's card about a running paid job.
+ * Returns the panel's cards about a running paid job, and about one that failed.
  * @param {{user: string, account: string}} now
  * @param {Job[]} jobs
  */
@@ -20,8 +21,25 @@ export function paidCards(now, jobs) {
   ({ user, account } = now);
   const post = (/** @type {object} */ headers) => api.fetchApi("/workshop/queue/resume", { method: "POST", headers });
   resumeHeld(jobs, account, post, () => {}); // The list is read again while a job waits.
-  if (!jobs.some((job) => job.paid && job.state === "running")) return [];
-  return [{ key: "paid", status: true, label: "Paid job", text: "A paid job is running. If you cancel it, you are still charged." }];
+  const isRunning = jobs.some((job) => job.paid && job.state === "running"),
+    dismiss = { words: "OK", press: () => void (mayBeCharged = false) },
+    warning = "You may have been charged for it, and running it again may charge you again.";
+  return [
+    mayBeCharged && { key: "charged", urgent: true, lead: "A paid job didn't finish.", text: warning, buttons: [dismiss] },
+    isRunning && { key: "paid", status: true, label: "Paid job", text: "A paid job is running. If you cancel it, you are still charged." },
+  ].filter(Boolean);
+}
+
+/** @param {() => void} changed Called after a job has failed that may have been charged. ComfyUI's error doesn't say so. */
+export function followCharges(changed) {
+  const check = async (/** @type {string} */ id) => {
+    const { failures } = await (await api.fetchApi("/workshop/failures")).json();
+    if (!failures.some((/** @type {any} */ job) => job.prompt_id === id && job.may_be_charged)) return;
+    mayBeCharged = true;
+    changed();
+  };
+  for (const type of ["execution_error", "execution_interrupted"])
+    api.addEventListener(type, (/** @type {CustomEvent} */ { detail }) => check(detail.prompt_id).catch(() => {})); // Film also says so.
 }
 
 /** @type {(reason: string) => Promise<string>} */

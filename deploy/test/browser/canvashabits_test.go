@@ -1,0 +1,121 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/slowlink"
+)
+
+const (
+	queueSettings = "app.extensionManager.queueSettings"
+	loadVideoNode = `{"version":0.4,"links":[],"nodes":[{"id":1,"type":"LoadVideo","pos":[100,150],"size":[300,200],"mode":0,"widgets_values":[]}]}`
+)
+
+// dropFile gives a loader a file of zeros.
+func dropFile(p *browser.Page, node, name, kind string, size int) {
+	p.Text(fmt.Sprintf(`(app.rootGraph ?? app.graph).getNodeById(%s).pasteFiles([new File([new Uint8Array(%d)], %q, { type: %q })]), ""`, node, size, name, kind))
+}
+
+func uploadedSize(c *e2e.Client, name string) int {
+	_, _, body, _ := c.Do("GET", "/view?type=input&filename="+name, nil)
+	return len(body)
+}
+
+func TestCanvasOnASharedDistantGPU(t *testing.T) {
+	t.Parallel()
+	for _, version := range versions() {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			a := start(t, version)
+			instruct(t, a, "queue", "quota", "user001", "--disk=50MB")
+			link := slowlink.New(slowlink.Config{Up: 8e6})
+			t.Cleanup(link.Close)
+			address, err := link.Listen(strings.TrimPrefix(a.URL, "http://"))
+			requireOK(t, err)
+			c := a.Client("user001")
+			p := browser.Open(t, browser.Options{URL: "http://" + address + "/user001/", User: c.User, Password: c.Pass, FrontendLabel: version, ReducedMotion: true})
+			p.WaitAppReady()
+			p.CloseDialogs()
+			becomes(t, p, `String([...document.querySelectorAll('[aria-label="Login"]')].some((b) => b.checkVisibility()))`, "false")
+			checkSlowUpload(t, p, c)
+			checkAutoQueue(t, p, a, version)
+		})
+	}
+}
+
+// checkSlowUpload shortens the page's long timers while an upload starts.
+func checkSlowUpload(t *testing.T, p *browser.Page, c *e2e.Client) {
+	const size = 2_000_000
+	p.LoadGraph(loadVideoNode)
+	p.Text(`{
+		const original = window.setTimeout;
+		window.setTimeout = (run, delay, ...more) => original(run, delay >= 60000 ? 300 : delay, ...more);
+		original(() => (window.setTimeout = original), 200);
+		(app.rootGraph ?? app.graph).getNodeById(1).pasteFiles([new File([new Uint8Array(` + fmt.Sprint(size) + `)], "rushes.mp4", { type: "video/mp4" })]);
+	} ""`)
+	e2e.Until(t, 2*time.Minute, "the clip has arrived", func() bool { return uploadedSize(c, "rushes.mp4") == size })
+	p.When(`!(app.rootGraph ?? app.graph).getNodeById(1).isUploading`)
+	dropFile(p, "1", "feature.mp4", "video/mp4", 60_000_000)
+	inboxShows(t, p, "feature.mp4 wasn't uploaded", "Not enough storage")
+	keep(p, "upload-refused")
+	p.Click("^OK$")
+}
+
+func checkAutoQueue(t *testing.T, p *browser.Page, a *e2e.Agent, version string) {
+	c, running, idle := a.Client("user001"), "instant-running", "instant-idle"
+	if version == "1.37.11" {
+		running, idle = "instant", "disabled"
+	}
+	runInstant := func(graph string) {
+		p.LoadGraph(graph)
+		p.WaitSettled()
+		p.Text(fmt.Sprintf(`%s.mode = %q`, queueSettings, strings.Replace(running, "running", "idle", 1)))
+		p.QueueByButton()
+	}
+	open := func() []openJob {
+		var list struct{ Jobs []openJob }
+		c.JSON(t, "GET", "/workshop/queue", nil, &list)
+		return list.Jobs
+	}
+	stops := func(reason string) {
+		t.Helper()
+		inboxShows(t, p, "Automatic queueing stopped", reason)
+		becomes(t, p, queueSettings+".mode", idle)
+		e2e.Until(t, 2*time.Minute, "the queue is empty", func() bool { return len(open()) == 0 })
+	}
+
+	runInstant(slowGraph(0.1, 1, 3, "fixed"))
+	stops("only repeating")
+	keep(p, "auto-queue-repeat-"+version)
+	var history map[string]any
+	c.JSON(t, "GET", "/history", nil, &history)
+	if text := p.Text(`document.querySelector("#inbox").textContent`); len(history) != 2 || strings.Contains(text, "random seed") {
+		t.Errorf("a fixed seed ran %d jobs, and the inbox says %q", len(history), text)
+	}
+
+	runInstant(slowGraph(0.1, 1, 4, "randomize"))
+	p.WaitFrame("execution_success", 5)
+	p.Text(`{ const { now } = Date; Date.now = () => now() + 6 * 60000; } ""`)
+	stops("wasn't used for 5 minutes")
+	keep(p, "auto-queue-idle-"+version)
+
+	// A classmate has the GPU, so the job is cancelled while it waits, which sends no event.
+	a.Client("user002").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(0xffffff, 16, 600, 1000)}, nil)
+	p.Click("^Start again$")
+	e2e.Until(t, 2*time.Minute, "a job is waiting", func() bool { return len(open()) == 1 })
+	becomes(t, p, queueSettings+".mode", running)
+	p.Text(`{ const { now } = Date; Date.now = () => now() + 60000; } ""`)
+	instruct(t, a, "job", "cancel", open()[0].ID)
+	stops("was cancelled")
+
+	// What a program in the page queues still runs, however long the page has been idle.
+	p.Text(`{ const { now } = Date; Date.now = () => now() + 6 * 60000; app.queuePrompt(0, 3); } ""`)
+	e2e.Until(t, 2*time.Minute, "the batch is waiting", func() bool { return len(open()) == 3 })
+}

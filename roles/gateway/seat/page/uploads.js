@@ -1,0 +1,86 @@
+// Lets the canvas's uploads take as long as they need, and says why one failed. The stock frontend gives up after
+// one or two minutes, and shows only a status code.
+// @ts-expect-error ComfyUI's frontend serves this module.
+import { api } from "../../scripts/api.js";
+
+const noticeDelay = 3000; // milliseconds
+
+/** @type {Set<File>} Uploads that have taken long enough to mention. */
+const slow = new Set();
+/** @type {{name: string, reason: string} | undefined} */
+let failure;
+
+/** @type {(response: Response) => Promise<string>} */
+async function refusal(response) {
+  const said = await response
+    .clone()
+    .json()
+    .catch(() => undefined);
+  return said?.error?.message ?? `The server refused it (HTTP ${response.status}).`;
+}
+
+/**
+ * A browser that is still sending never sees a refusal, only a closed connection. The resumable route gives the reason.
+ * @param {File} file
+ * @returns {Promise<string>}
+ */
+async function explainDisconnection({ name, size }) {
+  const post = (/** @type {string} */ route, /** @type {object} */ body) =>
+    api.fetchApi(`/workshop/uploads${route}`, {
+      method: "POST",
+      headers: { "Content-Type": "application/json" },
+      body: JSON.stringify(body),
+    });
+  try {
+    const response = await post("", { name, size, mark: "check" });
+    if (!response.ok) return await refusal(response);
+    await post(`/${(await response.json()).id}/cancel`, {});
+  } catch {
+    // The connection is still down.
+  }
+  return "The connection was lost. Use the Uploads page, which resumes automatically.";
+}
+
+/** @param {() => void} changed Called when the cards have changed. */
+export function followUploads(changed) {
+  const { fetchApi } = api;
+  api.fetchApi = async function (/** @type {string} */ route, /** @type {RequestInit} */ options) {
+    const form = options?.body,
+      file = form instanceof FormData && [...form.values()].find((value) => value instanceof File);
+    if (!file) return fetchApi.call(this, route, options);
+    const withoutDeadline = { ...options, timeoutMs: /** @type {null} */ (null) };
+    if (!/^(\/api)?\/upload\/(image|mask)$/.test(route)) return fetchApi.call(this, route, withoutDeadline);
+    if (form.get("type") === "temp") form.set("workshop_reuse", "true");
+    if (failure?.name === file.name) failure = undefined;
+    const timer = setTimeout(() => {
+      slow.add(file);
+      changed();
+    }, noticeDelay);
+    try {
+      const response = await fetchApi.call(this, route, withoutDeadline);
+      if (response.ok) return response;
+      failure = { name: file.name, reason: await refusal(response) };
+      return Object.defineProperty(response, "statusText", { value: failure.reason }); // It would call a full quota "Too Many Requests".
+    } catch (error) {
+      if (!options.signal?.aborted) failure = { name: file.name, reason: await explainDisconnection(file) };
+      throw error;
+    } finally {
+      clearTimeout(timer);
+      slow.delete(file);
+      changed();
+    }
+  };
+}
+
+/** @returns {object[]} The panel's cards about slow and failed uploads. */
+export function uploads() {
+  const names = [...slow].map(({ name }) => name).join(", ");
+  const buttons = [
+    { words: "Open Uploads", press: () => void open("workshop/uploads", "_blank") },
+    { words: "OK", press: () => void (failure = undefined) },
+  ];
+  return [
+    failure && { key: "upload failed", urgent: true, lead: `${failure.name} wasn't uploaded.`, text: failure.reason, buttons },
+    names && { key: "uploading", status: true, label: "Uploading", text: `Uploading ${names}… Keep this page open.` },
+  ].filter(Boolean);
+}
