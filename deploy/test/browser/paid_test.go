@@ -97,6 +97,13 @@ func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
 		} ""`, step[0], step[1]))
 		becomes(t, p, price, step[2])
 	}
+
+	// Sketch lacks the node, so the jobs fail.
+	p.Text(`localStorage.setItem("workshop.comfy_api_key", "a-key"), ""`)
+	queueFromBar(p)
+	clickInView(p, `[data-job=failed] [aria-label^=Retry]`)
+	becomes(t, p, `document.querySelector("dialog[open] b")?.innerText`, "Up to $1.68 in credits")
+	keep(p, "price-of-a-retry")
 }
 
 func TestAddingAMachineForPaidServices(t *testing.T) {

@@ -46,6 +46,7 @@ func TestRealPaidStory(t *testing.T) {
 	s.command(t, "worker", "paid-only", "cpu/0")
 	s.play(t, s.page, []storyStep{
 		{"shots", s.makeListedShots},
+		{"variations", s.priceVariations},
 		{"failures", s.meetFailures},
 		{"stop", s.stopAndUndo},
 		{"restart", s.surviveRestart},
@@ -120,6 +121,15 @@ func (s *paidStory) makeListedShots(t *testing.T, p *browser.Page) {
 	}
 }
 
+func (s *paidStory) priceVariations(t *testing.T, p *browser.Page) {
+	film := p.Text("location.href")
+	p.Goto(s.agent.URL + "/user001/workshop/film?variations=" + takeIDs(t, s.api, 3)[0])
+	p.WaitText("Queue 4 takes")
+	p.WaitText("$3.36 in credits")
+	s.screenshot(p, "paid-variations")
+	p.Goto(film)
+}
+
 func (s *paidStory) changeKey(p *browser.Page, key string) {
 	p.ClickOn("#me button", 1)
 	p.Click("^Comfy.org API key")
@@ -145,10 +155,21 @@ func (s *paidStory) meetFailures(t *testing.T, p *browser.Page) {
 	fail("Second try", "didn't accept your API key")
 	s.screenshot(p, "paid-wrong-key")
 	clickInView(p, `[data-job=failed] [aria-label^=Retry]`)
+	p.WaitText("$0.84 in credits")
+	p.ClickOn("dialog [data-yes]", 1)
 	enterKey(p, annsKey)
 	p.When(`!document.querySelector("[data-job=failed]")`)
 	s.newTakes(t, 1)
 	s.wantCharges(t, "Second try", 1)
+
+	const charged = comfyorgmock.PollFails + "403"
+	fail(charged, "You may have been charged")
+	clickInView(p, `[data-job=failed] [aria-label^=Retry]`)
+	p.WaitText("$0.84 in credits")
+	s.screenshot(p, "paid-retry")
+	p.Click("^Cancel$")
+	dismiss()
+	s.wantCharges(t, charged, 1)
 }
 
 func (s *paidStory) stopAndUndo(t *testing.T, p *browser.Page) {
@@ -203,6 +224,9 @@ func (s *paidStory) runInComfyUI(t *testing.T, p *browser.Page) {
 	s.service.Release()
 	s.newTakes(t, 1)
 	s.wantCharges(t, "From the canvas", 1)
+	s.runKling(p, "user001", comfyorgmock.DownloadFails)
+	p.WaitText("You may have been charged for it")
+	s.screenshot(p, "paid-canvas-failure")
 }
 
 // signInAsSomeoneElse uses ann's browser, without signing her out first.

@@ -9,6 +9,7 @@ import (
 	"image/png"
 	"net/http"
 	"strconv"
+	"strings"
 )
 
 // geminiPrices holds the dollars per image, by model and size.
@@ -42,6 +43,10 @@ func (m *Mock) generateImage(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-t.ready:
 	case <-r.Context().Done():
+		return
+	}
+	if strings.Contains(t.Prompt, ReplyEmpty) {
+		reply(w, http.StatusOK, object{"candidates": []object{}})
 		return
 	}
 	var still bytes.Buffer

@@ -47,6 +47,11 @@ func (m *Mock) pollVideo(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
+	if _, after, fails := strings.Cut(t.Prompt, PollFails); fails {
+		status, _ := strconv.Atoi(after) // A test's mistake makes the handler panic.
+		reply(w, status, object{"message": "refused"})
+		return
+	}
 	data := object{"task_id": id}
 	switch {
 	case t.refused:
@@ -62,7 +67,7 @@ func (m *Mock) pollVideo(w http.ResponseWriter, r *http.Request) {
 // downloadVideo serves a silent clip of the requested length, at 320 by 180 whatever the resolution.
 func (m *Mock) downloadVideo(w http.ResponseWriter, r *http.Request) {
 	t := m.find(r)
-	if t == nil || t.refused || t.held() {
+	if t == nil || t.refused || t.held() || strings.Contains(t.Prompt, DownloadFails) {
 		http.NotFound(w, r)
 		return
 	}

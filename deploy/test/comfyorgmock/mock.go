@@ -26,6 +26,12 @@ const (
 	NoCreditsKey = KeyPrefix + "no-credits"
 	// Refused in a prompt makes the provider's content review reject it. Nothing is charged.
 	Refused = "REFUSE"
+	// PollFails followed by an HTTP status, in a video's prompt, gives every poll that status after the charge.
+	PollFails = "POLL"
+	// DownloadFails in a video's prompt makes its result a 404 after the charge.
+	DownloadFails = "LOST"
+	// ReplyEmpty in an image's prompt charges for a reply without an image.
+	ReplyEmpty = "EMPTY"
 	// CreditsPerDollar is the rate at which the nodes convert prices.
 	CreditsPerDollar = 211
 )

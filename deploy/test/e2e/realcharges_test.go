@@ -37,6 +37,7 @@ func TestRealPaidNodesAreChargedOnce(t *testing.T) {
 	})
 	t.Run("unchanged node", c.checkReuse)
 	t.Run("faults", c.checkFaults)
+	t.Run("failures", c.checkFailures)
 	t.Run("long outage", c.checkOutage)
 	t.Logf("%d charges", len(c.service.Ledger()))
 }
@@ -176,6 +177,50 @@ func (c *chargesTest) checkFaults(t *testing.T) {
 		id, clicks := faults[i](c.startHeld(t, prompt), prompt)
 		c.service.Release()
 		c.wantImage(t, id, prompt, clicks)
+	}
+}
+
+// checkFailures compares what each failed job says with the ledger.
+func (c *chargesTest) checkFailures(t *testing.T) {
+	const key = comfyorgmock.KeyPrefix + "user001"
+	stillThenVideo := func(prompt string) e2e.Graph {
+		graph := e2e.PaidVideo(prompt + " " + comfyorgmock.Refused)
+		graph["1"], graph["2"].Inputs["start_frame"] = e2e.PaidImage(prompt)["1"], e2e.Link("1", 0)
+		return graph
+	}
+	cases := []struct {
+		key   string
+		graph e2e.Graph
+	}{
+		{key, e2e.PaidVideo(comfyorgmock.PollFails + "401")},
+		{key, e2e.PaidVideo(comfyorgmock.PollFails + "402")},
+		{key, e2e.PaidVideo(comfyorgmock.PollFails + "403")},
+		{key, e2e.PaidVideo(comfyorgmock.DownloadFails)},
+		{key, e2e.PaidImage(comfyorgmock.ReplyEmpty)},
+		{key, stillThenVideo("a still before a refusal")},
+		{comfyorgmock.NoCreditsKey, e2e.PaidVideo("no credits")},
+		{"wrong", e2e.PaidVideo("a wrong key")},
+	}
+	for _, i := range rand.New(rand.NewPCG(*chargesSeed, 1)).Perm(len(cases)) {
+		id, before := newPromptID(), len(c.service.Ledger())
+		extra := map[string]any{"api_key_comfy_org": cases[i].key}
+		c.ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": cases[i].graph, "prompt_id": id, "extra_data": extra}, nil)
+		awaitJob(t, c.ann, id)
+		var list struct {
+			Failures []struct {
+				ID             string `json:"prompt_id"`
+				Reason, Detail string
+			}
+		}
+		c.ann.JSON(t, "GET", "/workshop/failures", nil, &list)
+		if len(list.Failures) == 0 || list.Failures[0].ID != id {
+			t.Fatalf("case %d is not among the failures: %+v", i, list.Failures)
+		}
+		failure, charged := list.Failures[0], len(c.service.Ledger()) > before
+		t.Logf("case %d, charged %t: %s", i, charged, failure.Reason)
+		if charged != (cases[i].key == key) || strings.Contains(failure.Reason, "may have been charged") != charged {
+			t.Errorf("case %d was charged: %t, and says %+v", i, charged, failure)
+		}
 	}
 }
 

@@ -1,4 +1,5 @@
 // The tiles of waiting, running and failed jobs.
+import { confirmPrice } from "../form/estimate.js";
 import { setting } from "../player/differ.js";
 import { act, button, dialog, el, toast } from "../parts/dom.js";
 import { get, loadKeyDialog, post } from "../parts/gate.js";
@@ -210,7 +211,7 @@ export const dismissFailures = (ids) =>
   saveEdit("failures/dismiss", { ids }, (view) => (view.failures = view.failures.filter((job) => !ids.includes(job.prompt_id))));
 
 /** @type {(job: any, failures: any[], title: string, bar: PromptBar) => HTMLElement} The failures have this job's cause. */
-function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected }, failures, title, bar) {
+function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_rejected: keyRejected, paid }, failures, title, bar) {
   const all = failures.map((failure) => failure.prompt_id).reverse();
   const dismiss = (/** @type {string[]} */ ids) => {
     const undo = () => act(saveEdit("failures/dismiss", { ids, undo: true }).then(refresh));
@@ -218,6 +219,8 @@ function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_reje
   };
   const retry = async (/** @type {string[]} */ ids) => {
     if (await bar.editIfOutdated(failures.filter((failure) => ids.includes(failure.prompt_id)))) return;
+    const sources = ids.map((job) => ({ job }));
+    if (paid && !(await confirmPrice(sources, ids.length > 1 ? `Retry all ${ids.length}` : "Retry", reason))) return;
     if (keyRejected && !(await (await loadKeyDialog()).replaceRejectedKey(at))) return;
     for (const one of ids) await send(`failures/${encodeURIComponent(one)}/retry`, {}, () => toast(`Queued ${title} again.`));
   };

@@ -1,15 +1,17 @@
 // Runs a lost take again.
+import { confirmPrice } from "../form/estimate.js";
 import { dialog, el, toast } from "./dom.js";
 import { postOnce } from "./gate.js";
 
 /**
- * Runs a take again. If it would be a copy, or can't be one, it asks first.
+ * Runs a take again. If it costs money, would be a copy, or can't be one, it asks first.
  * @param {any} take
  * @param {{anyway?: boolean, allow_repeat?: boolean}} [confirmed]
  * @returns {Promise<boolean>} False if the request failed.
  */
-export async function runAgain(take, confirmed = {}) {
+export async function runAgain(take, confirmed) {
   try {
+    if (!confirmed && !(await confirmPrice([{ take: take.id }], "Run again"))) return true;
     await postOnce(`takes/${encodeURIComponent(take.id)}/again`, { allow_repeat: false, ...confirmed });
     toast("Job queued with the same settings.");
   } catch (error) {

@@ -38,6 +38,12 @@ func Running(g *workflow.Graph, info *workflow.ObjectInfo, outputs []string) []*
 	return slices.DeleteFunc(paid, func(n *workflow.Node) bool { return !used[n.ID] })
 }
 
+// BuysOnce reports whether ComfyUI would run exactly one paid node for these outputs, and that only once.
+func BuysOnce(g *workflow.Graph, info *workflow.ObjectInfo, outputs []string) bool {
+	paid := Running(g, info, outputs)
+	return len(paid) == 1 && !outputsList(upstream(g, paid[0].ID)[1:], info)
+}
+
 // upstream returns the given nodes and all that feed them, through both branches of a switch.
 func upstream(g *workflow.Graph, ids ...string) (nodes []*workflow.Node) {
 	seen := map[string]bool{}

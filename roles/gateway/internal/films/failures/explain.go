@@ -15,15 +15,27 @@ type explanation struct {
 	Reason string `json:"reason"`           // what happened and what to do about it
 	Detail string `json:"detail,omitempty"` // the original message, where Reason does not already contain it
 
-	KeyRejected bool `json:"key_rejected,omitempty"`
+	KeyRejected  bool `json:"key_rejected,omitempty"`
+	MayBeCharged bool `json:"may_be_charged,omitempty"`
 }
 
 // speaker introduces what a GPU-only machine reported. Participants do not know machines by their host names.
 const speaker = "The GPU machine"
 
-// explain describes the failure of a job. A GPU machine's own words always keep
-// their speaker, and the node that it blames is named only if the job has such a node.
-func explain(f *jobs.Failure, j *jobs.Job) explanation {
+// explain describes the failure of a job. A possible charge comes first, because a tile shows only a few words.
+func explain(f *jobs.Failure, j *jobs.Job, mayBeCharged bool) explanation {
+	e := describeCause(f, j)
+	if e.MayBeCharged = mayBeCharged; mayBeCharged && !strings.Contains(e.Reason, "may have been charged") {
+		e.Reason = "You may have been charged. " + e.Reason
+	}
+	return e
+}
+
+// describeCause keeps the speaker of a GPU machine's own words, and names the node that it blames only if the job has such a node.
+func describeCause(f *jobs.Failure, j *jobs.Job) explanation {
+	if f == nil && j.State == jobs.Cancelled {
+		return explanation{Reason: "The job was " + j.Reason.Say() + "."}
+	}
 	if f == nil {
 		return explanation{Reason: "The job failed for an unknown reason. Retry it, or ask your instructor."}
 	}
@@ -38,8 +50,6 @@ func explain(f *jobs.Failure, j *jobs.Job) explanation {
 	}
 	e := explanation{Detail: message}
 	switch refusal := paidRefusal(message); {
-	case f.Type == "worker_lost" && j.MayBeCharged():
-		e.Reason = machine + " stopped before the job finished. You may have been charged for it, and Retry charges you again."
 	case f.Type == "worker_lost":
 		e.Reason = machine + " stopped before the job finished. Retry the job. If this happens again, ask your instructor."
 	case strings.Contains(f.Type, "OutOfMemory"):

@@ -31,7 +31,7 @@ func TestExplain(t *testing.T) {
 			"The GPU machine stopped", "Failed after three attempts. Last error: The GPU machine says: ComfyUI lost track of this job",
 		},
 	} {
-		if got := explain(tc.failure, &jobs.Job{Classes: []string{"KSampler", "VAEDecode"}}); !strings.HasPrefix(got.Reason, tc.reason) || got.Detail != tc.detail {
+		if got := explain(tc.failure, &jobs.Job{Classes: []string{"KSampler", "VAEDecode"}}, false); !strings.HasPrefix(got.Reason, tc.reason) || got.Detail != tc.detail {
 			t.Errorf("explain(%+v) = %+v, want %q and %q", tc.failure, got, tc.reason, tc.detail)
 		}
 	}
@@ -49,14 +49,14 @@ func TestPaidFailuresNameTheirCauseAndNoGPU(t *testing.T) {
 		"The generated image was flagged for content policy violation.":                         "refused this prompt",
 		"Image width must be at least 300px":                                                    "The Kling node reported an error",
 	} {
-		got := explain(&jobs.Failure{Message: jobs.Because(jobs.WhySays, "cpu", jobs.Said(message)), NodeType: "Kling"}, job)
+		got := explain(&jobs.Failure{Message: jobs.Because(jobs.WhySays, "cpu", jobs.Said(message)), NodeType: "Kling"}, job, false)
 		if !strings.Contains(got.Reason, want) || strings.Contains(got.Reason+got.Detail, "GPU") || got.KeyRejected != strings.Contains(want, "key") {
 			t.Errorf("%q is explained as %+v, want %q", message, got, want)
 		}
 	}
 	vanished := jobs.Because(jobs.WhyVanished)
 	for _, f := range []*jobs.Failure{{Type: "worker_lost", Message: vanished}, {Type: "not_retried", Message: jobs.Because(jobs.WhyNoRerun, vanished)}} {
-		if got := explain(f, job); !strings.Contains(got.Reason, "may have been charged") || strings.Contains(got.Reason+got.Detail, "GPU") {
+		if got := explain(f, job, true); !strings.Contains(got.Reason, "may have been charged") || strings.Contains(got.Reason+got.Detail, "GPU") {
 			t.Errorf("a lost machine is explained as %+v", got)
 		}
 	}

@@ -42,6 +42,7 @@ type failure struct {
 	At       int64  `json:"at"` // milliseconds since 1970
 	// FromSaved reports that Film made the job from a saved workflow, which may have changed since, and not from a take.
 	FromSaved bool `json:"from_saved,omitempty"`
+	Paid      bool `json:"paid,omitempty"` // a retry may cost money
 	explanation
 }
 
@@ -51,10 +52,11 @@ func (h *Handler) List(c *web.Call) {
 	list := []failure{}
 	for _, j := range h.failed(c.User) {
 		if _, retry := h.Submissions.RetryOf(&j); retry == nil && !slices.Contains(dismissed, j.EndNumber) {
+			charged := h.mayBeCharged(c, &j)
 			j = redact.Job(c, h.Jobs, j)
 			origin := j.Recipe.Provenance
 			fromSaved := strings.HasPrefix(origin.Template, "workflows/") && origin.VariedFrom == "" && origin.FinalOf == ""
-			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, fromSaved, explain(jobview.Failure(&j), &j)})
+			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, fromSaved, j.APINodes, explain(jobview.Failure(&j), &j, charged)})
 		}
 	}
 	c.Answer(map[string]any{"failures": list})
@@ -142,7 +144,7 @@ func (h *Handler) find(u cluster.User, prompt string) (jobs.ID, error) {
 func (h *Handler) failed(u cluster.User) (out []jobs.Job) {
 	h.Tables.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {
-			if !jobview.Failed(j) || j.Hidden || j.Priority == jobs.Overnight {
+			if !jobview.Failed(j) && !paidJobStoppedByStaff(j) || j.Hidden || j.Priority == jobs.Overnight {
 				continue
 			}
 			if row, ok := t.Job(j.ID); ok {

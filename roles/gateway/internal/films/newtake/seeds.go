@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/paidnodes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
@@ -25,13 +26,40 @@ type seedGroup struct {
 
 // seedGroups returns the seeds that affect any output of the job, including those in primitives and subgraphs.
 // All outputs run again, so a branch that kept its seed would only repeat itself. A seed that only leads to text,
-// such as a prompt enhancer's, would make it another shot, so it counts only if there is no other.
+// such as a prompt enhancer's, would make it another shot, so it counts only if there is no other. The same
+// goes for a paid node's fixed seed, which would buy its result again.
 func (src *source) seedGroups() []seedGroup {
-	direct := src.nodesBeforeText()
-	if groups := src.seedGroupsOf(func(node string) bool { return direct[node] }); len(groups) > 0 {
+	direct, kept := src.nodesBeforeText(), src.nodesWithFixedPaidSeeds()
+	groups := src.seedGroupsOf(func(node string) bool { return direct[node] && !kept[node] })
+	if len(groups) == 0 && len(kept) > 0 {
+		groups = src.seedGroupsOf(func(node string) bool { return direct[node] })
+	}
+	if len(groups) > 0 {
 		return groups
 	}
 	return src.seedGroupsOf(func(string) bool { return true })
+}
+
+// nodesWithFixedPaidSeeds returns the paid nodes whose seed is set to fixed, and the primitives that hold such
+// a seed. A class template's seeds are only examples.
+func (src *source) nodesWithFixedPaidSeeds() map[string]bool {
+	paid := paidnodes.Running(src.graph, src.info, src.request.PartialExecutionTargets)
+	if len(paid) == 0 || src.draft == nil && !src.saved {
+		return nil
+	}
+	nodes, widgetOf := map[string]bool{}, drawingOf(src.request.ExtraData, src.graph).widgetOf
+	for _, n := range paid {
+		for _, in := range n.Inputs {
+			holder := workflow.InputID{Node: n.ID, Input: in.Name}
+			if in.Link != nil {
+				holder = workflow.InputID{Node: in.Link.Node, Input: "value"}
+			}
+			if workflow.IsSeed(in.Name) && widgetOf[holder].Fixed {
+				nodes[holder.Node] = true
+			}
+		}
+	}
+	return nodes
 }
 
 // nodesBeforeText returns the nodes that reach an output without their result being turned into text.

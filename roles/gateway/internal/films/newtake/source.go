@@ -187,7 +187,7 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 		src.useCapture(c, form)
 		return src
 	}
-	src.useConversion(set.Served(name+".json", info), form)
+	src.useConversion(withOneShot(set.Served(name+".json", info), form, info))
 	return src
 }
 

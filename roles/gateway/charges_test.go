@@ -1,0 +1,147 @@
+package gateway_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway"
+)
+
+type paidFailure struct {
+	Reason       string
+	Paid         bool
+	MayBeCharged bool `json:"may_be_charged"`
+}
+
+func (w *paidWorld) paidFailures() []paidFailure {
+	var list struct{ Failures []paidFailure }
+	w.get(ann, "/workshop/failures").want(w.t, 200).json(w.t, &list)
+	return list.Failures
+}
+
+// The messages are those of ComfyUI's comfy_api_nodes.
+func TestOnlyARefusedFirstRequestIsReportedAsFree(t *testing.T) {
+	const (
+		unauthorized = "Unauthorized: Please login first to use this node."
+		noCredits    = "Payment Required: Please add credits to your account to use this node."
+		polling      = "Polling aborted due to error: "
+		twoPaidNodes = `{"1":{"class_type":"Paid","inputs":{"prompt":"a","seed":1}},"2":{"class_type":"Paid","inputs":{"prompt":"b","seed":1}},` +
+			`"3":{"class_type":"Mix","inputs":{"a":["1",0],"b":["2",0]}},"9":{"class_type":"SaveImage","inputs":{"images":["3",0],"filename_prefix":"shot"}}}`
+	)
+	w := openPaidWith(t, `"Mix": {"input": {"required": {"a": ["IMAGE"], "b": ["IMAGE"]}}, "output": ["IMAGE"], "python_module": "nodes"},`)
+	for i, c := range []struct {
+		graph, kind, message string
+		charged              bool
+	}{
+		{paidGraph, "Exception", unauthorized, false},
+		{paidGraph, "Exception", noCredits, false},
+		{paidGraph, "Exception", "Rate Limit Exceeded: The server returned 429 after all retry attempts.", false},
+		{paidGraph, "Exception", polling + unauthorized, true},
+		{paidGraph, "Exception", polling + noCredits, true},
+		{paidGraph, "Exception", "Failed to download (HTTP 404).", true},
+		{paidGraph, "NewError", "words that no release has used", true},
+		{paidGraph, "torch.OutOfMemoryError", "Allocation on device", true},
+		{twoPaidNodes, "Exception", noCredits, true},
+	} {
+		id := fmt.Sprint("job", i)
+		w.post(ann, "/prompt", promptBody(id, c.graph, annsKey)).want(t, 200)
+		failure := &jobs.Failure{Type: c.kind, Message: jobs.Because(jobs.WhySays, "mello", jobs.Said(c.message)), NodeID: "1", NodeType: "Paid"}
+		w.assign(ann, id).begin().end(jobs.Failed, "{}", events.ExecutionError(events.ExecutionErrorData{PromptID: id}), failure)
+		if got := w.paidFailures()[0]; !got.Paid || got.MayBeCharged != c.charged || strings.HasPrefix(got.Reason, "You may have been charged.") != c.charged {
+			t.Errorf("case %d, %q: %+v", i, c.message, got)
+		}
+	}
+}
+
+func TestAPaidJobThatStaffStoppedSaysItMayBeCharged(t *testing.T) {
+	w := openPaid(t)
+	for _, by := range []string{string(ann), "admin"} {
+		w.post(ann, "/prompt", promptBody(by, paidGraph, annsKey)).want(t, 200)
+		running := w.assign(ann, by).begin()
+		w.do(&jobs.Cancel{IDs: []jobs.ID{{User: ann, Prompt: by}}, Reason: jobs.Because(jobs.WhyCancelled, by)})
+		running.end(jobs.Cancelled, "{}", events.ExecutionInterrupted(events.InterruptedData{PromptID: by}), nil)
+	}
+	if got := w.paidFailures(); len(got) != 1 || got[0].Reason != "You may have been charged. The job was cancelled by admin." {
+		t.Fatalf("the failures are %+v", got)
+	}
+	w.useKey("canary-ann")
+	w.get(ann, "/workshop/new?job=admin").want(t, 200)
+	w.repeat("/workshop/failures/admin/retry")
+	if got := w.paidFailures(); len(got) != 0 {
+		t.Errorf("after Retry, the failures are %+v", got)
+	}
+}
+
+func TestVariationsKeepAPaidNodesFixedSeedIfAnotherCanVary(t *testing.T) {
+	const paidThenLocal = `{"version":0.4,"nodes":[
+{"id":1,"type":"Paid","outputs":[{"name":"IMAGE","type":"IMAGE","links":[1]}],"widgets_values":["a lighthouse",1,"CONTROL"]},
+{"id":2,"type":"Draw","inputs":[{"name":"image","type":"IMAGE","link":1}],"outputs":[{"name":"IMAGE","type":"IMAGE","links":[2]}],"widgets_values":["grain",5,"randomize",4]},
+{"id":9,"type":"SaveImage","inputs":[{"name":"images","type":"IMAGE","link":2}],"widgets_values":["shot"]}],"links":[[1,1,0,2,0,"IMAGE"],[2,2,0,9,0,"IMAGE"]]}`
+	for flow, kept := range map[string]bool{
+		strings.Replace(paidThenLocal, "CONTROL", "fixed", 1):     true,
+		strings.Replace(paidThenLocal, "CONTROL", "randomize", 1): false,
+		oneNode("Paid", `"a lighthouse",1,"fixed"`):               false,
+	} {
+		w := openDeskWith(t, flow)
+		w.useKey("canary-bob")
+		first := w.create(200, `"template":"own"`).Jobs[0]
+		before := w.inputs(first)
+		for _, id := range w.create(200, `"count":2,"new_seeds":true,"take":"`+w.finish(first).ID+`"`).Jobs {
+			if after := w.inputs(id); (after["1.seed"] == before["1.seed"]) != kept || kept && after["2.seed"] == before["2.seed"] {
+				t.Errorf("%v was varied to %v; the paid seed should be kept: %t", before, after, kept)
+			}
+		}
+	}
+}
+
+// openPaidTemplate has the template own, and nodes like ComfyUI's for Kling's storyboards and ElevenLabs' dialogues.
+func openPaidTemplate(t *testing.T, flow string) deskWorld {
+	const (
+		first   = `"storyboard_1_prompt":["STRING",{"multiline":true}],"storyboard_1_duration":["INT",{"min":1,"max":15}]`
+		classes = `{"Boards":{"api_node":true,"output":["IMAGE"],"python_module":"comfy_api_nodes.nodes_kling","input":{"required":{
+"multi_shot":["COMFY_DYNAMICCOMBO_V3",{"options":[{"key":"1 storyboard","inputs":{"required":{` + first + `}}},
+{"key":"2 storyboards","inputs":{"required":{` + first + `,"storyboard_2_prompt":["STRING",{"multiline":true}],"storyboard_2_duration":["INT",{"min":1,"max":15}]}}}]}],
+"seed":["INT",{"min":0,"max":99999}]}}},
+"Dialogue":{"api_node":true,"output":["IMAGE"],"python_module":"comfy_api_nodes.nodes_elevenlabs","input":{"required":{
+"text1":["STRING",{"multiline":true}],"text2":["STRING",{"multiline":true}],"system_prompt":["STRING",{"multiline":true}]}}},`
+	)
+	w := deskWorld{open(t, options{visited: true, noGPU: true})}
+	dir, caps := t.TempDir(), abilities()
+	if err := os.WriteFile(filepath.Join(dir, "own.json"), []byte(flow), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	caps.ObjectInfo = json.RawMessage(classes + nodes[1:])
+	w.do(&state.SetLevel{Level: state.Level})
+	w.worker("gpu/0", caps)
+	w.reopen(t, func(c *gateway.Config) { c.TemplateDir = func() string { return dir } })
+	w.until("the nodes are known", func() bool { _, ok := w.gw.Classes().Class("Boards"); return ok })
+	w.useKey("canary-bob")
+	return w
+}
+
+func TestATemplatesSecondStoryboardIsNotBought(t *testing.T) {
+	w := openPaidTemplate(t, oneNode("Boards", `"2 storyboards","A boxing match",2,"The fight escalates",3,7,"randomize"`))
+	if form := w.get(bob, "/workshop/new?template=own").want(t, 200).body; strings.Contains(form, "escalates") {
+		t.Errorf("the form is %s", form)
+	}
+	id := w.create(200, `"template":"own","values":[{"node":"1","widget":"multi_shot.storyboard_1_prompt","value":"A harbour"}]`).Jobs[0]
+	got := w.inputs(id)
+	if got["1.multi_shot"] != "1 storyboard" || got["1.multi_shot.storyboard_1_prompt"] != "A harbour" || got["1.multi_shot.storyboard_1_duration"] != "5" ||
+		got["has workflow"] != "true" || strings.Contains(fmt.Sprint(got), "escalates") {
+		t.Errorf("the job has %v", got)
+	}
+}
+
+func TestATemplatesSampleLineIsNotBought(t *testing.T) {
+	w := openPaidTemplate(t, oneNode("Dialogue", `"Hello","A sample reply","Speak slowly"`))
+	const firstLine = `"template":"own","values":[{"node":"1","widget":"text1","value":"Who is there?"}`
+	w.refused(400, firstLine+`]`, "still has the template's sample")
+	w.create(200, firstLine+`,{"node":"1","widget":"text2","value":"The keeper."}]`)
+}

@@ -1,0 +1,33 @@
+package failures
+
+import (
+	"context"
+	"regexp"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/base/paidnodes"
+)
+
+// requestRefused matches ComfyUI's messages for a request that bought nothing. After a purchase, the same
+// messages follow "Polling aborted".
+var requestRefused = regexp.MustCompile(`^(Unauthorized|Payment Required|Rate Limit Exceeded): `)
+
+// mayBeCharged reports whether a failed job may have cost money. Once a paid job has started, only a refusal
+// of its first request is known to be free.
+func (h *Handler) mayBeCharged(ctx context.Context, j *jobs.Job) bool {
+	if !j.MayBeCharged() || j.Failure == nil || !requestRefused.MatchString(j.Failure.Message.Unquote().Say()) {
+		return j.MayBeCharged()
+	}
+	entry, err := h.Jobs.Entry(ctx, j)
+	if err != nil {
+		return true
+	}
+	graph, err := workflow.ParseGraph(entry.Prompt.Prompt)
+	return err != nil || !paidnodes.BuysOnce(graph, h.Submissions.Known.Info(), entry.Prompt.Outputs)
+}
+
+// paidJobStoppedByStaff reports whether a job's owner may have paid for nothing without knowing it.
+func paidJobStoppedByStaff(j *jobs.Job) bool {
+	return j.State == jobs.Cancelled && j.MayBeCharged() && j.Reason.Is(jobs.WhyCancelled) && j.Reason != jobs.Because(jobs.WhyCancelled, j.ID.User)
+}
