@@ -92,7 +92,7 @@ func (a *nodeStage) startGateway(docs, official *wheels.Shelf) {
 
 		// The queue.
 		GPUs: a.node.Gpus, PaidWorker: a.node.PaidWorkerOnline, OnDemand: a.operator.OnDemand, Stopped: a.whyGPUsStopped,
-		Turns: a.node.Turns, StartOf: a.node.StartOf, MaxWaiting: a.options.MaxWaiting,
+		Turns: a.node.Turns, StartOf: a.node.StartOf, EndsOf: a.node.EndsOf, MaxWaiting: a.options.MaxWaiting,
 		Quota: rules.checkJobs, QueueLimit: rules.maxJobs, Allowances: rules, Held: rules.whyHeld, Standing: rules.queueStatus, Called: rules.actorName,
 
 		// Files.

@@ -214,6 +214,7 @@ func (c *Core) serve(s *Node) {
 		return struct{}{}, c.transfer(ctx, to)
 	})
 	peer.Handle(s.Server, verbStartOf, peer.CoreOnly, func(_ context.Context, _ peer.Who, j jobs.Job) (int64, error) { return c.Scheduler.StartOf(j), nil })
+	peer.Handle(s.Server, verbEndsOf, peer.CoreOnly, func(_ context.Context, _ peer.Who, j jobs.Job) ([]int64, error) { return c.Scheduler.EndsOf(j), nil })
 	peer.ServeProposals(s.Server, c.Raft, c.Scheduler.Admit())
 	peer.ServeWork(s.Server, peer.WorkConfig{
 		Kept: s.kept, AdmitPaid: c.admitPaid,

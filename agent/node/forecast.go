@@ -60,6 +60,18 @@ func (s *Node) StartOf(ctx context.Context, j jobs.Job) (start int64) {
 	return start
 }
 
+const verbEndsOf peer.Verb = "ends-of"
+
+// EndsOf asks the leader when each job of a batch would end. Like StartOf, it may not know.
+func (s *Node) EndsOf(ctx context.Context, j jobs.Job) (ends []int64) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if leader := s.Core.Raft.Leader(); leader == "" || s.Client.Call(ctx, leader, verbEndsOf, j, &ends) != nil {
+		return nil
+	}
+	return ends
+}
+
 // Turns are what is expected of a user's waiting jobs, for their own page.
 func (s *Node) Turns(u cluster.User) map[jobs.ID]jobs.Turn {
 	f := s.Forecast()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -20,7 +21,21 @@ func StartOf(v View, j jobs.Job) int64 {
 	return simulateStart(v, func(*round) jobs.Job { return j })
 }
 
+// EndsOf estimates when each of count such jobs would end, if they were queued together. The list stops at the first
+// job whose start is unknown.
+func EndsOf(v View, j jobs.Job, count int) []int64 {
+	_, ends := simulate(v, func(*round) jobs.Job { return j }, count)
+	slices.Sort(ends)
+	return ends
+}
+
 func simulateStart(v View, newJob func(*round) jobs.Job) int64 {
+	start, _ := simulate(v, newJob, 1)
+	return start
+}
+
+// simulate returns the start of the first of count new jobs, and the end of each.
+func simulate(v View, newJob func(*round) jobs.Job, count int) (start int64, ends []int64) {
 	passed := map[jobs.ID]int64{}
 	maps.Copy(passed, v.Passed)
 	v.Passed = passed
@@ -45,7 +60,7 @@ func simulateStart(v View, newJob func(*round) jobs.Job) int64 {
 	r.heads, r.asking = append(r.heads, probe), j.ID.User
 	r.predictFollowUps()
 
-	for len(r.out) <= MaxForecast && len(pool) > 0 {
+	for len(r.out) <= MaxForecast && len(pool) > 0 && len(ends) < count {
 		at := earliest(r, pool)
 		c := r.offer(pool, at, v.Now)
 		var laterEnds []int64
@@ -74,14 +89,16 @@ func simulateStart(v View, newJob func(*round) jobs.Job) int64 {
 		if v.Mode == Fair {
 			h = r.instead(h, passed)
 		}
-		if h == probe {
-			return v.Now
-		}
 		r.give(h, 0)
+		if h == probe {
+			start, ends = cmp.Or(start, v.Now), append(ends, r.freeAt[c.Worker])
+			probe.job = r.hypothetical(jobs.ID{User: j.ID.User, Prompt: "new " + strconv.Itoa(len(ends))}, &j, probe.job.Created).job
+			continue
+		}
 		r.followUp(h.job, c.Worker)
 		h.untold(r)
 	}
-	return 0
+	return start, ends
 }
 
 // typicalJob returns the job of NextStart. Its owner has the empty name, and the median GPU use of

@@ -85,6 +85,9 @@ func (t *Table) collect(id jobs.ID, ft *files.Table, jt *jobs.Table, byNode bool
 		if row.Shot == "" || f.Origin.Role == files.RoleCompanion || byNode && f.IsLatent() { // files have roles since level 8
 			continue
 		}
+		if row.Provenance.Version { // It has its draft's number.
+			continue
+		}
 		sequence := [3]string{f.Prompt, f.Origin.Series, path.Dir(f.Item)}
 		if n := sequences[sequence]; n > 0 && f.Origin.Role == files.RoleFrame {
 			row.Number = n

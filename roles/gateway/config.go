@@ -130,6 +130,8 @@ type Config struct {
 	NextStart func() int64
 	// StartOf replaces NextStart with an estimate for one person's job. It may be nil.
 	StartOf func(context.Context, jobs.Job) int64
+	// EndsOf estimates when each of several such jobs would end, if they were queued together. It may be nil.
+	EndsOf func(context.Context, jobs.Job) []int64
 	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
 	OnDemand func() (starts, afterClass bool)
 	// Room refuses, with NoSpace or Quota, a user's new work that may store n bytes

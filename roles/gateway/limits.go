@@ -46,6 +46,14 @@ func (l limits) StartOf(j jobs.Job) int64 {
 	return 0
 }
 
+// EndsOf implements newtake.Scheduler.
+func (l limits) EndsOf(j jobs.Job) []int64 {
+	if l.cfg.EndsOf == nil {
+		return nil
+	}
+	return l.cfg.EndsOf(l.life, j)
+}
+
 // StartsMachines implements newtake.Scheduler.
 func (l limits) StartsMachines() bool {
 	if l.cfg.OnDemand == nil {

@@ -439,6 +439,7 @@ func pageFiles(t testing.TB, more ...map[string]string) *frontend.Files {
 
 // script plays the worker of one job with the real commands.
 type script struct {
+	saver string // the ID of the Save node, unless it is 9
 	w     *world
 	lease jobs.Lease
 	row   jobs.Job
@@ -488,7 +489,7 @@ func (s *script) end(st jobs.State, outputs string, terminal events.Message, fai
 		s.w.t.Fatal(err)
 	}
 	e := comfy.HistoryEntry{
-		Prompt: comfy.QueueItem{Number: float64(s.row.Number), PromptID: p, Prompt: req.Prompt, ExtraData: req.ExtraData, Outputs: []string{"9"}}, Used: outcome.Used(&s.row),
+		Prompt: comfy.QueueItem{Number: float64(s.row.Number), PromptID: p, Prompt: req.Prompt, ExtraData: req.ExtraData, Outputs: []string{cmp.Or(s.saver, "9")}}, Used: outcome.Used(&s.row),
 		Status: comfy.HistoryStatus{StatusStr: comfy.HistorySuccess, Completed: st == jobs.Done, Messages: []comfy.HistoryMessage{comfy.HistoryMessage(events.ExecutionStart(p, 1)), comfy.HistoryMessage(terminal)}},
 	}
 	if st != jobs.Done {

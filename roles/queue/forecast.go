@@ -55,6 +55,21 @@ func (s *Scheduler) StartOf(j jobs.Job) (start int64) {
 	return start
 }
 
+// maxBatch is the number of jobs that EndsOf simulates.
+const maxBatch = 20
+
+// EndsOf is policy.EndsOf for the current queue. It returns nil unless this node leads.
+func (s *Scheduler) EndsOf(j jobs.Job) (ends []int64) {
+	if !s.leads() {
+		return nil
+	}
+	rules := s.rules()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.jobs.Jobs(func(t *jobs.Table) { ends = policy.EndsOf(s.forecastView(t, rules), j, maxBatch) })
+	return ends
+}
+
 // forecastView includes every worker, whether or not it is asking for a job. The lock is held.
 func (s *Scheduler) forecastView(t *jobs.Table, rules Rules) policy.View {
 	v, byWorker := s.view(t, rules)

@@ -115,6 +115,25 @@ func (c *simulatedClass) compare(user cluster.User) time.Duration {
 	return time.Duration(job.Started-queuedAt) * time.Millisecond
 }
 
+func TestLastOfSeveralJobsEndsAsEstimated(t *testing.T) {
+	play(t, func(p *stage) {
+		p.obey(queue.Rules{Mode: policy.Fair})
+		c := newSimulatedClass(p, 2)
+		for _, user := range []cluster.User{"bob", "cat", "dan", "eve"} {
+			c.queue(user, 6)
+		}
+		c.run(time.Second)
+		ends := c.s.EndsOf(jobs.Job{ID: jobs.ID{User: "ann"}, Priority: jobs.Normal, Form: "ltx"})
+		id := c.queue("ann", 4)
+		c.run(20 * renderTime)
+		var last jobs.Job
+		c.machine.Jobs(func(t *jobs.Table) { last, _ = t.Job(id) })
+		if len(ends) < 4 || ends[3] != last.Ended || ends[3]-ends[0] < 4*renderTime.Milliseconds() {
+			t.Errorf("the jobs were to end at %v, and the fourth ended at %d", ends, last.Ended)
+		}
+	})
+}
+
 func TestNextStartIsWhenTheSchedulerStartsANewJob(t *testing.T) {
 	const held = -1
 	in := func(d time.Duration) int64 { return time.Now().Add(d).UnixMilli() }

@@ -5,7 +5,7 @@
 // because it outlives a reload.
 
 const characters = ["Keeper", "Diver"];
-/** This character and the video template have two stages, so they make drafts. The other one makes small takes. */
+/** This character and the video template have two stages, so they make drafts. The other one only has its full size. */
 export const twoStageCharacter = "Diver";
 const videoTemplate = "Video template",
   stillTemplate = "Still template";
@@ -59,10 +59,7 @@ function checkJob(model, { workflow, size }, job) {
   const saved = model.saved[workflow];
   if (!saved) return;
   const share = (job.width * job.height) / ((saved.width ** 2 * 9) / 16);
-  check(
-    share < 1.4 && share > (model.hasQuickTakes && workflow !== twoStageCharacter ? 0.2 : 0.7),
-    `a job is ${job.width} x ${job.height}, but ${saved.width} was saved`,
-  );
+  check(share < 1.4 && share > 0.7, `a job is ${job.width} x ${job.height}, but ${saved.width} was saved`);
   check([saved.start, ...shot.images].includes(job.start), `a job starts from ${job.start}, want ${saved.start} or ${shot.images}`);
 }
 
@@ -172,8 +169,7 @@ const actions = {
   resetStart: (_, driver, { marked }) => marked.includes("Start image") && driver.reset("Start image"),
   async draft(model, driver, { workflow }) {
     const isQuick = random(model, 3) > 0,
-      quick = [twoStageCharacter, videoTemplate].includes(workflow) ? "draft" : "small";
-    model.hasQuickTakes = true;
+      quick = [twoStageCharacter, videoTemplate].includes(workflow) ? "draft" : "full";
     await driver.set("size", isQuick ? "quick" : "full");
     const { size } = await driver.shown();
     check(isQuick ? size === quick || workflow.startsWith("Same as") : size === "full", `${workflow} offers the size ${size}`);

@@ -78,7 +78,7 @@ const driver = {
     frames: Number(bar.plan.values.get(field("frames"))) || undefined,
     reference: bar.plan.files.get(field("reference"))?.value,
     start: sourceOf(bar.plan.files.get(field("start"))?.value),
-    size: bar.plan.isDraft ? "draft" : bar.plan.isSmall ? "small" : "full",
+    size: bar.plan.isDraft ? "draft" : "full",
     marked: changes().map(({ label }) => label),
   }),
   async save(name, values) {
@@ -231,7 +231,7 @@ test("the prompts and references that b4701f08 kept survive, and its remembered 
   const shownFor = async (shot) => {
     await bar.open(shot);
     const { prompt, frames, style, reference } = driver.shown();
-    return [prompt, frames, style, reference, bar.plan.isSmall, bar.plan.count];
+    return [prompt, frames, style, reference, bar.plan.wantsDraft, bar.plan.count];
   };
   assert.deepEqual(await shownFor(shots[0]), ["Unsent fog", 241, "Teal", "picture-1.png", true, 2]);
   assert.deepEqual(await shownFor(shots[1]), ["Gulls", 241, "Teal", "picture-5.png", true, 2]);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-const { fitSize, framesFor, scaledValue } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
+const { fitSize, framesFor } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
 const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
 const { planTake, requestOf } = await import(pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`));
 
@@ -48,13 +48,6 @@ test("a size is requested as the model delivers it", () => {
   assert.deepEqual(sent(sides("1280", "720", 64), {}, wide), ["704"]);
   assert.deepEqual(sent(sides("1280", "720", 16), {}, wide), []);
   assert.deepEqual(sent(sides("1280", "720"), {}, wide), []);
-});
-
-test("a small take scales an area or a side to the same share of pixels", () => {
-  assert.equal(scaledValue({ value: "0.9", kind: "number", pixel_power: 1 }, 0.4), "0.36");
-  assert.equal(scaledValue({ value: "0.2", kind: "number", pixel_power: 1, min: "0.1" }, 0.4), "0.1");
-  assert.equal(scaledValue({ value: "720", kind: "integer", pixel_power: 2, step: 32 }, 0.4), "448");
-  assert.equal(scaledValue({ value: "720", kind: "integer", pixel_power: 2, step: 32 }, 1), "720");
 });
 
 test("a length is rounded to frames that the model accepts", () => {

@@ -62,8 +62,8 @@ func (a *API) readCuts(ctx context.Context, doc files.Doc) []savedCut {
 	return cuts
 }
 
-// inCut returns a test for the files in a person's saved cuts. Unreadable cuts have none.
-func (a *API) inCut(ctx context.Context, u cluster.User) func(*files.File) bool {
+// inCut returns the IDs in a person's saved cuts. Unreadable cuts have none.
+func (a *API) inCut(ctx context.Context, u cluster.User) map[string]bool {
 	ids := map[string]bool{}
 	for _, saved := range a.savedCuts(ctx, u) {
 		ids[saved.Soundtrack.ID] = true
@@ -71,10 +71,13 @@ func (a *API) inCut(ctx context.Context, u cluster.User) func(*files.File) bool 
 			ids[clip.ID] = true
 		}
 	}
-	return func(f *files.File) bool {
-		if f.Place.Area == files.Input {
-			return ids["u"+takes.FileID(f)]
-		}
-		return ids[takes.FileID(f)]
+	return ids
+}
+
+// cutID returns the ID by which a cut names a file.
+func cutID(f *files.File) string {
+	if f.Place.Area == files.Input {
+		return "u" + takes.FileID(f)
 	}
+	return takes.FileID(f)
 }

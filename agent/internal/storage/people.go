@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/takes"
+	gatewaytakes "github.com/ahelme/comfyume/roles/gateway/takes"
 )
 
 // maxListed is how many of a person's files are listed.
@@ -101,10 +102,11 @@ func (a *API) people(ctx context.Context, uses map[cluster.Ref]int) []Person {
 var extension = regexp.MustCompile(`^\.[A-Za-z0-9]{2,4}$`)
 
 // largest lists a person's largest files, and the blob of each.
-func largest(tt *takes.Table, ft *files.Table, u cluster.User, withNames bool, inCut func(*files.File) bool) (out []File, refs []cluster.Ref) {
+func largest(tt *takes.Table, ft *files.Table, u cluster.User, withNames bool, inCut map[string]bool) (out []File, refs []cluster.Ref) {
 	all := storedFiles(ft, u)
 	slices.SortStableFunc(all, func(x, y files.File) int { return cmp.Or(cmp.Compare(y.Size, x.Size), cmp.Compare(x.Ref, y.Ref)) })
 	out = []File{}
+	drafts := gatewaytakes.DraftsAndRenders(tt, ft, u, func(cluster.Ref) bool { return false })
 	for i := range all {
 		f := &all[i]
 		if i == 0 || all[i-1].Ref != f.Ref {
@@ -122,8 +124,12 @@ func largest(tt *takes.Table, ft *files.Table, u cluster.User, withNames bool, i
 		}
 		last := &out[len(out)-1]
 		take, _ := tt.Take(u, f.Place.Path())
+		if t := drafts[gatewaytakes.FileID(f)]; t != nil && t.Versions.InUse == t.ID && f.Place.Area == files.Output {
+			take.Mark = t.EffectiveMark()
+			last.InCut = last.InCut || inCut[t.Versions.Draft]
+		}
 		last.Copies, last.Starred = last.Copies+1, last.Starred || f.Place.Area == files.Output && take.Mark == takes.Star
-		last.InCut = last.InCut || inCut(f)
+		last.InCut = last.InCut || inCut[cutID(f)]
 	}
 	return out, refs
 }

@@ -49,7 +49,7 @@ func TestNothingMovesOnCut(t *testing.T) {
 			var share struct{ ID string }
 			steady("render", func() {
 				ann.JSON(t, "POST", "/workshop/takes/"+renderCut(t, p, ann)+"/share", map[string]any{"class": true}, &share)
-				p.WaitText("Open render")
+				p.WaitText("Play film")
 			})
 			p.When(`document.querySelector(".stage").getBoundingClientRect().right === innerWidth`) // No room is kept for comments.
 			steady("comment", func() {
@@ -170,7 +170,7 @@ func TestCutEditedDuringItsRenderCanBeRenderedAgain(t *testing.T) {
 	renderCut(t, p, ann)
 	p.WaitText("It doesn't include your latest edits.")
 	p.Click("^Render cut$")
-	p.WaitText("Open render")
+	p.WaitText("Play film")
 }
 
 func TestCutByKeyboard(t *testing.T) {
@@ -215,7 +215,7 @@ func TestCutByKeyboard(t *testing.T) {
 	awaitCut(t, p, ann, clips...)
 
 	enter("[data-cut=render]", chromedp.ModifierShift)
-	p.WaitText("Open render")
+	p.WaitText("Play film")
 	p.Type("\r")
 	wait(p, ".player video")
 }

@@ -52,7 +52,7 @@ func fitsEveryWidth(t *testing.T, p *browser.Page, name string) {
 // typeOvernight opens the form for a take's overnight render, and types a width or a height.
 func typeOvernight(p *browser.Page, take, side, pixels string) {
 	clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take))
-	playerMenu(p, "^Render overnight…$")
+	playerMenu(p, "^Render tonight…$")
 	p.When(`!document.querySelector("dialog[open]") && /night/.test(document.querySelector(".prompt-bar .go .button").textContent)`)
 	waitForBar(p)
 	p.Text(`((size) => size && (size.value = "custom", size.dispatchEvent(new Event("change", { bubbles: true }))))(document.querySelector(".prompt-bar [name=size]")), ""`)
@@ -113,7 +113,7 @@ func TestDailies(t *testing.T) {
 	comparedWithDraft(p, render)
 	p.WaitText("A 112 × 64")
 	p.WaitText("Same in both: steps")
-	p.Click("^Keep draft")
+	p.ClickOn(`.player [data-letter=A] .reject`, 1)
 	wait(p, fmt.Sprintf(`[data-take=%q][data-mark=reject]`, render))
 }
 

@@ -122,9 +122,4 @@ func TestFilmPageThroughTheDay(t *testing.T) {
 	p.Reload()
 	inboxShows(t, p, "Your storage is almost full", "B. Free up space")
 	see("full")
-
-	p.Block("*://*:*/*/assets/*") // ComfyUI's page would keep a core busy.
-	p.ClickOn(`[aria-label="Film actions"]`, 1)
-	p.Click("^Continue in ComfyUI")
-	p.When(`location.search === "?shot=Scene%203%2FShot%2012"`)
 }

@@ -158,7 +158,7 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 	onPhoneAndLaptop(t, p, "ready")
 
 	// They step and play together, and one of them is heard.
-	p.Click("^Play together$")
+	p.Click("^Compare variations$")
 	for _, take := range batch {
 		p.WaitText("Seed " + take.Seed)
 	}
@@ -190,7 +190,7 @@ func TestFromAPromptToTheNextShot(t *testing.T) {
 			t.Errorf("the next shot is %+v, want %q from a frame of %s", next, prompt, batch[2].ID)
 		}
 	}
-	playerMenu(p, "^Use this frame$")
+	playerMenu(p, "^Continue from this frame$")
 	typePrompt(p, "A ferry")
 	queueFromBar(p)
 	checkSource(7, "A ferry")

@@ -18,7 +18,7 @@ import (
 
 const (
 	barFiles    = `[...document.querySelectorAll(".prompt-bar .file")].map((file) => file.title)`
-	barSettings = `[...document.querySelectorAll(".prompt-bar:not([aria-busy]) :is(.template span span, .quick input, .quick option:checked)")].map((e) => e.textContent || e.value)`
+	barSettings = `[...document.querySelectorAll(".prompt-bar:not([aria-busy]) :is(.template span span, .quick [type=number], .quick option:checked, .draft:has(:checked))")].map((e) => e.textContent || e.value)`
 )
 
 // setInBar changes one of the prompt bar's settings.
@@ -26,6 +26,14 @@ func setInBar(p *browser.Page, name, value string) {
 	waitForBar(p)
 	p.Text(fmt.Sprintf(`for (const type of ["input", "change"])
 		Object.assign(document.querySelector(".prompt-bar [name=%s]"), { value: %q }).dispatchEvent(new Event(type, { bubbles: true })); ""`, name, value))
+}
+
+// setDraft ticks or clears the prompt bar's Draft.
+func setDraft(p *browser.Page, ticked bool) {
+	waitForBar(p)
+	if p.Text(`String(document.querySelector(".prompt-bar [name=draft]").checked)`) != fmt.Sprint(ticked) {
+		p.Text(`document.querySelector(".prompt-bar [name=draft]").click(), ""`) // The prompt keeps the focus.
+	}
 }
 
 // giveImage pastes or drops an image.png that is 256 pixels high. Each row's red value is its number.
@@ -44,14 +52,14 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 	_, ann, p := emptyFilm(t)
 	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off", 2)
 	chooseTemplate(p, "sketch_text_to_video")
-	setInBar(p, "size", "draft")
+	setDraft(p, true)
 	setInBar(p, "seconds", "0.5")
 	queueFromBar(p)
 	waitForTakes(t, ann, 1)
 	selectShot(p, "Pier")
 	goTo(p, "cut")
 	goTo(p, "film")
-	const draft = "Video from text,1 take,Draft,0.5"
+	const draft = "Video from text,1 take,Full size,Draft,0.5"
 	becomes(t, p, barSettings, draft)
 
 	// A full-size still doesn't make the next video full size.
@@ -76,11 +84,34 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 
 	clickTile(p, "Take 1")
 	p.Click("^Variations$")
-	becomes(t, p, barSettings, "Video from text,Vary: Seed,4 takes,Draft,0.5")
-	setInBar(p, "size", "full")
+	becomes(t, p, barSettings, "Video from text,Vary: Seed,4 takes,Full size,Draft,0.5")
+	setDraft(p, false)
 	p.WaitText("384 × 216")
 	p.Click("^Cancel$")
 	becomes(t, p, barSettings, draft)
+}
+
+func TestWorkflowWithoutDraftGivesFullSizeAndSaysWhy(t *testing.T) {
+	t.Parallel()
+	_, ann, p := emptyFilm(t)
+	ann.JSON(t, "POST", "/userdata/workflows%2FPlain.json", `{"version":0.4,"links":[[1,1,0,2,0,"IMAGE"],[2,2,0,3,0,"VIDEO"]],"nodes":[
+		{"id":1,"type":"SketchVideo","outputs":[{"name":"IMAGE","type":"IMAGE","links":[1]}],"widgets_values":["Rain",384,216,12,1,"randomize"]},
+		{"id":2,"type":"CreateVideo","inputs":[{"name":"images","type":"IMAGE","link":1}],"outputs":[{"name":"VIDEO","type":"VIDEO","links":[2]}],"widgets_values":[24]},
+		{"id":3,"type":"SaveVideo","inputs":[{"name":"video","type":"VIDEO","link":2}],"widgets_values":["plain","auto","auto"]}]}`, nil)
+	chooseTemplate(p, "sketch_text_to_video")
+	setDraft(p, true)
+	chooseTemplate(p, "workflows/Plain")
+	p.WaitText("This workflow can't make a draft, because it doesn't have exactly two stages.")
+	becomes(t, p, barSettings, "Plain,1 take,Full size,0.5")
+	p.WaitText("384 × 216")
+	typePrompt(p, "Rain")
+	queueFromBar(p)
+	waitForTakes(t, ann, 1)
+	setInBar(p, "count", "4")
+	p.When(`/of GPU time.*All ready at about/.test(document.querySelector(".prompt-bar").textContent)`)
+	onPhoneAndLaptop(t, p, "no-draft")
+	chooseTemplate(p, "sketch_text_to_video")
+	wait(p, ".prompt-bar [name=draft]:checked")
 }
 
 func TestPastedImageIsCroppedWhereItsMarkWasMoved(t *testing.T) {

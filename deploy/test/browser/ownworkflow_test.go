@@ -67,7 +67,7 @@ func TestSavedWorkflowCarriesForward(t *testing.T) {
 	}
 	saveVariant(t, ann, "sketch_text_to_video", "one")
 	chooseTemplate(p, "workflows/Look")
-	selectOption(p, "[name=size]", "Draft")
+	setDraft(p, true)
 	queue("Boats")
 	wantNewestTake(t, ann, 1, "one", true)
 	continueFrom("Take 1 · Boats")
@@ -91,15 +91,16 @@ func TestSavedWorkflowCarriesForward(t *testing.T) {
 	queue("Ferry")
 	ferry := wantNewestTake(t, ann, 3, "two", true)
 
-	// Render in full includes a chosen draft that the edited cut lacks, and the draft that the cut continues from.
+	// Render in full includes a chosen draft that the edited cut lacks, but not the unchosen one that the cut continues from.
 	ann.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": []string{waitForTakes(t, ann, 3)[1].ID}}, nil)
 	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{ferry}, "mark": "star"}, nil)
 	p.WaitText("1 chosen")
 	p.ClickOn(`[aria-label="Film actions"]`, 1)
 	p.Click("^Render in full…")
-	p.WaitText("Render 3 drafts in full")
+	p.WaitText("Render 2 drafts in full")
+	p.WaitText("It continues from Take 1 · Boats, which stays a draft")
 	p.Click("^Render tonight$")
-	p.WaitText("Queued 3 full renders")
+	p.WaitText("Queued 2 full renders")
 
 	// A new film starts with the last settings. Deleting the old one cancels only its own jobs.
 	instruct(t, a, "queue", "pause")
@@ -117,7 +118,7 @@ func TestSavedWorkflowCarriesForward(t *testing.T) {
 	waitForBar(p)
 	p.ClickOn(".film-title", 1)
 	p.Click("^Delete…")
-	p.WaitText("Cancel its 1 waiting job and 3 overnight renders")
+	p.WaitText("Cancel its 1 waiting job and 2 overnight renders")
 	p.Click("^Delete film$")
 	p.WaitText("Deleted Untitled film")
 	becomes(t, p, `document.querySelectorAll("[data-job]").length`, "1")
@@ -141,8 +142,6 @@ func TestFilmAndComfyUIShareTwoTabs(t *testing.T) {
 			p := browser.Open(t, browser.Options{URL: address, User: "user001", Password: ann.Pass, Browser: b, ReducedMotion: true})
 			waitForBar(p)
 			chooseTemplate(p, "sketch_text_to_image")
-			selectOption(p, "[name=size]", "Small")
-			p.WaitText("the same seed gives a different image")
 			typePrompt(p, "Boats")
 			queueFromBar(p)
 			wantNewestTake(t, ann, 1, "sketch", false)

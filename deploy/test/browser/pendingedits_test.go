@@ -257,8 +257,7 @@ func TestALostReplyQueuesNothingTwice(t *testing.T) {
 	wait(p, "[data-job=failed]")
 	selectShot(p, "Harbour")
 	chooseTemplate(p, "sketch_text_to_video")
-	p.Text(`document.querySelector(".prompt-bar [name=size]").focus(), ""`)
-	p.Type("D")
+	setDraft(p, true)
 	queueFromBar(p)
 	wait(p, `.picture[aria-label*=", draft"]`)
 	instruct(t, f.agent, "queue", "pause")
@@ -307,6 +306,7 @@ func TestALostReplyQueuesNothingTwice(t *testing.T) {
 	p.When(`!document.querySelector("[data-job=failed]")`)
 
 	chooseFilmAction(p, "Queue several shots")
+	wait(p, "dialog [type=checkbox]")
 	p.Text(`document.querySelectorAll("dialog [type=checkbox]").forEach((box) => box.click()), ""`)
 	lose("new", "^Queue 3 takes$", 1)
 	p.Text(`window.ticks = [...document.querySelectorAll("dialog [type=checkbox]")], ""`)

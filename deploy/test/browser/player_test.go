@@ -32,7 +32,7 @@ func withTwoDrafts(t *testing.T) (*e2e.Agent, *browser.Page, string) {
 	p.Screen(1440, 790, true)
 	waitForBar(p)
 	chooseTemplate(p, "sketch_text_to_video")
-	selectOption(p, "[name=size]", "Draft")
+	setDraft(p, true)
 	typePrompt(p, "The keeper climbs")
 	for i := range 2 {
 		queueFromBar(p)

@@ -92,11 +92,12 @@ func TestEachShotKeepsItsUnsentSettingsAndItsPlan(t *testing.T) {
 	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off", 2)
 	chooseTemplate(p, "sketch_image_to_video")
 	chooseInput(p, "first.png")
-	p.Text(`for (const [name, value] of [["seconds", 1], ["count", 3], ["size", "draft"]]) {
+	setDraft(p, true)
+	p.Text(`for (const [name, value] of [["seconds", 1], ["count", 3]]) {
 		const input = Object.assign(document.querySelector(".prompt-bar [name=" + name + "]"), { value });
 		for (const type of ["input", "change"]) input.dispatchEvent(new Event(type, { bubbles: true }));
 	} ""`)
-	const settings = `[...document.querySelectorAll(".quick :is(input, select)")].map((e) => e.value).concat(document.querySelector(".prompt-bar .file")?.title).join()`
+	const settings = `[...document.querySelectorAll(".quick :is([type=number], :checked:not(option), [name=count])")].map((e) => e.checked ? e.name : e.value).concat(document.querySelector(".prompt-bar .file")?.title).join()`
 	selectShot(p, "Pier")
 	chooseTemplate(p, "sketch_text_to_image")
 	selectShot(p, "Harbour")

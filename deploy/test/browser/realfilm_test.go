@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -109,15 +108,6 @@ func (f *filmStory) checkCutLayouts(t *testing.T, p *browser.Page) {
 		p.WaitText("200 clips")
 		show("long")
 	}
-}
-
-func (f *filmStory) fetch(t *testing.T, path string) []byte {
-	t.Helper()
-	code, _, content, err := f.api.Do("GET", path, nil)
-	if err != nil || code != http.StatusOK {
-		t.Fatalf("%s answered %d, %v", path, code, err)
-	}
-	return content
 }
 
 func (f *filmStory) exportTakes(t *testing.T, _ *browser.Page) {

@@ -103,7 +103,7 @@ func (s *ownWorkflowStory) editDraft(t *testing.T, addLoRA string) {
 	openTake(p, s.makeStills(t, "1. The keeper\r2. Boats drift\r3. Night falls")[0])
 	p.Click("^Use this image$")
 	wait(p, `.prompt-bar:not([aria-busy]) .file[title$="The keeper"]`)
-	selectOption(p, ".prompt-bar [name=size]", "Draft")
+	setDraft(p, true)
 	queueFromBar(p)
 	openTake(p, s.newTakes(t, 1)[0])
 	p.Click("^Open in ComfyUI$")
@@ -150,7 +150,7 @@ func (s *ownWorkflowStory) runOnCanvas(t *testing.T) {
 func (s *ownWorkflowStory) shootFilm(t *testing.T, workflow string) {
 	p := s.page
 	chooseTemplate(p, "workflows/"+workflow)
-	selectOption(p, ".prompt-bar [name=size]", "Draft")
+	setDraft(p, true)
 	p.ClickOn(".prompt-bar .template", 1)
 	s.keep(t, p, "chooser")
 	p.ClickOn(`[aria-label="Film actions"]`, 1)

@@ -45,6 +45,6 @@ func TestFilmShowsARenderThroughARestart(t *testing.T) {
 	look(t, p, "renders-390")
 	p.Click("^Rendering")
 	p.Click("^Stop rendering")
-	p.Click("^Latest render$")
+	p.Click("^Play film$")
 	p.When(`document.querySelector(".player h1")?.textContent.includes("Render 2")`)
 }

@@ -37,13 +37,13 @@ type chainCut struct {
 }
 
 func (s *chainStory) steps() []storyStep {
-	return []storyStep{{"drafts", s.continueDrafts}, {"cut", s.trimAndComment}, {"request", s.requestChain}, {"night", s.renderChain}, {"update", s.updateCut}}
+	return []storyStep{{"drafts", s.continueDrafts}, {"cut", s.trimAndComment}, {"request", s.requestChain}, {"night", s.renderChain}, {"morning", s.checkCut}}
 }
 
 // continueDrafts stars a variation of each draft, and continues from it.
 func (s *chainStory) continueDrafts(t *testing.T, p *browser.Page) {
 	chooseTemplate(p, s.templates.textToVideo)
-	selectOption(p, ".prompt-bar [name=size]", "Draft")
+	setDraft(p, true)
 	p.WaitText("Faces and voices may change")
 	for i, prompt := range []string{"The rider sets out", "The rider stops", "The rider turns"} {
 		if i > 0 {
@@ -108,7 +108,7 @@ func (s *chainStory) requestChain(t *testing.T, p *browser.Page) {
 	p.WaitText("whose full render is on hold too")
 	s.show(t, p, "chain-stalled")
 	clickInView(p, "[data-job=stalled] .note")
-	p.WaitText("Render alone")
+	p.WaitText("If it doesn't wait")
 	keep(p, "chain-stalled-dialog")
 	p.Click("^Close$")
 	clickInView(p, fmt.Sprintf(`[data-take=%q] .again`, s.shots[0].ID))
@@ -137,7 +137,7 @@ func (s *chainStory) renderChain(t *testing.T, p *browser.Page) {
 			t.Errorf("shot %d starts from %s, which differs from the last frame by %.1f and from an earlier one by %.1f", i+2, s.sources(t, render), last, earlier)
 		}
 	}
-	wait(p, fmt.Sprintf(`[data-take=%q] .again`, s.renders[2].ID))
+	wait(p, fmt.Sprintf(`[data-take=%q][data-chosen]`, s.renders[2].ID))
 	keep(p, "chain-rendered")
 }
 
@@ -149,20 +149,14 @@ func difference(a, b string) (mean float64) {
 	return mean
 }
 
-func (s *chainStory) updateCut(t *testing.T, p *browser.Page) {
-	comparedWithDraft(p, s.renders[0].ID)
-	keep(p, "chain-compare")
-	for range s.renders {
-		p.Click("^Use full render")
-	}
-	e2e.Until(t, time.Minute, "the choices are saved", func() bool { return len(s.readCut(t).Updates) == 3 })
+func (s *chainStory) checkCut(t *testing.T, p *browser.Page) {
 	goTo(p, "cut")
-	applyCutUpdates(p)
 	s.waitForCut(t, s.renders)
 	after := s.readCut(t)
 	sameTrim := func(a, b map[string]any) bool { return a["in"] == b["in"] && a["out"] == b["out"] }
 	if !slices.EqualFunc(after.Clips, s.before.Clips, sameTrim) || !slices.Equal(after.Comments, s.before.Comments) || len(after.Updates) > 0 {
 		t.Errorf("the cut was %+v, and is now %+v", s.before, after)
 	}
+	p.WaitText("Shot 3 no longer joins shot 2, because it continues from another frame")
 	keep(p, "chain-cut")
 }

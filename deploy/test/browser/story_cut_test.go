@@ -135,7 +135,7 @@ func (f *filmStory) render(t *testing.T, p *browser.Page) {
 	p.Click("^Render cut$")
 	waitFor(t, p, "the render has ended", `["done", "failed"].includes(document.querySelector("[data-render]").dataset.render)`)
 	f.show(t, p, "rendered")
-	p.Click("^Open render$")
+	p.Click("^Play film$")
 	take := f.newTakes(t, 1)[0]
 	rendered, last := f.greyFrames(t, take, false), f.cut[len(f.cut)-1]
 	if len(rendered) != last.Start+last.Length {

@@ -32,7 +32,7 @@ func TestDraftsStory(t *testing.T) {
 // playDrafts goes from two references to a cut of three full renders, without typing a size.
 func (f *filmStory) playDrafts(t *testing.T) {
 	f.play(t, f.page, storyStep{"still", f.stillFromReferences}, storyStep{"drafts", f.makeDrafts},
-		storyStep{"tonight", f.renderCutTonight}, storyStep{"choose", f.chooseFullRenders})
+		storyStep{"tonight", f.renderCutTonight}, storyStep{"morning", f.findFullRendersInCut})
 	fmt.Printf("drafts clicks=%v\n", f.clicks)
 }
 
@@ -76,8 +76,7 @@ func (f *filmStory) stillFromReferences(t *testing.T, p *browser.Page) {
 func (f *filmStory) makeDrafts(t *testing.T, p *browser.Page) {
 	counted := f.countClicks(t, p, "drafts and stars")
 	chooseTemplate(p, f.templates.textToVideo)
-	p.Text(`document.querySelector(".prompt-bar [name=size]").focus(), clicks += 2, ""`) // A native menu takes two clicks.
-	p.Type("D")
+	p.ClickOn(".prompt-bar [name=draft]", 1)
 	p.Click("^Queue shots$")
 	p.ClickOn("dialog [type=checkbox]:not(:checked)", 1)
 	p.Click("^Queue 3 takes$")
@@ -102,12 +101,14 @@ func (f *filmStory) checkAllowanceWarning(t *testing.T, p *browser.Page) {
 			document.querySelector(".prompt-bar [name=%s]")), ""`, value, name))
 	}
 	runTool(t, e2e.Binary(t), "queue", "quota", "--gpu-minutes", "1", "--state-dir", f.agent.StateDir)
+	setDraft(p, false)
 	for _, setting := range [][2]string{{"size", "custom"}, {"width", "1920"}, {"height", "1080"}, {"seconds", "120"}, {"count", "4"}} {
 		set(setting[0], setting[1])
 	}
 	p.WaitText("This exceeds your GPU allowance")
 	f.show(t, p, "drafts-allowance")
-	set("size", "draft")
+	set("size", "full")
+	setDraft(p, true)
 	set("seconds", "1")
 	set("count", "1")
 	wait(p, ".prompt-bar:not(:has(.over-limit))")
@@ -149,7 +150,7 @@ func (f *filmStory) renderCutTonight(t *testing.T, p *browser.Page) {
 	waitForTonight(p, 3)
 }
 
-func (f *filmStory) chooseFullRenders(t *testing.T, p *browser.Page) {
+func (f *filmStory) findFullRendersInCut(t *testing.T, p *browser.Page) {
 	runTool(t, e2e.Binary(t), "class", "overnight", "--until", time.Now().Add(8*time.Hour).Format("15:04"), "--state-dir", f.agent.StateDir)
 	renders := f.newTakes(t, 3)
 	for i, render := range renders {
@@ -157,33 +158,12 @@ func (f *filmStory) chooseFullRenders(t *testing.T, p *browser.Page) {
 		if large, _ := f.sizeOf(t, render); large <= small || render.Seed != f.shots[i].Seed {
 			t.Errorf("%+v is %d pixels wide, and its draft %+v is %d", render, large, f.shots[i], small)
 		}
-		wait(p, fmt.Sprintf(`[data-take=%q]:not([data-chosen]) .again`, render.ID))
-	}
-	var cut struct{ Updates []any }
-	if f.api.JSON(t, "GET", "/workshop/cut", nil, &cut); len(cut.Updates) > 0 {
-		t.Errorf("before any choice, the cut offers %v", cut.Updates)
+		wait(p, fmt.Sprintf(`[data-take=%q][data-chosen] .new`, render.ID))
 	}
 	f.show(t, p, "drafts-rendered")
-	counted := f.countClicks(t, p, "choose")
-	comparedWithDraft(p, renders[0].ID)
-	f.show(t, p, "drafts-compare")
-	for range renders {
-		p.Click("^Use full render")
-	}
-	counted()
-	e2e.Until(t, time.Minute, "the choices are saved", func() bool {
-		f.api.JSON(t, "GET", "/workshop/cut", nil, &cut)
-		return len(cut.Updates) == 3
-	})
 	goTo(p, "cut")
-	p.WaitText("3 drafts")
-	becomes(t, p, `[...document.querySelectorAll("[data-draft] .clip .take-tag")].map((tag) => tag.textContent)`, "Draft,Draft,Draft")
-	f.show(t, p, "drafts-marked")
-	counted = f.countClicks(t, p, "cut")
-	applyCutUpdates(p)
-	counted()
-	f.clicks["cut"]++ // the link to the page
 	f.waitForCut(t, renders)
-	wait(p, ".editor:not([data-draft], :has(.clip .take-tag))")
+	p.WaitText("Up to date")
+	wait(p, ".editor:has(.clip):not([data-draft], :has(.clip .take-tag))")
 	f.show(t, p, "drafts-cut")
 }

@@ -287,7 +287,7 @@ func (f *filmStory) makeVariations(t *testing.T, p *browser.Page) {
 		t.Errorf("the take and its four variations have %d different pictures", len(pictures))
 	}
 	p.WaitText("Your variations are ready")
-	p.Click("^Play together$")
+	p.Click("^Compare variations$")
 	p.WaitText(fmt.Sprint(" of ", f.templates.frames))
 	p.Type("l")
 	waitFor(t, p, "all four play", `[...document.querySelectorAll(".variations video")].filter((v) => v.played.length > 0).length === 4`)
@@ -328,7 +328,7 @@ func (f *filmStory) editAndRetry(t *testing.T, p *browser.Page) {
 	waitFor(t, p, "the job has failed", `document.querySelector("[data-job=failed]")`)
 	f.show(t, p, "failed")
 	counted := f.countClicks(t, p, "retry")
-	p.Click("^Edit$")
+	p.Click("^Edit and retry$")
 	chooseInput(p, "Keeper")
 	if got := p.Text(barPrompt); got != "Night falls" {
 		t.Errorf("the failed job's prompt is %q", got)

@@ -61,13 +61,10 @@ func (c *story) renderOvernight(t *testing.T, board *browser.Page) {
 	var pairs []string
 	for _, id := range readJSON[[]string](t, p, `[...document.querySelectorAll(".tile:has(.again)")].map((tile) => tile.dataset.take)`) {
 		pairs = append(pairs, id+"+"+comparedWithDraft(p, id))
+		p.ClickOn(".player [data-letter=A] .star", 1)
 		closePlayer(p)
 	}
-	clickInView(p, ".tile .again")
-	for range pairs {
-		p.Click("^Use full render")
-	}
-	waitFor(t, p, "the player has closed", `!document.querySelector(".player")`)
+	waitUntilSaved(p)
 	p.WaitQuiet()
 	takes := c.takes(t)
 	for _, d := range c.drafts[:len(c.list)] {

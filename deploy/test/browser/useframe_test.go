@@ -94,7 +94,7 @@ func TestUseThisFrame(t *testing.T) {
 	}()
 
 	use := func(button string) {
-		if button == "Use this frame" {
+		if button == "Continue from this frame" {
 			p.ClickOn(moreActions, 1)
 		}
 		p.Click("^" + button + "$")
@@ -138,7 +138,7 @@ func TestUseThisFrame(t *testing.T) {
 		for _, frame := range frames {
 			open(i)
 			seek(frame)
-			use("Use this frame")
+			use("Continue from this frame")
 			typePrompt(p, "Gulls")
 			got := queue()
 			if i < constantRates && got != 100*i+frame {
@@ -159,7 +159,7 @@ func TestUseThisFrame(t *testing.T) {
 	p.When(`!document.querySelector(".player video").paused`)
 	p.Text(`{ const video = document.querySelector(".player video");
 		document.querySelector(".player").addEventListener("click", () => (window.stoppedAt = video.paused && Math.min(39, Math.floor(video.currentTime * 16)))); "" }`)
-	use("Use this frame")
+	use("Continue from this frame")
 	typePrompt(p, "Gulls")
 	if got, want := fmt.Sprint(queue()), p.Text("String(stoppedAt)"); got != want {
 		t.Errorf("frame %s was extracted, but the video stopped at %s", got, want)

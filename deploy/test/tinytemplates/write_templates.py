@@ -14,6 +14,7 @@ MODEL_HUB = "https://huggingface.co"
 
 # The widths, heights and frame count that the templates come with, and what each becomes.
 SMALLER = {1024: 128, 1280: 256, 720: 128, 121: 25, 1536: 256}
+TRUE_SIZE = {121: 9}
 MEGAPIXELS = 0.02
 SIZE_NODES = {"EmptyImage", "PrimitiveInt", "ResizeImageMaskNode", "ResizeImagesByLongerEdge"}
 
@@ -37,7 +38,7 @@ def official_templates(wanted: dict[str, str]) -> dict[str, Path]:
     return {name: installed[official] for name, official in wanted.items()}
 
 
-def shrink(template: dict[str, Any]) -> None:
+def shrink(template: dict[str, Any], sizes: dict[int, int]) -> None:
     """Changes each size both inside its subgraph and on the node that stands for the subgraph."""
     subgraphs = template.get("definitions", {}).get("subgraphs", [])
     types = SIZE_NODES | {subgraph["id"] for subgraph in subgraphs}
@@ -45,7 +46,7 @@ def shrink(template: dict[str, Any]) -> None:
         for node in graph["nodes"]:
             if node["type"] in types and "widgets_values" in node:
                 node["widgets_values"] = [
-                    SMALLER.get(value, value) for value in node["widgets_values"]
+                    sizes.get(value, value) for value in node["widgets_values"]
                 ]
             elif node["type"] == "ImageScaleToTotalPixels":
                 node["widgets_values"][1] = MEGAPIXELS
@@ -57,6 +58,7 @@ def main() -> None:
     parser.add_argument("server", help="the address that replaces the model hub's in every link")
     parser.add_argument("source", type=Path, nargs="?", help="the folder with the templates")
     parser.add_argument("--official", help="the file name of one official template to copy instead")
+    parser.add_argument("--true-size", action="store_true", help="only shorten the videos")
     options = parser.parse_args()
 
     if options.official:
@@ -74,7 +76,7 @@ def main() -> None:
     for name, path in paths.items():
         text = path.read_text(encoding="utf-8")
         template = json.loads(text.replace(MODEL_HUB, options.server.rstrip("/")))
-        shrink(template)
+        shrink(template, TRUE_SIZE if options.true_size else SMALLER)
         (options.target / name).write_text(json.dumps(template), encoding="utf-8")
 
 

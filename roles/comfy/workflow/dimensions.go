@@ -51,6 +51,7 @@ var sizePreserving = map[string]string{
 	"LTXVImgToVideoInplace":     "latent",
 	"LTXVPreprocess":            "image",
 	"LTXVSeparateAVLatent":      "av_latent",
+	"LTXVTiledVAEDecode":        "latents",
 	"NormalizeVideoLatentStart": "latent",
 	"ReplaceVideoLatentFrames":  "destination",
 	"SetLatentNoiseMask":        "samples",
@@ -61,6 +62,8 @@ var sizePreserving = map[string]string{
 	"VAEDecodeTiled":            "samples",
 	"VAEEncode":                 "pixels",
 	"VAEEncodeTiled":            "pixels",
+
+	"LTXVSpatioTemporalTiledVAEDecode": "latents",
 }
 
 // lengthChanging maps classes that keep the size of one input, but not its length, to that input.

@@ -50,7 +50,7 @@ func (k *Carrier) films(c *web.Call, list []packed) (out []exportedFilm, _ error
 			shot, prompt := &e.Film.Shots[i], ""
 			for _, p := range slices.Backward(takesOf[shot.ID]) {
 				p.Film, p.ShotNumber = e.Film.Title, numbers[shot.ID]
-				if prompt == "" || p.ID == shot.Chosen {
+				if prompt == "" || cmp.Or(p.Versions.Draft, p.ID) == shot.Chosen {
 					prompt = p.Facts.Prompt
 				}
 			}

@@ -217,7 +217,7 @@ func (t *timeline) annotate(all []takes.Take, drafts map[string]string, comments
 		}
 		var texts []string
 		for id := e.Take; id != ""; id = drafts[id] {
-			if notes[id] != "" {
+			if notes[id] != "" && !slices.Contains(texts, notes[id]) {
 				texts = append(texts, notes[id])
 			}
 			for _, c := range comments[id].Comments {

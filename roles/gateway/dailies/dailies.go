@@ -50,6 +50,7 @@ type daily struct {
 	Shot    string           `json:"shot_id,omitempty"` // until it ends
 	Why     string           `json:"why,omitempty"`
 	Stalled bool             `json:"stalled,omitempty"` // the render that it follows needs its owner's attention
+	Tonight bool             `json:"tonight,omitempty"` // once it stops following, it waits for the night
 }
 
 // List is GET /workshop/dailies: the caller's, the newest first, and the night's hours in
@@ -81,7 +82,7 @@ func (d *Desk) List(c *web.Call) {
 				one.Job = row.Last().Prompt
 			}
 			if row.State == dailies.Following && d.NewTakes != nil {
-				following[len(out.Dailies)] = &row
+				following[len(out.Dailies)], one.Tonight = &row, !row.Join.Now
 			}
 			if one.Why != "" && redact.For(c) != nil {
 				one.Why = "" // only its job tells which words are API keys

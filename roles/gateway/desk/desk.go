@@ -30,7 +30,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 var pages = map[string]page{
 	"access":  {title: "Workspace access"},
 	"film":    {title: "Film", styles: []string{"still", "player", "sharing", "new-take", "prompt-bar", "variations"}, data: []string{"film?delta=", "takes?shots=used&delta=", "queue", "failures?delta=", "dailies?delta=", "new/templates?tests=0"}},
-	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut?delta="}},
+	"cut":     {title: "Cut", styles: []string{"still", "player", "new-take"}, data: []string{"cut?delta="}},
 	"files":   {title: "My files"},
 	"help":    {title: "Help"},
 	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},

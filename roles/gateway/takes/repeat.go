@@ -58,10 +58,10 @@ func (d *Desk) listedNumber(ctx context.Context, u cluster.User, names *shots.Li
 		stored, _ := t.Take(u, path)
 		return stored
 	}))
-	for _, group := range groups {
-		for i := range group.Results {
-			if group.Results[i].Row.Path == row.Path {
-				return group.Number
+	for n, take := range d.linked(groups) {
+		for i := range groups[n].Results {
+			if groups[n].Results[i].Row.Path == row.Path {
+				return take.Number
 			}
 		}
 	}

@@ -124,7 +124,13 @@ func (d *Desk) MoveTakes(c *web.Call) {
 			wanted[id] = position{Shot: shot.Key}
 		}
 	}
-	all := slices.DeleteFunc(d.All(c), func(t Take) bool { _, ok := wanted[t.ID]; return !ok })
+	all, versions := d.All(c), map[string][]string{} // paths by their draft's ID
+	for i := range all {
+		if t := &all[i]; t.Versions.Draft != "" {
+			versions[t.Versions.Draft] = append(versions[t.Versions.Draft], t.File.Place.Path())
+		}
+	}
+	all = slices.DeleteFunc(all, func(t Take) bool { _, ok := wanted[t.ID]; return !ok })
 	if len(all) == 0 {
 		c.Fail(errGone)
 		return
@@ -136,7 +142,11 @@ func (d *Desk) MoveTakes(c *web.Call) {
 	undo := []position{}
 	for i := range all {
 		if t := &all[i]; len(asked.Undo) > 0 || t.ShotID != shot.Key {
-			moves = append(moves, moveOf(names, t, wanted[t.ID]))
+			move := moveOf(names, t, wanted[t.ID])
+			if paths := versions[t.Versions.Draft]; paths != nil { // All versions move together.
+				move.Paths = paths
+			}
+			moves = append(moves, move)
 			undo = append(undo, position{t.ID, t.Moved.Shot, names.Renamed(names.Of(&t.Take)), t.Moved.Number})
 		}
 	}

@@ -18,9 +18,15 @@ type plan struct {
 	save    *workflow.Node
 }
 
+// videoCombine is the Save node of the VideoHelperSuite pack.
+const videoCombine = "VHS_VideoCombine"
+
 var (
 	// decoders may follow the second stage. They work at any size.
-	decoders = []string{"VAEDecode", "VAEDecodeTiled", "LTXVAudioVAEDecode", "SketchDecode", "SketchSlow", "CreateVideo", "SaveVideo"}
+	decoders = []string{
+		"VAEDecode", "VAEDecodeTiled", "LTXVTiledVAEDecode", "LTXVSpatioTemporalTiledVAEDecode", "LTXVAudioVAEDecode",
+		"SketchDecode", "SketchSlow", "CreateVideo", "SaveVideo", videoCombine,
+	}
 	// imageSetters apply the start image in their image input to a latent.
 	imageSetters = []string{"LTXVImgToVideoInplace", "SketchSecondStage"}
 	// resizers prepare an image for the model without changing what it shows.
@@ -35,11 +41,11 @@ func planOf(prompt []byte) (*plan, error) {
 	}
 	p := &plan{Graph: g}
 	upscalers := p.matching(func(n *workflow.Node) bool { return is(n, "LTXVLatentUpsampler", "SketchSecondStage") })
-	savers := p.matching(func(n *workflow.Node) bool { return strings.Contains(n.ClassType, "Save") })
+	savers := p.matching(saves)
 	switch {
 	case len(upscalers) != 1:
 		return nil, errors.New("it doesn't have exactly two stages")
-	case len(savers) != 1 || !is(savers[0], "SaveVideo"):
+	case len(savers) != 1 || !is(savers[0], "SaveVideo", videoCombine) || strings.HasPrefix(textOf(savers[0], "format"), "image/"):
 		return nil, errors.New("it doesn't save exactly one video")
 	case is(upscalers[0], "SketchSecondStage"):
 		p.last, p.split = upscalers[0], p.input(upscalers[0], "samples", "SketchFirstStage")
@@ -63,6 +69,12 @@ func planOf(prompt []byte) (*plan, error) {
 		}
 	}
 	return p, nil
+}
+
+// saves reports whether a node writes to the output folder. Video Combine can also be a preview.
+func saves(n *workflow.Node) bool {
+	keep, _ := n.Input("save_output")
+	return strings.Contains(n.ClassType, "Save") || is(n, videoCombine) && string(keep.Raw) != "false"
 }
 
 // findLTXStages accepts the shape of LTX-2's templates: sample, separate, upscale, join, sample and separate.

@@ -165,6 +165,42 @@ func TestDoubtfulWorkflowsAreDeclined(t *testing.T) {
 	}
 }
 
+func TestPackDecodersAndVideoCombineHaveDrafts(t *testing.T) {
+	for _, c := range []struct {
+		decoder, format string
+		saves, accepted bool
+	}{
+		{"LTXVTiledVAEDecode", "video/h264-mp4", true, true},
+		{"LTXVSpatioTemporalTiledVAEDecode", "video/ProRes", true, true},
+		{"VAEDecode", "video/h264-mp4", false, false},
+		{"VAEDecode", "image/gif", true, false},
+	} {
+		g := twoStages()
+		delete(g, "video")
+		g.add("picture", c.decoder, "latents", link("last", 0))
+		g.add("save", "VHS_VideoCombine", "images", link("picture", 0), "audio", link("sound", 0), "format", c.format, "save_output", c.saves)
+		if _, err := stages.Draft(comfy.PromptRequest{Prompt: rawjson.Encode(g)}); (err == nil) != c.accepted {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestSecondSeedOutlastsTheCut(t *testing.T) {
+	g := twoStages()
+	g.add("noise", "RandomNoise", "noise_seed", 1.0)
+	g["first"].Inputs["noise"], g["second"].Inputs["noise"] = link("noise", 0), link("noise", 0)
+	if own := stages.SecondStageNodes(rawjson.Encode(g)); own["noise"] || own["first"] || !own["second"] {
+		t.Errorf("the second stage has %v to itself", own)
+	}
+	reseeded, _ := stages.AddSecondSeed(rawjson.Encode(g), []byte("7"))
+	full, err := stages.Finish(reseeded, latents)
+	g = parse(t, stages.Whole(full))
+	seedOf := func(id string) any { return g[g[id].Inputs["noise"].([]any)[0].(string)].Inputs["noise_seed"] }
+	if err != nil || seedOf("first") != 1.0 || seedOf("second") != 7.0 {
+		t.Errorf("the whole prompt is %s (%v)", stages.Whole(full), err)
+	}
+}
+
 func TestAnEditedStartImageIsNotReplaced(t *testing.T) {
 	g := twoStages()
 	g.add("resize", "ImageFlip", "image", link("load", 0))

@@ -19,6 +19,7 @@ const minSceneSide, maxSceneSide, maxSceneFrames = 16, 4096, 1000
 type scene struct {
 	sceneHeader
 	start *Images // the first frame, at the scene's size; nil for a landscape
+	hue   float64 // added to that of each disc
 }
 
 // sceneHeader begins a latent file. The pixels of the start frame follow it.

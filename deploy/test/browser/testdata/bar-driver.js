@@ -112,7 +112,8 @@ globalThis.barDriver = (() => {
 
   async function playerAction(take, name) {
     await select(take.shot);
-    await click(`[data-take="${take.take}"] .picture`);
+    const { in_use: shown = take.take } = await call(`takes/${take.take}`);
+    await click(`[data-take="${shown}"] .picture`);
     await click(".player button", name);
     await until("the player to close", () => !$(".player") && !history.state?.dialog);
   }
@@ -133,7 +134,7 @@ globalThis.barDriver = (() => {
         frames: Number($(".prompt-bar [name=frames]")?.value) || undefined,
         reference: fileButton("Reference")?.title,
         start: sourceOf(fileButton("Start image")?.title.replace("Choose an image", "")),
-        size: $(".prompt-bar [name=size]").value.replace("custom-", ""),
+        size: $(".prompt-bar [name=draft]")?.checked ? "draft" : "full",
         marked: all(".prompt-bar .changes b").map((label) => label.textContent),
       };
     },
@@ -159,8 +160,11 @@ globalThis.barDriver = (() => {
     type: (text) => enter($(".prompt-bar .text textarea"), text),
     async set(field, value) {
       if (field === "style") return enter(styleInput(), value);
-      if (field === "size")
-        return enter($(".prompt-bar [name=size]"), all(".prompt-bar [name=size] option")[value === "full" ? 0 : 1].value);
+      if (field === "size") {
+        const draft = $(".prompt-bar [name=draft]");
+        if (draft && draft.checked === (value === "full")) draft.click();
+        return enter($(".prompt-bar [name=size]"), "full");
+      }
       if (field === "frames") return enter($(".prompt-bar [name=seconds]"), (value / 24).toFixed(2));
       const label = field === "start" ? "Start image" : "Reference";
       fileButton(label).click();

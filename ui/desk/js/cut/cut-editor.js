@@ -148,9 +148,8 @@ export class Editor {
     this.withClips([id], ([clip]) => this.edit(this.#clips.toSpliced(before, 0, withKey(clip)), before));
   }
 
-  /** @param {string} id The take that replaces the selected clip. */
-  swap(id) {
-    const { key } = this.clip;
+  /** @type {(id: string, key?: number) => void} Replaces a clip, by default the selected one, with a take. */
+  swap(id, key = this.clip.key) {
     this.withClips([id], ([take]) => {
       const at = this.#clips.findIndex((clip) => clip.key === key);
       if (at >= 0) this.edit(this.#clips.with(at, swapped(this.#clips[at], take)), at);

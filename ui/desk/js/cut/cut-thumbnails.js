@@ -9,6 +9,9 @@ import { still } from "../player/still.js";
 /** @type {(source: Source) => string | undefined} */
 export const qualityOf = (source) => (source.draft ? "Draft" : source.final_of && "Full render");
 
+/** @type {(source: Source) => boolean} */
+export const isInUse = ({ id, in_use: used = id }) => used === id;
+
 /** @type {(source: Source, verb: string, attributes: object) => HTMLElement} */
 export function sourceButton(source, verb, attributes) {
   const length = el("span.take-tag.length", source.kind === "picture" && "Still");

@@ -38,6 +38,8 @@ import { called, renderedFilm } from "../parts/take-names.js";
  * @property {boolean} [starred]
  * @property {boolean} [draft]
  * @property {string} [final_of]
+ * @property {string} [version_of] The ID of its take's draft, if that take has several versions.
+ * @property {string} [in_use] The ID of the version that cuts show.
  */
 
 /** @typedef {Clip & {start: number, length: number, source?: Source}} Placed In timeline frames. A gap has no source. */

@@ -8,12 +8,13 @@ import { connection, onConnection } from "../parts/connection.js";
 import { act, button, el, menu } from "../parts/dom.js";
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { FilmTitle } from "../parts/film-list.js";
+import { unreachable } from "../parts/gate.js";
 import { count, timecode } from "../parts/words.js";
 
 export class Toolbar {
   #editor;
   #saved = el("span#saved", { role: "status" });
-  /** The version and format that were last drawn. */
+  /** The version, format and files that were last drawn. */
   #drawn;
   summary = el("span#summary.cut", "Loading…");
 
@@ -45,6 +46,8 @@ export class Toolbar {
     this.redo = tool("Redo", "redo", "redo", () => cut.redo());
     this.versions = tool("Earlier versions", "clock", "versions", whenSaved(listVersions));
     this.more = tool("More actions", "more", "more", () => this.#openMenu());
+    const renderInFull = async () => (await import("../parts/render-dialog.js").catch(unreachable)).askWhen({ queued: () => cut.load() });
+    this.inFull = button("Render in full", { look: "plain", acts: true, "data-cut": "in-full", press: whenSaved(renderInFull) });
     this.updates = new UpdateButton(editor);
     this.export = /** @type {HTMLButtonElement} */ (exportButton(whenSaved(exportForEditing)));
     this.render = new RenderButton(whenSaved);
@@ -52,6 +55,7 @@ export class Toolbar {
     this.node = el(
       "div.cut-toolbar",
       el("div.cut-name", el("h1.unseen", "Cut"), this.title.node, this.format, el("p.quiet", this.summary, this.#saved)),
+      this.inFull,
       el("div#cut-actions", this.undo, this.redo, this.versions, this.more),
       el("div#deliver", this.updates.node, this.export, this.render.node),
     );
@@ -73,6 +77,7 @@ export class Toolbar {
       { icon: "bin", words: "Remove all clips", danger: true, run: () => editor.edit([]) },
     ];
     menu(this.more, [
+      !editor.readOnly && overflow(this.inFull, "clock", "Render in full"),
       overflow(this.export, "save", "Export for editing"),
       overflow(this.versions, "clock", "Earlier versions"),
       overflow(this.format, "film", `Format: ${this.format.textContent}`),
@@ -100,9 +105,11 @@ export class Toolbar {
     this.undo.disabled = !cut.past.length || readOnly;
     this.redo.disabled = !cut.future.length || readOnly;
     this.export.disabled = this.render.disabled = !clips.length || Boolean(cut.viewing);
+    this.inFull.hidden = this.inFull.disabled = readOnly || !clips.some(({ source }) => source?.draft && !source.version_of);
     this.updates.draw();
     if (cut.viewing) return;
-    if (this.#drawn && (this.#drawn.version !== version || this.#drawn.format !== format)) this.render.dismiss();
-    this.#drawn = { version, format };
+    const content = String([format, version.clips.map(({ id }) => id)]); // A take's new version changes only its ID.
+    if (this.#drawn && (this.#drawn.version !== version || this.#drawn.content !== content)) this.render.dismiss();
+    this.#drawn = { version, content };
   }
 }

@@ -110,7 +110,7 @@ export class RenderButton {
   async #poll() {
     const version = ++this.#version,
       status = await get(route).catch(() => this.#status);
-    if (version === this.#version) this.#show(status);
+    if (version === this.#version && !this.#starting) this.#show(status); // It could be about the previous render.
   }
 
   /** @param {Status} latest A finished render is announced only on the Cut page that saw it running. */
@@ -133,7 +133,7 @@ export class RenderButton {
     const active = isActive(this.#status),
       hasDetails = active || state === "failed",
       percent = `${Math.floor((99 * rendered) / (frames || 1))}%`;
-    const [shape, label] = { done: ["play", "Open render"], failed: ["alert", "Render failed"] }[state] ?? ["film", "Render cut"];
+    const [shape, label] = { done: ["play", "Play film"], failed: ["alert", "Render failed"] }[state] ?? ["film", "Render cut"];
     this.node.dataset.render = state;
     this.node.style.setProperty("--progress", percent);
     this.#button.dataset.look = state ? "" : "main";

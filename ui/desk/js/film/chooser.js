@@ -4,7 +4,7 @@ import { still } from "../player/still.js";
 import { called } from "../parts/take-names.js";
 import { about, day, upper } from "../parts/words.js";
 import { fileOfTake, readWorkflow } from "./sources.js";
-import { existingTakes, state } from "./state.js";
+import { existingTakes, firstVersion, state } from "./state.js";
 import { listInputs, referenceInput, thumbnail } from "../form/input-picker.js";
 import { editReference } from "../form/references.js";
 import { send } from "../parts/send.js";
@@ -66,10 +66,11 @@ export function chooserRows(templates, saved, shot) {
     ({ makes }) => ({ video: "Video", image: "Image", audio: "Audio" })[makes] ?? "Other",
   );
   const fromShot = (shot?.takes ?? [])
+    .map(firstVersion)
     .filter((take) => take.job && !take.final_of && !templates.some(({ title }) => title === take.template))
-    .filter((take, i) => i < maxTakes || take === shot.chosen)
+    .filter((take, i) => i < maxTakes || take === (shot.chosen && firstVersion(shot.chosen)))
     .map((take) => ({ file: fileOfTake(take), title: `Same as ${called(take)}`, detail: day(take.at), take }));
-  const groups = Map.groupBy(saved.map(savedRow), (_, i) => (saved[i].handout ? "Handouts" : "Saved in ComfyUI"));
+  const groups = Map.groupBy(saved.map(savedRow), (_, i) => (saved[i].handout ? "From your instructor" : "Saved in ComfyUI"));
   return [Object.fromEntries(kinds), { "From this shot": fromShot, ...Object.fromEntries(groups) }];
 }
 
@@ -108,7 +109,7 @@ export function chooserFrame([ofClass, own]) {
     el("span.grow.quiet.small", "Workflows that you save in ComfyUI appear here."),
     link("Open ComfyUI", "../", { icon: "out" }),
   );
-  return el("div.chooser", el("div", header("Class templates"), ofClass), el("div", header("My workflows"), own, footer));
+  return el("div.chooser", el("div", header("Class workflows"), ofClass), el("div", header("My workflows"), own, footer));
 }
 
 /** @typedef {import("../form/input-picker.js").Input} Input */

@@ -1,16 +1,14 @@
 // The film's title and format, the strip of its shots, and search.
-import { act, button, el, icon, keep, menu, parts, shot as workflowAddress } from "../parts/dom.js";
+import { button, el, icon, keep, menu, parts } from "../parts/dom.js";
 import { downloadTakes, exportForEditing } from "../parts/exports.js";
 import { editFormat } from "../parts/film-format.js";
 import { FilmTitle } from "../parts/film-list.js";
 import { ratioIn } from "../form/format-presets.js";
-import { get } from "../parts/gate.js";
 import { whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../player/still.js";
-import { openInComfyUI } from "../parts/tabs.js";
 import { count, size } from "../parts/words.js";
 import { filter, isFiltering, kinds, selectAll, setFilter, visibleShots, visibleTakes } from "./filter.js";
-import { needsFullRender, renderCutInFull } from "./full-render.js";
+import { needsFullRender, renderInFull } from "./full-render.js";
 import { cancelWaiting, progressLine, waitingJobs } from "./job-tiles.js";
 import { renderButton } from "./renders.js";
 import { allTakesZIP } from "./selection-bar.js";
@@ -18,11 +16,6 @@ import { acceptDrops, draggable } from "./shot-actions.js";
 import { editFilm, isStill, load, state } from "./state.js";
 
 /** @typedef {import("./state.js").Shot} Shot */
-
-async function openLastSaved() {
-  const { shot } = await get("desk");
-  await openInComfyUI(shot ? workflowAddress(shot) : "../");
-}
 
 export class FilmHead {
   #title = new FilmTitle(load);
@@ -93,7 +86,7 @@ export class FilmHead {
           icon: "clock",
           words: "Render in full…",
           hint: "Every draft in your cut, or chosen for it",
-          run: () => act(renderCutInFull()),
+          run: () => renderInFull(),
         },
       hasTakes && {
         icon: "check",
@@ -107,12 +100,6 @@ export class FilmHead {
         run: () => downloadTakes(allTakesZIP()),
       },
       hasTakes && { icon: "cut", words: "Export for editing", run: exportForEditing },
-      !document.body.hasAttribute("data-download-only") && {
-        icon: "out",
-        words: "Continue in ComfyUI",
-        hint: "Opens the workflow that you saved last",
-        run: () => act(openLastSaved()),
-      },
       {
         icon: "bin",
         words: `${size(used)}${limit ? ` of ${size(limit)}` : ""} used`,

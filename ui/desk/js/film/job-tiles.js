@@ -235,7 +235,7 @@ function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_reje
     note(`${shot ? "This take" : title} failed`, [reason, " ", detail], [reason, detail], all.length > 1 ? forAll : []),
     el(
       "p",
-      button("Edit", { acts: true, label: "Edit and retry", press: () => bar.editFailed(failures) }),
+      button("Edit and retry", { acts: true, press: () => bar.editFailed(failures) }),
       button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: () => act(retry([id])) }),
       closeButton(`Dismiss ${title}`, () => dismiss([id])),
     ),
@@ -251,7 +251,7 @@ function overnight({ id, take, state: status, changes, why }) {
   return el(
     "div.tile",
     { "data-job": hasFailed ? "failed" : "tonight" },
-    note(hasFailed ? "Overnight render failed" : "Tonight", summary, [settings, summary]),
+    note(hasFailed ? "Tonight's render failed" : "Tonight", summary, [settings, summary]),
     el(
       "p",
       el("b.cut", `${name} in full`),
@@ -261,9 +261,9 @@ function overnight({ id, take, state: status, changes, why }) {
 }
 
 /** @type {(render: any) => HTMLElement} A full render that waits for the shot before it. */
-function following({ id, take, why, stalled }) {
+function following({ id, take, why, stalled, tonight }) {
   const name = take ? called(take) : "Deleted take",
-    advice = "Rendered alone, it starts from the draft's frame, so the join may jump.",
+    advice = "If it doesn't wait, it starts from the draft's frame, so the join may jump.",
     renderAlone = () => send(`dailies/${id}/alone`, {}),
     withdraw = () => send(`dailies/${id}/remove`, {});
   return el(
@@ -274,7 +274,7 @@ function following({ id, take, why, stalled }) {
       why,
       [why, advice],
       [
-        ["Render alone", renderAlone],
+        [tonight ? "Render tonight" : "Render now", renderAlone],
         ["Cancel render", withdraw],
       ],
     ),

@@ -25,7 +25,7 @@ export function renderButton() {
     if (!isRunning() && status.state !== "failed") return play();
     const hint = status.error ?? status.reason ?? `Time left: ${about(status.seconds_left ?? 0)}.`;
     return menu(node, [
-      latestRender() && { icon: "play", words: "Play the latest render", run: play },
+      latestRender() && { icon: "play", words: "Play film", run: play },
       { icon: "close", words: isRunning() ? "Stop rendering" : "Dismiss", hint, run: cancel },
     ]);
   };
@@ -34,9 +34,9 @@ export function renderButton() {
   const draw = () => {
     const percent = isRunning() ? Math.floor((99 * status.rendered) / status.frames) || 0 : 0,
       news = isRunning() ? `Rendering ${percent}%` : status.state === "failed" && "Render failed";
-    node.title = news || (latestRender() ? "Latest render" : "No render yet");
+    node.title = news || "Play film";
     if (words.textContent !== node.title) words.textContent = node.title;
-    node.disabled = !news && !latestRender();
+    node.hidden = !news && !latestRender();
     if (node.dataset.render !== status.state) node.firstChild.replaceWith(icon(isRunning() ? "clock" : news ? "alert" : "film"));
     node.dataset.render = status.state;
     node.style.setProperty("--done", `${percent}%`);

@@ -127,20 +127,13 @@ function changeWarning(input, field) {
  * Creates a labelled control. A number that is left empty keeps the workflow's value.
  * @param {Field} field
  * @param {(value: string | undefined) => void} set Gets undefined for the workflow's own value, or for a random seed.
- * @param {boolean} [named] Adds the node's name, to tell similar settings apart.
  * @returns {Control}
  */
-export function settingControl(field, set, named) {
+export function settingControl(field, set) {
   const input = inputFor(field, field.value),
     unchanged = isSeed(field) ? "" : input.value; // a textarea changes line endings
   if (isNumber(field)) input.placeholder = field.value;
-  const node = el(
-    "label",
-    { "data-kind": field.kind },
-    el("span", field.label, named && field.node_name && el("span.quiet", ` · ${field.node_name}`)),
-    input,
-    changeWarning(input, field),
-  );
+  const node = el("label", { "data-kind": field.kind }, el("span", field.label), input, changeWarning(input, field));
   return control(node, input, (value) => set(value === unchanged || (isNumber(field) && !value) ? undefined : value));
 }
 

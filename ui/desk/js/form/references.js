@@ -46,7 +46,7 @@ export async function editReference(input) {
         "label",
         "Name",
         field,
-        el("span.quiet.small", "A character, a place or a prop. It is offered first wherever a template takes an image."),
+        el("span.quiet.small", "A character, a place or a prop. It is offered first wherever a workflow takes an image."),
       ),
     ),
     also: before

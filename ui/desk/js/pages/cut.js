@@ -16,6 +16,7 @@ import { onWorkChange } from "../parts/changes.js";
 import { $, el, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { withFilm } from "../parts/gate.js";
+import { isUnplayed, markPlayed } from "../parts/played.js";
 import { UploadQueue, fileButton, onFiles } from "../parts/upload-queue.js";
 import { Viewer } from "../player/viewer.js";
 
@@ -97,12 +98,16 @@ function draw() {
   toolbar.draw();
   finishBar.draw();
   bin.draw();
-  drawNotices(notices, cut);
+  drawNotices(notices, editor);
 }
 
 function drawPosition() {
   track.show(film.frame);
   commentList.show(film.frame);
+  if (film.playing && isUnplayed(editor.clip?.source)) {
+    markPlayed(editor.clip.source);
+    draw();
+  }
   if (editor.clip && editor.clip === inspected) return;
   inspected = editor.clip;
   page.toggleAttribute("data-draft", Boolean(inspected?.source?.draft));
@@ -145,7 +150,7 @@ document.addEventListener("keydown", (event) => onKey(event, editor, viewer));
 addEventListener("beforeunload", (event) => cut.state !== "saved" && event.preventDefault());
 onFiles(addFiles);
 const firstLoad = cut.load();
-onWorkChange(["takes", "films", "uploads", "shares"], () => firstLoad.then(refresh, refresh));
+onWorkChange(["takes", "films", "uploads", "shares", "failures"], () => firstLoad.then(refresh, refresh));
 try {
   await firstLoad;
 } catch (error) {

@@ -7,7 +7,7 @@ import { PromptBar } from "../film/prompt-bar.js";
 import { drawSelection, selectionBar } from "../film/selection-bar.js";
 import { addShots } from "../film/shot-list.js";
 import { ShotRows } from "../film/shot-rows.js";
-import { changed, load, onChange, otherFilmOf, refresh, refreshQueue, state } from "../film/state.js";
+import { changed, load, onChange, otherFilmOf, refresh, refreshQueue, state, versionInUse } from "../film/state.js";
 import { batchWith, page, readShares, show, together, vary } from "../film/take-actions.js";
 import { Workflows } from "../film/workflows.js";
 import { onWorkChange } from "../parts/changes.js";
@@ -98,7 +98,7 @@ function keys(e, head) {
 async function openAddress({ bar, ready }) {
   const query = new URLSearchParams(location.search),
     named = location.hash.slice(1).split("+");
-  const find = (/** @type {string} */ id) => state.takes.find((take) => encodeURIComponent(take.id) === id);
+  const find = (/** @type {string} */ id) => state.files.find((take) => encodeURIComponent(take.id) === id);
   const takes = named.map(find).filter(Boolean),
     varied = find(query.get("variations"));
   const otherFilm = (takes[0] ?? varied) && otherFilmOf((takes[0] ?? varied).shot_id);
@@ -108,7 +108,7 @@ async function openAddress({ bar, ready }) {
   }
   if (!takes.length || !history.state?.dialog) history.replaceState(null, "", withFilm(location.pathname)); // Back and a reload don't open it again.
   if (named[0] === "batch") together(batchWith(takes[0]));
-  else if (takes.length) show(takes[0], takes[1]);
+  else if (takes.length) show(takes[1] ? takes[0] : versionInUse(takes[0]), takes[1]);
   else if (varied) vary(varied);
   else if (query.has("variations")) toast("This take no longer exists.", null, "bad");
   if (!query.has("upload")) return;

@@ -35,7 +35,7 @@ export function editFormat(film, save, warning = false) {
       warning && el("p", warning),
       el(
         "p.quiet",
-        "Your cut uses this format, and new takes follow it wherever their template can. Some models have a fixed frame rate. Existing takes don't change.",
+        "Your cut uses this format, and new takes follow it wherever their workflow can. Some models have a fixed frame rate. Existing takes don't change.",
       ),
     ],
     do: (box) => reopenIfRefused(box, save(fields.value())),

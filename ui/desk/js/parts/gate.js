@@ -49,7 +49,7 @@ function signedOut() {
 }
 
 /** @returns {never} */
-function unreachable() {
+export function unreachable() {
   throw Object.assign(new Error(offlineMessage), { status: 0 });
 }
 

@@ -44,7 +44,7 @@ const accessScope =
 
 /** @type {Record<string, string>} */
 const lostAdvice = {
-  take: "Select Run again on a lost take.",
+  take: "Select Retry on a lost take.",
   upload: "To restore an upload, upload the same file again.",
   film: "Ask your instructor to restore your files from a backup. You can keep working in the meantime.",
   model: "To restore a model, upload it again.",

@@ -18,7 +18,7 @@ export async function runAgain(take, confirmed) {
     const { changed, repeats } = error.said ?? {};
     if (repeats) {
       const body = el("p", `These settings would only repeat ${repeats.label}.`);
-      dialog({ title: "Run again?", body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, allow_repeat: true }) });
+      dialog({ title: "Retry?", body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, allow_repeat: true }) });
     } else if (changed) {
       const body = el(
         "ul.stack",

@@ -36,11 +36,11 @@ export function useButtons(medium, film, use) {
   };
   const last = action("Continue from last frame", "next", lastFrame);
   if (take.kind === "sound") return [action("Use this audio", "sound")];
-  if (take.sequence) return [last, action("Use this frame", "picture", 0)];
+  if (take.sequence) return [last, action("Continue from this frame", "picture", 0)];
   if (take.kind === "film" || video) {
     readTemplates();
     const whole = take.kind === "film" && templatesTakeFootage && action("Use whole video", "film");
-    return [last, button("Use this frame", { icon: "picture", acts: true, press: useShown }), whole];
+    return [last, button("Continue from this frame", { icon: "picture", acts: true, press: useShown }), whole];
   }
   if (seen.frames > 1) return [last]; // there is no frame to pause on
   return take.kind === "picture" ? [action("Use this image", "picture")] : [];

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/system"
 	"github.com/ahelme/comfyume/roles/gateway/internal/films/frames"
@@ -88,11 +89,11 @@ func (s *Service) releaseReady(ctx context.Context) {
 		if indexes[user] == nil {
 			indexes[user] = s.Index(user)
 		}
-		render, ready := indexes[user].joinable(row.Join.Take)
-		if !ready || s.Now().Sub(s.lastFailure(row.Job.ID).at) < retryDelay {
+		render := indexes[user].joinable(row.Join.Take)
+		if render == nil || s.Now().Sub(s.lastFailure(row.Job.ID).at) < retryDelay {
 			continue
 		}
-		if err := s.join(ctx, row, &render); err != nil && cluster.CodeOf(err) != cluster.Stale {
+		if err := s.join(ctx, row, render); err != nil && cluster.CodeOf(err) != cluster.Stale {
 			s.failures.Store(row.Job.ID, failure{err, s.Now()})
 		}
 	}
@@ -104,10 +105,12 @@ func (s *Service) lastFailure(id jobs.ID) failure {
 	return last
 }
 
-func (s *Service) join(ctx context.Context, row *dailies.Daily, render *result) error {
+func (s *Service) join(ctx context.Context, row *dailies.Daily, render *takes.Take) error {
 	user := row.Job.ID.User
-	source := lineage.Take{ID: takes.FileID(&render.file), Label: s.Takes.Label(ctx, user, &render.row), Number: render.row.Number}
-	source.Files = append(source.Files, render.file)
+	source := lineage.Take{
+		ID: render.ID, Label: s.Takes.Label(ctx, user, &render.Take), Number: render.Number, Files: []files.File{render.File},
+		IsFirstStage: render.Versions.Draft != "", Draft: render.Versions.Draft, Shot: render.CurrentShot(),
+	}
 	frame, err := s.Frames.Save(ctx, user, source, row.Join.Frame)
 	if err != nil {
 		return err

@@ -112,6 +112,7 @@ func (s *Service) save(c *web.Call, source lineage.Take, frame int64, area *crop
 		return f, record, s.explain(err)
 	}
 	record.Take, record.Label, record.OfFirstStage = source.ID, source.Label, source.IsFirstStage && area == nil
+	record.Cropped, record.Draft, record.Shot = area != nil, source.Draft, source.Shot
 	first := source.Files[0]
 	if source.ID == "" {
 		record.Upload, record.UploadRef = first.Place.Path(), first.Ref

@@ -32,6 +32,8 @@ type estimate struct {
 	FinishBy  int64  `json:"finish_by,omitempty"`
 	Allowance *int64 `json:"allowance_ms,omitempty"` // what the user's queued jobs will leave; nil if there is no limit
 
+	ReadyAt []int64 `json:"ready_at,omitempty"` // when the first, the second and later such jobs would end, if queued together
+
 	Price *paidnodes.Price `json:"price,omitempty"`  // nil if it runs no paid node
 	NoGPU bool             `json:"no_gpu,omitempty"` // it only calls paid services
 }
@@ -61,7 +63,9 @@ func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate
 		notes = append(notes, "No "+worker+" is online. The job will start when one connects.")
 	default:
 		if j, err := s.Submissions.Outline(user, g); err == nil { // Queueing reports the error.
-			e.StartsAt = s.Scheduler.StartOf(j)
+			if e.StartsAt = s.Scheduler.StartOf(j); e.StartsAt > 0 && e.GPUTime > 0 {
+				e.ReadyAt = s.Scheduler.EndsOf(j)
+			}
 		}
 		if e.StartsAt > 0 {
 			e.StartsAt = max(e.StartsAt, outlook.AfterOwnJobs)

@@ -101,6 +101,7 @@ type form struct {
 	FullSize  []Value   `json:"full_size,omitempty"` // by field, if the source has a draft's size
 
 	TwoStage   bool        `json:"two_stage,omitempty"`   // it can make drafts
+	NoDraft    string      `json:"no_draft,omitempty"`    // why it can't, if it makes video
 	Draft      bool        `json:"draft,omitempty"`       // its take is one
 	FullRender *fullRender `json:"full_render,omitempty"` // with in_full=1
 }
@@ -146,6 +147,9 @@ func (s *Service) Form(c *web.Call) {
 		_, noDraft := s.cutDraft(src.request)
 		out.TwoStage, out.Draft, out.FullRender = noDraft == nil, src.isFirstStage(), full
 		out.Model, out.Makes = graph.MainModel(), makes(graph)
+		if noDraft != nil && out.Makes == templates.MakesVideo {
+			out.NoDraft = cluster.MessageOf(noDraft)
+		}
 		for _, v := range src.fullSize() {
 			if f, ok := src.find(v.Node, v.Widget); ok {
 				out.FullSize = append(out.FullSize, Value{f.Node, f.Widget, v.Value})

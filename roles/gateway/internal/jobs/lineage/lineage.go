@@ -116,7 +116,8 @@ type Take struct {
 	Number    int64        // within its shot, or 0
 	Files     []files.File // one, or the frames of an image sequence in order
 
-	IsFirstStage bool // it is a draft whose full render has the same frames
+	IsFirstStage bool   // it is a draft whose full render has the same frames, or such a render
+	Draft, Shot  string // see Record
 }
 
 // Index resolves the inputs of one participant's takes.

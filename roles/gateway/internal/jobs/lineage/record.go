@@ -27,6 +27,10 @@ type Record struct {
 
 	// OfFirstStage reports an uncropped frame of a two-stage draft, which the same frame of its full render can replace.
 	OfFirstStage bool `json:"of_first_stage,omitempty"`
+
+	Cropped bool   `json:"cropped,omitempty"`
+	Draft   string `json:"draft,omitempty"`   // the ID of the draft that Take is a version of
+	Shot    string `json:"shot_id,omitempty"` // of Take, when the frame was extracted
 }
 
 func recordPath(frame cluster.Ref) string { return Folder + "/" + string(frame) + ".json" }
@@ -58,6 +62,17 @@ func StartFrame(t *files.Table, user cluster.User, inputs []Input) (r Record) {
 		}
 	}
 	return Record{}
+}
+
+// OtherFrames returns the records of the extracted frames among a job's other inputs.
+func OtherFrames(t *files.Table, user cluster.User, inputs []Input) (all []Record) {
+	for _, in := range inputs {
+		var r Record
+		if doc, ok := t.Doc(user, recordPath(in.Ref)); ok && !in.Start && json.Unmarshal(doc.Data, &r) == nil {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
 // IsFrame reports whether one of a user's images was extracted from a video or another image.

@@ -38,6 +38,9 @@ func (g *Grouper) number(u cluster.User, all []Take, extraFrames func(history cl
 	shots := map[string][]span{}
 	for i := range all {
 		first := &all[i].Results[0]
+		if first.Row.Provenance.Version { // It has its draft's number.
+			continue
+		}
 		s := span{take: &all[i], key: first.Row.Shot, shot: cmp.Or(first.Shot, first.Row.Shot), low: first.Row.Number, high: first.Row.Number}
 		if to := first.Row.Moved; to.Shot != "" {
 			shots[to.Shot] = append(shots[to.Shot], span{&all[i], to.Shot, cmp.Or(first.MovedTo, to.Shot), true, to.Number, to.Number, to.At})

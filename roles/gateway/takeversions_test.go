@@ -1,0 +1,203 @@
+package gateway_test
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestCutDeliversTheRendersOfTheNight(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	for range 3 {
+		f.newShot(nil)
+	}
+	f.saveCut(ann, f.readCut(ann)).want(t, 200)
+	f.renderCutInFull(true)
+	f.runAll()
+	if page := f.cutPage(); page.ids()[0] != f.chosen[0].versions[1] || len(page.Updates) > 0 {
+		t.Errorf("the cut has %v and offers %v, want %v", page.ids(), page.Updates, wantedIDs(f.chosen))
+	}
+	f.check()
+}
+
+// withVersion returns a filmmaker whose saved cut has one take with a full version.
+func withVersion(t *testing.T, o options) (f *filmmaker, draft, full string) {
+	f = newFilmmaker(t, filmmakerVideo(t), o)
+	take := f.newShot(nil)
+	f.saveCut(ann, f.readCut(ann)).want(t, 200)
+	f.renderInFull(take, false)
+	f.runAll()
+	return f, take.versions[0], take.versions[1]
+}
+
+func TestCutUsesAnotherVersionIfOneIsDeleted(t *testing.T) {
+	f, draft, full := withVersion(t, options{})
+	f.saveCut(ann, f.readCut(ann)).want(t, 200)
+	if stored := f.get(ann, "/workshop/cut?ids=1").body; !strings.Contains(stored, draft) {
+		t.Errorf("the cut stores %s, want the draft", stored)
+	}
+	for deleted, want := range map[string]string{draft: full, full: draft} {
+		f.send("takes/remove", map[string]any{"ids": []string{deleted}})
+		if clip := f.cutPage().Clips[0]; clip["id"] != want || clip["gap"] == true {
+			t.Errorf("without %s, the cut has %v", deleted, clip)
+		}
+		f.send("takes/restore", map[string]any{"ids": []string{deleted}})
+		f.check()
+	}
+}
+
+func TestVersionsMoveTogetherAndUseUpNoNumber(t *testing.T) {
+	f, draft, full := withVersion(t, options{})
+	other := f.newShot(nil)
+	var moved json.RawMessage
+	f.send("takes/move", map[string]any{"ids": []string{full}, "shot_id": other.shot}).json(t, &moved)
+	if a, b := f.details(draft), f.details(full); a.Shot != other.shot || b.Shot != other.shot || a.N != 2 || b.N != 2 {
+		t.Errorf("the versions were moved as %+v and %+v", a, b)
+	}
+	var reply struct{ Undo any }
+	if err := json.Unmarshal(moved, &reply); err != nil {
+		t.Fatal(err)
+	}
+	f.send("takes/move", map[string]any{"undo": reply.Undo})
+	f.changeMind(0, false)
+	f.check()
+}
+
+func TestShareStaysWithItsVersionAndTheNoteWithTheTake(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	take := f.newShot(nil)
+	f.send("takes/note", map[string]any{"id": take.wanted, "note": "Keep the sun"})
+	f.share(ann, take.wanted, `{"class":true}`)
+	f.renderInFull(take, false)
+	f.runAll()
+	if mine := f.get(ann, "/workshop/shared?mine=1").body; !strings.Contains(mine, take.versions[0]) || strings.Contains(mine, take.versions[1]) {
+		t.Errorf("the shares are %s", mine)
+	}
+	starred := f.unzipped(ann, "/workshop/takes/home.zip?mark=star&notes=1")
+	for name, text := range map[string]string{"Takes.csv": starred["Takes.csv"], "starred": starred["Starred films.otio"], "cut": f.unzipped(ann, editingZIP+"?notes=1")["content.otio"]} {
+		if !strings.Contains(text, "Keep the sun") || strings.Contains(text, "sun / Keep") || strings.Contains(text, f.files[take.versions[0]].name) {
+			t.Errorf("%s should have the note once, and no draft:\n%s", name, text)
+		}
+	}
+	if sheet := f.unzipped(ann, "/workshop/takes/home.zip")["Contact sheet.html"]; !strings.Contains(sheet, "★</b> Take 1 · full render") || !strings.Contains(sheet, "<figcaption>Take 1 · draft, not in use") {
+		t.Errorf("the contact sheet is %s", sheet)
+	}
+}
+
+func TestVersionLastsAsLongAsItsDraft(t *testing.T) {
+	var ahead atomic.Int64
+	f := newFilmmaker(t, filmmakerVideo(t), options{keepOutputs: time.Hour, now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
+	starred := f.newShot(nil)
+	unstarred := f.makeTake(map[string]any{"take": starred.wanted, "new_seeds": true})
+	f.renderInFull(starred, false)
+	f.renderInFull(unstarred, false)
+	f.runAll()
+	ahead.Add(int64(2 * time.Hour))
+	for range 2 { // A version goes in the round after its draft.
+		f.gw.ExpireOutputs(t.Context())
+	}
+	var kept []string
+	for _, file := range slices.Backward(f.list()) {
+		kept = append(kept, file.ID)
+	}
+	if !slices.Equal(kept, starred.versions) {
+		t.Errorf("%v are kept, want %v", kept, starred.versions)
+	}
+}
+
+func TestAnotherVersionHasItsOwnSecondSeed(t *testing.T) {
+	f, draft, full := withVersion(t, options{})
+	again := `{"take":"` + draft + `","in_full":true,"as_version":true,"new_seeds":true}`
+	f.post(ann, "/workshop/new", strings.Replace(again, `"new_seeds":true`, `"new_seeds":false`, 1)).want(t, 409)
+	f.post(ann, "/workshop/new", again).want(t, 200)
+	f.post(ann, "/workshop/new", again).want(t, 409)
+	f.runAll()
+	second := f.details(f.chosen[0].wanted)
+	if first := f.details(full).Seeds; len(second.Seeds) != 2 || second.Seeds[0] != first[0] {
+		t.Fatalf("the seeds are %v and %v", first, second.Seeds)
+	}
+	if opened := f.get(ann, "/workshop/takes/"+second.ID+"/workflow").body; !strings.Contains(opened, second.Seeds[1]) || strings.Contains(opened, "LoadLatent") {
+		t.Errorf("the version with the seeds %v opens as %s", second.Seeds, opened)
+	}
+}
+
+func TestPlainInFullStaysASeparateTake(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	draft := f.newShot(nil).wanted
+	render := f.makeTake(map[string]any{"take": draft, "in_full": true}).wanted
+	page := f.cutPage()
+	if file := f.details(render); file.N != 2 || file.VersionOf != "" || page.ids()[0] != draft || len(page.Updates) != 1 || page.Updates[0].To != render {
+		t.Errorf("the render is %+v, and the cut has %v and offers %v", file, page.ids(), page.Updates)
+	}
+}
+
+func TestBrokenJoinsAreMarked(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	first := f.newShot(nil)
+	second := f.newShot(first)
+	f.newShot(nil)
+	want := func(reasons ...string) []brokenJoin {
+		t.Helper()
+		joins := f.cutPage().Joins
+		if !slices.EqualFunc(joins, reasons, func(j brokenJoin, reason string) bool { return j.Reason == reason }) {
+			t.Fatalf("the broken joins are %+v, want %v", joins, reasons)
+		}
+		return joins
+	}
+	edit := func(change func(body map[string]any, clips []map[string]any)) { f.editCut(change).want(t, 200) }
+	want()
+	edit(func(_ map[string]any, clips []map[string]any) { clips[0]["out"] = 5 })
+	key := want("frame")[0].Key
+	edit(func(body map[string]any, _ []map[string]any) { body["declined"] = []string{key} })
+	edit(func(body map[string]any, clips []map[string]any) { body["declined"], clips[2]["out"] = nil, 5 })
+	want()
+	edit(func(body map[string]any, _ []map[string]any) { body["declined"], body["offered"] = nil, []string{key} }) // Undo
+	want("frame")
+	edit(func(_ map[string]any, clips []map[string]any) { clips[1]["in"] = 3 })
+	want()
+	edit(func(body map[string]any, clips []map[string]any) {
+		clips[1]["in"], body["clips"] = 1, []any{clips[0], clips[2], clips[1]} // a cutaway
+	})
+	want()
+	edit(func(body map[string]any, clips []map[string]any) {
+		clips[0]["out"], body["clips"] = filmmakerFrames, []any{clips[0], clips[2], clips[1]}
+	})
+	f.renderInFull(first, false)
+	f.runAll()
+	want("version")
+	f.rejoin()
+	f.runAll()
+	want()
+	f.use(first, 0)
+	want("version")
+	f.rejoin()
+	f.runAll()
+	if want(); len(second.versions) != 3 {
+		t.Errorf("the second shot has the versions %v", second.versions)
+	}
+	f.changeMind(0, true)
+	f.updateCut()
+	f.send("takes/remove", map[string]any{"ids": first.versions})
+	want("take")
+}
+
+func TestFormSaysWhyThereIsNoDraft(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	flow, err := os.ReadFile("templates/workflows/sketch_text_to_video.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.post(ann, "/userdata/workflows%2FInverted.json", strings.Replace(string(flow), `"type": "SketchDecode"`, `"type": "ImageInvert"`, 1)).want(t, 200)
+	for file, want := range map[string]string{"workflows/Inverted.json": "its result is processed further", "sketch_text_to_video.json": "", "sketch_text_to_image.json": ""} {
+		var form struct {
+			Reason string `json:"no_draft"`
+		}
+		if f.get(ann, "/workshop/new?template="+file).want(t, 200).json(t, &form); !strings.Contains(form.Reason, want) || want == "" && form.Reason != "" {
+			t.Errorf("%s: got %q, want %q", file, form.Reason, want)
+		}
+	}
+}
