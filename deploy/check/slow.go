@@ -13,6 +13,7 @@ func slowBrowserTests() map[string]string {
 		"TestFilmOnClassroomWiFi":                 "TestEditsWaitForTheConnection",
 		"TestClassContinuesOnTheStandby":          "TestTakeoverWithoutCertaintyOrASpareAddress",
 		"TestInstructorRestartsAClassOnAFullDisk": "TestAgentStartsOnAFullDisk",
+		"TestASlowPreviewStillAppears":            "TestCanvasOnASharedDistantGPU",
 		"TestUseThisFrame":                        "TestExtractedFrameIsTheRequestedOne",
 		"TestBenchTakes":                          "TestTakes",
 	}

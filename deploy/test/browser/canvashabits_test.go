@@ -4,6 +4,12 @@ package browser_test
 
 import (
 	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -118,4 +124,32 @@ func checkAutoQueue(t *testing.T, p *browser.Page, a *e2e.Agent, version string)
 	// What a program in the page queues still runs, however long the page has been idle.
 	p.Text(`{ const { now } = Date; Date.now = () => now() + 6 * 60000; app.queuePrompt(0, 3); } ""`)
 	e2e.Until(t, 2*time.Minute, "the batch is waiting", func() bool { return len(open()) == 3 })
+}
+
+// The frontend tries twice, for eight seconds each. A photo takes longer while a class shares its connection.
+func TestASlowPreviewStillAppears(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	target, err := url.Parse(a.URL)
+	requireOK(t, err)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	forward.ErrorLog = log.New(io.Discard, "", 0)
+	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("filename") == "photo.png" {
+			select {
+			case <-time.After(20 * time.Second):
+			case <-r.Context().Done():
+			}
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(slow.Close)
+	c := a.Client("user001")
+	p := browser.Open(t, browser.Options{URL: slow.URL + "/user001/", User: c.User, Password: c.Pass, FrontendLabel: usual, ReducedMotion: true})
+	p.WaitAppReady()
+	p.CloseDialogs()
+	p.LoadGraph(strings.Replace(loadVideoNode, "LoadVideo", "LoadImage", 1))
+	p.Text(`new Promise((done) => Object.assign(document.createElement("canvas"), { width: 24 }).toBlob((blob) =>
+		done(void app.rootGraph.getNodeById(1).pasteFiles([new File([blob], "photo.png", { type: "image/png" })])))).then(() => "")`)
+	p.When(`app.rootGraph.getNodeById(1).imgs?.[0]?.naturalWidth === 24`)
 }

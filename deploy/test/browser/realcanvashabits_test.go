@@ -6,6 +6,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -30,7 +31,7 @@ const (
 		tone.start();
 		return microphone.stream;
 	}, ""`
-	recordButton = `app.rootGraph.getNodeById(1).widgets.find((w) => w.type === "button")`
+	recordButton = `app.rootGraph.getNodeById(1).widgets.find((w) => w.type === "audiorecord")`
 )
 
 // TestRealCanvasOverASlowLink takes four minutes, most of them waiting for the link.
@@ -69,18 +70,27 @@ func takeIDs(t *testing.T, c *e2e.Client, want int) (ids []string) {
 
 func recordTwoTakes(t *testing.T, p *browser.Page, c *e2e.Client) {
 	p.Text(`Promise.resolve(app.loadApiJson(` + recordedLine + `, "line")).then(() => "")`)
-	p.When(`app.rootGraph.getNodeById(1)?.widgets?.some((w) => w.type === "button")`)
+	p.When(`app.rootGraph.getNodeById(1)?.widgets?.some((w) => w.type === "audiorecord")`)
+	p.Type("j") // Audio only starts after a gesture.
 	p.Text(fakeMicrophone)
 	p.Text(`Promise.resolve(` + recordButton + `.callback()).then(() => new Promise((done) => setTimeout(done, 1500, "")))`) // the line's length
+	p.Text(`Promise.resolve(` + recordButton + `.callback()).then(() => "")`)
+	p.When(`app.rootGraph.getNodeById(1).widgets.some((w) => w.element?.src?.startsWith("blob:"))`)
 	p.QueueByButton()
-	takeIDs(t, c, 1)
+	p.WaitFrame("execution_success", 1)
 	p.Text(`app.rootGraph.getNodeById(2).widgets.find((w) => w.name === "color").value = 255, ""`)
 	p.QueueByButton()
 	takeIDs(t, c, 2)
+	// This is newer than the recording, and no job uses it.
+	becomes(t, p, `((body) => {
+		body.set("image", new File(["text"], "unused.txt"));
+		body.set("type", "temp");
+		return app.api.fetchApi("/upload/image", { method: "POST", body }).then(({ status }) => String(status));
+	})(new FormData())`, "200")
 }
 
 func uploadSlowly(t *testing.T, p *browser.Page, c *e2e.Client) {
-	sizes := map[string]int{"rushes.mp4": 38_000_000, "score.wav": 10_000_000} // 80 and 192 seconds, while they share the link
+	sizes := map[string]int{"rushes.mp4": 38_000_000, "score.wav": 10_000_000} // 192 seconds in all
 	p.LoadGraph(twoLoaders)
 	began := time.Now()
 	dropFile(p, "1", "rushes.mp4", "video/mp4", sizes["rushes.mp4"])
@@ -97,17 +107,17 @@ func uploadSlowly(t *testing.T, p *browser.Page, c *e2e.Client) {
 
 func useExpiredRecording(t *testing.T, a *e2e.Agent, c *e2e.Client) {
 	e2e.Until(t, 5*time.Minute, "the temporary files have expired", func() bool {
-		_, _, list, _ := c.Do("GET", "/internal/files/temp", nil)
-		return strings.TrimSpace(string(list)) == "[]"
+		status, _, _, _ := c.Do("GET", "/view?type=temp&filename=unused.txt", nil)
+		return status == http.StatusNotFound
 	})
 	take := takeIDs(t, c, 2)[0]
 	width := func(value string) []map[string]string {
 		return []map[string]string{{"node": "2", "widget": "width", "value": value}}
 	}
-	c.JSON(t, "POST", "/workshop/new", map[string]any{"take": take, "values": width("96")}, nil)
-	takeIDs(t, c, 3)
 	c.JSON(t, "POST", "/workshop/new", map[string]any{"take": take, "values": width("128"), "overnight": true}, nil)
 	instruct(t, a, "class", "overnight", "--until", time.Now().Add(8*time.Hour).Format("15:04"))
+	takeIDs(t, c, 3)
+	c.JSON(t, "POST", "/workshop/new", map[string]any{"take": take, "values": width("96")}, nil)
 	takeIDs(t, c, 4)
 
 	_, _, body, _ := c.Do("GET", "/workshop/takes/home.zip", nil)

@@ -26,17 +26,17 @@ func TestRealStopDuringSaveVideoKeepsTheModels(t *testing.T) {
 	}
 	sample(first, 1)
 
-	const frames = 20 * 24
+	const frames = 240 // of noise, which takes a slow core about 20 seconds to encode
 	id := mustSubmitJob(t, first, e2e.Graph{
 		"1": graphNode("EmptyImage", nodeInputs{"width": 640, "height": 352, "batch_size": frames, "color": 3368601}),
-		"2": graphNode("CreateVideo", nodeInputs{"images": e2e.Link("1", 0), "fps": 24}),
+		"4": graphNode("ImageAddNoise", nodeInputs{"image": e2e.Link("1", 0), "seed": 1, "strength": 0.5}),
+		"2": graphNode("CreateVideo", nodeInputs{"images": e2e.Link("4", 0), "fps": 24}),
 		"3": graphNode("SaveVideo", nodeInputs{"video": e2e.Link("2", 0), "filename_prefix": "stopped", "format": "auto", "codec": "auto"}),
 	}, "")
 	e2e.Until(t, jobDeadline, "the video is being saved", func() bool { return hasFile(filepath.Join(workshop.Dir, "gpu-1"), "stopped_00001_.mp4") })
 	first.JSON(t, "POST", "/interrupt", map[string]any{"prompt_id": id}, nil)
 	awaitEmptyQueue(t, first)
-	status := workshop.Command(t, "worker", "ls")
-	t.Logf("once the job was cancelled:\n%s", status)
+	t.Logf("once the job was cancelled:\n%s", workshop.Command(t, "worker", "ls"))
 
 	if counts := sample(second, 2); counts["samples"] != 2 || counts["tiny.safetensors"] != 1 {
 		t.Errorf("ComfyUI has counted %v, want two samples and one load", counts)
@@ -44,6 +44,7 @@ func TestRealStopDuringSaveVideoKeepsTheModels(t *testing.T) {
 	if strings.Contains(workshop.GPU.Output(), "restarting ComfyUI") {
 		t.Error("ComfyUI was restarted")
 	}
+	t.Log(workshop.Command(t, "worker", "log", "gpu-1/0", "-n", "14"))
 }
 
 func hasFile(dir, suffix string) (found bool) {

@@ -19,7 +19,11 @@ const expireEvery = 10 * time.Minute
 // Expire removes previews and other temporary files when they are old, until ctx
 // ends. History goes on naming them, as a ComfyUI's does after a restart.
 func (m *Store) Expire(ctx context.Context) {
-	tick := time.NewTicker(min(expireEvery, max(time.Minute, m.cfg.KeepTemp())))
+	every := expireEvery
+	if m.cfg.KeepTemp != nil {
+		every = min(every, max(time.Minute, m.cfg.KeepTemp()))
+	}
+	tick := time.NewTicker(every)
 	defer tick.Stop()
 	defer m.photos.evict(0)
 	for {

@@ -99,6 +99,17 @@ function showPoster(id, file) {
     });
 }
 
+/**
+ * The frontend abandons a node's image or video after eight seconds, downloads it a second time, and then shows
+ * nothing. Its deadline has no setting, and can only be recognised by its length.
+ */
+export function waitForSlowPreviews() {
+  const stockDeadline = 8192,
+    deadline = 120_000; // milliseconds
+  const schedule = window.setTimeout.bind(window);
+  window.setTimeout = (run, delay, ...rest) => schedule(run, delay === stockDeadline ? deadline : delay, ...rest);
+}
+
 /** Shows a poster for each video that a node on the canvas saves. */
 export function followPosters() {
   api.addEventListener("executed", (/** @type {CustomEvent} */ { detail }) => {
