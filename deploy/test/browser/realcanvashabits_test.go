@@ -82,11 +82,14 @@ func recordTwoTakes(t *testing.T, p *browser.Page, c *e2e.Client) {
 	p.QueueByButton()
 	takeIDs(t, c, 2)
 	// This is newer than the recording, and no job uses it.
-	becomes(t, p, `((body) => {
+	status := p.Text(`((body) => {
 		body.set("image", new File(["text"], "unused.txt"));
 		body.set("type", "temp");
 		return app.api.fetchApi("/upload/image", { method: "POST", body }).then(({ status }) => String(status));
-	})(new FormData())`, "200")
+	})(new FormData())`)
+	if status != "200" {
+		t.Fatalf("the temporary upload has the status %s", status)
+	}
 }
 
 func uploadSlowly(t *testing.T, p *browser.Page, c *e2e.Client) {
