@@ -88,7 +88,7 @@ func (w *Workflow) positionInPrompt(n *node, prompted *workflow.Node, input stri
 			literals = append(literals, in)
 		}
 	}
-	if len(n.named) > 0 && slices.IsSortedFunc(prompted.Inputs, func(a, b workflow.Input) int { return strings.Compare(a.Name, b.Name) }) {
+	if len(n.named) == len(n.values) && slices.IsSortedFunc(prompted.Inputs, func(a, b workflow.Input) int { return strings.Compare(a.Name, b.Name) }) {
 		return -1 // A program may have sorted the prompt too.
 	}
 	values := slices.Clone(n.values)

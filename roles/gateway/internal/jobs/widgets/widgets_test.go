@@ -102,3 +102,25 @@ func TestIDsWithAFractionAreFound(t *testing.T) {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }
+
+// Load Audio saves an unnamed value. Equal values under sorted names could belong to either widget.
+func TestLocateWithNamedValues(t *testing.T) {
+	for _, c := range []struct{ inputs, values, named, want string }{
+		{`"audio":"a.wav"`, `"a.wav",null,null`, `"audio":"a.wav","upload":null`, `[1,null,null]`},
+		{`"width":64,"height":64`, `64,64`, `"height":64,"width":64`, `[1,64]`},
+		{`"height":32,"width":64`, `64,32`, `"height":32,"width":64`, `[64,1]`},
+		{`"height":64,"width":64`, `64,64`, `"height":64,"width":64`, `[64,64]`},
+	} {
+		g, err := workflow.ParseGraph([]byte(`{"1":{"inputs":{` + c.inputs + `}}}`))
+		w, ok := widgets.Parse([]byte(`{"nodes":[{"id":1,"widgets_values":[` + c.values + `],"widgets_values_named":{` + c.named + `}}]}`))
+		if err != nil || !ok {
+			t.Fatal(err, ok)
+		}
+		if widget, ok := w.Locate(g.Nodes[0], g.Nodes[0].Inputs[0]); ok {
+			w.Set(widget, []byte("1"))
+		}
+		if got := string(w.Bytes()); !strings.Contains(got, c.want) {
+			t.Errorf("setting the first of %s gives %s, want %s", c.inputs, got, c.want)
+		}
+	}
+}
