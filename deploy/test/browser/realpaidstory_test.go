@@ -48,7 +48,7 @@ func TestRealPaidStory(t *testing.T) {
 		{"shots", s.makeListedShots},
 		{"variations", s.priceVariations},
 		{"failures", s.meetFailures},
-		{"stop", s.stopAndUndo},
+		{"stop", s.stopAndRequeue},
 		{"restart", s.surviveRestart},
 		{"canvas", s.runInComfyUI},
 		{"next person", s.signInAsSomeoneElse},
@@ -172,25 +172,27 @@ func (s *paidStory) meetFailures(t *testing.T, p *browser.Page) {
 	s.wantCharges(t, charged, 1)
 }
 
-func (s *paidStory) stopAndUndo(t *testing.T, p *browser.Page) {
+func (s *paidStory) stopAndRequeue(t *testing.T, p *browser.Page) {
 	s.service.Hold()
 	s.queuePrompt(p, "Stopped")
 	e2e.Until(t, time.Minute, "the service has the job", func() bool { return s.service.InProgress() == 1 })
-	s.queuePrompt(p, "Undone")
+	s.queuePrompt(p, "Queued again")
 	wait(p, "[data-job=waiting]")
 	s.screenshot(p, "paid-waiting")
 	clickInView(p, `[data-job=waiting] [aria-label^=Cancel]`)
-	p.Click("^Undo$")
+	p.WaitText("Cancelled 1 take")
+	p.When(`!document.querySelector("#toasts .toast:last-child").textContent.includes("Undo") && !document.querySelector("[data-job=waiting]")`)
+	queueFromBar(p)
 	wait(p, "[data-job=waiting]")
 	clickInView(p, `[data-job=running] [aria-label^=Stop]`)
 	p.WaitText("You are still charged")
 	s.screenshot(p, "paid-stop")
 	p.Click("^Stop anyway$")
-	e2e.Until(t, time.Minute, "the next job has started", func() bool { return len(s.service.Charges("Undone")) > 0 })
+	e2e.Until(t, time.Minute, "the next job has started", func() bool { return len(s.service.Charges("Queued again")) > 0 })
 	s.service.Release()
 	s.newTakes(t, 1)
 	s.wantCharges(t, "Stopped", 1)
-	s.wantCharges(t, "Undone", 1)
+	s.wantCharges(t, "Queued again", 1)
 }
 
 // surviveRestart leaves only Uploads open, which shows no jobs.

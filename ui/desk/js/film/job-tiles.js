@@ -100,9 +100,9 @@ async function cancel(jobs, message) {
   const { jobs: kept } = await get(`../jobs?status=completed,failed${stopping ? "" : ",in_progress"}`),
     cancelled = before.filter(({ id }) => !kept.some((/** @type {any} */ job) => job.id === id));
   if (!cancelled.length) return toast(stopping ? "This job has already ended." : "These takes are no longer waiting.");
-  const partly = `Cancelled ${cancelled.length} of ${ids.length} takes. The rest were no longer waiting.`;
-  if (stopping && jobs[0].paid) return toast(message); // Undo would be charged again.
-  toast(cancelled.length < ids.length ? partly : message, () =>
+  if (cancelled.length < ids.length) message = `Cancelled ${cancelled.length} of ${ids.length} takes. The rest were no longer waiting.`;
+  if (jobs.some((job) => job.paid)) return toast(message); // Undo would buy them without showing a price.
+  toast(message, () =>
     act(
       (async () => {
         for (const { prompt, extra_data: extra } of cancelled.map((job) => job.workflow))
