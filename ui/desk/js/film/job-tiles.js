@@ -235,7 +235,11 @@ function failed({ prompt_id: id, workflow_id: shot, reason, detail, at, key_reje
     note(`${shot ? "This take" : title} failed`, [reason, " ", detail], [reason, detail], all.length > 1 ? forAll : []),
     el(
       "p",
-      button("Edit and retry", { acts: true, press: () => bar.editFailed(failures) }),
+      button(el("span", "Edit", el("span.long-label", " and retry")), {
+        acts: true,
+        label: "Edit and retry",
+        press: () => bar.editFailed(failures),
+      }),
       button("Retry", { look: "plain", acts: true, label: `Retry ${title}`, press: () => act(retry([id])) }),
       closeButton(`Dismiss ${title}`, () => dismiss([id])),
     ),

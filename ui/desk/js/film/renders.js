@@ -36,7 +36,7 @@ export function renderButton() {
       news = isRunning() ? `Rendering ${percent}%` : status.state === "failed" && "Render failed";
     node.title = news || "Play film";
     if (words.textContent !== node.title) words.textContent = node.title;
-    node.hidden = !news && !latestRender();
+    node.style.visibility = news || latestRender() ? "" : "hidden"; // It keeps its space, so that nothing moves.
     if (node.dataset.render !== status.state) node.firstChild.replaceWith(icon(isRunning() ? "clock" : news ? "alert" : "film"));
     node.dataset.render = status.state;
     node.style.setProperty("--done", `${percent}%`);
