@@ -240,9 +240,10 @@ DAYS ?= 1000
 WAIT ?= 0
 COMPARE ?= 0
 COURSES ?= 200
-# make sim-renting [DAYS=1000] [COURSES=200] [SEED=1] [WAIT=3m] [COMPARE=3]: Simulate class days and courses with rented GPUs, leader changes and API faults
+COHORTS ?= 40
+# make sim-renting [DAYS=1000] [COURSES=200] [COHORTS=40] [SEED=1] [WAIT=3m] [COMPARE=3]: Simulate class days and courses with rented GPUs, leader changes and API faults
 sim-renting:
-	@$(FIGURES) '^renting ' $(TEST) -count=1 -timeout 3h -run 'TestSimulatedClassDays|TestSimulatedFullCourses|TestCostCase|TestSimulatedMovedCourses|TestSimulatedMarketDays|TestPersistentFault|TestEightHourClass|TestTargetWaitFollows' -v ./agent/operator/internal/capacity -days=$(DAYS) -courses=$(COURSES) -seed=$(SEED) -target=$(WAIT) -compare=$(COMPARE)
+	@$(FIGURES) '^renting ' $(TEST) -count=1 -timeout 3h -run 'TestSimulatedClassDays|TestSimulatedFullCourses|TestSimulatedDefaults|TestSimulatedFixedChoices|TestCostCase|TestSimulatedMovedCourses|TestSimulatedMarketDays|TestPersistentFault|TestEightHourClass|TestTargetWaitFollows' -v ./agent/operator/internal/capacity -days=$(DAYS) -courses=$(COURSES) -cohorts=$(COHORTS) -seed=$(SEED) -target=$(WAIT) -compare=$(COMPARE)
 
 TRACE ?=
 # make sim [TRACE=FILE] [SEED=1]: Simulate the queue's modes in virtual time

@@ -57,6 +57,7 @@ declare namespace API {
     | "forms.price.open"
     | "forms.renting.open"
     | "forms.spending.open"
+    | "forms.course.open"
     | "forms.rent.open"
     | "forms.adopt.open"
     | "forms.downloads.open"
@@ -75,6 +76,7 @@ declare namespace API {
     | "forms.price.save"
     | "forms.renting.save"
     | "forms.spending.save"
+    | "forms.course.save"
     | "forms.rent.save"
     | "forms.adopt.save"
     | "forms.downloads.save"
@@ -672,6 +674,43 @@ declare namespace API {
           type2?: string;
           type3?: string;
           volume?: string;
+        };
+      } | {
+        form: "course";
+        target?: string;
+        zone?: string;
+        fields?: {
+          budget?: string;
+          confirm?: string;
+          container_image?: string;
+          currency?: string;
+          date?: string;
+          disk?: string;
+          friday?: string;
+          from?: string;
+          image?: string;
+          kind?: string;
+          last?: string;
+          machines?: string;
+          max?: string;
+          monday?: string;
+          price?: string;
+          rate?: string;
+          rent?: string;
+          saturday?: string;
+          since?: string;
+          spot?: string;
+          start?: string;
+          sunday?: string;
+          target?: string;
+          thursday?: string;
+          tuesday?: string;
+          type1?: string;
+          type2?: string;
+          type3?: string;
+          until?: string;
+          volume?: string;
+          wednesday?: string;
         };
       } | {
         form: "rent";
@@ -1710,6 +1749,7 @@ declare namespace API {
     currencies?: Array<string>;
     max_forecast?: Record<string, number>;
     forecast_at_max_price?: Record<string, number>;
+    course?: CourseEstimate;
   };
   type Counts = {
     waiting: number;
@@ -1736,6 +1776,15 @@ declare namespace API {
     archives?: number;
     scheduled?: boolean;
     rehearsed?: boolean;
+  };
+  type CourseEstimate = {
+    summary: string;
+    detail: string;
+    cost: Record<string, number> | null;
+    wait: number;
+    measured: boolean;
+    short: boolean;
+    unrehearsed: boolean;
   };
   type CourseParticipant = {
     user: string;
@@ -2005,6 +2054,8 @@ declare namespace API {
     suggested?: Record<string, string>;
     currency?: string;
     raises?: string;
+    course?: CourseEstimate;
+    days?: Array<string>;
   };
   type FormsResult = {
     words: string;
@@ -2718,6 +2769,7 @@ declare namespace API {
     managed_deployment?: string;
     top_up?: Record<string, number>;
     shortfall?: string;
+    suggested_machines?: number;
   };
   type Request = {
     at: number;
@@ -3078,6 +3130,7 @@ declare namespace API {
     purpose?: string;
     flat?: boolean;
     paid_only?: boolean;
+    fp8_file?: string;
   };
   type TemplateadminAdded = {
     name: string;
@@ -3159,6 +3212,8 @@ declare namespace API {
     budget: OperationsBudget;
     budget_left?: number;
     costs?: Costs;
+    course?: CourseEstimate;
+    suggested_budget?: Record<string, number>;
   };
   type Troubles = {
     schema_version: number;

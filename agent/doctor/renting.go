@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -11,7 +12,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-const checkRenting = condition.CheckRenting
+const (
+	checkRenting = condition.CheckRenting
+	checkCourse  = "course"
+)
 
 // startDryRun asks the leader whether machines could be rented, while the other checks run. The
 // function that it returns waits for the answer and adds it to the findings.
@@ -24,7 +28,13 @@ func (w *ward) startDryRun(ctx context.Context) (finish func()) {
 		ctx, cancel := context.WithTimeout(ctx, within+4*time.Second)
 		defer cancel()
 		summary, problems, err := operator.DryRun(ctx, w.node)
-		answer <- func() { w.noteDryRun(summary, problems, err) }
+		course, unknown := operator.EstimateCourse(ctx, w.node)
+		answer <- func() {
+			w.noteDryRun(summary, problems, cmp.Or(err, unknown))
+			if course != nil && !course.Short { // which is a warning already
+				w.note(status.OK, checkCourse, "", course.Summary+" "+course.Detail, "")
+			}
+		}
 	}()
 	return func() { (<-answer)() }
 }

@@ -123,6 +123,12 @@ func (o *Operator) Explain(f *policy.Forecast) *policy.Forecast { return o.capac
 // Readiness returns a core node's warnings about renting for upcoming classes.
 func (o *Operator) Readiness() []status.Problem { return o.capacity.Readiness() }
 
+// EstimateCourse asks the leader for the classes' expected cost and wait. It is nil if no machines are rented for them.
+func EstimateCourse(ctx context.Context, n *node.Node) (*status.CourseEstimate, error) {
+	plan, err := (&Operator{node: n}).Do(ctx, status.Order{})
+	return plan.Costs.Course, err
+}
+
 // CauseDryRun starts the cause of every problem that DryRun can return.
 const CauseDryRun = "dry run"
 

@@ -41,7 +41,7 @@ var (
 	})
 	TimetableToDo = declare(Kind{
 		Code: "timetable-todo", Level: status.ToDo, Steps: []string{"timetable"},
-		Title:   "Plan class days",
+		Title:   "Plan the course",
 		Summary: "No class is scheduled for this course.",
 		Advice:  "Plan your class days, so that the GPUs are ready when class starts.",
 		Button:  viewTimetable,

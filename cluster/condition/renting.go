@@ -181,9 +181,9 @@ var (
 	})
 	PracticeWaiting = declare(Kind{
 		Code: "practice-waiting", Level: status.Warn, Blocks: status.BlocksRenting, Notify: "practice",
-		Title:   "Practice jobs are waiting",
+		Title:   "Jobs outside class are waiting",
 		Summary: "Jobs outside class are waiting, because {value}.",
-		Advice:  "They will run in the next class. To run them sooner, {label}, or add a GPU yourself.",
+		Advice:  "To run them before the next class, {label}, or add a GPU yourself.",
 		Button:  setBudget, Alternative: action("rent-machine", "renting.rent", "Add a GPU"),
 	})
 	NoOnDemandFallback = declare(Kind{

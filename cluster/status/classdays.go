@@ -67,4 +67,8 @@ type TimetableEstimate struct {
 	BudgetLeft *int64 `json:"budget_left,omitempty"`
 	// Costs are the plan's costs after the change. They are nil if no machine price is known.
 	Costs *Costs `json:"costs,omitempty"`
+
+	// Course and the Suggested budget answer a dry run with Renting and without a verb.
+	Course    *CourseEstimate `json:"course,omitempty"`
+	Suggested Sums            `json:"suggested_budget,omitempty"`
 }

@@ -116,7 +116,7 @@ type Rehearsal struct {
 	Lines  []Run    `json:"runs"`
 	Passed bool     `json:"passed"`
 	Words  string   `json:"words"`
-	Class  string   `json:"class,omitempty"` // what Sizes are replays of
+	Class  string   `json:"class,omitempty"` // what Sizes are estimated for
 	Sizes  []Sizing `json:"sizes"`
 
 	PerTake []GPUTypeTimes `json:"per_take,omitempty"` // also from earlier rehearsals
@@ -146,7 +146,7 @@ type Sizing struct {
 	Median   int64  `json:"median_wait"`
 	Long     int64  `json:"long_wait"` // 19 of 20 jobs wait less
 	Cost     Sums   `json:"cost"`
-	Measured bool   `json:"measured"` // else it is taken to be as fast as the GPUs of that day
+	Measured bool   `json:"measured"` // the rehearsal timed two takes of every template on it
 }
 
 // AskedPack is a pack with what approving it would do.
@@ -209,6 +209,22 @@ type Costs struct {
 	// ForecastAtMaxPrice is Forecast if every machine costs the highest hourly price and lacks the
 	// shared volume. It is empty without such a price.
 	ForecastAtMaxPrice Sums `json:"forecast_at_max_price,omitempty"`
+	// Course is nil unless the workshop rents machines for a remaining class.
+	Course *CourseEstimate `json:"course,omitempty"`
+}
+
+// CourseEstimate is what the classes are expected to cost, and how long people will wait.
+type CourseEstimate struct {
+	Summary string `json:"summary"`
+	Detail  string `json:"detail"`
+	Cost    Sums   `json:"cost"` // since the budget's start
+	Wait    int64  `json:"wait"` // on average, in milliseconds
+	// Measured is set if a rehearsal has timed every template on the expected type.
+	Measured bool `json:"measured"`
+	// Short is set if the budget means longer waits, or runs out.
+	Short bool `json:"short"`
+	// Unrehearsed is set if it only pays for a slower type, on which no template has passed.
+	Unrehearsed bool `json:"unrehearsed"`
 }
 
 // CostLine is a machine, a person or a day.

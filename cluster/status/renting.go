@@ -31,6 +31,8 @@ type Renting struct {
 	TopUp Sums `json:"top_up,omitempty"`
 	// Shortfall says what the budget or balance won't cover if the machine in the request is rented.
 	Shortfall string `json:"shortfall,omitempty"`
+	// Suggested is the number of machines for a new class day. It is 0 if a target wait decides that.
+	Suggested int64 `json:"suggested_machines,omitempty"`
 }
 
 // ExtraMachine is a machine that the instructor could rent to shorten the waits.

@@ -34,7 +34,7 @@ func coreSuite() []string {
 		"roles/gateway paid",
 		"agent/operator/internal/spending",
 		"agent/operator/verda",
-		"agent/operator/internal/capacity budget funds limits leftover renting",
+		"agent/operator/internal/capacity advice budget defaults_simulation funds limits leftover renting",
 		// Backups
 		"roles/backup",
 		"agent/backups",

@@ -154,10 +154,10 @@ func report(w io.Writer, r status.Rehearsal) {
 	}
 	reportPerTake(w, r.PerTake)
 	if len(r.Sizes) > 0 {
-		fmt.Fprintf(w, "\nEstimated waits by number of GPUs, simulated from %s\nGPUS\tTYPICAL WAIT\tLONG WAIT\tCOST\tTIMINGS FROM\n", r.Class)
+		fmt.Fprintf(w, "\nEstimated waits by number of GPUs, for %s\nGPUS\tTYPICAL WAIT\tLONG WAIT\tCOST\tTIMINGS FROM\n", r.Class)
 	}
 	for _, s := range r.Sizes {
-		fmt.Fprintf(w, "%d x %s\t%s\t%s\t%s\t%s\n", s.GPUs, s.Device, span(s.Median), span(s.Long), s.Cost, map[bool]string{true: "rehearsal", false: "that day's jobs"}[s.Measured])
+		fmt.Fprintf(w, "%d x %s\t%s\t%s\t%s\t%s\n", s.GPUs, s.Device, span(s.Median), span(s.Long), s.Cost, map[bool]string{true: "rehearsal", false: "estimates"}[s.Measured])
 	}
 	fmt.Fprintln(w)
 }

@@ -31,7 +31,7 @@ type Rent struct {
 	Release          rentRelease       `cmd:"" help:"Let a rented machine finish its jobs, then delete it and its OS volume."`
 	Replace          rentReplace       `cmd:"" help:"Replace a rented machine that isn't responding."`
 	Adopt            rentAdopt         `cmd:"" help:"Let the workshop manage an instance that you rented yourself. The instance and its OS volume are permanently deleted when no longer needed."`
-	IgnoreBalance    rentIgnoreBalance `cmd:"" help:"Keep renting during the current or next class although the Verda balance is low. At zero, Verda deletes every volume and instance in the project."`
+	IgnoreBalance    rentIgnoreBalance `cmd:"" help:"Keep renting during the current or next class, and a scheduled night, although the Verda balance is low. At zero, Verda deletes every volume and instance in the project."`
 	RemoveDeployment rentRemove        `cmd:"" help:"Permanently delete the workshop's own container deployment, with the models and software on its disk, its secret and its key. A shared volume is kept."`
 	Check            rentCheck         `cmd:"" help:"Rent one machine of the type that the class will use, check its GPU, run a test job, then delete the machine and confirm that no resources remain. This incurs charges."`
 }

@@ -1,6 +1,7 @@
 package forms
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -25,23 +26,30 @@ func weekdayField(day time.Weekday) string { return strings.ToLower(day.String()
 // same date, it plans that one day, whatever its weekday.
 func (s *session) classDays(ctx context.Context) (form, error) {
 	plan, err := s.Planner.Do(ctx, status.Order{})
-	values := s.suggestDays()
-	if plan.Renting.On && plan.Renting.TargetWait == 0 { // a target wait adds machines when they are needed
-		values["machines"] = strconv.FormatInt(plan.Renting.MaxMachines, 10)
-	}
+	values := s.suggestDays(plan)
 	return form{Values{Fields: values}, func(in *input) (string, error) {
-		o := status.Order{Verb: status.VerbAddDays, N: required(in, "machines", machineCount), DryRun: required(in, "dry_run", checkbox)}
-		for _, date := range s.chosenDates(in) {
-			o.Days = append(o.Days, status.ClassHours{At: s.momentOn(in, date, "from"), Until: s.momentOn(in, date, "until")})
-		}
+		o := s.readDays(in, "from")
+		o.DryRun = required(in, "dry_run", checkbox)
 		return s.order(ctx, in, o)
 	}}, err
 }
 
+// readDays takes the start time from the named field.
+func (s *session) readDays(in *input, start string) status.Order {
+	o := status.Order{Verb: status.VerbAddDays, N: required(in, "machines", machineCount)}
+	for _, date := range s.chosenDates(in) {
+		o.Days = append(o.Days, status.ClassHours{At: s.momentOn(in, date, start), Until: s.momentOn(in, date, "until")})
+	}
+	return o
+}
+
 // suggestDays suggests Monday to Friday for the rest of the course, every day if less than a week
 // of it remains, or tomorrow if it has no dates.
-func (s *session) suggestDays() fields {
+func (s *session) suggestDays(plan status.Plan) fields {
 	values := fields{"date": s.date(s.zone.StartOfDay(s.now, 1).UnixMilli()), "last": "", "from": usualStart, "until": "17:00", "machines": "1", "dry_run": "false"}
+	if plan.Renting.On && plan.Renting.TargetWait == 0 { // a target wait adds machines when they are needed
+		values["machines"] = strconv.FormatInt(cmp.Or(plan.Renting.Suggested, plan.Renting.MaxMachines), 10)
+	}
 	if course := s.view.Head.Course; course != nil {
 		earliest := values["date"]
 		if s.clock(s.view.Now) < usualStart {

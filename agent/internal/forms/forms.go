@@ -117,6 +117,7 @@ var declarations = []declaration{
 	{"price", "a machine's price", "the machine", api.Spending, (*session).price, logs(&operations.Meter{})},
 	{"renting", "the renting settings", "", api.Spending, (*session).renting, append(logs(&operations.SetRenting{}), budgetLog...)},
 	{"spending", "the budget, currency and renting settings together", "", api.Spending, (*session).spending, append(logs(&operations.SetRenting{}), budgetLog...)},
+	{"course", "the class days together with the form spending", "", api.Spending, (*session).course, slices.Concat(logs(&operations.SetRenting{}), budgetLog, timetableLog)},
 	{"rent", "renting one machine", "", api.Spending, (*session).rent, logs(&operations.PutRented{})},
 	{"adopt", "adopting an instance", "its hostname", api.Spending, (*session).adopt, logs(&operations.PutRented{})},
 	{"downloads", "the model download settings", "", api.Software, (*session).downloads, logs(&catalogue.SetTerms{})},
@@ -137,28 +138,39 @@ func withGPUFields(others fields) fields {
 	return others
 }
 
-// descriptions has each form's fields, for the OpenAPI file.
-var descriptions = map[string]fields{
-	"job-limit": {"jobs": "jobs per participant"},
-	"wind-down": {"until": aTime},
-	"limits":    {"queued": "queued jobs", "running": "jobs running at a time", "minutes": "GPU minutes a day", "disk": "storage in GB"},
-	"overnight": {"from": "a time, or blank for now", "until": aTime, "budget": "an amount, or blank", "unit": "the budget's currency, or blank for GPU minutes"},
-	"class-day": {"date": aDate, "from": aTime, "until": aTime, "machines": "how many"},
-	"class-days": {
-		"date": aDate, "last": "the last date, or blank for one day", "from": aTime, "until": aTime, "machines": "how many", "dry_run": aChoice,
-		"monday": aChoice, "tuesday": aChoice, "wednesday": aChoice, "thursday": aChoice, "friday": aChoice, "saturday": aChoice, "sunday": aChoice,
-	},
-	"move-day": {"date": "a date, unless it has started", "from": "a time, unless it has started", "until": aTime, "machines": "how many, if it has a warm-up", "dry_run": aChoice},
-	"new-step": {"kind": "warm-up, end or a class mode", "date": aDate, "time": aTime, "n": "machines for warm-up, or jobs for sprint"},
-	"step":     {"date": aDate, "time": aTime},
-	"budget":   {"amount": "blank removes it", "currency": "of the amount", "from": "the billing currency", "rate": aRate, "since": aDate},
-	"rate":     {"from": "the billing currency", "currency": "the currency to show", "amount": "the value of one unit of the billing currency; blank removes it"},
-	"price":    {"amount": "per hour", "currency": "of the amount"},
-	"renting":  withGPUFields(fields{"budget": "such as 200 EUR", "rate": aRate}),
-	"spending": withGPUFields(fields{
+func withSpendingFields(others fields) fields {
+	maps.Copy(others, fields{
 		"currency": "of the budget and the price", "from": "the billing currency", "rate": aRate, "budget": "blank removes it", "since": aDate,
 		"rent": "true also saves the renting settings, and turns renting on", "confirm": "true accepts a higher limit together with a new rate",
-	}),
+	})
+	return withGPUFields(others)
+}
+
+func withDayFields(others fields) fields {
+	maps.Copy(others, fields{
+		"last": "the last date, or blank for one day", "until": aTime, "machines": "how many",
+		"monday": aChoice, "tuesday": aChoice, "wednesday": aChoice, "thursday": aChoice, "friday": aChoice, "saturday": aChoice, "sunday": aChoice,
+	})
+	return others
+}
+
+// descriptions has each form's fields, for the OpenAPI file.
+var descriptions = map[string]fields{
+	"job-limit":      {"jobs": "jobs per participant"},
+	"wind-down":      {"until": aTime},
+	"limits":         {"queued": "queued jobs", "running": "jobs running at a time", "minutes": "GPU minutes a day", "disk": "storage in GB"},
+	"overnight":      {"from": "a time, or blank for now", "until": aTime, "budget": "an amount, or blank", "unit": "the budget's currency, or blank for GPU minutes"},
+	"class-day":      {"date": aDate, "from": aTime, "until": aTime, "machines": "how many"},
+	"class-days":     withDayFields(fields{"date": aDate, "from": aTime, "dry_run": aChoice}),
+	"move-day":       {"date": "a date, unless it has started", "from": "a time, unless it has started", "until": aTime, "machines": "how many, if it has a warm-up", "dry_run": aChoice},
+	"new-step":       {"kind": "warm-up, end or a class mode", "date": aDate, "time": aTime, "n": "machines for warm-up, or jobs for sprint"},
+	"step":           {"date": aDate, "time": aTime},
+	"budget":         {"amount": "blank removes it", "currency": "of the amount", "from": "the billing currency", "rate": aRate, "since": aDate},
+	"rate":           {"from": "the billing currency", "currency": "the currency to show", "amount": "the value of one unit of the billing currency; blank removes it"},
+	"price":          {"amount": "per hour", "currency": "of the amount"},
+	"renting":        withGPUFields(fields{"budget": "such as 200 EUR", "rate": aRate}),
+	"spending":       withSpendingFields(fields{}),
+	"course":         withSpendingFields(withDayFields(fields{"date": "the first date, or blank to add no days", "start": aTime})),
 	"rent":           {"type": "an instance type, or blank for one from the settings", "spot": aChoice, "hours": "the minimum rental time", "dry_run": aChoice},
 	"adopt":          {"hours": "the minimum rental time"},
 	"downloads":      {"country": "a two-letter code", "commercial": aChoice, "limit": "the download speed in MB/s, or blank"},
@@ -245,7 +257,7 @@ func (s *Service) Save(ctx context.Context, r Request) (Result, error) {
 		}
 		in.text[name] = text
 	}
-	retries := r.Form == "renting" || r.Form == "spending" // Saving either ends any pause after failed rentals.
+	retries := r.Form == "renting" || r.Form == "spending" || r.Form == "course" // Saving one ends any pause after failed rentals.
 	if f.Stored && !retries && maps.Equal(in.text, f.Fields) {
 		return Result{Words: "No changes to save."}, nil
 	}

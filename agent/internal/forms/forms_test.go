@@ -170,7 +170,7 @@ func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
 				}
 			}
 		}
-		if name == "renting" || name == "spending" { // An unchanged save retries failed rentals.
+		if name == "renting" || name == "spending" || name == "course" { // An unchanged save retries failed rentals.
 			if len(*sent) != 2 {
 				t.Errorf("two unchanged saves of %s sent %+v", name, *sent)
 			}

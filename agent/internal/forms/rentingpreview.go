@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
@@ -18,10 +17,17 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
+// What a first setup suggests. The maximum is only a ceiling, because each class gets what it needs.
+const (
+	suggestedTarget  = "1" // minute
+	suggestedMaximum = "6"
+)
+
 // RentingPreview is the advice for the renting form as it is being filled in.
 type RentingPreview struct {
 	// Fields holds "budget", "max", "price" and "type1": the edited value, or else the saved one, or else the
-	// suggested one. A price is only suggested if the request's field "suggest_price" is "true".
+	// suggested one. A price is only suggested if the request's field "suggest_price" is "true", and
+	// likewise the "target" of a first setup. Only the form "course" gets that and "machines".
 	Fields map[string]string `json:"fields"`
 	// Notes holds the advice by field name.
 	Notes map[string][]recommend.Note `json:"notes"`
@@ -41,6 +47,9 @@ type RentingPreview struct {
 	Currency string `json:"currency,omitempty"`
 	// Raises names the limits that need that form's field "confirm".
 	Raises string `json:"raises,omitempty"`
+	// Course is what the budget pays for, and Days has notes on the class days that would be added.
+	Course *status.CourseEstimate `json:"course,omitempty"`
+	Days   []string               `json:"days,omitempty"`
 }
 
 // RatedOffer is a GPU type with the estimate of how it suits the templates.
@@ -53,11 +62,9 @@ type RatedOffer struct {
 	JobMillis   int64 `json:"job_millis,omitempty"` // the estimated average
 }
 
-// PreviewRenting advises on the renting or spending form with the request's edits, and changes nothing. A field
+// PreviewRenting advises on the renting, spending or course form with the request's edits, and changes nothing. A field
 // that can't be read gets no advice, because it may be half typed.
 func (s *Service) PreviewRenting(ctx context.Context, r Request) (RentingPreview, error) {
-	spending := r.Form == "spending"
-	r.Form = "renting"
 	current, err := s.session(r)
 	if err != nil {
 		return RentingPreview{}, err
@@ -66,8 +73,12 @@ func (s *Service) PreviewRenting(ctx context.Context, r Request) (RentingPreview
 	if err != nil {
 		return RentingPreview{}, err
 	}
-	if spending {
-		return current.previewSpending(ctx, plan, r.Fields)
+	if r.Form == "spending" || r.Form == "course" {
+		saved := current.spendingFields(plan)
+		if r.Form == "course" {
+			maps.Copy(saved, current.courseDays(plan))
+		}
+		return current.previewSpending(ctx, plan, saved, r.Fields)
 	}
 	billing, _ := rentingCurrencies(plan)
 	p, err := current.advise(ctx, plan, rentingFields(plan), r.Fields, exchange{From: billing})
@@ -93,7 +104,7 @@ func (s *session) advise(ctx context.Context, plan status.Plan, saved, edits fie
 	a.Notes, a.Offers, a.Suggested = map[string][]recommend.Note{}, []RatedOffer{}, fields{}
 	if a.text["rent"] == "false" {
 		a.Fields = fields{"budget": a.text["budget"]} // The budget is optional, so it isn't filled in.
-		a.adviseBudget(s.now)
+		a.adviseBudgetWithoutRenting()
 		return a.RentingPreview, nil
 	}
 	a.choice.Settings = operations.RentingSettings{Spot: a.text["spot"] == "true", Types: chosenTypes(a.text), Volume: a.text["volume"], Location: plan.Renting.Location}
@@ -125,6 +136,14 @@ func (s *session) advise(ctx context.Context, plan status.Plan, saved, edits fie
 	table.Renting.Settings.Containers = a.choice.Settings.Containers
 	a.choice.History = history.New(table.Renting, s.now.UnixMilli())
 
+	_, forCourse := saved["date"]
+	if forCourse && plan.Renting.MaxMachines == 0 && edits["suggest_price"] == "true" && s.view.Head.Level >= operations.MaxPriceLevel {
+		a.suggest("target", suggestedTarget)
+	}
+	a.choice.Settings.TargetWait, _ = targetSeconds(a.text["target"]) // 0 if it is blank or half typed
+	if a.choice.Settings.TargetWait > 0 {
+		a.suggest("max", suggestedMaximum)
+	}
 	a.advisePrice(s.view.Head.Level)
 	a.choice.Settings.MaxMachines = a.machines()
 	if a.text["price"] == "" && plan.Renting.MaxMachines == 0 {
@@ -134,9 +153,15 @@ func (s *session) advise(ctx context.Context, plan status.Plan, saved, edits fie
 	a.adviseMachines()
 	a.rateOffers(a.choice.Automatic())
 	a.compareKinds(offers)
-	a.adviseBudget(s.now)
+	if _, edited := edits["machines"]; forCourse && !edited {
+		a.text["machines"] = strconv.FormatInt(a.dailyMachines(), 10)
+	}
+	err = s.adviseCourse(ctx, &a)
 	a.Fields = fields{"budget": a.text["budget"], "max": a.text["max"], "price": a.text["price"], "type1": a.text["type1"]}
-	return a.RentingPreview, nil
+	if forCourse {
+		a.Fields["target"], a.Fields["machines"] = a.text["target"], a.text["machines"]
+	}
+	return a.RentingPreview, err
 }
 
 // suggest fills in a field that has been neither saved nor edited.
@@ -216,15 +241,20 @@ func (a *rentingAdvice) adviseMachines() {
 	a.suggest("max", strconv.FormatInt(a.choice.Workload.Sizing(a.choice.Expected()).Machines(), 10))
 	machines := a.machines()
 	a.choice.Settings.MaxMachines = machines // This can change the expected type.
-	sizing := a.choice.Workload.Sizing(a.choice.Expected())
-	a.Suggested["max"] = strconv.FormatInt(sizing.Machines(), 10)
-	a.Notes["max"] = sizing.Notes(machines, a.choice.Settings.Spot)
+	a.Suggested["max"] = strconv.FormatInt(a.choice.Workload.Sizing(a.choice.Expected()).Machines(), 10)
 	if machines > 0 {
-		a.note("max", "If you allow one more than you schedule, a dead machine is replaced after two minutes instead of ten.")
 		a.note("max", "%s", recommend.QuotaReminder(machines))
 	}
 	a.Ceiling = a.choice.HighestPrice()
 	a.Ceiling.Hour *= machines
+}
+
+// dailyMachines is the number for a new class day. A target wait adds machines when they are needed.
+func (a *rentingAdvice) dailyMachines() int64 {
+	if a.choice.Settings.TargetWait > 0 {
+		return 1
+	}
+	return max(1, min(a.machines(), a.choice.Workload.Sizing(a.choice.Expected()).Machines()))
 }
 
 func (a *rentingAdvice) rateOffers(best string) {
@@ -250,36 +280,24 @@ func (a *rentingAdvice) rateOffers(best string) {
 	}
 }
 
-// adviseBudget covers the timetable at the highest price, or one class day in a week's time.
-func (a *rentingAdvice) adviseBudget(now time.Time) {
+// adviseBudgetWithoutRenting covers the timetable, or else eight more hours, with 20% to spare.
+func (a *rentingAdvice) adviseBudgetWithoutRenting() {
 	const step = 10 * micros
 	c, billing := a.plan.Costs, a.unit.From
-	cost, until, basis := a.Ceiling.Of(8*time.Hour), now.AddDate(0, 0, 7), "one eight-hour class within a week"
-	if periods := a.plan.RentedHours.Periods; len(periods) > 0 {
-		cost, basis = 0, "your timetable"
-		price := a.choice.HighestPrice()
-		for _, p := range periods {
-			until = time.UnixMilli(p.Until)
-			cost += min(p.Machines, a.choice.Settings.MaxMachines) * price.Of(until.Sub(time.UnixMilli(max(p.From, now.UnixMilli()))))
-		}
-	}
-	cost += cost/5 + a.volume().Price.Of(until.Sub(now))
-	basis += " at your highest price, any shared volume until then,"
-	if forecast := (c.Forecast[billing] - c.Spent[billing]) * 6 / 5; forecast > 0 && (a.Ceiling.Hour == 0 || forecast > cost && a.choice.Settings.MaxMachines >= a.plan.Renting.MaxMachines) {
-		cost, basis = forecast, "your timetable with everything that is billed until then,"
-	} else if a.Ceiling.Hour == 0 {
-		cost, basis = c.Hour[billing]*8*6/5, "eight more hours at today's cost,"
-	}
+	cost := cmp.Or(max(0, c.Forecast[billing]-c.Spent[billing]), 8*c.Hour[billing]) * 6 / 5
 	if cost == 0 {
 		return
 	}
-	if c.Budget.IsSet() && c.Budget.Currency == billing && c.Used > 0 {
-		cost, basis = cost+c.Used, "what you have spent and "+basis
+	if c.Budget.Currency == billing {
+		cost += c.Used
 	}
-	cost = (a.unit.shown(cost) + step - 1) / step * step
-	a.Suggested["budget"] = status.Money(cost, a.unit.currency())
-	a.suggest("budget", moneyText(cost))
-	a.note("budget", "Suggested: %s. That covers %s and 20%% for setup and rehearsals.", a.Suggested["budget"], basis)
+	a.suggestBudget((a.unit.shown(cost) + step - 1) / step * step)
+}
+
+// suggestBudget takes an amount in the form's currency.
+func (a *rentingAdvice) suggestBudget(amount int64) {
+	a.Suggested["budget"] = status.Money(amount, a.unit.currency())
+	a.suggest("budget", moneyText(amount))
 }
 
 // addBudget converts the budget as saving would, and questions the exchange rate.

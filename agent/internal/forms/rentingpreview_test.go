@@ -25,6 +25,9 @@ func beforeRenting(t *testing.T, saved operations.RentingSettings) *fixture {
 			t.Errorf("sent %+v", o)
 		}
 		plan.Renting = status.Renting{RentingSettings: saved, Balance: status.Sums{"EUR": 1}, Account: []status.AccountItem{{Kind: status.AccountSharedVolume, ID: "v"}}}
+		if o.DryRun {
+			plan.TimetableEstimate = &status.TimetableEstimate{Suggested: status.Sums{"EUR": 30 * micros * o.N}}
+		}
 		for i, name := range []string{"small", "medium", "large"} {
 			offer := status.Offer{Type: name, GPU: "H100", GPUs: 1, VRAMGB: 16 + 32*i, Price: jobs.Price{Hour: int64(i+1) * micros, Currency: "EUR"}, Stock: []string{"FIN-01"}}
 			if name == "medium" && o.Renting != nil && o.Renting.Volume == "v" {
@@ -102,10 +105,10 @@ func TestPriceAndBudgetAreSuggestedButNeverFilledInForAProgram(t *testing.T) {
 		edits fields
 		want  string // the budget, price and type, then the positions of "medium" and "large"
 	}{
-		{edits: fields{"suggest_price": "true"}, want: "130|3.30||1 2"},
+		{edits: fields{"suggest_price": "true"}, want: "120|3.30||1 2"},
 		{edits: fields{"suggest_price": "true", "price": "2", "budget": "7"}, want: "7|2||1 0"},
 		{saved: released, want: "30||large|0 1"},
-		{saved: released, edits: fields{"suggest_price": "true"}, want: "40|3.30|large|2 1"},
+		{saved: released, edits: fields{"suggest_price": "true"}, want: "30|3.30|large|2 1"},
 	} {
 		s := beforeRenting(t, c.saved)
 		p, err := s.PreviewRenting(t.Context(), Request{Fields: c.edits})
@@ -121,18 +124,24 @@ func TestPriceAndBudgetAreSuggestedButNeverFilledInForAProgram(t *testing.T) {
 	}
 }
 
-func TestSuggestedBudgetCoversTheTimetableAndTheVolume(t *testing.T) {
-	const hour = 3_600_000
-	s := beforeRenting(t, operations.RentingSettings{})
-	show := s.Order
-	s.Order = func(ctx context.Context, o status.Order) (status.Plan, error) {
-		plan, err := show(ctx, o)
-		plan.Renting.Account[0].Price = jobs.Price{Hour: micros / 10, Currency: "EUR"}
-		plan.RentedHours.Periods = []status.RentedPeriod{{From: -hour, Until: 5 * hour, Machines: 1}, {From: 190 * hour, Until: 200 * hour, Machines: 5}}
-		return plan, err
-	}
-	p, err := s.PreviewRenting(t.Context(), Request{Fields: fields{"price": "4", "max": "2"}})
-	if err != nil || p.Fields["budget"] != "140" { // 25 machine-hours plus 20%, and 200 hours of storage
-		t.Errorf("got %v, %v", p.Fields, err)
+func TestOnlyAFirstSetupOfTheCourseSuggestsATarget(t *testing.T) {
+	stored := operations.RentingSettings{On: true, MaxMachines: 2, Types: []string{"large"}}
+	for _, c := range []struct {
+		form  string
+		saved operations.RentingSettings
+		edits fields
+		want  string // the target and the maximum
+	}{
+		{"course", operations.RentingSettings{}, fields{}, "1|6"},
+		{"course", operations.RentingSettings{}, fields{"target": ""}, "|4"},
+		{"course", operations.RentingSettings{}, fields{"max": "2"}, "1|2"},
+		{"course", stored, fields{}, "|2"},
+		{"spending", operations.RentingSettings{}, fields{}, "|4"},
+	} {
+		c.edits["rent"], c.edits["suggest_price"] = "true", "true"
+		p, err := beforeRenting(t, c.saved).PreviewRenting(t.Context(), Request{Form: c.form, Fields: c.edits})
+		if got := p.Fields["target"] + "|" + p.Fields["max"]; got != c.want || err != nil {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
 	}
 }

@@ -74,6 +74,10 @@ func raisedLimits(plan status.Plan, text fields, unit exchange) string {
 
 func (s *session) spending(ctx context.Context) (form, error) {
 	plan, err := s.Planner.Do(ctx, status.Order{})
+	return s.spendingForm(ctx, plan), err
+}
+
+func (s *session) spendingForm(ctx context.Context, plan status.Plan) form {
 	return form{Values{s.spendingFields(plan), true}, func(in *input) (string, error) {
 		unit := readExchange(in)
 		if billed := plan.Costs.Currencies; len(billed) > 0 && !slices.Contains(billed, unit.From) {
@@ -108,7 +112,7 @@ func (s *session) spending(ctx context.Context) (form, error) {
 			}
 		}
 		return cmp.Or(words, "Saved."), err
-	}}, err
+	}}
 }
 
 // budgetOrder returns the zero value, which changes nothing, if the budget stays as it is.
@@ -137,8 +141,7 @@ func (s *session) budgetOrder(in *input, c status.Costs, unit exchange) (o statu
 }
 
 // previewSpending converts the amounts that haven't been edited at the edited rate, and adds advice.
-func (s *session) previewSpending(ctx context.Context, plan status.Plan, edits fields) (RentingPreview, error) {
-	saved := s.spendingFields(plan)
+func (s *session) previewSpending(ctx context.Context, plan status.Plan, saved, edits fields) (RentingPreview, error) {
 	in := &input{text: maps.Clone(saved), current: Values{Fields: saved}}
 	if amount, err := typed.Amount(edits["budget"], typed.Currencies{}); err == nil && saved["currency"] == saved["from"] {
 		in.text["currency"] = amount.Currency // as in "300 AUD"

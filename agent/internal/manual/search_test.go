@@ -23,7 +23,7 @@ func TestSearchAnswersOrdinaryQuestions(t *testing.T) {
 		},
 		staffEdition(): {
 			"How do I add my students and send them their logins?":                   "Add participants",
-			"How many GPUs do I need for twenty people, and what will it cost?":      "Decide how many GPUs you need",
+			"How many GPUs do I need for twenty people, and what will it cost?":      "Plan the course",
 			"How do I make sure the GPUs are turned off overnight so I stop paying?": "Stop the bill",
 			"One student is hogging the queue. What can I do?":                       "Set limits",
 			"A student's render is stuck or failed. How do I see what went wrong?":   "Help a participant",

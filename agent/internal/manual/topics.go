@@ -44,7 +44,7 @@ const (
 		plan#set-a-budget budget-* renting-unaffordable
 		plan#stop-the-bill billed-* deployments-after-course rental-not-deleted rental-still-billed
 		plan#track-costs cost-uncounted containers-unpriced
-		plan#schedule-a-day timetable-todo class-* between-classes *-than-planned maximum-below-timetable
+		plan#plan-the-course timetable-todo class-* between-classes *-than-planned maximum-below-timetable
 		queue#choose-a-class-mode instructor-only
 		queue#set-limits gpu-time-reached
 		disk#set-storage-quotas storage-quota-reached

@@ -59,6 +59,9 @@ func (c Choice) Order() []status.Offer {
 	if !c.hasPrice() {
 		return order
 	}
+	if c.Settings.TargetWait > 0 { // These settings may not have been saved yet.
+		c.Workload.planned = 0
+	}
 	for _, o := range append(c.rehearsed(), c.Workload.Rank(c.Offers, c.Settings.Spot, c.Settings.MaxMachines)...) {
 		if !slices.ContainsFunc(order, func(earlier status.Offer) bool { return earlier.Type == o.Type }) {
 			order = append(order, o)
@@ -121,7 +124,11 @@ func (c Choice) HighestPrice() jobs.Price {
 // It uses on-demand prices, which a class falls back to from spot.
 func (c Choice) SuggestedPrice() (hourly int64) {
 	c.Settings.Spot = false
-	singles := slices.DeleteFunc(c.Workload.Rank(c.Offers, c.Settings.Spot, 0), func(o status.Offer) bool { return o.GPUs > 1 })
+	var limit int64
+	if c.Settings.TargetWait > 0 { // The price must still do if more people join.
+		limit, c.Workload.participants = usualLimit, max(c.Workload.participants, assumedParticipants)
+	}
+	singles := slices.DeleteFunc(c.Workload.Rank(c.Offers, c.Settings.Spot, limit), func(o status.Offer) bool { return o.GPUs > 1 })
 	rehearsed := c.rehearsed()
 	for _, o := range slices.Concat(c.preferred(), rehearsed[:min(1, len(rehearsed))], singles[:min(1, len(singles))]) {
 		hourly = max(hourly, c.price(o).Hour)

@@ -60,7 +60,7 @@ func (s *Sizing) add(t template, n int) {
 	if t.makes == templates.MakesImage || t.makes == templates.MakesAudio {
 		run = assumedImage
 	}
-	timing, sameType := t.timingFor(s.offer)
+	timing, sameType := s.workload.timingFor(t, s.offer)
 	if timing.Warm() > 0 {
 		run = time.Duration(timing.Warm()) * time.Millisecond
 		load = max(0, time.Duration(timing.Millis)*time.Millisecond-run)
@@ -70,7 +70,7 @@ func (s *Sizing) add(t template, n int) {
 	case timing.Warm() == 0:
 		run = scale(run, 1/speed)
 	case !sameType:
-		run = scale(run, timedGPU(timing).speedFor(t)/speed)
+		run = scale(run, s.workload.timedGPU(timing).speedFor(t)/speed)
 	case timing.SecondMillis > 0:
 		s.measured++
 	}
@@ -88,18 +88,20 @@ func (s *Sizing) add(t template, n int) {
 }
 
 // timingFor returns the latest timing on a type, or else the latest on a GPU of known speed, if any.
-func (t template) timingFor(o status.Offer) (found operations.Timing, sameType bool) {
+func (w Workload) timingFor(t template, o status.Offer) (found operations.Timing, sameType bool) {
 	for _, timing := range t.timings {
-		if o.Type != "" && timing.Type == o.Type {
+		if o.Type != "" && cmp.Or(timing.Type, timing.Device) == o.Type {
 			found, sameType = timing, true
-		} else if !sameType && timedGPU(timing).known() {
+		} else if !sameType && w.timedGPU(timing).known() {
 			found = timing
 		}
 	}
 	return found, sameType
 }
 
-func timedGPU(t operations.Timing) gpuSpec { return specOf(cmp.Or(t.Type, t.Device)) }
+func (w Workload) timedGPU(t operations.Timing) gpuSpec {
+	return w.hardwareOf(status.Offer{Type: cmp.Or(t.Type, t.Device)}).gpuSpec
+}
 
 func scale(d time.Duration, factor float64) time.Duration { return time.Duration(float64(d) * factor) }
 
@@ -126,55 +128,51 @@ func (s Sizing) Wait(machines int64) time.Duration {
 }
 
 // Machines returns the fewest machines with an acceptable wait, or else the most that can be rented.
-func (s Sizing) Machines() int64 {
+func (s Sizing) Machines() int64 { return s.Enough(max(acceptableWait-s.slowdown, negligibleWait)) }
+
+// Enough is Machines for any average wait.
+func (s Sizing) Enough(wait time.Duration) int64 {
 	n := int64(1)
-	for n < operations.MaxRentedAtOnce && s.Wait(n) > max(acceptableWait-s.slowdown, negligibleWait) {
+	for n < operations.MaxRentedAtOnce && s.Wait(n) > wait {
 		n++
 	}
 	return n
 }
 
-// Notes explains the suggestion, and how the chosen number compares. chosen is 0 if there is none.
-func (s Sizing) Notes(chosen int64, spot bool) []Note {
-	suggested, class := s.Machines(), english.Plural(s.participants(), "participant", "")
+// Measured reports whether a rehearsal has timed every template on this type.
+func (s Sizing) Measured() bool { return s.measured > 0 && s.measured == len(s.workload.templates) }
+
+// DescribeClass names the number of participants.
+func (s Sizing) DescribeClass() string {
 	if s.workload.participants == 0 {
-		class += " (assumed until you add people)"
+		return fmt.Sprintf("%d people (assumed until you add yours)", s.participants())
 	}
-	suggestion := note("Suggested: %s for %s, with an average wait of %s.", countMachines(suggested), class, describeWait(s.Wait(suggested)))
-	suggestion.Cost, _ = terms(s.offer, spot)
-	suggestion.Cost.Hour *= suggested
-	notes := []Note{suggestion, note("%s It assumes that each person queues a job %.0f minutes after their last result.", s.basis(), thinkTime.Minutes())}
-	if chosen > 0 && chosen != suggested {
-		other := note("With %s, the average wait would be %s.", countMachines(chosen), describeWait(s.Wait(chosen)))
-		other.Warn = chosen < suggested
-		notes = append(notes, other)
-	}
-	return notes
+	return fmt.Sprintf("%d people", s.participants())
 }
 
-func (s Sizing) basis() string {
+// Basis says whether the estimates are measured or guessed.
+func (s Sizing) Basis() string {
 	switch all := len(s.workload.templates); {
 	case s.rehearsed == 0:
-		return "This is an estimate until a rehearsal has timed your templates."
+		return "This is a guess until you rehearse."
 	case s.measured == all:
 		return "This uses the render times measured in your rehearsal."
 	case s.rehearsed == all:
 		return "This is estimated from your rehearsal and rough relative GPU speeds."
 	default:
-		return fmt.Sprintf("This is an estimate, because rehearsals have timed only %d of your %d templates.", s.rehearsed, all)
+		return fmt.Sprintf("This is partly a guess, because rehearsals have timed only %d of your %d templates.", s.rehearsed, all)
 	}
 }
 
-func countMachines(n int64) string { return english.Plural(int(n), "machine", "") }
-
-func describeWait(d time.Duration) string {
-	if d < time.Minute {
+// DescribeWait rounds a wait, as in "about 8 minutes".
+func DescribeWait(d time.Duration) string {
+	if d <= time.Minute {
 		return "under a minute"
 	}
-	return fmt.Sprintf("about %.0f min", d.Minutes())
+	return "about " + english.Plural(int(d.Round(time.Minute).Minutes()), "minute", "")
 }
 
 // QuotaReminder asks the instructor to check her Verda quota, which its API doesn't show.
 func QuotaReminder(machines int64) string {
-	return fmt.Sprintf("Check in the Verda console that your GPU quota allows %s. An increase takes about one business day.", countMachines(machines))
+	return fmt.Sprintf("Check in the Verda console that your GPU quota allows %s. An increase takes about one business day.", english.Plural(int(machines), "machine", ""))
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -102,6 +103,21 @@ func (c Choice) Next() (_ history.Offer, found bool) {
 		return history.Offer{}, false
 	}
 	return all[0], true
+}
+
+// Cheaper returns those of some placements that cost less than the first and are as reliable, fastest first.
+func (c Choice) Cheaper(all []history.Offer) (cheaper []history.Offer) {
+	jobTime := map[string]time.Duration{}
+	for _, p := range all {
+		first := all[0]
+		if p.Price.Hour < first.Price.Hour && p.Spot == first.Spot && p.WithoutVolume == first.WithoutVolume && c.History.Rank([]history.Offer{p, first})[0] == p {
+			cheaper, jobTime[p.Type] = append(cheaper, p), c.Workload.Sizing(c.Offer(p.Type)).JobTime()
+		}
+	}
+	slices.SortStableFunc(cheaper, func(a, b history.Offer) int {
+		return cmp.Or(cmp.Compare(jobTime[a.Type], jobTime[b.Type]), ByPrice(a, b))
+	})
+	return cheaper
 }
 
 // Offer returns the type with a name, or the zero value.

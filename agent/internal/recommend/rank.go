@@ -16,6 +16,8 @@ const (
 	multiGPUPenalty = 1.25
 	// machineOverhead keeps a small saving from favouring many machines, which each need a disk and quota.
 	machineOverhead = 0.02
+	// usualLimit keeps a high maximum from favouring many slow GPUs, since the first type tends to stay.
+	usualLimit = 3
 )
 
 // Rank returns the priced types that fit, best first, whatever their stock. The best is the cheapest
@@ -68,7 +70,7 @@ func plannedMachines(ops operations.Table, now int64) int64 {
 func (s Sizing) costFactor(limit int64) float64 {
 	machines := s.Machines()
 	if limit > 0 {
-		machines = min(cmp.Or(s.workload.planned, machines), limit)
+		machines = min(cmp.Or(s.workload.planned, min(machines, usualLimit)), limit)
 	}
 	excess := max(1, float64(s.Wait(machines)+s.slowdown)/float64(acceptableWait))
 	factor := float64(machines) * (1 + machineOverhead*float64(machines)) * excess * excess

@@ -118,11 +118,11 @@ func TestSecondTakeSetsTheJobTimeOnEveryType(t *testing.T) {
 		"slower type":     {[]operations.Timing{timing}, pro6000, 34, 2, "estimated from your rehearsal"},
 		"her own GPU":     {[]operations.Timing{own}, h200, 9, 1, "estimated from your rehearsal"},
 		"no second take":  {[]operations.Timing{old}, h200, 12, 1, "estimated from your rehearsal"},
-		"unknown GPU":     {[]operations.Timing{unknown}, h200, 15, 1, "until a rehearsal"},
-		"edited template": {[]operations.Timing{edited}, h200, 15, 1, "until a rehearsal"},
+		"unknown GPU":     {[]operations.Timing{unknown}, h200, 15, 1, "until you rehearse"},
+		"edited template": {[]operations.Timing{edited}, h200, 15, 1, "until you rehearse"},
 	} {
 		s := filmCourse(c.timings, "4b").Sizing(c.offer)
-		if notes := text(s.Notes(0, false)...); int64(s.JobTime().Seconds()) != c.seconds || s.Machines() != c.machines || !strings.Contains(notes, c.basis) {
+		if notes := s.Basis(); int64(s.JobTime().Seconds()) != c.seconds || s.Machines() != c.machines || !strings.Contains(notes, c.basis) {
 			t.Errorf("%s: got %v a job and %s", name, s.JobTime(), notes)
 		}
 	}

@@ -47,6 +47,7 @@ type Workload struct {
 
 	largestModel     int64
 	largestTemplate  string // its title
+	largestFP8       string // see status.Template
 	largestTotal     int64  // of that template's models
 	total            int64  // of all templates' models, each counted once
 	unknown          int    // models whose size isn't known
@@ -81,7 +82,7 @@ func NewWorkload(v status.View, models []status.Model, ops operations.Table) Wor
 		t := newTemplate(listed, models, ops)
 		w.templates, inCourse[listed.Name] = append(w.templates, t), true
 		if t.size > w.largestTotal {
-			w.largestTemplate, w.largestTotal = t.title, t.size
+			w.largestTemplate, w.largestFP8, w.largestTotal = t.title, listed.FP8File, t.size
 		}
 	}
 	for _, m := range models {
@@ -134,12 +135,15 @@ func sizeOf(m status.Model) int64 {
 	return size
 }
 
-// countParticipants leaves out the numbered accounts that nobody has used.
+// countParticipants leaves out the numbered accounts that nobody has used. One account is a trial, not a class.
 func countParticipants(people []status.Person) (n int) {
 	for _, p := range people {
 		if !p.Instructor && !p.Disabled && (p.IsNamedParticipant() || p.Visited != 0) {
 			n++
 		}
+	}
+	if n == 1 {
+		return 0
 	}
 	return n
 }
@@ -180,21 +184,29 @@ func (w Workload) Shortfall(o status.Offer) string {
 	case w.hardwareOf(o).unsupported:
 		return fmt.Sprintf("%s doesn't support CUDA 13, which ComfyUI's fast kernels need.", label(o))
 	case w.largestModel > gpuMemory(o):
-		return fmt.Sprintf("%s is probably too small: your largest model is %s, and it has %s of GPU memory%s.",
-			label(o), size(w.largestModel), size(gpuMemory(o)), perGPU(o))
+		return fmt.Sprintf("%s is probably too small: your largest model is %s, and it has %s of GPU memory%s.%s",
+			label(o), size(w.largestModel), size(gpuMemory(o)), perGPU(o), w.suggestFP8())
 	case exceedsRAM(w.largestTotal, o):
-		return fmt.Sprintf("%s is probably too small: the models for “%s” total %s, and it has %s of RAM%s.",
-			label(o), w.largestTemplate, size(w.largestTotal), size(ramPerGPU(o)), perGPU(o))
+		return fmt.Sprintf("%s is probably too small: the models for “%s” total %s, and it has %s of RAM%s.%s",
+			label(o), w.largestTemplate, size(w.largestTotal), size(ramPerGPU(o)), perGPU(o), w.suggestFP8())
 	}
 	return ""
+}
+
+// suggestFP8 returns a sentence to append to a warning that the largest template doesn't fit, or "".
+func (w Workload) suggestFP8() string {
+	if w.largestFP8 == "" {
+		return ""
+	}
+	return fmt.Sprintf(" To use less memory, select %s in “%s”, whose note links to it.", w.largestFP8, w.largestTemplate)
 }
 
 func (w Workload) whyNothingFits(offers []status.Offer) Note {
 	if len(offers) == 0 {
 		return warning("Verda's price list isn't available.")
 	}
-	return warning("No type appears to fit your templates, which need %s of GPU memory and %s of RAM. Try smaller models, or choose a large type and rehearse on it.",
-		size(w.largestModel), size(w.largestTotal))
+	return warning("No type appears to fit your templates, which need %s of GPU memory and %s of RAM. Try smaller models, or choose a large type and rehearse on it.%s",
+		size(w.largestModel), size(w.largestTotal), w.suggestFP8())
 }
 
 func (w Workload) unknownSizeNote() Note {
@@ -223,7 +235,7 @@ func (w Workload) fitNotes(o status.Offer) []Note {
 	ram := fmt.Sprintf("about %s of RAM%s", size(usableRAM(o)), perGPU(o))
 	switch {
 	case !staysLoaded(w.largestTotal, o):
-		return []Note{fit, warning("“%s” may reload models for every job, because they total %s and %s is usable.", w.largestTemplate, size(w.largestTotal), ram)}
+		return []Note{fit, warning("“%s” may reload models for every job, because they total %s and %s is usable.%s", w.largestTemplate, size(w.largestTotal), ram, w.suggestFP8())}
 	case !staysLoaded(w.total, o):
 		return []Note{fit, warning("Switching templates will reload models from disk, because they total %s and %s is usable.", size(w.total), ram)}
 	case o.RAMGB > 0:

@@ -65,18 +65,30 @@ func TestSuggestedMachines(t *testing.T) {
 		want   int64
 		basis  string
 	}{
-		{1, h100, 1, "estimate until a rehearsal"},
-		{5, h100, 1, "for 5 participants, with"},
-		{20, h100, 3, "estimate until a rehearsal"},
+		{1, h100, 3, "20 people (assumed"},
+		{5, h100, 1, "5 people wait"},
+		{20, h100, 3, "guess until you rehearse"},
 		{20, l40s, 7, "under a minute"},
 		{2, l40s, 1, "under a minute"},
-		{0, status.Offer{}, 3, "for 20 participants (assumed until you add people)"},
+		{0, status.Offer{}, 3, "20 people (assumed until you add yours)"},
 		{20, offer("4H100", 4, 320, 740, 916), 1, "under a minute"},
 		{5000, h100, 20, "about 223 min"},
 	} {
 		s := workload(c.people).Sizing(c.offer)
-		if got, notes := s.Machines(), text(s.Notes(0, false)...); got != c.want || !strings.Contains(notes, c.basis) {
+		if got, notes := s.Machines(), s.DescribeClass()+" wait "+recommend.DescribeWait(s.Wait(s.Machines()))+s.Basis(); got != c.want || !strings.Contains(notes, c.basis) {
 			t.Errorf("%d people on %s: got %d and %q, want %d and %q", c.people, c.offer.Type, got, notes, c.want, c.basis)
+		}
+	}
+}
+
+func TestWarningThatATemplateDoesNotFitNamesItsFP8File(t *testing.T) {
+	const file = "ltx-2-19b-distilled-fp8.safetensors"
+	view := status.View{Templates: []status.Template{{Name: "video", Makes: "video", FP8File: file}}}
+	for gb, warned := range map[int64]bool{20: false, 44: true, 90: true} {
+		w := recommend.NewWorkload(view, []status.Model{model("checkpoints", gb, "video")}, operations.Table{})
+		choice := recommend.Choice{Workload: w, Offers: []status.Offer{l40s}, Settings: operations.RentingSettings{Types: []string{l40s.Type}}}
+		if notes := text(choice.Notes()...); strings.Contains(notes, file) != warned {
+			t.Errorf("%d GB: got %s", gb, notes)
 		}
 	}
 }
@@ -84,16 +96,6 @@ func TestSuggestedMachines(t *testing.T) {
 // reloading is a class of 20 whose two templates don't fit in an H100 machine's RAM together.
 func reloading() recommend.Sizing {
 	return workload(20, model("checkpoints", 70, "video"), model("checkpoints", 70, "image")).Sizing(h100)
-}
-
-func TestFewerMachinesThanSuggestedShowTheirWait(t *testing.T) {
-	notes := reloading().Notes(1, true)
-	if got, want := text(notes[0], notes[2]), "Suggested: 3 machines for 20 participants, with an average wait of about 1 min.\n!With 1 machine, the average wait would be about 15 min."; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if want := (jobs.Price{Hour: 2_748_000, Currency: "EUR"}); notes[0].Cost != want {
-		t.Errorf("got %+v, want three spot machines at %+v", notes[0].Cost, want)
-	}
 }
 
 func TestEstimatedWaitIsCloseToTheSimulatedClass(t *testing.T) {

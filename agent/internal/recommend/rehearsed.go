@@ -3,6 +3,7 @@ package recommend
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
@@ -30,6 +31,7 @@ func passedOn(name string, ops operations.Table) map[string]int64 {
 }
 
 // rehearsed returns the types on which templates have passed: those with the most first, then the latest.
+// With a target wait, the best comes before the latest, which may have been for a budget that she has since raised.
 // A type that looks too small only counts if every template passed.
 func (c Choice) rehearsed() []status.Offer {
 	passes, latest := map[string]int{}, map[string]int64{}
@@ -41,10 +43,20 @@ func (c Choice) rehearsed() []status.Offer {
 	types := slices.DeleteFunc(slices.Clone(c.Offers), func(o status.Offer) bool {
 		return passes[o.Type] == 0 || c.price(o).Hour <= 0 || passes[o.Type] < len(c.Workload.templates) && !c.Workload.fits(o)
 	})
+	if c.Settings.TargetWait > 0 && len(types) > 1 {
+		for i, o := range c.Workload.Rank(types, c.Settings.Spot, c.Settings.MaxMachines) {
+			latest[o.Type] = math.MaxInt64 - int64(i)
+		}
+	}
 	slices.SortStableFunc(types, func(a, b status.Offer) int {
 		return cmp.Or(passes[b.Type]-passes[a.Type], cmp.Compare(latest[b.Type], latest[a.Type]))
 	})
 	return types
+}
+
+// Rehearsed reports whether the templates have passed on a type.
+func (c Choice) Rehearsed(name string) bool {
+	return slices.ContainsFunc(c.rehearsed(), func(o status.Offer) bool { return o.Type == name })
 }
 
 // LessMemory describes a type if a template has only passed on types with more GPU memory, or returns "".
@@ -67,7 +79,7 @@ func (c Choice) LessMemory(name string) string {
 // nextNotes says what a class would get, and how that relates to the rehearsal.
 func (c Choice) nextNotes(next history.Offer) []Note {
 	notes := []Note{note("A class would get %s now.", label(c.Offer(next.Type)))}
-	rehearsed := slices.ContainsFunc(c.rehearsed(), func(o status.Offer) bool { return o.Type == next.Type })
+	rehearsed := c.Rehearsed(next.Type)
 	if next.WithoutVolume {
 		notes[0] = warning("A class would get %s in %s now, without the shared volume.", label(c.Offer(next.Type)), next.Location)
 	}

@@ -100,7 +100,7 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	for _, item := range d.billed(t, b) {
 		c.Hour[item.Price.Currency] += item.Price.Hour
 	}
-	addForecast(&c, d.outlook(t, b))
+	d.addForecast(&c, d.outlook(t, b), t.Renting)
 	p.Costs, p.GPUTime = c, gputime.Summarize(d.Machine, t, zone, time.UnixMilli(now))
 	if o.DryRun {
 		p.TimetableEstimate = d.estimate(o, c, t, b)
@@ -108,7 +108,7 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 }
 
 // addForecast sets the fields of c that depend on the timetable.
-func addForecast(c *status.Costs, o spending.Outlook) {
+func (d *Money) addForecast(c *status.Costs, o spending.Outlook, renting operations.Renting) {
 	total := func(f spending.Forecast) status.Sums {
 		sums := status.Sums{}
 		if f.Until != 0 {
@@ -119,8 +119,9 @@ func addForecast(c *status.Costs, o spending.Outlook) {
 		}
 		return sums
 	}
-	expected := o.Forecast()
-	c.Until, c.Forecast, c.RunsOut = expected.Until, total(expected), o.Planned(spending.Timetable).Forecast().RunsOut
+	expected := o.LikelyForecast()
+	c.Until, c.Forecast, c.RunsOut = expected.Until, total(expected), o.Planned(spending.Timetable).Affordable().Forecast().RunsOut
+	c.Course = d.estimateCourse(o, renting)
 	c.ForecastAtMaxPrice, c.MaxForecast = nil, nil
 	if s := o.Settings; s.On && s.MaxPrice.Hour > 0 && c.Until != 0 {
 		c.ForecastAtMaxPrice = total(o.AtPrice(s.MaxPrice).Forecast())
@@ -146,19 +147,28 @@ func (d *Money) outlook(t operations.Table, b bills) spending.Outlook {
 	}
 	o.Standing, o.Unit = status.Sums{}, cmp.Or(o.Unit, lastMachinePrice(d.World, t.Ledger))
 	machines, reserved := d.billedMachines(t, b), reservedMachines(d.World)
+	o.Own = spending.OwnGPUs{}
 	for i, item := range append(machines, d.billedCharges(t, b)...) {
-		if item.Automatic {
-			continue
-		}
-		o.Standing[item.Price.Currency] += item.Price.Hour
-		if i < len(machines) && !reserved[item.Name] {
-			o.StandingMachines++
+		_, ownAtVerda := o.Balance.Own[item.Name]
+		isWorker := i < len(machines) && !reserved[item.Name]
+		isServer := slices.ContainsFunc(b.machines, func(m world.Machine) bool { return m.Name == item.Name && m.Core() })
+		switch {
+		case item.Automatic:
+		case o.Settings.On && !isServer && (isWorker || ownAtVerda && item.Kind == status.BilledMachine):
+			item.Price.Hour += o.Own[item.Name].Hour
+			o.Own[item.Name] = item.Price
+			if isWorker {
+				o.OwnMachines++
+			}
+		default:
+			o.Standing[item.Price.Currency] += item.Price.Hour
+			if isWorker {
+				o.StandingMachines++
+			}
 		}
 	}
 	if o.Settings.On {
 		d.Dailies(func(renders *dailies.Table, queue *jobs.Table) {
-			night := renders.Night(o.Now)
-			o.Night = operations.Class{From: night.From, Until: night.Until, Machines: 1}
 			o.NightUsed = slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return r.NeedsGPU(queue, o.Now) })
 		})
 	}

@@ -176,7 +176,7 @@ func (d *Money) Concerns() (out []status.Problem) {
 				what = fmt.Sprintf("the %s budget has been spent. Rented machines will finish their current jobs and then be deleted", status.Money(b.Entered()))
 			}
 		}
-		out = append(out, kind.New(condition.Args{Value: fmt.Sprint(mark), Detail: what}))
+		out = append(out, capacity.WithSentences(kind.New(condition.Args{Value: fmt.Sprint(mark), Detail: what}), d.outlook(t, bills).DescribeOwn(d.TimeZone())))
 		break
 	}
 	for _, m := range bills.machines {

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/internal/spending"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -21,13 +23,18 @@ func (d *Money) SpareBudget(machine jobs.Price) int64 {
 	return o.Planned(spending.Extra).Forecast().Left
 }
 
-// budgetShortfall warns if the budget is forecast to run out before the last class ends.
+// budgetShortfall warns if the budget will run out before the last class ends, slow the classes or shorten the night.
 func (d *Money) budgetShortfall() []status.Problem {
-	what := d.describeShortfall(d.Outlook())
+	o := d.Outlook()
+	what := d.describeShortfall(o)
 	if what == "" {
 		return nil
 	}
-	return []status.Problem{condition.BudgetBelowTimetable.New(condition.Args{Detail: what})}
+	p := condition.BudgetBelowTimetable.New(condition.Args{Detail: what})
+	if e := d.estimateCourse(o, d.Operations().Renting); e != nil && e.Unrehearsed {
+		p.Alternative = status.Button{Action: "rehearse-on-rental", Operation: "rental-check.start", Label: "Rehearse on it"}
+	}
+	return []status.Problem{capacity.WithSentences(p, o.DescribeOwn(d.TimeZone()))}
 }
 
 // ShortfallWith says which class the budget won't cover if one more machine is kept until a time, or else
@@ -37,11 +44,18 @@ func (d *Money) ShortfallWith(machine jobs.Price, until int64) string {
 	if until != 0 {
 		o = o.With(spending.Machine{Price: machine, Until: until})
 	}
-	return cmp.Or(d.describeShortfall(o), balanceShortfall(o))
+	what := cmp.Or(d.describeShortfall(o), balanceShortfall(o))
+	if o.SpendsReserve() {
+		what = "your Verda balance won't cover four days of storage and servers. At zero, Verda deletes every volume, so top it up today"
+	}
+	if what == "" {
+		return ""
+	}
+	return strings.TrimSuffix(what+"."+o.DescribeOwn(d.TimeZone()), ".")
 }
 
 func balanceShortfall(o spending.Outlook) string {
-	missing, _ := o.Planned(spending.Timetable).TopUp()
+	missing, _ := o.Expected().TopUp()
 	if missing <= 0 {
 		return ""
 	}
@@ -49,18 +63,32 @@ func balanceShortfall(o spending.Outlook) string {
 }
 
 func (d *Money) describeShortfall(o spending.Outlook) string {
-	f := o.Planned(spending.Timetable).Forecast()
+	f := o.Planned(spending.Timetable).Affordable().Forecast()
 	i := slices.IndexFunc(o.Classes, func(class operations.Class) bool { return f.RunsOut < class.Until })
 	if f.RunsOut == 0 || f.Left >= 0 || i < 0 {
-		return ""
+		return d.describeSlowdown(o)
 	}
 	when := "before"
 	if f.RunsOut > o.Classes[i].From {
 		when = "during"
 	}
-	const unit = 1e6 // whole amounts keep the text from changing every second
-	budget := shownBudget(o.Ledger)
-	missing, currency := budget.AsEntered(-f.Left)
 	return fmt.Sprintf("the %s budget is expected to run out %s the class on %s. The timetable needs about %s more",
-		status.Money(budget.Entered()), when, d.TimeZone().In(time.UnixMilli(o.Classes[i].From)).Format("Mon 2 Jan"), status.Money((missing+unit-1)/unit*unit, currency))
+		status.Money(shownBudget(o.Ledger).Entered()), when, d.TimeZone().In(time.UnixMilli(o.Classes[i].From)).Format("Mon 2 Jan"), describeMissing(o.Ledger, -f.Left))
+}
+
+// describeSlowdown says what a budget that lasts through every class doesn't pay for, or returns "".
+func (d *Money) describeSlowdown(o spending.Outlook) string {
+	if e := d.estimateCourse(o, d.Operations().Renting); e != nil && e.Short {
+		return "t" + strings.TrimSuffix(e.Summary[1:]+" "+e.Detail, ".")
+	}
+	if missing := -o.Expected().Forecast().Left; o.NightUsed && o.Night.Until > o.Now && missing > 0 {
+		return "overnight renders may stop early, because classes come first. A whole night needs about " + describeMissing(o.Ledger, missing) + " more in the budget"
+	}
+	return ""
+}
+
+func describeMissing(l operations.Ledger, micro int64) string {
+	const unit = 1e6 // whole amounts keep the text from changing every second
+	missing, currency := shownBudget(l).AsEntered(micro)
+	return status.Money((missing+unit-1)/unit*unit, currency)
 }

@@ -11,7 +11,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/ahelme/comfyume/agent/internal/api"
 	"github.com/ahelme/comfyume/agent/internal/templatecheck"
@@ -38,9 +37,6 @@ type Desk struct {
 
 	runs        map[string]*runState // by cue id; only Round uses it
 	began, last int64                // of this node's unbroken rounds: before them no machine reported to it
-
-	mu    sync.Mutex
-	sized status.Rehearsal // Class and Sizes, of the one that Ended
 }
 
 // Verbs returns the operations for rehearsals.

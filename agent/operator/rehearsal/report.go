@@ -111,16 +111,10 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 			line.FullVideo, _ = d.resultsOf(full)
 		}
 	}
-	if r.Ended == 0 {
-		return
+	if r.Ended != 0 {
+		class, sizes := d.sizes(r)
+		p.Rehearsal.Class, p.Rehearsal.Sizes = class, append(p.Rehearsal.Sizes, sizes...)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.sized.Ended != r.Ended {
-		d.sized.Ended = r.Ended
-		d.sized.Class, d.sized.Sizes = d.sizes(r)
-	}
-	p.Rehearsal.Class, p.Rehearsal.Sizes = d.sized.Class, append(p.Rehearsal.Sizes, d.sized.Sizes...)
 }
 
 // Concerns has none: whoever rehearses reads the report, and package templatecheck judges readiness.

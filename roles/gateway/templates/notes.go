@@ -1,6 +1,7 @@
 package templates
 
 import (
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -43,4 +44,18 @@ func (t *Set) NotedLinks(f func(m Model, link string)) {
 			}
 		}
 	}
+}
+
+// fp8File returns the FP8 version of a required model, if a note links to one.
+func (n needs) fp8File() string {
+	for _, name := range slices.Sorted(maps.Keys(n.noted)) {
+		for _, m := range n.models {
+			file := path.Base(m.Name)
+			suffix, sameModel := strings.CutPrefix(name, strings.TrimSuffix(strings.TrimSuffix(file, path.Ext(file)), "_bf16"))
+			if sameModel && strings.HasPrefix(strings.ToLower(strings.TrimLeft(suffix, "-_.")), "fp8") {
+				return name
+			}
+		}
+	}
+	return ""
 }

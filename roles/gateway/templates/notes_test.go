@@ -54,3 +54,17 @@ func TestEachNotedModelGetsItsOwnLinkInAnyLayout(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusNamesTheFP8FileOfANote(t *testing.T) {
+	for note, want := range map[string]string{
+		"[ltx-2-19b-distilled-fp8.safetensors](https://hub.test/a)": "ltx-2-19b-distilled-fp8.safetensors",
+		"[ltx-2-19b-dev-fp8.safetensors](https://hub.test/a)":       "",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			text := fmt.Sprintf(`{"nodes":[%s,{"type":"MarkdownNote","widgets_values":[%q]}]}`, unet("ltx-2-19b-distilled.safetensors"), note)
+			if got := load(t, text).Now().Status(func(string) bool { return true }, nil)[0].FP8File; got != want {
+				t.Errorf("%s: got %q", note, got)
+			}
+		})
+	}
+}

@@ -158,6 +158,7 @@ type Status struct {
 	Source     string            `json:"-"` // SourceAdded, SourceReplaced, SourceFolder or SourceExample
 	Makes      string            `json:"makes,omitempty"`
 	LoadsImage bool              `json:"-"`
+	FP8File    string            `json:"-"` // see status.Template
 	PaidOnly   bool              `json:"-"` // it calls a paid service and needs no GPU
 	Rehearsal  operations.Result `json:"-"` // see Template.Result
 	Version    cluster.Ref       `json:"-"`
@@ -233,7 +234,7 @@ func (t *Set) Status(has func(class string) bool, there map[string][]string) []S
 	for _, name := range t.Order {
 		n := t.ByName[name].needs
 		s := Status{Name: stem(name), Empty: len(n.classes) == 0, Hidden: t.Hidden[name], Source: cmp.Or(t.sources[name], SourceExample), Makes: t.ByName[name].Makes()}
-		s.Default, s.LoadsImage = s.Name == t.First, n.loads(MakesImage)
+		s.Default, s.LoadsImage, s.FP8File = s.Name == t.First, n.loads(MakesImage), n.fp8File()
 		s.Models, s.Classes = n.lacking(has, there)
 		s.Ready = !s.Empty && len(s.Models)+len(s.Classes) == 0
 		out = append(out, s)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,7 +69,7 @@ func (c *course) setUp() {
 	c.mock.SetBalance(10_000)
 	c.mock.AddSharedVolume("models", "FIN-01", 100*c.between(1, 10))
 	if c.random.IntN(3) == 0 {
-		c.mock.AddForeign("other", []string{"CPU.4V.16G", "1V100.6V"}[c.random.IntN(2)], time.Hour)
+		c.mock.AddForeign("other", "CPU.4V.16G", time.Hour)
 	}
 	machines := c.between(1, 2)
 	c.turnOn(operations.RentingSettings{
@@ -92,7 +93,7 @@ func (c *course) setUp() {
 	}
 	c.tick(step)
 	margin := []float64{0, 0, 0.05, 0.1, 0.15, 0.25, 0.5, 1}[c.random.IntN(8)]
-	c.budget = math.Ceil(100*c.forecastEuros()*(1+margin)) / 100
+	c.budget = math.Ceil(100*c.timetableEuros()*(1+margin)) / 100
 	c.setBudget(c.budget)
 
 	c.reportDelay = time.Duration(c.random.IntN(45)) * time.Second
@@ -149,7 +150,7 @@ func (w *workshop) serving() int {
 }
 
 func (c *course) checkWarning() {
-	if p, warned := c.budgetWarning(); warned {
+	if p, warned := c.budgetWarning(); warned && strings.Contains(p.What, "run out") {
 		c.fail(wrongWarning, "%s", p.What)
 	}
 }

@@ -36,14 +36,18 @@ type Situation struct {
 
 	// Unfunded is the hourly cost of the machines that must go to protect the Verda balance.
 	Unfunded int64
-	// PracticeUnfunded is set outside the timetable once only its money is left.
-	PracticeUnfunded bool
+	// BalanceExhausted is set if even those that the admin asked for must go.
+	BalanceExhausted bool
+	// OnlyClassMoney is set outside class once the rest of the money is needed for classes.
+	OnlyClassMoney bool
 
 	Load Load
 	// These are set only with a target wait. SpareHours is how long the spending rule allows one more
 	// machine for. It is negative if the extra machines must go.
 	SpareHours  float64
 	LastRelease int64
+	ShareUsed   bool // the extra machines already use this class's share of the spare budget
+	Opening     int  // the machines that a class is expected to need, while it is starting
 
 	Renting  operations.RentingSettings
 	Scaled   bool // a deployment other than --wake's was raised and has not been scaled down yet
@@ -233,9 +237,9 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			}
 		case !rents:
 			release(operations.ReleasedRentingOff)
-		case i >= funded:
+		case i >= funded && (m.KeepUntil <= s.Now || s.BalanceExhausted):
 			release(releasedBalance)
-		case s.PracticeUnfunded && m.KeepUntil <= s.Now && m.Requested >= s.EndedAt:
+		case s.OnlyClassMoney && m.KeepUntil <= s.Now && (m.Requested >= s.EndedAt || s.OvernightDue):
 			release(releasedReserved)
 		case len(d.Wanted) >= limit:
 			release(operations.ReleasedOverLimit)
@@ -257,6 +261,8 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			release(operations.ReleasedFewerPlanned)
 		case m.ForClass && !s.QueueHeld && m.SettingUp && count == 0: // its class was moved or removed
 			release(operations.ReleasedFewerPlanned)
+		case m.ForWait && !s.extraExpired(m) && len(d.Wanted)-unusable+others < s.Opening:
+			keep(operations.ForWait)
 		case len(d.Release) == 0 && s.targetReleases(m): // one at a time
 			release(operations.ReleasedNotNeeded)
 		case m.ForWait && (m.Busy || s.Now-m.IdleSince < idleLimit || s.awaited(m)):
@@ -271,7 +277,7 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 		return
 	}
 	missing := count - len(d.Wanted) + unusable - others
-	if missing <= 0 && len(d.Release) == 0 && s.targetAdds() {
+	if missing <= 0 && len(d.Release) == 0 && s.targetAdds(count-missing) {
 		missing, reason = 1, operations.ForWait
 	}
 	for range min(missing, limit-billed) {

@@ -34,7 +34,7 @@ func TestDecide(t *testing.T) {
 		"kept by the admin":              {Situation{EndedAt: now, Machines: []Machine{{Name: "a", Kind: Rented, KeepUntil: now + 1}}}, "[{a admin}] []"},
 		"a broken adopted machine":       {Situation{Jobs: 1, Machines: []Machine{{Name: "a", Kind: Rented, Adopted: true, Unusable: true, KeepUntil: now + 1}}}, "[{a admin} { jobs}] []"},
 		"the balance sheds the idle one": {Situation{InClass: true, ClassMachines: 2, Unfunded: 1, Machines: []Machine{rented("a", hour), rented("b", 0)}}, "[{b class} { class}] [{a balance}]"},
-		"practice has had its share":     {Situation{Jobs: 1, PracticeUnfunded: true, Machines: []Machine{rented("a", 0)}}, "[{ jobs}] [{a reserved}]"},
+		"practice has had its share":     {Situation{Jobs: 1, OnlyClassMoney: true, Machines: []Machine{rented("a", 0)}}, "[{ jobs}] [{a reserved}]"},
 		"the budget outranks all":        {Situation{BudgetSpent: true, InClass: true, Machines: []Machine{{Name: "a", Kind: Rented, KeepUntil: now + 1}}}, "[] [{a budget}]"},
 	} {
 		c.Now, c.Renting = now, on

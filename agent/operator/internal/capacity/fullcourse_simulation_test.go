@@ -70,7 +70,9 @@ type fullCourse struct {
 	overrides      bool    // she keeps renting although the balance is low
 	excused        bool    // an override or an outage may have spent the reserve
 	warned         bool    // about the balance, before the current class
-	practised      bool    // a machine has been rented for practice
+	practised      bool    // a machine has been rented for practice or the night
+	practisedLast  bool    // since the last class, so that it had to leave the balance for this one
+	warning        string  // the latest about the balance
 	mountFailed    bool
 
 	faults map[string]string
@@ -265,7 +267,7 @@ func (c *fullCourse) practise() {
 		}
 	}
 	if len(c.mock.Instances()) > before {
-		c.practised = true
+		c.practised, c.practisedLast = true, true
 		c.totals.practised++
 	}
 	c.settle()
@@ -288,7 +290,7 @@ func (c *fullCourse) heedWarning() {
 		if p.Code != "verda-balance-low" && p.Code != "renting-no-funds" {
 			continue
 		}
-		c.warned = true
+		c.warned, c.warning = true, p.Summary
 		var amount float64
 		_, advice, _ := strings.Cut(p.Summary, "Add at least ")
 		if _, err := fmt.Sscanf(advice, "%f EUR", &amount); err == nil && c.topsUp {
@@ -308,6 +310,7 @@ func (c *fullCourse) teach(class courseClass) {
 	c.judge = newJudge(c.workshop, c.fail)
 	before, steady := len(c.mock.Instances()), c.trouble == noTrouble
 	var withoutGPU, short time.Duration
+	var night bool
 	for now := time.Now(); now.Before(latest(class.end, c.nightEnd)); now = time.Now() {
 		inClass := !now.Before(class.start) && now.Before(class.end)
 		if now.Before(class.end.Add(-20*time.Minute)) && inClass && c.counts().Waiting == 0 && c.oneIn(4) && !c.inOutage() {
@@ -324,6 +327,7 @@ func (c *fullCourse) teach(class courseClass) {
 		affordable := c.budgetLeft() > highestHourly*float64(class.machines) && funded && c.mock.Rate().Shared > 0
 		c.judge.check(inClass && affordable, time.Until(class.end) > c.downloadTime)
 		if !inClass {
+			night = night || now.After(class.end.Add(30*time.Minute)) && len(c.mock.Live()) > 0
 			continue
 		}
 		c.totals.class += step
@@ -335,7 +339,7 @@ func (c *fullCourse) teach(class courseClass) {
 		}
 		if c.serving() < class.machines && steady && !c.excused {
 			short += step
-			c.checkShortClass(short, funded)
+			c.checkShortClass(class, short, funded)
 		}
 	}
 	if withoutGPU > 15*time.Minute && (c.trouble == spotReclaimed || c.trouble == spotSoldOut) {
@@ -346,14 +350,19 @@ func (c *fullCourse) teach(class courseClass) {
 			c.fail(volumeRetried, "at %s", in.Created.UTC())
 		}
 	}
-	c.judge = nil
+	c.judge, c.practised, c.practisedLast = nil, c.practised || night, night
 	c.settle()
 }
 
 // checkShortClass judges a class that lacks machines although none has failed.
-func (c *fullCourse) checkShortClass(short time.Duration, funded bool) {
-	switch outOfBudget := c.budgetLeft() < highestHourly; {
-	case c.practised && (outOfBudget || !funded):
+func (c *fullCourse) checkShortClass(class courseClass, short time.Duration, funded bool) {
+	var further float64 // A further machine is only ordered if all are paid for until the end of class.
+	if live := len(c.mock.Live()); live > 0 {
+		further = float64(live+1) * highestHourly * time.Until(class.end).Hours()
+		funded = funded && c.balance()-96*c.standing() > further+2.25*float64(live+1)*highestHourly
+	}
+	switch outOfBudget := c.budgetLeft() < max(highestHourly, further); {
+	case c.practised && outOfBudget, c.practisedLast && !funded:
 		c.fail(practiceCost, "%.2f EUR of the budget and %.2f of the balance are left", c.budgetLeft(), c.balance())
 	case outOfBudget:
 	case !funded && !c.warned:
@@ -407,6 +416,9 @@ func TestSimulatedFullCourses(t *testing.T) {
 				for _, kind := range slices.Sorted(maps.Keys(c.faults)) {
 					failed[kind]++
 					t.Errorf("%s: %s", kind, c.faults[kind])
+				}
+				if c.mock.Rate().Shared == 0 {
+					fmt.Printf("renting volume_lost seed=%d kept_renting=%t outage=%t warning=%q\n", seed, c.tables.Operations().Renting.Settings.IgnoreBalanceAt != 0, !c.downUntil.IsZero(), c.warning)
 				}
 				if t.Failed() {
 					t.Log(c.describeRows())

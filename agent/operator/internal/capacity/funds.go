@@ -5,13 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
 	"github.com/ahelme/comfyume/agent/operator/internal/spending"
+	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/condition"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -21,8 +27,13 @@ import (
 const (
 	// balanceFresh is how long the last balance applies while it can't be read.
 	balanceFresh = 15 * minute
-	// balanceNotice is how long before a class the admin is warned about the balance, and can override it.
-	balanceNotice = 24 * hour
+	// overrideNotice is how long before a class or night the admin can override a low balance.
+	overrideNotice = 24 * hour
+	// A class opens with its expected machines, so that its first exercise doesn't wait for them. They are
+	// ready openingMargin before its usual start, and are kept for openingTime after it even if idle.
+	usualWarmUp   = 30 * minute
+	openingMargin = 5 * minute
+	openingTime   = 20 * minute
 
 	zeroBalanceWarning = "At zero, Verda deletes every volume and instance in the project"
 
@@ -48,10 +59,10 @@ func Funds(t operations.Table) spending.Outlook {
 }
 
 // funds adds the balance, and the replicas that have no row.
-func (a *account) funds(t operations.Table, diskGB int64) spending.Outlook {
+func (c *Controller) funds(t operations.Table, a *account) spending.Outlook {
 	o := Funds(t)
 	if rentsMachines(o.Settings) && !o.Settings.Containers {
-		o.Disk = a.diskPrice(diskGB)
+		o.Disk = a.diskPrice(c.diskGB(o.Settings))
 	}
 	if t.Renting.Scaled != "" {
 		class, _ := ClassAt(t.Timetable, o.Now)
@@ -59,17 +70,44 @@ func (a *account) funds(t operations.Table, diskGB int64) spending.Outlook {
 			o = o.With(spending.Machine{Price: a.containers.price, Until: class.Until})
 		}
 	}
+	if o.Settings.On {
+		c.Dailies(func(renders *dailies.Table, _ *jobs.Table) {
+			night := renders.Night(o.Now)
+			o.Night = operations.Class{From: night.From, Until: night.Until, Machines: 1}
+		})
+	}
+	o.Balance.Own = spending.OwnGPUs{}
+	var standing int64
+	for _, item := range a.items(t.Renting.Machines) {
+		switch in, _ := a.instance(item.ID); {
+		case item.Machine != "":
+		case a.hasGPU(in.Instance) && serverOn(c.Nodes(), in.Hostname) == "":
+			item.Price.Hour += o.Balance.Own[item.Name].Hour // Hostnames need not be unique.
+			o.Balance.Own[item.Name] = item.Price
+		default:
+			standing += item.Price.Hour
+		}
+	}
 	if o.Now-a.balanceAt > balanceFresh || a.balance.Currency != a.currency {
 		return o
 	}
 	from, until := classAround(t.Timetable, o.Settings.IgnoreBalanceAt)
-	o.Balance = spending.Balance{Currency: a.currency, Amount: a.balance.Amount, Ignored: o.Now < until && o.Now >= from-a.downloadLead(o.Settings)}
-	for _, item := range a.items(t.Renting.Machines) {
-		if item.Machine == "" {
-			o.Balance.Standing += item.Price.Hour
-		}
-	}
+	o.Balance.Currency, o.Balance.Amount, o.Balance.Standing = a.currency, a.balance.Amount, standing
+	o.Balance.Ignored = o.Now < until && o.Now >= from-a.downloadLead(o.Settings) || o.Night.From <= o.Now && nightOverridden(o, t.Timetable)
 	return o
+}
+
+func (a *account) hasGPU(in verda.Instance) bool {
+	t, _ := findType(a.types, in.Type)
+	return max(in.GPUs, t.GPUs) > 0
+}
+
+// nightOverridden reports whether Keep renting was chosen within a day of a night that isn't over.
+func nightOverridden(o spending.Outlook, t operations.Timetable) bool {
+	at := o.Settings.IgnoreBalanceAt
+	_, until := classAround(t, at)
+	_, inClass := ClassAt(t, o.Now) // Each class needs its own choice, even if the night runs into it.
+	return !inClass && o.Night.Until > o.Now && o.Night.From < max(at, until)+overrideNotice && at < o.Night.Until+overrideNotice
 }
 
 // classAround returns the hours of the class at a time, across all its warm-ups, or zeros.
@@ -82,25 +120,59 @@ func classAround(t operations.Timetable, at int64) (from, until int64) {
 	return from, until
 }
 
-// Outlook returns the funds and Verda's prices. Package day adds the night and the other costs.
+// Outlook returns the funds, Verda's prices and what a class needs. Package day adds the other costs.
 func (c *Controller) Outlook(t operations.Table) spending.Outlook {
 	a, s := &c.snapshot().account, t.Renting.Settings
-	o := a.funds(t, c.diskGB(s))
+	o := c.funds(t, a)
 	o.Incomplete = rentsMachines(s) && a.typesFor(s) == nil || a.listedAt == 0 || a.volumesAt == 0
 	o.Unit, o.ExtraPrice = a.unitPrice(t.Renting), a.targetPrice(s)
+	if !rentsMachines(s) {
+		return o
+	}
+	choice := a.choice(t.Renting)
+	all, expected := choice.Placements("", true), choice.Expected()
+	o.Type, o.Cheaper = expected.Type, cheaperOptions(choice, all, o.Classes)
+	if s.TargetWait > 0 {
+		o.Usual = min(s.MaxMachines, choice.Workload.Sizing(expected).Enough(time.Duration(s.TargetWait)*time.Second))
+	}
 	if o.FallbackLead = a.downloadLead(s); o.FallbackLead == 0 {
 		return o
 	}
 	o.FallbackDisk = a.diskPrice(c.diskGB(c.withoutVolume(s)))
-	if next, _ := a.choice(t.Renting).Next(); next.WithoutVolume {
+	if len(all) > 0 && all[0].WithoutVolume {
 		return o.WithoutVolume()
 	}
 	return o
 }
 
+// cheaperOptions returns what a class may get instead of the first placement, unless the admin chose types or numbers.
+func cheaperOptions(choice recommend.Choice, all []history.Offer, classes []operations.Class) (options []spending.Option) {
+	if s := choice.Settings; s.TargetWait == 0 || len(s.Types) > 0 || slices.ContainsFunc(classes, func(c operations.Class) bool { return c.Machines > 1 }) {
+		return nil
+	}
+	for _, p := range choice.Cheaper(all) {
+		options = append(options, spending.Option{Type: p.Type, Price: p.Price})
+	}
+	return options
+}
+
+// lastingFirst returns a request's placements. For a class or its rehearsal, a cheaper one comes first if
+// the budget pays for every class on that one, but not on the best.
+func (c *Controller) lastingFirst(t operations.Table, r request, a *account) []history.Offer {
+	all := a.placements(t, r)
+	if c.Money == nil || len(all) == 0 || r.reason != operations.ForClass && !r.rehearsal {
+		return all
+	}
+	o := c.Money.Outlook()
+	o.Type, o.Unit, o.Cheaper = all[0].Type, all[0].Price, cheaperOptions(a.choice(t.Renting), all, o.Classes)
+	o = o.Affordable()
+	i := slices.IndexFunc(all, func(p history.Offer) bool { return p.Type == o.Type && p.Price == o.Unit })
+	return slices.Concat(all[i:i+1], all[:i], all[i+1:])
+}
+
 // outlookFor only makes a forecast if the purpose needs one.
 func (c *Controller) outlookFor(p spending.Purpose, t operations.Table, a *account) spending.Outlook {
-	funds := a.funds(t, c.diskGB(t.Renting.Settings))
+	funds := c.funds(t, a)
 	if p <= spending.Manual || c.Money == nil {
 		return funds
 	}
@@ -111,29 +183,40 @@ func (c *Controller) outlookFor(p spending.Purpose, t operations.Table, a *accou
 
 // purpose says what the machines that the situation calls for are for.
 func (o *observation) purpose() spending.Purpose {
-	if o.forClass() || o.OvernightDue {
+	switch {
+	case o.forClass():
 		return spending.Timetable
+	case o.OvernightDue:
+		return spending.Night
 	}
 	return spending.Practice
 }
 
-// applySpendingRule sets Unfunded, PracticeUnfunded and SpareHours.
+// applySpendingRule sets the fields of the situation that depend on money.
 func (c *Controller) applySpendingRule(o *observation, a *account) {
 	if !o.Renting.On {
 		return
 	}
-	funds := c.outlookFor(spending.Timetable, o.table, a)
-	o.Unfunded = funds.Unfunded()
-	if o.purpose() == spending.Practice && len(funds.Rented) > 0 {
-		outlook := c.outlookFor(spending.Practice, o.table, a)
-		o.PracticeUnfunded = !outlook.Incomplete && outlook.Allowance(spending.Practice) < 0
+	funds := c.funds(o.table, a)
+	o.Unfunded, o.BalanceExhausted = funds.Unfunded(spending.Timetable), funds.Unfunded(spending.Manual) > 0
+	if p := o.purpose(); p != spending.Timetable && len(funds.Rented) > 0 {
+		outlook := c.outlookFor(p, o.table, a)
+		o.OnlyClassMoney = !outlook.Incomplete && outlook.Allowance(p) < 0
 	}
 	if o.Renting.TargetWait == 0 || o.ClassUntil == 0 {
 		return
 	}
 	outlook := c.outlookFor(spending.Extra, o.table, a)
-	if price := outlook.ExtraPrice; !outlook.Incomplete && price.Hour > 0 && price.Currency == o.table.Ledger.Budget.Currency {
-		o.SpareHours = float64(outlook.Allowance(spending.Extra)) / float64(price.Hour+outlook.Disk)
+	price := outlook.ExtraPrice
+	if outlook.Incomplete || price.Hour <= 0 || price.Currency != o.table.Ledger.Budget.Currency {
+		return
+	}
+	o.SpareHours, o.ShareUsed = float64(outlook.Allowance(spending.Extra))/float64(price.Hour+outlook.Disk), outlook.ShareUsed()
+	class, _ := ClassAt(o.table.Timetable, o.Now)
+	start := class.From + usualWarmUp
+	opens := o.InClass && o.Now >= start-openingMargin-o.Load.Setup && o.Now < start+openingTime && o.LastRelease < class.From
+	if opens && a.workload.Sizing(status.Offer{Type: outlook.Type}).Measured() { // Nothing is rented on a guess.
+		o.Opening = int(outlook.Affordable().Usual)
 	}
 }
 
@@ -143,7 +226,7 @@ func (s *snapshot) refusal() spending.Refusal {
 	return r
 }
 
-// fundsProblems reports what the rule has refused, and a balance that won't last through the next class.
+// fundsProblems reports what the rule has refused, and a balance that won't last.
 func fundsProblems(outlook spending.Outlook, refusal spending.Refusal, t operations.Timetable, zone cluster.TimeZone) (out []status.Problem) {
 	switch refusal.Limit {
 	case spending.BudgetSpent:
@@ -155,45 +238,89 @@ func fundsProblems(outlook spending.Outlook, refusal spending.Refusal, t operati
 		p.Button = condition.VerdaBalanceLow.Button
 		out = append(out, p)
 	}
-	outlook = outlook.Planned(spending.Timetable).Before(outlook.Now + balanceNotice)
-	missing, stopsAt := outlook.TopUp()
-	kind, overridden := condition.VerdaBalanceLow, false
-	if len(outlook.Classes) > 0 {
-		_, until := classAround(t, outlook.Settings.IgnoreBalanceAt)
-		overridden = outlook.Classes[0].Until <= until
+	out = append(out, balanceProblems(outlook, refusal, t, zone)...)
+	for i := range out {
+		out[i] = WithSentences(out[i], outlook.DescribeOwn(zone))
 	}
-	effect := "from about " + zone.Stamp(time.UnixMilli(stopsAt-stopsAt%(5*minute)), "Mon 15:04") + ", GPUs will be released or not rented"
-	switch {
+	return out
+}
+
+// WithSentences appends sentences, which begin with a space, to a problem's texts.
+func WithSentences(p status.Problem, sentences string) status.Problem {
+	if sentences != "" {
+		p.Summary, p.What = p.Summary+sentences, strings.TrimSuffix(p.What, ".")+"."+strings.TrimSuffix(sentences, ".")
+	}
+	return p
+}
+
+func balanceProblems(o spending.Outlook, refusal spending.Refusal, t operations.Timetable, zone cluster.TimeZone) []status.Problem {
+	date := func(at int64) string { return zone.In(time.UnixMilli(at)).Format("Mon 2 Jan") }
+	soon := func(at int64) bool { return at != 0 && at <= o.Now+spending.Notice }
+	advice, next := o.AdviseBalance(), o.Before(o.Now+overrideNotice).Classes
+	_, inClass := ClassAt(t, o.Now)
+	overridden := nightOverridden(o, t)
+	if len(next) > 0 {
+		_, until := classAround(t, o.Settings.IgnoreBalanceAt)
+		overridden = next[0].Until <= until
+	}
+	kind, effect := condition.VerdaBalanceLow, "it won't last"
+	switch stopsAt := advice.StopsAt; {
 	case refusal.Limit == spending.BalanceLow:
-		kind, missing, effect = condition.RentingNoFunds, max(missing, refusal.Missing), "no more GPUs can be rented"
-	case missing <= 0:
-		return out
+		kind, advice.Missing, effect = condition.RentingNoFunds, max(advice.Missing, refusal.Missing), "no more GPUs can be rented"
+	case advice.Missing <= 0 && !inClass && soon(o.OwnEmptyAt()):
+	case advice.Missing <= 0, !soon(stopsAt) && !soon(advice.EmptyAt) && !soon(o.OwnEmptyAt()):
+		return nil
 	case overridden:
-		effect = "it may run out, because you chose to keep renting during class"
-	case stopsAt == outlook.Now:
+		effect = "it may run out, because you chose to keep renting"
+	case advice.ClassesCovered && o.Night.Until > o.Now:
+		effect = "overnight renders may stop early, or classes may get fewer GPUs"
+	case advice.ClassesCovered:
+		effect = "the class may get fewer GPUs, and wait longer"
+	case stopsAt == o.Now:
 		effect = "it won't cover running jobs and four days of storage and servers"
+	case stopsAt > o.Now+overrideNotice:
+		effect = "on " + date(stopsAt) + ", GPUs will be released or not rented"
+	case stopsAt != 0:
+		effect = "from about " + zone.Stamp(time.UnixMilli(stopsAt-stopsAt%(5*minute)), "Mon 15:04") + ", GPUs will be released or not rented"
 	}
-	p := kind.New(condition.Args{Detail: fmt.Sprintf("the Verda balance is %s, so %s. Add at least %s. %s",
-		world.InBothCurrencies(max(0, outlook.Balance.Amount), outlook.Balance.Currency, outlook.Ledger.Display), effect, outlook.Describe(missing), zeroBalanceWarning)})
-	if outlook.Settings.On && len(outlook.Classes) > 0 && !overridden {
+	detail := fmt.Sprintf("the Verda balance is %s, so %s. ", world.InBothCurrencies(max(0, o.Balance.Amount), o.Balance.Currency, o.Ledger.Display), effect)
+	if advice.Missing > 0 && advice.Class.Until != 0 {
+		detail += fmt.Sprintf("Add at least %s to reach the end of the class on %s. ", o.Describe(advice.Missing), date(advice.Class.Until))
+	} else if advice.Missing > 0 {
+		detail += fmt.Sprintf("Add at least %s. ", o.Describe(advice.Missing))
+	}
+	detail += zeroBalanceWarning
+	if !inClass && advice.EmptyAt != 0 && o.OwnEmptyAt() == 0 {
+		detail += ". That could happen on " + date(advice.EmptyAt)
+	}
+	p := kind.New(condition.Args{Detail: detail})
+	if canOverride(o) && !overridden && advice.Missing > 0 {
 		p.Alternative = status.Button{Action: "ignore-balance", Operation: "renting.ignore-balance", Label: "Keep renting"}
 	}
-	return append(out, p)
+	return []status.Problem{p}
+}
+
+// canOverride reports whether a class or a night is in progress, or starts within a day.
+func canOverride(o spending.Outlook) bool {
+	limit := o.Now + overrideNotice
+	return o.Settings.On && (len(o.Before(limit).Classes) > 0 || o.Night.Until > o.Now && o.Night.From <= limit)
 }
 
 // balanceOverride carries out renting/ignore-balance. A GPU-only node lists the verbs with a nil controller.
 type balanceOverride struct{ *Controller }
 
 func (w balanceOverride) set(ctx context.Context, _ orders.Base) (string, error) {
-	table := w.Operations()
-	o := Funds(table).Before(world.Now() + balanceNotice)
+	o := w.funds(w.Operations(), &w.snapshot().account).Before(world.Now() + overrideNotice)
 	switch {
 	case w.Level() < operations.SpendingRuleLevel:
 		return "", cluster.Errorf(cluster.Conflict, "This needs every server to be upgraded. Until then, top up your Verda balance.")
-	case !o.Settings.On || len(o.Classes) == 0:
-		return "", cluster.Errorf(cluster.Conflict, "This only applies while renting is on, to a class that has started or starts within a day.")
+	case !canOverride(o):
+		return "", cluster.Errorf(cluster.Conflict, "This only applies while renting is on, to a class or night that has started or starts within a day.")
 	}
-	o.Settings.IgnoreBalanceAt = max(o.Now, o.Classes[0].From)
-	words := "GPUs will be rented until the end of this class, whatever the balance. " + zeroBalanceWarning + "."
+	o.Settings.IgnoreBalanceAt = o.Now
+	if len(o.Classes) > 0 {
+		o.Settings.IgnoreBalanceAt = max(o.Now, o.Classes[0].From)
+	}
+	words := "GPUs will be rented for this class and any scheduled night, whatever the balance. " + zeroBalanceWarning + "."
 	return words, w.Commit(ctx, &operations.SetRenting{RentingSettings: o.Settings})
 }

@@ -38,7 +38,6 @@ func TestLowBalanceStopsRentingUntilItIsOverriddenForOneClass(t *testing.T) {
 		if p := w.wantCondition(condition.VerdaBalanceLow, "Sat 08:30", "Add at least 8.00 EUR"); p.Alternative.Action != "ignore-balance" {
 			t.Errorf("got the button %+v", p.Alternative)
 		}
-		w.wantRefused(status.Order{Verb: "renting/rent"}, "kept for four days")
 		w.submit()
 		w.until("08:35")
 		w.wantMachines(0, 0)

@@ -149,3 +149,15 @@ func (c *Controller) adopt(ctx context.Context, o orders.Adopt) (string, error) 
 	words := fmt.Sprintf("Adopted %s. It will be kept until %s, unless the budget runs out. After that, the machine and everything on its OS volume will be deleted once it is no longer needed.", row.Name, c.clock(until))
 	return words, c.put(ctx, &row)
 }
+
+// HandOver gives a rehearsal's machine to a class that is warming up or in progress, and reports whether there is one.
+func (c *Controller) HandOver(ctx context.Context, name string) (bool, error) {
+	defer c.lock()()
+	o, _ := c.decide()
+	row, err := findRented(o.table.Renting, name)
+	if _, why := o.demand(); err != nil || why != operations.ForClass || !row.Stage.Active() {
+		return false, err
+	}
+	row.Reason, row.KeepUntil = operations.ForClass, 0
+	return true, c.put(ctx, &row)
+}

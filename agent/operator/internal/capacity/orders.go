@@ -55,7 +55,7 @@ func (c *Controller) Verbs() api.Table {
 			&operations.SetBudget{}, &operations.SetZeroBudget{}, &operations.SetDisplayRate{}, &operations.SetRenting{}).Needs("renting"),
 		orders.Op("renting.turn-off", "renting/off", c.turnOff, "Stop renting.", &operations.SetRenting{}),
 		orders.Op("renting.ignore-balance", "renting/ignore-balance", balanceOverride{c}.set,
-			"Keep renting during the current or next class, even if the Verda balance could reach zero.", &operations.SetRenting{}),
+			"Keep renting during the current or next class and a scheduled night, even if the Verda balance could reach zero.", &operations.SetRenting{}),
 		orders.Op("renting.remove-deployment", "renting/remove-deployment", withAccount(c, c.removeDeployment),
 			"Delete the workshop's own container deployments, with their disks, secrets and keys.", &operations.SetManagedDeployment{}),
 		orders.Op("renting.refresh", "renting/refresh", c.Refresh, "Read the Verda account now."),

@@ -175,7 +175,7 @@ func (c *Controller) NextPlacement(o orders.Offer) (Placement, error) {
 		}
 	}
 	r := manualRequest(table, orders.Rent{Offer: o, Rehearsal: true})
-	for _, p := range a.placements(table, r) {
+	for _, p := range c.lastingFirst(table, r, a) {
 		if p.Price.Hour > 0 {
 			next := Placement{Offer: p, Highest: p.Price.Hour}
 			if !unset {

@@ -40,7 +40,7 @@ func (c *Controller) problems(o *observation, s *snapshot, outlook spending.Outl
 		})}
 	}
 	funds := fundsProblems(outlook, s.refusal(), o.table.Timetable, c.TimeZone())
-	return slices.Concat(pauseProblems(o, s, c.TimeZone()), callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), funds, accountProblems(o, &s.account),
+	return slices.Concat(pauseProblems(o, s, c.TimeZone()), callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account, outlook), funds, accountProblems(o, &s.account),
 		stockProblems(o, &s.account), priceProblems(o, &s.account), c.dryRunProblems(o.Renting, &s.account), unknownValues(&s.account),
 		attachmentProblems(&s.account), memoryProblems(o, &s.account))
 }
@@ -112,10 +112,9 @@ func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 }
 
 // strangers reports GPU instances that are billed but are not part of the workshop.
-func (c *Controller) strangers(o *observation, a *account) (out []status.Problem) {
+func (c *Controller) strangers(o *observation, a *account, outlook spending.Outlook) (out []status.Problem) {
 	for _, in := range a.instances {
-		t, _ := findType(a.types, in.Type)
-		if !in.Billed() || max(in.GPUs, t.GPUs) == 0 {
+		if !in.Billed() || !a.hasGPU(in.Instance) {
 			continue
 		}
 		ours := slices.ContainsFunc(o.table.Renting.Machines, func(r operations.Rented) bool { return r.Instance == in.ID || r.Name == in.Tags[tagKey] })
@@ -146,6 +145,9 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 			Name: strings.ToLower(in.Hostname), Label: in.Hostname,
 			Detail: fmt.Sprintf("Verda is billing %s per hour for the instance %s, which isn't part of the workshop", status.MoneyAt(price.Hour, price.Currency, c.Operations().Ledger.Display), in.Hostname),
 		}))
+	}
+	for i := range out {
+		out[i] = WithSentences(out[i], outlook.DescribeOwnEmpty(c.TimeZone()))
 	}
 	return out
 }

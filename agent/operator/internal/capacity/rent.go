@@ -64,7 +64,7 @@ func (o *observation) request(why operations.Reason) request {
 	if why == operations.ForWait {
 		r.purpose = spending.Extra
 	}
-	r.lastResort = r.purpose == spending.Timetable && !slices.ContainsFunc(o.Machines, func(m Machine) bool { return m.Available || m.Kind == Rented && !m.Leaving })
+	r.lastResort = (r.purpose == spending.Timetable || r.purpose == spending.Night) && !slices.ContainsFunc(o.Machines, func(m Machine) bool { return m.Available || m.Kind == Rented && !m.Leaving })
 	return r
 }
 
@@ -133,6 +133,9 @@ func (c *Controller) prepareOrder(ctx context.Context, table operations.Table, r
 	p, err := c.prepare(ctx, table, r)
 	if err == nil {
 		err = c.account.checkFunds(c.outlookFor(r.purpose, table, &c.account), r.purpose, table.Renting, p.row)
+	}
+	if class, on := ClassAt(table.Timetable, world.Now()); err == nil && on && r.reason == operations.ForClass && !r.lastResort && r.replaces == "" {
+		err = c.funds(table, &c.account).CheckUntil(p.row.Price, class.Until)
 	}
 	if err == nil {
 		err = c.providerOf(p.row).prepare(ctx, &p)
@@ -225,8 +228,9 @@ func (c *Controller) image(ctx context.Context, s operations.RentingSettings, ty
 // choose returns the row and image for the first placement that has an image and was not refused just now.
 func (c *Controller) choose(ctx context.Context, table operations.Table, r request) (_ operations.Rented, image string, why error) {
 	renting, withoutImage := table.Renting, map[string]bool{}
-	all, funds := c.account.placements(table, r), c.outlookFor(spending.Timetable, table, &c.account)
+	all := c.lastingFirst(table, r, &c.account)
 	if r.lastResort {
+		funds := c.outlookFor(r.purpose, table, &c.account)
 		affordable := slices.IndexFunc(all, func(p history.Offer) bool {
 			return c.account.checkFunds(funds, r.purpose, renting, operations.Rented{Price: p.Price, WithoutVolume: p.WithoutVolume}) == nil
 		})

@@ -166,7 +166,7 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 			}
 		}
 	}
-	if o.Unfunded > 0 || o.PracticeUnfunded {
+	if o.Unfunded > 0 || o.OnlyClassMoney {
 		want = min(want, max(0, held-1))
 	}
 	if !o.allReported(c.began) {

@@ -36,11 +36,14 @@ func (c *Controller) Show(p *status.Plan, order status.Order) {
 	if order.Verb == "" && order.Renting != nil {
 		r.Offers = a.offers(*order.Renting)
 	}
-	r.TargetNote, r.Extra = o.targetNote(outlook), o.extraMachine(a, outlook)
+	r.TargetNote, r.Extra = o.targetNote(outlook, c.TimeZone()), o.extraMachine(a, outlook)
+	if rentsMachines(o.Renting) && o.Renting.TargetWait == 0 {
+		r.Suggested = min(o.Renting.MaxMachines, a.workload.Sizing(a.choice(o.table.Renting).Offer(outlook.Type)).Machines())
+	}
 	if r.Extra != nil { // a busy machine stays until the end of class
 		r.Extra.Shortfall = c.Money.ShortfallWith(r.Extra.Price, max(r.Extra.KeepUntil, o.ClassUntil))
 	}
-	if missing, _ := outlook.Planned(spending.Timetable).TopUp(); missing > 0 {
+	if missing, _ := outlook.Expected().TopUp(); missing > 0 {
 		r.TopUp = status.Sums{outlook.Balance.Currency: missing}
 	}
 	if order.Verb == "" && order.Until != 0 {

@@ -60,10 +60,10 @@ func (s Situation) anotherWouldHelp() bool {
 	return s.waitIsLong() && s.Load.LongSince != 0 && s.Now-s.Load.LongSince >= confirmTime && !slices.ContainsFunc(s.Machines, idle)
 }
 
-// targetAdds reports whether the target wait calls for one more machine.
-func (s Situation) targetAdds() bool {
-	return s.Renting.TargetWait > 0 && s.ClassUntil != 0 && s.SpareHours >= minSpareHours &&
-		s.Now-s.LastRelease >= releasePause && s.anotherWouldHelp()
+// targetAdds reports whether the target wait calls for one machine more than there are.
+func (s Situation) targetAdds(machines int) bool {
+	return s.Renting.TargetWait > 0 && s.ClassUntil != 0 && s.SpareHours >= minSpareHours && !s.ShareUsed &&
+		s.Now-s.LastRelease >= releasePause && (machines < s.Opening || s.anotherWouldHelp())
 }
 
 // extraExpired reports whether a machine was added for the target, and is no longer allowed as an extra one.
@@ -111,13 +111,15 @@ func (o *observation) readLastRelease() {
 }
 
 // targetNote says why the target can't add machines, unless that is plain from the queue.
-func (o *observation) targetNote(outlook spending.Outlook) string {
+func (o *observation) targetNote(outlook spending.Outlook, zone cluster.TimeZone) string {
 	switch {
 	case !o.Renting.On || o.Renting.TargetWait == 0:
 	case o.ClassUntil == 0:
 		return "Extra machines are only rented during a class."
 	case o.SpareHours < minSpareHours && !outlook.Incomplete:
-		return "No extra machines are rented, because the rest of the budget or Verda balance is needed for the timetable and running costs."
+		return "No extra machines are rented, because the rest of the budget or Verda balance is needed for the timetable and running costs." + outlook.DescribeOwn(zone)
+	case o.ShareUsed:
+		return "No more machines are rented, because the rest of the budget is for later classes." + outlook.DescribeOwn(zone)
 	}
 	return ""
 }

@@ -29,6 +29,13 @@ func (w *workshop) planClassAfter(days int, from, until string, machines int64) 
 
 func (w *workshop) forecastEuros() float64 { return float64(w.plan().Costs.Forecast["EUR"]) / 1e6 }
 
+// timetableEuros is the forecast without the machines that the target wait is expected to add.
+func (w *workshop) timetableEuros() float64 {
+	o := w.leader.money.Outlook()
+	o.Usual = 0
+	return float64(w.plan().Costs.Spent["EUR"]+o.Forecast().Cost["EUR"]) / 1e6
+}
+
 func (w *workshop) setBudget(euros float64) {
 	w.t.Helper()
 	w.order(status.Order{Verb: "cost/budget", Amount: fmt.Sprintf("%.2f EUR", euros)})
@@ -45,13 +52,12 @@ func (w *workshop) budgetWarning() (status.Problem, bool) {
 // Without the later cost, 30 EUR would pay for several extra machines.
 func TestExtraMachinesLeaveTheBudgetForLaterCosts(t *testing.T) {
 	for name, addCost := range map[string]func(*workshop){
-		"a shared volume":  func(w *workshop) { w.mock.AddSharedVolume("models", "FIN-01", 300) },
-		"another instance": func(w *workshop) { w.mock.AddForeign("other", "1V100.6V", 0) },
-		"overnight renders": func(w *workshop) {
-			w.askOvernight()
-			w.planNight(at("20:00"), at("+06:00"))
+		"a shared volume": func(w *workshop) { w.mock.AddSharedVolume("models", "FIN-01", 300) },
+		"a server": func(w *workshop) {
+			w.mock.AddForeign("other", "CPU.4V.16G", 0)
+			w.mock.AddSharedVolume("disk", "FIN-01", 200)
 		},
-		"a night whose renders are not queued yet": func(w *workshop) { w.planNight(at("20:00"), at("+06:00")) },
+		"her own GPU": func(w *workshop) { w.mock.AddForeign("other", "8H100.80S.176V", 0) },
 		"a machine that the admin keeps": func(w *workshop) {
 			w.order(status.Order{Verb: "renting/rent", Until: at("19:00").UnixMilli()})
 		},
@@ -88,7 +94,7 @@ func TestBudgetCoversTheLastJobsOfExtraMachines(t *testing.T) {
 		w.planClass("09:00", "13:00", 1)
 		w.planClass("+09:00", "+10:00", 1)
 		w.until("09:00")
-		w.setBudget(w.forecastEuros() + 10)
+		w.setBudget(w.timetableEuros() + 10)
 		w.submitMany(30, nil)
 		w.until("13:10")
 		if left := w.plan().Costs.Budget.Amount - w.plan().Costs.Used; len(w.mock.Instances()) < 2 || left < 3.45e6 {
@@ -104,7 +110,7 @@ func TestNoExtraMachineWhileTheSharedVolumeIsNotListed(t *testing.T) {
 		w.planClass("09:00", "11:00", 1)
 		w.planClassAfter(14, "09:00", "10:00", 1)
 		w.until("09:00")
-		w.setBudget(w.forecastEuros() + 1)
+		w.setBudget(w.timetableEuros() + 1)
 		w.transport = roundTripper(func(r *http.Request) (*http.Response, error) {
 			if strings.HasSuffix(r.URL.Path, "/volumes") {
 				w.mock.Inject("GET /volumes", verdamock.EmptyList)
@@ -194,7 +200,7 @@ func TestWarningThatTheBudgetWillNotCoverAClass(t *testing.T) {
 	})
 }
 
-func TestExtraMachinesCauseNoBudgetWarning(t *testing.T) {
+func TestShortBudgetSaysSlowerAndNotThatItRunsOut(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.turnOn(operations.RentingSettings{Types: []string{h100}, TargetWait: 60})
 		w.planClass("09:00", "17:00", 1)
@@ -203,7 +209,7 @@ func TestExtraMachinesCauseNoBudgetWarning(t *testing.T) {
 		w.submitMany(60, nil)
 		w.until("09:10")
 		w.wantMachines(3, 3)
-		if p, warned := w.budgetWarning(); warned || w.plan().Costs.RunsOut != 0 {
+		if p, warned := w.budgetWarning(); !warned || !strings.Contains(p.What, "slower") || w.plan().Costs.RunsOut != 0 {
 			w.t.Errorf("the budget is expected to run out at %d: %q", w.plan().Costs.RunsOut, p.What)
 		}
 	})

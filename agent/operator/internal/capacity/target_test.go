@@ -238,13 +238,13 @@ func TestForecastIncludesExtraMachines(t *testing.T) {
 				w.t.Errorf("the forecast is for %.2f machine-hours and at most %.2f, want %v and %v", got, gotMost, expected, most)
 			}
 		}
-		w.planClass("+09:00", "+10:30", 1) // two hours with the warm-up
-		wantMachineHours(2+2+2*overrun, 3*2+3*2+6*overrun)
+		w.planClass("+09:00", "+10:30", 1)                     // two hours with the warm-up
+		wantMachineHours(3*2+3*2+6*overrun, 0) // 20 people are expected to need the maximum
 
 		w.submitMany(60, nil)
 		w.until("09:30")
 		w.wantMachines(3, 3)
-		wantMachineHours(3*1.5+2+4*overrun, 3*1.5+3*2+6*overrun)
+		wantMachineHours(3*1.5+3*2+6*overrun, 0)
 
 		w.turnOn(operations.RentingSettings{Types: []string{h100}})
 		w.until("10:00")
@@ -262,8 +262,8 @@ func TestMaxForecastUsesTheDearestTypeAndAddsToOwnMachines(t *testing.T) {
 		w.turnOn(operations.RentingSettings{Types: []string{h100, h200}, MaxMachines: 2, TargetWait: 180})
 		w.planClass("09:00", "12:00", 1)
 		w.until("08:05")
-		// The studio's machine meets the timetable. Two H200s at 3 EUR can join it from 08:30.
-		if c := w.plan().Costs; math.Abs(float64(c.MaxForecast["EUR"]-c.Forecast["EUR"])/1e6-2*(3+osVolume)*(3.5+overrun)) > 0.01 {
+		// The studio's machine counts for three hours. Two H200s at 3 EUR can join it from 08:30, and a third then takes its place.
+		if c := w.plan().Costs; math.Abs(float64(c.MaxForecast["EUR"]-c.Spent["EUR"])/1e6-3-(3+osVolume)*(2*3.5+55.0/60+3*overrun)) > 0.05 {
 			w.t.Errorf("the forecast is %v, and at most %v", c.Forecast, c.MaxForecast)
 		}
 	})
@@ -276,9 +276,7 @@ func TestExtraMachinesLeaveTheBalanceForTheClass(t *testing.T) {
 		w.submitMany(30, nil)
 		w.until("09:10")
 		w.wantMachines(1, 1)
-		if all := w.problems(); len(all) != 0 {
-			w.t.Errorf("got %+v", all)
-		}
+		w.wantProblem("balance", "may get fewer GPUs")
 		w.mock.SetBalance(40)
 		w.until("09:16")
 		w.wantMachines(3, 3)

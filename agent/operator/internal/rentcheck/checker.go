@@ -44,6 +44,7 @@ const actor = "the rehearsal"
 type Renter interface {
 	Rent(context.Context, orders.Rent) (string, error)
 	ReleaseMachine(context.Context, orders.Named) (string, error)
+	HandOver(ctx context.Context, name string) (bool, error)
 	Refresh(context.Context, orders.Base) (string, error)
 	Show(*status.Plan, status.Order)
 	NextPlacement(orders.Offer) (capacity.Placement, error)

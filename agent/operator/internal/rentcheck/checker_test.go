@@ -401,3 +401,29 @@ func TestAComfyUIThatCannotStartFailsItsInstallation(t *testing.T) {
 		}
 	})
 }
+
+func TestClassThatIsWarmingUpTakesOverTheMachine(t *testing.T) {
+	for name, stop := range map[string]bool{"after a rehearsal": false, "unless she stops it": true} {
+		inWorkshop(t, name, func(w *workshop) {
+			w.start("a", status.Order{Render: true})
+			w.runUntil(operations.CheckRender)
+			w.must(cluster.Commit(w.t.Context(), w, &operations.SetTimetable{Timetable: operations.Timetable{Steps: []operations.Step{
+				{ID: 1, At: world.Now(), Do: operations.WarmUp, N: 1}, {ID: 2, At: world.Now() + 3_600_000, Do: operations.End},
+			}}}))
+			if w.render = operations.Passed; stop {
+				_, err := orders.Run(w.t.Context(), w.checker.Verbs(), status.Order{Verb: status.VerbCancelCheck})
+				w.must(err)
+			}
+			report := w.runUntil("")
+			for range 20 * 60 {
+				w.round()
+			}
+			if kept := w.rental().Stage.Active(); kept == stop || strings.Contains(report.Words, "taken the machine over") != kept {
+				w.t.Errorf("the machine is %s: %s", w.rental().Stage, report.Words)
+			}
+			if !stop && (len(w.mock.Instances()) != 1 || w.rental().KeepUntil != 0) {
+				w.t.Errorf("%d machines were rented, and the first is %+v", len(w.mock.Instances()), w.rental())
+			}
+		})
+	}
+}

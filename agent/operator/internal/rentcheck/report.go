@@ -76,7 +76,9 @@ func verdict(check operations.RentCheck, container bool) (status.CheckResult, st
 		return status.CheckFailed, fmt.Sprintf("Couldn't confirm that %s was deleted. You may still be charged for it, so check the Verda console.", check.Machine)
 	}
 	deleted := check.Machine + " and its resources have been deleted."
-	if check.Price.Hour == 0 && len(check.Earlier) > 0 {
+	if check.Finished[len(check.Finished)-1].Detail == handedOver {
+		deleted = handedOver
+	} else if check.Price.Hour == 0 && len(check.Earlier) > 0 {
 		deleted = "Nothing is still rented."
 	} else if check.Price.Hour == 0 {
 		deleted = "No machine was rented."

@@ -262,7 +262,7 @@ func (r *round) render(ctx context.Context) (outcome, error) {
 }
 
 // delete releases the machine, waits for the capacity controller to delete it, and then reads the
-// account to confirm that nothing is left.
+// account to confirm that nothing is left. A class that has begun to warm up gets the machine instead.
 func (r *round) delete(ctx context.Context) (outcome, error) {
 	name := r.check.Machine
 	if r.rental.Name == "" && len(r.check.Earlier) == 0 {
@@ -270,6 +270,13 @@ func (r *round) delete(ctx context.Context) (outcome, error) {
 	}
 	// A job that waits for this machine would make the workshop rent another.
 	err := errors.Join(r.stopRehearsal(ctx), r.Renderer.CancelJobs(ctx, r.member()))
+	if err == nil && r.rental.Stage.Active() && r.machineWorks() {
+		if kept, err := r.Renting.HandOver(cluster.ActedBy(ctx, actor), name); err != nil {
+			return running("Checking whether a class needs the machine"), err
+		} else if kept {
+			return passed(handedOver), nil
+		}
+	}
 	if r.rental.Stage.Active() {
 		_, refusal := r.Renting.ReleaseMachine(cluster.ActedBy(ctx, actor), orders.Named{Name: name})
 		return running("Releasing the machine"), errors.Join(err, refusal)
@@ -284,6 +291,15 @@ func (r *round) delete(ctx context.Context) (outcome, error) {
 		r.attempt.accountRead, r.attempt.account = world.Now(), r.readAccount(ctx)
 	}
 	return r.attempt.account, err
+}
+
+// handedOver is the detail of the last step if the machine wasn't deleted.
+const handedOver = "The class has taken the machine over."
+
+// machineWorks reports whether the machine ran its test job, and the admin hasn't asked to delete it.
+func (r *round) machineWorks() bool {
+	return slices.ContainsFunc(r.check.Finished, func(o outcome) bool { return o.Step == operations.CheckJob && o.Result == operations.Passed }) &&
+		!slices.ContainsFunc(r.check.Finished, func(o outcome) bool { return o.Result == operations.Stopped })
 }
 
 // readAccount passes once Verda lists nothing of the machine.

@@ -23,10 +23,15 @@ type Outlook struct {
 	// Night is the scheduled night, if it isn't over. It is only forecast if NightUsed is set.
 	Night     operations.Class
 	NightUsed bool
-	// Standing is the hourly cost of everything that the workshop cannot delete. It continues day
-	// and night, and includes the price of StandingMachines of the workshop's machines.
+	// Standing is the hourly cost of everything but Own that the workshop cannot delete. It continues
+	// day and night, and includes the price of StandingMachines of the workshop's machines.
 	Standing         status.Sums
 	StandingMachines int64
+	Own              OwnGPUs    // only while renting is on
+	OwnMachines      int64      // those of Own that take jobs
+	Type             string     // of the machine that a class would get
+	Usual            int64      // the machines that a class needs to meet the target wait, or 0
+	Cheaper          []Option   // what a class may get instead if money is short, fastest first
 	Unit             jobs.Price // the expected price of one more machine
 	ExtraPrice       jobs.Price // the highest price of a machine that the target wait may add
 	Lead             int64      // by which every class's machines start early
@@ -43,6 +48,44 @@ type Machine struct {
 	Extra    bool  // the target wait added it
 	Adopted  bool  // it isn't released before Until
 	Released int64 // since when it has been finishing its last job, or 0
+}
+
+// Option is a type of machine that is in stock.
+type Option struct {
+	Type  string
+	Price jobs.Price
+}
+
+// OwnGPUs are GPU machines that the workshop can't delete, by name.
+type OwnGPUs map[string]jobs.Price
+
+func (all OwnGPUs) hourly() status.Sums {
+	sums := status.Sums{}
+	for _, price := range all {
+		sums[price.Currency] += price.Hour
+	}
+	return sums
+}
+
+// Affordable returns the outlook with as many of the Usual machines as the budget pays for in every class.
+// If even one of them wouldn't last, it has the fastest type that would.
+func (o Outlook) Affordable() Outlook {
+	lasts := func(o Outlook) bool { return o.Planned(Timetable).Forecast().Left >= 0 }
+	for o.Usual > 1 && !lasts(o) {
+		o.Usual--
+	}
+	trial := o
+	trial.Own = nil // It is no reason to give a whole class a slower GPU.
+	if len(o.Cheaper) == 0 || o.Incomplete || lasts(trial) {
+		return o
+	}
+	for _, option := range o.Cheaper {
+		if trial.Unit = option.Price; lasts(trial) {
+			o.Type, o.Unit = option.Type, option.Price
+			break
+		}
+	}
+	return o
 }
 
 // With adds a machine.
@@ -68,7 +111,7 @@ func (o Outlook) AtPrice(highest jobs.Price) Outlook {
 
 // AtLimit assumes that the target wait keeps the maximum number of machines in every class.
 func (o Outlook) AtLimit() Outlook {
-	o.Settings.MaxMachines += o.StandingMachines
+	o.Settings.MaxMachines += o.StandingMachines + o.OwnMachines
 	o.Classes = slices.Clone(o.Classes)
 	for i := range o.Classes {
 		o.Classes[i].Machines = o.Settings.MaxMachines
@@ -88,7 +131,7 @@ func (o Outlook) overrun() int64 {
 func (o Outlook) periods() []operations.Class {
 	periods := slices.Clone(o.Classes)
 	for i, p := range periods {
-		machines := max(1, p.Machines)
+		machines := max(1, p.Machines, o.Usual)
 		switch {
 		case o.NoGPU:
 			machines = 0
@@ -123,6 +166,10 @@ func (o Outlook) intervals(periods []operations.Class, until int64) (all []inter
 }
 
 func (o Outlook) intervalFrom(from, until int64, periods []operations.Class) interval {
+	unrented := o.StandingMachines
+	if end := o.Now + ownGPUTime; from < end && len(o.Own)+len(o.Balance.Own) > 0 {
+		until, unrented = min(until, end), unrented+o.OwnMachines
+	}
 	var machines int64
 	for _, p := range periods {
 		if end := p.Until + o.overrun(); from < p.From {
@@ -131,7 +178,7 @@ func (o Outlook) intervalFrom(from, until int64, periods []operations.Class) int
 			machines, until = max(machines, p.Machines), min(until, end)
 		}
 	}
-	hourly, missing := status.Sums{}, machines-o.StandingMachines
+	hourly, missing := status.Sums{}, machines-unrented
 	for _, m := range o.Rented {
 		if end := m.Until + o.overrun(); from < end {
 			hourly[m.Price.Currency] += m.Price.Hour + o.Disk
@@ -162,6 +209,11 @@ func (o Outlook) Forecast() Forecast {
 		for currency, hourly := range o.Standing {
 			i.hourly[currency] += hourly
 		}
+		for _, price := range o.Own {
+			if i.from < o.Now+ownGPUTime {
+				i.hourly[price.Currency] += price.Hour
+			}
+		}
 		for currency, hourly := range i.hourly {
 			f.Cost[currency] += cost(hourly, i.until-i.from)
 		}
@@ -174,6 +226,18 @@ func (o Outlook) Forecast() Forecast {
 	}
 	if f.Until == 0 {
 		return Forecast{Left: o.budgetLeft(), RunsOut: f.RunsOut}
+	}
+	return f
+}
+
+// LikelyForecast is the forecast of what the budget pays for. If that is fewer machines than
+// classes need, extra ones use the rest of it.
+func (o Outlook) LikelyForecast() Forecast {
+	paid := o.Affordable()
+	f := paid.Forecast()
+	if paid.Usual < o.Usual && paid.Type == o.Type && f.Left > 0 {
+		f.Cost[o.Ledger.Budget.Currency] += f.Left
+		f.Left = 0
 	}
 	return f
 }

@@ -1,5 +1,5 @@
 // Package spending decides what may be spent on GPUs, and forecasts what will be. Its functions are pure.
-// Money goes first to what an empty Verda balance would delete, then to the timetable, and then to
+// Money goes first to what an empty Verda balance would delete, then to the classes, and then to
 // everything else. Times are in milliseconds, and amounts in millionths.
 package spending
 
@@ -23,25 +23,31 @@ const (
 	releaseTime = 15 * minute
 	// finishTime is how long the balance must be able to pay for each rented machine.
 	finishTime = DrainLimit + releaseTime
-	// reserveTime is how long it must be able to pay for everything else in the account.
-	reserveTime = 4 * 24 * hour
+	// reserveTime is how long it must be able to pay for the account's storage and servers, and
+	// manualReserveTime how long after the admin's own click.
+	reserveTime       = 4 * 24 * hour
+	manualReserveTime = 24 * hour
+	// ownGPUTime is how far ahead a GPU that the admin started herself is forecast.
+	ownGPUTime = 3 * hour
 )
 
 // Balance is the prepaid Verda balance. The zero value, for one that can't be read, stops nothing.
 type Balance struct {
 	Currency string
 	Amount   int64
-	Standing int64 // the hourly cost of the account's other instances and volumes
-	Ignored  bool  // the admin has chosen to keep renting during this class
+	Standing int64   // the hourly cost of the account's other volumes and servers
+	Own      OwnGPUs // its other instances
+	Ignored  bool    // the admin has chosen to keep renting during this class or night
 }
 
 // Purpose is what a rental is for.
 type Purpose int
 
-// The purposes. Those after Manual only get what the timetable leaves.
+// The purposes. Those after Manual only get what the classes leave.
 const (
-	Timetable Purpose = iota // a class or its overnight renders
+	Timetable Purpose = iota // a class
 	Manual                   // the admin's own click
+	Night                    // overnight renders
 	Practice                 // jobs outside class
 	Extra                    // the target wait
 )
@@ -85,7 +91,7 @@ type headroom struct {
 func (o Outlook) limits(p Purpose) []headroom {
 	all := []headroom{{BudgetSpent, o.budgetLeft()}}
 	if o.guardsBalance() {
-		all = append(all, headroom{BalanceLow, o.freeBalance()})
+		all = append(all, headroom{BalanceLow, o.freeBalance(p)})
 	}
 	planned := o.Planned(p)
 	if p <= Manual || len(planned.periods()) == 0 {
@@ -101,6 +107,9 @@ func (o Outlook) limits(p Purpose) []headroom {
 	}
 	all = append(all, headroom{BudgetReserved, planned.Forecast().Left - lastJobs})
 	if o.guardsBalance() {
+		if len(o.Classes) > 0 { // She may top up before the later ones.
+			planned = planned.Affordable().Before(o.Classes[0].From)
+		}
 		missing, _ := planned.TopUp()
 		all = append(all, headroom{BalanceReserved, -missing - lastJobs})
 	}
@@ -111,9 +120,9 @@ func (o Outlook) limits(p Purpose) []headroom {
 // since they are released before they use what the rest needs.
 func (o Outlook) Planned(p Purpose) Outlook {
 	o.Rented = slices.DeleteFunc(slices.Clone(o.Rented), func(m Machine) bool { return m.Extra })
-	o.NightUsed = o.NightUsed || p > Manual // Renders are often requested at the last minute.
-	if p == Extra {                         // Its orders can use up the stock at the expected price.
-		o.StandingMachines = 0
+	o.NightUsed = p == Practice // Renders are often requested at the last minute.
+	if p == Extra {             // Its orders can use up the stock at the expected price.
+		o.StandingMachines, o.OwnMachines, o.Usual, o.Cheaper = 0, 0, 0, nil
 		return o.AtPrice(o.ExtraPrice)
 	}
 	return o
@@ -145,6 +154,31 @@ func (o Outlook) Check(p Purpose, price jobs.Price, amount int64) error {
 	return nil
 }
 
+// CheckUntil refuses a further machine for a class unless all of its machines are paid for until its end.
+func (o Outlook) CheckUntil(price jobs.Price, until int64) error {
+	var amount int64
+	for _, m := range o.With(Machine{Price: price}).Rented {
+		if m.Released == 0 {
+			amount += cost(m.Price.Hour+o.Disk, until-o.Now)
+		}
+	}
+	return o.Check(Timetable, price, amount)
+}
+
+// ShareUsed reports whether keeping the current extra machines in every remaining class would use up the spare budget.
+func (o Outlook) ShareUsed() bool {
+	var hourly, millis int64
+	for _, m := range o.Rented {
+		if m.Extra {
+			hourly += m.Price.Hour + o.Disk
+		}
+	}
+	for _, class := range o.Classes {
+		millis += class.Until - max(o.Now, class.From)
+	}
+	return cost(hourly, millis) > o.Planned(Extra).Forecast().Left
+}
+
 // Recheck returns the refusal as it is now, or nil if it may no longer apply.
 func (o Outlook) Recheck(p Purpose, r Refusal) error {
 	again, refused := errors.AsType[Refusal](o.Check(p, r.price, r.amount))
@@ -157,13 +191,13 @@ func (o Outlook) Recheck(p Purpose, r Refusal) error {
 
 // Unfunded returns the hourly cost of the machines that must be released to protect the balance. What a
 // released machine doesn't use of its share keeps the others running.
-func (o Outlook) Unfunded() int64 {
+func (o Outlook) Unfunded(p Purpose) int64 {
 	if !o.guardsBalance() {
 		return 0
 	}
 	// The others' shares cover the usual time that a released machine takes.
 	o.Rented = slices.DeleteFunc(slices.Clone(o.Rented), func(m Machine) bool { return m.Released != 0 && o.Now-m.Released < releaseTime })
-	return max(0, -o.freeBalance()) * (hour / minute) / (finishTime / minute)
+	return max(0, -o.freeBalance(p)) * (hour / minute) / (finishTime / minute)
 }
 
 // TopUp returns what the balance lacks for the timetable and the current rentals, which is negative if it
@@ -179,18 +213,21 @@ func (o Outlook) TopUp() (missing, stopsAt int64) {
 	if !o.Settings.On {
 		o.Unit = jobs.Price{} // Those machines may be anywhere.
 	}
-	if missing = -o.freeBalance(); missing > 0 {
+	if missing = -o.freeBalance(Extra); o.freeBalance(Timetable) < 0 {
 		stopsAt = o.Now
 	}
 	left := b.Amount - cost(b.Standing, reserveTime)
 	for _, i := range o.intervals(o.periods(), until) {
-		rented := i.hourly[b.Currency]
-		free, spent := left-cost(rented, finishTime), cost(rented+b.Standing, i.until-i.from)
+		rented, others := i.hourly[b.Currency], b.Standing
+		if i.from < o.Now+ownGPUTime {
+			others += b.Own.hourly()[b.Currency]
+		}
+		free, spent := left-cost(rented, finishTime), cost(rented+others, i.until-i.from)
 		if rented > 0 {
 			missing = max(missing, spent-free)
 		}
 		if rented > 0 && spent > free && stopsAt == 0 {
-			stopsAt = i.from + duration(max(0, free), rented+b.Standing)
+			stopsAt = i.from + duration(max(0, free), rented+others)
 		}
 		left -= spent
 	}
@@ -214,9 +251,16 @@ func (o Outlook) budgetLeft() int64 { return o.Ledger.Budget.Amount - o.Ledger.U
 
 func (o Outlook) guardsBalance() bool { return o.Balance.Currency != "" && !o.Balance.Ignored }
 
-// freeBalance is what is left if every machine is released now, finishes its job, and four days pass.
-func (o Outlook) freeBalance() int64 {
-	free := o.Balance.Amount - cost(o.Balance.Standing, reserveTime)
+// freeBalance is what is left if every machine is released now, finishes its job, and the reserve is kept.
+// A class only loses a machine to what the admin's own GPUs have already spent.
+func (o Outlook) freeBalance(p Purpose) int64 {
+	b := o.Balance
+	free := b.Amount - cost(b.Standing, reserveTime)
+	if p == Manual {
+		free = b.Amount - cost(b.Standing, manualReserveTime)
+	} else if p > Manual {
+		free -= cost(b.Own.hourly()[b.Currency], ownGPUTime)
+	}
 	for _, m := range o.Rented {
 		billed := int64(finishTime)
 		if m.Adopted {

@@ -49,7 +49,7 @@ func TestEachPurposeStopsAtItsLimit(t *testing.T) {
 		"an override":                {ignored, nil, nil},
 		"an unreadable balance":      {unreadable, nil, nil},
 	} {
-		for purpose, want := range map[spending.Purpose]error{spending.Timetable: c.class, spending.Manual: c.class, spending.Practice: c.practice} {
+		for purpose, want := range map[spending.Purpose]error{spending.Timetable: c.class, spending.Practice: c.practice} {
 			if got := c.Check(purpose, price, euro); !errors.Is(got, want) {
 				t.Errorf("%s, purpose %d: got %v, want %v", name, purpose, got, want)
 			}
@@ -71,12 +71,12 @@ func TestTopUpNamesTheTimeAndTheAmount(t *testing.T) {
 func TestAnAllowedMachineIsNotReleasedAtOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
-		o, purpose := outlook(1+r.Int64N(60*euro), r.Int64N(60*euro)), spending.Purpose(r.IntN(4))
+		o, purpose := outlook(1+r.Int64N(60*euro), r.Int64N(60*euro)), spending.Purpose(r.IntN(5))
 		for range r.IntN(3) {
 			o = o.With(spending.Machine{Price: price, Until: r.Int64N(2) * hour, Extra: r.IntN(3) == 0})
 		}
 		after := o.With(spending.Machine{Price: price})
-		if o.Check(purpose, price, euro/2) == nil && (after.Unfunded() > 0 || after.Allowance(purpose) < 0) {
+		if o.Check(purpose, price, euro/2) == nil && (after.Unfunded(purpose) > 0 || after.Allowance(purpose) < 0) {
 			t.Fatalf("purpose %d would rent and release in turn: %+v", purpose, o)
 		}
 	}

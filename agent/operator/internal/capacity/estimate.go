@@ -1,0 +1,80 @@
+package capacity
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/internal/recommend"
+	"github.com/ahelme/comfyume/agent/operator/internal/spending"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Estimate describes the cost and the waits of an outlook's classes. It returns nil if it rents no machines for them.
+func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *status.CourseEstimate {
+	if !rentsMachines(o.Settings) || len(o.Classes) == 0 || o.NoGPU || o.Type == "" || o.Unit.Currency != o.Ledger.Budget.Currency {
+		return nil
+	}
+	choice, paid := c.snapshot().account.choice(renting), o.Affordable()
+	offer, currency := choice.Offer(paid.Type), o.Unit.Currency
+	sizing, machines := choice.Workload.Sizing(offer), min(max(1, o.Classes[0].Machines, paid.Usual), o.Settings.MaxMachines)
+	wait := sizing.Wait(machines)
+	money := func(micro int64) string {
+		amount, shown := inShownCurrency(micro, currency, o.Ledger.Display)
+		return fmt.Sprintf("%.0f %s", max(1, float64(amount)/1e6), shown)
+	}
+	cost := o.Ledger.Used() + o.LikelyForecast().Cost[currency]
+	e := &status.CourseEstimate{Cost: status.Sums{currency: cost}, Wait: wait.Milliseconds(), Measured: sizing.Measured()}
+	gpus, waits := fmt.Sprintf("%d × %s", machines*int64(offer.GPUs), offer.GPU), recommend.DescribeWait(wait)
+	raise := fmt.Sprintf("For shorter waits, raise the budget to %s.", SuggestBudget(o))
+	e.Short = true
+	switch {
+	case o.Planned(spending.Timetable).Affordable().Forecast().Left < 0:
+		e.Summary = fmt.Sprintf("The budget runs out before the last class ends, because the timetable costs about %s.", money(cost))
+		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to %s, or plan less.", sizing.DescribeClass(), waits, gpus, SuggestBudget(o))
+	case paid.Type != o.Type:
+		e.Summary = fmt.Sprintf("The budget only pays for a slower GPU, %s, with waits of %s.", gpus, waits)
+		if e.Detail, e.Unrehearsed = raise, !choice.Rehearsed(paid.Type); e.Unrehearsed {
+			e.Detail = "You haven't rehearsed on it. " + raise
+		}
+	case machines < o.Usual:
+		e.Summary, e.Detail = fmt.Sprintf("The budget pays for about %s a day, so classes will be slower, with waits of %s.", gpus, waits), raise
+	default:
+		e.Short, e.Summary = false, fmt.Sprintf("Expect to spend about %s.", money(cost))
+		e.Detail = fmt.Sprintf("%s will usually wait %s, on %s. ", sizing.DescribeClass(), waits, gpus) + describeMachines(o, sizing, machines, money(o.Ledger.Budget.Amount))
+	}
+	e.Detail += " " + sizing.Basis()
+	return e
+}
+
+// describeMachines says how the number of machines is decided, and whether another would be better.
+func describeMachines(o spending.Outlook, sizing recommend.Sizing, machines int64, budget string) string {
+	target := time.Duration(o.Settings.TargetWait) * time.Second
+	switch needed := sizing.Machines(); {
+	case target > 0 && sizing.Wait(machines) > target:
+		return "For shorter waits, raise the maximum number of machines. Renting stops at " + budget + "."
+	case target > 0:
+		return "GPUs are added when people wait, and stop at " + budget + "."
+	case needed != machines:
+		return fmt.Sprintf("The suggested number of machines is %d, with waits of %s.", needed, recommend.DescribeWait(sizing.Wait(needed)))
+	}
+	return "Renting stops at " + budget + "."
+}
+
+// SuggestBudget returns what has been spent and 1.5 times the forecast, rounded up in the instructor's currency.
+// The margin is for a rehearsal, longer renders, nights and practice.
+func SuggestBudget(o spending.Outlook) status.Sums {
+	const step = 10e6
+	billing := o.Ledger.Budget.Currency
+	amount, currency := inShownCurrency(o.Ledger.Used()+o.Forecast().Cost[billing]*3/2, billing, o.Ledger.Display)
+	return status.Sums{currency: int64(math.Ceil(float64(amount)/step) * step)}
+}
+
+func inShownCurrency(micro int64, currency string, rate operations.DisplayRate) (int64, string) {
+	if rate.Rate == 0 || rate.From != currency {
+		return micro, currency
+	}
+	return world.Convert(micro, rate), rate.Currency
+}

@@ -1,0 +1,112 @@
+package spending
+
+import (
+"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+const (
+	// Notice is how long before a class, or an empty balance, the admin is warned.
+	Notice = 14 * 24 * hour
+	// storageAdvice is how long the advised amount pays for storage if no class is planned.
+	storageAdvice = 30 * 24 * hour
+)
+
+// BalanceAdvice says what the balance needs next. Times are 0 if they don't apply.
+type BalanceAdvice struct {
+	Missing int64            // negative if there is money to spare
+	Class   operations.Class // the last one that Missing pays for
+	StopsAt int64            // when machines will first be refused or released without it
+	EmptyAt int64            // the earliest time at which the balance could reach zero without it
+	// ClassesCovered is set if the timetable's own machines are paid for, so that only extra ones or the night are not.
+	ClassesCovered bool
+}
+
+// Expected returns the outlook of the machines that the budget pays for, with any scheduled night.
+func (o Outlook) Expected() Outlook {
+	o = o.Planned(Timetable).Affordable()
+	o.NightUsed = true // Renders are often requested at the last minute.
+	return o
+}
+
+// AdviseBalance covers the next class, any other within a day, and a night until then. A night only
+// gets what the class after it leaves, so that class is covered too.
+func (o Outlook) AdviseBalance() (a BalanceAdvice) {
+	horizon := o.Now + 24*hour
+	if len(o.Classes) > 0 {
+		horizon = max(horizon, o.Classes[0].From)
+	}
+	afterNight := slices.IndexFunc(o.Classes, func(c operations.Class) bool { return c.From > max(o.Now, o.Night.From) })
+	if o.Night.Until > o.Now && o.Night.From <= horizon && afterNight >= 0 {
+		horizon = max(horizon, o.Classes[afterNight].From)
+	}
+	o = o.Expected().Before(horizon)
+	a.Missing, a.StopsAt = o.TopUp()
+	planned := o
+	planned.Usual, planned.NightUsed = 0, false
+	missing, stopsAt := planned.TopUp()
+	a.ClassesCovered = missing <= 0 && a.Missing > 0
+	a.StopsAt = cmp.Or(stopsAt, a.StopsAt)
+	storage := int64(storageAdvice)
+	if n := len(o.Classes); n > 0 {
+		a.Class, storage = o.Classes[n-1], o.Classes[n-1].Until+reserveTime-o.Now
+	}
+	a.EmptyAt = o.emptyAt(o.Balance.Standing)
+	if a.EmptyAt != 0 && a.EmptyAt <= o.Now+Notice {
+		a.Missing = max(a.Missing, cost(o.Balance.Standing, storage)-o.Balance.Amount)
+	}
+	if a.StopsAt > o.Now && a.EmptyAt != 0 {
+		a.EmptyAt = min(a.EmptyAt, a.StopsAt+reserveTime)
+	}
+	return a
+}
+
+// OwnEmptyAt returns when the balance reaches zero if the admin's own GPUs stay on, or 0 without any.
+func (o Outlook) OwnEmptyAt() int64 {
+	if own := o.Balance.Own.hourly()[o.Balance.Currency]; own > 0 {
+		return o.emptyAt(o.Balance.Standing + own)
+	}
+	return 0
+}
+
+func (o Outlook) emptyAt(hourly int64) int64 {
+	if hourly == 0 {
+		return 0
+	}
+	const longest = 10 * 365 * 24 // hours, so that the time can't overflow
+	return o.Now + duration(min(max(0, o.Balance.Amount), longest*hourly), hourly)
+}
+
+// DescribeOwn returns the sentences to append to a message about money while the admin's own GPUs are billed, or "".
+func (o Outlook) DescribeOwn(zone cluster.TimeZone) string {
+	own := o.Own
+	if len(own) == 0 {
+		own = o.Balance.Own
+	}
+	if len(own) == 0 {
+		return ""
+	}
+	names := english.WordSeries(slices.Sorted(maps.Keys(own)), "and")
+	return fmt.Sprintf(" You are also paying for %s, which the workshop can't delete.", names) + o.DescribeOwnEmpty(zone)
+}
+
+// DescribeOwnEmpty returns a sentence to append that gives OwnEmptyAt, or "".
+func (o Outlook) DescribeOwnEmpty(zone cluster.TimeZone) string {
+	at := o.OwnEmptyAt()
+	if at == 0 {
+		return ""
+	}
+	at -= at % hour // so that the text rarely changes
+	return " If nothing is deleted, your Verda balance will be empty around " + zone.Stamp(time.UnixMilli(at), "Mon 2 Jan 15:04") + "."
+}
+
+// SpendsReserve reports whether the rented machines leave less than four days of storage and servers.
+func (o Outlook) SpendsReserve() bool { return o.guardsBalance() && o.freeBalance(Timetable) < 0 }
