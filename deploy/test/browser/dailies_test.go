@@ -102,10 +102,9 @@ func TestDailies(t *testing.T) {
 	wait(board, "dialog [required]")
 	board.WaitText("can keep billing while renders wait")
 	board.Text(`document.querySelector("dialog [required]").value = new Date(Date.now() + 8 * 3600e3).toTimeString().slice(0, 5)`)
-	board.Type("12.5")
 	look(t, board, "dailies-plan")
 	board.Type(kb.Enter)
-	board.WaitText("with a budget of 12.50 EUR. 2 finished")
+	board.WaitText("2 finished")
 	look(t, board, "dailies-done")
 
 	waitForTonight(p, 0)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -46,6 +47,7 @@ func (v FirstVideo) see(screen string) {
 func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 	p.t.Helper()
 	c := countedPage{p, Effort{Clicks: 1, Values: 2}}
+	c.prepareClass()
 	if v.Workflow != "" {
 		c.takeNextStep("Add a template")
 		c.chooseFile(v.Workflow)
@@ -57,10 +59,13 @@ func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 	c.Clicks++
 	c.fill("Client ID", v.VerdaID)
 	c.fill("Client secret", v.VerdaSecret)
-	p.ClickOn("dialog[open] [data-yes]", 1) // The renting form opens next.
+	p.ClickOn("dialog[open] [data-yes]", 1) // Plan the course opens next.
 	c.Clicks++
 
-	c.fill("Budget", v.Budget)
+	c.fill("First day", time.Now().AddDate(0, 0, 3).Format(time.DateOnly))
+	if v.Budget != "" {
+		c.fill("Budget", v.Budget)
+	}
 	if v.Containers || v.GPUType != "" {
 		c.Clicks++ // Advanced
 	}
@@ -72,6 +77,8 @@ func (p *Page) OrderFirstVideo(v FirstVideo) Effort {
 		c.setField("GPU type", v.GPUType)
 		c.Clicks += 2
 	}
+	p.When(`document.querySelector(".renting-form:not([aria-busy]) .course-estimate")`)
+	v.see("plan")
 	c.confirm()
 
 	c.takeNextStep("Rehearse")
@@ -102,6 +109,36 @@ func (p *Page) WaitRehearsalVideo(timeout time.Duration) {
 type countedPage struct {
 	*Page
 	Effort
+}
+
+// prepareClass names the course, sets the time zone and adds people, unless an import has done so.
+func (c *countedPage) prepareClass() {
+	c.When(`document.querySelector(".checklist [data-look=main]")`)
+	isOpen := func(step string) bool {
+		return c.Text(fmt.Sprintf(`String(Boolean(document.querySelector("[data-step=%s]:not([data-done])")))`, step)) == "true"
+	}
+	if isOpen("course") {
+		c.takeNextStep("Name the course")
+		c.fill("Title", "AI Filmmaking")
+		c.confirm()
+	}
+	if isOpen("zone") {
+		c.takeNextStep("Set the time zone")
+	}
+	if isOpen("people") {
+		c.takeNextStep("Add people")
+		var names []string
+		for i := range 20 {
+			names = append(names, fmt.Sprintf("Wei%c Example", 'a'+i))
+		}
+		c.fill("Paste names", strings.Join(names, "\n"))
+		c.WaitText("20 people to add")
+		c.ClickOn("dialog[open] [data-yes]:enabled", 1)
+		c.When(`document.querySelector("dialog[open] .cards")`)
+		c.ClickOn(`dialog[open] [aria-label="Close"]`, 1)
+		c.When(`!document.querySelector("dialog.dialog")`)
+		c.Clicks += 2
+	}
 }
 
 // takeNextStep waits until the checklist highlights a button, and presses it.

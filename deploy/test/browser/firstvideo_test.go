@@ -22,7 +22,7 @@ func TestChecklistLeadsToAFirstVideo(t *testing.T) {
 	waitForBanner(t, board, "Setting up")
 	s.show(t, board, "new-server")
 	const offered = `[".checklist-stage[open] > summary b", "[data-look=main]"].flatMap((s) => [...document.querySelectorAll(s)]).map((e) => e.textContent).join()`
-	if got := board.Text(offered); got != "Make your first video,Add a template" {
+	if got := board.Text(offered); got != "Prepare your class,Name the course" {
 		t.Errorf("the open stages and primary buttons are %q", got)
 	}
 	awaitReason(t, board, "timetable", "Add a GPU first.")
@@ -34,11 +34,12 @@ func TestChecklistLeadsToAFirstVideo(t *testing.T) {
 	look(t, board, "add-gpu")
 	closeDialog(t, board)
 	showPage(board, "checklist")
+	openFold(board, "Prepare your class")
 
 	workflow := filepath.Join(t.TempDir(), "harbour_video.json")
 	lay(t, workflow, []byte(sketchWorkflow(t, "harbour_video")))
 	effort := board.MakeFirstVideo(browser.FirstVideo{
-		Workflow: workflow, VerdaID: verdamock.ClientID, VerdaSecret: verdamock.ClientSecret, Budget: "50", Timeout: classTimeout,
+		Workflow: workflow, VerdaID: verdamock.ClientID, VerdaSecret: verdamock.ClientSecret, Timeout: classTimeout,
 		Seen: func(name string) {
 			if name == "price" && len(s.account.Instances()) > 0 {
 				t.Error("a machine was rented before its price was accepted")
@@ -85,6 +86,7 @@ func TestChecklistTriesAnOwnGPUAndOffersImageToVideo(t *testing.T) {
 	board := instructor(t, start(t, usual, "--templates", dir, "--huggingface-url", hubtest.New(t).URL))
 	awaitTick(t, board, "templates")
 	awaitTick(t, board, "gpu")
+	openFold(board, "Make your first video")
 	board.Click("^Rehearse$") // Autoplay needs a real click.
 	board.WaitRehearsalVideo(classTimeout)
 	closeDialog(t, board)

@@ -52,7 +52,7 @@ func TestTypingASuggestedAmountGivesThatAmount(t *testing.T) {
 
 	// Saving before the suggested budget has followed an edit doesn't store an unseen amount.
 	board.Text(`((field) => {
-		field.value = "8";
+		field.value = "1";
 		field.dispatchEvent(new Event("input"));
 		document.querySelector("[data-yes]").click();
 		return "";
@@ -63,13 +63,13 @@ func TestTypingASuggestedAmountGivesThatAmount(t *testing.T) {
 
 	// A short course includes its weekend.
 	saturday := time.Now().AddDate(0, 0, 13-int(time.Now().Weekday()))
-	press(board, "Plan class days")
+	press(board, "Plan the course")
 	setField(board, "First day", saturday.Format(time.DateOnly))
 	setField(board, "Last day", saturday.AddDate(0, 0, 4).Format(time.DateOnly))
 	board.WaitText("5 class days from Sat")
 	lookTwice("money-days")
 	confirm(t, board)
-	board.WaitText(" EUR short")
+	board.WaitText("The budget ")
 
 	for _, currency := range []string{"EUR", "AUD"} {
 		openBudget(board)

@@ -42,7 +42,7 @@ func TestTimetableFollowsTheCourse(t *testing.T) {
 	setDates("2099-01-05", "2099-01-09")
 	board.WaitText("9 January 2099")
 	waitForNoDialog(t, board)
-	press(board, "Plan class days")
+	press(board, "Plan the course")
 	board.WaitText("5 class days from Mon 5 Jan")
 	confirm(t, board)
 	awaitTick(t, board, "timetable")

@@ -83,7 +83,7 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 	press(p, "Add and create cards")
 	wait(p, "dialog .cards")
 	closeDialog(t, p)
-	waitTicked(p, "gpu people")
+	waitTicked(p, "people gpu")
 
 	for _, page := range []string{"checklist", "templates", "machines", "connections", "storage", "activity", "class", "queue", "people", "plan", "screening", "help"} {
 		p.Screen(1440, 900, false)

@@ -93,7 +93,7 @@ func TestTheEveningBefore(t *testing.T) {
 	checkReadiness(board)
 	board.WaitText("Not ready for class")
 	closePanel(board)
-	press("Plan class days")
+	press("Plan the course")
 	wait(board, ".estimate:not([aria-busy]) > b") // The estimate moves the buttons.
 	board.Click("^Add to timetable$")
 	wait(board, ".class-day")
@@ -105,7 +105,6 @@ func TestTheEveningBefore(t *testing.T) {
 	press("Rehearse")
 	openFold(board, "Rehearsal report")
 	openFold(board, "Cost breakdown")
-	board.WaitText("Based on a simulation of the 20 jobs")
 	board.WaitText("Idle on paid machines")
 	board.WaitText("Whole course")
 	wait(board, `.list .split-figures`) // of a rehearsal run
@@ -135,19 +134,22 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	date := func(days int) string { return time.Now().AddDate(0, 0, days).Format(time.DateOnly) }
 	const total = "The timetable rents up to 8.5 hours of machine time, costing about 17.23 EUR."
 
-	press(board, "Plan class days")
+	press(board, "Plan the course")
 	for label, value := range map[string]string{"First day": date(3), "Start time": "09:00", "End time": "17:00", "GPU machines": "1"} {
 		setField(board, label, value)
 	}
 	board.WaitText("1 class day on")
-	board.When(`document.querySelector(".estimate:not([aria-busy]) .figures")`)
+	wait(board, settledForm+" .course-estimate")
 	look(t, board, "timetable-estimate")
-	estimated := expectedCents(t, board, ".estimate .figures")
+	estimated := board.Text(`document.querySelector("dialog .course-estimate").textContent`)
 	confirm(t, board)
 	board.WaitText("Up to 8.5 hours of machine time to come")
-	if planned := expectedCents(t, board, ".totals"); max(planned-estimated, estimated-planned) > 1 {
-		t.Errorf("the dialog expected %d cents, and Plan expects %d", estimated, planned)
-	}
+	board.WaitText(estimated)
+	board.WaitText(fmt.Sprintf("Expect to spend about %d EUR.", (expectedCents(t, board, ".totals")+50)/100))
+	checkReadiness(board)
+	board.When(fmt.Sprintf(`document.querySelector("#panel .course-estimate")?.textContent === %q`, estimated))
+	look(t, board, "readiness-estimate")
+	closePanel(board)
 	look(t, board, "timetable-day")
 
 	chooseFrom(board, "Actions for the timetable", "Add a step")

@@ -72,11 +72,11 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 	awaitNote(board, "price", "Suggested: 1.38 AUD")
 	awaitNote(board, "stock", "A class would get 1 × H100 now.")
 	awaitNote(board, "stock", "about 11 min to download 61 GB")
-	awaitFields(board, "", "3")
+	awaitFields(board, "", "6")
 	setField(board, "Exchange rate", "1.65")
-	awaitNote(board, "max", "That costs 10.03 AUD per hour.")
+	awaitNote(board, "stock", "Each costs 3.34 AUD per hour.")
 	keepBoth(board, "renting-recommended-type", "[data-types=tried]")
-	keepBoth(board, "renting-recommended-machines", "[data-notes=budget]")
+	keepBoth(board, "renting-recommended-machines", "[name=max]")
 	look(t, board, "renting-recommended")
 
 	setField(board, "Highest price", "1.60 EUR")
@@ -95,8 +95,7 @@ func TestRentingFormRecommendsForTheTemplates(t *testing.T) {
 	awaitFigure(board, "Budget", "300.00 AUD")
 	awaitFigure(board, "Machines", "3")
 
-	showPage(board, "checklist")
-	press(board, "Rehearse")
+	beginStep(t, board, "rehearsal", "Rehearse")
 	board.WaitText("1 × A100 40GB is probably too small")
 	account.RequireClean(t)
 }

@@ -25,7 +25,7 @@ func TestAdminNamesAnImageThatWasNotRecognised(t *testing.T) {
 	keep(board, "renting-image-refused")
 	setField(board, "Verda image", "gpu-standard")
 	confirm(t, board)
-	awaitFigure(board, "Machines", "3")
+	awaitFigure(board, "Machines", "6")
 
 	account.SetImages("gpu-standard-2")
 	checkReadiness(board)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/deploy/test/browser"
@@ -192,28 +193,32 @@ func (s *courseSetup) connectVerda(t *testing.T, board *browser.Page) {
 func (s *courseSetup) readRecommendation(t *testing.T, board *browser.Page) {
 	board.WaitText("Check your GPU quota")
 	awaitNote(board, "stock", "A class would get 1 × ")
-	awaitNote(board, "max", "Suggested: 1 machine for 2 participants")
-	awaitNote(board, "max", "estimate until a rehearsal")
-	awaitFields(board, "", "1")
+	board.WaitText("Enter your days to see the cost and the wait.")
+	setField(board, "First day", time.Now().AddDate(0, 0, 3).Format(time.DateOnly))
+	board.WaitText("2 people will usually wait under a minute")
+	board.WaitText("This is a guess until you rehearse.")
+	awaitFields(board, "", "6")
 	setField(board, "Budget", "300 AUD")
 	setField(board, "Exchange rate", "0.6")
 	awaitNote(board, "rate", "you may mean 1.67")
 	setField(board, "Exchange rate", "1.65")
 	board.WaitText("1 EUR = 1.65 AUD")
-	awaitNote(board, "max", " AUD")
+	board.WaitText("stop at 300 AUD")
 	s.show(t, board, "recommendation")
 	closeDialog(t, board)
 }
 
 // readMeasuredSuggestion checks that the rehearsal's times replace the assumed ones on every type.
 func (s *courseSetup) readMeasuredSuggestion(t *testing.T, board *browser.Page) {
-	openBudget(board)
-	awaitNote(board, "stock", "A class would get 1 × H100")
+	showPage(board, "plan")
+	press(board, "Plan the course")
+	setField(board, "First day", time.Now().AddDate(0, 0, 3).Format(time.DateOnly))
+	board.WaitText("on 1 × H100")
 	awaitFields(board, rentedType, "1")
-	board.When(`!document.querySelector("[data-notes=max]").textContent.includes("until a rehearsal")`)
+	board.When(`!document.querySelector("dialog .course-estimate").textContent.includes("until you rehearse")`)
 	setField(board, "GPU type", "1L40S.20V")
-	awaitNote(board, "stock", "A class would get 1 × L40S")
-	board.When(`!/until a rehearsal|measured/.test(document.querySelector("[data-notes=max]").textContent)`)
+	board.WaitText("on 1 × L40S")
+	board.When(`!/until you rehearse|measured/.test(document.querySelector("dialog .course-estimate").textContent)`)
 	closeDialog(t, board)
 }
 
@@ -225,7 +230,7 @@ func (s *courseSetup) tryOnGPU(t *testing.T, board *browser.Page) {
 	s.account.RequireClean(t)
 	closeDialog(t, board)
 	awaitTick(t, board, "rehearsal")
-	wait(board, "[data-stage=video]:not([open])")
+	wait(board, "[data-stage=video][data-done]")
 	s.readMeasuredSuggestion(t, board)
 }
 

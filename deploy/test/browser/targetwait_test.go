@@ -39,6 +39,7 @@ func TestTargetWaitAndTheAddGPUButton(t *testing.T) {
 	setField(board, "Number of machines", "3")
 	setField(board, "GPU type", rentedType)
 	setField(board, "Target wait", "3")
+	openFold(board, "Advanced")
 	board.WaitText(" EUR for all")
 	look(t, board, "target-wait-settings")
 	confirm(t, board)
@@ -46,12 +47,12 @@ func TestTargetWaitAndTheAddGPUButton(t *testing.T) {
 
 	board.Screen(1440, 2200, false)
 	showPage(board, "plan")
-	press(board, "Plan class days")
+	press(board, "Plan the course")
 	for label, value := range map[string]string{"First day": time.Now().AddDate(0, 0, 3).Format(time.DateOnly), "Start time": "09:00", "End time": "10:00", "GPU machines": "1"} {
 		setField(board, label, value)
 	}
 	confirm(t, board)
-	board.WaitText(" with extra machines")
+	board.WaitText("GPUs are added when people wait, and stop at 50 EUR.")
 	look(t, board, "target-wait-costs")
 
 	board.Text(offerExtraGPU)

@@ -33,9 +33,7 @@ func TestRealSystemdContainersFromTheBrowser(t *testing.T) {
 		board.Screen(1440, 1500, false)
 		video.Containers, video.Seen = true, func(screen string) {
 			t.Log("reached", screen, board.Text(`import(new URL("store.js", document.querySelector("script[src$='app.js']").src)).then(({ view }) => (view.attention ?? []).map((p) => p.what).join("; "))`))
-			if dir := os.Getenv("COMFYUME_SCREENSHOTS"); dir != "" {
-				board.Screenshot(filepath.Join(dir, "containers-"+screen+".png"))
-			}
+			saveScreenshot(board, "containers-"+screen)
 		}
 		share, setting := "/data", "--roles=gpu"
 		render := func(name string, o systemd.ContainerOptions) (log string) {

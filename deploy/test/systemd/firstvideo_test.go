@@ -67,9 +67,16 @@ func bootRentedMachine(t *testing.T, n *systemd.Network, o systemd.MachineOption
 		}
 		return nil
 	})
-	instance := n.Verda.Live()[0]
+	live := n.Verda.Live()
+	instance := live[len(live)-1]
 	gpu := n.NewGPU(t, instance.Hostname, o)
 	gpu.WriteFile(t, "/etc/systemd/system/comfyume.service.d/cpu.conf", "[Service]\nEnvironment=COMFYUME_COMFYUI_ARGS=--cpu\n", 0o644)
 	gpu.RunSetupScript(t, instance.Script)
 	return gpu
+}
+
+func saveScreenshot(board *browser.Page, name string) {
+	if dir := os.Getenv("COMFYUME_SCREENSHOTS"); dir != "" {
+		board.Screenshot(filepath.Join(dir, name+".png"))
+	}
 }

@@ -14,7 +14,7 @@ import { course, editCourse, endCourse, reopenCourse } from "./verbs/course.js";
 import { planDailies } from "./verbs/dailies.js";
 import { downloadDiagnostics } from "./verbs/diagnostics.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
-import { planDay, setBudget } from "./verbs/plan.js";
+import { planCourse, setBudget } from "./verbs/plan.js";
 import { addPack } from "./verbs/software.js";
 import { rehearse } from "./verbs/rehearse.js";
 import { addTemplate } from "./verbs/template-catalogue.js";
@@ -62,7 +62,7 @@ export const commands = () => [
     ["plus", "Add a template", addTemplate],
     ["plus", "Add a node pack", addPack, "", "of custom nodes"],
     ["play", "Rehearse", rehearse, "", "try it on a GPU rental check test"],
-    ["clock", "Plan class days", planDay],
+    ["clock", "Plan the course", planCourse, "", "class days timetable"],
     ["plus", "Add people", addPeople],
     ["people", "Assistants", manageAssistants, "", "add an assistant"],
     ["print", "New sign-in cards", allCards],

@@ -5,7 +5,7 @@ import { clock, day, joined } from "../words.js";
 import { figure } from "./card.js";
 
 /** @type {(costs: API.Costs, expected: number) => [string, boolean?]} Says how the budget stands, and whether that is a warning. */
-function budgetNote({ budget, currencies = [], display, runs_out, used, until }, expected) {
+function budgetNote({ budget, currencies = [], display, runs_out, used, until, course }, expected) {
   const gap = showGap({ [budget.currency]: budget.amount }, { [budget.currency]: expected }, display);
   if (!budget.currency) return [""];
   if (budget.amount && currencies.length && !currencies.includes(budget.currency))
@@ -14,6 +14,7 @@ function budgetNote({ budget, currencies = [], display, runs_out, used, until },
   const at = Math.round(runs_out / 3e5) * 3e5,
     end = runs_out && `Runs out around ${day(at)}, ${clock(at)}`;
   if (expected > budget.amount) return [joined([`${gap} short`, end]), true];
+  if (course?.short && !end) return ["Means longer waits", true];
   return end ? [end, true] : [`${gap} ${until ? "to spare" : "left"}`];
 }
 
@@ -26,7 +27,8 @@ export function costFigures(c) {
   const show = (/** @type {Record<string, number>} */ cost) => showSums(counted(cost), c.display);
   const expected = c.until ? (c.forecast[currency] ?? 0) - earlier : c.used;
   const hourly = showSums(c.hour, c.display),
-    highest = c.max_forecast ?? c.forecast_at_max_price;
+    most = c.max_forecast ?? c.forecast_at_max_price,
+    highest = most && !(c.course && most[currency] - earlier > amount) && most; // Renting stops at the budget.
   const onlyStorage = c.billed?.every((item) => ["volume", "deployment"].includes(item.kind));
   const [note, warn] = budgetNote(c, expected);
   const all = [
@@ -49,3 +51,7 @@ export function costFigures(c) {
 
 /** @type {(f: ReturnType<typeof costFigures>["all"][number]) => HTMLElement} */
 export const costFigure = (f) => figure(f.warn ? { ...f, note: el("b.tone", { "data-tone": "hold" }, f.note) } : f);
+
+/** @type {(course: API.CourseEstimate) => HTMLElement} The expected cost and wait. */
+export const courseEstimate = ({ summary, detail, short }) =>
+  el("p.course-estimate", el(short ? "b.tone" : "b", { "data-tone": short && "hold" }, summary), " ", detail);

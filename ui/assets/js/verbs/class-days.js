@@ -3,7 +3,7 @@ import { plus, showGap } from "../costs.js";
 import { el } from "../dom.js";
 import { post } from "../feed.js";
 import { button } from "../parts/button.js";
-import { costFigure, costFigures } from "../parts/cost-figures.js";
+import { costFigure, costFigures, courseEstimate } from "../parts/cost-figures.js";
 import { order } from "../plan.js";
 import { now } from "../store.js";
 import { count, upper } from "../words.js";
@@ -30,7 +30,9 @@ export function costLines({ costs, added }) {
   return [
     el("dl.figures", all.map(costFigure)),
     extra && el("p", `This change adds about ${extra}.`),
-    costs.budget.currency && expected > costs.budget.amount && warning("GPUs stop when the budget is spent, so raise it or plan less."),
+    costs.course
+      ? courseEstimate(costs.course)
+      : costs.budget.currency && expected > costs.budget.amount && warning("GPUs stop when the budget is spent, so raise it or plan less."),
   ];
 }
 
@@ -105,12 +107,17 @@ const required = { required: true };
 /** @type {(label: string, name: string) => HTMLElement} */
 const timeField = (label, name) => field(labelWithZone(label), name, { type: "time", ...required });
 
-const machinesField = () => field("GPU machines", "machines", { type: "number", min: 1, max: 100, ...required });
+export const machinesField = () => field("GPU machines", "machines", { type: "number", min: 1, max: 100, ...required });
 
 const weekdayNames = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
-function planFields() {
-  const first = el("input", { name: "date", type: "date", autofocus: true, ...required }),
+/**
+ * The dates, weekdays and hours of new class days.
+ * @param {string} start The name of the start time's field.
+ * @param {boolean} optional Whether the first day may be left blank.
+ */
+export function dayFields(start, optional) {
+  const first = el("input", { name: "date", type: "date", autofocus: true, required: !optional }),
     last = el("input", { name: "last", type: "date" });
   const weekdays = el(
     "div.weekdays",
@@ -136,18 +143,23 @@ function planFields() {
         if (!chosen) suggestWeekend();
       };
   return [
-    el("div.field-pair", el("label", "First day", first), el("label", "Last day (optional)", last)),
+    el(
+      "div.field-pair",
+      el("label", optional ? "First day to add (optional)" : "First day", first),
+      el("label", "Last day (optional)", last),
+    ),
     weekdays,
-    el("div.field-pair", timeField("Start time", "from"), timeField("End time", "until"), machinesField()),
+    el("div.field-pair", timeField("Start time", start), timeField("End time", "until")),
   ];
 }
 
-export const planDay = operation("forms.class-days.save", () =>
+/** Plans class days for machines that the workshop doesn't rent. */
+export const planDays = operation("forms.class-days.save", () =>
   estimateDialog({
     form: "class-days",
-    title: "Plan class days",
+    title: "Plan the course",
     create: "Add to timetable",
-    body: planFields,
+    body: () => [dayFields("from", false), machinesField()],
     hint: "Machines warm up 30 minutes before each class, and rented ones are deleted afterwards. The total includes 15 minutes for deleting each, storage and what you have already spent.",
   }),
 );

@@ -34,10 +34,10 @@ export const planDailies = operation("forms.overnight.save", () => formDialog({
   body: ({ fields }) => [
     el("p", dailiesWords(view.classroom.dailies)),
     field(`${labelWithZone("Start time")}, or leave blank to start now`, "from", { type: "time" }),
-    field(labelWithZone("End time"), "until", { type: "time", required: true }),
-    field("Budget (leave blank for no limit)", "budget", { autofocus: true }), el("label", "Budget unit", unitSelect(fields.unit)),
+    field(labelWithZone("End time"), "until", { type: "time", required: true, autofocus: true }),
+    fields.budget && [field("Budget (leave blank for no limit)", "budget"), el("label", "Budget unit", unitSelect(fields.unit))],
     el("p.quiet", "Everyone gets an equal share of GPU time, and regular jobs take priority. ",
       "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
-      "The budget only covers rendering time, so idle time on rented machines costs extra."),
+      fields.budget ? "The budget only covers rendering time, so idle time on rented machines costs extra." : "A rented GPU only uses money that your classes don't need."),
   ],
 }));

@@ -5,8 +5,7 @@ import { labelWithZone } from "../zone.js";
 import { can } from "./do.js";
 import { field, formDialog } from "./form.js";
 
-export { planDay } from "./class-days.js";
-export { setBudget } from "./renting.js";
+export { planCourse, setBudget } from "./renting.js";
 
 const required = { required: true }, focused = { autofocus: true };
 const date = (label, name) => field(label, name, { type: "date", ...required });

@@ -86,7 +86,10 @@ export const rehearseOnRental = operation("rental-check.start", async () => {
     also: workingGpus(view).length > 0 && button("Rehearse without renting", { press: async () => (await begin()) && box.close() }),
     body: [
       failure ? notice(failure, "bad") : warning && notice(warning),
-      el("p", "This rents the GPU that your class would get now, and releases it afterwards. It continues if you close this page."),
+      el(
+        "p",
+        "This rents the GPU that your class would get now, and releases it afterwards unless a class needs it. It continues if you close this page.",
+      ),
       missing && notice(`A full rehearsal isn't possible yet. ${missing}`),
       !missing && obstacle && notice(`${summary(obstacle)} Unless you've fixed this, a template may fail.`),
       tooSmall && notice(`${advice.notes.type1.map((note) => note.text).join(" ")} You can change the type in Budget and GPUs.`),

@@ -1,10 +1,14 @@
-// The fields of Budget and GPUs, and the server's advice as they are filled in.
+// The fields of Plan the course and of Budget and GPUs, and the server's advice as they are filled in.
 import { showHourly, showMoney, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { post } from "../feed.js";
+import { button } from "../parts/button.js";
+import { courseEstimate } from "../parts/cost-figures.js";
 import { fold } from "../parts/dialog.js";
 import { table } from "../parts/table.js";
 import { takeTime } from "../views/template-speed.js";
+import { browserZone } from "../zone.js";
+import { dayFields, machinesField } from "./class-days.js";
 import { field, readFields } from "./form.js";
 
 /** @typedef {API.FormsRatedOffer} Offer */
@@ -18,7 +22,8 @@ export const spotLabel = "Spot (cheaper, but Verda can reclaim it during a job)"
 
 /** @type {(fields: Fields) => Promise<Preview | null>} Asks for advice on the renting settings with some edits. Null if there is none. */
 export async function previewRenting(fields) {
-  const [why, preview] = await post({ form: "spending", fields: { rent: "true", ...fields } }, "api/renting/preview");
+  const form = "date" in fields ? "course" : "spending";
+  const [why, preview] = await post({ form, zone: browserZone, fields: { rent: "true", ...fields } }, "api/renting/preview");
   return why ? null : preview;
 }
 
@@ -129,6 +134,12 @@ function advancedFields(renting, fields) {
     .filter((name) => name.startsWith("type"))
     .map((_, i) => `type${i + 1}`);
   return [
+    el(
+      "div.main-fields",
+      mainField("Number of machines", "max", { inputmode: "numeric" }),
+      mainField("Highest price per machine", "price", { placeholder: "None" }),
+    ),
+    ["max", "price"].map(notesFor),
     columns(
       types.map((name, i) => el("label", i ? `Fallback GPU type ${i}` : "GPU type", typeSelect(name, i ? "None" : "Best within price"))),
     ),
@@ -148,6 +159,7 @@ function advancedFields(renting, fields) {
     notesFor("kind"),
     columns(
       field("Target wait in minutes", "target", { placeholder: "Off" }),
+      "machines" in fields && machinesField(),
       field("Disk size in GB", "disk", { placeholder: "Automatic" }),
       field("Verda image", "image", { placeholder: "Ubuntu with CUDA" }),
       field("Container image", "container_image", { placeholder: "Python on Debian" }),
@@ -174,7 +186,7 @@ const mainField = (label, name, attributes) =>
 
 /** The form's body. Controls follow the server's suggestions and conversions until they are edited. */
 export class RentingForm {
-  #following = new Set(["budget", "currency", "max", "price", "type1"]);
+  #following = new Set(["budget", "currency", "machines", "max", "price", "target", "type1"]);
   #rateEdited = false;
   #outdated = false;
   #tried = el("div", { "data-types": "tried" });
@@ -187,14 +199,16 @@ export class RentingForm {
   #widen = el("input", { type: "checkbox" });
   /** @type {Promise<void> | undefined} Set while a preview is on its way. */
   settled;
+  /** Set if the form is being saved with "Rehearse on it". */
+  wantsRehearsal = false;
 
   /**
    * @param {API.Plan} account
    * @param {Fields} fields The values that the dialog will fill in.
    * @param {Preview} preview The advice with a suggested price.
-   * @param {boolean} rent Whether to include the GPU fields.
+   * @param {{ rent: boolean, needsDays: boolean }} options Whether to include the GPU fields, and to require a first day.
    */
-  constructor({ renting, costs }, fields, preview, rent) {
+  constructor({ renting, costs }, fields, preview, { rent, needsDays }) {
     this.rent = rent;
     this.costs = costs;
     this.saved = fields;
@@ -212,7 +226,6 @@ export class RentingForm {
       this.#billed,
       notesFor("rate"),
     );
-    currency.open = !fields.budget && !fields.rate;
     this.body = el(
       "div.renting-form",
       el("input", { type: "hidden", name: "rent" }),
@@ -222,13 +235,15 @@ export class RentingForm {
           "p",
           `Renting is set to scale the container deployment ${renting.deployment}. With a price or a GPU type, it uses the settings below instead.`,
         ),
-      el(
-        "div.main-fields",
-        mainField("Budget", "budget", { required: rent, autofocus: true, placeholder: !rent && "None" }),
-        rent && mainField("Number of machines", "max", { inputmode: "numeric", required: true }),
-        rent && mainField("Highest price per machine", "price", { placeholder: "None" }),
-      ),
+      "date" in fields && dayFields("start", !needsDays),
+      mainField(rent ? "Budget: the most you want to spend" : "Budget", "budget", { required: rent, placeholder: !rent && "None" }),
       this.#outcome,
+      el(
+        "p.sub",
+        rent
+          ? "Nothing more is rented once the budget is spent. Running jobs, storage and GPUs that you start yourself can still exceed it, and GPUs keep billing while your server is down. Tested only with a simulated Verda, so check its console after class."
+          : "When the budget is spent, paid machines stop accepting jobs. You keep paying for your own until you delete them.",
+      ),
       el("label.choice", { hidden: true }, el("input", { type: "checkbox", name: "confirm" }), this.#raises),
       restricted &&
         el(
@@ -243,30 +258,24 @@ export class RentingForm {
         ),
       el(
         "div",
-        rent &&
-          fold(
-            "Prices and stock",
-            "",
-            el("b", "Tried in this order"),
-            this.#tried,
-            el("b", "Not tried"),
-            this.#others,
-            ["stock", "budget", "max", "price"].map(notesFor),
-          ),
         currency,
         fold(
           "Advanced",
-          rent && "GPU type, containers, storage",
+          rent && "Machines, price, GPU type, storage",
           rent && advancedFields(renting, fields),
           field("Count spending from", "since", { type: "date" }),
-          !rent && notesFor("budget"),
+          notesFor("budget"),
+          rent &&
+            fold(
+              "Prices and stock",
+              "",
+              el("b", "Tried in this order"),
+              this.#tried,
+              el("b", "Not tried"),
+              this.#others,
+              notesFor("stock"),
+            ),
         ),
-      ),
-      el(
-        "p.sub",
-        rent
-          ? "Rentals are deleted when the budget is spent. Tested only with a simulated Verda, so check its console after class. While your server is down, machines keep billing, and so do containers."
-          : "When the budget is spent, paid machines stop accepting jobs. You keep paying for your own until you delete them.",
       ),
     );
     for (const select of this.#typeSelects()) listTypes(select, fields[select.name], preview, fields.spot === "true");
@@ -278,8 +287,10 @@ export class RentingForm {
   opened(widen) {
     this.#control("rent").value = String(this.rent);
     this.#widen.checked ||= widen;
-    this.#control(widen ? "price" : "budget").select();
-    this.#control(widen ? "price" : "budget").focus();
+    const first = this.#control(widen ? "price" : "date") ?? this.#control("budget");
+    if (widen) first.closest("details").open = true;
+    first.select();
+    first.focus();
     this.#outdated = true;
   }
 
@@ -297,6 +308,7 @@ export class RentingForm {
   #changed({ type, target }) {
     const { name, value } = /** @type {HTMLInputElement} */ (target);
     if (type === "input") this.#following.delete(name);
+    this.wantsRehearsal = false;
     if (type === "input" && name === "price") this.#widen.checked = Boolean(value);
     this.#rateEdited ||= type === "input" && name === "rate";
     if (type === "input" && name === "currency" && !this.#rateEdited)
@@ -325,16 +337,16 @@ export class RentingForm {
     const { fields, display, currency, ceiling, raises, suggested = {} } = preview;
     for (const name of this.#following) {
       const control = this.#control(name);
-      if (!control || control.value === fields[name]) continue;
+      if (!control || !(name in fields) || control.value === fields[name]) continue;
       control.value = fields[name];
       if (control.matches("input:focus")) control.select(); // Typing replaces the suggestion.
     }
     const { used, budget, until } = this.costs;
+    const spent = used >= 1e6 ? ` and the ${showMoney(used, budget.currency, display)} spent so far` : "";
     const details = {
       budget: [
         currency,
-        suggested.budget &&
-          `For ${until ? "your timetable" : "one day"}${used > 0 ? `, with ${showMoney(used, budget.currency, display)} spent` : ""}`,
+        `For ${until || this.#control("date")?.value ? "the whole course" : "one day"}, including storage${spent}. This isn't your Verda balance.`,
       ],
       max: ["at most", ""],
       price: [
@@ -346,7 +358,8 @@ export class RentingForm {
       const name = hint.dataset.hint,
         [unit, fact] = details[name];
       this.#control(name).nextSibling.textContent = unit;
-      hint.replaceChildren(suggested[name] ? `Suggested: ${suggested[name]}` : "", el("span.sub", fact));
+      const isCeiling = name === "max" && this.#control("target").value; // Each class then gets what it needs.
+      hint.replaceChildren(suggested[name] && !isCeiling ? `Suggested: ${suggested[name]}` : "", el("span.sub", fact));
     }
     this.#currency.textContent = display.rate ? `1 ${display.from} = ${display.rate / 1e6} ${currency}` : currency;
     const billed = display.rate && preview.budget ? ` Your budget is then ${showSums(preview.budget, undefined)}.` : "";
@@ -366,13 +379,15 @@ export class RentingForm {
       containers = this.#control("kind").value === "containers";
     for (const name of ["disk", "image"]) this.#control(name).parentElement.hidden = containers;
     this.#control("container_image").parentElement.hidden = !containers;
-    for (const select of this.#typeSelects()) listTypes(select, select.value, { offers, display }, spot);
+    let needsFallback = true;
+    for (const select of this.#typeSelects()) {
+      listTypes(select, select.value, { offers, display }, spot);
+      select.parentElement.hidden = !needsFallback && !select.value;
+      needsFallback = Boolean(select.value);
+    }
     const prices = Object.entries(kinds)
       .filter(([kind]) => expected?.[kind])
       .map(([kind, label]) => `${label}: ${showHourly(termsOf(expected[kind], spot).price, display)} for ${gpuName(expected[kind])}.`);
-    const outcome = notes.stock?.find((note) => note.outcome),
-      most = Number(this.#control("max").value);
-    if (outcome && most > 1) outcome.text += ` Up to ${most} of these are rented.`;
     notes.kind = [{ text: prices.join(" ") }, ...(notes.kind ?? [])];
     if (this.running.some((row) => Boolean(row.container) !== containers)) {
       const text = `This applies to new rentals. Running ${containers ? "machines" : "containers"} are kept until they are no longer needed, or you release them.`;
@@ -384,17 +399,28 @@ export class RentingForm {
   }
 
   /** @param {Preview} preview Each note is shown once. A warning goes to the top, unless its field is in an open section. */
-  #showNotes({ notes, display }) {
+  #showNotes({ notes, display, course, days = [] }) {
     const top = [],
       seen = new Set();
     for (const box of [...this.body.querySelectorAll("[data-notes]")].reverse()) {
       const fresh = (notes[box.dataset.notes] ?? []).filter(({ text }) => !seen.has(text) && seen.add(text));
       const besideField = this.#control(box.dataset.notes)?.closest("details")?.open;
-      top.unshift(...fresh.filter((note) => note.outcome || (note.warn && !besideField)));
+      top.unshift(...fresh.filter((note) => (note.outcome && !course) || (note.warn && !besideField)));
       box.replaceChildren(...fresh.filter((note) => !top.includes(note)).map((note) => noteLine(note, display)));
     }
-    this.#outcome.dataset.tone = top.some((note) => note.warn) ? "hold" : "go";
-    this.#outcome.replaceChildren(...top.sort((a, b) => Number(!a.warn) - Number(!b.warn)).map((note) => noteLine(note, display)));
+    const rehearse = () => {
+      this.wantsRehearsal = true;
+      this.body.closest("dialog").querySelector("[data-yes]").click();
+    };
+    const lines = [
+      course && courseEstimate(course),
+      course?.unrehearsed && el("div.line", button("Rehearse on it", { press: rehearse })),
+      this.#control("date") && !course && !days.length && el("span.sub", "Enter your days to see the cost and the wait."),
+      ...top.sort((a, b) => Number(!a.warn) - Number(!b.warn)).map((note) => noteLine(note, display)),
+      days.length > 0 && el("span.sub", days.join(" ")),
+    ];
+    this.#outcome.dataset.tone = course?.short || top.some((note) => note.warn) ? "hold" : "go";
+    this.#outcome.replaceChildren(...lines.filter(Boolean));
   }
 }
 

@@ -7,8 +7,10 @@ import { button } from "../parts/button.js";
 import { copyable, fold } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { order, plan } from "../plan.js";
-import { now } from "../store.js";
+import { now, view } from "../store.js";
 import { clock, count, list } from "../words.js";
+import { browserZone } from "../zone.js";
+import { planDays } from "./class-days.js";
 import { ask, can, operation } from "./do.js";
 import { field, formDialog, openDialog, readFields, reportSaved, submit } from "./form.js";
 import { inOrder, listTypes, RentingForm, spotLabel, termsOf, typeSelect } from "./renting-form.js";
@@ -24,25 +26,46 @@ const refresh = () => enquire("renting/refresh");
 /** @type {() => HTMLElement} */
 const hoursField = () => field("Minimum rental time (hours)", "hours", { value: "1", required: true });
 
-/** @param {"budget" | "rent" | "widen"} purpose Widening accepts the offer of other types and locations, which still has to be saved. */
+/** @param {"budget" | "rent" | "widen" | "course"} purpose Widening accepts the offer of other types and locations, which still has to be saved. */
 async function openSettings(purpose) {
-  const account = await (purpose === "budget" ? enquire("") : refresh()); // The budget doesn't depend on Verda.
+  const onlyDays = purpose === "course" && view.head.renting;
+  const account = await (purpose === "budget" || onlyDays ? enquire("") : refresh()); // Those don't depend on Verda.
   if (!account) return;
   const rent = account.renting.on || purpose !== "budget";
-  const preview = await ask({ form: "spending", fields: { suggest_price: "true", rent: String(rent) } }, "api/renting/preview");
+  const withDays = purpose === "course" || (rent && !account.renting.max_machines);
+  const name = withDays ? "course" : "spending";
+  const preview = await ask(
+    { form: name, zone: browserZone, fields: { suggest_price: "true", rent: String(rent) } },
+    "api/renting/preview",
+  );
   if (!preview) return;
+  const needsDays = purpose === "course" && account.days?.every((day) => day.finished) !== false;
   /** @type {RentingForm | undefined} */
   let form;
   await formDialog({
-    form: "spending",
-    title: "Budget and GPUs",
-    yes: rent && !account.renting.on ? "Turn on" : undefined,
+    form: name,
+    title: withDays ? "Plan the course" : "Budget and GPUs",
+    yes: rent && !account.renting.on && !withDays ? "Turn on" : undefined,
     saveUnchanged: rent,
-    body: ({ fields }) => (form = new RentingForm(account, fields, preview, rent)).body,
+    body: ({ fields }) => (form = new RentingForm(account, fields, preview, { rent, needsDays })).body,
     settled: () => form.settled,
+    saved: (words) => {
+      toast(words);
+      if (form.wantsRehearsal) import("./rehearse.js").then((module) => module.rehearseOnRental()); // which imports this module
+    },
   });
   form?.opened(purpose === "widen");
 }
+
+/** Plans the class days and one amount, and turns renting on. */
+export const rentForCourse = can(() => openSettings("course"));
+
+/** Only asks for the days if the class runs on the instructor's own machines, or needs none. */
+export const planCourse = operation("forms.course.save", () => {
+  const connected = view.connections.some((c) => c.name === "verda" && (c.connected || c.override));
+  const mustRent = connected && !view.workers.length && !view.head.paid_class && !plan?.renting.max_machines;
+  return view.head.renting || mustRent ? rentForCourse() : planDays();
+});
 
 /** Opens Budget and GPUs, without its GPU fields while renting is off. */
 export const setBudget = can(() => openSettings("budget"));
@@ -78,7 +101,7 @@ export const ignoreBalance = operation("renting.ignore-balance", () =>
     danger: true,
     do: () => order({ verb: "renting/ignore-balance" }),
     body: [
-      el("p", "Choose this only if your Verda account tops up automatically. It applies until the end of this class."),
+      el("p", "Choose this only if your Verda account tops up automatically. It applies to this class and any scheduled night."),
       el(
         "p",
         "If the balance reaches zero, Verda deletes every volume and instance in the project, including your models and any server there.",

@@ -105,7 +105,8 @@ const passedRow = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node 
 
 export function drawAttention() {
   if (!isOpen) return;
-  const good = check.findings?.filter((f) => f.level === "ok") ?? [];
+  const good = check.findings?.filter((f) => f.level === "ok" && f.check !== "course") ?? [];
+  const course = check.findings?.find((f) => f.check === "course");
   fill(list, entries(), "key", entry, "No problems.");
   fill(
     passed,
@@ -118,6 +119,7 @@ export function drawAttention() {
   const pieces = [
     ["header", true, header],
     ["check", Boolean(view.verdict.words), readiness],
+    ["course", course && summary(course), (/** @type {string} */ text) => el("p.pad.course-estimate", text)],
     ["list", true, () => list],
     ["passed", good.length > 0, () => folded("Checks passed", "", passed)],
   ];

@@ -8,12 +8,12 @@ import { conditionTone, guidance, summary } from "../parts/condition.js";
 import { pill } from "../parts/pill.js";
 import { followPlan } from "../plan.js";
 import { view } from "../store.js";
-import { addGpu } from "../verbs/add-gpu.js";
+import { addCourseGpu } from "../verbs/add-gpu.js";
 import { addPeople } from "../verbs/add-people.js";
 import { testRestore } from "../verbs/backups.js";
 import { editConnection } from "../verbs/connections.js";
 import { editCourse } from "../verbs/course.js";
-import { planDay } from "../verbs/plan.js";
+import { planCourse } from "../verbs/plan.js";
 import { prerequisites, rehearse } from "../verbs/rehearse.js";
 import { settings } from "../verbs/settings.js";
 import { addStandby } from "../verbs/standby.js";
@@ -43,7 +43,12 @@ const steps = {
   templates: ["Templates", "Add a template", addTemplate, "A template is a workflow that every participant starts from."],
   huggingface: ["Hugging Face token", "Add token", connect("huggingface"), "Gated models can't be downloaded without one."],
   civitai: ["Civitai token", "Add token", connect("civitai"), "Gated models can't be downloaded without one."],
-  gpu: ["GPU", "Add a GPU", addGpu, "Rent or connect one. Check your GPU quota at Verda early: an increase takes about a business day."],
+  gpu: [
+    "GPU",
+    "Add a GPU",
+    addCourseGpu,
+    "Rent or connect one. Check your GPU quota at Verda early: an increase takes about a business day.",
+  ],
   models: ["Models", "View models", viewModels, "Every template needs its models on the GPU machines."],
   rehearsal: [
     "Rehearsal",
@@ -54,7 +59,7 @@ const steps = {
   course: ["Course title", "Name the course", editCourse, "Shown on the sign-in page and cards."],
   zone: ["Time zone", "Set the time zone", setZone, `Not set yet. Your browser's is ${browserZone}.`],
   people: ["Participants", "Add people", addPeople, "Paste their names to create a sign-in card for each person."],
-  timetable: ["Timetable", "Plan class days", planDay, "GPUs warm up before each class, and rented ones are deleted afterwards."],
+  timetable: ["Class days", "Plan the course", planCourse, "GPUs warm up before each class, and rented ones are deleted afterwards."],
   backups: ["Backups", "Set up backups", setUpBackups, "Keeps a copy of everyone's work in a bucket or on another disk."],
   drill: ["Restore test", "Test a restore", () => testRestore(opener("connections")), "Checks that your recovery kit works."],
   notifications: [
@@ -111,7 +116,8 @@ function row(s) {
   );
 }
 
-const stageTitles = { video: "Make your first video", class: "Prepare your class", safety: "Protect everyone's work" };
+// The people come first, because the cost and the number of GPUs depend on them.
+const stageTitles = { class: "Prepare your class", video: "Make your first video", safety: "Protect everyone's work" };
 const stages = Object.entries(stageTitles).map(([key, name]) => {
   const [state, list] = [el("span"), el("ol.checklist")];
   const heading = el("summary", icon("down"), el("b.grow", name), state);
@@ -165,7 +171,7 @@ export function draw() {
     label: describe(s.key)[1], // A row is only redrawn when its data changes.
     waiting: Boolean(s.needs) || (s.key === "rehearsal" && isRehearsing()),
   }));
-  const next = all.find((s) => !s.done && !s.optional && !s.waiting);
+  const next = stages.flatMap(({ key }) => all.filter((s) => s.stage === key)).find((s) => !s.done && !s.optional && !s.waiting);
   const words = all.length ? tally(all) || "All done" : "Open the dashboard at the workshop's web address to see the checklist.";
   if (progress.textContent !== words) progress.textContent = words;
   parts(verdict, [["words", view.verdict.words, (text) => el("span", text)]]);

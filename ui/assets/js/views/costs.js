@@ -1,10 +1,10 @@
 // The Costs card on the Plan page: spent, expected and budget, with a breakdown.
 import { plus, showGap, showSums } from "../costs.js";
-import { el } from "../dom.js";
+import { el, parts } from "../dom.js";
 import { named } from "../names.js";
 import { button } from "../parts/button.js";
 import { fill, folded, section } from "../parts/card.js";
-import { costFigure, costFigures } from "../parts/cost-figures.js";
+import { costFigure, costFigures, courseEstimate } from "../parts/cost-figures.js";
 import { table } from "../parts/table.js";
 import { plan, unknown } from "../plan.js";
 import { setBudget } from "../verbs/renting.js";
@@ -14,6 +14,7 @@ import { drawGPUTime, gpuTimeCard } from "./gpu-time.js";
 
 const figures = el("dl.figures.totals"),
   bar = el("div.spend", { "aria-hidden": "true" }),
+  estimate = el("div.pad"),
   loading = el("p.verdict.quiet"),
   others = el("p.verdict.quiet");
 
@@ -37,7 +38,7 @@ const tables = {
 
 export const costsCard = section(
   "Costs",
-  [loading, figures, bar, folded("Cost breakdown", "By machine, day and person", [others, Object.values(tables), gpuTimeCard])],
+  [loading, figures, bar, estimate, folded("Cost breakdown", "By machine, day and person", [others, Object.values(tables), gpuTimeCard])],
   button("Budget and GPUs", { acts: true, press: () => setBudget() }),
 );
 
@@ -56,6 +57,8 @@ export function drawCosts() {
   loading.textContent = unknown;
   figures.hidden = !c;
   bar.hidden = !c?.budget.amount;
+  estimate.hidden = !c?.course;
+  parts(estimate, [["course", c?.course, courseEstimate]]);
   drawGPUTime(plan?.gpu_time);
   if (!c) return;
   drawFigures(c);

@@ -23,7 +23,7 @@ import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
 import { recoverWork } from "../verbs/recover-work.js";
-import { rehearse } from "../verbs/rehearse.js";
+import { rehearse, rehearseOnRental } from "../verbs/rehearse.js";
 import { ignoreBalance, manageAgain, removeDeployments, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
 import { dismissBackups, setDynamicVram, settings } from "../verbs/settings.js";
@@ -101,6 +101,7 @@ const actions = {
   "remove-outside-days": () => removeOutsideDays(),
   "recover-work": () => recoverWork(),
   "rehearse": () => rehearse(),
+  "rehearse-on-rental": () => rehearseOnRental(),
   "release-worker": onWorker(release),
   "rent-machine": () => addGpu(),
   "renting-settings": () => rentingSettings(),

@@ -30,7 +30,7 @@ const timetableRisks = ["days-outside-course", "days-in-other-zone"];
 const page = el("div.page",
   el("div.halves.plan",
     el("div.stack", costsCard,
-      section("Timetable", [risks, steps, rented], act("Plan class days", verbs.planDay, { icon: "plus", look: "main" }),
+      section("Timetable", [risks, steps, rented], act("Plan the course", verbs.planCourse, { icon: "plus", look: "main" }),
         more("the timetable", [{ words: "Add a step", hint: "Schedule a class mode or a warm-up.", run: verbs.addStep }]))),
     el("div.stack", rentingCard,
       section("Rehearsal", [el("p.verdict.quiet", "Runs each template on a GPU, so that you find problems before class."), rehearsalReport], begin),
@@ -56,10 +56,10 @@ const step = (s) => row(when(s.at), s.words, (s.skipped || s.done) && pill(s.ski
 /** @type {Set<number>} The class days whose steps are shown, by the ID of their last step. */
 const expanded = new Set();
 
-/** @type {(d: ClassDay & { steps: { id: number }[], expanded: boolean }) => HTMLElement} */
+/** @type {(d: ClassDay & { steps: { id: number }[], expanded: boolean, elastic: boolean }) => HTMLElement} */
 function classDay(d) {
   const { id } = d.steps.at(-1), name = `the class on ${dateOf(d)}`;
-  const machines = d.machines ? count(d.machines, "GPU machine") : "No warm-up";
+  const machines = d.machines ? count(d.machines, "GPU machine") + (d.elastic ? " or more" : "") : "No warm-up";
   const limited = d.maximum > 0 && !d.finished && el("span.sub.tone", { "data-tone": "hold" }, `Only ${d.maximum} will be rented (your renting maximum)`);
   const toggleSteps = () => {
     if (!expanded.delete(id)) expanded.add(id);
@@ -76,10 +76,13 @@ function classDay(d) {
     ]), d.expanded && el("ul.list", d.steps.map(step)));
 }
 
+/** @type {(d: ClassDay) => boolean} Whether the target wait may add machines to a class. */
+const isElastic = (d) => !d.finished && plan.renting.on && plan.renting.target_wait_seconds > 0 && d.machines < plan.renting.max_machines;
+
 /** @type {() => object[]} The class days with their steps, and the steps outside them, in order of time. */
 function timetableRows() {
   const all = plan?.steps ?? [];
-  const days = (plan?.days ?? []).map((d) => ({ ...d, steps: all.filter((s) => s.day === d.key) }));
+  const days = (plan?.days ?? []).map((d) => ({ ...d, elastic: isElastic(d), steps: all.filter((s) => s.day === d.key) }));
   for (const d of days) d.expanded = expanded.has(d.steps.at(-1).id);
   return [...days, ...all.filter((s) => !s.day).map((s) => ({ ...s, key: s.id }))].sort((a, b) => a.at - b.at);
 }
@@ -96,8 +99,8 @@ export function draw() {
   drawRenting();
   fill(risks, needs(view, now()).filter((n) => timetableRisks.includes(n.condition.code)), "key",
     (n) => problemRow(n, fixButtons(n.condition).filter((b) => b.hasAttribute("data-acts"))));
-  const { millis, warning } = plan?.rented_hours ?? {};
+  const { millis, warning } = plan?.rented_hours ?? {}, bound = plan?.days?.some(isElastic) ? "At least" : "Up to";
   const off = millis && !plan.renting.on && "Renting is off, so the workshop won't rent them.";
-  rented.textContent = [millis && `Up to ${count(Math.max(0.1, Number((millis / 3_600_000).toFixed(1))), "hour")} of machine time to come, including warm-ups.`, off, warning].filter(Boolean).join(" ");
-  fill(steps, timetableRows(), "key", (item) => (item.steps ? classDay(item) : step(item)), unknown || "Nothing scheduled. Plan your class days to have GPUs ready on time, and to see what they will cost.");
+  rented.textContent = [millis && `${bound} ${count(Math.max(0.1, Number((millis / 3_600_000).toFixed(1))), "hour")} of machine time to come, including warm-ups.`, off, warning].filter(Boolean).join(" ");
+  fill(steps, timetableRows(), "key", (item) => (item.steps ? classDay(item) : step(item)), unknown || "Nothing scheduled. Plan the course to have GPUs ready on time, and to see what they will cost.");
 }

@@ -4,7 +4,6 @@ import { el } from "../dom.js";
 import { fill, folded, row, section } from "../parts/card.js";
 import { guidance, summary } from "../parts/condition.js";
 import { pill } from "../parts/pill.js";
-import { table } from "../parts/table.js";
 import { plan } from "../plan.js";
 import { listGpus, workflowTitle } from "../status.js";
 import { view } from "../store.js";
@@ -27,16 +26,7 @@ const results = {
 };
 
 const [runs, steps] = [el("ul.list"), el("ul.list.rent-check")];
-const [idleNote, rentalNote, sizingNote] = [el("p.pad.quiet"), el("p.verdict"), el("p.verdict")];
-
-const sizeColumns = [
-  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "Assumes the same speed as in the last class")] },
-  { head: "Typical wait", class: "tight", cell: (s) => span(s.median_wait) },
-  { head: "Long wait", class: "tight large", cell: (s) => span(s.long_wait) },
-  { head: "Cost", cell: (s) => showSums(s.cost, s.display) || "No price set" },
-];
-const sizes = table("Estimated wait and cost by number of GPUs", sizeColumns, { key: "key" });
-const sizing = section("How many GPUs do you need?", [sizingNote, sizes]);
+const [idleNote, rentalNote] = [el("p.pad.quiet"), el("p.verdict")];
 const rental = section("Rented GPU", [rentalNote, steps]);
 
 export const rehearsalReport = folded("Rehearsal report", "Results, and the time and cost per take", [
@@ -45,7 +35,6 @@ export const rehearsalReport = folded("Rehearsal report", "Results, and the time
   draftComparison,
   rental,
   takeTimesCard,
-  sizing,
 ]);
 
 /** @type {(run: API.Rehearsal["runs"][number] & { title: string, cause?: API.Problem }) => HTMLElement} cause is the problem that still blocks its template. */
@@ -90,7 +79,7 @@ function drawRental(check) {
 
 export function drawReport() {
   const { rehearsal: r, rent_check: check, costs, gpu_time: time } = plan ?? {};
-  rehearsalReport.hidden = !r?.began && !r?.sizes.length && !r?.per_take?.length && !check;
+  rehearsalReport.hidden = !r?.began && !r?.per_take?.length && !check;
   if (rehearsalReport.hidden) return;
   const causeOf = ({ template, cure }) => cure && view.templates.find((t) => t.name === template && t.problem?.blocks)?.problem;
   const all = r.runs.map((run, key) => ({ ...run, key, title: workflowTitle(view, run.template), cause: causeOf(run) }));
@@ -102,7 +91,4 @@ export function drawReport() {
   rental.hidden = !check;
   if (check) drawRental(check);
   drawTakeTimes(r.per_take, costs.display, drawReport);
-  sizing.hidden = !r.sizes.length;
-  sizingNote.textContent = `Based on a simulation of ${r.class}. About 95% of jobs would start within the “Long wait” time.`;
-  sizes.fill(r.sizes.map((size, key) => ({ ...size, key, display: costs.display })));
 }
