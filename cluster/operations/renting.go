@@ -57,6 +57,8 @@ type RentingSettings struct {
 	Retried int64 `cbor:"16,keyasint,omitempty" json:"-"`
 	// IgnoreBalanceAt is a time within the class during which a low Verda balance stops nothing.
 	IgnoreBalanceAt int64 `cbor:"17,keyasint,omitempty" json:"-"`
+	// IgnoreNightUntil is the end of the night that was scheduled when the admin chose that, since level 18.
+	IgnoreNightUntil int64 `cbor:"18,keyasint,omitempty" json:"-"`
 }
 
 // SpendingRuleLevel is the level from which every server stores IgnoreBalanceAt and a check's retries.

@@ -39,7 +39,7 @@ import (
 //	15 the highest hourly price; rentals without the shared volume; replacements; second takes in rehearsals; the record of imports; lost files; conditional writes; former class defaults
 //	16 one deployment for each container; when the renting settings changed; forks and recovered work; flat rehearsal results
 //	17 one job's takes are numbered by Save node; a rehearsal's draft; a full render can wait for the shot that it continues; overriding a low balance; a rental check's retries; machines for paid services; rewinding table time; a stopped machine keeps its pause
-//	18 a finished job says whether its result came from the cache; a full render can be a version of its draft
+//	18 a finished job says whether its result came from the cache; overriding a low balance for a night; a full render can be a version of its draft
 const baseLevel = 18
 
 // ConditionalWritesLevel is the level from which every server checks files.PutDoc's IfRevision.
@@ -227,7 +227,7 @@ func rows() []command {
 		row[operations.SetBudget](7, planOperations, Instructor, below(RentalDetailsLevel, withoutEnteredAmount), audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
 		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),
 
-		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), below(operations.MaxPriceLevel, withoutMaxPrice), below(operations.RentalHistoryLevel, withoutSaved), below(operations.SpendingRuleLevel, withoutBalanceOverride), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
+		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), below(operations.MaxPriceLevel, withoutMaxPrice), below(operations.RentalHistoryLevel, withoutSaved), below(operations.SpendingRuleLevel, withoutBalanceOverride), below(18, withoutNightOverride), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
 		row[operations.PutRented](9, planOperations, Core, below(RentalDetailsLevel, withoutFailure), below(operations.MaxPriceLevel, withoutPlacement), below(operations.RentalHistoryLevel, withoutProven), audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
 		row[operations.SetBlockedJobs](operations.BlockedJobsLevel, planOperations, Core, harmless),
 		row[operations.SetManagedDeployment](operations.ContainersLevel, planOperations, Core, audited(func(*Machine, *operations.SetManagedDeployment) note { return note{} }, "removed the container deployment")),

@@ -2,12 +2,14 @@ package forms
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -38,7 +40,7 @@ func (s *session) course(ctx context.Context) (form, error) {
 			others.text["date"] = s.date(s.view.Now)
 			s.readDays(others, "start")
 			in.note(others.err)
-			if in.edited("start", "until", "machines") || !in.blank("last") {
+			if in.edited("start", "until") || !in.blank("last") {
 				in.note(cluster.Errorf(cluster.Invalid, "Enter the first day."))
 			}
 			return money.save(in)
@@ -76,8 +78,12 @@ func (s *session) adviseCourse(ctx context.Context, a *rentingAdvice) error {
 		start := s.zone.StartOfDay(s.now, 7).Add(9 * time.Hour)
 		o.Days, o.N = []status.ClassHours{{At: start.UnixMilli(), Until: start.Add(8 * time.Hour).UnixMilli()}}, 1
 		if settings.TargetWait == 0 {
-			o.N = max(1, settings.MaxMachines)
+			o.N = settings.MaxMachines
 		}
+	}
+	if settings.MaxMachines == 0 {
+		a.warn("max", fmt.Sprintf("Enter a number of machines from 1 to %d.", operations.MaxRentedAtOnce))
+		return nil
 	}
 	if in.err != nil {
 		a.Days = []string{cluster.MessageOf(typed.Sentence(in.err))}

@@ -26,8 +26,8 @@ const (
 // RentingPreview is the advice for the renting form as it is being filled in.
 type RentingPreview struct {
 	// Fields holds "budget", "max", "price" and "type1": the edited value, or else the saved one, or else the
-	// suggested one. A price is only suggested if the request's field "suggest_price" is "true", and
-	// likewise the "target" of a first setup. Only the form "course" gets that and "machines".
+	// suggested one. A price is only suggested if the request's field "suggest_price" is "true".
+	// The form "course" also gets "target" and "machines".
 	Fields map[string]string `json:"fields"`
 	// Notes holds the advice by field name.
 	Notes map[string][]recommend.Note `json:"notes"`
@@ -137,7 +137,7 @@ func (s *session) advise(ctx context.Context, plan status.Plan, saved, edits fie
 	a.choice.History = history.New(table.Renting, s.now.UnixMilli())
 
 	_, forCourse := saved["date"]
-	if forCourse && plan.Renting.MaxMachines == 0 && edits["suggest_price"] == "true" && s.view.Head.Level >= operations.MaxPriceLevel {
+	if forCourse && plan.Renting.MaxMachines == 0 && s.view.Head.Level >= operations.MaxPriceLevel {
 		a.suggest("target", suggestedTarget)
 	}
 	a.choice.Settings.TargetWait, _ = targetSeconds(a.text["target"]) // 0 if it is blank or half typed

@@ -138,7 +138,7 @@ func TestOnlyAFirstSetupOfTheCourseSuggestsATarget(t *testing.T) {
 		{"course", stored, fields{}, "|2"},
 		{"spending", operations.RentingSettings{}, fields{}, "|4"},
 	} {
-		c.edits["rent"], c.edits["suggest_price"] = "true", "true"
+		c.edits["rent"] = "true"
 		p, err := beforeRenting(t, c.saved).PreviewRenting(t.Context(), Request{Form: c.form, Fields: c.edits})
 		if got := p.Fields["target"] + "|" + p.Fields["max"]; got != c.want || err != nil {
 			t.Errorf("%+v: got %q, %v", c, got, err)

@@ -124,11 +124,10 @@ func (c Choice) HighestPrice() jobs.Price {
 // It uses on-demand prices, which a class falls back to from spot.
 func (c Choice) SuggestedPrice() (hourly int64) {
 	c.Settings.Spot = false
-	var limit int64
 	if c.Settings.TargetWait > 0 { // The price must still do if more people join.
-		limit, c.Workload.participants = usualLimit, max(c.Workload.participants, assumedParticipants)
+		c.Workload.participants = max(c.Workload.participants, assumedParticipants)
 	}
-	singles := slices.DeleteFunc(c.Workload.Rank(c.Offers, c.Settings.Spot, limit), func(o status.Offer) bool { return o.GPUs > 1 })
+	singles := slices.DeleteFunc(c.Workload.Rank(c.Offers, c.Settings.Spot, 0), func(o status.Offer) bool { return o.GPUs > 1 })
 	rehearsed := c.rehearsed()
 	for _, o := range slices.Concat(c.preferred(), rehearsed[:min(1, len(rehearsed))], singles[:min(1, len(singles))]) {
 		hourly = max(hourly, c.price(o).Hour)

@@ -81,7 +81,7 @@ func (d *Money) describeSlowdown(o spending.Outlook) string {
 	if e := d.estimateCourse(o, d.Operations().Renting); e != nil && e.Short {
 		return "t" + strings.TrimSuffix(e.Summary[1:]+" "+e.Detail, ".")
 	}
-	if missing := -o.Expected().Forecast().Left; o.NightUsed && o.Night.Until > o.Now && missing > 0 {
+	if missing := o.NightShortfall(); o.NightUsed && o.Night.Until > o.Now && missing > 0 {
 		return "overnight renders may stop early, because classes come first. A whole night needs about " + describeMissing(o.Ledger, missing) + " more in the budget"
 	}
 	return ""

@@ -38,7 +38,7 @@ func TestRealSystemdOneAmountRunsTheCourse(t *testing.T) {
 		rehearsed.PowerCut(t)
 		board.ClickOn(`dialog[open] [aria-label="Close"]`, 1)
 		showPlan(board)
-		board.WaitText("measured in your rehearsal")
+		board.WaitText("your rehearsal")
 		video.Seen("rehearsed")
 
 		admin := &e2e.Client{Base: systemd.URL + "/admin", User: "admin", Pass: systemd.AdminPassword}

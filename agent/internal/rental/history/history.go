@@ -53,7 +53,7 @@ func New(r operations.Renting, now int64, silent ...string) History {
 // Save returns new settings with the time of saving, which resets the brake. It also resets the ranking,
 // unless the admin is changing her limits, which she does to get away from what failed.
 func Save(was, s operations.RentingSettings, now int64) operations.RentingSettings {
-	s.Saved, s.Retried, s.IgnoreBalanceAt = now, was.Retried, was.IgnoreBalanceAt
+	s.Saved, s.Retried, s.IgnoreBalanceAt, s.IgnoreNightUntil = now, was.Retried, was.IgnoreBalanceAt, was.IgnoreNightUntil
 	sameLimits := slices.Equal(was.Types, s.Types) && was.MaxPrice == s.MaxPrice && was.MaxMachines == s.MaxMachines && was.Spot == s.Spot
 	if sameLimits || was.Volume != s.Volume || was.Image != s.Image || was.ContainerImage != s.ContainerImage {
 		s.Retried = now

@@ -177,6 +177,67 @@ func TestTopUpAndKeepRentingCoverAScheduledNight(t *testing.T) {
 	}
 }
 
+func TestKeepRentingDoesNotCoverANightThatIsScheduledLater(t *testing.T) {
+	withBalance(t, 24, func(w *workshop) {
+		w.planClass("+09:00", "+10:00", 1)
+		w.order(status.Order{Verb: "renting/ignore-balance"})
+		w.until("11:00")
+		w.askForANight(at("18:00"), at("+07:00"))
+		w.until("+09:55")
+		w.wantRented(1)
+	})
+}
+
+func TestNightLeavesTheBalanceForBothClassesOfTheNextDay(t *testing.T) {
+	withBalance(t, 42, func(w *workshop) {
+		w.planClass("+09:00", "+11:00", 1)
+		w.planClass("+13:00", "+18:00", 1)
+		w.askForANight(at("20:00"), at("+07:00"))
+		w.until("+17:55")
+		w.wantRented(1)
+	})
+}
+
+func TestAdvisedAmountsPayForAWholeNight(t *testing.T) {
+	for name, obey := range map[string]func(*workshop){
+		"balance": func(w *workshop) {
+			w.mock.SetBalance(20)
+			w.until("12:05")
+			w.obey()
+		},
+		"budget": func(w *workshop) {
+			w.setBudget(15)
+			var missing float64
+			_, advice, _ := strings.Cut(w.wantCondition(condition.BudgetBelowTimetable).Summary, "A whole night needs about ")
+			if _, err := fmt.Sscanf(advice, "%f EUR", &missing); err != nil {
+				w.t.Fatal(advice, err)
+			}
+			w.setBudget(15 + missing)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBalance(t, 500, func(w *workshop) {
+				w.planClass("+09:00", "+10:00", 1)
+				w.until("12:00")
+				w.askForANight(at("18:00"), at("23:00"))
+				obey(w)
+				w.until("22:55")
+				w.wantMachines(2, 1)
+			})
+		})
+	}
+}
+
+func TestAdviceForALaterClassSaysToDeleteHerOwnGPU(t *testing.T) {
+	withBalance(t, 20, func(w *workshop) {
+		w.planClass("+09:00", "+13:00", 1)
+		w.until("11:00")
+		w.mock.AddForeign("her-test", h100, 0)
+		w.until("11:05")
+		w.wantCondition(condition.VerdaBalanceLow, "and delete her-test to reach the end of the class on Sun 2 Jan")
+	})
+}
+
 func TestHerOwnClickNearTheReserveWarnsAndGoesAhead(t *testing.T) {
 	withBalance(t, 10, func(w *workshop) {
 		w.wantWords(w.order(status.Order{Verb: "renting/rent", Until: at("+08:00").UnixMilli()}), "won't cover four days")
@@ -213,6 +274,9 @@ func TestEstimateFollowsTheRehearsalAndTheClassList(t *testing.T) {
 		preview, err := d.forms().PreviewRenting(t.Context(), forms.Request{Form: "course"})
 		if e := d.plan().Costs.Course; err != nil || preview.Course.Summary != e.Summary || preview.Course.Detail != e.Detail {
 			t.Errorf("the dialog shows %+v, and Plan %+v: %v", preview.Course, e, err)
+		}
+		if blank, err := d.forms().PreviewRenting(t.Context(), forms.Request{Form: "course", Fields: map[string]string{"max": ""}}); err != nil || blank.Course != nil {
+			t.Errorf("without a maximum, the dialog shows %+v: %v", blank.Course, err)
 		}
 		guessed := d.forecastEuros()
 		d.course.video = 20

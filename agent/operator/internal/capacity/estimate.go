@@ -56,7 +56,7 @@ func describeMachines(o spending.Outlook, sizing recommend.Sizing, machines int6
 	case target > 0 && sizing.Wait(machines) > target:
 		return "For shorter waits, raise the maximum number of machines. Renting stops at " + budget + "."
 	case target > 0:
-		return "GPUs are added when people wait, and stop at " + budget + "."
+		return "GPUs are added as needed, and stop at " + budget + "."
 	case needed != machines:
 		return fmt.Sprintf("The suggested number of machines is %d, with waits of %s.", needed, recommend.DescribeWait(sizing.Wait(needed)))
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/internal/rental/history"
 	"github.com/ahelme/comfyume/agent/operator/internal/orders"
@@ -102,12 +104,11 @@ func (a *account) hasGPU(in verda.Instance) bool {
 	return max(in.GPUs, t.GPUs) > 0
 }
 
-// nightOverridden reports whether Keep renting was chosen within a day of a night that isn't over.
+// nightOverridden reports whether Keep renting was chosen for the scheduled night. Each class needs its
+// own choice, even if the night runs into it.
 func nightOverridden(o spending.Outlook, t operations.Timetable) bool {
-	at := o.Settings.IgnoreBalanceAt
-	_, until := classAround(t, at)
-	_, inClass := ClassAt(t, o.Now) // Each class needs its own choice, even if the night runs into it.
-	return !inClass && o.Night.Until > o.Now && o.Night.From < max(at, until)+overrideNotice && at < o.Night.Until+overrideNotice
+	_, inClass := ClassAt(t, o.Now)
+	return !inClass && max(o.Now, o.Night.From) < min(o.Night.Until, o.Settings.IgnoreNightUntil)
 }
 
 // classAround returns the hours of the class at a time, across all its warm-ups, or zeros.
@@ -258,19 +259,16 @@ func balanceProblems(o spending.Outlook, refusal spending.Refusal, t operations.
 	soon := func(at int64) bool { return at != 0 && at <= o.Now+spending.Notice }
 	advice, next := o.AdviseBalance(), o.Before(o.Now+overrideNotice).Classes
 	_, inClass := ClassAt(t, o.Now)
-	overridden := nightOverridden(o, t)
-	if len(next) > 0 {
-		_, until := classAround(t, o.Settings.IgnoreBalanceAt)
-		overridden = next[0].Until <= until
-	}
+	_, until := classAround(t, o.Settings.IgnoreBalanceAt)
+	classOverridden := len(next) > 0 && next[0].Until <= until
 	kind, effect := condition.VerdaBalanceLow, "it won't last"
 	switch stopsAt := advice.StopsAt; {
 	case refusal.Limit == spending.BalanceLow:
 		kind, advice.Missing, effect = condition.RentingNoFunds, max(advice.Missing, refusal.Missing), "no more GPUs can be rented"
 	case advice.Missing <= 0 && !inClass && soon(o.OwnEmptyAt()):
-	case advice.Missing <= 0, !soon(stopsAt) && !soon(advice.EmptyAt) && !soon(o.OwnEmptyAt()):
+	case advice.Missing <= 0, !soon(stopsAt) && !soon(advice.EmptyAt) && !(advice.ClassesCovered && o.Night.Until > o.Now) && !soon(o.OwnEmptyAt()):
 		return nil
-	case overridden:
+	case classOverridden, nightOverridden(o, t):
 		effect = "it may run out, because you chose to keep renting"
 	case advice.ClassesCovered && o.Night.Until > o.Now:
 		effect = "overnight renders may stop early, or classes may get fewer GPUs"
@@ -284,26 +282,26 @@ func balanceProblems(o spending.Outlook, refusal spending.Refusal, t operations.
 		effect = "from about " + zone.Stamp(time.UnixMilli(stopsAt-stopsAt%(5*minute)), "Mon 15:04") + ", GPUs will be released or not rented"
 	}
 	detail := fmt.Sprintf("the Verda balance is %s, so %s. ", world.InBothCurrencies(max(0, o.Balance.Amount), o.Balance.Currency, o.Ledger.Display), effect)
-	if advice.Missing > 0 && advice.Class.Until != 0 {
-		detail += fmt.Sprintf("Add at least %s to reach the end of the class on %s. ", o.Describe(advice.Missing), date(advice.Class.Until))
-	} else if advice.Missing > 0 {
-		detail += fmt.Sprintf("Add at least %s. ", o.Describe(advice.Missing))
+	if advice.Missing > 0 {
+		detail += "Add at least " + o.Describe(advice.Missing)
+		if len(advice.Delete) > 0 {
+			detail += " and delete " + english.WordSeries(advice.Delete, "and")
+		}
+		if advice.Class.Until != 0 {
+			detail += " to reach the end of the class on " + date(advice.Class.Until)
+		}
+		detail += ". "
 	}
 	detail += zeroBalanceWarning
 	if !inClass && advice.EmptyAt != 0 && o.OwnEmptyAt() == 0 {
 		detail += ". That could happen on " + date(advice.EmptyAt)
 	}
 	p := kind.New(condition.Args{Detail: detail})
-	if canOverride(o) && !overridden && advice.Missing > 0 {
+	nightOpen := o.Night.Until > max(o.Now, o.Settings.IgnoreNightUntil) && o.Night.From <= o.Now+overrideNotice
+	if o.Settings.On && advice.Missing > 0 && (len(next) > 0 && !classOverridden || nightOpen) {
 		p.Alternative = status.Button{Action: "ignore-balance", Operation: "renting.ignore-balance", Label: "Keep renting"}
 	}
 	return []status.Problem{p}
-}
-
-// canOverride reports whether a class or a night is in progress, or starts within a day.
-func canOverride(o spending.Outlook) bool {
-	limit := o.Now + overrideNotice
-	return o.Settings.On && (len(o.Before(limit).Classes) > 0 || o.Night.Until > o.Now && o.Night.From <= limit)
 }
 
 // balanceOverride carries out renting/ignore-balance. A GPU-only node lists the verbs with a nil controller.
@@ -311,16 +309,19 @@ type balanceOverride struct{ *Controller }
 
 func (w balanceOverride) set(ctx context.Context, _ orders.Base) (string, error) {
 	o := w.funds(w.Operations(), &w.snapshot().account).Before(world.Now() + overrideNotice)
+	hasNight := o.Night.Until > o.Now && o.Night.From <= o.Now+overrideNotice
 	switch {
 	case w.Level() < operations.SpendingRuleLevel:
 		return "", cluster.Errorf(cluster.Conflict, "This needs every server to be upgraded. Until then, top up your Verda balance.")
-	case !canOverride(o):
+	case !o.Settings.On || len(o.Classes) == 0 && !hasNight:
 		return "", cluster.Errorf(cluster.Conflict, "This only applies while renting is on, to a class or night that has started or starts within a day.")
 	}
-	o.Settings.IgnoreBalanceAt = o.Now
+	if hasNight {
+		o.Settings.IgnoreNightUntil = o.Night.Until
+	}
 	if len(o.Classes) > 0 {
 		o.Settings.IgnoreBalanceAt = max(o.Now, o.Classes[0].From)
 	}
-	words := "GPUs will be rented for this class and any scheduled night, whatever the balance. " + zeroBalanceWarning + "."
+	words := "GPUs will be rented for this class and any night that is already scheduled, whatever the balance. " + zeroBalanceWarning + "."
 	return words, w.Commit(ctx, &operations.SetRenting{RentingSettings: o.Settings})
 }

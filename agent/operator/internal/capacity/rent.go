@@ -64,7 +64,7 @@ func (o *observation) request(why operations.Reason) request {
 	if why == operations.ForWait {
 		r.purpose = spending.Extra
 	}
-	r.lastResort = (r.purpose == spending.Timetable || r.purpose == spending.Night) && !slices.ContainsFunc(o.Machines, func(m Machine) bool { return m.Available || m.Kind == Rented && !m.Leaving })
+	r.lastResort = r.purpose == spending.Timetable && !slices.ContainsFunc(o.Machines, func(m Machine) bool { return m.Available || m.Kind == Rented && !m.Leaving })
 	return r
 }
 

@@ -1,7 +1,7 @@
 package spending
 
 import (
-"cmp"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,6 +26,7 @@ type BalanceAdvice struct {
 	Class   operations.Class // the last one that Missing pays for
 	StopsAt int64            // when machines will first be refused or released without it
 	EmptyAt int64            // the earliest time at which the balance could reach zero without it
+	Delete  []string         // the admin's own GPUs, if Missing doesn't pay for them until the end of Class
 	// ClassesCovered is set if the timetable's own machines are paid for, so that only extra ones or the night are not.
 	ClassesCovered bool
 }
@@ -42,14 +43,15 @@ func (o Outlook) Expected() Outlook {
 func (o Outlook) AdviseBalance() (a BalanceAdvice) {
 	horizon := o.Now + 24*hour
 	if len(o.Classes) > 0 {
-		horizon = max(horizon, o.Classes[0].From)
+		horizon = max(horizon, o.Classes[0].From+classDay)
 	}
 	afterNight := slices.IndexFunc(o.Classes, func(c operations.Class) bool { return c.From > max(o.Now, o.Night.From) })
 	if o.Night.Until > o.Now && o.Night.From <= horizon && afterNight >= 0 {
-		horizon = max(horizon, o.Classes[afterNight].From)
+		horizon = max(horizon, o.Classes[afterNight].From+classDay)
 	}
 	o = o.Expected().Before(horizon)
 	a.Missing, a.StopsAt = o.TopUp()
+	a.Missing += o.nightLastJob()
 	planned := o
 	planned.Usual, planned.NightUsed = 0, false
 	missing, stopsAt := planned.TopUp()
@@ -66,7 +68,25 @@ func (o Outlook) AdviseBalance() (a BalanceAdvice) {
 	if a.StopsAt > o.Now && a.EmptyAt != 0 {
 		a.EmptyAt = min(a.EmptyAt, a.StopsAt+reserveTime)
 	}
+	if own := o.OwnEmptyAt(); own != 0 && (a.Class.Until == 0 || a.Class.Until > o.Now+ownGPUTime) {
+		a.Delete, a.StopsAt = slices.Sorted(maps.Keys(o.Balance.Own)), min(a.StopsAt, own)
+	}
 	return a
+}
+
+// NightShortfall returns what the budget lacks for the whole of a scheduled night.
+func (o Outlook) NightShortfall() int64 {
+	o = o.Expected()
+	return o.nightLastJob() - o.Forecast().Left
+}
+
+// nightLastJob is what a night keeps back for its last job, so that a later class doesn't pay for it.
+func (o Outlook) nightLastJob() int64 {
+	later := func(c operations.Class) bool { return c.From > max(o.Now, o.Night.From) }
+	if !o.NightUsed || o.Night.Until <= o.Now || !slices.ContainsFunc(o.Classes, later) {
+		return 0
+	}
+	return cost(o.Unit.Hour+o.Disk, DrainLimit)
 }
 
 // OwnEmptyAt returns when the balance reaches zero if the admin's own GPUs stay on, or 0 without any.

@@ -29,6 +29,8 @@ const (
 	manualReserveTime = 24 * hour
 	// ownGPUTime is how far ahead a GPU that the admin started herself is forecast.
 	ownGPUTime = 3 * hour
+	// classDay is the time from a class's start within which others count as the same day's.
+	classDay = 12 * hour
 )
 
 // Balance is the prepaid Verda balance. The zero value, for one that can't be read, stops nothing.
@@ -107,8 +109,8 @@ func (o Outlook) limits(p Purpose) []headroom {
 	}
 	all = append(all, headroom{BudgetReserved, planned.Forecast().Left - lastJobs})
 	if o.guardsBalance() {
-		if len(o.Classes) > 0 { // She may top up before the later ones.
-			planned = planned.Affordable().Before(o.Classes[0].From)
+		if len(o.Classes) > 0 { // She may top up before later days.
+			planned = planned.Affordable().Before(o.Classes[0].From + classDay)
 		}
 		missing, _ := planned.TopUp()
 		all = append(all, headroom{BalanceReserved, -missing - lastJobs})
