@@ -238,7 +238,7 @@ func TestForecastIncludesExtraMachines(t *testing.T) {
 				w.t.Errorf("the forecast is for %.2f machine-hours and at most %.2f, want %v and %v", got, gotMost, expected, most)
 			}
 		}
-		w.planClass("+09:00", "+10:30", 1)                     // two hours with the warm-up
+		w.planClass("+09:00", "+10:30", 1)     // two hours with the warm-up
 		wantMachineHours(3*2+3*2+6*overrun, 0) // 20 people are expected to need the maximum
 
 		w.submitMany(60, nil)
