@@ -85,10 +85,10 @@ func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
 	p.Click("^Cancel$")
 	for _, step := range [][3]string{
 		{"[name=count]", "2", "$1.68 in credits"},
-		{".quick input", "7", "About $2.00–$4.00 in credits"},
-		{".quick input", "8", "$0.112 per second in credits"},
-		{".quick input", "9", "Price unknown"},
-		{".quick input", "10", "$3.36 in credits"},
+		{".quick [type=number]", "7", "About $2.00–$4.00 in credits"},
+		{".quick [type=number]", "8", "$0.112 per second in credits"},
+		{".quick [type=number]", "9", "Price unknown"},
+		{".quick [type=number]", "10", "$3.36 in credits"},
 		{"[placeholder=Random]", "3", "Up to $3.36 in credits"},
 	} {
 		p.Text(fmt.Sprintf(`{
