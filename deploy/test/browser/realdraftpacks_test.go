@@ -24,11 +24,11 @@ func TestRealDraftsWithPackNodes(t *testing.T) {
 	c.startAgent(t)
 	c.api = c.agent.Client("user001")
 	f := &filmStory{story: &c.story, seen: map[string]bool{}}
-	run := func(path string, request map[string]any) filmTake {
-		f.api.JSON(t, "POST", path, request, nil)
+	run := func(request map[string]any) filmTake {
+		f.api.JSON(t, "POST", "/workshop/new", request, nil)
 		return f.newTakes(t, 1)[0]
 	}
-	stock := run("/workshop/new", map[string]any{"template": distilledTemplate + ".json"})
+	stock := run(map[string]any{"template": distilledTemplate + ".json"})
 	var history map[string]struct{ Prompt []json.RawMessage }
 	f.api.JSON(t, "GET", "/history/"+stock.Job, nil, &history)
 	for decoder, inputs := range map[string]map[string]any{
@@ -40,10 +40,11 @@ func TestRealDraftsWithPackNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		usePackNodes(graph, decoder, inputs)
-		whole := run("/prompt", map[string]any{"prompt": graph})
-		draft := run("/workshop/new", map[string]any{"take": whole.ID, "draft": true})
-		full := run("/workshop/new", map[string]any{"take": draft.ID, "in_full": true, "as_version": true})
-		again := run("/workshop/new", map[string]any{"take": draft.ID, "in_full": true, "as_version": true, "new_seeds": true})
+		queueInShot(t, f.api, 1, graph)
+		whole := f.newTakes(t, 1)[0]
+		draft := run(map[string]any{"take": whole.ID, "draft": true})
+		full := run(map[string]any{"take": draft.ID, "in_full": true, "as_version": true})
+		again := run(map[string]any{"take": draft.ID, "in_full": true, "as_version": true, "new_seeds": true})
 		streams := func(take filmTake) string { return decodedStreams(t, writeTemp(t, download(t, f.api, take.File))) }
 		var listed struct {
 			InUse string `json:"in_use"`
