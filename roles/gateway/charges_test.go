@@ -26,6 +26,10 @@ func (w *paidWorld) paidFailures() []paidFailure {
 	return list.Failures
 }
 
+func paidClass(name, module string) string {
+	return fmt.Sprintf(`%q: {"input": {"required": {"prompt": ["STRING"], "seed": ["INT"]}}, "output": ["IMAGE"], "python_module": %q, "api_node": true},`, name, module)
+}
+
 // The messages are those of ComfyUI's comfy_api_nodes.
 func TestOnlyARefusedFirstRequestIsReportedAsFree(t *testing.T) {
 	const (
@@ -35,7 +39,8 @@ func TestOnlyARefusedFirstRequestIsReportedAsFree(t *testing.T) {
 		twoPaidNodes = `{"1":{"class_type":"Paid","inputs":{"prompt":"a","seed":1}},"2":{"class_type":"Paid","inputs":{"prompt":"b","seed":1}},` +
 			`"3":{"class_type":"Mix","inputs":{"a":["1",0],"b":["2",0]}},"9":{"class_type":"SaveImage","inputs":{"images":["3",0],"filename_prefix":"shot"}}}`
 	)
-	w := openPaidWith(t, `"Mix": {"input": {"required": {"a": ["IMAGE"], "b": ["IMAGE"]}}, "output": ["IMAGE"], "python_module": "nodes"},`)
+	w := openPaidWith(t, `"Mix": {"input": {"required": {"a": ["IMAGE"], "b": ["IMAGE"]}}, "output": ["IMAGE"], "python_module": "nodes"},`+
+		paidClass("PerImage", "comfy_api_nodes.nodes_recraft")+paidClass("Unchecked", "custom_nodes.paid"))
 	for i, c := range []struct {
 		graph, kind, message string
 		charged              bool
@@ -49,6 +54,8 @@ func TestOnlyARefusedFirstRequestIsReportedAsFree(t *testing.T) {
 		{paidGraph, "NewError", "words that no release has used", true},
 		{paidGraph, "torch.OutOfMemoryError", "Allocation on device", true},
 		{twoPaidNodes, "Exception", noCredits, true},
+		{strings.Replace(paidGraph, "Paid", "PerImage", 1), "Exception", noCredits, true},
+		{strings.Replace(paidGraph, "Paid", "Unchecked", 1), "Exception", noCredits, true},
 	} {
 		id := fmt.Sprint("job", i)
 		w.post(ann, "/prompt", promptBody(id, c.graph, annsKey)).want(t, 200)
@@ -77,6 +84,18 @@ func TestAPaidJobThatStaffStoppedSaysItMayBeCharged(t *testing.T) {
 	if got := w.paidFailures(); len(got) != 0 {
 		t.Errorf("after Retry, the failures are %+v", got)
 	}
+}
+
+func TestAPaidTakeHasAPriceBeforeItRunsAgain(t *testing.T) {
+	w := openPaid(t)
+	take := w.makeTake("made", paidGraph, annsKey)
+	var form struct{ Estimate struct{ Price *struct{} } }
+	w.get(ann, "/workshop/new?keep_seeds=true&take="+strings.TrimPrefix(take, "/workshop/takes/")).want(t, 200).json(t, &form)
+	if form.Estimate.Price == nil {
+		t.Error("the take has no price")
+	}
+	w.useKey("canary-ann")
+	w.repeat(take + "/again")
 }
 
 func TestVariationsKeepAPaidNodesFixedSeedIfAnotherCanVary(t *testing.T) {

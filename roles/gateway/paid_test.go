@@ -17,7 +17,7 @@ import (
 
 const (
 	paidClasses = `{
-"Paid": {"input": {"required": {"prompt": ["STRING"], "seed": ["INT"]}}, "output": ["IMAGE"], "display_name": "Paid Image", "python_module": "comfy_api_nodes.nodes_paid", "api_node": true},
+"Paid": {"input": {"required": {"prompt": ["STRING"], "seed": ["INT"]}}, "output": ["IMAGE"], "display_name": "Paid Image", "python_module": "comfy_api_nodes.nodes_kling", "api_node": true},
 "Local": {"input": {"required": {"prompt": ["STRING"], "seed": ["INT"]}}, "output": ["IMAGE"], "python_module": "nodes"},
 "StringFormat": {"input": {"required": {"f_string": ["STRING"]}, "optional": {"values.a": ["STRING"]}}, "output": ["STRING"], "python_module": "nodes"},`
 	saveNode  = `"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"shot"}}`

@@ -6,6 +6,7 @@ package paidnodes
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
@@ -38,10 +39,22 @@ func Running(g *workflow.Graph, info *workflow.ObjectInfo, outputs []string) []*
 	return slices.DeleteFunc(paid, func(n *workflow.Node) bool { return !used[n.ID] })
 }
 
-// BuysOnce reports whether ComfyUI would run exactly one paid node for these outputs, and that only once.
+// singlePurchase lists ComfyUI's modules whose nodes only poll and download after their one purchase, as of 0.33.
+// Others send further requests: Recraft buys each image of a batch, and MiniMax asks for its result's address.
+var singlePurchase = strings.Fields(`anthropic beeble bfl bria bytedance_llm elevenlabs gemini grok hitpaw hunyuan3d ideogram kling krea ltxv
+	luma magnific meshy openai openrouter pixverse quiver qwen reve runway sonilo sora sync_so tripo veo2
+	vidu wan wavespeed`)
+
+// BuysOnce reports whether these outputs are known to need only one purchase, which is the last request that isn't
+// a poll or a download.
 func BuysOnce(g *workflow.Graph, info *workflow.ObjectInfo, outputs []string) bool {
 	paid := Running(g, info, outputs)
-	return len(paid) == 1 && !outputsList(upstream(g, paid[0].ID)[1:], info)
+	if len(paid) != 1 || outputsList(upstream(g, paid[0].ID)[1:], info) {
+		return false
+	}
+	class, _ := info.Class(paid[0].ClassType)
+	module, isBuiltIn := strings.CutPrefix(class.PythonModule, "comfy_api_nodes.nodes_")
+	return isBuiltIn && slices.Contains(singlePurchase, module)
 }
 
 // upstream returns the given nodes and all that feed them, through both branches of a switch.
