@@ -1,13 +1,16 @@
 package gateway_test
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/state"
 )
 
 const recordClass = `"Record": {"input": {"required": {"audio": ["AUDIO_RECORD", {}], "seed": ["INT"]}}, "output": ["IMAGE"], "python_module": "comfy_extras.nodes_audio"},`
@@ -35,6 +38,15 @@ func TestATakesRecordingOutlastsTemporaryFiles(t *testing.T) {
 		}
 	})
 	w.do(&files.Expire{User: ann, Before: 1 << 62})
+	var snapshot bytes.Buffer
+	if err := errors.Join(w.machine.Snapshot()(&snapshot), w.machine.Restore(&snapshot)); err != nil {
+		t.Fatal(err)
+	}
+	w.machine.Files(func(table *files.Table) {
+		if !slices.Contains(table.Refs(nil, true), w.put([]byte(line))) {
+			t.Error("a backup would leave out the recording")
+		}
+	})
 	w.restart(t)
 
 	w.get(ann, view+"unused.wav").want(t, 404)
@@ -62,6 +74,15 @@ func TestATakesRecordingOutlastsTemporaryFiles(t *testing.T) {
 		if refusal := w.post(ann, route, body).want(t, 400).body; !strings.Contains(refusal, "line.wav, which is no longer among your files") {
 			t.Errorf("%s answers %s", route, refusal)
 		}
+	}
+}
+
+func TestARecordingOverTheQuotaIsNotAFullQueue(t *testing.T) {
+	w := openPaidWith(t, recordClass)
+	w.do(&state.SetDisk{User: ann, Bytes: 5})
+	body := promptBody("over", recordGraph(w.record("line.wav", "a recorded line")), "")
+	if refusal := w.post(ann, "/prompt", body).want(t, 429).body; !strings.Contains(refusal, "disk_quota") {
+		t.Errorf("the refusal is %s", refusal)
 	}
 }
 

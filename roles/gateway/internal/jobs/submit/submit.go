@@ -183,7 +183,9 @@ func (s *Service) Prepare(ctx context.Context, r Request) (*Job, error) {
 // Enqueue commits a job whose place has been reserved.
 func (s *Service) Enqueue(ctx context.Context, job *Job) (Result, error) {
 	cmd, req, w, paid := job.Command, job.request.Prompt, job.checked, job.request.Caller.rules().paid
-	if err := s.Media.KeepSources(ctx, cmd); err != nil {
+	if err := s.Media.KeepSources(ctx, cmd); cluster.CodeOf(err) == cluster.Quota {
+		return Result{}, roomError(err)
+	} else if err != nil {
 		return Result{}, CommitError(err)
 	}
 	if len(req.Secrets) > 0 {
