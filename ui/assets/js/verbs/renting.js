@@ -101,7 +101,10 @@ export const ignoreBalance = operation("renting.ignore-balance", () =>
     danger: true,
     do: () => order({ verb: "renting/ignore-balance" }),
     body: [
-      el("p", "Choose this only if your Verda account tops up automatically. It applies to this class and any night that is already scheduled."),
+      el(
+        "p",
+        "Choose this only if your Verda account tops up automatically. It applies to this class and any night that is already scheduled.",
+      ),
       el(
         "p",
         "If the balance reaches zero, Verda deletes every volume and instance in the project, including your models and any server there.",
