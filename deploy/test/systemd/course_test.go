@@ -49,15 +49,24 @@ func TestRealSystemdOneAmountRunsTheCourse(t *testing.T) {
 		now := time.Now() // This stands in for the days until class.
 		admin.JSON(t, "POST", "/api/plan", status.Order{Verb: status.VerbMoveDay, Name: plan().Days[0].Key, At: now.UnixMilli(), Until: now.Add(3 * time.Hour).UnixMilli()}, nil)
 		awaitInstances(t, n, board, 1)
-		server.AwaitSetup(t, bootRentedMachine(t, n, systemd.MachineOptions{}))
-
+		bootRentedMachine(t, n, systemd.MachineOptions{})
 		var view status.View
-		admin.JSON(t, "GET", "/api/status", nil, &view)
+		awaitGPUs := func(want int, state string) {
+			systemd.Until(t, 20*time.Minute, fmt.Sprint(want, " GPUs are ", state), func() error {
+				view = status.View{}
+				admin.JSON(t, "GET", "/api/status", nil, &view)
+				if len(view.Workers) != want || slices.ContainsFunc(view.Workers, func(w status.Worker) bool { return w.State != state }) {
+					return fmt.Errorf("got %+v", view.Workers)
+				}
+				return nil
+			})
+		}
+		awaitGPUs(1, "idle")
 		people := slices.DeleteFunc(view.People, func(p status.Person) bool { return !p.IsNamedParticipant() })
 		first := server.Participant(t, string(people[0].Name))
 		began := time.Now()
 		awaitJob(t, first, submit(t, first, longVideo(0)))
-		perPerson := int(20*time.Minute/time.Since(began))/len(people) + 1
+		perPerson := int(30*time.Minute/time.Since(began))/len(people) + 1
 		var clients []*e2e.Client
 		for i, p := range people {
 			clients = append(clients, server.Participant(t, string(p.Name)))
@@ -67,7 +76,7 @@ func TestRealSystemdOneAmountRunsTheCourse(t *testing.T) {
 		}
 		awaitInstances(t, n, board, 2)
 		extra := bootRentedMachine(t, n, systemd.MachineOptions{})
-		server.AwaitSetup(t, extra)
+		awaitGPUs(2, "running")
 		board.Text(`location.hash = "machines"`)
 		board.When(`document.querySelectorAll("[data-machine][data-state=rendering]").length === 2`)
 		video.Seen("two-machines")
