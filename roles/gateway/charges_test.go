@@ -156,11 +156,16 @@ func TestATemplatesSecondStoryboardIsNotBought(t *testing.T) {
 		got["has workflow"] != "true" || strings.Contains(fmt.Sprint(got), "escalates") {
 		t.Errorf("the job has %v", got)
 	}
+	id = w.create(200, `"template":"own","values":[{"node":"1","widget":"multi_shot.storyboard_2_prompt","value":"Gulls"}]`).Jobs[0]
+	if got := w.inputs(id); got["1.multi_shot"] != "2 storyboards" || got["1.multi_shot.storyboard_2_prompt"] != "Gulls" {
+		t.Errorf("a program that sets the second storyboard gets %v", got)
+	}
 }
 
 func TestATemplatesSampleLineIsNotBought(t *testing.T) {
 	w := openPaidTemplate(t, oneNode("Dialogue", `"Hello","A sample reply","Speak slowly"`))
 	const firstLine = `"template":"own","values":[{"node":"1","widget":"text1","value":"Who is there?"}`
-	w.refused(400, firstLine+`]`, "still has the template's sample")
-	w.create(200, firstLine+`,{"node":"1","widget":"text2","value":"The keeper."}]`)
+	w.refused(400, firstLine+`],"refuse_samples":true`, "still has the template's sample")
+	w.create(200, firstLine+`,{"node":"1","widget":"text2","value":"The keeper."}],"refuse_samples":true`)
+	w.create(200, firstLine+`]`) // from a program
 }

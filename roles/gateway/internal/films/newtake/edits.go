@@ -39,7 +39,7 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 	if err != nil {
 		return nil, err
 	}
-	if err := src.refuseSampleTexts(edits); err != nil {
+	if err := src.refuseSampleTexts(edits); err != nil && r.RefuseSamples {
 		return nil, err
 	}
 	for _, f := range src.allFields() {

@@ -118,7 +118,7 @@ func (f *form) add(one field, main bool) {
 func (s *Service) Form(c *web.Call) {
 	var graph *workflow.Graph
 	var full *fullRender
-	src, err := s.load(c, string(c.QueryArgs().Peek("template")), string(c.QueryArgs().Peek("take")), string(c.QueryArgs().Peek("job")))
+	src, err := s.load(c, string(c.QueryArgs().Peek("template")), string(c.QueryArgs().Peek("take")), string(c.QueryArgs().Peek("job")), false)
 	if err == nil && src.declined == "" {
 		graph, full, err = s.withQuery(c, src)
 	}

@@ -81,7 +81,7 @@ func (s *Service) Queue(c *web.Call, r Request) (Result, error) {
 
 // queueRemaining builds and submits the jobs that are not yet in result, and updates it.
 func (s *Service) queueRemaining(c *web.Call, r *Request, result *Result, count int) error {
-	src, err := s.load(c, r.Template, r.Take, r.Job)
+	src, err := s.load(c, r.Template, r.Take, r.Job, r.setsLaterStoryboard())
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,13 @@ func withOneShot(flow []byte, form templates.Form, info *workflow.ObjectInfo) ([
 	return flow, form
 }
 
+var laterStoryboard = regexp.MustCompile(`storyboard_[2-9]_`)
+
+// setsLaterStoryboard reports whether a program fills in storyboards that the form leaves out.
+func (r *Request) setsLaterStoryboard() bool {
+	return laterStoryboard.MatchString(r.Vary.Widget) || slices.ContainsFunc(r.Values, func(v Value) bool { return laterStoryboard.MatchString(v.Widget) })
+}
+
 var digits = regexp.MustCompile(`\d+`)
 
 // refuseSampleTexts refuses edits that replace only some of a paid node's numbered texts in a class template, such

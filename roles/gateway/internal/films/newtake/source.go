@@ -126,7 +126,8 @@ func (src *source) spec(id workflow.InputID) (spec workflow.InputSpec) {
 	return spec
 }
 
-func (s *Service) load(c *web.Call, template, take, job string) (*source, error) {
+// load reads a request's source. With allShots, a template keeps its later storyboards.
+func (s *Service) load(c *web.Call, template, take, job string, allShots bool) (*source, error) {
 	switch {
 	case job != "" && template+take == "":
 		return s.loadFailedJob(c, job)
@@ -140,6 +141,11 @@ func (s *Service) load(c *web.Call, template, take, job string) (*source, error)
 	for _, status := range s.Catalog.Statuses() {
 		if !status.Hidden && (status.Name+".json" == template || status.Name == template) {
 			src := s.readTemplate(status)
+			if allShots && src.graph != nil {
+				whole := convertTemplate(s.Catalog.Templates.Now(), status.Name, src.info, true)
+				whole.title, whole.fields, whole.others = status.Title, slices.Clone(whole.fields), slices.Clone(whole.others)
+				src = &whole
+			}
 			return src, s.personalise(c.User, src)
 		}
 	}
@@ -158,7 +164,7 @@ func (s *Service) readTemplate(status templates.Status) *source {
 	cached, _ := s.converted.Load(status.Name)
 	entry, ok := cached.(convertedTemplate)
 	if !ok || entry.set != set || entry.info != info {
-		entry = convertedTemplate{set, convertTemplate(set, status.Name, info)}
+		entry = convertedTemplate{set, convertTemplate(set, status.Name, info, false)}
 		s.converted.Store(status.Name, entry)
 	}
 	src := entry.source
@@ -169,7 +175,7 @@ func (s *Service) readTemplate(status templates.Status) *source {
 	return &src
 }
 
-func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo) source {
+func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo, allShots bool) source {
 	src := source{template: name, info: info, open: "../?shot=" + url.QueryEscape(name), unreliable: allReliable}
 	if templates.CanOpen(name) {
 		src.open = "../?template=" + name + "&source=" + templates.Pack
@@ -187,7 +193,11 @@ func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo)
 		src.useCapture(c, form)
 		return src
 	}
-	src.useConversion(withOneShot(set.Served(name+".json", info), form, info))
+	flow := set.Served(name+".json", info)
+	if !allShots {
+		flow, form = withOneShot(flow, form, info)
+	}
+	src.useConversion(flow, form)
 	return src
 }
 
