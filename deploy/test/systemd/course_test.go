@@ -63,18 +63,21 @@ func TestRealSystemdOneAmountRunsTheCourse(t *testing.T) {
 		}
 		awaitGPUs(1, "idle")
 		people := slices.DeleteFunc(view.People, func(p status.Person) bool { return !p.IsNamedParticipant() })
-		first := server.Participant(t, string(people[0].Name))
-		began := time.Now()
-		awaitJob(t, first, submit(t, first, longVideo(0)))
-		perPerson := int(30*time.Minute/time.Since(began))/len(people) + 1
 		var clients []*e2e.Client
-		for i, p := range people {
+		for _, p := range people {
 			clients = append(clients, server.Participant(t, string(p.Name)))
-			for k := range perPerson {
-				submit(t, clients[i], longVideo(1+i*perPerson+k))
-			}
 		}
-		awaitInstances(t, n, board, 2)
+		queued := 0
+		systemd.Until(t, 20*time.Minute, "a second machine is rented", func() error {
+			if len(n.Verda.Live()) > 1 {
+				return nil
+			}
+			for admin.JSON(t, "GET", "/api/status", nil, &view); view.Counts.Waiting < 10*len(people); view.Counts.Waiting++ {
+				queued++
+				submit(t, clients[queued%len(clients)], longVideo(queued))
+			}
+			return fmt.Errorf("%d jobs have been queued", queued)
+		})
 		extra := bootRentedMachine(t, n, systemd.MachineOptions{})
 		awaitGPUs(2, "running")
 		board.Text(`location.hash = "machines"`)
@@ -98,7 +101,7 @@ func TestRealSystemdOneAmountRunsTheCourse(t *testing.T) {
 
 // longVideo takes a CPU some seconds, and little memory.
 func longVideo(rgb int) e2e.Graph {
-	g := e2e.Video(rgb, 64, 16, 24, "video")
+	g := e2e.Video(rgb, 64, 40, 24, "video")
 	g["2"] = e2e.Node{Class: "ImageBlur", Inputs: map[string]any{"image": e2e.Link("1", 0), "blur_radius": 31, "sigma": 5}}
 	g["4"].Inputs["images"] = e2e.Link("2", 0)
 	return g
