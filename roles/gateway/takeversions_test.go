@@ -201,3 +201,28 @@ func TestFormSaysWhyThereIsNoDraft(t *testing.T) {
 		}
 	}
 }
+
+func TestDraftLastsAsLongAsItsVersion(t *testing.T) {
+	var now atomic.Int64
+	f := newFilmmaker(t, filmmakerVideo(t), options{keepOutputs: time.Minute, now: func() time.Time { return time.Now().Add(time.Duration(now.Load())) }})
+	take := f.makeTake(map[string]any{"template": "sketch_text_to_video.json", "draft": true})
+	f.log.ahead.Add(int64(10 * time.Minute))
+	f.renderInFull(take, false)
+	f.runAll()
+	var page struct{ Takes []struct{ At int64 } }
+	f.get(ann, "/workshop/takes").json(t, &page)
+	expireAfter := func(age time.Duration, want int) {
+		t.Helper()
+		now.Store(int64(time.Until(time.UnixMilli(page.Takes[0].At).Add(age))))
+		f.gw.ExpireOutputs(t.Context())
+		f.gw.ExpireOutputs(t.Context())
+		if kept := f.list(); len(kept) != want {
+			t.Fatalf("when the full render is %v old, %+v are kept, want %d files", age, kept, want)
+		}
+	}
+	expireAfter(time.Second, 2)
+	f.send("takes/mark", map[string]any{"ids": take.versions[1:], "mark": "star"})
+	expireAfter(time.Hour, 2)
+	f.send("takes/mark", map[string]any{"ids": take.versions[1:], "mark": ""})
+	expireAfter(time.Hour, 0)
+}
