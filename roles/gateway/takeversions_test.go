@@ -226,3 +226,24 @@ func TestDraftLastsAsLongAsItsVersion(t *testing.T) {
 	f.send("takes/mark", map[string]any{"ids": take.versions[1:], "mark": ""})
 	expireAfter(time.Hour, 0)
 }
+
+// Earlier releases, and servers below data format 18, make every full render a separate take.
+func TestJoinIsNotMendedWithTheDraftOfASeparateRender(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	first := f.newShot(nil)
+	second := f.newShot(first)
+	for _, take := range []*madeTake{first, second} {
+		render := f.makeTake(map[string]any{"take": take.versions[0], "in_full": true, "alone": true}).wanted
+		f.send("takes/mark", map[string]any{"ids": []string{render}, "mark": "star"})
+		f.send("film/shot", map[string]any{"id": take.shot, "chosen": render})
+	}
+	joins := f.cutPage().Joins
+	if len(joins) != 1 || joins[0].Clip != second.wanted || joins[0].Swap != "" {
+		t.Fatalf("the broken joins are %+v, want one that doesn't offer the draft %s", joins, second.versions[0])
+	}
+	f.rejoin()
+	f.runAll()
+	if joins, made := f.cutPage().Joins, f.list()[0].ID; len(joins) != 1 || joins[0].Swap != made {
+		t.Errorf("after Rejoin, the broken joins are %+v, want one that offers %s", joins, made)
+	}
+}
