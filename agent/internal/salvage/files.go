@@ -56,7 +56,7 @@ func (p *person) recoverFiles(ctx context.Context) error {
 		undeleted := present && binned[p.identity(own)] && len(p.ancestor) > 0 && p.old.FileKey(f) == p.now.FileKey(own)
 		absent := !present || undeleted
 		// Adding a file to a cut counts as changing it. Without fingerprints, the Older option decides.
-		newlyCut := absent && len(p.ancestor) > 0 && (newClips[p.old.ClipKey(takes.FileID(&f))] || newClips[p.old.ClipKey(takes.SequenceID(&f))])
+		newlyCut := absent && len(p.ancestor) > 0 && p.isAmong(newClips, &f)
 		switch {
 		case !newlyCut && !p.wanted(fileItem(f), p.old.FileKey(f), f.Created, !absent):
 		case undeleted:
@@ -80,6 +80,13 @@ func (p *person) recoverFiles(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isAmong reports whether one of the clips uses a file. A cut names every version of a take by its draft.
+func (p *person) isAmong(clips rows.Keys, f *files.File) bool {
+	origin := p.old.Takes[f.Place.Path()].Provenance
+	return clips[p.old.ClipKey(takes.FileID(f))] || clips[p.old.ClipKey(takes.SequenceID(f))] ||
+		f.Place.Area == files.Output && origin.Version && clips[p.old.ClipKey(origin.FinalOf)]
 }
 
 // newClips returns the clips that the other history added to cuts.

@@ -140,6 +140,19 @@ func TestDeletedTakeReturnsOnlyForANewClip(t *testing.T) {
 	want(t, Run(t.Context(), cfg).Recovered, "[]")
 }
 
+func TestDeletedTakeReturnsForANewClipWithItsVersions(t *testing.T) {
+	draft, full := frame("draft", 1), frame("full", 2)
+	render := jobs.Job{ID: jobs.ID{User: "ann", Prompt: "full"}, State: jobs.Done, Created: 1, Ended: 1, History: frame("", 3).Ref}
+	render.Recipe.Provenance = jobs.Provenance{FinalOf: takes.FileID(&draft), Version: true}
+	here, there, cfg := forkAfter(t, &files.Adopt{User: "ann", Files: []files.File{draft, full}}, &jobs.Adopt{Rows: []jobs.Job{render}})
+	here.do(&files.Discard{User: "ann", Files: []files.Picked{{Place: draft.Place, Ref: draft.Ref}, {Place: full.Place, Ref: full.Ref}}})
+	there.do(save("ann", files.FilmsPath, fmt.Sprintf(`{"id":%q}`, takes.FileID(&draft))))
+	Run(t.Context(), cfg)
+	if got := rows.Read(here.Machine).Of("ann").Files; len(got) != 2 {
+		t.Errorf("got %+v, want the draft and its full render", got)
+	}
+}
+
 func TestLaterStateListsWhatItEnded(t *testing.T) {
 	job := jobs.ID{User: "ann", Prompt: "job"}
 	_, there, cfg := forkAfter(t, &jobs.Submit{ID: job, BodyHash: "h", Body: []byte("body")})
