@@ -11,7 +11,7 @@ import { postOnce } from "./gate.js";
  */
 export async function runAgain(take, confirmed) {
   try {
-    if (!confirmed && !(await confirmPrice([{ take: take.id }], "Run again"))) return true;
+    if (!confirmed && !(await confirmPrice([{ take: take.id }], "Retry"))) return true;
     await postOnce(`takes/${encodeURIComponent(take.id)}/again`, { allow_repeat: false, ...confirmed });
     toast("Job queued with the same settings.");
   } catch (error) {
