@@ -408,6 +408,13 @@ func (s *oneTakeStory) renderFirstShotAgain(t *testing.T, p *browser.Page) {
 		t.Errorf("after %d notices, the third shot has %d versions", notices, len(s.versions[s.chosen[2]]))
 	}
 	s.useVersion(p, s.chosen[4], 0)
+
+	s.open(p, draft)
+	playerMenu(p, "^Compare with draft$")
+	becomes(t, p, `[...document.querySelectorAll(".which")].map((label) => label.textContent.slice(2)).sort().join("|")`, "Draft|Full render")
+	p.Type("x") // It would reject the whole take.
+	closePlayer(p)
+	wait(p, fmt.Sprintf(`[data-take=%q][data-chosen]`, s.wanted[draft].ID))
 	s.check(t, p)
 }
 
