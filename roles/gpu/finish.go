@@ -161,7 +161,7 @@ func (a *attempt) finish(ctx context.Context, e outcome.Ending, past *comfy.Hist
 	}
 	s := comfy.SummarizeOutputs(a.Outputs)
 	f := jobs.Finish{Lease: a.Lease, State: e.State, Failure: e.Failure, History: ref, Outputs: int64(s.Count), Previewable: int64(s.Previewable), Preview: outcome.Bounded(s.Preview)}
-	f.Phases, f.Cached = a.timer.Phases(), a.tracker.ReusedResult()
+	f.Phases, f.Cached = a.timer.Phases(), a.tracker != nil && a.tracker.ReusedResult()
 	for _, before := range a.tell.First {
 		if !a.Begun {
 			break // of this one pages are told nothing
