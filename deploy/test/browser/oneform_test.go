@@ -109,6 +109,8 @@ func TestWorkflowWithoutDraftGivesFullSizeAndSaysWhy(t *testing.T) {
 	waitForTakes(t, ann, 1)
 	setInBar(p, "count", "4")
 	p.When(`/of GPU time.*All ready at about/.test(document.querySelector(".prompt-bar").textContent)`)
+	p.Screen(1366, 850, false)
+	p.When(`document.querySelector(".go .estimate").getBoundingClientRect().top >= document.querySelector(".prompt-bar .text").getBoundingClientRect().bottom`) // A start image ends there too.
 	onPhoneAndLaptop(t, p, "no-draft")
 	chooseTemplate(p, "sketch_text_to_video")
 	wait(p, ".prompt-bar [name=draft]:checked")

@@ -259,6 +259,9 @@ func (s *oneTakeStory) draftOf(id string) string {
 func (s *oneTakeStory) useVersion(p *browser.Page, draft string, version int) {
 	s.open(p, draft)
 	p.ClickOn(fmt.Sprintf(".player .versions .choices button:nth-child(%d)", version+1), 1)
+	if s.wanted[draft].ID != s.versions[draft][version].ID {
+		p.WaitText("Your film now uses this version")
+	}
 	s.wanted[draft] = s.versions[draft][version]
 	closePlayer(p)
 	waitUntilSaved(p)
