@@ -69,6 +69,11 @@ func (w *workshop) useCoursesAndRenting() {
 			timetable follow --yes
 			timetable end`)
 	}
+	if w.has("rent ignore-balance") {
+		w.tryAll(`
+			help topics
+			rent ignore-balance`)
+	}
 	w.tryAll(`
 		completion bash
 		cost rate 1.65 AUD

@@ -287,7 +287,7 @@ func (d *instructor) teach(day int, start time.Time, choice entries, f *delivere
 		if d.working() == 0 {
 			f.withoutGPU += 0.5
 		}
-		count := "0"
+		var count string
 		if live := d.mock.Live(); len(live) == 0 {
 			count = fmt.Sprint(d.working())
 		} else {
