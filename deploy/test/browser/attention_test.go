@@ -181,6 +181,7 @@ func TestLicencesOfModelsWithoutALink(t *testing.T) {
 	a := start(t, usual, "--templates", dir)
 	board := instructor(t, a)
 	showPage(board, "checklist")
+	openFold(board, "Make your first video")
 	board.WaitText("Klein 4B is an alternative")
 	look(t, board, "licence-checklist")
 	showPage(board, "templates")

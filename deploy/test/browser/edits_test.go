@@ -37,7 +37,7 @@ var editDialogs = []editDialog{
 	{"downloads", "model settings --country=AU --purpose=commercial --limit=2,5", "templates", []string{"^Download settings$"}, `^AU\|true\|2\.5$`},
 	{"template-title", "config set time-zone Australia/Sydney", "templates", []string{"^Actions for first_picture$", "^Edit title"}, `^First Picture$`},
 	{"Edit the form for ", "config set time-zone Australia/Sydney", "templates", []string{"^Actions for first_picture$", "^Edit form"}, `^\|Width\|Height\|.*\|graph\|form$`},
-	{"spending", "rent on --max=2 --target-wait=90s --spot --disk=90GB --types=" + rentedType, "plan", []string{"^Budget and GPUs$"}, `^true\|330\.83\|2\|\|false\|false\|NZD\|EUR\|1\.65\|1H100\.80S\.30V\|\|\|machines\|\|1\.5\|90\|\|\|true\|2020-01-18$`},
+	{"spending", "rent on --max=2 --target-wait=90s --spot --disk=90GB --types=" + rentedType, "plan", []string{"^Budget and GPUs$"}, `^true\|330\.83\|false\|false\|NZD\|EUR\|1\.65\|2\|\|1H100\.80S\.30V\|\|\|machines\|\|1\.5\|90\|\|\|true\|2020-01-18$`},
 	{"overnight", "class overnight --from=11pm --until=6.30 --budget=90_min", "queue", []string{"^Change schedule$"}, `^23:00\|06:30\|90\|$`},
 	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
 	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},
