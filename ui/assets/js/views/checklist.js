@@ -161,6 +161,7 @@ export function mount(main) {
 
 /** The stage of the next step. Only a change opens it, so the instructor can look at another. */
 let currentStage = "";
+let starterOffered = false;
 
 export function draw() {
   const known = view.checklist.filter((s) => s.key in steps); // A newer server may have more.
@@ -182,9 +183,11 @@ export function draw() {
     fold.hidden = !own.length;
     fold.toggleAttribute("data-done", !left);
     if (next?.stage !== currentStage) fold.open = key === (next?.stage ?? "safety");
+    if (!starterOffered && own.some((s) => s.starter)) fold.open = true; // Someone who is trying out their own GPU has no class yet.
     parts(state, [["state", [left, problem && conditionTone(problem)], stageState]]);
     keep(list, own, "key", row);
   }
   currentStage = next?.stage;
+  starterOffered = all.some((s) => s.starter);
   drawAttempt();
 }
