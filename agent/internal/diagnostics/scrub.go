@@ -116,6 +116,9 @@ var patterns = []struct {
 	{regexp.MustCompile(`\b(?:tskey-|hf_|AGE-SECRET-KEY-|eyJ)[\w.-]{12,}|\b(?:Bearer|Basic|ssh-(?:rsa|ed25519)) [\w.+/=-]{12,}`), hiddenSecret},
 	{regexp.MustCompile(`(?i)((?:token|secret|password|api[_-]?key|authkey)=|--[\w-]*(?:token|secret|password|key) )\S+`), "$1" + hiddenSecret},
 	{regexp.MustCompile(`[\w.+-]+@[\w-]+(?:\.[\w-]+)*\.[A-Za-z]{2,}`), hiddenName},
+	// Advice about money names the admin's other instances, which may be gone by now.
+	{regexp.MustCompile(`(You are also paying for ).+?(, which the workshop|$)`), "$1" + hiddenName + "$2"},
+	{regexp.MustCompile(`(Add at least .+? and delete ).+?( to reach the end|\. At zero|$)`), "$1" + hiddenName + "$2"},
 	{regexp.MustCompile(`(/home/|/Users/)[^/\s]+`), "$1" + hiddenName},
 	{regexp.MustCompile(`(?i)[^\s"'=(]+\.(?:png|jpe?g|webp|gif|tiff?|exr|heic|psd|mp4|mov|mkv|webm|avi|mxf|mts|m2ts|ts|wav|mp3|flac|m4a|srt|latent)\b`), hiddenFile},
 }
