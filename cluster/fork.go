@@ -17,6 +17,23 @@ type Fork struct {
 	Term uint64 `cbor:"8,keyasint,omitempty" json:"term,omitempty"` // of the entry at Index
 	// Runs wrote this generation's entries before the fork was noticed, so their copies are labelled Parent.
 	Runs Runs `cbor:"9,keyasint,omitempty" json:"runs,omitempty"`
+
+	// Terms describes the log that a takeover inherited. It is recorded from data format 18.
+	Terms Terms `cbor:"10,keyasint,omitempty" json:"terms,omitempty"`
+}
+
+// Entry identifies a log entry. Two starts from copies of one disk write different terms.
+type Entry struct {
+	Index uint64 `cbor:"1,keyasint" json:"index"`
+	Term  uint64 `cbor:"2,keyasint" json:"term"`
+}
+
+// Terms lists the last entry of each recent term in a log, newest first.
+type Terms []Entry
+
+// Contains reports whether the log is proven to hold an entry, and therefore everything before it.
+func (terms Terms) Contains(index, term uint64) bool {
+	return term > 0 && slices.ContainsFunc(terms, func(last Entry) bool { return last.Term == term && index <= last.Index })
 }
 
 // Run is the period from one start of a sole voter to the next.

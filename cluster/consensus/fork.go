@@ -169,6 +169,7 @@ func (l *Log) recoverAlone(who *identity) error {
 	}
 	self := raft.Configuration{Servers: []raft.Server{{ID: p.conf.LocalID, Address: raft.ServerAddress(p.conf.LocalID)}}}
 	m := l.cfg.Fresh()
+	terms := termsOf(p.store, p.snaps)
 	last, term, err := lastEntry(p.store, p.snaps)
 	if err == nil {
 		err = raft.RecoverCluster(p.conf, &fsm{m: m}, p.store, p.store, p.snaps, p.trans, self)
@@ -177,7 +178,7 @@ func (l *Log) recoverAlone(who *identity) error {
 		err = fmt.Errorf("could not recover from this server's replicated log: %w", err)
 	} else if n := len(who.Forks) - 1; n >= 0 { // An earlier release may have begun this recovery.
 		who.Forks = append(slices.Clone(who.Forks[:n]), l.withInherited(who.Forks[n], m, last))
-		who.Forks[n].Term = term
+		who.Forks[n].Term, who.Forks[n].Terms = term, terms
 	}
 	return errors.Join(err, p.close())
 }

@@ -3,7 +3,9 @@ package consensus
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 	"sort"
 	"time"
@@ -33,22 +35,50 @@ func (l *Log) Positions() []Position {
 		return nil
 	}
 	_, p.At = l.cfg.Machine.Applied()
-	p.Index, p.Term, _ = lastEntry(e.store, e.snaps) // After an error, the zero values prove nothing.
-	termAt := func(index uint64) uint64 {
-		var entry raft.Log
-		_ = e.store.GetLog(index, &entry) // An entry that has been compacted has term 0.
-		return entry.Term
-	}
-	all := []Position{p}
-	for len(all) < keptRuns {
-		next := sort.Search(int(p.Index), func(i int) bool { return termAt(uint64(i)+1) >= p.Term }) //nolint:gosec // an index fits
-		p.Index = uint64(next)                                                                       //nolint:gosec // not negative
-		if p.Term = termAt(p.Index); p.Term == 0 || p.Term >= all[len(all)-1].Term {
-			break
-		}
+	var all []Position
+	for _, last := range termsOf(e.store, e.snaps) {
+		p.Index, p.Term = last.Index, last.Term
 		all = append(all, p)
 	}
 	return all
+}
+
+// termsOf returns at least one entry.
+func termsOf(store raft.LogStore, snaps raft.SnapshotStore) cluster.Terms {
+	var last cluster.Entry
+	last.Index, last.Term, _ = lastEntry(store, snaps) // After an error, the zero values prove nothing.
+	all := cluster.Terms{last}
+	for len(all) < keptRuns {
+		next := sort.Search(int(last.Index), func(i int) bool { return termAt(store, uint64(i)+1) >= last.Term }) //nolint:gosec // an index fits
+		last.Index = uint64(next)                                                                                 //nolint:gosec // not negative
+		if last.Term = termAt(store, last.Index); last.Term == 0 || last.Term >= all[len(all)-1].Term {
+			break
+		}
+		all = append(all, last)
+	}
+	return all
+}
+
+// termAt returns 0 for an entry that has been compacted.
+func termAt(store raft.LogStore, index uint64) uint64 {
+	var entry raft.Log
+	_ = store.GetLog(index, &entry)
+	return entry.Term
+}
+
+// ArchivedTerms describes the log of a history that was left behind. Salvage must have read it.
+func (l *Log) ArchivedTerms(name string) (cluster.Terms, error) {
+	dir := filepath.Join(l.cfg.Dir, asideFolder, filepath.Base(name))
+	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, newHclog(l.log))
+	if err != nil {
+		return nil, fmt.Errorf("could not open the snapshot folder: %w", err)
+	}
+	store, err := openStore(dir)
+	if err != nil {
+		return nil, err
+	}
+	terms := termsOf(store, snaps)
+	return terms, store.Close()
 }
 
 // soleVoter returns the only voter, or "" if there are several or none.
@@ -82,7 +112,12 @@ func (l *Log) lacks(e *engine, p Position) bool {
 	if p.Index > e.raft.LastIndex() {
 		return true
 	}
-	return p.Term > 0 && p.Index > who.Runs[0].Index && (p.Term > e.raft.CurrentTerm() || !who.Runs.Contains(p.Index, p.Term))
+	if p.Index <= who.Runs[0].Index { // An earlier release, which records no runs, may have written past it.
+		first, _ := e.store.FirstIndex() // After an error, 0 does no harm.
+		own := termAt(e.store, max(p.Index, first))
+		return own > 0 && p.Term > own
+	}
+	return p.Term > 0 && (p.Term > e.raft.CurrentTerm() || !who.Runs.Contains(p.Index, p.Term))
 }
 
 // checkFollower refuses to replicate to a server whose entries Raft would overwrite or mistake for its own.

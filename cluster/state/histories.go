@@ -22,6 +22,9 @@ type SettledHistory struct {
 	Source     string             `cbor:"1,keyasint"` // the archive's or backup's name
 	Generation cluster.Generation `cbor:"2,keyasint"`
 	Index      uint64             `cbor:"3,keyasint"`
+	// Term limits it to that term's entries, because two copies of a disk can share a generation. It is
+	// recorded from data format 18.
+	Term uint64 `cbor:"4,keyasint,omitempty"`
 }
 
 // RecordHistories adds to the Histories, since level 16.
@@ -31,6 +34,8 @@ const (
 	kindRecordHistories cluster.Kind = 36
 
 	forkTermsLevel = 17
+	// LogTermsLevel is the data format from which forks and settled histories record a log's terms.
+	LogTermsLevel = 18
 
 	forksWithRows = 8       // earlier forks lose their fingerprints
 	maxRecovered  = 2 << 20 // bytes
@@ -66,6 +71,13 @@ func (h Histories) With(forks []cluster.Fork) Histories {
 	return h
 }
 
+// WithOwn is With, but prefers a server's own records, because a table of an earlier data format omits their terms.
+func (h Histories) WithOwn(forks []cluster.Fork) Histories {
+	recorded := h.Forks
+	h.Forks = nil
+	return h.With(forks).With(recorded)
+}
+
 // GenerationOf returns the generation that an entry really belongs to. It differs from the entry's label
 // if a server wrote it before noticing that its disk was rolled back.
 func (h Histories) GenerationOf(label cluster.Generation, index, term uint64) cluster.Generation {
@@ -96,12 +108,38 @@ func (h Histories) Parted(a, b cluster.Generation) (earliest cluster.Fork) {
 
 // Inherits reports whether the generation heir has an entry of generation g, and everything before it.
 func (h Histories) Inherits(heir, g cluster.Generation, index uint64) bool {
-	return heir == g || index <= h.Parted(heir, g).Index
+	return h.InheritsEntry(heir, g, cluster.Entry{Index: index})
+}
+
+// InheritsEntry is Inherits, but also notices an entry from a copy of g's disk that the heir didn't continue.
+func (h Histories) InheritsEntry(heir, g cluster.Generation, e cluster.Entry) bool {
+	f := h.Parted(heir, g)
+	return heir == g || e.Index <= f.Index && (f.Parent != g || f.Term == 0 || e.Term <= f.Term)
+}
+
+// ProvesAncestor reports whether a log of generation g is proven to hold the last entry that a fork inherited.
+func (h Histories) ProvesAncestor(at cluster.Fork, g cluster.Generation, terms cluster.Terms) bool {
+	for g != at.Parent {
+		f, known := h.Fork(g)
+		if !known {
+			return false
+		}
+		g, terms = f.Parent, append(cluster.Terms{{Index: f.Index, Term: f.Term}}, f.Terms...)
+	}
+	return terms.Contains(at.Index, at.Term)
 }
 
 // IsSettled reports whether an entry of generation g is part of a settled history.
 func (h Histories) IsSettled(g cluster.Generation, index uint64) bool {
-	return slices.ContainsFunc(h.Settled, func(s SettledHistory) bool { return index <= s.Index && h.Inherits(s.Generation, g, index) })
+	return h.IsEntrySettled(g, cluster.Entry{Index: index})
+}
+
+// IsEntrySettled is IsSettled, but also compares terms where they are known.
+func (h Histories) IsEntrySettled(g cluster.Generation, e cluster.Entry) bool {
+	return slices.ContainsFunc(h.Settled, func(s SettledHistory) bool {
+		otherTerm := s.Generation == g && s.Term > 0 && e.Term > 0 && s.Term != e.Term
+		return e.Index <= s.Index && !otherTerm && h.InheritsEntry(s.Generation, g, e)
+	})
 }
 
 func planHistories(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
@@ -124,6 +162,9 @@ func planHistories(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change
 // RecordForks commits the forks that the table lacks, if its level allows that. p may be nil.
 func (m *Machine) RecordForks(ctx context.Context, p cluster.Proposer, forks []cluster.Fork) (err error) {
 	for _, f := range forks {
+		if m.Level() < LogTermsLevel {
+			f.Terms = nil
+		}
 		if m.Level() < forkTermsLevel {
 			f.Term, f.Runs = 0, nil
 		}

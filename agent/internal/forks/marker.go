@@ -26,7 +26,7 @@ func (m *marker) signedText() []byte {
 }
 
 func encodeMarker(workshop cluster.WorkshopID, server string, f cluster.Fork, key ed25519.PrivateKey) ([]byte, error) {
-	f.Rows = nil // Markers aren't encrypted.
+	f.Rows, f.Terms = nil, nil // Markers are small, and aren't encrypted.
 	m := marker{Schema: 1, Workshop: workshop, Server: server, Fork: f}
 	m.Signature = ed25519.Sign(key, m.signedText())
 	return json.Marshal(m)

@@ -60,17 +60,16 @@ func (p *person) recoverDetail(ctx context.Context, d rows.Detail, paths []strin
 		return
 	}
 	own, value := p.currentValue(d, paths), d.Value
-	unchanged := p.ancestor[d.Key(own)] || p.recovered[record(own)]
 	switch {
 	case value == "":
-		if unchanged {
+		if p.ancestor[d.Key(own)] || p.recovered[record(own)] {
 			p.list(item, "cleared in the other copy, and kept here")
 		}
 		return
 	case own == value || d.Kind == rows.Note && strings.HasSuffix(own, " / "+value):
 		p.handled[record(value)] = true
 		return
-	case own == "" || unchanged:
+	case own == "" || p.mayReplace(d.Key(own), record(own)):
 	case d.Kind == rows.Note && len(own+" / "+value) <= takes.MaxNote:
 		value, item.Note = own+" / "+value, "changed in both copies, so both notes are kept"
 	default:

@@ -75,7 +75,7 @@ func (p *person) followMoves(ctx context.Context, d *files.Doc, rename *strings.
 func (p *person) saveDocument(ctx context.Context, d files.Doc, item *Item) (written bool, err error) {
 	own, exists := p.currentDocument(d.Path)
 	// An earlier recovery from the same history doesn't count as a change here.
-	unchanged := p.inherited(p.now.DocKey(own), own.Modified) || p.recovered[p.contentKey(own)]
+	unchanged := p.mayReplace(p.now.DocKey(own), p.contentKey(own))
 	_, mark := files.CopyOf(d.Path)
 	put := &files.PutDoc{User: p.old.User, Path: d.Path, Data: d.Data, Ref: d.Ref, Size: d.Size, IfAbsent: !exists}
 	var name string

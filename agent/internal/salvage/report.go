@@ -44,7 +44,7 @@ type Report struct {
 	Unfinished  int            `json:"unfinished"`
 	Older       int            `json:"older"`
 	Unconfirmed []cluster.User `json:"unconfirmed"`
-	// Uncertain is set if the fork wasn't recorded, so that items deleted since then may return.
+	// Uncertain is set if the fork isn't proven, so that items deleted since then may return.
 	Uncertain bool `json:"uncertain"`
 
 	MissingAccounts []string `json:"-"`

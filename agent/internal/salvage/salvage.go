@@ -32,9 +32,12 @@ type Config struct {
 	Current, Other *state.Machine
 	Generation     cluster.Generation // of Other
 	Fork           cluster.Fork       // where they parted; zero if that is unknown
-	Propose        cluster.Proposer   // nil for a preview
-	Blobs          blob.Store         // may be nil for a preview
-	InBackup       map[cluster.Ref]bool
+	// Unproven says that Fork may not be their last common state, and Unrelated that an earlier recovery from
+	// Generation came from another copy of it. Either way, nothing here is replaced.
+	Unproven, Unrelated bool
+	Propose             cluster.Proposer // nil for a preview
+	Blobs               blob.Store       // may be nil for a preview
+	InBackup            map[cluster.Ref]bool
 }
 
 type recovery struct {
@@ -60,7 +63,7 @@ func Run(ctx context.Context, cfg Config) Report {
 		Config: cfg, there: rows.Read(cfg.Other), here: rows.Read(cfg.Current),
 		ancestor: rows.Unpack(cfg.Fork.Rows), recovered: rows.Unpack(cfg.Current.Histories().Recovered),
 	}
-	r.Uncertain = cfg.Fork.At == 0
+	r.Uncertain = cfg.Fork.At == 0 || cfg.Unproven
 	for _, u := range slices.Sorted(maps.Keys(r.there)) {
 		if r.isSamePerson(u) {
 			r.recoverPerson(ctx, u)
@@ -122,6 +125,11 @@ func (r *recovery) recoverPerson(ctx context.Context, u cluster.User) {
 			p.report(Item{Kind: "record of this recovery"}, err)
 		}
 	}
+}
+
+// mayReplace reports whether the other history is known to have had a row that this one has, and to have changed it.
+func (r *recovery) mayReplace(key, recoveredKey rows.Key) bool {
+	return !r.Unproven && !r.Unrelated && (r.ancestor[key] || r.recovered[recoveredKey])
 }
 
 // inherited reports whether a row, last changed at a table time, is as it was at the fork.
@@ -186,7 +194,11 @@ func (p *person) listDeletions() {
 	check := func(kind, name string, key rows.Key) {
 		if (p.ancestor[key] || p.recovered[rows.KeyOf(p.Generation, key)]) && !kept[key] {
 			kept[key] = true
-			p.list(Item{Kind: kind, Name: name}, "deleted or replaced in the other copy, and kept here")
+			note := "deleted or replaced in the other copy, and kept here"
+			if p.Unproven || p.Unrelated {
+				note = "not in the other copy, and kept here"
+			}
+			p.list(Item{Kind: kind, Name: name}, note)
 		}
 	}
 	for _, f := range p.now.Files {

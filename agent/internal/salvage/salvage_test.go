@@ -107,12 +107,28 @@ func TestWithoutFingerprints(t *testing.T) {
 	there.do(save("ann", "edited", "2"))
 	cfg.Propose, cfg.Fork.Rows = nil, nil
 	report := Run(t.Context(), cfg)
-	want(t, []any{report.Recovered, report.Older}, "[[document ann/edited: the previous version is kept as edited (replaced)] 1]")
+	want(t, []any{report.Recovered, report.Older}, "[[document ann/edited: changed in both copies, so saved as edited (salvaged)] 1]")
 	cfg.Older = true
 	want(t, len(Run(t.Context(), cfg).Recovered), "2")
 	cfg.Older, cfg.Fork = false, cluster.Fork{}
 	report = Run(t.Context(), cfg)
 	want(t, []any{report.Recovered, report.Uncertain}, "[[document ann/deleted document ann/edited: changed in both copies, so saved as edited (salvaged)] true]")
+}
+
+func TestOnlyAProvenAncestorAllowsReplacing(t *testing.T) {
+	for name, c := range map[string]struct {
+		unproven, unrelated bool
+		want                string
+	}{"proven": {want: "there"}, "unproven": {unproven: true, want: "here"}, "unrelated": {unrelated: true, want: "here"}} {
+		t.Run(name, func(t *testing.T) {
+			here, there, cfg := forkAfter(t, save("ann", files.FilmsPath, "here"))
+			there.do(save("ann", files.FilmsPath, "there"))
+			cfg.Unproven, cfg.Unrelated = c.unproven, c.unrelated
+			report := Run(t.Context(), cfg)
+			docs := rows.Read(here.Machine).Of("ann").Docs
+			want(t, []any{string(docs[files.FilmsPath].Data), len(docs), report.Uncertain}, fmt.Sprint([]any{c.want, 2, c.unproven}))
+		})
+	}
 }
 
 func TestOneFailureDoesNotStopTheRest(t *testing.T) {
