@@ -30,7 +30,7 @@ func (v *Vault) Unpin(ctx context.Context, name string) error {
 
 // pinned returns the names of the backups that Thin must keep.
 func (v *Vault) pinned(ctx context.Context) (map[string]bool, error) {
-	objects, err := v.shelf.List(ctx, pins)
+	objects, err := listSizes(ctx, v.shelf, pins)
 	names := map[string]bool{}
 	for object := range objects {
 		names[strings.TrimSuffix(strings.TrimPrefix(object, pins), ".json")] = true

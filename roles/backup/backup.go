@@ -60,7 +60,10 @@ type Manifest struct {
 	Lost []File `json:"lost,omitempty"`
 	// Generation is the history that Index belongs to. Earlier releases wrote none.
 	Generation cluster.Generation `json:"generation,omitzero"`
-	Term       uint64             `json:"term,omitempty"` // of the entry at Index; earlier releases wrote none
+	Term       uint64             `json:"term,omitempty"`  // of the entry at Index; earlier releases wrote none
+	Terms      cluster.Terms      `json:"terms,omitempty"` // the log's earlier terms
+	// Follows is when the previous backup reached the target. This one is later, whatever a clock says.
+	Follows time.Time `json:"follows,omitzero"`
 }
 
 // Object is an encrypted file, as it is stored.
@@ -126,6 +129,7 @@ type Image struct {
 
 	Generation cluster.Generation
 	Term       uint64
+	Terms      cluster.Terms // before Term
 }
 
 // marker says whose backups a place holds.

@@ -266,24 +266,19 @@ func (w *watched) Close() error {
 	return w.body.Close()
 }
 
-func (b *bucket) List(ctx context.Context, prefix string) (map[string]int64, error) {
-	out := map[string]int64{}
-	err := b.request(ctx, "list", prefix, func(ctx context.Context, w *watch) error {
+func (b *bucket) Walk(ctx context.Context, prefix string, visit func(string, int64, time.Time)) error {
+	return b.request(ctx, "list", prefix, func(ctx context.Context, w *watch) error {
 		for o := range b.core.Client.ListObjects(ctx, b.t.bucket, minio.ListObjectsOptions{Prefix: b.at(prefix), Recursive: true}) {
 			if o.Err != nil {
 				return o.Err
 			}
 			w.timer.Reset(w.still)
 			if !strings.HasSuffix(o.Key, "/") { // some servers keep folders as objects
-				out[strings.TrimPrefix(o.Key, b.t.prefix)] = o.Size
+				visit(strings.TrimPrefix(o.Key, b.t.prefix), o.Size, o.LastModified)
 			}
 		}
 		return context.Cause(ctx)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 func (b *bucket) Move(ctx context.Context, from, to string) error {

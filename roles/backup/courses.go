@@ -42,7 +42,7 @@ func (v *Vault) putCourses(ctx context.Context, byBackup map[string][]byte, lock
 // OpenCourses returns the descriptions of the archived courses, by the name of their backup. The
 // description is nil if it is corrupt, or needs a different key.
 func (v *Vault) OpenCourses(ctx context.Context, k Key) (map[string][]byte, error) {
-	objects, err := v.shelf.List(ctx, courses)
+	objects, err := listSizes(ctx, v.shelf, courses)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,7 @@ import (
 type folder struct {
 	path       string
 	retryDelay time.Duration
+	isTarget   bool // it has a marker file, unlike a folder of restored files
 }
 
 var _ shelf = folder{}
@@ -48,8 +49,19 @@ func (f folder) there() error {
 	return nil
 }
 
+// checkMounted refuses to write into the empty folder that remains when a target's disk is unmounted.
+func (f folder) checkMounted(name string) error {
+	if err := f.there(); err != nil || !f.isTarget || name == markerFile || strings.HasPrefix(name, unfinished) {
+		return err
+	}
+	if _, err := os.Stat(f.at(markerFile)); errors.Is(err, fs.ErrNotExist) {
+		return cluster.Errorf(cluster.Unavailable, "the folder %s no longer contains the backups: check that its disk is mounted", f.path)
+	}
+	return nil
+}
+
 func (f folder) Create(_ context.Context, name string, data []byte) error {
-	if err := f.there(); err != nil {
+	if err := f.checkMounted(name); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(f.at(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -77,7 +89,7 @@ func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int
 
 // put hashes while it writes, flushes, and gives the file its name then.
 func (f folder) put(ctx context.Context, name string, from io.ReaderAt, size int64, sum string) (err error) {
-	if err := f.there(); err != nil {
+	if err := f.checkMounted(name); err != nil {
 		return err
 	}
 	if free, _, err := blob.Space(f.path); err != nil {
@@ -108,7 +120,7 @@ func (f folder) put(ctx context.Context, name string, from io.ReaderAt, size int
 	if err == nil {
 		err = tmp.Sync()
 	}
-	if err = errors.Join(err, tmp.Close()); err != nil {
+	if err = errors.Join(err, tmp.Close(), f.checkMounted(name)); err != nil {
 		return f.failed(name, err)
 	}
 	if err = os.Rename(tmp.Name(), path); err != nil {
@@ -214,11 +226,10 @@ func (f folderFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (f folder) List(_ context.Context, prefix string) (map[string]int64, error) {
+func (f folder) Walk(_ context.Context, prefix string, visit func(string, int64, time.Time)) error {
 	if err := f.there(); err != nil {
-		return nil, err
+		return err
 	}
-	out := map[string]int64{}
 	from := f.path
 	if i := strings.LastIndexByte(prefix, '/'); i >= 0 {
 		from = f.at(prefix[:i])
@@ -247,17 +258,20 @@ func (f folder) List(_ context.Context, prefix string) (map[string]int64, error)
 			return nil
 		}
 		if err == nil {
-			out[name] = info.Size()
+			visit(name, info.Size(), info.ModTime())
 		}
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("could not list %s: %w", f.path, err)
+		return fmt.Errorf("could not list %s: %w", f.path, err)
 	}
-	return out, nil
+	return nil
 }
 
 func (f folder) Move(_ context.Context, from, to string) error {
+	if err := f.checkMounted(to); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Dir(f.at(to)), 0o700); err != nil {
 		return fmt.Errorf("could not move %s: %w", from, err)
 	}

@@ -26,7 +26,7 @@ func (v *Vault) PutGeneration(ctx context.Context, g cluster.Generation, marker 
 
 // GenerationsAfter returns the markers of the generations after g, without checking them.
 func (v *Vault) GenerationsAfter(ctx context.Context, g cluster.Generation) (markers [][]byte, _ error) {
-	objects, failed := v.shelf.List(ctx, generations)
+	objects, failed := listSizes(ctx, v.shelf, generations)
 	for name, size := range objects {
 		other, err := cluster.ParseGeneration(strings.TrimSuffix(path.Base(name), ".json"))
 		if err == nil && other.Compare(g) > 0 && size <= maxGeneration {

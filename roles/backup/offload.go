@@ -108,7 +108,7 @@ func (v *Vault) Offload(ctx context.Context, ref cluster.Ref, from blob.File) er
 
 // Offloaded returns the files that Offload has been called for, by any machine at any time.
 func (v *Vault) Offloaded(ctx context.Context) (map[cluster.Ref]bool, error) {
-	objects, err := v.shelf.List(ctx, offloaded)
+	objects, err := listSizes(ctx, v.shelf, offloaded)
 	refs := map[cluster.Ref]bool{}
 	for name := range objects {
 		refs[cluster.Ref(path.Base(name))] = true
@@ -118,7 +118,7 @@ func (v *Vault) Offloaded(ctx context.Context) (map[cluster.Ref]bool, error) {
 
 // Sizes lists the target's files without reading them.
 func (v *Vault) Sizes(ctx context.Context) (map[cluster.Ref]int64, error) {
-	objects, err := v.shelf.List(ctx, blobs)
+	objects, err := listSizes(ctx, v.shelf, blobs)
 	sizes := map[cluster.Ref]int64{}
 	for name, size := range objects {
 		if ref := cluster.Ref(path.Base(name)); ref.Valid() && name == blobName(ref) {
@@ -148,7 +148,7 @@ func (v *Vault) loadDamage(ctx context.Context, sizes map[cluster.Ref]int64, lis
 	if len(sizes) == 0 {
 		return nil, nil
 	}
-	marks, err := v.shelf.List(ctx, damageMarks)
+	marks, err := listSizes(ctx, v.shelf, damageMarks)
 	for ref, want := range sizes {
 		_, marked := marks[damageMarks+string(ref)]
 		if size, listed := listing[blobName(ref)]; marked || listed && size != want {

@@ -4,46 +4,93 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// SortNewestFirst orders a workshop's backups by generation and log entry, because a clock can be wrong.
-// Only time can place those of other workshops, and those of releases that recorded no generation.
+// SortNewestFirst orders backups by when they reached their target, and those of one proven history by log entry.
+// A generation's backups that record a term are one history, because a server whose disk was rolled back
+// starts a new generation before it writes one.
 func SortNewestFirst(heads []Head) {
-	slices.SortStableFunc(heads, func(a, b Head) int { return cmp.Or(b.Made.Compare(a.Made), cmp.Compare(b.Index, a.Index)) })
-	byEntry := slices.Clone(heads)
-	slices.SortStableFunc(byEntry, func(a, b Head) int {
-		return cmp.Or(b.Lineage.Generation.Compare(a.Lineage.Generation), cmp.Compare(b.Index, a.Index))
-	})
-	workshops := map[cluster.WorkshopID][]Head{}
-	for _, h := range byEntry {
-		workshops[h.Lineage.Cluster] = append(workshops[h.Lineage.Cluster], h)
+	slices.SortStableFunc(heads, func(a, b Head) int { return byArrival(b, a) })
+	histories := map[cluster.Lineage][]Head{}
+	for _, h := range heads {
+		if h.Term > 0 {
+			histories[h.Lineage] = append(histories[h.Lineage], h)
+		}
+	}
+	for _, history := range histories {
+		slices.SortStableFunc(history, func(a, b Head) int { return cmp.Compare(b.Index, a.Index) })
 	}
 	for i, h := range heads {
-		if id := h.Lineage.Cluster; h.Lineage.Generation.Number > 0 {
-			heads[i], workshops[id] = workshops[id][0], workshops[id][1:]
+		if h.Term > 0 {
+			heads[i], histories[h.Lineage] = histories[h.Lineage][0], histories[h.Lineage][1:]
 		}
 	}
 }
 
-// Newest returns the latest backup, or nil. Unlike List, it usually downloads only one manifest: it skips
-// those whose names have both an earlier time and an earlier entry than another.
+func byArrival(a, b Head) int {
+	return cmp.Or(a.arrived.Compare(b.arrived), a.Made.Compare(b.Made), cmp.Compare(a.Index, b.Index))
+}
+
+// setArrivals dates one target's backups by its clock. If the times that it stores can't be those of
+// the backups, as in a copy of the target, the servers' clocks are used instead.
+func setArrivals(heads []Head, stored map[string]time.Time) {
+	slices.SortFunc(heads, func(a, b Head) int { return cmp.Or(stored[a.Name].Compare(stored[b.Name]), byArrival(a, b)) })
+	latest, copied := map[cluster.Lineage]Head{}, false
+	for _, h := range heads {
+		if earlier := latest[h.Lineage]; !earlier.Made.After(h.Made) {
+			latest[h.Lineage] = h
+		} else if earlier.Index > h.Index && (earlier.Term > 0) == (h.Term > 0) { // Otherwise, its server went back a release.
+			copied = true
+		}
+	}
+	for i := range heads {
+		h := &heads[i]
+		if h.arrived = stored[h.Name]; copied {
+			h.arrived = h.Made
+		}
+		if !h.arrived.After(h.follows) {
+			h.arrived = h.follows.Add(time.Nanosecond)
+		}
+	}
+}
+
+// storedTimes returns when each backup's manifest was stored, by the target's clock.
+func (v *Vault) storedTimes(ctx context.Context) (map[string]time.Time, error) {
+	all := map[string]time.Time{}
+	err := v.shelf.Walk(ctx, manifests, func(file string, _ int64, stored time.Time) {
+		if name, isJSON := strings.CutSuffix(strings.TrimPrefix(file, manifests), ".json"); isJSON && !strings.ContainsRune(name, '/') {
+			all[name] = stored
+		}
+	})
+	return all, err
+}
+
+// Newest returns the latest backup, or nil. Unlike List, it usually downloads only one manifest: if the names
+// end with the one that was stored last, it skips those that have both an earlier time and an earlier entry than another.
 func (v *Vault) Newest(ctx context.Context) (*Head, error) {
-	objects, err := v.shelf.List(ctx, manifests)
-	if err != nil {
+	stored, err := v.storedTimes(ctx)
+	if err != nil || len(stored) == 0 {
 		return nil, err
 	}
+	names := slices.Sorted(maps.Keys(stored))
+	last := names[len(names)-1]
 	var heads []Head
-	for _, file := range slices.Backward(slices.Sorted(maps.Keys(objects))) {
-		name, isJSON := strings.CutSuffix(path.Base(file), ".json")
+	if slices.ContainsFunc(names, func(name string) bool { return stored[name].After(stored[last]) }) {
+		if heads, err = v.List(ctx); len(heads) == 0 {
+			return nil, err
+		}
+		return &heads[0], nil
+	}
+	for _, name := range slices.Backward(names) {
 		_, entry, _ := strings.Cut(name, "-")
 		index, _ := strconv.ParseUint(entry, 10, 64) // 0 for any other name
-		if !isJSON || heads != nil && index <= heads[len(heads)-1].Index {
+		if heads != nil && index <= heads[len(heads)-1].Index {
 			continue
 		}
 		h, err := v.headOf(ctx, name)
@@ -52,9 +99,7 @@ func (v *Vault) Newest(ctx context.Context) (*Head, error) {
 		}
 		heads = append(heads, h)
 	}
-	if heads == nil {
-		return nil, nil
-	}
+	setArrivals(heads, stored)
 	SortNewestFirst(heads)
 	return &heads[0], nil
 }

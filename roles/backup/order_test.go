@@ -1,11 +1,21 @@
 package backup_test
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/roles/backup"
 )
 
 func TestBackupsAreOrderedByEntryWhateverTheClockSaid(t *testing.T) {
@@ -58,5 +68,117 @@ func TestBackupsAreOrderedByEntryWhateverTheClockSaid(t *testing.T) {
 			}
 			expect(want[:1])
 		})
+	}
+}
+
+// Each step is a backup, in the order in which they were written. The last must be selected.
+func TestTheLastBackupToReachTheTargetIsSelected(t *testing.T) {
+	type step struct {
+		generation, index, term uint64
+		clock                   time.Duration // how far the server's is off
+	}
+	const night = 11 * time.Hour
+	for name, c := range map[string]struct {
+		steps   []step
+		earlier int // how many of the last ones an earlier release wrote
+	}{
+		"a stale copy ran beside the server": {steps: []step{{1, 90, 5, 0}, {3, 40, 9, 0}, {1, 95, 5, 0}}},
+		"that copy's clock was ahead":        {steps: []step{{1, 90, 5, 0}, {3, 140, 9, night}, {1, 95, 5, 0}}},
+		"the same, all from 0.8.0":           {steps: []step{{1, 90, 5, 0}, {3, 140, 9, night}, {1, 95, 5, 0}}, earlier: 3},
+		"back to 0.7":                        {steps: []step{{1, 30, 0, 0}, {1, 90, 700, 0}, {1, 50, 0, 0}}, earlier: 1},
+		"back to 0.7, with its clock behind": {steps: []step{{1, 30, 0, 0}, {1, 90, 700, 0}, {1, 50, 0, -night}}, earlier: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, path, s := t.Context(), t.TempDir(), newShop(t)
+			v, _ := prepared(t, place{target: target(t, "dir:"+path), path: path})
+			begin, want := s.image.Made, ""
+			for i, step := range c.steps {
+				now := begin.Add(time.Duration(i) * time.Minute)
+				s.image.Generation, s.image.Index, s.image.Term = cluster.Generation{Number: step.generation}, step.index, step.term
+				s.image.Made = now.Add(step.clock)
+				m, err := v.Run(ctx, s)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if want = m.Name; i >= len(c.steps)-c.earlier {
+					m.Follows = time.Time{}
+				}
+				storeManifest(t, path, m, now)
+			}
+			wantSelected(t, path, want)
+		})
+	}
+}
+
+func TestCopyingATargetDoesNotChangeTheSelection(t *testing.T) {
+	for seed := range uint64(20) {
+		ctx, path, s, random := t.Context(), t.TempDir(), newShop(t), rand.New(rand.NewPCG(seed, 0))
+		v, _ := prepared(t, place{target: target(t, "dir:"+path), path: path})
+		var all []*backup.Manifest
+		for i := range uint64(12) { // The standby took over at entry 30, and the server had reached 50.
+			s.image.Generation, s.image.Index, s.image.Term = cluster.Generation{Number: 1 + i/6}, 10*i-i/6*30, seed%2
+			s.image.Made = s.image.Made.Add(time.Hour)
+			m, err := v.Run(ctx, s)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, m)
+		}
+		for at, i := range random.Perm(len(all)) {
+			all[i].Follows = time.Time{}
+			storeManifest(t, path, all[i], time.Now().Add(time.Duration(at)*time.Second))
+		}
+		wantSelected(t, path, all[len(all)-1].Name)
+	}
+}
+
+func storeManifest(t *testing.T, path string, m *backup.Manifest, at time.Time) {
+	t.Helper()
+	file := filepath.Join(path, "manifests", m.Name+".json")
+	raw, err := json.Marshal(m)
+	if err = errors.Join(err, os.WriteFile(file, raw, 0o600), os.Chtimes(file, at, at)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantSelected(t *testing.T, path, want string) {
+	t.Helper()
+	v, err := backup.New(backup.Config{Target: target(t, "dir:"+path), Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m, err := v.Find(t.Context(), ""); err != nil || m.Name != want {
+		t.Errorf("a restore selects %+v, %v; want %s", m.Head(), err, want)
+	}
+	if h, err := v.Newest(t.Context()); err != nil || h.Name != want {
+		t.Errorf("the newest is %+v, %v; want %s", h, err, want)
+	}
+}
+
+// unmountingSource leaves an empty mount point as soon as a backup reads its first file.
+type unmountingSource struct {
+	backup.Source
+	unmount func()
+}
+
+func (s unmountingSource) Open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+	s.unmount()
+	return s.Source.Open(ctx, ref)
+}
+
+func TestBackupDoesNotWriteIntoAnEmptiedMountPoint(t *testing.T) {
+	path, s := filepath.Join(t.TempDir(), "disk"), newShop(t)
+	if err := os.Mkdir(path, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	v, _ := prepared(t, place{target: target(t, "dir:"+path), path: path})
+	s.add("a take")
+	_, err := v.Run(t.Context(), unmountingSource{s, sync.OnceFunc(func() {
+		if err := errors.Join(os.Rename(path, path+"-unmounted"), os.Mkdir(path, 0o700)); err != nil {
+			t.Error(err)
+		}
+	})})
+	if left, _ := os.ReadDir(path); !backup.Unreachable(err) || len(left) > 0 {
+		t.Errorf("the backup says %v, and left %v in the mount point", err, left)
 	}
 }

@@ -74,7 +74,7 @@ func (v *Vault) checkEmpty(ctx context.Context) error {
 			names = append(names, e.Name())
 		}
 	} else {
-		all, err := v.shelf.List(ctx, "")
+		all, err := listSizes(ctx, v.shelf, "")
 		if err != nil {
 			return err
 		}

@@ -28,14 +28,17 @@ type Head struct {
 	Lost       []string        // paths
 	Lineage    cluster.Lineage // without a generation if an earlier release wrote it
 	Term       uint64          // of the entry at Index; 0 if an earlier release wrote it
+	Terms      cluster.Terms   // the log's earlier terms
 
-	encrypted []string // objects that only its kind has
+	encrypted        []string  // objects that only its kind has
+	follows, arrived time.Time // see setArrivals
 }
 
 // Head of the backup.
 func (m *Manifest) Head() Head {
 	h := Head{Name: m.Name, Node: m.Node, Made: m.Made, Index: m.Index, Term: m.Term, Files: len(m.Blobs), Bytes: m.Bytes(), Missing: len(m.Missing), Lost: m.LostPaths("", ""), encrypted: []string{m.Table.File}}
 	h.Lineage = cluster.Lineage{Cluster: cluster.WorkshopID(m.Workshop), Generation: m.Generation}
+	h.Terms, h.follows = m.Terms, m.Follows
 	if m.Secrets != nil {
 		h.encrypted = append(h.encrypted, m.Secrets.File)
 	}
@@ -48,17 +51,13 @@ func (v *Vault) List(ctx context.Context) ([]Head, error) {
 	if _, err := v.marker(ctx); err != nil {
 		return nil, err
 	}
-	names, err := v.shelf.List(ctx, manifests)
+	stored, err := v.storedTimes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var out []Head
 	var bad []string
-	for name := range names {
-		base, isJSON := strings.CutSuffix(strings.TrimPrefix(name, manifests), ".json")
-		if !isJSON || strings.ContainsRune(base, '/') {
-			continue
-		}
+	for base := range stored {
 		h, err := v.headOf(ctx, base)
 		err = v.diagnose(ctx, err)
 		switch code := cluster.CodeOf(err); {
@@ -74,6 +73,7 @@ func (v *Vault) List(ctx context.Context) ([]Head, error) {
 			bad = append(bad, base)
 		}
 	}
+	setArrivals(out, stored)
 	SortNewestFirst(out)
 	if len(bad) > 0 {
 		slices.Sort(bad)

@@ -35,7 +35,7 @@ func listReadOnly(ctx context.Context, t Target) (*ReadOnlyBucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := client.List(ctx, "")
+	files, err := listSizes(ctx, client, "")
 	if err != nil {
 		return nil, err
 	}

@@ -56,6 +56,9 @@ func (v *Vault) Run(ctx context.Context, from Source) (*Manifest, error) {
 	if err := v.files(ctx, m, im, from); err != nil {
 		return nil, err
 	}
+	if earlier, _ := v.List(ctx); len(earlier) > 0 { // Without them, the target's clock places this one.
+		m.Follows = slices.MaxFunc(earlier, byArrival).arrived.UTC()
+	}
 	if err := v.putSmall(ctx, manifests+m.Name+".json", m); err != nil {
 		return nil, err
 	}
@@ -89,7 +92,7 @@ func (v *Vault) table(ctx context.Context, from Source, known marker) (*Manifest
 	made := im.Made.UTC()
 	return &Manifest{
 		Schema: schema, Name: fmt.Sprintf("%s-%d", made.Format("20060102T150405Z"), im.Index), Workshop: im.Workshop, Node: im.Node, Made: made, Index: im.Index,
-		Generation: im.Generation, Term: im.Term, Jobs: im.Jobs, Table: *o, Blobs: []Blob{}, Files: slices.Clone(im.Files),
+		Generation: im.Generation, Term: im.Term, Terms: im.Terms, Jobs: im.Jobs, Table: *o, Blobs: []Blob{}, Files: slices.Clone(im.Files),
 	}, &im, nil
 }
 
@@ -147,7 +150,7 @@ func (t Target) atOnce() int {
 // files copies what is not there yet.
 func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) error {
 	listed := time.Now()
-	have, err := v.shelf.List(ctx, blobs)
+	have, err := listSizes(ctx, v.shelf, blobs)
 	if err != nil {
 		return err
 	}

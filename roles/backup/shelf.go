@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"io"
+	"time"
 )
 
 // shelf holds objects by name ("blobs/ab/abcdef..."). All methods are safe for
@@ -21,8 +22,8 @@ type shelf interface {
 	OpenAt(ctx context.Context, name string, offset int64) (io.ReadCloser, error)
 	// Size returns an object's size. It gives up sooner than the other methods, because a person may be waiting.
 	Size(ctx context.Context, name string) (int64, error)
-	// List returns the sizes of all objects whose names begin so.
-	List(ctx context.Context, prefix string) (map[string]int64, error)
+	// Walk visits each object whose name has the prefix, at least once. Stored is by the target's clock.
+	Walk(ctx context.Context, prefix string, visit func(name string, size int64, stored time.Time)) error
 	// Move gives an object another name.
 	Move(ctx context.Context, from, to string) error
 	// Remove drops one; one that is not there is no error.
@@ -40,4 +41,13 @@ func small(ctx context.Context, s shelf, name string) ([]byte, error) {
 	}
 	defer r.Close()
 	return io.ReadAll(io.LimitReader(r, maxSmall))
+}
+
+// listSizes lists the objects whose names have the prefix.
+func listSizes(ctx context.Context, s shelf, prefix string) (map[string]int64, error) {
+	all := map[string]int64{}
+	if err := s.Walk(ctx, prefix, func(name string, size int64, _ time.Time) { all[name] = size }); err != nil {
+		return nil, err
+	}
+	return all, nil
 }

@@ -143,7 +143,7 @@ func r2Host(host string) (right string, wrong bool) {
 // shelf opens the target.
 func (t Target) shelf(log *slog.Logger) (shelf, error) {
 	if t.path != "" {
-		return folder{path: t.path, retryDelay: t.retryDelay}, nil
+		return folder{path: t.path, retryDelay: t.retryDelay, isTarget: true}, nil
 	}
 	return newBucket(t, log)
 }
