@@ -21,6 +21,7 @@ func (a *serviceStage) startBackups() error {
 	core := a.node.Core
 	workshop := workshopOf(core)
 	workshop.Local, workshop.Propose, workshop.Targets = a.node.Blobs, core.Propose, courseServer{a}.Targets
+	workshop.Announce, workshop.HasStaleCopy = a.guard.Announce, a.guard.HasStaleCopy
 	err := a.backupManager.Start(backups.Host{
 		Name: a.self.Name, ID: a.self.ID, Workshop: *workshop, Writers: a.backupWriters, Use: a.useBackups,
 		Passive: func() bool { return a.node.StandingBy(a.self.ID) },

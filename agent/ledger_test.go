@@ -165,14 +165,15 @@ func (p *serverPair) sources() []admin.Left {
 // recoverAll follows the dashboard's warning, if there is one, and returns what the reports only listed.
 func (p *serverPair) recoverAll() (listed []salvage.Item) {
 	p.t.Helper()
-	p.toldOfVersions = map[cluster.User]bool{}
+	p.toldOfVersions, p.uncertain = map[cluster.User]bool{}, false
 	if !p.shows(condition.WorkToSalvage) {
 		return nil
 	}
 	audiences, sources := p.audiences(), p.sources()
 	for _, source := range sources {
 		report := p.recoverFrom(source, object{"queue_jobs": true})
-		if listed = append(listed, report.Listed...); len(report.Failed) > 0 || report.Uncertain {
+		p.uncertain = p.uncertain || report.Uncertain
+		if listed = append(listed, report.Listed...); len(report.Failed) > 0 || report.Uncertain && !p.mayBeUncertain {
 			p.t.Fatalf("%s: failed %v, uncertain %t", source.Name, report.Failed, report.Uncertain)
 		}
 		for _, item := range report.Recovered {
@@ -226,7 +227,9 @@ func (l *ledger) audit() {
 			switch {
 			case w.removes != nil:
 				remains := !contested && rule.present(s.who, w.removes)
-				if remains && own {
+				if remains && l.uncertain {
+					contested = true
+				} else if remains && own {
 					l.t.Errorf("%s's deleted %s returned: %s", s.who.label, s.kind, w.removes.value)
 				} else if remains && !named && (rule.inVersion == nil || !l.toldOfVersions[s.who.user]) {
 					l.t.Errorf("the deletion of %s's %s was neither applied nor named: %s", s.who.label, s.kind, w.removes.value)
@@ -241,8 +244,10 @@ func (l *ledger) audit() {
 				}
 			case !own && w.edits != nil && l.toldOfVersions[s.who.user] && rule.inVersion(s.who, w):
 				contested = true
-			case own || !named || !rule.listed && !contested && len(l.abandoned) == 1 && l.current.hasTake(w):
+			case own || !named || !rule.listed && !contested && !l.uncertain && len(l.abandoned) == 1 && l.current.hasTake(w):
 				l.t.Errorf("%s's %s is missing: %s (own %t, contested %t, named %t)", s.who.label, s.kind, w.value, own, contested, named)
+			default:
+				contested = contested || l.uncertain
 			}
 			l.merged[s] = l.merged[s] || contested
 		}
@@ -257,7 +262,7 @@ func (l *ledger) audit() {
 			}
 		}
 	}
-	l.current, l.abandoned = l.work(next), nil
+	l.current, l.abandoned, l.mayBeUncertain = l.work(next), nil, false
 	l.wantNothingToRecover() // even after recovered items were edited or deleted
 	l.recovered = nil
 }
@@ -395,7 +400,7 @@ func TestLedgerOfTakeovers(t *testing.T) {
 		}
 	}
 	var first, last uint64
-	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), "1-4"), "%d-%d", &first, &last); err != nil {
+	if _, err := fmt.Sscanf(cmp.Or(os.Getenv("COMFYUME_TEST_SEEDS"), "1-5"), "%d-%d", &first, &last); err != nil {
 		t.Fatalf("COMFYUME_TEST_SEEDS must be a range, such as 1-100: %v", err)
 	}
 	for seed := first; seed <= last; seed++ {
@@ -411,12 +416,12 @@ func TestLedgerOfTakeovers(t *testing.T) {
 				p.owner.enlargeFilm()
 			}
 			l.current = l.work(nil)
-			faults := []func(){l.outage, l.goBack}
+			faults := []func(){l.outage, l.goBack, l.useOldRelease, l.runStaleCopy, l.loseStandbyAfterBackup}
 			l.jumpClock()
-			faults[seed%2]()
+			faults[seed%uint64(len(faults))]()
 			if l.chance("a second fault") {
-				next := l.random.IntN(2)
-				if next == 1 || !l.chance("recovery is postponed") { // A rollback would take the server's own archives with it.
+				next := l.random.IntN(len(faults))
+				if next != 0 || !l.chance("recovery is postponed") { // A rollback would take the server's own archives with it.
 					l.audit()
 				}
 				l.jumpClock()

@@ -75,6 +75,8 @@ type serverPair struct {
 	recovered   []admin.Left
 	// toldOfVersions holds the people whose films the last recovery reported as changed in both histories.
 	toldOfVersions map[cluster.User]bool
+	// uncertain is set if the last recovery warned that deleted items may return, which only some faults allow.
+	uncertain, mayBeUncertain bool
 }
 
 type pairedServer struct {
@@ -238,19 +240,26 @@ func (p *serverPair) insist(route string, body any) {
 
 func (p *serverPair) backUpNow() { p.insist("backup/run", object{}) }
 
-// takeOver returns what the dialog said about the backups.
-func (p *serverPair) takeOver() string {
+// beginTakeover returns what the dialog said about the backups.
+func (p *serverPair) beginTakeover() string {
 	p.t.Helper()
 	p.backupsPage = backupsPage{p.mac.running}
 	var plan admin.Forecast
 	until(p.t, "Take over", func() bool { p.get(p.site+"/api/takeover", "token", &plan); return plan.Allowed })
 	p.admin("takeover", object{})
 	p.use(p.mac)
+	return plan.NewerBackup
+}
+
+// takeOver is beginTakeover, and waits until the backups record it.
+func (p *serverPair) takeOver() string {
+	p.t.Helper()
+	risk := p.beginTakeover()
 	until(p.t, "the marker", func() bool {
 		_, err := os.Stat(filepath.Join(p.folder, "generations", p.mac.core().Raft.Lineage().Generation.String()+".json"))
 		return err == nil
 	})
-	return plan.NewerBackup
+	return risk
 }
 
 func (p *serverPair) handBack() {

@@ -1406,6 +1406,7 @@ declare namespace API {
     missing_accounts?: Array<string>;
     server?: string;
     backup?: boolean;
+    machine?: string;
     report?: SalvageReport;
   };
   type AdminLeftBehind = {
@@ -1494,6 +1495,7 @@ declare namespace API {
     bytes: number;
     missing: number;
     lost?: Array<string>;
+    other_copy?: boolean;
   };
   type BackupsBackupCheck = {
     backup: BackupsBackup;

@@ -129,10 +129,9 @@ func (a *API) sources(ctx context.Context, refresh bool) (all []*Salvage, _ erro
 		all = append(all, &Salvage{source: Left{Aside: aside}})
 	}
 	for _, head := range review.backups {
-		aside := consensus.Aside{Name: head.Name, Lineage: head.Lineage, Left: head.Made, Settled: h.IsSettled(head.Lineage.Generation, head.Index)}
-		if !h.Inherits(current.Generation, head.Lineage.Generation, head.Index) {
-			all = append(all, &Salvage{source: Left{Aside: aside, Backup: true}, index: head.Index})
-		}
+		aside := consensus.Aside{Name: head.Name, Lineage: head.Lineage, Left: head.Made, Settled: backups.IsSettled(h, head)}
+		terms := append(cluster.Terms{{Index: head.Index, Term: head.Term}}, head.Terms...)
+		all = append(all, &Salvage{source: Left{Aside: aside, Backup: true, Machine: head.Node}, terms: terms})
 	}
 	for _, s := range all {
 		s.core, s.source.Server, s.Blobs = c, a.node.Self.Name, a.node.Store()

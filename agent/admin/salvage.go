@@ -27,7 +27,8 @@ type Left struct {
 	MissingAccounts []string `json:"missing_accounts,omitempty"`
 	Server          string   `json:"server,omitempty"` // that can read it
 	// Backup is set for a backup, whose contents are unknown without the recovery kit.
-	Backup bool `json:"backup,omitempty"`
+	Backup  bool   `json:"backup,omitempty"`
+	Machine string `json:"machine,omitempty"` // that made the backup
 	// Report is what was written, or what would be. The lists above summarise it.
 	Report *salvage.Report `json:"report,omitempty"`
 }
@@ -47,7 +48,7 @@ type Salvage struct {
 
 	core   *node.Core
 	source Left
-	index  uint64 // of the history's last entry
+	terms  cluster.Terms // of the history's log, starting with its last entry; nil until an archive is read
 	config salvage.Config
 	report salvage.Report
 }
@@ -69,7 +70,9 @@ func (s *Salvage) readArchive(ctx context.Context) error {
 		return err
 	}
 	s.config.Other = m.(*state.Machine)
-	s.index, _ = m.Applied()
+	if s.terms, err = s.core.Raft.ArchivedTerms(s.source.Name); err != nil {
+		return err
+	}
 	return m.Halted()
 }
 
@@ -81,8 +84,19 @@ func (s *Salvage) isFork() bool {
 
 // generation returns the generation of the source's last entry, which can differ from its label after a rollback.
 func (s *Salvage) generation() cluster.Generation {
-	h := s.core.Machine.Histories().With(s.core.Raft.Forks())
+	h := s.core.Machine.Histories().WithOwn(s.core.Raft.Forks())
 	return h.GenerationOf(s.source.Lineage.Generation, s.source.Last.Index, s.source.Last.Term)
+}
+
+// lastChange returns the source's last entry that isn't one of Raft's own.
+func (s *Salvage) lastChange() (last cluster.Entry) {
+	last.Index, _ = s.config.Other.Applied()
+	for _, e := range s.terms {
+		if last.Index <= e.Index {
+			last.Term = e.Term
+		}
+	}
+	return last
 }
 
 // run recovers, or previews if propose is nil.
@@ -90,12 +104,19 @@ func (s *Salvage) run(ctx context.Context, propose cluster.Proposer) {
 	cfg := s.config
 	cfg.Current, cfg.Generation, cfg.Propose, cfg.Blobs = s.core.Machine, s.generation(), propose, s.Blobs
 	if s.isFork() {
-		h := cfg.Current.Histories().With(s.core.Raft.Forks()).With(cfg.Other.Histories().Forks)
-		cfg.Fork = h.Parted(cfg.Generation, s.core.Raft.Lineage().Generation)
-		if s.index <= cfg.Fork.Index || h.IsSettled(cfg.Generation, s.index+1) { // It would only bring back older states.
+		h := cfg.Current.Histories().WithOwn(s.core.Raft.Forks()).With(cfg.Other.Histories().Forks)
+		current, last := s.core.Raft.Lineage().Generation, s.lastChange()
+		// Recovering an earlier state of either history would only bring back older versions.
+		if h.InheritsEntry(current, cfg.Generation, last) || h.IsEntrySettled(cfg.Generation, cluster.Entry{Index: last.Index + 1, Term: last.Term}) {
 			s.report = salvage.Report{}
 			return
 		}
+		cfg.Fork = h.Parted(cfg.Generation, current)
+		cfg.Unproven = !h.ProvesAncestor(cfg.Fork, current, nil) || !h.ProvesAncestor(cfg.Fork, cfg.Generation, s.terms) ||
+			slices.ContainsFunc(s.terms, func(e cluster.Entry) bool { return cfg.Fork.Runs.Contains(e.Index, e.Term) }) // They parted later.
+		cfg.Unrelated = slices.ContainsFunc(h.Settled, func(earlier state.SettledHistory) bool {
+			return earlier.Generation == cfg.Generation && earlier.Term > 0 && !s.terms.Contains(earlier.Index, earlier.Term)
+		})
 	} else { // That server created the same accounts again.
 		cfg.SamePeople = slices.Collect(maps.Keys(rows.Read(cfg.Other)))
 	}
@@ -142,10 +163,24 @@ func (s *Salvage) List() Left {
 
 // settle ends the history's warning, and lets its files and backup expire.
 func (s *Salvage) settle(ctx context.Context) error {
-	settled := state.SettledHistory{Source: s.source.Name, Generation: s.generation(), Index: s.index}
-	record := &state.RecordHistories{Histories: state.Histories{Settled: []state.SettledHistory{settled}}}
-	tables := s.core.Machine
-	if s.isFork() && !slices.Contains(tables.Histories().Settled, settled) && (s.source.Backup || tables.Permits(record.Kind()) == nil) {
+	tables, record := s.core.Machine, &state.RecordHistories{}
+	h, terms := tables.Histories(), s.terms
+	if terms == nil { // An unreadable archive is being dismissed.
+		terms = cluster.Terms{{}}
+	}
+	for i, last := range terms {
+		if i > 0 && h.InheritsEntry(s.core.Raft.Lineage().Generation, s.generation(), last) {
+			break
+		}
+		settled := state.SettledHistory{Source: s.source.Name, Generation: s.generation(), Index: last.Index}
+		if tables.Level() >= state.LogTermsLevel {
+			settled.Term = last.Term
+		}
+		if !slices.Contains(h.Settled, settled) {
+			record.Settled = append(record.Settled, settled)
+		}
+	}
+	if s.isFork() && len(record.Settled) > 0 && (s.source.Backup || tables.Permits(record.Kind()) == nil) {
 		if s.config.Other != nil {
 			if err := tables.RecordForks(ctx, s.core.Propose, s.config.Other.Histories().Forks); err != nil {
 				return err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"slices"
 	"time"
 
@@ -20,73 +21,18 @@ import (
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
-// checkHistory compares a target's backups with this server's log. It fails if none could be read.
-func (b *Backups) checkHistory(ctx context.Context, p *backupPlace) error {
-	heads, err := p.vault.List(ctx)
-	var seen []consensus.Position
-	for _, head := range heads {
-		seen = append(seen, consensus.Position{Lineage: head.Lineage, Index: head.Index, Term: head.Term, At: head.Made.UnixMilli()})
-	}
-	b.core.Log.CheckHistory(cluster.Generation{}, seen...)
-	if len(heads) > 0 {
-		return nil
-	}
-	return err
-}
-
-// Write checks the history first, because a backup from a rolled-back disk would hide the newer ones.
-func (s repairSource) Write(ctx context.Context, w io.Writer) (backup.Image, error) {
-	if err := s.checkHistory(ctx, s.place); backup.Unreachable(err) {
-		return backup.Image{}, err
-	}
-	return s.Backups.Write(ctx, w)
-}
-
-// checkHistoryUntilRead also runs while backups are on hold or not due.
-func (b *Backups) checkHistoryUntilRead(ctx context.Context, p *backupPlace) {
-	for b.checkHistory(ctx, p) != nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(unreachableRetry):
-		}
-	}
-}
-
-// newestOfOtherHistories returns the last backup of each history that has entries which current lacks.
-// heads has the newest first.
-func newestOfOtherHistories(heads []backup.Head, h state.Histories, current cluster.Lineage) (found []backup.Head) {
-	seen := map[cluster.Generation]bool{}
-	for _, head := range heads {
-		g := &head.Lineage.Generation
-		if g.Number == 0 { // An earlier release's backup belongs to the history that the next fork left.
-			made := head.Made.UnixMilli()
-			if i := slices.IndexFunc(h.Forks, func(f cluster.Fork) bool { return f.At < made && made <= f.Made }); i >= 0 {
-				*g = h.Forks[i].Parent
-			}
-		}
-		*g = h.GenerationOf(*g, head.Index, head.Term)
-		if head.Lineage.Cluster == current.Cluster && g.Number > 0 && !seen[*g] && !h.Inherits(current.Generation, *g, head.Index) {
-			seen[*g], found = true, append(found, head)
-		}
-	}
-	return found
-}
-
-// pinAbandoned returns a target's last backups of other histories, and pins those that aren't settled.
+// pinAbandoned returns a target's last backups of abandoned histories. It pins those of any other history
+// that isn't settled.
 func (b *Backups) pinAbandoned(ctx context.Context, p *backupPlace) ([]backup.Head, error) {
-	h, current := b.core.Machine.Histories().With(b.core.Log.Forks()), b.core.Log.Lineage()
-	if current.Generation.Number <= 1 {
-		return nil, nil
-	}
 	heads, err := p.vault.List(ctx)
-	found := slices.DeleteFunc(newestOfOtherHistories(heads, h, current), func(head backup.Head) bool {
-		return head.Lineage.Generation.Compare(current.Generation) > 0 // That history isn't abandoned.
-	})
-	for _, head := range found {
-		err = errors.Join(err, p.vault.PinAbandoned(ctx, head.Name, !h.IsSettled(head.Lineage.Generation, head.Index)))
+	h, current := b.histories(), b.core.Log.Lineage()
+	_, others := splitHistories(heads, h, current)
+	for _, head := range others {
+		err = errors.Join(err, p.vault.PinAbandoned(ctx, head.Name, !IsSettled(h, head)))
 	}
-	return found, err
+	return slices.DeleteFunc(others, func(head backup.Head) bool {
+		return head.Lineage.Generation.Compare(current.Generation) >= 0 // That history isn't abandoned.
+	}), err
 }
 
 func (b *Backups) thin(ctx context.Context, p *backupPlace) error {
@@ -148,16 +94,26 @@ func loadTables(snapshotFile []byte) (*state.Machine, error) {
 }
 
 // otherHistoryWarning names the backups with work that the one being restored lacks.
-func otherHistoryWarning(ctx context.Context, v *backup.Vault, snapshotFile []byte, lineage cluster.Lineage) (warning string) {
+func otherHistoryWarning(ctx context.Context, v *backup.Vault, snapshotFile []byte, image consensus.Image, chosen bool) (warning string) {
 	tables, err := loadTables(snapshotFile)
 	if err != nil {
 		return "" // The restore reports it.
 	}
 	heads, _ := v.List(ctx) // Finding the backup has just read them.
-	for _, head := range newestOfOtherHistories(heads, tables.Histories(), lineage) {
-		if !tables.Histories().IsSettled(head.Lineage.Generation, head.Index) {
-			warning += fmt.Sprintf(" Backup %s from %s may have work that this one lacks, because of a takeover or restore. Afterwards, choose Recover missing work on the dashboard.", head.Name, head.Node)
+	h, restored := tables.Histories(), image.Lineage
+	if !chosen { // Whoever chooses an older backup expects later ones in its generation.
+		restored.Generation = cluster.Generation{Number: math.MaxUint64}
+		h = h.With([]cluster.Fork{{Generation: restored.Generation, Parent: image.Lineage.Generation, Index: image.Index, Term: image.Term}})
+	}
+	_, others := splitHistories(heads, h, restored)
+	for _, head := range others {
+		if !IsSettled(h, head) {
+			warning += fmt.Sprintf(" Backup %s, which %s made on %s, may have work that this one lacks, because it belongs to another copy of the workshop. Afterwards, choose Recover missing work on the dashboard.",
+				head.Name, head.Node, tables.TimeZone().Stamp(head.Made, "2 January, 15:04"))
 		}
+	}
+	if warning != "" && !chosen {
+		warning = " This backup was selected because it reached the target last." + warning
 	}
 	return warning
 }

@@ -36,6 +36,10 @@ type Workshop struct {
 	Newest func(context.Context) error
 	// Open returns a file of the workshop's, from wherever it is.
 	Open func(context.Context, cluster.Ref) (blob.File, error)
+	// Announce records the current generation in a target. HasStaleCopy reports whether an old copy of this
+	// server's disk has started a generation of its own. Both may be nil.
+	Announce     func(context.Context, *backup.Vault) error
+	HasStaleCopy func() bool
 
 	// The rest concerns offloaded files.
 	Local   blob.Store // this server's own disk; may be nil
@@ -158,7 +162,7 @@ func (b *Backups) Run(ctx context.Context) error {
 	}
 	b.goOn(ctx)
 	for _, p := range b.places {
-		p.look(ctx)
+		b.look(ctx, p)
 	}
 	for _, p := range b.places {
 		aside.Go(func() { b.verifyInBackground(ctx, p) })
@@ -199,7 +203,7 @@ func (b *Backups) turn(ctx context.Context) time.Duration {
 		p.mu.Lock()
 		due := !p.behind.IsZero() || p.err != nil || p.damaged > 0
 		p.mu.Unlock()
-		if due || b.identityChanged(p) {
+		if due || b.identityChanged(p) || b.isOutrankedByCopy(ctx, p) {
 			if _, err := b.make(ctx, p); err != nil && ctx.Err() == nil {
 				b.log.Error("backup did not complete", "place", p.vault.Place(), "err", err)
 				if backup.Unreachable(err) {
@@ -213,8 +217,8 @@ func (b *Backups) turn(ctx context.Context) time.Duration {
 
 // look reads what the place has, so that the last backup and the last drill are
 // shown after a restart as well.
-func (p *backupPlace) look(ctx context.Context) {
-	all, err := p.vault.List(ctx)
+func (b *Backups) look(ctx context.Context, p *backupPlace) {
+	all, err := b.listOwn(ctx, p)
 	drill, derr := p.vault.LastDrill(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -273,7 +277,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 		m, err = p.vault.Run(ctx, repairSource{b, p})
 	}
 	if cluster.CodeOf(err) == cluster.Conflict {
-		if all, lerr := p.vault.List(ctx); lerr == nil && len(all) > 0 && time.Since(all[0].Made) < 2*b.cfg.BackupEvery {
+		if all, lerr := b.listOwn(ctx, p); lerr == nil && len(all) > 0 && time.Since(all[0].Made) < 2*b.cfg.BackupEvery {
 			p.mu.Lock()
 			p.last, p.err = &all[0], nil
 			p.mu.Unlock()
@@ -381,6 +385,11 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 	slices.Sort(refs)
 	refs = slices.DeleteFunc(slices.Compact(refs), func(r cluster.Ref) bool { return !r.Valid() })
 	out := backup.Image{Workshop: string(im.Lineage.Cluster), Generation: im.Lineage.Generation, Node: b.node, Index: im.Index, Term: im.Term, Made: time.UnixMilli(im.Made), Refs: refs, Files: names, Docs: docs}
+	for _, last := range b.core.Log.Positions() {
+		if last.Lineage == im.Lineage && last.Term < im.Term {
+			out.Terms = append(out.Terms, cluster.Entry{Index: last.Index, Term: last.Term})
+		}
+	}
 	b.core.Machine.Jobs(func(t *jobs.Table) {
 		c := t.Count()
 		out.Jobs = c.Waiting + c.Running + c.Done + c.Failed + c.Cancelled

@@ -155,7 +155,7 @@ func (m *Manager) inspect(ctx context.Context) (result connections.Result, _ err
 	case err != nil && len(all) == 0:
 		return explainTarget(p.vault.Target(), err)
 	case !hadBackup && len(all) > 0: // Its disk is connected again.
-		p.look(ctx)
+		s.look(ctx, p)
 		s.retryNow()
 	}
 	return result, nil

@@ -118,7 +118,7 @@ func (b *Backups) drillIfDue(ctx context.Context, p *backupPlace, key backup.Key
 	return err
 }
 
-// drill tests a restore of a place's newest backup, with the key alone, and records the result.
+// drill tests a restore of this history's newest backup in a place, with the key alone, and records the result.
 func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*backup.Drill, error) {
 	return b.drillWithProgress(ctx, p, key, nil)
 }
@@ -131,7 +131,7 @@ func (b *Backups) drillWithProgress(ctx context.Context, p *backupPlace, key bac
 		return nil, err
 	}
 	_ = os.RemoveAll(filepath.Join(b.cfg.StateDir, "drill")) // An earlier release may have left its scratch folder.
-	d, err := drillPlace(ctx, backup.Config{Target: p.vault.Target(), Logger: logger(b.cfg), Progress: progress}, key)
+	d, err := drillPlace(ctx, backup.Config{Target: p.vault.Target(), Logger: logger(b.cfg), Progress: progress}, b.ownName(ctx, p, ""), key)
 	if err != nil {
 		return nil, err
 	}
@@ -180,15 +180,15 @@ type drilled struct {
 	own    map[string][]byte
 }
 
-// drillPlace reads the newest backup with nothing but the key. It streams and verifies every file,
+// drillPlace reads a backup with nothing but the key. It streams and verifies every file,
 // loads the workshop data into empty tables, and decrypts the machine's identity files.
-func drillPlace(ctx context.Context, place backup.Config, key backup.Key) (*drilled, error) {
+func drillPlace(ctx context.Context, place backup.Config, name string, key backup.Key) (*drilled, error) {
 	begin := time.Now()
 	v, err := backup.New(place)
 	if err != nil {
 		return nil, err
 	}
-	m, err := v.Find(ctx, "")
+	m, err := v.Find(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -267,7 +267,7 @@ func (b *Backups) Standby() bool { return b.standby }
 func (b *Backups) followOthers(ctx context.Context) {
 	for p := b.places[0]; ; {
 		if b.standby {
-			p.look(ctx)
+			b.look(ctx, p)
 			b.covered(p, time.Now())
 		} else if d, err := p.vault.LastDrill(ctx); err == nil {
 			p.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -115,8 +116,9 @@ func findBackup(ctx context.Context, cfg *config.Config, name string) (v *backup
 			failed = append(failed, err)
 			continue
 		}
-		heads = append(heads, found.Head())
-		if backup.SortNewestFirst(heads); m == nil || heads[0].Name != m.Name {
+		listed, _ := one.List(ctx) // Unlike a manifest, its heads know when they reached the target.
+		heads = append(heads, slices.DeleteFunc(listed, func(h backup.Head) bool { return h.Name != found.Name })...)
+		if backup.SortNewestFirst(heads); m == nil || len(heads) > 0 && heads[0].Name == found.Name && found.Name != m.Name {
 			v, m = one, found
 		}
 	}

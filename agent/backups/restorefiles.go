@@ -35,7 +35,7 @@ func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (Bac
 		return out, err
 	}
 	im.Mark = "restored"
-	m, err := p.vault.Find(ctx, in.Name)
+	m, err := p.vault.Find(ctx, b.ownName(ctx, p, in.Name))
 	if err != nil {
 		return out, err
 	}

@@ -60,7 +60,7 @@ func OpenServerBackup(ctx context.Context, cfg *config.Config, key backup.Key, n
 	if image.Level > state.Level {
 		return nil, folder.NewerFormat("backup "+m.Name, uint64(image.Level), state.Level)
 	}
-	b.Warning = strings.TrimSpace(b.Warning + otherHistoryWarning(ctx, v, b.table, image.Lineage))
+	b.Warning = strings.TrimSpace(b.Warning + otherHistoryWarning(ctx, v, b.table, image, name != ""))
 	for name := range b.own {
 		if _, ok := ownTarget(name); !ok {
 			return nil, cluster.Errorf(cluster.Invalid, "backup %s contains an unexpected file, %q; the restore was stopped", m.Name, name)

@@ -31,6 +31,8 @@ type Backup struct {
 	Bytes   int64     `json:"bytes"`
 	Missing int       `json:"missing"`        // files that were not to be had
 	Lost    []string  `json:"lost,omitempty"` // paths of the files that were already lost
+	// OtherCopy marks the last backup of another copy of the workshop, until its work is recovered or dismissed.
+	OtherCopy bool `json:"other_copy,omitempty"`
 }
 
 // BackupList answers GET /api/backup.
@@ -107,8 +109,12 @@ func List(ctx context.Context, b *Backups, _ Asked) (any, error) {
 	for _, p := range b.places {
 		all, err := p.vault.List(ctx)
 		problems = append(problems, err)
+		histories := b.histories()
+		_, others := splitHistories(all, histories, b.core.Log.Lineage())
 		for _, h := range all {
-			out.Backups = append(out.Backups, rowOf(h, p.vault.Place()))
+			row := rowOf(h, p.vault.Place())
+			row.OtherCopy = slices.ContainsFunc(others, func(other backup.Head) bool { return other.Name == h.Name && !IsSettled(histories, other) })
+			out.Backups = append(out.Backups, row)
 		}
 	}
 	out.Problem = messages(problems)
@@ -264,7 +270,7 @@ func Verify(ctx context.Context, b *Backups, in Asked) (any, error) {
 }
 
 func (b *Backups) verify(ctx context.Context, p *backupPlace, name string) (any, error) {
-	m, err := p.vault.Find(ctx, name)
+	m, err := p.vault.Find(ctx, b.ownName(ctx, p, name))
 	if err != nil {
 		return nil, err
 	}

@@ -129,6 +129,9 @@ func (*backupList) Run(ctx context.Context, c *client, zone cluster.TimeZone) er
 		fmt.Fprintln(w, "NAME\tCREATED\tMACHINE\tFILES\tSIZE\tMISSING\tTARGET")
 		for _, b := range out.Backups {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%d\t%s\n", b.Name, zone.Stamp(b.Made, time.DateTime), b.Node, b.Files, screen.Size(b.Bytes), b.Missing, b.Place)
+			if b.OtherCopy {
+				fmt.Fprintf(c.err, "%s is from another copy of the workshop, and may have work that this one lacks.\n", b.Name)
+			}
 		}
 	})
 }

@@ -35,7 +35,7 @@ var (
 	OtherCopy = declare(Kind{
 		Code: "other-copy", Level: status.Warn, Notify: "other-copy",
 		Title:   "Another copy of the workshop was started",
-		Summary: "The backups show that a server named {name} started another copy of this workshop on {label}. Both can rent GPUs, and that copy will replace this one if they meet.",
+		Summary: "The backups show that a server named {name} started another copy of this workshop on {label}. Both can rent GPUs, and that copy will replace this one if they meet. Its last backup is kept, and a restore uses whichever copy backed up last.",
 		Advice:  "If it replaced this server, switch this one off or connect both to Tailscale. If it was a trial, delete it and choose Continue here.",
 		Button:  continueHere,
 	})

@@ -53,6 +53,8 @@ type Guard struct {
 
 	hold    atomic.Pointer[marker] // the latest verified takeover
 	warning atomic.Pointer[marker] // the latest marker of any other kind
+
+	announced sync.Map // of cluster.Generation, by target
 }
 
 // NewGuard guards the log of a server that hasn't started yet. Changes then wait for Run.
@@ -146,7 +148,7 @@ func (g *Guard) Problems() []status.Problem {
 func (g *Guard) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { g.announce(ctx) })
+	wg.Go(func() { g.announceEverywhere(ctx) })
 	// The table lists the other servers and has the bucket's keys. A lone voter only loads it by leading.
 	for core := g.node.Core; core.Raft.Leader() == "" || core.CaughtUp(ctx) != nil; {
 		if !pause(ctx, startPoll) {
@@ -240,36 +242,45 @@ func (g *Guard) consider(raw []byte) {
 	}
 }
 
-// announce writes this server's latest fork to each target, until that succeeds.
-func (g *Guard) announce(ctx context.Context) {
-	written := map[string]cluster.Generation{} // by target
+// HasStaleCopy reports whether the latest later generation was started by an old copy of this server's disk.
+func (g *Guard) HasStaleCopy() bool {
+	m, held := g.successor()
+	own, _ := g.node.Key.Public().(ed25519.PublicKey)
+	return m != nil && !held && m.isTakeoverBy([]ed25519.PublicKey{own})
+}
+
+// announceEverywhere doesn't wait for a backup to be due.
+func (g *Guard) announceEverywhere(ctx context.Context) {
 	for pause(ctx, time.Second) {
-		own, lineage := g.node.Core.Raft.Forks(), g.node.Lineage()
-		if len(own) == 0 || own[len(own)-1].Generation != lineage.Generation {
+		if len(g.node.Core.Raft.Forks()) == 0 {
 			continue
 		}
 		for _, v := range g.targets.Vaults() {
-			if written[v.Place()] == lineage.Generation {
-				continue
-			}
-			if err := g.write(ctx, v, own[len(own)-1]); err != nil {
+			if err := g.Announce(ctx, v); err != nil {
 				g.log.Debug("could not record the takeover in the backups; will retry", "err", err)
 				pause(ctx, targetTimeout)
-			} else {
-				written[v.Place()] = lineage.Generation
 			}
 		}
 	}
 }
 
-func (g *Guard) write(ctx context.Context, v *backup.Vault, f cluster.Fork) error {
+// Announce writes the marker of the current generation to a target, once, if this server started it.
+func (g *Guard) Announce(ctx context.Context, v *backup.Vault) error {
+	own, lineage := g.node.Core.Raft.Forks(), g.node.Lineage()
+	written, _ := g.announced.Load(v.Place())
+	if len(own) == 0 || own[len(own)-1].Generation != lineage.Generation || written == lineage.Generation {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, checkEvery)
 	defer cancel()
-	raw, err := encodeMarker(g.node.Lineage().Cluster, g.node.Self.Name, f, g.node.Key)
-	if err != nil {
-		return err
+	raw, err := encodeMarker(lineage.Cluster, g.node.Self.Name, own[len(own)-1], g.node.Key)
+	if err == nil {
+		err = v.PutGeneration(ctx, lineage.Generation, raw)
 	}
-	return v.PutGeneration(ctx, f.Generation, raw)
+	if err == nil {
+		g.announced.Store(v.Place(), lineage.Generation)
+	}
+	return err
 }
 
 // pause reports whether ctx outlasted d.
