@@ -106,22 +106,29 @@ func (g *guard) release() {
 // diskRetry is the pause between attempts to resume on a failing disk. Each reads the whole log.
 const diskRetry = 10 * time.Second
 
-// diskFailure is a write error other than a full disk.
-type diskFailure struct {
+var errTransport = errors.New("could not open the replication transport")
+
+// failure is an error that keeps Raft stopped until watchOver retries.
+type failure struct {
 	why *cluster.Error
 	at  time.Time
 }
 
-// noteDiskFailure records why Raft can't run on this disk, and returns it.
-func (l *Log) noteDiskFailure(err error) *cluster.Error {
+// noteFailure records why Raft can't run, and returns it.
+func (l *Log) noteFailure(err error) *cluster.Error {
 	why := cluster.Errorf(cluster.Unavailable, "This server can't save changes because of a disk error: %v", err)
-	l.failure.Store(&diskFailure{why, time.Now()})
+	if isFull(err) {
+		why = cluster.Errorf(cluster.NoSpace, "The disk that holds this server's state folder is full, so the server cannot accept changes. No saved changes were lost. Free up space and the server will resume automatically.")
+	} else if errors.Is(err, errTransport) {
+		why = cluster.Errorf(cluster.NoLeader, "This server can't save changes: %v", err)
+	}
+	l.failure.Store(&failure{why, time.Now()})
 	return why
 }
 
 // DiskError returns the error that has stopped Raft, unless that is a full disk, or nil.
 func (l *Log) DiskError() error {
-	if f := l.failure.Load(); f != nil && f.why == l.why.Load() {
+	if f := l.failure.Load(); f != nil && f.why == l.why.Load() && f.why.Code == cluster.Unavailable {
 		return f.why
 	}
 	return nil

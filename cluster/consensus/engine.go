@@ -102,7 +102,7 @@ func (l *Log) open() (*parts, error) {
 	way := Stream(newAlone(string(id)))
 	if l.cfg.Stream != nil {
 		if way, err = l.cfg.Stream(l.who.Load().Incarnation); err != nil {
-			return nil, errors.Join(fmt.Errorf("could not open the replication transport: %w", err), files.Close())
+			return nil, errors.Join(fmt.Errorf("%w: %w", errTransport, err), files.Close())
 		}
 	}
 	p := &parts{snaps: snaps, heard: newHeard()}
@@ -209,7 +209,7 @@ func (e *engine) hasState() bool {
 
 func (e *engine) bootstrap() error {
 	self := raft.Configuration{Servers: []raft.Server{{ID: e.id, Address: e.addr}}}
-	if err := e.raft.BootstrapCluster(self).Error(); err != nil {
+	if err := e.raft.BootstrapCluster(self).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) { // Form may be retried.
 		return fmt.Errorf("could not create the workshop: %w", err)
 	}
 	e.leadAlone(rpcTimeout)
@@ -354,7 +354,7 @@ func (l *Log) look(failed error) {
 		free = l.cfg.Reserve
 	}
 	running := l.engine.Load() != nil
-	why := l.why.Load()
+	why, last := l.why.Load(), l.failure.Load()
 	switch {
 	case running && l.cfg.Machine.Halted() != nil:
 		halted := l.cfg.Machine.Halted()
@@ -362,18 +362,15 @@ func (l *Log) look(failed error) {
 		l.halt(cluster.Errorf(cluster.Unavailable, "%v", halted))
 	case running && failed != nil && !isFull(failed):
 		l.log.Error("could not write to the replicated log: transferring leadership and stopping replication", "err", failed)
-		l.halt(l.noteDiskFailure(failed))
+		l.halt(l.noteFailure(failed))
 	case running && failed != nil:
 		l.log.Error("the disk is full and the reserve is used up: transferring leadership and stopping replication; workshop data is still readable on this server", "free_bytes", free)
-		l.halt(cluster.Errorf(cluster.NoSpace, "The disk that holds this server's state folder is full, so the server cannot accept changes. No saved changes were lost. Free up space and the server will resume automatically."))
+		l.halt(l.noteFailure(failed))
 	case !running && why != nil && why.Code == cluster.NoSpace && free >= ballastStep,
-		!running && l.DiskError() != nil && time.Since(l.failure.Load().at) >= diskRetry:
+		!running && last != nil && last.why == why && time.Since(last.at) >= diskRetry:
 		l.log.Info("trying to resume replication", "free_bytes", free)
 		if err := l.resume(); err != nil {
 			l.log.Error("could not resume replication", "err", err)
-			if l.DiskError() != nil {
-				l.why.Store(l.noteDiskFailure(err))
-			}
 		}
 	}
 	if l.engine.Load() != nil {

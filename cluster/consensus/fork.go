@@ -27,10 +27,13 @@ import (
 func (l *Log) Recover() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	who := *l.who.Load()
-	if who.Cluster == "" || l.cfg.Fresh == nil {
+	if l.Lineage().Cluster == "" || l.cfg.Fresh == nil {
 		return errEmpty
 	}
+	if err := l.resumePending(); err != nil {
+		return err
+	}
+	who := *l.who.Load()
 	parent := who.Generation
 	if left, ok := l.Left(); ok {
 		who.Aside, parent = left.Name, left.Lineage.Generation
@@ -50,22 +53,33 @@ func (l *Log) fork(who identity, parent, next cluster.Generation) error {
 	// The generation first: a node alone in its configuration but still of the
 	// old generation would fork the log without anybody noticing.
 	if err := l.keep(who); err != nil {
-		return errors.Join(err, l.start())
+		return errors.Join(err, l.resume())
 	}
 	if err := l.resume(); err != nil {
-		l.why.Store(l.noteDiskFailure(err)) // watchOver retries.
 		return err
 	}
 	l.log.Warn("this server is now the leader and has started a new generation of the workshop data", "from", before, "to", who.Generation)
 	return nil
 }
 
-// resume completes any interrupted step, and starts Raft. The lock is held.
+// resume completes any interrupted step, and starts Raft. If that fails, watchOver retries. The lock is held.
 func (l *Log) resume() error {
-	if err := l.finishPending(); err != nil {
-		return err
+	err := l.finishPending()
+	if err == nil {
+		err = l.start()
 	}
-	return l.start()
+	if err != nil && !l.shut {
+		l.why.Store(l.noteFailure(err))
+	}
+	return err
+}
+
+// resumePending keeps a new step from overwriting the record of an interrupted one. The lock is held.
+func (l *Log) resumePending() error {
+	if l.who.Load().Pending == "" {
+		return nil
+	}
+	return l.resume()
 }
 
 // Rejoin leaves this log's history for a later one that others hold: the log
@@ -73,6 +87,9 @@ func (l *Log) resume() error {
 func (l *Log) Rejoin(to cluster.Lineage) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if err := l.resumePending(); err != nil {
+		return err
+	}
 	who := *l.who.Load()
 	switch {
 	case to.Cluster != who.Cluster:
@@ -88,10 +105,11 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 	left, err := json.Marshal(archived)
-	if err != nil {
-		return fmt.Errorf("could not record the archived log's identity: %w", err)
+	if err == nil {
+		err = folder.Write(filepath.Join(l.logDir(), identityFile), left)
 	}
-	if err := folder.Write(filepath.Join(l.logDir(), identityFile), left); err != nil {
+	if err != nil {
+		l.why.Store(l.noteFailure(err))
 		return fmt.Errorf("could not record the archived log's identity: %w", err)
 	}
 	who.Generation, who.Incarnation, who.Runs = to.Generation, randomName(8), nil
@@ -99,14 +117,9 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 	who.Aside = fmt.Sprintf("%s-%s", l.cfg.Now().UTC().Format("20060102T150405Z"), randomName(2))
 	// The new name first: a log that is suddenly empty must not carry the old one.
 	if err := l.keep(who); err != nil {
-		return errors.Join(err, l.start())
+		return errors.Join(err, l.resume())
 	}
-	if err := l.finishPending(); err != nil {
-		return err
-	}
-	l.cfg.Machine.Reset()
-	l.log.Warn("switched to a newer generation of the workshop data and archived the changes that only this server had accepted; "+cure.SeeSalvage.Say(), "generation", to.Generation, "aside", who.Aside)
-	return l.start()
+	return l.resume()
 }
 
 // finishPending does what the identity says is half done. Raft is not running.
@@ -129,7 +142,7 @@ func (l *Log) finishPending() error {
 			return fmt.Errorf("could not archive the replicated log: %w", err)
 		}
 		to := filepath.Join(l.cfg.Dir, asideFolder, who.Aside)
-		if !exists(to) {
+		if _, err := os.Stat(to); err != nil {
 			if err := os.Rename(l.logDir(), to); err != nil {
 				return fmt.Errorf("could not archive the replicated log: %w", err)
 			}
@@ -137,6 +150,8 @@ func (l *Log) finishPending() error {
 				return err
 			}
 		}
+		l.cfg.Machine.Reset()
+		l.log.Warn("switched to a newer generation of the workshop data and archived the changes that only this server had accepted; "+cure.SeeSalvage.Say(), "generation", who.Generation, "aside", who.Aside)
 	default:
 		return nil
 	}

@@ -91,21 +91,25 @@ func (l *Log) Restore(ctx context.Context, im Image, body io.Reader) error {
 
 // Refetch replaces this node's state by an image of the leader's, keeping its
 // log and its vote: the entries are the same for all, what this node made of
-// them was not.
+// them was not. The caller retries for as long as the state machine is halted.
 func (l *Log) Refetch(im Image, body io.Reader) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if im.Lineage != l.Lineage() {
 		return cluster.Errorf(cluster.Conflict, "the snapshot is from a different workshop or generation (%s)", im.Lineage)
 	}
+	if err := l.resumePending(); err != nil {
+		return err
+	}
 	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is downloading a fresh copy of the workshop data; try again in a moment")); err != nil {
 		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 	if err := l.install(im, body); err != nil {
+		l.why.Store(cluster.Errorf(cluster.Unavailable, "this server could not download a fresh copy of the workshop data: %v", err))
 		return err
 	}
 	l.cfg.Machine.Reset()
-	return l.start()
+	return l.resume()
 }
 
 // install makes an image the newest snapshot of the folder.

@@ -109,7 +109,7 @@ type Log struct {
 	who     atomic.Pointer[identity]
 	engine  atomic.Pointer[engine]        // nil while raft does not run
 	why     atomic.Pointer[cluster.Error] // why it does not
-	failure atomic.Pointer[diskFailure]   // the latest
+	failure atomic.Pointer[failure]       // the latest
 	alone   atomic.Int64                  // since when nobody leads, milliseconds since 1970; 0 = somebody does
 }
 
@@ -244,7 +244,7 @@ func (l *Log) Join(to cluster.Lineage) error {
 	if err := l.keep(who); err != nil {
 		return err
 	}
-	return l.start()
+	return l.resume()
 }
 
 // NoteLevel remembers the table's level, so that an older build refuses this

@@ -83,7 +83,7 @@ func (l *Log) Seed(im Image, body io.Reader, after cluster.Generation) error {
 	if err := l.keep(who); err != nil {
 		return errors.Join(err, l.finishPending())
 	}
-	return l.start()
+	return l.resume()
 }
 
 // StoredWorkshop returns the workshop whose data a log's folder holds. It is "" if the log is
