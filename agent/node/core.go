@@ -219,9 +219,12 @@ func (c *Core) serve(s *Node) {
 	peer.ServeWork(s.Server, peer.WorkConfig{
 		Kept: s.kept, AdmitPaid: c.admitPaid,
 		Scheduler: c.Scheduler, Table: c.Machine, Propose: c.Propose, Self: s.Self.ID, Leads: c.Raft.Leads, Client: s.Client,
-		ForkedAt: func() int64 {
+		Inherited: func(j jobs.Job) bool {
 			fork, _ := c.Machine.Histories().With(c.Raft.Forks()).Fork(c.Raft.Lineage().Generation)
-			return fork.At
+			if len(fork.Rows) == 0 { // There was no fork, or it had too many rows to fingerprint.
+				return j.Created <= fork.At
+			}
+			return rows.Unpack(fork.Rows)[(&rows.Work{User: j.ID.User}).JobKey(j)]
 		},
 		Secrets: func(ctx context.Context, id jobs.ID) (map[string]string, bool) {
 			if gw := c.Secrets.Load(); gw != nil {

@@ -25,7 +25,7 @@ func (c WorkConfig) secrets(ctx context.Context, in secretsRequest) (t tokens, e
 	if err != nil || row.Secrets == "" {
 		return t, err
 	}
-	if row.APINodes && c.ForkedAt != nil && row.Created <= c.ForkedAt() {
+	if row.APINodes && (c.Inherited != nil && c.Inherited(row) || c.ForkedAt != nil && row.Created <= c.ForkedAt()) {
 		return t, c.failInherited(ctx, in.Lease)
 	}
 	if t, err = c.askGateway(ctx, &row); err == nil && t.Found && row.APINodes && !in.StartsFirst {

@@ -246,7 +246,9 @@ type WorkConfig struct {
 	Leads     func() bool
 	Client    *Client
 	Secrets   Secrets // of this node's gateway; nil without one
-	// ForkedAt is the table time up to which the last restore or takeover inherited the log. Nil or 0: there was none.
+	// Inherited reports whether an unfinished job was queued before the last restore or takeover. Nil: none was.
+	Inherited func(jobs.Job) bool
+	// ForkedAt makes jobs up to a table time count as inherited too. It may be nil. Prefer Inherited, which needs no clock.
 	ForkedAt func() int64
 	// Kept is the size of a file that a machine keeps; nil: it is not looked for.
 	Kept func(ctx context.Context, ref cluster.Ref) (size int64, known bool)
