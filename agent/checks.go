@@ -30,7 +30,7 @@ func (a *roleStage) checks() []life.Check {
 	s := a.node
 	if s.Core != nil {
 		out = append(out, checkCommit(s.Core.Propose, func() string { return cmp.Or(s.Core.Waits(), s.Core.Machine.Beginning()) }))
-		out = append(out, checkLogWrites(s.Core.Raft.DiskError), doctor.WatchClock(&a.cfg, s.Core.Machine, s.Core.Raft.Leads, s.Core.Propose))
+		out = append(out, checkLogWrites(s.Core.Raft.DiskError), doctor.WatchClocks(&a.cfg, s.Core.Machine, s.Core.Raft.Leads, s.Core.Propose, s.Reports))
 	} else {
 		out = append(out, checkEntered(s.GPUOnly))
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/backups"
+	"github.com/ahelme/comfyume/agent/doctor"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/forks"
 	"github.com/ahelme/comfyume/agent/internal/frontends"
@@ -29,6 +30,9 @@ func openCluster(ctx context.Context, a *networkStage) (*clusterStage, error) {
 	switcher, err := a.prepare(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if a.cfg.Core() {
+		doctor.ConfirmClock(ctx, &a.cfg)
 	}
 	n, err := node.New(&a.cfg, a.network, a.self)
 	if err != nil {

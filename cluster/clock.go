@@ -43,7 +43,7 @@ func timeAsleep() time.Duration {
 	return time.Duration(total.Nano() - awake.Nano())
 }
 
-// ClockJump returns how far the wall clock has been set since the process started, or since AcceptClock.
+// ClockJump returns how far the wall clock has been set since the process started, or how wrong CorrectClock found it.
 func ClockJump() time.Duration {
 	clockMu.Lock()
 	defer clockMu.Unlock()
@@ -51,10 +51,14 @@ func ClockJump() time.Duration {
 }
 
 // AcceptClock makes Now follow the wall clock again after a jump.
-func AcceptClock() {
+func AcceptClock() { CorrectClock(0) }
+
+// CorrectClock treats the wall clock as having jumped, because a trusted outside time shows it to be that far ahead.
+func CorrectClock(ahead time.Duration) {
 	clockMu.Lock()
 	defer clockMu.Unlock()
 	trustedClock = readClock()
+	trustedClock.wall -= ahead
 }
 
 // Now is time.Now without ClockJump. Use it for times that are stored in the tables or compared with theirs.

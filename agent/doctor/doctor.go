@@ -30,6 +30,8 @@ type sign struct {
 	Check string
 	Fault fault // "" = none
 	What  string
+
+	ahead time.Duration // of the coordination server's clock, for the check "clock"
 }
 
 func well(format string, args ...any) []sign { return ill("", format, args...) }

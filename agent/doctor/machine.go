@@ -110,7 +110,7 @@ func (p *patient) control(ctx context.Context) []sign {
 	out := well("%s responded in %d ms", server, time.Since(began).Milliseconds())
 	if there, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		off := time.Since(there).Abs().Truncate(time.Second)
-		if out = append(out, sign{Check: "clock", What: fmt.Sprintf("the clock differs from the tailnet's coordination server by %s", off)}); off > tolerable {
+		if out = append(out, sign{Check: "clock", ahead: time.Since(there), What: fmt.Sprintf("the clock differs from the tailnet's coordination server by %s", off)}); off > tolerable {
 			out[1].Fault = "clock"
 		}
 		return out

@@ -265,6 +265,7 @@ func (s *Node) isOtherHolder(n state.Node) bool {
 // Said is this node's report, for the others and for its own page.
 func (s *Node) Said() []byte {
 	r := s.RefreshReport()
+	r.Clock = time.Now().UnixMilli()
 	raw, err := []byte(nil), error(nil)
 	if s.Core == nil {
 		raw, err = reports.OfWorker(&r)

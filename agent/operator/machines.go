@@ -99,6 +99,7 @@ func (o *Operator) machines() (out []world.Machine) {
 			h := &said[i]
 			m.Here, m.Seen, m.Workers, m.Bill = time.Since(h.At) <= reports.Fresh && h.Ended.IsZero(), h.Seen, h.Workers, h.Bill
 			m.Stopped, m.Replica, m.ResultsWaiting, m.DiskFull = !h.Ended.IsZero(), h.Replica, h.ResultsWaitingSince(), h.OwnDiskFull()
+			m.ClockDisputed = h.Skew > cluster.ClockTolerance && !o.node.Reports.ClockTrusted.Load()
 			m.Host = world.DescribeHost(&h.Report, o.heard[n.ID].Report, o.node.Reach.Relayed(n.ID))
 		}
 		if m.Here {

@@ -30,6 +30,7 @@ type ownReport struct {
 	Bill    *Bill             `json:"bill,omitempty"`
 	Replica bool              `json:"replica,omitempty"`
 	BlobAck int               `json:"blob_ack,omitempty"`
+	Clock   int64             `json:"clock,omitempty"`
 }
 
 type ownSpace struct {
@@ -51,7 +52,7 @@ const (
 func OfWorker(r *Report) ([]byte, error) {
 	var out ownReport
 	out.Member.Version, out.Member.Level, out.Disk, out.Bill = r.Member.Version, r.Member.Level, r.Disk, r.Bill
-	out.Replica, out.BlobAck = r.Replica, r.BlobAck
+	out.Replica, out.BlobAck, out.Clock = r.Replica, r.BlobAck, r.Clock
 	if s := r.Space; s != nil {
 		out.Space = &ownSpace{s.Used, s.Free, s.Total, s.Full}
 	}
@@ -89,7 +90,7 @@ func readOfWorker(who peer.Who, raw []byte, now time.Time) (r Report, ok bool) {
 		return r, false
 	}
 	r.Member = cluster.Member{Roles: []cluster.Role{cluster.GPU}, Version: peer.Version(in.Member.Version), Level: min(in.Member.Level, 1<<16)}
-	r.Disk, r.Replica, r.BlobAck = within(in.Disk, -1, 100), in.Replica, within(in.BlobAck, 0, 2)
+	r.Disk, r.Replica, r.BlobAck, r.Clock = within(in.Disk, -1, 100), in.Replica, within(in.BlobAck, 0, 2), in.Clock
 	if s := in.Space; s != nil {
 		r.Space = &status.Space{Used: within(s.Used, -1, 100), Free: within(s.Free, 0, maxBytes), Total: within(s.Total, 0, maxBytes), Full: within(s.Full, status.FullNever, 1<<32)}
 	}

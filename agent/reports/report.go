@@ -54,6 +54,8 @@ type Report struct {
 
 	AutoCertificate bool `json:"auto_certificate,omitempty"` // the gateway orders its own certificate
 
+	Clock int64 `json:"clock,omitempty"` // its wall clock, in milliseconds since 1970. Earlier releases send 0.
+
 	Standby *Standby `json:"standby,omitempty"` // nil unless the machine is one
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -81,6 +82,8 @@ const maxReport = 1 << 20
 type All struct {
 	mu  sync.Mutex
 	All map[cluster.NodeID]Heard
+
+	ClockTrusted atomic.Bool // once set, a Heard.Skew is blamed on the other machine
 }
 
 // Heard is a report, and from whom and when it came.
@@ -90,6 +93,8 @@ type Heard struct {
 	At    time.Time
 	Seen  int64     // At, in milliseconds of cluster.Now
 	Ended time.Time // when it said that it stops; zero = it has not
+
+	Skew time.Duration // how far cluster.Now was ahead of the report's Clock; 0 if it had none
 }
 
 // forgetReports is how long the last report of a silent node is shown.
@@ -131,7 +136,11 @@ func (r *All) Put(who peer.Who, in Report, now time.Time) {
 		}
 	}
 	if _, known := r.All[in.Member.ID]; known || len(r.All) < maxReports {
-		r.All[in.Member.ID] = Heard{Report: in, who: who, At: now, Seen: now.Add(-cluster.ClockJump()).UnixMilli()}
+		h := Heard{Report: in, who: who, At: now, Seen: now.Add(-cluster.ClockJump()).UnixMilli()}
+		if in.Clock > 0 {
+			h.Skew = time.UnixMilli(h.Seen).Sub(time.UnixMilli(in.Clock))
+		}
+		r.All[in.Member.ID] = h
 	}
 }
 

@@ -72,9 +72,9 @@ var (
 	})
 	ClockJumped = declare(Kind{
 		Code: "clock-jumped", Level: status.Warn, HealthCheck: "clock", Check: "clock", Notify: "clock@{node}",
-		Title:   "Clock jumped on {node}",
-		Summary: "The clock on {node} has jumped, or is earlier than the workshop's latest changes.",
-		Advice:  "Turn on automatic time on that machine. This clears once its clock is right and no job is running.",
+		Title:   "Check the clock on {node}",
+		Summary: "The clock on {node} has jumped, differs from another clock, or is earlier than the workshop's latest changes.",
+		Advice:  "Turn on automatic time on every machine. This clears once the clocks are right and no job is running.",
 		Admin:   cure.SetClock, Button: viewMachine, CausedBy: []*Kind{ClockWrong},
 	})
 	StateUnreadable = declare(Kind{

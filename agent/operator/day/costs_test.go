@@ -1,6 +1,7 @@
 package day_test
 
 import (
+	"cmp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,4 +69,44 @@ func TestForecastDoesNotTakeAReservedMachineForAGPU(t *testing.T) {
 			t.Errorf("the forecast is %d millionths of a euro, want 35.90 EUR", got)
 		}
 	})
+}
+
+func TestDisputedOutageIsPostponedButNeverErased(t *testing.T) {
+	for name, c := range map[string]struct{ disputed, leaves bool }{
+		"a real outage":                  {},
+		"the machine's clock is behind":  {disputed: true},
+		"it leaves while it is disputed": {disputed: true, leaves: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newShop(t)
+				s.rent("gpu1")
+				machines, disputed, left := s.Machines, c.disputed, int64(0)
+				s.Machines = func() []world.Machine {
+					all := machines()
+					all[0].ClockDisputed, all[0].Here, all[0].Seen = disputed, left == 0, cmp.Or(left, world.Now())
+					return all
+				}
+				meter := func(after time.Duration, wantEuros int64) {
+					t.Helper()
+					time.Sleep(after)
+					s.must("", s.money.Round(t.Context()))
+					if got := s.costs().Spent["EUR"] / 1e6; got != wantEuros {
+						t.Errorf("%d EUR is spent, want %d", got, wantEuros)
+					}
+				}
+				meter(0, 0)
+				for i := range int64(3) { // While the server runs, the machine's clock makes no difference.
+					meter(10*time.Minute, (i+1)/3)
+				}
+				meter(11*time.Hour, map[bool]int64{true: 1, false: 23}[c.disputed])
+				if c.leaves {
+					left = world.Now()
+					meter(time.Hour, 1)
+				}
+				disputed = false
+				meter(0, 23)
+			})
+		})
+	}
 }

@@ -82,13 +82,17 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations
 	r := operations.Rental{Node: m.ID, Name: m.Name, From: now, Until: now}
 	charged := chargedUntil(l, m)
 	m.Joined = min(m.Joined, now) // Table time stays ahead for a while after a wrong clock.
+	// The machine says that it has run at the same price since it was last metered, so a gap is charged too.
+	unbroken := m.Bill != nil && m.Bill.Price == last.Price && max(m.Bill.Since, m.Joined, charged) <= last.Until && last.Source != operations.ByProvider
 	switch own := b.byMachine[m.ID]; {
 	case own.Price.Hour > 0:
 		r.Price, r.Source, r.From = own.Price, operations.ByProvider, max(own.Since, m.Joined-max(hour, b.past))
 	case b.listsReplica(m), charged > last.Until && slices.ContainsFunc(b.other, func(c capacity.Charge) bool { return capacity.IsHost(m.Name, c.Name) }):
 		return last // it is being metered as a charge
+	case unbroken && m.ClockDisputed && now-last.Until >= restart:
+		return last // The gap may never have passed. It is charged once the leader's clock is trusted.
 	case !m.Here:
-		if last.Node != "" && m.Seen-last.Until < restart {
+		if last.Node != "" && (m.Seen-last.Until < restart || unbroken && m.Seen <= now) {
 			last.Until = max(last.Until, m.Seen)
 		}
 		return last

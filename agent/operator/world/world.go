@@ -51,6 +51,8 @@ type Machine struct {
 	ResultsWaiting int64
 	DiskFull       bool // its own disk
 	Host           Host
+	// ClockDisputed is set if its clock is behind the leader's, and either may be wrong.
+	ClockDisputed bool
 }
 
 // GPUs returns its workers, except those that are reserved for paid services.
