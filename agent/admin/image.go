@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
@@ -99,11 +100,44 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	if body, err = backups.MarkRestored(body, cluster.Now()); err != nil {
 		return "", err
 	}
+	if without, err := cancelPaidJobs(body); err != nil {
+		return "", err
+	} else if without != nil {
+		body, text = without, text+" Its unfinished paid jobs were cancelled, because they may have run since."
+	}
 	im.Size = int64(len(body))
 	if err := c.Raft.Restore(ctx, im, bytes.NewReader(body)); err != nil {
 		return "", err
 	}
 	return "Restored. " + text, nil
+}
+
+// cancelPaidJobs returns a snapshot with its unfinished paid jobs cancelled, or nil if it has none.
+// Restoring it makes no fork, so nothing else would keep them from being bought again.
+func cancelPaidJobs(snapshot []byte) ([]byte, error) {
+	older, cancel := state.New(slog.New(slog.DiscardHandler)), &jobs.Cancel{Reason: jobs.Because(jobs.WhySalvaged)}
+	if err := older.Restore(bytes.NewReader(snapshot)); err != nil {
+		return nil, err
+	}
+	older.Jobs(func(t *jobs.Table) {
+		t.Rows(func(j *jobs.Job) bool {
+			if j.APINodes && !j.State.Ended() {
+				cancel.IDs = append(cancel.IDs, j.ID)
+			}
+			return true
+		})
+	})
+	raw, err := state.Encode(cancel, "", "")
+	if err != nil || len(cancel.IDs) == 0 {
+		return nil, err
+	}
+	index, now := older.Applied()
+	if _, err := state.DecodeAnswer(older.Apply(index, now, [][]byte{raw})[0]); err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	err = older.Snapshot()(&out)
+	return out.Bytes(), err
 }
 
 // passwordWarning returns the sentences to add if a snapshot has another instructor's password, or can't be read.
