@@ -18,7 +18,7 @@ type Fork struct {
 	// Runs wrote this generation's entries before the fork was noticed, so their copies are labelled Parent.
 	Runs Runs `cbor:"9,keyasint,omitempty" json:"runs,omitempty"`
 
-	// Terms describes the log that a takeover inherited. It is recorded from data format 18.
+	// Terms describes the log that a takeover or restore inherited. It is recorded from data format 18.
 	Terms Terms `cbor:"10,keyasint,omitempty" json:"terms,omitempty"`
 }
 

@@ -384,12 +384,7 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 	names, docs := b.names()
 	slices.Sort(refs)
 	refs = slices.DeleteFunc(slices.Compact(refs), func(r cluster.Ref) bool { return !r.Valid() })
-	out := backup.Image{Workshop: string(im.Lineage.Cluster), Generation: im.Lineage.Generation, Node: b.node, Index: im.Index, Term: im.Term, Made: time.UnixMilli(im.Made), Refs: refs, Files: names, Docs: docs}
-	for _, last := range b.core.Log.Positions() {
-		if last.Lineage == im.Lineage && last.Term < im.Term {
-			out.Terms = append(out.Terms, cluster.Entry{Index: last.Index, Term: last.Term})
-		}
-	}
+	out := backup.Image{Workshop: string(im.Lineage.Cluster), Generation: im.Lineage.Generation, Node: b.node, Index: im.Index, Term: im.Term, Terms: im.Terms, Made: time.UnixMilli(im.Made), Refs: refs, Files: names, Docs: docs}
 	b.core.Machine.Jobs(func(t *jobs.Table) {
 		c := t.Count()
 		out.Jobs = c.Waiting + c.Running + c.Done + c.Failed + c.Cancelled

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,8 @@ type Image struct {
 	SnapshotShape int      `cbor:"9,keyasint" json:"snapshot_shape"` // raft's snapshot version
 	// SHA256 of the state is set by WriteImage. Files from earlier releases have none.
 	SHA256 []byte `cbor:"10,keyasint,omitempty" json:"-"`
+	// Terms has the log's terms before Term. Earlier releases wrote none.
+	Terms cluster.Terms `cbor:"11,keyasint,omitempty" json:"-"`
 }
 
 // Snapshot writes the state down now, lets the log be cut behind it, and opens
@@ -63,6 +66,7 @@ func (l *Log) Snapshot() (Image, io.ReadCloser, error) {
 		Lineage: l.Lineage(), Index: meta.Index, Term: meta.Term, Size: meta.Size, Level: l.who.Load().Level,
 		Made: l.cfg.Now().UnixMilli(), ServersIndex: meta.ConfigurationIndex, SnapshotShape: int(meta.Version),
 	}
+	im.Terms = slices.DeleteFunc(termsOf(e.store, e.snaps), func(last cluster.Entry) bool { return last.Term >= im.Term })
 	for _, s := range meta.Configuration.Servers {
 		node, incarnation := parseServer(string(s.ID))
 		im.Servers = append(im.Servers, Server{Node: node, Incarnation: incarnation, Voter: s.Suffrage == raft.Voter})

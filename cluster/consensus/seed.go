@@ -77,7 +77,7 @@ func (l *Log) Seed(im Image, body io.Reader, after cluster.Generation) error {
 		if err := m.Restore(&copied); err != nil {
 			return errors.Join(err, l.finishPending())
 		}
-		fork := cluster.Fork{Generation: who.Generation, Parent: im.Lineage.Generation, Made: l.cfg.Now().UnixMilli(), Restore: true, Term: inheritedTerm}
+		fork := cluster.Fork{Generation: who.Generation, Parent: im.Lineage.Generation, Made: l.cfg.Now().UnixMilli(), Restore: true, Term: inheritedTerm, Terms: im.Terms}
 		who.Forks = []cluster.Fork{l.withInherited(fork, m, im.Index)}
 	}
 	if err := l.keep(who); err != nil {
