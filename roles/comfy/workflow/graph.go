@@ -3,6 +3,7 @@ package workflow
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,8 +30,9 @@ type Node struct {
 	Inputs    []Input
 
 	start, end int
-	room       int          // where an input can be put before the others; 0 = nowhere
-	added      rawjson.Edit // what was put there
+	room       int            // where an input can be put before the others; 0 = nowhere
+	added      rawjson.Edit   // what was put there
+	positions  map[string]int // of the inputs by name, if there are more than fewInputs
 }
 
 // Input is one named value of a Node, either a literal or a link.
@@ -102,6 +104,7 @@ func parseNode(raw []byte, at rawjson.Span) (*Node, error) {
 				return nil, err
 			}
 			n.Inputs, n.room = inputs, f.Start+1
+			n.indexInputs()
 		}
 	}
 	return n, nil
@@ -180,12 +183,30 @@ func (g *Graph) Classes() []string {
 // HasInputs reports whether the document has inputs for the node, though there may be none in them.
 func (n *Node) HasInputs() bool { return n.room > 0 }
 
+// fewInputs are searched one by one. A participant can send any number, so more get an index.
+const fewInputs = 64
+
+func (n *Node) indexInputs() {
+	if len(n.Inputs) > fewInputs {
+		n.positions = make(map[string]int, len(n.Inputs))
+		for i, in := range n.Inputs {
+			n.positions[in.Name] = i
+		}
+	}
+}
+
+// position returns the index of the input called name, or -1.
+func (n *Node) position(name string) int {
+	if i, ok := n.positions[name]; ok && i < len(n.Inputs) && n.Inputs[i].Name == name { // A caller may have changed Inputs.
+		return i
+	}
+	return slices.IndexFunc(n.Inputs, func(in Input) bool { return in.Name == name })
+}
+
 // Input returns the input called name.
 func (n *Node) Input(name string) (Input, bool) {
-	for _, in := range n.Inputs {
-		if in.Name == name {
-			return in, true
-		}
+	if i := n.position(name); i >= 0 {
+		return n.Inputs[i], true
 	}
 	return Input{}, false
 }
@@ -208,11 +229,10 @@ func (g *Graph) SetInput(node, input string, raw json.RawMessage) error {
 	if err := rawjson.Check(raw); err != nil {
 		return fmt.Errorf("could not set input %q of node %q: %w", input, node, err)
 	}
-	for i := range n.Inputs {
-		if in := &n.Inputs[i]; in.Name == input {
-			in.Raw, in.Link, in.changed = raw, ParseLink(raw), true
-			return nil
-		}
+	if i := n.position(input); i >= 0 {
+		in := &n.Inputs[i]
+		in.Raw, in.Link, in.changed = raw, ParseLink(raw), true
+		return nil
 	}
 	return fmt.Errorf("could not set input %q of node %q: no such input", input, node)
 }
