@@ -35,6 +35,9 @@ func (l limits) Workers() (gpus int, paid bool) {
 	return gpus, l.cfg.PaidWorker != nil && l.cfg.PaidWorker()
 }
 
+// AccountVersion implements submit.Limits.
+func (l limits) AccountVersion(u cluster.User) string { return l.accountID(u) }
+
 // StartOf implements newtake.Scheduler.
 func (l limits) StartOf(j jobs.Job) int64 {
 	switch {

@@ -1,10 +1,13 @@
 package gateway_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -25,9 +28,10 @@ const (
 	annsKey   = `"api_key_comfy_org":"canary-ann"`
 )
 
-// paidWorld is a workshop whose GPU has a paid node.
+// paidWorld is a workshop whose GPU has a paid node, and a clock that can be moved forward.
 type paidWorld struct {
 	*world
+	ahead atomic.Int64
 }
 
 func openPaid(t *testing.T) *paidWorld {
@@ -50,7 +54,9 @@ func openPaidWith(t *testing.T, classes string) *paidWorld {
 // restart replaces the gateway with one that has the same tables and an empty memory.
 func (w *paidWorld) restart(t *testing.T) {
 	t.Helper()
-	w.reopen(t, func(*gateway.Config) {})
+	w.reopen(t, func(c *gateway.Config) {
+		c.Now = func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) }
+	})
 	w.until("the paid node is known", func() bool { _, ok := w.gw.Classes().Class("Paid"); return ok })
 }
 
@@ -141,19 +147,104 @@ func TestOnlyPaidJobsGetTheRequestsKey(t *testing.T) {
 	}
 }
 
-func TestNoKeyIsBorrowedFromAnEarlierJob(t *testing.T) {
+func signInToken(expires time.Time) string {
+	return "header." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, expires.Unix())) + ".signature"
+}
+
+func TestProgramRepeatsAPaidJobWithItsLatestKey(t *testing.T) {
 	w := openPaid(t)
 	take := w.makeTake("made", paidGraph, annsKey)
 	w.post(ann, "/prompt", promptBody("failed", paidGraph, annsKey)).want(t, 200)
 	w.failJob("failed")
-	w.post(ann, "/prompt", promptBody("other", paidGraph, annsKey)).want(t, 200)
-	for _, key := range []string{"", strings.Repeat("k", 513)} {
-		w.useKey(key)
+	w.post(bob, "/prompt", promptBody("made", paidGraph, `"api_key_comfy_org":"canary-bob"`)).want(t, 200)
+	for _, route := range []string{take + "/again", "/workshop/failures/failed/retry"} {
+		if got := w.repeat(route); got != "canary-ann" {
+			t.Errorf("%s sends %q", route, got)
+		}
+	}
+
+	fresh := signInToken(time.Now().Add(time.Hour))
+	unused := strings.Replace(paidGraph, `"1":`, `"1":{"class_type":"Local","inputs":{"prompt":"a","seed":1}},"2":`, 1)
+	local := w.makeTake("local", unused, `"auth_token_comfy_org":"`+fresh+`"`)
+	if got := w.repeat(take + "/again"); got != fresh {
+		t.Errorf("after a new sign-in, Run again sends %q", got)
+	}
+	if got := w.repeat(local + "/again"); got != "" {
+		t.Errorf("a job that runs no paid node gets %q", got)
+	}
+
+	var stored strings.Builder
+	if err := w.machine.Snapshot()(&stored); err != nil {
+		t.Fatal(err)
+	}
+	if shown := w.get(ann, "/queue").body + w.get(ann, "/history").body + w.get(ann, take).body; strings.Contains(stored.String()+shown, "canary") {
+		t.Error("a key is in the tables or in an answer")
+	}
+}
+
+func TestProgramIsRefusedOnceItsKeyIsForgotten(t *testing.T) {
+	for name, lose := range map[string]func(*testing.T, *paidWorld){
+		"restart or another gateway": func(t *testing.T, w *paidWorld) { w.restart(t) },
+		"after 13 hours":             func(_ *testing.T, w *paidWorld) { w.ahead.Store(int64(13 * time.Hour)) },
+		"signed out of Comfy.org":    func(_ *testing.T, w *paidWorld) { w.submit(ann, "tab", "other") },
+		"all sessions ended":         func(_ *testing.T, w *paidWorld) { w.do(&people.EndPass{Name: ann, All: true}) },
+		"an expired sign-in": func(t *testing.T, w *paidWorld) {
+			w.post(ann, "/prompt", promptBody("other", paidGraph, `"auth_token_comfy_org":"`+signInToken(time.Now().Add(time.Hour))+`"`)).want(t, 200)
+			w.ahead.Store(int64(time.Hour))
+		},
+		"only other people's keys": func(t *testing.T, w *paidWorld) {
+			w.restart(t)
+			w.post(bob, "/prompt", promptBody("made", paidGraph, `"api_key_comfy_org":"bob"`)).want(t, 200)
+			if _, err := w.gw.Submit(t.Context(), ann, []byte(promptBody("other", paidGraph, `"api_key_comfy_org":"instructor"`))); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := openPaid(t)
+			take := w.makeTake("made", paidGraph, annsKey)
+			w.post(ann, "/prompt", promptBody("failed", paidGraph, annsKey)).want(t, 200)
+			w.failJob("failed")
+			lose(t, w)
+			w.wantRefusal(t, take+"/again")
+			w.wantRefusal(t, "/workshop/failures/failed/retry")
+			if len(w.failedJobs(ann)) != 1 {
+				t.Error("the refused Retry dismissed the failure")
+			}
+		})
+	}
+}
+
+func TestRejectedKeyIsNotSentAgain(t *testing.T) {
+	w := openPaid(t)
+	w.post(ann, "/prompt", promptBody("p", paidGraph, `"auth_token_comfy_org":"revoked"`)).want(t, 200)
+	end := events.ExecutionError(events.ExecutionErrorData{PromptID: "p", ExceptionType: "Exception"})
+	w.assign(ann, "p").begin().end(jobs.Failed, "{}", end, &jobs.Failure{Type: "Exception", Message: "Unauthorized: Please login first to use this node.", NodeType: "Paid"})
+	w.until("the gateway has seen the failure", func() bool { return tokenOf(t, w.world, ann, "p") == "" })
+	w.wantRefusal(t, "/workshop/failures/p/retry")
+}
+
+func TestPagesNeitherBorrowNorLendAKey(t *testing.T) {
+	for _, header := range []string{"Comfyume-User: " + string(ann), "Origin: http://workshop.test", "Comfyume-Key: " + strings.Repeat("k", 513)} {
+		w := openPaid(t)
+		take := w.makeTake("made", paidGraph, annsKey)
+		w.post(ann, "/prompt", promptBody("failed", paidGraph, annsKey)).want(t, 200)
+		w.failJob("failed")
+		w.pageHeaders = []string{header}
+		w.post(ann, "/prompt", promptBody("other", paidGraph, `"api_key_comfy_org":"from-page"`)).want(t, 200)
 		w.wantRefusal(t, take+"/again")
 		w.wantRefusal(t, "/workshop/failures/failed/retry")
-	}
-	if len(w.failedJobs(ann)) != 1 {
-		t.Error("the refused Retry dismissed the failure")
+		if len(w.failedJobs(ann)) != 1 {
+			t.Error("the refused Retry dismissed the failure")
+		}
+		w.useKey("from-header")
+		if got := w.repeat(take + "/again"); got != "from-header" {
+			t.Errorf("a request with its own key sends %q", got)
+		}
+		w.pageHeaders = nil
+		if got := w.repeat(take + "/again"); got != "canary-ann" {
+			t.Errorf("after requests with %.20s, a program sends %q", header, got)
+		}
 	}
 }
 

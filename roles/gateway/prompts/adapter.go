@@ -54,6 +54,14 @@ func (a adapter) Workers() (gpus int, paid bool) {
 	return gpus, a.cfg.PaidWorker != nil && a.cfg.PaidWorker()
 }
 
+// AccountVersion implements submit.Limits.
+func (a adapter) AccountVersion(u cluster.User) string {
+	if a.cfg.Account == nil {
+		return ""
+	}
+	return a.cfg.Account(u)
+}
+
 // Explain implements submit.Explainer.
 func (a adapter) Explain(refusal *comfy.PromptError, req *comfy.PromptRequest) {
 	if a.cfg.Explain != nil {

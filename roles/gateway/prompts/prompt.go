@@ -44,7 +44,7 @@ type Config struct {
 	Held         func(cluster.User) string                       // why people let nothing of a user's begin now, a clause for them
 	Stopped      func() string                                   // why no GPU may start a job, as a clause; may be nil
 	Explain      func(*comfy.PromptError, *comfy.PromptRequest)  // may add to a refusal
-	Account      func(cluster.User) string                       // Deprecated: it is ignored, because no credentials are remembered.
+	Account      func(cluster.User) string                       // changes when a username passes to someone else or its sessions end
 	Logger       *slog.Logger
 	Now          func() time.Time
 

@@ -89,7 +89,7 @@ type paidRule int
 const (
 	suppliedCredentials paidRule = iota // the request's, for this job only
 	ownCredentials                      // the request's, which also resume the user's held jobs
-	requiredKey                         // likewise, but without any, paid nodes are refused
+	requiredKey                         // likewise, or a program's latest; without any, paid nodes are refused
 	ownerOnly                           // paid nodes are refused, because their owner would be charged
 	noPaidNodes                         // paid nodes are refused with ErrPaidNodes
 )

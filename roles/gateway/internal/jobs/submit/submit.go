@@ -48,6 +48,8 @@ type Limits interface {
 	QueueLimits(cluster.User) (own int, all uint64)
 	// Workers counts the online GPUs, and reports whether a worker for paid services is online.
 	Workers() (gpus int, paid bool)
+	// AccountVersion changes when a username passes to someone else, or its sessions end.
+	AccountVersion(cluster.User) string
 }
 
 // Explainer adds advice to a validation error. The gateway's is a minversion.Checker.
@@ -64,15 +66,17 @@ type Replies interface {
 // Service is safe for concurrent use.
 type Service struct {
 	Config
-	secrets  *secrets
-	reserved reservations
-	verdicts verdicts
+	secrets     *secrets
+	credentials *credentialCache
+	reserved    reservations
+	verdicts    verdicts
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
 	return &Service{
 		Config: cfg, secrets: &secrets{System: cfg.System, jobs: map[jobs.ID]secret{}}, verdicts: verdicts{to: map[jobs.ID]chan jobs.Failure{}},
+		credentials: &credentialCache{System: cfg.System, limits: cfg.Limits, users: map[cluster.User]credentials{}},
 	}
 }
 
@@ -219,12 +223,18 @@ func (s *Service) Enqueue(ctx context.Context, job *Job) (Result, error) {
 			return Result{}, err
 		}
 	}
+	if paid == ownCredentials && reliesOnMemory(ctx) {
+		s.credentials.set(cmd.ID.User, req.Secrets)
+	}
 	return Result{comfy.PromptResponse{PromptID: req.PromptID, Number: float64(jobview.QueueBase + accepted.Number), NodeErrors: w.nodeErrors}, cmd}, nil
 }
 
 // Ended drops an ended job's credentials. It reports whether a waiting request will report the job's
 // failure, in which case the sockets don't.
 func (s *Service) Ended(j *jobs.Job) (answered bool) {
+	if tokens, held := s.Secrets(j.ID); held && jobview.SignInRejected(j.Failure) {
+		s.credentials.forget(j.ID.User, tokens)
+	}
 	s.secrets.drop(j.ID)
 	return j.State == jobs.Failed && j.Started == 0 && j.Failure != nil && s.verdicts.deliver(j.ID, *j.Failure)
 }
