@@ -124,7 +124,7 @@ func (c *AddComment) plan(t *Table, env Env) (func() any, error) {
 	}, nil
 }
 
-func (c *RemoveComment) plan(t *Table, _ Env) (func() any, error) {
+func (c *RemoveComment) plan(t *Table, env Env) (func() any, error) {
 	s, err := t.find(c.Share, c.By)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (c *RemoveComment) plan(t *Table, _ Env) (func() any, error) {
 	case !s.MayRemove(&s.Comments[i], c.By):
 		return nil, cluster.Errorf(cluster.Forbidden, "You can delete only your own comments, and classmates' comments on your takes.")
 	}
-	return func() any { s.dropComments(named); return nil }, nil
+	return func() any { s.dropComments(named); t.recordRemoval(env, c.Comment, c.By); return nil }, nil
 }
 
 func (c *MarkRead) plan(t *Table, _ Env) (func() any, error) {

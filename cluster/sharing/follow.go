@@ -37,6 +37,7 @@ func (t *Table) erase(u cluster.User) {
 // FollowRemoval withdraws the shares of someone who was removed from the workshop. It also takes them out
 // of every audience, so that someone who is later given the same username inherits nothing.
 func (t *Table) FollowRemoval(u cluster.User) {
+	t.rows.Removals = slices.DeleteFunc(t.rows.Removals, func(r Removal) bool { return r.By == Participant(u) })
 	for i := range t.rows.Shares {
 		s := &t.rows.Shares[i]
 		if s.To = s.To.without(u); s.Owner == u {

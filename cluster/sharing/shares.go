@@ -115,7 +115,7 @@ func (c *Put) plan(t *Table, env Env) (func() any, error) {
 	}, nil
 }
 
-func (c *Withdraw) plan(t *Table, _ Env) (func() any, error) {
+func (c *Withdraw) plan(t *Table, env Env) (func() any, error) {
 	s, err := t.find(c.Share, c.By)
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (c *Withdraw) plan(t *Table, _ Env) (func() any, error) {
 	if !s.OwnedBy(c.By) && !c.By.Staff {
 		return nil, cluster.Errorf(cluster.Forbidden, "Only a take's owner or the instructor can withdraw it.")
 	}
-	return func() any { s.To = Audience{}; return nil }, nil
+	return func() any { s.To = Audience{}; t.recordRemoval(env, c.Share, c.By); return nil }, nil
 }
 
 func (c *SetPlaylist) plan(t *Table, _ Env) (func() any, error) {

@@ -109,6 +109,27 @@ type Snapshot struct {
 	Shares   []Share `cbor:"1,keyasint,omitempty"` // by ID
 	Playlist []int64 `cbor:"2,keyasint,omitempty"`
 	LastID   int64   `cbor:"3,keyasint,omitempty"` // of shares and comments
+
+	Removals []Removal `cbor:"4,keyasint,omitempty"` // the latest maxRemovals
+}
+
+// Removal records who withdrew a share or deleted a comment, so that their resent request can be recognised.
+type Removal struct {
+	ID int64  `cbor:"1,keyasint"`
+	By Person `cbor:"2,keyasint"`
+}
+
+const maxRemovals = 200
+
+func (t *Table) recordRemoval(env Env, id int64, by Person) {
+	if env.RecordRemovals {
+		t.rows.Removals = append(t.rows.Removals[max(0, len(t.rows.Removals)+1-maxRemovals):], Removal{id, by})
+	}
+}
+
+// RemovedBy reports whether someone recently withdrew the share, or deleted the comment, that has this ID.
+func (t *Table) RemovedBy(id int64, by Person) bool {
+	return slices.Contains(t.rows.Removals, Removal{id, by})
 }
 
 // Table holds the rows. The zero value is empty. It is not safe for concurrent use: state.Machine locks.
@@ -120,7 +141,7 @@ func Restore(s Snapshot) *Table { return &Table{s} }
 
 // Snapshot copies the table.
 func (t *Table) Snapshot() Snapshot {
-	return Snapshot{slices.Clone(t.rows.Shares), t.Playlist(), t.rows.LastID}
+	return Snapshot{slices.Clone(t.rows.Shares), t.Playlist(), t.rows.LastID, slices.Clone(t.rows.Removals)}
 }
 
 // Digest adds every row to d. An empty table adds nothing, because older builds have none.
@@ -133,6 +154,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 	}
 	for i, id := range t.rows.Playlist {
 		d.Row("playlist").Int(int64(i)).Int(id)
+	}
+	for i := range t.rows.Removals {
+		d.Row("removal").Int(int64(i)).Value(&t.rows.Removals[i])
 	}
 }
 
@@ -188,6 +212,8 @@ type Env struct {
 	Files  *files.Table
 	People *people.Table
 	Now    int64
+
+	RecordRemovals bool // since level 18
 }
 
 // Plan checks a command without changing the table and returns the change to make, which cannot fail.

@@ -78,7 +78,9 @@ func (m *Machine) courseRecords() (records []course.Record, fingerprint string) 
 			_, _ = sum.Write(mustMarshal(byUser[u])) // a hash never fails
 		}
 	}
-	_, _ = sum.Write(mustMarshal(m.sharing.Snapshot()))
+	shares := m.sharing.Snapshot()
+	shares.Removals = nil // They aren't archived.
+	_, _ = sum.Write(mustMarshal(shares))
 	return records, hex.EncodeToString(sum.Sum(nil))
 }
 

@@ -66,7 +66,7 @@ func everything() snapshot {
 		Lost:        []LostFile{{Ref: "r"}},
 		Histories:   Histories{Forks: []cluster.Fork{{Rows: []byte("r")}}, Settled: []SettledHistory{{}}, Recovered: []byte("r")},
 		Offloaded:   []OffloadedFile{{Ref: "r"}},
-		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Shares: []sharing.Share{{
+		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Removals: []sharing.Removal{{ID: 3}}, Shares: []sharing.Share{{
 			ID: 1, To: sharing.Audience{People: []cluster.User{"bob"}}, Comments: []sharing.Comment{{ID: 2}},
 		}}},
 	}

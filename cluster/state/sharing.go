@@ -13,7 +13,10 @@ func (m *Machine) Sharing(f func(*sharing.Table, *files.Table)) {
 	f(m.sharing, m.files)
 }
 
+// removalsLevel is the level from which every server records who removed a share or a comment.
+const removalsLevel = 18
+
 func planSharing(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
-	mutate, err := m.sharing.Plan(cmd, sharing.Env{Files: m.files, People: m.people, Now: m.now})
+	mutate, err := m.sharing.Plan(cmd, sharing.Env{Files: m.files, People: m.people, Now: m.now, RecordRemovals: m.level >= removalsLevel})
 	return m.moves("sharing", ch, mutate, err)
 }

@@ -85,7 +85,7 @@ type Config struct {
 	// AdminFile reports whether a name is one of the dashboard's own files, "" its
 	// page: they show nothing of the workshop. Nil: none is.
 	AdminFile func(name string) bool
-	// Manual renders the participants' pages of the manual, for Help. Nil: there are none.
+	// Manual renders the participants' pages of the manual, for Help. Nil: only the participant guide.
 	Manual helppage.Manual
 	// Health is /healthz: its status and its JSON. Without all it says whether the
 	// node is ready, and since when.

@@ -74,6 +74,28 @@ func TestSavingAgainChangesLaterTakesOnly(t *testing.T) {
 	w.create(200, take+`,"overnight":true,"values":[{"node":"2","widget":"steps","value":"30"}]`)
 }
 
+func TestWorkflowSavedFromADraftOnlyReportsItsFullSize(t *testing.T) {
+	w := openDesk(t, nil)
+	w.saveLook(ownLook())
+	draft := w.finish(w.create(200, fromLook+`,"full_size":`+fortySteps).Jobs[0])
+	flow := w.get(bob, "/workshop/takes/"+draft.ID+"/workflow").want(t, 200).body
+	if !strings.Contains(flow, `"workshopDraft":[{"node":"2","widget":"steps","value":"40","draft":"4"}]`) {
+		t.Fatalf("the draft's workflow is %s", flow)
+	}
+	w.saveLook(flow)
+	if form := w.get(bob, lookForm).want(t, 200).body; !strings.Contains(form, `"full_size":`+fortySteps) {
+		t.Errorf("the form is %s", form)
+	}
+	job := w.create(200, fromLook).Jobs[0]
+	if steps, full := w.inputs(job)["2.steps"], w.job(bob, job).Recipe.Provenance.FullSize; steps != "4" || full != "" {
+		t.Errorf("the job has %s steps and the full size %q, want what was saved and no draft", steps, full)
+	}
+	w.saveLook(strings.Replace(flow, `"draft":"4"`, `"draft":"5"`, 1))
+	if form := w.get(bob, lookForm).want(t, 200).body; strings.Contains(form, "full_size") {
+		t.Errorf("with another size than the draft's, the form is %s", form)
+	}
+}
+
 func TestUnusableSavedWorkflowsAreExplained(t *testing.T) {
 	w := openDesk(t, nil)
 	for _, c := range []struct{ flow, words string }{

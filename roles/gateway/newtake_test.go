@@ -394,6 +394,7 @@ func TestBatchWithAFixedSeedGetsOneNotice(t *testing.T) {
 			Repeats []struct {
 				Take, Label string
 				Jobs        []string
+				Latest      bool
 			}
 		}
 		w.get(u, "/workshop/class").want(t, 200).json(t, &class)
@@ -411,20 +412,28 @@ func TestBatchWithAFixedSeedGetsOneNotice(t *testing.T) {
 	for _, id := range []string{"b", "c", "d"} {
 		queue(id, 1)
 	}
-	if got := notices(bob); got != "[{ a job that is already queued [b c d]}]" {
+	if got := notices(bob); got != "[{ a job that is already queued [b c d] true}]" {
 		t.Errorf("while the batch waits, the notices are %s", got)
 	}
 	w.post(bob, "/jobs/cancel", `{"job_ids":["a"]}`).want(t, 200)
-	if got := notices(bob); got != "[{ a job that is already queued [c d]}]" {
+	if got := notices(bob); got != "[{ a job that is already queued [c d] true}]" {
 		t.Errorf("once b is needed for the take, the notices are %s", got)
 	}
 	take := w.finish("b")
-	if got, others := notices(bob), notices(ann); got != "[{"+take.ID+" Take 1 of Bus [c d]}]" || others != "[]" {
+	if got, others := notices(bob), notices(ann); got != "[{"+take.ID+" Take 1 of Bus [c d] true}]" || others != "[]" {
 		t.Errorf("the notices are %s, and another user's %s", got, others)
 	}
 	queue("new", 3)
-	if got := notices(bob); got != "[]" {
+	if got := notices(bob); got != "[{"+take.ID+" Take 1 of Bus [] false}]" {
 		t.Errorf("after a job with a new seed, the notices are %s", got)
+	}
+	for seed := 4; seed <= 6; seed++ {
+		queue(fmt.Sprint("first", seed), seed)
+		queue(fmt.Sprint("second", seed), seed)
+	}
+	const queued = "{ a job that is already queued "
+	if got := notices(bob); got != "["+queued+"[second6] true} "+queued+"[] false} "+queued+"[] false}]" {
+		t.Errorf("after four repeated runs, the notices are %s", got)
 	}
 }
 

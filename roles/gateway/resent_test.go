@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"testing"
+
+	"github.com/ahelme/comfyume/cluster"
 )
 
 // resend posts an edit, runs meanwhile, and posts it again to a gateway that remembers no replies, as after a restart.
@@ -86,4 +88,21 @@ func TestResentTakeEditsSucceed(t *testing.T) {
 	first.json(t, &thread)
 	w.resend(t, share+"/comments/"+thread.Comments[0].ID+"/remove", `{}`)
 	w.resend(t, share+"/withdraw", `{}`)
+}
+
+func TestOnlyWhoeverRemovedItCanResendARemoval(t *testing.T) {
+	w, c := withCut(t, options{})
+	want := func(status int, u cluster.User, route string) {
+		t.Helper()
+		q := ask{user: u, method: "POST", target: "/workshop/shared/" + route, body: "{}", header: []string{"Comfyume-Request: 1"}}
+		w.another(t).ask(q).want(t, status)
+	}
+	share := w.share(ann, c.ids()[0], `{"instructor":true}`).ID
+	want(404, ann, "999/withdraw")
+	want(404, ann, share+"/comments/999/remove")
+	want(404, bob, share+"/withdraw")
+	want(200, ann, share+"/withdraw")
+	want(200, ann, share+"/withdraw")
+	want(404, bob, share+"/withdraw")
+	w.post(ann, "/workshop/shared/"+share+"/withdraw", "{}").want(t, 404)
 }

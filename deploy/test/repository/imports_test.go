@@ -58,7 +58,7 @@ var keepers = map[string][]string{
 	"github.com/gen2brain/heic":       {"roles/picture"},
 	"github.com/kovidgoyal":           {"roles/picture"},
 	"github.com/xiatechs/jsonata-go":  {"roles/gateway/internal/base/paidnodes"}, // which runs it in a subprocess
-	"github.com/yuin/goldmark":        {"agent/internal/manual"},
+	"github.com/yuin/goldmark":        {"agent/internal/manual", gatewayInternal + "/class/helppage"},
 	"image/gif":                       {"roles/picture"},
 }
 
@@ -75,7 +75,7 @@ func mayImport(from, to string) bool {
 	}
 	switch {
 	case to == "deploy": // It only embeds the manual.
-		return from == "agent/internal/manual"
+		return from == "agent/internal/manual" || from == gatewayInternal+"/class/helppage"
 	case matches(from, independent):
 		return matches(to, []string{"deploy/test/...", "roles/mediatest"})
 	case matches(from, vocabulary):

@@ -9,5 +9,5 @@ import (
 
 var helpPage = sync.OnceValue(func() func(*web.Call, []byte) { return Filled("help") })
 
-// Help is GET /workshop/help for a signed-in user, without the manual or the models' terms.
+// Help is GET /workshop/help for a signed-in user, with the participant guide but without the models' terms.
 func Help(c *web.Call) { helppage.Serve(c, helpPage(), nil, nil) }

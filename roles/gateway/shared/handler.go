@@ -167,12 +167,22 @@ func (h *Handler) Get(c *web.Call) {
 
 // Withdraw is POST /workshop/shared/{share}/withdraw.
 func (h *Handler) Withdraw(c *web.Call) {
-	if _, exists := h.lookUp(c); !exists && idempotency.ID(c) != "" { // a repeated request
+	if _, exists := h.lookUp(c); !exists && h.isResent(c, "share") {
 		answer(c, struct{}{}, nil)
 	} else if e, ok := h.find(c); ok && h.mayLog(c) {
 		_, err := web.Commit(asActor(c, &e), h.Propose, &sharing.Withdraw{Share: e.ID, By: e.viewer})
 		answer(c, struct{}{}, err)
 	}
+}
+
+// isResent reports whether a request has an ID, and its sender has already removed what a route parameter names.
+func (h *Handler) isResent(c *web.Call, parameter string) (removed bool) {
+	h.Store.tables.Sharing(func(t *sharing.Table, _ *files.Table) {
+		for _, role := range h.viewer(c.User).roles() {
+			removed = removed || t.RemovedBy(ParseID(c.Params[parameter]), role)
+		}
+	})
+	return removed && idempotency.ID(c) != ""
 }
 
 // asActor puts what staff do into the activity log.
@@ -225,7 +235,7 @@ func (h *Handler) AddComment(c *web.Call) {
 func (h *Handler) RemoveComment(c *web.Call) {
 	if e, ok := h.find(c); ok && h.mayLog(c) {
 		out, err := h.Store.RemoveComment(asActor(c, &e), h.Propose, e.viewer, e.ID, ParseID(c.Params["comment"]))
-		if cluster.CodeOf(err) == cluster.NotFound && idempotency.ID(c) != "" { // a repeated request
+		if cluster.CodeOf(err) == cluster.NotFound && h.isResent(c, "comment") {
 			h.Comments(c)
 			return
 		}

@@ -2,13 +2,19 @@
 package helppage
 
 import (
+	"bytes"
 	"cmp"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/extension"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/deploy"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -17,7 +23,7 @@ import (
 type Manual = func(query url.Values, footer []byte) (body []byte, mediaType string)
 
 // Serve answers with one of the manual's images, or with its text inside a page. The footer links to the
-// terms of the given models. Without a manual, the page has only the footer.
+// terms of the given models. Without a manual, the text is the participant guide.
 func Serve(c *web.Call, page func(*web.Call, []byte), manual Manual, models []catalogue.Model) {
 	query, _ := url.ParseQuery(string(c.URI().QueryString())) // It keeps the parameters that are valid.
 	body, err := web.Fragment("helpfooter", map[string]any{"Home": c.Prefix + "/", "Licences": groupByLicence(models), "Question": query.Get("q")})
@@ -25,11 +31,10 @@ func Serve(c *web.Call, page func(*web.Call, []byte), manual Manual, models []ca
 		c.Fail(err)
 		return
 	}
-	mediaType := "text/html"
-	if manual != nil {
-		body, mediaType = manual(query, body)
+	if manual == nil {
+		manual = participantGuide
 	}
-	switch {
+	switch body, mediaType := manual(query, body); {
 	case body == nil:
 		c.Fail(cluster.Errorf(cluster.NotFound, "Help has no such image."))
 	case strings.HasPrefix(mediaType, "image/"):
@@ -37,6 +42,18 @@ func Serve(c *web.Call, page func(*web.Call, []byte), manual Manual, models []ca
 	default:
 		page(c, body)
 	}
+}
+
+// markdownLink captures a link's text. It also matches images.
+var markdownLink = regexp.MustCompile(`!\[.*?\]\(.*?\)|\[([^\[\]]*)\]\(.*?\)`)
+
+// participantGuide is the Manual of a Go program that supplies none. It has one page, and so no links or images.
+func participantGuide(_ url.Values, footer []byte) (body []byte, mediaType string) {
+	raw, _ := deploy.Manual.ReadFile("guide/participant.md") // It is embedded.
+	_, text, _ := strings.Cut(markdownLink.ReplaceAllString(string(raw), "$1"), "\n# ")
+	var out bytes.Buffer
+	_ = goldmark.New(goldmark.WithExtensions(extension.Table)).Convert([]byte("# "+text), &out) // Only writing can fail.
+	return append(out.Bytes(), footer...), "text/html"
 }
 
 type licenceGroup struct{ Name, Link, Rule, Models string }

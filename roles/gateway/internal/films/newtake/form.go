@@ -150,7 +150,7 @@ func (s *Service) Form(c *web.Call) {
 		if noDraft != nil && out.Makes == templates.MakesVideo {
 			out.NoDraft = cluster.MessageOf(noDraft)
 		}
-		for _, v := range src.fullSize() {
+		for _, v := range src.reportedFullSize() {
 			if f, ok := src.find(v.Node, v.Widget); ok {
 				out.FullSize = append(out.FullSize, Value{f.Node, f.Widget, v.Value})
 			}

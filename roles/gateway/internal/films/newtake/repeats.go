@@ -35,60 +35,75 @@ const (
 	batchPause     = 30 * time.Second
 	noticeLifetime = 12 * time.Hour
 	maxBatch       = 1000 // jobs that a notice remembers
+	maxNotices     = 3    // for each user
 )
 
 // Notice tells a user that jobs from ComfyUI only repeat a take. Take is "" until the first of them has finished.
 type Notice struct {
 	takes.Repeat
-	At   int64    `json:"at"`             // milliseconds since 1970
-	Jobs []string `json:"jobs,omitempty"` // the prompt IDs of the repeats that can still be cancelled
+	At     int64    `json:"at"`               // milliseconds since 1970
+	Jobs   []string `json:"jobs,omitempty"`   // the prompt IDs of the latest run's repeats that can still be cancelled
+	Latest bool     `json:"latest,omitempty"` // it is about the user's latest run
 
 	fingerprint string
 	shotTitle   string
 	last        time.Time
 }
 
-// Notices keeps a Notice for each user whose latest job from ComfyUI is a repeat, in this gateway's memory.
-// It is safe for concurrent use.
+// Notices keeps each user's recent notices in this gateway's memory. It is safe for concurrent use.
 type Notices struct {
 	*system.System
 	Takes       *takes.Desk
 	Submissions *submit.Service
 
 	mu     sync.Mutex
-	byUser map[cluster.User]Notice
+	byUser map[cluster.User][]Notice // newest first; a list is replaced, never changed
 }
 
-// Queued replaces or clears the notice of the user who has just queued a job from ComfyUI.
+// Queued updates the notices of the user who has just queued a job from ComfyUI.
 func (n *Notices) Queued(ctx context.Context, job *jobs.Submit) {
 	user, now := job.ID.User, n.Now()
-	var notice Notice
+	var all []Notice
 	if n.Submissions.IsDuplicate(job) {
-		notice = Notice{
-			Repeat: describeRepeat(ctx, n.Takes, job), At: now.UnixMilli(), Jobs: []string{job.ID.Prompt},
+		all = []Notice{{
+			Repeat: describeRepeat(ctx, n.Takes, job), At: now.UnixMilli(), Jobs: []string{job.ID.Prompt}, Latest: true,
 			fingerprint: job.Recipe.Provenance.Fingerprint, shotTitle: job.Title, last: now,
-		}
+		}}
 	}
 	n.mu.Lock()
-	old := n.byUser[user]
-	if old.fingerprint == notice.fingerprint && now.Sub(old.last) < batchPause {
-		notice.At, notice.Jobs = old.At, slices.Concat(old.Jobs[max(0, len(old.Jobs)-maxBatch):], notice.Jobs)
+	changed := len(all) > 0
+	for _, old := range n.byUser[user] {
+		changed = changed || old.Latest
+		if len(all) == 0 || old.fingerprint != all[0].fingerprint {
+			old.Jobs, old.Latest = nil, false
+			all = append(all, old)
+		} else if old.Latest && now.Sub(old.last) < batchPause {
+			all[0].At, all[0].Jobs = old.At, slices.Concat(old.Jobs[max(0, len(old.Jobs)-maxBatch):], all[0].Jobs)
+		}
 	}
 	if n.byUser == nil {
-		n.byUser = map[cluster.User]Notice{}
+		n.byUser = map[cluster.User][]Notice{}
 	}
-	n.byUser[user] = notice
+	n.byUser[user] = all[:min(len(all), maxNotices)]
 	n.mu.Unlock()
-	if old.At != 0 || notice.At != 0 {
+	if changed {
 		n.Updates.Notify(user)
 	}
 }
 
-// Of returns a user's notice, unless its take and jobs are gone. It doesn't block.
-func (n *Notices) Of(user cluster.User) []Notice {
+// Of returns a user's notices, newest first, without those whose takes and jobs are gone. It doesn't block.
+func (n *Notices) Of(user cluster.User) (current []Notice) {
 	n.mu.Lock()
-	notice := n.byUser[user]
+	all := n.byUser[user]
 	n.mu.Unlock()
+	for _, notice := range all {
+		current = append(current, n.refresh(user, notice)...)
+	}
+	return current
+}
+
+// refresh returns the notice with its present take and jobs, or nothing.
+func (n *Notices) refresh(user cluster.User, notice Notice) []Notice {
 	if n.Now().Sub(notice.last) > noticeLifetime {
 		return nil
 	}
