@@ -50,6 +50,12 @@ func (w *workshop) submit(user, job string, graph e2e.Graph) {
 // upload posts a PNG as a form, with further fields as name and value pairs.
 func (w *workshop) upload(user, request, part, name string, fields ...string) any {
 	w.t.Helper()
+	body, contentType := w.imageForm(part, name, fields...)
+	return w.call(user, request, body, "Content-Type", contentType)
+}
+
+func (w *workshop) imageForm(part, name string, fields ...string) (_, contentType string) {
+	w.t.Helper()
 	pixels := image.NewGray(image.Rect(0, 0, imageSize, imageSize))
 	copy(pixels.Pix, name)
 	var body bytes.Buffer
@@ -61,7 +67,7 @@ func (w *workshop) upload(user, request, part, name string, fields ...string) an
 	must(w.t, err)
 	must(w.t, png.Encode(file, pixels))
 	must(w.t, form.Close())
-	return w.call(user, request, body.String(), "Content-Type", form.FormDataContentType())
+	return body.String(), form.FormDataContentType()
 }
 
 // setUpClass stores the accounts, credentials and rules. Kim's jobs run, and Lee's wait.

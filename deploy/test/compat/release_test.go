@@ -2,7 +2,8 @@
 
 // Package compat checks today's build against the released ones, which it builds from this
 // repository's history: their stored data opens whole, and their commands, flags, environment
-// keys, JSON fields, routes, metrics and exported Go names still work. Sentences are not compared.
+// keys, JSON fields, routes, metrics and exported Go names still work, and the same requests
+// get the same answers. Sentences are not compared.
 //
 //	go test -tags nodynamic,compat ./deploy/test/compat
 //
@@ -43,6 +44,7 @@ var releases = []*release{
 // release is a released commit. Each part is loaded on first use.
 type release struct {
 	name     string
+	commit   string
 	format   int // the data format that it writes
 	files    func() (map[string][]byte, error)
 	source   func() (source, error)
@@ -51,7 +53,7 @@ type release struct {
 }
 
 func newRelease(commit string) *release {
-	r := &release{name: commit[:7], format: released.DataFormat[commit]}
+	r := &release{name: commit[:7], commit: commit, format: released.DataFormat[commit]}
 	r.files = sync.OnceValues(func() (map[string][]byte, error) { return released.Files(commit) })
 	r.source = sync.OnceValues(func() (source, error) {
 		files, err := r.files()

@@ -36,6 +36,7 @@ type workshop struct {
 	// loopback starts the agent on the loopback network instead of with --dev, which refuses invitations.
 	loopback bool
 	hall     string   // the loopback network's folder
+	comfyUI  string   // the address of the loopback agent's ComfyUI; "" is sketch
 	env      []string // added to the agent's environment
 	// vars replace {name} in commands and requests, so that replies have the same label in every run.
 	vars    map[string]string
@@ -46,6 +47,7 @@ type workshop struct {
 type reply struct {
 	status    int // exit code or HTTP status
 	mediaType string
+	header    http.Header
 	body      []byte
 	stderr    string
 }
@@ -136,7 +138,7 @@ func (w *workshop) start(folder, flags string) {
 			w.hall = e2e.Hall(w.t)
 		}
 		options.Roles, options.Name, options.Hall = "queue,gateway,gpu", "studio", w.hall
-		options.Args = append(options.Args, "--comfyui-url=sketch", "--form")
+		options.Args = append(options.Args, "--comfyui-url="+cmp.Or(w.comfyUI, "sketch"), "--form")
 	}
 	w.agent = e2e.Start(w.t, options)
 	w.connect()
@@ -232,7 +234,7 @@ func (w *workshop) exchange(sender, request, body string, header ...string) (rep
 	client := http.Client{Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	resp, err := client.Do(req)
 	must(w.t, err)
-	got := reply{status: resp.StatusCode}
+	got := reply{status: resp.StatusCode, header: resp.Header}
 	if contentType := resp.Header.Get("Content-Type"); contentType != "" {
 		got.mediaType, _, err = mime.ParseMediaType(contentType)
 		must(w.t, err)

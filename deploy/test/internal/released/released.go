@@ -5,6 +5,7 @@ package released
 import (
 	"archive/tar"
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -40,10 +41,19 @@ var ErrNotBuilt = errors.New("optional: needs an older release, which isn't buil
 
 // Binary returns the path of a release's agent, which is built on first use. It may return ErrNotBuilt.
 func Binary(commit string) (string, error) {
+	return program(commit, "comfyume-agent", nil)
+}
+
+// Program is like Binary for a Go program of one file, which is built with the release's packages.
+func Program(commit string, source []byte) (string, error) {
+	return program(commit, fmt.Sprintf("program-%.8x", sha256.Sum256(source)), source)
+}
+
+func program(commit, name string, source []byte) (string, error) {
 	if os.Getenv("COMFYUME_TEST_RELEASES") == "newest" && commit != Newest {
 		return "", ErrNotBuilt
 	}
-	return Cached(commit, "comfyume-agent", func(path string) error { return build(commit, path) })
+	return Cached(commit, name, func(path string) error { return build(commit, path, source) })
 }
 
 // Files returns the files of a commit by path.
@@ -97,13 +107,16 @@ func Cached(commit, name string, create func(path string) error) (path string, e
 	return path, os.Rename(partial, path)
 }
 
-// build compiles the release as its Makefile did. It unpacks the source beside output.
-func build(commit, output string) error {
+// build compiles the release as its Makefile did, or a program in place of its agent. It unpacks the source beside output.
+func build(commit, output string, program []byte) error {
 	files, err := Files(commit)
 	if err != nil {
 		return err
 	}
-	dir := output + "-source"
+	dir, target := output+"-source", "./agent/comfyume-agent"
+	if program != nil {
+		files["program/main.go"], target = program, "./program"
+	}
 	for name, content := range files {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -113,7 +126,7 @@ func build(commit, output string) error {
 			return err
 		}
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+commit[:7], "-o", output, "./agent/comfyume-agent")
+	cmd := exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+commit[:7], "-o", output, target)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off", "GOGC=400", "GOMEMLIMIT=1GiB")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build release %s: %w\n%s", commit[:7], err, out)
