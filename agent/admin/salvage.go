@@ -28,7 +28,7 @@ type Left struct {
 	Server          string   `json:"server,omitempty"` // that can read it
 	// Backup is set for a backup, whose contents are unknown without the recovery kit.
 	Backup  bool   `json:"backup,omitempty"`
-	Machine string `json:"machine,omitempty"` // that made the backup
+	Machine string `json:"machine,omitempty"` // the server that made the backup
 	// Report is what was written, or what would be. The lists above summarise it.
 	Report *salvage.Report `json:"report,omitempty"`
 }
@@ -105,9 +105,9 @@ func (s *Salvage) run(ctx context.Context, propose cluster.Proposer) {
 	cfg.Current, cfg.Generation, cfg.Propose, cfg.Blobs = s.core.Machine, s.generation(), propose, s.Blobs
 	if s.isFork() {
 		h := cfg.Current.Histories().WithOwn(s.core.Raft.Forks()).With(cfg.Other.Histories().Forks)
-		current, last := s.core.Raft.Lineage().Generation, s.lastChange()
+		current, next := s.core.Raft.Lineage().Generation, cluster.Entry{Index: s.terms[0].Index + 1, Term: s.terms[0].Term}
 		// Recovering an earlier state of either history would only bring back older versions.
-		if h.InheritsEntry(current, cfg.Generation, last) || h.IsEntrySettled(cfg.Generation, cluster.Entry{Index: last.Index + 1, Term: last.Term}) {
+		if h.InheritsEntry(current, cfg.Generation, s.lastChange()) || h.IsEntrySettled(cfg.Generation, next) {
 			s.report = salvage.Report{}
 			return
 		}

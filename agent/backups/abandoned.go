@@ -108,12 +108,12 @@ func otherHistoryWarning(ctx context.Context, v *backup.Vault, snapshotFile []by
 	_, others := splitHistories(heads, h, restored)
 	for _, head := range others {
 		if !IsSettled(h, head) {
-			warning += fmt.Sprintf(" Backup %s, which %s made on %s, may have work that this one lacks, because it belongs to another copy of the workshop. Afterwards, choose Recover missing work on the dashboard.",
+			warning += fmt.Sprintf(" Backup %s, which %s made on %s, is from another copy of the workshop, and may have other work. Afterwards, choose Recover missing work on the dashboard.",
 				head.Name, head.Node, tables.TimeZone().Stamp(head.Made, "2 January, 15:04"))
 		}
 	}
 	if warning != "" && !chosen {
-		warning = " This backup was selected because it reached the target last." + warning
+		warning = " The restore uses the backup that reached the target last." + warning
 	}
 	return warning
 }

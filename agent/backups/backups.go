@@ -79,6 +79,8 @@ type backupPlace struct {
 	vault   *backup.Vault
 	repairs repairAttempts
 
+	outrankedBy cluster.Lineage // only Run uses it
+
 	mu      sync.Mutex
 	behind  time.Time    // since when something is in no backup here; zero = nothing
 	last    *backup.Head // made by any machine, as far as it is known here

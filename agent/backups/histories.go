@@ -27,7 +27,8 @@ func splitHistories(heads []backup.Head, h state.Histories, current cluster.Line
 		lineage cluster.Lineage
 		node    string
 	}
-	upgraded := map[writer]bool{} // those with a backup in own that records its term
+	upgraded := map[writer]uint64{} // the index of its last backup in own that records a term
+	wentBack := map[writer]bool{}   // to an earlier release, with earlier data
 	for _, head := range slices.Backward(heads) {
 		by, g := writer{head.Lineage, head.Node}, &head.Lineage.Generation
 		if g.Number == 0 { // An earlier release's backup belongs to the history that the next fork left.
@@ -37,16 +38,19 @@ func splitHistories(heads []backup.Head, h state.Histories, current cluster.Line
 			}
 		}
 		*g = h.GenerationOf(*g, head.Index, head.Term)
-		if head.Term == 0 && upgraded[by] { // That server went back to an earlier release, and so to earlier data.
+		if wentBack[by] = head.Term == 0 && (wentBack[by] || head.Index <= upgraded[by]); wentBack[by] {
 			head.Term = unprovenTerm
 		}
 		inherited := head.Term != unprovenTerm && h.InheritsEntry(current.Generation, *g, entryOf(head))
 		if inherited || head.Lineage.Cluster != current.Cluster || g.Number == 0 {
-			own, upgraded[by] = append(own, head), upgraded[by] || head.Term > 0
+			if own = append(own, head); head.Term > 0 {
+				upgraded[by] = head.Index
+			}
 			continue
 		}
 		others = append(slices.DeleteFunc(others, func(earlier backup.Head) bool {
-			return earlier.Lineage == head.Lineage && earlier.Index <= head.Index && earlier.Term <= head.Term
+			sameRelease := (earlier.Term == unprovenTerm) == wentBack[by]
+			return earlier.Lineage == head.Lineage && sameRelease && earlier.Index <= head.Index && earlier.Term <= head.Term
 		}), head)
 	}
 	slices.Reverse(own)
@@ -82,20 +86,25 @@ func (b *Backups) ownName(ctx context.Context, p *backupPlace, name string) stri
 }
 
 // isOutrankedByCopy reports whether a restore would select the backup of an old disk that ran beside this server.
+// It does so once for each copy, because one that keeps backing up may be the one in use.
 func (b *Backups) isOutrankedByCopy(ctx context.Context, p *backupPlace) bool {
 	if b.core.HasStaleCopy == nil || !b.core.HasStaleCopy() {
 		return false
 	}
 	heads, _ := p.vault.List(ctx) // The next turn asks again.
 	_, others := splitHistories(heads, b.histories(), b.core.Log.Lineage())
-	return len(others) > 0 && others[0].Name == heads[0].Name
+	if len(others) == 0 || others[0].Name != heads[0].Name || p.outrankedBy == heads[0].Lineage {
+		return false
+	}
+	p.outrankedBy = heads[0].Lineage
+	return true
 }
 
 // checkHistory compares a target's backups with this server's log. It fails if none could be read.
 func (b *Backups) checkHistory(ctx context.Context, p *backupPlace) error {
 	heads, err := p.vault.List(ctx)
 	b.core.Log.CheckHistory(cluster.Generation{}, positionsOf(heads)...)
-	// The backups that it didn't object to are now known to be this server's own.
+	// A backup without a term can only be judged once the log has been compared with the others.
 	_, others := splitHistories(heads, b.histories(), b.core.Log.Lineage())
 	b.core.Log.CheckHistory(cluster.Generation{}, positionsOf(others)...)
 	if len(heads) > 0 {

@@ -110,7 +110,7 @@ func (b *Backups) ImportConnectionKeys(ctx context.Context, in Asked) error {
 	if err != nil {
 		return err
 	}
-	m, err := p.vault.Find(ctx, in.Name)
+	m, err := p.vault.Find(ctx, b.ownName(ctx, p, in.Name))
 	if err != nil {
 		return err
 	}

@@ -316,7 +316,7 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if err != nil {
 		return nil, err
 	}
-	m, err := p.vault.Find(ctx, in.Name)
+	m, err := p.vault.Find(ctx, b.ownName(ctx, p, in.Name))
 	if err != nil {
 		return nil, err
 	}

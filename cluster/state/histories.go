@@ -149,6 +149,9 @@ func planHistories(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change
 	}
 	return m.moves("state", ch, func() any {
 		h := m.histories.With(c.Forks)
+		if m.level >= LogTermsLevel { // A fork may be recorded again, with its terms.
+			h = m.histories.WithOwn(c.Forks)
+		}
 		for i := range len(h.Forks) - forksWithRows {
 			h.Forks[i].Rows = nil
 		}
@@ -159,7 +162,7 @@ func planHistories(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change
 	}, nil)
 }
 
-// RecordForks commits the forks that the table lacks, if its level allows that. p may be nil.
+// RecordForks commits the forks or their terms that the table lacks, if its level allows that. p may be nil.
 func (m *Machine) RecordForks(ctx context.Context, p cluster.Proposer, forks []cluster.Fork) (err error) {
 	for _, f := range forks {
 		if m.Level() < LogTermsLevel {
@@ -168,7 +171,9 @@ func (m *Machine) RecordForks(ctx context.Context, p cluster.Proposer, forks []c
 		if m.Level() < forkTermsLevel {
 			f.Term, f.Runs = 0, nil
 		}
-		if _, known := m.Histories().Fork(f.Generation); !known && p != nil && m.Permits(kindRecordHistories) == nil {
+		recorded, known := m.Histories().Fork(f.Generation)
+		incomplete := m.Level() >= LogTermsLevel && (f.Term > recorded.Term || len(f.Terms) > len(recorded.Terms))
+		if (!known || incomplete) && f.Parent.Compare(f.Generation) < 0 && p != nil && m.Permits(kindRecordHistories) == nil {
 			err = cmp.Or(err, cluster.Commit(ctx, p, &RecordHistories{Histories{Forks: []cluster.Fork{f}}}))
 		}
 	}

@@ -37,18 +37,31 @@ func byArrival(a, b Head) int {
 	return cmp.Or(a.arrived.Compare(b.arrived), a.Made.Compare(b.Made), cmp.Compare(a.Index, b.Index))
 }
 
-// setArrivals dates one target's backups by its clock. If the times that it stores can't be those of
-// the backups, as in a copy of the target, the servers' clocks are used instead.
-func setArrivals(heads []Head, stored map[string]time.Time) {
-	slices.SortFunc(heads, func(a, b Head) int { return cmp.Or(stored[a.Name].Compare(stored[b.Name]), byArrival(a, b)) })
-	latest, copied := map[cluster.Lineage]Head{}, false
+// wasCopied reports whether the times that a target stores can't be those of its backups.
+func wasCopied(heads []Head, stored map[string]time.Time) bool {
+	type series struct {
+		lineage cluster.Lineage
+		hasTerm bool // A server that goes back a release starts another.
+	}
+	heads = slices.SortedFunc(slices.Values(heads), func(a, b Head) int { return cmp.Or(stored[a.Name].Compare(stored[b.Name]), byArrival(a, b)) })
+	latest, beforeFirst := map[series]Head{}, 0
 	for _, h := range heads {
-		if earlier := latest[h.Lineage]; !earlier.Made.After(h.Made) {
-			latest[h.Lineage] = h
-		} else if earlier.Index > h.Index && (earlier.Term > 0) == (h.Term > 0) { // Otherwise, its server went back a release.
-			copied = true
+		key := series{h.Lineage, h.Term > 0}
+		if earlier := latest[key]; !earlier.Made.After(h.Made) {
+			latest[key] = h
+		} else if earlier.Index > h.Index {
+			return true
+		}
+		if !h.follows.IsZero() && h.follows.Before(stored[heads[0].Name]) {
+			beforeFirst++
 		}
 	}
+	return beforeFirst > 1 // The first can follow one that has been thinned out.
+}
+
+// setArrivals dates one target's backups by its clock, or in a copy of the target by the servers' clocks.
+func setArrivals(heads []Head, stored map[string]time.Time) {
+	copied := wasCopied(heads, stored)
 	for i := range heads {
 		h := &heads[i]
 		if h.arrived = stored[h.Name]; copied {

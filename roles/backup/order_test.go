@@ -132,6 +132,33 @@ func TestCopyingATargetDoesNotChangeTheSelection(t *testing.T) {
 	}
 }
 
+func TestCopyingAnEarlierReleasesBackupsLastDoesNotChangeTheSelection(t *testing.T) {
+	for name, late := range map[string][]int{"one was retried": {0}, "all, in order": {0, 1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			path, s := t.TempDir(), newShop(t)
+			v, _ := prepared(t, place{target: target(t, "dir:"+path), path: path})
+			var all []*backup.Manifest
+			for i := range uint64(6) { // The server was upgraded after three backups.
+				s.image.Generation, s.image.Index, s.image.Term = cluster.Generation{Number: 1}, 10+10*i, i/3*700
+				previous := s.image.Made
+				s.image.Made = previous.Add(time.Hour)
+				m, err := v.Run(t.Context(), s)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if m.Follows = previous; m.Term == 0 {
+					m.Follows = time.Time{}
+				}
+				all = append(all, m)
+			}
+			for at, i := range append([]int{0, 1, 2, 3, 4, 5}, late...) {
+				storeManifest(t, path, all[i], time.Now().Add(time.Duration(at)*time.Second))
+			}
+			wantSelected(t, path, all[5].Name)
+		})
+	}
+}
+
 func storeManifest(t *testing.T, path string, m *backup.Manifest, at time.Time) {
 	t.Helper()
 	file := filepath.Join(path, "manifests", m.Name+".json")

@@ -63,7 +63,7 @@ func Run(ctx context.Context, cfg Config) Report {
 		Config: cfg, there: rows.Read(cfg.Other), here: rows.Read(cfg.Current),
 		ancestor: rows.Unpack(cfg.Fork.Rows), recovered: rows.Unpack(cfg.Current.Histories().Recovered),
 	}
-	r.Uncertain = cfg.Fork.At == 0 || cfg.Unproven
+	r.Uncertain = cfg.Fork.At == 0 || cfg.Unproven || cfg.Unrelated
 	for _, u := range slices.Sorted(maps.Keys(r.there)) {
 		if r.isSamePerson(u) {
 			r.recoverPerson(ctx, u)

@@ -126,7 +126,7 @@ func TestOnlyAProvenAncestorAllowsReplacing(t *testing.T) {
 			cfg.Unproven, cfg.Unrelated = c.unproven, c.unrelated
 			report := Run(t.Context(), cfg)
 			docs := rows.Read(here.Machine).Of("ann").Docs
-			want(t, []any{string(docs[files.FilmsPath].Data), len(docs), report.Uncertain}, fmt.Sprint([]any{c.want, 2, c.unproven}))
+			want(t, []any{string(docs[files.FilmsPath].Data), len(docs), report.Uncertain}, fmt.Sprint([]any{c.want, 2, c.want == "here"}))
 		})
 	}
 }
