@@ -77,7 +77,7 @@ bin/versitygw: deploy/s3test/go.mod deploy/s3test/go.sum
 check: all browser-wheels
 	@BASE='$(BASE)' PYTHON='$(PYTHON)' $(BATCH) $(CHECK) stories changed lint-scripts lint
 
-## make test: The core suite: queue, isolation, sign-in, jobs, spending and backups
+## make test: The core suite: queue, isolation, sign-in, jobs, drafts, spending and backups
 test:
 	@echo "...  downloading the frontend and building the test runner"
 	@$(MAKE) --no-print-directory wheels

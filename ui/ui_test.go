@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -532,25 +531,5 @@ func TestPageOffersTheModes(t *testing.T) {
 
 // What needs no page is tested without one.
 func TestModulesInNode(t *testing.T) {
-	node, err := exec.LookPath("node")
-	if err != nil {
-		t.Skip("node is not installed: the modules' own tests did not run")
-	}
-	dir := t.TempDir() // where a file says that these are modules
-	assets := filepath.Join(dir, "assets")
-	if err := os.CopyFS(assets, os.DirFS("assets")); err != nil {
-		t.Fatal(err)
-	}
-	desk := filepath.Join(dir, "desk")
-	if err := os.CopyFS(desk, os.DirFS("desk")); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), node, "--test", "testdata/modules.test.mjs", "testdata/zone.test.mjs", "testdata/posters.test.mjs", "testdata/pointer.test.mjs", "testdata/cut.test.mjs", "testdata/film.test.mjs", "testdata/preloader.test.mjs", "testdata/video-prefetch.test.mjs", "testdata/stall.test.mjs", "testdata/watchdog.test.mjs", "testdata/seed.test.mjs", "testdata/format.test.mjs", "testdata/changes.test.mjs", "testdata/webkit.test.mjs", "testdata/bar.test.mjs")
-	cmd.Env = append(os.Environ(), "ASSETS="+assets, "DESK="+desk)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("node --test: %v\n%s", err, out)
-	}
+	testInNode(t, "testdata/modules.test.mjs", "testdata/zone.test.mjs", "testdata/posters.test.mjs", "testdata/pointer.test.mjs", "testdata/cut.test.mjs", "testdata/film.test.mjs", "testdata/preloader.test.mjs", "testdata/video-prefetch.test.mjs", "testdata/stall.test.mjs", "testdata/watchdog.test.mjs", "testdata/seed.test.mjs", "testdata/format.test.mjs", "testdata/changes.test.mjs", "testdata/webkit.test.mjs")
 }

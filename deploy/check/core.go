@@ -30,14 +30,21 @@ func coreSuite() []string {
 		// Running a job
 		"roles/gateway prompt jobs submission live_job",
 		"roles/gpu sketch script finish",
+		// Drafts, their full renders and the prompt bar
+		"roles/internal/stages",
+		"roles/gateway/internal/films/drafts",
+		"roles/gateway newtake_drafts takeversions",
+		"ui bar",
 		// Spending
 		"roles/gateway paid",
+		"roles/gateway/internal/base/paidnodes",
 		"agent/operator/internal/spending",
 		"agent/operator/verda",
 		"agent/operator/internal/capacity advice budget defaults_simulation funds limits leftover renting",
 		// Backups
 		"roles/backup",
 		"agent/backups",
+		"agent/internal/salvage",
 	}
 }
 
