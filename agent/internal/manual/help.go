@@ -31,8 +31,14 @@ type edition struct {
 
 var (
 	participantEdition = sync.OnceValue(func() *edition { return newEdition("help", false, inGroup(contents(), participants, true)) })
-	staffEdition       = sync.OnceValue(func() *edition { return newEdition("#help", true, inGroup(contents(), developers, false)) })
+	staffEdition       = sync.OnceValue(func() *edition { return newEdition("#help", true, staffPages()) })
 )
+
+// staffPages omits the developers' pages, except Data formats, to which the reference and released
+// addresses link. That page is left out of the search, and only listed while it is open.
+func staffPages() []source {
+	return slices.DeleteFunc(contents(), func(p source) bool { return p.Group == developers && p.file != formatsFile })
+}
 
 func newEdition(address string, staff bool, sources []source) *edition {
 	e := &edition{Address: address, Staff: staff, images: map[string]string{}, layout: template.Must(template.New("").Parse(layout))}
@@ -99,8 +105,11 @@ func (e *edition) open(query url.Values, footer []byte) (body []byte, mediaType 
 	}
 	v := view{edition: e, Question: strings.TrimSpace(query.Get("q")), Footer: template.HTML(footer)}
 	if v.Question == "" {
-		target, anchor, _ := strings.Cut(sectionFor(query.Get("for"), e.Staff), "#")
-		topic := cmp.Or(query.Get("topic"), target, e.Pages[0].Topic)
+		topic := query.Get("topic")
+		if e.Staff {
+			topic = cmp.Or(mergedPages[topic], topic)
+		}
+		topic, anchor, _ := strings.Cut(cmp.Or(topic, sectionFor(query.Get("for"), e.Staff), e.Pages[0].Topic), "#")
 		if i := slices.IndexFunc(e.Pages, func(p *page) bool { return p.Topic == topic }); i >= 0 {
 			v.Page, v.Section = e.Pages[i], anchorPrefix+anchor
 		} else {
@@ -118,9 +127,12 @@ func (e *edition) open(query url.Values, footer []byte) (body []byte, mediaType 
 }
 
 // Groups returns the pages of each group of the navigation.
-func (e *edition) Groups() (groups [][]*page) {
-	for i, p := range e.Pages {
-		if i == 0 || p.Group != e.Pages[i-1].Group {
+func (v view) Groups() (groups [][]*page) {
+	for i, p := range v.Pages {
+		if p.Group == developers && p != v.Page {
+			continue
+		}
+		if i == 0 || p.Group != v.Pages[i-1].Group {
 			groups = append(groups, nil)
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], p)

@@ -12,7 +12,11 @@ import (
 	"github.com/ahelme/comfyume/deploy"
 )
 
-const indexFile = "guide/README.md"
+const (
+	indexFile   = "guide/README.md"
+	homeFile    = "guide/running-a-course.md" // where the dashboard's Help opens
+	formatsFile = "guide/reference/formats.md"
+)
 
 // The groups that code refers to. All but the first are sections of the index.
 const (
@@ -44,12 +48,14 @@ func read(file, group string) (source, bool) {
 
 func topicOf(file string) string { return strings.ToLower(strings.TrimSuffix(path.Base(file), ".md")) }
 
-// contents lists every page in the index's order. A page belongs to the first section that links to it.
+// contents lists the home page, then every other page in the index's order. A page belongs to the
+// first section that links to it.
 func contents() []source {
 	index, _ := read(indexFile, overview)
 	sections := strings.Split(index.markdown, "\n## ")
 	index.markdown = strings.Join(slices.DeleteFunc(slices.Clone(sections), func(s string) bool { return strings.HasPrefix(s, developers+"\n") }), "\n## ")
-	pages := []source{index}
+	home, _ := read(homeFile, overview)
+	pages := []source{home, index}
 	add := func(file, group string) {
 		if page, ok := read(file, group); ok && !slices.ContainsFunc(pages, func(p source) bool { return p.file == file }) {
 			pages = append(pages, page)

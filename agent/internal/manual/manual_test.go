@@ -153,6 +153,25 @@ func TestEveryHelpButtonAndProblemOpensItsSection(t *testing.T) {
 	}
 }
 
+func TestInstructorsHelpOpensOnRunningACourse(t *testing.T) {
+	for _, query := range []string{"", "for=class", "for=checklist"} {
+		if body, _ := open(t, staffEdition(), query); !strings.Contains(body, ">Running a course</h1>") || strings.Contains(body, "topic=formats") {
+			t.Errorf("%q opens another page, or lists a developers' page", query)
+		}
+	}
+}
+
+func TestReleasedAddressesOfMovedPagesStillOpen(t *testing.T) {
+	for topic, heading := range map[string]string{"after-class": "Shut down rented machines", "connections": "Check connections", "formats": "State folder"} {
+		if body, _ := open(t, staffEdition(), "topic="+topic); !isPage(body) || !strings.Contains(body, ">"+heading+"</h") {
+			t.Errorf("topic=%s doesn't open a page with %q", topic, heading)
+		}
+		if !strings.Contains(Text(topic+".md"), "# "+heading+"\n") {
+			t.Errorf("help %s.md doesn't print %q", topic, heading)
+		}
+	}
+}
+
 func TestQuestionIsEscaped(t *testing.T) {
 	body, _ := open(t, participantEdition(), "q="+url.QueryEscape(`"><xyzzy>`))
 	if strings.Contains(body, "<xyzzy") || !strings.Contains(body, "No results") {

@@ -37,7 +37,7 @@ const synonyms = `student filmmaker attendee people everyone: participant
 	stop abort kill: cancel
 	remove erase wipe: delete
 	sound song voice soundtrack: audio music
-	pay price money spend expensive bill: cost budget bill
+	pay price money spend expensive bill charge: cost budget bill
 	slow turn stuck: wait queue
 	broken crash wrong error: fail error
 	message tell: announce announcement
@@ -83,7 +83,7 @@ func newSearchIndex(e *edition) *searchIndex {
 	index := &searchIndex{sections: map[string]float64{}}
 	for _, p := range e.Pages {
 		for _, s := range p.Sections {
-			if len(s.blocks) == 0 || p.file == indexFile {
+			if len(s.blocks) == 0 || p.file == indexFile || p.Group == developers {
 				continue
 			}
 			words := slices.Concat(terms(strings.Join(s.blocks, " ")), terms(p.Title), slices.Repeat(terms(s.Title), 4))

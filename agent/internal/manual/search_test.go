@@ -50,3 +50,29 @@ func TestSearchAnswersOrdinaryQuestions(t *testing.T) {
 		}
 	}
 }
+
+func TestUrgentAndOnceUnansweredQuestionsFindTheirAnswerFirst(t *testing.T) {
+	for e, questions := range map[*edition]map[string]string{
+		participantEdition(): {
+			"Where did my clip go? I can't find what I made yesterday.": "Find a take",
+			"Does this cost me money?":                                  "What it costs",
+			"Can I keep working from home tonight?":                     "Work from home",
+		},
+		staffEdition(): {
+			"Nothing is rendering":                                                "Nothing is rendering",
+			"Nothing is rendering and everyone is staring at me.":                 "Nothing is rendering",
+			"Am I still being charged?":                                           "Stop the bill",
+			"Am I still being charged right now? How do I switch everything off?": "Stop the bill",
+		},
+	} {
+		for question, want := range questions {
+			var titles []string
+			for _, r := range e.index().search(question) {
+				titles = append(titles, r.Title)
+			}
+			if slices.Index(titles, want) != 0 {
+				t.Errorf("%q should find %q first: %q", question, want, titles)
+			}
+		}
+	}
+}

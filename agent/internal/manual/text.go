@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -11,8 +12,9 @@ import (
 // "topics" lists the pages.
 func Text(topic string) string {
 	list, group := "To read a page of the manual: comfyume-agent help recovery.md\n", ""
+	wanted, _, _ := strings.Cut(cmp.Or(mergedPages[topicOf(topic)], topicOf(topic)), "#")
 	for _, page := range contents() {
-		if page.Topic == topicOf(topic) {
+		if page.Topic == wanted {
 			return plain(page.markdown)
 		}
 		if page.Group != group {

@@ -20,15 +20,14 @@ const (
 		programs programs`
 
 	// staffTopics are for the dashboard's pages, then for the codes in cluster/condition.
-	staffTopics = `during-class class
+	staffTopics = `running-a-course class checklist
 		queue queue
 		before-class#add-participants people people-todo empty-class
 		plan plan
 		during-class#screen-films-on-the-projector screening
-		before-class checklist
 		templates templates templates-* no-templates template-unreadable template-on-some-gpus
 		machines machines
-		connections connections token-rejected connection-*
+		monitoring#check-connections connections token-rejected connection-*
 		disk storage
 		monitoring activity
 		courses#archive-a-course archive-* work-archived
@@ -89,6 +88,9 @@ const (
 		recovery#if-a-lost-server-returns superseded other-copy
 		recovery#recover-missing-work work-to-salvage log-was-missing`
 )
+
+// mergedPages has the section that replaces each page of an earlier release.
+var mergedPages = map[string]string{"after-class": "plan#stop-the-bill", "connections": "monitoring#check-connections"}
 
 // sectionFor returns "TOPIC" or "TOPIC#HEADING" for a name, or, if it has no section, its words to search for.
 func sectionFor(name string, staff bool) string {

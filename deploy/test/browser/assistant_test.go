@@ -47,7 +47,7 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 		}
 	}
 	showPage(sam, "help")
-	sam.WaitText("ComfyuME manual")
+	sam.WaitText("Running a course")
 	sam.Text(`location.hash = "connections"`)
 	sam.WaitText("Ask the instructor.")
 	sam.Screen(390, 844, false)
