@@ -162,7 +162,10 @@ func TestInstructorsHelpOpensOnRunningACourse(t *testing.T) {
 }
 
 func TestReleasedAddressesOfMovedPagesStillOpen(t *testing.T) {
-	for topic, heading := range map[string]string{"after-class": "Shut down rented machines", "connections": "Check connections", "formats": "State folder"} {
+	for topic, heading := range map[string]string{
+		"after-class": "Shut down rented machines", "connections": "Check connections",
+		"overnight-renders": "Overnight renders", "formats": "State folder",
+	} {
 		if body, _ := open(t, staffEdition(), "topic="+topic); !isPage(body) || !strings.Contains(body, ">"+heading+"</h") {
 			t.Errorf("topic=%s doesn't open a page with %q", topic, heading)
 		}

@@ -90,7 +90,11 @@ const (
 )
 
 // mergedPages has the section that replaces each page of an earlier release.
-var mergedPages = map[string]string{"after-class": "plan#stop-the-bill", "connections": "monitoring#check-connections"}
+var mergedPages = map[string]string{
+	"after-class":       "plan#stop-the-bill",
+	"connections":       "monitoring#check-connections",
+	"overnight-renders": "queue#overnight-renders",
+}
 
 // sectionFor returns "TOPIC" or "TOPIC#HEADING" for a name, or, if it has no section, its words to search for.
 func sectionFor(name string, staff bool) string {
