@@ -120,16 +120,14 @@ func TestVariationsKeepAPaidNodesFixedSeedIfAnotherCanVary(t *testing.T) {
 	}
 }
 
-// openPaidTemplate has the template own, and nodes like ComfyUI's for Kling's storyboards and ElevenLabs' dialogues.
+// openPaidTemplate has the template own, and a node like ComfyUI's for Kling's storyboards.
 func openPaidTemplate(t *testing.T, flow string) deskWorld {
 	const (
 		first   = `"storyboard_1_prompt":["STRING",{"multiline":true}],"storyboard_1_duration":["INT",{"min":1,"max":15}]`
 		classes = `{"Boards":{"api_node":true,"output":["IMAGE"],"python_module":"comfy_api_nodes.nodes_kling","input":{"required":{
 "multi_shot":["COMFY_DYNAMICCOMBO_V3",{"options":[{"key":"1 storyboard","inputs":{"required":{` + first + `}}},
 {"key":"2 storyboards","inputs":{"required":{` + first + `,"storyboard_2_prompt":["STRING",{"multiline":true}],"storyboard_2_duration":["INT",{"min":1,"max":15}]}}}]}],
-"seed":["INT",{"min":0,"max":99999}]}}},
-"Dialogue":{"api_node":true,"output":["IMAGE"],"python_module":"comfy_api_nodes.nodes_elevenlabs","input":{"required":{
-"text1":["STRING",{"multiline":true}],"text2":["STRING",{"multiline":true}],"system_prompt":["STRING",{"multiline":true}]}}},`
+"seed":["INT",{"min":0,"max":99999}]}}},`
 	)
 	w := deskWorld{open(t, options{visited: true, noGPU: true})}
 	dir, caps := t.TempDir(), abilities()
@@ -160,12 +158,4 @@ func TestATemplatesSecondStoryboardIsNotBought(t *testing.T) {
 	if got := w.inputs(id); got["1.multi_shot"] != "2 storyboards" || got["1.multi_shot.storyboard_2_prompt"] != "Gulls" {
 		t.Errorf("a program that sets the second storyboard gets %v", got)
 	}
-}
-
-func TestATemplatesSampleLineIsNotBought(t *testing.T) {
-	w := openPaidTemplate(t, oneNode("Dialogue", `"Hello","A sample reply","Speak slowly"`))
-	const firstLine = `"template":"own","values":[{"node":"1","widget":"text1","value":"Who is there?"}`
-	w.refused(400, firstLine+`],"refuse_samples":true`, "still has the template's sample")
-	w.create(200, firstLine+`,{"node":"1","widget":"text2","value":"The keeper."}],"refuse_samples":true`)
-	w.create(200, firstLine+`]`) // from a program
 }

@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 const { fitSize, framesFor } = await import(pathToFileURL(`${process.env.DESK}/js/form/format-presets.js`));
 const { formModel } = await import(pathToFileURL(`${process.env.DESK}/js/form/form-model.js`));
-const { planTake, requestOf, sampleWarning } = await import(pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`));
+const { planTake, requestOf, unreviewedTexts } = await import(pathToFileURL(`${process.env.DESK}/js/form/take-plan.js`));
 
 /** Returns the values and the frame rate that a saved workflow with these fields is sent with. */
 function sent(fields, overrides, film, timing) {
@@ -59,22 +59,22 @@ test("a length is rounded to frames that the model accepts", () => {
   assert.equal(framesFor(60, 24, ltx, { max: "260" }), 257);
 });
 
-test("a paid template warns until its other prompts are replaced", () => {
-  const fields = ["Still", "Motion"].map((label) => ({
-      node: label,
-      widget: "text",
-      label,
-      role: "prompt",
-      kind: "text",
-      value: "A plane",
-    })),
+test("a paid template's other texts need a review until they are replaced or kept", () => {
+  const fields = [
+      { node: "still", widget: "text", role: "prompt" },
+      { node: "motion", widget: "text", role: "prompt" },
+      { node: "inner", widget: "text" },
+      { node: "negative", widget: "text", role: "negative_prompt" },
+      { node: "system", widget: "system_prompt" },
+    ].map((field) => ({ ...field, kind: "text", value: "A plane" })),
     paid = { estimate: { price: {} } };
-  const warning = (response, values) => {
-    const form = formModel({ source: { template: "plane.json" }, response: { fields, others: [], ...response }, entry: {} });
-    return sampleWarning(form, planTake(form, { overrides: { values }, film: { ratio: 1 }, prompt: "A harbour" }));
+  const unreviewed = (response, values) => {
+    const form = formModel({ source: { template: "plane.json" }, response: { fields, others: [], ...response }, entry: {} }),
+      plan = planTake(form, { overrides: { values }, film: { ratio: 1 }, prompt: "A harbour" });
+    return unreviewedTexts(form, plan, { values }).map(({ node }) => node);
   };
-  assert.match(warning(paid), /template's text in Motion\./);
-  assert.equal(warning(paid, { "Motion text": "Boats rock" }), "");
-  assert.equal(warning({ ...paid, version: "1" }), "");
-  assert.equal(warning({ estimate: {} }), "");
+  assert.deepEqual(unreviewed(paid), ["motion", "inner"]);
+  assert.deepEqual(unreviewed(paid, { "motion text": "Boats rock", "inner text": "A plane" }), []);
+  assert.deepEqual(unreviewed({ ...paid, version: "1" }), []);
+  assert.deepEqual(unreviewed({ estimate: {} }), []);
 });

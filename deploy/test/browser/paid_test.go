@@ -53,12 +53,12 @@ const (
 {"id":9,"type":"SaveVideo","inputs":[{"name":"video","type":"VIDEO","link":2}],"widgets_values":["shot","auto","auto"]}],"links":[[1,1,0,2,0,"IMAGE"],[2,2,0,9,0,"VIDEO"]]}`
 )
 
-func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
-	t.Parallel()
+// openPaidFilm has three shots, and one template with a paid node of this class. Sketch lacks that node, so jobs fail.
+func openPaidFilm(t *testing.T, class, template string) (*e2e.Agent, *browser.Page) {
 	browser.Require(t)
 	dir := t.TempDir()
 	comfyUI, err := sketch.New(sketch.Config{Dir: t.TempDir()})
-	if err := cmp.Or(err, os.WriteFile(filepath.Join(dir, "paid.json"), []byte(pricedTemplate), 0o600)); err != nil {
+	if err := cmp.Or(err, os.WriteFile(filepath.Join(dir, "paid.json"), []byte(template), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	stopped := make(chan struct{})
@@ -67,7 +67,7 @@ func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
 		_ = comfyUI.Run(t.Context()) // It ends with the test.
 	}()
 	t.Cleanup(func() { <-stopped })
-	withPaidNode := func(info []byte) []byte { return append([]byte("{"+pricedClass), info[1:]...) }
+	withPaidNode := func(info []byte) []byte { return append([]byte("{"+class), info[1:]...) }
 	a := start(t, usual, "--templates", dir, "--comfyui-url", rewritingProxy(t, comfyUI.URL(), withPaidNode, nil))
 	e2e.Until(t, 2*time.Minute, "the template has a form", func() bool {
 		_, _, form, _ := a.Client("user001").Do("GET", "/workshop/new?template=paid.json", nil)
@@ -76,6 +76,42 @@ func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
 	p := deskPage(t, a, "film")
 	pasteShots(p, "Harbour: Boats drift\rPier: Gulls take off\rRoof: Rain falls", 3)
 	chooseTemplate(p, "paid")
+	p.Text(`localStorage.setItem("workshop.comfy_api_key", "a-key"), ""`)
+	return a, p
+}
+
+func TestASecondTextIsReviewedBeforeItIsBought(t *testing.T) {
+	t.Parallel()
+	class := strings.Replace(pricedClass, `"duration": [`, `"motion": ["STRING", {"multiline": true}], "style": ["STRING", {"multiline": true}], "duration": [`, 1)
+	a, p := openPaidFilm(t, class, strings.Replace(pricedTemplate, `match",`, `match","The boxer ducks","Keep the colours",`, 1))
+	p.Click("^Queue shots$")
+	p.Click("^Continue$")
+	wait(p, "dialog[open] [name=keep]:invalid:focus")
+	p.Click("^Cancel$")
+	p.ClickOn(".prompt-bar .go .button", 1)
+	becomes(t, p, `document.querySelector("dialog[open] .estimate")?.innerText`, "$0.84 in credits")
+	p.ClickOn("dialog[open] [data-yes]", 1)
+	wait(p, "dialog[open] [name=keep]:invalid:focus")
+	keep(p, "sample-texts")
+	p.ClickOn("dialog[open] [name=keep]", 1)
+	p.Text(`document.querySelector("dialog[open] textarea").select(), document.querySelector("dialog[open] textarea").focus(), ""`)
+	p.Type("The tide turns")
+	p.ClickOn("dialog[open] [data-yes]", 1)
+	wait(p, "[data-job=failed]")
+	_, _, history, err := a.Client("user001").Do("GET", "/history", nil)
+	requireOK(t, err)
+	if got := string(history); strings.Contains(got, "box") || !strings.Contains(got, "The tide turns") || !strings.Contains(got, "Keep the colours") {
+		t.Errorf("the history is %s", got)
+	}
+
+	p.Goto(p.Text("location.href"))
+	selectShot(p, "Pier")
+	queueFromBar(p) // It doesn't ask again.
+}
+
+func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
+	t.Parallel()
+	_, p := openPaidFilm(t, pricedClass, pricedTemplate)
 	const price = `document.querySelector(".go .estimate b")?.innerText`
 	becomes(t, p, price, "$0.84 in credits")
 	keep(p, "price")
@@ -98,8 +134,6 @@ func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
 		becomes(t, p, price, step[2])
 	}
 
-	// Sketch lacks the node, so the jobs fail.
-	p.Text(`localStorage.setItem("workshop.comfy_api_key", "a-key"), ""`)
 	queueFromBar(p)
 	clickInView(p, `[data-job=failed] [aria-label^=Retry]`)
 	becomes(t, p, `document.querySelector("dialog[open] b")?.innerText`, "Up to $1.68 in credits")

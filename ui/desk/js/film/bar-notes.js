@@ -1,7 +1,7 @@
 // The notes above the prompt: warnings, what differs from the saved workflow, and which text the prompt fills.
 import { keyOf } from "../form/form-model.js";
 import { promptWarning, selectControl } from "../form/new-take-fields.js";
-import { changesOf, sampleWarning } from "../form/take-plan.js";
+import { changesOf } from "../form/take-plan.js";
 import { el, icon, parts } from "../parts/dom.js";
 
 /** @typedef {import("./bar-state.js").BarState} BarState */
@@ -74,7 +74,7 @@ export class BarNotes {
     this.#bar = bar;
     this.#promptWarning.textContent = plan?.promptField?.dynamic && bar.prompt !== plan.promptField.value ? promptWarning(bar.prompt) : "";
     this.#sizeNote.textContent = plan ? sizeNote(form, plan) : "";
-    this.#note.textContent = [plan && sampleWarning(form, plan), preview?.note(isOvernight)].filter(Boolean).join(" ");
+    this.#note.textContent = preview?.note(isOvernight) ?? "";
     this.#limit.replaceChildren(...limits.filter((line) => !line.hidden));
     const changes = form ? changesOf(form, plan, bar.inputs) : [];
     const reset = (/** @type {import("../form/take-plan.js").Change} */ change) => {

@@ -39,9 +39,6 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 	if err != nil {
 		return nil, err
 	}
-	if err := src.refuseSampleTexts(edits); err != nil && r.RefuseSamples {
-		return nil, err
-	}
 	for _, f := range src.allFields() {
 		value := f.Value
 		if at := slices.IndexFunc(edits, func(e edit) bool { return f.feeds(e.id()) }); at >= 0 {
