@@ -5,7 +5,7 @@
 //	imports.go   finds the imports of JavaScript modules
 //	startup.go   derives a frontend version's start-up files and requests
 //	page.go      adds hints for them to the frontend's page
-//	prefetch.js  starts the API requests and hands their responses to the frontend
+//	prefetch.js  starts the API requests, hands their responses to the frontend, and pauses its fallback polling
 package preload
 
 import (

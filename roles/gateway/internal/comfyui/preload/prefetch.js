@@ -62,3 +62,14 @@
     });
   };
 })();
+
+// If its first socket fails, the frontend polls the queue every second until the page closes, and reloads its job lists
+// each time. That can begin before extensions load, so the pause while a socket is open is added here.
+(() => {
+  const repeat = window.setInterval.bind(window);
+  const isConnected = () => /** @type {any} */ (window).app?.api.socket?.readyState === WebSocket.OPEN;
+  window.setInterval = (/** @type {any} */ run, delay, ...rest) => {
+    const isPoll = delay === 1000 && /fetchApi\(.\/prompt.\)/.test(String(run));
+    return repeat(isPoll ? () => isConnected() || run() : run, delay, ...rest);
+  };
+})();

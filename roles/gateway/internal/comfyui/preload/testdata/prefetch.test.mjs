@@ -11,7 +11,7 @@ const planned = [{ path: "api/settings" }, { path: "api/list" }, { path: "api/li
 function open(respond = (text) => new Response(text)) {
   const sent = [],
     events = {};
-  const window = { fetch: async (input) => respond(`${input.url ?? input} ${sent.push(input)}`, sent.length) };
+  const window = { setInterval, fetch: async (input) => respond(`${input.url ?? input} ${sent.push(input)}`, sent.length) };
   runInNewContext(source, {
     window,
     URL,
