@@ -110,6 +110,34 @@ export function waitForSlowPreviews() {
   window.setTimeout = (run, delay, ...rest) => schedule(run, delay === stockDeadline ? deadline : delay, ...rest);
 }
 
+/** @type {(file?: string) => string | undefined} Removes the folder, and a suffix such as [input]. */
+const baseName = (file) => file?.replace(/^.*\/| \[\w+\]$/g, "");
+
+/** The frontend shows whichever of a node's images loads last, even if another was chosen or rendered since. */
+export function keepNewestPreview() {
+  const nodeCreated = (/** @type {any} */ node) => {
+    const draw = node.onDrawBackground;
+    /** @type {Set<string>} Files that the node has asked for and not shown in time. */
+    const late = new Set();
+    /** @type {{name?: string, imgs?: HTMLImageElement[]}} */
+    let newest = {};
+    node.onDrawBackground = (/** @type {any[]} */ ...args) => {
+      const result = draw?.apply(node, args),
+        name = baseName(node.images?.[0]?.filename);
+      if (name !== newest.name) {
+        if (!newest.imgs) late.add(newest.name);
+        newest = { name };
+      }
+      if (!node.imgs?.[0]?.src?.includes("/view?") || node.imgs === newest.imgs) return result;
+      const shown = baseName(new URL(node.imgs[0].src).searchParams.get("filename"));
+      if (shown === name) newest.imgs = node.imgs;
+      else if (late.has(shown) && newest.imgs) node.imgs = newest.imgs;
+      return result;
+    };
+  };
+  app.registerExtension({ name: "workshop.previews", nodeCreated });
+}
+
 /** Shows a poster for each video that a node on the canvas saves. */
 export function followPosters() {
   api.addEventListener("executed", (/** @type {CustomEvent} */ { detail }) => {
