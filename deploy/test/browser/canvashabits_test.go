@@ -11,6 +11,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -68,6 +69,15 @@ func checkSlowUpload(t *testing.T, p *browser.Page, c *e2e.Client) {
 	} ""`)
 	e2e.Until(t, 2*time.Minute, "the clip has arrived", func() bool { return uploadedSize(c, "rushes.mp4") == size })
 	p.When(`!(app.rootGraph ?? app.graph).getNodeById(1).isUploading`)
+	// A template's sample is uploaded with a signal that times out. Cancelling must still work.
+	outcomes := p.Text(`Promise.all([AbortSignal.timeout(300), ((c) => (setTimeout(() => c.abort(), 300), c.signal))(new AbortController())].map((signal) => {
+		const body = new FormData();
+		body.set("image", new File([new Uint8Array(1e6)], "sample.mp4"));
+		return app.api.fetchApi("/upload/image", { method: "POST", body, signal }).then(({ status }) => status, ({ name }) => name);
+	})).then(String)`)
+	if outcomes != "200,AbortError" {
+		t.Errorf("an upload that timed out and one that was cancelled ended with %s", outcomes)
+	}
 	dropFile(p, "1", "feature.mp4", "video/mp4", 60_000_000)
 	inboxShows(t, p, "feature.mp4 wasn't uploaded", "Not enough storage")
 	keep(p, "upload-refused")
@@ -126,30 +136,102 @@ func checkAutoQueue(t *testing.T, p *browser.Page, a *e2e.Agent, version string)
 	e2e.Until(t, 2*time.Minute, "the batch is waiting", func() bool { return len(open()) == 3 })
 }
 
-// The frontend tries twice, for eight seconds each. A photo takes longer while a class shares its connection.
-func TestASlowPreviewStillAppears(t *testing.T) {
-	t.Parallel()
-	a := start(t, usual)
+// openThrough opens the canvas through a proxy, which forwards each request that the filter accepts.
+func openThrough(t *testing.T, version string, filter func(*http.Request) bool) *browser.Page {
+	a := start(t, version)
 	target, err := url.Parse(a.URL)
 	requireOK(t, err)
 	forward := httputil.NewSingleHostReverseProxy(target)
 	forward.ErrorLog = log.New(io.Discard, "", 0)
-	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if filter(r) {
+			forward.ServeHTTP(w, r)
+		} else {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+	}))
+	t.Cleanup(proxy.Close)
+	c := a.Client("user001")
+	return browser.Open(t, browser.Options{URL: proxy.URL + "/user001/", User: c.User, Password: c.Pass, FrontendLabel: version, ReducedMotion: true})
+}
+
+// pasteImage gives the Load Image node an image of this width.
+func pasteImage(p *browser.Page, name string, width int) {
+	p.Text(fmt.Sprintf(`new Promise((done) => Object.assign(document.createElement("canvas"), { width: %d }).toBlob((blob) =>
+		done(void app.rootGraph.getNodeById(1).pasteFiles([new File([blob], %q, { type: "image/png" })])))).then(() => "")`, width, name))
+}
+
+const previewWidth = `String(app.rootGraph.getNodeById(1).imgs?.[0]?.naturalWidth)`
+
+// The frontend tries twice, for eight seconds each. A photo takes longer while a class shares its connection.
+func TestASlowPreviewStillAppears(t *testing.T) {
+	t.Parallel()
+	p := openThrough(t, usual, func(r *http.Request) bool {
 		if r.URL.Query().Get("filename") == "photo.png" {
 			select {
 			case <-time.After(20 * time.Second):
 			case <-r.Context().Done():
 			}
 		}
-		forward.ServeHTTP(w, r)
-	}))
-	t.Cleanup(slow.Close)
-	c := a.Client("user001")
-	p := browser.Open(t, browser.Options{URL: slow.URL + "/user001/", User: c.User, Password: c.Pass, FrontendLabel: usual, ReducedMotion: true})
+		return true
+	})
 	p.WaitAppReady()
 	p.CloseDialogs()
 	p.LoadGraph(strings.Replace(loadVideoNode, "LoadVideo", "LoadImage", 1))
-	p.Text(`new Promise((done) => Object.assign(document.createElement("canvas"), { width: 24 }).toBlob((blob) =>
-		done(void app.rootGraph.getNodeById(1).pasteFiles([new File([blob], "photo.png", { type: "image/png" })])))).then(() => "")`)
-	p.When(`app.rootGraph.getNodeById(1).imgs?.[0]?.naturalWidth === 24`)
+	pasteImage(p, "photo.png", 24)
+	p.When(previewWidth + ` === "24"`)
+}
+
+func TestASlowPreviewDoesNotReplaceANewerOne(t *testing.T) {
+	t.Parallel()
+	var requested atomic.Bool
+	release := make(chan struct{})
+	p := openThrough(t, usual, func(r *http.Request) bool {
+		if r.URL.Query().Get("filename") == "old.png" {
+			requested.Store(true)
+			select {
+			case <-release:
+			case <-r.Context().Done():
+			}
+		}
+		return true
+	})
+	p.WaitAppReady()
+	p.CloseDialogs()
+	p.LoadGraph(strings.Replace(loadVideoNode, "LoadVideo", "LoadImage", 1))
+	pasteImage(p, "old.png", 24)
+	e2e.Until(t, 2*time.Minute, "the first preview is loading", requested.Load)
+	p.When(`!app.rootGraph.getNodeById(1).isUploading`)
+	pasteImage(p, "new.png", 48)
+	p.When(previewWidth + ` === "48"`)
+	p.Text(`app.canvas.draw(true, true), performance.clearResourceTimings(), ""`)
+	close(release)
+	p.When(`performance.getEntriesByType("resource").some(({ name }) => name.includes("old.png"))`)
+	p.WaitSettled()
+	if got := p.Text(`app.canvas.draw(true, true), ` + previewWidth); got != "48" {
+		t.Errorf("the preview is %s pixels wide, want the newer image's 48", got)
+	}
+}
+
+// The frontend polls every second if its first socket fails, and each answer makes it reload the job lists.
+func TestPollingEndsOnceTheSocketConnects(t *testing.T) {
+	t.Parallel()
+	for _, version := range versions() {
+		t.Run(version, func(t *testing.T) {
+			var polls atomic.Int64
+			p := openThrough(t, version, func(r *http.Request) bool {
+				if strings.HasSuffix(r.URL.Path, "/api/prompt") {
+					polls.Add(1)
+				}
+				return !strings.HasSuffix(r.URL.Path, "/ws") || polls.Load() > 1
+			})
+			p.When(`window.app?.api.socket?.readyState === WebSocket.OPEN`)
+			p.WaitAppReady()
+			before := polls.Load()
+			p.WaitSettled()
+			if after := polls.Load(); after != before {
+				t.Errorf("the page polled %d more times", after-before)
+			}
+		})
+	}
 }

@@ -41,6 +41,14 @@ async function explainDisconnection({ name, size }) {
   return "The connection was lost. Use the Uploads page, which resumes automatically.";
 }
 
+/** @type {(signal?: AbortSignal) => AbortSignal | undefined} Cancels with a signal, unless that only timed out, as a template's sample does. */
+function ignoringTimeout(signal) {
+  if (!signal || signal.aborted) return signal;
+  const cancel = new AbortController();
+  signal.addEventListener("abort", () => signal.reason?.name === "TimeoutError" || cancel.abort(signal.reason));
+  return cancel.signal;
+}
+
 /** @param {() => void} changed Called when the cards have changed. */
 export function followUploads(changed) {
   const { fetchApi } = api;
@@ -48,7 +56,7 @@ export function followUploads(changed) {
     const form = options?.body,
       file = form instanceof FormData && [...form.values()].find((value) => value instanceof File);
     if (!file) return fetchApi.call(this, route, options);
-    const withoutDeadline = { ...options, timeoutMs: /** @type {null} */ (null) };
+    const withoutDeadline = { ...options, signal: ignoringTimeout(options.signal), timeoutMs: /** @type {null} */ (null) };
     if (!/^(\/api)?\/upload\/(image|mask)$/.test(route)) return fetchApi.call(this, route, withoutDeadline);
     if (form.get("type") === "temp") form.set("workshop_reuse", "true");
     if (failure?.name === file.name) failure = undefined;
@@ -62,7 +70,7 @@ export function followUploads(changed) {
       failure = { name: file.name, reason: await refusal(response) };
       return Object.defineProperty(response, "statusText", { value: failure.reason }); // It would call a full quota "Too Many Requests".
     } catch (error) {
-      if (!options.signal?.aborted) failure = { name: file.name, reason: await explainDisconnection(file) };
+      if (!withoutDeadline.signal?.aborted) failure = { name: file.name, reason: await explainDisconnection(file) };
       throw error;
     } finally {
       clearTimeout(timer);
