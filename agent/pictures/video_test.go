@@ -37,6 +37,12 @@ func (s *shop) store(content []byte) cluster.Ref {
 // renderVideo runs a job that sends no previews and saves one video with a poster and a proxy.
 func (s *shop) renderVideo(u cluster.User, name string, poster []byte) {
 	s.Helper()
+	s.renderVideoInOrder(u, name, poster, nil)
+}
+
+// renderVideoInOrder is renderVideo. Unless beforePoster is nil, the job ends first, and then that is called.
+func (s *shop) renderVideoInOrder(u cluster.User, name string, poster []byte, beforePoster func()) {
+	s.Helper()
 	j, work := s.run(u, "video"), s.nodes["g"].Work()
 	out := []files.NewOutput{{Item: name, Area: files.Output, Name: name, Ref: s.store([]byte(videoBytes)), Size: int64(len(videoBytes))}}
 	places, _, err := work.Outputs(s.Context(), j.Lease, out)
@@ -44,8 +50,13 @@ func (s *shop) renderVideo(u cluster.User, name string, poster []byte) {
 		s.Fatal(err)
 	}
 	out[0].Proxies = files.Proxies{Poster: s.store(poster), Proxy: s.store([]byte(proxyBytes)), Millis: 5000}
-	if _, _, err := work.Outputs(s.Context(), j.Lease, out); err != nil {
-		s.Fatal(err)
+	attach := func() {
+		if _, _, err := work.Outputs(s.Context(), j.Lease, out); err != nil {
+			s.Fatal(err)
+		}
+	}
+	if beforePoster == nil {
+		attach()
 	}
 	preview, err := json.Marshal(places[0])
 	if err != nil {
@@ -56,6 +67,10 @@ func (s *shop) renderVideo(u cluster.User, name string, poster []byte) {
 	}
 	if err := work.Finish(s.Context(), jobs.Finish{Lease: j.Lease, State: jobs.Done, History: out[0].Ref, Outputs: 1, Preview: preview}); err != nil {
 		s.Fatal(err)
+	}
+	if beforePoster != nil {
+		beforePoster()
+		attach()
 	}
 	time.Sleep(time.Second) // virtual time, in which every node applies it
 }
@@ -110,6 +125,21 @@ func TestWallShowsVideoPosters(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWallShowsAPosterThatArrivesAfterItsJob(t *testing.T) {
+	inVirtualTime(t, func(s *shop) {
+		poster := drawn(500)
+		p, leave := s.open("q", 0)
+		defer leave()
+		s.renderVideoInOrder("ann", "shot_00001_.mp4", poster, func() {
+			s.until("the tile has the result without a poster", 5*time.Second, func() bool { return len(p.of("ann")) > 0 })
+		})
+		s.until("the tile has the poster", 5*time.Second, func() bool {
+			shown := p.of("ann")
+			return bytes.Equal(shown[len(shown)-1].Picture, poster)
+		})
+	})
 }
 
 func TestTicketStreamsVideoAndIsLogged(t *testing.T) {

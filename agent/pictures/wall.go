@@ -81,6 +81,8 @@ type head struct {
 	Kind   string       `json:"kind"` // preview or result
 	Prompt string       `json:"prompt_id"`
 	At     int64        `json:"at"`
+
+	lacksPoster bool // on a busy GPU, a video's poster arrives after its job has ended
 }
 
 // sight is what there is to see of somebody.
@@ -102,7 +104,7 @@ func (p *Pictures) newest(u cluster.User) sight {
 			return
 		}
 		for _, j := range t.Ended(u) {
-			s := sight{head: head{u, "result", j.ID.Prompt, j.Ended}}
+			s := sight{head: head{User: u, Kind: "result", Prompt: j.ID.Prompt, At: j.Ended}}
 			if j.State != jobs.Done || j.Hidden || j.Restored || json.Unmarshal(j.Preview, &s.file.Place) != nil || s.file.Place.Name == "" {
 				continue
 			}
@@ -116,13 +118,14 @@ func (p *Pictures) newest(u cluster.User) sight {
 		}
 	})
 	if running {
-		return sight{head: head{u, "preview", last.job.Prompt, last.at.UnixMilli()}, preview: last.inside}
+		return sight{head: head{User: u, Kind: "preview", Prompt: last.job.Prompt, At: last.at.UnixMilli()}, preview: last.inside}
 	}
 	out := sight{head: head{User: u}}
 	m.Files(func(t *files.Table) {
 		for _, s := range made {
 			if f, here := t.File(u, s.file.Place); here && visual(fileKind(f)) {
-				out, out.file = s, f
+				s.file, s.lacksPoster = f, thumbnailSource(f, tile) == ""
+				out = s
 				return
 			}
 		}
