@@ -36,6 +36,7 @@ func AddRehearsal(v *status.View, ops operations.Table, courseSince int64) {
 			skipped++
 		}
 	}
+	dropUnchecked(v, shown)
 	rows := report(found)
 	rental := ops.Renting.Check
 	step, _ := rental.Current()
@@ -57,6 +58,21 @@ func AddRehearsal(v *status.View, ops operations.Table, courseSince int64) {
 		v.Readiness = append(v.Readiness, condition.NoTemplates.New(condition.Args{}))
 	}
 	v.Readiness = append(v.Readiness, rows...)
+}
+
+// dropUnchecked removes the wait for a GPU from templates that have passed, which proves their nodes and models.
+func dropUnchecked(v *status.View, shown []*status.Template) {
+	remains := false
+	for _, t := range shown {
+		if t.Proven != operations.Passed && (t.Proven != operations.Skipped || !t.PaidOnly) {
+			remains = remains || len(t.Runs) == 0
+		} else if t.Problem != nil && condition.TemplatesUnchecked.Is(*t.Problem) {
+			t.Problem = nil
+		}
+	}
+	if !remains {
+		v.Readiness = slices.DeleteFunc(v.Readiness, condition.TemplatesUnchecked.Is)
+	}
 }
 
 // setup is what a class would run with now.

@@ -4,9 +4,11 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/library/dispatch"
 )
 
 type workshop struct {
@@ -77,6 +79,25 @@ func TestRehearsalCountsForWhatItRanWith(t *testing.T) {
 			undone.expect("")
 		})
 	}
+}
+
+func TestPassedTemplateIsNotUncheckedOnceTheGPUIsGone(t *testing.T) {
+	w := newWorkshop(t)
+	w.rehearse(0, operations.Passed)
+	w.view.Workers, w.ops.Renting.Machines = nil, nil
+	check := func(want string) {
+		t.Helper()
+		v := w.view
+		v.Templates = slices.Clone(v.Templates)
+		AddModels(&v, dispatch.World{Table: catalogue.Restore(catalogue.Snapshot{})})
+		AddRehearsal(&v, w.ops, 0)
+		if got := codes(v.Readiness); got != want || v.Templates[0].Problem != nil {
+			t.Errorf("got %q, want %q; the template that passed shows %+v", got, want, v.Templates[0].Problem)
+		}
+	}
+	check("")
+	w.view.Templates[1].Hidden = false
+	check("templates-unchecked rehearsal-incomplete")
 }
 
 func TestFailureLastsUntilThatTemplatePassesOrIsHidden(t *testing.T) {
