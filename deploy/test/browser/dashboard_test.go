@@ -86,13 +86,19 @@ func TestANotificationsLinkSurvivesSigningIn(t *testing.T) {
 	t.Parallel()
 	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello"})
 	p := browser.Open(t, browser.Options{URL: a.URL + "/health", User: "admin", Password: "secret-admin", FrontendLabel: "link"})
-	p.Text(`location.href = "/admin/?tab#storage"`)
-	p.WaitText("Password")
-	p.FillSignIn()
-	p.WaitText("Free space now")
-	if got := p.Text("location.hash"); got != "#storage" {
-		t.Errorf("the dashboard opened at %q", got)
+	for _, c := range []struct{ address, page, text string }{
+		{"/admin/?tab", "#storage", "Free space now"},
+		{"/admin/", "#queue", "Schedule overnight renders"}, // as it is typed, and with no render waiting
+	} {
+		p.Text(`location.href = "` + c.address + c.page + `"`)
+		p.WaitText("Sign in to the dashboard")
+		p.FillSignIn()
+		p.WaitText(c.text)
+		if got := p.Text("location.hash"); got != c.page {
+			t.Errorf("%s%s opened the dashboard at %q", c.address, c.page, got)
+		}
 	}
+	keep(p, "queue-without-renders")
 }
 
 // The instructor opens the dashboard through the gateway, sees a job run without

@@ -26,8 +26,13 @@ func read(name string) string {
 	return string(raw)
 }
 
+// rememberPage keeps the fragment of /admin/#page, which never reaches the server, for the dashboard's tab.js.
+const rememberPage = `if (location.hash) sessionStorage.setItem("comfyume.page", location.hash);`
+
 var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncMap{
 	"look": func() htmltemplate.CSS { return htmltemplate.CSS(look) },
+
+	"rememberPage": func() htmltemplate.JS { return rememberPage },
 }).Parse(read("door.html") + read("help.html") + `{{define "head"}}{{template "top" .}}<body class="page">{{end}}
 {{define "zone"}}{{with .}}<p><small>Time zone: {{.}}</small></p>{{end}}{{end}}
 {{define "counts"}}{{.Waiting}} {{if eq .Waiting 1}}job{{else}}jobs{{end}} waiting, {{.Running}} running.{{end}}
@@ -64,6 +69,9 @@ func FailPage(ctx *fasthttp.RequestCtx, name string, err error) {
 func Page(ctx *fasthttp.RequestCtx, name string, data any) {
 	ctx.SetContentType("text/html; charset=utf-8")
 	ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, formPolicy)
+	if form, ok := data.(interface{ ForStaff() bool }); ok && form.ForStaff() {
+		ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, formPolicy+"; script-src '"+digest(rememberPage)+"'")
+	}
 	ctx.Response.Header.Set("Cross-Origin-Opener-Policy", "same-origin") // a password is typed here: no page that opened this one may put another in its place
 	if err := pages.ExecuteTemplate(ctx, name, data); err != nil {
 		Fail(ctx, fmt.Errorf("could not render the %s page: %w", name, err))

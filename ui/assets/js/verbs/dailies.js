@@ -10,7 +10,7 @@ const amount = (n, currency) => (currency ? money(n, currency) : `${span(n)} of 
 
 /** dailiesWords is how they stand, in a few sentences. */
 export function dailiesWords(d) {
-  const waiting = `${upper(count(d.waiting, "overnight render"))} waiting`;
+  const waiting = `${d.waiting ? upper(count(d.waiting, "overnight render")) : "No overnight renders"} waiting`;
   const needed = amount(Math.max(1000, d.expected));
   const limit = d.budget ? `with a budget of ${amount(d.budget, d.currency)}` : "with no budget limit";
   const made = [`${d.done} finished`, d.rendering && `${d.rendering} rendering`, d.failed && `${d.failed} failed`];

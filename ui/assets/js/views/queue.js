@@ -149,7 +149,7 @@ export function draw() {
   keep(tabs, Object.entries(filters).map(tabOf), "key", tab);
   parts(order, [["order", view.head.mode, orderButton]]);
   const { dailies } = view.classroom, planned = dailies.until > now();
-  night.hidden = !dailies.waiting && dailies.until < now() - 12 * 3_600_000;
+  night.hidden = Boolean(view.head.paid_class) && !dailies.waiting && !planned;
   parts(night, [["dailies", !night.hidden && { words: dailiesWords(dailies), planned }, dailiesLine]]);
 
   const fits = (j) => `${titleOf(view, j)} ${j.who} ${j.user}`.toLowerCase().includes(typed);
