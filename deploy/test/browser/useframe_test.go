@@ -40,17 +40,55 @@ func waitForNumberedFrame(t *testing.T, p *browser.Page, want int) {
 	})
 }
 
+func hideTemplate(t *testing.T, a *e2e.Agent, name string, hidden bool) {
+	t.Helper()
+	admin := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	admin.JSON(t, "POST", "/api/templates/hide", map[string]any{"name": name, "hidden": hidden}, nil)
+	e2e.Until(t, time.Minute, "the list of templates has changed", func() bool {
+		_, _, body, err := a.Client("user001").Do("GET", "/workshop/new/templates", nil)
+		return err == nil && bytes.Contains(body, []byte(name+".json")) != hidden
+	})
+}
+
+func TestFilesFindTemplatesThatWereAddedAfterThePageLoaded(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	dir, workflows := t.TempDir(), "../../../roles/gateway/templates/workflows/"
+	runTool(t, "cp", workflows+"sketch_text_to_video.json", workflows+"sketch_image_to_video.json", dir)
+	if err := os.WriteFile(filepath.Join(dir, "footage.json"), []byte(footageTemplate), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := start(t, usual, "--templates", dir)
+	ann := a.Client("user001")
+	render(t, ann, "clip.mp4", mediatest.Clip{Rate: "16", Frames: 8}.Bytes(t))
+	take := waitForTakes(t, ann, 1)[0]
+	hideTemplate(t, a, "footage", true)
+	hideTemplate(t, a, "sketch_image_to_video", true)
+	p := deskPage(t, a, "film")
+	waitForBar(p)
+	chooseTemplate(p, "sketch_text_to_video")
+	hideTemplate(t, a, "sketch_image_to_video", false)
+	giveImage(p, "drop", 256)
+	p.When(`/image to video/i.test(document.querySelector(".prompt-bar .template").textContent)`)
+
+	open := func() { clickInView(p, fmt.Sprintf(`[data-take=%q] .picture`, take.ID)) }
+	open()
+	p.WaitText(" of 8")
+	closePlayer(p)
+	hideTemplate(t, a, "footage", false)
+	p.Text(`performance.clearResourceTimings(), ""`)
+	open()
+	p.When(`performance.getEntriesByType("resource").some(({ name }) => name.endsWith("/new/templates"))`)
+	p.WaitText(" of 8")
+	playerMenu(p, "^Use whole video$")
+	p.When(`/footage/i.test(document.querySelector(".prompt-bar .template").textContent)`)
+}
+
 func TestContinuingFindsATemplateThatWasAddedAfterThePageLoaded(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
-	ann, admin := a.Client("user001"), &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
-	hide := func(hidden bool) {
-		admin.JSON(t, "POST", "/api/templates/hide", map[string]any{"name": "sketch_image_to_video", "hidden": hidden}, nil)
-		e2e.Until(t, time.Minute, "the list of templates has changed", func() bool {
-			_, _, body, err := ann.Do("GET", "/workshop/new/templates", nil)
-			return err == nil && bytes.Contains(body, []byte("sketch_image_to_video.json")) != hidden
-		})
-	}
+	ann := a.Client("user001")
+	hide := func(hidden bool) { hideTemplate(t, a, "sketch_image_to_video", hidden) }
 	hide(true)
 	render(t, ann, "clip.mp4", mediatest.Clip{Rate: "16", Frames: 8}.Bytes(t))
 	take := waitForTakes(t, ann, 1)[0]

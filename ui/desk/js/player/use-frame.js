@@ -5,24 +5,28 @@ import { inputOf, lastFrame } from "../form/input-picker.js";
 
 /** @typedef {import("../form/input-picker.js").Input} Input */
 
-/** @type {Promise<unknown> | undefined} */
-let templatesRead;
+/** @type {WeakSet<object>} Each player asks once, because the instructor may have added a template. */
+const asked = new WeakSet();
 let templatesTakeFootage = false;
 
-function readTemplates() {
-  templatesRead ??= get("new/templates").then(
-    ({ templates }) => (templatesTakeFootage = templates.some((/** @type {{inputs?: string[]}} */ t) => t.inputs?.includes("video"))),
-    () => (templatesRead = undefined),
-  );
+/** @type {(film: object, changed: () => void) => Promise<void>} */
+async function readTemplates(film, changed) {
+  if (asked.has(film)) return;
+  asked.add(film);
+  const before = templatesTakeFootage,
+    { templates } = await get("new/templates");
+  templatesTakeFootage = templates.some((/** @type {{inputs?: string[]}} */ t) => t.inputs?.includes("video"));
+  if (templatesTakeFootage !== before) changed();
 }
 
 /**
  * @param {any} medium The Medium on the stage.
  * @param {import("./film.js").Film} film
  * @param {(input: Input) => unknown} use
+ * @param {() => void} changed Called when there are other buttons to show.
  * @returns {(HTMLElement | false)[]} The most useful comes first.
  */
-export function useButtons(medium, film, use) {
+export function useButtons(medium, film, use, changed) {
   const { take, video, seen } = medium;
   /** @type {(words: string, icon: string, frame?: number) => HTMLElement} */
   const action = (words, icon, frame) => button(words, { icon, acts: true, press: () => use(inputOf(take, frame)) });
@@ -38,7 +42,7 @@ export function useButtons(medium, film, use) {
   if (take.kind === "sound") return [action("Use this audio", "sound")];
   if (take.sequence) return [last, action("Continue from this frame", "picture", 0)];
   if (take.kind === "film" || video) {
-    readTemplates();
+    readTemplates(film, changed).catch(() => asked.delete(film));
     const whole = take.kind === "film" && templatesTakeFootage && action("Use whole video", "film");
     return [last, button("Continue from this frame", { icon: "picture", acts: true, press: useShown }), whole];
   }
