@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -41,5 +42,28 @@ func TestDownloadAllHasEveryFilm(t *testing.T) {
 	}
 	if again := w.carried(bob, "")["Films/Untitled film/Shots.csv"]; again != list {
 		t.Errorf("%q is exported again as %q", list, again)
+	}
+}
+
+func TestSourcesNameATitleCard(t *testing.T) {
+	w, _ := withFinishedCut(t)
+	if page := w.carried(ann, "")["Sources.html"]; !strings.Contains(page, "A title card, made on") || strings.Contains(page, "An upload.") {
+		t.Errorf("Sources is %s", page)
+	}
+}
+
+func TestDownloadAllHasEachLatentOnce(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	f.renderInFull(f.newShot(nil), false)
+	f.runAll()
+	f.newShot(nil)
+	var folders []string
+	for name := range f.carried(ann, "") {
+		if path.Ext(name) == ".latent" {
+			folders = append(folders, path.Dir(name))
+		}
+	}
+	if slices.Sort(folders); !slices.Equal(folders, []string{"ComfyUI/output", "Takes/Shot 1"}) {
+		t.Errorf("the latents of a rendered draft and another draft are in %q", folders)
 	}
 }

@@ -132,3 +132,18 @@ func TestDownloadAllHasTheNewestRenderInItsFilmsFolder(t *testing.T) {
 	}
 	t.Error("the render is missing from its released path")
 }
+
+func TestDownloadAllMarksAnOutdatedRender(t *testing.T) {
+	w, _ := openWithCut(t)
+	const note = "Films/Untitled film/Render is out of date.txt"
+	w.post(ann, "/workshop/cut/render", "{}").want(t, 200)
+	w.awaitRender("")
+	w.editCut(func(map[string]any, []map[string]any) {}).want(t, 200)
+	if w.carried(ann, "")[note] != "" {
+		t.Error("the render of an unchanged cut is called out of date")
+	}
+	w.editCut(func(_ map[string]any, clips []map[string]any) { clips[0]["muted"] = true }).want(t, 200)
+	if w.carried(ann, "")[note] == "" {
+		t.Error("the render of an earlier cut isn't marked")
+	}
+}

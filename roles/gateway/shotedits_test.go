@@ -166,7 +166,7 @@ func TestShotTitlesBecomeSafeAndDistinctFolders(t *testing.T) {
 	w, ltx, _ := twoShots(t)
 	w.renderShot("a3", ltx)
 	at := w.placedTakes()
-	for job, title := range map[string]string{"a1": "../a/b", "a2": `..\a:b`, "a3": "LTX_distilled"} {
+	for job, title := range map[string]string{"a1": "../a/b", "a2": `..\a:b`, "a3": "ltx distilled."} {
 		w.editShots("takes/move", map[string]any{"ids": []string{at[job].ID}, "title": title})
 	}
 	var folders []string
@@ -176,7 +176,7 @@ func TestShotTitlesBecomeSafeAndDistinctFolders(t *testing.T) {
 		}
 	}
 	slices.Sort(folders)
-	if want := []string{".._a_b", ".._a_b (2)", "LTX_distilled (2)", "ltx_distilled"}; !slices.Equal(folders, want) {
+	if want := []string{".._a_b", ".._a_b (2)", "LTX Distilled", "ltx distilled (2)"}; !slices.Equal(folders, want) {
 		t.Errorf("folders %q, want %q", folders, want)
 	}
 }

@@ -16,6 +16,8 @@ import (
 
 const filmsDir = "Films/"
 
+const outdatedNote = "The cut has changed since the video in this folder was rendered. Select Render cut on the Cut page, then download again.\n"
+
 // exportedFilm is a film with the shots that are planned or have takes in the ZIP.
 type exportedFilm struct {
 	cut.Export
@@ -76,6 +78,9 @@ func (k *Carrier) filmFiles(ctx context.Context, c *web.Call, films []exportedFi
 		out = append(out, written(folder+"Shots.csv", at, f.Film.CSV()))
 		if f.render != nil {
 			out = append(out, k.stored(c.Life, folder+parcel.Name(f.Film.Title+".mp4"), f.render.File))
+			if f.cutErr == nil && k.cfg.Films.IsOutdated(c, c.User, &f.render.File, &f.Timeline) {
+				out = append(out, written(folder+"Render is out of date.txt", at, []byte(outdatedNote)))
+			}
 		}
 		if f.cutErr != nil {
 			out = append(out, written(folder+"Cut not included.txt", at, []byte("One of this cut's files couldn't be read. Download again later.\n")))

@@ -72,15 +72,19 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 		for n, frame := range t.Frames() {
 			media = append(media, k.stored(life, p.frames[n], frame))
 		}
-		for n, companion := range t.Companions() {
-			media = append(media, k.stored(life, p.companions[n], companion))
-		}
 		if mayMove(&t) {
 			p.video, _ = k.clips.Describe(life, t.File) // the lists say that its length is unknown
 		}
 		documents = append(documents, k.takeWorkflows(life, p, in)...)
 		if p.Lost {
 			missing[workflowsDir+p.workflow] = blob.IsLost(k.cfg.Blobs, p.History)
+		}
+	}
+	for i := range list {
+		for n, companion := range list[i].Companions() {
+			if _, isLoaded := in.packed[companion.Place]; !isLoaded || !companion.IsLatent() { // A loaded latent is in the ComfyUI folder.
+				media = append(media, k.stored(life, list[i].companions[n], companion))
+			}
 		}
 	}
 	in.assignPaths()

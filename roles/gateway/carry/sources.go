@@ -44,7 +44,7 @@ var sourcesPage = template.Must(template.New("sources").Parse(sourcesText))
 type shotSources struct {
 	Name, Timecode, Range string
 	File                  string // in the ZIP; "" for a gap
-	Upload                bool
+	Upload, Card          bool
 	Maker                 string        // if the upload is a copy of a shared take
 	Frame                 *origin       // if the upload is an extracted frame
 	Above                 *tracedTake   // its take, if an earlier shot describes it
@@ -102,7 +102,7 @@ func (k *Carrier) sources(ctx context.Context, c *web.Call, t *timeline, all []t
 		s, named := &shots[i], e.Clip
 		named.Name = cmp.Or(names[e.Take], e.Name)
 		*s = shotSources{
-			Name: named.Label(), File: e.at.Path, Upload: e.Upload != "", Above: tr.traced[e.Take],
+			Name: named.Label(), File: e.at.Path, Upload: e.Upload != "", Card: e.IsTitleCard(), Above: tr.traced[e.Take],
 			Timecode: timecode(startHour*3600*base+e.Start, base).String(), Range: fmt.Sprintf("frames %d to %d", e.In+1, e.Out),
 		}
 		if e.Still {

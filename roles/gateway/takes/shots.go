@@ -33,10 +33,13 @@ func nameShots(all []Take, names *shots.List) {
 	for i := range all {
 		t, shot := &all[i], names.Of(&all[i].Take)
 		t.ShotID, t.ShotTitle, t.Shot, t.WorkflowName = shot.Key, names.TitleOf(shot), shot.Name, shot.Name
+		if t.ShotTitle != shot.Name { // Pages show a template's title, not its file name.
+			t.Shot = parcel.Path(t.ShotTitle)
+		}
 		if title := names.OwnTitle(shot); title != "" {
 			folders[shot.Key] = parcel.Name(title)
 		} else {
-			used[parcel.Fold(parcel.Path(shot.Name))] = true
+			used[parcel.Fold(parcel.Path(t.Shot))] = true
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(folders)) {

@@ -83,6 +83,24 @@ func (s *Service) recordOf(ctx context.Context, u cluster.User, f *files.File) *
 	return &r
 }
 
+// IsOutdated reports whether a render is known to differ from a timeline in its clips, soundtrack, fades or format settings.
+func (s *Service) IsOutdated(ctx context.Context, u cluster.User, f *files.File, t *Timeline) bool {
+	r, now := s.recordOf(ctx, u, f), documentOf(t)
+	if r == nil {
+		return false
+	}
+	sameClip := func(a, b shot) bool {
+		return a.ID == b.ID && a.In == b.In && a.Out == b.Out && a.Muted == b.Muted && a.Fill == b.Fill
+	}
+	sound := func(d *document) soundtrack {
+		s := *cmp.Or(d.Soundtrack, &soundtrack{})
+		s.Name, s.Seconds = "", 0
+		return s
+	}
+	return !slices.EqualFunc(r.Shots, now.Shots, sameClip) || sound(&r.document) != sound(now) ||
+		r.FadeIn != now.FadeIn || r.FadeOut != now.FadeOut || r.Rate != t.Rate || *cmp.Or(r.Format, now.Format) != *now.Format
+}
+
 // RenderTitle returns the title that a cut had when a file was rendered from it, or "" for any other file.
 func (s *Service) RenderTitle(ctx context.Context, u cluster.User, f *files.File) string {
 	if r := s.recordOf(ctx, u, f); r != nil {

@@ -73,6 +73,9 @@ func (c *Clip) Label() string {
 	return fmt.Sprintf("Shot %d (%s)", c.Number, c.Name)
 }
 
+// IsTitleCard reports whether the Cut page drew this still from text.
+func (c *Clip) IsTitleCard() bool { return c.saved.Card != "" }
+
 // Available returns the length of the clip's file at the clip's Rate. It is at least Out.
 func (c *Clip) Available() int64 { return max(c.Out, cmp.Or(c.saved.Frames, c.Description.Frames)) }
 
