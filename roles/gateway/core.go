@@ -146,7 +146,7 @@ func (g *core) buildJobs() {
 	g.repeats = &newtake.Notices{System: g.sys, Takes: g.takes, Submissions: g.submit}
 	g.prompts = prompts.New(prompts.Config{
 		Submissions: g.submit, PageQueued: g.repeats.Queued, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Jobs: g.reader,
-		GPUs: cfg.GPUs, PaidWorker: cfg.PaidWorker, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped, Logger: g.log, Now: cfg.Now,
+		GPUs: cfg.GPUs, PaidWorker: cfg.PaidWorker, OnDemand: cfg.OnDemand, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped, Logger: g.log, Now: cfg.Now,
 	})
 	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: g.shots, Titles: g.catalog.Titles}
 	g.missing = missingroutes.New(g.sys, g.reader, g.caps)

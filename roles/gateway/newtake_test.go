@@ -588,3 +588,14 @@ func (p failThird) Propose(ctx context.Context, cmds ...cluster.Command) (cluste
 	}
 	return p.Proposer.Propose(ctx, cmds...)
 }
+
+func TestQueueSaysThatClassHasEnded(t *testing.T) {
+	var ended atomic.Bool
+	w := openDesk(t, func(c *gateway.Config) { c.OnDemand = func() (bool, bool) { return true, ended.Load() } })
+	for _, want := range []bool{false, true} {
+		ended.Store(want)
+		if body := w.get(bob, "/workshop/queue").want(t, 200).body; strings.Contains(body, `"class_ended":true`) != want {
+			t.Errorf("class has ended: %t, but the queue is %s", want, body)
+		}
+	}
+}

@@ -82,4 +82,7 @@ func (s *courseSetup) extendAndEndClass(t *testing.T) {
 	board.When(`/Ended \d+:\d+[^]*Extend/.test(document.querySelector("#bar").innerText)`)
 	s.show(t, board, "class-ended")
 	e2e.Until(t, classTimeout, "everything has been deleted", func() bool { return len(s.account.Leftovers()) == 0 })
+	film := browser.Open(t, browser.Options{URL: s.api.Base + "/workshop/film", User: s.api.User, Password: s.api.Pass, FrontendLabel: "film", Browser: s.browser})
+	film.WaitText("Class has ended.")
+	keep(film, "film-class-ended")
 }

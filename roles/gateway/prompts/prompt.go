@@ -51,6 +51,7 @@ type Config struct {
 	QueueLimit func(cluster.User) int64            // how many jobs a user may have in the queue; 0 = no limit
 	PageQueued func(context.Context, *jobs.Submit) // is told of each job that ComfyUI's page has queued
 	PaidWorker func() bool                         // reports whether a worker for paid services is online; may be nil
+	OnDemand   func() (starts, afterClass bool)    // as in gateway.Config; may be nil
 
 	Submissions *submit.Service // nil: one is built from the fields above
 }

@@ -39,6 +39,7 @@ type waitingList struct {
 	Jobs    []waitingJob `json:"jobs"`
 
 	PaidWorker bool `json:"paid_worker,omitempty"` // one is online, so jobs that need no GPU start regardless
+	ClassEnded bool `json:"class_ended,omitempty"` // so a new job won't start a GPU machine
 }
 
 // waitingOf reads a user's open jobs and what is expected of them.
@@ -49,6 +50,9 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 		turns = p.cfg.Turns(c.User)
 	}
 	out := waitingList{GPU: p.gpuThere(), Stopped: p.stopped(), PaidWorker: p.paidWorkerOnline(), Jobs: []waitingJob{}}
+	if p.cfg.OnDemand != nil {
+		_, out.ClassEnded = p.cfg.OnDemand()
+	}
 	held := cmp.Or(p.held(c.User), out.Stopped)
 	p.cfg.Tables.Jobs(func(t *jobs.Table) {
 		n := t.Count()

@@ -9,7 +9,7 @@ import { icon, shot, store } from "./dom.js";
 import { clock, size } from "./words.js";
 
 /** @typedef {import("./inbox.js").Item} Item */
-/** @typedef {{queue?: {gpu: boolean, stopped?: string, paid_worker?: boolean, jobs?: {paid_only?: boolean}[]}, storage?: {used: number, limit?: number}, offline?: boolean}} Conditions */
+/** @typedef {{queue?: {gpu: boolean, stopped?: string, paid_worker?: boolean, class_ended?: boolean, jobs?: {paid_only?: boolean}[]}, storage?: {used: number, limit?: number}, offline?: boolean}} Conditions */
 
 const nearlyFull = 0.9;
 const briefDrop = 5000; // milliseconds; a socket that reconnects sooner, as after sleep, isn't reported
@@ -99,9 +99,9 @@ function conditionItems() {
     items.push({
       key: "gpu",
       blocking: true,
-      label: "No GPU online",
-      lead: "No GPU is online.",
-      text: `${stillWorks} Your jobs will start when a GPU comes online.`,
+      label: queue.class_ended ? "Class ended" : "No GPU online",
+      lead: queue.class_ended ? "Class has ended." : "No GPU is online.",
+      text: queue.class_ended ? "Queued jobs will wait for a GPU." : `${stillWorks} Your jobs will start when a GPU comes online.`,
     });
   }
   if (storage?.limit && storage.used > nearlyFull * storage.limit) {
@@ -173,7 +173,7 @@ export function startInbox(checkQueue) {
     if (document.hidden) return;
     const queue = await get("queue").catch(() => conditions.queue);
     showConditions({ queue });
-    if (!timer && (queue?.stopped || !queue?.gpu)) timer = setTimeout(check, whileBlocked);
+    if (!timer && (queue?.stopped || queue?.class_ended || !queue?.gpu)) timer = setTimeout(check, whileBlocked);
   };
   const checkSoon = () => {
     clearTimeout(timer);
