@@ -23,7 +23,7 @@ func (v *Core) dailies() (out status.Dailies) {
 				out.Waiting, out.Expected, people[d.Job.ID.User] = out.Waiting+1, out.Expected+d.Guess, true
 			}
 		}
-		out.People = len(people)
+		out.People, out.Followers = len(people), len(t.Followers())
 	})
 	return out
 }

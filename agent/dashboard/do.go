@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -134,7 +135,10 @@ func (v *Core) say(ctx context.Context, a sayRequest) error {
 
 func (v *Core) cancel(ctx context.Context, in cancelRequest) error {
 	if len(in.Jobs) > 0 {
-		return v.cancelAll(ctx, in.Jobs)
+		if err := v.cancelAll(ctx, in.Jobs); err != nil || !in.Followers {
+			return err
+		}
+		return v.withdrawFollowers(ctx)
 	}
 	id := in.ID
 	var j jobs.Job
@@ -147,6 +151,18 @@ func (v *Core) cancel(ctx context.Context, in cancelRequest) error {
 		return cluster.Errorf(cluster.Conflict, "job %s has already finished (%s)", id, j.State)
 	}
 	return v.commit(ctx, &jobs.Cancel{IDs: []jobs.ID{id}, Reason: jobs.Because(jobs.WhyCancelled, cluster.Actor(ctx))})
+}
+
+// withdrawFollowers removes every full render that would enter the queue after an earlier shot.
+func (v *Core) withdrawFollowers(ctx context.Context) error {
+	var ids []jobs.ID
+	v.Node.Core.Machine.Dailies(func(t *dailies.Table, _ *jobs.Table) { ids = t.Followers() })
+	for _, id := range ids {
+		if err := v.commit(ctx, &dailies.Withdraw{ID: id}); err != nil && cluster.CodeOf(err) != cluster.NotFound {
+			return err
+		}
+	}
+	return nil
 }
 
 // cancelAll cancels those that have not ended, with one entry.

@@ -27,6 +27,7 @@ type (
 	cancelRequest struct {
 		jobs.ID
 		jobsRequest
+		Followers bool `json:"followers"` // with jobs, also cancel every full render that would enter the queue after an earlier shot
 	}
 	moveRequest struct {
 		Verb   status.Verb `json:"verb"`

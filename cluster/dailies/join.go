@@ -43,6 +43,16 @@ func (c *Release) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 	return func() { d.Job, d.Join, d.State = c.Job, Join{}, Waiting }, nil, nil
 }
 
+// Followers lists the renders that enter the queue as soon as the shot before them is rendered.
+func (t *Table) Followers() (ids []jobs.ID) {
+	for i := range t.rows {
+		if d := &t.rows[i]; d.State == Following && d.Join.Now {
+			ids = append(ids, d.Job.ID)
+		}
+	}
+	return ids
+}
+
 // releaseTime is how long a gateway may need to extract a frame and release the next render of a chain.
 const releaseTime = time.Minute
 

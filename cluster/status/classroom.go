@@ -29,6 +29,8 @@ type Dailies struct {
 	Waiting   int   `json:"waiting"`
 	People    int   `json:"people"`   // whose dailies wait
 	Expected  int64 `json:"expected"` // milliseconds of GPU time for those, judged by their drafts
+
+	Followers int `json:"followers,omitempty"` // full renders that enter the queue after an earlier shot; not in Waiting
 }
 
 // Handout is a workflow that the instructor has sent to people.

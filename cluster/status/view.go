@@ -525,6 +525,8 @@ type Action struct {
 	Form   string           `json:"form,omitempty"`  // "" = the only one that pages do not have
 	Lines  int              `json:"lines,omitempty"` // of a log; 0 = all that is kept
 	Night  Night            `json:"night,omitzero"`
+	// Followers makes cancel include every full render that would enter the queue after an earlier shot.
+	Followers bool `json:"followers,omitempty"`
 	// Numbers of class, quota and boost; Until is milliseconds since 1970.
 	N       int64 `json:"n,omitempty"`
 	Queued  int64 `json:"queued,omitempty"`

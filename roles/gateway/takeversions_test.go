@@ -247,3 +247,21 @@ func TestJoinIsNotMendedWithTheDraftOfASeparateRender(t *testing.T) {
 		t.Errorf("after Rejoin, the broken joins are %+v, want one that offers %s", joins, made)
 	}
 }
+
+func TestClearingTheQueueRemovesWaitingFollowers(t *testing.T) {
+	f := newFilmmaker(t, filmmakerVideo(t), options{})
+	first := f.newShot(nil)
+	second := f.newShot(first)
+	third := f.newShot(second)
+	f.renderInFull(first, false)
+	f.renderInFull(second, false)
+	f.renderInFull(third, true)
+	f.post(bob, "/queue", `{"clear":true}`).want(t, 200)
+	if open, rows := f.waiting(); len(open) != 1 || len(rows) != 2 {
+		t.Fatalf("after a classmate cleared their queue, there are %d jobs and %d followers", len(open), len(rows))
+	}
+	f.post(ann, "/queue", `{"clear":true}`).want(t, 200)
+	if open, rows := f.waiting(); len(open) > 0 || len(rows) != 1 || rows[0].Join.Now {
+		t.Errorf("%d jobs and %d followers are left, want only tonight's follower", len(open), len(rows))
+	}
+}

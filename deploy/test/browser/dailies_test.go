@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -203,5 +204,45 @@ func TestUploadGoesOnAfterABreak(t *testing.T) {
 	_, _, got, err := a.Client("user001").Do("GET", "/view?type=input&filename=A001_C003+harbour.mov", nil)
 	if parts := p.Text("String(arrived)"); err != nil || !bytes.Equal(got, bytes.Repeat([]byte("frame 7"), 2e6)) || parts != "3" {
 		t.Errorf("%d bytes are there, in %s more parts: %v", len(got), parts, err)
+	}
+}
+
+func TestClearingTheQueueCancelsRendersThatWaitForAnEarlierShot(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	first := map[string]any{"template": "sketch_text_to_video.json", "draft": true, "shot": map[string]any{"title": "Harbour"}}
+	ann.JSON(t, "POST", "/workshop/new", first, nil)
+	var frame struct{ Value string }
+	ann.JSON(t, "POST", "/workshop/frames", map[string]any{"take": waitForTakes(t, ann, 1)[0].ID, "frame": -1}, &frame)
+	ann.JSON(t, "POST", "/workshop/new", map[string]any{
+		"template": "sketch_image_to_video.json", "draft": true, "shot": map[string]any{"title": "Pier"},
+		"values": []map[string]string{{"node": "1", "widget": "image", "value": frame.Value}},
+	}, nil)
+	drafts := waitForTakes(t, ann, 2)
+	instruct(t, a, "queue", "pause")
+	board, film := instructor(t, a), deskPage(t, a, "film")
+	showPage(board, "queue")
+	for _, cancelAll := range []func(){
+		func() {
+			board.ClickOn("thead [type=checkbox]", 1)
+			board.Click("^Cancel jobs$")
+			board.WaitText("This also cancels 1 full render")
+			look(t, board, "queue-followers")
+			confirm(t, board)
+		},
+		func() {
+			chooseFilmAction(film, "Cancel all waiting")
+			film.WaitText("Cancelled 2 waiting takes.")
+		},
+	} {
+		for _, draft := range slices.Backward(drafts) {
+			ann.JSON(t, "POST", "/workshop/new", map[string]any{"take": draft.ID, "in_full": true, "as_version": true}, nil)
+		}
+		board.WaitText("1 full render waiting for an earlier shot.")
+		film.When(`document.querySelectorAll(".tile[data-job]").length === 2 && document.querySelector("[data-job=following]")`)
+		cancelAll()
+		board.WaitText("No jobs to show.")
+		film.When(`!document.querySelector(".tile[data-job]")`)
 	}
 }

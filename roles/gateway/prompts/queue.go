@@ -8,6 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/base/redact"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
@@ -55,6 +56,12 @@ func (p *Queue) ChangeQueue(c *web.Call) {
 	if !c.Read(&body) {
 		return
 	}
+	if body.Clear {
+		if err := p.withdrawFollowers(c); err != nil {
+			c.Fail(submit.CommitError(err))
+			return
+		}
+	}
 	var ids []jobs.ID
 	p.cfg.Tables.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Open(c.User) {
@@ -64,6 +71,24 @@ func (p *Queue) ChangeQueue(c *web.Call) {
 		}
 	})
 	p.cancel(c, ids)
+}
+
+// withdrawFollowers removes the caller's full renders that would enter the queue after an earlier shot.
+func (p *Queue) withdrawFollowers(c *web.Call) error {
+	tables, ok := p.cfg.Tables.(interface {
+		Dailies(func(*dailies.Table, *jobs.Table))
+	})
+	if !ok {
+		return nil
+	}
+	var ids []jobs.ID
+	tables.Dailies(func(t *dailies.Table, _ *jobs.Table) { ids = t.Followers() })
+	for _, id := range slices.DeleteFunc(ids, func(id jobs.ID) bool { return id.User != c.User }) {
+		if _, err := web.Commit(c, p.cfg.Propose, &dailies.Withdraw{ID: id}); err != nil && cluster.CodeOf(err) != cluster.NotFound {
+			return err
+		}
+	}
+	return nil
 }
 
 // Interrupt is POST /interrupt: only ever this user's own running jobs, with or

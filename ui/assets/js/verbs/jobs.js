@@ -41,15 +41,17 @@ export const step = can((id, by) => {
   act(before([id], (by < 0 ? line[i - 1] : line[i + 2])?.id));
 });
 
-export const cancel = can((ids) => {
-  const go = () => act({ verb: "cancel", jobs: refs(ids) }, `Cancelled ${about(ids)}.`);
+/** @type {(ids: string[], followers?: number) => unknown} followers counts the waiting full renders to cancel too: all or none. */
+export const cancel = can((ids, followers = 0) => {
+  const go = () => act({ verb: "cancel", jobs: refs(ids), followers: followers > 0 }, `Cancelled ${about(ids)}.`);
   const running = ids.map(find).filter((j) => j && runs(j)).length;
   const lost = running ? "The running job's progress will be lost." : "The jobs will be removed from the queue, and their owners will see that you cancelled them.";
   const charged = ids.map(find).some((j) => j?.paid && runs(j)) && " Paid jobs that have started are still charged to their owners.";
-  if (!running && ids.length === 1) return go();
+  const also = followers > 0 && ` This also cancels ${count(followers, "full render")} waiting for an earlier shot.`;
+  if (!running && !followers && ids.length === 1) return go();
   return dialog({
     title: `Cancel ${about(ids)}?`, yes: ids.length === 1 ? "Cancel job" : "Cancel jobs", no: ids.length === 1 ? "Keep job" : "Keep jobs",
-    danger: true, do: go, body: el("p", running > 1 ? "The running jobs' progress will be lost." : lost, charged),
+    danger: true, do: go, body: el("p", running > 1 ? "The running jobs' progress will be lost." : lost, charged, also),
   });
 });
 

@@ -43,9 +43,11 @@ const orders = {
 
 /** @type {string[]} The IDs of the listed jobs that can be selected. */
 let selectable = [];
+let isClearing = false; // Select all was used on the whole queue
 
 const selectAll = el("input", { type: "checkbox", onchange: () => {
   for (const id of selectable) marked[selectAll.checked ? "add" : "delete"](id);
+  isClearing = filter === "open" && !typed && !view.more;
   draw();
 } });
 const selectAllLabel = el("label.line", el("span.grip"), selectAll, el("span.unseen", "Select all"));
@@ -165,6 +167,7 @@ export function draw() {
   const selected = selectable.filter((id) => marked.has(id)).length;
   selectAll.disabled = !selectable.length;
   selectAll.checked = selected > 0 && selected === selectable.length;
+  isClearing &&= selectAll.checked;
   selectAll.indeterminate = selected > 0 && !selectAll.checked;
   parts(selection, [["marked", marked.size > 0 && marked.size, markedBar]]);
   selection.hidden = !marked.size;
@@ -177,6 +180,8 @@ const dailiesLine = ({ words, planned }) => el("div.tools", el("p.grow", words),
 /** missing is what stands below the rows when they are not all there is. */
 function missing(shown) {
   if (filter === "open" && view.more) return `${count(view.more, "more job")} not shown.`;
+  const { followers } = view.classroom.dailies;
+  if (filter === "open" && followers && !typed) return `${upper(count(followers, "full render"))} waiting for an earlier shot.`;
   if (shown) return "";
   return typed ? "No jobs match your search." : "No jobs to show.";
 }
@@ -215,6 +220,6 @@ function markedBar(n) {
   };
   return el("div.line", el("b", `${count(n, "job")} selected`),
     button("Move to front", { icon: "front", acts: true, press: () => toFront([...marked]) }),
-    button("Cancel jobs", { icon: "close", acts: true, press: () => cancel([...marked]) }),
+    button("Cancel jobs", { icon: "close", acts: true, press: () => cancel([...marked], isClearing ? view.classroom.dailies.followers : 0) }),
     button("Clear selection", { look: "plain", press: clear }));
 }

@@ -1,5 +1,5 @@
 // The film's title and format, the strip of its shots, and search.
-import { button, el, icon, keep, menu, parts } from "../parts/dom.js";
+import { act, button, el, icon, keep, menu, parts } from "../parts/dom.js";
 import { downloadTakes, exportForEditing } from "../parts/exports.js";
 import { editFormat } from "../parts/film-format.js";
 import { FilmTitle } from "../parts/film-list.js";
@@ -80,7 +80,12 @@ export class FilmHead {
     menu(opener, [
       !document.body.hasAttribute("data-download-only") &&
         state.shots.some((shot) => shot.number) && { icon: "play", words: "Queue several shots…", run: this.actions.queueShots },
-      waiting > 0 && { icon: "close", words: "Cancel all waiting", hint: `${count(waiting, "take")} in this film`, run: cancelWaiting },
+      waiting > 0 && {
+        icon: "close",
+        words: "Cancel all waiting",
+        hint: `${count(waiting, "take")} in this film`,
+        run: () => act(cancelWaiting()),
+      },
       !document.body.hasAttribute("data-download-only") &&
         state.takes.some(needsFullRender) && {
           icon: "clock",

@@ -91,8 +91,9 @@ export const progressLine = (id) => showLive(el("span.bar", { "data-running": id
  * A job that was shown as waiting may have started since, and is then left to finish.
  * @param {any[]} jobs
  * @param {string} message
+ * @param {boolean} [canUndo]
  */
-async function cancel(jobs, message) {
+async function cancel(jobs, message, canUndo = true) {
   const ids = jobs.map((job) => job.prompt_id),
     stopping = jobs[0]?.state === "running",
     before = await Promise.all(ids.map((id) => get(`../jobs/${id}`)));
@@ -101,7 +102,7 @@ async function cancel(jobs, message) {
     cancelled = before.filter(({ id }) => !kept.some((/** @type {any} */ job) => job.id === id));
   if (!cancelled.length) return toast(stopping ? "This job has already ended." : "These takes are no longer waiting.");
   if (cancelled.length < ids.length) message = `Cancelled ${cancelled.length} of ${ids.length} takes. The rest were no longer waiting.`;
-  if (jobs.some((job) => job.paid)) return toast(message); // Undo would buy them without showing a price.
+  if (!canUndo || jobs.some((job) => job.paid)) return toast(message); // Undo would buy paid ones without showing a price.
   toast(message, () =>
     act(
       (async () => {
@@ -112,12 +113,19 @@ async function cancel(jobs, message) {
   );
 }
 
-/** @type {() => any[]} This film's. */
-export const waitingJobs = () => state.shots.flatMap((shot) => shot.jobs).filter((job) => job.state !== "running");
+/** @type {() => any[]} This film's, with the full renders that would be queued after an earlier shot. */
+export const waitingJobs = () =>
+  state.shots.flatMap((shot) => [
+    ...shot.jobs.filter((job) => job.state !== "running"),
+    ...shot.tonight.filter((render) => render.state === "following" && !render.tonight),
+  ]);
 
-export function cancelWaiting() {
-  const jobs = waitingJobs();
-  act(cancel(jobs, `Cancelled ${count(jobs.length, "waiting take")}.`));
+export async function cancelWaiting() {
+  const all = waitingJobs(),
+    jobs = all.filter((job) => job.state !== "following"),
+    message = `Cancelled ${count(all.length, "waiting take")}.`;
+  for (const { id } of all.filter((job) => !jobs.includes(job))) await post(`dailies/${id}/remove`, {});
+  await (jobs.length ? cancel(jobs, message, jobs.length === all.length) : toast(message));
 }
 
 /** @type {(label: string, press: () => unknown) => HTMLElement} */
