@@ -3,6 +3,7 @@ package ui_test
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -76,5 +77,13 @@ func TestTheDashboardHasNoImportCycle(t *testing.T) {
 		if !checked[name] {
 			t.Errorf("nothing imports %s", name)
 		}
+	}
+}
+
+// The module that makes requests is below all others. An import on demand would still close a cycle.
+func TestRequestsModuleLoadsNothingOnDemand(t *testing.T) {
+	source, err := os.ReadFile("desk/js/parts/gate.js")
+	if err != nil || strings.Contains(string(source), "import(") {
+		t.Errorf("gate.js imports a module on demand, or can't be read: %v", err)
 	}
 }

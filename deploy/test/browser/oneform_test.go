@@ -242,3 +242,24 @@ func TestSecondReferenceJoinsTheFirst(t *testing.T) {
 	becomes(t, p, barFiles, "Keeper,Choose an image (optional)")
 	becomes(t, p, `[...document.querySelectorAll(".prompt-bar .file > .cut")].map((e) => e.textContent).join()`, "Keeper,Reference 2")
 }
+
+// The page answers in the server's place, because only a real ComfyUI has paid nodes.
+func TestQueueAsksForAKeyWhenTheServerRequiresOne(t *testing.T) {
+	t.Parallel()
+	_, ann, p := emptyFilm(t)
+	chooseTemplate(p, "sketch_text_to_video")
+	typePrompt(p, "Gulls")
+	p.Text(`((real) => (window.fetch = (url, options) => {
+		if (options?.method !== "POST" || url !== "new" || (window.sentKey = options.headers["Comfyume-Key"])) return real(url, options);
+		return Promise.resolve(Response.json({ error: { type: "comfy_key_required", message: "A key is needed." } }, { status: 400 }));
+	}))(fetch), ""`)
+	p.ClickOn(".prompt-bar .go .button", 1)
+	p.WaitText("A key is needed.")
+	p.ClickOn("dialog [type=password]", 1)
+	p.Type("comfyui-key")
+	p.Click("^Save key$")
+	waitForTakes(t, ann, 1)
+	if got := p.Text("window.sentKey"); got != "comfyui-key" {
+		t.Errorf("the job was sent with the key %q", got)
+	}
+}

@@ -2,7 +2,7 @@
 import { confirmPrice } from "../form/estimate.js";
 import { setting } from "../player/differ.js";
 import { act, button, dialog, el, toast } from "../parts/dom.js";
-import { get, loadKeyDialog, post } from "../parts/gate.js";
+import { get, post, unreachable } from "../parts/gate.js";
 import { saveEdit } from "../parts/pending-edits.js";
 import { called } from "../parts/take-names.js";
 import { about, count, place, upper } from "../parts/words.js";
@@ -85,6 +85,8 @@ function showLive(node, id) {
 
 /** @type {(id: string) => HTMLElement} A bar without text, for the strip of shots. */
 export const progressLine = (id) => showLive(el("span.bar", { "data-running": id }), id);
+
+const loadKeyDialog = () => import("../parts/key-dialog.js").catch(unreachable);
 
 /**
  * Cancels jobs. Undo queues the same again, with the same seeds.

@@ -94,7 +94,11 @@ export async function postOnce(path, body, field) {
   return { ...reply, resent };
 }
 
-export const loadKeyDialog = () => import("./key-dialog.js").catch(unreachable);
+/** @type {((reason: string) => Promise<string>) | undefined} */
+let requireKey;
+
+/** @type {(source: typeof requireKey) => unknown} Sets where a paid job's Comfy.org API key comes from. */
+export const setKeySource = (source) => (requireKey = source);
 
 /** ask is either. What it throws has the status, 0 if the server's reply didn't arrive. */
 export async function ask(path, options = {}) {
@@ -114,8 +118,7 @@ export async function ask(path, options = {}) {
     if (options.signal?.reason?.name !== "AbortError") dropped();
     unreachable();
   }
-  if (said.error?.type === "comfy_key_required" && !headers["Comfyume-Key"]) { // Only paid jobs are sent with the key.
-    const { requireKey } = await loadKeyDialog();
+  if (said.error?.type === "comfy_key_required" && requireKey && !headers["Comfyume-Key"]) { // Only paid jobs are sent with the key.
     return ask(path, { ...options, headers: { ...options.headers, "Comfyume-Key": await requireKey(said.error.message) } });
   }
   await pointerReleased();
