@@ -361,6 +361,7 @@ declare namespace API {
           user?: string;
           prompt_id?: string;
         }>;
+        followers?: boolean;
         verb: "cancel";
       } | {
         user: string;
@@ -1846,6 +1847,7 @@ declare namespace API {
     waiting: number;
     people: number;
     expected: number;
+    followers?: number;
   };
   type DiagnosticsCheck = {
     check: string;
