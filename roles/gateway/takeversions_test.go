@@ -265,3 +265,14 @@ func TestClearingTheQueueRemovesWaitingFollowers(t *testing.T) {
 		t.Errorf("%d jobs and %d followers are left, want only tonight's follower", len(open), len(rows))
 	}
 }
+
+func TestExportForEditingMentionsDrafts(t *testing.T) {
+	f, _, _ := withVersion(t, options{})
+	if check := f.get(ann, editingZIP+"?check=1").want(t, 200).body; strings.Contains(check, "draft") {
+		t.Errorf("a cut of one full render has %s", check)
+	}
+	f.use(f.chosen[0], 0)
+	if check := f.get(ann, editingZIP+"?check=1").want(t, 200).body; !strings.Contains(check, "Your cut has drafts.") {
+		t.Errorf("a cut of one draft has %s", check)
+	}
+}

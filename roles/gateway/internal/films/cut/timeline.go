@@ -59,6 +59,7 @@ type Clip struct {
 	Still         bool  // one image, held for Length
 	Muted         bool
 	Fill          bool // it is cropped slightly, to avoid thin bars
+	Draft         bool // its take is a draft, and no full render is used in its place
 	Gap           bool // the file was deleted, replaced or lost; the clip keeps its length
 
 	saved      shot
