@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
@@ -262,4 +263,18 @@ func TestQueueAsksForAKeyWhenTheServerRequiresOne(t *testing.T) {
 	if got := p.Text("window.sentKey"); got != "comfyui-key" {
 		t.Errorf("the job was sent with the key %q", got)
 	}
+}
+
+func TestWorkflowTilesFollowTheFirstGPU(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	dir, hall := t.TempDir(), e2e.Hall(t)
+	runTool(t, "cp", "../../../roles/gateway/templates/workflows/sketch_text_to_video.json", dir)
+	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Args: []string{"--templates", dir}})
+	p := deskPage(t, a, "film")
+	const isDeclined = `document.querySelector(".tiles.templates")?.textContent.includes("Runs in ComfyUI only")`
+	p.When(isDeclined)
+	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "gpu", Args: []string{"--comfyui-url=sketch"}})
+	p.When(isDeclined + ` === false`)
+	keep(p, "tiles-after-first-gpu")
 }
