@@ -91,7 +91,12 @@ function confirmRecovery(source, request) {
     also: [dismissButton(source, () => box.close())],
     body: [
       el("p", `${describe(source)}. Where a workflow or film changed in both copies, both versions are kept.`),
-      uncertain && el("p.trouble", { "data-tone": "hold" }, "It isn't known when the copies parted, so nothing is replaced, and deleted items may return."),
+      uncertain &&
+        el(
+          "p.trouble",
+          { "data-tone": "hold" },
+          "It isn't known when the copies parted, so nothing is replaced, and deleted items may return.",
+        ),
       unfinished > 0 && choice("jobs", `Queue ${count(unfinished, "unfinished job")} again, which may rent GPUs`),
       older > 0 && choice("older", `Include ${count(older, "older item")} that may have been deleted on purpose`),
       unconfirmed.map((user, i) => choice(`person-${i}`, `${user} is the same person in both copies, and may have this work`)),
