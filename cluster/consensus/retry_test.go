@@ -173,7 +173,11 @@ func TestFailedStartIsRetried(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				defer body.Close()
+				t.Cleanup(func() {
+					if err := body.Close(); err != nil {
+						t.Error(err)
+					}
+				})
 				opensLeft.Store(1) // enough to install a snapshot
 				switch step {
 				case "join":

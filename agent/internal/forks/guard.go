@@ -54,7 +54,7 @@ type Guard struct {
 	hold    atomic.Pointer[marker] // the latest verified takeover
 	warning atomic.Pointer[marker] // the latest marker of any other kind
 
-	announced sync.Map // of cluster.Generation, by target
+	announced, firstSeen sync.Map // of cluster.Generation, by target
 }
 
 // NewGuard guards the log of a server that hasn't started yet. Changes then wait for Run.
@@ -193,7 +193,7 @@ func (g *Guard) check(ctx context.Context) {
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil { // An unread marker could be a restore.
-				g.checkHistory(markers)
+				g.checkHistory(v.Place(), markers)
 			}
 			for _, raw := range markers {
 				g.consider(raw)
@@ -205,8 +205,8 @@ func (g *Guard) check(ctx context.Context) {
 
 // checkHistory looks for signs that this server's disk was rolled back: a fork that inherited entries which
 // it lacks, or a later generation that it started itself. A replacement or a running clone has the same key,
-// so that needs a marker from before this start, and no restore.
-func (g *Guard) checkHistory(markers [][]byte) {
+// so that needs a marker from before this start, which the target had when it was first read, and no restore.
+func (g *Guard) checkHistory(target string, markers [][]byte) {
 	var latest *marker
 	var inherited []consensus.Position
 	lineage, restored := g.node.Lineage(), false
@@ -218,9 +218,13 @@ func (g *Guard) checkHistory(markers [][]byte) {
 			}
 		}
 	}
-	var led cluster.Generation
+	var led, newest cluster.Generation
+	if latest != nil {
+		newest = latest.Generation
+	}
+	first, _ := g.firstSeen.LoadOrStore(target, newest)
 	own, _ := g.node.Key.Public().(ed25519.PublicKey)
-	if latest != nil && !restored && latest.Made < g.began.UnixMilli() && latest.isTakeoverBy([]ed25519.PublicKey{own}) && !latest.isTakeoverBy(g.otherKeys()) {
+	if latest != nil && first == newest && !restored && latest.Made < g.began.UnixMilli() && latest.isTakeoverBy([]ed25519.PublicKey{own}) && !latest.isTakeoverBy(g.otherKeys()) {
 		led = latest.Generation
 	}
 	g.node.Core.Raft.CheckHistory(led, inherited...)
