@@ -70,6 +70,10 @@ var exceptions = []struct {
 	},
 	{"b4701f0", offeredRender, offeredRenderReason},
 	{"64aa9e0", offeredRender, offeredRenderReason},
+	{
+		"64aa9e0", regexp.MustCompile(`^film, a starred second stage: lee GET /workshop/takes/home\.zip: \.body\.Takes/.*\.latent is <nil>, was true$`),
+		"a latent that a full render loads was in the ZIP twice; the copy in the ComfyUI folder remains",
+	},
 	{"b4701f0", undeclaredFile, undeclaredFileReason},
 	{"64aa9e0", undeclaredFile, undeclaredFileReason},
 
