@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +95,9 @@ func TestStaleStandbyLosesNoWork(t *testing.T) {
 	addShot("day 3")
 	c.reviewBackup(t)
 	board.WaitText("blocked in the other copy; active now")
+	if text := board.Text(`document.querySelector("dialog[open]").textContent`); !regexp.MustCompile(`mello made on .+ at \d\d:\d\d`).MatchString(text) {
+		t.Errorf("the review doesn't name the backup's machine and time: %q", text)
+	}
 	c.show(t, board, "recover-missing-work")
 	wantShots("day 1", "day 3")
 	press(board, "Recover")

@@ -4,7 +4,7 @@ import { get } from "../feed.js";
 import { button } from "../parts/button.js";
 import { chooser, dialog } from "../parts/dialog.js";
 import { count, list, upper } from "../words.js";
-import { isoDate } from "../zone.js";
+import { clockWithZone, day } from "../zone.js";
 import { kitField } from "./backups.js";
 import { ask, operation } from "./do.js";
 
@@ -13,8 +13,11 @@ import { ask, operation } from "./do.js";
 const title = "Recover missing work";
 
 /** @type {(source: API.AdminLeft) => string} */
-const describe = ({ backup, machine, server, left }) =>
-  `${backup ? `Backup that ${machine ?? "a server"} made on` : `Data that ${server} set aside on`} ${isoDate(Date.parse(left))}`;
+const describe = ({ backup, machine, server, left }) => {
+  const source = backup ? `Backup that ${machine ?? "a server"} made` : `Data that ${server} set aside`;
+  const time = Date.parse(left);
+  return `${source} on ${day(time)} at ${clockWithZone(time)}`;
+};
 
 /** @type {(item: API.SalvageItem) => HTMLElement} */
 function line({ kind, user, name = "", note }) {
