@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -77,6 +78,12 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	text := fmt.Sprintf("This snapshot was taken %s (log entry %d of workshop %s). Restoring it resets the workshop data to that point. Jobs, documents, accounts and files added since then will be lost.", made, im.Index, im.Lineage)
 	body, err := backups.ReadSnapshot(from, im) // A preview may send only the beginning.
 	text += passwordWarning(body, c.Machine.Settings().Instructor)
+	if without, cancelErr := cancelPaidJobs(body); cancelErr != nil {
+		err = cmp.Or(err, cancelErr)
+		text += " Any unfinished paid jobs in it are cancelled, because they may have run since."
+	} else if without != nil {
+		body, text = without, text+" Its unfinished paid jobs are cancelled, because they may have run since."
+	}
 	if !confirmed {
 		return text, nil
 	}
@@ -99,11 +106,6 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	}
 	if body, err = backups.MarkRestored(body, cluster.Now()); err != nil {
 		return "", err
-	}
-	if without, err := cancelPaidJobs(body); err != nil {
-		return "", err
-	} else if without != nil {
-		body, text = without, text+" Its unfinished paid jobs were cancelled, because they may have run since."
 	}
 	im.Size = int64(len(body))
 	if err := c.Raft.Restore(ctx, im, bytes.NewReader(body)); err != nil {

@@ -19,8 +19,14 @@ func TestRestoreDoesNotQueueAPaidJobAgain(t *testing.T) {
 		submit("paid", true)
 		submit("free", false)
 		snapshot := call(t, n, "GET /api/raft/snapshot", "", http.StatusOK)
-		if got := call(t, n, "POST /api/raft/snapshot?confirm=true", snapshot, http.StatusOK); !strings.Contains(got, "paid jobs were cancelled") {
-			t.Errorf("the reply doesn't mention the paid job: %s", got)
+		for _, step := range []struct{ query, body, want string }{
+			{"", snapshot[:len(snapshot)-10], "Any unfinished paid jobs in it are cancelled"},
+			{"", snapshot, "Its unfinished paid jobs are cancelled"},
+			{"?confirm=true", snapshot, "Its unfinished paid jobs are cancelled"},
+		} {
+			if got := call(t, n, "POST /api/raft/snapshot"+step.query, step.body, http.StatusOK); !strings.Contains(got, step.want) {
+				t.Errorf("the reply doesn't say %q: %s", step.want, got)
+			}
 		}
 		submit("later", true)
 		for prompt, want := range map[string]jobs.State{"paid": jobs.Cancelled, "free": jobs.Pending, "later": jobs.Pending} {
