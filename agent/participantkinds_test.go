@@ -219,7 +219,7 @@ func takeData() []dataKind {
 		name: "take",
 		sources: []string{
 			"area output", "POST /workshop/new", "POST /workshop/takes/{take}/again",
-			"files.PutOutputs", "files.PutResults", "takes.Table.homes",
+			"files.PutOutputs", "files.PutResults", "takes.Table.homes", "takes.SetVersion",
 		},
 		after:    likeFiles,
 		exported: func(p *participant) (string, string) { return ".mp4", string(p.clip) },

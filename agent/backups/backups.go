@@ -25,7 +25,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/backup"
+	gatewaytakes "github.com/ahelme/comfyume/roles/gateway/takes"
 )
 
 // Workshop is what a backup is made of.
@@ -413,11 +415,16 @@ func (b *Backups) names() (list []backup.File, docs []backup.Doc) {
 			users = append(users, p.Name)
 		}
 	})
-	b.core.Machine.Files(func(t *files.Table) {
+	b.core.Machine.Takes(func(tt *takes.Table, t *files.Table) {
 		for _, u := range users {
+			versions := gatewaytakes.DraftsAndRenders(tt, t, u, func(cluster.Ref) bool { return false })
 			for _, area := range []files.Area{files.Input, files.Output} {
 				for _, f := range t.Files(u, area) {
-					list = append(list, backup.File{Path: path.Join(string(u), string(area), f.Place.Subfolder, f.Place.Name), Ref: f.Ref})
+					named := backup.File{Path: path.Join(string(u), string(area), f.Place.Subfolder, f.Place.Name), Ref: f.Ref}
+					if v := versions[gatewaytakes.FileID(&f)]; v != nil && v.Provenance.Version && area == files.Output {
+						named.VersionOf, named.Unused = v.Versions.Draft, v.IsSuperseded() || v.Mark == takes.Reject
+					}
+					list = append(list, named)
 				}
 			}
 			for _, d := range t.Docs(u, "") {

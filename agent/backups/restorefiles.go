@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/importv1"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -66,6 +67,13 @@ func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (Bac
 			bring = bringModel
 		}
 		place, err := bring(ctx, im, p.vault, importv1.File{User: in.User, Area: area, Path: path, Ref: f.Ref, Size: size[f.Ref], Made: m.Made.UnixMilli()})
+		if err == nil && f.VersionOf != "" {
+			link := &takes.SetVersion{User: in.User, Path: place.Path, Draft: f.VersionOf}
+			if f.Unused {
+				link.Mark = takes.Reject
+			}
+			err = cluster.Commit(ctx, im.Propose, link)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return out, context.Cause(ctx)

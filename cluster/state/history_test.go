@@ -460,6 +460,10 @@ func history(level uint32) (all []cluster.Command) {
 	// A job's result came from the cache.
 	cached := lease(id("bob", "cached"), 1)
 	do(submit(cached.Job, false), &jobs.Assign{Lease: cached}, &jobs.Started{Lease: cached}, &jobs.Finish{Lease: cached, State: jobs.Done, History: ref, Cached: true})
+
+	// A file that was restored without its job is a full render again.
+	do(&files.Adopt{User: "bob", Files: []files.File{{Place: files.PlaceOf(files.Output, "full.mp4"), Ref: ref, Size: 1, Created: 1}}})
+	do(&takes.SetVersion{User: "bob", Path: "full.mp4", Draft: "d", Mark: takes.Reject}, &takes.SetVersion{User: "bob", Path: "missing.mp4", Draft: "d"})
 	return all
 }
 

@@ -191,6 +191,7 @@ func rows() []command {
 		row[takes.SetNote](6, planTakes, Core, harmless),
 		row[takes.RenameShot](13, planTakes, Core, harmless),
 		row[takes.MoveTakes](13, planTakes, Core),
+		row[takes.SetVersion](18, planTakes, Core),
 
 		row[sharing.Put](11, planSharing, Core, below(13, withoutUncleaned)),
 		row[sharing.Withdraw](11, planSharing, Core, audited(func(_ *Machine, c *sharing.Withdraw) note { return names().with(c.Share) }, "withdrew shared take %d")),

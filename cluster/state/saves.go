@@ -26,7 +26,7 @@ func (*Machine) IsSave(raw []byte) bool {
 	case *Noop:
 		return envelope.Actor == SaveProbe
 	case *files.PutDoc, *files.MoveDoc, *files.PutSettings, *files.PutInput, *files.Adopt,
-		*jobs.Submit, *jobs.Adopt, *dailies.Ask, *takes.SetMark, *takes.SetNote, *takes.RenameShot, *takes.MoveTakes,
+		*jobs.Submit, *jobs.Adopt, *dailies.Ask, *takes.SetMark, *takes.SetNote, *takes.RenameShot, *takes.MoveTakes, *takes.SetVersion,
 		*sharing.Put, *sharing.AddComment, *sharing.MarkRead, *sharing.Recover,
 		*classroom.HandOut, *classroom.Opened, *course.Restore, *course.RestorePart:
 		return true

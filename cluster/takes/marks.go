@@ -1,6 +1,8 @@
 package takes
 
 import (
+	"cmp"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 )
@@ -30,6 +32,18 @@ type SetNote struct {
 	Path string       `cbor:"2,keyasint"`
 	Note string       `cbor:"3,keyasint,omitempty"`
 }
+
+// SetVersion makes a result that was restored without its job a full render of a draft again.
+// It changes no take that still has its job, or is already a version.
+type SetVersion struct {
+	User  cluster.User `cbor:"1,keyasint"`
+	Path  string       `cbor:"2,keyasint"`
+	Draft string       `cbor:"3,keyasint"`           // its ID
+	Mark  Mark         `cbor:"4,keyasint,omitempty"` // Reject keeps it out of the cut
+}
+
+// Kind of SetVersion.
+func (SetVersion) Kind() cluster.Kind { return 612 }
 
 // Bounds of what people say of their takes.
 const (
@@ -65,6 +79,16 @@ func (t *Table) Plan(cmd cluster.Command, ft *files.Table) (mutate func() any, u
 				}
 			}
 			return n
+		}, c.User, nil
+	case *SetVersion:
+		if !there(c.User, c.Path) || c.Draft == "" || len(c.Draft) > maxShotKey || !c.Mark.Valid() {
+			return nil, "", cluster.Errorf(cluster.Invalid, "a version needs an existing take, its draft's ID and a valid mark")
+		}
+		return func() any {
+			if row := t.row(c.User, c.Path); row.Prompt == "" && !row.Provenance.Version {
+				row.Provenance.Version, row.Provenance.FinalOf, row.Mark = true, c.Draft, cmp.Or(row.Mark, c.Mark)
+			}
+			return nil
 		}, c.User, nil
 	case *RenameShot:
 		return t.planRename(c)

@@ -83,6 +83,9 @@ type Blob struct {
 type File struct {
 	Path string      `json:"path"`
 	Ref  cluster.Ref `json:"sha256"`
+	// A full render has its draft's ID, because one person's files are restored without the encrypted table.
+	VersionOf string `json:"version_of,omitempty"`
+	Unused    bool   `json:"unused,omitempty"` // the take's owner prefers another version
 }
 
 // Doc is a person's document that is a row of the table.

@@ -37,7 +37,7 @@ func (m *Manifest) setLost(lost map[cluster.Ref]bool) {
 	}
 	m.Files = slices.DeleteFunc(m.Files, func(f File) bool { return lost[f.Ref] })
 	for _, ref := range slices.Sorted(maps.Keys(nameless)) {
-		m.Lost = append(m.Lost, File{unnamed + string(ref), ref})
+		m.Lost = append(m.Lost, File{Path: unnamed + string(ref), Ref: ref})
 	}
 }
 

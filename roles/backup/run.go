@@ -202,7 +202,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 	for _, doc := range im.Docs {
 		digest := sha256.Sum256(doc.Data)
 		ref := cluster.Ref(hex.EncodeToString(digest[:]))
-		m.Files = append(m.Files, File{doc.Path, ref})
+		m.Files = append(m.Files, File{Path: doc.Path, Ref: ref})
 		add(ref, func(ctx context.Context) (int64, error) {
 			n := int64(len(doc.Data))
 			return n, v.shelf.Put(ctx, blobName(ref), bytes.NewReader(doc.Data), n, string(ref))
