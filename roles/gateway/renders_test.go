@@ -147,3 +147,21 @@ func TestDownloadAllMarksAnOutdatedRender(t *testing.T) {
 		t.Error("the render of an earlier cut isn't marked")
 	}
 }
+
+func TestCutReportsThatARenderHasAnotherShape(t *testing.T) {
+	w, _ := openWithCut(t)
+	w.post(ann, "/workshop/cut/render", "{}").want(t, 200)
+	render := w.awaitRender("").Take
+	for _, step := range []struct {
+		edit string
+		want bool
+	}{{`{"title":"Harbour"}`, false}, {`{"shape":"9:16"}`, true}, {`{"shape":"16:9"}`, false}} {
+		w.post(ann, "/workshop/film", step.edit).want(t, 200)
+		var cut struct {
+			Outdated bool `json:"render_outdated"`
+		}
+		if w.get(ann, "/workshop/cut?render="+render).want(t, 200).json(t, &cut); cut.Outdated != step.want {
+			t.Errorf("after %s, outdated is %t", step.edit, cut.Outdated)
+		}
+	}
+}

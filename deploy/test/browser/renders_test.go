@@ -47,4 +47,6 @@ func TestFilmShowsARenderThroughARestart(t *testing.T) {
 	p.Click("^Stop rendering")
 	p.Click("^Play film$")
 	p.When(`document.querySelector(".player h1")?.textContent.includes("Render 2")`)
+	p.WaitText("Your cut has changed since this render.")
+	look(t, p, "renders-outdated")
 }

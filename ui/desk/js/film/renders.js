@@ -1,6 +1,6 @@
 // The film's renders: the button in Film's head, and the heading of their row.
 import { onWorkChange } from "../parts/changes.js";
-import { act, button, el, icon, link, menu } from "../parts/dom.js";
+import { act, button, el, icon, link, menu, toast } from "../parts/dom.js";
 import { get, post } from "../parts/gate.js";
 import { address } from "../parts/file.js";
 import { isActive } from "../parts/sharing.js";
@@ -13,13 +13,20 @@ const pollInterval = 1000; // milliseconds
 
 const latestRender = () => state.shots.find((shot) => shot.isRenders)?.chosen;
 
+/** @returns {Promise<void>} Plays the latest render, and says if the cut has changed since. */
+async function play() {
+  const render = latestRender();
+  show(render);
+  const cut = await get(`cut?render=${render.id}`).catch(() => undefined);
+  if (cut?.render_outdated) toast("Your cut has changed since this render. Select Render cut on the Cut page to update it.");
+}
+
 /** @returns {HTMLElement} It plays the latest render. While another is under way or has failed, it shows that and opens a menu. */
 export function renderButton() {
   let status = /** @type {any} */ ({ state: "" }),
     timer = 0,
     reads = 0;
   const isRunning = () => ["waiting", "rendering"].includes(status.state),
-    play = () => show(latestRender()),
     cancel = () => act(post("cut/render/cancel", { id: status.id }).then(poll));
   const press = () => {
     if (!isRunning() && status.state !== "failed") return play();

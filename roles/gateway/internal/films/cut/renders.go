@@ -28,14 +28,15 @@ type renderRecord struct {
 	Film    string             `json:"film"`
 	Outline *film.Outline      `json:"outline,omitempty"`
 	Rate    mediafile.Fraction `json:"rate"`
-	Lengths []int64            `json:"lengths"` // of each shot, in frames of the file
+	Lengths []int64            `json:"lengths"`       // of each shot, in frames of the file
+	Size    [2]int             `json:"size,omitzero"` // the timeline's; zero in a record from an earlier release
 }
 
 func recordPath(content cluster.Ref) string { return rendersFolder + "/" + string(content) + ".json" }
 
 // RecordRender saves the timeline that a file was rendered from, and deletes the records of files that are gone.
 func (s *Service) RecordRender(ctx context.Context, u cluster.User, content cluster.Ref, t *Timeline) error {
-	record := renderRecord{document: *documentOf(t), Film: t.Film, Outline: t.Outline, Rate: t.Rate}
+	record := renderRecord{document: *documentOf(t), Film: t.Film, Outline: t.Outline, Rate: t.Rate, Size: [2]int{t.Width, t.Height}}
 	for i := range t.Clips {
 		record.Lengths = append(record.Lengths, t.Clips[i].Length)
 	}
@@ -97,7 +98,8 @@ func (s *Service) IsOutdated(ctx context.Context, u cluster.User, f *files.File,
 		s.Name, s.Seconds = "", 0
 		return s
 	}
-	return !slices.EqualFunc(r.Shots, now.Shots, sameClip) || sound(&r.document) != sound(now) ||
+	size := [2]int{t.Width, t.Height}
+	return !slices.EqualFunc(r.Shots, now.Shots, sameClip) || sound(&r.document) != sound(now) || cmp.Or(r.Size, size) != size ||
 		r.FadeIn != now.FadeIn || r.FadeOut != now.FadeOut || r.Rate != t.Rate || *cmp.Or(r.Format, now.Format) != *now.Format
 }
 
