@@ -60,7 +60,7 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 	selectShot(p, "Pier")
 	goTo(p, "cut")
 	goTo(p, "film")
-	const draft = "Video from text,1 take,Full size,Draft,0.5"
+	const draft = "Video from text,1 take,Draft size,Draft,0.5"
 	becomes(t, p, barSettings, draft)
 
 	// A full-size still doesn't make the next video full size.
@@ -85,7 +85,7 @@ func TestBarKeepsTheLastSettingsAndNamesADraft(t *testing.T) {
 
 	clickTile(p, "Take 1")
 	p.Click("^Variations$")
-	becomes(t, p, barSettings, "Video from text,Vary: Seed,4 takes,Full size,Draft,0.5")
+	becomes(t, p, barSettings, "Video from text,Vary: Seed,4 takes,Draft size,Draft,0.5")
 	setDraft(p, false)
 	p.WaitText("384 × 216")
 	p.Click("^Cancel$")

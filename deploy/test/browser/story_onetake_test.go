@@ -365,7 +365,13 @@ func (s *oneTakeStory) trimAndRenderTonight(t *testing.T, p *browser.Page) {
 	p.ClickOn("[data-clip]:first-child", 1)
 	p.Type(" ")
 	wait(p, "[data-clip]:first-child:not(:has(.new-tag))")
+	becomes(t, p, `[...document.querySelectorAll(".bin .take-tag:not(.length)")].map((tag) => tag.scrollWidth <= tag.clientWidth && tag.textContent)`, "Full,Full,Full,Full,Full")
 	p.Screen(1440, 1800, false)
+	s.open(p, s.chosen[2]) // Its full render loads a frame of both versions of the second shot.
+	becomes(t, p, `document.querySelectorAll(".lineage .line").length`, "1")
+	becomes(t, p, `document.querySelector(".player [name=note]").placeholder.split(". ")[1]`, "Included in Download all.")
+	s.show(t, p, "one-take-joined")
+	closePlayer(p)
 	s.check(t, p)
 }
 

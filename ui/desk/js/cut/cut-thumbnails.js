@@ -21,7 +21,7 @@ export function sourceButton(source, verb, attributes) {
     el("span.unseen", `${verb} ${source.shot_title ?? ""} `),
     still(source, (seconds) => Number.isFinite(seconds) && (length.textContent = duration(Math.max(1, Math.round(seconds))))),
     el("span.line", source.starred && icon("star"), el("span.cut", called(source))),
-    qualityOf(source) && el("span.take-tag", qualityOf(source)),
+    qualityOf(source) && el("span.take-tag", source.draft ? "Draft" : "Full"),
     length,
   );
 }

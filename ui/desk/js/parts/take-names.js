@@ -20,7 +20,7 @@ export const modelName = (file) => file.replace(/\.safetensors$/, "");
 export const loraWarnings = (take) =>
   Object.entries(take.unapplied_loras ?? {}).map(([file, part]) => {
     const problem = part === "all" ? `the LoRA “${modelName(file)}”, so it had no effect` : `most of the LoRA “${modelName(file)}”`;
-    return `ComfyUI couldn't apply ${problem}. It was probably made for a different model, so changing its strength won't help.`;
+    return `ComfyUI couldn't apply ${problem}. It was probably made for a different model.`;
   });
 
 /** @type {(take: any) => string} A take or an upload, as a workflow names it. */

@@ -25,6 +25,11 @@ export function lineage(details, takes, open) {
   };
   /** @type {(heading: string, links: Link[], frame: string) => HTMLElement[]} */
   const group = (heading, links, frame) => (links.length ? [el("h2", heading), ...links.map((link) => row(link, frame))] : []);
-  const rows = [...group("From", details?.from ?? [], "Frame"), ...group("Used by", details?.used_by ?? [], "From frame")];
+  // A joined full render loads the same frame of two versions of one take.
+  const sources = Map.groupBy(details?.from ?? [], (link, index) =>
+      link.kind === "frame" && link.take ? `${link.frame} ${link.label}` : index,
+    ),
+    from = [...sources.values()].map((same) => same.find((link) => takes.some(({ id }) => id === link.take)) ?? same[0]);
+  const rows = [...group("From", from, "Frame"), ...group("Used by", details?.used_by ?? [], "From frame")];
   return rows.length ? el("section.lineage", rows) : null;
 }
