@@ -56,8 +56,8 @@ var (
 	logged       = outcome{present: true, reason: "sign-in.md: removal leaves the activity log and costs"}
 	erased       = lost("sign-in.md: Delete their files too leaves nothing for the next holder of the username")
 	revoked      = lost("sign-in.md: removal ends their access, jobs, uploads and shares")
-	archived     = lost("reference/archives.md: what is removed")
-	notRestored  = lost("reference/archives.md: what is restored")
+	archived     = lost("courses.md: what is removed")
+	notRestored  = lost("courses.md: what is restored")
 	onlyFiles    = lost("backup.md: restoring one participant returns only their files")
 	oneGateway   = lost("reference/http-api.md: gateways don't share unfinished uploads")
 	staysDeleted = lost("backup.md: a deleted film stays deleted until its owner restores it")

@@ -26,7 +26,7 @@ const metricsIntro = "# Metrics reference\n\n" +
 	"Every agent serves Prometheus metrics at `/metrics` on its `--site-listen` address (by default `http://127.0.0.1:7180/metrics`).\n" +
 	"Requests from the machine itself need no credentials. From anywhere else, send the contents of the `token` file in the state folder\n" +
 	"as a bearer token. Labels never contain usernames or job IDs.\n\n" +
-	"The standard Go runtime (`go_*`) and process (`process_*`) metrics are also served.\n\n"
+	"Metrics that end in `_total` are counters, and the others are gauges. The standard Go runtime (`go_*`) and process (`process_*`) metrics are also served.\n\n"
 
 // populatedSource has one of everything that a metric is reported for.
 type populatedSource struct{ ui.Source }
@@ -96,7 +96,14 @@ func metricTable(t *testing.T, registry *prometheus.Registry) string {
 		for _, label := range family.GetMetric()[0].GetLabel() {
 			labels = append(labels, label.GetName())
 		}
-		rows = append(rows, []string{reference.Code(family.GetName()), strings.ToLower(family.GetType().String()), reference.Code(labels...), reference.Text(family.GetHelp())})
+		name := family.GetName()
+		if counter := family.GetType().String() == "COUNTER"; counter != strings.HasSuffix(name, "_total") || !counter && family.GetType().String() != "GAUGE" {
+			t.Errorf("the introduction doesn't give the type of %s", name)
+		}
+		if labels != nil {
+			name += "{" + strings.Join(labels, ",") + "}"
+		}
+		rows = append(rows, []string{reference.Code(name), reference.Text(family.GetHelp())})
 	}
 	descriptions := make(chan *prometheus.Desc)
 	go func() {
@@ -112,5 +119,5 @@ func metricTable(t *testing.T, registry *prometheus.Registry) string {
 	if registered == 0 || registered != len(rows) {
 		t.Fatalf("%d metrics are registered but %d were reported: add what the others need to populatedSource", registered, len(rows))
 	}
-	return reference.Table([]string{"Name", "Type", "Labels", "Description"}, rows)
+	return reference.Table([]string{"Name and labels", "Description"}, rows)
 }

@@ -166,7 +166,6 @@ func situations() []situation {
 		{line: `user (token|link|passwd|card) user007`, first: "comfyume-agent user disable --undo user007"},
 		{line: `user add --file class.txt`, first: "echo '1. Ida Berg' >class.txt"},
 		{line: `worker (free|log|restart|stop)`, first: idle},
-		{line: `cp film.mp4`, first: "touch film.mp4"},
 		{line: `import v1`, first: "mkdir -p data/user_data/user001 data/outputs/user001 data/inputs/user001 && echo DOMAIN=comfy.example.net >.env && touch htpasswd"},
 	}
 }

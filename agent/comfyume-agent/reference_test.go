@@ -16,7 +16,7 @@ const referenceDir = "../../deploy/guide/reference/"
 
 const commandsIntro = `# Command reference
 
-Add '--help' to any command or subcommand for its flags, aliases and more examples,
+Run these as 'comfyume-agent COMMAND'. Add '--help' for a command's flags, aliases and examples,
 and '--json' for output that a script can read. The agent's own flags are [settings](settings.md).
 
 Most commands talk to the agent on the same machine. They find it through its state folder and read its token there,
@@ -26,14 +26,8 @@ so run them as the agent's OS user, or as root.
 
 const completionGuide = `## Tab completion
 
-Add the line for your shell to its startup file. The path of the binary must not contain spaces.
-
-| Shell | File | Line |
-|---|---|---|
-| bash | '~/.bashrc' | 'source <(comfyume-agent completion -c bash)' |
-| zsh | '~/.zshrc', after 'compinit' | 'source <(comfyume-agent completion -c zsh)' |
-| fish | '~/.config/fish/config.fish' | 'comfyume-agent completion -c fish \| source' |
-
+'comfyume-agent completion' prints the line to add for bash, zsh or fish. In zsh, put it after 'compinit'.
+The path of the binary must not contain spaces.
 `
 
 // spans turns the 'quoted' words of a raw string, which cannot contain backticks, into code spans.
@@ -50,15 +44,11 @@ func TestReferenceCommands(t *testing.T) {
 		var rows [][]string
 		for _, c := range task.commands {
 			subcommands := reference.Code(subcommandNames(topLevelCommand(t, root, c.name))...)
-			rows = append(rows, []string{c.text, reference.Code(program + " " + examplesFor(c.name)[0].args), subcommands})
+			rows = append(rows, []string{reference.Code(c.name), c.text, subcommands})
 		}
-		b.WriteString("## " + task.title + "\n\n" + reference.Table([]string{"Purpose", "Example", "Subcommands"}, rows))
+		b.WriteString("## " + task.title + "\n\n" + reference.Table([]string{"Command", "Purpose", "Subcommands"}, rows))
 	}
-	var codes [][]string
-	for entry := range strings.SplitSeq(exitCodes, ",") {
-		codes = append(codes, strings.SplitN(strings.TrimSpace(entry), " ", 2))
-	}
-	b.WriteString("## Exit codes\n\n" + reference.Table([]string{"Code", "Meaning"}, codes) + spans(completionGuide))
+	b.WriteString("## Exit codes\n\nThe codes are " + strings.Join(strings.Fields(exitCodes), " ") + ".\n\n" + spans(completionGuide))
 	if err := reference.Check(referenceDir+"commands.md", strings.TrimSpace(b.String())+"\n"); err != nil {
 		t.Error(err)
 	}

@@ -106,10 +106,7 @@ func (e *edition) open(query url.Values, footer []byte) (body []byte, mediaType 
 	v := view{edition: e, Question: strings.TrimSpace(query.Get("q")), Footer: template.HTML(footer)}
 	if v.Question == "" {
 		topic := query.Get("topic")
-		if e.Staff {
-			topic = cmp.Or(mergedPages[topic], topic)
-		}
-		topic, anchor, _ := strings.Cut(cmp.Or(topic, sectionFor(query.Get("for"), e.Staff), e.Pages[0].Topic), "#")
+		topic, anchor, _ := strings.Cut(cmp.Or(mergedPages[topic], topic, sectionFor(query.Get("for"), e.Staff), e.Pages[0].Topic), "#")
 		if i := slices.IndexFunc(e.Pages, func(p *page) bool { return p.Topic == topic }); i >= 0 {
 			v.Page, v.Section = e.Pages[i], anchorPrefix+anchor
 		} else {

@@ -165,6 +165,7 @@ func TestReleasedAddressesOfMovedPagesStillOpen(t *testing.T) {
 	for topic, heading := range map[string]string{
 		"after-class": "Shut down rented machines", "connections": "Check connections",
 		"overnight-renders": "Overnight renders", "formats": "State folder",
+		"archives": "What is removed", "own-comfyui": "Attach to a running ComfyUI", "results": "Companion files",
 	} {
 		if body, _ := open(t, staffEdition(), "topic="+topic); !isPage(body) || !strings.Contains(body, ">"+heading+"</h") {
 			t.Errorf("topic=%s doesn't open a page with %q", topic, heading)
@@ -172,6 +173,9 @@ func TestReleasedAddressesOfMovedPagesStillOpen(t *testing.T) {
 		if !strings.Contains(Text(topic+".md"), "# "+heading+"\n") {
 			t.Errorf("help %s.md doesn't print %q", topic, heading)
 		}
+	}
+	if body, _ := open(t, participantEdition(), "topic=results"); !strings.Contains(body, ">Companion files</h") {
+		t.Error("topic=results doesn't open for participants")
 	}
 }
 

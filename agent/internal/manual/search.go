@@ -16,7 +16,7 @@ const (
 
 // stopWords say nothing about a question's subject.
 const stopWords = `a about an and any are at be but by can could d did do does for from get go had has have how i if in into is it its
-	ll m make me my need of on or our s say should so t than that the their them then there they this to up ve want was we what when where which
+	ll m make me my need of on or our s say should so t than that the their them then there they this to up ve want was we what when which
 	why will with would you your`
 
 // synonyms has one group on each line: everyday words, then the manual's words for the same thing.
@@ -44,6 +44,7 @@ const synonyms = `student filmmaker attendee people everyone: participant
 	show send give: share hand
 	custom plugin extension: pack
 	everything: all
+	where locate: find
 	private privacy: see
 	over finish: end
 	space: disk storage

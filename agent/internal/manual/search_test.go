@@ -55,11 +55,18 @@ func TestUrgentAndOnceUnansweredQuestionsFindTheirAnswerFirst(t *testing.T) {
 	for e, questions := range map[*edition]map[string]string{
 		participantEdition(): {
 			"Where did my clip go? I can't find what I made yesterday.": "Find a take",
-			"Does this cost me money?":                                  "What it costs",
-			"Can I keep working from home tonight?":                     "Work from home",
+			"where is my video":                     "Find a take",
+			"Does this cost me money?":              "What it costs",
+			"Can I keep working from home tonight?": "Work from home",
 		},
 		staffEdition(): {
-			"Nothing is rendering":                                                "Nothing is rendering",
+			"download everyone's films":  "Download everyone's films",
+			"add a LoRA":                 "Install a model",
+			"stop GPUs overnight":        "When GPUs start and stop",
+			"queue too long":             "If the queue is too long",
+			"cost of three days":         "Estimate the cost of your days",
+			"instructor forgot password": "If you forgot the instructor's password",
+			"Nothing is rendering":       "Nothing is rendering",
 			"Nothing is rendering and everyone is staring at me.":                 "Nothing is rendering",
 			"Am I still being charged?":                                           "Stop the bill",
 			"Am I still being charged right now? How do I switch everything off?": "Stop the bill",

@@ -92,8 +92,11 @@ const (
 // mergedPages has the section that replaces each page of an earlier release.
 var mergedPages = map[string]string{
 	"after-class":       "plan#stop-the-bill",
+	"archives":          "courses#course-archives",
 	"connections":       "monitoring#check-connections",
 	"overnight-renders": "queue#overnight-renders",
+	"own-comfyui":       "gpu#use-your-own-comfyui",
+	"results":           "participant-details#files-that-a-job-saves",
 }
 
 // sectionFor returns "TOPIC" or "TOPIC#HEADING" for a name, or, if it has no section, its words to search for.
