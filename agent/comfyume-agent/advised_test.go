@@ -228,6 +228,13 @@ var incomplete = regexp.MustCompile(`expected "<|expected one of|: specify `)
 func TestAdvisedCommands(t *testing.T) {
 	t.Parallel()
 	all := append(ofGuides(t), ofCures(t)...)
+	for _, args := range []string{ // The command reference names these without an example.
+		"user add --file class.txt", "class retract", "class lower user007", "class recall 3", "rent check --last",
+		"model prefetch upscale", "model share user001:upscale_models/mine.safetensors",
+		"course end tomorrow", "course extend tomorrow", "course reopen",
+	} {
+		all = append(all, advised{program + " " + args, "commands.md"})
+	}
 	if len(all) < 150 {
 		t.Fatalf("only %d commands were found", len(all))
 	}

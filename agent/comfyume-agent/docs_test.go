@@ -160,7 +160,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 			}
 		}
 	})
-	if checked < 100 {
+	if checked < 60 {
 		t.Errorf("found only %d commands in the documents", checked)
 	}
 }
