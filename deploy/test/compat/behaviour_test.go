@@ -73,6 +73,9 @@ func startForSequence(t *testing.T, r *release, binary, name string) *workshop {
 		must(t, err)
 		w.write("templates/"+title+".json", string(flow))
 	}
+	if name == "comfyui" {
+		w.write("templates/plain_canvas.json", `{"id":"plain",`+pageOnlyWorkflow[1:])
+	}
 	if w.loopback = true; name == "paid" {
 		w.comfyUI = startPaidComfyUI(t)
 	}

@@ -26,6 +26,11 @@ var undeclaredFile = regexp.MustCompile(`^comfyui, a file that no definition dec
 
 const undeclaredFileReason = "Record Audio and similar nodes name their files this way, and such a job only failed later"
 
+// titledFolder matches the files that Download all now puts under a template's title instead of its file name.
+var titledFolder = regexp.MustCompile(`^comfyui, a canvas shot of a template: .*home\.zip.*Takes/plain_canvas/.* is <nil>, was true$`)
+
+const titledFolderReason = "the folder had another name than the shot has on Film and in the ZIP's timelines; the API's shot is unchanged"
+
 // exceptions are the intended differences. Undoing one of those from a23c8c2 would break programs
 // written for 43d700e.
 var exceptions = []struct {
@@ -74,6 +79,8 @@ var exceptions = []struct {
 		"64aa9e0", regexp.MustCompile(`^film, a starred second stage: lee GET /workshop/takes/home\.zip: \.body\.Takes/.*\.latent is <nil>, was true$`),
 		"a latent that a full render loads was in the ZIP twice; the copy in the ComfyUI folder remains",
 	},
+	{"b4701f0", titledFolder, titledFolderReason},
+	{"64aa9e0", titledFolder, titledFolderReason},
 	{"b4701f0", undeclaredFile, undeclaredFileReason},
 	{"64aa9e0", undeclaredFile, undeclaredFileReason},
 
