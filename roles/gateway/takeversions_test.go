@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ahelme/comfyume/cluster/dailies"
 )
 
 func TestCutDeliversTheRendersOfTheNight(t *testing.T) {
@@ -263,6 +265,34 @@ func TestClearingTheQueueRemovesWaitingFollowers(t *testing.T) {
 	f.post(ann, "/queue", `{"clear":true}`).want(t, 200)
 	if open, rows := f.waiting(); len(open) > 0 || len(rows) != 1 || rows[0].Join.Now {
 		t.Errorf("%d jobs and %d followers are left, want only tonight's follower", len(open), len(rows))
+	}
+}
+
+func TestFollowerRendersOvernightIfItOrThePreviousShotDoes(t *testing.T) {
+	video := filmmakerVideo(t)
+	for name, c := range map[string]struct{ firstTonight, secondTonight, wantTonight bool }{
+		"both now":              {false, false, false},
+		"previous shot tonight": {true, false, true},
+		"follower tonight":      {false, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFilmmaker(t, video, options{})
+			first := f.newShot(nil)
+			second := f.newShot(first)
+			f.renderInFull(first, c.firstTonight)
+			f.renderInFull(second, c.secondTonight)
+			f.runNext(true)
+			var queued, tonight bool
+			f.until("the follower is released", func() bool {
+				open, rows := f.waiting()
+				queued, tonight = len(open) > 0, len(rows) > 0 && rows[0].State == dailies.Waiting
+				return queued || tonight
+			})
+			if tonight != c.wantTonight || queued == c.wantTonight {
+				t.Errorf("the follower is in the ordinary queue: %t, and waits for the night: %t", queued, tonight)
+			}
+		})
 	}
 }
 
