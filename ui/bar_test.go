@@ -9,6 +9,8 @@ import (
 
 func TestPromptBarInNode(t *testing.T) { testInNode(t, "testdata/bar.test.mjs") }
 
+func TestTakeSizesAndLengthsInNode(t *testing.T) { testInNode(t, "testdata/format.test.mjs") }
+
 // testInNode runs test files against a copy of the pages' modules.
 func testInNode(t *testing.T, files ...string) {
 	t.Helper()

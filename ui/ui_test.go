@@ -531,5 +531,5 @@ func TestPageOffersTheModes(t *testing.T) {
 
 // What needs no page is tested without one.
 func TestModulesInNode(t *testing.T) {
-	testInNode(t, "testdata/modules.test.mjs", "testdata/zone.test.mjs", "testdata/posters.test.mjs", "testdata/pointer.test.mjs", "testdata/cut.test.mjs", "testdata/film.test.mjs", "testdata/preloader.test.mjs", "testdata/video-prefetch.test.mjs", "testdata/stall.test.mjs", "testdata/watchdog.test.mjs", "testdata/seed.test.mjs", "testdata/format.test.mjs", "testdata/changes.test.mjs", "testdata/webkit.test.mjs")
+	testInNode(t, "testdata/modules.test.mjs", "testdata/zone.test.mjs", "testdata/posters.test.mjs", "testdata/pointer.test.mjs", "testdata/cut.test.mjs", "testdata/film.test.mjs", "testdata/preloader.test.mjs", "testdata/video-prefetch.test.mjs", "testdata/stall.test.mjs", "testdata/watchdog.test.mjs", "testdata/seed.test.mjs", "testdata/changes.test.mjs", "testdata/webkit.test.mjs")
 }
