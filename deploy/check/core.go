@@ -22,7 +22,7 @@ func coreSuite() []string {
 		"roles/queue",
 		"agent swarm takeover outage paid",
 		// Isolation between participants
-		"roles/gateway isolation ownership plantedkeys live_secrets",
+		"roles/gateway isolation ownership plantedkeys live_secrets sharing",
 		"roles/gpu/internal/workspace job plan private",
 		// Sign-in
 		"roles/gateway/signin",
@@ -45,6 +45,8 @@ func coreSuite() []string {
 		"roles/backup",
 		"agent/backups",
 		"agent/internal/salvage",
+		// Upgrades
+		"agent/internal/upgrade",
 	}
 }
 

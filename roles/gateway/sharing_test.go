@@ -307,6 +307,16 @@ func (w *world) takeWithInput(name, content string) string {
 	})
 }
 
+func TestInputReplacedAfterTheTakeIsNotCopied(t *testing.T) {
+	w := openClass(t)
+	route := w.copyWithInput("sky.png", savedByComfyUI(t, "image.png"))
+	w.upload(bob, "/upload/image", part{"image", "sky.png", savedByComfyUI(t, "comment.jpg")}, part{"overwrite", "", "true"}).want(t, 200)
+	if got := w.post(cat, route, "").want(t, 200).body; !strings.Contains(got, `"missing":["sky.png"]`) {
+		t.Errorf("copy = %s", got)
+	}
+	w.get(cat, "/view?type=input&filename=sky.png").want(t, 404)
+}
+
 func TestCopiedPhotoLosesItsMetadata(t *testing.T) {
 	w := openClass(t)
 	w.post(cat, w.copyWithInput("photo.jpg", savedByComfyUI(t, "comment.jpg")), "").want(t, 200)
