@@ -2325,6 +2325,8 @@ declare namespace API {
     same_as?: string;
     bucket_note?: string;
     conflict?: string;
+    links?: Array<string>;
+    link_in_use?: string;
     summary?: string;
     problem?: Problem;
   };

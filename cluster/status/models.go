@@ -38,6 +38,9 @@ type Model struct {
 	BucketNote string `json:"bucket_note,omitempty"`
 	// Conflict says which two files claim this name, if any do.
 	Conflict string `json:"conflict,omitempty"`
+	// Links are the links to choose from, if templates are in conflict. LinkInUse is the one that keeps the workshop's file, if any.
+	Links     []string `json:"links,omitempty"`
+	LinkInUse string   `json:"link_in_use,omitempty"`
 	// Summary is a sentence for the instructor. Words and Cure are for an administrator.
 	Summary string   `json:"summary,omitempty"`
 	Problem *Problem `json:"problem,omitempty"`

@@ -3,10 +3,15 @@
 package browser_test
 
 import (
+	"bytes"
 	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 
@@ -90,4 +95,50 @@ func TestModelNameConflictOnTheDashboard(t *testing.T) {
 	look(t, board, "models-conflict")
 	board.Screen(390, 2600, true)
 	look(t, board, "models-conflict-phone")
+}
+
+// The later template comes first in the list, and its links have no checksums.
+func TestChoosingALinkKeepsTheWorkshopsFile(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	dir, models, file := t.TempDir(), t.TempDir(), weightstest.Noise(1, 2000)
+	serve := func(content []byte) string {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
+		}))
+		t.Cleanup(s.Close)
+		return s.URL + "/"
+	}
+	working, other, names := serve(file), serve(weightstest.Noise(2, 3000)), []string{"a.safetensors", "b.safetensors"}
+	for _, name := range names {
+		lay(t, dir+"/night_"+name[:1]+".json", []byte(loading(name, working+name)))
+	}
+	a := start(t, usual, "--templates", dir, "--models-dir", models)
+	board := instructor(t, a)
+	instruct(t, a, "model", "prefetch")
+	for _, name := range names {
+		lay(t, dir+"/day_"+name[:1]+".json", []byte(loading(name, other+name)))
+	}
+	showPage(board, "templates")
+	openFold(board, "Models")
+	for _, name := range names {
+		wait(board, `[aria-label="Choose a link for `+name+`"]`)
+	}
+	showPage(board, "class")
+	becomes(t, board, `String([...document.querySelectorAll(".need")].filter((n) => n.textContent.includes("the same name")).length)`, "1")
+	showPage(board, "templates")
+	openFold(board, "Models")
+	for _, name := range names {
+		choose := `[aria-label="Choose a link for ` + name + `"]`
+		wait(board, choose)
+		board.Text("String(document.querySelector(`" + choose + "`).click())")
+		becomes(t, board, `[...document.querySelectorAll("dialog [type=radio]")].map((r) => r.value + " " + r.checked).join()`, working+name+" true,"+other+name+" false")
+		board.WaitText("Keeps the file that the workshop already has")
+		look(t, board, "models-choose-link")
+		confirm(t, board)
+		board.When("!document.querySelector(`" + choose + "`)")
+		if got, err := os.ReadFile(models + "/checkpoints/" + name); !bytes.Equal(got, file) {
+			t.Errorf("%s was replaced: %v", name, err)
+		}
+	}
 }

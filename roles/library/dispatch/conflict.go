@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,6 +60,23 @@ func describeSources(all, blocked []catalogue.Source) string {
 		}
 	}
 	return out.String()
+}
+
+// linkChoices returns the links of a conflict between templates, and the first whose templates can still run.
+func linkChoices(row catalogue.Model, holdings []catalogue.Holding) (links []string, inUse string) {
+	disputed := row.Disputed(holdings)
+	if row.AskedBy != "" || len(row.Conflict(nil).Templates) == 0 {
+		return nil, ""
+	}
+	for _, s := range append([]catalogue.Source{{Link: row.Link}}, row.Sources...) {
+		if s.Link == "" || s.Overruled || slices.Contains(links, s.Link) {
+			continue
+		}
+		if links = append(links, s.Link); !slices.ContainsFunc(disputed, func(d catalogue.Source) bool { return d.Link == s.Link }) {
+			inUse = cmp.Or(inUse, s.Link)
+		}
+	}
+	return links, inUse
 }
 
 // markConflict makes sure that neither a model in conflict nor any of its copies is called verified.

@@ -90,6 +90,7 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	}
 	if words, advice := w.conflict(row, holdings); words != "" {
 		markConflict(&m, words, advice)
+		m.Links, m.LinkInUse = linkChoices(row, holdings)
 	}
 	return m
 }

@@ -1,5 +1,6 @@
 // What the instructor does with model files.
 import { el } from "../dom.js";
+import { get } from "../feed.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { workflowTitle } from "../status.js";
@@ -97,24 +98,36 @@ export const remove = can((m) => dialog({
 
 const kinds = ["loras", "checkpoints", "diffusion_models", "text_encoders", "vae", "controlnet", "upscale_models"];
 
-/** byLink fetches a new model, or one that is known from another place. */
-export const byLink = can((m) => {
-  const link = el("input", { type: "url", required: true, autofocus: true });
+/** @type {(id: string) => Promise<unknown>} Offers the links that are in conflict, or else asks for a new one. */
+export async function chooseLink(id) {
+  const model = (await get("api/models"))[1].models?.find((/** @type {Model} */ m) => m.id === id);
+  return model?.links?.length > 1 ? byLink(model, model.links) : byLink(model ?? modelOf(id));
+}
+
+/** byLink fetches a new model, or one that is known from another place. With links, it offers those instead of an empty field. */
+export const byLink = can((m, /** @type {string[]=} */ links) => {
+  const choice = (/** @type {string} */ value) =>
+    el("label.choice.model", el("input", { type: "radio", name: "link", required: true, value, checked: value === m.link_in_use }), value,
+      value === m.link_in_use && m.copies.length > 0 && el("small", "Keeps the file that the workshop already has"));
+  const link = links ? el("div.stack", { role: "radiogroup", "aria-label": "Link" }, links.map(choice))
+    : el("label", "Link", el("input", { type: "url", required: true, autofocus: true }));
   const folder = el("input", { list: "model-folders", placeholder: "Detect from the link" });
   const name = el("input", { placeholder: "Use the name from the link" }), sum = el("input", { pattern: "[0-9a-fA-F]{64}" });
   dialog({
-    title: m?.needs_link ? `Add a link for ${m.name}` : m ? `Download ${m.name}` : "Download a model", yes: "Download",
+    title: links ? `Choose a link for ${m.name}` : m?.needs_link ? `Add a link for ${m.name}` : m ? `Download ${m.name}` : "Download a model",
+    yes: links ? "Use this link" : "Download",
     body: [
-      el("p", "Paste the address of the model's page on Hugging Face or Civitai, or a direct link to the file."),
+      el("p", links ? "Every template will use the file at this link." : "Paste the address of the model's page on Hugging Face or Civitai, or a direct link to the file."),
       m?.on_volume && el("p", `If the download differs, it replaces the file on your shared volume. ${replacing}`),
-      el("label", "Link", link),
+      link,
       !m && [el("label", "Folder (optional)", folder), el("label", "File name (optional)", name)],
       el("label", "SHA-256 checksum (optional)", sum),
       el("datalist#model-folders", kinds.map((value) => el("option", { value }))),
     ],
     do: async (box) => {
       if (![...box.querySelectorAll("input")].every((input) => input.reportValidity())) return false;
-      const action = { verb: "fetch", names: [m?.id ?? `${folder.value.trim()}/${name.value.trim()}`], link: link.value, sha256: sum.value };
+      const { value } = link.querySelector(":checked, [type=url]");
+      const action = { verb: "fetch", names: [m?.id ?? `${folder.value.trim()}/${name.value.trim()}`], link: value, sha256: sum.value };
       return Boolean(await download(action));
     },
   });

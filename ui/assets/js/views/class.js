@@ -40,7 +40,8 @@ export function draw() {
   setup.hidden = Boolean(assistant || view.head.course?.ended) || classHasBegun(view);
   const at = now();
   parts(sum, [["attention", !quietFor() && attentionTones(), attentionButton]]);
-  keep(chips, needs(view, at).filter((n) => n.tone !== "none"), "key", chip);
+  const pressing = needs(view, at).filter((n) => n.tone !== "none");
+  keep(chips, pressing.filter((n) => n.user || n === pressing.find(({ who }) => who === n.who)), "key", chip);
   keep(gpus, view.workers.filter((w) => w.state !== "not here" && activityOf(view, w)).map((w) => gpuOf(w)), "id", gpu);
   wall.dataset.sparse = people.length <= 10;
   wall.dataset.crowded = people.length > 20;

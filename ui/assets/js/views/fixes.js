@@ -18,7 +18,7 @@ import { editCourse, endCourse, showBilled } from "../verbs/course.js";
 import { followCourse, keepTimes, removeOutsideDays } from "../verbs/follow-course.js";
 import { switchFrontend } from "../verbs/frontend.js";
 import { begin, drain, holdGpu, release, restart, showLog } from "../verbs/machines.js";
-import { byLink, fetchModel, modelOf, prefetch, prefetchAll, replaceModel } from "../verbs/models.js";
+import { byLink, chooseLink, fetchModel, modelOf, prefetch, prefetchAll, replaceModel } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
@@ -95,7 +95,7 @@ const actions = {
   "keep-times": () => keepTimes(),
   "manage-again": ({ name }) => manageAgain(name),
   "replace-model": ({ model }) => replaceModel(modelOf(model)),
-  "model-link": ({ model }) => byLink(modelOf(model)),
+  "model-link": ({ model }) => chooseLink(model),
   "prepare-templates": () => prepareTemplates(),
   "remove-deployments": () => removeDeployments(),
   "remove-outside-days": () => removeOutsideDays(),
