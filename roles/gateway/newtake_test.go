@@ -492,6 +492,9 @@ func TestDeskJobsPassTheSameAdmission(t *testing.T) {
 		model.Size = 10
 		w.do(&catalogue.Put{Model: model})
 		w.refused(400, `"take":"`+take.ID+`","new_seeds":true`, "links to a different sd.safetensors")
+		if e := w.form("take=" + take.ID).Estimate; e.StartsAt != 0 || !strings.HasPrefix(e.Note, "This workflow links to a different sd.safetensors") {
+			t.Errorf("estimate = %+v", e)
+		}
 	})
 }
 

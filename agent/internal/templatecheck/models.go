@@ -73,9 +73,14 @@ func needsByTemplate(table *catalogue.Table, problems []status.Problem) map[stri
 	out := map[string]needs{}
 	for _, row := range table.Models() {
 		holds := func(h catalogue.Holding) bool { _, has := h.Copy(row.ID); return has }
+		disputed := row.Disputed(table.Holdings())
 		for _, name := range row.RequiredBy() {
-			n := out[name]
-			switch own := byModel[row.String()]; {
+			n, own := out[name], byModel[row.String()]
+			from := func(s catalogue.Source) bool { return s.Template == name }
+			if len(disputed) > 0 && slices.ContainsFunc(row.Sources, from) && !slices.ContainsFunc(disputed, from) {
+				own = slices.DeleteFunc(slices.Clone(own), condition.ModelConflict.Is) // It links to the workshop's file.
+			}
+			switch {
 			case len(own) > 0:
 				n.problems = append(n.problems, own...)
 			case row.Wanted != 0:

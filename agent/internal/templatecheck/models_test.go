@@ -103,6 +103,27 @@ func TestEachCauseIsOneRow(t *testing.T) {
 	}
 }
 
+func TestConflictMarksOnlyTemplatesThatItMayStop(t *testing.T) {
+	row := catalogue.Model{
+		ID: catalogue.ID{Folder: "vae", Name: "a.safetensors"}, Facts: catalogue.Facts{Size: 10}, Link: "old", Wanted: 1, Version: 1,
+		Templates: []string{"added", "added_too", "working"}, // A source only names the first template that has its link.
+		Sources:   []catalogue.Source{{Template: "added", Link: "new", Size: 20}, {Template: "working", Link: "old"}},
+	}
+	var v status.View
+	for _, name := range row.Templates {
+		v.Templates = append(v.Templates, status.Template{Name: name, Runs: []cluster.WorkerID{"gpu/0"}})
+	}
+	AddModels(&v, dispatch.World{Table: catalogue.Restore(catalogue.Snapshot{Models: []catalogue.Model{row}})})
+	for _, template := range v.Templates {
+		if marked := template.Problem != nil; marked != (template.Name != "working") {
+			t.Errorf("%s shows %+v", template.Name, template.Problem)
+		}
+	}
+	if got := codes(v.Attention); got != "required-model-conflict" {
+		t.Errorf("Needs attention has %q", got)
+	}
+}
+
 // codes lists the problems that the readiness check shows.
 func codes(all []status.Problem) string {
 	var out []string

@@ -2,6 +2,7 @@ package newtake
 
 import (
 	"cmp"
+	"encoding/json"
 	"strings"
 	"time"
 
@@ -53,7 +54,10 @@ func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate
 	if s.Allowances != nil && !outlook.PaidWorker {
 		e.Allowance, e.FinishBy = s.timeLeft(user)
 	}
-	switch {
+	j, err := s.Submissions.Outline(user, g)
+	switch conflict := s.Known.CheckModelLinks(j.Models, func() json.RawMessage { return comfy.Workflow(src.request.ExtraData) }); {
+	case conflict != nil:
+		notes = append(notes, cluster.MessageOf(conflict))
 	case outlook.Held != "":
 		notes = append(notes, "New jobs will wait: "+strings.TrimSuffix(outlook.Held, ".")+".")
 	case outlook.PaidWorker: // The GPUs' queue says nothing about its start.
@@ -62,7 +66,7 @@ func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate
 	case !outlook.GPU:
 		notes = append(notes, "No "+worker+" is online. The job will start when one connects.")
 	default:
-		if j, err := s.Submissions.Outline(user, g); err == nil { // Queueing reports the error.
+		if err == nil { // Queueing reports the error.
 			if e.StartsAt = s.Scheduler.StartOf(j); e.StartsAt > 0 && e.GPUTime > 0 {
 				e.ReadyAt = s.Scheduler.EndsOf(j)
 			}
