@@ -97,6 +97,7 @@ func TestChecklistTriesAnOwnGPUAndOffersImageToVideo(t *testing.T) {
 
 	wait(board, "[data-stage=video][data-done]")
 	openFold(board, "Make your first video")
+	board.WaitText("Participants can't animate their images or continue a shot yet.")
 	press(board, "Add an image-to-video template")
 	board.WaitText("A text prompt and 1 image")
 	confirm(t, board)

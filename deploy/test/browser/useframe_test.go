@@ -5,6 +5,8 @@ package browser_test
 import (
 	"bytes"
 	"fmt"
+	"image"
+	"image/png"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -78,10 +80,40 @@ func TestFilesFindTemplatesThatWereAddedAfterThePageLoaded(t *testing.T) {
 	hideTemplate(t, a, "footage", false)
 	p.Text(`performance.clearResourceTimings(), ""`)
 	open()
-	p.When(`performance.getEntriesByType("resource").some(({ name }) => name.endsWith("/new/templates"))`)
+	p.When(`performance.getEntriesByType("resource").some(({ name }) => name.includes("/new/templates"))`)
 	p.WaitText(" of 8")
 	playerMenu(p, "^Use whole video$")
 	p.When(`/footage/i.test(document.querySelector(".prompt-bar .template").textContent)`)
+}
+
+func TestUseThisImageNeedsAWorkflowThatTakesOne(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	dir, workflows := t.TempDir(), "../../../roles/gateway/templates/workflows/"
+	runTool(t, "cp", workflows+"sketch_text_to_video.json", workflows+"sketch_image_to_video.json", dir)
+	a := start(t, usual, "--templates", dir)
+	ann := a.Client("user001")
+	var still bytes.Buffer
+	if err := png.Encode(&still, image.NewGray(image.Rect(0, 0, 64, 64))); err != nil {
+		t.Fatal(err)
+	}
+	render(t, ann, "still.png", still.Bytes())
+	tile := fmt.Sprintf(`[data-take=%q] .picture`, waitForTakes(t, ann, 1)[0].ID)
+	hideTemplate(t, a, "sketch_image_to_video", true)
+	p := deskPage(t, a, "film")
+	waitForBar(p)
+	p.Text(`performance.clearResourceTimings(), ""`)
+	clickInView(p, tile)
+	p.When(`performance.getEntriesByType("resource").some(({ name }) => name.includes("/new/templates"))`)
+	wait(p, ".take-actions .button")
+	if got := p.Text(playerButtons); strings.Contains(got, "Use this image") {
+		t.Errorf("the player offers %s", got)
+	}
+	closePlayer(p)
+	hideTemplate(t, a, "sketch_image_to_video", false)
+	clickInView(p, tile)
+	p.Click("^Use this image$")
+	p.When(`/image to video/i.test(document.querySelector(".prompt-bar .template").textContent)`)
 }
 
 func TestContinuingFindsATemplateThatWasAddedAfterThePageLoaded(t *testing.T) {

@@ -103,7 +103,8 @@ function row(s) {
   const notice = s.notice && el("p.tone", { "data-tone": "hold" }, s.notice);
   if (s.starter) buttons.unshift(button("Try a small template", { acts: true, press: offerStarter }));
   if (s.next) buttons[0].dataset.look = "main";
-  if (s.done && s.offer)
+  const offer = s.done && s.offer && el("p.quiet", "Participants can't animate their images or continue a shot yet.");
+  if (offer)
     buttons.push(
       button("Add an image-to-video template", { look: "plain", icon: "plus", acts: true, press: () => offerOfficial(() => s.offer) }),
     );
@@ -111,7 +112,7 @@ function row(s) {
     "li",
     { "data-step": s.key, "data-done": s.done, "data-tone": s.failing ? conditionTone(s.reason) : s.done && "go" },
     el("span.tick", s.done ? [icon("check"), el("span.unseen", "Done")] : s.failing && icon("alert")),
-    el("div.grow", el("b", name, s.optional && el("span.quiet", " (optional)")), !s.done && explanation(s), notice),
+    el("div.grow", el("b", name, s.optional && el("span.quiet", " (optional)")), !s.done && explanation(s), offer, notice),
     buttons.length > 0 && el("div.line.wrap", buttons),
   );
 }

@@ -7,26 +7,27 @@ import { inputOf, lastFrame } from "../form/input-picker.js";
 
 /** @type {WeakSet<object>} Each player asks once, because the instructor may have added a template. */
 const asked = new WeakSet();
-let templatesTakeFootage = false;
+/** @type {string[]} The kinds of file that templates take. */
+let templateInputs = [];
 
 /** @type {(film: object, changed: () => void) => Promise<void>} */
 async function readTemplates(film, changed) {
   if (asked.has(film)) return;
   asked.add(film);
-  const before = templatesTakeFootage,
-    { templates } = await get("new/templates");
-  templatesTakeFootage = templates.some((/** @type {{inputs?: string[]}} */ t) => t.inputs?.includes("video"));
-  if (templatesTakeFootage !== before) changed();
+  const before = templateInputs,
+    { templates } = await get("new/templates?tests=0");
+  templateInputs = templates.flatMap((/** @type {{inputs?: string[], declined?: string}} */ t) => (!t.declined && t.inputs) || []);
+  if (String(templateInputs) !== String(before)) changed();
 }
 
 /**
  * @param {any} medium The Medium on the stage.
  * @param {import("./film.js").Film} film
- * @param {(input: Input) => unknown} use
+ * @param {{use: (input: Input) => unknown, takesImage?: () => unknown}} how The player's options.
  * @param {() => void} changed Called when there are other buttons to show.
  * @returns {(HTMLElement | false)[]} The most useful comes first.
  */
-export function useButtons(medium, film, use, changed) {
+export function useButtons(medium, film, { use, takesImage = () => true }, changed) {
   const { take, video, seen } = medium;
   /** @type {(words: string, icon: string, frame?: number) => HTMLElement} */
   const action = (words, icon, frame) => button(words, { icon, acts: true, press: () => use(inputOf(take, frame)) });
@@ -41,11 +42,11 @@ export function useButtons(medium, film, use, changed) {
   const last = action("Continue from last frame", "next", lastFrame);
   if (take.kind === "sound") return [action("Use this audio", "sound")];
   if (take.sequence) return [last, action("Continue from this frame", "picture", 0)];
+  if (take.kind === "film" || video || !takesImage()) readTemplates(film, changed).catch(() => asked.delete(film));
   if (take.kind === "film" || video) {
-    readTemplates(film, changed).catch(() => asked.delete(film));
-    const whole = take.kind === "film" && templatesTakeFootage && action("Use whole video", "film");
+    const whole = take.kind === "film" && templateInputs.includes("video") && action("Use whole video", "film");
     return [last, button("Continue from this frame", { icon: "picture", acts: true, press: useShown }), whole];
   }
   if (seen.frames > 1) return [last]; // there is no frame to pause on
-  return take.kind === "picture" ? [action("Use this image", "picture")] : [];
+  return take.kind === "picture" && (takesImage() || templateInputs.includes("image")) ? [action("Use this image", "picture")] : [];
 }
