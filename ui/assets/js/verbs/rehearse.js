@@ -5,8 +5,8 @@ import { button } from "../parts/button.js";
 import { summary } from "../parts/condition.js";
 import { toast } from "../parts/toast.js";
 import { order } from "../plan.js";
-import { stepOf, workingGpus } from "../status.js";
-import { view } from "../store.js";
+import { activityOf, stepOf, workingGpus } from "../status.js";
+import { listen, view } from "../store.js";
 import { revealCard } from "../views/reveal.js";
 import { addGpu } from "./add-gpu.js";
 import { can, operation } from "./do.js";
@@ -35,6 +35,24 @@ async function begin(names) {
     prepareForRehearsal();
   }
   return started;
+}
+
+const hasStartedGpu = () => workingGpus(view).some((w) => !["starting", "setting-up"].includes(activityOf(view, w).state));
+
+/** @type {{ names?: string[] } | null} The rehearsal that is waiting for a GPU to start. */
+let pending = null;
+
+listen(() => {
+  if (!pending || !hasStartedGpu()) return;
+  const { names } = pending;
+  pending = null;
+  begin(names);
+});
+
+/** @type {(names?: string[]) => void} */
+function beginWhenStarted(names) {
+  pending = { names };
+  toast("A GPU is starting. Keep this page open, and the rehearsal will begin when it's ready.", { undo: () => (pending = null) });
 }
 
 /** @type {(text: string, tone?: string) => HTMLElement} */
@@ -121,7 +139,8 @@ export const rehearse = operation("rehearsal.start", async (/** @type {string[]}
   if (!renting) return;
   const canRent = renting.on && !renting.deployment;
   const otherType = canRent && !names && stepOf(view, "rehearsal")?.reason?.code === "rehearsal-gpu-changed";
-  if (workingGpus(view).length && !otherType) return begin(names);
+  if (hasStartedGpu() && !otherType) return begin(names);
+  if ((workingGpus(view).length || view.head.standby === "starting") && !otherType) return beginWhenStarted(names);
   if (canRent) return rehearseOnRental();
   if (renting.on || view.head.standby) return toast("No GPU is online. Run a job in My ComfyUI to start one, then try again.");
   toast(prerequisites.gpu);

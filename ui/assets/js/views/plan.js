@@ -67,7 +67,7 @@ function classDay(d) {
   };
   const hours = `${clock(d.at)} to ${day(d.at) === day(d.until) ? clock(d.until) : when(d.until)}`;
   return el("li.class-day", el("div.grow", el("b", dateOf(d)), el("span", hours), el("span.quiet", machines), limited),
-    d.started && (d.finished ? pill("Done", "none") : pill("In progress", "go")),
+    d.started && (d.finished ? pill("Done", "none") : pill(now() < d.at ? "Warming up" : "In progress", "go")),
     more(name, [
       !d.finished && { words: d.started ? "Change end time or machines" : "Move", run: () => moveDay(d) },
       d.finished && canExtend(d) && { words: "Extend", run: () => moveDay(d) },
