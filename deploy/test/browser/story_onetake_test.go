@@ -304,6 +304,10 @@ func (s *oneTakeStory) checkRender(t *testing.T, p *browser.Page) {
 	t.Helper()
 	if p.Text(`document.querySelector(".render-cut").dataset.render`) != "done" {
 		p.ClickOn("[data-cut=render]", 1)
+		p.When(`document.querySelector(".render-cut").dataset.render || document.querySelector("dialog[open]")`)
+		if p.Text(`String(!!document.querySelector("dialog[open]"))`) == "true" {
+			p.Click("^Use the drafts$")
+		}
 	}
 	wait(p, ".render-cut[data-render=done]")
 	var status struct{ Take string }
@@ -348,7 +352,11 @@ func (s *oneTakeStory) trimAndRenderTonight(t *testing.T, p *browser.Page) {
 	s.trim(t, p, 4, "o")
 	s.show(t, p, "one-take-cut-of-drafts")
 	before := s.savedCut(t).Clips
-	if n := s.renderCutInFull(t, p, "tonight"); n != 5 || before[3].In == 0 || before[4].Out == s.templates.frames {
+	p.Click("^Render cut$") // Its main button must not make a film of drafts.
+	p.WaitText("Your cut has 5 drafts")
+	s.show(t, p, "one-take-render-with-drafts")
+	p.ClickOn("dialog [data-yes]", 1)
+	if n := s.confirmRender(t, p, "tonight"); n != 5 || before[3].In == 0 || before[4].Out == s.templates.frames {
 		t.Fatalf("%d full renders arrived for %+v", n, before)
 	}
 	becomes(t, p, clipsOnCut, strings.Join(s.wantedIDs(), ","))

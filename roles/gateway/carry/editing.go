@@ -79,7 +79,7 @@ func (k *Carrier) Editing(c *web.Call) {
 			}
 		}
 		if slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Draft }) {
-			d.notes = append(d.notes, "Your cut has drafts. For full quality, select Film actions > Render in full before you export.")
+			d.notes = append(d.notes, "Your cut has drafts. For full quality, select Render in full before you export.")
 		}
 		if slices.ContainsFunc(clips, func(c cut.Clip) bool { return c.Fill }) {
 			d.notes = append(d.notes, fillNote)

@@ -50,7 +50,7 @@ export class Toolbar {
     this.inFull = button("Render in full", { look: "plain", acts: true, "data-cut": "in-full", press: whenSaved(renderInFull) });
     this.updates = new UpdateButton(editor);
     this.export = /** @type {HTMLButtonElement} */ (exportButton(whenSaved(exportForEditing)));
-    this.render = new RenderButton(whenSaved);
+    this.render = new RenderButton(whenSaved, renderInFull);
     onConnection(() => this.#drawn && this.draw());
     this.node = el(
       "div.cut-toolbar",
@@ -93,7 +93,7 @@ export class Toolbar {
       format = formatLabel(cut.format);
     const facts = [count(clips.length, "clip"), duration(Math.round(frames / fps(rate))), drafts && count(drafts, "draft")];
     const isUnsaved = state !== "saved" && (state !== "saving" || connection.offline),
-      origin = cut.revision ? "Saved" : clips.length ? "From your starred takes" : "",
+      origin = cut.revision ? "Saved" : clips.length && !drafts ? "From your starred takes" : "", // There isn't room for both.
       saved = isUnsaved ? "Not saved" : state === "saving" ? "Saving…" : origin;
     this.#saved.classList.toggle("unsaved", isUnsaved);
     this.title.draw(version.title === "My cut" ? "" : version.title); // what the server calls an untitled film's cut

@@ -33,6 +33,10 @@ function findGaps({ clips, soundtrack, sources, sounds, shot_numbers: numbers })
     .map(({ name, shot_id: shot }) => (numbers?.[shot] ? `Shot ${numbers[shot]} (${name})` : name));
 }
 
+/** @type {(cut: any) => number} Counts a saved cut's drafts that have no full render. */
+const countDrafts = ({ clips, sources }) =>
+  clips.filter((clip) => sources.some((source) => source.id === clip.id && source.draft && !source.version_of)).length;
+
 /** RenderButton starts a render and follows it, wherever it was started. Its size never changes. */
 export class RenderButton {
   #button = button([], { "data-cut": "render", press: () => this.#press() });
@@ -50,10 +54,15 @@ export class RenderButton {
   #outdated = false; // the cut was edited during this render
   #version = 0; // changes with each request, so that a late response is ignored
   #whenSaved;
+  #renderInFull;
 
-  /** @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved. */
-  constructor(whenSaved) {
+  /**
+   * @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved.
+   * @param {() => Promise<unknown>} renderInFull Offers full renders of the cut's drafts.
+   */
+  constructor(whenSaved, renderInFull) {
     this.#whenSaved = whenSaved;
+    this.#renderInFull = renderInFull;
     onWorkChange(["films"], () => this.#poll());
     this.#draw();
     this.#poll();
@@ -87,17 +96,29 @@ export class RenderButton {
       const cut = await getLatest("cut"),
         gaps = findGaps(cut),
         updates = cut.updates?.filter(({ from, to }) => from !== to).length;
-      if (!gaps.length && !updates) await this.#send(route);
-      else
+      if (gaps.length || updates)
         dialog({
           title: gaps.length ? "Render with missing files?" : "Render without updating?",
           yes: "Render anyway",
           body: [gaps.length > 0 && el("p", gapWarning(gaps)), updates > 0 && el("p", updateWarning(updates))],
           do: () => void act(this.#send(route)),
         });
+      else if (countDrafts(cut)) this.#askAboutDrafts(countDrafts(cut));
+      else await this.#send(route);
     } finally {
       this.#starting = false;
     }
+  }
+
+  /** @param {number} drafts */
+  #askAboutDrafts(drafts) {
+    const box = dialog({
+      title: `Your cut has ${count(drafts, "draft")}`,
+      body: el("p", "Drafts have a lower resolution. For your finished film, render them in full, then select Render cut again."),
+      also: button("Use the drafts", { press: () => (box.close(), act(this.#send(route))) }),
+      yes: "Render in full",
+      do: () => void act(this.#renderInFull()),
+    });
   }
 
   /** @param {string} path */
