@@ -52,7 +52,7 @@ func TestTargetWaitAndTheAddGPUButton(t *testing.T) {
 		setField(board, label, value)
 	}
 	confirm(t, board)
-	board.WaitText("GPUs are added as needed, and stop at 50 EUR.")
+	board.WaitText("GPUs are added as needed, up to")
 	look(t, board, "target-wait-costs")
 
 	board.Text(offerExtraGPU)

@@ -3,7 +3,10 @@ package capacity
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/internal/recommend"
 	"github.com/ahelme/comfyume/agent/operator/internal/spending"
@@ -20,6 +23,10 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 	choice, paid := c.snapshot().account.choice(renting), o.Affordable()
 	offer, currency := choice.Offer(paid.Type), o.Unit.Currency
 	sizing, machines := choice.Workload.Sizing(offer), min(max(1, o.Classes[0].Machines, paid.Usual), o.Settings.MaxMachines)
+	hasExtra := slices.ContainsFunc(o.Rented, func(m spending.Machine) bool { return m.Extra })
+	if !hasExtra && o.Ledger.Budget.Amount < budgetForExtra(o) {
+		machines = min(machines, max(1, o.Classes[0].Machines))
+	}
 	wait := sizing.Wait(machines)
 	money := func(micro int64) string {
 		amount, shown := inShownCurrency(micro, currency, o.Ledger.Display)
@@ -39,6 +46,8 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		if e.Detail, e.Unrehearsed = raise, !choice.Rehearsed(paid.Type); e.Unrehearsed {
 			e.Detail = "You haven't rehearsed on it. " + raise
 		}
+	case machines < paid.Usual:
+		e.Summary, e.Detail = fmt.Sprintf("The budget leaves too little margin to add GPUs, so classes will start on %s, with waits of %s.", gpus, waits), raise
 	case machines < o.Usual:
 		e.Summary, e.Detail = fmt.Sprintf("The budget pays for about %s a day, so classes will be slower, with waits of %s.", gpus, waits), raise
 	default:
@@ -56,19 +65,28 @@ func describeMachines(o spending.Outlook, sizing recommend.Sizing, machines int6
 	case target > 0 && sizing.Wait(machines) > target:
 		return "For shorter waits, raise the maximum number of machines. Renting stops at " + budget + "."
 	case target > 0:
-		return "GPUs are added as needed, and stop at " + budget + "."
+		return fmt.Sprintf("GPUs are added as needed, up to %s, and stop at %s.", english.Plural(int(o.Settings.MaxMachines), "machine", ""), budget)
 	case needed != machines:
 		return fmt.Sprintf("The suggested number of machines is %d, with waits of %s.", needed, recommend.DescribeWait(sizing.Wait(needed)))
 	}
 	return "Renting stops at " + budget + "."
 }
 
+// budgetForExtra returns the least budget with which the target wait adds a machine, or 0 if classes need none.
+func budgetForExtra(o spending.Outlook) int64 {
+	if len(o.Classes) == 0 || o.Usual <= max(1, o.Classes[0].Machines) {
+		return 0
+	}
+	reserved := o.Planned(spending.Extra).Forecast().Cost[o.Ledger.Budget.Currency]
+	return o.Ledger.Used() + reserved + int64(minSpareHours*float64(o.ExtraPrice.Hour+o.Disk))
+}
+
 // SuggestBudget returns what has been spent and 1.5 times the forecast, rounded up in the instructor's currency.
-// The margin is for a rehearsal, longer renders, nights and practice.
+// The margin is for a rehearsal, longer renders, nights and practice. It always allows the machines that classes need.
 func SuggestBudget(o spending.Outlook) status.Sums {
 	const step = 10e6
 	billing := o.Ledger.Budget.Currency
-	amount, currency := inShownCurrency(o.Ledger.Used()+o.Forecast().Cost[billing]*3/2, billing, o.Ledger.Display)
+	amount, currency := inShownCurrency(max(o.Ledger.Used()+o.Forecast().Cost[billing]*3/2, budgetForExtra(o)), billing, o.Ledger.Display)
 	return status.Sums{currency: int64(math.Ceil(float64(amount)/step) * step)}
 }
 

@@ -174,7 +174,10 @@ func (c *Controller) turnOn(ctx context.Context, o orders.Renting) (string, erro
 	for _, p := range priceProblems(observe(c.World), &c.account) {
 		words += " " + p.Summary + " It is kept unless you release it."
 	}
-	return words + c.account.describeTarget(s) + c.describeEffects() + outcome, nil
+	if !o.Brief {
+		words += c.account.describeTarget(s)
+	}
+	return words + c.describeEffects() + outcome, nil
 }
 
 // checkSettings validates settings against the account, and fills in the shared volume's ID and location.

@@ -38,7 +38,7 @@ export function billedList({ billed = [], display }, millis, action) {
         "div.trouble",
         { "data-tone": "hold" },
         el("b", `${staying.length < priced.length ? "After that, you'll" : "You'll"} keep paying ${daily(staying)} a day${until}`),
-        "Participants don't need a GPU machine to download their work.",
+        "Participants don't need a GPU machine, a machine for paid services or the models' shared volume to download their work.",
       ),
     el(
       "ul.list",
