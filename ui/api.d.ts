@@ -1753,6 +1753,7 @@ declare namespace API {
     max_forecast?: Record<string, number>;
     forecast_at_max_price?: Record<string, number>;
     course?: CourseEstimate;
+    night_budget?: Record<string, number>;
   };
   type Counts = {
     waiting: number;

@@ -211,6 +211,8 @@ type Costs struct {
 	ForecastAtMaxPrice Sums `json:"forecast_at_max_price,omitempty"`
 	// Course is nil unless the workshop rents machines for a remaining class.
 	Course *CourseEstimate `json:"course,omitempty"`
+	// NightBudget is a budget that also pays for the waiting overnight renders. It is empty if the current one does.
+	NightBudget Sums `json:"night_budget,omitempty"`
 }
 
 // CourseEstimate is what the classes are expected to cost, and how long people will wait.

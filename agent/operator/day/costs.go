@@ -121,7 +121,7 @@ func (d *Money) addForecast(c *status.Costs, o spending.Outlook, renting operati
 	}
 	expected := o.LikelyForecast()
 	c.Until, c.Forecast, c.RunsOut = expected.Until, total(expected), o.Planned(spending.Timetable).Affordable().Forecast().RunsOut
-	c.Course = d.estimateCourse(o, renting)
+	c.Course, c.NightBudget = d.estimateCourse(o, renting), nightBudget(o)
 	c.ForecastAtMaxPrice, c.MaxForecast = nil, nil
 	if s := o.Settings; s.On && s.MaxPrice.Hour > 0 && c.Until != 0 {
 		c.ForecastAtMaxPrice = total(o.AtPrice(s.MaxPrice).Forecast())
@@ -169,8 +169,22 @@ func (d *Money) outlook(t operations.Table, b bills) spending.Outlook {
 	}
 	if o.Settings.On {
 		d.Dailies(func(renders *dailies.Table, queue *jobs.Table) {
-			o.NightUsed = slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return r.NeedsGPU(queue, o.Now) })
+			waiting := slices.DeleteFunc(slices.Clone(renders.All()), func(r dailies.Daily) bool { return !r.NeedsGPU(queue, o.Now) })
+			o.NightUsed, o.NightWork = len(waiting) > 0, nightWork(waiting)
 		})
 	}
 	return o
+}
+
+// nightWork estimates how long a machine is needed for some overnight renders, or returns 0 if any one's time is unknown.
+func nightWork(renders []dailies.Daily) int64 {
+	const setup, margin = 15 * 60_000, 2 // The times are guessed from drafts.
+	total := int64(setup)
+	for _, r := range renders {
+		if r.Guess == 0 {
+			return 0
+		}
+		total += margin * max(r.Guess, r.Least)
+	}
+	return total
 }

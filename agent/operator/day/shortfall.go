@@ -78,13 +78,25 @@ func (d *Money) describeShortfall(o spending.Outlook) string {
 
 // describeSlowdown says what a budget that lasts through every class doesn't pay for, or returns "".
 func (d *Money) describeSlowdown(o spending.Outlook) string {
+	if missing := o.NightShortfall(); o.Night.Until > o.Now && missing > 0 {
+		return "overnight renders may not start or finish, because classes come first. They need about " + describeMissing(o.Ledger, missing) + " more in the budget"
+	}
 	if e := d.estimateCourse(o, d.Operations().Renting); e != nil && e.Short {
 		return "t" + strings.TrimSuffix(e.Summary[1:]+" "+e.Detail, ".")
 	}
-	if missing := o.NightShortfall(); o.NightUsed && o.Night.Until > o.Now && missing > 0 {
-		return "overnight renders may stop early, because classes come first. A whole night needs about " + describeMissing(o.Ledger, missing) + " more in the budget"
-	}
 	return ""
+}
+
+// nightBudget returns the budget that the waiting overnight renders need, in whole units of the instructor's
+// currency, or nil if they can run already.
+func nightBudget(o spending.Outlook) status.Sums {
+	missing := o.NightShortfall()
+	if missing <= 0 || !o.Ledger.Budget.IsSet() {
+		return nil
+	}
+	const unit = 1e6
+	amount, currency := shownBudget(o.Ledger).AsEntered(o.Ledger.Budget.Amount + missing)
+	return status.Sums{currency: (amount + unit - 1) / unit * unit}
 }
 
 func describeMissing(l operations.Ledger, micro int64) string {

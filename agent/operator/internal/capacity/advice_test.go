@@ -208,7 +208,7 @@ func TestAdvisedAmountsPayForAWholeNight(t *testing.T) {
 		"budget": func(w *workshop) {
 			w.setBudget(15)
 			var missing float64
-			_, advice, _ := strings.Cut(w.wantCondition(condition.BudgetBelowTimetable).Summary, "A whole night needs about ")
+			_, advice, _ := strings.Cut(w.wantCondition(condition.BudgetBelowTimetable).Summary, "They need about ")
 			if _, err := fmt.Sscanf(advice, "%f EUR", &missing); err != nil {
 				w.t.Fatal(advice, err)
 			}
@@ -370,4 +370,53 @@ func TestSimulatedTrapsOfACourse(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEstimateOnlyPromisesMachinesThatTheBudgetAllows(t *testing.T) {
+	race.SkipSlow(t)
+	c := plainCohort()
+	c.hours, c.present = 1, []int{20, 20}
+	for _, budget := range []float64{30, 40, 50, 0} { // 0 accepts the suggestion.
+		var promised *status.CourseEstimate
+		most := 0
+		c.play(t, entries{
+			budget: budget, fields: map[string]string{"price": "7"},
+			prepare: func(d *instructor) { d.pass(2); promised = d.plan().Costs.Course },
+			each: func(d *instructor) {
+				if time.Now().Before(at("09:00").AddDate(0, 0, 2).Add(-2 * time.Hour)) {
+					most = max(most, len(d.mock.Live()))
+				}
+			},
+		})
+		if !promised.Short && most < 2 || promised.Short && budget == 0 {
+			t.Errorf("with a budget of %.0f, the first class had %d machines after this promise: %s %s", budget, most, promised.Summary, promised.Detail)
+		}
+	}
+}
+
+func TestAFewOvernightRendersAreForecastAndAdvisedByTheirLength(t *testing.T) {
+	withBalance(t, 500, func(w *workshop) {
+		w.planClass("+09:00", "+10:00", 1)
+		w.until("12:00")
+		classes := w.forecastEuros()
+		w.setBudget(classes + 1)
+		for i := range 3 {
+			w.commit(&dailies.Ask{Wish: dailies.Wish{Job: w.newJob(), Draft: fmt.Sprint(i, ".mp4"), Guess: 60_000}})
+		}
+		needed := float64(w.plan().Costs.NightBudget["EUR"]) / 1e6
+		if needed <= classes+1 || needed > classes+7 {
+			t.Fatalf("three renders need a budget of %.2f beside classes of %.2f", needed, classes)
+		}
+		w.planNight(at("18:00"), at("+07:00"))
+		w.wantCondition(condition.BudgetBelowTimetable, "may not start")
+		if night := w.forecastEuros() - classes; night <= 0 || night > 2 {
+			t.Errorf("the night adds %.2f EUR to the forecast", night)
+		}
+		w.setBudget(needed)
+		if more := w.plan().Costs.NightBudget; more != nil {
+			t.Errorf("after following the advice, it asks for %v", more)
+		}
+		w.until("18:02")
+		w.wantRented(1)
+	})
 }

@@ -731,7 +731,8 @@ func TestForecastIncludesTheNight(t *testing.T) {
 		w.askOvernight()
 		w.planNight(at("20:00"), at("23:00"))
 		w.tick(0)
-		if got, want := remaining(w), (2*(8.5+overrun)+3+overrun)*(3.00+osVolume); math.Abs(got-want) > 0.01 {
+		const night = (15 + 2*1) / 60.0 // hours to set up a machine, and twice the render's minute
+		if got, want := remaining(w), (2*(8.5+overrun)+night+overrun)*(3.00+osVolume); math.Abs(got-want) > 0.01 {
 			w.t.Errorf("rented machines: got %.2f EUR, want %.2f", got, want)
 		}
 	})

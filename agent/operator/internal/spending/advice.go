@@ -18,6 +18,8 @@ const (
 	Notice = 14 * 24 * hour
 	// storageAdvice is how long the advised amount pays for storage if no class is planned.
 	storageAdvice = 30 * 24 * hour
+	// longestNight limits the forecast of a night that hasn't been scheduled.
+	longestNight = 14 * hour
 )
 
 // BalanceAdvice says what the balance needs next. Times are 0 if they don't apply.
@@ -74,10 +76,18 @@ func (o Outlook) AdviseBalance() (a BalanceAdvice) {
 	return a
 }
 
-// NightShortfall returns what the budget lacks for the whole of a scheduled night.
+// NightShortfall returns what the budget lacks for the waiting overnight renders. If no night is
+// scheduled, it assumes one that starts now.
 func (o Outlook) NightShortfall() int64 {
-	o = o.Expected()
-	return o.nightLastJob() - o.Forecast().Left
+	if !o.NightUsed {
+		return 0
+	}
+	night := o.Planned(Night)
+	night.NightUsed, night.NightWork = true, o.NightWork
+	if o.Night.Until <= o.Now {
+		night.Night = operations.Class{From: o.Now, Until: o.Now + longestNight, Machines: 1}
+	}
+	return night.nightLastJob() - night.Forecast().Left
 }
 
 // nightLastJob is what a night keeps back for its last job, so that a later class doesn't pay for it.

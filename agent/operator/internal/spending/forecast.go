@@ -23,6 +23,7 @@ type Outlook struct {
 	// Night is the scheduled night, if it isn't over. It is only forecast if NightUsed is set.
 	Night     operations.Class
 	NightUsed bool
+	NightWork int64 // the time that the waiting overnight renders need, or 0 to assume the whole night
 	// Standing is the hourly cost of everything but Own that the workshop cannot delete. It continues
 	// day and night, and includes the price of StandingMachines of the workshop's machines.
 	Standing         status.Sums
@@ -142,8 +143,11 @@ func (o Outlook) periods() []operations.Class {
 		}
 		periods[i].Machines, periods[i].From = machines, p.From-o.Lead
 	}
-	if o.NightUsed && o.Night.Until > o.Now {
-		periods = append(periods, o.Night)
+	if night := o.Night; o.NightUsed && night.Until > o.Now {
+		if o.NightWork > 0 {
+			night.Until = min(night.Until, max(o.Now, night.From)+o.NightWork)
+		}
+		periods = append(periods, night)
 	}
 	return periods
 }

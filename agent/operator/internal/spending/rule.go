@@ -122,8 +122,8 @@ func (o Outlook) limits(p Purpose) []headroom {
 // since they are released before they use what the rest needs.
 func (o Outlook) Planned(p Purpose) Outlook {
 	o.Rented = slices.DeleteFunc(slices.Clone(o.Rented), func(m Machine) bool { return m.Extra })
-	o.NightUsed = p == Practice // Renders are often requested at the last minute.
-	if p == Extra {             // Its orders can use up the stock at the expected price.
+	o.NightUsed, o.NightWork = p == Practice, 0 // Renders are often requested at the last minute.
+	if p == Extra {                             // Its orders can use up the stock at the expected price.
 		o.StandingMachines, o.OwnMachines, o.Usual, o.Cheaper = 0, 0, 0, nil
 		return o.AtPrice(o.ExtraPrice)
 	}

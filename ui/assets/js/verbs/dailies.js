@@ -1,10 +1,12 @@
 // The night in which people's dailies are rendered: its hours and its budget.
 import { el } from "../dom.js";
+import { get } from "../feed.js";
+import { toast } from "../parts/toast.js";
 import { now, view } from "../store.js";
 import { clock, count, money, span, upper } from "../words.js";
-import { labelWithZone } from "../zone.js";
-import { act, operation } from "./do.js";
-import { field, formDialog } from "./form.js";
+import { browserZone, labelWithZone } from "../zone.js";
+import { act, ask, operation } from "./do.js";
+import { field, formDialog, reportSaved } from "./form.js";
 
 const amount = (n, currency) => (currency ? money(n, currency) : `${span(n)} of GPU time`);
 
@@ -12,7 +14,7 @@ const amount = (n, currency) => (currency ? money(n, currency) : `${span(n)} of 
 export function dailiesWords(d) {
   const waiting = `${d.waiting ? upper(count(d.waiting, "overnight render")) : "No overnight renders"} waiting`;
   const needed = amount(Math.max(1000, d.expected));
-  const limit = d.budget ? `with a budget of ${amount(d.budget, d.currency)}` : "with no budget limit";
+  const limit = d.budget ? `with a budget of ${amount(d.budget, d.currency)}` : view.head.renting ? "within the course's budget" : "with no budget limit";
   const made = [`${d.done} finished`, d.rendering && `${d.rendering} rendering`, d.failed && `${d.failed} failed`];
   return [
     d.waiting ? `${waiting} from ${count(d.people, "person", "people")} (about ${needed}).` : `${waiting}.`,
@@ -29,15 +31,35 @@ function unitSelect(current) {
   return el("select", { name: "unit" }, [...units].map((value) => el("option", { value }, value || "Minutes of GPU time")));
 }
 
-export const planDailies = operation("forms.overnight.save", () => formDialog({
-  form: "overnight", title: "Schedule overnight renders", create: "Schedule",
-  body: ({ fields }) => [
-    el("p", dailiesWords(view.classroom.dailies)),
-    field(`${labelWithZone("Start time")}, or leave blank to start now`, "from", { type: "time" }),
-    field(labelWithZone("End time"), "until", { type: "time", required: true, autofocus: true }),
-    fields.budget && [field("Budget (leave blank for no limit)", "budget"), el("label", "Budget unit", unitSelect(fields.unit))],
-    el("p.quiet", "Everyone gets an equal share of GPU time, and regular jobs take priority. ",
-      "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
-      fields.budget ? "The budget only covers rendering time, so idle time on rented machines costs extra." : "A rented GPU only uses money that your classes don't need."),
-  ],
-}));
+/** @type {() => Promise<[string, number] | undefined>} The currency and amount of the budget that the waiting renders need, if it is more. */
+async function neededBudget() {
+  const [, plan] = await get("api/plan");
+  return Object.entries(plan.costs?.night_budget ?? {})[0];
+}
+
+export const planDailies = operation("forms.overnight.save", async () => {
+  const [currency, needed] = (await neededBudget()) ?? [];
+  const raise = el("input", { type: "checkbox", checked: Boolean(needed) });
+  const box = await formDialog({
+    form: "overnight", title: "Schedule overnight renders", create: "Schedule", saveUnchanged: Boolean(needed),
+    body: ({ fields }) => [
+      el("p", dailiesWords(view.classroom.dailies)),
+      field(`${labelWithZone("Start time")}, or leave blank to start now`, "from", { type: "time" }),
+      field(labelWithZone("End time"), "until", { type: "time", required: true, autofocus: true }),
+      fields.budget && [field("Budget (leave blank for no limit)", "budget"), el("label", "Budget unit", unitSelect(fields.unit))],
+      needed && el("p.trouble", { "data-tone": "hold" }, "What your classes leave of the budget isn't enough, so these renders may not start or finish."),
+      needed && el("label.inline", raise, `Raise the course's budget to ${money(needed, currency)}`),
+      el("p.quiet", "Everyone gets an equal share of GPU time, and regular jobs take priority. ",
+        "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
+        fields.budget ? "The budget only covers rendering time, so idle time on rented machines costs extra." : "A rented GPU only uses money that your classes don't need."),
+    ],
+    saved: async (words) => {
+      toast(words);
+      if (raise.checked) reportSaved(await ask({ form: "budget", zone: browserZone, fields: { amount: String(needed / 1e6), currency } }, "api/form"));
+    },
+  });
+  const main = needed && box?.querySelector("[data-yes]");
+  if (!main) return;
+  raise.onchange = () => (main.textContent = raise.checked ? "Raise budget and schedule" : "Schedule");
+  raise.onchange();
+});

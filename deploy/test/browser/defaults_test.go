@@ -1,0 +1,65 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
+)
+
+// withShortNight makes the plan ask for a larger budget until it is 57 EUR.
+const withShortNight = `((original) => {
+	window.fetch = async (url, ...rest) => {
+		const answer = await original(url, ...rest);
+		if (!String(url).includes("api/plan")) return answer;
+		const plan = await answer.json();
+		if (plan.costs.budget.amount !== 57e6) plan.costs.night_budget = { EUR: 57e6 };
+		return Response.json(plan);
+	};
+	return "";
+})(window.fetch)`
+
+func TestSchedulingANightOffersTheBudgetThatItNeeds(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	_, board := startWithoutGPU(t, rented.NewAccount(t, "--comfyui-url=sketch"))
+	turnOnRenting(t, board)
+	board.Text(withShortNight)
+	showPage(board, "queue")
+	board.Click("^Schedule overnight renders$")
+	board.WaitText("Raise the course's budget to 57.00 EUR")
+	look(t, board, "night-budget")
+	board.ClickOn("dialog[open] [type=checkbox]", 1)
+	board.Click("^Schedule$")
+	board.Click("^Change schedule$")
+	board.Click("^Raise budget and schedule$") // It would be missing if the budget had been raised already.
+	showPage(board, "plan")
+	board.When(`/57\.00/.test(document.querySelector(".totals")?.innerText)`)
+	quiet(t, board)
+}
+
+func TestRehearsalWaitsForAGPUThatIsStarting(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	account, hall := rented.NewAccount(t), e2e.Hall(t) // Its instances never join.
+	account.AddSharedVolume("models", "FIN-02", 200)
+	board := instructor(t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Env: account.Env}))
+	showPage(board, "machines")
+	turnOnRenting(t, board)
+	chooseFrom(board, "Add a machine", "Rent from Verda")
+	board.WaitText("Minimum rental time")
+	confirm(t, board)
+	waitForBanner(t, board, "GPU starting")
+	showPage(board, "plan")
+	press(board, "Rehearse")
+	board.WaitText("the rehearsal will begin when it's ready")
+
+	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "studio", Args: []string{"--comfyui-url=sketch"}})
+	board.WaitText("Last rehearsal")
+	if all := account.Instances(); len(all) != 1 {
+		t.Errorf("%d machines were rented", len(all))
+	}
+}
