@@ -48,6 +48,13 @@ const synonyms = `student filmmaker attendee people everyone: participant
 	private privacy: see
 	over finish: end
 	space: disk storage
+	vertical portrait square widescreen aspect tiktok instagram: shape format
+	available unavailable stock: sell sold
+	graphics nvidia: gpu
+	computer pc laptop: machine
+	look watch: view
+	group term semester cohort: course archive
+	wifi internet offline: connection
 	update: upgrade`
 
 // terms returns the stems of a text's words.

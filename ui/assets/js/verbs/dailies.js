@@ -47,7 +47,7 @@ export const planDailies = operation("forms.overnight.save", async () => {
       field(`${labelWithZone("Start time")}, or leave blank to start now`, "from", { type: "time" }),
       field(labelWithZone("End time"), "until", { type: "time", required: true, autofocus: true }),
       fields.budget && [field("Budget (leave blank for no limit)", "budget"), el("label", "Budget unit", unitSelect(fields.unit))],
-      needed && el("p.trouble", { "data-tone": "hold" }, "What your classes leave of the budget isn't enough, so these renders may not start or finish."),
+      needed && el("p.trouble", { "data-tone": "hold" }, "The rest of the budget is reserved for your classes, so these renders may not start or finish."),
       needed && el("label.inline", raise, `Raise the course's budget to ${money(needed, currency)}`),
       el("p.quiet", "Everyone gets an equal share of GPU time, and regular jobs take priority. ",
         "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
