@@ -184,3 +184,11 @@ func TestSlowTemplateLeadsToItsFasterVersion(t *testing.T) {
 	board.WaitText("queued downloads for it continue")
 	waitFor(t, board, "only the faster version is visible", `document.querySelector("[data-key=dawn][data-hidden]") && !document.querySelector(".faster")`)
 }
+
+func TestPreviewDoesNotDenyAPromptThatItCannotRecognise(t *testing.T) {
+	t.Parallel()
+	board := instructor(t, start(t, usual))
+	showPage(board, "templates")
+	dropTemplateFiles(t, board, [2]string{"clip.json", pricedTemplate})
+	becomes(t, board, `[...document.querySelectorAll(".template-preview dt")].find((dt) => dt.textContent === "Input")?.nextSibling.textContent`, "Unknown")
+}

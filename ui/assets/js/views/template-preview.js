@@ -17,7 +17,7 @@ function inputs(p) {
   const files = Object.entries(fileNouns)
     .filter(([kind]) => p.files[kind])
     .map(([kind, noun]) => count(p.files[kind], noun));
-  return upper(list([...(p.prompt ? ["a text prompt"] : []), ...files])) || "No prompt or file";
+  return upper(list([...(p.prompt ? ["a text prompt"] : []), ...files])) || "Unknown"; // Short prompts and other loaders aren't recognised.
 }
 
 /** @type {(p: Preview) => string} */
@@ -99,7 +99,7 @@ function warnings(p) {
         "hold",
       ],
       p.paid && [
-        "This template calls a paid service. Each participant needs Comfy credits, and their prompts and files are sent to that service.",
+        "This template calls a paid service. Each participant needs their own Comfy.org key with credits, and their prompts and files are sent to that service.",
         "hold",
       ],
     ].filter(Boolean)
