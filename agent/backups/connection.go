@@ -97,6 +97,7 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 		if warnings, err = m.checkFolder(dir, m.storedKit().spec != entered.Spec); err != nil {
 			return explainFolder(dir, err)
 		}
+		result.Warning = len(warnings) > 0
 	}
 	found, used, err := backup.Probe(ctx, entered, s.workshopIDs()...)
 	if err != nil {
@@ -170,9 +171,12 @@ func (m *Manager) retestIfFailed(ctx context.Context) {
 
 // checkFolder makes sure that the service can write to dir, and returns the risks of using it.
 func (m *Manager) checkFolder(dir string, create bool) (warnings []string, err error) {
-	resolved := resolveLinks(dir)
-	if within(resolved, resolveLinks(m.cfg.StateDir)) {
+	if within(resolveLinks(dir), resolveLinks(m.cfg.StateDir)) {
 		return nil, cluster.Errorf(cluster.Invalid, "That folder is inside the workshop's own data folder, so it would be lost with it. Choose a folder on another disk.")
+	}
+	// The service's temporary folders are private and deleted when it stops, unless its settings name a folder there.
+	if create && isTemporary(dir) && !isTemporary(m.cfg.StateDir) && !slices.ContainsFunc(m.cfg.KeepFolders(), isTemporary) {
+		return nil, cluster.Errorf(cluster.Invalid, "That is a temporary folder, so a restart can delete your backups. Choose a folder on another disk.")
 	}
 	if _, err := os.Stat(dir); create && errors.Is(err, fs.ErrNotExist) {
 		if err := os.Mkdir(dir, 0o700); err != nil {
@@ -190,7 +194,7 @@ func (m *Manager) checkFolder(dir string, create bool) (warnings []string, err e
 	if syscall.Stat(m.cfg.StateDir, &ours) == nil && ours.Dev == theirs.Dev {
 		warnings = append(warnings, "Warning: this folder is on the same disk as the workshop, so a disk failure would destroy both.")
 	}
-	if within(resolved, "/tmp") || within(resolved, "/var/tmp") {
+	if isTemporary(dir) {
 		warnings = append(warnings, "Warning: temporary folders may be emptied whenever the server restarts.")
 	}
 	if m.cfg.Has(cluster.GPU) && m.cfg.Starts() && !slices.Contains(m.cfg.KeepFolders(), dir) {
@@ -226,6 +230,10 @@ func resolveLinks(path string) string {
 		return filepath.Join(resolveLinks(parent), filepath.Base(path))
 	}
 	return path
+}
+
+func isTemporary(path string) bool {
+	return within(resolveLinks(path), resolveLinks("/tmp")) || within(resolveLinks(path), resolveLinks("/var/tmp"))
 }
 
 func within(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }

@@ -65,6 +65,7 @@ type Result struct {
 	Command  string // a command to show, only for things that need a terminal
 	Detail   string // raw errors and provider IDs, shown under a toggle
 	Rejected bool   // the service refused the values, so waiting won't help
+	Warning  bool   // Message names a risk that the instructor should accept before saving
 }
 
 // maxValue limits the length of one value, in bytes.

@@ -44,6 +44,8 @@ type listing struct {
 type request struct {
 	Name   string `json:"name"`
 	Values Values `json:"values"` // a test without values uses the stored ones
+	// StopOnWarning refuses a save if the test ends with a warning.
+	StopOnWarning bool `json:"stop_on_warning,omitempty"`
 }
 
 type reply struct {
@@ -51,14 +53,16 @@ type reply struct {
 	Message string       `json:"message"`
 	Command string       `json:"command,omitempty"`
 	Detail  string       `json:"detail,omitempty"`
+	Warning bool         `json:"warning,omitempty"` // the values work, but the message names a risk
 }
 
 // change is one request in progress.
 type change struct {
-	node         *node.Node
-	kind         *Kind
-	entered      Values
-	stored, next Values
+	node          *node.Node
+	kind          *Kind
+	entered       Values
+	stored, next  Values
+	stopOnWarning bool
 }
 
 // Operations returns those of the Connections page.
@@ -111,7 +115,7 @@ func (s *Service) handle(action func(context.Context, *change) (Result, error)) 
 			return cluster.Clip(c.kind.scrub(text, c.stored, c.next, result.Values), maxMessage)
 		}
 		code := cluster.CodeOf(err)
-		site.Answer(w, code.Status(), reply{Code: code, Message: scrub(result.Message), Command: scrub(result.Command), Detail: scrub(result.Detail)})
+		site.Answer(w, code.Status(), reply{Code: code, Message: scrub(result.Message), Command: scrub(result.Command), Detail: scrub(result.Detail), Warning: result.Warning})
 		return nil
 	})
 }
@@ -128,7 +132,7 @@ func (s *Service) decode(w http.ResponseWriter, r *http.Request) (*change, error
 	for _, k := range s.registered() {
 		if k.Name == in.Name {
 			stored, _ := s.stored(k.Name)
-			return &change{node: n, kind: k, entered: in.Values, stored: stored}, nil
+			return &change{node: n, kind: k, entered: in.Values, stored: stored, stopOnWarning: in.StopOnWarning}, nil
 		}
 	}
 	return nil, cluster.Errorf(cluster.NotFound, "This server has no connection with that name. Reload the page.")
@@ -187,7 +191,11 @@ func (s *Service) save(ctx context.Context, c *change) (Result, error) {
 	}
 	maps.Copy(c.next, result.Values)
 	if err := c.allow(ctx); err != nil {
+		result.Warning = false
 		return result, err
+	}
+	if result.Warning && c.stopOnWarning {
+		return result, cluster.Errorf(cluster.Conflict, "%s", result.Message)
 	}
 	return result, s.put(ctx, c.node, c.kind, c.next, state.ConnectionTest{At: time.Now().UnixMilli()})
 }

@@ -66,3 +66,29 @@ func TestInstructorConnectsTestsAndDisconnects(t *testing.T) {
 	confirm(t, board)
 	board.When(`document.querySelector("` + card + ` .pill").innerText.trim() === "Not connected"`)
 }
+
+func TestBackupFolderOnTheSameDiskIsConfirmedBeforeItIsSaved(t *testing.T) {
+	t.Parallel()
+	p := instructor(t, start(t, usual))
+	const saved = `import("./js/feed.js").then((feed) => feed.get("api/connections")).then(([, all]) => all.connections.find((c) => c.name === "backups").values.folder ?? "")`
+	const mainButton = `document.querySelector("dialog[open] [data-yes]").innerText`
+	p.Text(`import(new URL("verbs/connections.js", document.querySelector("script[src$='/app.js']").src)).then((verbs) => verbs.editConnection("backups")).then(() => "")`)
+	p.Text(`Object.assign(document.querySelector("dialog [name=type]"), { value: "folder" }).dispatchEvent(new Event("change", { bubbles: true })), ""`)
+	var dir string
+	for range 2 { // Another folder needs its own confirmation.
+		dir = t.TempDir()
+		p.Text(fmt.Sprintf(`Object.assign(document.querySelector("dialog [name=folder]"), { value: %q }).dispatchEvent(new Event("input", { bubbles: true })), ""`, dir))
+		becomes(t, p, mainButton, "Connect")
+		p.ClickOn("dialog[open] [data-yes]", 1)
+		becomes(t, p, mainButton, "Connect anyway")
+	}
+	p.When(`document.querySelector("dialog[open] [data-outcome][data-tone=hold]")?.innerText.includes("on the same disk as the workshop")`)
+	keep(p, "backup-same-disk")
+	if got := p.Text(saved); got != "" {
+		t.Errorf("%s was saved before it was confirmed", got)
+	}
+	confirm(t, p)
+	if got := p.Text(saved); got != dir {
+		t.Errorf("saved %q, want %q", got, dir)
+	}
+}

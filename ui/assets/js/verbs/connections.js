@@ -12,7 +12,7 @@ import { openDialog } from "./form.js";
 /** @typedef {Record<string, string>} Values */
 /** @typedef {API.ConnectionsField} Field */
 /** @typedef {API.ConnectionsForm} Connection */
-/** @typedef {{ message: string, detail?: string, command?: string, tone?: "go" | "bad" }} Outcome Without a tone, it is still running. */
+/** @typedef {{ message: string, detail?: string, command?: string, warning?: boolean, tone?: "go" | "bad" }} Outcome Without a tone, it is still running. */
 
 /** Dispatches "change", with the connection's name and the server's reply, after a save or disconnect in this tab. */
 export const changes = new EventTarget();
@@ -28,18 +28,19 @@ export const testing = { message: "Testing…" };
  * @param {"test" | "save"} action
  * @param {string} name
  * @param {Values} [values] Without them, the saved values are used.
+ * @param {boolean} [stopOnWarning] Saves nothing if the test ends with a warning.
  * @returns {Promise<Outcome>}
  */
-export async function send(action, name, values) {
+export async function send(action, name, values, stopOnWarning) {
   try {
     const r = await fetch(at(`api/connections/${action}`), {
       method: "POST",
       headers: headers({ "Content-Type": "application/json" }),
-      body: JSON.stringify({ name, values }),
+      body: JSON.stringify({ name, values, stop_on_warning: stopOnWarning }),
     });
     const body = await r.json().catch(() => ({}));
     await pointerReleased();
-    return { message: sentence(r, body), detail: body.detail, command: body.command, tone: r.ok ? "go" : "bad" };
+    return { message: sentence(r, body), detail: body.detail, command: body.command, warning: body.warning, tone: r.ok ? "go" : "bad" };
   } catch {
     return { message: "The server didn't respond. Check your internet connection and try again.", tone: "bad" };
   }
@@ -49,10 +50,10 @@ export async function send(action, name, values) {
 export const detailsToggle = (detail) => el("div.advice", el("details", el("summary", "Details"), el("p", detail)));
 
 /** @type {(outcome: Outcome) => HTMLElement} */
-export const outcomeNote = ({ message, detail, command, tone }) =>
+export const outcomeNote = ({ message, detail, command, warning, tone }) =>
   el(
     "div.trouble",
-    { "data-tone": tone ?? "none", "data-outcome": tone ?? "running" },
+    { "data-tone": warning ? "hold" : (tone ?? "none"), "data-outcome": tone ?? "running" },
     el("p", { style: { "overflow-wrap": "anywhere" } }, message),
     detail && !message.includes(detail) && detailsToggle(detail),
     command && copyable(command, "Command to run on the server", toast),
@@ -89,6 +90,9 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
   });
   const shown = () => rows.filter((row) => !row.label.hidden);
   const entered = () => Object.fromEntries(shown().map(({ field, input }) => [field.name, input.value]));
+  const yes = connected || problem ? "Save" : "Connect";
+  let warnedAbout = ""; // the values whose warning has been shown
+  const isWarned = () => warnedAbout === JSON.stringify(entered());
   const update = () => {
     for (const { field, label } of rows)
       label.hidden = Object.entries(field.when ?? {}).some(([other, value]) => entered()[other] !== value);
@@ -99,6 +103,7 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
       if (!saved) input.placeholder = field.placeholder ?? "";
       else input.placeholder = moved ? "Enter again for the new address" : "Saved. Leave blank to keep it.";
     }
+    box.querySelector("[data-yes]").textContent = isWarned() ? `${yes} anyway` : yes;
   };
 
   const result = el("div", { role: "status", hidden: true });
@@ -112,10 +117,12 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
   /** @type {(action: "test" | "save") => Promise<boolean>} */
   const run = async (action) => {
     if (!shown().every(({ input }) => input.reportValidity())) return false;
-    const request = ++latest;
+    const [request, sent] = [++latest, entered()];
     show(testing);
-    const outcome = await send(action, name, entered());
+    const outcome = await send(action, name, sent, !isWarned());
     if (request === latest) show(outcome);
+    if (outcome.warning) warnedAbout = JSON.stringify(sent);
+    update();
     if (action === "test") return false;
     if (outcome.tone === "go") {
       announce(name, outcome);
@@ -127,7 +134,7 @@ function openForm({ name, title, help, fields, values, secrets, connected, overr
 
   const box = openDialog({
     title,
-    yes: connected || problem ? "Save" : "Connect",
+    yes,
     do: () => run("save"),
     also: button("Test", { press: () => run("test"), "data-test": true }),
     body: [help && el("p", help), override && overrideNote(override), rows.map((row) => row.label), result],
