@@ -4,10 +4,14 @@ package browser_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
 // chooseIn picks an option in the list with the given label.
@@ -87,5 +91,40 @@ func TestNeverSignedInLeavesOutFilmUsersAndTheInstructor(t *testing.T) {
 	press(p, "Select never signed in")
 	if got := p.Text(`[...document.querySelectorAll("dialog label:has(:checked)")].map((l) => l.innerText).join()`); got != "user002" {
 		t.Errorf("selected %q, want user002", got)
+	}
+}
+
+func TestOnlyTheFirstListRemovesUnusedAccountsByDefault(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	for _, c := range []struct{ before, summary, accounts string }{
+		{"nothing", "1 person to add, 19 unused default accounts to remove.", "1"},
+		{"a sign-in", "1 person to add.", "20"},
+		{"another list", "1 person to add.", "20"},
+	} {
+		t.Run("after "+c.before, func(t *testing.T) {
+			a := e2e.Start(t, e2e.Options{Env: []string{"USER_CREDENTIALS_USER001=", "USER_CREDENTIALS_USER002="}}) // It creates the default accounts.
+			p := instructor(t, a)
+			p.Text(`import(new URL("store.js", document.querySelector("script[src$='/app.js']").src)).then((store) => (window.shown = store.view, ""))`)
+			switch c.before {
+			case "a sign-in":
+				passwords, err := os.ReadFile(filepath.Join(a.StateDir, "credentials"))
+				requireOK(t, err)
+				password := regexp.MustCompile(`user001:(\S+)`).FindStringSubmatch(string(passwords))[1]
+				browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/film", User: "user001", Password: password, FrontendLabel: "film"}).WaitText("What is your first shot?")
+				p.When(`shown.people.some((p) => p.visited)`)
+			case "another list":
+				p.Text(`import("./js/verbs/do.js").then(({ ask }) => ask({ text: "Ben Roy" }, "api/people")).then(() => "")`)
+				p.When(`shown.people.some((p) => p.title === "Ben Roy")`)
+			}
+			showPage(p, "people")
+			press(p, "Add people")
+			p.Type("Ann Lee")
+			p.WaitText(c.summary)
+			keep(p, "people-unused-"+c.accounts)
+			press(p, "Add and create cards")
+			wait(p, "dialog .cards")
+			becomes(t, p, `shown.people.some((p) => p.title === "Ann Lee") && shown.people.length`, c.accounts)
+		})
 	}
 }

@@ -195,3 +195,6 @@ export const short = (model) => model.split("/").pop().replace(/\.(safetensors|c
 
 /** @type {(problem: {code?: string, subject?: object, what: string}) => string} Identifies a problem's row. */
 export const problemKey = ({ code, subject, what }) => (code ? `${code} ${JSON.stringify(subject)}` : what);
+
+/** @type {(p: API.Person) => boolean} Whether an account belongs to a member of the class, like Person.IsNamedParticipant. */
+export const isNamedParticipant = (p) => !p.instructor && (p.enrolled || p.title !== p.name || !/\d{3}$/.test(p.name));

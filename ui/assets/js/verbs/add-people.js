@@ -4,6 +4,8 @@ import { post } from "../feed.js";
 import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
+import { isNamedParticipant } from "../status.js";
+import { view } from "../store.js";
 import { bytes, count, day } from "../words.js";
 import { showCards } from "./cards.js";
 import { operation } from "./do.js";
@@ -184,23 +186,33 @@ function parts(preview, list, change) {
         key: "remove",
         left: unused.length,
         draw: () =>
-          option("remove_unused", `Remove ${count(unused.length, "unused default account")}`, "You can still add more people later."),
+          option(
+            "remove_unused",
+            `Remove ${count(unused.length, "unused default account")}`,
+            "Keep them if you've handed out their passwords. You can still add more people later.",
+          ),
       },
   ].filter(Boolean);
 }
 
-/** @param {Preview} preview */
-function summary({ people, question, columns }) {
+/** @type {(preview: Preview, list: List) => number} */
+const toRemove = ({ unused = [] }, list) => (list.remove_unused && !list.keep_unused ? unused.length : 0);
+
+/** @type {(preview: Preview, removing: number) => string} */
+function summary({ people, question, columns }, removing) {
   if (question) return columns ? "Choose the columns that contain the names." : "Edit the list to continue.";
   if (!people.length) return "No names found yet.";
   const [adding, undecided] = [people.filter(willBeAdded).length, people.filter(isUndecided).length];
-  return `${adding ? count(adding, "person", "people") : "No one"} to add${undecided ? `, ${undecided} waiting for your decision` : ""}.`;
+  const removal = adding && removing ? `, ${count(removing, "unused default account")} to remove` : "";
+  return `${adding ? count(adding, "person", "people") : "No one"} to add${removal}${undecided ? `, ${undecided} waiting for your decision` : ""}.`;
 }
 
 /** addPeople takes a pasted list or a file, previews it, and ends with the sign-in cards. */
 export const addPeople = operation("people.add", () => {
+  // Once the class has begun, the default accounts may have been handed out, or kept on purpose.
+  const hasBegun = view.people.some((p) => isNamedParticipant(p) || (p.visited && !p.instructor));
   /** @type {List} */
-  const list = { choices: {} };
+  const list = { choices: {}, remove_unused: !hasBegun };
   /** @type {Preview | null} null while the preview on screen is out of date */
   let shown = null;
   let [version, timer] = [0, 0];
@@ -218,7 +230,7 @@ export const addPeople = operation("people.add", () => {
     const [why, preview] = await post(list, "api/people/preview");
     if (mine !== version) return;
     shown = why ? null : preview;
-    status.textContent = why || summary(preview);
+    status.textContent = why || summary(preview, toRemove(preview, list));
     keep(found, why ? [] : parts(preview, list, change), "key", (part) => part.draw());
   }
 
@@ -260,7 +272,7 @@ export const addPeople = operation("people.add", () => {
       return false;
     }
     status.textContent = `Adding ${count(shown.people.filter(willBeAdded).length, "person", "people")}…`;
-    const [why, answer] = await post({ ...list, remove_unused: list.remove_unused && !list.keep_unused }, "api/people");
+    const [why, answer] = await post({ ...list, remove_unused: toRemove(shown, list) > 0 }, "api/people");
     if (why) {
       toast(why, { bad: true });
       await refresh();
