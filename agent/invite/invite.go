@@ -95,6 +95,7 @@ func (d *Desk) Operations() api.Table {
 	return api.Table{
 		api.Op("standby.add", "POST /api/standby/invite", api.Machines, api.JSON(d.inviteStandby), "Create the command that installs a standby."),
 		api.Op("machines.add", "POST /api/invite", api.Machines, api.JSON(d.invite), "Create a setup script for a machine.", &catalogue.Put{}),
+		api.Op("machines.paid-notes", "GET /api/invite/paid", api.Machines, api.JSON(d.paidAdvice), "Get the warnings for a new machine for paid services."),
 		api.Op("machines.create-key", "POST /api/node/invite", api.Machines, api.JSON(d.createKey), "Create only a key and a join command."),
 	}
 }
@@ -273,6 +274,17 @@ func (s *script) set(layers ...map[string]string) error {
 	cfg, err := values.Config()
 	s.paid = cfg.PaidWorkers > 0
 	return err
+}
+
+type paidAdvice struct {
+	Notes []string `json:"notes"`
+}
+
+func (d *Desk) paidAdvice(context.Context, struct{}) (out paidAdvice, _ error) {
+	if d.Node.Core != nil {
+		out.Notes = paidNotes(d.Node.Core.Machine.Operations().Version())
+	}
+	return out, nil
 }
 
 // paidNotes warns if a machine for paid services will install a ComfyUI that can be charged twice.

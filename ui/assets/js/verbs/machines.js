@@ -3,6 +3,8 @@ import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
+import { isNamedParticipant } from "../status.js";
+import { view } from "../store.js";
 import { clock, day } from "../words.js";
 import { act, ask, can, operation } from "./do.js";
 
@@ -47,18 +49,21 @@ const paidMachine = {
 };
 
 /** Generates the setup script for a CPU machine that only runs jobs that call a paid service. */
-export const addPaidMachine = operation("machines.add", () => {
-  const workers = el("input", { type: "number", min: 1, max: 20, value: 20, required: true });
+export const addPaidMachine = operation("machines.add", async () => {
+  const max = 20, people = view.people.filter(isNamedParticipant).length;
+  const workers = el("input", { type: "number", min: 1, max, value: Math.min(people || max, max), required: true });
+  const [, { notes }] = await get("api/invite/paid");
   dialog({
     title: paidMachine.title, yes: "Generate setup script",
     body: el("div.stack",
       el("p", "Jobs that only call a paid service, such as Kling or Veo, will run on this machine instead of a GPU. It gets no models or node packs."),
       el("p.trouble", { "data-tone": "hold" }, "It receives participants' Comfy.org keys, which can spend their credits. Only use a machine that you control."),
+      notes?.map((note) => el("p.trouble", { "data-tone": "hold" }, note)),
       el("label", "Maximum jobs at once", workers),
-      el("span.quiet.small", "A new Comfy.org account only runs 5 calls at once. If everyone shares one account, enter 5, or jobs may time out.")),
+      el("span.quiet.small", "A new Comfy.org account only runs 5 calls at once. If everyone shares one account, enter no more than 5, or jobs may time out.")),
     do: async (box) => {
       const made = workers.reportValidity() && (await ask({ settings: { "paid-workers": String(workers.valueAsNumber) } }, "api/invite"));
-      if (made) box.addEventListener("close", () => showInvitation(made, "script", paidMachine));
+      if (made) box.addEventListener("close", () => showInvitation({ ...made, notes: made.notes?.filter((note) => !notes?.includes(note)) }, "script", paidMachine));
       return Boolean(made);
     },
   });
