@@ -177,6 +177,7 @@ declare namespace API {
     | "plan.get"
     | "standby.add"
     | "machines.add"
+    | "machines.paid-notes"
     | "machines.create-key"
     | "templates.check"
     | "templates.add"
@@ -223,6 +224,7 @@ declare namespace API {
     "api/diagnostics": DiagnosticsFile;
     "api/doctor": Checkup;
     "api/form": FormsValues;
+    "api/invite/paid": InvitePaidAdvice;
     "api/models": Models;
     "api/node/only-copies": NodeOnlyCopies;
     "api/plan": Plan;
@@ -298,6 +300,7 @@ declare namespace API {
       request: {
         name: string;
         values?: Record<string, string>;
+        stop_on_warning?: boolean;
       };
       reply: ConnectionsReply;
     };
@@ -305,6 +308,7 @@ declare namespace API {
       request: {
         name: string;
         values?: Record<string, string>;
+        stop_on_warning?: boolean;
       };
       reply: ConnectionsReply;
     };
@@ -312,6 +316,7 @@ declare namespace API {
       request: {
         name: string;
         values?: Record<string, string>;
+        stop_on_warning?: boolean;
       };
       reply: ConnectionsReply;
     };
@@ -1729,6 +1734,7 @@ declare namespace API {
     message: string;
     command?: string;
     detail?: string;
+    warning?: boolean;
   };
   type CostLine = {
     name: string;
@@ -2186,6 +2192,9 @@ declare namespace API {
     script: string;
     container: string;
     command: string;
+    notes: Array<string> | null;
+  };
+  type InvitePaidAdvice = {
     notes: Array<string> | null;
   };
   type InviteStandbyInvitation = {
@@ -3136,6 +3145,7 @@ declare namespace API {
     capture?: Capture;
     purpose?: string;
     flat?: boolean;
+    paid?: boolean;
     paid_only?: boolean;
     fp8_file?: string;
   };

@@ -152,6 +152,7 @@ type Template struct {
 
 	Flat bool `json:"flat,omitempty"` // the rehearsal in Proven gave one flat colour
 
+	Paid     bool `json:"paid,omitempty"`      // it calls a paid service
 	PaidOnly bool `json:"paid_only,omitempty"` // it calls a paid service and needs no GPU
 	// FP8File names a smaller version of one of its models, if one of its notes links to that.
 	FP8File string `json:"fp8_file,omitempty"`

@@ -80,6 +80,22 @@ func openPaidFilm(t *testing.T, class, template string) (*e2e.Agent, *browser.Pa
 	return a, p
 }
 
+func TestPaidTemplateIsLabelled(t *testing.T) {
+	t.Parallel()
+	a, p := openPaidFilm(t, pricedClass, pricedTemplate)
+	const labelled = `document.querySelector("%s [data-template='paid.json']")?.innerText.includes("Paid: needs your own Comfy.org key")`
+	p.ClickOn(".prompt-bar .template", 1)
+	becomes(t, p, fmt.Sprintf(labelled, ".panel"), "true")
+	keep(p, "paid-template-choice")
+	p = browser.Open(t, browser.Options{URL: a.URL + "/user002/workshop/film", User: "user002", Password: a.Client("user002").Pass, FrontendLabel: "film"})
+	becomes(t, p, fmt.Sprintf(labelled, ".tiles.templates"), "true")
+	keep(p, "paid-template-card")
+	board := instructor(t, a)
+	showPage(board, "templates")
+	becomes(t, board, `document.querySelector(".template summary .sub")?.innerText`, "Makes video · Paid: each participant needs their own Comfy.org key")
+	keep(board, "paid-template-row")
+}
+
 func TestASecondTextIsReviewedBeforeItIsBought(t *testing.T) {
 	t.Parallel()
 	class := strings.Replace(pricedClass, `"duration": [`, `"motion": ["STRING", {"multiline": true}], "style": ["STRING", {"multiline": true}], "duration": [`, 1)
@@ -145,14 +161,24 @@ func TestAddingAMachineForPaidServices(t *testing.T) {
 	browser.Require(t)
 	hall := e2e.Hall(t)
 	p := instructor(t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello"}))
+	p.Text(`import("./js/verbs/do.js").then(async ({ ask }) => {
+		await ask({ text: "Ann Lee\nBen Roy\nCleo Fox" }, "api/people");
+		await ask({ verb: "comfyui/switch", name: "tested" }, "api/plan");
+		return "";
+	})`)
+	showPage(p, "people")
+	p.WaitText("Cleo Fox")
 	showPage(p, "machines")
 	chooseFrom(p, "Add a machine", "For paid services")
 	p.WaitText("It receives participants' Comfy.org keys")
 	p.WaitText("only runs 5 calls at once")
-	setField(p, "Maximum jobs at once", "3")
+	const warns = `String(document.querySelector("dialog[open]").innerText.includes("resends a paid request"))`
+	becomes(t, p, warns, "true")
+	becomes(t, p, `document.querySelector("dialog[open] [type=number]").value`, "3")
 	keep(p, "paid-machine-dialog")
 	p.Click("^Generate setup script$")
 	p.WaitText("--paid-workers=3")
+	becomes(t, p, warns, "false")
 	keep(p, "paid-machine-script")
 	pass := regexp.MustCompile(`COMFYUME_PAID_PASS=\d\S+`).FindString(p.Text(`document.querySelector("dialog[open]").textContent`))
 	p.Type(kb.Escape)

@@ -159,6 +159,7 @@ type Status struct {
 	Makes      string            `json:"makes,omitempty"`
 	LoadsImage bool              `json:"-"`
 	FP8File    string            `json:"-"` // see status.Template
+	Paid       bool              `json:"-"` // it calls a paid service
 	PaidOnly   bool              `json:"-"` // it calls a paid service and needs no GPU
 	Rehearsal  operations.Result `json:"-"` // see Template.Result
 	Version    cluster.Ref       `json:"-"`

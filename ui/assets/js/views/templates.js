@@ -236,6 +236,7 @@ function template(t) {
   const slow = !t.hidden && t.speed.faster;
   const licence = !t.hidden && t.warning && pill("Check licence", "hold");
   const purpose = t.purpose || (t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`);
+  const paid = t.paid && "Paid: each participant needs their own Comfy.org key";
   const prepareButton = prepare && button(prepare, { label: `${prepare}: ${t.title}`, acts: true, press: () => prepareTemplates(t.name) });
   const [nextStep, ...laterSteps] = [...nextSteps(t), prepareButton].filter(Boolean);
   const facts = [
@@ -252,7 +253,7 @@ function template(t) {
     "summary",
     icon("down"),
     thumbnail(t),
-    el("span.grow", el("b", t.title || t.name), el("span.sub", isFaulty(t) ? words : purpose)),
+    el("span.grow", el("b", t.title || t.name), el("span.sub", isFaulty(t) ? words : joined([purpose, paid]))),
     el("span.line.wrap", t.default && pill("Default", "call", { icon: "star" }), slow && pill("Slow version"), licence, state),
   );
   const details = el(

@@ -14,7 +14,8 @@ import { send } from "../parts/send.js";
 /** @typedef {Partial<Template> & {detail?: string, take?: any}} Row */
 
 const maxTakes = 3,
-  maxSummaries = 5;
+  maxSummaries = 5,
+  paidNote = "Paid: needs your own Comfy.org key";
 
 /** @type {Map<string, Partial<Template>>} By file and time of saving. */
 const summaries = new Map();
@@ -87,7 +88,7 @@ export function chooserParts(groups, current, choose) {
       "button.workflow",
       { type: "button", "data-template": row.file, "aria-pressed": String(row.file === current), onclick: () => choose(row) },
       row.take ? still(row.take) : templateStill(row),
-      el("span.grow", el("b", row.title), el("span.quiet.small", row.detail)),
+      el("span.grow", el("b", row.title), el("span.quiet.small", row.detail), row.paid && el("span.small", paidNote)),
       row.file === current && icon("check"),
       el("span.quiet.small", row.declined ? "Runs in ComfyUI only" : ms > 0 && about(ms / 1000)),
     );
@@ -144,6 +145,7 @@ export const templateTiles = (templates, current, choose) =>
         templateStill(template),
         el("b", purpose || title),
         purpose && el("span.small", title),
+        template.paid && el("span.small", paidNote),
         time && el("span.quiet.small", time),
       );
     }),

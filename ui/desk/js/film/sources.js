@@ -1,7 +1,7 @@
 // Reads the form of a workflow, which a "file" names: a template's, workflows/NAME.json if it is saved, or takes/ID.
 import { getLatest } from "../parts/changes.js";
 
-/** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
+/** @typedef {{file: string, title: string, thumbnail?: string, has_thumbnail?: boolean, paid?: boolean, makes: string, purpose?: string, gpu_ms?: number, inputs?: string[], declined?: string}} Template */
 
 /**
  * @typedef {object} Loaded

@@ -28,6 +28,7 @@ type listedTemplate struct {
 	Open      string                `json:"open"`
 
 	HasThumbnail bool `json:"has_thumbnail"` // false while Thumbnail is a plain colour
+	Paid         bool `json:"paid"`          // it calls a paid service
 
 	ready bool
 }
@@ -64,7 +65,7 @@ func (s *Service) List(c *web.Call) {
 		t := listedTemplate{
 			File: status.Name + ".json", Title: status.Title, Makes: status.Makes, Inputs: []templates.FieldKind{},
 			Thumbnail: "../api/workflow_templates/" + templates.Pack + "/" + url.PathEscape(status.Name) + ".jpg",
-			Default:   status.Default, Declined: src.declined, Open: src.open, ready: status.Ready,
+			Default:   status.Default, Declined: src.declined, Open: src.open, Paid: status.Paid, ready: status.Ready,
 		}
 		file := s.Catalog.Templates.Now().ByName[t.File]
 		t.HasThumbnail = status.Thumbnail != "" || file != nil && file.Preview() != nil

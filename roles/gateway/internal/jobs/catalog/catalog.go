@@ -41,7 +41,8 @@ func (cat *Catalog) Statuses() []templates.Status {
 		all[i].Title = templates.Title(listings, s.Name)
 		if t := set.ByName[s.Name+".json"]; t != nil {
 			all[i].Thumbnail, all[i].Rehearsal = t.Thumbnail(listings, s.Name), t.Result(listings, s.Name)
-			all[i].Changed, all[i].Version, all[i].PaidOnly = t.ModTime.UnixMilli(), t.Version(), paidOnly(t, cat.Known.Info())
+			all[i].Changed, all[i].Version = t.ModTime.UnixMilli(), t.Version()
+			all[i].Paid, all[i].PaidOnly = callsPaidService(t, cat.Known.Info())
 			all[i].Purpose, all[i].Capture = t.Purpose(listings, s.Name), cat.captureState(t, s, classroom.FindListing(listings, s.Name).Capture)
 			if c := all[i].Capture; c.Packs && c.Missing() && all[i].Rehearsal == operations.Passed {
 				all[i].Rehearsal = "" // An earlier release rehearsed an inexact prompt.
@@ -51,14 +52,15 @@ func (cat *Catalog) Statuses() []templates.Status {
 	return all
 }
 
-// paidOnly reports whether a template's jobs can run on a worker that is reserved for paid services.
-func paidOnly(t *templates.Template, info *workflow.ObjectInfo) bool {
+// callsPaidService reports whether a template does, and whether its jobs can run on a worker that is reserved for that.
+func callsPaidService(t *templates.Template, info *workflow.ObjectInfo) (paid, paidOnly bool) {
 	if info == nil {
-		return false
+		return false, false
 	}
 	classes, loadsModel := t.Classes(func(name string) bool { _, ok := info.Class(name); return ok })
 	isPaid := func(name string) bool { class, ok := info.Class(name); return ok && class.APINode }
-	return !loadsModel && slices.ContainsFunc(classes, isPaid) && submit.NeedsNoGPU(classes, info)
+	paid = slices.ContainsFunc(classes, isPaid)
+	return paid, paid && !loadsModel && submit.NeedsNoGPU(classes, info)
 }
 
 // handoutName splits a handout's name in ComfyUI's workflow list into its number, the name that it
