@@ -65,7 +65,7 @@ const (
 	High       Priority = 1
 	Normal     Priority = 2
 	Low        Priority = 3
-	Overnight  Priority = 4 // a daily: last in every mode, and outside the class's and its user's limits
+	Overnight  Priority = 4 // a daily, or a test job at night: last in every mode, and outside the class's and its user's limits
 )
 
 // Input is an uploaded file that the job needs on the worker.

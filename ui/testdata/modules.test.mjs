@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`));
 const words = await load("words.js");
-const { gpuState, listGpus, needs, sentence, statusOf } = await load("status.js");
+const { gpuState, listGpus, needs, sentence, statusOf, titleOf } = await load("status.js");
 const { classModes, classState } = await load("class-state.js");
 const { machineCost, showSums } = await load("costs.js");
 const { facts } = await load("facts.js");
@@ -20,6 +20,11 @@ const withGpu = (gpu) => [{ gpus: [{ id: "g", ...gpu }] }];
 const workshop = (more = {}, head = {}) => ({
   head: { node: "mello", leader: "mello", voters: 1, readonly: "", paused: false, doing: "free", pauses: [], ...head },
   counts: { waiting: 0 }, people: [person()], queue: [], recent: [], workers: [{ id: "g", name: "GPU 1", state: "idle" }], machines: withGpu({ state: "idle" }), nodes: [], attention: [], more: 0, log: { servers: [] }, ...more,
+});
+
+test("an overnight render is called one", () => {
+  const view = { templates: [{ name: "ltx", title: "LTX-2" }] };
+  assert.equal(titleOf(view, job({ title: "Daily: ltx (2)" })), "Overnight: LTX-2 (2)");
 });
 
 test("a sentence's capital letter never changes an address", () => {

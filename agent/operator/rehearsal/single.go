@@ -59,7 +59,7 @@ func (d *Desk) cancel(ctx context.Context, match func(*jobs.Job, cluster.WorkerI
 
 // addressee returns the only worker that can run one of this package's jobs, or "" for any other job.
 func addressee(j *jobs.Job) cluster.WorkerID {
-	if len(j.Classes) == 0 || j.Priority != jobs.Instructor || j.ClientID != client {
+	if len(j.Classes) == 0 || !IsAutomatic(j) {
 		return ""
 	}
 	address := j.Classes[len(j.Classes)-1]

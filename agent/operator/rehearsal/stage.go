@@ -15,9 +15,11 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -144,7 +146,7 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 	if err != nil {
 		return run, err
 	}
-	req, title := &comfy.PromptRequest{Prompt: []byte(small), ClientID: client}, "First job of "+string(run.Worker)
+	req, title := &comfy.PromptRequest{Prompt: []byte(small), ClientID: client}, "Test job"
 	if !c.Small {
 		if s.Gateway.Classes() == nil {
 			return run, cluster.Errorf(cluster.Unavailable, "the gateway has not loaded ComfyUI's node list yet")
@@ -200,6 +202,12 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		run.Result, run.Said = operations.Skipped, "the template needs node packs, which aren't available while testing a new ComfyUI version"
 		return run, nil
 	}
+	s.Tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		// Nobody is waiting for a test job or warm-up, so it must not interrupt overnight renders or reserve their GPU.
+		if now := world.Now(); c.Run.Template == "" && c.Title == "" && t.Night(now).Open(now) {
+			job.Priority = jobs.Overnight
+		}
+	})
 	run.Job = job.ID
 	return run, cluster.Commit(ctx, s.Propose, job)
 }

@@ -157,7 +157,7 @@ func TestComfyUIIsInstalledUpdatedAndRolledBack(t *testing.T) {
 	s.says(t, "failed while mounting the shared volume", "comfyui", "ls")
 	write(t, share, map[string]string{".comfyume-share": ""})
 	s.says(t, "1.0.0    ready", "comfyui", "ls")
-	s.says(t, "First job of verda/0", "status", "--json")
+	s.says(t, "Test job", "status", "--json")
 
 	s.fails(t, "couldn't find remote ref", "comfyui", "update", "9.9.9")
 	s.says(t, "Nothing was changed", "comfyui", "rollback")

@@ -71,7 +71,7 @@ export function sentence(view, text) {
  */
 export function workflowTitle(view, name) {
   const [, before = "", stem, after = ""] = /^(Rehearsal(?: draft| in full)?: |Daily: )?(.*?)( \(\d+\))?$/s.exec(name);
-  return `${before}${view.templates?.find((t) => t.name === stem)?.title || stem}${after}`;
+  return `${before.replace("Daily", "Overnight")}${view.templates?.find((t) => t.name === stem)?.title || stem}${after}`;
 }
 
 /** titleOf is what a job is called: workflows need not have a name. */
