@@ -22,5 +22,6 @@
 // delays the next one and the third fails the job.
 //
 // A paid job that has started is never requeued. It fails instead, and that failure
-// is the only ending that a late result can replace.
+// is the only ending that a late result can replace. An overnight render that is cancelling
+// to make room ends as done if its worker completes it.
 package jobs

@@ -104,13 +104,19 @@ func (c *Finish) plan(t *Table, now int64) (func() any, []ID, error) {
 	return t.orphan(c, now)
 }
 
+// AcceptYieldedResults lets an overnight render count as done if it completes although it was told to
+// make room. It applies since level 18.
+func (t *Table) AcceptYieldedResults(on bool) { t.yieldedResults = on }
+
 func (t *Table) finishInTime(j *Job, c *Finish, now int64) (func() any, []ID, error) {
-	end := c.State
-	if j.State == Cancelling {
+	end, write := c.State, c.write
+	if t.yieldedResults && end == Done && j.Reason == Because(WhyDailyYields) {
+		write = func(j *Job) { c.write(j); j.Reason = "" }
+	} else if j.State == Cancelling {
 		end = Cancelled // the cancel was committed first
 	}
 	return func() any {
-		t.end(j, end, now, c.write)
+		t.end(j, end, now, write)
 		return Finished{}
 	}, []ID{j.ID}, nil
 }

@@ -26,7 +26,8 @@ type Table struct {
 	past    past
 	spelled bool // see Spelled
 
-	lateResults bool // see AcceptLateResults
+	lateResults    bool // see AcceptLateResults
+	yieldedResults bool // see AcceptYieldedResults
 }
 
 // account is what the table remembers of one user.

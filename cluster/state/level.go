@@ -106,6 +106,7 @@ func (m *Machine) Fit(cmd cluster.Command) cluster.Command {
 func (m *Machine) setJobRules() {
 	m.jobs.Spelled(m.level < codes)
 	m.jobs.AcceptLateResults(m.level >= 17)
+	m.jobs.AcceptYieldedResults(m.level >= 18)
 }
 
 // planLevel checks a SetLevel or a Checkpoint.

@@ -193,6 +193,31 @@ func TestCancelOfAJobThatIsBeingStored(t *testing.T) {
 	})
 }
 
+func TestOvernightRenderStoppedTooLateIsReportedDone(t *testing.T) {
+	onBothBackends(t, func(t *testing.T, be backend) {
+		b := startSketch(t, be).bench(nil)
+		var stuck atomic.Bool
+		stuck.Store(true)
+		b.queue.mu.Lock()
+		b.queue.refuse = func(verb string) error {
+			if stuck.Load() && verb == "outputs" {
+				return cluster.Errorf(cluster.Unavailable, "no leader")
+			}
+			return nil
+		}
+		b.queue.mu.Unlock()
+		id := b.submit("p-1", redPicture, func(c *jobs.Submit) { c.Priority = jobs.Overnight })
+		b.row(id, "it is being stored", func(j jobs.Job) bool { return j.State == jobs.Storing })
+		if _, err := b.queue.apply(&jobs.Cancel{IDs: []jobs.ID{id}, Reason: jobs.Because(jobs.WhyDailyYields)}); err != nil {
+			t.Fatal(err)
+		}
+		stuck.Store(false)
+		if h := b.history(b.ends(id)); !h.Status.Succeeded() || !slices.Contains(b.queue.said(), "finish done") {
+			t.Errorf("reported %v, with history %+v", b.queue.said(), h.Status)
+		}
+	})
+}
+
 // TestJobThatComesWhileTheConnectionIsMadeAnew has its inputs brought.
 func TestJobThatComesWhileTheConnectionIsMadeAnew(t *testing.T) {
 	s := newScripted(t, attachedBackend)

@@ -62,6 +62,8 @@ func (a *attempt) report(ctx context.Context) error {
 	}
 	a.makeProxies()
 	switch {
+	case a.Row.Priority == jobs.Overnight && end.State == jobs.Done && refused == nil:
+		// Reported as interrupted, it would be rendered again.
 	case a.stopping():
 		end = a.Interrupted()
 	case refused != nil && end.State == jobs.Done:

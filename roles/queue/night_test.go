@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/queue"
 )
 
@@ -216,5 +217,52 @@ func TestDailyThatWasStoppedByItsOwnerStaysSo(t *testing.T) {
 		p.dailiesAre("cancelled 1, rendering 1")
 		p.do(&jobs.Clear{User: "ann", All: true})
 		p.dailiesAre("cancelled 1")
+	})
+}
+
+// The GPU hears of the interruption when it has nothing left to stop.
+func TestInterruptedRenderThatFinishesIsNotRepeated(t *testing.T) {
+	for name, interrupt := range map[string][]cluster.Command{
+		"a job":           {submit("p")},
+		"an urgent job":   {submit("p"), &jobs.Now{IDs: []jobs.ID{id("p")}}},
+		"the night's end": {&dailies.SetNight{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(p *stage) {
+				p.do(&state.SetLevel{Level: state.Level})
+				p.do(&dailies.Ask{Wish: dailies.Wish{Job: jobs.Submit{ID: id("d"), BodyHash: "h", Body: []byte("body of d-1")}}})
+				p.dusk(time.Hour, 0)
+				render := p.claim("a").gets("d-1")
+				p.started(render)
+				p.do(interrupt...)
+				p.pass(100 * time.Millisecond)
+				p.verdict(render, jobs.Stop)
+				if err := p.finish(render); err != nil {
+					t.Fatal(err)
+				}
+				p.dailiesAre("done 1")
+				if j := p.row("d-1"); j.State != jobs.Done || j.Reason != "" {
+					t.Errorf("the job is %s: %q", j.State, j.Reason.Say())
+				}
+			})
+		})
+	}
+}
+
+// A test job has this priority at night.
+func TestLowPriorityJobNeitherInterruptsNorDelaysRenders(t *testing.T) {
+	play(t, func(p *stage) {
+		p.star("ann", "d")
+		p.star("ann", "e")
+		p.gpu("a", always(20))
+		p.dusk(time.Hour, 0)
+		p.pass(5 * time.Second)
+		check := submit("check")
+		check.Priority = jobs.Overnight
+		p.do(check)
+		p.pass(20 * time.Second)
+		p.is("check", "running a 1")
+		p.pass(20 * time.Second)
+		p.dailiesAre("done 1, rendering 1")
 	})
 }

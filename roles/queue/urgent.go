@@ -3,10 +3,12 @@ package queue
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 )
@@ -22,7 +24,7 @@ const forgetEmptied = time.Minute
 func (s *Scheduler) urge(ctx context.Context) {
 	for _, p := range s.stops() {
 		ctx, cancel := context.WithTimeout(ctx, patience)
-		_, err := s.propose.Propose(ctx, p)
+		_, err := s.propose.Propose(ctx, s.preemption(p))
 		cancel()
 		if err != nil {
 			s.log.Warn("could not preempt a job", "job", p.Lease.Job, "worker", p.Lease.Worker, "err", err)
@@ -36,6 +38,17 @@ func (s *Scheduler) urge(ctx context.Context) {
 			s.recall(ctx, l, jobs.Because(jobs.WhyOvertaken))
 		}
 	}
+}
+
+// preemption returns p, or a Yield for an overnight render, whose result still counts if it is complete.
+func (s *Scheduler) preemption(p *jobs.Preempt) (cmd cluster.Command) {
+	cmd = p
+	s.jobs.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		if i := slices.IndexFunc(t.All(), func(d dailies.Daily) bool { return d.State.AtWork() && d.Last() == p.Lease.Job }); i >= 0 {
+			cmd = &dailies.Yield{ID: t.All()[i].Job.ID}
+		}
+	})
+	return cmd
 }
 
 // stops decides what to stop now.
