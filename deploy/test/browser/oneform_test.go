@@ -102,7 +102,7 @@ func TestWorkflowWithoutDraftGivesFullSizeAndSaysWhy(t *testing.T) {
 	chooseTemplate(p, "sketch_text_to_video")
 	setDraft(p, true)
 	chooseTemplate(p, "workflows/Plain")
-	p.WaitText("This workflow can't make a draft, because it doesn't have exactly two stages.")
+	p.WaitText("This workflow can't make a draft, because it doesn't render a small video first and then upscale it, as LTX-2 does.")
 	becomes(t, p, barSettings, "Plain,1 take,Full size,0.5")
 	p.WaitText("384 × 216")
 	typePrompt(p, "Rain")

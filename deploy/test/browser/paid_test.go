@@ -130,6 +130,8 @@ func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {
 	_, p := openPaidFilm(t, pricedClass, pricedTemplate)
 	const price = `document.querySelector(".go .estimate b")?.innerText`
 	becomes(t, p, price, "$0.84 in credits")
+	becomes(t, p, `String(document.querySelectorAll(".prompt-bar [name=draft]").length)`, "0")
+	becomes(t, p, `document.querySelector("#comfyui svg").dataset.icon`, "flow")
 	keep(p, "price")
 	p.Click("^Queue shots$")
 	becomes(t, p, `document.querySelector(".dialog .estimate b")?.innerText`, "$2.52 in credits")

@@ -43,8 +43,10 @@ func planOf(prompt []byte) (*plan, error) {
 	upscalers := p.matching(func(n *workflow.Node) bool { return is(n, "LTXVLatentUpsampler", "SketchSecondStage") })
 	savers := p.matching(saves)
 	switch {
-	case len(upscalers) != 1:
-		return nil, errors.New("it doesn't have exactly two stages")
+	case len(upscalers) == 0:
+		return nil, errors.New("it doesn't render a small video first and then upscale it, as LTX-2 does")
+	case len(upscalers) > 1:
+		return nil, errors.New("it upscales the video more than once")
 	case len(savers) != 1 || !is(savers[0], "SaveVideo", videoCombine) || strings.HasPrefix(textOf(savers[0], "format"), "image/"):
 		return nil, errors.New("it doesn't save exactly one video")
 	case is(upscalers[0], "SketchSecondStage"):
@@ -82,7 +84,7 @@ func (p *plan) findLTXStages(upscaler *workflow.Node) error {
 	after := p.downstream(upscaler)
 	ends := p.matching(func(n *workflow.Node) bool { return after[n] && is(n, "LTXVSeparateAVLatent") })
 	if len(ends) != 1 {
-		return errors.New("it doesn't have exactly two stages")
+		return errors.New("its second stage is unknown")
 	}
 	p.last = ends[0]
 	second := p.input(p.last, "av_latent", "SamplerCustomAdvanced")

@@ -26,11 +26,11 @@ const resetButton = ({ label, now, saved }, reset) =>
 const textName = ({ label, value }) => (value && /^(Prompt \d+|String [a-z])$/.test(label) ? `${label}: ${value.slice(0, 30)}…` : label);
 
 /** @type {(form: import("../form/form-model.js").Form, plan: import("../form/take-plan.js").Plan) => string} */
-function sizeNote({ mode, settings, response: { makes, no_draft: noDraft } }, { isDraft, wantsDraft }) {
+function sizeNote({ mode, settings, response: { makes, estimate, no_draft: noDraft } }, { isDraft, wantsDraft }) {
   if (mode === "overnight")
     return `Change the size or another setting. The prompt and seed stay the same, but another size gives a different ${makes === "image" ? "image" : "video"}.`;
   if (isDraft) return "Render in full finishes a draft with the same framing and motion. Faces and voices may change.";
-  if (wantsDraft && noDraft) return noDraft;
+  if (wantsDraft && noDraft && !estimate?.price) return noDraft;
   const hasSize = settings.some(({ role }) => ["width", "height", "size"].includes(role));
   return !mode && !hasSize && ["image", "video"].includes(makes) ? "This workflow's size can only be changed in ComfyUI." : "";
 }

@@ -108,7 +108,7 @@ export function chooserFrame([ofClass, own]) {
   const footer = el(
     "div.line",
     el("span.grow.quiet.small", "Workflows that you save in ComfyUI appear here."),
-    link("Open ComfyUI", "../", { icon: "out" }),
+    link("Open ComfyUI", "../", { icon: "flow" }),
   );
   return el("div.chooser", el("div", header("Class workflows"), ofClass), el("div", header("My workflows"), own, footer));
 }
