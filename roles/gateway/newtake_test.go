@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -600,5 +601,31 @@ func TestQueueSaysThatClassHasEnded(t *testing.T) {
 		if body := w.get(bob, "/workshop/queue").want(t, 200).body; strings.Contains(body, `"class_ended":true`) != want {
 			t.Errorf("class has ended: %t, but the queue is %s", want, body)
 		}
+	}
+}
+
+func TestEstimateSaysWhenTheNextClassStarts(t *testing.T) {
+	w := openDesk(t, func(c *gateway.Config) {
+		c.OnDemand, c.GPUs = func() (bool, bool) { return true, true }, func() int { return 0 }
+	})
+	const ended = "Class has ended, so this job will wait for a GPU."
+	if got := w.form("template=two_passes.json").Estimate.Note; got != ended {
+		t.Errorf("without another class, the note is %q", got)
+	}
+	at := func(day, hour int) int64 {
+		return time.Date(2099, time.March, day, hour, 0, 0, 0, time.Local).UnixMilli()
+	}
+	w.do(&operations.SetTimetable{Timetable: operations.Timetable{Steps: []operations.Step{
+		{ID: 1, At: at(1, 9), Do: "free", Skipped: true},
+		{ID: 2, At: at(2, 8), Do: operations.WarmUp, N: 1},
+		{ID: 3, At: at(2, 9), Do: "free"},
+		{ID: 4, At: at(2, 17), Do: operations.End},
+	}}})
+	const next = "The next class starts on Monday 2 March at 09:00"
+	if got := w.form("template=two_passes.json").Estimate.Note; !strings.HasPrefix(got, ended+" "+next) {
+		t.Errorf("the note is %q", got)
+	}
+	if body := w.get(bob, "/workshop/queue").want(t, 200).body; !strings.Contains(body, `"next_class":"`+next) {
+		t.Errorf("the queue is %s", body)
 	}
 }

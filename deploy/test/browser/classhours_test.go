@@ -77,12 +77,13 @@ func (s *courseSetup) extendAndEndClass(t *testing.T) {
 		t.Errorf("the machine was replaced or released: %+v", all)
 	}
 
+	film := browser.Open(t, browser.Options{URL: s.api.Base + "/workshop/film", User: s.api.User, Password: s.api.Pass, FrontendLabel: "film"})
+	wait(film, ".prompt-bar")
 	press(board, "End class")
 	confirm(t, board)
 	board.When(`/Ended \d+:\d+[^]*Extend/.test(document.querySelector("#bar").innerText)`)
 	s.show(t, board, "class-ended")
 	e2e.Until(t, classTimeout, "everything has been deleted", func() bool { return len(s.account.Leftovers()) == 0 })
-	film := browser.Open(t, browser.Options{URL: s.api.Base + "/workshop/film", User: s.api.User, Password: s.api.Pass, FrontendLabel: "film", Browser: s.browser})
 	film.WaitText("Class has ended.")
 	keep(film, "film-class-ended")
 }

@@ -3,9 +3,12 @@ package prompts
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/jobs/submit"
 )
@@ -27,6 +30,24 @@ func (p *Queue) Outlook(user cluster.User) Outlook {
 		}
 	}
 	return out
+}
+
+// AfterClass reports whether class has ended, with a sentence about the next one if that is planned.
+func (p *Queue) AfterClass(zone cluster.TimeZone) (ended bool, next string) {
+	if p.cfg.OnDemand != nil {
+		_, ended = p.cfg.OnDemand()
+	}
+	tables, ok := p.cfg.Tables.(interface{ Operations() operations.Table })
+	if !ended || !ok {
+		return ended, ""
+	}
+	for _, step := range tables.Operations().Timetable.Steps { // A class starts with its first class mode.
+		at := time.UnixMilli(step.At)
+		if at.After(p.cfg.Now()) && !step.Skipped && !slices.Contains([]string{operations.WarmUp, string(policy.WindDown), operations.End}, step.Do) {
+			return true, "The next class starts on " + zone.In(at).Format("Monday 2 January") + " at " + zone.Clock(at) + "."
+		}
+	}
+	return true, ""
 }
 
 // PaidOutlook is Outlook for a graph that has a paid node.

@@ -40,6 +40,8 @@ type waitingList struct {
 
 	PaidWorker bool `json:"paid_worker,omitempty"` // one is online, so jobs that need no GPU start regardless
 	ClassEnded bool `json:"class_ended,omitempty"` // so a new job won't start a GPU machine
+
+	NextClass string `json:"next_class,omitempty"` // a sentence that says when, if ClassEnded and one is planned
 }
 
 // waitingOf reads a user's open jobs and what is expected of them.
@@ -50,9 +52,7 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 		turns = p.cfg.Turns(c.User)
 	}
 	out := waitingList{GPU: p.gpuThere(), Stopped: p.stopped(), PaidWorker: p.paidWorkerOnline(), Jobs: []waitingJob{}}
-	if p.cfg.OnDemand != nil {
-		_, out.ClassEnded = p.cfg.OnDemand()
-	}
+	out.ClassEnded, out.NextClass = p.AfterClass(c.TimeZone)
 	held := cmp.Or(p.held(c.User), out.Stopped)
 	p.cfg.Tables.Jobs(func(t *jobs.Table) {
 		n := t.Count()

@@ -9,7 +9,7 @@ import { icon, shot, store } from "./dom.js";
 import { clock, size } from "./words.js";
 
 /** @typedef {import("./inbox.js").Item} Item */
-/** @typedef {{queue?: {gpu: boolean, stopped?: string, paid_worker?: boolean, class_ended?: boolean, jobs?: {paid_only?: boolean}[]}, storage?: {used: number, limit?: number}, offline?: boolean}} Conditions */
+/** @typedef {{queue?: {gpu: boolean, stopped?: string, paid_worker?: boolean, class_ended?: boolean, next_class?: string, jobs?: {paid_only?: boolean}[]}, storage?: {used: number, limit?: number}, offline?: boolean}} Conditions */
 
 const nearlyFull = 0.9;
 const briefDrop = 5000; // milliseconds; a socket that reconnects sooner, as after sleep, isn't reported
@@ -86,7 +86,7 @@ function conditionItems() {
       buttons: [{ words: "Skip this change", press: () => (unsent.abandoned = true) }],
     });
   if (state?.course?.read_only) return items;
-  const needsGPU = queue && (!queue.paid_worker || queue.jobs.some((job) => !job.paid_only));
+  const needsGPU = queue && (!queue.paid_worker || queue.class_ended || queue.jobs.some((job) => !job.paid_only));
   if (needsGPU && queue.stopped) {
     items.push({
       key: "stopped",
@@ -101,7 +101,9 @@ function conditionItems() {
       blocking: true,
       label: queue.class_ended ? "Class ended" : "No GPU online",
       lead: queue.class_ended ? "Class has ended." : "No GPU is online.",
-      text: queue.class_ended ? "Queued jobs will wait for a GPU." : `${stillWorks} Your jobs will start when a GPU comes online.`,
+      text: queue.class_ended
+        ? (queue.next_class ?? "Jobs that need a GPU will wait.")
+        : `${stillWorks} Your jobs will start when a GPU comes online.`,
     });
   }
   if (storage?.limit && storage.used > nearlyFull * storage.limit) {

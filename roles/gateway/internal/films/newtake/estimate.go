@@ -54,6 +54,7 @@ func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate
 	if s.Allowances != nil && !outlook.PaidWorker {
 		e.Allowance, e.FinishBy = s.timeLeft(user)
 	}
+	ended, nextClass := s.Prompts.AfterClass(c.TimeZone)
 	j, err := s.Submissions.Outline(user, g)
 	switch conflict := s.Known.CheckModelLinks(j.Models, func() json.RawMessage { return comfy.Workflow(src.request.ExtraData) }); {
 	case conflict != nil:
@@ -61,6 +62,8 @@ func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate
 	case outlook.Held != "":
 		notes = append(notes, "New jobs will wait: "+strings.TrimSuffix(outlook.Held, ".")+".")
 	case outlook.PaidWorker: // The GPUs' queue says nothing about its start.
+	case !outlook.GPU && ended:
+		notes = append(notes, strings.TrimSpace("Class has ended, so this job will wait for a "+worker+". "+nextClass))
 	case !outlook.GPU && s.Scheduler.StartsMachines():
 		notes = append(notes, "No "+worker+" is online. This job will wait for a rented "+worker+", which costs money and takes several minutes to start.")
 	case !outlook.GPU:
