@@ -3,6 +3,8 @@ package attention
 import (
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -20,6 +22,13 @@ func AddStop(v *status.View, s Supply, arriving func(node string) bool) {
 	}
 	if v.Head.Doing == string(policy.HandsOff) {
 		v.Readiness = append(v.Readiness, condition.InstructorOnly.New(condition.Args{}))
+	}
+	if night := v.Classroom.Dailies; night.Waiting > 0 && night.Until <= v.Now && !courseEnded(v.Head) {
+		p := condition.OvernightUnscheduled.New(condition.Args{Value: english.Plural(night.Waiting, "overnight render", "")})
+		if s.AfterClass {
+			p.Cause += "#class-ended" // A new cause notifies again.
+		}
+		v.Attention = append(v.Attention, p)
 	}
 	// The GPUs matter for readiness even while the whole workshop is stopped.
 	gpus, standby := gpuStop(*v, s, arriving)

@@ -52,3 +52,29 @@ func TestAMissingGPUIsTheNextStepUntilOneIsNeeded(t *testing.T) {
 		}
 	}
 }
+
+func TestOvernightRendersWithoutANightNeedAttention(t *testing.T) {
+	for name, c := range map[string]struct {
+		waiting    int
+		until      int64
+		afterClass bool
+		cause      string
+	}{
+		"no night":             {3, 0, false, "overnight-unscheduled"},
+		"the night is over":    {3, 99, false, "overnight-unscheduled"},
+		"class has ended":      {3, 0, true, "overnight-unscheduled#class-ended"},
+		"a night is scheduled": {3, 101, true, ""},
+		"nothing is waiting":   {0, 0, true, ""},
+	} {
+		v := workshopWith("idle")
+		v.Now, v.Classroom.Dailies = 100, status.Dailies{Waiting: c.waiting, Night: status.Night{Until: c.until}}
+		attention.AddStop(&v, attention.Supply{AfterClass: c.afterClass}, nil)
+		var got status.Problem
+		if i := slices.IndexFunc(v.Attention, condition.OvernightUnscheduled.Is); i >= 0 {
+			got = v.Attention[i]
+		}
+		if got.Cause != c.cause || c.cause != "" && got.Summary != "No night is scheduled for 3 overnight renders." {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

@@ -55,6 +55,13 @@ var (
 		Advice:  "To run jobs now, rent a GPU or add a class to the timetable.",
 		Admin:   cure.RentForNow, Button: action("rent-machine", "renting.rent", "Add a GPU"),
 	})
+	OvernightUnscheduled = declare(Kind{
+		Code: "overnight-unscheduled", Level: status.Warn, Notify: "overnight-unscheduled",
+		Title:   "{value} waiting",
+		Summary: "No night is scheduled for {value}.",
+		Advice:  "Overnight renders only start once you schedule them.",
+		Admin:   cure.PlanDailies, Button: action("schedule-overnight", "queue.set-overnight", "Schedule overnight renders"),
+	})
 	CourseEnded = declare(Kind{
 		Code: "course-ended", Informational: true, Level: status.Fail, Blocks: status.BlocksJobs, Check: "course",
 		Title:   "Course ended",

@@ -45,6 +45,7 @@ const (
 		plan#track-costs cost-uncounted containers-unpriced
 		plan#plan-the-course timetable-todo class-* between-classes *-than-planned maximum-below-timetable
 		queue#choose-a-class-mode instructor-only
+		queue#overnight-renders overnight-unscheduled
 		queue#set-limits gpu-time-reached
 		disk#set-storage-quotas storage-quota-reached
 		disk#free-up-space storage-* disk-* queue-held read-only-disk-full gpu-disk-full

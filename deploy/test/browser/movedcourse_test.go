@@ -95,11 +95,13 @@ func TestUnattendedClassHasAButtonThatEndsIt(t *testing.T) {
 	}}
 	board := browser.Open(t, browser.Options{FrontendLabel: "unattended", URL: serveLesson(t, func(v *status.View) {
 		v.Attention = []status.Problem{condition.ClassUnattended.New(condition.Args{Name: "1-2", Detail: "nobody has signed in"})}
+		v.Classroom.Dailies = status.Dailies{Waiting: 3, People: 2}
 	}, pictures(), plan)})
 	showAttention(board)
 	press(board, "End class")
-	board.WaitText("End this class now?")
-	board.ClickOn("dialog[open] [data-yes]", 1)
+	board.WaitText("3 overnight renders waiting from 2 people")
+	becomes(t, board, `String(/steps/.test(document.querySelector("dialog").innerText))`, "false")
+	press(board, "End without scheduling")
 	board.WaitText("Ended the class.")
 	if o := sent.Load(); o.Verb != status.VerbRemoveDay || o.Name != "1-2" {
 		t.Errorf("the button sent %+v", o)

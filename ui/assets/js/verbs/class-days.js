@@ -1,13 +1,14 @@
 // Planning, moving and removing class days. The server works out the days and their cost.
 import { plus, showGap } from "../costs.js";
 import { el } from "../dom.js";
-import { post } from "../feed.js";
+import { get, post } from "../feed.js";
 import { button } from "../parts/button.js";
 import { costFigure, costFigures, courseEstimate } from "../parts/cost-figures.js";
-import { order } from "../plan.js";
-import { now } from "../store.js";
+import { order, plan } from "../plan.js";
+import { now, view } from "../store.js";
 import { count, upper } from "../words.js";
 import { browserZone, day, labelWithZone } from "../zone.js";
+import { dailiesWords, planDailies } from "./dailies.js";
 import { ask, operation } from "./do.js";
 import { field, formDialog, openDialog, readFields, reportSaved } from "./form.js";
 
@@ -185,17 +186,48 @@ export const moveDay = operation("forms.move-day.save", (/** @type {ClassDay} */
   }),
 );
 
+/** @type {(classDay: ClassDay) => Promise<boolean>} */
+const remove = ({ key }) => order({ verb: "timetable/remove-day", name: key });
+
+/** @param {ClassDay} classDay Ends only once a night is saved, so that its GPUs are kept for the renders. */
+async function scheduleAndEnd(classDay) {
+  await planDailies();
+  const box = document.querySelector("dialog[open][data-form=overnight]");
+  box?.addEventListener("close", async () => (await get("api/form?form=overnight"))[1]?.stored && remove(classDay));
+}
+
+/** @param {ClassDay} classDay */
+function endClass(classDay) {
+  const night = view.classroom.dailies,
+    needsNight = night.waiting > 0 && !(night.until > now()),
+    hasOwnSteps = plan?.steps?.some(
+      (step) => step.at > Math.max(now(), classDay.at) && step.at < classDay.until && step.do !== "wind-down",
+    );
+  const box = openDialog({
+    title: "End this class now?",
+    danger: !needsNight,
+    yes: needsNight ? "Schedule and end…" : "End class",
+    do: () => (needsNight ? scheduleAndEnd(classDay) : remove(classDay)),
+    also: needsNight && button("End without scheduling", { press: async () => (await remove(classDay)) && box.close() }),
+    body: [
+      night.waiting > 0 && el("p", dailiesWords(night)),
+      el(
+        "p",
+        `Rented machines will finish their running jobs and then be deleted${night.waiting ? ", unless a scheduled night needs them" : ""}.`,
+      ),
+      hasOwnSteps && el("p", "The steps that you added to this class will be removed."),
+    ],
+  });
+}
+
 export const removeDay = operation("timetable.remove-day", (/** @type {ClassDay} */ classDay) =>
-  openDialog({
-    danger: true,
-    do: () => order({ verb: "timetable/remove-day", name: classDay.key }),
-    title: classDay.started ? "End this class now?" : `Remove the class on ${dateOf(classDay)}?`,
-    yes: classDay.started ? "End class" : "Remove",
-    body: el(
-      "p",
-      classDay.started
-        ? "Its remaining steps will be removed. Rented machines will finish their running jobs and then be deleted, unless overnight renders need them."
-        : "All of its steps will be removed, and no machines will be rented for it.",
-    ),
-  }),
+  classDay.started
+    ? endClass(classDay)
+    : openDialog({
+        danger: true,
+        do: () => remove(classDay),
+        title: `Remove the class on ${dateOf(classDay)}?`,
+        yes: "Remove",
+        body: el("p", "All of its steps will be removed, and no machines will be rented for it."),
+      }),
 );

@@ -15,6 +15,7 @@ import { resume } from "../verbs/class.js";
 import { useTestedVersion } from "../verbs/comfyui-version.js";
 import { editConnection } from "../verbs/connections.js";
 import { editCourse, endCourse, showBilled } from "../verbs/course.js";
+import { planDailies } from "../verbs/dailies.js";
 import { followCourse, keepTimes, removeOutsideDays } from "../verbs/follow-course.js";
 import { switchFrontend } from "../verbs/frontend.js";
 import { begin, drain, holdGpu, release, restart, showLog } from "../verbs/machines.js";
@@ -112,6 +113,7 @@ const actions = {
   "resume-queue": () => resume(),
   "resume-worker": onWorker((worker) => holdGpu(worker, true)),
   "review-costs": () => showBilled(),
+  "schedule-overnight": () => planDailies(),
   "set-budget": () => setBudget(),
   "set-price": onMachine(setPrice),
   "set-up-renting": () => addGpu(),

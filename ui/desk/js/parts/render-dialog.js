@@ -98,8 +98,8 @@ function renderItem(render, all) {
   );
 }
 
-/** @type {(renders: Render[], night: any, choose: (overnight: boolean) => void) => HTMLElement[]} The cost, and when to render. */
-function choices(renders, night, choose) {
+/** @type {(renders: Render[], night: any, prefersNight: boolean, choose: (overnight: boolean) => void) => HTMLElement[]} The cost, and when to render. */
+function choices(renders, night, prefersNight, choose) {
   const estimates = renders.map(({ form }) => form.estimate),
     [time, start, overLimit] = describeEstimate(estimates),
     { currency } = renders[0].take,
@@ -111,7 +111,11 @@ function choices(renders, night, choose) {
     keepsMotion = renders.every(({ form }) => form.full_render?.finishes);
   /** @type {(words: string, overnight: boolean, ...notes: any[]) => HTMLElement} */
   const choice = (words, overnight, ...notes) =>
-    el("div.render-choice", button(words, { press: () => choose(overnight) }), el("p.quiet.small", notes));
+    el(
+      "div.render-choice",
+      button(words, { look: overnight === prefersNight && "main", press: () => choose(overnight) }),
+      el("p.quiet.small", notes),
+    );
   return [
     el(
       "p",
@@ -126,7 +130,8 @@ function choices(renders, night, choose) {
     choice(
       "Render tonight",
       true,
-      `${describeNight(night)} This doesn't use your GPU allowance.`,
+      describeNight(night),
+      estimates.some((estimate) => "allowance_ms" in estimate) && " This doesn't use your GPU allowance.",
       warning(totalTime(estimates) > nightLeft && "This may not fit in the night."),
     ),
   ];
@@ -142,7 +147,13 @@ function choices(renders, night, choose) {
  */
 export async function askWhen({ ids, again, reason, queued }) {
   await flushEdits();
-  const [cut, { takes }, night] = await Promise.all([get("cut"), getLatest("takes?shots=used"), get("dailies")]);
+  const [cut, { takes }, night, { gpu, class_ended: hasEnded }] = await Promise.all([
+    get("cut"),
+    getLatest("takes?shots=used"),
+    get("dailies"),
+    get("queue"),
+  ]);
+  const prefersNight = Boolean(hasEnded && !gpu && night.until > Date.now() && !(night.spent_percent >= 100));
   const all = await planRenders({ ids, again }, cut, takes),
     added = all.filter(({ isAdded }) => isAdded);
   if (!all.length)
@@ -159,12 +170,12 @@ export async function askWhen({ ids, again, reason, queued }) {
       act(queue(renders, overnight, queued));
     };
     list.replaceChildren(...renders.map((render) => renderItem(render, renders)));
-    footer.replaceChildren(...choices(renders, night, choose));
+    footer.replaceChildren(...choices(renders, night, prefersNight, choose));
     box.querySelector("h1").textContent = `Render ${count(renders.length, "draft")} in full${isRepeat ? " again" : ""}`;
   };
   const box = dialog({
     title: "",
-    yes: undefined, // Neither choice is the default.
+    yes: undefined, // One of the choices is the main button.
     body: [
       reason && el("p", reason),
       list,
