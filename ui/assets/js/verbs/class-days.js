@@ -1,14 +1,14 @@
 // Planning, moving and removing class days. The server works out the days and their cost.
 import { plus, showGap } from "../costs.js";
 import { el } from "../dom.js";
-import { get, post } from "../feed.js";
+import { post } from "../feed.js";
 import { button } from "../parts/button.js";
 import { costFigure, costFigures, courseEstimate } from "../parts/cost-figures.js";
 import { order, plan } from "../plan.js";
 import { now, view } from "../store.js";
 import { count, upper } from "../words.js";
 import { browserZone, day, labelWithZone } from "../zone.js";
-import { dailiesWords, planDailies } from "./dailies.js";
+import { dailiesWords, scheduleNight } from "./dailies.js";
 import { ask, operation } from "./do.js";
 import { field, formDialog, openDialog, readFields, reportSaved } from "./form.js";
 
@@ -189,13 +189,6 @@ export const moveDay = operation("forms.move-day.save", (/** @type {ClassDay} */
 /** @type {(classDay: ClassDay) => Promise<boolean>} */
 const remove = ({ key }) => order({ verb: "timetable/remove-day", name: key });
 
-/** @param {ClassDay} classDay Ends only once a night is saved, so that its GPUs are kept for the renders. */
-async function scheduleAndEnd(classDay) {
-  await planDailies();
-  const box = document.querySelector("dialog[open][data-form=overnight]");
-  box?.addEventListener("close", async () => (await get("api/form?form=overnight"))[1]?.stored && remove(classDay));
-}
-
 /** @param {ClassDay} classDay */
 function endClass(classDay) {
   const night = view.classroom.dailies,
@@ -207,7 +200,7 @@ function endClass(classDay) {
     title: "End this class now?",
     danger: !needsNight,
     yes: needsNight ? "Schedule and end…" : "End class",
-    do: () => (needsNight ? scheduleAndEnd(classDay) : remove(classDay)),
+    do: () => (needsNight ? scheduleNight(() => remove(classDay)) : remove(classDay)), // In this order, its GPUs are kept for the renders.
     also: needsNight && button("End without scheduling", { press: async () => (await remove(classDay)) && box.close() }),
     body: [
       night.waiting > 0 && el("p", dailiesWords(night)),

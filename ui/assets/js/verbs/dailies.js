@@ -37,11 +37,12 @@ async function neededBudget() {
   return Object.entries(plan.costs?.night_budget ?? {})[0];
 }
 
-export const planDailies = operation("forms.overnight.save", async () => {
+/** @param {() => unknown} [then] Runs once the night and its budget have been saved. */
+export async function scheduleNight(then) {
   const [currency, needed] = (await neededBudget()) ?? [];
   const raise = el("input", { type: "checkbox", checked: Boolean(needed) });
   const box = await formDialog({
-    form: "overnight", title: "Schedule overnight renders", create: "Schedule", saveUnchanged: Boolean(needed),
+    form: "overnight", title: "Schedule overnight renders", create: "Schedule", saveUnchanged: Boolean(needed || then),
     body: ({ fields }) => [
       el("p", dailiesWords(view.classroom.dailies)),
       field(`${labelWithZone("Start time")}, or leave blank to start now`, "from", { type: "time" }),
@@ -56,10 +57,13 @@ export const planDailies = operation("forms.overnight.save", async () => {
     saved: async (words) => {
       toast(words);
       if (raise.checked) reportSaved(await ask({ form: "budget", zone: browserZone, fields: { amount: String(needed / 1e6), currency } }, "api/form"));
+      then?.();
     },
   });
   const main = needed && box?.querySelector("[data-yes]");
   if (!main) return;
   raise.onchange = () => (main.textContent = raise.checked ? "Raise budget and schedule" : "Schedule");
   raise.onchange();
-});
+}
+
+export const planDailies = operation("forms.overnight.save", () => scheduleNight());

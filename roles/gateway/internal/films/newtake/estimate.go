@@ -65,7 +65,7 @@ func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate
 	case !outlook.GPU && ended:
 		notes = append(notes, strings.TrimSpace("Class has ended, so this job will wait for a "+worker+". "+nextClass))
 	case !outlook.GPU && s.Scheduler.StartsMachines():
-		notes = append(notes, "No "+worker+" is online. This job will wait for a rented "+worker+", which costs money and takes several minutes to start.")
+		notes = append(notes, "No "+worker+" is online. This job will wait for a rented "+worker+", which takes several minutes to start. Outside class, that costs money.")
 	case !outlook.GPU:
 		notes = append(notes, "No "+worker+" is online. The job will start when one connects.")
 	default:
