@@ -420,3 +420,20 @@ func TestAFewOvernightRendersAreForecastAndAdvisedByTheirLength(t *testing.T) {
 		w.wantRented(1)
 	})
 }
+
+func TestBudgetAdvisedInClassPaysForANightAfterIt(t *testing.T) {
+	withBalance(t, 500, func(w *workshop) {
+		w.planClass("13:00", "17:00", 1)
+		w.planClass("+09:00", "+10:00", 1)
+		w.until("13:05")
+		w.setBudget(w.forecastEuros() + 1)
+		for i := range 60 {
+			w.commit(&dailies.Ask{Wish: dailies.Wish{Job: w.newJob(), Draft: fmt.Sprint(i, ".mp4"), Guess: 60_000}})
+		}
+		w.setBudget(float64(w.plan().Costs.NightBudget["EUR"]) / 1e6)
+		w.planNight(at("17:00"), at("+07:00"))
+		if more := w.plan().Costs.NightBudget; more != nil {
+			t.Errorf("after following the advice, it asks for %v", more)
+		}
+	})
+}

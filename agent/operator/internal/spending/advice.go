@@ -77,7 +77,7 @@ func (o Outlook) AdviseBalance() (a BalanceAdvice) {
 }
 
 // NightShortfall returns what the budget lacks for the waiting overnight renders. If no night is
-// scheduled, it assumes one that starts now.
+// scheduled, it assumes one that starts now, or after the class that is in progress.
 func (o Outlook) NightShortfall() int64 {
 	if !o.NightUsed {
 		return 0
@@ -85,7 +85,11 @@ func (o Outlook) NightShortfall() int64 {
 	night := o.Planned(Night)
 	night.NightUsed, night.NightWork = true, o.NightWork
 	if o.Night.Until <= o.Now {
-		night.Night = operations.Class{From: o.Now, Until: o.Now + longestNight, Machines: 1}
+		from := o.Now
+		if len(o.Classes) > 0 && o.Classes[0].From <= o.Now {
+			from = o.Classes[0].Until
+		}
+		night.Night = operations.Class{From: from, Until: from + longestNight, Machines: 1}
 	}
 	return night.nightLastJob() - night.Forecast().Left
 }
