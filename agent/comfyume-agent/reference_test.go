@@ -16,7 +16,7 @@ const referenceDir = "../../deploy/guide/reference/"
 
 const commandsIntro = `# Command reference
 
-Run these as 'comfyume-agent COMMAND'. Add '--help' for a command's flags, aliases and examples,
+Run these as 'comfyume-agent COMMAND'. Add '--help' to any command for its flags, aliases and examples,
 and '--json' for output that a script can read. The agent's own flags are [settings](settings.md).
 
 Most commands talk to the agent on the same machine. They find it through its state folder and read its token there,
