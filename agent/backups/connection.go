@@ -174,8 +174,8 @@ func (m *Manager) checkFolder(dir string, create bool) (warnings []string, err e
 	if within(resolveLinks(dir), resolveLinks(m.cfg.StateDir)) {
 		return nil, cluster.Errorf(cluster.Invalid, "That folder is inside the workshop's own data folder, so it would be lost with it. Choose a folder on another disk.")
 	}
-	// The service's temporary folders are private and deleted when it stops, unless its settings name a folder there.
-	if create && isTemporary(dir) && !isTemporary(m.cfg.StateDir) && !slices.ContainsFunc(m.cfg.KeepFolders(), isTemporary) {
+	// Under systemd, the service's temporary folders are deleted when it stops, unless its settings name a folder there.
+	if create && os.Getenv("INVOCATION_ID") != "" && isTemporary(dir) && !isTemporary(m.cfg.StateDir) && !slices.ContainsFunc(m.cfg.KeepFolders(), isTemporary) {
 		return nil, cluster.Errorf(cluster.Invalid, "That is a temporary folder, so a restart can delete your backups. Choose a folder on another disk.")
 	}
 	if _, err := os.Stat(dir); create && errors.Is(err, fs.ErrNotExist) {

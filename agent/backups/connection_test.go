@@ -26,7 +26,7 @@ func TestUnwritableFolderGetsTheInstallCommand(t *testing.T) {
 	}
 }
 
-func TestNewTemporaryFolderIsRefused(t *testing.T) {
+func TestNewTemporaryFolderIsRefusedUnderSystemd(t *testing.T) {
 	for _, top := range []string{"/tmp", "/var/tmp"} {
 		parent, err := os.MkdirTemp(top, "backups-test-")
 		if err != nil {
@@ -34,6 +34,11 @@ func TestNewTemporaryFolderIsRefused(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = os.RemoveAll(parent) })
 		dir, installed := filepath.Join(parent, "backup"), config.Config{StateDir: "/var/lib/comfyume"}
+		t.Setenv("INVOCATION_ID", "")
+		if _, err := (&Manager{cfg: &installed}).checkFolder(parent, true); err != nil {
+			t.Errorf("without systemd: %v", err)
+		}
+		t.Setenv("INVOCATION_ID", "1")
 		if _, err := (&Manager{cfg: &installed}).checkFolder(dir, true); err == nil || !strings.Contains(err.Error(), "temporary folder") {
 			t.Errorf("%s: got %v, want a refusal", dir, err)
 		}

@@ -170,16 +170,18 @@ func (d *Money) outlook(t operations.Table, b bills) spending.Outlook {
 	if o.Settings.On {
 		d.Dailies(func(renders *dailies.Table, queue *jobs.Table) {
 			waiting := slices.DeleteFunc(slices.Clone(renders.All()), func(r dailies.Daily) bool { return !r.NeedsGPU(queue, o.Now) })
-			o.NightUsed, o.NightWork = len(waiting) > 0, nightWork(waiting)
+			o.NightUsed, o.NightWork = len(waiting) > 0, nightWork(o, waiting)
 		})
 	}
 	return o
 }
 
 // nightWork estimates how long a machine is needed for some overnight renders, or returns 0 if any one's time is unknown.
-func nightWork(renders []dailies.Daily) int64 {
+func nightWork(o spending.Outlook, renders []dailies.Daily) (total int64) {
 	const setup, margin = 15 * 60_000, 2 // The times are guessed from drafts.
-	total := int64(setup)
+	if underway := o.Night.From <= o.Now && o.Now < o.Night.Until && len(o.Rented) > 0; !underway {
+		total = setup
+	}
 	for _, r := range renders {
 		if r.Guess == 0 {
 			return 0

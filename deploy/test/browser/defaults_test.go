@@ -56,6 +56,9 @@ func TestRehearsalWaitsForAGPUThatIsStarting(t *testing.T) {
 	showPage(board, "plan")
 	press(board, "Rehearse")
 	board.WaitText("the rehearsal will begin when it's ready")
+	showPage(board, "checklist")
+	board.When(`/will begin when the GPU is ready/.test(document.querySelector("[data-step=rehearsal]")?.textContent)`)
+	showPage(board, "plan")
 
 	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "studio", Args: []string{"--comfyui-url=sketch"}})
 	board.WaitText("Last rehearsal")

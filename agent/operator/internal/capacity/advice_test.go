@@ -418,6 +418,11 @@ func TestAFewOvernightRendersAreForecastAndAdvisedByTheirLength(t *testing.T) {
 		}
 		w.until("18:02")
 		w.wantRented(1)
+		for range 10 {
+			if w.tick(time.Minute); w.plan().Costs.NightBudget != nil {
+				t.Fatalf("it asks for more at %v", time.Now())
+			}
+		}
 	})
 }
 

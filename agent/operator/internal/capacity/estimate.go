@@ -25,7 +25,7 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 	sizing, machines := choice.Workload.Sizing(offer), min(max(1, o.Classes[0].Machines, paid.Usual), o.Settings.MaxMachines)
 	hasExtra := slices.ContainsFunc(o.Rented, func(m spending.Machine) bool { return m.Extra })
 	if !hasExtra && o.Ledger.Budget.Amount < budgetForExtra(o) {
-		machines = min(machines, max(1, o.Classes[0].Machines))
+		machines = min(machines, machinesWithoutExtra(o))
 	}
 	wait := sizing.Wait(machines)
 	money := func(micro int64) string {
@@ -72,9 +72,14 @@ func describeMachines(o spending.Outlook, sizing recommend.Sizing, machines int6
 	return "Renting stops at " + budget + "."
 }
 
+// machinesWithoutExtra counts those of the next class's timetable, or the admin's own if they are more.
+func machinesWithoutExtra(o spending.Outlook) int64 {
+	return max(1, o.Classes[0].Machines, o.StandingMachines+o.OwnMachines)
+}
+
 // budgetForExtra returns the least budget with which the target wait adds a machine, or 0 if classes need none.
 func budgetForExtra(o spending.Outlook) int64 {
-	if len(o.Classes) == 0 || o.Usual <= max(1, o.Classes[0].Machines) {
+	if len(o.Classes) == 0 || o.Usual <= machinesWithoutExtra(o) {
 		return 0
 	}
 	reserved := o.Planned(spending.Extra).Forecast().Cost[o.Ledger.Budget.Currency]
@@ -86,7 +91,7 @@ func budgetForExtra(o spending.Outlook) int64 {
 func SuggestBudget(o spending.Outlook) status.Sums {
 	const step = 10e6
 	billing := o.Ledger.Budget.Currency
-	amount, currency := inShownCurrency(max(o.Ledger.Used()+o.Forecast().Cost[billing]*3/2, budgetForExtra(o)), billing, o.Ledger.Display)
+	amount, currency := inShownCurrency(max(o.Ledger.Used()+o.Forecast().Cost[billing]*3/2, budgetForExtra(o)*11/10), billing, o.Ledger.Display)
 	return status.Sums{currency: int64(math.Ceil(float64(amount)/step) * step)}
 }
 

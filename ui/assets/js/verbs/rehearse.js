@@ -21,6 +21,7 @@ export const prerequisites = {
   huggingface: "Add a working Hugging Face token first.",
   civitai: "Add a working Civitai token first.",
   gpu: "Add a GPU first.",
+  start: "The rehearsal will begin when the GPU is ready. Keep the dashboard open.",
   zone: "Set the time zone first.",
   backups: "Set up backups first.",
 };
@@ -42,6 +43,8 @@ const hasStartedGpu = () => workingGpus(view).some((w) => !["starting", "setting
 /** @type {{ names?: string[] } | null} The rehearsal that is waiting for a GPU to start. */
 let pending = null;
 
+export const isRehearsalPending = () => Boolean(pending);
+
 listen(() => {
   if (!pending || !hasStartedGpu()) return;
   const { names } = pending;
@@ -52,7 +55,7 @@ listen(() => {
 /** @type {(names?: string[]) => void} */
 function beginWhenStarted(names) {
   pending = { names };
-  toast("A GPU is starting. Keep this page open, and the rehearsal will begin when it's ready.", { undo: () => (pending = null) });
+  toast("A GPU is starting. Keep the dashboard open, and the rehearsal will begin when it's ready.", { undo: () => (pending = null) });
 }
 
 /** @type {(text: string, tone?: string) => HTMLElement} */

@@ -14,7 +14,7 @@ import { testRestore } from "../verbs/backups.js";
 import { editConnection } from "../verbs/connections.js";
 import { editCourse } from "../verbs/course.js";
 import { planCourse } from "../verbs/plan.js";
-import { prerequisites, rehearse } from "../verbs/rehearse.js";
+import { isRehearsalPending, prerequisites, rehearse } from "../verbs/rehearse.js";
 import { settings } from "../verbs/settings.js";
 import { addStandby } from "../verbs/standby.js";
 import { addTemplate, offerOfficial } from "../verbs/template-catalogue.js";
@@ -165,7 +165,9 @@ let currentStage = "";
 let starterOffered = false;
 
 export function draw() {
-  const known = view.checklist.filter((s) => s.key in steps); // A newer server may have more.
+  const known = view.checklist
+    .filter((s) => s.key in steps) // A newer server may have more.
+    .map((s) => (s.key === "rehearsal" && isRehearsalPending() ? { ...s, needs: "start" } : s));
   const all = known.map((s) => ({
     ...s,
     failing: isFailing(s, known),
