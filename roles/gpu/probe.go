@@ -82,11 +82,16 @@ func (w *Worker) keepReading(ctx context.Context) {
 			next.Reset(moment)
 			continue
 		}
-		since, doubted = time.Time{}, false
 		r.saved.Store(false)
+		before := r.last.Load()
 		if err := w.readAgain(ctx); err != nil && ctx.Err() == nil {
 			w.log.Debug("could not refresh ComfyUI's capabilities", "err", err)
 		}
+		if doubted && r.last.Load() == before { // For example, the connection was renewed during a long job.
+			next.Reset(soon / 3)
+			continue
+		}
+		since, doubted = time.Time{}, false
 		next.Reset(every)
 	}
 }

@@ -1,6 +1,7 @@
 package gpu_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,6 +40,29 @@ func TestJobThatEndsWhileReconnectingKeepsTheConnection(t *testing.T) {
 			defer c.mu.Unlock()
 			if c.dials != before {
 				t.Errorf("the worker opened %d connections after the job had ended", c.dials-before)
+			}
+		})
+	})
+}
+
+func TestNewModelsAreListedAfterASilentJob(t *testing.T) {
+	onEachBackend(t, func(t *testing.T, be backend) {
+		withVirtualComfyUI(t, be, attached, func(c *virtualComfyUI, b *bench) {
+			var listings atomic.Int32
+			c.reading = func() { listings.Add(1) }
+			job, prompt := b.submit("p-1", thing, nil), <-c.prompts
+			before := listings.Load()
+			b.worker.Relist()
+			time.Sleep(2 * time.Minute) // The worker renews its connection meanwhile.
+			c.keep(prompt, bareEntry)
+			c.mu.Lock()
+			c.queue = `{"queue_running":[],"queue_pending":[]}`
+			c.mu.Unlock()
+			c.say(prompt, sayPicture, saySuccess, sayOver)
+			b.ends(job)
+			time.Sleep(15 * time.Second)
+			if listings.Load() == before {
+				t.Error("ComfyUI's models haven't been listed again")
 			}
 		})
 	})
