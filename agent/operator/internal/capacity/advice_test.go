@@ -283,7 +283,10 @@ func TestEstimateFollowsTheRehearsalAndTheClassList(t *testing.T) {
 		d.rehearse()
 		d.pass(2)
 		d.wantWords(d.estimate(), "on 1 × H100", "measured in your rehearsal")
-		measured := d.forecastEuros()
+		measured, budget := d.forecastEuros(), float64(d.plan().Costs.Budget.Amount)/1e6
+		d.setBudget(measured + 1)
+		d.wantWords(d.estimate(), "on 1 × H100", "too little margin to add GPUs if")
+		d.setBudget(budget)
 		d.people = 50
 		d.pass(2)
 		d.wantWords(d.estimate(), "50 people", "on 3 × H100")

@@ -23,8 +23,7 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 	choice, paid := c.snapshot().account.choice(renting), o.Affordable()
 	offer, currency := choice.Offer(paid.Type), o.Unit.Currency
 	sizing, machines := choice.Workload.Sizing(offer), min(max(1, o.Classes[0].Machines, paid.Usual), o.Settings.MaxMachines)
-	hasExtra := slices.ContainsFunc(o.Rented, func(m spending.Machine) bool { return m.Extra })
-	if !hasExtra && o.Ledger.Budget.Amount < budgetForExtra(o) {
+	if !allowsExtra(o) {
 		machines = min(machines, machinesWithoutExtra(o))
 	}
 	wait := sizing.Wait(machines)
@@ -64,6 +63,8 @@ func describeMachines(o spending.Outlook, sizing recommend.Sizing, machines int6
 	switch needed := sizing.Machines(); {
 	case target > 0 && sizing.Wait(machines) > target:
 		return "For shorter waits, raise the maximum number of machines. Renting stops at " + budget + "."
+	case target > 0 && !allowsExtra(o):
+		return "The budget of " + budget + " leaves too little margin to add GPUs if waits get longer."
 	case target > 0:
 		return fmt.Sprintf("GPUs are added as needed, up to %s, and stop at %s.", english.Plural(int(o.Settings.MaxMachines), "machine", ""), budget)
 	case needed != machines:
@@ -77,13 +78,17 @@ func machinesWithoutExtra(o spending.Outlook) int64 {
 	return max(1, o.Classes[0].Machines, o.StandingMachines+o.OwnMachines)
 }
 
-// budgetForExtra returns the least budget with which the target wait adds a machine, or 0 if classes need none.
+// budgetForExtra returns the least budget with which the target wait adds a machine, or 0 without a target.
 func budgetForExtra(o spending.Outlook) int64 {
-	if len(o.Classes) == 0 || o.Usual <= machinesWithoutExtra(o) {
+	if o.ExtraPrice.Hour == 0 {
 		return 0
 	}
 	reserved := o.Planned(spending.Extra).Forecast().Cost[o.Ledger.Budget.Currency]
 	return o.Ledger.Used() + reserved + int64(minSpareHours*float64(o.ExtraPrice.Hour+o.Disk))
+}
+
+func allowsExtra(o spending.Outlook) bool {
+	return o.Ledger.Budget.Amount >= budgetForExtra(o) || slices.ContainsFunc(o.Rented, func(m spending.Machine) bool { return m.Extra })
 }
 
 // SuggestBudget returns what has been spent and 1.5 times the forecast, rounded up in the instructor's currency.
@@ -91,7 +96,11 @@ func budgetForExtra(o spending.Outlook) int64 {
 func SuggestBudget(o spending.Outlook) status.Sums {
 	const step = 10e6
 	billing := o.Ledger.Budget.Currency
-	amount, currency := inShownCurrency(max(o.Ledger.Used()+o.Forecast().Cost[billing]*3/2, budgetForExtra(o)*11/10), billing, o.Ledger.Display)
+	needed := o.Ledger.Used() + o.Forecast().Cost[billing]*3/2
+	if len(o.Classes) > 0 && o.Usual > machinesWithoutExtra(o) {
+		needed = max(needed, budgetForExtra(o)*11/10)
+	}
+	amount, currency := inShownCurrency(needed, billing, o.Ledger.Display)
 	return status.Sums{currency: int64(math.Ceil(float64(amount)/step) * step)}
 }
 
