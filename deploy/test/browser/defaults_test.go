@@ -4,7 +4,9 @@ package browser_test
 
 import (
 	"testing"
+	"time"
 
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/deploy/test/internal/rented"
@@ -64,5 +66,30 @@ func TestRehearsalWaitsForAGPUThatIsStarting(t *testing.T) {
 	board.WaitText("Last rehearsal")
 	if all := account.Instances(); len(all) != 1 {
 		t.Errorf("%d machines were rented", len(all))
+	}
+}
+
+func TestWarningRehearsesOnlyTheTemplatesThatItNames(t *testing.T) {
+	t.Parallel()
+	templates := t.TempDir()
+	for _, name := range []string{"done", "due"} {
+		lay(t, templates+"/"+name+".json", exampleWorkflow(t, "sketch_text_to_image"))
+	}
+	a := start(t, usual, "--templates", templates)
+	runTool(t, e2e.Binary(t), "rehearse", "done", "--state-dir", a.StateDir)
+	board, admin := instructor(t, a), &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	var before, after status.Plan
+	admin.JSON(t, "GET", "/api/plan", nil, &before)
+	showAttention(board)
+	board.When(`((fix) => fix && !fix.click())(document.querySelector('#panel [data-key^="rehearsal-incomplete"] .button'))`)
+	e2e.Until(t, time.Minute, "another rehearsal has begun", func() bool {
+		after = status.Plan{}
+		admin.JSON(t, "GET", "/api/plan", nil, &after)
+		return after.Rehearsal.Began > before.Rehearsal.Began
+	})
+	for _, run := range after.Rehearsal.Lines {
+		if run.Template != "due" {
+			t.Errorf("%s was rehearsed again", run.Template)
+		}
 	}
 }

@@ -39,8 +39,12 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 		s.api.JSON(t, "POST", "/workshop/new", map[string]any{"template": "workflows/Clip.json", "draft": true}, nil)
 	}
 	drafts := waitForTakes(t, s.api, 2)
-	s.api.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{drafts[0].ID, drafts[1].ID}, "mark": "star"}, nil)
 	film := browser.Open(t, browser.Options{URL: s.api.Base + "/workshop/film", User: s.api.User, Password: s.api.Pass, FrontendLabel: "film"})
+	film.ClickOn(`[aria-label="Film actions"]`, 1)
+	film.Click("^Render in full…")
+	film.WaitText("Your cut is empty")
+	s.api.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{drafts[0].ID, drafts[1].ID}, "mark": "star"}, nil)
+	film.When(`/[12] chosen/.test(document.body.innerText)`)
 	const mainButton = `[...document.querySelectorAll(".render-choices [data-look=main]")].map((b) => b.innerText).join()`
 	clickInView(film, ".tile .again")
 	becomes(t, film, mainButton, "Render now")

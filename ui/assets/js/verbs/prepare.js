@@ -11,11 +11,13 @@ export const prepareTemplates = operation("people.link", async (retry = "") => {
   toast("Preparing templates for the Film page in a new tab. If that tab asks, select Open my ComfyUI.");
 });
 
+/** @type {(t: API.Template) => boolean} */
+export const needsPreparing = (t) =>
+  !t.hidden &&
+  ["due", "needs-nodes", "needs-scripts"].includes(t.capture?.state) &&
+  (t.capture.packs || (t.source === "added" && t.capture.state === "due"));
+
 /** Opens that tab if a rehearsal is about to need it. */
 export function prepareForRehearsal() {
-  const waits = (/** @type {API.Template} */ t) =>
-    !t.hidden &&
-    ["due", "needs-nodes", "needs-scripts"].includes(t.capture?.state) &&
-    (t.capture.packs || (t.source === "added" && t.capture.state === "due"));
-  if (view.templates.some(waits)) prepareTemplates();
+  if (view.templates.some(needsPreparing)) prepareTemplates();
 }

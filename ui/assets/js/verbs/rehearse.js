@@ -11,7 +11,7 @@ import { revealCard } from "../views/reveal.js";
 import { addGpu } from "./add-gpu.js";
 import { can, operation } from "./do.js";
 import { openDialog } from "./form.js";
-import { prepareForRehearsal } from "./prepare.js";
+import { needsPreparing, prepareForRehearsal } from "./prepare.js";
 import { enquire, shortfallWarning } from "./renting.js";
 import { previewRenting } from "./renting-form.js";
 
@@ -134,6 +134,10 @@ export const rehearseOnRental = operation("rental-check.start", async () => {
     },
   });
 });
+
+/** @type {() => string[] | undefined} The visible templates that have no current result. Only a whole rehearsal prepares templates. */
+export const unrehearsed = () =>
+  view.templates.some(needsPreparing) ? undefined : view.templates.filter((t) => !t.hidden && !t.proven).map((t) => t.name);
 
 /** Rehearses the named templates, or all of them. It also offers to rent if the class will use another type of GPU. */
 export const rehearse = operation("rehearsal.start", async (/** @type {string[]} */ names = undefined) => {

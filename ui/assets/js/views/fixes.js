@@ -24,7 +24,7 @@ import { pausePerson } from "../verbs/people.js";
 import { setBudget, setPrice } from "../verbs/plan.js";
 import { prepareTemplates } from "../verbs/prepare.js";
 import { recoverWork } from "../verbs/recover-work.js";
-import { rehearse, rehearseOnRental } from "../verbs/rehearse.js";
+import { rehearse, rehearseOnRental, unrehearsed } from "../verbs/rehearse.js";
 import { ignoreBalance, manageAgain, removeDeployments, rentingSettings, widenRenting } from "../verbs/renting.js";
 import { replaceMachine } from "../verbs/replace.js";
 import { dismissBackups, setDynamicVram, settings } from "../verbs/settings.js";
@@ -36,7 +36,7 @@ import { revealCard, revealMachine } from "./reveal.js";
 /** @typedef {API.Subject} Subject */
 /** @typedef {API.Button} Button */
 /** @typedef {{ subject?: Subject, button?: Button, alternative?: Button }} Condition status.Condition in cluster/status. */
-/** @typedef {(subject: Subject, button: Button) => unknown} Action */
+/** @typedef {(subject: Subject, button: Button, code?: string) => unknown} Action */
 
 const isWebLink = (link = "") => /^https?:\/\//.test(link);
 
@@ -101,7 +101,8 @@ const actions = {
   "remove-deployments": () => removeDeployments(),
   "remove-outside-days": () => removeOutsideDays(),
   "recover-work": () => recoverWork(),
-  "rehearse": () => rehearse(),
+  "rehearse": (_subject, _button, code) =>
+    rehearse(["rehearsal-incomplete", "rehearsal-template-changed"].includes(code) ? unrehearsed() : undefined),
   "rehearse-on-rental": () => rehearseOnRental(),
   "release-worker": onWorker(release),
   "rent-machine": () => addGpu(),
@@ -130,10 +131,10 @@ const actions = {
  * @param {Condition} condition
  * @returns {{ label: string, link?: string, acts: boolean, press: () => unknown }[]}
  */
-export const fixes = ({ subject = {}, button: first, alternative }) =>
+export const fixes = ({ code, subject = {}, button: first, alternative }) =>
   [first, alternative]
     .filter((b) => b && Object.hasOwn(actions, b.action) && mayUse(b))
-    .map((b) => ({ label: b.label, link: b.link, acts: !(b.action in readers), press: () => actions[b.action](subject, b) }));
+    .map((b) => ({ label: b.label, link: b.link, acts: !(b.action in readers), press: () => actions[b.action](subject, b, code) }));
 
 /** @type {(condition: Condition) => HTMLElement[]} */
 export const fixButtons = (condition) =>

@@ -156,8 +156,10 @@ export async function askWhen({ ids, again, reason, queued }) {
   const prefersNight = Boolean(hasEnded && !gpu && night.until > Date.now() && !(night.spent_percent >= 100));
   const all = await planRenders({ ids, again }, cut, takes),
     added = all.filter(({ isAdded }) => isAdded);
+  if (!ids && !updatedIDs(cut).length)
+    return void toast("Your cut is empty. Star the takes that you want, then select Render in full again.");
   if (!all.length)
-    return void toast(`${ids ? "This take's" : "Every draft's"} full render is already ${again ? "" : "finished or "}queued.`);
+    return void toast(`${ids ? "This take's" : "In your cut, every draft's"} full render is already ${again ? "" : "finished or "}queued.`);
   if ($("dialog.dialog[open]")) return; // a double click
   const list = el("ul"),
     footer = el("div.render-choices"),
