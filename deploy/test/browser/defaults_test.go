@@ -3,6 +3,8 @@
 package browser_test
 
 import (
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,4 +94,38 @@ func TestWarningRehearsesOnlyTheTemplatesThatItNames(t *testing.T) {
 			t.Errorf("%s was rehearsed again", run.Template)
 		}
 	}
+}
+
+func TestRenderCutOffersTheShotsThatHaveNoStar(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	flow, err := os.ReadFile("../../../roles/gateway/templates/workflows/sketch_text_to_video.json")
+	requireOK(t, err)
+	ann.JSON(t, "POST", "/userdata/workflows%2FClip.json", string(flow), nil)
+	e2e.Until(t, time.Minute, "the workflow has a form", func() bool {
+		_, _, form, _ := ann.Do("GET", "/workshop/new?template=workflows/Clip.json", nil)
+		return strings.Contains(string(form), `"two_stage":true`)
+	})
+	var ids []string
+	for i, title := range []string{"Starred", "Unmarked", "Rejected"} {
+		ann.JSON(t, "POST", "/workshop/new", map[string]any{"template": "workflows/Clip.json", "draft": true}, nil)
+		ids = append(ids, waitForTakes(t, ann, i+1)[0].ID)
+		ann.JSON(t, "POST", "/workshop/takes/move", map[string]any{"ids": ids[i:], "title": title}, nil)
+	}
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": ids[:1], "mark": "star"}, nil)
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": ids[2:], "mark": "reject"}, nil)
+	p := deskPage(t, a, "cut")
+	p.WaitText("1 clip")
+	p.Click("^Render cut$")
+	p.WaitText("Your cut leaves out 1 shot")
+	look(t, p, "cut-unstarred-shots")
+	p.Click("^Leave out$")
+	p.WaitText("Your cut has 1 draft")
+	p.Click("^Cancel$")
+	p.Click("^Render cut$")
+	p.ClickOn("dialog [data-yes]", 1)
+	p.WaitText("2 clips")
+	p.Click("^Render cut$")
+	p.WaitText("Your cut has 2 drafts")
 }

@@ -141,9 +141,9 @@ func TestEachJobRunsOneStage(t *testing.T) {
 
 func TestDoubtfulWorkflowsAreDeclined(t *testing.T) {
 	for want, change := range map[string]func(graph){
-		"more than once": func(g graph) { g.add("up2", "LTXVLatentUpsampler", "samples", link("last", 0)) },
-		"exactly one video":  func(g graph) { g.add("still", "SaveImage", "images", link("picture", 0)) },
-		"processed further":  func(g graph) { g.add("video", "FrameInterpolate", "images", link("picture", 0)) },
+		"more than once":    func(g graph) { g.add("up2", "LTXVLatentUpsampler", "samples", link("last", 0)) },
+		"exactly one video": func(g graph) { g.add("still", "SaveImage", "images", link("picture", 0)) },
+		"processed further": func(g graph) { g.add("video", "FrameInterpolate", "images", link("picture", 0)) },
 		"adds to the picture": func(g graph) {
 			g.add("pin2", "LTXVAddGuide", "latent", link("up", 0))
 		},

@@ -35,7 +35,7 @@ import { revealCard, revealMachine } from "./reveal.js";
 
 /** @typedef {API.Subject} Subject */
 /** @typedef {API.Button} Button */
-/** @typedef {{ subject?: Subject, button?: Button, alternative?: Button }} Condition status.Condition in cluster/status. */
+/** @typedef {{ code?: string, subject?: Subject, button?: Button, alternative?: Button }} Condition status.Condition in cluster/status. */
 /** @typedef {(subject: Subject, button: Button, code?: string) => unknown} Action */
 
 const isWebLink = (link = "") => /^https?:\/\//.test(link);

@@ -50,7 +50,7 @@ export class Toolbar {
     this.inFull = button("Render in full", { look: "plain", acts: true, "data-cut": "in-full", press: whenSaved(renderInFull) });
     this.updates = new UpdateButton(editor);
     this.export = /** @type {HTMLButtonElement} */ (exportButton(whenSaved(exportForEditing)));
-    this.render = new RenderButton(whenSaved, renderInFull);
+    this.render = new RenderButton(whenSaved, renderInFull, () => cut.load());
     onConnection(() => this.#drawn && this.draw());
     this.node = el(
       "div.cut-toolbar",

@@ -37,6 +37,13 @@ function findGaps({ clips, soundtrack, sources, sounds, shot_numbers: numbers })
 const countDrafts = ({ clips, sources }) =>
   clips.filter((clip) => sources.some((source) => source.id === clip.id && source.draft && !source.version_of)).length;
 
+/** @type {(cut: any) => string[]} The newest video of each shot that an unedited cut lacks, because none is starred. */
+const unstarredTakes = ({ revision, clips, sources, shot_numbers: numbers }) =>
+  Object.keys(revision ? {} : (numbers ?? {}))
+    .filter((shot) => !clips.some((clip) => clip.shot_id === shot))
+    .map((shot) => sources.find((source) => source.shot_id === shot && source.kind === "film" && !source.rejected))
+    .flatMap((source) => source?.version_of ?? source?.id ?? []);
+
 /** RenderButton starts a render and follows it, wherever it was started. Its size never changes. */
 export class RenderButton {
   #button = button([], { "data-cut": "render", press: () => this.#press() });
@@ -55,12 +62,15 @@ export class RenderButton {
   #version = 0; // changes with each request, so that a late response is ignored
   #whenSaved;
   #renderInFull;
+  #reload;
 
   /**
    * @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved.
    * @param {() => Promise<unknown>} renderInFull Offers full renders of the cut's drafts.
+   * @param {() => unknown} reload
    */
-  constructor(whenSaved, renderInFull) {
+  constructor(whenSaved, renderInFull, reload) {
+    this.#reload = reload;
     this.#whenSaved = whenSaved;
     this.#renderInFull = renderInFull;
     onWorkChange(["films"], () => this.#poll());
@@ -103,15 +113,29 @@ export class RenderButton {
           body: [gaps.length > 0 && el("p", gapWarning(gaps)), updates > 0 && el("p", updateWarning(updates))],
           do: () => void act(this.#send(route)),
         });
-      else if (countDrafts(cut)) this.#askAboutDrafts(countDrafts(cut));
-      else await this.#send(route);
+      else if (unstarredTakes(cut).length) this.#askAboutShots(cut);
+      else await this.#checkDrafts(cut);
     } finally {
       this.#starting = false;
     }
   }
 
-  /** @param {number} drafts */
-  #askAboutDrafts(drafts) {
+  /** @param {any} cut */
+  #askAboutShots(cut) {
+    const ids = unstarredTakes(cut);
+    const box = dialog({
+      title: `Your cut leaves out ${count(ids.length, "shot")}`,
+      body: el("p", "It only uses starred takes. You can star each missing shot's newest take, then select Render cut again."),
+      also: button("Leave out", { press: () => (box.close(), act(this.#checkDrafts(cut))) }),
+      yes: "Star and add",
+      do: () => void act(post("takes/mark", { ids, mark: "star" }).then(this.#reload)),
+    });
+  }
+
+  /** @param {any} cut Renders it, but asks first if it has drafts. */
+  async #checkDrafts(cut) {
+    const drafts = countDrafts(cut);
+    if (!drafts) return this.#send(route);
     const box = dialog({
       title: `Your cut has ${count(drafts, "draft")}`,
       body: el("p", "Drafts have a lower resolution. For your finished film, render them in full, then select Render cut again."),
@@ -119,6 +143,7 @@ export class RenderButton {
       yes: "Render in full",
       do: () => void act(this.#renderInFull()),
     });
+    return undefined;
   }
 
   /** @param {string} path */
