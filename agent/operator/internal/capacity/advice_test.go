@@ -309,6 +309,16 @@ func TestCheaperTypeIsNamedAndRehearsedUntilTheBudgetIsRaised(t *testing.T) {
 		if e := d.plan().Costs.Course; e.Unrehearsed || !e.Measured {
 			t.Errorf("after the rehearsal: %+v", e)
 		}
+		var least float64
+		_, advice, _ := strings.Cut(d.estimate(), "at least ")
+		if _, err := fmt.Sscanf(advice, "%f EUR", &least); err != nil {
+			t.Fatal(advice, err)
+		}
+		for budget, isShort := range map[float64]bool{least: false, 0.85 * least: true} {
+			if d.setBudget(budget); d.plan().Costs.Course.Short != isShort {
+				t.Errorf("after advising %.0f EUR, with %.0f: %s", least, budget, d.estimate())
+			}
+		}
 		d.setBudget(130)
 		d.wantWords(d.estimate(), "× H100")
 	})

@@ -34,12 +34,12 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 	cost := o.Ledger.Used() + o.LikelyForecast().Cost[currency]
 	e := &status.CourseEstimate{Cost: status.Sums{currency: cost}, Wait: wait.Milliseconds(), Measured: sizing.Measured()}
 	gpus, waits := fmt.Sprintf("%d × %s", machines*int64(offer.GPUs), offer.GPU), recommend.DescribeWait(wait)
-	raise := fmt.Sprintf("For shorter waits, raise the budget to %s.", SuggestBudget(o))
+	raise := fmt.Sprintf("For shorter waits, raise the budget to at least %s.", leastBudget(o))
 	e.Short = true
 	switch {
 	case o.Planned(spending.Timetable).Affordable().Forecast().Left < 0:
 		e.Summary = fmt.Sprintf("The budget runs out before the last class ends, because the timetable costs about %s.", money(cost))
-		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to %s, or plan less.", sizing.DescribeClass(), waits, gpus, SuggestBudget(o))
+		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to at least %s, or plan less.", sizing.DescribeClass(), waits, gpus, leastBudget(o))
 	case paid.Type != o.Type:
 		e.Summary = fmt.Sprintf("The budget only pays for a slower GPU, %s, with waits of %s.", gpus, waits)
 		if e.Detail, e.Unrehearsed = raise, !choice.Rehearsed(paid.Type); e.Unrehearsed {
@@ -93,12 +93,18 @@ func allowsExtra(o spending.Outlook) bool {
 
 // SuggestBudget returns what has been spent and 1.5 times the forecast, rounded up in the instructor's currency.
 // The margin is for a rehearsal, longer renders, nights and practice. It always allows the machines that classes need.
-func SuggestBudget(o spending.Outlook) status.Sums {
-	const step = 10e6
+func SuggestBudget(o spending.Outlook) status.Sums { return budgetWithMargin(o, 50, 10e6) }
+
+// leastBudget returns a budget that just allows the machines that classes need.
+func leastBudget(o spending.Outlook) status.Sums {
+	return budgetWithMargin(o.Planned(spending.Timetable), 5, 1e6)
+}
+
+func budgetWithMargin(o spending.Outlook, percent int64, step float64) status.Sums {
 	billing := o.Ledger.Budget.Currency
-	needed := o.Ledger.Used() + o.Forecast().Cost[billing]*3/2
+	needed := o.Ledger.Used() + o.Forecast().Cost[billing]*(100+percent)/100
 	if len(o.Classes) > 0 && o.Usual > machinesWithoutExtra(o) {
-		needed = max(needed, budgetForExtra(o)*11/10)
+		needed = max(needed, budgetForExtra(o)*(100+min(percent, 10))/100)
 	}
 	amount, currency := inShownCurrency(needed, billing, o.Ledger.Display)
 	return status.Sums{currency: int64(math.Ceil(float64(amount)/step) * step)}

@@ -221,8 +221,7 @@ func TestForecastCountsEveryMachineOfAClass(t *testing.T) {
 		want    float64
 	}{
 		"within a night": {func(w *workshop) {
-			w.askOvernight()
-			w.planNight(at("08:15"), at("12:00"))
+			w.askForANight(at("08:15"), at("12:00"))
 		}, (3.75 + 2.5 + 2*overrun) * (3 + osVolume)},
 		"beside a paid server without a GPU": {func(w *workshop) {
 			w.connect("server", 100_000).joined = true
