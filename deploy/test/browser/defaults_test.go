@@ -50,13 +50,19 @@ func TestRehearsalWaitsForAGPUThatIsStarting(t *testing.T) {
 	browser.Require(t)
 	account, hall := rented.NewAccount(t), e2e.Hall(t) // Its instances never join.
 	account.AddSharedVolume("models", "FIN-02", 200)
-	board := instructor(t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Env: account.Env}))
+	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Env: account.Env})
+	board := instructor(t, a)
 	showPage(board, "machines")
 	turnOnRenting(t, board)
 	chooseFrom(board, "Add a machine", "Rent from Verda")
 	board.WaitText("Minimum rental time")
 	confirm(t, board)
 	waitForBanner(t, board, "GPU starting")
+	ann := a.Client("user001")
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(0x204060, 64, 2, 24, "video")}, nil)
+	if _, _, queue, _ := ann.Do("GET", "/workshop/queue", nil); !strings.Contains(string(queue), "A GPU is starting") {
+		t.Errorf("a participant is told %s", queue)
+	}
 	showPage(board, "plan")
 	press(board, "Rehearse")
 	board.WaitText("the rehearsal will begin when it's ready")

@@ -88,8 +88,10 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 
 	// A machine for paid services stays online after class.
 	film.Text(`{
-		const real = fetch, queue = { gpu: false, paid_worker: true, class_ended: true, next_class: "See you soon.", jobs: [] };
+		const real = fetch, queue = (window.stubbedQueue = { gpu: false, paid_worker: true, class_ended: true, next_class: "See you soon.", jobs: [] });
 		window.fetch = async (url, ...rest) => (/queue$/.test(url) ? Response.json(queue) : real(url, ...rest));
 	} ""`)
 	film.WaitText("See you soon.")
+	film.Text(`Object.assign(stubbedQueue, { gpu: true, next_class: "Also with the night's GPU." }), document.dispatchEvent(new Event("visibilitychange")), ""`)
+	film.WaitText("Also with the night's GPU.")
 }

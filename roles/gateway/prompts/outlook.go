@@ -16,6 +16,7 @@ import (
 // Outlook describes what a user's next job would wait for.
 type Outlook struct {
 	GPU          bool   // one is online
+	Starting     bool   // a rented one is being set up
 	PaidWorker   bool   // the job needs no GPU, and a worker for paid services is online
 	Held         string // why the job could not start, as a clause
 	AfterOwnJobs int64  // when the last of the user's waiting jobs starts, in milliseconds since 1970; 0 if unknown
@@ -23,7 +24,7 @@ type Outlook struct {
 
 // Outlook returns a user's Outlook.
 func (p *Queue) Outlook(user cluster.User) Outlook {
-	out := Outlook{GPU: p.gpuThere(), Held: cmp.Or(p.held(user), p.stopped())}
+	out := Outlook{GPU: p.gpuThere(), Starting: p.gpuStarting(), Held: cmp.Or(p.held(user), p.stopped())}
 	if p.cfg.Turns != nil {
 		for _, turn := range p.cfg.Turns(user) {
 			out.AfterOwnJobs = max(out.AfterOwnJobs, turn.Start)
@@ -32,16 +33,26 @@ func (p *Queue) Outlook(user cluster.User) Outlook {
 	return out
 }
 
+func (p *Queue) operations() operations.Table {
+	if tables, ok := p.cfg.Tables.(interface{ Operations() operations.Table }); ok {
+		return tables.Operations()
+	}
+	return operations.Table{}
+}
+
+func (p *Queue) gpuStarting() bool {
+	return slices.ContainsFunc(p.operations().Renting.Machines, func(m operations.Rented) bool { return m.Stage.Active() && m.Ready == 0 })
+}
+
 // AfterClass reports whether class has ended, with a sentence about the next one if that is planned.
 func (p *Queue) AfterClass(zone cluster.TimeZone) (ended bool, next string) {
 	if p.cfg.OnDemand != nil {
 		_, ended = p.cfg.OnDemand()
 	}
-	tables, ok := p.cfg.Tables.(interface{ Operations() operations.Table })
-	if !ended || !ok {
-		return ended, ""
+	if !ended {
+		return false, ""
 	}
-	for _, step := range tables.Operations().Timetable.Steps { // A class starts with its first class mode.
+	for _, step := range p.operations().Timetable.Steps { // A class starts with its first class mode.
 		at := time.UnixMilli(step.At)
 		if at.After(p.cfg.Now()) && !step.Skipped && !slices.Contains([]string{operations.WarmUp, string(policy.WindDown), operations.End}, step.Do) {
 			return true, "The next class starts on " + zone.In(at).Format("Monday 2 January") + " at " + zone.Clock(at) + "."

@@ -105,7 +105,8 @@ function conditionItems() {
         ? (queue.next_class ?? "Jobs that need a GPU will wait.")
         : `${stillWorks} Your jobs will start when a GPU comes online.`,
     });
-  }
+  } else if (queue?.class_ended)
+    items.push({ key: "gpu", blocking: true, label: "Class ended", lead: "Class has ended.", text: queue.next_class ?? "" });
   if (storage?.limit && storage.used > nearlyFull * storage.limit) {
     items.push({
       key: "storage",

@@ -62,10 +62,12 @@ func (s *Service) estimate(c *web.Call, src *source, g *workflow.Graph) estimate
 	case outlook.Held != "":
 		notes = append(notes, "New jobs will wait: "+strings.TrimSuffix(outlook.Held, ".")+".")
 	case outlook.PaidWorker: // The GPUs' queue says nothing about its start.
+	case !outlook.GPU && outlook.Starting:
+		notes = append(notes, "A GPU is starting, which takes a few minutes.")
 	case !outlook.GPU && ended:
 		notes = append(notes, strings.TrimSpace("Class has ended, so this job will wait for a "+worker+". "+nextClass))
 	case !outlook.GPU && s.Scheduler.StartsMachines():
-		notes = append(notes, "No "+worker+" is online. This job will wait for a rented "+worker+", which takes several minutes to start. Outside class, that costs money.")
+		notes = append(notes, "No "+worker+" is online. This job will wait for a rented "+worker+", which costs money and takes several minutes to start.")
 	case !outlook.GPU:
 		notes = append(notes, "No "+worker+" is online. The job will start when one connects.")
 	default:
