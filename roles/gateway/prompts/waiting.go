@@ -54,7 +54,7 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 	}
 	out := waitingList{GPU: p.gpuThere(), Stopped: p.stopped(), PaidWorker: p.paidWorkerOnline(), Jobs: []waitingJob{}}
 	out.ClassEnded, out.NextClass = p.AfterClass(c.TimeZone)
-	held, starting := cmp.Or(p.held(c.User), out.Stopped), !out.GPU && p.gpuStarting()
+	held, starting := cmp.Or(p.held(c.User), out.Stopped), p.gpuStarting()
 	p.cfg.Tables.Jobs(func(t *jobs.Table) {
 		n := t.Count()
 		out.Waiting, out.Running = n.Waiting, n.Running
@@ -66,7 +66,7 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 				turn := turns[j.ID]
 				w.State, w.Position, w.Start, w.Reason = "waiting", turn.Position, turn.Start, turn.Reason
 				w.Wait, w.Load, w.Run = turn.Wait(now)/1000, (turn.Load+999)/1000, (turn.Run+999)/1000
-				if starting && !j.PaidOnly && (w.Reason == "" || strings.HasPrefix(w.Reason, "No GPU is online.")) {
+				if starting && !j.PaidOnly && (w.Reason == "" && !out.GPU || strings.HasPrefix(w.Reason, "No GPU is online.")) {
 					w.Reason = "A GPU is starting. This job will run when it's ready."
 				}
 				if held != "" && (held != out.Stopped || !hasPaidTurn(&j, turn, out.PaidWorker)) {

@@ -283,7 +283,8 @@ export const addPeople = operation("people.add", () => {
   }
 
   const chooseFile = el("div.line", button("Choose a file", { press: () => picker.click() }), source, picker);
-  const body = [el("label", "Paste names, spreadsheet cells or email recipients", area), chooseFile, status, found];
+  const hint = el("p.quiet.small", "This is for participants. To add an assistant, choose Assistants in the People page's menu.");
+  const body = [el("label", "Paste names, spreadsheet cells or email recipients", area), chooseFile, hint, status, found];
   const box = dialog({ title: "Add people", yes: "Add and create cards", danger: false, wide: false, body, do: add });
   box.addEventListener("close", () => clearTimeout(timer));
 });
