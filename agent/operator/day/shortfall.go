@@ -15,6 +15,8 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
+const nightIsShort = "overnight renders may not start or finish"
+
 // SpareBudget returns how much of the budget extra machines at a price may spend, which is negative if
 // the budget is too small. Unlike Outlook, it ignores the Verda balance.
 func (d *Money) SpareBudget(machine jobs.Price) int64 {
@@ -31,6 +33,10 @@ func (d *Money) budgetShortfall() []status.Problem {
 		return nil
 	}
 	p := condition.BudgetBelowTimetable.New(condition.Args{Detail: what})
+	if strings.HasPrefix(what, nightIsShort) { // That dialog offers the amount.
+		p.Button = condition.OvernightUnscheduled.Button
+		p.Button.Label = "Raise budget"
+	}
 	if e := d.estimateCourse(o, d.Operations().Renting); e != nil && e.Unrehearsed {
 		p.Alternative = status.Button{Action: "rehearse-on-rental", Operation: "rental-check.start", Label: "Rehearse on it"}
 	}
@@ -79,7 +85,7 @@ func (d *Money) describeShortfall(o spending.Outlook) string {
 // describeSlowdown says what a budget that lasts through every class doesn't pay for, or returns "".
 func (d *Money) describeSlowdown(o spending.Outlook) string {
 	if missing := o.NightShortfall(); o.Night.Until > o.Now && missing > 0 {
-		return "overnight renders may not start or finish, because classes come first. They need about " + describeMissing(o.Ledger, missing) + " more in the budget"
+		return nightIsShort + ", because classes come first. They need about " + describeMissing(o.Ledger, missing) + " more in the budget"
 	}
 	if e := d.estimateCourse(o, d.Operations().Renting); e != nil && e.Short {
 		return "t" + strings.TrimSuffix(e.Summary[1:]+" "+e.Detail, ".")

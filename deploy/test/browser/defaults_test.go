@@ -45,6 +45,20 @@ func TestSchedulingANightOffersTheBudgetThatItNeeds(t *testing.T) {
 	quiet(t, board)
 }
 
+func TestReopeningACourseAsksIfItCanRent(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	a, board := startWithoutGPU(t, rented.NewAccount(t))
+	turnOnRenting(t, board)
+	runTool(t, e2e.Binary(t), "course", "end", "tomorrow", "--yes", "--state-dir", a.StateDir)
+	showPage(board, "plan")
+	board.WaitText("course ended")
+	chooseFrom(board, "Manage course", "Reopen course")
+	board.WaitText("a GPU is rented immediately if")
+	confirm(t, board)
+	board.WaitText("Course reopened.")
+}
+
 func TestRehearsalWaitsForAGPUThatIsStarting(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)

@@ -172,7 +172,8 @@ func TestEveryEditDialogIsListed(t *testing.T) {
 			} else if !regexp.MustCompile(`yes: .*"Save\b`).MatchString(line) {
 				continue
 			}
-			if !slices.Contains([]string{shareDialog, formatDialog, shotDialog, referenceDialog, cardDialog}, id) && !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
+			const nightBudget = "budget" // Scheduling a night can send it, but no dialog shows its values.
+			if !slices.Contains([]string{nightBudget, shareDialog, formatDialog, shotDialog, referenceDialog, cardDialog}, id) && !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
 				t.Errorf("%s has an edit dialog that is not in editDialogs: %s", name, line)
 			}
 		}

@@ -421,7 +421,9 @@ func TestAFewOvernightRendersAreForecastAndAdvisedByTheirLength(t *testing.T) {
 			t.Fatalf("three renders need a budget of %.2f beside classes of %.2f", needed, classes)
 		}
 		w.planNight(at("18:00"), at("+07:00"))
-		w.wantCondition(condition.BudgetBelowTimetable, "may not start")
+		if p := w.wantCondition(condition.BudgetBelowTimetable, "may not start"); p.Button.Action != "schedule-overnight" {
+			t.Errorf("its button is %+v", p.Button)
+		}
 		if night := w.forecastEuros() - classes; night <= 0 || night > 2 {
 			t.Errorf("the night adds %.2f EUR to the forecast", night)
 		}

@@ -91,9 +91,20 @@ export const editDefaults = operation("course.set-defaults", () => {
   });
 });
 
-export const reopenCourse = operation("course.reopen", async () => {
+async function reopen() {
   if (await ask({}, "api/course/reopen")) toast("Course reopened. Participants can work again.");
-});
+}
+
+export const reopenCourse = operation("course.reopen", () =>
+  view.head.renting
+    ? void dialog({
+        title: "Reopen the course?",
+        yes: "Reopen",
+        body: el("p", "Renting is on, so a GPU is rented immediately if a class is on the timetable now."),
+        do: reopen,
+      })
+    : reopen(),
+);
 
 /** @type {(value: string) => HTMLInputElement} */
 const lastDayField = (value) =>
@@ -187,7 +198,7 @@ export const endCourse = operation("course.end", () => {
       box.close();
       const why = remove.checked && (await deleteDeployments(renting));
       if (why) return toast(`Course ended, but the deployments weren't removed (see Needs attention). ${why}`, { bad: true });
-      return toast(`Course ended. Participants can download their work until ${calendarDay(lastDay.value)}.`, { undo: reopenCourse });
+      return toast(`Course ended. Participants can download their work until ${calendarDay(lastDay.value)}.`, { undo: reopen });
     },
   });
 });
