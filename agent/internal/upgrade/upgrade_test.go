@@ -15,7 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/systemd"
 )
 
-// mockService stands in for systemctl.
+// mockService replaces systemctl.
 type mockService struct {
 	binary  string
 	running []byte // the binary as it was when the service started, or nil while it is stopped
