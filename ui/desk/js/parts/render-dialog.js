@@ -147,13 +147,13 @@ function choices(renders, night, prefersNight, choose) {
  */
 export async function askWhen({ ids, again, reason, queued }) {
   await flushEdits();
-  const [cut, { takes }, night, { gpu, class_ended: hasEnded }] = await Promise.all([
+  const [cut, { takes }, night, { class_ended: hasEnded }] = await Promise.all([
     get("cut"),
     getLatest("takes?shots=used"),
     get("dailies"),
     get("queue"),
   ]);
-  const prefersNight = Boolean(hasEnded && !gpu && night.until > Date.now() && !(night.spent_percent >= 100));
+  const prefersNight = Boolean(hasEnded && night.until > Date.now() && !(night.spent_percent >= 100));
   const all = await planRenders({ ids, again }, cut, takes),
     added = all.filter(({ isAdded }) => isAdded);
   if (!ids && !updatedIDs(cut).length)
