@@ -115,7 +115,18 @@ func TestChoosingALinkKeepsTheWorkshopsFile(t *testing.T) {
 	}
 	a := start(t, usual, "--templates", dir, "--models-dir", models)
 	board := instructor(t, a)
-	instruct(t, a, "model", "prefetch")
+	admin := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	e2e.Until(t, time.Minute, "both models are listed", func() bool {
+		var list struct{ Models []struct{ ID string } }
+		admin.JSON(t, "GET", "/api/models", nil, &list)
+		return len(list.Models) == len(names)
+	})
+	instruct(t, a, "model", "prefetch") // It waits for the downloads, but only of the models that are listed.
+	for _, name := range names {
+		if got, err := os.ReadFile(models + "/checkpoints/" + name); !bytes.Equal(got, file) {
+			t.Fatalf("%s wasn't downloaded: %v", name, err)
+		}
+	}
 	for _, name := range names {
 		lay(t, dir+"/day_"+name[:1]+".json", []byte(loading(name, other+name)))
 	}
