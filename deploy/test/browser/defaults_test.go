@@ -21,6 +21,7 @@ const withShortNight = `((original) => {
 		if (!String(url).includes("api/plan")) return answer;
 		const plan = await answer.json();
 		if (plan.costs.budget.amount !== 57e6) plan.costs.night_budget = { EUR: 57e6 };
+		if (window.classesAreShort) plan.costs.course = { summary: "", detail: "", short: true };
 		return Response.json(plan);
 	};
 	return "";
@@ -35,10 +36,16 @@ func TestSchedulingANightOffersTheBudgetThatItNeeds(t *testing.T) {
 	showPage(board, "queue")
 	board.Click("^Schedule overnight renders$")
 	board.WaitText("Raise the course's budget to 57.00 EUR")
-	look(t, board, "night-budget")
+	const classesSpendIt = "they can spend part of the increase"
+	if text := board.Text(`document.querySelector("dialog[open]").innerText`); strings.Contains(text, classesSpendIt) {
+		t.Errorf("the classes need nothing more, but the dialog says %q", text)
+	}
 	board.ClickOn("dialog[open] [type=checkbox]", 1)
 	board.Click("^Schedule$")
+	board.Text(`String(window.classesAreShort = true)`)
 	board.Click("^Change schedule$")
+	board.WaitText(classesSpendIt)
+	look(t, board, "night-budget")
 	board.Click("^Raise budget and schedule$") // It would be missing if the budget had been raised already.
 	showPage(board, "plan")
 	board.When(`/57\.00/.test(document.querySelector(".totals")?.innerText)`)

@@ -41,7 +41,7 @@ export function costFigures(c) {
       name: "Expected in total",
       value: (c.until && show(c.forecast)) || "–",
       note: c.until
-        ? highest && `Up to ${show(highest)} ${c.max_forecast ? "with extra machines" : "at your highest price"}`
+        ? highest && `Up to ${show(highest)} ${c.max_forecast ? "at your renting limits" : "at your highest price"}`
         : "No class days ahead",
     },
     { name: "Budget", value: currency ? showMoney(amount, currency, c.display) : "None", note, warn },

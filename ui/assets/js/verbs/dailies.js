@@ -31,15 +31,10 @@ function unitSelect(current) {
   return el("select", { name: "unit" }, [...units].map((value) => el("option", { value }, value || "Minutes of GPU time")));
 }
 
-/** @type {() => Promise<[string, number] | undefined>} The currency and amount of the budget that the waiting renders need, if it is more. */
-async function neededBudget() {
-  const [, plan] = await get("api/plan");
-  return Object.entries(plan.costs?.night_budget ?? {})[0];
-}
-
 /** @param {() => unknown} [then] Runs once the night and its budget have been saved. */
 export async function scheduleNight(then) {
-  const [currency, needed] = (await neededBudget()) ?? [];
+  const [, { costs }] = await get("api/plan");
+  const [currency, needed] = Object.entries(costs?.night_budget ?? {})[0] ?? [];
   const raise = el("input", { type: "checkbox", checked: Boolean(needed) });
   const box = await formDialog({
     form: "overnight", title: "Schedule overnight renders", create: "Schedule", saveUnchanged: Boolean(needed || then),
@@ -49,7 +44,8 @@ export async function scheduleNight(then) {
       field(labelWithZone("End time"), "until", { type: "time", required: true, autofocus: true }),
       fields.budget && [field("Budget (leave blank for no limit)", "budget"), el("label", "Budget unit", unitSelect(fields.unit))],
       needed && el("p.trouble", { "data-tone": "hold" }, "The rest of the budget is reserved for your classes, so these renders may not start or finish. ",
-        "The new amount includes a margin for a two-hour job. You only pay for the time that the GPU runs."),
+        "The new amount includes a margin for a two-hour job. You only pay for the time that the GPU runs.",
+        costs.course?.short && " The budget also limits your classes, so they can spend part of the increase on more or faster GPUs."),
       needed && el("label.inline", raise, `Raise the course's budget to ${money(needed, currency)}`),
       el("p.quiet", "Everyone gets an equal share of GPU time. Regular jobs take priority, and renders start two minutes after the last one. ",
         "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
