@@ -310,7 +310,7 @@ func TestCheaperTypeIsNamedAndRehearsedUntilTheBudgetIsRaised(t *testing.T) {
 			t.Errorf("after the rehearsal: %+v", e)
 		}
 		var least float64
-		_, advice, _ := strings.Cut(d.estimate(), "at least ")
+		_, advice, _ := strings.Cut(d.estimate(), "budget. At ")
 		if _, err := fmt.Sscanf(advice, "%f EUR", &least); err != nil {
 			t.Fatal(advice, err)
 		}
@@ -321,6 +321,26 @@ func TestCheaperTypeIsNamedAndRehearsedUntilTheBudgetIsRaised(t *testing.T) {
 		}
 		d.setBudget(130)
 		d.wantWords(d.estimate(), "× H100")
+	})
+}
+
+func TestBudgetThatRunsOutNamesTheAmountThatFinishesTheCourse(t *testing.T) {
+	withPlannedCourse(t, entries{}, func(d *instructor) {
+		d.setBudget(6)
+		var toFinish, enough float64
+		_, advice, _ := strings.Cut(d.estimate(), "Raise it to ")
+		if _, err := fmt.Sscanf(advice, "%f EUR, or plan less. At %f EUR", &toFinish, &enough); err != nil {
+			t.Fatal(advice, err)
+		}
+		if cost := float64(d.plan().Costs.Course.Cost["EUR"]) / 1e6; toFinish > 1.1*cost {
+			t.Errorf("it asks for %.0f EUR for a timetable of %.0f", toFinish, cost)
+		}
+		if d.setBudget(toFinish); d.plan().Costs.RunsOut != 0 {
+			t.Errorf("with %.0f EUR: %s", toFinish, d.estimate())
+		}
+		if d.setBudget(enough); d.plan().Costs.Course.Short {
+			t.Errorf("with %.0f EUR: %s", enough, d.estimate())
+		}
 	})
 }
 

@@ -34,12 +34,17 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 	cost := o.Ledger.Used() + o.LikelyForecast().Cost[currency]
 	e := &status.CourseEstimate{Cost: status.Sums{currency: cost}, Wait: wait.Milliseconds(), Measured: sizing.Measured()}
 	gpus, waits := fmt.Sprintf("%d × %s", machines*int64(offer.GPUs), offer.GPU), recommend.DescribeWait(wait)
-	raise := fmt.Sprintf("For shorter waits, raise the budget to at least %s.", leastBudget(o))
+	enough := leastBudget(o).String()
+	raise := fmt.Sprintf("For shorter waits, raise the budget. At %s, it no longer limits your classes.", enough)
 	e.Short = true
 	switch {
 	case o.Planned(spending.Timetable).Affordable().Forecast().Left < 0:
 		e.Summary = fmt.Sprintf("The budget runs out before the last class ends, because the timetable costs about %s.", money(cost))
-		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to at least %s, or plan less.", sizing.DescribeClass(), waits, gpus, leastBudget(o))
+		toFinish := leastBudget(paid).String()
+		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to %s, or plan less.", sizing.DescribeClass(), waits, gpus, toFinish)
+		if toFinish != enough {
+			e.Detail += fmt.Sprintf(" At %s, it also pays for shorter waits.", enough)
+		}
 	case paid.Type != o.Type:
 		e.Summary = fmt.Sprintf("The budget only pays for a slower GPU, %s, with waits of %s.", gpus, waits)
 		if e.Detail, e.Unrehearsed = raise, !choice.Rehearsed(paid.Type); e.Unrehearsed {
