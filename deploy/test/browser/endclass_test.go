@@ -82,9 +82,31 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 	}
 
 	film.When(`/Class has ended.\s*The next class starts on/.test(document.querySelector("#inbox").innerText)`)
-	film.When(`[...document.querySelectorAll(".tile .again")].some((b) => b.innerText === "Render in full" && !b.click())`)
-	becomes(t, film, mainButton, "Render tonight")
-	keep(film, "render-after-class")
+	wantMainButton := func(want string) {
+		t.Helper()
+		e2e.Until(t, time.Minute, "the main button is "+want, func() bool {
+			film.When(`[...document.querySelectorAll(".tile .again")].some((b) => b.innerText === "Render in full" && !b.click())`)
+			wait(film, ".render-choices")
+			keep(film, "render-after-class")
+			defer closeDialog(t, film)
+			return film.Text(mainButton) == want
+		})
+	}
+	wantMainButton("Render tonight")
+
+	// Before a later night, a GPU that accepts jobs is used, and one that is being removed isn't.
+	showPage(board, "queue")
+	board.Click("^Change schedule$")
+	wait(board, "dialog[data-form=overnight]")
+	zone, err := time.LoadLocation(classZone)
+	requireOK(t, err)
+	setField(board, "Start time", time.Now().Add(3*time.Hour).In(zone).Format("15:04"))
+	setField(board, "End time", time.Now().Add(6*time.Hour).In(zone).Format("15:04"))
+	confirm(t, board)
+	class.order(t, status.Order{Verb: "renting/rent", Until: time.Now().Add(time.Hour).UnixMilli()})
+	wantMainButton("Render now")
+	runTool(t, e2e.Binary(t), "node", "drain", account.Live()[0].Hostname, "--state-dir", s.agent.StateDir)
+	wantMainButton("Render tonight")
 
 	// A machine for paid services stays online after class.
 	film.Text(`{

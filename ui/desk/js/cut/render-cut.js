@@ -125,7 +125,7 @@ export class RenderButton {
     const ids = unstarredTakes(cut);
     const box = dialog({
       title: `Your cut leaves out ${count(ids.length, "shot")}`,
-      body: el("p", "It only uses starred takes. You can star each missing shot's newest take, then select Render cut again."),
+      body: el("p", "A cut only uses starred takes. You can star each missing shot's newest take, then select Render cut again."),
       also: button("Leave out", { press: () => (box.close(), act(this.#checkDrafts(cut))) }),
       yes: "Star and add",
       do: () => void act(post("takes/mark", { ids, mark: "star" }).then(this.#reload)),

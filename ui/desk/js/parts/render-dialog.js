@@ -98,8 +98,8 @@ function renderItem(render, all) {
   );
 }
 
-/** @type {(renders: Render[], night: any, prefersNight: boolean, choose: (overnight: boolean) => void) => HTMLElement[]} The cost, and when to render. */
-function choices(renders, night, prefersNight, choose) {
+/** @type {(renders: Render[], night: any, hasEnded: boolean, choose: (overnight: boolean) => void) => HTMLElement[]} The cost, and when to render. */
+function choices(renders, night, hasEnded, choose) {
   const estimates = renders.map(({ form }) => form.estimate),
     [time, start, overLimit] = describeEstimate(estimates),
     { currency } = renders[0].take,
@@ -108,6 +108,8 @@ function choices(renders, night, prefersNight, choose) {
       0,
     ),
     nightLeft = night.until - Math.max(night.from, Date.now()),
+    startsBeforeNight = estimates.every(({ starts_at: at }) => at > 0 && at < night.from),
+    prefersNight = Boolean(hasEnded && nightLeft > 0 && !(night.spent_percent >= 100) && !startsBeforeNight),
     keepsMotion = renders.every(({ form }) => form.full_render?.finishes);
   /** @type {(words: string, overnight: boolean, ...notes: any[]) => HTMLElement} */
   const choice = (words, overnight, ...notes) =>
@@ -153,7 +155,6 @@ export async function askWhen({ ids, again, reason, queued }) {
     get("dailies"),
     get("queue"),
   ]);
-  const prefersNight = Boolean(hasEnded && night.until > Date.now() && !(night.spent_percent >= 100));
   const all = await planRenders({ ids, again }, cut, takes),
     added = all.filter(({ isAdded }) => isAdded);
   if (!ids && !updatedIDs(cut).length)
@@ -172,7 +173,7 @@ export async function askWhen({ ids, again, reason, queued }) {
       act(queue(renders, overnight, queued));
     };
     list.replaceChildren(...renders.map((render) => renderItem(render, renders)));
-    footer.replaceChildren(...choices(renders, night, prefersNight, choose));
+    footer.replaceChildren(...choices(renders, night, hasEnded, choose));
     box.querySelector("h1").textContent = `Render ${count(renders.length, "draft")} in full${isRepeat ? " again" : ""}`;
   };
   const box = dialog({
