@@ -30,21 +30,21 @@ const withShortNight = `((original) => {
 func TestSchedulingANightOffersTheBudgetThatItNeeds(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
-	_, board := startWithoutGPU(t, rented.NewAccount(t, "--comfyui-url=sketch"))
+	a, board := startWithoutGPU(t, rented.NewAccount(t, "--comfyui-url=sketch"))
 	turnOnRenting(t, board)
 	board.Text(withShortNight)
 	showPage(board, "queue")
 	board.Click("^Schedule overnight renders$")
 	board.WaitText("Raise the course's budget to 57.00 EUR")
-	const classesSpendIt = "they can spend part of the increase"
-	if text := board.Text(`document.querySelector("dialog[open]").innerText`); strings.Contains(text, classesSpendIt) {
-		t.Errorf("the classes need nothing more, but the dialog says %q", text)
-	}
+	board.WaitText("Too little of the budget is left, so these renders may not start or finish.")
 	board.ClickOn("dialog[open] [type=checkbox]", 1)
 	board.Click("^Schedule$")
+	start, admin := time.Now().Add(48*time.Hour), &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	admin.JSON(t, "POST", "/api/plan", status.Order{Verb: "timetable/day", At: start.UnixMilli(), Until: start.Add(time.Hour).UnixMilli(), N: 1}, nil)
 	board.Text(`String(window.classesAreShort = true)`)
 	board.Click("^Change schedule$")
-	board.WaitText(classesSpendIt)
+	board.WaitText("a margin for a two-hour job")
+	board.WaitText("they can spend part of the increase")
 	look(t, board, "night-budget")
 	board.Click("^Raise budget and schedule$") // It would be missing if the budget had been raised already.
 	showPage(board, "plan")
@@ -96,6 +96,24 @@ func TestRehearsalWaitsForAGPUThatIsStarting(t *testing.T) {
 	if all := account.Instances(); len(all) != 1 {
 		t.Errorf("%d machines were rented", len(all))
 	}
+}
+
+func TestRehearsalStopsWaitingForAGPUThatIsReleased(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	account := rented.NewAccount(t) // Its instances never join.
+	a, board := startWithoutGPU(t, account)
+	turnOnRenting(t, board)
+	admin := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	admin.JSON(t, "POST", "/api/plan", status.Order{Verb: "renting/rent", Until: time.Now().Add(time.Hour).UnixMilli()}, nil)
+	waitForBanner(t, board, "GPU starting")
+	showPage(board, "plan")
+	press(board, "Rehearse")
+	board.WaitText("the rehearsal will begin when it's ready")
+	showPage(board, "checklist")
+	admin.JSON(t, "POST", "/api/plan", status.Order{Verb: "renting/release", Name: account.Live()[0].Hostname}, nil)
+	board.WaitText("The rehearsal is no longer waiting")
+	board.When(`!/will begin when/.test(document.querySelector("[data-step=rehearsal]").textContent)`)
 }
 
 func TestWarningRehearsesOnlyTheTemplatesThatItNames(t *testing.T) {

@@ -31,9 +31,19 @@ function unitSelect(current) {
   return el("select", { name: "unit" }, [...units].map((value) => el("option", { value }, value || "Minutes of GPU time")));
 }
 
+/** @type {(costs: API.Costs, days?: API.ClassDay[]) => string} Why the night needs a larger budget, and what can spend it. */
+function describeRaise(costs, days) {
+  if (!days?.some(({ started }) => !started)) return "Too little of the budget is left, so these renders may not start or finish.";
+  return [
+    "The rest of the budget is reserved for your classes, so these renders may not start or finish.",
+    "The new amount includes a margin for a two-hour job. You only pay for the time that the GPU runs.",
+    costs.course?.short && "The budget also limits your classes, so they can spend part of the increase on more or faster GPUs.",
+  ].filter(Boolean).join(" ");
+}
+
 /** @param {() => unknown} [then] Runs once the night and its budget have been saved. */
 export async function scheduleNight(then) {
-  const [, { costs }] = await get("api/plan");
+  const [, { costs, days }] = await get("api/plan");
   const [currency, needed] = Object.entries(costs?.night_budget ?? {})[0] ?? [];
   const raise = el("input", { type: "checkbox", checked: Boolean(needed) });
   const box = await formDialog({
@@ -43,11 +53,9 @@ export async function scheduleNight(then) {
       field(`${labelWithZone("Start time")}, or leave blank to start now`, "from", { type: "time" }),
       field(labelWithZone("End time"), "until", { type: "time", required: true, autofocus: true }),
       fields.budget && [field("Budget (leave blank for no limit)", "budget"), el("label", "Budget unit", unitSelect(fields.unit))],
-      needed && el("p.trouble", { "data-tone": "hold" }, "The rest of the budget is reserved for your classes, so these renders may not start or finish. ",
-        "The new amount includes a margin for a two-hour job. You only pay for the time that the GPU runs.",
-        costs.course?.short && " The budget also limits your classes, so they can spend part of the increase on more or faster GPUs."),
+      needed && el("p.trouble", { "data-tone": "hold" }, describeRaise(costs, days)),
       needed && el("label.inline", raise, `Raise the course's budget to ${money(needed, currency)}`),
-      el("p.quiet", "Everyone gets an equal share of GPU time. Regular jobs take priority, and renders start two minutes after the last one. ",
+      el("p.quiet", "Everyone gets an equal share of GPU time. Regular jobs take priority, and renders start two minutes after the last regular job. ",
         "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
         fields.budget ? "The budget only covers rendering time, so idle time on rented machines costs extra." : "A rented GPU only uses money that your classes don't need."),
     ],

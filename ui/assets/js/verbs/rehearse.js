@@ -39,6 +39,7 @@ async function begin(names) {
 }
 
 const hasStartedGpu = () => workingGpus(view).some((w) => !["starting", "setting-up"].includes(activityOf(view, w).state));
+const hasOrExpectsGpu = () => workingGpus(view).length > 0 || view.head.standby === "starting";
 
 /** @type {{ names?: string[] } | null} The rehearsal that is waiting for a GPU to start. */
 let pending = null;
@@ -46,6 +47,10 @@ let pending = null;
 export const isRehearsalPending = () => Boolean(pending);
 
 listen(() => {
+  if (pending && !hasOrExpectsGpu()) {
+    pending = null;
+    toast("The rehearsal is no longer waiting for a GPU. Select Rehearse to try again.");
+  }
   if (!pending || !hasStartedGpu()) return;
   const { names } = pending;
   pending = null;
@@ -147,7 +152,7 @@ export const rehearse = operation("rehearsal.start", async (/** @type {string[]}
   const canRent = renting.on && !renting.deployment;
   const otherType = canRent && !names && stepOf(view, "rehearsal")?.reason?.code === "rehearsal-gpu-changed";
   if (hasStartedGpu() && !otherType) return begin(names);
-  if ((workingGpus(view).length || view.head.standby === "starting") && !otherType) return beginWhenStarted(names);
+  if (hasOrExpectsGpu() && !otherType) return beginWhenStarted(names);
   if (canRent) return rehearseOnRental();
   if (renting.on || view.head.standby) return toast("No GPU is online. Run a job in My ComfyUI to start one, then try again.");
   toast(prerequisites.gpu);
