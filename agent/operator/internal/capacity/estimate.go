@@ -35,12 +35,14 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 	e := &status.CourseEstimate{Cost: status.Sums{currency: cost}, Wait: wait.Milliseconds(), Measured: sizing.Measured()}
 	gpus, waits := fmt.Sprintf("%d × %s", machines*int64(offer.GPUs), offer.GPU), recommend.DescribeWait(wait)
 	enough := leastBudget(o).String()
-	raise := fmt.Sprintf("For shorter waits, raise the budget. At %s, it no longer limits your classes.", enough)
+	raise := fmt.Sprintf("For shorter waits, raise the budget. At %s, it pays for the GPUs that your classes usually need.", enough)
 	e.Short = true
 	switch {
 	case o.Planned(spending.Timetable).Affordable().Forecast().Left < 0:
 		e.Summary = fmt.Sprintf("The budget runs out before the last class ends, because the timetable costs about %s.", money(cost))
-		toFinish := leastBudget(paid).String()
+		fewest := o // A larger budget may bring back the preferred type, so that is priced.
+		fewest.Usual = paid.Usual
+		toFinish := leastBudget(fewest).String()
 		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to %s, or plan less.", sizing.DescribeClass(), waits, gpus, toFinish)
 		if toFinish != enough {
 			e.Detail += fmt.Sprintf(" At %s, it also pays for shorter waits.", enough)
