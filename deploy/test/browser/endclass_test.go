@@ -105,6 +105,16 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 	confirm(t, board)
 	class.order(t, status.Order{Verb: "renting/rent", Until: time.Now().Add(time.Hour).UnixMilli()})
 	wantMainButton("Render now")
+	film.Text(`{
+		const real = (window.realFetch = fetch);
+		window.fetch = async (url, ...rest) => {
+			const response = await real(url, ...rest), form = await response.clone().json().catch(() => ({}));
+			return form.estimate ? Response.json({ ...form, estimate: { ...form.estimate, allowance_ms: 0 } }) : response;
+		};
+	} ""`)
+	wantMainButton("Render tonight") // It uses no allowance.
+	film.Text(`window.fetch = realFetch, ""`)
+	wantMainButton("Render now")
 	runTool(t, e2e.Binary(t), "node", "drain", account.Live()[0].Hostname, "--state-dir", s.agent.StateDir)
 	wantMainButton("Render tonight")
 

@@ -108,7 +108,7 @@ function choices(renders, night, hasEnded, choose) {
       0,
     ),
     nightLeft = night.until - Math.max(night.from, Date.now()),
-    startsBeforeNight = estimates.every(({ starts_at: at }) => at > 0 && at < night.from),
+    startsBeforeNight = overLimit.hidden && estimates.every(({ starts_at: at }) => at > 0 && at < night.from),
     prefersNight = Boolean(hasEnded && nightLeft > 0 && !(night.spent_percent >= 100) && !startsBeforeNight),
     keepsMotion = renders.every(({ form }) => form.full_render?.finishes);
   /** @type {(words: string, overnight: boolean, ...notes: any[]) => HTMLElement} */
