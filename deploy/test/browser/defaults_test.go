@@ -111,6 +111,9 @@ func TestRehearsalStopsWaitingForAGPUThatIsReleased(t *testing.T) {
 	press(board, "Rehearse")
 	board.WaitText("the rehearsal will begin when it's ready")
 	showPage(board, "checklist")
+	runTool(t, e2e.Binary(t), "queue", "pause", "--state-dir", a.StateDir) // This hides that a GPU is starting.
+	waitForBanner(t, board, "Stopped: queue paused")
+	board.When(`/will begin when/.test(document.querySelector("[data-step=rehearsal]").textContent)`)
 	admin.JSON(t, "POST", "/api/plan", status.Order{Verb: "renting/release", Name: account.Live()[0].Hostname}, nil)
 	board.WaitText("The rehearsal is no longer waiting")
 	board.When(`!/will begin when/.test(document.querySelector("[data-step=rehearsal]").textContent)`)

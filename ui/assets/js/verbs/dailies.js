@@ -33,10 +33,11 @@ function unitSelect(current) {
 
 /** @type {(costs: API.Costs, days?: API.ClassDay[]) => string} Why the night needs a larger budget, and what can spend it. */
 function describeRaise(costs, days) {
-  if (!days?.some(({ started }) => !started)) return "Too little of the budget is left, so these renders may not start or finish.";
+  const hasLaterClass = days?.some(({ at }) => at > Math.max(now(), view.classroom.dailies.from || 0));
   return [
-    "The rest of the budget is reserved for your classes, so these renders may not start or finish.",
-    "The new amount includes a margin for a two-hour job. You only pay for the time that the GPU runs.",
+    hasLaterClass ? "The rest of the budget is reserved for your classes," : "Too little of the budget is left,",
+    "so these renders may not start or finish.",
+    hasLaterClass && "The new amount includes a margin for a two-hour job. You only pay for the time that the GPU runs.",
     costs.course?.short && "The budget also limits your classes, so they can spend part of the increase on more or faster GPUs.",
   ].filter(Boolean).join(" ");
 }

@@ -39,7 +39,8 @@ async function begin(names) {
 }
 
 const hasStartedGpu = () => workingGpus(view).some((w) => !["starting", "setting-up"].includes(activityOf(view, w).state));
-const hasOrExpectsGpu = () => workingGpus(view).length > 0 || view.head.standby === "starting";
+const hasOrExpectsGpu = () =>
+  workingGpus(view).length > 0 || view.head.standby === "starting" || view.machines.some((m) => m.state === "ordered");
 
 /** @type {{ names?: string[] } | null} The rehearsal that is waiting for a GPU to start. */
 let pending = null;
@@ -47,7 +48,7 @@ let pending = null;
 export const isRehearsalPending = () => Boolean(pending);
 
 listen(() => {
-  if (pending && !hasOrExpectsGpu()) {
+  if (pending && !hasOrExpectsGpu() && !view.machines.some((m) => m.rental?.active)) {
     pending = null;
     toast("The rehearsal is no longer waiting for a GPU. Select Rehearse to try again.");
   }
