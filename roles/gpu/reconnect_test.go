@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gpu"
 )
 
 // The connection belongs to the next job as soon as a job's last event arrives. The finished job
@@ -47,9 +48,9 @@ func TestJobThatEndsWhileReconnectingKeepsTheConnection(t *testing.T) {
 
 func TestNewModelsAreListedAfterASilentJob(t *testing.T) {
 	onEachBackend(t, func(t *testing.T, be backend) {
-		withVirtualComfyUI(t, be, attached, func(c *virtualComfyUI, b *bench) {
-			var listings atomic.Int32
-			c.reading = func() { listings.Add(1) }
+		var listings atomic.Int32
+		countListings := func(c *virtualComfyUI, _ *gpu.Config) { c.reading = func() { listings.Add(1) } }
+		withVirtualComfyUI(t, be, countListings, func(c *virtualComfyUI, b *bench) {
 			job, prompt := b.submit("p-1", thing, nil), <-c.prompts
 			before := listings.Load()
 			b.worker.Relist()
