@@ -19,6 +19,20 @@ const withoutLightDark = `(() => {
 	return document.body.innerText;
 })()`
 
+const notLoaded = "This page didn't finish loading"
+
+func TestALostStylesheetIsNotBlamedOnTheBrowser(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := deskPage(t, a, "uploads")
+	p.Block("*://*:*/*.css")
+	p.Goto(a.URL + "/user001/workshop/film")
+	p.WaitText(notLoaded)
+	if got := p.Text(`document.body.innerText`); strings.Contains(got, "too old") {
+		t.Errorf("the page shows %q", got)
+	}
+}
+
 func TestParticipantPagesAreDarkAndExplainAnOldBrowser(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
@@ -31,8 +45,8 @@ func TestParticipantPagesAreDarkAndExplainAnOldBrowser(t *testing.T) {
 		if got := p.Text(`getComputedStyle(document.body).backgroundColor`); got != "rgb(18, 18, 18)" {
 			t.Errorf("on a light system, %s has the background %s", page, got)
 		}
-		if strings.Contains(p.Text(`document.body.innerText`), message) {
-			t.Errorf("%s calls a current browser too old", page)
+		if got := p.Text(`document.body.innerText`); strings.Contains(got, message) || strings.Contains(got, notLoaded) {
+			t.Errorf("in a current browser, %s shows %q", page, got)
 		}
 		if got := p.Text(withoutLightDark); !strings.Contains(got, message) || strings.Contains(got, text) != (page == "help") {
 			t.Errorf("in an old browser, %s shows %q", page, got)
