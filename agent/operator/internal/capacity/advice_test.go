@@ -286,6 +286,13 @@ func TestEstimateFollowsTheRehearsalAndTheClassList(t *testing.T) {
 		measured, budget := d.forecastEuros(), float64(d.plan().Costs.Budget.Amount)/1e6
 		d.setBudget(measured + 1)
 		d.wantWords(d.estimate(), "on 1 × H100", "too little margin to add GPUs if")
+		var enough float64
+		_, advice, _ := strings.Cut(d.plan().Costs.Course.Detail, "That takes ")
+		if _, err := fmt.Sscanf(advice, "%f EUR", &enough); err != nil {
+			d.t.Fatal(advice, err)
+		}
+		d.setBudget(enough + 0.25)
+		d.wantWords(d.estimate(), "GPUs are added as needed", fmt.Sprintf("stop at %.2f EUR", enough+0.25))
 		d.setBudget(budget)
 		d.people = 50
 		d.pass(2)
@@ -476,4 +483,40 @@ func TestBudgetAdvisedInClassPaysForANightAfterIt(t *testing.T) {
 			t.Errorf("after following the advice, it asks for %v", more)
 		}
 	})
+}
+
+// The instructor presses the main buttons of End class, and then leaves the workshop alone.
+func TestBudgetAdvisedAtTheEndOfClassKeepsItsGPUForTheRenders(t *testing.T) {
+	nextClasses := map[string][]string{"none": nil, "at once": {"17:30", "18:30"}, "tomorrow": {"+09:00", "+10:00"}}
+	for name, next := range nextClasses {
+		for _, end := range []string{"13:30", "16:55"} {
+			t.Run(name+" "+end, func(t *testing.T) {
+				withBalance(t, 500, func(w *workshop) {
+					w.planClass("13:00", "17:00", 1)
+					if next != nil {
+						w.planClass(next[0], next[1], 1)
+					}
+					w.until(end)
+					w.setBudget(w.forecastEuros() + 0.05)
+					w.askOvernight()
+					w.askOvernight()
+					advised, rentals := w.plan().Costs.NightBudget["EUR"], len(w.mock.Instances())
+					w.planNight(time.Now(), at("+07:00"))
+					if advised > 0 {
+						w.setBudget(float64(advised) / 1e6)
+					}
+					days := w.plan().Days
+					today := slices.IndexFunc(days, func(d status.ClassDay) bool { return d.Until == at("17:00").UnixMilli() })
+					w.order(status.Order{Verb: status.VerbRemoveDay, Name: days[today].Key})
+					w.until(time.Now().Add(time.Minute).Format("15:04"))
+					if more := w.plan().Costs.NightBudget; more != nil {
+						t.Errorf("after following the advice, it asks for %v", more)
+					}
+					if live, all := w.mock.Live(), w.mock.Instances(); len(live) != 1 || len(all) != rentals {
+						t.Errorf("%d machines are rented and %d are new, want only the class's", len(live), len(all)-rentals)
+					}
+				})
+			})
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -58,10 +59,16 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		e.Summary, e.Detail = fmt.Sprintf("The budget pays for about %s a day, so classes will be slower, with waits of %s.", gpus, waits), raise
 	default:
 		e.Short, e.Summary = false, fmt.Sprintf("Expect to spend about %s.", money(cost))
-		e.Detail = fmt.Sprintf("%s will usually wait %s, on %s. ", sizing.DescribeClass(), waits, gpus) + describeMachines(o, sizing, machines, money(o.Ledger.Budget.Amount))
+		e.Detail = fmt.Sprintf("%s will usually wait %s, on %s. ", sizing.DescribeClass(), waits, gpus) + describeMachines(o, sizing, machines, exactBudget(o.Ledger))
 	}
 	e.Detail += " " + sizing.Basis()
 	return e
+}
+
+// exactBudget writes the budget without rounding it, in the instructor's currency.
+func exactBudget(l operations.Ledger) string {
+	amount, currency := inShownCurrency(l.Budget.Amount, l.Budget.Currency, l.Display)
+	return strings.Replace(status.Money(amount, currency), ".00 ", " ", 1)
 }
 
 // describeMachines says how the number of machines is decided, and whether another would be better.
@@ -71,7 +78,7 @@ func describeMachines(o spending.Outlook, sizing recommend.Sizing, machines int6
 	case target > 0 && sizing.Wait(machines) > target:
 		return "For shorter waits, raise the maximum number of machines. Renting stops at " + budget + "."
 	case target > 0 && !allowsExtra(o):
-		return "The budget of " + budget + " leaves too little margin to add GPUs if waits get longer."
+		return "The budget of " + budget + " leaves too little margin to add GPUs if waits get longer. That takes " + roundUp(o, budgetForExtra(o)*105/100, 1e6).String() + "."
 	case target > 0:
 		return fmt.Sprintf("GPUs are added as needed, up to %s, and stop at %s.", english.Plural(int(o.Settings.MaxMachines), "machine", ""), budget)
 	case needed != machines:
@@ -108,12 +115,16 @@ func leastBudget(o spending.Outlook) status.Sums {
 }
 
 func budgetWithMargin(o spending.Outlook, percent int64, step float64) status.Sums {
-	billing := o.Ledger.Budget.Currency
-	needed := o.Ledger.Used() + o.Forecast().Cost[billing]*(100+percent)/100
+	needed := o.Ledger.Used() + o.Forecast().Cost[o.Ledger.Budget.Currency]*(100+percent)/100
 	if len(o.Classes) > 0 && o.Usual > machinesWithoutExtra(o) {
 		needed = max(needed, budgetForExtra(o)*(100+min(percent, 10))/100)
 	}
-	amount, currency := inShownCurrency(needed, billing, o.Ledger.Display)
+	return roundUp(o, needed, step)
+}
+
+// roundUp converts an amount to the instructor's currency, in multiples of step.
+func roundUp(o spending.Outlook, micro int64, step float64) status.Sums {
+	amount, currency := inShownCurrency(micro, o.Ledger.Budget.Currency, o.Ledger.Display)
 	return status.Sums{currency: int64(math.Ceil(float64(amount)/step) * step)}
 }
 

@@ -47,7 +47,7 @@ func (o Outlook) AdviseBalance() (a BalanceAdvice) {
 	if len(o.Classes) > 0 {
 		horizon = max(horizon, o.Classes[0].From+classDay)
 	}
-	afterNight := slices.IndexFunc(o.Classes, func(c operations.Class) bool { return c.From > max(o.Now, o.Night.From) })
+	afterNight := slices.IndexFunc(o.Classes, o.followsNight)
 	if o.Night.Until > o.Now && o.Night.From <= horizon && afterNight >= 0 {
 		horizon = max(horizon, o.Classes[afterNight].From+classDay)
 	}
@@ -94,10 +94,14 @@ func (o Outlook) NightShortfall() int64 {
 	return night.nightLastJob() - night.Forecast().Left
 }
 
+// followsNight reports whether a class has yet to start, and does so no earlier than the night.
+func (o Outlook) followsNight(c operations.Class) bool {
+	return c.From > o.Now && c.From >= o.Night.From
+}
+
 // nightLastJob is what a night keeps back for its last job, so that a later class doesn't pay for it.
 func (o Outlook) nightLastJob() int64 {
-	later := func(c operations.Class) bool { return c.From > max(o.Now, o.Night.From) }
-	if !o.NightUsed || o.Night.Until <= o.Now || !slices.ContainsFunc(o.Classes, later) {
+	if !o.NightUsed || o.Night.Until <= o.Now || !slices.ContainsFunc(o.Classes, o.followsNight) {
 		return 0
 	}
 	return cost(o.Unit.Hour+o.Disk, DrainLimit)

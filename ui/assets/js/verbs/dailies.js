@@ -14,7 +14,7 @@ const amount = (n, currency) => (currency ? money(n, currency) : `${span(n)} of 
 export function dailiesWords(d) {
   const waiting = `${d.waiting ? upper(count(d.waiting, "overnight render")) : "No overnight renders"} waiting`;
   const needed = amount(Math.max(1000, d.expected));
-  const limit = d.budget ? `with a budget of ${amount(d.budget, d.currency)}` : view.head.renting ? "within the course's budget" : "with no budget limit";
+  const limit = d.budget ? `with a budget of ${amount(d.budget, d.currency)}` : view.head.renting ? "paid from the course's budget" : "with no budget limit";
   const made = [`${d.done} finished`, d.rendering && `${d.rendering} rendering`, d.failed && `${d.failed} failed`];
   return [
     d.waiting ? `${waiting} from ${count(d.people, "person", "people")} (about ${needed}).` : `${waiting}.`,
@@ -60,8 +60,8 @@ export async function scheduleNight(then) {
         "Unless renting is on, a GPU machine must stay online. Machines that you started yourself can keep billing while renders wait. ",
         fields.budget ? "The budget only covers rendering time, so idle time on rented machines costs extra." : "A rented GPU only uses money that your classes don't need."),
     ],
-    saved: async (words) => {
-      toast(words);
+    saved: async (words, _, isEdited) => {
+      if (isEdited || !raise.checked) toast(words);
       if (raise.checked) reportSaved(await ask({ form: "budget", zone: browserZone, fields: { amount: String(needed / 1e6), currency } }, "api/form"));
       then?.();
     },

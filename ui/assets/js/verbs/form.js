@@ -59,7 +59,7 @@ export function reportSaved(answer, announce = toast) {
  * @param {() => unknown} [options.settled] Saving waits for this, while fields are being updated.
  * @param {boolean} [options.saveUnchanged] Saves even if nothing was edited.
  * @param {(values: Values) => unknown} options.body Controls are filled in by their names.
- * @param {(words: string, values: Values) => void} [options.saved] Replaces the usual confirmation.
+ * @param {(words: string, values: Values, isEdited: boolean) => void} [options.saved] Replaces the usual confirmation.
  */
 export async function formDialog({ form, target = "", title, create, yes = "Save", settled, saveUnchanged, body, saved }) {
   const [why, values] = await get(`api/form?${new URLSearchParams({ form, target, zone: browserZone })}`);
@@ -79,7 +79,8 @@ export async function formDialog({ form, target = "", title, create, yes = "Save
       }
       const edited = Object.entries(readFields(box)).filter(([name, text]) => !values.stored || text !== shown[name]);
       if (!edited.length && !saveUnchanged) return true;
-      return complete(box) && reportSaved(await send(form, target, Object.fromEntries(edited)), saved && ((words) => saved(words, values)));
+      const confirm = saved && ((/** @type {string} */ words) => saved(words, values, edited.length > 0));
+      return complete(box) && reportSaved(await send(form, target, Object.fromEntries(edited)), confirm);
     },
   });
   box.dataset.form = form;
