@@ -180,3 +180,14 @@ func TestRankPaysForEveryMachineOnTheTimetable(t *testing.T) {
 		t.Errorf("got %s for two machines, %s for ten, and %s with a target wait", few, many, flexible)
 	}
 }
+
+func TestPaidTemplatesDoNotChangeTheGPUsThatAClassNeeds(t *testing.T) {
+	sizing := func(all ...status.Template) recommend.Sizing {
+		return recommend.NewWorkload(status.View{Templates: all}, nil, operations.Table{}).Sizing(h100)
+	}
+	image := status.Template{Name: "image", Makes: "image"}
+	alone, withPaid := sizing(image), sizing(image, status.Template{Name: "kling", Makes: "video", PaidOnly: true})
+	if alone.Wait(1) != withPaid.Wait(1) {
+		t.Errorf("a paid template changes the wait from %s to %s", alone.Wait(1), withPaid.Wait(1))
+	}
+}

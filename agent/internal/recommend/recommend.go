@@ -76,7 +76,7 @@ func NewWorkload(v status.View, models []status.Model, ops operations.Table) Wor
 	w, inCourse := Workload{participants: countParticipants(v.People), planned: plannedMachines(ops, v.Now), Display: ops.Ledger.Display}, map[string]bool{}
 	w.hardware = &sync.Map{}
 	for _, listed := range v.Templates {
-		if !listed.InCourse() {
+		if !listed.InCourse() || listed.PaidOnly { // A paid service needs no GPU, and is never rehearsed.
 			continue
 		}
 		t := newTemplate(listed, models, ops)
