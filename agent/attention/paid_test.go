@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -40,5 +41,13 @@ func TestPaidClassOnlyMissesAGPUWhenAJobNeedsOne(t *testing.T) {
 		if got = strings.TrimSpace(got); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
+	}
+}
+
+func TestAStartingPaidWorkerIsNotCalledAGPU(t *testing.T) {
+	view := status.View{PaidWorkers: []status.Worker{{ID: "kling/0", Node: "kling", State: reports.WorkerSetUp}}}
+	_, passing := attention.Workers(view, nil)
+	if len(passing) != 1 || passing[0].Summary != "kling is still starting." {
+		t.Errorf("got %+v", passing)
 	}
 }

@@ -15,7 +15,10 @@ import (
 // end without help, so they only affect readiness. arriving reports whether a machine was rented and
 // has not run ComfyUI yet, and may be nil.
 func Workers(seen status.View, arriving func(node string) bool) (faults, passing []status.Problem) {
-	for _, w := range slices.Concat(seen.Workers, seen.PaidWorkers) {
+	for i, w := range slices.Concat(seen.Workers, seen.PaidWorkers) {
+		if i >= len(seen.Workers) {
+			w.Name = w.Node // Without a name, a worker is called a GPU.
+		}
 		if isOffline(w) || drainedBy(seen, w.Node) != "" || reports.Answers(w) && w.Isolation != status.IsolationFailed {
 			continue
 		}

@@ -40,7 +40,7 @@ func describeIsolation(node string, kind status.Isolation, worker cluster.Worker
 }
 
 // isolationFindings has one finding for each kind of protection on each machine.
-func isolationFindings(workers []status.Worker) (found []status.Finding) {
+func isolationFindings(noun string, workers []status.Worker) (found []status.Finding) {
 	type group struct {
 		node string
 		kind status.Isolation
@@ -59,7 +59,7 @@ func isolationFindings(workers []status.Worker) (found []status.Finding) {
 	}
 	for _, g := range groups {
 		if f, ok := describeIsolation(g.node, g.kind, cluster.WorkerID(members[g][0])); ok {
-			f.What = "GPU " + strings.Join(members[g], ", ") + ": " + f.What
+			f.What = noun + " " + strings.Join(members[g], ", ") + ": " + f.What
 			found = append(found, f)
 		}
 	}
@@ -68,7 +68,8 @@ func isolationFindings(workers []status.Worker) (found []status.Finding) {
 
 // isolation says which protection each machine has, except for those that are drained.
 func (w *ward) isolation() {
-	w.found = append(w.found, isolationFindings(slices.DeleteFunc(slices.Concat(w.Workers, w.PaidWorkers), w.drained))...)
+	w.found = append(w.found, isolationFindings("GPU", slices.DeleteFunc(slices.Clone(w.Workers), w.drained))...)
+	w.found = append(w.found, isolationFindings("worker", slices.DeleteFunc(slices.Clone(w.PaidWorkers), w.drained))...)
 }
 
 // plannedIsolation says which protection this machine will have when its agent runs.

@@ -39,7 +39,7 @@ func TestEachKindOfIsolationIsExplained(t *testing.T) {
 		{"silent", status.Worker{State: reports.WorkerSilent, Isolation: status.IsolationLandlock}, "", nil},
 	} {
 		c.worker.ID, c.worker.Node = "a/0", "a"
-		found := isolationFindings([]status.Worker{c.worker})
+		found := isolationFindings("GPU", []status.Worker{c.worker})
 		if c.level == "" && len(found) > 0 || c.level != "" && (len(found) != 1 || found[0].Level != c.level) {
 			t.Errorf("%s: want level %q, got %s", c.name, c.level, lines(found))
 		}
@@ -56,11 +56,13 @@ func TestIsolationIsReportedOncePerMachine(t *testing.T) {
 		return status.Worker{ID: cluster.WorkerID(node + "/" + number), Node: node, State: "idle", Isolation: status.IsolationLandlock}
 	}
 	w := ward{View: status.View{
-		Workers: []status.Worker{worker("a", "0"), worker("a", "1"), worker("b", "0"), worker("drained", "0")},
-		Nodes:   []status.Node{{Name: "drained", Drained: "admin"}},
+		Workers:     []status.Worker{worker("a", "0"), worker("a", "1"), worker("b", "0"), worker("drained", "0")},
+		Nodes:       []status.Node{{Name: "drained", Drained: "admin"}},
+		PaidWorkers: []status.Worker{worker("paid", "0")},
 	}}
 	w.isolation()
-	const want = "ok|isolation|a|GPU a/0, a/1: jobs run in private workspaces protected by Landlock|\nok|isolation|b|GPU b/0: jobs run in private workspaces protected by Landlock|"
+	const want = "ok|isolation|a|GPU a/0, a/1: jobs run in private workspaces protected by Landlock|\nok|isolation|b|GPU b/0: jobs run in private workspaces protected by Landlock|\n" +
+		"ok|isolation|paid|worker paid/0: jobs run in private workspaces protected by Landlock|"
 	if got := lines(w.found); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}

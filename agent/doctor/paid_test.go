@@ -19,7 +19,7 @@ func TestReservedWorkersAreCheckedButAreNotGPUs(t *testing.T) {
 		"ok|ComfyUI|cpu|worker cpu/0 is accepting jobs for paid services only",
 		"fail|ComfyUI|mac|GPU mac/0: crashing repeatedly",
 		"fail|GPUs||no GPUs are accepting jobs",
-		"warn|isolation|cpu|GPU cpu/0: an attached ComfyUI can't isolate node packs",
+		"warn|isolation|cpu|worker cpu/0: an attached ComfyUI can't isolate node packs",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing from:\n%s", want, got)
