@@ -256,6 +256,9 @@ func TestPromptAsksOnlyAPageForItsKey(t *testing.T) {
 	if got := w.post(ann, "/prompt", promptBody("undo", paidGraph, "")).want(t, 409).body; !strings.Contains(got, "comfy_key_required") {
 		t.Errorf("a page without a key gets %s", got)
 	}
+	if listed := w.gw.ProblemsOf(ann, ""); len(listed) > 0 {
+		t.Errorf("the instructor is shown the request for a key as an error: %+v", listed)
+	}
 	w.useKey("from-page")
 	w.post(ann, "/prompt", promptBody("undo", paidGraph, "")).want(t, 200)
 	if tokens, _ := w.gw.Secrets(t.Context(), jobs.ID{User: ann, Prompt: "undo"}); tokens["api_key_comfy_org"] != "from-page" {

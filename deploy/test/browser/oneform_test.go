@@ -258,7 +258,7 @@ func TestQueueAsksForAKeyWhenTheServerRequiresOne(t *testing.T) {
 	p.WaitText("A key is needed.")
 	p.ClickOn("dialog [type=password]", 1)
 	p.Type("comfyui-key")
-	p.Click("^Save key$")
+	p.Click("^Save and continue$")
 	waitForTakes(t, ann, 1)
 	if got := p.Text("window.sentKey"); got != "comfyui-key" {
 		t.Errorf("the job was sent with the key %q", got)

@@ -119,6 +119,11 @@ func intended(path string, status int, err error) bool {
 	return errors.Is(err, course.ErrEnded)
 }
 
+// asksPageForKey reports whether a refusal is the normal first step of a paid job, after which the page sends its key.
+func asksPageForKey(ctx *fasthttp.RequestCtx, err error) bool {
+	return isPromptError(err) && promptErrorType(err) == "comfy_key_required" && len(ctx.Request.Header.Peek("Comfyume-User")) > 0
+}
+
 // Note logs a request that failed and remembers it for the dashboard. Names in
 // the query and bodies are the user's own business and are not kept.
 func (p *Book) Note(ctx *fasthttp.RequestCtx) {
@@ -133,6 +138,9 @@ func (p *Book) Note(ctx *fasthttp.RequestCtx) {
 	user, _ := ctx.UserValue(web.UserKey).(cluster.User)
 	id, _ := ctx.UserValue(web.CorrelationKey).(string)
 	err, _ := ctx.UserValue(web.ProblemKey).(error)
+	if asksPageForKey(ctx, err) {
+		return
+	}
 	level := slog.LevelInfo
 	if code >= 500 {
 		level = slog.LevelError

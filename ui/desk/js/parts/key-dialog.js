@@ -9,8 +9,8 @@ import { ask, get } from "./gate.js";
 let pending;
 let savedAt = 0;
 
-/** @type {(reason?: string) => Promise<string>} Resolves to the new key, or to "" if none was saved. */
-export const editKey = (reason = "Paid nodes are charged to this key's Comfy.org account.") =>
+/** @type {(reason?: string, yes?: string) => Promise<string>} Resolves to the new key, or to "" if none was saved. */
+export const editKey = (reason = "Paid nodes are charged to this key's Comfy.org account.", yes = "Save key") =>
   (pending ??= new Promise((resolve) => {
     const input = /** @type {HTMLInputElement} */ (el("input", { type: "password", autocomplete: "off", autofocus: true }));
     let saved = "";
@@ -31,7 +31,7 @@ export const editKey = (reason = "Paid nodes are charged to this key's Comfy.org
     };
     const box = dialog({
       title: "Comfy.org API key",
-      yes: "Save key",
+      yes,
       do: save,
       also: storedKey(connection.account) ? [button("Remove key", { press: remove })] : [],
       body: [
@@ -55,7 +55,7 @@ export const replaceRejectedKey = async (at) => savedAt > at || Boolean(await ed
 
 /** @type {(reason: string) => Promise<string>} Returns the stored key, or asks for one. It throws if there is none. */
 export async function requireKey(reason) {
-  const key = storedKey(connection.account) || (await editKey(reason));
+  const key = storedKey(connection.account) || (await editKey(reason, "Save and continue"));
   if (!key) throw Object.assign(new Error(noKeyMessage), { status: 400 });
   return key;
 }
