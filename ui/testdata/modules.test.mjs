@@ -88,6 +88,14 @@ test("money is rounded as on the command line", () => {
   assert.deepEqual([1_004_999, 1_005_000, 999_999].map((micro) => words.money(micro, "EUR")), ["1.00 EUR", "1.01 EUR", "1.00 EUR"]);
 });
 
+test("between classes, the bar is quiet and mentions a scheduled night", () => {
+  const stopped = { cause: "class-ended", code: "between-classes", short: "class ended", summary: "The class has ended." };
+  const state = (dailies) => classState(workshop({ classroom: { dailies } }, { stopped }), now, 0);
+  assert.equal(state({}).loud, false);
+  assert.equal(state({ waiting: 2 }).line, "The class has ended.");
+  assert.match(state({ waiting: 2, until: now + 1 }).line, /2 overnight renders/);
+});
+
 test("the bar says the worst thing", () => {
   const kind = (view, quiet = 0) => classState(view, now, quiet).kind;
   const paused = { paused: true, pauses: [{ scope: "all", actor: "admin", at: now }] };

@@ -89,9 +89,12 @@ func TestRehearsalWaitsForAGPUThatIsStarting(t *testing.T) {
 	board.WaitText("the rehearsal will begin when it's ready")
 	showPage(board, "checklist")
 	board.When(`/will begin when the GPU is ready/.test(document.querySelector("[data-step=rehearsal]")?.textContent)`)
-	showPage(board, "plan")
+	showPage(board, "connections")
 
 	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "studio", Args: []string{"--comfyui-url=sketch"}})
+	board.WaitText("The rehearsal has begun")
+	becomes(t, board, `location.hash`, "#connections")
+	showPage(board, "plan")
 	board.WaitText("Last rehearsal")
 	if all := account.Instances(); len(all) != 1 {
 		t.Errorf("%d machines were rented", len(all))
@@ -174,6 +177,12 @@ func TestRenderCutOffersTheShotsThatHaveNoStar(t *testing.T) {
 	p.Click("^Render cut$")
 	p.ClickOn("dialog [data-yes]", 1)
 	p.WaitText("2 clips")
-	p.Click("^Render cut$")
 	p.WaitText("Your cut has 2 drafts")
+
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": ids[:2], "mark": ""}, nil)
+	p.Goto(a.URL + "/user001/workshop/cut")
+	p.WaitText("Use each shot's newest take")
+	look(t, p, "cut-without-stars")
+	p.ClickOn(".stage-empty [data-look=main]", 1)
+	p.WaitText("2 clips")
 }

@@ -71,6 +71,7 @@ export function classState(view, now, quiet) {
     const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";
     return is("paused", "Stopped: queue paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
   }
+  if (stop?.code === "between-classes") return betweenClasses(stopped(), view.classroom?.dailies, now);
   if (stop && stop.cause !== "no-gpu") return stopped();
   if (stop?.next_step) return is("setup", "Setting up", `${summary(stop)} ${stop.advice}`);
   if (!participants(view).length) return is("empty", "Almost ready", "Add participants to get started.");
@@ -89,6 +90,18 @@ export function classState(view, now, quiet) {
   }
   if (waiting) return is("running", "Running", `${kept}.${waitTimes(view.queue, now)}`);
   return is("running", "Running", view.queue.length ? "No jobs waiting." : "The queue is empty.");
+}
+
+/**
+ * The time between classes is planned, so the bar is quiet and doesn't urge renting a GPU.
+ * @template {{line: string}} State
+ * @param {State} state
+ * @param {{waiting?: number, until?: number} | undefined} night
+ * @param {number} now
+ */
+function betweenClasses(state, night, now) {
+  const renders = night?.waiting && night.until > now ? ` The night still has ${count(night.waiting, "overnight render")} to run.` : "";
+  return { ...state, line: state.line + renders, tone: "none", icon: "clock", loud: false, isPlanned: true };
 }
 
 /**

@@ -28,11 +28,11 @@ export const prerequisites = {
 
 const showProgress = () => document.querySelector(".checklist") || revealCard("plan", "Rehearsal");
 
-/** @type {(names?: string[]) => Promise<boolean>} */
-async function begin(names) {
+/** @type {(names?: string[], announce?: () => unknown) => Promise<boolean>} */
+async function begin(names, announce = showProgress) {
   const started = await order({ verb: "rehearsal/begin", names });
   if (started && !names) {
-    showProgress();
+    announce();
     prepareForRehearsal();
   }
   return started;
@@ -55,7 +55,7 @@ listen(() => {
   if (!pending || !hasStartedGpu()) return;
   const { names } = pending;
   pending = null;
-  begin(names);
+  begin(names, () => toast("The rehearsal has begun. Follow it on the Plan page.")); // The instructor may be busy on another page.
 });
 
 /** @type {(names?: string[]) => void} */

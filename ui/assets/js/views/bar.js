@@ -90,7 +90,7 @@ export function drawBar(page) {
   hours = listedBelow && acts ? classHours() : null;
   const [words, name, press] = wayOut[s.kind]?.() ?? [];
   const crowded = hours && s.kind === "stopped"; // Its explanation needs the room, and the buttons are also in the menu.
-  const look = s.loud || (teaching && s.kind !== "setup") ? "main" : null;
+  const look = s.loud || (teaching && s.kind !== "setup" && !s.isPlanned) ? "main" : null;
   const [takeover] = fixes(view.attention?.find((a) => a.code === "on-standby" || a.code === "server-back") ?? {});
   // On phones two buttons of the top line stand on the bar, so that line takes its colours too.
   for (const e of [bar, document.querySelector("header")]) {
