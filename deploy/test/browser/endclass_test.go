@@ -42,7 +42,10 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 	film := browser.Open(t, browser.Options{URL: s.api.Base + "/workshop/film", User: s.api.User, Password: s.api.Pass, FrontendLabel: "film"})
 	film.ClickOn(`[aria-label="Film actions"]`, 1)
 	film.Click("^Render in full…")
-	film.WaitText("Your cut is empty")
+	film.WaitText("Your cut leaves out")
+	film.Click("^Star and add$")
+	film.WaitText("Render tonight")
+	film.ClickOn("dialog[open] footer button", 1)
 	s.api.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{drafts[0].ID, drafts[1].ID}, "mark": "star"}, nil)
 	film.When(`/[12] chosen/.test(document.body.innerText)`)
 	const mainButton = `[...document.querySelectorAll(".render-choices [data-look=main]")].map((b) => b.innerText).join()`

@@ -46,7 +46,8 @@ export class Toolbar {
     this.redo = tool("Redo", "redo", "redo", () => cut.redo());
     this.versions = tool("Earlier versions", "clock", "versions", whenSaved(listVersions));
     this.more = tool("More actions", "more", "more", () => this.#openMenu());
-    const renderInFull = async () => (await import("../parts/render-dialog.js").catch(unreachable)).askWhen({ queued: () => cut.load() });
+    const renderInFull = async ({ asIs = false } = {}) =>
+      (await import("../parts/render-dialog.js").catch(unreachable)).askWhen({ asIs, queued: () => cut.load() });
     this.inFull = button("Render in full", { look: "plain", acts: true, "data-cut": "in-full", press: whenSaved(renderInFull) });
     this.updates = new UpdateButton(editor);
     this.export = /** @type {HTMLButtonElement} */ (exportButton(whenSaved(exportForEditing)));

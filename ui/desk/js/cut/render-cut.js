@@ -4,6 +4,7 @@ import { getLatest, onWorkChange } from "../parts/changes.js";
 import { act, button, dialog, el, icon, parts, toast } from "../parts/dom.js";
 import { gapWarning, updateWarning } from "../parts/exports.js";
 import { get, post, withFilm } from "../parts/gate.js";
+import { askAboutShots, unstarredTakes } from "../parts/unstarred.js";
 import { about, count, upper } from "../parts/words.js";
 
 /**
@@ -37,13 +38,6 @@ function findGaps({ clips, soundtrack, sources, sounds, shot_numbers: numbers })
 const countDrafts = ({ clips, sources }) =>
   clips.filter((clip) => sources.some((source) => source.id === clip.id && source.draft && !source.version_of)).length;
 
-/** @type {(cut: any) => string[]} The newest video of each shot that an unedited cut lacks, because none is starred. */
-const unstarredTakes = ({ revision, clips, sources, shot_numbers: numbers }) =>
-  Object.keys(revision ? {} : (numbers ?? {}))
-    .filter((shot) => !clips.some((clip) => clip.shot_id === shot))
-    .map((shot) => sources.find((source) => source.shot_id === shot && source.kind === "film" && !source.rejected))
-    .flatMap((source) => source?.version_of ?? source?.id ?? []);
-
 /** RenderButton starts a render and follows it, wherever it was started. Its size never changes. */
 export class RenderButton {
   #button = button([], { "data-cut": "render", press: () => this.#press() });
@@ -66,7 +60,7 @@ export class RenderButton {
 
   /**
    * @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved.
-   * @param {() => Promise<unknown>} renderInFull Offers full renders of the cut's drafts.
+   * @param {(options: {asIs: boolean}) => Promise<unknown>} renderInFull Offers full renders of the cut's drafts.
    * @param {() => unknown} reload
    */
   constructor(whenSaved, renderInFull, reload) {
@@ -113,23 +107,16 @@ export class RenderButton {
           body: [gaps.length > 0 && el("p", gapWarning(gaps)), updates > 0 && el("p", updateWarning(updates))],
           do: () => void act(this.#send(route)),
         });
-      else if (unstarredTakes(cut).length) this.#askAboutShots(cut);
+      else if (unstarredTakes(cut).length) askAboutShots(cut, { added: () => this.#restart(), leftOut: () => this.#checkDrafts(cut) });
       else await this.#checkDrafts(cut);
     } finally {
       this.#starting = false;
     }
   }
 
-  /** @param {any} cut */
-  #askAboutShots(cut) {
-    const ids = unstarredTakes(cut);
-    const box = dialog({
-      title: `Your cut leaves out ${count(ids.length, "shot")}`,
-      body: el("p", "A cut only uses starred takes. You can star each missing shot's newest take, then select Render cut again."),
-      also: button("Leave out", { press: () => (box.close(), act(this.#checkDrafts(cut))) }),
-      yes: "Star and add",
-      do: () => void act(post("takes/mark", { ids, mark: "star" }).then(this.#reload)),
-    });
+  async #restart() {
+    await this.#reload();
+    await this.#start();
   }
 
   /** @param {any} cut Renders it, but asks first if it has drafts. */
@@ -141,7 +128,7 @@ export class RenderButton {
       body: el("p", "Drafts have a lower resolution. For your finished film, render them in full, then select Render cut again."),
       also: button("Use the drafts", { press: () => (box.close(), act(this.#send(route))) }),
       yes: "Render in full",
-      do: () => void act(this.#renderInFull()),
+      do: () => void act(this.#renderInFull({ asIs: true })),
     });
     return undefined;
   }

@@ -13,10 +13,11 @@ import { Toolbar } from "../cut/cut-toolbar.js";
 import { Track } from "../cut/cut-track.js";
 import { CutVideo } from "../cut/cut-video.js";
 import { onWorkChange } from "../parts/changes.js";
-import { $, el, link, toast } from "../parts/dom.js";
+import { $, act, button, el, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { withFilm } from "../parts/gate.js";
 import { isUnplayed, markPlayed } from "../parts/played.js";
+import { starTakes } from "../parts/unstarred.js";
 import { UploadQueue, fileButton, onFiles } from "../parts/upload-queue.js";
 import { Viewer } from "../player/viewer.js";
 
@@ -41,6 +42,11 @@ const inspectors = { clip: inspector.node, sound: finishBar.sound, fades: finish
 const paneTabs = ["Edit", "Add", "Comments"].map((name) =>
   el("button", { type: "button", value: name, "data-acts": name === "Add", onclick: () => showPane(name) }, name),
 );
+const useNewest = button("Use each shot's newest take", {
+  look: "main",
+  acts: true,
+  press: () => act(starTakes(cut.unstarred).then(refresh)),
+});
 let drawn = "",
   inspected;
 
@@ -80,6 +86,7 @@ function draw() {
   Object.assign(page.dataset, { state, shots: next.clips.length });
   page.style.setProperty("--shape", String(next.width / next.height));
   for (const node of [bin.node, ...Object.values(inspectors)]) node.inert = Boolean(viewing);
+  useNewest.hidden = !cut.unstarred.length || editor.readOnly;
   track.draw(next, comments);
   if (drawn !== (drawn = JSON.stringify(next))) {
     // saving and refreshing must not interrupt playback
@@ -132,6 +139,7 @@ viewer.stage.append(
     "div.stage-empty",
     el("h2", "Start your cut"),
     el("p.quiet", "Select a take to add it, or drop your own footage and audio here."),
+    useNewest,
     link("Star your best takes", withFilm("film"), { icon: "star" }),
   ),
 );

@@ -5,6 +5,7 @@ import { $, act, button, dialog, el, toast } from "./dom.js";
 import { get, postOnce } from "./gate.js";
 import { flushEdits } from "./pending-edits.js";
 import { title } from "./take-names.js";
+import { askAboutShots, unstarredTakes } from "./unstarred.js";
 import { count, describeNight, money } from "./words.js";
 
 /**
@@ -145,9 +146,11 @@ function choices(renders, night, hasEnded, choose) {
  * @param {string[]} [request.ids] By default, the drafts that the cut will have after Update cut.
  * @param {boolean} [request.again] Includes those that have a full render.
  * @param {string} [request.reason] A sentence above the list.
+ * @param {boolean} [request.asIs] Doesn't offer the shots that the cut leaves out.
  * @param {() => unknown} request.queued
  */
-export async function askWhen({ ids, again, reason, queued }) {
+export async function askWhen(request) {
+  const { ids, again, reason, asIs, queued } = request;
   await flushEdits();
   const [cut, { takes }, night, { class_ended: hasEnded }] = await Promise.all([
     get("cut"),
@@ -155,6 +158,10 @@ export async function askWhen({ ids, again, reason, queued }) {
     get("dailies"),
     get("queue"),
   ]);
+  if (!ids && !asIs && unstarredTakes(cut).length && !$("dialog.dialog[open]")) {
+    const proceed = () => askWhen({ ...request, asIs: true });
+    return askAboutShots(cut, { added: proceed, leftOut: proceed });
+  }
   const all = await planRenders({ ids, again }, cut, takes),
     added = all.filter(({ isAdded }) => isAdded);
   if (!ids && !updatedIDs(cut).length)
