@@ -47,7 +47,7 @@ func TestPaidClassOnlyMissesAGPUWhenAJobNeedsOne(t *testing.T) {
 func TestAStartingPaidWorkerIsNotCalledAGPU(t *testing.T) {
 	view := status.View{PaidWorkers: []status.Worker{{ID: "kling/0", Node: "kling", State: reports.WorkerSetUp}}}
 	_, passing := attention.Workers(view, nil)
-	if len(passing) != 1 || passing[0].Summary != "kling is still starting." {
+	if len(passing) != 1 || passing[0].Summary != "Worker kling/0 is still starting." {
 		t.Errorf("got %+v", passing)
 	}
 }

@@ -2,6 +2,7 @@ package attention
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/reports"
@@ -16,13 +17,17 @@ import (
 // has not run ComfyUI yet, and may be nil.
 func Workers(seen status.View, arriving func(node string) bool) (faults, passing []status.Problem) {
 	for i, w := range slices.Concat(seen.Workers, seen.PaidWorkers) {
-		if i >= len(seen.Workers) {
-			w.Name = w.Node // Without a name, a worker is called a GPU.
+		isPaid := i >= len(seen.Workers)
+		if isPaid {
+			w.Name = "Worker " + string(w.ID) // Without a name, it is called a GPU.
 		}
 		if isOffline(w) || drainedBy(seen, w.Node) != "" || reports.Answers(w) && w.Isolation != status.IsolationFailed {
 			continue
 		}
 		p := workerProblem(w, seen, arriving)
+		if isPaid {
+			p.What = strings.Replace(p.What, "GPU "+string(w.ID), "worker "+string(w.ID), 1)
+		}
 		attached := !w.Ours && (arriving == nil || !arriving(w.Node))
 		switch {
 		case condition.GPUStarting.Is(p) && overdueProblem(seen, w.Node) >= 0:

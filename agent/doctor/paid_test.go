@@ -17,7 +17,7 @@ func TestReservedWorkersAreCheckedButAreNotGPUs(t *testing.T) {
 	got := lines(checkup.Findings)
 	for _, want := range []string{
 		"ok|ComfyUI|cpu|worker cpu/0 is accepting jobs for paid services only",
-		"fail|ComfyUI|mac|GPU mac/0: crashing repeatedly",
+		"fail|ComfyUI|mac|worker mac/0: crashing repeatedly",
 		"fail|GPUs||no GPUs are accepting jobs",
 		"warn|isolation|cpu|worker cpu/0: an attached ComfyUI can't isolate node packs",
 	} {

@@ -85,7 +85,7 @@ func (d *Money) describeShortfall(o spending.Outlook) string {
 // describeSlowdown says what a budget that lasts through every class doesn't pay for, or returns "".
 func (d *Money) describeSlowdown(o spending.Outlook) string {
 	if missing := o.NightShortfall(); o.Night.Until > o.Now && missing > 0 {
-		return nightIsShort + ", because classes come first. They need about " + describeMissing(o.Ledger, missing) + " more in the budget, including a margin that is only spent if they take longer than expected"
+		return nightIsShort + ", because classes come first. They need about " + describeMissing(o.Ledger, missing) + " more in the budget, including a margin for longer renders"
 	}
 	if e := d.estimateCourse(o, d.Operations().Renting); e != nil && e.Short {
 		return "t" + strings.TrimSuffix(e.Summary[1:]+" "+e.Detail, ".")

@@ -43,7 +43,7 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 	film.ClickOn(`[aria-label="Film actions"]`, 1)
 	film.Click("^Render in full…")
 	film.WaitText("Your cut leaves out")
-	film.Click("^Star and add$")
+	film.Click("^Star and continue$")
 	film.WaitText("Render tonight")
 	film.ClickOn("dialog[open] footer button", 1)
 	s.api.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{drafts[0].ID, drafts[1].ID}, "mark": "star"}, nil)

@@ -100,7 +100,7 @@ export function classState(view, now, quiet) {
  * @param {number} now
  */
 function betweenClasses(state, night, now) {
-  const renders = night?.waiting && night.until > now ? ` The night still has ${count(night.waiting, "overnight render")} to run.` : "";
+  const renders = night?.waiting && night.until > now ? ` ${upper(count(night.waiting, "overnight render"))} scheduled.` : "";
   return { ...state, line: state.line + renders, tone: "none", icon: "clock", loud: false, isPlanned: true };
 }
 

@@ -287,7 +287,7 @@ func TestEstimateFollowsTheRehearsalAndTheClassList(t *testing.T) {
 		d.setBudget(measured + 1)
 		d.wantWords(d.estimate(), "on 1 × H100", "too little margin to add GPUs if")
 		var enough float64
-		_, advice, _ := strings.Cut(d.plan().Costs.Course.Detail, "That takes ")
+		_, advice, _ := strings.Cut(d.plan().Costs.Course.Detail, "To add GPUs, raise it to ")
 		if _, err := fmt.Sscanf(advice, "%f EUR", &enough); err != nil {
 			d.t.Fatal(advice, err)
 		}

@@ -33,7 +33,7 @@ function unitSelect(current) {
 
 /** @type {(costs: API.Costs, days?: API.ClassDay[]) => string} Why the night needs a larger budget, and what can spend it. */
 function describeRaise(costs, days) {
-  const hasLaterClass = days?.some(({ at }) => at > Math.max(now(), view.classroom.dailies.from || 0));
+  const hasLaterClass = days?.some(({ at }) => at > now() && at >= (view.classroom.dailies.from || 0));
   return [
     hasLaterClass ? "The rest of the budget is reserved for your classes," : "Too little of the budget is left,",
     "so these renders may not start or finish.",

@@ -51,7 +51,8 @@ export const editKey = (reason = "Paid nodes are charged to this key's Comfy.org
   }));
 
 /** @type {(at: number) => Promise<boolean>} Reports whether a key that was rejected at a time has been replaced, after asking if necessary. */
-export const replaceRejectedKey = async (at) => savedAt > at || Boolean(await editKey("Comfy.org didn't accept your key."));
+export const replaceRejectedKey = async (at) =>
+  savedAt > at || Boolean(await editKey("Comfy.org didn't accept your key.", "Save and continue"));
 
 /** @type {(reason: string) => Promise<string>} Returns the stored key, or asks for one. It throws if there is none. */
 export async function requireKey(reason) {

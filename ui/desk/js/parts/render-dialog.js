@@ -158,7 +158,8 @@ export async function askWhen(request) {
     get("dailies"),
     get("queue"),
   ]);
-  if (!ids && !asIs && unstarredTakes(cut).length && !$("dialog.dialog[open]")) {
+  if (!ids && !asIs && unstarredTakes(cut).length) {
+    if ($("dialog.dialog[open]")) return; // a double click
     const proceed = () => askWhen({ ...request, asIs: true });
     return askAboutShots(cut, { added: proceed, leftOut: proceed });
   }

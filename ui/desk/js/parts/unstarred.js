@@ -8,6 +8,7 @@ export const unstarredTakes = ({ revision, clips, sources, shot_numbers: numbers
   Object.keys(revision ? {} : (numbers ?? {}))
     .filter((shot) => !clips.some((clip) => clip.shot_id === shot))
     .map((shot) => sources.find((source) => source.shot_id === shot && source.kind === "film" && !source.rejected))
+    .filter((source) => !source?.starred) // The cut couldn't use it.
     .flatMap((source) => source?.version_of ?? source?.id ?? []);
 
 /** @type {(ids: string[]) => Promise<unknown>} */
@@ -25,7 +26,7 @@ export function askAboutShots(cut, { added, leftOut }) {
     title: `Your cut leaves out ${count(ids.length, "shot")}`,
     body: el("p", "A cut only uses starred takes. You can star each missing shot's newest take."),
     also: cut.clips.length > 0 && button("Leave out", { press: () => (box.close(), act(leftOut())) }),
-    yes: "Star and add",
+    yes: "Star and continue",
     do: () => void act(starTakes(ids).then(added)),
   });
 }
