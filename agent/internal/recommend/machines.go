@@ -174,5 +174,5 @@ func DescribeWait(d time.Duration) string {
 
 // QuotaReminder asks the instructor to check her Verda quota, which its API doesn't show.
 func QuotaReminder(machines int64) string {
-	return fmt.Sprintf("Check in the Verda console that your GPU quota allows %s. An increase takes about one business day.", english.Plural(int(machines), "machine", ""))
+	return fmt.Sprintf("Check in the Verda console that your GPU quota allows %s, the most that can be rented. An increase takes about one business day.", english.Plural(int(machines), "machine", ""))
 }

@@ -157,6 +157,7 @@ func (f *filmStory) render(t *testing.T, p *browser.Page) {
 	f.waitForPlayback(t, p, ".medium:not([hidden]) video")
 	p.Type("k")
 	f.show(t, p, "render-in-player")
+	becomes(t, p, `document.querySelector(".player a[data-look=main][download]")?.textContent`, "Download film")
 	p.Text(`[...document.querySelectorAll(".player button")].find((b) => b.textContent === "Share…").click(), ""`)
 	p.WaitText("for feedback and screening")
 	becomes(t, p, `String(document.querySelector(".dialog").innerText.includes("workflow"))`, "false")
