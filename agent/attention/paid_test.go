@@ -44,8 +44,10 @@ func TestPaidClassOnlyMissesAGPUWhenAJobNeedsOne(t *testing.T) {
 	}
 }
 
-func TestAStartingPaidWorkerIsNotCalledAGPU(t *testing.T) {
-	view := status.View{PaidWorkers: []status.Worker{{ID: "kling/0", Node: "kling", State: reports.WorkerSetUp}}}
+func TestStartingPaidWorkersAreListedOnceAndNotAsGPUs(t *testing.T) {
+	view := status.View{PaidWorkers: []status.Worker{
+		{ID: "kling/0", Node: "kling", State: reports.WorkerSetUp}, {ID: "kling/1", Node: "kling", State: reports.WorkerSetUp},
+	}}
 	_, passing := attention.Workers(view, nil)
 	if len(passing) != 1 || passing[0].Summary != "Worker kling/0 is still starting." {
 		t.Errorf("got %+v", passing)

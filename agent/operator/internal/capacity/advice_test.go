@@ -285,9 +285,9 @@ func TestEstimateFollowsTheRehearsalAndTheClassList(t *testing.T) {
 		d.wantWords(d.estimate(), "on 1 × H100", "measured in your rehearsal")
 		measured, budget := d.forecastEuros(), float64(d.plan().Costs.Budget.Amount)/1e6
 		d.setBudget(measured + 1)
-		d.wantWords(d.estimate(), "on 1 × H100", "too little margin to add GPUs if")
+		d.wantWords(d.estimate(), "on 1 × H100", "To add GPUs if waits get longer")
 		var enough float64
-		_, advice, _ := strings.Cut(d.plan().Costs.Course.Detail, "To add GPUs, raise it to ")
+		_, advice, _ := strings.Cut(d.plan().Costs.Course.Detail, "raise the budget to ")
 		if _, err := fmt.Sscanf(advice, "%f EUR", &enough); err != nil {
 			d.t.Fatal(advice, err)
 		}

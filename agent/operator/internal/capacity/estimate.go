@@ -78,7 +78,7 @@ func describeMachines(o spending.Outlook, sizing recommend.Sizing, machines int6
 	case target > 0 && sizing.Wait(machines) > target:
 		return "For shorter waits, raise the maximum number of machines. Renting stops at " + budget + "."
 	case target > 0 && !allowsExtra(o):
-		return "The budget of " + budget + " leaves too little margin to add GPUs if waits get longer. To add GPUs, raise it to " + roundUp(o, budgetForExtra(o)*105/100, 1e6).String() + "."
+		return fmt.Sprintf("Renting stops at %s. To add GPUs if waits get longer, raise the budget to %s.", budget, roundUp(o, budgetForExtra(o)*105/100, 1e6))
 	case target > 0:
 		return fmt.Sprintf("GPUs are added as needed, up to %s, and stop at %s.", english.Plural(int(o.Settings.MaxMachines), "machine", ""), budget)
 	case needed != machines:
