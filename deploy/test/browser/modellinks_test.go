@@ -145,6 +145,7 @@ func TestChoosingALinkKeepsTheWorkshopsFile(t *testing.T) {
 		board.Text("String(document.querySelector(`" + choose + "`).click())")
 		becomes(t, board, `[...document.querySelectorAll("dialog [type=radio]")].map((r) => r.value + " " + r.checked).join()`, working+name+" true,"+other+name+" false")
 		board.WaitText("Keeps the file that the workshop already has")
+		board.When(`/^The templates? \S+ /m.test(document.querySelector("dialog").innerText)`)
 		look(t, board, "models-choose-link")
 		confirm(t, board)
 		board.When("!document.querySelector(`" + choose + "`)")

@@ -123,6 +123,11 @@ func TestASecondTextIsReviewedBeforeItIsBought(t *testing.T) {
 	p.Goto(p.Text("location.href"))
 	selectShot(p, "Pier")
 	queueFromBar(p) // It doesn't ask again.
+
+	board := instructor(t, a)
+	showPage(board, "queue")
+	board.Click("^Finished")
+	board.WaitText("Paid service, on ")
 }
 
 func TestThePriceBesideQueueFollowsTheForm(t *testing.T) {

@@ -11,7 +11,7 @@ import { act, ask, can, operation } from "./do.js";
 const step = (...children) => el("li", el("div.stack", ...children));
 
 const invitations = {
-  script: ["Ubuntu virtual machine (Verda, Lambda)", "Paste this as the machine's startup script or user data"],
+  script: ["Ubuntu virtual machine (Verda, Lambda)", "Paste this as the machine's startup script or user data, or run it there as root"],
   container: ["Container (RunPod, Vast.ai)", "Paste this as the container's start command"],
   command: ["Machine that already has ComfyuME and ComfyUI", "Run this command on the machine"],
 };

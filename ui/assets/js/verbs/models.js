@@ -117,6 +117,7 @@ export const byLink = can((m, /** @type {string[]=} */ links) => {
     title: links ? `Choose a link for ${m.name}` : m?.needs_link ? `Add a link for ${m.name}` : m ? `Download ${m.name}` : "Download a model",
     yes: links ? "Use this link" : "Download",
     body: [
+      links && m.conflict && el("p", `${upper(m.conflict)}.`),
       el("p", links ? "Every template will use the file at this link." : "Paste the address of the model's page on Hugging Face or Civitai, or a direct link to the file."),
       m?.on_volume && el("p", `If the download differs, it replaces the file on your shared volume. ${replacing}`),
       link,

@@ -1,6 +1,7 @@
 // The queue: who is next, when, and why somebody waits. One menu a row; marked rows get a bar of their own.
 import { el, keep, parts } from "../dom.js";
 import { icon } from "../icons.js";
+import { named } from "../names.js";
 import { guidance } from "../parts/condition.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
@@ -59,7 +60,7 @@ const rows = table("Jobs", [
   { head: "Owner", class: "tight wide", cell: who },
   { head: "Time", class: "tight", cell: when },
   { head: "Duration", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
-  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", withCountdown(j.why, j.expected_start)) : el("span.quiet", "–"), guidance({ advice: j.advice, cure: j.cure })] },
+  { head: "Details", class: "wide", cell: details },
   { head: "Actions", class: "tight", hide: true, cell: more },
 ], {
   key: "id",
@@ -67,6 +68,13 @@ const rows = table("Jobs", [
 });
 
 dragRows(rows, { ids: (id) => (marked.has(id) ? [...marked] : [id]), drop: move, step });
+
+/** @type {(job: API.Job) => unknown[]} A paid job names its worker, which shows whether it used a GPU's time. */
+function details(j) {
+  const where = j.paid && j.worker && el("span.sub", `Paid service, on ${named(j.worker)}`),
+    why = j.why ? withCountdown(j.why, j.expected_start) : !where && "–";
+  return [why && el("span.quiet", why), where, guidance({ advice: j.advice, cure: j.cure })];
+}
 
 function takes(j) {
   if (j.ended) return j.started ? span(j.ended - j.started) : "";

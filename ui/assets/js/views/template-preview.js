@@ -129,7 +129,12 @@ export function templatePreview(p, notice, speed) {
       row(
         "ComfyUI",
         version(p),
-        !p.nodes_checked && el("p.quiet.small", "Missing node types and paid services can't be detected until a GPU has connected."),
+        !p.nodes_checked &&
+          el(
+            "p.quiet.small",
+            "Missing node types and paid services can't be detected until a GPU has connected. ",
+            "For a paid service, each participant needs their own Comfy.org key.",
+          ),
       ),
     ),
   );
