@@ -29,7 +29,9 @@ func Workers(seen status.View, arriving func(node string) bool) (faults, passing
 			p.What = strings.Replace(p.What, "GPU "+string(w.ID), "worker "+string(w.ID), 1)
 		}
 		attached := !w.Ours && (arriving == nil || !arriving(w.Node))
-		isStartingHere := func(other status.Problem) bool { return condition.GPUStarting.Is(other) && other.Subject.Node == w.Node }
+		isStartingHere := func(other status.Problem) bool {
+			return condition.GPUStarting.Is(other) && other.Subject.Node == w.Node
+		}
 		switch {
 		case condition.GPUStarting.Is(p) && overdueProblem(seen, w.Node) >= 0:
 		case condition.GPUStarting.Is(p) && isPaid && slices.ContainsFunc(passing, isStartingHere): // It can have twenty workers.
