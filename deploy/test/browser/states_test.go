@@ -273,6 +273,7 @@ func TestEveryPageOfTheDashboard(t *testing.T) {
 			p := browser.Open(t, browser.Options{URL: url + "/" + c.page, FrontendLabel: c.name})
 			p.WaitText("Running")
 			if c.press != "" {
+				p.When("!!" + c.press) // A page's module loads after the bar is drawn.
 				p.Text(c.press + `.click(), ""`)
 			}
 			p.WaitText(c.wants)
