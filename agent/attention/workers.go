@@ -34,10 +34,10 @@ func Workers(seen status.View, arriving func(node string) bool) (faults, passing
 		}
 		switch {
 		case condition.GPUStarting.Is(p) && overdueProblem(seen, w.Node) >= 0:
-		case condition.GPUStarting.Is(p) && isPaid && slices.ContainsFunc(passing, isStartingHere): // It can have twenty workers.
 		case condition.GPUStarting.Is(p) && attached && w.State == string(gpurole.Waiting):
 			// Its owner may be restarting it, but nothing shows that it will come back.
 			passing = append(passing, condition.ComfyUIUnreachable.New(condition.Args{Node: w.Node, Worker: w.ID, Since: w.Since, Detail: p.What}))
+		case condition.GPUStarting.Is(p) && isPaid && slices.ContainsFunc(passing, isStartingHere): // It can have twenty workers.
 		case condition.GPUStarting.Is(p), condition.GPUOutOfService.Is(p):
 			// A GPU is briefly out of service while it switches environments. Its machine reports any lasting reason.
 			passing = append(passing, p)

@@ -8,7 +8,6 @@ export const unstarredTakes = ({ revision, clips, sources, shot_numbers: numbers
   Object.keys(revision ? {} : (numbers ?? {}))
     .filter((shot) => !clips.some((clip) => clip.shot_id === shot))
     .map((shot) => sources.find((source) => source.shot_id === shot && source.kind === "film" && !source.rejected))
-    .filter((source) => !source?.starred) // The cut couldn't use it.
     .flatMap((source) => source?.version_of ?? source?.id ?? []);
 
 /** @type {(ids: string[]) => Promise<unknown>} */
