@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/agent/pictures"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
+	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/ui"
 )
 
@@ -46,7 +47,10 @@ func buildServices(a *clusterStage) (*serviceStage, error) {
 		return nil, err
 	}
 	modelFiles := models.NewConnected(&a.cfg, a.node, a.connections)
-	invites := &invite.Desk{Config: &a.cfg, Node: a.node, Door: a.anyWebAddress, Models: modelFiles.Do}
+	invites := &invite.Desk{
+		Config: &a.cfg, Node: a.node, Door: a.anyWebAddress, Models: modelFiles.Do,
+		Newest: (&install.Installer{Source: a.cfg.ComfyUISource}).Newest,
+	}
 	spare := standby.New(&a.cfg, a.node, invites)
 	op := operator.NewWith(&a.cfg, a.node, modelFiles.Do, operator.Services{
 		// The dashboard's own view depends on the operator, which only needs participants and templates.

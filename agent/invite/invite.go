@@ -60,6 +60,8 @@ type Desk struct {
 	Door     func() (string, error)
 	Models   func(context.Context, status.ModelAction) (status.Models, error)
 	Binaries Binaries
+	// Newest looks up the ComfyUI release that a workshop without a version will install. It may be nil.
+	Newest func(context.Context) (string, error)
 
 	inheritedSecret atomic.Pointer[config.Secret] // see Inherit
 }
@@ -155,7 +157,7 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	}
 	if s.paid {
 		s.PaidPass, out.Command = d.Node.Core.PaidPass(out.Expires), "" // That command would connect a GPU.
-		out.Notes = paidNotes(d.Node.Core.Machine.Operations().Version())
+		out.Notes = d.paidNotes(ctx, d.Node.Core.Machine.Operations().Version())
 	}
 	s.Key, s.OtherDoor = out.Key, d.otherAddress(s.Door)
 	if out.Script, err = s.text(); err != nil {
@@ -280,15 +282,21 @@ type paidAdvice struct {
 	Notes []string `json:"notes"`
 }
 
-func (d *Desk) paidAdvice(context.Context, struct{}) (out paidAdvice, _ error) {
+func (d *Desk) paidAdvice(ctx context.Context, _ struct{}) (out paidAdvice, _ error) {
 	if d.Node.Core != nil {
-		out.Notes = paidNotes(d.Node.Core.Machine.Operations().Version())
+		out.Notes = d.paidNotes(ctx, d.Node.Core.Machine.Operations().Version())
 	}
 	return out, nil
 }
 
 // paidNotes warns if a machine for paid services will install a ComfyUI that can be charged twice.
-func paidNotes(version string) []string {
+// version is the workshop's, which is empty until a machine has installed ComfyUI.
+func (d *Desk) paidNotes(ctx context.Context, version string) []string {
+	if version == "" && d.Newest != nil {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // A dialog is waiting.
+		defer cancel()
+		version, _ = d.Newest(ctx) // If this fails, Needs attention warns once the machine reports its version.
+	}
 	if !templatecheck.ResendsPaidCalls(version) {
 		return nil
 	}

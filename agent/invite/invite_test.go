@@ -1,11 +1,11 @@
 package invite
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -50,10 +50,22 @@ func TestOnlyItsDigestOpensTheAgent(t *testing.T) {
 }
 
 func TestInvitationForPaidServicesWarnsOfAnOldComfyUI(t *testing.T) {
-	if notes := paidNotes("0.33.0"); len(notes) != 1 || !strings.Contains(notes[0], "ComfyUI 0.33.0 resends") {
-		t.Errorf("got %q", notes)
-	}
-	if notes := slices.Concat(paidNotes(""), paidNotes("0.40.1")); len(notes) > 0 {
-		t.Errorf("the newest releases get %q", notes)
+	for _, tc := range []struct{ pinned, newest, want string }{
+		{"0.33.0", "0.40.1", "ComfyUI 0.33.0 resends"},
+		{"", "0.34.2", "ComfyUI 0.34.2 resends"},
+		{"0.37.0", "0.34.2", ""},
+		{"", "0.40.1", ""},
+		{"", "", ""},
+	} {
+		d := Desk{Newest: func(context.Context) (string, error) {
+			if tc.newest == "" {
+				return "", io.ErrUnexpectedEOF
+			}
+			return tc.newest, nil
+		}}
+		got := strings.Join(d.paidNotes(t.Context(), tc.pinned), " ")
+		if !strings.HasPrefix(got, tc.want) || tc.want == "" && got != "" {
+			t.Errorf("%+v: got %q", tc, got)
+		}
 	}
 }
