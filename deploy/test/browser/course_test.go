@@ -58,6 +58,12 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	confirm(admin)
 	admin.WaitText("Download only")
 	show(admin, "4-ended")
+	clickInView(admin, "[data-attention]")
+	admin.When(`document.querySelector("#panel")?.innerText.includes("participants can't run jobs")`)
+	if text := admin.Text(`document.querySelector("#panel").innerText`); strings.Count(text, "course has ended") != 1 {
+		t.Errorf("Needs attention repeats that the course has ended: %s", text)
+	}
+	clickInView(admin, "[data-attention]")
 
 	desk := browser.Open(t, browser.Options{URL: a.URL + "/login", FrontendLabel: usual})
 	desk.WaitText("AI Filmmaking, Summer 2027")

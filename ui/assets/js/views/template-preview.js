@@ -133,7 +133,7 @@ export function templatePreview(p, notice, speed) {
           el(
             "p.quiet.small",
             "Missing node types and paid services can't be detected until a GPU has connected. ",
-            "For a paid service, each participant needs their own Comfy.org key.",
+            !p.paid && "For a paid service, each participant needs their own Comfy.org key.",
           ),
       ),
     ),
