@@ -159,6 +159,8 @@ func (s *courseSetup) planCourse(t *testing.T, board *browser.Page) {
 	setField(board, "Date", date(0, time.DateOnly))
 	board.WaitText("overlaps another class")
 	setField(board, "Date", date(3, time.DateOnly))
+	setField(board, "Start time", "14:00")
+	board.WaitText("The class for " + date(3, "Mon 2 Jan") + ", 14:00 to 18:00")
 	setField(board, "Start time", "10:00")
 	board.WaitText("The class for " + date(3, "Mon 2 Jan") + ", 10:00 to 13:00")
 	s.show(t, board, "move-day")

@@ -168,6 +168,23 @@ export const planDays = operation("forms.class-days.save", () =>
 /** @type {(classDay: ClassDay) => boolean} The server allows it for an hour after the end. */
 export const canExtend = ({ started, until }) => started && now() < until + 3_600_000;
 
+/**
+ * The start and end of a class. An earlier end means the next day, so a start that passes the end moves it too.
+ * @param {import("./form.js").Fields} saved
+ * @returns {HTMLElement[]}
+ */
+function linkedTimeFields(saved) {
+  const pair = [timeField("Start time", "from"), timeField("End time", "until")];
+  const [from, until] = pair.map((label) => /** @type {HTMLInputElement} */ (label.querySelector("input")));
+  const [start, end] = [saved.from, saved.until].map((time) => Date.parse(`1970-01-01T${time}Z`));
+  from.oninput = () => {
+    const hasPassedEnd = start < end && from.valueAsNumber >= end;
+    until.valueAsNumber = hasPassedEnd ? (from.valueAsNumber + end - start) % 86_400_000 : end;
+  };
+  until.oninput = () => (from.oninput = null);
+  return pair;
+}
+
 export const moveDay = operation("forms.move-day.save", (/** @type {ClassDay} */ classDay) =>
   estimateDialog({
     form: "move-day",
@@ -177,8 +194,7 @@ export const moveDay = operation("forms.move-day.save", (/** @type {ClassDay} */
       "date" in fields && field("Date", "date", { type: "date", autofocus: true, ...required }),
       el(
         "div.field-pair",
-        "from" in fields && timeField("Start time", "from"),
-        timeField("End time", "until"),
+        "from" in fields ? linkedTimeFields(fields) : timeField("End time", "until"),
         "machines" in fields && machinesField(),
       ),
     ],
