@@ -49,7 +49,7 @@ func TestStartingPaidWorkersAreListedOnceAndNotAsGPUs(t *testing.T) {
 		{ID: "kling/0", Node: "kling", State: reports.WorkerSetUp}, {ID: "kling/1", Node: "kling", State: reports.WorkerSetUp},
 	}}
 	_, passing := attention.Workers(view, nil)
-	if len(passing) != 1 || passing[0].Summary != "Worker kling/0 is still starting." {
+	if len(passing) != 1 || passing[0].Summary != "The machine kling is still starting." {
 		t.Errorf("got %+v", passing)
 	}
 }

@@ -25,6 +25,10 @@ func Workers(seen status.View, arriving func(node string) bool) (faults, passing
 			continue
 		}
 		p := workerProblem(w, seen, arriving)
+		if isPaid && condition.GPUStarting.Is(p) { // One entry stands for all of the machine's workers.
+			w.Name = "The machine " + w.Node
+			p = workerProblem(w, seen, arriving)
+		}
 		if isPaid {
 			p.What = strings.Replace(p.What, "GPU "+string(w.ID), "worker "+string(w.ID), 1)
 		}

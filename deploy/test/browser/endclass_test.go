@@ -42,7 +42,7 @@ func TestEndingAClassWhileOvernightRendersWait(t *testing.T) {
 	film := browser.Open(t, browser.Options{URL: s.api.Base + "/workshop/film", User: s.api.User, Password: s.api.Pass, FrontendLabel: "film"})
 	film.ClickOn(`[aria-label="Film actions"]`, 1)
 	film.Click("^Render in full…")
-	film.WaitText("Your cut leaves out")
+	film.WaitText("Use each shot's newest take?")
 	film.Click("^Star and continue$")
 	film.WaitText("Render tonight")
 	film.ClickOn("dialog[open] footer button", 1)

@@ -19,7 +19,7 @@ export function dailiesWords(d) {
   return [
     d.waiting ? `${waiting} from ${count(d.people, "person", "people")} (about ${needed}).` : `${waiting}.`,
     d.until > now() ? `Scheduled from ${clock(d.from)} to ${clock(d.until)}, ${limit}.` : "Not scheduled yet.",
-    (d.spent || d.done) && `${made.filter(Boolean).join(", ")}; ${amount(d.spent, d.currency)} spent.`,
+    (d.spent || d.done) && `${made.filter(Boolean).join(", ")}; ${amount(d.spent, d.currency)} spent${d.currency ? " on rendering, not counting start-up and idle time" : ""}.`,
   ].filter(Boolean).join(" ");
 }
 

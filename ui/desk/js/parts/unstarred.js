@@ -22,8 +22,8 @@ export const starTakes = (ids) => post("takes/mark", { ids, mark: "star" });
 export function askAboutShots(cut, { added, leftOut }) {
   const ids = unstarredTakes(cut);
   const box = dialog({
-    title: `Your cut leaves out ${count(ids.length, "shot")}`,
-    body: el("p", "A cut only uses starred takes. You can star each missing shot's newest take."),
+    title: cut.clips.length ? `Your cut leaves out ${count(ids.length, "shot")}` : "Use each shot's newest take?",
+    body: el("p", "Your film is made from starred takes. You can star the newest take of each shot that has none."),
     also: cut.clips.length > 0 && button("Leave out", { press: () => (box.close(), act(leftOut())) }),
     yes: "Star and continue",
     do: () => void act(starTakes(ids).then(added)),
