@@ -1475,6 +1475,7 @@ declare namespace API {
     problem?: string;
     offline?: boolean;
     changed_since_test?: string;
+    same_disk?: boolean;
   };
   type BackupDrill = {
     schema_version: number;

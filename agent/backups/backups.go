@@ -78,6 +78,8 @@ type Backups struct {
 
 // backupPlace is one place of --backup-to.
 type backupPlace struct {
+	sameDisk atomic.Bool // see checkDisk
+
 	vault   *backup.Vault
 	repairs repairAttempts
 
@@ -224,6 +226,7 @@ func (b *Backups) turn(ctx context.Context) time.Duration {
 func (b *Backups) look(ctx context.Context, p *backupPlace) {
 	all, err := b.listOwn(ctx, p)
 	drill, derr := p.vault.LastDrill(ctx)
+	b.checkDisk(p)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if derr == nil {
@@ -233,6 +236,12 @@ func (b *Backups) look(ctx context.Context, p *backupPlace) {
 		p.last = &all[0]
 	}
 	p.err = err
+}
+
+// checkDisk records whether a disk failure would destroy p with the workshop. States can't check
+// this itself, because a network drive may block.
+func (b *Backups) checkDisk(p *backupPlace) {
+	p.sameDisk.Store(isSameDisk(p.vault.Target().Folder(), b.cfg.StateDir))
 }
 
 // change notes that something is in no backup yet.
@@ -276,6 +285,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	// Read first, so that a change during the backup triggers another one. Run reports read errors.
 	identity, _ := identityFiles(b.cfg)
 	m, err := p.vault.Run(ctx, repairSource{b, p})
+	b.checkDisk(p)
 	for n := 0; n < maxReruns && m != nil && b.anyDeleted(m.Missing); n++ {
 		b.log.Info("files were deleted before the backup could copy them; backing up again", "place", p.vault.Place())
 		m, err = p.vault.Run(ctx, repairSource{b, p})
@@ -545,7 +555,7 @@ func (b *Backups) words() (out string) {
 // States are the places, for pages.
 func (b *Backups) States() (out []status.Backup) {
 	for _, p := range b.places {
-		s := status.Backup{Place: p.vault.Place()}
+		s := status.Backup{Place: p.vault.Place(), SameDisk: p.sameDisk.Load()}
 		if err := p.problem(b.cfg.BackupEvery); err != nil {
 			s.Problem = life.Sentence(err)
 		}

@@ -183,15 +183,14 @@ func (m *Manager) checkFolder(dir string, create bool) (warnings []string, err e
 			return nil, err
 		}
 	}
-	var theirs, ours syscall.Stat_t
-	if err := syscall.Stat(dir+"/.", &theirs); err != nil { // The dot makes a file fail with ENOTDIR.
+	if _, err := os.Stat(dir + "/."); err != nil { // The dot makes a file fail with ENOTDIR.
 		return nil, err
 	}
 	const readWriteEnter = 7
 	if err := syscall.Access(dir, readWriteEnter); err != nil {
 		return nil, err
 	}
-	if syscall.Stat(m.cfg.StateDir, &ours) == nil && ours.Dev == theirs.Dev {
+	if isSameDisk(dir, m.cfg.StateDir) {
 		warnings = append(warnings, "Warning: this folder is on the same disk as the workshop, so a disk failure would destroy both.")
 	}
 	if isTemporary(dir) {
@@ -230,6 +229,12 @@ func resolveLinks(path string) string {
 		return filepath.Join(resolveLinks(parent), filepath.Base(path))
 	}
 	return path
+}
+
+// isSameDisk reports whether two folders exist on one file system.
+func isSameDisk(a, b string) bool {
+	var first, second syscall.Stat_t
+	return syscall.Stat(a, &first) == nil && syscall.Stat(b, &second) == nil && first.Dev == second.Dev
 }
 
 func isTemporary(path string) bool {

@@ -40,6 +40,9 @@ func checklist(v *status.View) (steps []status.ChecklistStep) {
 			if step.Key == "templates" && !v.Head.PaidClass && !slices.ContainsFunc(v.Templates, coversImageToVideo) {
 				step.Offer = imageToVideoTemplate
 			}
+			if step.Key == "backups" && len(v.Backups) > 0 && !slices.ContainsFunc(v.Backups, func(b status.Backup) bool { return !b.SameDisk }) {
+				step.Notice = "Your backups are on the same disk as the workshop, so a disk failure would destroy both. Use a bucket or another disk."
+			}
 			steps = append(steps, step)
 		}
 	}

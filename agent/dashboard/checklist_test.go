@@ -24,6 +24,22 @@ func completedSetup() status.View {
 	}
 }
 
+func TestChecklistWarnsWhileEveryBackupIsOnTheWorkshopsDisk(t *testing.T) {
+	same, other := status.Backup{Made: 1, SameDisk: true}, status.Backup{Made: 1}
+	for _, c := range []struct {
+		backups []status.Backup
+		want    bool
+	}{{nil, false}, {[]status.Backup{same}, true}, {[]status.Backup{other}, false}, {[]status.Backup{same, other}, false}} {
+		v := completedSetup()
+		v.Backups = c.backups
+		for _, step := range checklist(&v) {
+			if strings.Contains(step.Notice, "same disk") != (c.want && step.Key == "backups") {
+				t.Errorf("%+v: step %s says %q", c.backups, step.Key, step.Notice)
+			}
+		}
+	}
+}
+
 func TestChecklistSaysWhyEachStepIsOpen(t *testing.T) {
 	const backups, token, verda, notifications = 0, 1, 2, 3
 	const noTemplates, noDrill = "templates:templates-todo rehearsal:templates-todo", " drill:restore-test-todo"

@@ -332,6 +332,7 @@ type Backup struct {
 	Offline bool   `json:"offline,omitempty"` // the machine that writes them is not responding
 
 	ChangedSinceTest BackupChange `json:"changed_since_test,omitempty"` // if set, Proven is 0
+	SameDisk         bool         `json:"same_disk,omitempty"`          // it is a folder on the disk that has the workshop's data
 }
 
 // Pack is a pack of custom nodes that brings scripts for participants' pages.

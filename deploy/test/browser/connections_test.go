@@ -91,4 +91,8 @@ func TestBackupFolderOnTheSameDiskIsConfirmedBeforeItIsSaved(t *testing.T) {
 	if got := p.Text(saved); got != dir {
 		t.Errorf("saved %q, want %q", got, dir)
 	}
+	pressMatching(p, "^Download recovery kit$")
+	confirm(t, p)
+	p.When(`document.querySelector("[data-connection=backups]")?.innerText.includes("Your backups are on the same disk")`)
+	keep(p, "backup-same-disk-saved")
 }

@@ -116,6 +116,9 @@ function drillRow({ passed, reason, task, next }) {
   );
 }
 
+/** @type {(risk: string) => HTMLElement} */
+const riskRow = (risk) => row("Location", notice(risk, "hold"));
+
 function draw() {
   /** @type {Target[]} */
   const targets = view.backups ?? [];
@@ -123,6 +126,7 @@ function draw() {
     inUse = Boolean(here) || targets.length > 0;
   const proven = targets.length ? Math.min(...targets.map((t) => t.proven)) : 0;
   parts(list, [
+    ["risk", view.checklist.find((step) => step.key === "backups")?.notice, riskRow],
     [
       "kit",
       state &&
