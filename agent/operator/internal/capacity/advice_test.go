@@ -336,10 +336,11 @@ func TestBudgetThatRunsOutNamesTheAmountThatFinishesTheCourse(t *testing.T) {
 		d.setBudget(6)
 		var toFinish, enough float64
 		_, advice, _ := strings.Cut(d.estimate(), "Raise it to ")
-		if _, err := fmt.Sscanf(advice, "%f EUR, or plan less. At %f EUR", &toFinish, &enough); err != nil {
+		if _, err := fmt.Sscanf(advice, "%f EUR, which includes a margin, or plan less. At %f EUR", &toFinish, &enough); err != nil {
 			t.Fatal(advice, err)
 		}
-		if cost := float64(d.plan().Costs.Course.Cost["EUR"]) / 1e6; toFinish > 1.1*cost {
+		const nightMargin = 6.5 // two and a half hours of one machine, and rounding
+		if cost := float64(d.plan().Costs.Course.Cost["EUR"]) / 1e6; toFinish > cost+nightMargin {
 			t.Errorf("it asks for %.0f EUR for a timetable of %.0f", toFinish, cost)
 		}
 		if d.setBudget(toFinish); d.plan().Costs.RunsOut != 0 {
@@ -464,6 +465,26 @@ func TestAFewOvernightRendersAreForecastAndAdvisedByTheirLength(t *testing.T) {
 			if w.tick(time.Minute); w.plan().Costs.NightBudget != nil {
 				t.Fatalf("it asks for more at %v", time.Now())
 			}
+		}
+	})
+}
+
+func TestLeastAdvisedBudgetPaysForAShortNightBetweenClasses(t *testing.T) {
+	withBalance(t, 500, func(w *workshop) {
+		w.planClass("13:00", "14:00", 1)
+		w.planClass("+09:00", "+10:00", 1)
+		w.until("12:00")
+		w.setBudget(1)
+		var least float64
+		_, advice, _ := strings.Cut(w.plan().Costs.Course.Detail, "Raise it to ")
+		if _, err := fmt.Sscanf(advice, "%f EUR", &least); err != nil {
+			t.Fatal(advice, err)
+		}
+		w.setBudget(least)
+		w.until("13:55")
+		w.commit(&dailies.Ask{Wish: dailies.Wish{Job: w.newJob(), Draft: "rain.mp4", Guess: 60_000}})
+		if more := w.plan().Costs.NightBudget; more != nil {
+			t.Errorf("after advising %.0f EUR, it asks for %v", least, more)
 		}
 	})
 }

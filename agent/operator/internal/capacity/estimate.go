@@ -44,7 +44,7 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		fewest := o // A larger budget may bring back the preferred type, so that is priced.
 		fewest.Usual = paid.Usual
 		toFinish := leastBudget(fewest).String()
-		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to %s, or plan less.", sizing.DescribeClass(), waits, gpus, toFinish)
+		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to %s, which includes a margin, or plan less.", sizing.DescribeClass(), waits, gpus, toFinish)
 		if toFinish != enough {
 			e.Detail += fmt.Sprintf(" At %s, it also pays for shorter waits.", enough)
 		}
@@ -109,13 +109,14 @@ func allowsExtra(o spending.Outlook) bool {
 // The margin is for a rehearsal, longer renders, nights and practice. It always allows the machines that classes need.
 func SuggestBudget(o spending.Outlook) status.Sums { return budgetWithMargin(o, 50, 10e6) }
 
-// leastBudget returns a budget that just allows the machines that classes need.
+// leastBudget returns a budget that just allows the machines that classes need, and a short night between them.
 func leastBudget(o spending.Outlook) status.Sums {
 	return budgetWithMargin(o.Planned(spending.Timetable), 5, 1e6)
 }
 
 func budgetWithMargin(o spending.Outlook, percent int64, step float64) status.Sums {
-	needed := o.Ledger.Used() + o.Forecast().Cost[o.Ledger.Budget.Currency]*(100+percent)/100
+	forecast := o.Forecast().Cost[o.Ledger.Budget.Currency]
+	needed := o.Ledger.Used() + forecast + max(forecast*percent/100, o.NightMargin())
 	if len(o.Classes) > 0 && o.Usual > machinesWithoutExtra(o) {
 		needed = max(needed, budgetForExtra(o)*(100+min(percent, 10))/100)
 	}

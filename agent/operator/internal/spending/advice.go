@@ -94,6 +94,15 @@ func (o Outlook) NightShortfall() int64 {
 	return night.nightLastJob() - night.Forecast().Left
 }
 
+// NightMargin returns what must be left after the classes for a short night to run between two of them.
+func (o Outlook) NightMargin() int64 {
+	if len(o.Classes) < 2 {
+		return 0
+	}
+	const shortNight = hour / 2 // including the machine's setup and deletion
+	return cost(o.Unit.Hour+o.Disk, shortNight+DrainLimit)
+}
+
 // followsNight reports whether a class has yet to start, and does so no earlier than the night.
 func (o Outlook) followsNight(c operations.Class) bool {
 	return c.From > o.Now && c.From >= o.Night.From
