@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -128,6 +129,14 @@ func TestTakeIsMadeAgain(t *testing.T) {
 	if req := again(""); string(req.Prompt) != prompt || string(comfy.Workflow(req.ExtraData)) != flow {
 		t.Errorf("run again as\n%s\n%s", req.Prompt, req.ExtraData)
 	}
+
+	// A new GPU has no models yet. That only matters if it won't download them.
+	blank := abilities()
+	blank.ExperimentModels["checkpoints"] = []byte(`[]`)
+	w.worker("gpu/0", blank)
+	w.until("the model is missing", func() bool { return strings.Contains(w.post(ann, at+"/again", "").body, "no longer available") })
+	w.do(&catalogue.Put{Model: catalogue.Model{ID: catalogue.ID{Folder: "checkpoints", Name: "sd.safetensors"}, Link: "https://example.org/sd.safetensors", Wanted: 1}})
+	again("")
 
 	// Everything that it was made of is another by now.
 	w.upload(ann, "/upload/image", part{"image", "sky.png", "grey"}, part{"overwrite", "", "true"}).want(t, 200)

@@ -128,6 +128,9 @@ func (k *Known) Prints(names []string) []string {
 	return out
 }
 
+// WillDownload reports whether GPU machines fetch a model that they lack. Jobs that load it wait for that.
+func (k *Known) WillDownload(name string) bool { return k.cfg.Tables.Catalogue().Wanted(name) }
+
 // lacks is what workers with this document lack of the templates; false if it
 // was not read yet.
 func (k *Known) lacks(ref cluster.Ref) ([]templates.WorkerLacks, bool) {
