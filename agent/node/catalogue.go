@@ -21,19 +21,31 @@ import (
 const lastWord = 30 * 24 * time.Hour
 
 // outlived are the workers whose descriptions go with their machines, which have
-// left. The newest one stays while no machine that is there has described itself, but
+// left. The newest one stays while nothing can replace it, but
 // not for ever. A machine that a person forgets leaves nothing: see view.forget.
 func outlived(workers []models.Worker, node func(cluster.NodeID) (state.Node, bool), now int64) (out []cluster.WorkerID) {
-	var gone []models.Worker
+	isReserved := func(w models.Worker) bool {
+		n, _ := node(w.Node)
+		return slices.Contains(n.PaidOnly, w.ID)
+	}
+	var gone, present []models.Worker
 	for _, w := range workers {
 		if n, ok := node(w.Node); ok && n.Left > 0 || !ok && now-w.Changed > time.Hour.Milliseconds() { // its row may be on its way
 			gone = append(gone, w)
+		} else {
+			present = append(present, w)
 		}
 	}
-	if len(gone) == len(workers) && len(gone) > 0 {
-		last := slices.MaxFunc(gone, func(a, b models.Worker) int { return int(a.Changed - b.Changed) })
+	candidates := slices.DeleteFunc(slices.Clone(gone), isReserved)
+	if len(candidates) == 0 && len(present) == 0 {
+		candidates = gone
+	}
+	if len(candidates) > 0 {
+		last := slices.MaxFunc(candidates, func(a, b models.Worker) int { return int(a.Changed - b.Changed) })
 		n, _ := node(last.Node)
-		if now-max(n.Left, last.Changed) <= lastWord.Milliseconds() {
+		// A worker for paid services has no models or node packs, so it only replaces another version's description.
+		isReplaced := slices.ContainsFunc(present, func(w models.Worker) bool { return !isReserved(w) || w.Version != last.Version })
+		if !isReplaced && now-max(n.Left, last.Changed) <= lastWord.Milliseconds() {
 			gone = slices.DeleteFunc(gone, func(w models.Worker) bool { return w.ID == last.ID })
 		}
 	}
