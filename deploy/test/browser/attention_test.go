@@ -31,6 +31,27 @@ func TestARaisedHandDoesNotHideItsError(t *testing.T) {
 	p.WaitText("The image is too large")
 }
 
+func TestAReplyLowersTheHandUnlessThatIsUnticked(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann, p := a.Client("user001"), instructor(t, a)
+	ann.JSON(t, "POST", "/workshop/hand", map[string]any{"text": "My film is black"}, nil)
+	clickInView(p, "[data-attention]")
+	pressMatching(p, "^Help ")
+	for _, lower := range []bool{false, true} {
+		pressMatching(p, "^Reply$")
+		setField(p, "Message", "Try another seed")
+		if !lower {
+			p.ClickOn("dialog [type=checkbox]", 1)
+		}
+		confirm(t, p)
+		var class struct{ Hand struct{ Text string } }
+		if ann.JSON(t, "GET", "/workshop/class", nil, &class); (class.Hand.Text == "") != lower {
+			t.Fatalf("with the box ticked %v, the hand is %+v", lower, class.Hand)
+		}
+	}
+}
+
 func exampleWorkflow(t *testing.T, name string) []byte {
 	t.Helper()
 	raw, err := os.ReadFile("../../../roles/gateway/templates/workflows/" + name + ".json")

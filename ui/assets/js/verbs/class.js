@@ -73,19 +73,22 @@ export const demoNow = operation("people.link", async () => {
 const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${view.people.length})`));
 
 /** say sends a message to some, or to everybody. */
-export const say = can((names, text = "") =>
+export const say = can((names, text = "", { isReply = false } = {}) =>
   dialog({
     title: names ? `Message to ${everybody(names)}` : "Send an announcement",
     yes: "Send",
     body: [
       to(names),
       el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
+      isReply && el("label.inline", el("input", { type: "checkbox", checked: true }), "Lower their hand"),
       el("p.quiet.small", "The message appears in Film and ComfyUI immediately and stays for up to 12 hours, or until they dismiss it."),
     ],
-    do: (box) => {
+    do: async (box) => {
       const field = box.querySelector("textarea");
       if (!field.value.trim()) return (field.focus(), false);
-      return act({ verb: "say", users: names ?? [], text: field.value.trim() }, `Sent to ${everybody(names)}.`);
+      const isSent = await act({ verb: "say", users: names ?? [], text: field.value.trim() }, `Sent to ${everybody(names)}.`);
+      if (isSent && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
+      return isSent;
     },
   }),
 );
