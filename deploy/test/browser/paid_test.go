@@ -96,6 +96,17 @@ func TestPaidTemplateIsLabelled(t *testing.T) {
 	keep(board, "paid-template-row")
 }
 
+func TestPaidTemplateSaysThatItMakesNoDraft(t *testing.T) {
+	t.Parallel()
+	a, p := openPaidFilm(t, pricedClass, pricedTemplate)
+	a.Client("user001").JSON(t, "POST", "/userdata/workflows%2FClip.json", string(exampleWorkflow(t, "sketch_text_to_video")), nil)
+	p.Goto(p.Text("location.href"))
+	chooseTemplate(p, "workflows/Clip")
+	setDraft(p, true)
+	chooseTemplate(p, "paid")
+	p.WaitText("Paid workflows can't make drafts")
+}
+
 func TestASecondTextIsReviewedBeforeItIsBought(t *testing.T) {
 	t.Parallel()
 	class := strings.Replace(pricedClass, `"duration": [`, `"motion": ["STRING", {"multiline": true}], "style": ["STRING", {"multiline": true}], "duration": [`, 1)

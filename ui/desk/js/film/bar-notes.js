@@ -30,7 +30,7 @@ function sizeNote({ mode, settings, response: { makes, estimate, no_draft: noDra
   if (mode === "overnight")
     return `Change the size or another setting. The prompt and seed stay the same, but another size gives a different ${makes === "image" ? "image" : "video"}.`;
   if (isDraft) return "Render in full finishes a draft with the same framing and motion. Faces and voices may change.";
-  if (wantsDraft && noDraft && !estimate?.price) return noDraft;
+  if (wantsDraft && noDraft) return estimate?.price ? "Paid workflows can't make drafts, so this makes a finished take." : noDraft;
   const hasSize = settings.some(({ role }) => ["width", "height", "size"].includes(role));
   return !mode && !hasSize && ["image", "video"].includes(makes) ? "This workflow's size can only be changed in ComfyUI." : "";
 }
