@@ -131,7 +131,8 @@ func (h host) gpuActivity(w status.Worker, seen status.View) status.Activity {
 		return newActivity(status.MachineSettingUp, w.Detail)
 	case !condition.GPUStarting.Is(workerProblem(w, seen, firstStart)):
 		return newActivity(status.MachineNotWorking, phase, w.Detail)
-	case w.State == string(gpurole.Waiting) && (w.Ours || firstStart(w.Node)): // Failed connections are expected.
+	case (w.State == string(gpurole.Waiting) || w.State == string(gpurole.Probing)) && (w.Ours || firstStart(w.Node)):
+		// Failed connections are expected, and the last one stays in the detail until the check has passed.
 		return newActivity(status.MachineStarting, phase)
 	}
 	return newActivity(status.MachineStarting, phase, w.Detail)

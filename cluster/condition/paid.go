@@ -8,7 +8,7 @@ var (
 		Code: "paid-calls-resent", Level: status.Warn, Check: "ComfyUI",
 		Title:   "Paid nodes can be charged twice",
 		Summary: "ComfyUI {value} resends a paid request after a network error, and Comfy.org can charge for each attempt.",
-		Advice:  "Update to ComfyUI 0.37 or later under Machines > Software.", Button: viewInstallations,
+		Advice:  "Update to ComfyUI 0.37.0 or later under Machines > Software.", Button: viewInstallations, CausedBy: []*Kind{CourseEnded},
 	})
 	JobsNeedGPU = declare(Kind{
 		Code: "jobs-need-gpu", Level: status.Warn, Blocks: status.BlocksSomeJobs, Notify: notifyJobsBlocked,

@@ -106,7 +106,8 @@ const passedRow = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node 
 export function drawAttention() {
   if (!isOpen) return;
   const good = check.findings?.filter((f) => f.level === "ok" && f.check !== "course") ?? [];
-  const course = check.findings?.find((f) => f.check === "course" && f.level === "ok"); // The list has its problems.
+  const hasEnded = view.head?.course?.ended;
+  const course = !hasEnded && check.findings?.find((f) => f.check === "course" && f.level === "ok"); // The list has its problems.
   fill(list, entries(), "key", entry, "No problems.");
   fill(
     passed,
@@ -118,7 +119,7 @@ export function drawAttention() {
   parts(state, [["state", checkState(), (text) => el("span", text)]]);
   const pieces = [
     ["header", true, header],
-    ["check", Boolean(view.verdict.words) && !view.head?.course?.ended, readiness],
+    ["check", Boolean(view.verdict.words) && !hasEnded, readiness],
     ["course", course && summary(course), (/** @type {string} */ text) => el("p.pad.course-estimate", text)],
     ["list", true, () => list],
     ["passed", good.length > 0, () => folded("Checks passed", "", passed)],

@@ -12,12 +12,12 @@ import { bytes, count, list, upper } from "../words.js";
 /** @type {Record<string, string>} */
 const fileNouns = { image: "image", video: "video clip", audio: "audio file", "3d": "3D model" };
 
-/** @type {(p: Preview) => string} */
+/** @type {(p: Preview) => string} It can be empty, because short prompts and other loaders aren't recognised. */
 function inputs(p) {
   const files = Object.entries(fileNouns)
     .filter(([kind]) => p.files[kind])
     .map(([kind, noun]) => count(p.files[kind], noun));
-  return upper(list([...(p.prompt ? ["a text prompt"] : []), ...files])) || "Unknown"; // Short prompts and other loaders aren't recognised.
+  return upper(list([...(p.prompt ? ["a text prompt"] : []), ...files]));
 }
 
 /** @type {(p: Preview) => string} */
@@ -116,7 +116,7 @@ export function templatePreview(p, notice, speed) {
     el(
       "dl",
       row("Makes", upper(list(p.makes.map((kind) => ({ image: "images", "3d": "3D models" })[kind] ?? kind))) || "Unknown"),
-      row("Input", inputs(p)),
+      inputs(p) && row("Input", inputs(p)),
       speed && row("Speed", speed),
       row("Download", download(p)),
       p.models.length > 0 && row("Models", el("ul", p.models.map(modelRow))),
