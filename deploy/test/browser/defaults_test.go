@@ -185,4 +185,23 @@ func TestRenderCutOffersTheShotsThatHaveNoStar(t *testing.T) {
 	look(t, p, "cut-without-stars")
 	p.ClickOn(".stage-empty [data-look=main]", 1)
 	p.WaitText("2 clips")
+
+	// Switching a take back to its draft rejects its full render.
+	var full []string
+	for i, id := range ids[:2] {
+		ann.JSON(t, "POST", "/workshop/new", map[string]any{"take": id, "in_full": true, "as_version": true}, nil)
+		full = append(full, waitForTakes(t, ann, len(ids)+i+1)[0].ID)
+	}
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": full, "mark": "reject"}, nil)
+	p.Goto(a.URL + "/user001/workshop/cut")
+	p.WaitText("2 clips")
+	p.Click("^Render cut$")
+	p.WaitText("Your cut has 2 drafts")
+	look(t, p, "cut-with-chosen-drafts")
+	p.Click("^Use the full renders$")
+	p.WaitText("Play film")
+	var cut struct{ Clips []struct{ ID string } }
+	if ann.JSON(t, "GET", "/workshop/cut", nil, &cut); len(cut.Clips) != 2 || cut.Clips[0].ID != full[0] || cut.Clips[1].ID != full[1] {
+		t.Errorf("the cut has %v, want %v", cut.Clips, full)
+	}
 }

@@ -34,9 +34,12 @@ function findGaps({ clips, soundtrack, sources, sounds, shot_numbers: numbers })
     .map(({ name, shot_id: shot }) => (numbers?.[shot] ? `Shot ${numbers[shot]} (${name})` : name));
 }
 
-/** @type {(cut: any) => number} Counts a saved cut's drafts that have no full render. */
-const countDrafts = ({ clips, sources }) =>
-  clips.filter((clip) => sources.some((source) => source.id === clip.id && source.draft && !source.version_of)).length;
+/** @type {(cut: any) => (string | undefined)[]} For each draft in a saved cut, the ID of its newest full render, if it has one. */
+const fullRendersOfDrafts = ({ clips, sources }) =>
+  clips
+    .map((clip) => sources.find((source) => source.id === clip.id))
+    .filter((source) => source?.draft)
+    .map(({ version_of: take }) => sources.find((source) => take && source.version_of === take && !source.draft)?.id);
 
 /** RenderButton starts a render and follows it, wherever it was started. Its size never changes. */
 export class RenderButton {
@@ -121,14 +124,19 @@ export class RenderButton {
 
   /** @param {any} cut Renders it, but asks first if it has drafts. */
   async #checkDrafts(cut) {
-    const drafts = countDrafts(cut);
-    if (!drafts) return this.#send(route);
+    const ids = fullRendersOfDrafts(cut);
+    if (!ids.length) return this.#send(route);
+    const areRendered = ids.every(Boolean);
+    const advice = areRendered
+      ? "The drafts were chosen instead of their full renders in the player."
+      : "For your finished film, render them in full, then select Render cut again.";
+    const useFullRenders = () => post("takes/mark", { ids, mark: "" }).then(() => this.#restart());
     const box = dialog({
-      title: `Your cut has ${count(drafts, "draft")}`,
-      body: el("p", "Drafts have a lower resolution. For your finished film, render them in full, then select Render cut again."),
+      title: `Your cut has ${count(ids.length, "draft")}`,
+      body: el("p", `Drafts have a lower resolution. ${advice}`),
       also: button("Use the drafts", { press: () => (box.close(), act(this.#send(route))) }),
-      yes: "Render in full",
-      do: () => void act(this.#renderInFull({ asIs: true })),
+      yes: areRendered ? "Use the full renders" : "Render in full",
+      do: () => void act(areRendered ? useFullRenders() : this.#renderInFull({ asIs: true })),
     });
     return undefined;
   }
