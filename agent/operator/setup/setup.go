@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/condition"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -133,12 +134,21 @@ func (d *Desk) prove(ctx context.Context, m world.Machine) status.Task {
 			return true
 		})
 	})
-	if ready := m.Ready(); p.Phase != operations.Ready && !queued && tries < 5 && len(ready) > 0 {
+	if ready := m.Ready(); p.Phase != operations.Ready && !queued && tries < 5 && len(ready) > 0 && !d.overnightRendersDue() {
 		if err := d.Rehearsals.Stage.First(ctx, ready[0].ID, fmt.Sprint(firstJob(m), "-", tries)); err != nil {
 			p.Failed, p.Lines = true, []string{life.Sentence(err)}
 		}
 	}
 	return world.Task(m.Name, p)
+}
+
+// overnightRendersDue reports whether a night is open and has work, which a test job would only delay.
+func (d *Desk) overnightRendersDue() (due bool) {
+	now := world.Now()
+	d.Dailies(func(renders *dailies.Table, queue *jobs.Table) {
+		due = renders.Night(now).Open(now) && slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return r.NeedsGPU(queue, now) })
+	})
+	return due
 }
 
 // Show adds the versions, and what each machine is at.
