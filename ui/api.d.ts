@@ -3149,6 +3149,7 @@ declare namespace API {
     paid?: boolean;
     paid_only?: boolean;
     fp8_file?: string;
+    links_agree?: boolean;
   };
   type TemplateadminAdded = {
     name: string;

@@ -23,6 +23,7 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known), Default: t.Default, Thumbnail: t.Thumbnail, Version: t.Version}, []string{}
 		one.Hidden, one.Source, one.Makes, one.Rehearsal, one.Changed = t.Hidden, t.Source, t.Makes, t.Rehearsal, t.Changed
 		one.LoadsImage, one.Capture, one.Purpose, one.Paid, one.PaidOnly, one.FP8File = t.LoadsImage, t.Capture, t.Purpose, t.Paid, t.PaidOnly, t.FP8File
+		one.LinksAgree = t.LinksAgree
 		for _, l := range each {
 			if l.Template == t.Name {
 				what := named(l.Models, l.Classes)

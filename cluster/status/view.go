@@ -156,6 +156,8 @@ type Template struct {
 	PaidOnly bool `json:"paid_only,omitempty"` // it calls a paid service and needs no GPU
 	// FP8File names a smaller version of one of its models, if one of its notes links to that.
 	FP8File string `json:"fp8_file,omitempty"`
+	// LinksAgree is set if a gateway has checked that no conflict between model links stops its jobs.
+	LinksAgree bool `json:"links_agree,omitempty"`
 }
 
 // Bounds of the lists.

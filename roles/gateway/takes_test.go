@@ -135,8 +135,12 @@ func TestTakeIsMadeAgain(t *testing.T) {
 	blank.ExperimentModels["checkpoints"] = []byte(`[]`)
 	w.worker("gpu/0", blank)
 	w.until("the model is missing", func() bool { return strings.Contains(w.post(ann, at+"/again", "").body, "no longer available") })
-	w.do(&catalogue.Put{Model: catalogue.Model{ID: catalogue.ID{Folder: "checkpoints", Name: "sd.safetensors"}, Link: "https://example.org/sd.safetensors", Wanted: 1}})
+	model := catalogue.Model{ID: catalogue.ID{Folder: "checkpoints", Name: "sd.safetensors"}, Link: "https://example.org/sd.safetensors", Wanted: 1}
+	w.do(&catalogue.Put{Model: model})
 	again("")
+	model.Version, model.Size = 1, 77 // another file of that name
+	w.do(&catalogue.Put{Model: model})
+	w.post(ann, at+"/again", "").want(t, 409)
 
 	// Everything that it was made of is another by now.
 	w.upload(ann, "/upload/image", part{"image", "sky.png", "grey"}, part{"overwrite", "", "true"}).want(t, 200)

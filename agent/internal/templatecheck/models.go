@@ -18,7 +18,7 @@ import (
 func AddModels(v *status.View, w dispatch.World) {
 	w.Templates = v.Templates
 	problems := dispatch.Attention(w)
-	needs := needsByTemplate(w.Table, problems)
+	needs := needsByTemplate(w.Table, v.Templates, problems)
 	var urgent, later []finding
 	for _, t := range visible(v) {
 		n := needs[t.Name]
@@ -63,7 +63,7 @@ type needs struct {
 	unrequested bool // one of the others is on no machine, and nobody has asked for it
 }
 
-func needsByTemplate(table *catalogue.Table, problems []status.Problem) map[string]needs {
+func needsByTemplate(table *catalogue.Table, all []status.Template, problems []status.Problem) map[string]needs {
 	byModel := map[string][]status.Problem{}
 	for _, p := range problems {
 		if p.Blocks != "" {
@@ -77,7 +77,8 @@ func needsByTemplate(table *catalogue.Table, problems []status.Problem) map[stri
 		for _, name := range row.RequiredBy() {
 			n, own := out[name], byModel[row.String()]
 			from := func(s catalogue.Source) bool { return s.Template == name }
-			if len(disputed) > 0 && slices.ContainsFunc(row.Sources, from) && !slices.ContainsFunc(disputed, from) {
+			agrees := func(t status.Template) bool { return t.Name == name && t.LinksAgree } // A source only names one template.
+			if len(disputed) > 0 && !slices.ContainsFunc(disputed, from) && (slices.ContainsFunc(row.Sources, from) || slices.ContainsFunc(all, agrees)) {
 				own = slices.DeleteFunc(slices.Clone(own), condition.ModelConflict.Is) // It links to the workshop's file.
 			}
 			switch {

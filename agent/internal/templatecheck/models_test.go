@@ -106,16 +106,16 @@ func TestEachCauseIsOneRow(t *testing.T) {
 func TestConflictMarksOnlyTemplatesThatItMayStop(t *testing.T) {
 	row := catalogue.Model{
 		ID: catalogue.ID{Folder: "vae", Name: "a.safetensors"}, Facts: catalogue.Facts{Size: 10}, Link: "old", Wanted: 1, Version: 1,
-		Templates: []string{"added", "added_too", "working"}, // A source only names the first template that has its link.
+		Templates: []string{"added", "added_too", "working", "working_too"}, // A source only names the first template that has its link.
 		Sources:   []catalogue.Source{{Template: "added", Link: "new", Size: 20}, {Template: "working", Link: "old"}},
 	}
 	var v status.View
 	for _, name := range row.Templates {
-		v.Templates = append(v.Templates, status.Template{Name: name, Runs: []cluster.WorkerID{"gpu/0"}})
+		v.Templates = append(v.Templates, status.Template{Name: name, Runs: []cluster.WorkerID{"gpu/0"}, LinksAgree: name == "working_too"})
 	}
 	AddModels(&v, dispatch.World{Table: catalogue.Restore(catalogue.Snapshot{Models: []catalogue.Model{row}})})
 	for _, template := range v.Templates {
-		if marked := template.Problem != nil; marked != (template.Name != "working") {
+		if marked := template.Problem != nil; marked == strings.HasPrefix(template.Name, "working") {
 			t.Errorf("%s shows %+v", template.Name, template.Problem)
 		}
 	}

@@ -128,8 +128,13 @@ func (k *Known) Prints(names []string) []string {
 	return out
 }
 
-// WillDownload reports whether GPU machines fetch a model that they lack. Jobs that load it wait for that.
-func (k *Known) WillDownload(name string) bool { return k.cfg.Tables.Catalogue().Wanted(name) }
+// WillDownload reports whether GPU machines fetch a model that may be the file with a fingerprint
+// from Prints. Jobs that load it wait for that.
+func (k *Known) WillDownload(name, fingerprint string) bool {
+	return slices.ContainsFunc(k.cfg.Tables.Catalogue().Models(), func(m catalogue.Model) bool {
+		return m.Wanted != 0 && m.Matches(name) && (m.Size == 0 || SameModel(fingerprint, fmt.Sprint(m.Size, ".")))
+	})
+}
 
 // lacks is what workers with this document lack of the templates; false if it
 // was not read yet.
@@ -348,7 +353,11 @@ func (k *Known) Templates() []templates.Status {
 		_, ok := info.Class(class)
 		return ok || k.Replaced(class)
 	}
-	return k.cfg.Templates().Status(has, k.Doc().Models)
+	all := k.cfg.Templates().Status(has, k.Doc().Models)
+	for i := range all {
+		all[i].LinksAgree = k.linksAgree(all[i].Name)
+	}
+	return all
 }
 
 // LackingAt compares each template with each worker: what one lacks another may

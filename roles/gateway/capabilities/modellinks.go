@@ -33,3 +33,15 @@ func (k *Known) CheckModelLinks(models []string, workflow func() json.RawMessage
 	}
 	return nil
 }
+
+// linksAgree reports whether a template's jobs pass CheckModelLinks.
+func (k *Known) linksAgree(template string) bool {
+	var shared []string
+	for _, row := range k.cfg.Tables.Catalogue().Models() {
+		if len(row.Sources) > 1 && slices.Contains(row.Templates, template) {
+			shared = append(shared, row.Qualified())
+		}
+	}
+	t := k.cfg.Templates().ByName[template+".json"]
+	return t != nil && k.CheckModelLinks(shared, func() json.RawMessage { return t.Data }) == nil
+}

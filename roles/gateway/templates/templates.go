@@ -165,6 +165,7 @@ type Status struct {
 	Version    cluster.Ref       `json:"-"`
 	Changed    int64             `json:"-"` // milliseconds since 1970
 	Capture    status.Capture    `json:"-"`
+	LinksAgree bool              `json:"-"` // see status.Template
 }
 
 func (n needs) loads(kind string) bool {
