@@ -52,4 +52,8 @@ func TestStartingPaidWorkersAreListedOnceAndNotAsGPUs(t *testing.T) {
 	if len(passing) != 1 || passing[0].Summary != "The machine kling is still starting." {
 		t.Errorf("got %+v", passing)
 	}
+	view.PaidWorkers[0].State = "idle"
+	if _, passing = attention.Workers(view, nil); len(passing) != 1 || passing[0].Summary != "Worker kling/1 is still starting." {
+		t.Errorf("beside a worker that is ready, got %+v", passing)
+	}
 }

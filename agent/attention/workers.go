@@ -16,7 +16,8 @@ import (
 // end without help, so they only affect readiness. arriving reports whether a machine was rented and
 // has not run ComfyUI yet, and may be nil.
 func Workers(seen status.View, arriving func(node string) bool) (faults, passing []status.Problem) {
-	for i, w := range slices.Concat(seen.Workers, seen.PaidWorkers) {
+	all := slices.Concat(seen.Workers, seen.PaidWorkers)
+	for i, w := range all {
 		isPaid := i >= len(seen.Workers)
 		if isPaid {
 			w.Name = "Worker " + string(w.ID) // Without a name, it is called a GPU.
@@ -25,7 +26,8 @@ func Workers(seen status.View, arriving func(node string) bool) (faults, passing
 			continue
 		}
 		p := workerProblem(w, seen, arriving)
-		if isPaid && condition.GPUStarting.Is(p) { // One entry stands for all of the machine's workers.
+		isAnsweringHere := func(other status.Worker) bool { return other.Node == w.Node && reports.Answers(other) }
+		if isPaid && condition.GPUStarting.Is(p) && !slices.ContainsFunc(all, isAnsweringHere) { // One entry stands for all of its workers.
 			w.Name = "The machine " + w.Node
 			p = workerProblem(w, seen, arriving)
 		}

@@ -293,7 +293,7 @@ func (d *Desk) paidAdvice(ctx context.Context, _ struct{}) (out paidAdvice, _ er
 // version is the workshop's, which is empty until a machine has installed ComfyUI.
 func (d *Desk) paidNotes(ctx context.Context, version string) []string {
 	if version == "" && d.Newest != nil {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // A dialog is waiting.
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // A dialog is waiting.
 		defer cancel()
 		version, _ = d.Newest(ctx) // If this fails, Needs attention warns once the machine reports its version.
 	}

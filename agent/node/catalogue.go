@@ -43,8 +43,9 @@ func outlived(workers []models.Worker, node func(cluster.NodeID) (state.Node, bo
 	if len(candidates) > 0 {
 		last := slices.MaxFunc(candidates, func(a, b models.Worker) int { return int(a.Changed - b.Changed) })
 		n, _ := node(last.Node)
-		// A worker for paid services has no models or node packs, so it only replaces another version's description.
-		isReplaced := slices.ContainsFunc(present, func(w models.Worker) bool { return !isReserved(w) || w.Version != last.Version })
+		// A worker for paid services has no models or node packs, so it only replaces an outdated description.
+		isOutdated := len(present) > 0 && !slices.ContainsFunc(present, func(w models.Worker) bool { return w.Version == last.Version })
+		isReplaced := isOutdated || slices.ContainsFunc(present, func(w models.Worker) bool { return !isReserved(w) })
 		if !isReplaced && now-max(n.Left, last.Changed) <= lastWord.Milliseconds() {
 			gone = slices.DeleteFunc(gone, func(w models.Worker) bool { return w.ID == last.ID })
 		}

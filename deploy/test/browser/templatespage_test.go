@@ -190,5 +190,5 @@ func TestPreviewDoesNotDenyAPromptThatItCannotRecognise(t *testing.T) {
 	board := instructor(t, start(t, usual))
 	showPage(board, "templates")
 	dropTemplateFiles(t, board, [2]string{"clip.json", pricedTemplate})
-	becomes(t, board, `[...document.querySelectorAll(".template-preview dt")].find((dt) => dt.textContent === "Input")?.nextSibling.textContent`, "Unknown")
+	becomes(t, board, `[...document.querySelectorAll(".template-preview dt")].map((dt) => dt.textContent).filter((name) => ["Makes", "Input"].includes(name)).join()`, "Makes")
 }

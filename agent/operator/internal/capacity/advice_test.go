@@ -335,7 +335,7 @@ func TestBudgetThatRunsOutNamesTheAmountThatFinishesTheCourse(t *testing.T) {
 	withPlannedCourse(t, entries{}, func(d *instructor) {
 		d.setBudget(6)
 		var toFinish, enough float64
-		_, advice, _ := strings.Cut(d.estimate(), "Raise it to ")
+		_, advice, _ := strings.Cut(d.estimate(), "Raise the budget to ")
 		if _, err := fmt.Sscanf(advice, "%f EUR, which includes a margin, or plan less. At %f EUR", &toFinish, &enough); err != nil {
 			t.Fatal(advice, err)
 		}
@@ -476,7 +476,7 @@ func TestLeastAdvisedBudgetPaysForAShortNightBetweenClasses(t *testing.T) {
 		w.until("12:00")
 		w.setBudget(1)
 		var least float64
-		_, advice, _ := strings.Cut(w.plan().Costs.Course.Detail, "Raise it to ")
+		_, advice, _ := strings.Cut(w.plan().Costs.Course.Detail, "Raise the budget to ")
 		if _, err := fmt.Sscanf(advice, "%f EUR", &least); err != nil {
 			t.Fatal(advice, err)
 		}

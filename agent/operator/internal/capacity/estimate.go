@@ -44,7 +44,7 @@ func (c *Controller) Estimate(o spending.Outlook, renting operations.Renting) *s
 		fewest := o // A larger budget may bring back the preferred type, so that is priced.
 		fewest.Usual = paid.Usual
 		toFinish := leastBudget(fewest).String()
-		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise it to %s, which includes a margin, or plan less.", sizing.DescribeClass(), waits, gpus, toFinish)
+		e.Detail = fmt.Sprintf("Until then, %s will usually wait %s, on %s. Raise the budget to %s, which includes a margin, or plan less.", sizing.DescribeClass(), waits, gpus, toFinish)
 		if toFinish != enough {
 			e.Detail += fmt.Sprintf(" At %s, it also pays for shorter waits.", enough)
 		}

@@ -96,7 +96,7 @@ func (o Outlook) NightShortfall() int64 {
 
 // NightMargin returns what must be left after the classes for a short night to run between two of them.
 func (o Outlook) NightMargin() int64 {
-	if len(o.Classes) < 2 {
+	if len(o.Classes) < 2 || o.Unit.Currency != o.Ledger.Budget.Currency {
 		return 0
 	}
 	const shortNight = hour / 2 // including the machine's setup and deletion

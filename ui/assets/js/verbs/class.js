@@ -72,22 +72,23 @@ export const demoNow = operation("people.link", async () => {
 
 const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${view.people.length})`));
 
-/** say sends a message to some, or to everybody. */
-export const say = can((names, text = "", { isReply = false } = {}) =>
+/** say sends a message to some, or to everybody. In a reply, hand is when the question was asked. */
+export const say = can((names, text = "", { hand = 0 } = {}) =>
   dialog({
     title: names ? `Message to ${everybody(names)}` : "Send an announcement",
     yes: "Send",
     body: [
       to(names),
       el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
-      isReply && el("label.inline", el("input", { type: "checkbox", checked: true }), "Lower their hand"),
+      hand > 0 && el("label.inline", el("input", { type: "checkbox", checked: true }), "Lower their hand"),
       el("p.quiet.small", "The message appears in Film and ComfyUI immediately and stays for up to 12 hours, or until they dismiss it."),
     ],
     do: async (box) => {
       const field = box.querySelector("textarea");
       if (!field.value.trim()) return (field.focus(), false);
       const isSent = await act({ verb: "say", users: names ?? [], text: field.value.trim() }, `Sent to ${everybody(names)}.`);
-      if (isSent && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
+      const isSameQuestion = view.people.some((p) => p.name === names?.[0] && p.hand === hand);
+      if (isSent && isSameQuestion && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
       return isSent;
     },
   }),

@@ -115,11 +115,11 @@ export function drawAttention() {
     "key",
     passedRow,
   );
-  parts(verdict, [["verdict", view.verdict.words, (text) => el("span", text)]]);
+  parts(verdict, [["verdict", !hasEnded && view.verdict.words, (text) => el("span", text)]]);
   parts(state, [["state", checkState(), (text) => el("span", text)]]);
   const pieces = [
     ["header", true, header],
-    ["check", Boolean(view.verdict.words) && !hasEnded, readiness],
+    ["check", Boolean(view.verdict.words), readiness],
     ["course", course && summary(course), (/** @type {string} */ text) => el("p.pad.course-estimate", text)],
     ["list", true, () => list],
     ["passed", good.length > 0, () => folded("Checks passed", "", passed)],

@@ -125,7 +125,7 @@ function help({ name, tone, what, advice, cure, job }) {
   const who = shortName(view, name);
   const main = { icon: "say", look: "main", acts: true };
   const asked = () => [
-    button("Reply", { ...main, press: () => say([name], "", { isReply: true }) }),
+    button("Reply", { ...main, press: () => say([name], "", { hand: view.people.find((p) => p.name === name)?.hand }) }),
     button("Lower hand", { icon: "check", acts: true, press: () => lowerHand(name) }),
   ];
   const failed = () => [

@@ -34,7 +34,7 @@ function summarise({ connected, on, deployment, replicas, target_wait_seconds: w
   if (!connected) return "Connect your Verda account to rent GPUs automatically.";
   if (!on) return "Renting is off.";
   if (deployment) return `Renting is on: ${count(replicas, "serverless replica")} running.`;
-  if (view.head.course?.ended) return "No class will rent a GPU until you reopen the course or start the next one.";
+  if (view.head.course?.ended) return "Renting is paused until you reopen the course or start the next one.";
   return `Renting is on${wait ? `, with a target wait of ${Number((wait / 60).toFixed(1))} min` : ""}. ${note}`;
 }
 

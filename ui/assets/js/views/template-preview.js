@@ -29,6 +29,7 @@ export function download(p) {
   }
   if (p.download) return `${bytes(p.download)} on each GPU machine`;
   const some = (/** @type {string} */ state) => p.models.some((m) => !m.optional && m.state === state);
+  if (p.models.some((m) => m.conflict)) return "Unknown until the name conflict is resolved";
   if (some("no_link")) return "Unknown until every model has a link";
   return some("listed") ? "Nothing extra: your workshop already uses these models" : "Nothing to download";
 }

@@ -23,7 +23,7 @@ export function askAboutShots(cut, { added, leftOut }) {
   const ids = unstarredTakes(cut);
   const box = dialog({
     title: cut.clips.length ? `Your cut leaves out ${count(ids.length, "shot")}` : "Use each shot's newest take?",
-    body: el("p", "Your film is made from starred takes. You can star the newest take of each shot that has none."),
+    body: el("p", "Your film is made from starred takes. You can star the newest take of each unstarred shot."),
     also: cut.clips.length > 0 && button("Leave out", { press: () => (box.close(), act(leftOut())) }),
     yes: "Star and continue",
     do: () => void act(starTakes(ids).then(added)),
