@@ -62,7 +62,7 @@ func (d *Desk) Round(ctx context.Context) error {
 		if t.Phase != operations.Ready {
 			var more bool
 			if t, more = d.fetching(ctx, m); !more {
-				t = d.prove(ctx, m)
+				t = d.prove(ctx, m, !d.overnightRendersDue())
 			}
 		}
 		after[firstJob(m)] = t
@@ -117,7 +117,7 @@ func (d *Desk) fetching(ctx context.Context, m world.Machine) (status.Task, bool
 }
 
 // prove has a small picture made there. Any other job that it has done proves as much.
-func (d *Desk) prove(ctx context.Context, m world.Machine) status.Task {
+func (d *Desk) prove(ctx context.Context, m world.Machine, mayQueue bool) status.Task {
 	p, queued, tries := operations.Progress{Phase: operations.FirstJob}, false, 0
 	d.Jobs(func(t *jobs.Table) {
 		t.Rows(func(j *jobs.Job) bool {
@@ -134,7 +134,7 @@ func (d *Desk) prove(ctx context.Context, m world.Machine) status.Task {
 			return true
 		})
 	})
-	if ready := m.Ready(); p.Phase != operations.Ready && !queued && tries < 5 && len(ready) > 0 && !d.overnightRendersDue() {
+	if ready := m.Ready(); p.Phase != operations.Ready && !queued && tries < 5 && len(ready) > 0 && mayQueue {
 		if err := d.Rehearsals.Stage.First(ctx, ready[0].ID, fmt.Sprint(firstJob(m), "-", tries)); err != nil {
 			p.Failed, p.Lines = true, []string{life.Sentence(err)}
 		}
@@ -146,7 +146,9 @@ func (d *Desk) prove(ctx context.Context, m world.Machine) status.Task {
 func (d *Desk) overnightRendersDue() (due bool) {
 	now := world.Now()
 	d.Dailies(func(renders *dailies.Table, queue *jobs.Table) {
-		due = renders.Night(now).Open(now) && slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return r.NeedsGPU(queue, now) })
+		night := renders.Night(now)
+		canRun := night.Open(now) && (night.Budget == 0 || night.Spent < night.Budget)
+		due = canRun && slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return r.NeedsGPU(queue, now) })
 	})
 	return due
 }

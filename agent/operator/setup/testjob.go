@@ -37,7 +37,7 @@ func (t TestJobs) Advance(ctx context.Context, o orders.Named) (string, error) {
 	if t.Desk.NoGPU(m) {
 		return "", cluster.Errorf(cluster.Conflict, "%s is reserved for paid services, so it can't run the test job.", m.Name)
 	}
-	switch task := t.Desk.prove(ctx, m); {
+	switch task := t.Desk.prove(ctx, m, true); {
 	case task.Phase == operations.Ready:
 		return status.TestJobFinished, nil
 	case task.Failed:
