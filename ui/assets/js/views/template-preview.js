@@ -22,6 +22,7 @@ function inputs(p) {
 
 /** @type {(p: Preview) => string} */
 export function download(p) {
+  if (p.models.some((m) => m.conflict && !m.optional)) return "Unknown until the name conflict is resolved";
   const unknown = `${count(p.unknown_sizes, "model")} of unknown size`;
   if (p.unknown_sizes) {
     const listed = p.listed_size ? ` The catalogue lists ${bytes(p.listed_size)} for all its models.` : "";
@@ -29,7 +30,6 @@ export function download(p) {
   }
   if (p.download) return `${bytes(p.download)} on each GPU machine`;
   const some = (/** @type {string} */ state) => p.models.some((m) => !m.optional && m.state === state);
-  if (p.models.some((m) => m.conflict)) return "Unknown until the name conflict is resolved";
   if (some("no_link")) return "Unknown until every model has a link";
   return some("listed") ? "Nothing extra: your workshop already uses these models" : "Nothing to download";
 }

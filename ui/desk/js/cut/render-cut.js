@@ -108,7 +108,7 @@ export class RenderButton {
           title: gaps.length ? "Render with missing files?" : "Render without updating?",
           yes: "Render anyway",
           body: [gaps.length > 0 && el("p", gapWarning(gaps)), updates > 0 && el("p", updateWarning(updates))],
-          do: () => void act(this.#send(route)),
+          do: () => void act(this.#checkDrafts(cut)),
         });
       else if (unstarredTakes(cut).length) askAboutShots(cut, { added: () => this.#restart(), leftOut: () => this.#checkDrafts(cut) });
       else await this.#checkDrafts(cut);
