@@ -481,20 +481,25 @@ func TestDeskJobsPassTheSameAdmission(t *testing.T) {
 		}
 	})
 	t.Run("model conflict", func(t *testing.T) {
-		w := openDesk(t, nil)
 		const prompt = `{"1":{"class_type":"Local","inputs":{"prompt":"a bus","seed":1,"model":["2",0]}},"2":{"class_type":"CheckpointLoaderSimple","inputs":{"ckpt_name":"sd.safetensors"}},` + saveNode + `}`
 		const link = "https://huggingface.co/b/b/resolve/main/sd.safetensors"
 		const flow = `{"nodes":[{"id":2,"type":"CheckpointLoaderSimple","widgets_values":["sd.safetensors"],"properties":{"models":[{"name":"sd.safetensors","directory":"checkpoints","url":"` + link + `"}]}}]}`
+		w := openDeskWith(t, flow)
 		w.post(bob, "/prompt", promptBody("p", prompt, `"extra_pnginfo":{"workflow":`+flow+`}`)).want(t, 200)
 		take := w.finish("p")
 		model := catalogue.Model{ID: catalogue.ID{Folder: "checkpoints", Name: "sd.safetensors"}, Wanted: 1, Sources: []catalogue.Source{
 			{Template: "a", Link: "https://huggingface.co/a/a/resolve/main/sd.safetensors", Size: 10}, {Template: "b", Link: link, Size: 20},
 		}}
-		model.Size = 10
+		model.Size, model.Templates = 10, []string{"a", "b", "own", "plain"}
 		w.do(&catalogue.Put{Model: model})
 		w.refused(400, `"take":"`+take.ID+`","new_seeds":true`, "links to a different sd.safetensors")
 		if e := w.form("take=" + take.ID).Estimate; e.StartsAt != 0 || !strings.HasPrefix(e.Note, "This workflow links to a different sd.safetensors") {
 			t.Errorf("estimate = %+v", e)
+		}
+		for _, template := range w.gw.Templates() {
+			if template.LinksAgree != (template.Name != "own") {
+				t.Errorf("LinksAgree is %v for %s", template.LinksAgree, template.Name)
+			}
 		}
 	})
 }

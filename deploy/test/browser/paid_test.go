@@ -178,7 +178,7 @@ func TestAddingAMachineForPaidServices(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
 	hall := e2e.Hall(t)
-	p := instructor(t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello"}))
+	p := instructor(t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Args: []string{"--comfyui-source=file://" + t.TempDir()}}))
 	p.Text(`import("./js/verbs/do.js").then(async ({ ask }) => {
 		await ask({ text: "Ann Lee\nBen Roy\nCleo Fox" }, "api/people");
 		await ask({ verb: "comfyui/switch", name: "tested" }, "api/plan");

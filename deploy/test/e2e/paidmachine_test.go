@@ -49,7 +49,7 @@ func paidWorkersAreIdle(want int) func(status.View) bool {
 func TestMachineForPaidServicesIsNeverAGPU(t *testing.T) {
 	t.Parallel()
 	hall := e2e.Hall(t)
-	server := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello"})
+	server := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Args: []string{"--comfyui-source=file://" + t.TempDir()}})
 	await := func(what string, cond func(status.View) bool) status.View {
 		t.Helper()
 		return awaitWithoutGPUs(t, server, 2*time.Minute, what, cond)
