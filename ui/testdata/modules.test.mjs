@@ -94,6 +94,7 @@ test("between classes, the bar is quiet and mentions a scheduled night", () => {
   assert.equal(state({}).loud, false);
   assert.equal(state({ waiting: 2 }).line, "The class has ended.");
   assert.match(state({ waiting: 2, until: now + 1 }).line, /2 overnight renders/);
+  assert.match(state({ waiting: 0, until: now + 1 }).line, /Overnight renders can still run until/);
 });
 
 test("the bar says the worst thing", () => {

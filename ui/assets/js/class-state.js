@@ -100,7 +100,10 @@ export function classState(view, now, quiet) {
  * @param {number} now
  */
 function betweenClasses(state, night, now) {
-  const renders = night?.waiting && night.until > now ? ` ${upper(count(night.waiting, "overnight render"))} scheduled.` : "";
+  let renders = "";
+  if (night?.until > now) {
+    renders = night.waiting ? ` ${upper(count(night.waiting, "overnight render"))} scheduled.` : ` Overnight renders can still run until ${clock(night.until)}.`;
+  }
   return { ...state, line: state.line + renders, tone: "none", icon: "clock", loud: false, isPlanned: true };
 }
 

@@ -115,7 +115,8 @@ export function drawAttention() {
     "key",
     passedRow,
   );
-  parts(verdict, [["verdict", !hasEnded && view.verdict.words, (text) => el("span", text)]]);
+  verdict.hidden = Boolean(hasEnded);
+  parts(verdict, [["verdict", view.verdict.words, (text) => el("span", text)]]);
   parts(state, [["state", checkState(), (text) => el("span", text)]]);
   const pieces = [
     ["header", true, header],
