@@ -338,8 +338,9 @@ func TestDashboardByKeyboardAlone(t *testing.T) {
 	p.Text(`document.querySelector("#panel .trouble button").focus(), ""`) // Tab leads there, past the arrows
 	p.Type("\r")
 	p.WaitText("Message to Priya")
-	p.Type("In the folder input.\t\t\r")
+	p.Type("In the folder input.\t\t\t\r") // past Lower their hand and Cancel
 	asked("say In the folder input.[user003] 0")
+	asked("hand [] 0")
 	p.WaitText("Sent to Priya.")
 	p.Type("j") // the next person, and back to the wall
 	p.WaitText("Empty ferry at first light")

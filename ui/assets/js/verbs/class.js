@@ -86,10 +86,12 @@ export const say = can((names, text = "", { hand = 0 } = {}) =>
     do: async (box) => {
       const field = box.querySelector("textarea");
       if (!field.value.trim()) return (field.focus(), false);
-      const isSent = await act({ verb: "say", users: names ?? [], text: field.value.trim() }, `Sent to ${everybody(names)}.`);
+      if (!(await act({ verb: "say", users: names ?? [], text: field.value.trim() }))) return false;
       const isSameQuestion = view.people.some((p) => p.name === names?.[0] && p.hand === hand);
-      if (isSent && isSameQuestion && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
-      return isSent;
+      if (isSameQuestion && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
+      box.close(); // Keys that are pressed after the confirmation must reach the page.
+      toast(`Sent to ${everybody(names)}.`);
+      return true;
     },
   }),
 );
