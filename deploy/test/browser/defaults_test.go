@@ -195,6 +195,9 @@ func TestRenderCutOffersTheShotsThatHaveNoStar(t *testing.T) {
 	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": full, "mark": "reject"}, nil)
 	p.Goto(a.URL + "/user001/workshop/cut")
 	p.WaitText("2 clips")
+	p.Click("^Export for editing$")
+	p.WaitText("Your cut has drafts")
+	p.Click("^Cancel$")
 	p.Click("^Render cut$")
 	p.WaitText("Your cut has 2 drafts")
 	look(t, p, "cut-with-chosen-drafts")
@@ -204,4 +207,30 @@ func TestRenderCutOffersTheShotsThatHaveNoStar(t *testing.T) {
 	if ann.JSON(t, "GET", "/workshop/cut", nil, &cut); len(cut.Clips) != 2 || cut.Clips[0].ID != full[0] || cut.Clips[1].ID != full[1] {
 		t.Errorf("the cut has %v, want %v", cut.Clips, full)
 	}
+
+	// Rendering without an update still asks about drafts.
+	ann.JSON(t, "POST", "/workshop/cut/add", map[string]any{"ids": ids[2:]}, nil)
+	starNewStill(t, ann, "Gulls", 0x604080)
+	p.Reload()
+	p.WaitText("3 clips")
+	p.Click("^Render cut$")
+	p.Click("^Render anyway$")
+	p.WaitText("Your cut has 1 draft")
+	p.Click("^Cancel$")
+	p.When(`!document.querySelector("dialog") && document.activeElement !== document.body`)
+
+	// A full render that is a separate take only enters the cut as an update.
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": ids[2:], "mark": "star"}, nil)
+	ann.JSON(t, "POST", "/workshop/new", map[string]any{"take": ids[2], "in_full": true}, nil)
+	waitForTakes(t, ann, len(ids)+len(full)+3) // with the rendered cut and the still
+	p.Click("^Render cut$")
+	p.Click("^Render anyway$")
+	p.Click("^Show updates$")
+	p.WaitText("Use the full render of take 1")
+	p.When(`document.activeElement.dataset.cut === "update"`)
+	look(t, p, "cut-with-outdated-draft")
+	p.ClickOn("[data-cut=update]", 1)
+	p.WaitText("4 clips")
+	p.Click("^Render cut$")
+	p.WaitText("Play film")
 }

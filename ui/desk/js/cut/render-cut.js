@@ -41,6 +41,10 @@ const fullRendersOfDrafts = ({ clips, sources }) =>
     .filter((source) => source?.draft)
     .map(({ version_of: take }) => sources.find((source) => take && source.version_of === take && !source.draft)?.id);
 
+/** @type {(cut: any) => boolean} Whether Update cut would replace or remove a draft. */
+const hasOutdatedDraft = ({ updates, sources }) =>
+  (updates ?? []).some(({ from, to }) => from !== to && sources.some((source) => source.id === from && source.draft));
+
 /** RenderButton starts a render and follows it, wherever it was started. Its size never changes. */
 export class RenderButton {
   #button = button([], { "data-cut": "render", press: () => this.#press() });
@@ -108,7 +112,7 @@ export class RenderButton {
           title: gaps.length ? "Render with missing files?" : "Render without updating?",
           yes: "Render anyway",
           body: [gaps.length > 0 && el("p", gapWarning(gaps)), updates > 0 && el("p", updateWarning(updates))],
-          do: () => void act(this.#checkDrafts(cut)),
+          do: (box) => (box.close(), void act(this.#checkDrafts(cut))),
         });
       else if (unstarredTakes(cut).length) askAboutShots(cut, { added: () => this.#restart(), leftOut: () => this.#checkDrafts(cut) });
       else await this.#checkDrafts(cut);
@@ -126,19 +130,44 @@ export class RenderButton {
   async #checkDrafts(cut) {
     const ids = fullRendersOfDrafts(cut);
     if (!ids.length) return this.#send(route);
-    const areRendered = ids.every(Boolean);
-    const advice = areRendered
-      ? "The drafts were chosen instead of their full renders in the player."
-      : "For your finished film, render them in full, then select Render cut again.";
-    const useFullRenders = () => post("takes/mark", { ids, mark: "" }).then(() => this.#restart());
+    const { advice, yes, run } = this.#remedyForDrafts(cut, ids);
     const box = dialog({
       title: `Your cut has ${count(ids.length, "draft")}`,
       body: el("p", `Drafts have a lower resolution. ${advice}`),
       also: button("Use the drafts", { press: () => (box.close(), act(this.#send(route))) }),
-      yes: areRendered ? "Use the full renders" : "Render in full",
-      do: () => void act(areRendered ? useFullRenders() : this.#renderInFull({ asIs: true })),
+      yes,
+      do: () => (box.close(), void act(run())),
     });
     return undefined;
+  }
+
+  /**
+   * @param {any} cut
+   * @param {(string | undefined)[]} ids The full renders of its drafts.
+   * @returns {{advice: string, yes: string, run: () => Promise<unknown>}}
+   */
+  #remedyForDrafts(cut, ids) {
+    if (hasOutdatedDraft(cut))
+      return {
+        advice: "Film has an update for at least one draft. Update your cut, then select Render cut again.",
+        yes: "Show updates",
+        run: async () => {
+          await this.#reload();
+          /** @type {HTMLElement} */ (document.querySelector("[data-cut=updates]")).click();
+          /** @type {HTMLElement} */ (document.querySelector("[data-cut=update]")).focus();
+        },
+      };
+    if (ids.every(Boolean))
+      return {
+        advice: "The drafts were chosen instead of their full renders in the player.",
+        yes: "Use the full renders",
+        run: () => post("takes/mark", { ids, mark: "" }).then(() => this.#restart()),
+      };
+    return {
+      advice: "For your finished film, render them in full, then select Render cut again.",
+      yes: "Render in full",
+      run: () => this.#renderInFull({ asIs: true }),
+    };
   }
 
   /** @param {string} path */
