@@ -95,6 +95,10 @@ test("between classes, the bar is quiet and mentions a scheduled night", () => {
   assert.equal(state({ waiting: 2 }).line, "The class has ended.");
   assert.match(state({ waiting: 2, until: now + 1 }).line, /2 overnight renders/);
   assert.match(state({ waiting: 0, until: now + 1 }).line, /Overnight renders can still run until/);
+  assert.match(state({ waiting: 0, from: now + 1, until: now + 2 }).line, /ended\. The night starts on .* at \d\d:\d\d\.$/);
+  assert.match(state({ waiting: 2, until: now + 1, budget: 5, spent: 4 }).line, /2 overnight renders waiting\.$/);
+  assert.match(state({ waiting: 0, until: now + 1, budget: 5, spent: 5 }).line, /ended\. The night's budget is spent\.$/);
+  assert.match(state({ waiting: 2, until: now + 1, budget: 5, spent: 5 }).line, /2 overnight renders waiting\. The night's budget is spent\.$/);
 });
 
 test("the bar says the worst thing", () => {

@@ -1,7 +1,7 @@
 // What holds for everybody, for the bar on every page.
 import { summary } from "./parts/condition.js";
 import { participants, pauseOf, runs, waits, workingGpus } from "./status.js";
-import { clock, count, list, since, span, upper } from "./words.js";
+import { clock, count, day, list, since, span, upper } from "./words.js";
 import { calendarDay } from "./zone.js";
 
 /** classModes are the ways to run a class; the words are the same wherever they are shown. */
@@ -96,13 +96,17 @@ export function classState(view, now, quiet) {
  * The time between classes is planned, so the bar is quiet and doesn't urge renting a GPU.
  * @template {{line: string}} State
  * @param {State} state
- * @param {{waiting?: number, until?: number} | undefined} night
+ * @param {{waiting?: number, from?: number, until?: number, budget?: number, spent?: number} | undefined} night
  * @param {number} now
  */
 function betweenClasses(state, night, now) {
   let renders = "";
+  const isSpent = night?.budget > 0 && night.spent >= night.budget;
   if (night?.until > now) {
-    renders = night.waiting ? ` ${upper(count(night.waiting, "overnight render"))} scheduled.` : ` Overnight renders can still run until ${clock(night.until)}.`;
+    if (night.waiting) renders = ` ${upper(count(night.waiting, "overnight render"))} waiting.`;
+    if (isSpent) renders += " The night's budget is spent.";
+    else if (night.from > now) renders += ` The night starts on ${day(night.from)} at ${clock(night.from)}.`;
+    else if (!night.waiting) renders = ` Overnight renders can still run until ${clock(night.until)}.`;
   }
   return { ...state, line: state.line + renders, tone: "none", icon: "clock", loud: false, isPlanned: true };
 }
