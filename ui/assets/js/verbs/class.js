@@ -88,9 +88,9 @@ export const say = can((names, text = "", { hand = 0 } = {}) =>
       if (!field.value.trim()) return (field.focus(), false);
       if (!(await act({ verb: "say", users: names ?? [], text: field.value.trim() }))) return false;
       const isSameQuestion = view.people.some((p) => p.name === names?.[0] && p.hand === hand);
-      if (isSameQuestion && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
-      box.close(); // Keys that are pressed after the confirmation must reach the page.
+      box.close(); // Later key presses and errors must reach the page.
       toast(`Sent to ${everybody(names)}.`);
+      if (isSameQuestion && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
       return true;
     },
   }),
