@@ -87,6 +87,7 @@ func TestEachMachineHasOneRowAndOneState(t *testing.T) {
 		{fresh, "Ordered: waiting for it to join the workshop"},
 		{fresh.node(first, "alive", "being set up"), "Setting up"},
 		{fresh.node(first, "alive", "waiting for ComfyUI, refused"), "Starting: waiting for ComfyUI"},
+		{fresh.node(first, "alive", "probing, refused"), "Starting: checking ComfyUI"},
 		{ready.node(first, "alive", "idle"), "Idle"},
 		{ready.node(first, "dead", "silent"), "Not responding"},
 		{ready.node(first, "left", "idle"), "Not responding"},
