@@ -38,19 +38,34 @@ func TestAReplyLowersTheHandUnlessThatIsUnticked(t *testing.T) {
 	ann.JSON(t, "POST", "/workshop/hand", map[string]any{"text": "My film is black"}, nil)
 	clickInView(p, "[data-attention]")
 	pressMatching(p, "^Help ")
-	for _, lower := range []bool{false, true} {
+	p.Text(delayLoweringHands)
+	for _, reply := range []struct{ ticked, fails bool }{{}, {ticked: true, fails: true}, {ticked: true}} {
+		p.Text(fmt.Sprintf(`String(window.loweringFails = %t)`, reply.fails))
 		pressMatching(p, "^Reply$")
 		setField(p, "Message", "Try another seed")
-		if !lower {
+		if !reply.ticked {
 			p.ClickOn("dialog [type=checkbox]", 1)
 		}
 		confirm(t, p)
 		var class struct{ Hand struct{ Text string } }
-		if ann.JSON(t, "GET", "/workshop/class", nil, &class); (class.Hand.Text == "") != lower {
-			t.Fatalf("with the box ticked %v, the hand is %+v", lower, class.Hand)
+		if ann.JSON(t, "GET", "/workshop/class", nil, &class); (class.Hand.Text == "") != (reply.ticked && !reply.fails) {
+			t.Fatalf("after the reply %+v, the hand is %+v", reply, class.Hand)
+		}
+		if reply.fails {
+			p.WaitText("Couldn't lower their hand. The server didn't respond")
+			p.ClickOn("#toasts [data-tone=bad] button", 1)
 		}
 	}
 }
+
+// delayLoweringHands makes the request slow, so that a dialog that doesn't wait for it closes first.
+const delayLoweringHands = `((real) => String(window.fetch = async (url, options) => {
+	if (String(options?.body).includes('"verb":"hand"')) {
+		await new Promise((resolve) => setTimeout(resolve, 1000));
+		if (window.loweringFails) throw new TypeError("Failed to fetch");
+	}
+	return real(url, options);
+}))(fetch)`
 
 func exampleWorkflow(t *testing.T, name string) []byte {
 	t.Helper()
@@ -92,7 +107,7 @@ func awaitAgreement(t *testing.T, a *e2e.Agent, tabs []*browser.Page, wanted fun
 		slices.Sort(codes)
 		want = fmt.Sprint(c.Words, " | ", strings.Join(codes, ","), " | ", count)
 		return wanted(c.Words, codes) && !slices.ContainsFunc(tabs, func(p *browser.Page) bool {
-			got = p.Text(shown)
+			got = p.Read(shown)
 			return got != want
 		})
 	})

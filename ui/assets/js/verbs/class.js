@@ -1,6 +1,7 @@
 // What holds for everybody: pause, class mode, demo, messages.
 import { classModes } from "../class-state.js";
 import { el } from "../dom.js";
+import { post } from "../feed.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { pauseOf } from "../status.js";
@@ -88,9 +89,10 @@ export const say = can((names, text = "", { hand = 0 } = {}) =>
       if (!field.value.trim()) return (field.focus(), false);
       if (!(await act({ verb: "say", users: names ?? [], text: field.value.trim() }))) return false;
       const isSameQuestion = view.people.some((p) => p.name === names?.[0] && p.hand === hand);
+      const [handError] = isSameQuestion && box.querySelector(":checked") ? await post({ verb: "hand", user: names[0] }) : [];
       box.close(); // Later key presses and errors must reach the page.
       toast(`Sent to ${everybody(names)}.`);
-      if (isSameQuestion && box.querySelector(":checked")) await act({ verb: "hand", user: names[0] });
+      if (handError) toast(`Couldn't lower their hand. ${handError}`, { bad: true });
       return true;
     },
   }),
